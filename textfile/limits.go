@@ -2,7 +2,7 @@ package textfile
 
 import "fmt"
 
-// Limit is the largest size of one kind of input. docs/inputs.md lists the limits for users.
+// Limit is the largest size of one kind of input. docs/reference/inputs.md lists the limits for users.
 type Limit struct {
 	kind  string
 	bytes int

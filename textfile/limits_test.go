@@ -68,7 +68,7 @@ func TestALineMayBeAsLongAsTheLimit(t *testing.T) {
 }
 
 func TestTheLimitsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/inputs.md")
+	page, err := os.ReadFile("../docs/reference/inputs.md")
 	require.NoError(t, err)
 	for _, l := range []Limit{Config, YAML, Secret, Users, Plan, Offsets, Payloads, Record, Command, Password} {
 		assert.Contains(t, string(page), fmt.Sprintf("| %s | %v |", l.kind, l))

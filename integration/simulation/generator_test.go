@@ -19,7 +19,7 @@ func TestEveryRestrictionNamesAHeadingThatExists(t *testing.T) {
 		}
 		page, err := os.ReadFile(filepath.Join("../../docs", r.limit.page))
 		require.NoError(t, err, r.what)
-		assert.True(t, regexp.MustCompile(`(?m)^#+ `+regexp.QuoteMeta(r.limit.heading)+`$`).Match(page), "%s: no heading %+v", r.what, r.limit)
+		assert.True(t, regexp.MustCompile(`(?m)^(#+|\|) `+regexp.QuoteMeta(r.limit.heading)+`($| \|)`).Match(page), "%s: no heading %+v", r.what, r.limit)
 	}
 }
 

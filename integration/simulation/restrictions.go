@@ -64,7 +64,7 @@ const (
 	firstUncounted = noExpiry
 )
 
-// limit is a heading of a page under docs/ that states a limit of the product.
+// limit is a heading, or the first cell of a table row, of a page under docs/ that states a limit of the product.
 type limit struct{ page, heading string }
 
 var (
@@ -75,12 +75,12 @@ var (
 	scheduling = limit{heading: "scheduling only"}
 
 	powerLossLimit   = limit{"guarantees.md", "Power loss"}
-	recordLossLimit  = limit{"guarantees.md", "Records can be lost"}
-	lateRequestLimit = limit{"guarantees.md", "A request is handled after its sender gave up"}
-	operatorLimit    = limit{"guarantees.md", "An operator has to act"}
-	mirrorLimit      = limit{"mirroring.md", "Limits"}
+	recordLossLimit  = limit{"design/limits.md", "Records can be lost"}
+	lateRequestLimit = limit{"design/limits.md", "Late requests"}
+	operatorLimit    = limit{"design/limits.md", "An operator has to act"}
+	mirrorLimit      = limit{"reference/copies.md", "Limits of mirrors"}
 	// notSimulated admits the gap, but states no limit of the product.
-	notSimulated = limit{"guarantees.md", "Not simulated"}
+	notSimulated = limit{"design/limits.md", "Not simulated"}
 )
 
 var restrictions = [restrictionCount]struct {
@@ -96,50 +96,50 @@ var restrictions = [restrictionCount]struct {
 	diskFaultBesideDamage: {what: "damage waits while its own disk fails or is full, but not the reverse", limit: undocumented},
 	oneLossAtATime:        {what: "no files are lost while an ISR has a member that lost some, or another replica is in doubt or damaged", limit: undocumented},
 	threeReplicas: {what: "files are lost only at replication factor 3 or more",
-		limit: limit{"guarantees.md", "A replica lost the end of its log"}},
+		limit: limit{"reference/crashes.md", "A replica lost the end of its log"}},
 	lastCopy:          {what: "the last copy of a committed record is not lost", limit: recordLossLimit},
-	unnoticedLoss:     {what: "an ISR member loses no files in a way that it cannot detect", limit: limit{"guarantees.md", "Losses that are not noticed"}},
+	unnoticedLoss:     {what: "an ISR member loses no files in a way that it cannot detect", limit: limit{"design/limits.md", "Losses that are not noticed"}},
 	oneDamagedReplica: {what: "a disk is not copied while it has damage", limit: undocumented},
 	lastGoodRecord:    {what: "a record is damaged on one replica at a time, while another has it on disk and below its high watermark", limit: operatorLimit},
 	damageAfterAppend: {what: "bytes that a running broker wrote in the last 0.6 s are not damaged",
-		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
+		limit: limit{"design/limits.md", "Damage that is not noticed, or not at once"}},
 	scrubBeforeStop: {what: "a damaged broker scrubs before a clean stop, and before a crash whose recovery may truncate the last copy; else the run ends",
 		limit: recordLossLimit},
 	operatorRemovesOffline:  {what: "an operator deletes a replica that is offline for damage, unless it is the last ISR member", limit: undocumented},
 	operatorRestartsOffline: {what: "an operator restarts a broker that found damage at a start with a full disk", limit: operatorLimit},
 	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
-	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"guarantees.md", "Old protocol versions"}},
+	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"design/limits.md", "Old protocol versions"}},
 	lagWithinDeleteRetention: {what: "cleaners wait while a follower lags by more than delete.retention.ms; a run ends if one still misses a tombstone or marker",
-		limit: limit{"guarantees.md", "A deleted key can come back"}},
+		limit: limit{"design/limits.md", "A deleted key can come back"}},
 	epochStartsLate: {what: "a run ends if a follower keeps an uncommitted record because compaction has removed the start of its leader's epoch",
-		limit: limit{"guarantees.md", "A compacted replica keeps an uncommitted record"}},
+		limit: limit{"design/limits.md", "A compacted replica keeps an uncommitted record"}},
 	unlistedLoss: {what: "a run ends if a compacted segment is lost while the list of segments is void, or a power cut takes its entry",
-		limit: limit{"guarantees.md", "Damage that is not noticed, or not at once"}},
+		limit: limit{"design/limits.md", "Damage that is not noticed, or not at once"}},
 	unnoticedRestore: {what: "a broker without a stamp that is newer than ZooKeeper's backup does not connect to it",
-		limit: limit{"guarantees.md", "ZooKeeper is lost or restored"}},
+		limit: limit{"reference/crashes.md", "ZooKeeper is lost or restored"}},
 	unnoticedRecreation:      {what: "a run ends if a source without topic ids in Fetch is recreated, and a copy has no batch to compare", limit: mirrorLimit},
 	failoverWhileCopiedAgain: {what: "a run ends if a failover leaves a group beyond the end of a tiered log that was being copied again", limit: mirrorLimit},
 	outsiderAfterFailover:    {what: "a run ends if an election from outside the ISR brings back records beyond the offset in a failover's report", limit: mirrorLimit},
 	uncopiedKeys:             {what: "a run ends if compacted replicas differ only in keys whose latest value a failover left behind", limit: mirrorLimit},
 	scrubBeforeReassignment: {what: "a partition is not reassigned only to replicas with damaged records that they have yet to find",
-		limit: limit{"damage.md", "Reassignments"}},
+		limit: limit{"reference/damage.md", "Reassignments"}},
 
 	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
 	strayReplica:         {what: "requests may wait for ever at a broker that has a replica that is not assigned to it", limit: operatorLimit},
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
-		limit: limit{"guarantees.md", "Damage that stops a broker or a log directory"}},
+		limit: limit{"design/limits.md", "Damage that stops a broker or a log directory"}},
 	simpleCompaction:        {what: "a compacted topic has no retention and no unclean election, and is not deleted; nothing else runs during a cleaning", limit: notSimulated},
 	fewReadErrors:           {what: "read errors end within 4 s and before logs are loaded, or else hit one block of a segment or index, as damage does", limit: notSimulated},
 	noHungWrites:            {what: "only a read for a Fetch hangs; a hung write only delays role changes and is reported as a stall", limit: notSimulated},
 	oneLogDir:               {what: "a broker has one log directory", limit: notSimulated},
 	currentZooKeeperReturns: {what: "after a restore, ZooKeeper gets its current data back; `barnabas recover` is not run", limit: notSimulated},
-	noZooKeeperOutage:       {what: "ZooKeeper keeps its quorum", limit: limit{"failure-detection.md", "Limits"}},
+	noZooKeeperOutage:       {what: "ZooKeeper keeps its quorum", limit: limit{"reference/failure-detection.md", "Limits"}},
 	noRemoteLoss:            {what: "no record of __remote_log_metadata is lost, and a damaged object without a copy is restored, not skipped", limit: notSimulated},
 	brokersReturn:           {what: "every broker returns, and every full disk gets space again", limit: operatorLimit},
 	fixedCluster:            {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
-	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"failure-detection.md", "Limits"}},
+	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"reference/failure-detection.md", "Limits"}},
 	noExpiryInMirrors:       {what: "with two clusters, tombstones and transaction markers do not expire", limit: mirrorLimit},
 	earlyProducers:          {what: "producers that return to the first site wait until the failback has reached the leader", limit: mirrorLimit},
 	shutdownEndsInKill:      {what: "a controlled shutdown ends in a kill; logs are closed cleanly only before files are lost", limit: undocumented},

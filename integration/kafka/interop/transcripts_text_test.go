@@ -192,7 +192,7 @@ func maskKnownZnodeDiffs(text string) string {
 var stateEpochs = regexp.MustCompile(`(/state\t\w+\tv)(\d+)(\t.*"leader_epoch":)(\d+)`)
 
 // maskRaisedEpochs allows for the leader epochs that Barnabas adds when a follower starts (see
-// docs/compatibility.md). Each raises the znode's version too, so their difference is compared.
+// docs/reference/differences.md). Each raises the znode's version too, so their difference is compared.
 func maskRaisedEpochs(text string) string {
 	return stateEpochs.ReplaceAllStringFunc(text, func(line string) string {
 		m := stateEpochs.FindStringSubmatch(line)

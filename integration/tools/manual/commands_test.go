@@ -2,18 +2,18 @@ package manual
 
 import (
 	"bufio"
+	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
@@ -22,24 +22,52 @@ import (
 
 var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
 
-// runPage runs the `sh` blocks of a page in one shell in dir, with barnabas and the scripts on the
-// path. Only the given strings are replaced, such as ports. It returns the output.
-func runPage(t *testing.T, page, dir string, replace ...string) string {
+// commandsOf returns the `sh` blocks of a page. Only the given strings are replaced, such as ports.
+func commandsOf(t *testing.T, page string, replace ...string) string {
 	t.Helper()
 	var script strings.Builder
-	for _, block := range shellBlock.FindAllStringSubmatch(read(t, filepath.Join(root, page)), -1) {
+	for _, block := range shellBlock.FindAllStringSubmatch(read(t, filepath.Join(root, "docs", page)), -1) {
 		script.WriteString(strings.NewReplacer(replace...).Replace(block[1]))
 	}
 	require.NotEmpty(t, script.String(), "%s has no sh block", page)
+	return script.String()
+}
 
+func runScript(t *testing.T, dir, script string) string {
+	t.Helper()
+	out, err := tryScript(t, dir, script)
+	require.NoError(t, err)
+	return out
+}
+
+// runEach repeats each command until it succeeds. A reader is slower than a test, which can get to
+// a broker before the previous change does.
+func runEach(t *testing.T, dir, bootstrap, script string) (printed string) {
+	t.Helper()
+	for line := range strings.Lines(strings.ReplaceAll(script, "\\\n", "")) {
+		cluster.Eventually(t, patience, func() error {
+			out, err := tryScript(t, dir, "export BARNABAS_BOOTSTRAP="+bootstrap+"\n"+line)
+			if err != nil {
+				t.Log(err)
+			}
+			printed += out
+			return err
+		})
+	}
+	return printed
+}
+
+// tryScript runs a script in dir, with barnabas on the path, and returns its output.
+func tryScript(t *testing.T, dir, script string) (string, error) {
+	t.Helper()
 	bin := t.TempDir()
 	require.NoError(t, os.Symlink(cluster.Binary(t), filepath.Join(bin, "barnabas")))
-	scripts, err := filepath.Abs(filepath.Join(root, "scripts"))
-	require.NoError(t, err)
 
-	cmd := exec.CommandContext(lane.Patience(t), "sh", "-exc", script.String())
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience) // a page waits for several things
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", "-exc", script)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "BARNABAS="+cluster.Binary(t), "PATH="+bin+":"+scripts+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "XDG_STATE_HOME="+dir, "PATH="+bin+":"+os.Getenv("PATH"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()
@@ -47,8 +75,10 @@ func runPage(t *testing.T, page, dir string, replace ...string) string {
 		// Kill any servers that a failed page left running.
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
-	require.NoError(t, err, "%s", out)
-	return string(out)
+	if err != nil {
+		err = fmt.Errorf("%w:\n%s", err, out)
+	}
+	return string(out), err
 }
 
 // quickstart runs a cluster in dir until the test ends.
@@ -73,24 +103,4 @@ func quickstart(t *testing.T, dir string, args ...string) {
 		}
 	}
 	t.Fatalf("the quickstart ended:\n%s", printed.String())
-}
-
-func TestTheWorkflowsPageRunsAsWritten(t *testing.T) {
-	lane.Long(t)
-	dir, first, zookeeper := t.TempDir(), lane.Ports(t, 4), strconv.Itoa(lane.Port(t))
-	// Build the example here: the page assumes a clone of the repository, but this test runs in a
-	// temporary folder.
-	example := filepath.Join(t.TempDir(), "sarama")
-	out, err := exec.Command("go", "build", "-o", example, filepath.Join(root, "internal", "examples", "sarama")).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	quickstart(t, dir, "--brokers", "3", "--port", strconv.Itoa(first), "--zookeeper-port", zookeeper)
-
-	printed := runPage(t, "docs/workflows.md", dir, "go run ./internal/examples/sarama", example,
-		":9092", ":"+strconv.Itoa(first), ":9095", ":"+strconv.Itoa(first+3), ":2181", ":"+zookeeper)
-	for _, want := range []string{
-		"Created topic orders.", "\nfirst order\n", ": hello from sarama", "Reassignment of partition orders-0 is complete",
-		"Clearing broker-level throttles", "HEALTHY",
-	} {
-		assert.Contains(t, printed, want)
-	}
 }

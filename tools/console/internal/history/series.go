@@ -1,6 +1,6 @@
 // Package history stores the console's time series and events in one bbolt file.
 //
-// The file format is a promise; docs/console-history.md specifies it.
+// The file format is a promise; docs/design/files.md specifies it.
 package history
 
 import (

@@ -34,7 +34,7 @@ const (
 	Failed     State = "failed"
 )
 
-// Plan is the stored state of one plan. docs/console-changes.md describes the format.
+// Plan is the stored state of one plan. docs/design/files.md describes the format.
 type Plan struct {
 	Version       int             `json:"version"`
 	ID            int             `json:"id"`
