@@ -8,6 +8,7 @@ package logging
 import (
 	"io"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -72,11 +73,11 @@ func New(stdout io.Writer, root logrus.Level) *Tree {
 			t.loggers[name].AddHook(s)
 		}
 	}
-	for _, name := range []string{Server, StateChange, Requests, Cleaner} {
+	for _, name := range slices.Concat([]string{Server, StateChange, Requests, Cleaner}, slices.Collect(maps.Values(loggerOfPart)), silentLoggers) {
 		add(name)
-	}
-	for _, name := range loggerOfPart {
-		add(name)
+		for _, alias := range aliasesOf[name] {
+			add(alias)
+		}
 	}
 	t.applyLocked()
 	return t
@@ -149,13 +150,26 @@ func (t *Tree) Unset(name string) {
 
 func (t *Tree) applyLocked() {
 	for name, logger := range t.loggers {
-		level, ok := t.own[name]
+		level, ok := t.givenLevelLocked(name)
 		for !ok {
 			name = parent(name)
 			level, ok = t.own[name]
 		}
 		logger.SetLevel(level)
 	}
+}
+
+// givenLevelLocked returns the level that was set for a logger, or else for its aliases.
+func (t *Tree) givenLevelLocked(name string) (level logrus.Level, given bool) {
+	if own, ok := t.own[name]; ok {
+		return own, true
+	}
+	for _, alias := range aliasesOf[name] {
+		if own, ok := t.own[alias]; ok {
+			level, given = max(level, own), true
+		}
+	}
+	return level, given
 }
 
 // sink writes a logger's entries as a hook, since one entry may go to two places in two formats.
