@@ -45,6 +45,7 @@ func newApp(version string) *cli.App {
 // Run runs the command in args, which start with the program name, and returns the exit code.
 // release is the version that was set at link time.
 func Run(release string, args []string) int {
+	dumpStacksOnQuit()
 	build, _ := debug.ReadBuildInfo()
 	app := newApp(describeBuild(release, build))
 	var unknownHelpTopic error // set by --help WORD
