@@ -88,6 +88,12 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 		return nil
 	}
 	proposals, unknown := c.proposalsOf(req)
+	if slices.ContainsFunc(proposals, func(w isrProposal) bool { return w.want.recovery < 0 || w.want.recovery > recovering }) {
+		c.logf(LogInfo, "Rejected AlterPartition from broker %d: it has an unknown leader recovery state", req.BrokerID)
+		resp.ErrorCode = kerr.UnknownServerError.Code // as in Kafka
+		c.respond(id, resp)
+		return nil
+	}
 	outcomes := map[TopicPartition]isrResult{}
 	var accepted []isrProposal
 	var needsEpochBump []TopicPartition

@@ -201,7 +201,7 @@ func (s *Session) handleSASLToken(frame []byte, now time.Time) Action {
 		return Action{Failure: err}
 	}
 	if h.Key != wire.KeySaslAuthenticate {
-		return Action{Failure: fmt.Errorf("unexpected request with API key %d during SASL authentication", h.Key)}
+		return Action{Answer: illegalStateResponse(h), Failure: fmt.Errorf("unexpected request with API key %d during SASL authentication", h.Key)}
 	}
 	decoded, err := wire.DecodeRequest(h, body)
 	if err != nil {
@@ -222,6 +222,20 @@ func (s *Session) handleSASLToken(frame []byte, now time.Time) Action {
 		resp.SessionLifetimeMillis = max(0, s.expires.Sub(now).Milliseconds())
 	}
 	return Action{Answer: wire.AppendResponse(nil, h, resp), Proven: p, ByToken: s.byToken}
+}
+
+// illegalStateResponse refuses a request that belongs before the SASL tokens. Other requests get no
+// response, since that would take decoding them for an unauthenticated client.
+func illegalStateResponse(h wire.Header) []byte {
+	switch h.Key {
+	case wire.KeyApiVersions:
+		resp := kmsg.NewPtrApiVersionsResponse()
+		resp.ErrorCode = kerr.IllegalSaslState.Code
+		return wire.AppendResponse(nil, h, resp)
+	case wire.KeySaslHandshake:
+		return wire.AppendResponse(nil, h, &kmsg.SASLHandshakeResponse{ErrorCode: kerr.IllegalSaslState.Code})
+	}
+	return nil
 }
 
 // step passes a token to the mechanism, and sets the principal if that completes the exchange.

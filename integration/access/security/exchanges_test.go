@@ -171,6 +171,8 @@ var conversations = []struct {
 	{"HTTP", "SASL_PLAINTEXT", []step{rawTokenStep("GET / HTTP/1.1\r\n\r\n")}, []string{"closed"}},
 	{"a token before the handshake", "SASL_PLAINTEXT", []step{authenticate(2, asAlice)}, []string{"closed"}},
 	{"versions twice", "SASL_PLAINTEXT", []step{apiVersionsStep(3), apiVersionsStep(3)}, []string{saslVersionsResponse, "closed"}},
+	{"versions after the handshake", "SASL_PLAINTEXT", []step{handshake(1, "PLAIN"), apiVersionsStep(3), metadata}, []string{"shaken 0, 3 mechanisms", "versions 34 ", "closed"}},
+	{"two handshakes", "SASL_PLAINTEXT", []step{handshake(1, "PLAIN"), handshake(1, "PLAIN"), metadata}, []string{"shaken 0, 3 mechanisms", "shaken 34, 0 mechanisms", "closed"}},
 	{"versions of the future", "SASL_PLAINTEXT", []step{apiVersionsStep(99), apiVersionsStep(3), handshake(1, "PLAIN")}, []string{"versions 35 ", saslVersionsResponse, "shaken 0, 3 mechanisms"}},
 	{"no such mechanism", "SASL_PLAINTEXT", []step{handshake(1, "GSSAPI"), metadata}, []string{"shaken 33, 3 mechanisms", "closed"}},
 	{"a handshake of the future", "SASL_PLAINTEXT", []step{handshake(2, "PLAIN")}, []string{"closed"}},
