@@ -91,7 +91,7 @@ const (
 )
 
 // maxWaitingFetches bounds how many fetches of one connection may wait in the purgatory. A further
-// fetch completes the oldest one. Normal clients have only one fetch in flight.
+// fetch completes the oldest one. Fetches overlap only once their client has disconnected.
 const maxWaitingFetches = 16
 
 // refuseFetch fails an invalid request. It sets the top-level error, and each partition's error for

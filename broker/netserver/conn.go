@@ -61,6 +61,8 @@ type conn struct {
 	// uses it.
 	pipelinedFor int
 	slowness     slowness // only the connection's goroutine uses it
+	// inProgress counts the requests that the handler has not completed. It changes under mu.
+	inProgress atomic.Int32
 
 	mu struct {
 		sync.Mutex
@@ -72,6 +74,8 @@ type conn struct {
 		unsent       int64 // bytes of responses in memory, not written yet
 		current      *exchange
 		writing      bool
+		readingAhead bool  // see beginReadAhead
+		stopping     bool  // see stopReading
 		broken       error // why the connection is over; responses are dropped
 		failure      error // the error with which a request closed the connection
 	}
@@ -193,6 +197,7 @@ func (c *conn) enqueueRequest(x *exchange) {
 	c.mu.tail = x
 	c.mu.current = x
 	c.mu.inFlight++
+	c.inProgress.Add(1)
 	c.pipelinedFor = max(c.pipelinedFor-1, 0)
 	if c.mu.inFlight >= pipelinedInFlight {
 		c.pipelinedFor = pipelinedRequests
@@ -236,10 +241,18 @@ func (c *conn) headReadyLocked() bool {
 	return c.mu.head != nil && c.mu.head.responded && !c.mu.writing
 }
 
-// stopReading makes the connection's goroutine stop reading and finish the requests in flight. It
-// sets a deadline in the past, which is the only way to wake a blocked Read without closing the
-// socket.
-func (c *conn) stopReading() { _ = c.socket.SetReadDeadline(time.Unix(1, 0)) }
+// stopReading makes the connection's goroutine stop reading and finish the requests in flight.
+func (c *conn) stopReading() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.stopping = true
+	c.interruptRead()
+	c.mu.change.Broadcast()
+}
+
+// interruptRead sets a deadline in the past, which is the only way to wake a blocked Read without
+// closing the socket.
+func (c *conn) interruptRead() { _ = c.socket.SetReadDeadline(time.Unix(1, 0)) }
 
 // drain waits until every request has its response and the responses are written.
 func (c *conn) drain() error {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"barnabas/broker/internal/ordering"
 	"barnabas/broker/wire"
 )
 
@@ -46,7 +47,8 @@ type frameReader struct {
 	trustedSize int // size of the largest complete frame so far, at most maxTrustedSize
 	// raw reads the socket with raw system calls, for requests that are expected to be quick (see
 	// wire.Conn.Brief). It is created on first use.
-	raw io.Reader
+	raw      io.Reader
+	lastKind ordering.Kind // of the last frame
 
 	// Progress of the frame being read, for stall detection: when the measurement began (Unix ns; 0
 	// if there is no frame or it waits for memory), and the bytes received since.
@@ -59,10 +61,8 @@ func (r *frameReader) next() (*exchange, error) {
 	if err := r.conn.waitUntilUnmuted(); err != nil {
 		return nil, err
 	}
-	for r.end-r.start < 4 {
-		if err := r.fill(); err != nil {
-			return nil, err
-		}
+	if err := r.fillTo(4); err != nil {
+		return nil, err
 	}
 	size := int32(binary.BigEndian.Uint32(r.buf[r.start:]))
 	limit := r.conn.server.cfg.MaxRequestBytes
@@ -73,6 +73,9 @@ func (r *frameReader) next() (*exchange, error) {
 		return nil, &protocolError{fmt.Errorf("request of %d bytes is outside the limit of %d%s", size, limit, guessWrongProtocol(r.buf[r.start:r.end]))}
 	}
 	r.start += 4
+	if err := r.awaitTurn(int(size)); err != nil {
+		return nil, err
+	}
 	x := &exchange{conn: r.conn}
 	frame, err := r.readBody(&x.claim, int(size))
 	r.stallWindowStart.Store(0)
@@ -82,7 +85,7 @@ func (r *frameReader) next() (*exchange, error) {
 		return nil, err
 	}
 	r.trustedSize = max(r.trustedSize, min(int(size), maxTrustedSize))
-	r.growBuffer(int(size) + 4)
+	r.resizeBuffer(int(size) + 4)
 	now := time.Now()
 	r.conn.wire.Touch(now)
 	x.Init(&r.conn.wire, frame, now, x)
@@ -180,6 +183,16 @@ func (r *frameReader) mayExceedBudget(size int) bool {
 	return c.mu.requestBytes == 0
 }
 
+// fillTo reads until the small buffer holds n bytes.
+func (r *frameReader) fillTo(n int) error {
+	for r.end-r.start < n {
+		if err := r.fill(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // fill reads once into the small buffer.
 func (r *frameReader) fill() error {
 	if r.start > 0 {
@@ -192,8 +205,12 @@ func (r *frameReader) fill() error {
 	return err
 }
 
-// growBuffer grows the buffer for frames of the given size. It does so only between frames.
-func (r *frameReader) growBuffer(size int) {
+// resizeBuffer grows the buffer for frames of the given size, and shrinks it after reading ahead. It
+// does so only between frames.
+func (r *frameReader) resizeBuffer(size int) {
+	if len(r.buf) > largestBuffer && r.start == r.end {
+		r.buf, r.start, r.end = make([]byte, largestBuffer), 0, 0
+	}
 	if size <= len(r.buf) || size > largestBuffer || r.start < r.end {
 		return
 	}
@@ -218,7 +235,7 @@ func (r *frameReader) read(p []byte) (int, error) {
 		return n, nil
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return 0, errStopping // only stopReading sets a deadline
+		return 0, errStopping // see interruptRead
 	}
 	return 0, err
 }

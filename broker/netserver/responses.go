@@ -19,6 +19,9 @@ func (x *exchange) Answered(r *wire.Request, response wire.Response, failure err
 		return
 	}
 	x.responded, x.response = true, response
+	if c.inProgress.Add(-1) == 0 && c.mu.readingAhead {
+		c.interruptRead()
+	}
 	if failure != nil {
 		x.failure = &protocolError{failure}
 		c.mu.failure = x.failure

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/broker/internal/ordering"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
 )
@@ -65,6 +66,7 @@ type Config struct {
 type Server struct {
 	cfg      Config
 	handler  wire.Handler
+	rules    ordering.Rules // nil: all requests of a connection may be in progress together
 	memory   *memoryBudget
 	limiter  *connLimiter
 	rejected *delayedCloser
@@ -217,6 +219,7 @@ func (s *Server) LimitedSince(listener string, since time.Time) bool {
 // Serve starts to accept connections and returns at once. It is called once.
 func (s *Server) Serve(h wire.Handler) {
 	s.handler = h
+	s.rules, _ = h.(ordering.Rules)
 	s.listening.Lock()
 	defer s.listening.Unlock()
 	s.listening.serving = true

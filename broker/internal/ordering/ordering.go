@@ -1,0 +1,39 @@
+// Package ordering says which requests of one connection may be in progress together.
+//
+// Kafka handles a connection's requests one at a time, and clients rely on it: they take a later
+// response for the newer state. A ListOffsets request that is evaluated while the Fetch before it
+// still waits would make the end offset go back.
+package ordering
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/wire"
+)
+
+// Kind is the start of a request's header.
+type Kind struct{ Key, Version int16 }
+
+// Rules is implemented by a wire.Handler whose requests have to wait for earlier ones.
+type Rules interface {
+	// Overlaps reports whether next is handled while earlier requests are still in progress.
+	Overlaps(earlier, next Kind) bool
+	// EndsFetchWait reports whether a waiting fetch responds at once to make way for next.
+	EndsFetchWait(next Kind) bool
+}
+
+// Kafka adds the Rules of Kafka's protocol to a handler.
+type Kafka struct{ wire.Handler }
+
+// Overlaps allows the writes that clients pipeline. They are appended in order, and their responses
+// only acknowledge them. OffsetCommit version 0 is not among them, since it writes to ZooKeeper.
+func (Kafka) Overlaps(earlier, next Kind) bool {
+	commits := func(k Kind) bool { return k.Key == kmsg.OffsetCommit.Int16() && k.Version > 0 }
+	return produces(earlier) && produces(next) || commits(earlier) && commits(next)
+}
+
+// EndsFetchWait keeps a producer that shares its connection with a consumer, as sarama's can, from
+// waiting for fetch.max.wait.ms.
+func (Kafka) EndsFetchWait(next Kind) bool { return produces(next) }
+
+func produces(k Kind) bool { return k.Key == kmsg.Produce.Int16() }

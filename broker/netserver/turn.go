@@ -1,0 +1,99 @@
+package netserver
+
+import (
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"barnabas/broker/internal/ordering"
+)
+
+const (
+	kindBytes = 4 // the API key and its version
+	// maxReadAhead limits the bytes that are read while a request waits for its turn.
+	maxReadAhead = 64 << 10
+)
+
+// awaitTurn returns when the next frame, whose length has been consumed, may be handled. It waits
+// before the frame is charged to the memory budget: an earlier acks=all produce may need that memory
+// for the followers' fetches.
+func (r *frameReader) awaitTurn(size int) error {
+	c, rules := r.conn, r.conn.server.rules
+	if rules == nil || size < kindBytes {
+		return nil
+	}
+	if err := r.fillTo(kindBytes); err != nil {
+		return err
+	}
+	earlier, head := r.lastKind, r.buf[r.start:]
+	r.lastKind = ordering.Kind{Key: int16(binary.BigEndian.Uint16(head)), Version: int16(binary.BigEndian.Uint16(head[2:]))}
+	if c.inProgress.Load() == 0 || rules.Overlaps(earlier, r.lastKind) {
+		return nil
+	}
+	if rules.EndsFetchWait(r.lastKind) {
+		c.wire.Fetches.Trim(0)
+	}
+	c.flush()
+	return r.awaitEarlierRequests()
+}
+
+// awaitEarlierRequests returns when no request is in progress. It keeps reading meanwhile, since
+// nothing else shows that the client has gone, and a fetch may wait for weeks.
+func (r *frameReader) awaitEarlierRequests() error {
+	c := r.conn
+	for r.makeSpace() {
+		if !c.beginReadAhead() {
+			return nil
+		}
+		err := r.fill()
+		if ended := c.endReadAhead(); ended != nil {
+			return ended
+		}
+		if err != nil && !errors.Is(err, errStopping) {
+			return nil // the client has gone, but what it sent is still handled: it may be acks=0
+		}
+	}
+	c.wire.Fetches.Trim(0)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.inProgress.Load() > 0 && c.endedLocked() == nil {
+		c.mu.change.Wait()
+	}
+	return c.endedLocked()
+}
+
+// makeSpace grows a full buffer. It returns false if the buffer holds maxReadAhead bytes.
+func (r *frameReader) makeSpace() bool {
+	if r.end-r.start == len(r.buf) && len(r.buf) < maxReadAhead {
+		r.buf = append(r.buf, make([]byte, len(r.buf))...)
+	}
+	return r.end-r.start < len(r.buf)
+}
+
+// beginReadAhead has the last request in progress interrupt the next read when it completes. It
+// returns false if there is none.
+func (c *conn) beginReadAhead() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.readingAhead = c.inProgress.Load() > 0
+	return c.mu.readingAhead
+}
+
+// endReadAhead undoes the interruption, unless the connection is ending.
+func (c *conn) endReadAhead() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.readingAhead = false
+	if err := c.endedLocked(); err != nil {
+		return err
+	}
+	return c.socket.SetReadDeadline(time.Time{})
+}
+
+// endedLocked returns why the connection takes no more requests, or nil.
+func (c *conn) endedLocked() error {
+	if c.mu.broken == nil && c.mu.stopping {
+		return errStopping
+	}
+	return c.mu.broken
+}

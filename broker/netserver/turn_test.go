@@ -1,0 +1,108 @@
+package netserver
+
+import (
+	"bytes"
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/internal/ordering"
+	"barnabas/broker/wire"
+)
+
+// turns is a server with Kafka's rules whose requests the test completes, and one client.
+type turns struct {
+	*client
+	server  *Server
+	handled chan *wire.Request
+	gone    chan struct{}
+}
+
+func startTurns(t *testing.T) *turns {
+	w := &turns{handled: make(chan *wire.Request, 10), gone: make(chan struct{})}
+	w.server = start(t, testConfig(), ordering.Kafka{Handler: handler{
+		handle:       func(r *wire.Request) { w.handled <- r },
+		disconnected: func(*wire.Conn) { close(w.gone) },
+	}})
+	w.client = dial(t, w.server)
+	return w
+}
+
+func requestOf(key kmsg.Key) []byte { return []byte{0, byte(key), 0, 3} }
+
+// sendBehind sends two requests, and returns the first once the second waits for it.
+func (w *turns) sendBehind(earlier, next kmsg.Key) *wire.Request {
+	w.send(requestOf(earlier))
+	first := <-w.handled
+	w.send(requestOf(next))
+	eventually(w.t, "the second request is read", func() bool {
+		c := w.server.openConns()[0]
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.mu.readingAhead || len(w.handled) > 0
+	})
+	require.Empty(w.t, w.handled, "%s was handled before the response to %s", next.Name(), earlier.Name())
+	return first
+}
+
+func TestARequestIsHandledAfterTheResponseBeforeIt(t *testing.T) {
+	w := startTurns(t)
+	for _, pair := range [][2]kmsg.Key{
+		{kmsg.Fetch, kmsg.ListOffsets}, {kmsg.Fetch, kmsg.Fetch}, {kmsg.Produce, kmsg.ListOffsets},
+		{kmsg.CreateTopics, kmsg.Metadata}, {kmsg.OffsetCommit, kmsg.OffsetFetch}, {kmsg.AddPartitionsToTxn, kmsg.Produce},
+	} {
+		echo(w.sendBehind(pair[0], pair[1]))
+		echo(<-w.handled)
+		require.Equal(t, requestOf(pair[0]), w.receive())
+		require.Equal(t, requestOf(pair[1]), w.receive())
+	}
+}
+
+func TestWritesOfOneKindArePipelined(t *testing.T) {
+	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.OffsetCommit} {
+		w := startTurns(t)
+		for range 5 {
+			w.send(requestOf(key))
+		}
+		eventually(t, "all are in progress", func() bool { return len(w.handled) == 5 })
+		for range 5 {
+			echo(<-w.handled)
+			w.receive()
+		}
+	}
+}
+
+func TestBytesThatAreReadAheadStayInOrder(t *testing.T) {
+	w := startTurns(t)
+	first := w.sendBehind(kmsg.JoinGroup, kmsg.Metadata)
+	large := append(requestOf(kmsg.Produce), bytes.Repeat([]byte("1234567"), maxReadAhead/6)...)
+	w.send(large)
+	echo(first)
+	echo(<-w.handled)
+	echo(<-w.handled)
+	for _, want := range [][]byte{requestOf(kmsg.JoinGroup), requestOf(kmsg.Metadata), large} {
+		require.Equal(t, want, w.receive())
+	}
+}
+
+func TestADisconnectIsNoticedWhileARequestWaitsForItsTurn(t *testing.T) {
+	w := startTurns(t)
+	w.sendBehind(kmsg.Metadata, kmsg.Produce)
+	require.NoError(t, w.Close())
+	<-w.gone
+	require.Len(t, w.handled, 1, "a producer with acks=0 does not wait before it closes")
+}
+
+func TestAShutdownDropsARequestThatWaitsForItsTurn(t *testing.T) {
+	w := startTurns(t)
+	first := w.sendBehind(kmsg.Fetch, kmsg.ListOffsets)
+	closed := make(chan error)
+	go func() { closed <- w.server.Close(context.Background()) }()
+	<-w.gone
+	echo(first)
+	require.Equal(t, requestOf(kmsg.Fetch), w.receive())
+	require.NoError(t, <-closed)
+	require.Empty(t, w.handled)
+}
