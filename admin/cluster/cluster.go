@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -43,7 +44,8 @@ type Cluster struct {
 	addresses          *brokerAddressCache
 	consumerRecordScan *consumerRecordScanProgress
 
-	watermarks *stuckPartitionCache
+	watermarks    *stuckPartitionCache
+	noneHangingAt atomic.Pointer[time.Time] // when a quick snapshot last found no hanging transaction
 }
 
 // New returns a Cluster that sends its requests through client.

@@ -64,11 +64,11 @@ type Snapshot struct {
 	// older Barnabas releases have none.
 	Liveness map[int32]*extension.Liveness
 	Stuck    []StuckPartition
+	Hanging  []OpenTransaction
 
-	// The fields below are set only in a thorough snapshot, which adds groups and transactions.
+	// The fields below are set only in a thorough snapshot, which adds groups and clients.
 	Groups  map[string][]GroupPartition
 	Starts  map[plan.Partition]int64 // log start offsets of the partitions in Groups
-	Hanging []OpenTransaction
 	Clients *clients.View
 
 	Protocols              map[int32]Protocol
@@ -97,7 +97,7 @@ const (
 	partitionBatch       = 500
 )
 
-// Snapshot reads the cluster's state from all brokers; thorough adds groups and transactions. A
+// Snapshot reads the cluster's state from all brokers; thorough adds groups and clients. A
 // broker that does not respond is recorded in Silent, and is not an error.
 func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*Snapshot, error) {
 	s := &Snapshot{Taken: now}
@@ -135,6 +135,8 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 		c.readConsumerRecords(ctx, s, static.kraft)
 		c.readHangingTransactions(ctx, s, static.longestTxn)
 		c.detectStalls(ctx, s, sized)
+	} else {
+		c.readHangingTransactionsQuickly(ctx, s, static.longestTxn)
 	}
 	return s, ctx.Err()
 }

@@ -339,39 +339,3 @@ func (s *Snapshot) groupsWithUnknownStatus() (names []string) {
 	slices.Sort(names)
 	return names
 }
-
-func (c *Cluster) readHangingTransactions(ctx context.Context, s *Snapshot, longestTxn time.Duration) {
-	const what = "open transactions"
-	if len(s.Silent) > 0 {
-		s.recordFetchFailure(what, errors.New("not every broker responds"))
-		return
-	}
-	// Skip the check while any broker has a stalled disk: DescribeProducers would wait for an
-	// append that is blocked on that disk.
-	if slices.ContainsFunc(s.Answering(), s.hasStalledDisk) {
-		s.recordFetchFailure(what, errStalled)
-		return
-	}
-	var all []plan.Partition
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			if !p.Unavailable() {
-				all = append(all, plan.Partition{Topic: t.Name, ID: p.ID})
-			}
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
-	defer cancel()
-	hanging, err := c.Hanging(ctx, all, nil, s.Taken, longestTxn)
-	if errors.Is(err, kerr.UnknownTopicOrPartition) { // a topic was deleted meanwhile
-		if names, failed := c.TopicNames(ctx); failed == nil {
-			all = slices.DeleteFunc(all, func(p plan.Partition) bool { _, exists := slices.BinarySearch(names, p.Topic); return !exists })
-			hanging, err = c.Hanging(ctx, all, nil, s.Taken, longestTxn)
-		}
-	}
-	if step := (*StepError)(nil); errors.As(err, &step) {
-		err = step.Err
-	}
-	s.recordFetchFailure(what, err)
-	s.Hanging = hanging
-}

@@ -33,7 +33,7 @@ func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
 		found = append(found, d.remedy(f)...)
 	}
 	for _, rule := range []func() []Finding{
-		d.protocolMismatches, d.electionsAwaitingReplicas, d.duplicateReplicas, d.hangingTransactions, d.fullDisks,
+		d.protocolMismatches, d.electionsAwaitingReplicas, d.duplicateReplicas, d.fullDisks,
 		d.groupStatuses, d.offsetsOutOfRange, d.unconsumedLagFindings, d.internalTopicsNotCompacted, d.stalledReassignments, d.clientFindings,
 		d.leftoverThrottles, d.singleReplicas, d.minISRToleratesNoFailure, d.singleRackFindings, d.unevenLeaders,
 		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.quarantineFindings,
@@ -96,16 +96,14 @@ func (d doctor) suggestTopicOverride(f Finding, matches func(t cluster.Topic) bo
 	return d.eachTopic(newSplitFinding(f, ""), matches, func(t cluster.Topic) string { return d.alterTopic(t.Name, "--config", config) })
 }
 
-func (d doctor) hangingTransactions() []Finding {
+func hangingTransactions(s *cluster.Snapshot) []Finding {
 	f := Finding{Rule: "hanging_transactions"}
 	var producers []string
-	for _, h := range d.s.Hanging {
+	for _, h := range s.Hanging {
 		if name := fmt.Sprint("producer id ", h.ProducerID); !slices.Contains(producers, name) {
 			producers = append(producers, name)
 		}
 		f.Add(h.Partition.String(), subjectOf(h.Partition))
-		f.Commands = append(f.Commands, d.command("kafka-transactions", "abort", "--topic", h.Partition.Topic,
-			"--partition", fmt.Sprint(h.Partition.ID), "--start-offset", fmt.Sprint(h.CurrentTxnStartOffset)))
 	}
 	f.Summary = fmt.Sprintf("%s left hanging transactions in %s: no coordinator will end them, and read_committed consumers cannot get past them",
 		firstNamesAndRestCount(producers), firstNamesAndRestCount(f.Subjects))

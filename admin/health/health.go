@@ -21,7 +21,7 @@ type Severity = finding.Severity
 
 // The severities of a finding. Critical makes a cluster unhealthy: clients fail, or the next
 // failure loses records. Unknown marks a check that could not be made, so the cluster cannot be
-// called healthy. Warning and Note do not change the cluster's status.
+// called healthy. Warning and Note do not change the cluster's status, except during a restart.
 const (
 	Critical = finding.Critical
 	Unknown  = finding.Unknown
@@ -80,7 +80,7 @@ func StatusOf(findings []Finding) Status {
 		return slices.ContainsFunc(findings, func(f Finding) bool { return f.Severity == s })
 	}
 	switch {
-	case has(Critical):
+	case has(Critical), slices.ContainsFunc(findings, Finding.PartOfRestart):
 		return StatusUnhealthy
 	case has(Unknown):
 		return StatusUnknown
@@ -167,7 +167,7 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	for _, p := range slices.SortedFunc(maps.Keys(s.Moves), plan.Partition.Compare) {
 		moving = append(moving, p.String())
 	}
-	return finding.Join(slices.Concat(found, dirFindings(s), stuckWatermarkFindings(s),
+	found = slices.Concat(found, dirFindings(s), stuckWatermarkFindings(s),
 		symptom(s, Finding{Rule: "offline_partitions", Subjects: e.offline}),
 		symptom(s, Finding{Rule: "under_min_isr_partitions", Subjects: e.underMinISR}),
 		symptom(s, Finding{Rule: "under_replicated_partitions", Subjects: e.underReplicated}),
@@ -175,7 +175,9 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 		symptom(s, Finding{Rule: "leaders_not_preferred", Subjects: e.notPreferred}),
 		findingIfAffected(Finding{Rule: "reassignments", Subjects: moving, About: partitionSubjects(moving),
 			Summary: fmt.Sprintf("%s being reassigned (%s)", partitionCountText(len(moving)), firstNamesAndRestCount(moving))}),
-	)), counts
+		hangingTransactions(s),
+	)
+	return finding.Join(excuseRestarts(s, found)), counts
 }
 
 func aboutCluster(rule, summary string) Finding {

@@ -41,6 +41,11 @@ func (d doctor) remedy(f Finding) []Finding {
 		d.fullDiskRemedy(&f)
 	case "leaders_not_preferred":
 		return d.preferredElectionRemedy(f)
+	case "hanging_transactions":
+		for _, h := range d.s.Hanging {
+			f.Commands = append(f.Commands, d.command("kafka-transactions", "abort", "--topic", h.Partition.Topic,
+				"--partition", fmt.Sprint(h.Partition.ID), "--start-offset", fmt.Sprint(h.CurrentTxnStartOffset)))
+		}
 	case "reassignments":
 		f.Inspect = []string{d.command("reassign list")}
 	case "remote_segments_no_copy":

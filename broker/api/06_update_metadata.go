@@ -116,6 +116,7 @@ func (d *Dispatcher) forgetOffsets(deleted []metadata.TopicPartition, req *kmsg.
 func (d *Dispatcher) RegistrationsChanged() {
 	d.alive.Lock()
 	defer d.alive.Unlock()
+	d.restarts.Observe(d.deps.Registrations.EpochOf)
 	d.deps.Replicas.SetAliveBrokers(d.aliveBrokers(d.deps.Metadata.Load()))
 }
 

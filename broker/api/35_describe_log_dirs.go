@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,7 +37,7 @@ func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) 
 	case extension.ClientsSubject.In(q) && d.deps.Clients != nil:
 		extension.ClientsSubject.Respond(resp, d.describeClients(*q.Clients))
 	case extension.LivenessSubject.In(q) && d.cfg.Liveness != nil:
-		extension.LivenessSubject.Respond(resp, d.cfg.Liveness())
+		extension.LivenessSubject.Respond(resp, d.liveness(c, q.Stopping))
 	case extension.LossesSubject.In(q) && d.deps.Losses != nil:
 		d.runOnWorker(c, func(ctx context.Context) {
 			extension.LossesSubject.Respond(resp, d.listLosses(ctx, q.Topic))
@@ -124,4 +125,14 @@ func logDir(from *partition.LogDirDescription, wanted func(commitlog.TopicPartit
 		t.Partitions = append(t.Partitions, row)
 	}
 	return to
+}
+
+// liveness records the notice of a broker that stops, if there is one, and returns this broker's view.
+func (d *Dispatcher) liveness(c *call, stopping *extension.Stopping) *extension.Liveness {
+	if stopping != nil && d.mayCluster(c, kmsg.ACLOperationClusterAction) && d.deps.Metadata.Load().Brokers[stopping.Broker] != nil {
+		d.restarts.Add(*stopping, time.Now())
+	}
+	view := *d.cfg.Liveness()
+	view.Restarting = d.restarts.Restarting(time.Now())
+	return &view
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/acl"
+	"barnabas/broker/internal/restarts"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/quota"
@@ -63,8 +64,8 @@ type Config struct {
 	// RefusesMetadata reports whether requests for leaders and coordinators are refused now, to make
 	// clients ask another broker. If the function is nil, they are while the metadata is outdated.
 	RefusesMetadata func() bool
-	// StartupWait is how long Metadata requests for topics may wait for the controller's first
-	// update, counted from the first Metadata request. HasLogs is set if the broker started with
+	// StartupWait is how long Metadata and DescribeCluster requests may wait for the controller's
+	// first update, counted from the first that waits. HasLogs is set if the broker started with
 	// logs: an update without topics is then not the whole state.
 	StartupWait time.Duration
 	HasLogs     bool
@@ -152,6 +153,7 @@ type Dispatcher struct {
 	resumed          sync.WaitGroup // produce requests resumed after transaction verification
 	createFailureLog createFailureLog
 	records          recordCounts
+	restarts         restarts.Notices
 	alive            sync.Mutex // orders the updates of live brokers, so that the newest is applied last
 
 	observed struct {

@@ -22,6 +22,19 @@ type Liveness struct {
 	Fences    []Fence                  `json:"fences,omitempty"`
 
 	Process *Process `json:"process,omitempty"` // nil from an older release
+
+	// Restarting are the brokers that were stopped on purpose within RestartTime, and have not failed since.
+	Restarting []int32 `json:"restarting,omitempty"`
+}
+
+// RestartTime is how long a broker may take from its shutdown until it is back in the ISRs, before
+// that counts as a failure.
+const RestartTime = 5 * time.Minute
+
+// Stopping identifies the registration of a broker that shuts down on purpose.
+type Stopping struct {
+	Broker int32 `json:"broker"`
+	Epoch  int64 `json:"epoch"`
 }
 
 // FenceCause is why a broker is fenced.

@@ -20,6 +20,8 @@ type LogDirsQuery struct {
 
 	// Liveness asks for a Liveness instead. The response then has no log directories.
 	Liveness bool `json:"liveness,omitempty"`
+	// Stopping, with Liveness, is another broker's notice that it shuts down on purpose.
+	Stopping *Stopping `json:"stopping,omitempty"`
 	// Losses asks for the Losses of Scope.Topic instead, also without log directories.
 	Losses bool `json:"losses,omitempty"`
 	// Clients asks for Clients instead, also without log directories.

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -74,9 +75,12 @@ func healthCommand() *cli.Command {
 		name: "health", usage: "check whether the cluster is healthy, and report why not", watchable: true,
 		help: `Checks ZooKeeper, the controller, every broker, the partitions and the log directories.
 
-UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; a disk is stalled or a link between brokers is broken; a high watermark stays behind the log end for 5 seconds; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full; a replica has damaged records; a mirrored partition has stopped, its promotion does not end, or a broker does not know mirrors.
+UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; a disk is stalled or a link between brokers is broken; a high watermark stays behind the log end for 5 seconds; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full; a replica has damaged records; a transaction hangs; a mirrored partition has stopped, its promotion does not end, or a broker does not know mirrors.
 UNKNOWN (exit code 6): none of that was found, but a check could not be made, for example for lack of ACLs.
 Leaders that are not the preferred ones, single ZooKeeper servers that are down, damage that was repaired and a mirror that lags or cannot reach its source are warnings, and do not change the exit code.
+For 5 minutes after a controlled shutdown, that broker's absence and its under-replicated partitions are warnings too. The exit code stays 5 until it is back in every ISR, so that a rolling restart can wait for it.
+
+With --wait, health also waits for brokers that do not respond yet, and prints what it waits for to standard error. The output and the exit code are those of the last check.
 
 The most urgent fault is first. Its effects follow it, and have its id in caused_by. docs/reference/findings.md lists the rules.
 
@@ -85,27 +89,51 @@ ZooKeeper is checked through the brokers, so it need not be reachable from here.
 ` + healthFields + `), not_judged.
 
     barnabas health && echo fine
+    barnabas health --wait --timeout 30m
     barnabas health --watch 10s
     barnabas health -o json | jq -r '.findings[].rule'`,
-		run: func(c *call) (document, error) {
-			c.cluster.SkipReplicaSizes = true
-			s, err := c.cluster.Snapshot(c.ctx, time.Now(), false)
-			if err != nil {
-				return nil, err
-			}
-			findings, counts := health.Examine(s)
-			v := (*healthDocument)(documents.HealthOf(s, findings, counts))
-			return v, v.exit()
-		},
+		flags: []cli.Flag{&cli.BoolFlag{Name: "wait", Usage: "check until the cluster is healthy, for at most --timeout (10m if it is not given)"}},
+		run:   runHealth,
 	}.build()
 	c.Category = category
 	return c
 }
 
+func runHealth(c *call) (document, error) {
+	c.cluster.SkipReplicaSizes = true
+	var v *healthDocument
+	var err error
+	switch {
+	case !c.Bool("wait"):
+		v, err = c.checkHealth(c.ctx)
+	case c.IsSet("watch"):
+		err = wrongUsage("--wait and --watch cannot be combined")
+	default:
+		limit := defaultHealthWait
+		if c.IsSet("timeout") {
+			limit = c.Duration("timeout")
+		}
+		v, err = awaitHealth(context.WithoutCancel(c.ctx), limit, c.checkHealth, c.note)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return v, v.exit()
+}
+
+func (c *call) checkHealth(ctx context.Context) (*healthDocument, error) {
+	s, err := c.cluster.Snapshot(ctx, time.Now(), false)
+	if err != nil {
+		return nil, err
+	}
+	findings, counts := health.Examine(s)
+	return (*healthDocument)(documents.HealthOf(s, findings, counts)), nil
+}
+
 func doctorCommand() *cli.Command {
 	c := command{
 		name: "doctor", usage: "find current and likely problems, and the commands that fix them",
-		help: `Reports what health reports, and also: consumers that are stalled, fall behind, keep rebalancing or wait for an open transaction, groups with lag and no members, offsets out of range, stalled reassignments, leftover throttles, hanging transactions, replication factor 1, a min.insync.replicas that tolerates no failure, replicas in one rack or listed twice, uneven leaders, nearly full disks, a scrubber that is disabled or behind, retention that does not work as it seems or that a recovery or a restore has paused, unclean leader election, and clients that loop on Metadata, fail to log in, are denied, churn connections, are throttled or are too old for Kafka 4. It changes nothing.
+		help: `Reports what health reports, and also: consumers that are stalled, fall behind, keep rebalancing or wait for an open transaction, groups with lag and no members, offsets out of range, stalled reassignments, leftover throttles, replication factor 1, a min.insync.replicas that tolerates no failure, replicas in one rack or listed twice, uneven leaders, nearly full disks, a scrubber that is disabled or behind, retention that does not work as it seems or that a recovery or a restore has paused, unclean leader election, and clients that loop on Metadata, fail to log in, are denied, churn connections, are throttled or are too old for Kafka 4. It changes nothing.
 
 Each finding has advice. It has commands only if they can fix it now; they carry this call's connection flags and are written for a POSIX shell. While a group cannot be judged or a reassignment has shown no progress, doctor observes it for up to --stall-time.
 

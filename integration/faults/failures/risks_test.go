@@ -124,7 +124,7 @@ func topicFailures() []failure {
 			}
 		}}
 	}
-	hanging := topic("hanging transaction", "hanging_transactions", 0, "hanging", "1:3")
+	hanging := topic("hanging transaction", "hanging_transactions", exitUnhealthy, "hanging", "1:3")
 	hanging.induce = func(w *testCluster) { w.create("hanging", "1:3"); w.writeHangingTransaction("hanging") }
 	return []failure{
 		topic("replication factor below min ISR", "under_min_isr_partitions", exitUnhealthy, "few", "1", "min.insync.replicas=2"),

@@ -42,7 +42,7 @@ type healthWatch struct {
 	mu                sync.Mutex
 	restarts          []restart
 	reports, outside  int            // all, and those that overlap no restart
-	explained, others map[string]int // critical findings during restarts, and findings that are not critical
+	explained, others map[string]int // findings that fail health during restarts, and those that do not fail it
 }
 
 func (w *healthWatch) check(command string) {
@@ -57,7 +57,7 @@ func (w *healthWatch) check(command string) {
 	}
 	for _, f := range report {
 		switch {
-		case f.Severity != finding.Critical:
+		case f.Severity != finding.Critical && !f.PartOfRestart():
 			w.others[f.Rule]++
 		case slices.ContainsFunc(during, func(r restart) bool { return r.explains(f) }):
 			w.explained[f.Rule]++
@@ -144,6 +144,6 @@ func TestHealthyLoadHasNoCriticalFinding(t *testing.T) {
 	assert.Empty(t, fired, "critical alerts")
 	assert.GreaterOrEqual(t, w.outside, 2*rounds)
 	assert.Positive(t, w.explained["broker_missing"]+w.explained["broker_not_answering"], "a stopped broker is reported")
-	t.Logf("%v, %d restarts and reassignments, %d reports (%d outside restarts). Critical during restarts: %v. Not critical: %v",
+	t.Logf("%v, %d restarts and reassignments, %d reports (%d outside restarts). During restarts: %v. Others: %v",
 		time.Since(began).Round(time.Second), rounds, w.reports, w.outside, w.explained, w.others)
 }

@@ -67,6 +67,13 @@ func (f Finding) BrokerIDs() (ids []int32) {
 	return slices.Compact(ids)
 }
 
+// PartOfRestart reports whether every restart of a broker causes such a finding. It is only a warning
+// if the broker was stopped on purpose, but the cluster is unhealthy either way: rolling restarts wait
+// for health before they stop the next broker.
+func (f Finding) PartOfRestart() bool {
+	return f.Rule == "broker_missing" || f.Rule == "broker_not_answering" || f.Rule == "under_replicated_partitions"
+}
+
 // Only reports whether the finding affects nothing outside these subjects.
 func (f Finding) Only(subjects ...Subject) bool {
 	return !slices.ContainsFunc(f.About, func(a Subject) bool {

@@ -88,7 +88,7 @@ var Table = []Section{
 				"(doctor also needs Describe on groups and Read on topics)"),
 	}},
 	{"Brokers and the network", []Rule{
-		rule("broker_missing", Critical, Contained, "A broker with replicas is not registered.",
+		rule("broker_missing", Critical, Contained, "A broker with replicas is not registered. For 5 minutes after a controlled shutdown it is a warning.",
 			"start the broker. Only if it is gone for good, reassign its replicas to the live brokers", brokerEffects),
 		rule("broker_silent", Critical, Now, "A registered broker does not respond to the named brokers in time.",
 			"check the broker's host, its process and its network. If it does not recover, kill it: its remaining partitions move "+
@@ -132,7 +132,7 @@ var Table = []Section{
 		rule("under_min_isr_partitions", Critical, Now, "The ISR is smaller than `min.insync.replicas`; `acks=all` fails with `NOT_ENOUGH_REPLICAS`.",
 			"bring the missing replicas back into the ISR; lowering min.insync.replicas lets producers continue, at the risk of losing records",
 			"under_replicated_partitions leaders_not_preferred"),
-		rule("under_replicated_partitions", Critical, Standing, "A replica is not in the ISR.",
+		rule("under_replicated_partitions", Critical, Standing, "A replica is not in the ISR. For 5 minutes after its broker's controlled shutdown it is a warning.",
 			"start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles", "leaders_not_preferred"),
 		rule("data_loss", Critical, Contained, "An election lost committed records.", restoreLost),
 		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records.", restoreLost),

@@ -22,7 +22,7 @@ func (j *judge) health() {
 	diagnosed, _ := health.Diagnose(j.Snapshot, j.Connection)
 	for _, f := range diagnosed {
 		severity := map[health.Severity]Severity{health.Critical: Blocker, health.Unknown: Unknown}[f.Severity]
-		if f.Rule == "reassignments" { // a stopped broker stalls them
+		if f.PartOfRestart() || f.Rule == "reassignments" { // a stopped broker stalls reassignments
 			severity = Blocker
 		}
 		if severity != "" && slices.ContainsFunc(examined, func(e health.Finding) bool { return e.Rule == f.Rule }) {

@@ -32,7 +32,7 @@ func healthSummaryOf(d core.Diagnosis, events []core.Event, linksShown int) heal
 
 func toneOf(d core.Diagnosis) string {
 	switch {
-	case d.Status == health.StatusUnhealthy:
+	case d.Status == health.StatusUnhealthy && finding.Worst(d.Findings) != finding.Warning:
 		return "bad"
 	case d.Status == health.StatusUnknown:
 		return "unknown"
