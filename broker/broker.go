@@ -83,6 +83,7 @@ type Broker struct {
 	authorizer *security.Authorizer // nil: everything is allowed
 	tokens     *security.Tokens     // nil: delegation tokens are disabled
 	dispatcher *api.Dispatcher
+	startup    startupProgress
 
 	// Requests to other brokers.
 	peers *peerclient.Pool
@@ -338,6 +339,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 		b.detector.WithdrawReport(ctx) // no broker is fenced in favour of one without logs
 	}
 	if b.values.Bool("controlled.shutdown.enable") && b.registered() {
+		b.announceStop(ctx)
 		b.replicas.BeginShutdown()
 		shutdown.Controlled{
 			BrokerID:    b.brokerID,

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"barnabas/broker/metadata"
 )
@@ -20,7 +22,11 @@ func (b *Broker) Ready(inSync bool) error {
 		return errors.New("the broker is not registered in ZooKeeper")
 	case cluster.Brokers[b.brokerID] == nil:
 		return errors.New("the broker has no metadata from the controller yet")
-	case !inSync || b.lastInSyncBrokerEpoch.Load() == epoch:
+	}
+	if err := b.startup.check(cluster, b.brokerID, time.Now()); err != nil {
+		return err
+	}
+	if !inSync || b.lastInSyncBrokerEpoch.Load() == epoch {
 		return nil
 	}
 	deferred, err := checkInSync(cluster, b.brokerID)
@@ -28,6 +34,39 @@ func (b *Broker) Ready(inSync bool) error {
 		b.lastInSyncBrokerEpoch.Store(epoch)
 	}
 	return err
+}
+
+// startupProgress follows the controller's first updates: a new controller sends the brokers, then
+// the topics, and then elects leaders.
+type startupProgress struct {
+	hasLogs  bool
+	deadline atomic.Pointer[time.Time]
+	over     atomic.Bool
+}
+
+// check returns what a broker that has its first update still lacks. It gives up after
+// metadataStartupWait, since the logs may be of deleted topics, and an election may need an operator.
+func (s *startupProgress) check(cluster *metadata.Snapshot, id int32, now time.Time) error {
+	s.deadline.CompareAndSwap(nil, new(now.Add(metadataStartupWait)))
+	if s.over.Load() || now.After(*s.deadline.Load()) {
+		return nil
+	}
+	if s.hasLogs && cluster.TopicCount() == 0 && cluster.Removals() == 0 {
+		return errors.New("the broker has no topics from the controller yet")
+	}
+	for topic := range cluster.Topics() {
+		for _, p := range topic.Partitions {
+			if p.Leader == metadata.NoLeader && slices.Contains(p.Replicas, id) && !hasReplicaDown(cluster, p) {
+				return fmt.Errorf("partition %s-%d has no leader yet", topic.Name, p.ID)
+			}
+		}
+	}
+	s.over.Store(true)
+	return nil
+}
+
+func hasReplicaDown(cluster *metadata.Snapshot, p *metadata.Partition) bool {
+	return slices.ContainsFunc(p.Replicas, func(id int32) bool { return cluster.Brokers[id] == nil })
 }
 
 // checkInSync returns deferred if it has passed over a partition that waits for another broker.
@@ -40,7 +79,7 @@ func checkInSync(cluster *metadata.Snapshot, id int32) (deferred bool, _ error) 
 			}
 			// A partition without a leader may be waiting for a broker that starts only once this
 			// one is ready. While all its replicas are up, a leader is about to be elected.
-			if p.Leader == metadata.NoLeader && slices.ContainsFunc(p.Replicas, func(r int32) bool { return cluster.Brokers[r] == nil }) {
+			if p.Leader == metadata.NoLeader && hasReplicaDown(cluster, p) {
 				deferred = true
 			} else if p.Leader == metadata.NoLeader || !slices.Contains(p.ISR, id) {
 				behind++

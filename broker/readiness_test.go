@@ -2,6 +2,7 @@ package broker
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,4 +55,25 @@ func TestAPartitionThatWaitsForAnotherBrokerDoesNotHoldUpAnOrderedStart(t *testi
 	second := kmsg.UpdateMetadataRequestLiveBroker{ID: 2}
 	require.ErrorContains(t, ready(metadata.NoLeader, second), "t-0", "an election is under way")
 	require.ErrorContains(t, ready(2, second), "t-0", "it has yet to catch up")
+}
+
+func TestARestartedBrokerIsReadyOnceItsPartitionsHaveLeaders(t *testing.T) {
+	cache, now := metadata.NewCache(), time.Now()
+	update := func(partitions ...kmsg.UpdateMetadataRequestTopicPartition) *metadata.Snapshot {
+		_, err := cache.Apply(&kmsg.UpdateMetadataRequest{
+			Version: 6, LiveBrokers: []kmsg.UpdateMetadataRequestLiveBroker{{ID: 1}},
+			TopicStates: []kmsg.UpdateMetadataRequestTopicState{{Topic: "t", PartitionStates: partitions}},
+		})
+		require.NoError(t, err)
+		return cache.Load()
+	}
+	ledBy := func(id int32) *metadata.Snapshot {
+		return update(kmsg.UpdateMetadataRequestTopicPartition{Leader: id, Replicas: []int32{1}})
+	}
+	s := &startupProgress{hasLogs: true}
+	require.ErrorContains(t, s.check(update(), 1, now), "no topics")
+	require.NoError(t, s.check(update(), 1, now.Add(time.Minute)), "its topics may have been deleted")
+	require.ErrorContains(t, s.check(ledBy(metadata.NoLeader), 1, now), "t-0 has no leader")
+	require.NoError(t, s.check(ledBy(1), 1, now))
+	require.NoError(t, s.check(ledBy(metadata.NoLeader), 1, now), "the start is over")
 }

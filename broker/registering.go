@@ -11,7 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/broker/internal/logdirs"
+	"barnabas/broker/internal/restarts"
 	"barnabas/config"
+	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
 
@@ -93,6 +96,13 @@ func formatEndpoints(endpoints []zkstate.Endpoint) string {
 		uris = append(uris, config.Listener{Name: e.Listener, Host: e.Host, Port: int(e.Port)}.URI())
 	}
 	return strings.Join(uris, ",")
+}
+
+// announceStop tells the other brokers that this one is stopped on purpose, unless it has failed.
+func (b *Broker) announceStop(ctx context.Context) {
+	if logdirs.CheckAnyUsable(b.logs.Dirs()) == nil {
+		restarts.Announce(ctx, extension.Stopping{Broker: b.brokerID, Epoch: b.BrokerEpoch()}, b.cluster.Load().BrokerIDs(), b.lagPeers)
+	}
 }
 
 // SessionExpired records that this broker's registration in ZooKeeper is gone. The broker keeps

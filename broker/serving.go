@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/internal/leftovers"
 	"barnabas/broker/internal/legacyoffsets"
 	"barnabas/broker/internal/measure"
+	"barnabas/broker/internal/ordering"
 	"barnabas/broker/internal/process"
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/internal/undeleting"
@@ -39,6 +40,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.security.StartRefresh(b.ctx, b.background.Go)
 	// Apply the dynamic configs, since some components were created from the static config.
 	b.reconfigure(controller, b.configs.Values())
+	b.startup.hasLogs = len(b.logs.All()) > 0
 	b.dispatcher = b.newDispatcher(controller)
 	b.followZooKeeper(controller)
 	b.gate.Handler = b.security.Authenticate(b.dispatcher)
@@ -53,7 +55,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.background.Go(func() { b.zkGuard.Run(b.ctx) })
 	b.background.Go(func() { b.deletedNotes.Run(b.ctx) })
 	b.detector.Start(b.ctx)
-	b.listeners.Server.Serve(b.gate)
+	b.listeners.Server.Serve(ordering.Kafka{Handler: b.gate})
 }
 
 func (b *Broker) newAdmin() *admin.Admin {
@@ -114,7 +116,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		RefusesMetadata:        b.detector.RefusesMetadata,
 		OnMetadata:             b.zkGuard.Changed,
 		StartupWait:            metadataStartupWait,
-		HasLogs:                len(b.logs.All()) > 0,
+		HasLogs:                b.startup.hasLogs,
 		Liveness:               b.livenessWithProcess,
 		Tiering:                b.tiered.Status,
 		FeaturesEpoch:          b.features.Epoch,

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,20 +40,38 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 		c.Close(errOutdated)
 		return
 	}
-	// A broker that has just started would call every topic unknown. librdkafka then fails the records
-	// that it has queued, and if the response has no brokers either, it may never recover.
+	needed, limit := d.hasClusterState, maxListingWait
+	if len(req.Topics) > 0 {
+		limit = math.MaxInt64
+	}
+	if asksOnlyForBrokers(req) {
+		needed = hasBrokers
+	}
+	d.awaitFirstMetadata(c, limit, needed, func(s *metadata.Snapshot) { d.respondMetadata(c, req, s) })
+}
+
+// maxListingWait limits the wait of a request that names no topic. It is below the timeouts of the
+// tools, so that they can tell a broker without metadata from one that does not respond.
+const maxListingWait = 3 * time.Second
+
+// awaitFirstMetadata delays a response while the broker has just started and lacks what it needs.
+// librdkafka fails its queued records if their topic is unknown, and hangs after a response without
+// brokers. Another broker's probe does not wait, or this broker would seem silent.
+func (d *Dispatcher) awaitFirstMetadata(c *call, limit time.Duration, needed func(*metadata.Snapshot) bool, respond func(*metadata.Snapshot)) {
 	snapshot := d.deps.Metadata.Load()
-	if wait := time.Until(d.startupDeadline()); wait > 0 && len(req.Topics) > 0 && !d.hasClusterState(snapshot) {
-		d.waits.await(wait, d.hasClusterState, func(s *metadata.Snapshot) { d.respondMetadata(c, req, s) })
+	if needed(snapshot) || d.claimedBroker(c) >= 0 || time.Now().After(d.startupDeadline()) {
+		respond(snapshot)
 		return
 	}
-	d.respondMetadata(c, req, snapshot)
+	d.waits.await(min(limit, time.Until(d.startupDeadline())), needed, respond)
 }
+
+func hasBrokers(s *metadata.Snapshot) bool { return len(s.Brokers) > 0 }
 
 // hasClusterState reports whether the controller has sent the brokers and the topics. A new
 // controller sends the brokers first.
 func (d *Dispatcher) hasClusterState(s *metadata.Snapshot) bool {
-	return len(s.Brokers) > 0 && (s.TopicCount() > 0 || s.Removals() > 0 || !d.cfg.HasLogs)
+	return hasBrokers(s) && (s.TopicCount() > 0 || s.Removals() > 0 || !d.cfg.HasLogs)
 }
 
 func (d *Dispatcher) respondMetadata(c *call, req *kmsg.MetadataRequest, snapshot *metadata.Snapshot) {

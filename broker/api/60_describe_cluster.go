@@ -31,6 +31,10 @@ func (d *Dispatcher) describeCluster(c *call, req *kmsg.DescribeClusterRequest) 
 		c.respond(resp)
 		return
 	}
+	d.awaitFirstMetadata(c, maxListingWait, hasBrokers, func(s *metadata.Snapshot) { d.describeBrokers(c, req, resp, s) })
+}
+
+func (d *Dispatcher) describeBrokers(c *call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse, snapshot *metadata.Snapshot) {
 	fenced, known := d.fencedBrokers(req.Version)
 	if req.IncludeFencedBrokers && !known {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
@@ -38,7 +42,6 @@ func (d *Dispatcher) describeCluster(c *call, req *kmsg.DescribeClusterRequest) 
 		c.respond(resp)
 		return
 	}
-	snapshot := d.deps.Metadata.Load()
 	resp.ClusterID, resp.ControllerID = d.cfg.ClusterID, metadata.NoController
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = d.clusterOperations(c)

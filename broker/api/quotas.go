@@ -83,9 +83,16 @@ func (d *Dispatcher) isProbe(c *call, req kmsg.Request) bool {
 	if metadata, ok := req.(*kmsg.MetadataRequest); !(ok && asksOnlyForBrokers(metadata)) && req.Key() != wire.KeyApiVersions {
 		return false
 	}
+	return d.deps.Metadata.Load().Brokers[d.claimedBroker(c)] != nil && d.mayClusterQuietly(c, kmsg.ACLOperationClusterAction)
+}
+
+// claimedBroker returns the broker that a request's listener and client id suggest, or -1.
+func (d *Dispatcher) claimedBroker(c *call) int32 {
 	id, err := strconv.ParseInt(c.clientID(), 10, 32)
-	return err == nil && c.Conn.Listener == d.cfg.InterBrokerListener && d.deps.Metadata.Load().Brokers[int32(id)] != nil &&
-		d.mayClusterQuietly(c, kmsg.ACLOperationClusterAction)
+	if err != nil || c.Conn.Listener != d.cfg.InterBrokerListener {
+		return -1
+	}
+	return int32(id)
 }
 
 // chargeRequestTime charges the request's time on the connection's goroutine and on a worker to the

@@ -32,9 +32,6 @@ func TestARestartedBrokerCallsNoTopicUnknownBeforeItHasTheTopics(t *testing.T) {
 	w := startingBroker(t, time.Hour, true)
 	pending, response := w.startMetadataOf("orders")
 	require.Empty(t, pending)
-	for _, topics := range [][]kmsg.MetadataRequestTopic{nil, {}} {
-		require.Empty(t, w.request(&kmsg.MetadataRequest{Version: 9, Topics: topics}).(*kmsg.MetadataResponse).Brokers, "probes and tools do not wait")
-	}
 	w.applyUpdate(startingCluster)
 	require.Empty(t, pending, "a new controller's first update has only brokers")
 
@@ -61,4 +58,22 @@ func TestABrokerWithoutAControllerRespondsAsKafkaAfterTheWait(t *testing.T) {
 	resp := response()
 	require.Empty(t, resp.Brokers)
 	require.Equal(t, kerr.UnknownTopicOrPartition.Code, resp.Topics[0].ErrorCode)
+}
+
+func TestOnlyAProbeIsToldThatThereAreNoBrokers(t *testing.T) {
+	w := startingBroker(t, time.Hour, false)
+	onlyBrokers := &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{}}
+	probe := kmsg.NewRequestFormatter(kmsg.FormatterClientID("2")).AppendRequest(nil, onlyBrokers, 1)[4:]
+	require.NotEmpty(t, w.start(w.d.cfg.InterBrokerListener, probe))
+
+	var waiting []<-chan outcome
+	for _, req := range []kmsg.Request{onlyBrokers, &kmsg.MetadataRequest{Version: 9}, kmsg.NewPtrDescribeClusterRequest()} {
+		pending := w.start("PLAINTEXT", frame(req))
+		require.Empty(t, pending)
+		waiting = append(waiting, pending)
+	}
+	w.applyUpdate(startingCluster)
+	for _, pending := range waiting {
+		require.Contains(t, string(await(t, pending).response), "two")
+	}
 }

@@ -63,6 +63,7 @@ func runBroker(values *config.Values, version string, onStarted func(context.Con
 	pagecache.Init() // before the watchdog's pipe and any socket
 	reportStart := takeStartPipe()
 	log := newServerLog(brokerKind)
+	notifySystemd := takeNotifySocket(log)
 	runAsServer(log)
 	log.Infof("Starting Barnabas %s as process %d; log directories: %s; ZooKeeper: %s",
 		version, os.Getpid(), strings.Join(values.LogDirs(), ","), values.String("zookeeper.connect"))
@@ -78,8 +79,10 @@ func runBroker(values *config.Values, version string, onStarted func(context.Con
 		onStarted(stopped, n, log)
 	}
 	defer container.ServeProbe(n.Ready, log)()
-	n.LogStarted()
-	reportStart()
+	if n.AwaitStarted(stopped) {
+		reportStart()
+		notifySystemd()
+	}
 	<-stopped.Done()
 	restore()
 	log.Infof("Stopping the broker: %v", stopReason(stopped, n))

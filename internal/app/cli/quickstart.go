@@ -56,6 +56,7 @@ func quickstartCommand() *cli.Command {
 					return err
 				}
 			}
+			q.notifySystemd = takeNotifySocket(q.log)
 			runAsServer(q.log)
 			return q.run()
 		},
@@ -69,6 +70,7 @@ type quickstart struct {
 	remote                             string // the remote store; "" without tiered storage
 	port, zkPort, consolePort, brokers int    // consolePort 0 disables the console
 	log                                *logrus.Entry
+	notifySystemd                      func()
 }
 
 // startZooKeeper honours the -D options of the environment, as the brokers do.
@@ -111,8 +113,10 @@ func (q quickstart) run() error {
 		return err
 	}
 	stopped, restore := stopContext(zk.Done(), n.LogDirsOffline(), n.ZooKeeperBehind())
-	n.LogStarted()
-	fmt.Print(q.banner())
+	if n.AwaitStarted(stopped) {
+		fmt.Print(q.banner())
+		q.notifySystemd()
+	}
 	<-stopped.Done()
 	restore()
 	fmt.Println("Stopping; everything is kept in", q.data)

@@ -4,23 +4,22 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"syscall"
-	"time"
 
 	"barnabas/zkstate/embedded"
 )
 
 // child is a broker in its own process, so that users can kill it and watch the failover.
 type child struct {
-	id     int
-	cmd    *exec.Cmd
-	log    string        // path of its output
-	exited chan struct{} // closed when the process has exited
+	id      int
+	cmd     *exec.Cmd
+	log     string        // path of its output
+	started chan struct{} // closed when the broker has reported its start
+	exited  chan struct{} // closed when the process has exited
 }
 
 func (q quickstart) startChild(id int) (*child, error) {
@@ -31,7 +30,8 @@ func (q quickstart) startChild(id int) (*child, error) {
 	if err := os.MkdirAll(q.brokerDir(id), 0o755); err != nil {
 		return nil, err
 	}
-	c := &child{id: id, cmd: exec.Command(self, "broker"), log: filepath.Join(q.data, fmt.Sprintf("broker-%d.log", id)), exited: make(chan struct{})}
+	c := &child{id: id, cmd: exec.Command(self, "broker"), log: filepath.Join(q.data, fmt.Sprintf("broker-%d.log", id)),
+		started: make(chan struct{}), exited: make(chan struct{})}
 	configs := q.brokerConfig(id)
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		c.cmd.Args = append(c.cmd.Args, "--override", name+"="+configs[name])
@@ -45,11 +45,16 @@ func (q quickstart) startChild(id int) (*child, error) {
 	c.cmd.Env = append(os.Environ(), "LOG_DIR=") // each broker has its own file
 	// Ctrl-C must reach only this process, which stops the brokers before ZooKeeper.
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := c.cmd.Start(); err != nil {
+	report, err := startWithPipe(c.cmd)
+	if err != nil {
 		return nil, err
 	}
 	go func() {
 		defer close(c.exited)
+		defer report.Close()
+		if _, err := report.Read(make([]byte, 1)); err == nil {
+			close(c.started)
+		}
 		_ = c.cmd.Wait()
 	}()
 	return c, nil
@@ -76,11 +81,15 @@ func (q quickstart) runChildren(zk *embedded.Server) error {
 		children = append(children, c)
 	}
 	for _, c := range children {
-		if err := q.awaitChild(stopped, c); err != nil {
+		if err := c.awaitStart(stopped); err != nil {
 			return err
 		}
 	}
-	if stopped.Err() == nil {
+	if err := q.awaitCluster(stopped); stopped.Err() == nil {
+		if err != nil {
+			q.log.Warnf("The cluster is not ready after %v: %v", clusterWait, err)
+		}
+		q.notifySystemd()
 		fmt.Print(q.banner())
 		for _, c := range children {
 			fmt.Printf("  broker %d is process %d\n", c.id, c.cmd.Process.Pid)
@@ -101,21 +110,13 @@ func (q quickstart) runChildren(zk *embedded.Server) error {
 	return zk.Err()
 }
 
-// awaitChild waits until a broker listens. There is no timeout: log recovery can take long.
-func (q quickstart) awaitChild(stopped context.Context, c *child) error {
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	for {
-		conn, err := net.DialTimeout("tcp", loopback(q.brokerPort(c.id)), time.Second)
-		if err == nil {
-			return conn.Close()
-		}
-		select {
-		case <-c.exited:
-			return fmt.Errorf("broker %d did not start (%v); see %s", c.id, c.cmd.ProcessState, c.log)
-		case <-stopped.Done():
-			return nil
-		case <-ticker.C:
-		}
+// awaitStart waits until the broker has started. There is no timeout: log recovery can take long.
+func (c *child) awaitStart(stopped context.Context) error {
+	select {
+	case <-c.exited:
+		return fmt.Errorf("broker %d did not start (%v); see %s", c.id, c.cmd.ProcessState, c.log)
+	case <-c.started:
+	case <-stopped.Done():
 	}
+	return nil
 }

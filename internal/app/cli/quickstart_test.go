@@ -327,3 +327,35 @@ func TestStopContextEndsOnAnyFailure(t *testing.T) {
 		restore()
 	}
 }
+
+func TestAServerReportsItsStartToSystemdAndSurvivesAThreadDump(t *testing.T) {
+	dir, err := os.MkdirTemp("", "notify") // the path of a socket must be short
+	require.NoError(t, err)
+	defer os.RemoveAll(dir)
+	systemd, err := net.ListenPacket("unixgram", filepath.Join(dir, "socket"))
+	require.NoError(t, err)
+	defer systemd.Close()
+	require.NoError(t, systemd.SetDeadline(time.Now().Add(3*time.Minute)))
+	t.Setenv("NOTIFY_SOCKET", systemd.LocalAddr().String())
+	awaitReport := func() {
+		message := make([]byte, 100)
+		n, _, err := systemd.ReadFrom(message)
+		require.NoError(t, err)
+		require.Equal(t, "READY=1", string(message[:n]))
+	}
+	port, zk := freePorts(t, 2)
+	s := startQuickstart(t, "--data", filepath.Join(dir, "data"), "--port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(zk))
+	awaitReport()
+	require.NoError(t, s.cmd.Process.Signal(syscall.SIGQUIT))
+	s.until(t, "goroutine 1 ")
+
+	broker := exec.CommandContext(t.Context(), cluster.Binary(t), "broker", "--override", "broker.id=2", "--override", "zookeeper.connect="+loopback(zk),
+		"--override", "listeners=PLAINTEXT://"+loopback(port+1), "--override", "log.dirs="+filepath.Join(dir, "second"))
+	require.NoError(t, broker.Start())
+	awaitReport()
+	require.NoError(t, broker.Process.Signal(syscall.SIGQUIT))
+	tool(t, "", "topic", "create", "t", "--replication-factor", "2", "--bootstrap-server", loopback(port+1))
+	require.NoError(t, broker.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, broker.Wait())
+	s.interrupt(t)
+}

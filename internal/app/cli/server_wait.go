@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// kafka-server-start -daemon -wait: the broker reports its start through a pipe, which also closes
-// if it exits.
+// For the quickstart and kafka-server-start -daemon -wait, the broker reports its start through a
+// pipe, which also closes if it exits.
 
 // startPipeVariable tells a broker that it has inherited the pipe as file descriptor startPipe.
 const (
@@ -34,6 +34,19 @@ func takeStartPipe() (reportStart func()) {
 	}
 }
 
+// startWithPipe starts a broker, and returns the pipe to which it writes a byte once it has started.
+func startWithPipe(cmd *exec.Cmd) (*os.File, error) {
+	report, pipe, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	cmd.ExtraFiles, cmd.Env = []*os.File{pipe}, append(cmd.Env, startPipeVariable+"=1")
+	if err := errors.Join(cmd.Start(), pipe.Close()); err != nil {
+		return nil, errors.Join(err, report.Close())
+	}
+	return report, nil
+}
+
 // awaitStart starts a broker whose output is appended to out, and waits until it has started or
 // exited. started is called once the process exists. It prints the id of a process that still runs.
 func awaitStart(cmd *exec.Cmd, out *os.File, limit time.Duration, stdout io.Writer, started func() error) error {
@@ -41,15 +54,11 @@ func awaitStart(cmd *exec.Cmd, out *os.File, limit time.Duration, stdout io.Writ
 	if err != nil {
 		return err
 	}
-	report, pipe, err := os.Pipe()
+	report, err := startWithPipe(cmd)
 	if err != nil {
 		return err
 	}
 	defer report.Close()
-	cmd.ExtraFiles, cmd.Env = []*os.File{pipe}, append(cmd.Env, startPipeVariable+"=1")
-	if err := errors.Join(cmd.Start(), pipe.Close()); err != nil {
-		return err
-	}
 	if err = errors.Join(started(), report.SetReadDeadline(time.Now().Add(limit))); err == nil {
 		_, err = report.Read(make([]byte, 1))
 	}

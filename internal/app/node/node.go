@@ -148,10 +148,6 @@ func (n *Node) start(v *config.Values, access console.Config) error {
 	return nil
 }
 
-// LogStarted logs Kafka's line for a started broker. Call it once signals are handled: a script may
-// stop the broker as soon as it sees the line.
-func (n *Node) LogStarted() { n.logState("started") }
-
 // logState logs a lifecycle event in Kafka's words, which scripts and readiness checks wait for.
 func (n *Node) logState(state string) {
 	n.log.Infof("[KafkaServer id=%d] %s (kafka.server.KafkaServer)", n.broker.ID(), state)

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"errors"
+	"time"
 
 	"barnabas/zkstate"
 )
@@ -12,6 +14,31 @@ func (n *Node) Ready(inSync bool) error {
 		return errors.New("the broker has no ZooKeeper session")
 	}
 	return n.broker.Ready(inSync)
+}
+
+// readyWait outlasts the default session of a controller that has died.
+const readyWait = 30 * time.Second
+
+// AwaitStarted waits until the broker is ready, logs Kafka's line for a started broker and returns
+// true, unless ctx ends first. Call it once signals are handled: a script may stop the broker as soon
+// as it sees the line. Without a controller the line still comes, after a warning: the next step of
+// a script may be what the controller needs.
+func (n *Node) AwaitStarted(ctx context.Context) bool {
+	began := time.Now()
+	for err := n.Ready(false); err != nil; err = n.Ready(false) {
+		waited := time.Since(began)
+		if waited > readyWait {
+			n.log.Warnf("Clients cannot use this broker %v after it registered: %v. Check that the controller can reach its advertised.listeners", readyWait, err)
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(min(time.Millisecond+waited/10, 100*time.Millisecond)):
+		}
+	}
+	n.logState("started")
+	return true
 }
 
 // ZooKeeper returns the broker's session.
