@@ -20,7 +20,7 @@ import (
 //   - flushes its log before it requests an ISR of only itself. Everything that the larger ISR
 //     committed is then on its disk before the controller can rely on it alone
 //   - from that request on, and while it is the only ISR member, advances the high watermark only
-//     over flushed records. A few goroutines flush, one at a time per partition, and each flush
+//     over flushed records. Other goroutines flush, one at a time per partition, and each flush
 //     covers all earlier appends. acks=all responses and consumers wait for the flush; acks=1 does
 //     not
 //
@@ -170,56 +170,48 @@ func replicasWithoutAdding(o *LeaderAndISRPartition) int {
 	return n
 }
 
-// flushersPerDir bounds how many logs of one directory are flushed at the same time.
-const flushersPerDir = 4
+// flushersPerDir bounds the goroutines that flush the logs of one directory. A request waits for the
+// syncs of all its partitions, which a file system can commit together. The directory's permits
+// (num.io.threads) bound the threads.
+const flushersPerDir = 64
 
-// flusher is a queue of partitions and the goroutines that flush them.
+// flusher is a queue of partitions. Its goroutines exist only while there is something to flush.
 type flusher struct {
-	mu     sync.Mutex
-	wake   *sync.Cond
-	queue  []*Partition
-	closed bool
-	wg     sync.WaitGroup
+	mu    sync.Mutex
+	queue []*Partition
+	// limit is 0 before start and after stop, and in a Driven, whose caller takes from the queue.
+	limit, running int
+	wg             sync.WaitGroup
 }
 
-func (f *flusher) init() { f.wake = sync.NewCond(&f.mu) }
-
-func (f *flusher) start() {
-	for range flushersPerDir {
-		f.wg.Add(1)
-		go f.run()
-	}
-}
+func (f *flusher) start() { f.limit = flushersPerDir }
 
 func (f *flusher) add(p *Partition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.queue = append(f.queue, p)
-	f.wake.Signal()
+	if f.running < f.limit {
+		f.running++
+		f.wg.Go(f.run)
+	}
 }
 
 func (f *flusher) run() {
-	defer f.wg.Done()
-	for {
-		f.mu.Lock()
-		for len(f.queue) == 0 && !f.closed {
-			f.wake.Wait()
-		}
-		if f.closed {
-			f.mu.Unlock()
-			return
-		}
+	f.mu.Lock()
+	for len(f.queue) > 0 && f.limit > 0 {
 		p := f.queue[0]
 		f.queue = f.queue[1:]
 		f.mu.Unlock()
 		p.flushNow()
+		f.mu.Lock()
 	}
+	f.running--
+	f.mu.Unlock()
 }
 
 func (f *flusher) stop() {
 	f.mu.Lock()
-	f.closed = true
-	f.wake.Broadcast()
+	f.limit = 0
 	f.mu.Unlock()
 	f.wg.Wait()
 }

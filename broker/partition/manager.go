@@ -154,7 +154,6 @@ func newManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fe
 	m.waiting.produces = purgatory.New(cfg.MaxWaiting)
 	m.waiting.fetches = purgatory.New(cfg.MaxWaiting)
 	m.waiting.deletes = purgatory.New(cfg.MaxWaiting)
-	m.flusher.init()
 	m.doubtState.doubts = doubtsAtStart(nil, nil, Recorded{})
 	return m
 }

@@ -30,7 +30,6 @@ func (m *Manager) startFlushers() {
 		d := &dirResources{flusher: &m.flusher, appends: appendBudget{limit: m.cfg.AppendBytes / int64(len(dirs)), timeout: appendStall}}
 		if i > 0 {
 			d.flusher = &flusher{}
-			d.flusher.init()
 			d.flusher.start()
 		}
 		m.perDir[info.Path] = d
