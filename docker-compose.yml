@@ -5,7 +5,7 @@ x-broker: &broker
   image: barnabas
   depends_on: {zookeeper: {condition: service_healthy}}
   restart: unless-stopped
-  stop_grace_period: 1m # for the controlled shutdown
+  stop_grace_period: 1m # moving many leaderships can take longer than the default 10 s
 x-configs: &configs
   KAFKA_ZOOKEEPER_CONNECT: zookeeper:2181
   KAFKA_LISTENERS: OUTSIDE://:9092,INSIDE://:29092

@@ -50,8 +50,9 @@ import (
 )
 
 const (
-	drainTimeout  = 5 * time.Second // how long Stop waits for responses in flight
-	noBrokerEpoch = registrations.NoEpoch
+	drainTimeout   = 5 * time.Second // how long Stop waits for responses in flight
+	stalledTimeout = time.Second     // the same after a controlled shutdown that made no progress
+	noBrokerEpoch  = registrations.NoEpoch
 )
 
 // Broker is one running broker.
@@ -103,7 +104,7 @@ type Broker struct {
 	dirMonitor     *logdirs.Monitor
 	space          *diskspace.Guard
 	dirGenerations *logdirs.Generations
-	logEnds        *logends.Table // nil without shared memory
+	logEnds        *logends.Table
 	closeLogEnds   func(keep bool)
 	sessionFiles   *identity.SessionFiles
 	scrubber       *scrub.Scrubber
@@ -140,6 +141,9 @@ type Broker struct {
 	// lastInSyncBrokerEpoch is the last broker epoch in which Ready found this broker in all its
 	// ISRs.
 	lastInSyncBrokerEpoch atomic.Int64
+
+	stopObserver            shutdown.Observer
+	stoppedWithoutZooKeeper bool
 
 	ctx            context.Context // cancelled by Stop
 	stopBackground context.CancelFunc
@@ -327,8 +331,8 @@ func (b *Broker) rolesChanged(roles []partition.Role) {
 	}
 }
 
-// Stop moves this broker's leaderships to other brokers, closes the connections, and closes the
-// logs cleanly.
+// Stop flushes the logs while it moves this broker's leaderships to other brokers. It then closes the
+// connections, and closes the logs cleanly.
 func (b *Broker) Stop(ctx context.Context) error {
 	b.state.Store(stateControlledShutdown)
 	behind := b.zkGuard.Err()
@@ -338,19 +342,17 @@ func (b *Broker) Stop(ctx context.Context) error {
 	if logdirs.CheckAnyUsable(b.logs.Dirs()) != nil {
 		b.detector.WithdrawReport(ctx) // no broker is fenced in favour of one without logs
 	}
-	if b.values.Bool("controlled.shutdown.enable") && b.registered() {
-		b.announceStop(ctx)
-		b.replicas.BeginShutdown()
-		shutdown.Controlled{
-			BrokerID:    b.brokerID,
-			BrokerEpoch: b.BrokerEpoch,
-			Peers:       b.peers,
-			DirsFailed:  b.AllLogDirsOffline(),
-			Attempts:    b.values.Int("controlled.shutdown.max.retries"),
-			Backoff:     b.values.Millis("controlled.shutdown.retry.backoff.ms"),
-			Timeout:     b.values.Millis("controller.socket.timeout.ms"),
-			Log:         b.log,
-		}.Run(ctx)
+	b.background.Go(func() { shutdown.FlushLogs(b.ctx, b.logs) })
+	stalled, drainFor := b.handOverLeaderships(ctx), drainTimeout
+	if stalled != nil {
+		drainFor = stalledTimeout
+	}
+	if errors.Is(stalled, shutdown.ErrNoZooKeeper) {
+		// All further waits are for ZooKeeper, or for followers that cannot be removed without it.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, stalledTimeout)
+		defer cancel()
+		b.stoppedWithoutZooKeeper = true
 	}
 	b.detector.WithdrawReport(ctx)
 	b.mirrors.Close()
@@ -358,10 +360,12 @@ func (b *Broker) Stop(ctx context.Context) error {
 	// a rebalance would otherwise keep their connections open.
 	b.groups.Close()
 	b.transactions.Close()
-	drain, cancel := context.WithTimeout(ctx, drainTimeout)
+	drain, cancel := context.WithTimeout(ctx, drainFor)
 	defer cancel()
 	b.gate.Close()
-	err := b.listeners.Server.Close(drain)
+	if b.listeners.Server.Close(drain) != nil {
+		b.log.Warn("Closed connections whose requests were still in progress")
+	}
 	b.stopBackground()
 	if b.dispatcher != nil {
 		b.dispatcher.Close()
@@ -383,5 +387,27 @@ func (b *Broker) Stop(ctx context.Context) error {
 		b.dirGenerations.BeginAtShutdown(ctx, b.replicas)
 		b.background.Wait()
 	}
-	return errors.Join(behind, err, b.closeLogs())
+	return errors.Join(behind, b.closeLogs())
+}
+
+// handOverLeaderships runs the controlled shutdown, and returns why it was given up early, if it was.
+func (b *Broker) handOverLeaderships(ctx context.Context) error {
+	if !b.values.Bool("controlled.shutdown.enable") || !b.registered() {
+		return nil
+	}
+	b.announceStop(ctx)
+	b.replicas.BeginShutdown()
+	b.background.Go(func() { b.stopObserver.ProbeZooKeeper(b.ctx, b.zk) })
+	return shutdown.Controlled{
+		BrokerID:    b.brokerID,
+		BrokerEpoch: b.BrokerEpoch,
+		Controller:  b.peers,
+		Observe:     func() shutdown.Observation { return b.stopObserver.Observe(b.cluster.Load(), b.brokerID) },
+		DirsFailed:  b.AllLogDirsOffline(),
+		Attempts:    b.values.Int("controlled.shutdown.max.retries"),
+		Backoff:     b.values.Millis("controlled.shutdown.retry.backoff.ms"),
+		Timeout:     b.values.Millis("controller.socket.timeout.ms"),
+		FetchWait:   b.values.Millis("replica.fetch.wait.max.ms"),
+		Log:         b.log,
+	}.Run(ctx)
 }

@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/internal/budget"
 	"barnabas/broker/internal/identity"
 	"barnabas/broker/internal/logdirs"
+	"barnabas/broker/internal/wait"
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
 	"barnabas/config"
@@ -65,6 +66,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	}
 	recorded.OlderZooKeeper = b.zkGuard.Start.Restored
 	b.openLogEnds()
+	defer b.logEnds.SaveCopy() // removes the copy if a directory fails in recovery
 	recorded.LogEnds = b.logEnds.Previous()
 	b.logs, err = commitlog.Open(commitlog.ManagerConfig{
 		Dirs:                          logdirs.Absolute(v.LogDirs()),
@@ -110,13 +112,27 @@ func (b *Broker) openLogs(ctx context.Context) error {
 	return nil
 }
 
-// openLogEnds opens the table of log end offsets. A broker works without one.
+// openLogEnds opens the table of log end offsets, and its copy. A broker works without either.
 func (b *Broker) openLogEnds() {
-	var err error
-	b.logEnds, b.closeLogEnds, err = logends.Open(fmt.Sprintf("%s %d %q", b.clusterID, b.brokerID, logdirs.Absolute(b.values.LogDirs())))
-	if err != nil {
-		b.closeLogEnds = func(bool) {}
-		b.log.WithError(err).Info("Cannot keep the log end offsets in shared memory; the next start will take a killed process for a power loss")
+	dirs := logdirs.Absolute(b.values.LogDirs())
+	identity := fmt.Sprintf("%s %d %q", b.clusterID, b.brokerID, dirs)
+	var noMemory error
+	if b.logEnds, b.closeLogEnds, noMemory = logends.Open(identity); noMemory != nil {
+		b.logEnds, b.closeLogEnds = logends.New(&logends.Heap{}), func(bool) {}
+	}
+	switch file, err := logends.OpenCopy(identity, dirs); {
+	case err == nil:
+		b.logEnds.UseCopy(file)
+	case noMemory != nil:
+		b.log.WithError(noMemory).Info("Cannot keep the log end offsets in shared memory; the next start will take a killed process for a power loss")
+	default:
+		b.log.WithError(err).Debug("Cannot keep the log end offsets in the log directory; a start with a new /dev/shm will take a killed process for a power loss")
+	}
+}
+
+func (b *Broker) copyLogEnds() {
+	for wait.Next(b.ctx, logends.CopyInterval) {
+		b.logEnds.SaveCopy()
 	}
 }
 
@@ -124,6 +140,7 @@ func (b *Broker) openLogEnds() {
 // of a failed one lag, so only the table shows the next process that a log has become shorter.
 func (b *Broker) closeLogs() error {
 	err := b.logs.Close()
+	b.logEnds.RemoveCopy()
 	b.closeLogEnds(err != nil || b.logs.OfflineDir() != "")
 	return err
 }

@@ -111,8 +111,14 @@ func (b *Broker) announceStop(ctx context.Context) {
 func (b *Broker) SessionExpired() { b.epoch.Store(noBrokerEpoch) }
 
 // SessionClosed removes the files that record the ZooKeeper session. Call it after Stop, once the
-// session is closed: the next process then has no previous session to close.
-func (b *Broker) SessionClosed() { b.sessionFiles.Remove(b.logs.Dirs()) }
+// session is closed: the next process then has no previous session to close. They stay if ZooKeeper
+// was unreachable, since a restarted ZooKeeper gives the session another timeout.
+func (b *Broker) SessionClosed() {
+	last := b.zk.LastEvent()
+	if !b.stoppedWithoutZooKeeper && last != zkstate.Disconnected && last != zkstate.SessionLapsed {
+		b.sessionFiles.Remove(b.logs.Dirs())
+	}
+}
 
 // BrokerEpoch implements api.BrokerEpoch: the czxid of the registration.
 func (b *Broker) BrokerEpoch() int64 { return b.epoch.Load() }

@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/internal/measure"
 	"barnabas/broker/internal/ordering"
 	"barnabas/broker/internal/process"
+	"barnabas/broker/internal/shutdown"
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/internal/undeleting"
 	"barnabas/config"
@@ -47,6 +48,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.dirMonitor.Start()
 	b.watchDiskSpace()
 	b.background.Go(b.runRepairs)
+	b.background.Go(b.copyLogEnds)
 	b.background.Go(func() { b.process.Run(b.ctx, b.dispatcher.TidyClients) })
 	b.background.Go(func() { measure.SampleEndOffsets(b.ctx, b.replicas) })
 	b.scrubber.Start()
@@ -122,7 +124,8 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		FeaturesEpoch:          b.features.Epoch,
 		Log:                    logging.Part(b.log, "api"),
 	}, api.Dependencies{
-		Replicas: b.replicas, Metadata: b.cluster, Admin: b.newAdmin(), Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
+		Replicas: shutdown.ObservedReplicas{Manager: b.replicas, Observer: &b.stopObserver},
+		Metadata: b.cluster, Admin: b.newAdmin(), Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
 		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyoffsets.Store{ZK: b.zk},
 		GroupHistories: b.groups, Backlogs: b.replicas,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,

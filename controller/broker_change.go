@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/extension/logreport"
 	"barnabas/zkstate"
 )
 
@@ -307,7 +308,10 @@ func (c *Core) handleLeaderAndISRResponse(id int32, req *kmsg.LeaderAndISRReques
 	if err := c.handleReplicasBackOnline(id, req, back); err != nil {
 		return err
 	}
-	return c.resumeElections(due, confirmed)
+	if err := c.resumeElections(due, confirmed); err != nil {
+		return err
+	}
+	return c.compareReturned(id, logreport.Returned(resp))
 }
 
 // handleReplicasBackOnline handles the replicas that the response to req reported as online again.

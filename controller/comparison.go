@@ -88,6 +88,7 @@ type electionResult struct {
 	// mayStopWaiting is set if enough replicas are online to do without the missing ones in the end.
 	mayStopWaiting bool
 	loss           extension.LossCause // set if the leader may lack committed records
+	agreed         bool                // with loss: nothing in the known logs shows one
 }
 
 // electOffline finds a leader for a partition that has none: the first trusted ISR member, else the
@@ -156,7 +157,9 @@ func (c candidate) electWithoutTrustedMember() electionResult {
 	counted := filterIDs(c.replicas, func(id int32) bool { return c.inISR(id) || !slices.Contains(c.adding, id) })
 	missing := without(c.replicas, known)
 	members := filterIDs(known, c.inISR)
-	sound := slices.ContainsFunc(members, func(id int32) bool { return c.logs[id].Doubt < logreport.Suspect && !c.lacksCommittedRecords(id) })
+	sound := slices.ContainsFunc(members, func(id int32) bool {
+		return c.logs[id].Doubt.Level() < logreport.Suspect && !c.lacksCommittedRecords(id)
+	})
 	// Without a majority, it takes a member with no sign of a loss, and a second one unless it is the
 	// last. Only overlapping failures can have taken records from those.
 	enough := len(members) > 0 && 2*len(without(counted, known)) < len(counted) || sound && len(members) >= min(2, len(c.current.isr))
@@ -174,7 +177,20 @@ func (c candidate) electWithoutTrustedMember() electionResult {
 	}
 	v := c.electMostComplete(among)
 	v.missing, v.loss = missing, cause
+	v.agreed = c.hasKnownLog(v.leader) && !slices.ContainsFunc(known, func(id int32) bool { return !c.agrees(id, v.leader) })
 	return v
+}
+
+// agrees reports whether a replica's log gives no reason to think that the leader lacks records.
+func (c candidate) agrees(id, leader int32) bool {
+	l, won := c.logs[id], c.logs[leader]
+	if l.Doubt.ShowsLoss() || l.Committed > won.End || l.End > won.End {
+		return false
+	}
+	// A replica that had left the ISR is expected to be behind. That says nothing for a leader that is
+	// an older copy, which may have had further records of its own.
+	expectedBehind := !c.inISR(id) && won.Doubt.Level() < logreport.Suspect
+	return (l.End == won.End || expectedBehind) && !won.lacksRecordsOf(l, l.End)
 }
 
 // mostComplete picks the log with the highest last leader epoch, and of those the longest. Ties go

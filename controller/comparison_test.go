@@ -131,3 +131,29 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyLogsWithoutASignOfALossAgree(t *testing.T) {
+	crashed, older := logOf(logreport.Unverified, 2, 1, 5), logOf(logreport.Outdated, 5, 1, 5)
+	shortened, emptied := logOf(logreport.Shortened, 2, 1, 5), logOf(logreport.Suspect, 0, 0, 0)
+	behind, both, last := logOf(logreport.None, 3, 1, 3), []int32{1, 2}, []int32{1}
+	for name, c := range map[string]struct {
+		isr      []int32
+		one, two replicaLog
+		want     bool
+	}{
+		"equal after a power cut":           {both, crashed, crashed, true},
+		"equal older copies":                {both, older, older, true},
+		"a replica that had left is behind": {last, crashed, behind, true},
+		"behind an older copy":              {last, older, behind, false},
+		"a member is behind":                {both, crashed, logOf(logreport.Unverified, 2, 1, 4), false},
+		"a replica that had left is ahead":  {last, crashed, logOf(logreport.None, 2, 1, 6), false},
+		"another epoch":                     {both, crashed, logOf(logreport.Unverified, 2, 1, 2).withEpoch(2, 5), false},
+		"equally shortened":                 {both, shortened, shortened, false},
+		"equally emptied":                   {both, emptied, emptied, false},
+		"more was committed":                {last, crashed, replicaLog{Log: logreport.Log{End: 5, Committed: 6}}, false},
+	} {
+		v := electOffline(candidate{current: leadership{leader: noLeader, isr: c.isr}, replicas: both, online: both, unconfirmed: c.isr,
+			logs: map[int32]replicaLog{1: c.one, 2: c.two}})
+		assert.Equal(t, []any{extension.LossCompared, c.want}, []any{v.loss, v.agreed}, name)
+	}
+}

@@ -439,6 +439,8 @@ func (c *Core) timerFired(id TimerID) error {
 		return c.handleLogReportTimeout()
 	case id == timerElectionWait:
 		return c.endWaits()
+	case id == timerLosses:
+		return c.expireLosses()
 	case id == timerExpiry:
 		return c.expireDeletedTopics()
 	case id == timerUndeletion:

@@ -185,6 +185,8 @@ const (
 	timerExpiry
 	// timerUndeletion advances the running undeletes and purges.
 	timerUndeletion
+	// timerLosses removes the losses that have expired.
+	timerLosses
 )
 
 // Endpoint is the address of one registration of a broker, which the broker epoch identifies.

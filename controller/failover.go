@@ -99,6 +99,7 @@ func (c *Core) readInitialZnodes() (initialZnodes, error) {
 		return initialZnodes{}, err
 	}
 	c.cluster.topicsWithLosses = sortedStrings(results[len(results)-1].Children)
+	c.setLossTimer()
 	found := initialZnodes{features: results[0]}
 	if found.mirrored, err = childrenOf(results[len(results)-2]); err != nil {
 		return initialZnodes{}, err

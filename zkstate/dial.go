@@ -36,6 +36,7 @@ type dialer struct {
 	onAuthFailure  func()                          // called when a server rejects the login
 	lastConnect    atomic.Pointer[connectResponse] // the latest ConnectResponse, or nil
 	lastErr        atomic.Pointer[error]           // the latest connection failure; nil: none
+	current        atomic.Pointer[serverConn]      // the latest connection, or nil
 	lease          lease
 	lastZxid       atomic.Int64 // the last zxid that the session has seen; see setWatchesTracker
 	servers        []string
@@ -83,7 +84,15 @@ func (d *dialer) dial(_, address string, _ time.Duration) (net.Conn, error) {
 	h.requests.lease = &d.lease
 	h.watches.lastZxid = &d.lastZxid
 	h.ctx, h.cancel = context.WithCancel(d.ctx)
+	d.current.Store(h)
 	return h, nil
+}
+
+// drop closes the latest connection.
+func (d *dialer) drop() {
+	if h := d.current.Load(); h != nil {
+		_ = h.Close() // it may be closed already
+	}
 }
 
 // connect opens a TCP or TLS connection, as configured. It sends no ZooKeeper request.

@@ -67,11 +67,16 @@ func (g *generation) serve() {
 	close(g.connReady)
 	<-g.ended
 	g.dialer.stop()
+	defer time.AfterFunc(closeTimeout, g.dialer.drop).Stop()
 	conn.Close()
 	for range events { // closed when the connection's goroutines are done
 	}
 	g.dialer.watching.Wait()
 }
+
+// closeTimeout is how long a server may take to confirm the end of a session. go-zookeeper would wait
+// for a silent one for two thirds of the session timeout.
+const closeTimeout = 2 * time.Second
 
 // Sizes of go-zookeeper's buffers. A request may be as large as the servers accept, plus its length
 // and headers. A response, such as a long list of children, may be larger.

@@ -17,11 +17,14 @@ func lossFindings(s *cluster.Snapshot) []Finding {
 	}
 	known := Finding{Rule: "data_loss"}
 	possible := Finding{Rule: "possible_data_loss"}
+	agreed := Finding{Rule: "replicas_compared"}
 	for _, t := range s.Losses.Topics {
 		for _, l := range t.Losses {
 			f, name := &possible, plan.Partition{Topic: t.Topic, ID: l.Partition}.String()
 			if l.Known() {
 				f = &known
+			} else if l.Agreed() {
+				f = &agreed
 			}
 			f.Subjects, f.Partitions = append(f.Subjects, fmt.Sprintf("%s (%v)", name, l)), append(f.Partitions, name)
 		}
@@ -32,7 +35,8 @@ func lossFindings(s *cluster.Snapshot) []Finding {
 	if s.Losses.More > 0 {
 		possible.Subjects = append(possible.Subjects, countWithNoun(s.Losses.More, "topic")+" not listed")
 	}
-	return slices.Concat(summarizeLosses(known, "committed records were lost"), summarizeLosses(possible, "committed records may have been lost"))
+	return slices.Concat(summarizeLosses(known, "committed records were lost"), summarizeLosses(possible, "committed records may have been lost"),
+		summarizeLosses(agreed, "all replicas were compared after a restart, with no sign of a loss,"))
 }
 
 func summarizeLosses(f Finding, what string) []Finding {
@@ -50,7 +54,7 @@ func (d doctor) lossRemedy(f *Finding) {
 	f.Inspect = []string{d.command("log clear-loss", "--all", "--dry-run")}
 	for _, t := range d.s.Losses.Topics {
 		known := f.Rule == "data_loss"
-		if !known && t.More > 0 || slices.ContainsFunc(t.Losses, func(l extension.Loss) bool { return l.Known() == known }) {
+		if !known && t.More > 0 || slices.ContainsFunc(t.Losses, func(l extension.Loss) bool { return l.Known() == known && !l.Agreed() }) {
 			f.Commands = append(f.Commands, d.command("log clear-loss", "--topic", t.Topic))
 		}
 	}

@@ -26,3 +26,13 @@ func TestKnownAndPossibleLossesAreCritical(t *testing.T) {
 	assert.Equal(t, StatusUnhealthy, StatusOf(found[1:]))
 	assert.Equal(t, []string{"barnabas log clear-loss --bootstrap-server h:1 --topic b"}, doctor{s, Connection{Bootstrap: "h:1"}}.remedy(found[1])[0].Commands)
 }
+
+func TestReplicasThatAgreedAreOnlyAWarning(t *testing.T) {
+	s := &cluster.Snapshot{Losses: &extension.Losses{Topics: []extension.TopicLosses{
+		{Topic: "a", Losses: []extension.Loss{{Cause: extension.LossCompared, Leader: 2, End: 5, Committed: 5, Expires: 1}}},
+	}}}
+	found := finding.Join(lossFindings(s))
+	require.Len(t, found, 1)
+	assert.Equal(t, []any{"replicas_compared", Warning}, []any{found[0].Rule, found[0].Severity})
+	assert.Equal(t, StatusHealthy, StatusOf(found))
+}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
@@ -22,7 +23,7 @@ const replicaStateFile = "barnabas-replica-state"
 
 // ReplicaState records which replicas may have lost records. All log directories of a broker have
 // the same copy. Each replica has a level of doubt: 0 (none), 1 (crashed), 2 (unverified) or 3
-// (suspect). See FORMAT.md.
+// (suspect), plus 4 for a variant of the last two. See FORMAT.md.
 type ReplicaState struct {
 	Generation int64
 	Absent     int8                    // the doubt for replicas that have no log on this broker
@@ -40,6 +41,12 @@ type ReplicaState struct {
 var (
 	everyReplica = TopicPartition{Topic: "*"}
 	lostWrites   = TopicPartition{Topic: "!"}
+)
+
+// Releases before 1.2.0 accept no doubt above 3, so a variant gets a second entry that they ignore.
+const (
+	doubtVariant  = 4
+	variantPrefix = "?"
 )
 
 // checksumEntry begins the last entry of the replica state file. A damaged name would end a doubt.
@@ -151,13 +158,17 @@ func (s ReplicaState) encode() []byte {
 	if s.LostWrites {
 		flushed = append([]TopicPartition{lostWrites}, flushed...)
 	}
-	out := fmt.Appendf(nil, "%d\n%d\n%d %d\n", fileformat.CheckpointVersion, len(s.Doubts)+len(flushed)+2, s.Generation, s.Absent)
+	entries := fmt.Appendf(nil, "%d %d\n", s.Generation, s.Absent)
 	for _, tp := range flushed {
-		out = fmt.Appendf(out, "%s %d 0\n", tp.Topic, tp.Partition)
+		entries = fmt.Appendf(entries, "%s %d 0\n", tp.Topic, tp.Partition)
 	}
 	for _, tp := range slices.SortedFunc(maps.Keys(s.Doubts), TopicPartition.Compare) {
-		out = fmt.Appendf(out, "%s %d %d\n", tp.Topic, tp.Partition, s.Doubts[tp])
+		entries = fmt.Appendf(entries, "%s %d %d\n", tp.Topic, tp.Partition, s.Doubts[tp]&^doubtVariant)
+		if s.Doubts[tp]&doubtVariant != 0 {
+			entries = fmt.Appendf(entries, "%s%s %d 0\n", variantPrefix, tp.Topic, tp.Partition)
+		}
 	}
+	out := fmt.Appendf(nil, "%d\n%d\n%s", fileformat.CheckpointVersion, bytes.Count(entries, []byte("\n"))+1, entries)
 	return append(out, checksumLine(out)...)
 }
 
@@ -183,6 +194,10 @@ func parseReplicaState(data []byte) (ReplicaState, error) {
 			}
 		case doubt > 0:
 			s.Doubts[tp] = int8(doubt)
+		case strings.HasPrefix(tp.Topic, variantPrefix):
+			if tp.Topic = tp.Topic[len(variantPrefix):]; s.Doubts[tp] > 1 {
+				s.Doubts[tp] |= doubtVariant
+			}
 		case tp == everyReplica:
 			s.AllFlushed = true
 		case tp == lostWrites:

@@ -119,7 +119,7 @@ type Config struct {
 	// gets an equal share. Zero means no bound.
 	AppendBytes int64
 
-	FS  vfs.FS // for the sizes of volumes in LogDirs
+	FS  vfs.FS // the file system of the logs
 	Log *logrus.Entry
 	Now func() time.Time
 }
@@ -402,7 +402,7 @@ type LeaderAndISRPartition struct {
 	flushRecorded          bool            // see core.flushRecorded
 	topicHasLosses         bool            // from the request's TopicsWithLosses
 	fromZooKeeper          bool            // see Manager.TakeRoles
-	acceptedLoss           *logreport.Log  // the log of a new leader that ends below its checkpoints
+	logBefore              *logreport.Log  // the log of a new leader that ends below its checkpoints, or of a returning replica
 }
 
 // PartitionError is the outcome for one partition of a controller request; Err nil is success.

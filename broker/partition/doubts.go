@@ -87,11 +87,16 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 			d.raise(l.tp, logreport.Unverified)
 		}
 		end, known := recorded.LogEnds.End(generations[l.dir], l.tp.Topic, l.tp.Partition)
-		whole := known && l.end >= end
+		whole := known && l.end >= end && (recorded.LogEnds.Exact() || l.recovery.Truncated == 0)
 		shortened := recorded.LogEnds.Shortened(generations[l.dir], l.tp.Topic, l.tp.Partition, l.end)
 		anyKnown = anyKnown || known
 		d.lostWrites = d.lostWrites || ofDir[l.dir] == logreport.Crashed && !whole
-		if ofDir[l.dir] != logreport.Crashed || !whole && (shortened || !d.allFlushed && !d.flushed[l.tp]) {
+		switch {
+		case ofDir[l.dir] == logreport.Suspect && !shortened:
+			d.raise(l.tp, logreport.Outdated)
+		case ofDir[l.dir] == logreport.Crashed && shortened:
+			d.raise(l.tp, logreport.Shortened)
+		case ofDir[l.dir] != logreport.Crashed || !whole && !d.allFlushed && !d.flushed[l.tp]:
 			d.raise(l.tp, ofDir[l.dir])
 		}
 		// A damaged batch above the recovery point looks like a torn write, but it may have been
@@ -177,7 +182,7 @@ func (d *lossDoubts) forgetRevoked(saved commitlog.ReplicaState) {
 }
 
 func (d *lossDoubts) raise(tp commitlog.TopicPartition, to logreport.Doubt) {
-	if to > d.byPartition[tp] {
+	if to = to.And(d.byPartition[tp]); to != d.byPartition[tp] {
 		d.byPartition[tp], d.unsaved = to, true
 	}
 }
@@ -200,7 +205,7 @@ func (d *lossDoubts) applyState(self int32, o *LeaderAndISRPartition, hasLog boo
 	case doubt == logreport.None:
 	case o.IsNew && o.LeaderEpoch == 0, o.Compared, !slices.Contains(o.ISR, self), isOnlyCopy(self, o):
 		d.drop(tp)
-	case doubt == logreport.Suspect:
+	case doubt.Level() == logreport.Suspect:
 	case !o.controllerComparesLogs:
 		d.drop(tp) // this controller does not compare logs, so nothing can verify the replica
 	default:

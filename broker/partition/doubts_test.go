@@ -69,14 +69,15 @@ func TestWhichReplicasMayLackRecordsAtStartup(t *testing.T) {
 		isr    []int32
 		want   logreport.Doubt
 	}{
-		"a clean stop":                         {nil, everyReplica, logreport.None},
-		"a crash of an unrecorded last member": {[]string{cleanMarker}, []int32{1}, logreport.Unverified},
-		"a crash among other members":          {[]string{cleanMarker}, everyReplica, logreport.Unverified},
-		"an emptied directory":                 {[]string{"."}, []int32{1}, logreport.Suspect},
-		"a missing partition":                  {[]string{"a-0"}, []int32{1}, logreport.Suspect},
-		"a missing segment":                    {[]string{"a-0/00000000000000000000.log"}, []int32{1}, logreport.Suspect},
-		"an older generation":                  {[]string{"barnabas-replica-state"}, []int32{1}, logreport.Suspect},
-		"outside the ISR":                      {[]string{"."}, []int32{2}, logreport.None},
+		"a clean stop":                          {nil, everyReplica, logreport.None},
+		"a crash of an unrecorded last member":  {[]string{cleanMarker}, []int32{1}, logreport.Unverified},
+		"a crash among other members":           {[]string{cleanMarker}, everyReplica, logreport.Unverified},
+		"an emptied directory":                  {[]string{"."}, []int32{1}, logreport.Suspect},
+		"a missing partition":                   {[]string{"a-0"}, []int32{1}, logreport.Suspect},
+		"a missing segment":                     {[]string{"a-0/00000000000000000000.log"}, []int32{1}, logreport.Suspect},
+		"an older generation":                   {[]string{"barnabas-replica-state"}, []int32{1}, logreport.Outdated},
+		"an older generation without a segment": {[]string{"barnabas-replica-state", "a-0/00000000000000000000.log"}, []int32{1}, logreport.Suspect},
+		"outside the ISR":                       {[]string{"."}, []int32{2}, logreport.None},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newDoubtsWorld(t)
@@ -121,7 +122,7 @@ func TestAPossiblyIncompleteReplicaLeadsOnlyAfterTheControllerComparesLogs(t *te
 	w.restart("barnabas-replica-state")
 	w.restart() // restart again before any LeaderAndIsr request arrives
 	report := w.applyWithLogComparison(w.partitionState(1, everyReplica, []int32{1}))
-	require.Equal(t, &logreport.Log{Doubt: logreport.Suspect, End: 3, HighWatermark: 3, Committed: 3, Epochs: []logreport.Epoch{{Epoch: 1}}}, report)
+	require.Equal(t, &logreport.Log{Doubt: logreport.Outdated, End: 3, HighWatermark: 3, Committed: 3, Epochs: []logreport.Epoch{{Epoch: 1}}}, report)
 	require.ErrorIs(t, w.produceAndWait(1, batch(1, 10)).Err, kerr.NotLeaderForPartition)
 
 	o := w.partitionState(1, everyReplica, []int32{1})
@@ -228,7 +229,7 @@ func TestAKilledBrokerIsTrustedIfItsLogEndsWhereItDid(t *testing.T) {
 
 	w = running()
 	w.m.cfg.LogEnds.Track("a", 0, 5) // it had one more record, which no checkpoint covers
-	require.Equal(t, logreport.Unverified, w.doubtAfterCrash(everyReplica))
+	require.Equal(t, logreport.Shortened, w.doubtAfterCrash(everyReplica))
 
 	w = running()
 	w.m.cfg.LogEnds.Invalidate()
@@ -240,7 +241,7 @@ func TestAKilledBrokerIsTrustedIfItsLogEndsWhereItDid(t *testing.T) {
 }
 
 func TestAFlushRecordDoesNotCoverALogThatShrankAfterItsDirectoryFailed(t *testing.T) {
-	for reached, want := range map[int64]logreport.Doubt{3: logreport.None, 4: logreport.Unverified} {
+	for reached, want := range map[int64]logreport.Doubt{3: logreport.None, 4: logreport.Shortened} {
 		w := newDoubtsWorld(t)
 		w.memory = &logends.Heap{}
 		w.restart()

@@ -19,6 +19,8 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -77,12 +79,13 @@ func (m *Manager) clearLossOutsideISR(log *commitlog.Log, o *LeaderAndISRPartiti
 
 // describeLogs adds a description of each leaderless replica's log to the response, so that a
 // Barnabas controller can elect the replica with the most complete log. It also describes a leader's
-// log that lacks committed records, which the controller records as a loss.
+// log that lacks committed records, which the controller records as a loss, and that of a returning
+// replica.
 func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 	var doubted []string
 	for i := range req.Partitions {
 		o, out := &req.Partitions[i], &each[i]
-		out.Log = o.acceptedLoss
+		out.Log = o.logBefore
 		if o.Leader != None || errors.Is(out.Err, kerr.KafkaStorageError) {
 			continue
 		}
@@ -91,7 +94,7 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 		if log := m.logs.Get(out.TP); log != nil && (out.Err == nil || errors.Is(out.Err, kerr.StaleControllerEpoch)) {
 			out.Log = describeLogUpTo(log, o.doubt, m.endToReport(log, o))
 		}
-		if o.doubt == logreport.Suspect {
+		if o.doubt.Level() == logreport.Suspect {
 			doubted = append(doubted, out.TP.String())
 		}
 	}
@@ -99,6 +102,21 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 		m.cfg.Log.Warnf("The replicas of %s may have lost committed records, and do not lead before the controller has compared logs: %s",
 			countPartitions(len(doubted)), abbreviateList(doubted))
 	}
+}
+
+// describeReturning describes the log with which a replica comes back to a topic that may have lost
+// records, before it follows. The controller thus learns whether an election without it lost any. It
+// returns nil in all other cases, and if an earlier process may have truncated the evidence.
+func (m *Manager) describeReturning(log *commitlog.Log, o *LeaderAndISRPartition, doubt logreport.Doubt) *logreport.Log {
+	if !o.topicHasLosses || log == nil || log.Err() != nil || o.Leader == None || slices.Contains(o.ISR, m.cfg.BrokerID) || m.lookup(log.TP()) != nil {
+		return nil
+	}
+	if _, err := m.cfg.FS.Stat(filepath.Join(log.Dir(), commitlog.QuarantineDir)); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	l := describeLog(log, doubt)
+	l.Returned = true
+	return l
 }
 
 func describeLog(log *commitlog.Log, doubt logreport.Doubt) *logreport.Log {

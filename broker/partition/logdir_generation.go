@@ -162,13 +162,14 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 		if o.Leader == None && len(o.ISR) > 1 && m.mayReturnWithLoss(tp) {
 			d.raise(tp, logreport.Unverified)
 		}
+		o.logBefore = m.describeReturning(log, o, d.byPartition[tp])
 		d.applyState(m.cfg.BrokerID, o, log != nil)
 		d.reviewResumption(m.cfg.BrokerID, req.ControllerEpoch, o)
 		o.doubt = d.byPartition[tp]
 		if o.doubt != logreport.None {
 			remaining[tp] = o.doubt
 		} else if o.Leader == m.cfg.BrokerID && log != nil && log.LacksCommitted() {
-			o.acceptedLoss = describeLog(log, logreport.None)
+			o.logBefore = describeLog(log, logreport.None)
 		}
 	}
 	anyOffline := m.logs.OfflineDir() != ""

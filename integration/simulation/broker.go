@@ -88,6 +88,12 @@ func newBroker(n *node) *broker {
 		n.logEnds = &logends.Heap{}
 	}
 	b.logEnds = logends.New(n.logEnds)
+	if n.s.only.containers {
+		b.logEnds.UseCopy(&n.logEndsCopy)
+		if n.logEndsCopy.Load() != nil {
+			n.s.Done.ContainersKilled++
+		}
+	}
 	s := n.s
 	var retentionCheck time.Duration
 	if s.tiers != nil {
@@ -168,6 +174,7 @@ func (b *broker) dirFailed(dir string, err error) {
 	}
 	b.failed = true
 	b.logEnds.Invalidate()
+	b.logEnds.SaveCopy()
 	b.n.s.allowTornTails(b.n)
 	b.n.s.w.tracef("node %d: directory %s failed: %v", b.n.id, dir, err)
 	if b.replicas.Manager != nil {
@@ -312,9 +319,9 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	for i, e := range each {
 		if e.Log != nil {
 			reports = append(reports, logreport.Report{Partition: logreport.Partition(e.TP), Log: *e.Log})
-			if in := b.n.s.incarnation(controller.TopicPartition(e.TP)); e.Log.Doubt == logreport.Unverified && b.n.stopped > 0 {
+			if in := b.n.s.incarnation(controller.TopicPartition(e.TP)); e.Log.Doubt.Level() == logreport.Unverified && !e.Log.Returned && b.n.stopped > 0 {
 				b.n.incompleteLogs[in] = max(b.n.incompleteLogs[in], unverified)
-			} else if e.Log.Doubt == logreport.Suspect && b.n.lostGeneration {
+			} else if e.Log.Doubt.Level() == logreport.Suspect && !e.Log.Returned && b.n.lostGeneration {
 				// The log directory's generation counter (see generations.go) was lost, so the
 				// broker cannot tell a newly created partition from one whose log it has lost.
 				b.n.incompleteLogs[in] = max(b.n.incompleteLogs[in], tornTail)
@@ -471,6 +478,7 @@ func (n *node) tick() {
 		return
 	}
 	b.raiseStamp()
+	b.logEnds.SaveCopy()
 	b.logs.Work(n.s.wallClock())
 	n.endAtUnlistedLoss()
 	if b.epoch != 0 {

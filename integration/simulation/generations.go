@@ -95,6 +95,7 @@ func (n *node) stopCleanly() bool {
 	}
 	b.endStamps()
 	err := b.logs.Close()
+	b.logEnds.RemoveCopy()
 	clean := err == nil && !b.failed
 	if b.closed = true; clean {
 		n.logEnds = nil

@@ -22,9 +22,9 @@ func TestH20_APowerCutThatOverlapsOtherFailuresLosesNothingThatAReplicaHas(t *te
 
 // newStoppedCluster has a partition on brokers 1, 2 and 3 with 10 committed records, of which only
 // broker 3 has flushed more than 4. All brokers have crashed at once, before their next checkpoint.
-func newStoppedCluster(t *testing.T, how crashKind, flush partition.FlushPolicy) *shortReplicaCluster {
+func newStoppedCluster(t *testing.T, how crashKind, flush partition.FlushPolicy, containers bool) *shortReplicaCluster {
 	c := &shortReplicaCluster{t: t}
-	c.Sim = newSim(1, &c.trace, "", nil, scenario{defaults: true, groups: &groupKinds{}, prepare: func(s *Sim) {
+	c.Sim = newSim(1, &c.trace, "", nil, scenario{defaults: true, containers: containers, groups: &groupKinds{}, prepare: func(s *Sim) {
 		s.faultsOver, s.flush, s.zk.maxLag, s.logConfig.SegmentBytes = true, flush, 5*time.Millisecond, 1<<20
 	}})
 	t.Cleanup(c.close)
@@ -54,7 +54,7 @@ func newStoppedCluster(t *testing.T, how crashKind, flush partition.FlushPolicy)
 
 func TestAReplicaThatLostNothingLeadsAtOnce(t *testing.T) {
 	for how, flush := range map[crashKind]partition.FlushPolicy{processCrash: partition.FlushThinISR, crashKind(vfs.Synced): partition.FlushAlways} {
-		c := newStoppedCluster(t, how, flush)
+		c := newStoppedCluster(t, how, flush, false)
 		c.nodes[1].start()
 		c.runFor(time.Second)
 		require.EqualValues(t, 2, c.state().Leader)
@@ -64,7 +64,7 @@ func TestAReplicaThatLostNothingLeadsAtOnce(t *testing.T) {
 }
 
 func TestAMajorityStopsWaitingAndTheLateReplicaKeepsItsRecords(t *testing.T) {
-	c := newStoppedCluster(t, crashKind(vfs.Synced), partition.FlushThinISR)
+	c := newStoppedCluster(t, crashKind(vfs.Synced), partition.FlushThinISR, false)
 	c.nodes[0].start()
 	c.runFor(c.electionWait + time.Minute)
 	require.EqualValues(t, -1, c.state().Leader, "one of three is no majority")
@@ -89,8 +89,52 @@ func TestAMajorityStopsWaitingAndTheLateReplicaKeepsItsRecords(t *testing.T) {
 	require.NoError(t, err)
 	kept := readFile(late.disk, path.Join(quarantine, dirs[0].Name(), "00000000000000000004.log"))
 	require.EqualValues(t, size*6/10, len(kept))
+	l, _ = c.findingOf(c.incarnation(shortTP), l.LeaderEpoch)
+	require.Equal(t, []any{extension.LossTimed, false, 0}, []any{l.Cause, l.Agreed(), len(l.Awaited)}, "the finding stays")
 
 	c.create(zkstate.DeleteTopicPath(shortTP.Topic), nil)
 	c.runFor(5 * time.Second)
 	require.Empty(t, c.zk.leader.nodes[losses.Root].children, "the finding goes with its topic")
+}
+
+func TestH20_KilledContainersLoseNothing(t *testing.T) {
+	requirePasses(t, 10, "H20-containers", func(d Tally) int { return d.ContainersKilled })
+}
+
+func TestAKilledContainerLeadsAtOnceUnlessItLostRecords(t *testing.T) {
+	for how, leader := range map[crashKind]int32{processCrash: 2, crashKind(vfs.Synced): -1} {
+		c := newStoppedCluster(t, how, partition.FlushThinISR, true)
+		writeFile(c.nodes[0].disk, path.Join(c.log(c.nodes[0]).Dir(), "00000000000000000000.log"), nil)
+		c.nodes[0].start()
+		c.runFor(time.Second)
+		require.EqualValues(t, -1, c.state().Leader, "broker 1 has lost its segment")
+		c.nodes[1].start()
+		c.runFor(time.Second)
+		require.Equal(t, leader, c.state().Leader)
+		require.Nil(t, c.zk.leader.nodes[losses.Root])
+	}
+}
+
+func TestAFindingExpiresOnceAllReplicasHaveAgreed(t *testing.T) {
+	c := newStoppedCluster(t, processCrash, partition.FlushThinISR, false)
+	c.electionWait = shortElectionWait
+	start := func(n *node) {
+		n.logEnds = nil // the host has rebooted after writing everything
+		n.start()
+		c.runFor(3 * time.Second)
+	}
+	start(c.nodes[0])
+	start(c.nodes[1])
+	l, _ := c.findingOf(c.incarnation(shortTP), c.state().LeaderEpoch)
+	require.Equal(t, []any{[]int32{3}, false}, []any{l.Awaited, l.Agreed()})
+	c.produce(c.nodes[0])
+	start(c.nodes[2])
+	l, _ = c.findingOf(c.incarnation(shortTP), l.LeaderEpoch)
+	require.True(t, l.Agreed())
+
+	require.Equal(t, permitted, c.deposeController(nil))
+	c.runFor(55 * time.Minute)
+	require.NotEmpty(t, c.zk.leader.nodes[losses.Root].children)
+	c.runFor(10 * time.Minute)
+	require.Empty(t, c.zk.leader.nodes[losses.Root].children)
 }

@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
 	"barnabas/controller"
+	"barnabas/internal/engine/logends"
 	"barnabas/zkstate"
 )
 
@@ -128,10 +129,10 @@ func (s *Sim) loseSomeFiles(n *node, clean bool) restriction {
 	}
 	switch {
 	case kind == 0:
-		r = s.loseReplicas(n, all, true, "its disk is replaced", func() { n.disk, n.lostGeneration, n.badBlocks = vfs.NewCrashFS(), true, nil })
+		r = s.loseReplicas(n, all, true, "its disk is replaced", func() { n.replaceDisk(vfs.NewCrashFS()) })
 	case kind == 1 && n.olderDiskCopy != nil:
 		r = s.loseReplicas(n, all, n.olderDiskCopy.generation < n.generationInZK, "an older copy of its disk is put back", func() {
-			n.disk, n.lostGeneration, n.badBlocks = imageOf(n.olderDiskCopy.disk), true, nil
+			n.replaceDisk(imageOf(n.olderDiskCopy.disk))
 		})
 	case kind > 1 && len(logs) > 0:
 		r = s.damageLog(n, pick(s.w, logs), kind, clean)
@@ -140,6 +141,20 @@ func (s *Sim) loseSomeFiles(n *node, clean bool) restriction {
 		}
 	}
 	return r
+}
+
+func (n *node) replaceDisk(disk *vfs.CrashFS) {
+	n.disk, n.lostGeneration, n.badBlocks = disk, true, nil
+	n.logEndsCopy.Remove()
+}
+
+// copyLacksCommitted reports whether the node's next process would rely on a copy of the log ends
+// that is from before a partition's last committed record.
+func (n *node) copyLacksCommitted(in incarnation) bool {
+	next := logends.New(&logends.Heap{})
+	next.UseCopy(&n.logEndsCopy)
+	end, known := next.Previous().End(n.generation, in.tp.Topic, in.tp.Partition)
+	return known && end < n.s.history(in).maxHighWatermark
 }
 
 func (s *Sim) damageLog(n *node, log *commitlog.Log, kind int, clean bool) restriction {
@@ -266,7 +281,7 @@ func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restri
 		return threeReplicas
 	case slices.ContainsFunc(others, func(id int32) bool { return s.nodes[id-1].incompleteLogs[in] != 0 }), damaged:
 		return oneLossAtATime
-	case inISR && !detectable && s.flush == partition.FlushAlways && n.logEnds == nil && !last:
+	case inISR && !detectable && (s.flush == partition.FlushAlways || n.copyLacksCommitted(in)) && n.logEnds == nil && !last:
 		return unnoticedLoss
 	case !inISR, !last && noticed:
 		return permitted

@@ -51,7 +51,9 @@ type node struct {
 	// undoneOps is how many of the last disk operations a crash comes before; see mayDieSince.
 	undoneOps int
 	// logEnds is the host's shared memory, or nil if the next process does not find the last one's.
-	logEnds     *logends.Heap
+	logEnds *logends.Heap
+	// logEndsCopy is their copy in the log directory. It is void after a power cut, and on another disk.
+	logEndsCopy logends.HeapCopy
 	powerLost   time.Duration // when the node last lost power
 	clockOffset time.Duration
 	stopped     time.Duration // when the node's process last ended
@@ -137,9 +139,10 @@ func (n *node) crash(how crashKind) {
 	n.up, n.stopped = false, n.s.w.now
 	if how != processCrash {
 		n.s.allowTornTails(n)
+		n.logEndsCopy.Remove()
 	}
-	// Every third restart is that of a container, which has new shared memory.
-	if how != processCrash || n.processID%6 == 5 || n.s.bugInjector.dropsSharedMemory() {
+	// A container has new shared memory at each start. Other brokers lose it at every third.
+	if how != processCrash || n.s.only.containers || n.processID%6 == 5 || n.s.bugInjector.dropsSharedMemory() {
 		n.logEnds = nil
 	}
 	n.processID++

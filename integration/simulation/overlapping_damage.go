@@ -138,7 +138,7 @@ func (n *node) stopWithDamage() {
 		case len(n.damagedRecords[log.TP()]) == 0:
 		case n.recoversAllOf(log):
 			s.Done.StoppedDamaged++
-		case !s.filesAreLost() && s.restrictionOnLoss(n, in, n.logEnds != nil) == permitted:
+		case !s.filesAreLost() && s.restrictionOnLoss(n, in, n.logEnds != nil && !s.only.containers) == permitted:
 			s.Done.StoppedDamaged++
 			s.recordLoss(n, []incarnation{in}, "may lose the end of "+log.TP().String())
 		case b.failed || b.closed || n.undoneOps > 0:

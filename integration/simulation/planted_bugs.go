@@ -100,7 +100,7 @@ func (p bugInjector) fakeLeaderAndISRResponse(n *node, e controller.Send) {
 func (p bugInjector) alterLogReports(reports []logreport.Report) []logreport.Report {
 	if p.name == "log ends are not compared" {
 		for i := range reports {
-			reports[i].Log = logreport.Log{Doubt: reports[i].Doubt}
+			reports[i].Log = logreport.Log{Doubt: reports[i].Doubt, Returned: reports[i].Returned}
 		}
 	}
 	return reports

@@ -29,6 +29,7 @@ type scenario struct {
 	compacted              bool // some topics are compacted; see compaction.go
 	readErrors             bool // reads fail for a while or for good; see read_errors.go
 	restores               bool // ZooKeeper falls back to an older state; see older_zookeeper.go
+	containers             bool // a kill takes the shared memory, and leaves the copy of the log ends
 	// overlaps lets damage meet other damage, reassignments, disk faults and crashes; see
 	// overlapping_damage.go. Only older saved seeds and planted bugs run without it.
 	overlaps bool
@@ -77,6 +78,8 @@ var scenarios = map[string]scenario{
 		prepare: func(s *Sim) { s.losesFiles, s.logConfig.MinInsync = true, 2 }},
 	"H20-overlap": {kinds: []faultKind{powerCut, isolate, controlledShutdown, controlledShutdown}, adminOps: []func(*Sim){createTopic},
 		groups: &groupKinds{}, fencing: true, prepare: func(s *Sim) { s.flush, s.faults.every = partition.FlushThinISR, 700*time.Millisecond }},
+	"H20-containers": {kinds: []faultKind{crash, crash, crash, powerCut, breakDisk, copyDisk, loseFiles}, adminOps: []func(*Sim){createTopic, flipLeader},
+		groups: &groupKinds{}, containers: true, closesOldSession: true, prepare: (*Sim).loseFilesOnAGoodNetwork},
 	"H47": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, damageFile, crash, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, damagesOnly: true, prepare: func(s *Sim) { s.losesFiles = true }},
 	"H47-overlap": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, crash, powerCut, breakDisk, fillDisk, cutLink},

@@ -24,6 +24,7 @@ type savedSeed struct {
 	ReadErrors bool `json:"readErrors,omitempty"`
 	Restores   bool `json:"restores,omitempty"`
 	Undeletes  bool `json:"undeletes,omitempty"`
+	Containers bool `json:"containers,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -44,6 +45,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.overlaps, only.readErrors = only.overlaps || k.Overlaps, only.readErrors || k.ReadErrors
 	only.undeletes = only.undeletes || k.Undeletes
 	only.restores = only.restores || k.Restores
+	only.containers = only.containers || k.Containers
 	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)
 }

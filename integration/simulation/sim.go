@@ -76,6 +76,8 @@ type Sim struct {
 // Tally counts the events of a run, so that tests can tell a run that found no bug from one that
 // did nothing.
 type Tally struct {
+	ContainersKilled int // starts that found only the copy of the log ends
+
 	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated               int
 	TopicsCreated, TopicsDeleted, Reassignments, ISRChanges                                       int
 	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                            int

@@ -50,12 +50,13 @@ func TestMain(m *testing.M) {
 
 // seedFromFlags returns the run of a seed. Half of the seeds of the general scenario have failure
 // detection, or all with the default configs, over two fifths have tiered topics, two fifths
-// compacted ones, and in a seventh ZooKeeper is restored.
+// compacted ones, a third run in containers, and in a seventh ZooKeeper is restored.
 func seedFromFlags(seed uint64) savedSeed {
 	general := *which == "" && *plant == ""
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && (seed%3 == 0 || seed%13 < 2), Hangs: general, Compacted: general && seed%5 < 2,
-		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6}
+		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6,
+		Containers: general && seed%17 < 6}
 }
 
 func TestSeeds(t *testing.T) {
@@ -222,6 +223,7 @@ func TestASeedReplaysExactly(t *testing.T) {
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
 	t.Losses += o.Losses
+	t.ContainersKilled += o.ContainersKilled
 	t.Undeletes += o.Undeletes
 	t.RefusedUndeletes += o.RefusedUndeletes
 	t.Renames += o.Renames

@@ -44,12 +44,25 @@ type Loss struct {
 	End         int64     `json:"end"`              // the leader's log end offset; -1 if it is not known
 	Committed   int64     `json:"committed"`        // the highest committed offset that a replica knew of, plus 1
 	Absent      []int32   `json:"absent,omitempty"` // the replicas whose logs were not compared
+
+	// Expires is set, in milliseconds since 1970, once all replicas were compared and none showed a loss.
+	Expires int64 `json:"expires,omitempty"`
+	// Awaited are the absent replicas that have not returned yet, while all others showed no loss. They
+	// are compared with End and LastEpoch, the leader epoch of the record before it.
+	Awaited   []int32 `json:"awaited,omitempty"`
+	LastEpoch int32   `json:"last_epoch,omitempty"`
 }
+
+// Agreed reports whether all replicas were compared and none showed a loss.
+func (l Loss) Agreed() bool { return l.Expires > 0 }
 
 // Known reports whether committed records are certainly gone: those from End to Committed-1.
 func (l Loss) Known() bool { return l.End >= 0 && l.Committed > l.End }
 
 func (l Loss) String() string {
+	if l.Agreed() {
+		return fmt.Sprintf("no replica had records from offset %d on: broker %d leads from epoch %d", l.End, l.Leader, l.LeaderEpoch)
+	}
 	text := fmt.Sprintf("records from offset %d on may be lost", l.End)
 	if l.Known() {
 		text = fmt.Sprintf("offsets %d-%d are lost", l.End, l.Committed-1)

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"barnabas/internal/extension"
 	"barnabas/zkstate"
@@ -48,27 +49,60 @@ func Decode(topic string, data []byte) extension.TopicLosses {
 }
 
 // Add returns the write that adds losses to a topic's znode, given the result of reading it. A
-// partition has one loss per leader epoch.
+// partition has one loss per leader epoch. One that may expire yields to one that does not.
 func Add(topic string, read zkstate.Result, added []extension.Loss) zkstate.Op {
 	var n znode
 	if read.Err == nil {
 		n = decode(read.Data)
 	}
 	for _, l := range added {
+		same := slices.IndexFunc(n.Losses, func(o extension.Loss) bool { return o.Partition == l.Partition && o.LeaderEpoch == l.LeaderEpoch })
+		if same < 0 && len(n.Losses) >= maxPerTopic {
+			same = slices.IndexFunc(n.Losses, extension.Loss.Agreed)
+		}
 		switch {
-		case slices.ContainsFunc(n.Losses, func(o extension.Loss) bool { return o.Partition == l.Partition && o.LeaderEpoch == l.LeaderEpoch }):
+		case same >= 0:
+			if o := n.Losses[same]; o.Agreed() || len(o.Awaited) > 0 && !l.Agreed() {
+				n.Losses = append(slices.Delete(n.Losses, same, same+1), l)
+			}
 		case len(n.Losses) < maxPerTopic:
 			n.Losses = append(n.Losses, l)
-		default:
+		case !l.Agreed():
 			n.More++
 		}
 	}
+	return n.write(topic, read)
+}
+
+func (n znode) write(topic string, read zkstate.Result) zkstate.Op {
 	n.Version = 1
 	data, _ := json.Marshal(n) // numbers and strings cannot fail
 	if read.Err != nil {
 		return zkstate.Create(Path(topic), data)
 	}
 	return zkstate.Set(Path(topic), data, read.Stat.Version)
+}
+
+// Revise returns the write that applies change to each of a topic's losses and drops those that have
+// expired, if one is needed. change reports whether it has changed the loss.
+func Revise(topic string, read zkstate.Result, now time.Time, change func(*extension.Loss) bool) (_ zkstate.Op, needed bool) {
+	if read.Err != nil {
+		return zkstate.Op{}, false
+	}
+	n := decode(read.Data)
+	before := len(n.Losses)
+	n.Losses = unexpired(n.Losses, now)
+	if len(n.Losses)+n.More == 0 {
+		return zkstate.Delete(Path(topic), read.Stat.Version), true
+	}
+	for i := range n.Losses {
+		needed = change(&n.Losses[i]) || needed
+	}
+	return n.write(topic, read), needed || len(n.Losses) < before
+}
+
+func unexpired(all []extension.Loss, now time.Time) []extension.Loss {
+	return slices.DeleteFunc(all, func(l extension.Loss) bool { return l.Agreed() && l.Expires <= now.UnixMilli() })
 }
 
 // Store lists and clears losses.
@@ -105,7 +139,10 @@ func (s Store) List(ctx context.Context, topic string) (*extension.Losses, error
 			default:
 				t := Decode(some[i], r.Data)
 				t.Version, size = r.Stat.Version, size+len(r.Data)
-				list.Topics = append(list.Topics, t)
+				// Only a Barnabas controller deletes the expired ones.
+				if t.Losses = unexpired(t.Losses, time.Now()); len(t.Losses)+t.More > 0 {
+					list.Topics = append(list.Topics, t)
+				}
 			}
 		}
 	}

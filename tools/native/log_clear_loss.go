@@ -15,7 +15,7 @@ import (
 func logClearLoss() *cli.Command {
 	return command{
 		name: "clear-loss", usage: "clear the findings of lost and possibly lost records", alters: true, risky: true,
-		help: `Clears the findings data_loss and possible_data_loss, which make 'barnabas health' fail. No record is changed. --dry-run lists the losses. It needs Alter and Describe on the cluster.
+		help: `Clears the findings data_loss and possible_data_loss, which make 'barnabas health' fail, and the warning replicas_compared. No record is changed. --dry-run lists the losses. It needs Alter and Describe on the cluster.
 
 Start the brokers that were absent first: while the finding is open, they keep all records that they truncate. Exits with 3 if --topic has no such finding.
 

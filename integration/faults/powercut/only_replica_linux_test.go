@@ -12,12 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
 	"barnabas/zkstate/zktest"
 )
 
 // The only broker is the controller too, so no controller sees its restart.
-func TestTheOnlyBrokerLeadsInANewEpochAfterAPowerLoss(t *testing.T) {
-	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{"zookeeper.session.timeout.ms": "4000"})
+func TestTheOnlyBrokerLeadsInANewEpochAfterAPowerLossButNotAfterAKill(t *testing.T) {
+	disk := lane.NewDisk(t, diskBytes)
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 1, map[string]string{
+		"zookeeper.session.timeout.ms": "4000", "log.dirs": filepath.Join(disk.Dir, "logs"),
+	})
 	b := c.Brokers[0]
 	cluster.CreateTopic(t, c, topic, 50, 1)
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumeTopics(topic))
@@ -31,18 +35,33 @@ func TestTheOnlyBrokerLeadsInANewEpochAfterAPowerLoss(t *testing.T) {
 			}
 		}
 	}
-	before := epochOfNextRecord()
-
-	// A power loss also takes the log ends that the broker keeps in shared memory.
-	open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.PID()))
-	for _, fd := range open {
-		if file, _ := os.Readlink(fd); strings.Contains(file, "barnabas-log-ends-") {
-			require.NoError(t, os.Remove(file))
+	// A container's end takes the shared memory, as a power loss does.
+	restartContainer := func(meanwhile func()) {
+		open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.PID()))
+		for _, fd := range open {
+			if file, _ := os.Readlink(fd); strings.Contains(file, "barnabas-log-ends-") {
+				require.NoError(t, os.Remove(file))
+			}
 		}
+		b.Kill(t)
+		meanwhile()
+		b.Start(t)
+		b.WaitReady(t)
+		c.WaitWhole(t, topic, 50, 1)
 	}
-	b.Kill(t)
-	b.Start(t)
-	b.WaitReady(t)
-	c.WaitWhole(t, topic, 50, 1)
+	before := epochOfNextRecord()
+	cluster.Eventually(t, patience, func() bool {
+		info, err := os.Stat(filepath.Join(disk.Dir, "logs", ".barnabas-log-ends"))
+		return err == nil && info.Size() >= 8+51*16+32
+	}, "the copy of the log ends has all partitions")
+	restartContainer(func() {})
+	assert.Equal(t, before, epochOfNextRecord())
+
+	// All files survive, so only the new mount shows the power loss.
+	restartContainer(func() {
+		disk.Sync()
+		disk.CutPower()
+		disk.Restore()
+	})
 	assert.Greater(t, epochOfNextRecord(), before)
 }

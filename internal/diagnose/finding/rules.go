@@ -136,6 +136,9 @@ var Table = []Section{
 			"start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles", "leaders_not_preferred"),
 		rule("data_loss", Critical, Contained, "An election lost committed records.", restoreLost),
 		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records.", restoreLost),
+		rule("replicas_compared", Warning, Contained, "No replica could prove that it had all committed records, but all were compared and none showed a loss.",
+			"nothing; this ends after an hour. If all these brokers lost power at once or were restored from snapshots, "+
+				"they may all lack the same last records, which only the producers can tell"),
 		rule("duplicate_replicas", Critical, Standing, "An assignment names a broker twice.",
 			"reassign them to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate"),
 		rule("leaders_not_preferred", Warning, Contained, "Another replica leads, usually after a restart.", "run a preferred leader election"),

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -17,8 +16,8 @@ const (
 	bootFile  = "/proc/sys/kernel/random/boot_id"
 )
 
-// sharedFile is a Memory in a mapped file on a tmpfs. A file on a disk would not do: it would be
-// stale after a power cut, and a store to it can block the whole process while the disk hangs.
+// sharedFile is a Memory in a mapped file on a tmpfs. A file on a disk would not do: a store to
+// it can block the whole process while the disk hangs.
 // The pages are never unmapped, so a late store is harmless.
 type sharedFile struct {
 	file  *os.File
@@ -89,7 +88,7 @@ func (s *sharedFile) mapPage() ([]*Cell, error) {
 	return added, nil
 }
 
-func (s *sharedFile) Cells() []*Cell { return slices.Clone(s.cells) }
+func (s *sharedFile) Cells() []*Cell { return s.cells }
 
 func (s *sharedFile) Grow() []*Cell {
 	added, _ := s.mapPage()

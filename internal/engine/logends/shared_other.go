@@ -8,3 +8,6 @@ import "errors"
 func Open(string) (t *Table, release func(keep bool), err error) {
 	return nil, nil, errors.ErrUnsupported
 }
+
+// OpenCopy fails: only Linux shows whether a file system has stayed mounted.
+func OpenCopy(string, []string) (Copy, error) { return nil, errors.ErrUnsupported }

@@ -4,7 +4,7 @@
 // A killed process has lost nothing, since its writes are in the page cache. The same boot id does
 // not prove that: a volume may have been detached, or files restored from a copy. A log that still
 // reaches the offset in this table does. Updating the table is one store to memory, so it is exact,
-// unlike a checkpoint.
+// unlike a checkpoint. A container loses that memory with its process, and relies on a Copy.
 package logends
 
 import (
@@ -22,7 +22,7 @@ type Cell struct{ key, value atomic.Int64 }
 
 // Memory holds a table's cells.
 type Memory interface {
-	// Cells returns all cells.
+	// Cells returns all cells. The caller must not change the slice.
 	Cells() []*Cell
 	// Grow adds free cells and returns them, or none if there is no space.
 	Grow() []*Cell
@@ -32,6 +32,7 @@ type Memory interface {
 type Table struct {
 	memory   Memory
 	previous Previous
+	copier   copier
 
 	mu      sync.Mutex
 	header  *Cell
@@ -57,7 +58,11 @@ func New(memory Memory) *Table {
 type Previous struct {
 	generation int64
 	ends       map[int64]int64
+	copied     bool
 }
+
+// Exact reports whether the offsets are the last ones of the previous process. Those of a Copy lag.
+func (p *Previous) Exact() bool { return p != nil && !p.copied }
 
 // Previous returns the table as New found it.
 func (t *Table) Previous() *Previous {
@@ -134,12 +139,15 @@ func (t *Table) SetGeneration(generation int64) {
 		return
 	}
 	t.mu.Lock()
-	defer t.mu.Unlock()
 	if t.invalid {
 		generation = -generation
 	}
 	if t.used != nil {
 		t.header.value.Store(generation)
+	}
+	t.mu.Unlock()
+	if generation > 0 { // a failed directory may hang
+		t.SaveCopy()
 	}
 }
 
@@ -207,11 +215,12 @@ func (c *Cell) Set(end int64) {
 	}
 }
 
-// Heap is a Memory for simulations, in which a broker's processes share one address space.
+// Heap is a Memory for a broker without shared memory, and for simulations, in which a broker's
+// processes share one address space.
 type Heap struct{ cells []*Cell }
 
 // Cells implements Memory.
-func (h *Heap) Cells() []*Cell { return append([]*Cell(nil), h.cells...) }
+func (h *Heap) Cells() []*Cell { return h.cells }
 
 // Grow implements Memory.
 func (h *Heap) Grow() []*Cell {

@@ -4,6 +4,8 @@
 package logreport
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -14,6 +16,7 @@ const (
 	tag            = 0x4241
 	lossesTag      = 0x4242
 	comparedAllTag = 0x4248
+	returnedTag    = 0x424c
 )
 
 // RecoveryEpochMargin is what `barnabas recover` adds to the highest leader epoch that it finds. An
@@ -27,8 +30,8 @@ func PredatesRecovery(lastEpoch, leaderEpoch int32) bool {
 	return int64(leaderEpoch)-int64(lastEpoch) >= RecoveryEpochMargin/2
 }
 
-// Doubt is why a replica may lack committed records at the end of its log. The order is that of
-// increasing doubt.
+// Doubt is why a replica may lack committed records at the end of its log. Its Level decides
+// elections, and ShowsLoss how grave their finding is.
 type Doubt int8
 
 const (
@@ -42,7 +45,30 @@ const (
 	Unverified
 	// Suspect means that the broker has found a sign of a loss.
 	Suspect
+
+	// Shortened is Unverified for a log that ends before the offset that the previous process reached.
+	Shortened = Unverified | variant
+	// Outdated is Suspect only because the log directory is new or an older copy. The log itself
+	// shows no loss.
+	Outdated = Suspect | variant
+
+	variant = 4
 )
+
+// Level returns None, Crashed, Unverified or Suspect, which are in the order of increasing doubt.
+func (d Doubt) Level() Doubt { return d &^ variant }
+
+// ShowsLoss reports whether the log itself is missing, or is shorter than it was.
+func (d Doubt) ShowsLoss() bool { return d == Suspect || d == Shortened }
+
+// And returns the doubt about a replica to which both apply.
+func (d Doubt) And(other Doubt) Doubt {
+	both := max(d.Level(), other.Level())
+	if both.ShowsLoss() != (d.ShowsLoss() || other.ShowsLoss()) {
+		both |= variant
+	}
+	return both
+}
 
 // Partition names a partition.
 type Partition struct {
@@ -69,6 +95,9 @@ type Log struct {
 	Committed int64
 	// Epochs are the last leader epochs that have records, the newest first.
 	Epochs []Epoch
+	// Returned marks the log with which a replica has come back to a partition that has a leader and
+	// may have lost records. It is not for an election.
+	Returned bool
 }
 
 // EpochAt returns the leader epoch of the record at an offset below End, if it is known.
@@ -160,6 +189,11 @@ func NamedLosses(req *kmsg.LeaderAndISRRequest) map[string]bool {
 
 // Attach adds reports to a response, if there are any.
 func Attach(resp *kmsg.LeaderAndISRResponse, reports []Report) {
+	attach(resp, tag, slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return r.Returned }))
+	attach(resp, returnedTag, slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return !r.Returned }))
+}
+
+func attach(resp *kmsg.LeaderAndISRResponse, tag uint32, reports []Report) {
 	if len(reports) == 0 {
 		return
 	}
@@ -175,13 +209,18 @@ func Attach(resp *kmsg.LeaderAndISRResponse, reports []Report) {
 	resp.UnknownTags.Set(tag, out)
 }
 
-// Attached reads what Attach wrote. A malformed field counts as absent.
-func Attached(resp *kmsg.LeaderAndISRResponse) map[Partition]Log {
+// Attached reads the reports for elections that Attach wrote. A malformed field counts as absent.
+func Attached(resp *kmsg.LeaderAndISRResponse) map[Partition]Log { return attached(resp, tag) }
+
+// Returned reads the other reports.
+func Returned(resp *kmsg.LeaderAndISRResponse) map[Partition]Log { return attached(resp, returnedTag) }
+
+func attached(resp *kmsg.LeaderAndISRResponse, tag uint32) map[Partition]Log {
 	r := readerOf(&resp.UnknownTags, tag)
 	logs := map[Partition]Log{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		p := readPartition(r)
-		l := Log{Doubt: Doubt(r.Int8()), End: r.Int64(), HighWatermark: r.Int64(), Committed: r.Int64()}
+		l := Log{Doubt: Doubt(r.Int8()), End: r.Int64(), HighWatermark: r.Int64(), Committed: r.Int64(), Returned: tag == returnedTag}
 		for epochs := r.ArrayLen(); epochs > 0 && r.Ok(); epochs-- {
 			l.Epochs = append(l.Epochs, Epoch{Epoch: r.Int32(), Start: r.Int64()})
 		}

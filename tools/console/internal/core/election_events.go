@@ -43,9 +43,9 @@ func lossyElections(s *cluster.Snapshot) map[election]bool {
 // and cause.
 func (d *difference) losses() {
 	type kind struct {
-		leader int32
-		cause  extension.LossCause
-		known  bool
+		leader        int32
+		cause         extension.LossCause
+		known, agreed bool
 	}
 	if d.after.Losses == nil {
 		return
@@ -59,7 +59,7 @@ func (d *difference) losses() {
 			if seen[election{p, l.LeaderEpoch}] || d.before.Losses == nil && l.Time < d.before.Taken.UnixMilli() {
 				continue
 			}
-			k := kind{l.Leader, l.Cause, l.Known()}
+			k := kind{l.Leader, l.Cause, l.Known(), l.Agreed()}
 			if partitions[k] == nil {
 				first = append(first, l)
 			}
@@ -67,10 +67,10 @@ func (d *difference) losses() {
 		}
 	}
 	for _, l := range first {
-		names, others := partitions[kind{l.Leader, l.Cause, l.Known()}], ""
+		names, others := partitions[kind{l.Leader, l.Cause, l.Known(), l.Agreed()}], ""
 		if len(names) > 1 {
 			others = "; likewise " + few(names[1:])
 		}
-		d.add("leader", true, "%s: %v%s", names[0], l, others)
+		d.add("leader", !l.Agreed(), "%s: %v%s", names[0], l, others)
 	}
 }

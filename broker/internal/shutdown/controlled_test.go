@@ -1,0 +1,79 @@
+package shutdown
+
+import (
+	"cmp"
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	"github.com/sirupsen/logrus/hooks/test"
+	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/internal/wait"
+)
+
+// scriptedCluster is the rest of a cluster, as a function of the time since the shutdown began.
+type scriptedCluster struct {
+	began                                time.Time
+	noZooKeeper, fetches, leavesISRs     bool
+	responseTime, leadsUntil, failoverAt time.Duration
+}
+
+func (c scriptedCluster) observe() (o Observation) {
+	elapsed := time.Since(c.began)
+	if !c.noZooKeeper {
+		o.ZooKeeperResponses = int64(elapsed)
+	}
+	if c.fetches {
+		o.FollowerFetches = int64(elapsed / time.Second)
+	}
+	if c.leavesISRs {
+		o.ISRs = 100 - int(elapsed/time.Second)
+	}
+	if c.failoverAt > 0 && elapsed >= c.failoverAt {
+		o.ControllerID = 1
+	}
+	return o
+}
+
+func (c scriptedCluster) RequestController(ctx context.Context, _ kmsg.Request, _ int16) (kmsg.Response, error) {
+	if c.observe().ControllerID == 0 && !wait.For(ctx, c.responseTime) {
+		return nil, ctx.Err()
+	}
+	resp := kmsg.NewPtrControlledShutdownResponse()
+	if time.Since(c.began) < c.leadsUntil {
+		resp.PartitionsRemaining = make([]kmsg.ControlledShutdownResponsePartitionsRemaining, 1)
+	}
+	return resp, nil
+}
+
+func TestAControlledShutdownLastsOnlyWhileItCanSucceed(t *testing.T) {
+	const s, forEver = time.Second, time.Hour
+	for name, c := range map[string]struct {
+		cluster  scriptedCluster
+		attempts int64
+		takes    time.Duration
+		want     error
+	}{
+		"all peers stop too":            {cluster: scriptedCluster{leadsUntil: forEver}, takes: 3 * s, want: ErrNoSuccessor},
+		"and the controller goes first": {cluster: scriptedCluster{leadsUntil: forEver, failoverAt: 2 * s}, takes: 3 * s, want: ErrNoSuccessor},
+		"ZooKeeper stops too":           {cluster: scriptedCluster{noZooKeeper: true, fetches: true, responseTime: forEver}, takes: 3 * s, want: ErrNoZooKeeper},
+		"only this broker lacks it":     {cluster: scriptedCluster{noZooKeeper: true, leavesISRs: true, responseTime: 20 * s}, takes: 20 * s},
+		"a slow controller":             {cluster: scriptedCluster{responseTime: 20 * s}, takes: 20 * s},
+		"a follower catches up":         {cluster: scriptedCluster{fetches: true, leadsUntil: 9 * s}, takes: 10 * s},
+		"a dead controller is replaced": {cluster: scriptedCluster{responseTime: forEver, failoverAt: s}, takes: s},
+		"more retries were asked for":   {cluster: scriptedCluster{leadsUntil: 19 * s}, attempts: 10, takes: 20 * s},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c.cluster.began = time.Now()
+			log, _ := test.NewNullLogger()
+			err := Controlled{BrokerEpoch: func() int64 { return 1 }, Controller: c.cluster, Observe: c.cluster.observe,
+				Attempts: cmp.Or(c.attempts, 3), Backoff: 5 * s, Timeout: 30 * s, Log: logrus.NewEntry(log)}.Run(t.Context())
+			assert.Equal(t, c.want, err, name)
+			assert.Equal(t, c.takes, time.Since(c.cluster.began), name)
+		})
+	}
+}

@@ -1,0 +1,62 @@
+package logends
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// mountIdentity identifies a directory for as long as its file system keeps its page cache, within
+// one boot.
+//
+// A mount id would not do, since each container gets a new bind mount, nor a device number, which a
+// volume keeps when it is attached again. But a file system has a directory in /sys/fs from its first
+// mount to its last unmount, with a new inode number each time, and containers see it.
+func mountIdentity(dir string) (string, error) {
+	var fs unix.Statfs_t
+	var st unix.Stat_t
+	if err := errors.Join(unix.Statfs(dir, &fs), unix.Stat(dir, &st), checkKernel()); err != nil {
+		return "", err
+	}
+	identity := fmt.Sprintf("%d:%d", st.Dev, st.Ino)
+	var pattern string
+	switch uint32(fs.Type) {
+	case unix.TMPFS_MAGIC: // its files do not outlast it
+		return identity, nil
+	case unix.BTRFS_SUPER_MAGIC: // its device numbers are virtual, so all such file systems count
+		pattern = "/sys/fs/btrfs/*-*"
+	default:
+		device, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev))))
+		if err != nil {
+			return "", fmt.Errorf("the file system is not on a block device: %w", err)
+		}
+		pattern = "/sys/fs/*/" + filepath.Base(device)
+	}
+	entries, _ := filepath.Glob(pattern)
+	if len(entries) == 0 {
+		return "", fmt.Errorf("the file system has no directory %s", pattern)
+	}
+	for _, entry := range entries {
+		if err := unix.Stat(entry, &st); err != nil {
+			return "", err
+		}
+		identity += fmt.Sprintf(":%d", st.Ino)
+	}
+	return identity, nil
+}
+
+func checkKernel() error {
+	var name unix.Utsname
+	if err := unix.Uname(&name); err != nil {
+		return err
+	}
+	var major, minor int
+	release := unix.ByteSliceToString(name.Release[:])
+	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil || major < 4 || major == 4 && minor < 14 {
+		return fmt.Errorf("kernel %s may reuse the inode numbers in /sys", release)
+	}
+	return nil
+}
