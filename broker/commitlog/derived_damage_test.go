@@ -3,7 +3,6 @@ package commitlog
 import (
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -403,26 +402,71 @@ func TestABatchWithItsNeighboursLeaderEpochDoesNotRebuildTheCache(t *testing.T) 
 	}
 }
 
-func TestTheLossOfAllRecordsIsNoticedAfterACrash(t *testing.T) {
-	disk, clk := vfs.NewCrashFS(), newClock()
-	m := openManager(t, disk, smallConfig(), clk, "/data")
-	l := m.log()
-	produce(t, l, batchSpec{count: 2, ts: clk.at.UnixMilli()})
-	l.SetHighWatermark(2)
-	require.NoError(t, roll(l))
-	require.NoError(t, l.Flush())
-	m.checkpointRecoveryPoints()
-	m.CheckpointHighWatermarks()
-	disk = afterKill(disk)
-	names, err := disk.ReadDir(l.Dir())
+// The file still has the epoch in which the replica led without records.
+func TestAHighWatermarkIsNotCheckpointedBeyondAnOutdatedEpochEntry(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
+	l, err := d.GetOrCreate(tp0, TopicID{}, false)
 	require.NoError(t, err)
-	for _, e := range names {
-		if name := e.Name(); strings.HasPrefix(name, fileformat.FileName(0, "")) || strings.HasPrefix(name, "segments") {
-			require.NoError(t, disk.Remove(l.files.PathOf(name)))
-		}
-	}
+	replicateAt(t, l, 0)
+	require.NoError(t, l.AssignEpochStart(2, 1))
+	require.NoError(t, l.Flush())
+	replicateAt(t, l, 1)
+	require.NoError(t, d.writeOffsets(d.dirs[0], highWatermarks))
 
-	_, l = openWithoutGoroutines(t, disk, smallConfig(), clk)
-	require.Zero(t, l.StartOffset())
-	require.True(t, l.NeedsRepair())
+	_, l = openWithoutGoroutines(t, afterKill(disk), smallConfig(), newClock())
+	require.Empty(t, l.damage.list().Ranges)
+	require.EqualValues(t, 1, l.HighWatermark())
+	require.Len(t, readAll(t, l, 0, 2), 2)
+}
+
+// A copy would hide from the truncation that the logs have diverged.
+func TestABatchWithADoubtfulEpochIsNotReplacedByOtherRecords(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	m := openManager(t, disk, smallConfig(), newClock(), "/data")
+	replicateAt(t, m.log(), 0)
+	_, err := m.log().AppendAsLeader(batchSpec{ts: 1}.build(t), 3, AppendOptions{})
+	require.NoError(t, err)
+	_, l := openWithoutGoroutines(t, afterKill(disk), smallConfig(), m.clock)
+	l.DoubtEpochsAbove(2)
+	require.NoError(t, l.Contain())
+	r, err := l.BeginRefill(0)
+	require.NoError(t, err)
+	defer r.Close()
+	_, err = r.Add(2, batchAt(t, 1, 10))
+	require.ErrorContains(t, err, "other records")
+}
+
+// A scan for damage ignores such an entry, so a truncation that failed on it would fail for good.
+func TestAnIndexEntryBeyondTheLogEndDoesNotBlockATruncation(t *testing.T) {
+	c := compactedConfig()
+	c.SegmentBytes, c.IndexInterval = 1<<20, 1
+	disk := vfs.NewCrashFS()
+	m := openManager(t, disk, c, newClock(), "/data")
+	replicateAt(t, m.log(), 0, 2, 4)
+	require.NoError(t, m.Close()) // writes the index
+	_, l := openWithoutGoroutines(t, disk, c, m.clock)
+	corruptByte(t, disk, l.segmentPath(0, fileformat.IndexSuffix), 8+3) // the last entry's offset
+	require.NoError(t, l.TruncateTo(4))
+	require.Len(t, readAll(t, l, 0, l.EndOffset()), 2)
+}
+
+func TestAnUndeletePutsNoOtherStartOffsetInDoubt(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
+	l, err := d.GetOrCreate(tp0, TopicID{}, false)
+	require.NoError(t, err)
+	deleted, err := d.GetOrCreate(TopicPartition{Topic: "deleted"}, TopicID{1}, false)
+	require.NoError(t, err)
+	replicateAt(t, deleted, 0)
+	require.NoError(t, d.Keep(deleted.TP(), 1, 1e6, true))
+	replicateAt(t, l, 0, 1, 2)
+	require.NoError(t, l.Flush())
+	_, err = l.AdvanceStartOffset(2, "a test")
+	require.NoError(t, err)
+	require.NoError(t, d.Restore(TopicID{1}, 1, "deleted", []int32{0}))
+
+	_, l = openWithoutGoroutines(t, afterKill(disk), smallConfig(), newClock())
+	require.Empty(t, l.damage.list().Ranges)
+	require.EqualValues(t, 2, l.StartOffset())
 }

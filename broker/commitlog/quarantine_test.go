@@ -428,3 +428,20 @@ func TestAScrubEndsAlthoughTheLogKeepsChanging(t *testing.T) {
 	})
 	require.ErrorContains(t, err, "truncated")
 }
+
+func TestUnflushedSegmentsSurviveAPowerCutInTheQuarantine(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
+	l, err := d.GetOrCreate(tp0, TopicID{}, false)
+	require.NoError(t, err)
+	replicateAt(t, l, 0, 1)
+	require.NoError(t, roll(l))
+	replicateAt(t, l, 2, 3)
+	_, err = l.TruncateAndKeep(1)
+	require.NoError(t, err)
+	want := quarantined(t, l)
+	require.Len(t, want, 2)
+
+	_, l = openWithoutGoroutines(t, disk.Image(disk.Ops(), vfs.NamesOnly, 0), smallConfig(), newClock())
+	require.Equal(t, want, quarantined(t, l))
+}

@@ -449,14 +449,16 @@ func TestARestartFromRemoteIsAllOrNothing(t *testing.T) {
 }
 
 func TestAPowerCutDuringAFullTruncationLeavesNoOffsetsThatLookRemote(t *testing.T) {
-	disk, m, l := tieredLog(t, tieredConfig())
-	first := disk.Ops()
-	require.NoError(t, l.TruncateFullyAndStartAt(100, noOffset))
-	requireOffsets(t, l, 100, 100, 100)
-	eachPowerCut(t, disk, m, first, func(l *Log) {
-		require.NoError(t, l.Err())
-		require.Equal(t, l.StartOffset(), l.LocalStartOffset())
-	})
+	for _, c := range []Config{tieredConfig(), smallConfig()} { // the second is tiered from the restart on
+		disk, m, l := tieredLog(t, c)
+		first := disk.Ops()
+		require.NoError(t, l.TruncateFullyAndStartAt(100, noOffset))
+		requireOffsets(t, l, 100, 100, 100)
+		eachPowerCut(t, disk, m, first, func(l *Log) {
+			require.NoError(t, l.Err())
+			require.Equal(t, l.StartOffset(), l.LocalStartOffset())
+		})
+	}
 }
 
 func TestAKillAfterALostFirstSegmentKeepsTheActiveSegment(t *testing.T) {
@@ -713,4 +715,20 @@ func TestARecordFromTheFutureDoesNotStopLocalRetention(t *testing.T) {
 		expireBelow(t, l, 1)
 		requireOffsets(t, l, 0, want, 1)
 	}
+}
+
+func TestALeaderEpochThatWronglyStartsInRemoteStorageIsCorrected(t *testing.T) {
+	disk, m, l := tieredLog(t, tieredConfig())
+	expireBelow(t, l, 20)
+	require.NoError(t, m.Close())
+	require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.EpochFile, []byte("0\n4\n0 0\n1 10\n2 15\n3 18\n")))
+
+	_, l = openWithoutGoroutines(t, disk, tieredConfig(), m.clock)
+	_, end, err := l.CheckedEndOffsetForEpoch(2)
+	require.True(t, IsDamage(err), "end offset %d, %v", end, err)
+	require.True(t, IsDamage(l.ReportMissing(l.TierFacts(), 18)), "the remote segments only look lost")
+	repairWithoutReplicas(t, l)
+	_, end, err = l.CheckedEndOffsetForEpoch(2)
+	require.NoError(t, err)
+	require.EqualValues(t, 30, end)
 }

@@ -35,6 +35,18 @@ func (w *doubtsWorld) reportedLastEpoch() int32 {
 	return epoch
 }
 
+// Its offsets may come from a damaged checkpoint, and must not discredit a shorter ISR member.
+func TestALogWithoutRecordsReportsNoHighWatermark(t *testing.T) {
+	w := newWorld(t)
+	w.follow(everyReplica)
+	log := w.logs.Get(topicA)
+	require.NoError(t, log.TruncateFullyAndStartAt(90, None))
+	report := describeLog(log, logreport.None)
+	require.EqualValues(t, 90, report.End)
+	require.Zero(t, report.HighWatermark)
+	require.Zero(t, report.Committed)
+}
+
 func TestALogReportHasTheEpochOfTheLastBatchesDespiteAWrongCheckpoint(t *testing.T) {
 	for _, entry := range []string{"3 3", "7 3", "2 3", "3 7"} {
 		for _, rollAt := range []int64{0, 4, 5} {

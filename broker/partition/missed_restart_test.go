@@ -214,3 +214,19 @@ func TestCrashedBrokerLeadsATopicRecreatedOverItsLog(t *testing.T) {
 	require.NoError(t, w.produceAndWait(1, batch(1, 1)).Err)
 	require.EqualValues(t, 6, w.logs.Get(topicA).EndOffset())
 }
+
+func TestALateStopReplicaDoesNotDeleteAReplicaThatWasJustUnassigned(t *testing.T) {
+	w := newWorld(t)
+	w.follow(everyReplica)
+	w.follow(everyReplica)
+	w.m.StopUnassigned([]Assigned{{TP: topicA, LeaderEpoch: w.epoch + 1, Replicas: []int32{2, 3}}})
+	deleteIn := func(epoch int32) error {
+		_, each := w.m.StopReplicas(StopReplicas{ControllerEpoch: 1, BrokerEpoch: -1,
+			Partitions: []StopReplica{{Topic: "a", LeaderEpoch: epoch, Delete: true}}})
+		return each[0].Err
+	}
+	require.ErrorIs(t, deleteIn(w.epoch-1), kerr.FencedLeaderEpoch)
+	require.NotNil(t, w.logs.Get(topicA))
+	require.NoError(t, deleteIn(w.epoch+1))
+	require.Nil(t, w.logs.Get(topicA))
+}

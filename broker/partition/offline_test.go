@@ -131,7 +131,11 @@ func TestARecoveredReplicaWithACompleteLogFollowsInTheISR(t *testing.T) {
 // The controller's StopReplica for the offline replica arrives after a LeaderAndIsr request has
 // brought it back online.
 func TestAReplicaStoppedByAStaleRequestComesBackAgain(t *testing.T) {
-	for _, epoch := range []func(int32) int32{func(known int32) int32 { return known }, func(int32) int32 { return EpochNotGiven }} {
+	for _, epoch := range []func(int32) int32{
+		func(known int32) int32 { return known },
+		func(int32) int32 { return EpochNotGiven },
+		func(int32) int32 { return EpochDuringDelete }, // the deletion may wait for a reassignment
+	} {
 		w := newFullDiskWorld(t)
 		w.lead([]int32{1, 2}, []int32{1, 2})
 		w.fill()

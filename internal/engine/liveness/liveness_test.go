@@ -149,6 +149,17 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+func TestALeaderWithAnUnconfirmedLogIsReplacedButLosesNoFollower(t *testing.T) {
+	p := Partition{Leader: 1, ISR: []int32{1, 2, 3}, Electable: []int32{2, 3}, MinISR: 2}
+	leader, isr, changed := Judge(healthy(4).absent(1, 2, 3)).Decide(p, 4)
+	assert.True(t, changed)
+	assert.EqualValues(t, 2, leader)
+	assert.Equal(t, []int32{2, 3}, isr)
+
+	_, _, changed = Judge(healthy(4).stalled(2)).Decide(p, 4)
+	assert.False(t, changed)
+}
+
 func TestMayWaitFor(t *testing.T) {
 	const leader, controller = 1, 4
 	mayWaitFor := func(rs Reports, isr ...int32) []int32 {
