@@ -140,6 +140,7 @@ func Prepare(t testing.TB, zookeeper string, n int, settings map[string]string, 
 // add makes a broker that is not started yet.
 func (c *Cluster) add(t testing.TB, id, n int, settings, own map[string]string) *Broker {
 	t.Helper()
+	awaitSlot(t)
 	dir := t.TempDir()
 	b := &Broker{ID: id, Addr: FreeAddr(t), Dir: filepath.Join(dir, "logs"),
 		program: Barnabas, logFile: filepath.Join(dir, "broker.log")}

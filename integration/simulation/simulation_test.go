@@ -27,7 +27,7 @@ var (
 	seeds = flag.Int("seeds", 20, "how many seeds to run")
 	seed  = flag.Uint64("seed", 0, "the one seed to run, telling everything; 0 for many")
 	plant = flag.String("plant", "", "with -seed: the planted fault of the zoo")
-	first = flag.Uint64("first", 1, "the first of many seeds")
+	first = flag.Uint64("first", 1, "the first of many seeds; from 1 on, the coverage of faults is checked too")
 	most  = flag.Int("keep", 3, "how many failing seeds to make smaller and keep")
 	which = flag.String("scenario", "", "the scenario to run, as H27; empty for everything")
 
@@ -101,9 +101,15 @@ func TestSeeds(t *testing.T) {
 	t.Log(covered.report())
 	if *which == mirrorScenario {
 		t.Log(mirrored.report(*seeds))
-		assert.Empty(t, mirrored.shortfalls(*seeds))
 	}
 	t.Logf("%d of %d seeds failed", len(failed), *seeds)
+	// The floors test the generator of faults. Fresh seeds would miss one now and then by chance.
+	if *first != 1 {
+		return
+	}
+	if *which == mirrorScenario {
+		assert.Empty(t, mirrored.shortfalls(*seeds))
+	}
 	if *seeds >= seedsForCoverage && *which == "" {
 		assert.Empty(t, covered.shortfalls())
 	}
@@ -113,7 +119,6 @@ func TestSeeds(t *testing.T) {
 		assert.Greater(t, sum.TopicsDeleted+sum.Reassignments, 2**seeds, "there must be work")
 		assert.Greater(t, sum.ServedThroughCuts, *seeds/2, "writes must be checked while links are broken")
 		assert.Greater(t, sum.Late, *seeds, "there must be late requests")
-		// Seeds have about one each, too close to require that of fresh ones.
 		assert.Greater(t, sum.RefusedAsLate, *seeds/2, "late requests must be refused")
 		assert.Greater(t, min(sum.Uploads, sum.RemoteDeletions, 5*sum.RemoteStarts, sum.Downloads), *seeds, "there must be tiered topics")
 		assert.Greater(t, min(sum.Cleanings, 5*sum.Expired, 50*sum.Interrupted), *seeds, "there must be compaction")
