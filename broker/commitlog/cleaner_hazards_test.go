@@ -242,3 +242,25 @@ func TestALogWrittenByKafkaIsCleaned(t *testing.T) {
 		})
 	}
 }
+
+// A producer snapshot does not say that a marker was above the high watermark.
+func TestAfterARestartTheCleanerWaitsUntilACommitMarkerIsReplicated(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	m := openManager(t, disk, compactedConfig(), newClock(), "/data")
+	l, now := m.log(), m.clock.now().UnixMilli()
+	appendKeyed(t, l, record.BuilderOptions{}, now, keyedRecord{key: "k", value: "visible"})
+	inTxn := record.BuilderOptions{Producer: &record.Producer{ID: 7, Transactional: true}}
+	appendKeyed(t, l, inTxn, now, keyedRecord{key: "k", value: "pending"})
+	require.NoError(t, roll(l))
+	require.NoError(t, endTxn(t, l, 7, record.Commit, 0))
+	l.SetHighWatermark(2)
+	require.NoError(t, m.Close())
+
+	m = openManager(t, disk, compactedConfig(), m.clock, "/data")
+	m.clock.advance(time.Hour)
+	m.cleanOnce()
+	require.Len(t, readAll(t, m.log(), 0, 2), 2)
+	m.log().SetHighWatermark(3)
+	require.True(t, m.cleanOnce())
+	require.Len(t, readAll(t, m.log(), 0, 2), 1)
+}
