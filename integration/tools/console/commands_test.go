@@ -366,7 +366,7 @@ func checkBrokerCommands(p *previewer, id int32) {
 		form := hiddenInputs(p.request("/do/create-topic", nil))
 		form.Set("setting", name)
 		form.Set("value", "-1")
-		assert.Equal(p, warned, strings.Contains(p.request("/do/broker-config", form), "do not list this config"), name)
+		assert.Equal(p, warned, strings.Contains(p.request("/do/broker-config", form), "do not list the config"), name)
 	}
 	for _, change := range []struct {
 		broker, name, value, want string
