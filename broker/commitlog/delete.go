@@ -108,6 +108,8 @@ func (l *Log) rename(name string, retire bool) (string, error) {
 	if retire {
 		l.markClosed()
 	}
+	l.files.renaming.Store(true)
+	defer l.files.renaming.Store(false)
 	if err := l.env.fs.Rename(l.Dir(), to); err != nil {
 		return "", l.parent.Fail(err)
 	}

@@ -24,8 +24,8 @@ type environment struct {
 
 	// flushSoon flushes sealed segments in the background.
 	flushSoon func(l *Log)
-	// removeLater deletes files after a delay.
-	removeLater func(d *logDir, delayMs int64, paths []string)
+	// removeLater deletes files of a log after a delay, even if its directory is renamed.
+	removeLater func(l *Log, delayMs int64, names []string)
 
 	// These functions write a checkpoint file of the log directory synchronously.
 	checkpointFlushed  func(l *Log) error // writes the recovery point
@@ -48,5 +48,6 @@ func (e *environment) nowMs() int64 { return e.now().UnixMilli() }
 // logFiles is the directory in which a log's segments open their files, with a pointer to that log.
 type logFiles struct {
 	filecache.Dir
-	log *Log
+	renaming atomic.Bool // set while Path may be outdated
+	log      *Log
 }

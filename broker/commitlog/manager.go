@@ -134,7 +134,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.env = &environment{
 		fs: cfg.FS, space: cfg.DiskSpace, now: cfg.Now, log: cfg.Log, files: files,
 		limits: record.Limits{MaxDecompressed: cfg.MaxDecompressed}, storedLimits: storedLimits(cfg.MaxDecompressed),
-		flushSoon: m.flushSoon, removeLater: m.removeLater, checkpointFlushed: m.checkpointFlushed,
+		flushSoon: m.flushSoon, removeLater: m.removeFilesLater, checkpointFlushed: m.checkpointFlushed,
 		ensureCheckpointed: m.ensureCheckpointed, checkpointLowered: m.checkpointLowered,
 		checkpointStart: m.checkpointStart, prepareStartOffsets: m.prepareStartOffsets, writeStart: m.writeStart,
 		checkpointCleaned: func(l *Log) error { return m.writeOffsets(m.dirOf(l), cleanedOffsets) },

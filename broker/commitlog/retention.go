@@ -204,7 +204,7 @@ func (l *Log) deleteExpired(e expiry) error {
 // discardLocked renames the files and snapshots of segments that were removed from the log, and
 // schedules their deletion. A reader that holds a range of one can continue to read it.
 func (l *Log) discardLocked(gone []*segment) error {
-	var paths []string
+	var names []string
 	rename := func(name string) error {
 		from := l.files.PathOf(name)
 		if _, err := l.env.fs.Stat(from); err != nil {
@@ -213,7 +213,7 @@ func (l *Log) discardLocked(gone []*segment) error {
 		if err := l.env.fs.Rename(from, from+fileformat.DeletedSuffix); err != nil {
 			return err
 		}
-		paths = append(paths, from+fileformat.DeletedSuffix)
+		names = append(names, name+fileformat.DeletedSuffix)
 		return nil
 	}
 	for _, s := range gone {
@@ -237,7 +237,7 @@ func (l *Log) discardLocked(gone []*segment) error {
 		s.closeWhenIdle()
 	}
 	l.dirNeedsSync.Store(true)
-	l.env.removeLater(l.parent, l.Config().FileDeleteDelayMs, paths)
+	l.env.removeLater(l, l.Config().FileDeleteDelayMs, names)
 	return nil
 }
 

@@ -20,17 +20,33 @@ type deletions struct {
 type deletion struct {
 	dueMs int64
 	dir   *logDir
+	log   *Log // if set, path is a name in its directory, which may be renamed meanwhile
 	path  string
 }
 
-func (m *Manager) removeLater(d *logDir, delayMs int64, paths []string) {
-	m.deletions.mu.Lock()
-	defer m.deletions.mu.Unlock()
-	due := millis.After(m.env.nowMs(), delayMs)
-	for _, p := range paths {
-		m.deletions.waiting = append(m.deletions.waiting, deletion{due, d, p})
+func (d deletion) currentPath() string {
+	if d.log != nil {
+		return d.log.files.PathOf(d.path)
 	}
-	m.deletions.earliest = min(m.deletions.earliest, due)
+	return d.path
+}
+
+// removeLater deletes directories that belong to no log, after a delay.
+func (m *Manager) removeLater(d *logDir, delayMs int64, paths []string) {
+	m.deletions.add(deletion{dueMs: millis.After(m.env.nowMs(), delayMs), dir: d}, paths)
+}
+
+func (m *Manager) removeFilesLater(l *Log, delayMs int64, names []string) {
+	m.deletions.add(deletion{dueMs: millis.After(m.env.nowMs(), delayMs), dir: l.parent, log: l}, names)
+}
+
+func (ds *deletions) add(d deletion, paths []string) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	for _, d.path = range paths {
+		ds.waiting = append(ds.waiting, d)
+	}
+	ds.earliest = min(ds.earliest, d.dueMs)
 }
 
 // removeDue deletes the files that are due, and all in a full directory. A failure is only logged: it
@@ -60,8 +76,12 @@ func (m *Manager) removeDue(now time.Time) {
 		if d.dir.Err() != nil && !d.dir.Full() {
 			continue // deletions continue in a full directory, to free space
 		}
-		if err := m.cfg.FS.RemoveAll(d.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			m.log.Warnf("Cannot delete %s: %v", d.path, err)
+		path := d.currentPath()
+		if err := m.cfg.FS.RemoveAll(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			m.log.Warnf("Cannot delete %s: %v", path, err)
+		}
+		if d.log != nil && (d.log.files.renaming.Load() || d.currentPath() != path) {
+			m.deletions.add(d, []string{d.path}) // the file may have been missed
 		}
 	}
 }

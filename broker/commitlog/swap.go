@@ -159,8 +159,8 @@ func (sw *swap) complete() error {
 	}
 	// A start takes a .deleted file as proof that its offsets were deleted on purpose, and would
 	// overlook the loss of the new segment. So these do not wait for file.delete.delay.ms.
-	left := slices.DeleteFunc(sw.deleted, func(path string) bool { return logdir.RemoveIfExists(sw.l.env.fs, path) == nil })
-	sw.l.env.removeLater(sw.l.parent, 0, left)
+	left := slices.DeleteFunc(sw.deleted, func(name string) bool { return logdir.RemoveIfExists(sw.l.env.fs, sw.l.files.PathOf(name)) == nil })
+	sw.l.env.removeLater(sw.l, 0, left)
 	rename := func(segments []*segment, suffixes []string) error {
 		return sw.thenSync(sw.locked(func() error {
 			for _, s := range segments {
@@ -238,7 +238,7 @@ func (sw *swap) discardLocked(gone []*segment) error {
 			if err := l.env.fs.Rename(from, from+fileformat.DeletedSuffix); err != nil {
 				return err
 			}
-			sw.deleted = append(sw.deleted, from+fileformat.DeletedSuffix)
+			sw.deleted = append(sw.deleted, fileformat.FileName(s.base, suffix)+fileformat.DeletedSuffix)
 		}
 	}
 	return nil
