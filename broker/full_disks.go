@@ -22,7 +22,17 @@ func (b *Broker) newSpaceGuard() *diskspace.Guard {
 	return diskspace.New(diskspace.Config{
 		Limits: diskspace.Limits{MinFree: b.values.Int("barnabas.disk.min.free.bytes"), Reserve: b.values.Int("barnabas.disk.reserve.bytes")},
 		FS:     b.disks, Dirs: logdirs.Absolute(b.values.LogDirs()), Privileged: diskspace.ReservedForRoot, Log: logging.Part(b.log, "log"),
+		LogBytes: b.logBytes,
 	})
+}
+
+func (b *Broker) logBytes(dir string) (bytes int64) {
+	for _, l := range b.logs.All() {
+		if l.ParentDir() == dir {
+			bytes += l.Size()
+		}
+	}
+	return bytes
 }
 
 // spaceForLogs returns nil if no append is refused. A directory then needs more space to be reopened.

@@ -16,6 +16,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/volume"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/scrub"
 )
@@ -86,6 +87,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		Cleaner:                       cleanerConfig(b.configs.Values()),
 		QuarantineBytes:               func() int64 { return b.configs.Values().Int("barnabas.quarantine.max.bytes") },
 		KeptMinFreePercent:            int(v.Int("barnabas.deleted.topic.min.free.percent")),
+		Volumes:                       volume.OS{},
 		BrokerEpoch:                   b.BrokerEpoch,
 		Now:                           time.Now,
 		Log:                           logging.Part(b.log, "log"),

@@ -100,7 +100,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		meter = requests
 	}
 	started := time.Now()
-	b.process = process.NewSampler(started, b.space)
+	b.process = process.NewSampler(started, b.space, b.logs.KeptBytes)
 	clients := accounting.New(started, accounting.DefaultBudget, func(topic string) bool { return b.cluster.Load().Topic(topic) != nil })
 	return api.New(api.Config{
 		BrokerID:               b.brokerID,

@@ -61,14 +61,16 @@ var ownKeys = []Key{
 			"password may be a bcrypt hash, as `barnabas console hash-password` prints it. If empty, only a proxy can " +
 			"authenticate users. HTTP sends passwords unencrypted, so set barnabas.console.tls.cert for remote access."},
 	{Name: "barnabas.deleted.topic.min.free.percent", Type: Int, Default: new("30"), Valid: between(0, 100), Importance: Low, Acted: true,
-		Doc: "While less of a log directory's volume is free, its logs of deleted topics are deleted, the oldest first. " +
-			"Even with 0 they go when the directory refuses appends."},
+		Doc: "While less of the bytes or inodes of a log directory's volume is free, its logs of deleted topics are deleted, the oldest " +
+			"first, except for small topics that together take 1 % of the free space. 100 keeps nothing. Even with 0 they go when the " +
+			"directory refuses appends."},
 	{Name: "barnabas.deleted.topic.retention.ms", Type: Long, Default: new("3600000"), Valid: between(0, 31536000000), Importance: Medium, Acted: true,
 		Doc: "How long a deleted topic's logs, remote segments, configs and group offsets are kept for `barnabas topic undelete`. " +
 			"0 keeps nothing, as in Kafka. The controller's value applies."},
 	{Name: "barnabas.disk.min.free.bytes", Type: Long, Default: new("-1"), Valid: between(-1, 1<<50), Importance: Medium, Acted: true,
 		Doc: "A log directory with less free space refuses produce requests until twice as much is free, and stays online. " +
-			"-1 is 1 % of the volume, but between 1 MiB and 256 MiB, and at most 1/16. With 0 nothing is refused, and a full disk " +
+			"-1 is 1 % of the volume, but between 1 MiB and 256 MiB, and at most 1/16. Above 16 MiB, the space that " +
+			"other files take does not count. With 0 nothing is refused, and a full disk " +
 			"takes the directory offline."},
 	{Name: "barnabas.disk.reserve.bytes", Type: Long, Default: new("-1"), Valid: between(-1, 1<<50), Importance: Low, Acted: true,
 		Doc: "Disk space that the file .barnabas-reserve holds in each log directory. The broker deletes it when another program " +

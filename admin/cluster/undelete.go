@@ -70,9 +70,10 @@ func (c *Cluster) WhyNotKept(ctx context.Context, names []string) (reasons []str
 	}
 	logs, _ := c.KeptLogs(ctx)
 	topics, _ := c.Topics(ctx, names)
-	hosts := map[int32]bool{}
+	hosts, partitions := map[int32]bool{}, map[string][]int32{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
+			partitions[t.Name] = append(partitions[t.Name], p.ID)
 			for _, id := range p.Replicas {
 				hosts[id] = true
 			}
@@ -82,6 +83,25 @@ func (c *Cluster) WhyNotKept(ctx context.Context, names []string) (reasons []str
 		if dirs := logs[id].ShortDirs; len(dirs) > 0 {
 			reasons = append(reasons, fmt.Sprintf("broker %d keeps nothing in %s, where less than barnabas.deleted.topic.min.free.percent is free",
 				id, strings.Join(dirs, ", ")))
+		}
+		if len(logs[id].Limits) > 0 {
+			dirs, _ := c.Dirs(ctx, id, partitions)
+			reasons = append(reasons, tooLargeToKeep(id, dirs, logs[id].Limits)...)
+		}
+	}
+	return reasons
+}
+
+// tooLargeToKeep names a broker's directories that keep only smaller logs than the listed ones.
+func tooLargeToKeep(broker int32, dirs []Dir, limits map[string]int64) (reasons []string) {
+	for _, d := range dirs {
+		var size int64
+		for _, r := range d.Replicas {
+			size += r.Size
+		}
+		if limit := limits[d.Path]; limit > 0 && size > limit {
+			reasons = append(reasons, fmt.Sprintf("broker %d keeps only %s in %s, where less than barnabas.deleted.topic.min.free.percent is free, "+
+				"and the logs take %s", broker, ByteCount(limit), d.Path, ByteCount(size)))
 		}
 	}
 	return reasons

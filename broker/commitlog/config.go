@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/volume"
 )
 
 // Config is the config of one log: the topic's overrides on top of the broker's defaults. Field
@@ -165,6 +166,8 @@ type ManagerConfig struct {
 	QuarantineBytes func() int64
 	// KeptMinFreePercent is barnabas.deleted.topic.min.free.percent; see kept.go.
 	KeptMinFreePercent int
+	// Volumes, if set, measures the blocks and inodes of kept logs. Otherwise their segments' sizes count.
+	Volumes volume.Meter
 	// BrokerEpoch returns the epoch to write into the clean shutdown marker. If it is nil, -1 is
 	// written.
 	BrokerEpoch func() int64

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/millis"
+	"barnabas/internal/base/volume"
 )
 
 // The logs of a deleted topic are kept for a while, so that it can be undeleted. Such a log has the
@@ -49,6 +50,7 @@ type KeptLog struct {
 	Dir string `json:"-"` // the log directory
 
 	parent *logDir
+	takes  volume.Amount
 	synced bool
 }
 
@@ -88,7 +90,7 @@ func (s *keptLogs) take(match func(*KeptLog) bool) (taken []*KeptLog) {
 func (m *Manager) Kept() (all []KeptLog) {
 	inTheWay := m.keptInTheWay(m.env.nowMs())
 	m.kept.take(func(k *KeptLog) bool {
-		if !inTheWay(k) && k.parent.Err() == nil {
+		if !inTheWay[k] && k.parent.Err() == nil {
 			all = append(all, *k)
 		}
 		return false
@@ -107,6 +109,7 @@ func (m *Manager) Keep(tp TopicPartition, deletion, keepMs int64, sound bool) er
 		return err
 	}
 	if l.corrupt.Load() != nil || m.env.isFull(l.parent) {
+		l.warnf("Cannot keep the log of the deleted topic: it is corrupt, or its disk is full")
 		return m.closeAndRename(l, fileformat.DeletedDir)
 	}
 	l.flushChangedEpochs() // before the high watermark and the log start offset, as for the checkpoints
@@ -121,7 +124,7 @@ func (m *Manager) Keep(tp TopicPartition, deletion, keepMs int64, sound bool) er
 		return m.closeAndRename(l, fileformat.DeletedDir)
 	}
 	if _, err = m.retire(l, name); err == nil {
-		m.kept.add(k)
+		m.kept.add(m.measured(k))
 	}
 	return err
 }
@@ -158,7 +161,7 @@ func (m *Manager) foundDeleted(d *logDir, name string) {
 		data, err := readSmallFile(m.cfg.FS, filepath.Join(path, keptFile), maxKeptFileBytes)
 		if err == nil && json.Unmarshal(data, k) == nil && k.Version == keptVersion && k.Name == name {
 			m.kept.take(func(old *KeptLog) bool { return old.parent != d && old.path() == path }) // before a Reopen
-			m.kept.add(k)
+			m.kept.add(m.measured(k))
 			return
 		}
 	}
@@ -183,71 +186,13 @@ func (m *Manager) removeKept(k *KeptLog) error {
 	return err
 }
 
-// keptInTheWay returns a function that is called with the kept logs, the oldest first, and tells
-// whether the space of each is needed. The log directories of a volume share its shortage, which the
-// logs whose time is over reduce first.
-func (m *Manager) keptInTheWay(nowMs int64) func(*KeptLog) bool {
-	keeps, expiredBytes := map[*logDir]bool{}, map[*logDir]int64{}
-	m.kept.take(func(k *KeptLog) bool {
-		if keeps[k.parent] = true; k.UntilMs <= nowMs && k.parent.Err() == nil {
-			expiredBytes[k.parent] += k.Bytes
-		}
-		return false
-	})
-	volumes, need := map[*logDir]string{}, map[string]int64{}
-	for _, dir := range m.dirs {
-		d := dir.instance.Load()
-		if !keeps[d] {
-			continue
-		}
-		volumes[d] = m.volumeOf(dir)
-		if _, measured := need[volumes[d]]; !measured {
-			need[volumes[d]] = m.keptShortage(d)
-		}
-		need[volumes[d]] -= expiredBytes[d]
-	}
-	return func(k *KeptLog) bool {
-		needed := need[volumes[k.parent]] > 0 || m.env.isFull(k.parent)
-		if k.UntilMs > nowMs {
-			need[volumes[k.parent]] -= k.Bytes
-		}
-		return needed
-	}
-}
-
-// keptShortage returns how many bytes a directory's volume lacks for keeping logs, or 0 if that is
-// not known.
-func (m *Manager) keptShortage(d *logDir) int64 {
-	total, usable, err := m.cfg.FS.Space(d.Path)
-	if err != nil {
-		return 0
-	}
-	return total/100*int64(m.cfg.KeptMinFreePercent) - usable
-}
-
-// DirsTooFullToKeep returns the log directories that would not keep the log of a deleted topic.
-func (m *Manager) DirsTooFullToKeep() (paths []string) {
-	for _, dir := range m.dirs {
-		if d := dir.instance.Load(); m.env.isFull(d) || d.Err() == nil && m.keptShortage(d) > 0 {
-			paths = append(paths, d.Path)
-		}
-	}
-	return paths
-}
-
-// volumeOf returns the device of a log directory, or its path if that is not known.
-func (m *Manager) volumeOf(d *managedDir) string {
-	device, _, _ := strings.Cut(m.lockIdentity(d), ":")
-	return cmp.Or(device, d.path)
-}
-
 // sweepKept deletes the kept logs whose time is over or whose space is needed, and syncs new ones.
 func (m *Manager) sweepKept(now time.Time) {
 	inTheWay := m.keptInTheWay(now.UnixMilli())
 	var unsynced []string
 	expired := m.kept.take(func(k *KeptLog) bool { return k.UntilMs <= now.UnixMilli() })
 	evicted := m.kept.take(func(k *KeptLog) bool {
-		if inTheWay(k) {
+		if inTheWay[k] {
 			return true
 		}
 		if !k.synced && k.parent.Err() == nil && len(unsynced) < keptSyncsPerSweep {
@@ -261,10 +206,7 @@ func (m *Manager) sweepKept(now time.Time) {
 	for _, k := range evicted {
 		_ = m.removeKept(k)
 	}
-	if len(evicted) > 0 {
-		m.log.Infof("Deleted %d logs of deleted topics early, the first of topic %s: %s is short of space "+
-			"(barnabas.deleted.topic.min.free.percent=%d)", len(evicted), evicted[0].Topic, evicted[0].Dir, m.cfg.KeptMinFreePercent)
-	}
+	m.reportEvicted(evicted)
 	for _, path := range unsynced {
 		m.syncKept(path)
 	}

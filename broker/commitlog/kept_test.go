@@ -1,7 +1,9 @@
 package commitlog
 
 import (
+	"io/fs"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -53,7 +55,7 @@ func TestKeptLogsGiveUpNoMoreSpaceThanTheirVolumeLacks(t *testing.T) {
 			l, err := m.GetOrCreate(TopicPartition{"t", p}, TopicID{1}, false)
 			require.NoError(t, err)
 			require.Equal(t, []string{"/a", "/b"}[p%2], l.parent.Path)
-			produce(t, l, batchSpec{size: 100})
+			produce(t, l, batchSpec{size: 5000})
 			size = l.Size()
 		}
 		for p, keepMs := range []int64{1e6, 1e6, 1e6, c.lastMs} {
@@ -93,4 +95,31 @@ func TestALogThatIsKeptJustAfterALeaderChangeIsRestoredWhole(t *testing.T) {
 	assert.True(t, whole)
 	assert.Len(t, readAll(t, l, 0, 2), 2)
 	assert.Empty(t, l.Damage())
+}
+
+func TestDeletedSegmentsAreRemovedFromARenamedDirectory(t *testing.T) {
+	for name, rename := range map[string]func(*Driven) error{
+		"kept":  func(d *Driven) error { return d.Keep(tp0, 1, 1e9, true) },
+		"stray": func(d *Driven) error { return d.MarkStray(tp0) },
+	} {
+		disk, clock, config := vfs.NewCrashFS(), newClock(), smallConfig()
+		config.RetentionBytes = 1
+		d, _ := openWithoutGoroutines(t, disk, config, clock)
+		l, err := d.GetOrCreate(tp0, TopicID{1}, false)
+		require.NoError(t, err)
+		for range 3 {
+			produce(t, l, batchSpec{size: 10_000})
+		}
+		l.SetHighWatermark(l.EndOffset())
+		hasDeleted := func() bool {
+			files, err := disk.ReadDir(l.Dir())
+			require.NoError(t, err)
+			return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return filepath.Ext(f.Name()) == ".deleted" })
+		}
+		d.applyRetention(clock.now())
+		require.NoError(t, rename(d))
+		require.True(t, hasDeleted(), name)
+		d.removeDue(clock.now().Add(time.Minute))
+		assert.False(t, hasDeleted(), name)
+	}
 }

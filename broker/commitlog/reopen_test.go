@@ -315,16 +315,16 @@ func TestReopenMarksADuplicateLogAsStray(t *testing.T) {
 	openManager(t, disk, smallConfig(), clk, "/a", "/b")
 }
 
-// volume is a file system with a configurable size, whose reads can be made to fail.
-type volume struct {
+// sizedVolume is a file system with a configurable size, whose reads can be made to fail.
+type sizedVolume struct {
 	vfs.FS
 	total, usable int64
 	read          func(name string) error
 }
 
-func (v *volume) Space(string) (total, usable int64, err error) { return v.total, v.usable, nil }
+func (v *sizedVolume) Space(string) (total, usable int64, err error) { return v.total, v.usable, nil }
 
-func (v *volume) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+func (v *sizedVolume) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	f, err := v.FS.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err
@@ -334,7 +334,7 @@ func (v *volume) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, er
 
 type volumeFile struct {
 	vfs.File
-	v *volume
+	v *sizedVolume
 }
 
 func (f *volumeFile) ReadAt(p []byte, off int64) (int, error) {
@@ -348,7 +348,7 @@ func (f *volumeFile) ReadAt(p []byte, off int64) (int, error) {
 
 func TestReopenNeedsFreeSpaceForASegment(t *testing.T) {
 	disk := vfs.NewCrashFS()
-	v := &volume{FS: disk}
+	v := &sizedVolume{FS: disk}
 	m := openManager(t, v, smallConfig(), newClock(), "/a", "/b")
 	fillUp(t, disk, m.log())
 	disk.Inject(nil)
@@ -370,7 +370,7 @@ func TestReopenNeedsFreeSpaceForASegment(t *testing.T) {
 // H45: an unreadable disk takes only its own logs offline, and is reported as a disk error. EIO,
 // which concerns single blocks, is damage; see the tests of package repair.
 func TestAReadErrorTakesOneDirectoryOffline(t *testing.T) {
-	v := &volume{FS: vfs.NewCrashFS()}
+	v := &sizedVolume{FS: vfs.NewCrashFS()}
 	failed := map[string]error{}
 	m := openWith(t, ManagerConfig{
 		Dirs: []string{"/a", "/b"}, FS: v, Default: smallConfig(), OnDirFailure: func(dir string, err error) { failed[dir] = err },

@@ -7,7 +7,7 @@ import (
 	"os"
 	"syscall"
 
-	"golang.org/x/sys/unix"
+	"barnabas/internal/base/volume"
 )
 
 // The errors that CrashFS shares with the operating system, so that a caller's errors.Is works over
@@ -21,12 +21,8 @@ const (
 )
 
 func diskSpace(dir string) (total, usable int64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, err
-	}
-	size := int64(st.Bsize)
-	return int64(st.Blocks) * size, int64(st.Bavail) * size, nil
+	all, free, err := volume.OS{}.Stat(dir)
+	return all.Bytes, free.Bytes, err
 }
 
 // identity is the device and inode number of a file. The pair is not reused while the file is open,
@@ -55,4 +51,17 @@ func openWithoutPoller(name string, flag int, perm os.FileMode) (*os.File, error
 			return nil, &os.PathError{Op: "open", Path: name, Err: err}
 		}
 	}
+}
+
+// writeEach writes the pieces one after the other.
+func writeEach(f *os.File, p [][]byte, off int64) (int64, error) {
+	start := off
+	for _, b := range p {
+		n, err := f.WriteAt(b, off)
+		off += int64(n)
+		if err != nil {
+			return off - start, err
+		}
+	}
+	return off - start, nil
 }

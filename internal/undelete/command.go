@@ -116,6 +116,8 @@ type KeptLogs struct {
 	Topics []KeptTopic `json:"kept_topics"` // never nil
 	// ShortDirs lists the log directories that have too little free space to keep a log.
 	ShortDirs []string `json:"short_dirs,omitempty"`
+	// Limits has the log directories that do not keep logs of every size, with the bytes that they keep.
+	Limits map[string]int64 `json:"limits,omitempty"`
 }
 
 // KeptTopic is the logs of one topic id in one log directory.

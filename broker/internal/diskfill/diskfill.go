@@ -37,6 +37,7 @@ type Space struct {
 	Total, Usable int64
 	Headroom      int64 // the free space above the limit at which produce requests are refused
 	Appended      int64 // what the broker has appended to all its logs since its start
+	Kept          int64 // what the logs of deleted topics take, which give way before the disk is full
 }
 
 type sample struct {
@@ -51,7 +52,7 @@ func (t *Trend) Add(now time.Time, space Space) {
 		t.samples = nil
 	}
 	t.samples = within(append(t.samples, sample{now, space}), history)
-	t.disk = extension.Disk{Total: space.Total, Usable: space.Usable, Headroom: new(max(space.Headroom, 0))}
+	t.disk = extension.Disk{Total: space.Total, Usable: space.Usable, Headroom: new(max(space.Headroom+space.Kept, 0))}
 	if f := t.sustained(); f.level != "" {
 		t.disk.Filling, t.disk.Growth, t.disk.WindowMs = f.level, f.growth, f.window.Milliseconds()
 		return
@@ -82,11 +83,16 @@ func (t *Trend) Disk(now time.Time, path string) (extension.Disk, bool) {
 	return d, true
 }
 
+// keptGrowth returns how much of what was appended between two samples may belong to deleted topics.
+func keptGrowth(from, to sample) int64 {
+	return max(min(to.Kept-from.Kept, to.Appended-from.Appended), 0)
+}
+
 // usedBytesPerSecond is the least-squares slope of the used space, in bytes per second.
 func usedBytesPerSecond(samples []sample) float64 {
 	var sx, sy, sxx, sxy float64
 	for _, s := range samples {
-		x, y := s.at.Sub(samples[0].at).Seconds(), float64(samples[0].Headroom-s.Headroom)
+		x, y := s.at.Sub(samples[0].at).Seconds(), float64(samples[0].Headroom-s.Headroom-keptGrowth(samples[0], s))
 		sx, sy, sxx, sxy = sx+x, sy+y, sxx+x*x, sxy+x*y
 	}
 	n := float64(len(samples))

@@ -37,3 +37,23 @@ func TestGrowth(t *testing.T) {
 		assert.Zero(t, d.WindowMs, "a resized disk")
 	}
 }
+
+func TestKeptLogsRaiseNoAlarmAndHideNoFlood(t *testing.T) {
+	const total = 1000 * mb
+	// Each broker appends 1 MB a second to topics that are deleted, and flood bytes to one that stays.
+	firstAlarm := func(brokers, flood int64) (free int64) {
+		var trend Trend
+		for s := int64(0); s < hour; s += 10 {
+			kept := max(min(brokers*s*mb, total/10*7-s*flood), 0)
+			free = total - kept - s*flood
+			trend.Add(time.Unix(s, 0), Space{Total: total, Headroom: free, Kept: kept / brokers, Appended: s * (mb + flood)})
+			if trend.disk.Filling != "" {
+				return free
+			}
+		}
+		return -1
+	}
+	assert.EqualValues(t, -1, firstAlarm(1, 0))
+	assert.EqualValues(t, -1, firstAlarm(3, 0))
+	assert.Greater(t, firstAlarm(1, mb), total/4)
+}

@@ -75,12 +75,18 @@ func (t *Trend) growthOver(w window, start int) filling {
 	if !(slowest > 0) || freed || t.repeatsEarlierPeak(start, left, grown) {
 		return filling{}
 	}
+	// Growth by kept logs ends by itself. Other brokers on the volume keep logs too, so a part of the
+	// growth is enough. A real flood displaces the kept logs, and is reported then.
+	if keptGrowth(first, last) > grown/8 {
+		return filling{}
+	}
 	horizon := w.other
 	if last.Appended-first.Appended >= grown/4 { // several brokers may share a volume
 		horizon = w.own
 	}
 	// The first third may include a rise to the usual peak, so the estimate leaves it out.
 	f := filling{growth: float64(lowest[1]-left) / last.at.Sub(samples[w.third].at).Seconds(), window: last.at.Sub(first.at)}
+	left += last.Kept
 	switch seconds := float64(left) / slowest; {
 	case seconds > horizon.Seconds():
 	case seconds < imminent.Seconds() || seconds < soon.Seconds() && left < last.Total/4:

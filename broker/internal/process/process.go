@@ -24,17 +24,19 @@ type Sampler struct {
 type sampledDisk struct {
 	path     string
 	guarded  *diskspace.Dir
+	kept     func(dir string) int64
 	sampling atomic.Bool
 
 	mu    sync.Mutex
 	trend diskfill.Trend
 }
 
-// NewSampler returns the Sampler of a broker that began to serve at started.
-func NewSampler(started time.Time, space *diskspace.Guard) *Sampler {
+// NewSampler returns the Sampler of a broker that began to serve at started. kept returns what the
+// logs of deleted topics take of a directory's volume.
+func NewSampler(started time.Time, space *diskspace.Guard, kept func(dir string) int64) *Sampler {
 	s := &Sampler{started: started, space: space}
 	for _, dir := range space.Dirs() {
-		s.disks = append(s.disks, &sampledDisk{path: dir.Path(), guarded: dir})
+		s.disks = append(s.disks, &sampledDisk{path: dir.Path(), guarded: dir, kept: kept})
 	}
 	return s
 }
@@ -63,8 +65,9 @@ func (s *Sampler) Run(ctx context.Context, eachRound func()) {
 func (d *sampledDisk) sample(appended int64) {
 	defer d.sampling.Store(false)
 	if total, usable, err := vfs.OS.Space(d.path); err == nil && total > 0 {
+		kept := d.kept(d.path)
 		d.mu.Lock()
-		d.trend.Add(time.Now(), diskfill.Space{Total: total, Usable: usable, Headroom: usable - d.guarded.Margin(), Appended: appended})
+		d.trend.Add(time.Now(), diskfill.Space{Total: total, Usable: usable, Headroom: usable - d.guarded.Margin(), Appended: appended, Kept: kept})
 		d.mu.Unlock()
 	}
 	disk, _ := d.report(time.Now())

@@ -53,7 +53,7 @@ func (s *Service) Step(req partition.StopReplicas, step *undelete.Step, done fun
 
 // Kept describes the logs that the broker keeps.
 func (s *Service) Kept() *undelete.KeptLogs {
-	all := &undelete.KeptLogs{Topics: []undelete.KeptTopic{}, ShortDirs: s.Logs.DirsTooFullToKeep()}
+	all := &undelete.KeptLogs{Topics: []undelete.KeptTopic{}, ShortDirs: s.Logs.DirsTooFullToKeep(), Limits: s.Logs.KeptLimits()}
 	rows := map[[2]string]int{}
 	for _, k := range s.Logs.Kept() {
 		key := [2]string{k.TopicID.String(), k.Dir}

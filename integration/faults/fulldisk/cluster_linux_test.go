@@ -42,7 +42,7 @@ func smallVolume(t *testing.T, fileSystem string) string {
 	f, err := os.Create(filepath.Join(dir, "other"))
 	require.NoError(t, err)
 	defer f.Close()
-	require.NoError(t, unix.Fallocate(int(f.Fd()), 0, 0, int64(st.Bavail)*int64(st.Bsize)-freeBytes))
+	require.NoError(t, unix.Fallocate(int(f.Fd()), 0, 0, int64(st.Bavail)*int64(st.Frsize)-freeBytes))
 	return dir
 }
 

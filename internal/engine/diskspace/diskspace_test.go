@@ -72,8 +72,8 @@ func TestARefusedAppendMustFitBeforeWritesResume(t *testing.T) {
 	require.Zero(t, g.refused)
 }
 
-// volume is a file system with a size. Its only file is the reserve file.
-type volume struct {
+// fakeVolume is a file system with a size. Its only file is the reserve file.
+type fakeVolume struct {
 	vfs.FS
 	total        int64
 	used         atomic.Int64
@@ -84,17 +84,17 @@ type volume struct {
 
 type reserveFile struct {
 	vfs.File
-	v *volume
+	v *fakeVolume
 }
 
-func (v *volume) ReadDir(string) ([]fs.DirEntry, error) { return nil, nil }
+func (v *fakeVolume) ReadDir(string) ([]fs.DirEntry, error) { return nil, nil }
 
-func (v *volume) Space(string) (int64, int64, error) {
+func (v *fakeVolume) Space(string) (int64, int64, error) {
 	v.measurements.Add(1)
 	return v.total, v.total - v.used.Load() - v.reserved, v.err
 }
 
-func (v *volume) Remove(string) error {
+func (v *fakeVolume) Remove(string) error {
 	if v.reserved == 0 {
 		return fs.ErrNotExist
 	}
@@ -102,9 +102,11 @@ func (v *volume) Remove(string) error {
 	return nil
 }
 
-func (v *volume) OpenFile(string, int, fs.FileMode) (vfs.File, error) { return reserveFile{v: v}, nil }
-func (f reserveFile) Reserve(size int64)                              { f.v.reserved = size }
-func (f reserveFile) Close() error                                    { return nil }
+func (v *fakeVolume) OpenFile(string, int, fs.FileMode) (vfs.File, error) {
+	return reserveFile{v: v}, nil
+}
+func (f reserveFile) Reserve(size int64) { f.v.reserved = size }
+func (f reserveFile) Close() error       { return nil }
 
 func guardOf(disk vfs.FS, path string, limits Limits) *Guard {
 	log := logrus.New()
@@ -114,7 +116,7 @@ func guardOf(disk vfs.FS, path string, limits Limits) *Guard {
 
 func TestConcurrentAppendsStopAtTheLimitWithFewMeasurements(t *testing.T) {
 	const size = 64 << 10
-	v := &volume{total: 1000 * mib}
+	v := &fakeVolume{total: 1000 * mib}
 	d := guardOf(v, "/d", defaults).Dir("/d")
 	var producers sync.WaitGroup
 	for range 8 {
@@ -133,7 +135,7 @@ func TestConcurrentAppendsStopAtTheLimitWithFewMeasurements(t *testing.T) {
 }
 
 func TestAStartOnAFullDiskReleasesTheReserve(t *testing.T) {
-	v := &volume{total: 1000 * mib}
+	v := &fakeVolume{total: 1000 * mib}
 	guardOf(v, "/d", defaults).Dir("/d").Check()
 	require.EqualValues(t, 4*mib, v.reserved)
 	v.used.Store(v.total - v.reserved)
@@ -151,12 +153,25 @@ func TestAStartOnAFullDiskReleasesTheReserve(t *testing.T) {
 	require.EqualValues(t, 4*mib, v.reserved)
 }
 
+func TestTheDefaultLimitIgnoresTheSpaceOfOtherFiles(t *testing.T) {
+	for logBytes, minFree := range map[int64]int64{0: 16 * mib, 9800 * mib: 100 * mib, 59 * gib: 256 * mib} {
+		v := &fakeVolume{total: 60 * gib}
+		v.used.Store(v.total - 200*mib)
+		cfg := guardOf(v, "/d", defaults).cfg
+		cfg.LogBytes = func(string) int64 { return logBytes }
+		d := New(cfg).Dir("/d")
+		d.Check()
+		assert.Equal(t, minFree, d.Margin())
+		assert.Equal(t, minFree < 200*mib, d.Admit(Records, 1))
+	}
+}
+
 func TestNothingIsRefusedWithoutALimitOrAMeasurement(t *testing.T) {
-	off := &volume{total: mib, reserved: 100}
+	off := &fakeVolume{total: mib, reserved: 100}
 	off.used.Store(mib - 100)
 	assert.True(t, guardOf(off, "/d", Limits{}).Dir("/d").Admit(Records, gib))
 	assert.Zero(t, off.reserved)
-	for _, v := range []*volume{{total: mib, err: syscall.EIO}, {total: 0}} {
+	for _, v := range []*fakeVolume{{total: mib, err: syscall.EIO}, {total: 0}} {
 		assert.True(t, guardOf(v, "/d", defaults).Dir("/d").Admit(Records, gib))
 	}
 }

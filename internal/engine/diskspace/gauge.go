@@ -41,6 +41,8 @@ const (
 	// A start or a round of retention writes the checkpoints, and a few small files for each log.
 	workingBytes       = 4 * mib
 	workingBytesPerLog = 8 << 10
+	// sharedMinFree is the least free space on a large volume that other files have nearly filled.
+	sharedMinFree = 16 * mib
 	// maxAllowance bounds what is appended between two measurements, since other programs write too.
 	maxAllowance = 64 * mib
 )
@@ -48,6 +50,7 @@ const (
 // sample is a measurement of a log directory's volume.
 type sample struct {
 	total, free int64
+	others      int64 // what files other than the directory's logs take
 	logs        int
 }
 
@@ -75,6 +78,7 @@ type decision struct {
 func (g *gauge) sizes(s sample) (floors [classes]int64, reserve, releaseBelow int64) {
 	minFree := min(max(s.total/100, mib), 256*mib, s.total/16)
 	working := min(minFree, workingBytes+int64(s.logs)*workingBytesPerLog/mib*mib)
+	minFree = min(minFree, max((s.total-s.others)/100, sharedMinFree, 2*working))
 	if reserve = g.limits.Reserve; reserve == Auto {
 		reserve = working
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,7 +37,9 @@ type Config struct {
 	Dirs []string
 	// Privileged, if set, returns the free bytes that FS.Space omits but this process may use.
 	Privileged func(dir string) int64
-	Log        *logrus.Entry
+	// LogBytes, if set, returns the size of a directory's logs. Only Dir.Check calls it.
+	LogBytes func(dir string) int64
+	Log      *logrus.Entry
 }
 
 // Guard watches the free space of a broker's log directories. A nil Guard refuses nothing.
@@ -59,8 +62,9 @@ type Dir struct {
 	margin  atomic.Int64 // see Margin
 	filling atomic.Bool
 
-	logs   atomic.Int64
-	checks int // used only by Check
+	logs     atomic.Int64
+	logBytes atomic.Int64 // as last counted, less what had been written by then
+	checks   int          // used only by Check
 
 	mu    sync.Mutex // held while the disk is measured
 	gauge gauge
@@ -190,6 +194,9 @@ func (d *Dir) Done(size int64) {
 // Check measures the disk. That notices freed space and the writes of other programs. Only one
 // goroutine may call it.
 func (d *Dir) Check() {
+	if size := d.g.cfg.LogBytes; size != nil && d.checks%checksPerCount == 0 {
+		d.logBytes.Store(size(d.path) - d.written.Load())
+	}
 	if d.checks++; d.checks%checksPerCount == 0 {
 		d.countLogs() // without mu, for which appends wait
 	}
@@ -200,7 +207,8 @@ func (d *Dir) Check() {
 
 func (d *Dir) countLogs() {
 	if entries, err := d.g.cfg.FS.ReadDir(d.path); err == nil {
-		d.logs.Store(int64(len(entries)))
+		live := slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-delete") })
+		d.logs.Store(int64(len(live)))
 	}
 }
 
@@ -221,7 +229,11 @@ func (d *Dir) measure(c Class, size int64) decision {
 	}
 	free = max(free+privileged-(admitted-written), 0) // appends in progress may be missing from the sample
 	before := d.gauge.refused
-	next := d.gauge.observe(sample{total: total, free: free, logs: int(d.logs.Load())}, c, size)
+	s := sample{total: total, free: free, logs: int(d.logs.Load())}
+	if cfg.LogBytes != nil {
+		s.others = max(total-free-d.logBytes.Load()-written, 0)
+	}
+	next := d.gauge.observe(s, c, size)
 	after := d.gauge.refused
 	if c >= after {
 		admitted += size

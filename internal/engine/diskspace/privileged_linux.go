@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"barnabas/internal/base/volume"
 )
 
 // isRoot is false for the root of a user namespace, which has no privilege on the host's disks.
@@ -25,5 +27,5 @@ func ReservedForRoot(dir string) int64 {
 	// ext4 keeps 2 % of its device, at most 4096 blocks, even from root. st.Blocks omits the journal
 	// and the inode tables, hence 2.5 %.
 	kept := min(int64(st.Blocks)/40, 4096)
-	return max(int64(st.Bfree)-kept-int64(st.Bavail), 0) * int64(st.Bsize)
+	return max(int64(st.Bfree)-kept-int64(st.Bavail), 0) * volume.BlockSize(&st)
 }

@@ -1,4 +1,4 @@
-// Package eviction decides which files leave the quarantine, without I/O.
+// Package eviction decides which files leave the quarantine and which kept logs go, without I/O.
 package eviction
 
 import (
