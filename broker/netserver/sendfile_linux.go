@@ -1,6 +1,7 @@
 package netserver
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 
 	"barnabas/broker/vfs"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/syscalls"
 )
 
 // sendfileChunk bounds the bytes of one sendfile call, because the call occupies its thread until
@@ -151,7 +153,7 @@ func (s *socketSender) addRange(r vfs.FileRange) error {
 		return s.addCopy(r)
 	case lender != nil:
 		return s.addLent(lender, r)
-	case r.OSFile() == nil:
+	case r.OSFile() == nil || !syscalls.Sendfile.Allowed():
 		return s.addCopy(r)
 	}
 	if into := r.Offset % pageSize; into > 0 {
@@ -169,7 +171,10 @@ func (s *socketSender) addRange(r vfs.FileRange) error {
 	s.scratch = s.scratch[:0] // push has sent its content, so it can be reused
 	s.records = r
 	err := s.run(s.sendfileStep)
-	s.records = vfs.FileRange{}
+	r, s.records = s.records, vfs.FileRange{}
+	if errors.Is(err, unix.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return s.addCopy(r) // the file system has no sendfile
+	}
 	return err
 }
 

@@ -9,17 +9,7 @@ import (
 )
 
 // writeVector writes the pieces one after the other: there is no pwritev to rely on.
-func writeVector(f *os.File, p [][]byte, off int64) (int64, error) {
-	start := off
-	for _, b := range p {
-		n, err := f.WriteAt(b, off)
-		off += int64(n)
-		if err != nil {
-			return off - start, err
-		}
-	}
-	return off - start, nil
-}
+func writeVector(f *os.File, p [][]byte, off int64) (int64, error) { return writeEach(f, p, off) }
 
 func lockFile(f *os.File) error {
 	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)

@@ -6,6 +6,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"barnabas/internal/base/syscalls"
 )
 
 // maxVector is the most buffers that Linux accepts in one pwritev call (IOV_MAX).
@@ -13,9 +15,8 @@ const maxVector = 1024
 
 // writeVector writes the pieces at off, in one system call where it can.
 func writeVector(f *os.File, p [][]byte, off int64) (int64, error) {
-	if len(p) == 1 {
-		n, err := f.WriteAt(p[0], off)
-		return int64(n), err
+	if len(p) == 1 || !syscalls.Pwritev.Allowed() {
+		return writeEach(f, p, off)
 	}
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -71,6 +72,9 @@ func pwritev(conn syscall.RawConn, pieces [][]byte, off int64) (n int, err error
 func lockFile(f *os.File) error {
 	lk := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart}
 	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lk)
+	if err == unix.EINVAL { // an old kernel or a sandbox has only the record lock
+		err = unix.FcntlFlock(f.Fd(), unix.F_SETLK, &lk)
+	}
 	if err == unix.EAGAIN || err == unix.EACCES {
 		return ErrLocked
 	}
@@ -81,6 +85,9 @@ func lockFile(f *os.File) error {
 func held(f *os.File) (bool, error) {
 	lk := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart}
 	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lk)
+	if err == unix.EINVAL {
+		err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lk)
+	}
 	return lk.Type != unix.F_UNLCK, err
 }
 
@@ -88,11 +95,15 @@ func held(f *os.File) (bool, error) {
 // ignored.
 func reserve(f *os.File, size int64) {
 	conn, err := f.SyscallConn()
-	if err != nil {
+	if err != nil || !syscalls.Fallocate.Allowed() {
 		return
 	}
 	_ = conn.Control(func(fd uintptr) { _ = unix.Fallocate(int(fd), unix.FALLOC_FL_KEEP_SIZE, 0, size) })
 }
 
 // adviseSequential doubles the file's read-ahead, so that the disk works while a check does.
-func adviseSequential(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_SEQUENTIAL) }
+func adviseSequential(f *os.File) {
+	if syscalls.Fadvise.Allowed() {
+		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_SEQUENTIAL)
+	}
+}

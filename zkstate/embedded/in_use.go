@@ -76,6 +76,9 @@ func chownToDirOwner(dir string, paths ...string) error {
 		return err
 	}
 	owner := info.Sys().(*syscall.Stat_t)
+	if owner.Uid == 0 && int(owner.Gid) == os.Getegid() {
+		return nil // a system call filter may forbid chown
+	}
 	for _, path := range paths {
 		// Ignore a permission error: in a container, root may lack the capability to chown.
 		if err := os.Lchown(path, int(owner.Uid), int(owner.Gid)); err != nil && !errors.Is(err, fs.ErrPermission) {

@@ -15,6 +15,7 @@ import (
 	"barnabas/internal/app/node"
 	"barnabas/internal/app/watchdog"
 	"barnabas/internal/base/pagecache"
+	"barnabas/internal/base/syscalls"
 	"barnabas/tools/native"
 )
 
@@ -68,6 +69,9 @@ func runBroker(values *config.Values, version string, onStarted func(context.Con
 	log.Infof("Starting Barnabas %s as process %d; log directories: %s; ZooKeeper: %s",
 		version, os.Getpid(), strings.Join(values.LogDirs(), ","), values.String("zookeeper.connect"))
 	logIgnoredConfigs(values, log)
+	if missing := syscalls.Filtered(); len(missing) > 0 {
+		log.Infof("Running without optional system calls that the seccomp filter or the kernel does not allow: %s", strings.Join(missing, ", "))
+	}
 	dog := watchdog.Start(values, log)
 	defer dog.Stop()
 	n, err := node.Start(values, node.Options{Version: version, Log: log, OnRegistered: dog.SetSession})

@@ -14,6 +14,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"barnabas/internal/base/syscalls"
 )
 
 const (
@@ -44,9 +46,10 @@ var opens struct {
 }
 
 // inotify returns the process's inotify descriptor. It is -1 if there is none, or if the kernel does
-// not count a thread's reads from the disk.
+// not count a thread's reads from the disk or tell which pages are cached.
 var inotify = sync.OnceValue(func() int {
-	if _, err := os.Stat("/proc/self/io"); err != nil {
+	allowed := syscalls.Inotify.Allowed() && (syscalls.Cachestat.Allowed() || syscalls.Mincore.Allowed())
+	if _, err := os.Stat("/proc/self/io"); err != nil || !allowed {
 		return -1
 	}
 	fd, _ := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
@@ -197,13 +200,13 @@ func (f *File) Modified() bool {
 	return unix.Fstat(int(f.File.Fd()), &stat) != nil || stat.Size < want || stat.Ctim.Nano() > f.ownChanges.Load()
 }
 
-// noCachestat is set where that call is missing: before Linux 6.5, or under an older seccomp profile.
+// noCachestat is set once that call has been refused for a file.
 var noCachestat atomic.Bool
 
 // Cached implements Observer.
 func (f *File) Cached(off, n int64) bool {
 	length := off + n - pageStart(off)
-	if !noCachestat.Load() {
+	if syscalls.Cachestat.Allowed() && !noCachestat.Load() {
 		var stat unix.Cachestat_t
 		span := unix.CachestatRange{Off: uint64(pageStart(off)), Len: uint64(length)}
 		if err := unix.Cachestat(uint(f.File.Fd()), &span, &stat, 0); err != unix.ENOSYS && err != unix.EPERM {
@@ -218,6 +221,9 @@ func (f *File) Cached(off, n int64) bool {
 // Pages returns one byte for each page of a file from start on. The lowest bit is set if the page is
 // in the page cache. It returns nil if the system does not tell.
 func Pages(f *os.File, start int64, length int) []byte {
+	if !syscalls.Mincore.Allowed() {
+		return nil
+	}
 	mapped, err := unix.MmapPtr(int(f.Fd()), start, nil, uintptr(length), unix.PROT_NONE, unix.MAP_SHARED)
 	if err != nil {
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/internal/base/pagecache"
+	"barnabas/internal/base/syscalls"
 )
 
 const (
@@ -47,7 +48,13 @@ func uncached(f sizedFile) commitlog.ScrubFile {
 func (f *linuxFile) disableDirectIO() {
 	f.direct = false
 	_, _ = unix.FcntlInt(f.Fd(), unix.F_SETFL, 0)
-	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
+	f.advise(0, 0, unix.FADV_RANDOM)
+}
+
+func (f *linuxFile) advise(off, n int64, advice int) {
+	if syscalls.Fadvise.Allowed() {
+		_ = unix.Fadvise(int(f.Fd()), off, n, advice)
+	}
 }
 
 func (f *linuxFile) ReadAt(p []byte, off int64) (int, error) {
@@ -97,7 +104,7 @@ func (f *linuxFile) readAndEvictPages(p []byte, off int64) (int, error) {
 			i++
 		}
 		if i > first {
-			_ = unix.Fadvise(int(f.Fd()), start+int64(first)*page, int64(i-first)*page, unix.FADV_DONTNEED)
+			f.advise(start+int64(first)*page, int64(i-first)*page, unix.FADV_DONTNEED)
 		}
 	}
 	return n, err
