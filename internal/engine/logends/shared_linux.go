@@ -9,6 +9,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"barnabas/internal/base/syscalls"
 )
 
 const (
@@ -59,6 +61,8 @@ func (s *sharedFile) load() error {
 		return err
 	}
 	switch {
+	case !syscalls.Fallocate.Allowed():
+		return errors.New("the system call fallocate is not allowed")
 	case fs.Type != unix.TMPFS_MAGIC:
 		return errors.New("not on a tmpfs")
 	case int(st.Uid) != os.Geteuid() || st.Mode&0o077 != 0 || st.Nlink != 1:
