@@ -83,7 +83,7 @@ func (b *Broker) connectComponents() error {
 		OnReturn:          b.dirMonitor.RequestLeaderAndISR,
 		Space:             b.space,
 		LogEnds:           b.logEnds,
-		Stamps:            b.zkGuard.Needs,
+		OnState:           b.zkGuard.Needs.StateChanged,
 		OnAlone:           b.dirGenerations.Request,
 		Movers:            b.logDirMovers,
 		AppendBytes:       budget.QueuedMaxBytes(v) / 2,

@@ -15,7 +15,6 @@ import (
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
 	"barnabas/internal/undelete"
-	"barnabas/internal/zkstamp"
 )
 
 // None stands for "no broker", "no epoch" and "no offset" wherever Kafka's
@@ -102,8 +101,9 @@ type Config struct {
 	// LogEnds, if set, tells the next process where each log ended.
 	LogEnds *logends.Table
 
-	// Stamps, if set, is told of each new leader epoch and smaller ISR.
-	Stamps *zkstamp.Needs
+	// OnState, if set, is told of each new leader epoch and smaller ISR, with the first offset that
+	// depends on it and the log end offset. It must not block.
+	OnState func(tp commitlog.TopicPartition, from, end int64)
 
 	// Movers copy replicas between log directories. If it is nil, nothing is copied.
 	Movers Movers

@@ -73,17 +73,17 @@ func lastRecordEpoch(log *commitlog.Log) int32 {
 	return max(epoch, 0)
 }
 
-// noteStateLocked reports a new leader epoch or a smaller ISR to the stamps. Later records depend on
+// noteStateLocked reports a new leader epoch or a smaller ISR to OnState. Later records depend on
 // it, and so do those that a leader has not committed before. The caller holds state.
 func (p *Partition) noteStateLocked(log *commitlog.Log, committed int64) {
-	if log == nil {
+	if log == nil || p.m.cfg.OnState == nil {
 		return
 	}
 	end := log.EndOffset()
 	if p.state.role != roleLeader {
 		committed = end
 	}
-	p.m.cfg.Stamps.StateChanged(p.tp, committed, end)
+	p.m.cfg.OnState(p.tp, committed, end)
 }
 
 // startEpoch prepares the log for a leader epoch of this replica. The caller holds io for writing.
