@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/audit"
 	"barnabas/zkstate"
 )
 
@@ -46,7 +47,7 @@ func (a *Admin) IncrementalAlterConfigs(ctx context.Context, specs []Incremental
 	results := make([]AlterResult, len(specs))
 	for i, spec := range specs {
 		if spec.Resource.Type == ResourceBrokerLogger {
-			results[i] = AlterResult{Resource: spec.Resource, Err: a.alterLoggers(spec, validateOnly)}
+			results[i] = AlterResult{Resource: spec.Resource, Err: a.alterLoggers(ctx, spec, validateOnly)}
 			continue
 		}
 		change := func(existing map[string]string) (map[string]string, []string, error) {
@@ -240,6 +241,7 @@ func (a *Admin) alterResourceConfig(ctx context.Context, r Resource, change func
 			return err
 		}
 	}
+	audit.NoteConfigs(ctx, entityType, name, stored, configs)
 	return a.zk.SetEntityConfig(ctx, entityType, name, configs, append(order, added...)...)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/audit"
 	"barnabas/zkstate"
 )
 
@@ -46,13 +47,14 @@ func (a *Admin) alterGroup(ctx context.Context, group string, change func(map[st
 	if err != nil {
 		return err
 	}
-	configs, _, err := change(stored)
+	configs, _, err := change(maps.Clone(stored))
 	if err == nil {
 		err = a.checkGroupConfigs(configs)
 	}
 	if err != nil || validateOnly {
 		return err
 	}
+	audit.NoteConfigs(ctx, zkstate.GroupEntity, zkstate.GroupEntityName(group), stored, configs)
 	return a.zk.SetGroupConfig(ctx, group, configs)
 }
 

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/audit"
 	"barnabas/internal/base/logging"
 )
 
@@ -43,7 +45,7 @@ func (a *Admin) describeLoggers(r Resource) ([]ConfigDescription, error) {
 // alterLoggers sets log levels, or only validates them. Nothing is set unless all operations are
 // valid. The error message for a wrong broker id repeats the expected id on purpose, to match
 // Kafka's message.
-func (a *Admin) alterLoggers(spec IncrementalSpec, validateOnly bool) error {
+func (a *Admin) alterLoggers(ctx context.Context, spec IncrementalSpec, validateOnly bool) error {
 	id, err := strconv.ParseInt(spec.Resource.Name, 10, 32)
 	switch {
 	case err != nil:
@@ -75,6 +77,11 @@ func (a *Admin) alterLoggers(spec IncrementalSpec, validateOnly bool) error {
 		} else {
 			a.cfg.Log.Logger.SetLevel(levels[*op.Value])
 		}
+	}
+	now := a.loggerLevels()
+	for _, op := range spec.Ops {
+		audit.Note(ctx, audit.Resource{Kind: audit.Loggers, Name: spec.Resource.Name},
+			audit.Change(op.Name, audit.Text(logging.LevelName(loggers[op.Name])), audit.Text(logging.LevelName(now[op.Name]))))
 	}
 	return nil
 }

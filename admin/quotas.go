@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/config"
+	"barnabas/internal/audit"
 	"barnabas/zkstate"
 )
 
@@ -84,6 +85,7 @@ func (a *Admin) alterQuota(ctx context.Context, spec QuotaSpec, validateOnly boo
 	if err != nil {
 		return err
 	}
+	stored := maps.Clone(configs)
 	for _, op := range spec.Ops {
 		if op.Remove {
 			delete(configs, op.Key)
@@ -99,6 +101,7 @@ func (a *Admin) alterQuota(ctx context.Context, spec QuotaSpec, validateOnly boo
 	if validateOnly {
 		return nil
 	}
+	audit.NoteConfigs(ctx, t, name, stored, configs)
 	return a.setClientConfig(ctx, t, name, configs, order)
 }
 

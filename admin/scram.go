@@ -11,12 +11,14 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/audit"
 	"barnabas/zkstate"
 )
 
@@ -280,6 +282,7 @@ func (a *Admin) alterScram(ctx context.Context, user string, upsertions []ScramU
 	if err != nil {
 		return err
 	}
+	stored := maps.Clone(configs)
 	for _, d := range deletions {
 		if _, ok := configs[d.Mechanism.String()]; !ok {
 			return newError(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
@@ -293,6 +296,7 @@ func (a *Admin) alterScram(ctx context.Context, user string, upsertions []ScramU
 		configs[u.Mechanism.String()] = NewScramCredential(u.Mechanism, u.Salt, u.SaltedPassword, int(u.Iterations)).String()
 		order = append(order, u.Mechanism.String())
 	}
+	audit.NoteConfigs(ctx, zkstate.UserEntity, name, stored, configs)
 	return a.setClientConfig(ctx, zkstate.UserEntity, name, configs, order)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/audit"
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
@@ -68,6 +69,8 @@ func (a *Admin) createTopic(ctx context.Context, spec TopicSpec, brokers []Broke
 		return fail(err)
 	}
 	result.ID = id
+	audit.Note(ctx, audit.Resource{Kind: audit.Topic, Name: spec.Name}, audit.NewTopic(len(assignment), len(assignment[0]))...)
+	audit.NoteConfigs(ctx, zkstate.TopicEntity, spec.Name, nil, configs)
 	return result
 }
 

@@ -33,6 +33,7 @@ import (
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/internal/undeleting"
 	"barnabas/broker/internal/zkguard"
+	"barnabas/broker/internal/znodeaudit"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
@@ -94,6 +95,7 @@ type Broker struct {
 	// lagPeers sends the requests that measure consumer lag. It is separate, so that a metrics
 	// scrape does not delay ISR changes or transaction markers.
 	lagPeers *peerclient.Pool
+	znodes   *znodeaudit.Observer
 	// controlPlanePeers connects over the control plane listener. If there is no such listener, it
 	// equals peers.
 	controlPlanePeers *peerclient.Pool
@@ -262,6 +264,7 @@ func (b *Broker) ClusterID() string { return b.clusterID }
 // loadConfigs reads the dynamic configs. It runs before the key stores are loaded, since the
 // configs may hold their passwords.
 func (b *Broker) loadConfigs(ctx context.Context) error {
+	b.znodes = znodeaudit.Observe(b.zk)
 	b.configs = dynconfig.New(b.zk, b.values, strconv.Itoa(int(b.brokerID)), logging.Part(b.log, "configuration"))
 	if b.values.ConsumerProtocol() {
 		b.groupConfigs = dynconfig.NewGroups(b.zk, b.values, logging.Part(b.log, "configuration"))

@@ -127,7 +127,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Replicas: shutdown.ObservedReplicas{Manager: b.replicas, Observer: &b.stopObserver},
 		Metadata: b.cluster, Admin: b.newAdmin(), Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
 		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyoffsets.Store{ZK: b.zk},
-		GroupHistories: b.groups, Backlogs: b.replicas,
+		GroupHistories: b.groups, Backlogs: b.replicas, Audit: b.startAudit(controller), Znodes: b.znodes,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
 		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk}, Mirrors: b.mirrors,
 		Undelete: &undeleting.Service{Notes: b.deletedNotes, Logs: b.logs, Replicas: b.replicas, Groups: b.groups},

@@ -89,6 +89,7 @@ type Client struct {
 	eventCounts [AuthFailed + 1]atomic.Int64 // the number of session events of each kind
 	lastEvent   atomic.Int32                 // the kind of the latest
 	onRequest   atomic.Pointer[func(time.Duration)]
+	observer    atomic.Pointer[observer]
 
 	connectionCheck atomic.Pointer[func(read func(path string) ([]byte, error)) error]
 

@@ -21,7 +21,9 @@ import (
 // Result has its own error.
 func (c *Client) Do(ctx context.Context, ops []Op) ([]Result, error) {
 	if c.bulk.accepts(ops) {
+		end := c.beginObserving(ops)
 		if results, done := c.readInBulk(ctx, ops); done {
+			end(results)
 			return results, nil
 		}
 	}
@@ -62,6 +64,22 @@ func (c *Client) One(ctx context.Context, op Op) (Result, error) {
 
 // OnRequest sets a callback that receives the latency of every request except bulk reads.
 func (c *Client) OnRequest(observe func(time.Duration)) { c.onRequest.Store(&observe) }
+
+// observer is called before a request is sent. The function that it returns, unless that is nil,
+// gets the results before the caller does. It gets none for a bulk read that is given up.
+type observer func([]Op) func([]Result)
+
+// Observe shows all later requests to o, which must not block.
+func (c *Client) Observe(o observer) { c.observer.Store(&o) }
+
+func (c *Client) beginObserving(ops []Op) func([]Result) {
+	if o := c.observer.Load(); o != nil {
+		if end := (*o)(ops); end != nil {
+			return end
+		}
+	}
+	return func([]Result) {}
+}
 
 // requestUnit is one request to the server: a single operation or a multi.
 type requestUnit struct {
@@ -168,7 +186,9 @@ func (r *pipelineRun) work() {
 		for _, j := range r.dependsOn[i] {
 			<-r.finished[j] // This cannot deadlock: j < i, so another worker has already taken unit j.
 		}
+		end := r.client.beginObserving(r.units[i].ops)
 		o := r.attemptUnlessKRaft(r.units[i], &r.started[i])
+		end(o.results)
 		r.arrived <- indexedOutcome{i, o}
 		close(r.finished[i])
 	}

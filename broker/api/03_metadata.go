@@ -92,6 +92,7 @@ func (d *Dispatcher) respondMetadata(c *call, req *kmsg.MetadataRequest, snapsho
 		c.respond(d.metadataResponse(&q))
 		return
 	}
+	d.auditAutoCreation(c, missing)
 	d.runOnWorker(c, func(ctx context.Context) {
 		for _, t := range d.autoCreate(ctx, c, missing) {
 			d.logUnexpected("Auto-creating topic "+t.name, t.err)

@@ -21,6 +21,7 @@ import (
 // A group that does not exist is reported as Dead, and before version 6 without an error. Member
 // metadata and assignments are included only while the group is stable.
 func (d *Dispatcher) describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
+	d.committedGroups.Delete(c.Conn)
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
 	if len(req.Groups) == 0 {

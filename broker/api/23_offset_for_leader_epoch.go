@@ -16,9 +16,9 @@ import (
 //	3  replica id
 //	4  flexible encoding
 //
-// A request without topics may come from a mirror's coordinator: see mirrors.go.
+// A request without topics may be a private one: see audit.go and mirrors.go.
 func (d *Dispatcher) offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) {
-	if d.handleMirrorPeer(c, req) {
+	if d.handleWritesQuery(c, req) || d.handleMirrorPeer(c, req) {
 		return
 	}
 	snapshot := d.deps.Metadata.Load()

@@ -34,6 +34,8 @@ func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) 
 	switch {
 	case errors.Is(err, extension.ErrDenied), untagged && !d.mayCluster(c, kmsg.ACLOperationDescribe):
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+	case extension.AuditSubject.In(q) && d.deps.Audit != nil:
+		extension.AuditSubject.Respond(resp, d.readAuditLog(c, *q.Audit))
 	case extension.ClientsSubject.In(q) && d.deps.Clients != nil:
 		extension.ClientsSubject.Respond(resp, d.describeClients(*q.Clients))
 	case extension.LivenessSubject.In(q) && d.cfg.Liveness != nil:

@@ -16,6 +16,7 @@ import (
 // After UNSUPPORTED_VERSION (the protocol is disabled) or GROUP_ID_NOT_FOUND (a classic group), the
 // admin client uses DescribeGroups.
 func (d *Dispatcher) consumerGroupDescribe(c *call, req *kmsg.ConsumerGroupDescribeRequest) {
+	d.committedGroups.Delete(c.Conn)
 	if d.deps.ConsumerGroups != nil && exceedsMaxRepeats(req.Groups, identity) {
 		c.Close(errRepeats)
 		return

@@ -72,8 +72,8 @@ func (d *Dispatcher) decide(c *call, op kmsg.ACLOperation, resource kmsg.ACLReso
 	if !allowed {
 		level, word = denial, "Denied"
 	}
-	if d.audit.Logger.IsLevelEnabled(level) {
-		d.audit.Logf(level, "Principal = %s is %s Operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s",
+	if d.decisions.Logger.IsLevelEnabled(level) {
+		d.decisions.Logf(level, "Principal = %s is %s Operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s",
 			c.subject.Principal, word, acl.Word(op.String()), c.subject.Host, acl.Word(resource.String()), name, kmsg.NameForKey(c.header.Key))
 	}
 	return allowed

@@ -15,7 +15,7 @@ import (
 func TestADenialIsLoggedInKafkasFormat(t *testing.T) {
 	w := newACLWorld(t, aclScripts["enforced"])
 	logger, lines := test.NewNullLogger()
-	w.d.audit = logrus.NewEntry(logger)
+	w.d.decisions = logrus.NewEntry(logger)
 	one := kmsg.NewPtrMetadataRequest()
 	one.Version = 9
 	topic := kmsg.NewMetadataRequestTopic()

@@ -35,16 +35,18 @@ func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDir
 	if d.deps.Scrubber == nil || len(req.Dirs) > 0 {
 		return false
 	}
+	command, err := extension.AlterReplicaLogDirs.Receive(req, d.extensionAuthorizer(c))
 	pending := false
 	respond := func(code *kerr.Error, err error) {
 		resp, result := kmsg.NewPtrAlterReplicaLogDirsResponse(), &extension.CommandResult{Pending: pending}
 		if err != nil {
 			result.Code, result.Message = code.Code, extension.Clip(err.Error())
 		}
+		c.auditCommand(d.describeCommand(command), result.Code, pending)
 		extension.CommandSubject.Respond(resp, result)
 		c.respond(resp)
 	}
-	switch command, err := extension.AlterReplicaLogDirs.Receive(req, d.extensionAuthorizer(c)); {
+	switch {
 	case errors.Is(err, extension.ErrDenied):
 		respond(kerr.ClusterAuthorizationFailed, kerr.ClusterAuthorizationFailed)
 	case err != nil:

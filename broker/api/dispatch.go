@@ -18,6 +18,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
+	"barnabas/internal/audit"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/senders"
@@ -122,6 +123,8 @@ type Dependencies struct {
 	Unreferenced *unreferenced.Service // nil: unreferenced data is not reported
 	Mirrors      mirrorService         // nil: the broker responds like one that does not know mirrors
 	Undelete     undeleteService       // nil: it keeps no deleted topics
+	Audit        *audit.Log            // nil: changes are not logged
+	Znodes       znodeWriter           // nil: its writes to ZooKeeper are not reported
 
 	Clients *accounting.Table // nil: clients are not counted
 	Traffic Traffic           // nil: bytes out are not reported
@@ -139,7 +142,7 @@ type Dispatcher struct {
 	cfg              Config
 	deps             Dependencies
 	log              *logrus.Entry
-	audit            *logrus.Entry // the authorizer log
+	decisions        *logrus.Entry // the authorizer log
 	requests         *logrus.Entry // the request log
 	sessions         *fetchSessions
 	controlFence     undelete.Fence
@@ -154,6 +157,7 @@ type Dispatcher struct {
 	createFailureLog createFailureLog
 	records          recordCounts
 	restarts         restarts.Notices
+	committedGroups  sync.Map   // by connection: see isOffsetReset
 	alive            sync.Mutex // orders the updates of live brokers, so that the newest is applied last
 
 	observed struct {
@@ -188,7 +192,7 @@ func New(cfg Config, deps Dependencies) *Dispatcher {
 		cfg:             cfg,
 		deps:            deps,
 		log:             cfg.Log.WithField("broker", cfg.BrokerID),
-		audit:           logging.Part(cfg.Log, "authorizer"),
+		decisions:       logging.Part(cfg.Log, "authorizer"),
 		requests:        logging.Named(cfg.Log, logging.Requests),
 		sessions:        newFetchSessions(cfg.FetchSessionSlots, func() int32 { return 1 + rand.Int32N(1<<31-1) }),
 		waits:           newTopicWaits(deps.Metadata),
@@ -232,6 +236,7 @@ type call struct {
 	stages    *metrics.Stages   // nil unless this request is sampled
 	throttled time.Duration
 	logged    *loggedRequest // nil unless the request log is on
+	audited   *auditedCall   // nil unless the request is an administrative change
 
 	quotas *quota.Quotas // nil: no quotas
 	// handling and working are the request's time on the connection's goroutine and on a worker.
@@ -348,6 +353,7 @@ func (d *Dispatcher) Connected(*wire.Conn) {}
 func (d *Dispatcher) Disconnected(c *wire.Conn) {
 	c.Fetches.Trim(0)
 	d.countClosed(c)
+	d.committedGroups.Delete(c)
 }
 
 // Handle handles one request. A malformed request closes the connection, as does an unsupported API
@@ -399,6 +405,9 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 		c.subject = subjectOf(r.Conn)
 	}
 	c.probe = c.hasRequestQuota() && d.isProbe(c, req)
+	if begin := auditors[h.Key]; begin != nil {
+		c.audited = begin(d, c, req)
+	}
 	handlers[h.Key](d, c, req)
 }
 
@@ -415,6 +424,9 @@ func (d *Dispatcher) runOnWorker(c *call, f func(context.Context)) {
 		if c.hasRequestQuota() {
 			c.working.begin(time.Now())
 			defer func() { c.working.end(time.Now()) }()
+		}
+		if c.audited != nil {
+			ctx = c.audited.notes.Into(ctx)
 		}
 		f(ctx)
 	}

@@ -17,12 +17,16 @@ type mirrorService interface {
 	Peer(req mirrors.PeerRequest, reply func(*mirrors.PeerResponse))
 
 	IsMirrored(topic string) bool
+	Definition(name string) *mirrors.Definition // nil if there is no such mirror
 	// CheckReplicas fails if one of these brokers must not get a replica of a mirrored topic.
 	CheckReplicas(ctx context.Context, brokers []int32) error
 }
 
 func (d *Dispatcher) handleMirrorCommand(c *call, command mirrors.Command) {
+	described := d.describeMirrorCommand(&command)
 	d.deps.Mirrors.Command(command, func(r *mirrors.Result) {
+		promoting := (command.Verb == mirrors.Promote || command.Verb == mirrors.Failover) && !r.Done
+		c.auditCommand(described, r.Code, r.Pending || promoting)
 		resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 		extension.MirrorCommandSubject.Respond(resp, r)
 		c.respond(resp)

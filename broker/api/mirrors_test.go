@@ -54,3 +54,7 @@ func TestAMirroredTopicIsNotReassignedToABrokerThatDoesNotKnowMirrors(t *testing
 	assert.NoError(t, reassign("copy"), "a cancellation")
 	assert.NoError(t, reassign("own", 1, 3))
 }
+
+func (echoingMirrors) Definition(name string) *mirrors.Definition {
+	return &mirrors.Definition{Name: name, Rate: 5}
+}

@@ -21,6 +21,10 @@ func (c *call) respondThrottled(resp kmsg.Response, pending throttle) {
 			returned.SetThrottle(ms)
 		}
 	}
+	if c.audited != nil {
+		c.audited.addOutcomes(resp)
+		c.audited.write()
+	}
 	c.countErrors(resp)
 	c.Reply(wire.Encode(c.header, resp))
 }

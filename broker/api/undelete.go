@@ -33,12 +33,13 @@ func (d *Dispatcher) handleUndeleteCommand(c *call, req *kmsg.DeleteTopicsReques
 	if d.deps.Undelete == nil || len(req.Topics)+len(req.TopicNames) > 0 {
 		return false
 	}
+	command, err := extension.DeleteTopics.Receive(req, d.extensionAuthorizer(c))
 	respond := func(r undelete.Result) {
+		c.auditCommand(describeUndeleteCommand(command), r.Code, r.Pending)
 		resp := kmsg.NewPtrDeleteTopicsResponse()
 		extension.UndeleteSubject.Respond(resp, &r)
 		c.respond(resp)
 	}
-	command, err := extension.DeleteTopics.Receive(req, d.extensionAuthorizer(c))
 	var missing string
 	if command != nil {
 		missing = d.missingACL(c, command)
@@ -59,7 +60,7 @@ func (d *Dispatcher) handleUndeleteCommand(c *call, req *kmsg.DeleteTopicsReques
 		d.deps.Controller.Do(checked, func(resp kmsg.Response) {
 			r, _ := undelete.Read[undelete.Result](&resp.(*kmsg.DeleteTopicsResponse).UnknownTags)
 			r.Topics = slices.DeleteFunc(r.Topics, func(t undelete.Deleted) bool {
-				return d.deps.Authorizer != nil && !d.deps.Authorizer.Allows(*c.subject, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Topic)
+				return !d.allows(c.subject, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Topic)
 			})
 			respond(r)
 		})

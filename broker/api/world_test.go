@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/vfs"
 	"barnabas/broker/wire"
+	"barnabas/internal/audit"
 )
 
 func discardLogger() *logrus.Entry {
@@ -192,6 +193,7 @@ func openWorldWith(
 	}, Dependencies{
 		Replicas: w.replicas, Metadata: w.cache, Admin: w.admin, Controller: w.controller, ProducerIDs: w.ids, BrokerEpoch: w.epoch, Registrations: w.registered,
 		Groups: newGroups(t, w.cache), Transactions: newTransactions(t, w.cache, w.ids, func() *Dispatcher { return w.d }), LegacyOffsets: &fakeLegacy{},
+		Audit: audit.NewLog(discardLogger()),
 	})
 	t.Cleanup(func() {
 		w.d.Close()

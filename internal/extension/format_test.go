@@ -27,6 +27,8 @@ var subjects = map[string]anySubject{
 	"mirrors":       MirrorsSubject,
 	"mirrorcommand": MirrorCommandSubject,
 	"mirrorpeer":    MirrorPeerSubject,
+	"audit":         AuditSubject,
+	"writes":        WritesSubject,
 	"kept":          KeptSubject,
 	"undelete":      UndeleteSubject,
 	"groups":        GroupsSubject,

@@ -35,6 +35,12 @@ var (
 		requestTags:  func(r *kmsg.OffsetForLeaderEpochRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.OffsetForLeaderEpochResponse) *kmsg.Tags { return &r.UnknownTags },
 	}
+	// WritesCarrier is OffsetForLeaderEpoch with another message.
+	WritesCarrier = &Carrier[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse, WritesQuery]{
+		MinVersion: OffsetForLeaderEpoch.MinVersion, acl: OffsetForLeaderEpoch.acl,
+		maxBytes: 1 << 20, check: func(*WritesQuery) error { return nil },
+		empty: OffsetForLeaderEpoch.empty, requestTags: OffsetForLeaderEpoch.requestTags, responseTags: OffsetForLeaderEpoch.responseTags,
+	}
 	DeleteTopics = &Carrier[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse, undelete.Command]{
 		MinVersion: 4, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic},
 		maxBytes: 4 << 10, check: (*undelete.Command).Check,
@@ -117,6 +123,16 @@ var (
 		carrier: DescribeLogDirs, maxBytes: 64 << 20,
 		selects:   func(q *LogDirsQuery) bool { return q.Kept },
 		supported: func(k *undelete.KeptLogs) bool { return k.Topics != nil },
+	}
+	AuditSubject = &LogDirsSubject[AuditEntries]{
+		carrier: DescribeLogDirs, maxBytes: 64 << 20,
+		selects:   func(q *LogDirsQuery) bool { return q.Audit != nil },
+		supported: func(a *AuditEntries) bool { return a.Process != "" },
+	}
+	WritesSubject = &Subject[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse, WritesQuery, OwnWrites]{
+		carrier: WritesCarrier, maxBytes: 16 << 20,
+		selects:   func(q *WritesQuery) bool { return len(q.Writes) > 0 },
+		supported: func(w *OwnWrites) bool { return w.Own != nil },
 	}
 	UndeleteSubject = &Subject[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse, undelete.Command, undelete.Result]{
 		carrier: DeleteTopics, maxBytes: 64 << 20,

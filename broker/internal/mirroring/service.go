@@ -107,6 +107,16 @@ func (s *Service) spawn(f func()) {
 	}
 }
 
+// Definition returns a mirror's definition as it was last read, or nil.
+func (s *Service) Definition(name string) *mirrors.Definition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m := s.defined[name]; m != nil {
+		return &m.Definition
+	}
+	return nil
+}
+
 // IsMirrored reports whether a topic of this name is a copy, or is being promoted.
 func (s *Service) IsMirrored(topic string) (found bool) {
 	if names := s.mirrored.Load(); names != nil {

@@ -64,6 +64,7 @@ func TestLogFilesAndLoggers(t *testing.T) {
 	}
 	run("kafka-topics", "--create", "--topic", "logged")
 	run("kafka-configs", "--alter", "--entity-type", "topics", "--entity-name", "logged", "--add-config", "retention.ms=987654321")
+	assert.Contains(t, awaitLine(t, file("audit.log"), "retention.ms: (none) -> 987654321"), "principal=User:ANONYMOUS resource=topic:logged")
 	awaitLine(t, file("kafka-authorizer.log"), "is Allowed Operation = Create")
 	line := awaitLine(t, file("kafka-request.log"), `"CREATE_TOPICS"`)
 	var request struct {
@@ -87,7 +88,7 @@ func TestLogFilesAndLoggers(t *testing.T) {
 	awaitLine(t, file("server.log"), "shut down completed")
 	layout := regexp.MustCompile(`^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\] (DEBUG|INFO|WARN|ERROR) .* \([\w.]+\)\n$`)
 	for name, absent := range map[string][]string{
-		"server.log": {"elected as the controller", "Completed request", "is Allowed"}, "controller.log": nil, "state-change.log": nil,
+		"server.log": {"elected as the controller", "Completed request", "is Allowed", "Audit:"}, "audit.log": nil, "controller.log": nil, "state-change.log": nil,
 		"kafka-authorizer.log": nil, "kafka-request.log": {`"after"`, "987654321"}, "log-cleaner.log": nil,
 	} {
 		log, err := os.ReadFile(file(name))

@@ -48,7 +48,7 @@ func quickstartCommand() *cli.Command {
 				data: c.String("data"), brokers: c.Int("brokers"),
 				port: c.Int("port"), zkPort: c.Int("zookeeper-port"), consolePort: c.Int("console-port"),
 				version: c.App.Version,
-				log:     newLog(logrus.WarnLevel), // info lines would bury the banner
+				log:     newQuietLog(),
 			}
 			// Brokers with tiered replicas do not start without their store.
 			if _, err := os.Stat(filepath.Join(q.data, remoteDir)); err == nil || c.Bool("tiered-storage") {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -27,6 +28,16 @@ func newLog(level logrus.Level) *logrus.Entry {
 		processLoggers.Configure(os.Getenv)
 	})
 	return processLoggers.Entry()
+}
+
+// newQuietLog is newLog for the quickstart, where info lines would bury the banner. Its console
+// shows the audit log.
+func newQuietLog() *logrus.Entry {
+	log := newLog(logrus.WarnLevel)
+	if !strings.Contains(os.Getenv("BARNABAS_LOG_LEVEL"), logging.Audit) {
+		processLoggers.Unset(logging.Audit)
+	}
+	return log
 }
 
 // newServerLog is newLog for a broker or ZooKeeper, which also writes the files of LOG_DIR.

@@ -24,12 +24,14 @@ const (
 	Authorizer  = "kafka.authorizer.logger"
 	Requests    = "kafka.request.logger"
 	Cleaner     = "kafka.log.LogCleaner"
+	Audit       = "barnabas.audit"
 )
 
 // loggerOfPart maps the field "part" to the logger of the same code in Kafka.
 var loggerOfPart = map[string]string{
 	"admin":         "kafka.server.ZkAdminManager",
 	"api":           "kafka.server.KafkaApis",
+	"audit":         Audit,
 	"authorizer":    Authorizer,
 	"configuration": "kafka.server.DynamicBrokerConfig",
 	"console":       "barnabas.console",
@@ -63,8 +65,8 @@ func New(stdout io.Writer, root logrus.Level) *Tree {
 	t := &Tree{
 		out:     &output{stdout: stdout, stdoutFormat: formatText, fileFormat: formatKafka},
 		loggers: map[string]*logrus.Logger{},
-		// A root level of DEBUG must not log every request.
-		own: map[string]logrus.Level{Root: root, Requests: logrus.WarnLevel},
+		// A root level of DEBUG must not log every request, and one of WARN must not end the audit log.
+		own: map[string]logrus.Level{Root: root, Requests: logrus.WarnLevel, Audit: logrus.InfoLevel},
 	}
 	add := func(name string) {
 		for ; t.loggers[name] == nil; name = parent(name) {

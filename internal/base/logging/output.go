@@ -23,6 +23,7 @@ var fileOf = map[string]string{
 	Authorizer:  "kafka-authorizer.log",
 	Requests:    "kafka-request.log",
 	Cleaner:     "log-cleaner.log",
+	Audit:       "audit.log",
 }
 
 // output writes each line to stdout and to its file.

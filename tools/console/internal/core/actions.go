@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"barnabas/admin/health"
+	"barnabas/internal/audit"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 )
@@ -140,14 +141,20 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, user User)
 	http.Redirect(w, r, a.Back(in), http.StatusSeeOther)
 }
 
-// NoteAction records an action as an event, and logs it.
+const actionKind = "action"
+
+// NoteAction records an action as an event, and in the audit log.
 func (c *Console) NoteAction(user User, failed bool, text string) {
 	name := user.Name
 	if name == "" {
 		name = "this machine"
 	}
-	c.Log.Infof("console: %s: %q", name, text)
-	c.Tracker.record(Event{At: time.Now(), Kind: "action", Text: text, Bad: failed, User: name})
+	result := audit.Done
+	if failed {
+		result = audit.Refused
+	}
+	auditAction(c.Log, user, c.Name, result, text)
+	c.Tracker.record(Event{At: time.Now(), Kind: actionKind, Text: text, Bad: failed, User: name})
 }
 
 // hidden returns the hidden fields of a preview's form: the user's input and Preview.Carry.

@@ -12,6 +12,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/broker/acl"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/extension"
 )
 
 // Client has all operations that the console needs from a cluster. Cluster is public and cannot
@@ -28,6 +29,7 @@ type Client interface {
 	AlterEntity(ctx context.Context, topic bool, name string, set []cluster.Setting, remove []string, validateOnly bool) error
 	Produce(ctx context.Context, r *kgo.Record) error
 	BytesOut(ctx context.Context, brokers []int32) map[int32]cluster.BytesOut
+	AuditEntries(ctx context.Context, from map[int32]extension.AuditQuery) map[int32]*extension.AuditEntries
 	PlanRecordDeletion(ctx context.Context, scope string, before cluster.Reset) ([]cluster.RecordDeletion, error)
 	DeletionWarnings(ctx context.Context, deletions []cluster.RecordDeletion) []string
 	DeleteRecords(ctx context.Context, before map[plan.Partition]int64) (map[plan.Partition]int64, map[plan.Partition]error, error)

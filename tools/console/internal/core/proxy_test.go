@@ -52,10 +52,10 @@ func TestAProxysUsersGetTheirRoles(t *testing.T) {
 		want    User
 		refusal string
 	}{
-		{requestFrom("127.0.0.2:1", userHeader, "olga", groupsHeader, "org:staff, Kafka Admins"), User{"olga", true, true}, ""},
-		{requestFrom("127.0.4.9:1", userHeader, "olga", groupsHeader, "a", groupsHeader, "Kafka Admins"), User{"olga", true, true}, ""},
-		{requestFrom("[::ffff:127.0.0.2]:1", userHeader, "root"), User{"root", true, true}, ""},
-		{requestFrom("[::1]:1", userHeader, "Věra", groupsHeader, "org:staff"), User{"Věra", false, true}, ""},
+		{requestFrom("127.0.0.2:1", userHeader, "olga", groupsHeader, "org:staff, Kafka Admins"), User{Name: "olga", Acts: true, Records: true}, ""},
+		{requestFrom("127.0.4.9:1", userHeader, "olga", groupsHeader, "a", groupsHeader, "Kafka Admins"), User{Name: "olga", Acts: true, Records: true}, ""},
+		{requestFrom("[::ffff:127.0.0.2]:1", userHeader, "root"), User{Name: "root", Acts: true, Records: true}, ""},
+		{requestFrom("[::1]:1", userHeader, "Věra", groupsHeader, "org:staff"), User{Name: "Věra", Acts: false, Records: true}, ""},
 		{requestFrom("127.0.0.2:1", userHeader, "Kafka Admins", groupsHeader, "root,Kafka"), User{}, `the groups "root, Kafka"`},
 		{requestFrom("127.0.0.2:1", userHeader, "guest"), User{}, "has no role"},
 		{requestFrom("127.0.0.2:1", groupsHeader, "Kafka Admins"), User{}, "has no x-forwarded-user header"},
@@ -83,7 +83,7 @@ func TestPasswordsWorkBesideAProxyAndAreLimitedPerClient(t *testing.T) {
 		user, _ := g.Authenticate(httptest.NewRecorder(), r)
 		return user
 	}
-	assert.Equal(t, User{"vera", false, true}, signIn("right", requestFrom("127.0.0.3:1", userHeader, "root")))
+	assert.Equal(t, User{Name: "vera", Acts: false, Records: true}, signIn("right", requestFrom("127.0.0.3:1", userHeader, "root")))
 	assert.Zero(t, signIn("wrong", requestFrom("127.0.0.2:1", "X-Forwarded-For", "127.0.0.7, 127.0.0.8, 127.0.4.1")))
 	assert.Len(t, g.Logins.BlockedUntil, 1)
 	assert.Contains(t, g.Logins.BlockedUntil, AddressRange("127.0.0.8"))

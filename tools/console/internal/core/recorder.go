@@ -96,6 +96,7 @@ type Recorder struct {
 	meter    RateMeter
 	bytesOut bytesOutMeter
 	ages     lag.Ages
+	audit    auditPositions
 	reported map[string]reportedGroup // the groups with an event and no recovery yet
 }
 
@@ -107,6 +108,7 @@ func (r *Recorder) Record(ctx context.Context, clock func() time.Time) {
 	if err != nil {
 		return
 	}
+	defer r.recordAudit(ctx, s) // last, so that it does not delay the sample
 	ends := r.logEndOffsets(ctx, s)
 	now := clock()
 	maxAge := interval*3/2 + 4*recorderStepTimeout

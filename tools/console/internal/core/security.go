@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+
+	"barnabas/internal/audit"
 )
 
 // Access rules:
@@ -34,10 +36,12 @@ type User struct {
 	Name    string // "" without authentication
 	Acts    bool
 	Records bool // may read records, ACLs and znodes
+
+	address string // set only for a request that changes something
 }
 
 // Sees hides actions from users that may not read ACLs, since their texts quote ACLs and users.
-func (u User) Sees(e Event) bool { return u.Records || e.Kind != "action" }
+func (u User) Sees(e Event) bool { return u.Records || e.Kind != actionKind }
 
 // handlerFunc serves an admitted request.
 type handlerFunc func(w http.ResponseWriter, r *http.Request, user User)
@@ -51,12 +55,13 @@ type guard struct {
 	secret []byte
 	Logins *loginLimiter
 	log    *logrus.Entry
+	name   string // of the cluster
 }
 
 func newGuard(c *Console, p *proxy) guard {
 	secret := make([]byte, sha256.Size)
 	rand.Read(secret) //nolint:errcheck // never fails
-	return guard{users: c.Users, proxy: p, fault: c.ServeFault, secret: secret, Logins: &loginLimiter{BlockedUntil: map[netip.Prefix]time.Time{}}, log: c.Log}
+	return guard{users: c.Users, proxy: p, fault: c.ServeFault, secret: secret, Logins: &loginLimiter{BlockedUntil: map[netip.Prefix]time.Time{}}, log: c.Log, name: c.Name}
 }
 
 func isLoopback(addr net.Addr) bool {
@@ -143,7 +148,11 @@ func (g *guard) Reading(serve handlerFunc) http.Handler {
 // Acting requires write access and, for a POST, a form of this console.
 func (g *guard) Acting(serve handlerFunc) http.Handler {
 	return g.Reading(func(w http.ResponseWriter, r *http.Request, user User) {
+		user.address = g.proxy.client(r).String()
 		code, err := g.checkAction(r, user)
+		if code == http.StatusForbidden && r.Method == http.MethodPost {
+			auditAction(g.log, user, g.name, audit.Denied, r.URL.Path+": "+err.Error())
+		}
 		switch {
 		case err == nil:
 			serve(w, r, user)

@@ -104,9 +104,10 @@ func (k *Tracker) Recent(most int) []Event {
 	return k.events.recent(most)
 }
 
-// open takes over a store, and loads its latest events.
+// open takes over a store, and loads its latest events. Those of the audit log are shown only on
+// the history page, so that they do not displace the failures on the overview.
 func (k *Tracker) open(store *history.Store) error {
-	stored, err := store.Events(0, time.Now().Unix(), MaxEvents, nil)
+	stored, err := store.Events(0, time.Now().Unix(), MaxEvents, func(e Event) bool { return e.Audit == "" })
 	slices.Reverse(stored)
 	for i := range stored {
 		stored[i].At = stored[i].At.Local()

@@ -15,6 +15,8 @@ type Event struct {
 	Text string    `json:"text"`
 	Bad  bool      `json:"bad,omitempty"`
 	User string    `json:"user,omitempty"` // "" for an observed change
+	// Audit identifies the entry of a broker's audit log that the event shows.
+	Audit string `json:"audit,omitempty"`
 }
 
 const maxEventText = 4096
