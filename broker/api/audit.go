@@ -84,7 +84,7 @@ type auditOutcome struct {
 	code int16
 }
 
-// newAuditedCall must run on the connection's goroutine, which owns the fields that it copies.
+// newAuditedCall copies the client's identity, which a later request of the connection may change.
 func (d *Dispatcher) newAuditedCall(c *call, operation string) *auditedCall {
 	return &auditedCall{
 		d: d, conn: c.Conn, subject: c.subject, before: d.deps.Metadata.Load(), notes: audit.Notes{}, changes: map[auditOutcome][]string{},

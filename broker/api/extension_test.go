@@ -153,7 +153,7 @@ func TestEverySubjectIsAuthorizedBeforeItIsDecoded(t *testing.T) {
 
 			// A denial in the log shows that the ACL was checked although decoding would have failed.
 			logger, lines := test.NewNullLogger()
-			w.d.audit, w.d.deps.Authorizer = logrus.NewEntry(logger), authorizerOf(t, nil)
+			w.d.decisions, w.d.deps.Authorizer = logrus.NewEntry(logger), authorizerOf(t, nil)
 			for _, request := range []string{c.request, malformed, atLimit + " "} {
 				lines.Reset()
 				expect(request, c.denied)

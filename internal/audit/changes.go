@@ -24,7 +24,7 @@ const (
 	Unknown Value = "(unknown)"
 )
 
-var urlCredentials = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`://[^\s@]*@`) })
+var urlCredentials = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`://\S*@`) })
 
 // Text returns the Value of a string or a number, without the credentials of a URL.
 func Text(value any) Value {

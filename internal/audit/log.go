@@ -69,7 +69,11 @@ func Write(log *logrus.Entry, e Entry) {
 			fields[name] = value
 		}
 	}
-	logging.Part(log, "audit").WithFields(fields).WithTime(time.UnixMilli(e.TimeMs)).Infof("Audit: %s %s", e.Operation, e.Result)
+	log, level := logging.Part(log, "audit"), logrus.InfoLevel
+	if e.Kind == Loggers && e.Result == Done { // the request may have silenced this very logger
+		level = max(min(level, log.Logger.GetLevel()), logrus.FatalLevel)
+	}
+	log.WithFields(fields).WithTime(time.UnixMilli(e.TimeMs)).Logf(level, "Audit: %s %s", e.Operation, e.Result)
 }
 
 const (

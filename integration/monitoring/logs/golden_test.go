@@ -34,6 +34,8 @@ var optional = anyOf(
 	`Waiting for a leader election`, `Cannot follow broker`, `The replica was reassigned to another broker`,
 	`Leader of 1 partition: (clicks-0 \(leader epoch [345]|orders-0 \(leader epoch 4)`,
 	`ISR updated to .* partition=clicks-0`,
+	// These name the client's version and its retries. The tests of broker/api check their text.
+	` Audit: `,
 	// Logged on a slow machine.
 	`Disconnected from ZooKeeper`, `Reconnected to ZooKeeper`,
 )

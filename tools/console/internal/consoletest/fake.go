@@ -16,12 +16,15 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/broker/acl"
+	"barnabas/internal/audit"
+	"barnabas/internal/extension"
 	"barnabas/tools/console/internal/core"
 )
 
 // Fake is a cluster whose state the test sets. It records the changes that it receives.
 type Fake struct {
-	Kept []cluster.KeptTopic
+	Kept  []cluster.KeptTopic
+	Audit *audit.Log // of broker 1
 
 	core.Basic
 
@@ -42,6 +45,13 @@ type Fake struct {
 	RefuseWith    error
 	created       string // a topic that the brokers know from snapshot number KnownFrom on
 	KnownFrom     int
+}
+
+func (f *Fake) AuditEntries(_ context.Context, from map[int32]extension.AuditQuery) map[int32]*extension.AuditEntries {
+	if f.Audit == nil {
+		return nil
+	}
+	return map[int32]*extension.AuditEntries{1: f.Audit.Read(from[1])}
 }
 
 func (f *Fake) RecordCall(format string, args ...any) error {
