@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 )
 
 // World is the cluster's brokers, partitions and sizes, as input for the reassignment planner. A
@@ -104,12 +105,7 @@ func (c *Cluster) sizes(ctx context.Context, w *World) map[plan.Partition]int64 
 // is being reassigned. It also fails to shrink an under-replicated partition, since that could
 // remove its last ISR member.
 func (w *World) Factor(n int) (plan.Assignment, error) {
-	load := map[int32]int{}
-	var placed []plan.Placed
 	for _, p := range w.Partitions {
-		for _, id := range p.Replicas {
-			load[id]++
-		}
 		if w.World.Moves != nil && !w.World.Moves(p.Partition) || len(p.Replicas) == n {
 			continue
 		}
@@ -119,7 +115,6 @@ func (w *World) Factor(n int) (plan.Assignment, error) {
 		if n < len(p.Replicas) && w.InSync[p.Partition] < len(p.Replicas) {
 			return nil, fmt.Errorf("partition %v is under-replicated; replicas are removed only when all are in the ISR", p.Partition)
 		}
-		placed = append(placed, p)
 	}
-	return plan.WithFactor(placed, w.Brokers, load, n)
+	return placement.Cluster{Partitions: w.Partitions, Brokers: w.Brokers, Selected: w.Moves, Free: w.Free}.Factor(n)
 }

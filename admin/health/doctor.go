@@ -35,7 +35,7 @@ func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
 	for _, rule := range []func() []Finding{
 		d.protocolMismatches, d.electionsAwaitingReplicas, d.duplicateReplicas, d.fullDisks,
 		d.groupStatuses, d.offsetsOutOfRange, d.unconsumedLagFindings, d.internalTopicsNotCompacted, d.stalledReassignments, d.clientFindings,
-		d.leftoverThrottles, d.singleReplicas, d.minISRToleratesNoFailure, d.singleRackFindings, d.unevenLeaders,
+		d.leftoverThrottles, d.singleReplicas, d.minISRToleratesNoFailure, d.rackFindings, d.unevenLeaders,
 		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.quarantineFindings,
 		d.tieringRisks, d.pausedRetention,
 	} {

@@ -126,7 +126,12 @@ func TestEachFaultHasItsFinding(t *testing.T) {
 				s.Brokers[i].Rack = []string{"a", "a", "b"}[i]
 			}
 			s.Topics[orders].Partitions[0].Replicas, s.Topics[orders].Partitions[0].ISR = []int32{1, 2}, []int32{1, 2}
-		}, []string{"warning one_rack"}, "orders", "plan racks --bootstrap-server h:9092 -o json --topic orders | barnabas reassign run"},
+		}, []string{"warning one_rack", "note too_few_racks"}, "orders", "plan racks --bootstrap-server h:9092 -o json --topic orders | barnabas reassign run"},
+		"two racks": {func(s *cluster.Snapshot) {
+			for i := range s.Brokers {
+				s.Brokers[i].Rack = []string{"a", "a", "b"}[i]
+			}
+		}, []string{"note too_few_racks"}, "orders", ""},
 		"uneven leaders": {func(s *cluster.Snapshot) {
 			for i := int32(3); i < 40; i++ {
 				s.Topics[orders].Partitions = append(s.Topics[orders].Partitions, cluster.Partition{ID: i, Leader: 1, LeaderAlive: true, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}})

@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/placement"
 )
 
 const notReassignableAdvice = "fix the critical findings and let running reassignments finish, then run doctor again for the command"
@@ -162,40 +163,59 @@ func (d doctor) singleReplicas() []Finding {
 	}, d.addReplicasCommand)
 }
 
-func (d doctor) singleRackFindings() []Finding {
-	racks := map[int32]string{}
-	all := map[string]bool{}
+func (d doctor) placementBrokers() (list []placement.Broker) {
 	for _, b := range d.s.Brokers {
-		racks[b.ID], all[b.Rack] = b.Rack, true
+		list = append(list, placement.Broker{ID: b.ID, Rack: b.Rack})
 	}
-	if len(all) < 2 || all[""] {
+	return list
+}
+
+// rackRule returns the rule for what the loss of a rack would do to a partition, or "". Other rules
+// report the partitions that do not even tolerate the loss of one broker.
+func rackRule(racks placement.Racks, minISR int, replicas []int32) string {
+	switch left := racks.Survivors(replicas); {
+	case len(replicas) < 2:
+		return ""
+	case left == 0:
+		return "one_rack"
+	case left >= minISR || minISR >= len(replicas):
+		return ""
+	case racks.BestSurvivors(len(replicas)) >= minISR:
+		return "rack_loss_below_min_isr"
+	}
+	return "too_few_racks"
+}
+
+// rackFindings skips partitions with a replica on a broker that is down, whose rack is unknown.
+func (d doctor) rackFindings() []Finding {
+	racks := placement.RacksOf(d.placementBrokers())
+	if !racks.InUse() {
 		return nil
 	}
-	// A partition with a replica on a broker that is down is not reported, since that broker's rack
-	// is unknown.
-	inOneRack := func(p cluster.Partition) bool {
-		return len(p.Replicas) > 1 && !slices.ContainsFunc(p.Replicas, func(id int32) bool { return racks[id] == "" || racks[id] != racks[p.Replicas[0]] })
+	spread := func(t cluster.Topic) string {
+		if slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return !d.reassignable(p, plan.Partition{Topic: t.Name, ID: p.ID}) }) {
+			return ""
+		}
+		return d.planAndRunCommand("racks", "--topic", t.Name)
 	}
-	return d.eachTopic(newSplitFinding(Finding{Rule: "one_rack",
-		Summary: "topics with partitions whose replicas are all in one rack"},
-		notReassignableAdvice),
-		func(t cluster.Topic) bool { return slices.ContainsFunc(t.Partitions, inOneRack) },
-		func(t cluster.Topic) string {
-			if slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return !d.reassignable(p, plan.Partition{Topic: t.Name, ID: p.ID}) }) {
-				return ""
-			}
-			return d.planAndRunCommand("racks", "--topic", t.Name)
-		})
+	find := func(rule, summary, manualAdvice string, command func(cluster.Topic) string) []Finding {
+		return d.eachTopic(newSplitFinding(Finding{Rule: rule, Summary: summary}, manualAdvice), func(t cluster.Topic) bool {
+			return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool {
+				return rackRule(racks, t.MinISR, plan.Without(p.Replicas, p.Removing)) == rule
+			})
+		}, command)
+	}
+	const fails = ": produce with acks=all fails if the rack with the most replicas is lost"
+	return slices.Concat(
+		find("one_rack", "topics with partitions whose replicas are all in one rack", notReassignableAdvice, spread),
+		find("rack_loss_below_min_isr", "topics with more replicas of a partition in one rack than necessary"+fails, notReassignableAdvice, spread),
+		find("too_few_racks", "topics with too few racks or replicas for their min.insync.replicas"+fails, "", func(cluster.Topic) string { return "" }))
 }
 
 // unevenLeaders reports an uneven spread of preferred leaders. The rule leaders_not_preferred
 // covers the actual leaders.
 func (d doctor) unevenLeaders() []Finding {
-	var w plan.World
-	reassignable := true
-	for _, b := range d.s.Brokers {
-		w.Brokers = append(w.Brokers, plan.Broker{ID: b.ID, Rack: b.Rack})
-	}
+	w, reassignable := placement.Cluster{Brokers: d.placementBrokers()}, true
 	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
 		reassignable = reassignable && d.reassignable(p, name)
 		if registered(d.s, p.Preferred()) {
@@ -219,21 +239,15 @@ func (d doctor) unevenLeaders() []Finding {
 
 // unevenBrokers returns, as subjects, the brokers that would be far from the average number of preferred leaders
 // after applying changes.
-func unevenBrokers(w plan.World, changes plan.Assignment) Finding {
-	preferred := map[int32]int{}
-	for _, p := range w.Partitions {
-		if replicas := changes[p.Partition]; len(replicas) > 0 {
-			p.Replicas = replicas
-		}
-		preferred[p.Replicas[0]]++
-	}
+func unevenBrokers(w placement.Cluster, changes plan.Assignment) Finding {
+	loads := w.After(changes).Loads()
 	// A broker must also differ from the average by more than this many leaders, so that clusters
 	// with few partitions are not reported.
 	const tolerated = 5
 	var most, least Finding
 	for _, b := range w.Brokers {
-		average, n := float64(len(w.Partitions))/float64(len(w.Brokers)), float64(preferred[b.ID])
-		subject := fmt.Sprintf("broker %d (%d of %d)", b.ID, preferred[b.ID], len(w.Partitions))
+		average, n := float64(len(w.Partitions))/float64(len(w.Brokers)), float64(loads[b.ID].Leaders)
+		subject := fmt.Sprintf("broker %d (%d of %d)", b.ID, loads[b.ID].Leaders, len(w.Partitions))
 		switch {
 		case n > average*1.5 && n > average+tolerated:
 			most.Add(subject, finding.Broker(b.ID))

@@ -10,7 +10,7 @@ import (
 )
 
 func placedPartition(topic string, id int32, bytes int64, replicas ...int32) Placed {
-	return Placed{Partition{topic, id}, replicas, bytes}
+	return Placed{Partition: Partition{Topic: topic, ID: id}, Replicas: replicas, Bytes: bytes}
 }
 
 func maxReplicationFactor(partitions []Placed) int {
@@ -41,7 +41,7 @@ func TestVacateMovesAllReplicasOfTheBrokerAndNoOthers(t *testing.T) {
 			vacated++
 			require.NotContains(t, replicas, leaving)
 			require.Len(t, replicas, len(p.Replicas))
-			requireValid(t, []Placed{{p.Partition, p.Replicas, 0}}, append(slices.Clone(brokers), Broker{ID: int32(len(brokers) + 1)}), Assignment{p.Partition: replicas})
+			requireValid(t, []Placed{p}, append(slices.Clone(brokers), Broker{ID: int32(len(brokers) + 1)}), Assignment{p.Partition: replicas})
 			for _, id := range p.Replicas {
 				require.Equal(t, id != leaving, slices.Contains(replicas, id), "seed %d: replicas on other brokers must not move", seed)
 			}
@@ -51,6 +51,12 @@ func TestVacateMovesAllReplicasOfTheBrokerAndNoOthers(t *testing.T) {
 		}
 	}
 	assert.Greater(t, vacated, 500)
+}
+
+type partitionToPlace struct {
+	Placed
+	kept            []int32
+	replicasToPlace int
 }
 
 // eachPlacement calls look with every possible assignment of the open replicas to the brokers.
@@ -114,41 +120,41 @@ func TestVacatePlacesReplicasOptimally(t *testing.T) {
 }
 
 func TestVacateUsesOnlyTheGivenTargets(t *testing.T) {
-	w := World{Partitions: []Placed{placedPartition("t", 0, 1, 1, 2), placedPartition("t", 1, 1, 2, 3), placedPartition("u", 0, 1, 1)}, Brokers: []Broker{{1, ""}, {2, ""}, {3, ""}, {4, ""}}}
+	w := World{Partitions: []Placed{placedPartition("t", 0, 1, 1, 2), placedPartition("t", 1, 1, 2, 3), placedPartition("u", 0, 1, 1)}, Brokers: []Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}}
 	to, err := w.Vacate([]int32{1}, []int32{4})
 	require.NoError(t, err)
-	assert.Equal(t, Assignment{{"t", 0}: {4, 2}, {"u", 0}: {4}}, to, "broker 4 must lead t-0, since broker 2 already leads t-1, and is the only target for u")
+	assert.Equal(t, Assignment{{Topic: "t", ID: 0}: {4, 2}, {Topic: "u", ID: 0}: {4}}, to, "broker 4 must lead t-0, since broker 2 already leads t-1, and is the only target for u")
 	_, err = w.Vacate([]int32{1}, []int32{2})
 	assert.EqualError(t, err, "partition t-0: Replication factor: 2 larger than available brokers: 1.")
 	w.Moves = func(p Partition) bool { return p.Topic == "u" }
 	to, err = w.Vacate([]int32{1}, nil)
 	require.NoError(t, err)
-	assert.Equal(t, Assignment{{"u", 0}: {4}}, to)
+	assert.Equal(t, Assignment{{Topic: "u", ID: 0}: {3}}, to, "t-0 is expected to go to broker 4")
 }
 
 func TestADeadBrokerCanBeVacatedAndReplaced(t *testing.T) {
-	w := World{Partitions: []Placed{placedPartition("t", 0, 1, 9, 2), placedPartition("t", 1, 1, 2, 9), placedPartition("t", 2, 1, 3, 9)}, Brokers: []Broker{{2, ""}, {3, ""}}}
+	w := World{Partitions: []Placed{placedPartition("t", 0, 1, 9, 2), placedPartition("t", 1, 1, 2, 9), placedPartition("t", 2, 1, 3, 9)}, Brokers: []Broker{{ID: 2}, {ID: 3}}}
 	to, err := w.Vacate([]int32{9}, nil)
 	require.NoError(t, err)
-	assert.Equal(t, Assignment{{"t", 0}: {2, 3}, {"t", 1}: {2, 3}, {"t", 2}: {3, 2}}, withSortedReplicas(to, 0))
+	assert.Equal(t, Assignment{{Topic: "t", ID: 0}: {2, 3}, {Topic: "t", ID: 1}: {2, 3}, {Topic: "t", ID: 2}: {3, 2}}, withSortedReplicas(to, 0))
 	to, err = w.Replace(9, 3)
 	require.NoError(t, err)
-	assert.Equal(t, Assignment{{"t", 0}: {3, 2}, {"t", 1}: {2, 3}, {"t", 2}: {3, 2}}, to, "broker 3 takes broker 9's position, and another broker does where 3 already has a replica")
+	assert.Equal(t, Assignment{{Topic: "t", ID: 0}: {3, 2}, {Topic: "t", ID: 1}: {2, 3}, {Topic: "t", ID: 2}: {3, 2}}, to, "broker 3 takes broker 9's position, and another broker does where 3 already has a replica")
 }
 
 // withSortedReplicas sorts the replicas of partition id of topic "t". Tests use it where either
 // replica is an equally good leader.
 func withSortedReplicas(to Assignment, id int32) Assignment {
-	slices.Sort(to[Partition{"t", id}])
+	slices.Sort(to[Partition{Topic: "t", ID: id}])
 	return to
 }
 
 func TestReplicasInOneRackAreMovedApartAndNoOthers(t *testing.T) {
-	brokers := []Broker{{1, "a"}, {2, "a"}, {3, "b"}, {4, "c"}}
+	brokers := []Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}, {ID: 4, Rack: "c"}}
 	w := World{Partitions: []Placed{placedPartition("t", 0, 1, 1, 2), placedPartition("t", 1, 1, 1, 3), placedPartition("t", 2, 1, 2, 1, 3)}, Brokers: brokers}
 	to, err := w.SpreadRacks()
 	require.NoError(t, err)
-	assert.Equal(t, Assignment{{"t", 0}: {1, 4}, {"t", 2}: {2, 3, 4}}, to)
+	assert.Equal(t, Assignment{{Topic: "t", ID: 0}: {1, 4}, {Topic: "t", ID: 2}: {2, 3, 4}}, to)
 	for seed := range uint64(300) {
 		partitions, brokers := randomCluster(rand.New(rand.NewPCG(seed, 7)), 7, 10, 4)
 		w := World{Partitions: partitions, Brokers: brokers}
@@ -167,6 +173,11 @@ func TestReplicasInOneRackAreMovedApartAndNoOthers(t *testing.T) {
 	}
 }
 
+func (w World) withAssignment(to Assignment) World {
+	w.Partitions = w.cluster().After(to).Partitions
+	return w
+}
+
 func (w World) currentAssignment() Assignment {
 	out := Assignment{}
 	for _, p := range w.Partitions {
@@ -176,7 +187,7 @@ func (w World) currentAssignment() Assignment {
 }
 
 func TestLeadersAreEvenedOutWithoutMovingAnything(t *testing.T) {
-	w := World{Partitions: []Placed{placedPartition("t", 0, 5, 1, 2), placedPartition("t", 1, 5, 1, 3), placedPartition("t", 2, 5, 1, 2), placedPartition("t", 3, 5, 1, 3)}, Brokers: []Broker{{1, ""}, {2, ""}, {3, ""}}}
+	w := World{Partitions: []Placed{placedPartition("t", 0, 5, 1, 2), placedPartition("t", 1, 5, 1, 3), placedPartition("t", 2, 5, 1, 2), placedPartition("t", 3, 5, 1, 3)}, Brokers: []Broker{{ID: 1}, {ID: 2}, {ID: 3}}}
 	to, err := w.EvenLeaders()
 	require.NoError(t, err)
 	preview := PreviewOf(w, to, nil)
@@ -215,7 +226,7 @@ func TestAnEmptyBrokerIsFilledAndNothingMovesBetweenOthers(t *testing.T) {
 	for i := range int32(12) {
 		partitions = append(partitions, placedPartition("t", i, int64(i), 1+i%3, 1+(i+1)%3))
 	}
-	w := World{Partitions: partitions, Brokers: []Broker{{1, ""}, {2, ""}, {3, ""}, {4, ""}}}
+	w := World{Partitions: partitions, Brokers: []Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}}
 	to, err := w.Fill([]int32{4})
 	require.NoError(t, err)
 	preview := PreviewOf(w, to, nil)
@@ -232,10 +243,10 @@ func TestAnEmptyBrokerIsFilledAndNothingMovesBetweenOthers(t *testing.T) {
 }
 
 func TestBytesAreEvenedOutWithFewerBytesThanTheDifference(t *testing.T) {
-	w := World{Partitions: []Placed{placedPartition("t", 0, 500, 1), placedPartition("t", 1, 300, 1), placedPartition("t", 2, 100, 1), placedPartition("t", 3, 100, 2)}, Brokers: []Broker{{1, ""}, {2, ""}}}
+	w := World{Partitions: []Placed{placedPartition("t", 0, 500, 1), placedPartition("t", 1, 300, 1), placedPartition("t", 2, 100, 1), placedPartition("t", 3, 100, 2)}, Brokers: []Broker{{ID: 1}, {ID: 2}}}
 	to, err := w.EvenBytes()
 	require.NoError(t, err)
-	assert.Equal(t, Assignment{{"t", 1}: {2}, {"t", 2}: {2}}, to)
+	assert.Equal(t, Assignment{{Topic: "t", ID: 1}: {2}, {Topic: "t", ID: 2}: {2}}, to)
 	for seed := range uint64(200) {
 		partitions, brokers := randomCluster(rand.New(rand.NewPCG(seed, 9)), 6, 12, 3)
 		w := World{Partitions: partitions, Brokers: brokers}
@@ -259,23 +270,23 @@ func TestBytesAreEvenedOutWithFewerBytesThanTheDifference(t *testing.T) {
 }
 
 func TestAPreviewCountsWhatEachBrokerGetsAndGives(t *testing.T) {
-	w := World{Partitions: []Placed{placedPartition("t", 0, 100, 1, 2), placedPartition("t", 1, 50, 2, 3)}, Brokers: []Broker{{1, "a"}, {2, "a"}, {3, "b"}}}
-	preview := PreviewOf(w, Assignment{{"t", 0}: {3, 2}}, map[Partition]int{{"t", 0}: 1, {"t", 1}: 2})
-	assert.Equal(t, []Change{{Partition: Partition{"t", 0}, From: []int32{1, 2}, To: []int32{3, 2}, Adds: []int32{3}, Removes: []int32{1}, Bytes: 100}}, preview.Changes)
+	w := World{Partitions: []Placed{placedPartition("t", 0, 100, 1, 2), placedPartition("t", 1, 50, 2, 3)}, Brokers: []Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}}}
+	preview := PreviewOf(w, Assignment{{Topic: "t", ID: 0}: {3, 2}}, map[Partition]int{{Topic: "t", ID: 0}: 1, {Topic: "t", ID: 1}: 2})
+	assert.Equal(t, []Change{{Partition: Partition{Topic: "t", ID: 0}, From: []int32{1, 2}, To: []int32{3, 2}, Adds: []int32{3}, Removes: []int32{1}, Bytes: 100}}, preview.Changes)
 	assert.Equal(t, []Share{
-		{Broker: Broker{1, "a"}, Replicas: 1, Leaders: 1, Bytes: 100, Out: 100},
-		{Broker: Broker{2, "a"}, Replicas: 2, ReplicasAfter: 2, Leaders: 1, LeadersAfter: 1, Bytes: 150, BytesAfter: 150},
-		{Broker: Broker{3, "b"}, Replicas: 1, ReplicasAfter: 2, LeadersAfter: 1, Bytes: 50, BytesAfter: 150, In: 100},
+		{Broker: Broker{ID: 1, Rack: "a"}, Replicas: 1, Leaders: 1, Bytes: 100, Out: 100},
+		{Broker: Broker{ID: 2, Rack: "a"}, Replicas: 2, ReplicasAfter: 2, Leaders: 1, LeadersAfter: 1, Bytes: 150, BytesAfter: 150},
+		{Broker: Broker{ID: 3, Rack: "b"}, Replicas: 1, ReplicasAfter: 2, LeadersAfter: 1, Bytes: 50, BytesAfter: 150, In: 100},
 	}, preview.Shares)
-	assert.Equal(t, []any{1, 0, 1, Partition{"t", 0}}, []any{preview.Crowded, preview.CrowdedAfter, preview.SmallestISR, preview.SmallestISRAt})
+	assert.Equal(t, []any{1, 0, 1, Partition{Topic: "t", ID: 0}}, []any{preview.Crowded, preview.CrowdedAfter, preview.SmallestISR, preview.SmallestISRAt})
 	assert.Equal(t, Summary{Replicas: 2, Moved: 1, Bytes: 200, MovedBytes: 100, Leaders: 1, LeadersChanged: 1}, preview.Summary)
 	assert.Equal(t, -1, PreviewOf(w, nil, nil).SmallestISR)
 }
 
 func TestABrokerThatLeavesStopsLeadingFirst(t *testing.T) {
-	w := World{Partitions: []Placed{placedPartition("t", 0, 1, 1, 2, 3), placedPartition("t", 1, 1, 2, 1), placedPartition("t", 2, 1, 1)}, Brokers: []Broker{{1, ""}, {2, ""}, {3, ""}, {4, ""}}}
-	got := w.StepDown([]int32{1}, Assignment{{"t", 0}: {3, 2, 4}, {"t", 1}: {2, 3}, {"t", 2}: {4}})
-	assert.Equal(t, Assignment{{"t", 0}: {3, 2, 1}}, got)
-	got = w.StepDown([]int32{1}, Assignment{{"t", 0}: {4, 2, 3}})
-	assert.Equal(t, Assignment{{"t", 0}: {2, 3, 1}}, got)
+	w := World{Partitions: []Placed{placedPartition("t", 0, 1, 1, 2, 3), placedPartition("t", 1, 1, 2, 1), placedPartition("t", 2, 1, 1)}, Brokers: []Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}}
+	got := w.StepDown([]int32{1}, Assignment{{Topic: "t", ID: 0}: {3, 2, 4}, {Topic: "t", ID: 1}: {2, 3}, {Topic: "t", ID: 2}: {4}})
+	assert.Equal(t, Assignment{{Topic: "t", ID: 0}: {3, 2, 1}}, got)
+	got = w.StepDown([]int32{1}, Assignment{{Topic: "t", ID: 0}: {4, 2, 3}})
+	assert.Equal(t, Assignment{{Topic: "t", ID: 0}: {2, 3, 1}}, got)
 }

@@ -28,7 +28,7 @@ func randomCluster(r *rand.Rand, maxBrokers, maxPartitions, maxReplicas int) ([]
 	for topic := range 1 + r.IntN(2) {
 		replicas := 1 + r.IntN(min(maxReplicas, len(brokers)))
 		for id := range 1 + r.IntN(maxPartitions) {
-			p := Placed{Partition: Partition{fmt.Sprintf("t%d", topic), int32(id)}}
+			p := Placed{Partition: Partition{Topic: fmt.Sprintf("t%d", topic), ID: int32(id)}}
 			// Choose from one broker more than there are. The extra one stands for a broker that is
 			// being removed.
 			for _, at := range r.Perm(len(brokers) + 1)[:replicas] {
@@ -186,7 +186,7 @@ func TestAPlanDoesNotDependOnInputOrder(t *testing.T) {
 func TestANewBrokerGetsItsShareAndNothingElseMoves(t *testing.T) {
 	var partitions []Placed
 	for id := range int32(12) {
-		partitions = append(partitions, Placed{Partition{"orders", id}, []int32{id%3 + 1, (id+1)%3 + 1}, 10})
+		partitions = append(partitions, placedPartition("orders", id, 10, id%3+1, (id+1)%3+1))
 	}
 	to, err := LeastMovement(partitions, []Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}})
 	require.NoError(t, err)
@@ -198,12 +198,12 @@ func TestANewBrokerGetsItsShareAndNothingElseMoves(t *testing.T) {
 	}
 }
 
-func TestALargeClusterIsPlannedPieceByPiece(t *testing.T) {
+func TestALargeClusterGetsEvenWithFewMoves(t *testing.T) {
 	for _, world := range []struct{ topics, partitions, brokers int }{{40, 50, 12}, {1, 2500, 20}} {
 		var partitions []Placed
 		for topic := range world.topics {
 			for id := range world.partitions {
-				p := Placed{Partition{fmt.Sprintf("t%02d", topic), int32(id)}, nil, 1}
+				p := placedPartition(fmt.Sprintf("t%02d", topic), int32(id), 1)
 				for n := range 3 {
 					p.Replicas = append(p.Replicas, int32((topic+id+n)%world.brokers+1))
 				}
@@ -220,36 +220,22 @@ func TestALargeClusterIsPlannedPieceByPiece(t *testing.T) {
 		requireValid(t, partitions, brokers, to)
 		s := Summarize(partitions, to)
 		assert.LessOrEqual(t, s.Moved, s.Replicas/world.brokers+5*world.topics, "%+v", world)
-		replicas := newCounts()
-		for p, list := range to {
+		replicas := map[int32]int{}
+		for _, list := range to {
 			for _, id := range list {
-				replicas.add(p.Topic, id)
+				replicas[id]++
 			}
 		}
 		least, most := s.Replicas, 0
 		for _, b := range brokers {
-			least, most = min(least, replicas.total[b.ID]), max(most, replicas.total[b.ID])
+			least, most = min(least, replicas[b.ID]), max(most, replicas[b.ID])
 		}
 		assert.LessOrEqual(t, most-least, 1, "%+v", world)
 	}
 }
 
-func TestPlanningInBatchesGivesAValidEvenPlan(t *testing.T) {
-	for seed := range uint64(200) {
-		partitions, brokers := randomCluster(rand.New(rand.NewPCG(seed, 5)), 6, 14, 3)
-		to, err := leastMovement(partitions, brokers, 3*len(brokers))
-		require.NoError(t, err)
-		requireValid(t, partitions, brokers, to)
-		joint, err := LeastMovement(partitions, brokers)
-		require.NoError(t, err)
-		inPieces, together := scoreOf(partitions, brokers, to), scoreOf(partitions, brokers, joint)
-		assert.Equal(t, together[0], inPieces[0], "seed %d: racks", seed)
-		assert.LessOrEqual(t, inPieces[1], together[1]+4, "seed %d: evenness of topics", seed)
-	}
-}
-
 func TestWhatCannotBePlannedIsRefused(t *testing.T) {
-	p := []Placed{{Partition{"a", 0}, []int32{1, 2}, 0}}
+	p := []Placed{placedPartition("a", 0, 0, 1, 2)}
 	_, err := LeastMovement(p, []Broker{{ID: 1}})
 	assert.EqualError(t, err, "Replication factor: 2 larger than available brokers: 1.")
 	_, err = LeastMovement(p, []Broker{{ID: 1, Rack: "a"}, {ID: 2}})
@@ -258,6 +244,6 @@ func TestWhatCannotBePlannedIsRefused(t *testing.T) {
 	assert.ErrorContains(t, err, "twice")
 	_, err = LeastMovement(append(p, p...), []Broker{{ID: 1}, {ID: 2}})
 	assert.ErrorContains(t, err, "twice")
-	_, err = LeastMovement([]Placed{{Partition{"a", 0}, nil, 0}}, []Broker{{ID: 1}})
+	_, err = LeastMovement([]Placed{placedPartition("a", 0, 0)}, []Broker{{ID: 1}})
 	assert.ErrorContains(t, err, "no replicas")
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"barnabas/internal/diagnose/placement"
 )
 
 // Change is what a plan does to one partition.
@@ -44,15 +46,15 @@ type Preview struct {
 func PreviewOf(w World, to Assignment, inSync map[Partition]int) Preview {
 	var changed []Placed
 	preview := Preview{SmallestISR: -1}
-	shares, racks, names := map[int32]*Share{}, racksOf(w.Brokers), len(rackNames(w.Brokers))
+	shares, racks := map[int32]*Share{}, placement.RacksOf(w.Brokers)
 	share := func(id int32) *Share {
 		if shares[id] == nil {
-			shares[id] = &Share{Broker: Broker{ID: id, Rack: racks[id]}}
+			shares[id] = &Share{Broker: Broker{ID: id}}
 		}
 		return shares[id]
 	}
 	for _, b := range w.Brokers {
-		share(b.ID)
+		share(b.ID).Rack = b.Rack
 	}
 	for _, p := range w.Partitions {
 		after := p.Replicas
@@ -88,10 +90,10 @@ func PreviewOf(w World, to Assignment, inSync map[Partition]int) Preview {
 				share(id).LeadersAfter++
 			}
 		}
-		if len(keptForRackSpread(p.Replicas, racks, names)) < len(p.Replicas) {
+		if racks.Crowded(p.Replicas) {
 			preview.Crowded++
 		}
-		if len(keptForRackSpread(after, racks, names)) < len(after) {
+		if racks.Crowded(after) {
 			preview.CrowdedAfter++
 		}
 	}

@@ -47,7 +47,7 @@ func (d *brokersDocument) show(w io.Writer) {
 
 // BrokerCommands returns the native subcommands of `barnabas broker`.
 func BrokerCommands() []*cli.Command {
-	return []*cli.Command{brokerList(), brokerDescribe(), brokerDrain()}
+	return []*cli.Command{brokerList(), brokerDescribe(), brokerDrain(), brokerOKToStop()}
 }
 
 func brokerList() *cli.Command {

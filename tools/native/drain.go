@@ -38,6 +38,9 @@ func drain(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(to) > 0 && !c.Bool("dry-run") {
+		c.noteMeasure(d.Measure)
+	}
 	if err := c.warn(c.replicaWarnings(w, to), c.Args().First()); err != nil {
 		return nil, err
 	}
@@ -46,9 +49,6 @@ func drain(c *call) (document, error) {
 	}
 	if c.Bool("dry-run") {
 		return d, nil
-	}
-	if _, err := c.rate(); err != nil {
-		return nil, err
 	}
 	if len(d.Warnings) == 0 || c.Bool("yes") {
 		if err := c.stepDown(w, id, to); err != nil {

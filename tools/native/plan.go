@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/impact"
 	"barnabas/internal/documents"
 )
 
@@ -26,6 +27,7 @@ type planDocument struct {
 	Crowded    [2]int                `json:"partitions_crowded_in_racks"` // before and after
 	ISR        *int64                `json:"smallest_isr"`
 	ISRAt      *string               `json:"smallest_isr_partition"`
+	Measure    impact.Plan           `json:"measure"`
 	Warnings   []string              `json:"warnings"`
 	Notes      []string              `json:"notes"`
 	Rollback   plan.File             `json:"rollback"`
@@ -53,12 +55,26 @@ type plannedShare struct {
 	FreeThen *int64   `json:"free_bytes_after"`
 }
 
+// measure compares the cluster before and after an assignment.
+func (c *call) measure(w *cluster.World, to plan.Assignment) impact.Plan {
+	rate, _ := c.rate() // the command has checked it
+	return impact.OfPlan(w, impact.ReadTopics(c.ctx, c.cluster, w), to, rate)
+}
+
+// noteMeasure shows the measure of a plan that is about to run. With -o json or yaml, standard error
+// is left to documents.
+func (c *call) noteMeasure(measure impact.Plan) {
+	if c.String("output") == "table" {
+		c.note("%s", measure.Text())
+	}
+}
+
 // planOf computes the effects of an assignment on a cluster.
-func planOf(goal string, w *cluster.World, to plan.Assignment) *planDocument {
+func planOf(goal string, w *cluster.World, to plan.Assignment, measure impact.Plan) *planDocument {
 	preview := plan.PreviewOf(w.World, to, w.InSync)
 	d := &planDocument{Version: documents.Version, Goal: goal, Partitions: to.File().Partitions,
 		Moves: []plannedReassignment{}, Brokers: []plannedShare{}, Moved: preview.Moved, MovedBytes: preview.MovedBytes,
-		Leaders: preview.LeadersChanged, Crowded: [2]int{preview.Crowded, preview.CrowdedAfter}, Notes: w.Notes}
+		Leaders: preview.LeadersChanged, Crowded: [2]int{preview.Crowded, preview.CrowdedAfter}, Notes: w.Notes, Measure: measure}
 	notes, warnings := w.TieringRemarks(preview.Changes)
 	d.Notes, d.Warnings = documents.List(slices.Concat(d.Notes, notes)), documents.List(warnings)
 	back := plan.Assignment{}
@@ -122,11 +138,9 @@ func (d *planDocument) show(w io.Writer) {
 			cluster.ByteCount(b.In), cluster.ByteCount(b.Out), size(b.Free), free})
 	}
 	columns(w, rows)
+	fmt.Fprintf(w, "\n%s\n", d.Measure.Text())
 	if d.ISR != nil {
 		fmt.Fprintf(w, "\nSmallest ISR during the reassignment: %d, for %s.\n", *d.ISR, *d.ISRAt)
-	}
-	if d.Crowded != [2]int{} {
-		fmt.Fprintf(w, "Partitions with more replicas in one rack than necessary: %d before, %d after.\n", d.Crowded[0], d.Crowded[1])
 	}
 	d.showWords(w)
 }

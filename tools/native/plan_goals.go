@@ -1,6 +1,7 @@
 package native
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/impact"
 )
 
 // goal is the purpose of a plan, and a subcommand of plan.
@@ -36,7 +38,7 @@ var goals = []goal{
 			if err != nil {
 				return nil, err
 			}
-			return w.Replace(old, by[0])
+			return impact.Placement(w).Replace(old, by[0])
 		}},
 	{"fill", "reassign replicas to new brokers", "BROKER...", 1, -1,
 		"Replicas move from the brokers with the most until the counts are even. No replica moves between the other brokers.", nil,
@@ -45,10 +47,10 @@ var goals = []goal{
 			if err != nil {
 				return nil, err
 			}
-			return w.Fill(ids)
+			return impact.Placement(w).Fill(ids)
 		}},
-	{"rf", "change the replication factor of topics", "N", 1, 1, "Replicas are added in other racks and on the brokers " +
-		"with the fewest, or removed from the end of the replica list. The preferred leader does not change.", nil,
+	{"rf", "change the replication factor of topics", "N", 1, 1, "Followers are added or removed so that racks " +
+		"and brokers stay even. The preferred leader does not change.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) {
 			n, err := strconv.ParseInt(c.Args().First(), 10, 16)
 			if err != nil || n < 1 {
@@ -61,18 +63,29 @@ var goals = []goal{
 			return w.Changes(to), err
 		}},
 	{"racks", "spread the replicas of partitions over the racks", "", 0, 0, "Reassigns only partitions with more replicas in one rack than necessary.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.SpreadRacks() }},
-	{"spread", "balance replicas and leaders", "", 0, 0, "Balances replicas across racks, then across brokers per topic " +
-		"and in total, copying as few bytes as possible. kafka-reassign-partitions --generate proposes the same plan.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.Spread() }},
-	{"leaders", "balance preferred leaders", "", 0, 0, "Changes only the order of replicas. No data moves.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.EvenLeaders() }},
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return impact.Placement(w).SpreadRacks() }},
+	{"spread", "balance replicas, bytes and leaders", "", 0, 0, "Spreads each partition over the racks, then balances replicas, bytes and " +
+		"leaders, also for the time when a broker is stopped, and copies few bytes. Plans for single topics are parts of one plan for all. " +
+		"kafka-reassign-partitions --generate proposes the same plan.", nil,
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return impact.Placement(w).Spread() }},
+	{"leaders", "balance preferred leaders", "", 0, 0, "Changes only the order of replicas, which also decides where a stopped broker's leaderships go. No data moves.", nil,
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return impact.Placement(w).EvenLeaders() }},
 	{"bytes", "balance disk usage", "", 0, 0, "Moves replicas from the fullest brokers to the emptiest, " +
-		"never copying more bytes than the difference shrinks by. Differences under 5% of the mean are ignored.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.EvenBytes() }},
+		"whatever that does to their numbers of replicas. Differences under 5% of the mean are ignored.", nil,
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return impact.Placement(w).EvenBytes() }},
+	{"show", "show the effects of a plan from a file", "FILE", 1, 1, "Reads a kafka-reassign-partitions file; FILE - is standard input.", nil,
+		func(c *call, w *cluster.World) (plan.Assignment, error) {
+			to, err := readPlan(c.Args().First())
+			if err != nil {
+				return nil, err
+			}
+			maps.DeleteFunc(to, func(p plan.Partition, _ []int32) bool { return w.Moves != nil && !w.Moves(p) })
+			_, err = c.cluster.Admissible(c.ctx, to)
+			return w.Changes(to), err
+		}},
 }
 
-const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and 'barnabas reassign run' read), moves (topic, partition, from, to, bytes, preferred_leader_from, preferred_leader_to), brokers (broker, rack, replicas, preferred_leaders, bytes: each before and after; bytes_in, bytes_out, free_bytes, free_bytes_after), replicas_moved, bytes_moved, preferred_leaders_changed, partitions_crowded_in_racks (before and after), smallest_isr, smallest_isr_partition, warnings, notes, rollback (the plan that undoes it).
+const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and 'barnabas reassign run' read), moves (topic, partition, from, to, bytes, preferred_leader_from, preferred_leader_to), brokers (broker, rack, replicas, preferred_leaders, bytes: each before and after; bytes_in, bytes_out, free_bytes, free_bytes_after), replicas_moved, bytes_moved, preferred_leaders_changed, partitions_crowded_in_racks (before and after), smallest_isr, smallest_isr_partition, measure (before and after (below_min_isr_after_rack_loss, crowded_in_racks, most_leaders_after_a_stop; replicas, bytes, preferred_leaders: each the least and most of a broker), bytes_copied, rate_bytes_per_second, seconds_at_rate, overfull_brokers), warnings, notes, rollback (the plan that undoes it).
 
     barnabas plan drain 3 --save moves.json --rollback back.json
     barnabas plan spread -o json | barnabas reassign run - --throttle 50MB/s`
@@ -92,6 +105,12 @@ func planFiles() []cli.Flag {
 	}
 }
 
+func estimateFlag() cli.Flag {
+	flag := throttleFlag().(*cli.StringFlag)
+	flag.Usage, flag.DefaultText = "estimate the time for a throttle of `RATE`", "50MB/s"
+	return flag
+}
+
 func planCommand() *cli.Command {
 	var commands []*cli.Command
 	for _, g := range goals {
@@ -99,7 +118,7 @@ func planCommand() *cli.Command {
 			name: g.name, usage: g.usage, arguments: g.arguments, minArgs: g.minArgs, maxArgs: g.maxArgs,
 			help: g.help + " Nothing is changed; 'barnabas reassign run' executes a plan. " +
 				"The same cluster state gives the same plan. Running reassignments count as complete.\n\n" + planFields,
-			flags: slices.Concat(g.flags, scope(), planFiles()),
+			flags: slices.Concat(g.flags, scope(), planFiles(), []cli.Flag{estimateFlag()}),
 			run: func(c *call) (document, error) {
 				d, _, _, err := c.plan(strings.TrimSpace(g.name+" "+strings.Join(c.Args().Slice(), " ")), g.plan)
 				if err != nil {
@@ -124,6 +143,9 @@ func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assign
 			return nil, nil, nil, err
 		}
 	}
+	if _, err := c.rate(); err != nil {
+		return nil, nil, nil, err
+	}
 	w, err := c.cluster.World(c.ctx)
 	if err != nil {
 		return nil, nil, nil, err
@@ -137,7 +159,7 @@ func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assign
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	return planOf(name, w, to), w, to, nil
+	return planOf(name, w, to, c.measure(w, to)), w, to, nil
 }
 
 func scoped(c *call) bool { return len(c.values("topic")) > 0 || c.IsSet("match") }
@@ -187,5 +209,5 @@ func planDrain(c *call, w *cluster.World, texts []string) (plan.Assignment, erro
 			return nil, err
 		}
 	}
-	return w.Vacate(leaving, to)
+	return impact.Placement(w).Vacate(leaving, to)
 }

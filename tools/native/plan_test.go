@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/impact"
 )
 
 func placed(topic string, id int32, bytes int64, replicas ...int32) plan.Placed {
@@ -30,7 +31,7 @@ func TestAPlanShowsItsCostAndItsRollback(t *testing.T) {
 	w := smallWorld()
 	to, err := w.Vacate([]int32{1}, nil)
 	require.NoError(t, err)
-	d := planOf("drain 1", w, to)
+	d := planOf("drain 1", w, to, impact.OfPlan(w, nil, to, 20))
 	var out strings.Builder
 	d.show(&out)
 	assert.Equal(t, `drain 1: 2 partitions, 2 replicas and 3.0 kB copied, 1 new preferred leader.
@@ -44,6 +45,13 @@ BROKER  RACK  REPLICAS  AFTER  LEADERS  AFTER  IN      OUT     FREE    AFTER
 2       -     2         2      1        1      0 B     0 B     -       -
 3       -     0         2      0        1      3.0 kB  0 B     1.5 kB  -1.5 kB
 
+WHOLE CLUSTER                              BEFORE         AFTER
+Replicas per broker                        0 to 2         0 to 2
+Data per broker                            0 B to 3.0 kB  0 B to 3.0 kB
+Preferred leaders per broker               0 to 1         0 to 1
+Most leaders on a broker if another stops  2              2
+To copy: 3.0 kB, which takes about 2m30s at the throttle of 20 B/s. Broker 3 lacks the disk space.
+
 Smallest ISR during the reassignment: 1, for t-1.
 Warning: broker 3 would receive 3.0 kB but has only 1.5 kB free.
 `, out.String())
@@ -55,11 +63,11 @@ func TestAPlanFileWorksWithKafkasToolAndTheNativeOne(t *testing.T) {
 	to, err := w.Vacate([]int32{1}, nil)
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "plan.json")
-	require.NoError(t, save(path, planOf("drain 1", w, to)))
+	require.NoError(t, save(path, planOf("drain 1", w, to, impact.Plan{})))
 	read, err := readPlan(path)
 	require.NoError(t, err)
 	assert.Equal(t, to, read)
-	assert.ErrorIs(t, save(path, planOf("drain 1", w, to)), os.ErrExist, "what is there may be the way back from another plan")
+	assert.ErrorIs(t, save(path, planOf("drain 1", w, to, impact.Plan{})), os.ErrExist, "what is there may be the way back from another plan")
 }
 
 func TestRatesHaveUnits(t *testing.T) {

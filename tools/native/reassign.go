@@ -54,10 +54,11 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if _, err := c.cluster.Admissible(c.ctx, targets); err != nil {
 				return nil, err
 			}
+			d := planOf("run", w, targets, c.measure(w, targets))
+			c.noteMeasure(d.Measure)
 			if err := c.warn(c.replicaWarnings(w, targets), "reassign"); err != nil {
 				return nil, err
 			}
-			d := planOf("run", w, targets)
 			if err := save(c.String("rollback"), d.Rollback); err != nil {
 				return nil, err
 			}

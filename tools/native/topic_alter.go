@@ -21,7 +21,7 @@ func topicAlter() *cli.Command {
 		alters: true, warns: true, mayWait: true,
 		help: `Changes a topic, and shows the old and new values. All changes are validated first; if one is invalid, none is made. With --dry-run the brokers only validate the change.
 
-Adding partitions changes the partition of keyed records. A new replication factor starts a reassignment, which adds replicas in other racks and on the brokers with the fewest, or removes the last ones, and never changes the preferred leader; 'barnabas reassign watch' shows its progress.
+Adding partitions changes the partition of keyed records. A new replication factor starts a reassignment, which adds or removes followers so that racks and brokers stay even, and never changes the preferred leader; 'barnabas reassign watch' shows its progress.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
@@ -180,6 +180,7 @@ func (a alteration) reassign(w *cluster.World, targets plan.Assignment) (failed 
 	case rate >= 0 && len(w.Moving) > 0 && !a.Bool("additional"):
 		return nil, errors.New("other reassignments are running; with --additional they are throttled too")
 	case a.changes.DryRun:
+		a.noteMeasure(a.measure(w, targets))
 		a.warnings = append(a.warnings, warning.Replicas(w, targets, []cluster.Topic{a.topic})...)
 		return a.cluster.Reassign(a.ctx, nil, targets) // such a request only checks that this client may reassign
 	case rate < 0:
@@ -229,7 +230,7 @@ func topicFactor() *cli.Command {
 	return command{
 		name: "rf", usage: "change the replication factor of a topic", arguments: "TOPIC N", minArgs: 2, maxArgs: 2,
 		alters: true, warns: true, mayWait: true,
-		help: `Starts the reassignment that 'barnabas plan rf' shows. Replicas are added in other racks and on the brokers with the fewest, or removed from the end of the replica list. The preferred leader does not change. 'barnabas reassign watch' shows the progress. Partitions that already have N replicas are skipped. It refuses partitions that are being reassigned, and removing replicas from under-replicated partitions.
+		help: `Starts the reassignment that 'barnabas plan rf' shows. Followers are added or removed so that racks and brokers stay even. The preferred leader does not change. 'barnabas reassign watch' shows the progress. Partitions that already have N replicas are skipped. It refuses partitions that are being reassigned, and removing replicas from under-replicated partitions.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 

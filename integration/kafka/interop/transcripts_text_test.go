@@ -133,6 +133,9 @@ func sortListAfter(line, word, separator string) string {
 	return head + word + strings.Join(items, separator)
 }
 
+// planSummary is what only our kafka-reassign-partitions says about a plan.
+var planSummary = regexp.MustCompile(`(?s)The proposal: .*?\nTo copy: [^\n]*\n?`)
+
 // maskKnownStderrDiffs removes intended differences from standard error.
 func maskKnownStderrDiffs(text string) string {
 	text = stackFrames.ReplaceAllString(text, "")
@@ -143,10 +146,11 @@ func maskKnownStderrDiffs(text string) string {
 	text = strings.ReplaceAll(text, "Invalid config value for resource ConfigResource(type=BROKER, name='1'): Cannot update", "Cannot update")
 	// Remove logged errors. The recordings lack them, because Kafka's tools had no logging config.
 	text = logged.ReplaceAllString(text, "")
+	text = planSummary.ReplaceAllString(text, "")
 	var lines []string
 	for _, line := range strings.Split(maskVaryingText(text), "\n") {
-		if strings.HasPrefix(line, "The proposal: ") || strings.HasPrefix(line, "No reassignment needed") {
-			continue // our tool also prints a proposal's cost
+		if strings.HasPrefix(line, "No reassignment needed") {
+			continue // in place of the summary
 		}
 		if strings.HasPrefix(line, "WARN: No action will be performed") {
 			continue // this warning was left out when the transcripts were recorded

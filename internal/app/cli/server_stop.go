@@ -274,4 +274,6 @@ func (p serverProcess) brokerConfig() (map[string]string, error) {
 }
 
 // isBrokerTool recognizes the subcommands of "barnabas broker" that are no server.
-func isBrokerTool(word string) bool { return word == "list" || word == "describe" || word == "drain" }
+func isBrokerTool(word string) bool {
+	return word == "list" || word == "describe" || word == "drain" || word == "ok-to-stop"
+}

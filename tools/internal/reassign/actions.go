@@ -67,6 +67,9 @@ func (r reassigner) execute(set *options.Set) error {
 			return err
 		}
 	}
+	if whole, err := r.survey(now); err == nil && len(whole.Changes(requested.targets())) > 0 {
+		fmt.Fprintln(r.cmd.Stderr, whole.summary(requested.targets(), rate))
+	}
 	r.printLine("Current partition replica assignment\n\n%s\n\nSave this to use as the --reassignment-json-file option during rollback", reassignmentJSON(now))
 	if rate >= 0 || dirRate >= 0 {
 		r.printLine(verifyForThrottle)

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/impact"
 	"barnabas/tools/internal/cli"
 )
 
@@ -34,6 +35,19 @@ func (d *byBroker) brokers() ([]plan.Broker, error) {
 
 func (d *byBroker) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
 	return cluster.New(d.client).Replicas(context.Background(), topics)
+}
+
+func (d *byBroker) survey(ctx context.Context) (survey, error) {
+	c := cluster.New(d.client)
+	if w, err := c.World(ctx); err == nil {
+		return survey{w, impact.ReadTopics(ctx, c, w)}, nil
+	}
+	// The replicas can be read without Describe on the cluster, and without a controller.
+	topics, err := c.TopicNames(ctx)
+	if err != nil {
+		return survey{}, err
+	}
+	return surveyOfTopics(d, topics)
 }
 
 func (d *byBroker) active() (cluster.Moves, error) {

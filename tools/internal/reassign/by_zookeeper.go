@@ -79,6 +79,14 @@ func (d *ByZooKeeper) Replicas(topics []string) (plan.Assignment, map[string]err
 	return found, failed, nil
 }
 
+func (d *ByZooKeeper) survey(ctx context.Context) (survey, error) {
+	r, err := d.ZK.One(ctx, zkstate.Children(zkstate.TopicsPath))
+	if err != nil {
+		return survey{}, err
+	}
+	return surveyOfTopics(d, r.Children)
+}
+
 // active knows only the reassignments that were started through ZooKeeper.
 func (d *ByZooKeeper) active() (cluster.Moves, error) {
 	r, err := d.ZK.One(context.Background(), zkstate.Get(zkstate.ReassignPartitionsPath))

@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"barnabas/admin"
-	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/impact"
 	"barnabas/tools/internal/cli"
 	"barnabas/tools/options"
 )
@@ -47,11 +46,14 @@ func (r reassigner) generate(set *options.Set) error {
 	if err != nil {
 		return err
 	}
+	whole, err := r.survey(now)
+	if err != nil {
+		return err
+	}
 	var proposed plan.Assignment
-	placed := r.placed(now)
 	switch strategy {
 	case "", "least":
-		proposed, err = plan.LeastMovement(placed, brokers)
+		proposed, err = spread(whole, now, brokers)
 	case "kafka":
 		proposed, err = assignLikeKafka(now, brokers)
 	default:
@@ -63,9 +65,9 @@ func (r reassigner) generate(set *options.Set) error {
 	if err != nil {
 		return err
 	}
+	fmt.Fprintln(r.cmd.Stderr, whole.summary(proposed, 0))
 	r.printLine("Current partition replica assignment\n%s\n", reassignmentJSON(now))
 	r.printLine("Proposed partition reassignment configuration\n%s", reassignmentJSON(proposed))
-	fmt.Fprintln(r.cmd.Stderr, planSummary(plan.Summarize(placed, proposed)))
 	return nil
 }
 
@@ -101,23 +103,21 @@ func (r reassigner) usableBrokers(wanted []int32, withoutRacks bool) ([]plan.Bro
 	return usable, nil
 }
 
-// placed adds each partition's size, if it is available.
-func (r reassigner) placed(now plan.Assignment) []plan.Placed {
-	sizes := map[plan.Partition]int64{}
-	if svc, ok := r.svc.(logDirService); ok {
-		stored, err := svc.stored(now.Partitions())
-		if err != nil {
-			fmt.Fprintf(r.cmd.Stderr, "Could not fetch partition sizes, so all partitions count the same: %s\n", err)
-		}
-		for _, s := range stored {
-			sizes[s.Partition] = max(sizes[s.Partition], s.Size)
+// spread plans the named partitions onto the brokers. Like Kafka's tool, it lists all of them.
+func spread(whole survey, named plan.Assignment, brokers []plan.Broker) (plan.Assignment, error) {
+	c := impact.Placement(whole.World)
+	c.Brokers, c.Selected = brokers, func(p plan.Partition) bool { return named[p] != nil }
+	changes, err := c.Spread()
+	if err != nil {
+		return nil, err
+	}
+	all := plan.Assignment{}
+	for _, p := range c.After(changes).Partitions {
+		if c.Selected(p.Partition) {
+			all[p.Partition] = p.Replicas
 		}
 	}
-	list := make([]plan.Placed, 0, len(now))
-	for _, p := range now.Partitions() {
-		list = append(list, plan.Placed{Partition: p, Replicas: now[p], Bytes: sizes[p]})
-	}
-	return list
+	return all, nil
 }
 
 // assignLikeKafka is Kafka's algorithm: each topic is assigned like a new one, with the replication
@@ -152,18 +152,4 @@ func assignLikeKafka(now plan.Assignment, brokers []plan.Broker) (plan.Assignmen
 		partitions = partitions[n:]
 	}
 	return out, nil
-}
-
-// planSummary describes the cost of a plan.
-func planSummary(s plan.Summary) string {
-	if s.Moved == 0 && s.LeadersChanged == 0 {
-		return "No reassignment needed: replicas and leaders are already balanced."
-	}
-	var parts []string
-	parts = append(parts, fmt.Sprintf("%d of %d replicas move", s.Moved, s.Replicas))
-	if s.Bytes > 0 {
-		parts = append(parts, fmt.Sprintf("%s of %s are copied", cluster.ByteCount(s.MovedBytes), cluster.ByteCount(s.Bytes)))
-	}
-	parts = append(parts, fmt.Sprintf("%d of %d partitions get another preferred leader", s.LeadersChanged, s.Leaders))
-	return "The proposal: " + strings.Join(parts, ", ") + "."
 }

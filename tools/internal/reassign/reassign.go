@@ -32,7 +32,7 @@ var reassignOptions = []options.Option{
 	{Name: "replica-alter-log-dirs-throttle", Arity: options.One, Value: "Long: replicaAlterLogDirsThrottle",
 		Doc: "With --execute: throttle for moves between a broker's log directories, in bytes per second. (default: -1, none)"},
 	{Name: "strategy", Arity: options.One, Value: "String: least|kafka", Doc: "With --generate: least (the default) " +
-		"moves as few replicas as an even distribution allows; kafka reassigns all of them, as Kafka's tool does."},
+		"balances the whole cluster and copies few bytes; kafka reassigns all of them, as Kafka's tool does."},
 	{Name: "throttle", Arity: options.One, Value: "Long: throttle",
 		Doc: "With --execute: throttle for replication between brokers, in bytes per second. (default: -1, none)"},
 	{Name: "timeout", Arity: options.One, Value: "Long: timeout", Doc: "Milliseconds to wait for moves between log directories to start. (default: 10000)"},

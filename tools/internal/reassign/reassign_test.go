@@ -2,6 +2,7 @@ package reassign
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -165,6 +166,7 @@ func (c *fakeCluster) brokers() ([]plan.Broker, error) { return c.alive, nil }
 func (c *fakeCluster) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
 	return c.at, nil, nil
 }
+func (c *fakeCluster) survey(context.Context) (survey, error) { return surveyOf(c, c.at) }
 func (c *fakeCluster) active() (cluster.Moves, error) {
 	c.steps--
 	if c.steps <= 0 {
@@ -248,6 +250,7 @@ func TestAThrottleDoesNotOutliveAReassignmentThatIsWaitedFor(t *testing.T) {
 		}
 		assert.Equal(t, c.throttled, svc.throttled(), c.name)
 		assert.Contains(t, out.String(), "The inter-broker throttle limit was set to 1000 B/s\n", c.name)
+		assert.Contains(t, errs.String(), "Replicas per broker", c.name)
 	}
 }
 
@@ -300,7 +303,19 @@ func TestGenerateSummarizesThePlan(t *testing.T) {
 Proposed partition reassignment configuration
 {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3],"log_dirs":["any","any"]}]}
 `, out.String())
-	assert.Equal(t, "The proposal: 1 of 2 replicas move, 1 of 1 partitions get another preferred leader.\n", errs.String())
+	assert.Equal(t, `The proposal: 1 of 2 replicas move, 1 of 1 partitions get another preferred leader.
+WHOLE CLUSTER                              BEFORE   AFTER
+Replicas per broker                        0 to 1   0 to 1
+Data per broker                            unknown  unknown
+Preferred leaders per broker               0 to 1   0 to 1
+Most leaders on a broker if another stops  1        1
+To copy: unknown, since the partitions' sizes are not available.
+`, errs.String())
+
+	var both bytes.Buffer
+	r = reassigner{cli.Command{Stdout: &both, Stderr: &both}, svc}
+	require.NoError(t, r.generate(tooltest.Parsed(t, reassignOptions, "--generate", "--topics-to-move-json-file", topics, "--broker-list", "2,3")))
+	assert.Equal(t, errs.String()+out.String(), both.String(), "the plan is the last line of both streams")
 
 	for args, want := range map[string]string{
 		"2,2":   "Broker list contains duplicate entries: 2",

@@ -1,6 +1,8 @@
 package reassign
 
 import (
+	"context"
+
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 )
@@ -12,6 +14,8 @@ type service interface {
 	// Replicas returns the current assignment of some topics, and the errors of topics that cannot
 	// be described.
 	Replicas(topics []string) (plan.Assignment, map[string]error, error)
+	// survey reads all partitions, with their sizes and configs where these are available.
+	survey(ctx context.Context) (survey, error)
 	// active lists what is being reassigned.
 	active() (cluster.Moves, error)
 	// start starts reassignments; the errors are those of single partitions.

@@ -145,17 +145,6 @@ func (c *Console) MissingGroups(ctx context.Context) error {
 	return c.Tracker.missingZooKeeperGroups()
 }
 
-// Staleness is why the leaders and ISRs in a snapshot may be out of date, or "".
-func Staleness(s *cluster.Snapshot) string {
-	switch {
-	case s.ZooKeeper.State == cluster.ZooKeeperUnavailable:
-		return "ZooKeeper is unavailable"
-	case s.Controller < 0 || s.ControllerInactive || s.Silent[s.Controller] != nil:
-		return "there is no active controller"
-	}
-	return ""
-}
-
 // Invalidate invalidates all cached readings after an action.
 func (c *Console) Invalidate() {
 	c.Snapshots.Cluster.Forget()

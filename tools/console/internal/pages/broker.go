@@ -11,25 +11,26 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/impact"
 	"barnabas/tools/console/internal/core"
 )
 
 func BrokerPage() core.Page {
-	return core.Page{Path: "/broker", Title: "Broker", File: "broker.html", Under: "/brokers", Pace: 2 * time.Second, Live: []string{"subject-findings", "facts", "dirs", "partitions"}, Data: broker}
+	return core.Page{Path: "/broker", Title: "Broker", File: "broker.html", Under: "/brokers", Pace: 2 * time.Second, Live: []string{"subject-findings", "facts", "stop", "dirs", "partitions"}, Data: broker}
 }
 
 // brokerData is one broker: its partitions, whether it is safe to stop, and its configs.
 type brokerData struct {
-	Row         brokerRow
-	Charts      *core.Charts
-	Dirs        []dirRow
-	Findings    Findings
-	StopFault   string // why it should not be stopped now; "" when it can be
-	StopUnknown string // why that is unknown
-	Partitions  core.PageOf[partitionRow]
-	Configs     []cluster.DescribedSetting // that are not defaults
-	Fault       string                     // why the configs are unknown
-	Tiering     *brokerTiering             // nil without tiered storage
+	Row        brokerRow
+	Charts     *core.Charts
+	Dirs       []dirRow
+	Findings   Findings
+	Stop       *impact.Stop
+	RackStop   *impact.Stop // nil unless its rack has other brokers, and there are other racks
+	Partitions core.PageOf[partitionRow]
+	Configs    []cluster.DescribedSetting // that are not defaults
+	Fault      string                     // why the configs are unknown
+	Tiering    *brokerTiering             // nil without tiered storage
 }
 
 func (d *brokerData) PageTitle() string { return fmt.Sprintf("Broker %d", d.Row.ID) }
@@ -89,8 +90,12 @@ func broker(ctx context.Context, c *core.Console, req core.Request) (any, error)
 	if at < 0 {
 		return nil, &cluster.NotFoundError{Kind: "broker", Name: req.Get("id")}
 	}
-	d := &brokerData{Row: rows[at], Dirs: dirRows(s.Dirs[int32(id)]), StopFault: stopFault(s, int32(id)), StopUnknown: stopUnknown(s)}
+	d := &brokerData{Row: rows[at], Dirs: dirRows(s.Dirs[int32(id)])}
 	d.Findings = diagnosisFor(ctx, c, s).about(finding.Broker(d.Row.ID))
+	d.Stop = forecast(d.Findings.diagnosis, d.Row.ID)
+	if rack := impact.InRack(s, d.Row.Rack); len(rack) > 1 && len(rack) < len(s.Brokers) {
+		d.RackStop = forecast(d.Findings.diagnosis, rack...)
+	}
 	for i := range d.Dirs {
 		d.Dirs[i].Finding = d.Findings.tag(finding.Directory(d.Row.ID, d.Dirs[i].Path))
 		d.Dirs[i].Scrub = lastScrubOf(s, int32(id), d.Dirs[i].Path)
@@ -162,42 +167,13 @@ func dirRows(dirs []cluster.Dir) []dirRow {
 	return rows
 }
 
-// stopUnknown is why stopFault may miss something, or "".
-func stopUnknown(s *cluster.Snapshot) string {
-	switch {
-	case core.Staleness(s) != "":
-		return core.Staleness(s)
-	case len(s.Silent) > 0:
-		return "a broker that does not respond may still be listed in ISRs"
-	case slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.MinISR == 0 }):
-		return "min.insync.replicas could not be fetched"
+// forecast uses the groups of the latest thorough checks, since the page cannot wait for new ones.
+func forecast(d core.Diagnosis, brokers ...int32) *impact.Stop {
+	s := d.Snapshot
+	stop := impact.OfStop(s, brokers)
+	unread := slices.ContainsFunc(s.Unread, func(what string) bool { return strings.Contains(what, "group") })
+	if d.Unchecked == "" && !unread {
+		stop.AddGroups(s.Groups)
 	}
-	return ""
-}
-
-// stopFault counts the partitions that would have no leader, or refuse acks=all, if a broker
-// stopped.
-func stopFault(s *cluster.Snapshot, id int32) string {
-	alone, below := 0, 0
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			if !slices.Contains(p.ISR, id) {
-				continue
-			}
-			switch left := len(p.ISR) - 1; {
-			case left == 0:
-				alone++
-			case left < t.MinISR:
-				below++
-			}
-		}
-	}
-	var parts []string
-	if alone > 0 {
-		parts = append(parts, core.Plural(alone, "partition")+" would have no leader")
-	}
-	if below > 0 {
-		parts = append(parts, core.Plural(below, "partition")+" would refuse acks=all")
-	}
-	return strings.Join(parts, ", ")
+	return stop
 }

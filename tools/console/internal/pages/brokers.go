@@ -8,6 +8,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/impact"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -33,7 +34,7 @@ func brokers(ctx context.Context, c *core.Console, _ core.Request) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	d := &brokersData{Brokers: brokerRows(s), Stale: core.Staleness(s), Disagree: s.Disagreements(), NotJudged: s.Unread}
+	d := &brokersData{Brokers: brokerRows(s), Stale: impact.Staleness(s), Disagree: s.Disagreements(), NotJudged: s.Unread}
 	d.Findings = diagnosisFor(ctx, c, s).aboutAny(finding.KindBroker, finding.KindDirectory)
 	tagBrokers(d.Brokers, d.Findings)
 	rates := c.Rates()

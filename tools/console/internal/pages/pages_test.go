@@ -38,6 +38,7 @@ func TestABrokerThatIsDownIsTheHeadline(t *testing.T) {
 	assert.Contains(t, s.Page("/topic?name=orders"), `<span class="replica offline" title="broker 3 or its log directory is offline">3<i>✕</i></span>`)
 	assert.Contains(t, s.Page("/brokers"), "broker 3 is down: it is not registered")
 	assert.Contains(t, s.Page("/broker?id=1"), "Do not stop it now: 3 partitions would refuse acks=all.")
+	assert.Regexp(t, `(?s)If this broker stopped now.*would refuse acks=all</td><td[^>]*>orders-0, .*to broker \d`, s.Page("/broker?id=1"))
 }
 
 func TestABrokerThatNoPartitionDependsOnIsSafeToStop(t *testing.T) {

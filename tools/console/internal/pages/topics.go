@@ -10,6 +10,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/impact"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -126,7 +127,7 @@ func TopicRows(s *cluster.Snapshot) []topicRow {
 		if t.Settings == nil {
 			row.Overrides, row.Unknown = -1, "min.insync.replicas could not be fetched"
 		}
-		row.Unknown = cmp.Or(core.Staleness(s), row.Unknown)
+		row.Unknown = cmp.Or(impact.Staleness(s), row.Unknown)
 		for _, p := range t.Partitions {
 			for _, id := range p.Replicas {
 				row.SizePartial = row.SizePartial || s.Dirs[id] == nil || len(p.Offline) > 0

@@ -12,6 +12,8 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/impact"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/textfile"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
@@ -34,8 +36,8 @@ func planGoals() []planGoal {
 	brokers := func(name, label, help string) core.Field {
 		return core.Field{Name: name, Label: label, Kind: "text", Help: help}
 	}
-	plain := func(solve func(plan.World) (plan.Assignment, error)) func(*cluster.World, url.Values) (plan.Assignment, error) {
-		return func(w *cluster.World, _ url.Values) (plan.Assignment, error) { return solve(w.World) }
+	plain := func(solve func(placement.Cluster) (placement.Assignment, error)) func(*cluster.World, url.Values) (plan.Assignment, error) {
+		return func(w *cluster.World, _ url.Values) (plan.Assignment, error) { return solve(impact.Placement(w)) }
 	}
 	return []planGoal{
 		{"drain", "Drain brokers", "Moves all replicas off brokers, which may be down. No other replica moves.",
@@ -44,12 +46,12 @@ func planGoals() []planGoal {
 			scoped(brokers("brokers", "Brokers to fill", "ids, such as 4,5")), solveFill},
 		{"replace", "Replace a broker", "The new broker takes the old one's position in each replica list. The old one may be down.",
 			scoped(brokers("brokers", "Old broker", ""), brokers("to", "New broker", "")), solveReplace},
-		{"rf", "Replication factor", "Adds replicas in other racks and on the emptiest brokers, or removes them from the end of the list.",
+		{"rf", "Replication factor", "Adds or removes followers so that racks and brokers stay even.",
 			scoped(core.Field{Name: "factor", Label: "Replication factor", Kind: "number"}), solveFactor},
-		{"racks", "Spread over racks", "Moves only partitions with more replicas in one rack than necessary.", scoped(), plain(plan.World.SpreadRacks)},
-		{"spread", "Balance replicas", "Balances replicas and leaders per topic and in total, copying as few bytes as possible.", scoped(), plain(plan.World.Spread)},
-		{"leaders", "Balance leaders", "Changes only the order of replicas. No data is copied.", scoped(), plain(plan.World.EvenLeaders)},
-		{"bytes", "Balance disk usage", "Moves replicas from the fullest brokers to the emptiest.", scoped(), plain(plan.World.EvenBytes)},
+		{"racks", "Spread over racks", "Moves only partitions with more replicas in one rack than necessary.", scoped(), plain(placement.Cluster.SpreadRacks)},
+		{"spread", "Balance replicas", "Balances racks, replicas, bytes and leaders, and copies few bytes.", scoped(), plain(placement.Cluster.Spread)},
+		{"leaders", "Balance leaders", "Changes only the order of replicas. No data is copied.", scoped(), plain(placement.Cluster.EvenLeaders)},
+		{"bytes", "Balance disk usage", "Moves replicas from the fullest brokers to the emptiest.", scoped(), plain(placement.Cluster.EvenBytes)},
 		{"edit", "Edit replicas", "Lists the partitions of topics, with replica lists that you can change.", scoped(), solveEdit},
 		{"json", "Paste a JSON plan", "Takes the file format of kafka-reassign-partitions and of barnabas plan.",
 			[]core.Field{{Name: "json", Label: "Plan", Kind: "lines", Help: `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2,3]}]}`}}, solveJSON},
@@ -156,7 +158,7 @@ func solveDrain(w *cluster.World, in url.Values) (plan.Assignment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return w.Vacate(leaving, to)
+	return impact.Placement(w).Vacate(leaving, to)
 }
 
 func solveFill(w *cluster.World, in url.Values) (plan.Assignment, error) {
@@ -164,7 +166,7 @@ func solveFill(w *cluster.World, in url.Values) (plan.Assignment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return w.Fill(ids)
+	return impact.Placement(w).Fill(ids)
 }
 
 func solveReplace(w *cluster.World, in url.Values) (plan.Assignment, error) {
@@ -179,7 +181,7 @@ func solveReplace(w *cluster.World, in url.Values) (plan.Assignment, error) {
 	if len(old) != 1 || len(by) != 1 || old[0] == by[0] {
 		return nil, errors.New("enter one old broker and one other, new broker")
 	}
-	return w.Replace(old[0], by[0])
+	return impact.Placement(w).Replace(old[0], by[0])
 }
 
 var errNoScope = errors.New("enter the topics, or a regular expression such as .* for all")

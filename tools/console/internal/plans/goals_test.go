@@ -74,6 +74,7 @@ func TestEditedReplicasArePreviewedWithTheirRisks(t *testing.T) {
 	id := planRegistryOf(s.Console).keep(draft{goal: "<b>", world: smallWorld(), targets: replicasIn(smallWorld()), batch: 1})
 	a := s.Post("/do/run-plan", url.Values{"draft": {id}, "step": {"do"}, "batch": {"1"}, "throttle": {"0.001"}, "replicas-orders-1": {"3"}})
 	body := s.Page(a.Header.Get("Location"))
+	assert.Regexp(t, `Replicas per broker</td><td[^>]*>0 to 2</td><td[^>]*>1</td>`, body)
 	assert.Contains(t, body, "&lt;b&gt; (edited)")
 	assert.Contains(t, body, "fewer replicas than min.insync.replicas remain: orders-1.")
 	assert.JSONEq(t, `{"version":1,"partitions":[{"topic":"orders","partition":1,"replicas":[1,2],"log_dirs":["any","any"]}]}`, s.Page(a.Header.Get("Location")+"&download=rollback"))

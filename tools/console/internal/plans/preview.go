@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/impact"
 	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/textfile"
@@ -58,6 +58,7 @@ type planPreviewData struct {
 	Rate, Time               string
 	Batch, Batches           int
 	Sized                    bool // every broker reported its replicas' sizes
+	Measure                  []impact.Row
 	Brokers                  []shareRow
 	Rows                     core.PageOf[planRow]
 	Warnings, Commands       []string
@@ -112,22 +113,27 @@ func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, e
 	}
 	p := d.plan()
 	out := &planPreviewData{Preview: d.preview(), planFiles: planFiles{p.Reassignments}, Draft: d.id, Goal: d.goal, Token: c.Guard.Token(req.User), Page: req.Get("page"),
-		Rate: rateField(d.rate), Batch: d.batch, Batches: (len(p.Reassignments) + d.batch - 1) / d.batch, Sized: true}
+		Rate: rateField(d.rate), Batch: d.batch, Batches: (len(p.Reassignments) + d.batch - 1) / d.batch}
 	var rows []planRow
 	for _, at := range d.world.Partitions {
 		if to, listed := d.targets[at.Partition]; listed {
 			copies := int64(len(plan.Without(to, at.Replicas)))
 			rows = append(rows, planRowOf(runner.Reassignment{Topic: at.Topic, ID: at.ID, From: at.Replicas, To: to, Bytes: at.Bytes * copies}))
-			out.Sized = out.Sized && (at.Bytes > 0 || copies == 0 || d.sizeKnown(at))
 		}
 	}
 	slices.SortFunc(rows, func(a, b planRow) int { return a.Partition().Compare(b.Partition()) })
 	out.Rows, out.Brokers = core.Paged(rows, req), shareRows(d.world, out.Shares)
+	var topics []cluster.Topic
+	s, err := c.Snapshot(ctx, 2*time.Second)
+	if err == nil {
+		topics = s.Topics
+	}
+	measure := impact.OfPlan(d.world, topics, d.targets, d.rate)
+	out.Measure, out.Sized = measure.Rows(), measure.Bytes != nil
 	out.Time = timeToCopy(p, out.MovedBytes)
 	if !out.Sized {
 		out.Time = "unknown"
 	}
-	s, err := c.Snapshot(ctx, 2*time.Second)
 	out.Warnings = planWarnings(d, out.Preview, s)
 	if err != nil {
 		out.Warnings = append(out.Warnings, "min.insync.replicas and disk sizes were not checked: "+err.Error())
@@ -140,14 +146,6 @@ func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, e
 	rate := strconv.FormatInt(d.rate, 10)
 	out.Commands = c.Commands([]string{"reassign", "run", "plan.json", "--throttle", rate}, slices.Concat(file, []string{"--execute", "--throttle", rate}))
 	return out, nil
-}
-
-// sizeKnown reports whether a size of 0 means an empty partition.
-func (d *draft) sizeKnown(p plan.Placed) bool {
-	return slices.ContainsFunc(p.Replicas, func(id int32) bool {
-		unsized := fmt.Sprintf("sizes on broker %d are unknown", id)
-		return isAlive(d.world, id) && !slices.ContainsFunc(d.world.Notes, func(note string) bool { return strings.Contains(note, unsized) })
-	})
 }
 
 func timeToCopy(p *runner.Plan, bytes int64) string {

@@ -1,0 +1,38 @@
+package health
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/internal/diagnose/placement"
+)
+
+func TestTheLossOfARackIsAWarningOnlyIfAReassignmentHelps(t *testing.T) {
+	for _, c := range []struct {
+		racks    string // of brokers 1, 2 and so on
+		replicas []int32
+		minISR   int
+		rule     string
+	}{
+		{"aaabbb", []int32{4, 1, 2, 3}, 2, "rack_loss_below_min_isr"},
+		{"aabc", []int32{1, 2, 3}, 2, "rack_loss_below_min_isr"},
+		{"aaabbb", []int32{5, 1, 2}, 2, "too_few_racks"},
+		{"aaab", []int32{4, 1, 2, 3}, 2, "too_few_racks"},
+		{"aaabbb", []int32{1, 2}, 1, "one_rack"},
+		{"aaabbb", []int32{6, 1, 4, 2}, 2, ""},
+		{"aaabbb", []int32{5, 1, 2}, 1, ""},
+		{"aaabbb", []int32{5, 1, 2}, 0, ""},
+		{"aaabbb", []int32{5, 1}, 2, ""},
+		{"abc", []int32{1, 2, 3}, 2, ""},
+		{"abc", []int32{1}, 1, ""},
+		{"ab", []int32{1, 2, 3}, 2, ""},
+		{"aaa", []int32{1, 2, 3}, 2, ""},
+	} {
+		var brokers []placement.Broker
+		for i, rack := range c.racks {
+			brokers = append(brokers, placement.Broker{ID: int32(i + 1), Rack: string(rack)})
+		}
+		assert.Equal(t, c.rule, rackRule(placement.RacksOf(brokers), c.minISR, c.replicas), "%+v", c)
+	}
+}

@@ -1,0 +1,134 @@
+package placement
+
+import "slices"
+
+// nowhere is the broker of an item that has none yet.
+const nowhere = -1
+
+// draft is a plan in the making. It numbers brokers, racks and topics from 0, for use as indexes.
+type draft struct {
+	cluster    Cluster
+	goal       goal
+	partial    bool    // only a part of the draft becomes the plan
+	ids        []int32 // by broker: those of cluster.Brokers, then the others that have replicas
+	rack       []int   // by broker; a broker without a rack has one to itself
+	receives   []bool  // by broker
+	receivers  []int
+	topics     int
+	partitions []draftPartition // as in cluster.Partitions
+}
+
+type draftPartition struct {
+	topic    int
+	bytes    int64
+	was, now []int // the brokers before and after the plan
+	index    int
+	slots    []slot // nil if the partition may not change
+	crowding int64  // pairs of replicas that share a rack, minus those at the start
+}
+
+func (p *draftPartition) shrinks() bool { return len(p.now) < len(p.was) }
+
+func (p *draftPartition) moved() bool {
+	return p.shrinks() || slices.ContainsFunc(p.now, func(b int) bool { return !slices.Contains(p.was, b) })
+}
+
+func newDraft(c Cluster, g goal) (*draft, error) {
+	d := &draft{cluster: c, goal: g, partitions: make([]draftPartition, len(c.Partitions))}
+	indexes := map[int32]int{}
+	index := func(id int32) int {
+		b, known := indexes[id]
+		if !known {
+			b = len(d.ids)
+			indexes[id], d.ids, d.rack, d.receives = b, append(d.ids, id), append(d.rack, b), append(d.receives, false)
+		}
+		return b
+	}
+	racked := RacksOf(c.Brokers).InUse()
+	for _, broker := range c.Brokers {
+		b := index(broker.ID)
+		if racked {
+			d.rack[b] = slices.IndexFunc(c.Brokers, func(other Broker) bool { return other.Rack == broker.Rack })
+		}
+		if g.receives == nil || g.receives(broker.ID) {
+			d.receives[b], d.receivers = true, append(d.receivers, b)
+		}
+	}
+	d.partial = g.anticipates && slices.ContainsFunc(c.Partitions, func(p Placed) bool { return !c.selects(p.Partition) })
+	for i, placed := range c.Partitions {
+		if i == 0 || placed.Topic != c.Partitions[i-1].Topic {
+			d.topics++
+		}
+		p := &d.partitions[i]
+		p.topic, p.bytes, p.was = d.topics-1, placed.Bytes, make([]int, len(placed.Replicas))
+		for j, id := range placed.Replicas {
+			p.was[j] = index(id)
+		}
+		if d.partial {
+			p.bytes = roundUp(p.bytes)
+		}
+		p.index, p.now = i, p.was
+		selected := c.selects(placed.Partition)
+		if !selected && !g.anticipates {
+			continue
+		}
+		slots := g.slots(placed)
+		if lacking := d.open(p, slots); lacking > 0 && selected {
+			return nil, &TooFewBrokersError{placed.Partition, len(slots), len(slots) - lacking}
+		}
+	}
+	return d, nil
+}
+
+// open lets a partition change, or returns how many brokers are lacking for its vacant slots.
+func (d *draft) open(p *draftPartition, slots []slot) (lacking int) {
+	opened := *p
+	opened.slots, opened.now = slots, make([]int, len(slots))
+	for i, s := range slots {
+		if s == vacant {
+			opened.now[i] = nowhere
+			lacking++
+		} else {
+			opened.now[i] = p.was[i]
+		}
+	}
+	candidates := d.candidates(&opened)
+	for i := 0; i < len(candidates) && lacking > 0; i++ {
+		if b := candidates[i]; d.receives[b] && !slices.Contains(opened.now, b) && !slices.Contains(candidates[:i], b) {
+			lacking--
+		}
+	}
+	if lacking == 0 {
+		*p = opened
+	}
+	return lacking
+}
+
+// candidates returns the brokers for a partition's replicas. A lower factor copies nothing.
+func (d *draft) candidates(p *draftPartition) []int {
+	if p.shrinks() {
+		return p.was
+	}
+	return d.receivers
+}
+
+func (d *draft) unlisted(b int) bool { return b >= len(d.cluster.Brokers) }
+
+// meanLeaders is the number of partitions that each broker should lead.
+func (d *draft) meanLeaders() float64 {
+	return float64(len(d.partitions)) / float64(max(1, len(d.cluster.Brokers)))
+}
+
+func (d *draft) changes() Assignment {
+	out := Assignment{}
+	for i, p := range d.partitions {
+		if name := d.cluster.Partitions[i].Partition; !slices.Equal(p.was, p.now) && d.cluster.selects(name) {
+			ids := make([]int32, len(p.now))
+			for j, b := range p.now {
+				ids[j] = d.ids[b]
+			}
+			out[name] = ids
+		}
+	}
+	return out
+}

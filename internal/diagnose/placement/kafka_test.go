@@ -1,0 +1,208 @@
+package placement
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/admin"
+)
+
+var clusters = flag.Uint64("clusters", 24, "the number of clusters on which plans are compared with Kafka's")
+
+// scenario is a cluster whose brokers or replication factor are to change.
+type scenario struct {
+	Cluster
+	topics []string
+	factor int // 0: unchanged
+}
+
+var changes = []string{"grow", "shrink", "replace", "factor"}
+
+// newScenario has 3 to 30 brokers in racks of random sizes, and topics that Kafka's algorithm has
+// placed. The sizes of topics, and less so of a topic's partitions, are log-normal.
+func newScenario(t testing.TB, r *rand.Rand, change string) scenario {
+	all, racks := make([]Broker, 4+r.IntN(27)), r.IntN(5)
+	for i := range all {
+		all[i].ID = int32(i + 1)
+		if racks > 1 {
+			all[i].Rack = fmt.Sprint("rack-", r.IntN(racks))
+		}
+	}
+	n := 1 + r.IntN(min(len(all)-3, len(all)/2))
+	s := scenario{Cluster: Cluster{Brokers: all[n:], MinISR: map[string]int{}}}
+	after, factors := all[:len(all)-n], []int{1, 2, 2, 3, 3, 3, 3, 4}
+	switch change {
+	case "grow":
+		after = all
+	case "shrink":
+		s.Brokers = all
+	case "factor":
+		pair := [][2]int{{1, 2}, {1, 3}, {2, 3}, {3, 4}, {3, 2}, {4, 3}}[r.IntN(6)]
+		s.Brokers, after, factors, s.factor = all, all, pair[:1], pair[1]
+	}
+	for i := range 4 + r.IntN(12) {
+		topic, size := fmt.Sprintf("topic-%02d", i), 5e9*math.Exp(1.5*r.NormFloat64())
+		factor := min(factors[r.IntN(len(factors))], len(s.Brokers), len(after))
+		s.topics, s.MinISR[topic] = append(s.topics, topic), 1+r.IntN(2)
+		for id := range []int32{1, 1, 2, 3, 6, 8, 12, 24, 50}[r.IntN(9)] {
+			s.Partitions = append(s.Partitions, Placed{Partition{topic, id}, make([]int32, factor), int64(size * math.Exp(r.NormFloat64()/2))})
+		}
+	}
+	s.Cluster = s.After(kafkasPlan(t, r, s.Cluster, 0))
+	if s.factor > 0 { // a new factor moves no replica and no leader, so it cannot undo an imbalance
+		to, err := s.Spread()
+		require.NoError(t, err)
+		s.Cluster = s.After(to)
+	}
+	s.Brokers = after
+	r.Shuffle(len(s.topics), func(i, j int) { s.topics[i], s.topics[j] = s.topics[j], s.topics[i] })
+	return s
+}
+
+// kafkasPlan assigns each topic like a new one, as kafka-reassign-partitions --generate does.
+func kafkasPlan(t testing.TB, r *rand.Rand, c Cluster, factor int) Assignment {
+	brokers := make([]admin.BrokerRack, len(c.Brokers))
+	for i, b := range c.Brokers {
+		if brokers[i].ID = b.ID; b.Rack != "" {
+			brokers[i].Rack = &b.Rack
+		}
+	}
+	to := Assignment{}
+	for i, p := range c.Partitions {
+		if i+1 < len(c.Partitions) && c.Partitions[i+1].Topic == p.Topic {
+			continue
+		}
+		replicas := len(p.Replicas)
+		if factor > 0 {
+			replicas = factor
+		}
+		lists, err := admin.AssignReplicas(brokers, int(p.ID)+1, replicas, 0, admin.AssignmentStart{Index: r.IntN(len(brokers)), Shift: r.IntN(len(brokers))})
+		require.NoError(t, err)
+		for id, list := range lists {
+			to[Partition{p.Topic, id}] = list
+		}
+	}
+	return to
+}
+
+var modes = []string{"all at once", "topic by topic, none run", "topic by topic, each run"}
+
+func (s scenario) planIn(t testing.TB, mode string) Assignment {
+	all := Assignment{}
+	for _, topic := range s.topics {
+		if mode != modes[0] {
+			s.Selected = func(p Partition) bool { return p.Topic == topic }
+		}
+		solve := s.Spread
+		if s.factor > 0 {
+			solve = func() (Assignment, error) { return s.Factor(s.factor) }
+		}
+		to, err := solve()
+		require.NoError(t, err)
+		maps.Copy(all, to)
+		switch mode {
+		case modes[0]:
+			return all
+		case modes[2]:
+			s.Cluster = s.After(to)
+		}
+	}
+	return all
+}
+
+var parts = []string{"rack loss", "crowded", "replicas", "bytes", "leaders", "leaders after a stop", "bytes copied"}
+
+func partsOf(c Cluster, to Assignment) []int64 {
+	m, exposed := c.After(to).Measure(), 0
+	if m.RackLoss != nil {
+		exposed = *m.RackLoss
+	}
+	return []int64{int64(exposed), int64(m.Crowded), m.Replicas.Max, m.Bytes.Max, m.Leaders.Max, m.LeadersAfterStop, c.Transfer(to).Bytes}
+}
+
+func kafkasMedian(t testing.TB, r *rand.Rand, s scenario) (median []int64) {
+	runs := make([][]int64, len(parts))
+	for range 15 {
+		for i, value := range partsOf(s.Cluster, kafkasPlan(t, r, s.Cluster, s.factor)) {
+			runs[i] = append(runs[i], value)
+		}
+	}
+	for _, values := range runs {
+		slices.Sort(values)
+		median = append(median, values[len(values)/2])
+	}
+	return median
+}
+
+// limit returns how large a part may be, given Kafka's median.
+func limit(part, mode string, kafkas int64) int64 {
+	switch {
+	case strings.HasPrefix(part, "bytes"):
+		return kafkas + int64(tolerance*float64(kafkas))
+	case (part == "replicas" || strings.HasPrefix(part, "leaders")) && mode != modes[0]:
+		return kafkas + 1 // the last topics may lack the replicas that would even them out
+	}
+	return kafkas
+}
+
+func TestPlansAreNoWorseThanKafkas(t *testing.T) {
+	ratios := make([]float64, len(parts))
+	for seed := range *clusters {
+		r, change, mode := rand.New(rand.NewPCG(seed, 1)), changes[seed%4], modes[seed%3]
+		s := newScenario(t, r, change)
+		ours, kafkas := partsOf(s.Cluster, s.planIn(t, mode)), kafkasMedian(t, r, s)
+		// Kafka puts four replicas in two racks as three and one, which spares a small rack's brokers.
+		saferInRacks := ours[1] < kafkas[1]
+		for i, part := range parts {
+			ratios[i] += float64(ours[i]+1) / float64(kafkas[i]+1) / float64(*clusters)
+			if ours[i] <= kafkas[i] {
+				continue
+			}
+			t.Logf("seed %d, %s, %s: %s is %d, and %d with Kafka", seed, change, mode, part, ours[i], kafkas[i])
+			forRacks := saferInRacks && (part == "replicas" || part == "bytes")
+			forBalance := part == "bytes copied" && ours[2] < kafkas[2] && ours[3] < kafkas[3]
+			if !forRacks && !forBalance {
+				assert.LessOrEqual(t, ours[i], limit(part, mode, kafkas[i]), "seed %d", seed)
+			}
+		}
+	}
+	assert.Less(t, ratios[len(parts)-1], 0.6, "bytes copied")
+	t.Logf("mean ratios to Kafka's median of %q: %.2f", parts[2:], ratios[2:])
+}
+
+// BenchmarkSpread grows a cluster in three racks from 80 brokers to 100.
+func BenchmarkSpread(b *testing.B) {
+	for _, size := range []struct{ replicas, perTopic int }{{50_000, 50}, {100_000, 50}, {200_000, 50}, {200_000, 1}, {200_000, 10_000}} {
+		b.Run(fmt.Sprintf("replicas=%d/partitions_per_topic=%d", size.replicas, size.perTopic), func(b *testing.B) {
+			r := rand.New(rand.NewPCG(1, 2))
+			var brokers []Broker
+			for id := range int32(100) {
+				brokers = append(brokers, Broker{id, fmt.Sprint("rack-", id%3)})
+			}
+			c := Cluster{Brokers: brokers[:80]}
+			for i := range size.replicas / 3 {
+				name := Partition{fmt.Sprint("topic-", i/size.perTopic), int32(i % size.perTopic)}
+				c.Partitions = append(c.Partitions, Placed{name, make([]int32, 3), int64(1e9 * math.Exp(1.5*r.NormFloat64()))})
+			}
+			c = c.After(kafkasPlan(b, r, c, 0))
+			c.Brokers = brokers
+			b.ReportAllocs()
+			var to Assignment
+			for b.Loop() {
+				var err error
+				to, err = c.Spread()
+				require.NoError(b, err)
+			}
+			b.Logf("%+v, %+v", c.After(to).Measure(), c.Transfer(to))
+		})
+	}
+}

@@ -1,0 +1,174 @@
+package native
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/impact"
+	"barnabas/internal/documents"
+)
+
+func brokerOKToStop() *cli.Command {
+	return command{
+		name: "ok-to-stop", usage: "show what stopping brokers or a rack would do now", arguments: "[BROKER...]", maxArgs: -1, watchable: true,
+		help: `Forecasts, from the current ISRs, which partitions would go offline or below min.insync.replicas, which consumer groups would be affected, and which brokers would take over the leaderships. It changes nothing, and works with Apache Kafka's brokers too. It sees only the topics that the user may describe, and does not check ZooKeeper's quorum.
+
+The exit code is 0 if no partition would be harmed, 5 if one would, and 6 if that is unknown, as when another broker does not respond. A partition with a single replica, or with as many as min.insync.replicas, is harmed however long you wait; --allow-unavoidable lets a rolling restart go on in spite of these.
+
+Fields: ok (null if unknown), brokers, controller, partitions (topic, partition, effect (offline, unclean_election or below_min_isr), isr, isr_after, unavoidable), leaders (broker, inherits, leaders_after), groups (group, effect (no_coordinator, cannot_fetch, cannot_commit or new_coordinator)), unknown, groups_incomplete.
+
+    barnabas broker ok-to-stop 3
+    barnabas broker ok-to-stop --rack eu-west-1a`,
+		flags: []cli.Flag{
+			many("rack", "include all brokers of `RACK` (repeatable)"),
+			&cli.BoolFlag{Name: "allow-unavoidable", Usage: "exit with 0 if the same partitions would be harmed with all replicas in sync"},
+		},
+		run: okToStop,
+	}.build()
+}
+
+type stopDocument struct {
+	Version int   `json:"version"`
+	OK      *bool `json:"ok"`
+	*impact.Stop
+	GroupsIncomplete *string `json:"groups_incomplete"`
+}
+
+func okToStop(c *call) (document, error) {
+	var stopping []int32
+	for _, text := range strings.Fields(strings.ReplaceAll(strings.Join(c.Args().Slice(), " "), ",", " ")) {
+		id, err := brokerID(text)
+		if err != nil {
+			return nil, err
+		}
+		stopping = append(stopping, id)
+	}
+	if len(stopping)+len(c.values("rack")) == 0 {
+		return nil, wrongUsage("a broker id or --rack is required")
+	}
+	c.cluster.SkipReplicaSizes = true
+	s, err := c.brokersSnapshot()
+	if err != nil {
+		return nil, err
+	}
+	known := documents.BrokersOf(s).Brokers
+	for _, id := range stopping {
+		if !slices.ContainsFunc(known, func(b documents.Broker) bool { return b.ID == id }) {
+			return nil, &cluster.NotFoundError{Kind: "broker", Name: strconv.Itoa(int(id))}
+		}
+	}
+	for _, rack := range c.values("rack") {
+		members := impact.InRack(s, rack)
+		if members == nil {
+			return nil, &cluster.NotFoundError{Kind: "rack", Name: rack}
+		}
+		stopping = append(stopping, members...)
+	}
+	slices.Sort(stopping)
+	d := &stopDocument{Version: documents.Version, Stop: impact.OfStop(s, slices.Compact(stopping))}
+	if err := c.addAffectedGroups(s, d.Stop); err != nil {
+		d.GroupsIncomplete = new(cluster.Explain(err))
+	}
+	return d, d.decide(c.Bool("allow-unavoidable"))
+}
+
+// addAffectedGroups adds the groups that can be read, and returns why others are missing.
+func (c *call) addAffectedGroups(s *cluster.Snapshot, stop *impact.Stop) error {
+	const timeout = 10 * time.Second
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
+	defer cancel()
+	listed, missing, err := c.cluster.ReachableGroups(ctx, s)
+	if err != nil {
+		return err
+	}
+	if s.OfflineCoordinators() > 0 {
+		missing = cluster.ErrGroupsMissing
+	}
+	groups := map[string][]cluster.GroupPartition{}
+	for _, g := range listed {
+		groups[g.Name] = nil
+	}
+	// What the groups read matters only if a partition goes offline.
+	if len(listed) > 0 && slices.ContainsFunc(stop.Partitions, func(p impact.HarmedPartition) bool { return p.Effect == impact.Offline }) {
+		missing = cmp.Or(missing, c.readGroupPartitions(ctx, listed, groups))
+	}
+	stop.AddGroups(groups)
+	return missing
+}
+
+func (c *call) readGroupPartitions(ctx context.Context, listed []cluster.ListedGroup, into map[string][]cluster.GroupPartition) error {
+	described, err := c.cluster.Describe(ctx, listed)
+	if err != nil {
+		return err
+	}
+	read, failures, err := c.cluster.PartitionsOfGroups(ctx, described)
+	maps.Copy(into, read)
+	for _, name := range slices.Sorted(maps.Keys(failures)) {
+		if _, deleted := errors.AsType[*cluster.NotFoundError](failures[name]); !deleted {
+			return fmt.Errorf("group %s: %w", name, failures[name])
+		}
+	}
+	return err
+}
+
+// decide sets the verdict and returns its exit code.
+func (d *stopDocument) decide(allowUnavoidable bool) error {
+	switch {
+	case slices.ContainsFunc(d.Partitions, func(p impact.HarmedPartition) bool { return !p.Unavoidable || !allowUnavoidable }):
+		d.OK = new(false)
+		return Unhealthy
+	case d.Unknown != nil:
+		return Incomplete
+	}
+	d.OK = new(true)
+	return nil
+}
+
+func (d *stopDocument) show(w io.Writer) {
+	subject := "broker " + ids(d.Brokers)
+	if len(d.Brokers) > 1 {
+		subject = "brokers " + ids(d.Brokers)
+	}
+	switch {
+	case d.OK == nil:
+		safeLine(w, "UNKNOWN whether %s can be stopped: %s.", subject, *d.Unknown)
+	case *d.OK:
+		safeLine(w, "OK to stop %s.", subject)
+	default:
+		safeLine(w, "NOT OK to stop %s.", subject)
+	}
+	for _, c := range d.Consequences() {
+		safeLine(w, "%s: %s", c.Summary, c.Examples())
+	}
+	if n := len(slices.DeleteFunc(slices.Clone(d.Partitions), func(p impact.HarmedPartition) bool { return !p.Unavoidable })); n > 0 {
+		safeLine(w, "Waiting does not help %s with too few replicas on other brokers.", count(n, "partition"))
+	}
+	if d.Controller {
+		safeLine(w, "The controller would stop too.")
+	}
+	if d.OK != nil && d.Unknown != nil {
+		safeLine(w, "More partitions may be harmed: %s.", *d.Unknown)
+	}
+	if d.GroupsIncomplete != nil {
+		safeLine(w, "More groups may be affected: %s.", *d.GroupsIncomplete)
+	}
+	if len(d.Heirs) > 0 {
+		rows := [][]string{{"BROKER", "LEADERS", "INHERITS", "AFTER"}}
+		for _, h := range d.Heirs {
+			rows = append(rows, []string{strconv.Itoa(int(h.Broker)), strconv.Itoa(h.After - h.Inherits), strconv.Itoa(h.Inherits), strconv.Itoa(h.After)})
+		}
+		fmt.Fprintln(w)
+		columns(w, rows)
+	}
+}
