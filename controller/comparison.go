@@ -177,20 +177,25 @@ func (c candidate) electWithoutTrustedMember() electionResult {
 	}
 	v := c.electMostComplete(among)
 	v.missing, v.loss = missing, cause
-	v.agreed = c.hasKnownLog(v.leader) && !slices.ContainsFunc(known, func(id int32) bool { return !c.agrees(id, v.leader) })
+	v.agreed = c.hasKnownLog(v.leader) && !slices.ContainsFunc(known, func(id int32) bool { return !c.agrees(id, v.leader, known) })
 	return v
 }
 
 // agrees reports whether a replica's log gives no reason to think that the leader lacks records.
-func (c candidate) agrees(id, leader int32) bool {
+//
+// Logs differ without a loss after a stop under load: a replica that has left the ISR is behind, or has
+// uncommitted records from its time as the leader. That does not explain members that differ from
+// each other or lack committed records, nor any difference beside an older copy of a directory.
+func (c candidate) agrees(id, leader int32, known []int32) bool {
 	l, won := c.logs[id], c.logs[leader]
-	if l.Doubt.ShowsLoss() || l.Committed > won.End || l.End > won.End {
+	if l.Doubt.ShowsLoss() || won.lacksRecordsOf(l, l.Committed) {
 		return false
 	}
-	// A replica that had left the ISR is expected to be behind. That says nothing for a leader that is
-	// an older copy, which may have had further records of its own.
-	expectedBehind := !c.inISR(id) && won.Doubt.Level() < logreport.Suspect
-	return (l.End == won.End || expectedBehind) && !won.lacksRecordsOf(l, l.End)
+	equals := func(o replicaLog) bool { return l.End == o.End && !o.lacksRecordsOf(l, l.End) }
+	return equals(won) || !slices.ContainsFunc(known, func(other int32) bool {
+		o := c.logs[other]
+		return o.Doubt.Level() == logreport.Suspect || c.inISR(id) && (c.inISR(other) && !equals(o) || l.lacksRecordsOf(o, o.Committed))
+	})
 }
 
 // mostComplete picks the log with the highest last leader epoch, and of those the longest. Ties go

@@ -61,7 +61,7 @@ func (l Loss) Known() bool { return l.End >= 0 && l.Committed > l.End }
 
 func (l Loss) String() string {
 	if l.Agreed() {
-		return fmt.Sprintf("no replica had records from offset %d on: broker %d leads from epoch %d", l.End, l.Leader, l.LeaderEpoch)
+		return fmt.Sprintf("no replica knew of committed records from offset %d on: broker %d leads from epoch %d", l.End, l.Leader, l.LeaderEpoch)
 	}
 	text := fmt.Sprintf("records from offset %d on may be lost", l.End)
 	if l.Known() {
