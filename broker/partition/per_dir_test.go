@@ -63,7 +63,10 @@ type twoDisks struct {
 	resume     func()
 }
 
-const stalledPartitions = flushersPerDir + 1
+const (
+	flushersPerDisk   = 4
+	stalledPartitions = flushersPerDisk + 1
+)
 
 func newTwoDisks(t *testing.T, flush FlushPolicy) *twoDisks {
 	disk := &stallingFS{FS: vfs.NewCrashFS(), dir: "/stalled", resumed: make(chan struct{})}
@@ -72,6 +75,9 @@ func newTwoDisks(t *testing.T, flush FlushPolicy) *twoDisks {
 		config: commitlog.DefaultConfig(), isr: &acceptingChanger{}, fetchers: &recordingFetchers{},
 	}}
 	w.open()
+	for _, d := range w.m.perDir {
+		d.flusher.limit = flushersPerDisk
+	}
 	w.m.cfg.Detach = w.background.Go
 	t.Cleanup(func() { w.resume(); w.background.Wait(); w.close() })
 	o := w.partitionState(1, []int32{1}, []int32{1})
@@ -112,8 +118,18 @@ func TestAStalledDiskDoesNotTakeTheFlushersOfAnother(t *testing.T) {
 	for p := range int32(stalledPartitions) {
 		require.NoError(t, responseOf(t, w.produceTo(1+p, 1)).Err)
 	}
-	w.awaitBlocked(flushersPerDir)
+	w.awaitBlocked(flushersPerDisk)
 	require.NoError(t, responseOf(t, w.produceTo(0, -1)).Err)
+}
+
+func TestWaitingPartitionsAreFlushedAtTheSameTime(t *testing.T) {
+	w := newTwoDisks(t, FlushAlways)
+	w.m.flusher.start() // with the product's limit
+	w.disk.stalled.Store("Sync")
+	for p := range int32(stalledPartitions) {
+		require.NoError(t, responseOf(t, w.produceTo(1+p, 1)).Err)
+	}
+	w.awaitBlocked(stalledPartitions)
 }
 
 func TestABusyPartitionTakesOneFlusher(t *testing.T) {
@@ -122,7 +138,7 @@ func TestABusyPartitionTakesOneFlusher(t *testing.T) {
 	first := w.produceTo(1, -1)
 	w.awaitBlocked(1)
 	w.disk.stalled.Store("")
-	for range flushersPerDir {
+	for range flushersPerDisk {
 		require.NoError(t, responseOf(t, w.produceTo(1, 1)).Err)
 		require.NoError(t, responseOf(t, w.produceTo(2, -1)).Err)
 	}
@@ -130,7 +146,7 @@ func TestABusyPartitionTakesOneFlusher(t *testing.T) {
 	w.resume()
 	require.NoError(t, responseOf(t, first).Err)
 	log := w.m.Partition("a", 1).Log()
-	require.Eventually(t, func() bool { return log.HighWatermark() == 1+flushersPerDir }, time.Minute, time.Millisecond,
+	require.Eventually(t, func() bool { return log.HighWatermark() == 1+flushersPerDisk }, time.Minute, time.Millisecond,
 		"the appends during the first flush get another")
 }
 
