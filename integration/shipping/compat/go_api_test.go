@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
+
+	"barnabas/integration/internal/released"
 )
 
 func TestExportedGoNamesAreStillThere(t *testing.T) {
@@ -27,7 +29,7 @@ func TestExportedGoNamesAreStillThere(t *testing.T) {
 
 // loadPackages loads the types of all packages but programs.
 func (tr tree) loadPackages(t *testing.T) (all []*types.Package) {
-	paths, err := output(tr.dir, "go", "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")
+	paths, err := released.Output(tr.dir, "go", "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")
 	require.NoError(t, err)
 	loaded, err := packages.Load(&packages.Config{Dir: tr.dir, Mode: packages.NeedName | packages.NeedTypes}, strings.Fields(string(paths))...)
 	require.NoError(t, err)

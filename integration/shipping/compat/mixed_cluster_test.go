@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,6 +31,74 @@ func startAs(t *testing.T, b *cluster.Broker, version tree) {
 	b.Become(version.brokerCommand)
 	b.Start(t)
 	b.WaitReady(t)
+}
+
+// startSmallCluster starts brokers that a test swaps with restartAs.
+func startSmallCluster(t *testing.T, version tree, brokers int) mixedCluster {
+	return newMixedCluster(t, cluster.StartProgram(t, version.brokerCommand, startZooKeeper(t, version, 1).connectString(), brokers, map[string]string{
+		"zookeeper.session.timeout.ms": "60000", "offsets.topic.num.partitions": "1", "auto.create.topics.enable": "false",
+		"barnabas.deleted.topic.min.free.percent": "0", // however full the test's disk is
+	}, func(int) map[string]string { return nil }))
+}
+
+// restartAs gives one broker another version, and waits until it is back in every ISR.
+func (c mixedCluster) restartAs(t *testing.T, b *cluster.Broker, version tree) {
+	b.Stop(t)
+	startAs(t, b, version)
+	c.WaitTogether(t)
+	topics, err := kadm.NewClient(newClient(t, c.Seeds())).ListTopicsWithInternal(lane.Patience(t))
+	require.NoError(t, err)
+	for name, topic := range topics {
+		c.WaitWhole(t, name, len(topic.Partitions), len(c.Brokers))
+	}
+}
+
+// commit sets the offset of the group "billing".
+func (c mixedCluster) commit(t *testing.T, topic string, offset int) {
+	var offsets kadm.Offsets
+	offsets.AddOffset(topic, 0, int64(offset), -1)
+	cluster.Eventually(t, patience, func() error { return c.admin().CommitAllOffsets(t.Context(), "billing", offsets) })
+}
+
+// override is a topic config that copies of a topic have to keep.
+const override = "max.message.bytes=123456"
+
+// verifyCopy expects a topic's records below end, its override, and the group "billing" at the last
+// record.
+func (c mixedCluster) verifyCopy(t *testing.T, topic string, end int) {
+	t.Helper()
+	c.WaitWhole(t, topic, 1, len(c.Brokers))
+	c.verifyRecords(t, topic, end)
+	adm := kadm.NewClient(newClient(t, c.Seeds()))
+	cluster.Eventually(t, patience, func(try *assert.CollectT) {
+		offsets, err := adm.FetchOffsets(t.Context(), "billing")
+		require.NoError(try, err)
+		assert.EqualValues(try, end-1, offsets[topic][0].At, "committed offset")
+		configs, err := adm.DescribeTopicConfigs(t.Context(), topic)
+		require.NoError(try, err)
+		require.Len(try, configs, 1)
+		assert.True(try, slices.ContainsFunc(configs[0].Configs, func(c kadm.Config) bool { return c.Key+"="+c.MaybeValue() == override }), override)
+	}, topic)
+}
+
+// must runs a command of one version, and expects exit code 0.
+func (c mixedCluster) must(t *testing.T, version tree, args ...string) {
+	t.Helper()
+	r := version.run(t, []string{"BARNABAS_BOOTSTRAP=" + c.Bootstrap()}, "", args...)
+	require.Zero(t, r.code, "%s: barnabas %v: %s", version.name, args, r)
+}
+
+// compareJSON expects a read-only command of this tree to print every field that the release's does.
+func (c mixedCluster) compareJSON(t *testing.T, old, current tree, args ...string) {
+	t.Helper()
+	env, args := []string{"BARNABAS_BOOTSTRAP=" + c.Bootstrap()}, append(args, "-o", "json")
+	cluster.Eventually(t, patience, func(try *assert.CollectT) {
+		before, after := old.run(t, env, "", args...), current.run(t, env, "", args...)
+		require.Zero(try, before.code, before)
+		require.Zero(try, after.code, after)
+		require.NotEmpty(try, jsonShape(before.stdout))
+		assert.Empty(try, missing(jsonShape(before.stdout), jsonShape(after.stdout)))
+	}, "barnabas %v", args)
 }
 
 // createOn creates a topic of one partition on the given brokers, and waits for its full ISR.

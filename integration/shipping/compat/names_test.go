@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/internal/released"
 	"barnabas/tools"
 )
 
@@ -27,7 +28,7 @@ func TestConfigKeysAreStillThere(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "keys.go")
 		require.NoError(t, os.WriteFile(file, program, 0o600))
 		keysOf := func(version tree) (keys map[string]configKey) {
-			out, err := output(version.dir, "go", append([]string{"run", file}, candidates...)...)
+			out, err := released.Output(version.dir, "go", append([]string{"run", file}, candidates...)...)
 			require.NoError(t, err)
 			require.NoError(t, json.Unmarshal(out, &keys))
 			return keys

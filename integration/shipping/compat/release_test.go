@@ -1,8 +1,6 @@
 package compat
 
 import (
-	"archive/zip"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,13 +8,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
+	"barnabas/integration/internal/released"
 	"barnabas/integration/lane"
 )
 
@@ -32,9 +30,8 @@ type tree struct{ name, dir, binary string }
 // release is a line of releases.txt.
 type release struct {
 	tree
-	commit, version string
-	rollback        bool // the release stores the same format as this tree, so a rollback is possible
-	extract, build  func() error
+	released.Release
+	rollback bool // the release stores the same format as this tree, so a rollback is possible
 }
 
 // unnumbered is the version that builds before 1.0.0 print.
@@ -54,64 +51,21 @@ func TestMain(m *testing.M) {
 	lane.LongSuite(m)
 }
 
-func readReleases(work string) ([]*release, error) {
-	text, err := os.ReadFile("releases.txt")
-	if err != nil {
-		return nil, err
-	}
-	var lines [][]string
-	for line := range strings.Lines(string(text)) {
-		switch fields := strings.Fields(line); {
-		case len(fields) == 0 || strings.HasPrefix(line, "#"):
-		case len(fields) != 3:
-			return nil, fmt.Errorf("releases.txt: %q is not COMMIT VERSION FORMAT", line)
-		default:
-			lines = append(lines, fields)
+func readReleases(work string) (all []*release, err error) {
+	listed, err := released.List("../../..", work)
+	for _, l := range listed {
+		r := &release{tree{l.Version, l.Source, l.Binary}, l, l.Format == listed[len(listed)-1].Format}
+		if l.Version == unnumbered {
+			r.name = l.Commit
 		}
-	}
-	if len(lines) == 0 {
-		return nil, errors.New("releases.txt lists no release")
-	}
-	var all []*release
-	for _, fields := range lines {
-		dir := filepath.Join(work, fields[0])
-		r := &release{tree: tree{fields[1], dir, dir + ".bin"}, commit: fields[0], version: fields[1], rollback: fields[2] == lines[len(lines)-1][2]}
-		if r.version == unnumbered {
-			r.name = r.commit
-		}
-		r.extract = sync.OnceValue(r.extractSource)
-		r.build = sync.OnceValue(func() error {
-			_, err := output(r.dir, "go", "build", "-buildvcs=false", "-o", r.binary, ".")
-			return err
-		})
 		all = append(all, r)
 	}
-	return all, nil
+	return all, err
 }
 
-func (r *release) extractSource() error {
-	archive, err := output("../../..", "git", "archive", "--format=zip", "-0", r.commit)
-	if err != nil {
-		return fmt.Errorf("release %s is not in the git history; in a shallow clone run `git fetch --unshallow`: %w", r.name, err)
-	}
-	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
-	if err != nil {
-		return err
-	}
-	return os.CopyFS(r.dir, files)
-}
+func (r *release) String() string { return r.name }
 
-// output runs a program that is expected to succeed, and returns its standard output.
-func output(dir, program string, args ...string) ([]byte, error) {
-	var stderr bytes.Buffer
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("%s %s: %w\n%s", program, args[0], err, &stderr)
-	}
-	return out, nil
-}
+func (r *release) isNewest() bool { return r == releases[len(releases)-1] }
 
 // eachRelease runs a test for every release, in parallel with the other tests.
 func eachRelease(t *testing.T, test func(t *testing.T, old *release, current tree)) {
@@ -121,20 +75,31 @@ func eachRelease(t *testing.T, test func(t *testing.T, old *release, current tre
 // eachReleaseWith runs a test for the releases that have some features. A feature is given by a
 // config key or a stored name in its source, since packages move and these names do not change.
 func eachReleaseWith(t *testing.T, features []string, test func(t *testing.T, old *release, current tree)) {
+	runReleases(t, releases, features, test)
+}
+
+// sampledReleasesWith is eachReleaseWith for an expensive test. It takes the newest release and one
+// of the others, so that a new release adds no cost.
+func sampledReleasesWith(t *testing.T, features []string, test func(t *testing.T, old *release, current tree)) {
+	newest := len(releases) - 1
+	runReleases(t, append(lane.Sample(t, releases[:newest], 1), releases[newest]), features, test)
+}
+
+func runReleases(t *testing.T, chosen []*release, features []string, test func(t *testing.T, old *release, current tree)) {
 	t.Parallel()
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
-	for i, r := range releases {
+	for _, r := range chosen {
 		t.Run(r.name, func(t *testing.T) {
-			require.NoError(t, r.extract())
+			require.NoError(t, r.Extract())
 			if features != nil {
 				if lacks := missing(features, r.parse(t, ".").literals(`^[\w.-]+$`)); len(lacks) > 0 {
-					require.Less(t, i, len(releases)-1, "the newest release lacks %v", lacks)
+					require.False(t, r.isNewest(), "the newest release lacks %v", lacks)
 					t.Logf("the release lacks %v", lacks)
 					return
 				}
 			}
-			require.NoError(t, r.build())
+			require.NoError(t, r.Build())
 			test(t, r, tree{"this tree", root, cluster.Binary(t)})
 		})
 	}
@@ -142,7 +107,7 @@ func eachReleaseWith(t *testing.T, features []string, test func(t *testing.T, ol
 
 func TestEachReleasePrintsItsListedVersion(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old *release, _ tree) {
-		require.Contains(t, strings.Fields(old.run(t, nil, "", "--version").stdout), old.version)
+		require.Contains(t, strings.Fields(old.run(t, nil, "", "--version").stdout), old.Version)
 	})
 }
 

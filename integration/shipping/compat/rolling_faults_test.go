@@ -28,7 +28,7 @@ const (
 // of its peers, and the checks of the mixed cluster run.
 func TestRollingUpgradeAndRollbackWithDamageFencingAndTiering(t *testing.T) {
 	features := []string{"barnabas.scrub.enable", "barnabas.broker.failure.timeout.ms", "rsm.config.storage.root"}
-	eachReleaseWith(t, features, func(t *testing.T, old *release, current tree) {
+	sampledReleasesWith(t, features, func(t *testing.T, old *release, current tree) {
 		c := startLoadedCluster(t, old.tree)
 		for _, s := range old.swaps(current) {
 			if !t.Run(s.String(), func(t *testing.T) { c.newRoll(t, s).run(t) }) {

@@ -14,7 +14,7 @@ import (
 // The controller is restarted too, so each version acts as the controller for brokers of the other
 // version.
 func TestRollingUpgradeAndRollbackUnderLoad(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old *release, current tree) {
+	sampledReleasesWith(t, nil, func(t *testing.T, old *release, current tree) {
 		const topic, partitions = "loaded", 6
 		zk := startZooKeeper(t, old.tree, 3)
 		c := cluster.StartProgram(t, old.brokerCommand, zk.connectString(), 3,

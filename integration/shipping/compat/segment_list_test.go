@@ -31,10 +31,9 @@ func TestNoFalseAlarmAfterAReleaseHasChangedTheSegments(t *testing.T) {
 	for _, r := range lane.Sample(t, runs, 1) {
 		old := releases[r.release]
 		t.Run(fmt.Sprintf("%s killed=%t", old.name, r.killed), func(t *testing.T) {
-			require.NoError(t, old.extract())
-			require.NoError(t, old.build())
+			require.NoError(t, old.Build())
 			c := handover.Case{Program: old.brokerCommand, Protocol: "3.9", Killed: r.killed}
-			if old.version == unnumbered || old.version == "1.0.0" {
+			if old.Version == unnumbered || old.Version == "1.0.0" {
 				c.Marker = ".segments.tmp"
 			}
 			handover.Run(t, c)

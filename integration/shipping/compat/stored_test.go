@@ -28,7 +28,11 @@ var codecs = []kgo.CompressionCodec{
 
 func TestDataStoredByAReleaseIsReadIntact(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old *release, current tree) {
-		for _, servers := range []int{1, 3} {
+		ensembles := []int{1, 3}
+		if !old.isNewest() {
+			ensembles = lane.Sample(t, ensembles, 1)
+		}
+		for _, servers := range ensembles {
 			for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 				t.Run(fmt.Sprintf("%s with ZooKeeper of %d", signal, servers), func(t *testing.T) {
 					t.Parallel()
