@@ -1,0 +1,99 @@
+package day
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"text/tabwriter"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// allowance is how much longer than on Kafka a chore may leave a partition unavailable.
+const allowance = 8 * time.Second
+
+// This test measures time, so it needs an idle machine. -parallel sets how many days run at once.
+func TestDaysBesideKafka(t *testing.T) {
+	if *daysFlag == 0 {
+		t.Skip("the campaign runs only with -days")
+	}
+	images, names := newRegistry(t), append([]string{*onFlag}, strings.Split(*besideFlag, ",")...)
+	origins := []string{apacheKafka}
+	for _, r := range images {
+		origins = append(origins, r.Version)
+	}
+	for seed := *seedFlag; seed < *seedFlag+*daysFlag; seed++ {
+		// Building happens here, before any day is measured.
+		from := cmp.Or(*fromFlag, origins[seed%uint64(len(origins))])
+		days := []*day{{seed: seed, firstImage: images.pull(t, from), nextImage: images.pull(t, *onFlag)}}
+		for _, name := range names[1:] {
+			days = append(days, &day{seed: seed, firstImage: images.pull(t, name), nextImage: images.pull(t, name), reference: true})
+		}
+		t.Run(fmt.Sprintf("seed %d from %s", seed, filepath.Base(from)), func(t *testing.T) {
+			t.Parallel()
+			for i, d := range days {
+				t.Run(filepath.Base(names[i]), d.run)
+			}
+			t.Log("the longest unavailability of a partition, in seconds, with 3 and with 2 replicas:\n" + table(names, days))
+			assert.Empty(t, compare(days[0].outcomes, days[1].outcomes))
+		})
+	}
+}
+
+// compare returns a line for each alarm and each unavailability beyond the allowance. Two runs have
+// different leaders, so a partition is compared with the reference's worst one of the same topic.
+func compare(own, reference []outcome) (faults []string) {
+	for i, o := range own {
+		if o.alarm != nil {
+			faults = append(faults, fmt.Sprintf("%s: an alarm outlasted the chore: %v", o.chore, o.alarm))
+		}
+		if i >= len(reference) {
+			faults = append(faults, o.chore+": not compared, since the reference's day had ended")
+			continue
+		}
+		for topic, times := range o.unavailable {
+			limit := slices.Max(reference[i].unavailable[topic]) + allowance
+			for p, took := range times {
+				if took > limit {
+					faults = append(faults, fmt.Sprintf("%s: %s-%d was unavailable for %s; the limit is %s", o.chore, topic, p, took, limit))
+				}
+			}
+		}
+	}
+	return faults
+}
+
+func table(names []string, days []*day) string {
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
+	fmt.Fprintln(w, "chore\t"+strings.Join(names, "\t"))
+	for i, o := range days[0].outcomes {
+		fmt.Fprint(w, o.chore)
+		for _, d := range days {
+			if i >= len(d.outcomes) {
+				fmt.Fprint(w, "\tnot reached")
+				continue
+			}
+			times := d.outcomes[i].unavailable
+			fmt.Fprintf(w, "\t%.1f, %.1f", slices.Max(times[threeReplicas]).Seconds(), slices.Max(times[twoReplicas]).Seconds())
+		}
+		fmt.Fprintln(w)
+	}
+	_ = w.Flush()
+	return text.String()
+}
+
+func TestTheComparisonReportsOutagesAlarmsAndMissingFigures(t *testing.T) {
+	reboot := func(alarm error, times ...time.Duration) []outcome {
+		return []outcome{{"reboot", map[string][]time.Duration{"t": times}, alarm}}
+	}
+	kafka := reboot(nil, 2*time.Second, 0)
+	assert.Empty(t, compare(reboot(nil, 0, 10*time.Second), kafka))
+	assert.Equal(t, []string{"reboot: t-1 was unavailable for 11s; the limit is 10s"}, compare(reboot(nil, 0, 11*time.Second), kafka))
+	assert.Len(t, compare(reboot(assert.AnError, 0, 0), kafka), 1)
+	assert.Len(t, compare(reboot(nil, 0, 0), nil), 1)
+}

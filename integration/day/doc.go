@@ -1,0 +1,18 @@
+// Package day tests that an ordinary day needs no operator and raises no alarm. The cluster of
+// docker-compose.yml carries sarama, librdkafka and Kafka Streams with their default configs, while
+// a seed orders the chores: restarts, kills, a new image, reassignments, snapshots and more. After
+// each chore every ISR must become full, every client must catch up, no record may be lost, and
+// `barnabas health` must return to 0, all without help.
+//
+// TestAnOrdinaryDay runs one day and asserts no duration. TestDaysBesideKafka is the campaign: its
+// days begin with an upgrade from Kafka or a release. It runs each on Kafka and on Barnabas 1.0.0
+// too, and compares how long partitions were unavailable. Both tests need Linux, root, a JDK,
+// Kafka's jars and confluent-kafka.
+//
+//	BARNABAS_LONG=1 go test ./integration/day -v -timeout 1h -seed 7
+//	BARNABAS_LONG=1 go test ./integration/day -v -from kafka -chores new-image,reboot -logs /tmp/day
+//	BARNABAS_LONG=1 go test ./integration/day -v -timeout 0 -run BesideKafka -days 20
+//
+// A new chore is a line in the table chores. Something that runs all day, such as a mirror or a
+// backup, is a workload: it starts its containers on the machine, and is checked after each chore.
+package day

@@ -1,0 +1,124 @@
+package day
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/integration/history"
+)
+
+// journal is the records that a client has had acknowledged, or has read. Each value is a number.
+type journal struct {
+	mu      sync.Mutex
+	records []history.Ack
+}
+
+// nameOf gives a value that is no number the name 0, which no producer uses.
+func nameOf(value []byte) history.Name {
+	number, _ := strconv.ParseUint(string(value), 10, 64)
+	return history.Name{Number: number}
+}
+
+func (j *journal) add(value []byte, partition int32, offset int64) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.records = append(j.records, history.Ack{Name: nameOf(value), Partition: partition, Offset: offset})
+}
+
+func (j *journal) all() []history.Ack {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Clone(j.records)
+}
+
+// grows returns a check that passes once a journal has a record that was sent after this call.
+func grows(records func() []history.Ack) func() error {
+	before := len(records())
+	return func() error {
+		if len(records()) < before+2 { // the first may have been on its way
+			return fmt.Errorf("no progress after %d records", before)
+		}
+		return nil
+	}
+}
+
+// topicLog is the records of a topic, by partition.
+type topicLog map[int32][]history.Read
+
+// read returns a topic up to its high watermarks. It also waits for the offsets of the records in
+// seen, since a restarted leader's high watermark may be behind them for a moment.
+func (d *day) read(topic string, seen []history.Ack) (log topicLog) {
+	d.t.Helper()
+	d.await("the records of "+topic, func() error {
+		log = topicLog{}
+		return d.withClient(func(ctx context.Context, client *kgo.Client) error {
+			listed, err := kadm.NewClient(client).ListEndOffsets(ctx, topic)
+			if err = errors.Join(err, listed.Error()); err != nil {
+				return err
+			}
+			var ends, next [partitions]int64
+			listed.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
+			for _, r := range seen {
+				ends[r.Partition] = max(ends[r.Partition], r.Offset+1)
+			}
+			for p := range ends {
+				for next[p] < ends[p] {
+					fetches := client.PollFetches(ctx)
+					if err := fetches.Err(); err != nil {
+						return fmt.Errorf("at offsets %v of %v: %w", next, ends, err)
+					}
+					for r := range fetches.RecordsAll() {
+						log[r.Partition] = append(log[r.Partition], history.Read{Name: nameOf(r.Value), Offset: r.Offset})
+						next[r.Partition] = r.Offset + 1
+					}
+				}
+			}
+			return nil
+		}, kgo.ConsumeTopics(topic), kgo.FetchMaxWait(pace))
+	})
+	return log
+}
+
+// readIntact reads a topic, and checks that it has each record of seen at its offset.
+func (d *day) readIntact(topic string, seen []history.Ack) topicLog {
+	d.t.Helper()
+	log := d.read(topic, seen)
+	if faults := history.Judge(seen, log, history.Promise{}); len(faults) > 0 {
+		d.expect(fmt.Errorf("%s has lost records:\n%s", topic, strings.Join(faults, "\n")))
+	}
+	return log
+}
+
+func (l topicLog) numbers() map[uint64]bool {
+	numbers := map[uint64]bool{}
+	for _, records := range l {
+		for _, r := range records {
+			numbers[r.Number] = true
+		}
+	}
+	return numbers
+}
+
+// consumed checks that a consumer has read every record of the log.
+func (l topicLog) consumed(reads []history.Ack) error {
+	read := map[history.Ack]bool{}
+	for _, r := range reads {
+		read[r] = true
+	}
+	for p, records := range l {
+		for _, r := range records {
+			if !read[history.Ack{Name: r.Name, Partition: p, Offset: r.Offset}] {
+				return fmt.Errorf("offset %d of partition %d was not read; the log has %d records", r.Offset, p, len(records))
+			}
+		}
+	}
+	return nil
+}
