@@ -14,6 +14,7 @@ import (
 const (
 	defaultHealthWait = 10 * time.Minute
 	healthCheckLimit  = 45 * time.Second // for one check of many
+	slowHealthCheck   = 2 * time.Second
 )
 
 // awaitHealth repeats check until the cluster is healthy or limit has passed, and returns the last
@@ -26,9 +27,11 @@ func awaitHealth(ctx context.Context, limit time.Duration, check func(context.Co
 	defer cancel()
 	noted := ""
 	for pause := 100 * time.Millisecond; ctx.Err() == nil; pause = min(2*pause, time.Second) {
-		once, cancel := context.WithTimeout(ctx, healthCheckLimit)
-		v, err := check(once)
-		cancel()
+		v, err := checkOnce(ctx, check, func() {
+			if noted == "" {
+				note("Waiting for the brokers to respond to the first check")
+			}
+		})
 		if noted != "" && !time.Now().Before(deadline) {
 			break // a check that was cut short says less than the one before it
 		}
@@ -50,6 +53,24 @@ func awaitHealth(ctx context.Context, limit time.Duration, check func(context.Co
 		return nil, ctx.Err()
 	}
 	return last, lastErr
+}
+
+// checkOnce runs one check, and calls slow meanwhile if it takes long, as while no broker is up.
+func checkOnce(ctx context.Context, check func(context.Context) (*healthDocument, error), slow func()) (v *healthDocument, err error) {
+	ctx, cancel := context.WithTimeout(ctx, healthCheckLimit)
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		v, err = check(ctx)
+	}()
+	select {
+	case <-done:
+	case <-time.After(slowHealthCheck):
+		slow()
+		<-done
+	}
+	return v, err
 }
 
 // waitingFor names the faults that keep a cluster from being healthy, one on each line.

@@ -46,6 +46,10 @@ func TestHealthWaitsAndSaysForWhat(t *testing.T) {
 		require.Same(t, down, v, "the last complete check counts")
 		require.Contains(t, notes[1], "not healthy after 30s")
 
+		_, err = await()
+		require.Equal(t, Unreachable, exitOf(err))
+		require.Contains(t, notes[0], "the first check")
+
 		_, err = await(kerr.SaslAuthenticationFailed, healthy)
 		require.ErrorIs(t, err, kerr.SaslAuthenticationFailed, "waiting does not correct a password")
 	})
