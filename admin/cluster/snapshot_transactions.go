@@ -40,6 +40,7 @@ func (c *Cluster) readHangingTransactionsQuickly(ctx context.Context, s *Snapsho
 	if s.checkTransactionsReadable() != nil {
 		return // that has its own finding
 	}
+	skipped := len(s.Unread)
 	open, err := c.withOpenTransactions(ctx, s)
 	if len(open) > 0 {
 		readable, denied := c.readablePartitions(ctx, open)
@@ -47,7 +48,7 @@ func (c *Cluster) readHangingTransactionsQuickly(ctx context.Context, s *Snapsho
 		s.Hanging, err = c.confirmedHanging(ctx, s, readable, longestTxn)
 	}
 	s.recordSkippedCheck(transactionsCheck, err, true)
-	if err == nil && len(s.Hanging) == 0 {
+	if len(s.Unread) == skipped && len(s.Hanging) == 0 {
 		c.noneHangingAt.Store(new(time.Now()))
 	}
 }
