@@ -82,11 +82,26 @@ class BrokerMetrics {
                     call(
                         "Metrics",
                         (m, a) ->
-                            m.equals("get") ? quotaMetric(broker, (MetricName) a[0]) : UNKNOWN,
+                            m.equals("get") ? recentMetric(broker, (MetricName) a[0]) : UNKNOWN,
                         method.getName(),
                         args));
       }
     };
+  }
+
+  record Reading(long at, Object metric) {}
+
+  static final Map<List<Object>, Reading> readings = new HashMap<>();
+
+  /** Tests read a metric after each record. A scrape each time would keep them below their quota. */
+  static Object recentMetric(BrokerProcess broker, MetricName name) throws InterruptedException {
+    Thread.sleep(1); // they also poll it without a pause
+    List<Object> key = List.of(broker, name);
+    if (!readings.containsKey(key) || System.currentTimeMillis() - readings.get(key).at > 100) {
+      Object metric = quotaMetric(broker, name);
+      readings.put(key, new Reading(System.currentTimeMillis(), metric));
+    }
+    return readings.get(key).metric;
   }
 
   static Object quotaMetric(BrokerProcess broker, MetricName name) {

@@ -33,6 +33,8 @@ import scala.Option;
  * from requests, ZooKeeper and the log directories.
  */
 class BrokerObjects extends BrokerRequests implements BiFunction<String, Object[], Object> {
+  final Object registry = BrokerMetrics.registryOf(this);
+
   BrokerObjects(KafkaConfig config) {
     super(config);
   }
@@ -92,7 +94,7 @@ class BrokerObjects extends BrokerRequests implements BiFunction<String, Object[
                         "" + config.getInt("offsets.topic.segment.bytes")));
                 return p;
               });
-      case "metrics" -> metrics == null ? UNKNOWN : BrokerMetrics.registryOf(this);
+      case "metrics" -> metrics == null ? UNKNOWN : registry;
         // Tests only wait on these three, so they come from ZooKeeper after a pause.
       case "quotas", "quotaManagers" ->
           facade(kafka.server.QuotaFactory.QuotaManagers.class, this::quotaManager);
