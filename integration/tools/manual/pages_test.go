@@ -95,6 +95,7 @@ func TestTheOperationsPageRunsAsWritten(t *testing.T) {
 			units = units[1:]
 		case "systemctl start barnabas\n":
 			units[0].Start(t)
+			units[0].WaitReady(t)
 			units = units[1:]
 		default:
 			printed.WriteString(runEach(t, dir, bootstrap, line))
