@@ -21,7 +21,7 @@ type brokersData struct {
 	Findings     Findings
 	Brokers      []brokerRow
 	Racks        []rack
-	Stale        string // see core.Staleness
+	Stale        string // see impact.Staleness
 	Disagree     []cluster.Disagreement
 	MoreDisagree int // left out of Disagree
 	NotJudged    []string
