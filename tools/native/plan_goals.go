@@ -80,8 +80,14 @@ var goals = []goal{
 				return nil, err
 			}
 			maps.DeleteFunc(to, func(p plan.Partition, _ []int32) bool { return w.Moves != nil && !w.Moves(p) })
-			_, err = c.cluster.Admissible(c.ctx, to)
-			return w.Changes(to), err
+			if err := c.requireTopics(topicsOf(to)); err != nil {
+				return nil, err
+			}
+			if _, err := c.cluster.Admissible(c.ctx, to); err != nil {
+				return nil, err
+			}
+			c.showWarnings(c.replicaWarnings(w, to))
+			return w.Changes(to), nil
 		}},
 }
 

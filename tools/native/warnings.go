@@ -117,5 +117,8 @@ func (c *call) aclWarnings(changed []acl.Binding, adding bool) (warning.List, er
 		}
 	}
 	existing, err := c.findACLs(filters)
-	return warning.ACLs(existing, changed, adding), err
+	ctx, cancel := warning.Bounded(c.ctx)
+	defer cancel()
+	policy, _ := c.cluster.ACLPolicy(ctx) // unknown without DescribeConfigs
+	return warning.ACLs(policy, existing, changed, adding), err
 }

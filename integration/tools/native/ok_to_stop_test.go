@@ -151,6 +151,17 @@ func TestTheForecastOfAStopComesTrueForEachBrokerAndRack(t *testing.T) {
 	}
 }
 
+func TestPlanShowWarnsAndNamesAnUnknownTopic(t *testing.T) {
+	s := newSites(t, cluster.Barnabas, "ab", "1:2")
+	show := func(topic string) toolResult {
+		return s.run("plan show " + inputFile(t, `{"version":1,"partitions":[{"topic":"`+topic+`","partition":0,"replicas":[1]}]}`))
+	}
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		assert.Regexp(t, `(?s)refused while any replica is down.*One replica remains`, show("orders").stderr)
+	}, settle, pace)
+	assert.Equal(t, toolResult{3, "", "barnabas: topic order does not exist\n"}, show("order"))
+}
+
 func TestTheForecastOfAStopComesTrueOnApacheKafka(t *testing.T) {
 	lane.Java(t)
 	newSites(t, cluster.Kafka("3.9.1"), "ab", "1:2,2:1").compare("--rack b")

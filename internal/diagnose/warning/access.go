@@ -7,19 +7,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin"
+	"barnabas/admin/cluster"
 	"barnabas/broker/acl"
 )
 
 // ACLs checks adding or removing ACLs. Brokers report neither a client's principal nor super.users,
-// so a lock-out can only be described.
-func ACLs(existing, changed []acl.Binding, adding bool) (list List) {
+// so a lock-out can only be described. A resource's first or last ACL matters only if
+// allow.everyone.if.no.acl.found may be true.
+func ACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool) (list List) {
 	add := func(applies bool, w Warning) {
 		if applies && !slices.Contains(list, w) {
 			list = append(list, w)
 		}
 	}
 	for _, b := range changed {
-		alone := !slices.ContainsFunc(existing, func(e acl.Binding) bool {
+		alone := !policy.UnlistedKnown && !slices.ContainsFunc(existing, func(e acl.Binding) bool {
 			covers := e.Pattern == b.Pattern || e.Name == "*" || e.Type == kmsg.ACLResourcePatternTypePrefixed && strings.HasPrefix(b.Name, e.Name)
 			return e.Resource == b.Resource && covers && !slices.Contains(changed, e)
 		})

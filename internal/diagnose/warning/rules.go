@@ -26,7 +26,8 @@ var (
 	uncleanElection = rule{"unclean_election", Harmful,
 		"A replica outside the ISR can become the leader, which loses acknowledged records."}
 	minISRAbove = rule{"min_isr_above_factor", Harmful,
-		"min.insync.replicas=%d is above the replication factor of %d: producers with acks=all are refused."}
+		"min.insync.replicas=%d is above the replication factor of %d: producers with acks=all are refused while any replica is down, " +
+			"and always by older versions of Kafka."}
 	minISREqual = rule{"min_isr_equals_factor", Harmful,
 		"min.insync.replicas=%d equals the replication factor: producers with acks=all are refused while any replica is down."}
 	listenerConfig = rule{"listener_config", Grave,
@@ -50,7 +51,8 @@ var (
 
 	// Replicas.
 	belowMinISR = rule{"replicas_below_min_isr", Harmful,
-		"Producers with acks=all will be refused, because fewer replicas than min.insync.replicas remain: %s."}
+		"Producers with acks=all will be refused while any replica is down, and always by older versions of Kafka, " +
+			"because fewer replicas than min.insync.replicas remain: %s."}
 	atMinISR = rule{"replicas_at_min_isr", Harmful,
 		"Only min.insync.replicas replicas remain, so producers with acks=all are refused while any of them is down: %s."}
 	oneReplica = rule{"one_replica", Harmful,

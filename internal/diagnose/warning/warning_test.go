@@ -155,5 +155,13 @@ func TestOnlyAnACLOfTheSameResourceTypeCovers(t *testing.T) {
 	var onTopic, onGroups acl.Binding
 	onTopic.Resource, onTopic.Name = kmsg.ACLResourceTypeTopic, "orders"
 	onGroups.Resource, onGroups.Name = kmsg.ACLResourceTypeGroup, "*"
-	assert.Equal(t, "last_acl", asked(ACLs([]acl.Binding{onTopic, onGroups}, []acl.Binding{onTopic}, false)))
+	assert.Equal(t, "last_acl", asked(ACLs(cluster.ACLPolicy{}, []acl.Binding{onTopic, onGroups}, []acl.Binding{onTopic}, false)))
+}
+
+func TestAGrantLocksNobodyOutIfResourcesWithoutACLsAreClosed(t *testing.T) {
+	grant := []acl.Binding{{Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeCluster}, Entry: acl.Entry{Permission: kmsg.ACLPermissionTypeAllow}}}
+	closed := cluster.ACLPolicy{UnlistedKnown: true}
+	assert.Equal(t, "acl_lock_out", asked(ACLs(cluster.ACLPolicy{}, nil, grant, true)))
+	assert.Empty(t, ACLs(closed, nil, grant, true))
+	assert.Equal(t, "acl_lock_out", asked(ACLs(closed, grant, grant, false)))
 }

@@ -25,11 +25,3 @@ changes:
     to: null
     done: false
     error: null
-version: 1
-warnings:
-  - rule: first_acl
-    level: note
-    text: This is the first ACL of topic orders. If allow.everyone.if.no.acl.found is true, all other principals except super users lose their access to it.
-  - rule: first_acl
-    level: note
-    text: This is the first ACL of group billing. If allow.everyone.if.no.acl.found is true, all other principals except super users lose their access to it.

@@ -182,7 +182,10 @@ func previewACLs(ctx context.Context, c *core.Console, in url.Values, adding boo
 			change.resource.word + " " + b.Name + " (" + strings.ToLower(b.Type.String()) + ")", b.Host,
 		})
 	}
-	return p.Warn(warning.ACLs(existing, change.bindings, adding), c.Name), nil
+	ctx, cancel := warning.Bounded(ctx)
+	defer cancel()
+	policy, _ := c.Cluster.ACLPolicy(ctx) // unknown without DescribeConfigs
+	return p.Warn(warning.ACLs(policy, existing, change.bindings, adding), c.Name), nil
 }
 
 func ACLAction(path, title string, adding bool) core.Action {

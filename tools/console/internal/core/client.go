@@ -23,6 +23,7 @@ type Client interface {
 	Clients(ctx context.Context, s *cluster.Snapshot, q clients.Query) *clients.View
 	TopicUsage(ctx context.Context, s *cluster.Snapshot, t cluster.Topic) *cluster.TopicUsage
 	DeletedTopics(ctx context.Context) ([]cluster.KeptTopic, error)
+	ACLPolicy(ctx context.Context) (cluster.ACLPolicy, error)
 	AddACLs(ctx context.Context, bindings []acl.Binding) ([]error, error)
 	RemoveACLs(ctx context.Context, filters []acl.Filter) error
 	DefaultBrokerConfig(ctx context.Context) ([]cluster.DescribedSetting, error)
@@ -111,6 +112,8 @@ func (b Basic) Describe(ctx context.Context, groups []cluster.ListedGroup) (clus
 func (b Basic) PartitionsOfGroups(ctx context.Context, all cluster.Descriptions) (map[string][]cluster.GroupPartition, map[string]error, error) {
 	return b.GroupsPartitions(ctx, all.Groups)
 }
+
+func (Basic) ACLPolicy(context.Context) (cluster.ACLPolicy, error) { return cluster.ACLPolicy{}, nil }
 
 func (Basic) AddACLs(context.Context, []acl.Binding) ([]error, error) {
 	return nil, ErrUnsupported
