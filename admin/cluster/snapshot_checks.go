@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/extension"
 )
 
@@ -152,6 +153,9 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
 		s.recordFetchFailure(fmt.Sprintf("log directories of broker %d", id), failures[id])
+	}
+	if !c.SkipReplicaSizes && c.hidesTopics(ctx, s.Topics, s.Dirs, failures) {
+		s.Unread, s.Optional = append(s.Unread, placement.HiddenTopics), append(s.Optional, placement.HiddenTopics)
 	}
 }
 

@@ -36,8 +36,9 @@ func (c *Cluster) World(ctx context.Context) (*World, error) {
 		return nil, err
 	}
 	w := &World{Alive: brokersOf(resp), InSync: map[plan.Partition]int{}, Free: map[int32]int64{}, Moving: moves}
-	sizes := c.sizes(ctx, w)
-	for _, t := range topicsOf(resp) {
+	topics := topicsOf(resp)
+	sizes := c.sizes(ctx, w, topics)
+	for _, t := range topics {
 		for _, p := range t.Partitions {
 			key := plan.Partition{Topic: t.Name, ID: p.ID}
 			replicas := p.Replicas
@@ -69,7 +70,7 @@ func (c *Cluster) World(ctx context.Context) (*World, error) {
 
 // sizes returns the size of each partition's largest replica, and sets w.Free and the fields of
 // tiered storage. Directories with equal total and usable bytes are taken to share a volume.
-func (c *Cluster) sizes(ctx context.Context, w *World) map[plan.Partition]int64 {
+func (c *Cluster) sizes(ctx context.Context, w *World, topics []Topic) map[plan.Partition]int64 {
 	stored, failures := c.readStorage(ctx, w.Alive)
 	w.Tiers = c.tiersIn(ctx, stored)
 	for _, b := range w.Alive {
@@ -79,6 +80,9 @@ func (c *Cluster) sizes(ctx context.Context, w *World) map[plan.Partition]int64 
 	}
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
 		w.Notes = append(w.Notes, fmt.Sprintf("the replica sizes on broker %d are unknown: %v", id, failures[id]))
+	}
+	if c.hidesTopics(ctx, topics, stored.dirs, failures) {
+		w.Notes = append(w.Notes, placement.HiddenTopics)
 	}
 	sizes := map[plan.Partition]int64{}
 	for id, dirs := range stored.dirs {

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 )
 
 func brokerDrain() *cli.Command {
@@ -65,6 +66,8 @@ func drain(c *call) (document, error) {
 		return result, err
 	case len(left) > 0:
 		c.note("Broker %d still has replicas of %s.", id, count(len(left), "partition"))
+	case slices.Contains(w.Notes, placement.HiddenTopics):
+		c.note("Broker %d may still have replicas of topics that this user may not describe.", id)
 	default:
 		c.note("Broker %d has no replicas left: it can be stopped.", id)
 	}

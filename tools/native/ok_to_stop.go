@@ -22,7 +22,7 @@ import (
 func brokerOKToStop() *cli.Command {
 	return command{
 		name: "ok-to-stop", usage: "show what stopping brokers or a rack would do now", arguments: "[BROKER...]", maxArgs: -1, watchable: true,
-		help: `Forecasts, from the current ISRs, which partitions would go offline or below min.insync.replicas, which consumer groups would be affected, and which brokers would take over the leaderships. It changes nothing, and works with Apache Kafka's brokers too. It sees only the topics that the user may describe, and does not check ZooKeeper's quorum.
+		help: `Forecasts, from the current ISRs, which partitions would go offline or below min.insync.replicas, which consumer groups would be affected, and which brokers would take over the leaderships. It changes nothing, and works with Apache Kafka's brokers too. It needs Describe on the cluster, and Describe and DescribeConfigs on every topic. It does not check ZooKeeper's quorum.
 
 The exit code is 0 if no partition would be harmed, 5 if one would, and 6 if that is unknown, as when another broker does not respond. A partition with a single replica, or with as many as min.insync.replicas, is harmed however long you wait; --allow-unavoidable lets a rolling restart go on in spite of these.
 
@@ -57,7 +57,6 @@ func okToStop(c *call) (document, error) {
 	if len(stopping)+len(c.values("rack")) == 0 {
 		return nil, wrongUsage("a broker id or --rack is required")
 	}
-	c.cluster.SkipReplicaSizes = true
 	s, err := c.brokersSnapshot()
 	if err != nil {
 		return nil, err
@@ -153,6 +152,9 @@ func (d *stopDocument) show(w io.Writer) {
 	}
 	if n := len(slices.DeleteFunc(slices.Clone(d.Partitions), func(p impact.HarmedPartition) bool { return !p.Unavoidable })); n > 0 {
 		safeLine(w, "Waiting does not help %s with too few replicas on other brokers.", count(n, "partition"))
+		if n == len(d.Partitions) && d.OK != nil && !*d.OK {
+			safeLine(w, "Add replicas with 'barnabas topic rf', or accept this with --allow-unavoidable.")
+		}
 	}
 	if d.Controller {
 		safeLine(w, "The controller would stop too.")

@@ -45,4 +45,26 @@ func TestCommandsWithOnlyAConsumersACLs(t *testing.T) {
 		assert.Regexp(t, c.want, got.stdout, c.call)
 	}
 	assert.Equal(t, toolResult{3, "", "barnabas: topic audit does not exist\n"}, asBilling("consume audit"))
+
+	// The topics that the user sees do not tell whether a broker can stop.
+	for _, step := range []struct {
+		grant, want string
+		code        int
+	}{
+		{"topic:orders --op describe-configs", "ACLs may hide topics", 6},
+		{"cluster --op describe", "ACLs may hide topics", 6},
+		{"topic:* --op describe,describe-configs", "OK to stop", 0},
+	} {
+		granted := run(t, s.server, strings.Fields("acl add User:billing "+step.grant)...)
+		require.Empty(t, granted.stderr)
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			if strings.HasPrefix(step.grant, "cluster") {
+				assert.Contains(t, asBilling("plan spread").stdout, "Note: hidden topics")
+			}
+			got := asBilling("broker ok-to-stop 1 --allow-unavoidable")
+			assert.Equal(t, step.code, got.code)
+			assert.Contains(t, got.stdout, step.want)
+		}, settle, 100*time.Millisecond, step.grant)
+	}
+	assert.Contains(t, asBilling("broker ok-to-stop 1").stdout, "--allow-unavoidable")
 }

@@ -171,6 +171,8 @@ func doubt(s *cluster.Snapshot, stopping []int32) string {
 		return Staleness(s)
 	case len(plan.Without(slices.Collect(maps.Keys(s.Silent)), stopping)) > 0:
 		return "a broker that does not respond may still be listed in ISRs"
+	case slices.Contains(s.Unread, placement.HiddenTopics):
+		return "ACLs may hide topics from a user without Describe on the cluster and on every topic"
 	case slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.MinISR == 0 }):
 		return "min.insync.replicas could not be fetched"
 	case len(s.Disagreements()) > 0:
