@@ -142,13 +142,18 @@ func (d *draft) chooseSuccessors() {
 		for _, p := range partitions {
 			switch {
 			case len(p.now) > 2 && d.mayReorder(p) && !slices.ContainsFunc(p.now, d.unlisted):
-				s.add(leader, p.now[1])
+				second := p.now[1]
+				if !slices.Contains(p.was, second) {
+					second = nowhere // new replicas take turns, so that each topic's part is even by itself
+				}
+				s.add(leader, second)
 				r.items = append(r.items, p)
 			case len(p.now) > 1:
 				s.count(leader, p.now[1], 1)
 			}
 		}
 	}
+	s.place()
 	s.level()
 	r.reorder(s.at)
 }

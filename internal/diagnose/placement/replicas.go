@@ -82,10 +82,17 @@ func newReplicaRules(d *draft) *replicaRules {
 	var bytes, replicas float64
 	for _, p := range d.partitions {
 		bytes, replicas = bytes+float64(p.bytes*int64(len(p.now))), replicas+float64(len(p.now))
+		// If a partition keeps its order, only its second replica can inherit the leadership.
+		contenders := len(p.now)
+		if d.goal.leaders == noLeaders && !slices.ContainsFunc(p.slots, func(s slot) bool { return s != pinned }) {
+			contenders = min(contenders, 2)
+		}
 		for i, b := range p.now {
-			if b != nowhere {
-				r.bytes[b] += p.bytes
-				r.share(p.now[:i], len(p.now), b, 1)
+			if b == nowhere {
+				continue
+			}
+			if r.bytes[b] += p.bytes; i < contenders {
+				r.share(p.now[:i], contenders, b, 1)
 			}
 		}
 	}
