@@ -162,7 +162,7 @@ func (s *Server) openUnlessApacheIsNewer() (core.State, error) {
 	defer unlock()
 	c, state, err := s.openIfLatest()
 	if err != nil && c.latest() == inFiles && s.cfg.Import.Auto {
-		if _, err = importLocked(s.cfg); err == nil {
+		if _, err = importLocked(s.cfg, false); err == nil {
 			c, state, err = s.openIfLatest()
 		}
 	}

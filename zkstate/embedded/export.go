@@ -47,6 +47,9 @@ func Export(cfg Config, to string) (Converted, error) {
 	if state, err = exportedState(cfg, st, state); err != nil {
 		return Converted{}, err
 	}
+	if cfg.Import.DryRun {
+		return Converted{Path: target.SnapshotDir, Zxid: state.Zxid, Nodes: len(state.Nodes), Sessions: len(state.Sessions)}, nil
+	}
 	path, err := apache.Write(target, state, cfg.Log)
 	if err == nil {
 		err = chownToDirOwner(filepath.Dir(target.SnapshotDir), target.SnapshotDir, path)

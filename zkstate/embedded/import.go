@@ -40,6 +40,7 @@ type ImportConfig struct {
 	// begin in.
 	TrustEmpty   bool
 	IgnoreDigest bool // digest.enabled=false: do not verify the tree's digests
+	DryRun       bool // Import and Export read and check the data, and do not convert it
 }
 
 // Converted sums up an import or an export.
@@ -62,10 +63,10 @@ func Import(cfg Config) (Converted, error) {
 		return Converted{}, err
 	}
 	defer unlock()
-	return importLocked(cfg)
+	return importLocked(cfg, cfg.Import.DryRun)
 }
 
-func importLocked(cfg Config) (Converted, error) {
+func importLocked(cfg Config, dryRun bool) (Converted, error) {
 	path := filepath.Join(cfg.DataDir, storeFile)
 	c, err := readDir(cfg)
 	if err != nil {
@@ -99,6 +100,10 @@ func importLocked(cfg Config) (Converted, error) {
 	data, err := apache.Load(c.files, apache.Options{
 		SnapshotOnly: opt.SnapshotOnly, TrustEmpty: opt.TrustEmpty, IgnoreDigest: opt.IgnoreDigest,
 	}, cfg.Log)
+	done := Converted{Path: path, Zxid: data.Zxid, Nodes: len(data.Nodes), Sessions: len(data.Sessions)}
+	if err == nil && dryRun {
+		return done, nil
+	}
 	if err == nil {
 		err = installImport(cfg, c, data)
 	}
@@ -106,7 +111,7 @@ func importLocked(cfg Config) (Converted, error) {
 		return Converted{}, fmt.Errorf("nothing was imported: %w", err)
 	}
 	cfg.Log.Infof("Imported Apache ZooKeeper's data up to zxid 0x%x from %s", data.Zxid, c.files.Dirs())
-	return Converted{Path: path, Zxid: data.Zxid, Nodes: len(data.Nodes), Sessions: len(data.Sessions)}, nil
+	return done, nil
 }
 
 // openStoreOffline opens an existing store for an import or an export.

@@ -315,3 +315,27 @@ func TestAnEnsembleStartsFromTheNewestImportedData(t *testing.T) {
 		})
 	}
 }
+
+func TestADryRunOfAnImportOrExportConvertsNothing(t *testing.T) {
+	cfg, _ := standalone(t, "3.8.4")
+	dry := cfg
+	dry.Import.DryRun = true
+	before := filesIn(t, cfg.DataDir)
+	planned := mustImport(t, dry)
+	require.Equal(t, before, filesIn(t, cfg.DataDir))
+	require.Equal(t, planned, mustImport(t, cfg))
+
+	other := filepath.Join(t.TempDir(), "other")
+	for _, to := range []string{"", other} {
+		exported, err := embedded.Export(dry, to)
+		require.NoError(t, err)
+		require.Equal(t, planned.Nodes, exported.Nodes)
+		// Opening the store writes a commit to it, so its state is checked instead of its bytes.
+		require.True(t, mustImport(t, dry).Unchanged)
+		after := filesIn(t, cfg.DataDir)
+		delete(after, "embedded-zookeeper.db")
+		delete(after, "embedded-zookeeper.commit")
+		require.Equal(t, before, after)
+		require.NoDirExists(t, other)
+	}
+}

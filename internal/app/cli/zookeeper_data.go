@@ -34,9 +34,11 @@ func zooKeeperImportCommand() *cli.Command {
 		verb := "Imported"
 		if done.Unchanged {
 			verb = "Already imported:"
+		} else if cfg.Import.DryRun {
+			verb = "Would import"
 		}
 		fmt.Fprintf(c.App.Writer, "%s %d znodes and %d sessions, up to zxid 0x%x, into %s\n", verb, done.Nodes, done.Sessions, done.Zxid, done.Path)
-		if cfg.Ensemble != nil {
+		if cfg.Ensemble != nil && !cfg.Import.DryRun {
 			fmt.Fprintln(c.App.Writer, "Import on the other members too. Once all are started, the ensemble continues with the latest copy.")
 		}
 		return nil
@@ -55,6 +57,10 @@ func zooKeeperExportCommand() *cli.Command {
 		if err != nil {
 			return err
 		}
+		if cfg.Import.DryRun {
+			fmt.Fprintf(c.App.Writer, "Would export %d znodes and %d sessions, up to zxid 0x%x, to %s\n", done.Nodes, done.Sessions, done.Zxid, done.Path)
+			return nil
+		}
 		fmt.Fprintf(c.App.Writer, "Exported %d znodes and %d sessions, up to zxid 0x%x, to %s\n", done.Nodes, done.Sessions, done.Zxid, done.Path)
 		fmt.Fprintf(c.App.Writer, "Start Apache ZooKeeper with dataDir=%s. In an ensemble, every member needs an export before any starts.\n",
 			cmp.Or(c.String("to"), cfg.DataDir))
@@ -68,6 +74,7 @@ func zooKeeperDataCommand(command *cli.Command, run func(*cli.Context, embedded.
 		&cli.StringFlag{Name: "config", Usage: "ZooKeeper config `FILE`, for its dataDir and dataLogDir"},
 		&cli.StringFlag{Name: "data-dir", Usage: "the dataDir `DIR`, in place of --config"},
 		&cli.StringFlag{Name: "data-log-dir", Usage: "Apache ZooKeeper's dataLogDir `DIR`, beside --data-dir"},
+		&cli.BoolFlag{Name: "dry-run", Usage: "read and check the data, and do not convert it"},
 	}, command.Flags...)
 	command.HideHelpCommand = true
 	command.Action = func(c *cli.Context) error {
@@ -92,6 +99,7 @@ func zooKeeperDataCommand(command *cli.Command, run func(*cli.Context, embedded.
 			return err
 		}
 		cfg.Log = logging.Part(newLog(logrus.InfoLevel), "zookeeper")
+		cfg.Import.DryRun = c.Bool("dry-run")
 		return run(c, cfg)
 	}
 	checkUsage(command)
