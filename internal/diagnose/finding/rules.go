@@ -245,7 +245,7 @@ var Table = []Section{
 		rule("backup_damaged", Critical, Contained, "The newest restore point of a backup, or its writer's state, is missing or damaged.",
 			"run 'barnabas backup verify', and find out what changes the store. A writer that starts without a state copies everything again"),
 		rule("backup_gap", Warning, Contained, "The cluster deleted records before the backup had copied them.",
-			"keep the backup running, and raise its --rate-limit or the topics' retention. The finding ends when the restore points from before the gap expire"),
+			"keep the backup running, and raise its --throttle or the topics' retention. The finding ends when the restore points from before the gap expire"),
 		rule("backup_incomplete", Warning, Soon, "The newest restore point of a backup lacks partitions, topics, group offsets, ACLs or quotas.",
 			"check the cluster with 'barnabas doctor', and the rights of the backup's account"),
 		rule("backup_writer_failing", Warning, Soon, "`barnabas backup run` cannot do all its work.", "read its log. It retries by itself"),
