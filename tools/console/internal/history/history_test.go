@@ -85,7 +85,7 @@ func TestAFileOfFormatVersion1Opens(t *testing.T) {
 	}, read(t, s, Key{Group, "billing", "orders"}))
 	events, err := s.Events(0, 1<<40, 10, nil)
 	require.NoError(t, err)
-	assert.Equal(t, []Event{{time.Unix(start, 0).UTC(), "action", "deleted topic a", true, "ops"}}, events)
+	assert.Equal(t, []Event{{time.Unix(start, 0).UTC(), "action", "deleted topic a", true, "ops", ""}}, events)
 }
 
 func TestThinningKeepsPeaksMeansAndGaps(t *testing.T) {
