@@ -1,6 +1,7 @@
 package native
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -47,6 +48,7 @@ func TestOrdinaryInputIsReadAsByKafka(t *testing.T) {
 	t.Run("offset files", s.testOffsetResetFiles)
 	t.Run("rows", s.testJSONRowInput)
 	t.Run("old message format", s.testOldMessageFormat)
+	t.Run("large records", s.testLargeRecords)
 	t.Run("a long list of unknown partitions", func(t *testing.T) {
 		var entries []string
 		for i := range 1002 {
@@ -97,6 +99,26 @@ func (s *fixture) testJSONRowInput(t *testing.T) {
 	got := produce("\ufeff{\"value\":\"a\"}\n{\"value\":\"caf\xe9\"}\n")
 	assert.Equal(t, 1, got.code)
 	assert.Contains(t, got.stderr, "line 2: byte 14 (0xe9) is not UTF-8")
+}
+
+func (s *fixture) testLargeRecords(t *testing.T) {
+	line := func(size int) string { // random, since the limit applies after compression
+		var text strings.Builder
+		for text.Len() < size {
+			text.WriteString(rand.Text())
+		}
+		return text.String()[:size] + "\n"
+	}
+	s.mustRun("topic create large --config max.message.bytes=10MiB", "")
+	large := line(5_000_000)
+	s.mustRun("produce large", "a\n"+large+large+large+"bb\n")
+	assert.Equal(t, "1,5000000,5000000,5000000,2,", s.mustRun("consume large -f %V,", "").stdout)
+
+	s.mustRun("topic create ordinary", "")
+	s.mustRun("produce ordinary", strings.Repeat(line(300_000), 10)+line(998_999)+line(1_040_000))
+	refused := runWith(t, large, s.server, "produce", "ordinary")
+	assert.Equal(t, 1, refused.code)
+	assert.Contains(t, refused.stdout, "1 failed, first error: MESSAGE_TOO_LARGE")
 }
 
 func (s *fixture) testOldMessageFormat(t *testing.T) {

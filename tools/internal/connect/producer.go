@@ -9,6 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// largeRecordBytes is just below the client's batch limit, which fits the default max.message.bytes.
+const largeRecordBytes = 999_000
+
 // Producer writes to one topic, idempotently unless the topic's message format is older than 0.11.
 // Brokers reject every idempotent batch for such a topic, so the records are sent again, in order,
 // by a client without idempotence. That needs no permission to read the topic's config.
@@ -16,6 +19,9 @@ type Producer struct {
 	sending  sync.Mutex // held to use or replace client
 	Client   *kgo.Client
 	fallback func() (*kgo.Client, error) // nil: there is none, or it is in use
+	// large, if set, sends each large record in its own batch. It is a second client because a client
+	// has one size limit for records and batches.
+	large *Producer
 
 	mu       sync.Mutex // promises take this one only, since they run while sending is held
 	rejected []rejectedRecord
@@ -27,15 +33,27 @@ type rejectedRecord struct {
 	promise func(*kgo.Record, error)
 }
 
-// NewProducer connects as [FromFile] does.
+// NewProducer connects as [FromFile] does. It leaves it to the broker to refuse a record for its size.
 func NewProducer(server, file, name string, more ...kgo.Opt) (*Producer, error) {
 	client, err := FromFile(server, file, name, more...)
 	if err != nil {
 		return nil, err
 	}
+	limit := kgo.ProducerBatchMaxBytes(client.OptValue(kgo.BrokerMaxWriteBytes).(int32))
+	large, err := kgo.NewClient(append([]kgo.Opt{limit}, client.Opts()...)...) // a limit in more takes precedence
+	if err != nil {
+		client.Close()
+		return nil, err
+	}
+	p := withFallback(client)
+	p.large = withFallback(large)
+	return p, nil
+}
+
+func withFallback(client *kgo.Client) *Producer {
 	return WrapProducer(client, func() (*kgo.Client, error) {
 		return kgo.NewClient(append(client.Opts(), kgo.DisableIdempotentWrite())...)
-	}), nil
+	})
 }
 
 // WrapProducer makes a Producer of a client. fallback creates the client without idempotence, or
@@ -46,6 +64,10 @@ func WrapProducer(client *kgo.Client, fallback func() (*kgo.Client, error)) *Pro
 
 // Produce sends a record, and calls promise once with the final result.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo.Record, error)) {
+	if p.large != nil && isLarge(r) {
+		p.produceLarge(ctx, r, promise)
+		return
+	}
 	p.sending.Lock()
 	defer p.sending.Unlock()
 	p.resend()
@@ -69,6 +91,25 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo
 			}()
 		}
 	})
+}
+
+func isLarge(r *kgo.Record) bool {
+	const headerOverhead = 10 // at most, for the two lengths
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value) + headerOverhead
+	}
+	return size >= largeRecordBytes
+}
+
+// produceLarge keeps the records in order by flushing before and after the large one.
+func (p *Producer) produceLarge(ctx context.Context, r *kgo.Record, promise func(*kgo.Record, error)) {
+	if err := p.Flush(ctx); err != nil {
+		promise(r, err)
+		return
+	}
+	p.large.Produce(ctx, r, promise)
+	_ = p.large.Flush(ctx) // it fails only when ctx has ended, which the caller sees
 }
 
 // ProduceSync sends a record at once and waits for its result.
@@ -131,4 +172,7 @@ func (p *Producer) Close() {
 	defer p.sending.Unlock()
 	p.fallback = nil
 	p.Client.Close()
+	if p.large != nil {
+		p.large.Close()
+	}
 }
