@@ -80,7 +80,7 @@ UNKNOWN (exit code 6): none of that was found, but a check could not be made, fo
 Leaders that are not the preferred ones, single ZooKeeper servers that are down, damage that was repaired and a mirror that lags or cannot reach its source are warnings, and do not change the exit code.
 For 5 minutes after a controlled shutdown, that broker's absence and its under-replicated partitions are warnings too. The exit code stays 5 until it is back in every ISR, so that a rolling restart can wait for it.
 
-With --wait, health also waits for brokers that do not respond yet, and prints what it waits for to standard error. The output and the exit code are those of the last check.
+With --wait, health also waits for brokers that do not respond yet, and for up to a minute for brokers that have logs but list no topics. It prints what it waits for to standard error. The output and the exit code are those of the last check.
 
 The most urgent fault is first. Its effects follow it, and have its id in caused_by. docs/reference/findings.md lists the rules.
 
@@ -100,12 +100,11 @@ ZooKeeper is checked through the brokers, so it need not be reachable from here.
 }
 
 func runHealth(c *call) (document, error) {
-	c.cluster.SkipReplicaSizes = true
 	var v *healthDocument
 	var err error
 	switch {
 	case !c.Bool("wait"):
-		v, err = c.checkHealth(c.ctx)
+		v, err = examine(c.healthSnapshot(c.ctx, false))
 	case c.IsSet("watch"):
 		err = wrongUsage("--wait and --watch cannot be combined")
 	default:
@@ -113,7 +112,7 @@ func runHealth(c *call) (document, error) {
 		if c.IsSet("timeout") {
 			limit = c.Duration("timeout")
 		}
-		v, err = awaitHealth(context.WithoutCancel(c.ctx), limit, c.checkHealth, c.note)
+		v, err = awaitHealth(context.WithoutCancel(c.ctx), limit, startupCheck(c.healthSnapshot), c.note)
 	}
 	if err != nil {
 		return nil, err
@@ -121,8 +120,12 @@ func runHealth(c *call) (document, error) {
 	return v, v.exit()
 }
 
-func (c *call) checkHealth(ctx context.Context) (*healthDocument, error) {
-	s, err := c.cluster.Snapshot(ctx, time.Now(), false)
+func (c *call) healthSnapshot(ctx context.Context, listLogs bool) (*cluster.Snapshot, error) {
+	c.cluster.SkipReplicaSizes = !listLogs
+	return c.cluster.Snapshot(ctx, time.Now(), false)
+}
+
+func examine(s *cluster.Snapshot, err error) (*healthDocument, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -3,18 +3,22 @@ package native
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/placement"
 )
 
 const (
 	defaultHealthWait = 10 * time.Minute
 	healthCheckLimit  = 45 * time.Second // for one check of many
 	slowHealthCheck   = 2 * time.Second
+	// topicsWait limits the wait for topics, since an empty cluster may have logs of deleted ones.
+	topicsWait = time.Minute
 )
 
 // awaitHealth repeats check until the cluster is healthy or limit has passed, and returns the last
@@ -53,6 +57,28 @@ func awaitHealth(ctx context.Context, limit time.Duration, check func(context.Co
 		return nil, ctx.Err()
 	}
 	return last, lastErr
+}
+
+// startupCheck returns a health check for a cluster that may be starting. Kafka's new controller sends
+// the brokers before the topics, so metadata without topics is compared with the log directories.
+func startupCheck(snapshot func(ctx context.Context, listLogs bool) (*cluster.Snapshot, error)) func(context.Context) (*healthDocument, error) {
+	var since time.Time // when the cluster first seemed healthy without topics
+	return func(ctx context.Context) (*healthDocument, error) {
+		s, err := snapshot(ctx, false)
+		if v, err := examine(s, err); err != nil || v.Status != health.StatusHealthy || len(s.Topics) > 0 {
+			since = time.Time{}
+			return v, err
+		}
+		if since.IsZero() {
+			since = time.Now()
+		}
+		s, err = snapshot(ctx, true)
+		if err == nil && len(s.Topics) == 0 && len(cluster.SizesByTopic(s.Dirs)) > 0 &&
+			!slices.Contains(s.Optional, placement.HiddenTopics) && time.Since(since) < topicsWait {
+			s.Unread = append(s.Unread, "topics: the brokers have logs, but list no topics yet")
+		}
+		return examine(s, err)
+	}
 }
 
 // checkOnce runs one check, and calls slow meanwhile if it takes long, as while no broker is up.

@@ -10,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/admin/cluster"
 	"barnabas/admin/health"
+	"barnabas/internal/diagnose/placement"
 )
 
 func TestHealthWaitsAndSaysForWhat(t *testing.T) {
@@ -53,4 +55,38 @@ func TestHealthWaitsAndSaysForWhat(t *testing.T) {
 		_, err = await(kerr.SaslAuthenticationFailed, healthy)
 		require.ErrorIs(t, err, kerr.SaslAuthenticationFailed, "waiting does not correct a password")
 	})
+}
+
+func TestHealthWaitsForTheTopicsOfBrokersWithLogs(t *testing.T) {
+	logs := []cluster.DirReplica{{}}
+	for name, c := range map[string]struct {
+		logs                []cluster.DirReplica
+		optional            []string
+		topicsAfter, waited time.Duration
+	}{
+		"starting":       {logs, nil, 10 * time.Second, 10 * time.Second},
+		"empty":          {nil, nil, time.Hour, 0},
+		"hidden by ACLs": {logs, []string{placement.HiddenTopics}, time.Hour, 0},
+		"stray logs":     {logs, nil, time.Hour, topicsWait},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			check := startupCheck(func(_ context.Context, listLogs bool) (*cluster.Snapshot, error) {
+				s := &cluster.Snapshot{Controller: 1, Brokers: []cluster.Broker{{ID: 1}}, Views: map[int32]cluster.View{1: {Controller: 1}}}
+				if listLogs {
+					s.Dirs, s.Unread, s.Optional = map[int32][]cluster.Dir{1: {{Replicas: c.logs}}}, c.optional, c.optional
+				}
+				if time.Since(began) >= c.topicsAfter {
+					s.Topics = []cluster.Topic{{Name: "orders"}}
+				}
+				return s, nil
+			})
+			v, err := awaitHealth(t.Context(), defaultHealthWait, check, func(format string, args ...any) {
+				require.Contains(t, fmt.Sprintf(format, args...), "list no topics yet", name)
+			})
+			require.NoError(t, err, name)
+			require.Equal(t, health.StatusHealthy, v.Status, name)
+			require.Equal(t, c.waited, time.Since(began).Truncate(time.Second), name)
+		})
+	}
 }
