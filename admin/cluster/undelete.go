@@ -60,32 +60,42 @@ const (
 	listPatience = 3 * time.Second
 )
 
-// WhyNotKept says what would prevent the undelete of topics, as far as the brokers respond.
+// WhyNotKept says what would prevent the undelete of topics, or could not be checked. If there is no
+// reason, the topics would be kept. It ignores topics that do not exist.
 func (c *Cluster) WhyNotKept(ctx context.Context, names []string) (reasons []string) {
 	switch r, err := c.sendUndeleteCommand(ctx, undelete.Command{Verb: undelete.List}); {
 	case errors.Is(err, ErrNoUndelete):
 		return []string{err.Error()}
-	case err == nil && r.KeepsNone:
+	case err != nil:
+		reasons = append(reasons, "the controller did not say whether it keeps deleted topics: "+Explain(err))
+	case r.KeepsNone:
 		return []string{"the controller has barnabas.deleted.topic.retention.ms=0, or an inter.broker.protocol.version below 2.8"}
 	}
 	logs, _ := c.KeptLogs(ctx)
-	topics, _ := c.Topics(ctx, names)
+	assignment, _, err := c.Replicas(ctx, names)
+	if err != nil {
+		return append(reasons, "the replicas are unknown: "+Explain(err))
+	}
 	hosts, partitions := map[int32]bool{}, map[string][]int32{}
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			partitions[t.Name] = append(partitions[t.Name], p.ID)
-			for _, id := range p.Replicas {
-				hosts[id] = true
-			}
+	for p, replicas := range assignment {
+		partitions[p.Topic] = append(partitions[p.Topic], p.ID)
+		for _, id := range replicas {
+			hosts[id] = true
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(hosts)) {
+		if _, known := logs[id]; !known {
+			reasons = append(reasons, fmt.Sprintf("broker %d did not say whether it keeps deleted topics", id))
+		}
 		if dirs := logs[id].ShortDirs; len(dirs) > 0 {
 			reasons = append(reasons, fmt.Sprintf("broker %d keeps nothing in %s, where less than barnabas.deleted.topic.min.free.percent is free",
 				id, strings.Join(dirs, ", ")))
 		}
 		if len(logs[id].Limits) > 0 {
-			dirs, _ := c.Dirs(ctx, id, partitions)
+			dirs, err := c.Dirs(ctx, id, partitions)
+			if err != nil {
+				reasons = append(reasons, fmt.Sprintf("broker %d keeps only small logs, and the sizes are unknown: %s", id, Explain(err)))
+			}
 			reasons = append(reasons, tooLargeToKeep(id, dirs, logs[id].Limits)...)
 		}
 	}

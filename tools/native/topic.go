@@ -320,7 +320,7 @@ func topicDelete() *cli.Command {
 		name: "delete", usage: "delete topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, alters: true, risky: true,
 		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size, groups, writers, readers, open transactions and last use; if a coordinator is down, it says that the groups are incomplete and exits with 6. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required. If the cluster keeps a deleted topic for 'barnabas topic undelete', it says until when.
 
-Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With --dry-run also groups_incomplete and usage (topic, groups, last_write, last_read, observed_seconds, writers, readers, clients_incomplete, open_transactions, transactions_incomplete).
+Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With --dry-run also groups_incomplete and usage (topic, groups, last_write, last_read, observed_seconds, writers, readers, clients_incomplete, open_transactions, transactions_incomplete, kept (null if an undelete may not be possible)).
 
     barnabas topic delete orders --dry-run`,
 		flags: []cli.Flag{
@@ -330,10 +330,15 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 		run: func(c *call) (document, error) {
 			names := c.Args().Slice()
 			risk := "can be undone only while the cluster keeps the data"
+			var kept *bool
 			if c.Bool("purge") {
-				risk = irreversible
+				risk, kept = irreversible, new(false)
 			} else if c.Bool("dry-run") || c.asks() && isTerminal(c.App.Reader) {
-				for _, reason := range c.cluster.WhyNotKept(c.ctx, names) {
+				reasons := c.cluster.WhyNotKept(c.ctx, names)
+				if len(reasons) == 0 {
+					kept = new(true)
+				}
+				for _, reason := range reasons {
 					c.note("An undelete may not be possible: %s.", reason)
 				}
 			}
@@ -354,7 +359,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 				return nil, err
 			}
 			if c.Bool("dry-run") {
-				return c.previewDeletion(names)
+				return c.previewDeletion(names, kept)
 			}
 			d := &changes{documents.Version, false, []change{}}
 			before, _ := c.cluster.DeletedTopics(c.ctx)

@@ -129,6 +129,7 @@ type topicUsage struct {
 	ClientsIncomplete      *string            `json:"clients_incomplete"`
 	Transactions           []topicTransaction `json:"open_transactions"`
 	TransactionsIncomplete *string            `json:"transactions_incomplete"`
+	Kept                   *bool              `json:"kept"` // null if an undelete may not be possible
 
 	of *cluster.TopicUsage
 }
@@ -174,6 +175,11 @@ func (d *deletePreview) show(w io.Writer) {
 		for _, sentence := range t.of.Sentences() {
 			safeLine(w, "    %s", sentence)
 		}
+		if t.Kept != nil && *t.Kept {
+			safeLine(w, "    The topic would be kept, so 'barnabas topic undelete' could bring it back.")
+		} else if t.Kept != nil {
+			safeLine(w, "    The topic would be erased at once.")
+		}
 	}
 	if d.GroupsIncomplete != nil {
 		safeLine(w, "\nThe list of groups is incomplete: %s.", *d.GroupsIncomplete)
@@ -181,7 +187,7 @@ func (d *deletePreview) show(w io.Writer) {
 }
 
 // previewDeletion shows what is known of the topics' size and use, also while a broker is down.
-func (c *call) previewDeletion(names []string) (document, error) {
+func (c *call) previewDeletion(names []string, kept *bool) (document, error) {
 	d := &deletePreview{changes: &changes{documents.Version, true, []change{}}, Usage: []topicUsage{}}
 	if len(names) == 0 {
 		return d, nil
@@ -237,6 +243,7 @@ func (c *call) previewDeletion(names []string) (document, error) {
 		what := fmt.Sprintf("%s, %s, %s", count(len(t.Partitions), "partition"), size, users)
 		_ = d.result(change{Kind: "topic", Name: t.Name, Action: "delete", What: what}, nil)
 		d.Usage = append(d.Usage, topicUsageOf(t.Name, groups[t.Name], usage[i]))
+		d.Usage[i].Kept = kept
 	}
 	return d, exitIncomplete(d.GroupsIncomplete)
 }

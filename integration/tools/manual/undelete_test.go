@@ -347,6 +347,8 @@ func TestADeletedTopicIsNotKeptBeyondItsTimeOrOnAFullDisk(t *testing.T) {
 			s.fill(s.plainClient(), "orders", "a")
 			preview := s.shell("barnabas topic delete orders --dry-run")
 			assert.Equal(t, name == "space", strings.Contains(preview, "An undelete may not be possible: broker 1 keeps nothing in"), preview)
+			assert.Equal(t, name == "time", strings.Contains(preview, "The topic would be kept"), preview)
+			assert.Contains(t, s.shell("barnabas topic delete orders --dry-run --purge"), "The topic would be erased at once.")
 			if out := s.shell("barnabas topic delete orders --yes"); name == "space" {
 				assert.Contains(t, out, "no live broker keeps its logs")
 			}
