@@ -63,6 +63,9 @@ type Plan struct {
 	Seconds  *int64  `json:"seconds_at_rate"`
 	Overfull []int32 `json:"overfull_brokers"`
 
+	// BetweenDirs describes what is copied between the log directories of a broker, if anything is.
+	BetweenDirs string `json:"-"`
+
 	racks, throttled bool
 }
 
@@ -156,7 +159,11 @@ func (p Plan) Text() string {
 		fmt.Fprintf(table, "%s\t%s\t%s\n", row.Name, row.Before, row.After)
 	}
 	_ = table.Flush() // a strings.Builder does not fail
-	text.WriteString("To copy: " + p.cost() + ".")
+	if p.BetweenDirs == "" {
+		fmt.Fprintf(&text, "To copy: %s.", p.cost())
+	} else {
+		fmt.Fprintf(&text, "To copy: %s between log directories. Between brokers: %s.", p.BetweenDirs, p.cost())
+	}
 	for _, id := range p.Overfull {
 		fmt.Fprintf(&text, " Broker %d lacks the disk space.", id)
 	}

@@ -65,7 +65,7 @@ func (r reassigner) generate(set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(r.cmd.Stderr, whole.summary(proposed, 0))
+	fmt.Fprintln(r.cmd.Stderr, whole.summary(proposed, 0, ""))
 	r.printLine("Current partition replica assignment\n%s\n", reassignmentJSON(now))
 	r.printLine("Proposed partition reassignment configuration\n%s", reassignmentJSON(proposed))
 	return nil

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -380,4 +382,41 @@ func TestActiveReassignmentsStayThrottledAfterARefusalOrACancel(t *testing.T) {
 	assert.NotEmpty(t, svc.rates[3])
 	require.NoError(t, r.cancel(tooltest.Parsed(t, reassignOptions, of(`{"topic":"u","partition":0,"replicas":[3,2]}`))))
 	assert.False(t, svc.throttled())
+}
+
+// withDirs has a log of 5 MB in /disk1 of each replica's broker.
+type withDirs struct {
+	*fakeCluster
+	logDirService
+	err error
+}
+
+func (c withDirs) stored(partitions []plan.Partition) (list []cluster.StoredReplica, err error) {
+	for _, id := range c.at[partitions[0]] {
+		list = append(list, cluster.StoredReplica{Replica: cluster.Replica{Partition: partitions[0], Broker: id}, Dir: "/disk1", Size: 5_000_000})
+	}
+	return list, c.err
+}
+
+func (withDirs) alterLogDirs(dirs map[cluster.Replica]string) ([]cluster.Replica, error) {
+	return slices.Collect(maps.Keys(dirs)), nil
+}
+
+func TestTheSummaryCountsMovesBetweenLogDirectories(t *testing.T) {
+	for _, c := range []struct {
+		replicas, dirs, want string
+		err                  error
+	}{
+		{"1,2", `"/disk2","any"`, "5.0 MB between log directories. Between brokers: nothing.", nil},
+		{"2,1", `"/disk2","/disk2"`, "10.0 MB between log directories.", nil},
+		{"2,1", `"/disk1","any"`, "nothing.", nil},
+		{"1,3", `"/disk2","/disk2"`, "5.0 MB between log directories. Between brokers: unknown", nil},
+		{"1,2", `"/disk2","any"`, "an unknown amount between log directories.", errors.New("denied")},
+	} {
+		file := tooltest.TempFile(t, fmt.Sprintf(`{"partitions":[{"topic":"t","partition":0,"replicas":[%s],"log_dirs":[%s]}]}`, c.replicas, c.dirs))
+		var errs bytes.Buffer
+		r := reassigner{cli.Command{Stdout: io.Discard, Stderr: &errs}, withDirs{fakeCluster: newFakeCluster(), err: c.err}}
+		require.NoError(t, r.execute(tooltest.Parsed(t, reassignOptions, "--bootstrap-server", "b", "--execute", "--reassignment-json-file", file)))
+		assert.Contains(t, errs.String(), "To copy: "+c.want)
+	}
 }

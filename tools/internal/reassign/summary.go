@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -61,13 +62,37 @@ func unsized(replicas plan.Assignment) (list []plan.Placed) {
 	return list
 }
 
+// betweenDirs describes the size of the logs that a plan moves within their brokers; "" if it moves none.
+func (r reassigner) betweenDirs(requested reassignmentFile) string {
+	svc, ok := r.svc.(logDirService)
+	if !ok || len(requested.dirs) == 0 {
+		return ""
+	}
+	stored, err := svc.stored(requested.partitions)
+	if err != nil {
+		return "an unknown amount"
+	}
+	bytes, moves := int64(0), false
+	for _, s := range stored {
+		if dir, named := requested.dirs[s.Replica]; named && !s.Future && path.Clean(dir) != path.Clean(s.Dir) {
+			bytes, moves = bytes+s.Size, true
+		}
+	}
+	if !moves {
+		return ""
+	}
+	return cluster.ByteCount(bytes)
+}
+
 // summary describes a plan. It is printed before Kafka's output, whose last line scripts take.
-func (s survey) summary(to plan.Assignment, throttle int64) string {
-	if len(s.Changes(to)) == 0 {
+func (s survey) summary(to plan.Assignment, throttle int64, betweenDirs string) string {
+	if len(s.Changes(to)) == 0 && betweenDirs == "" {
 		return "No reassignment needed: the partitions keep their replicas."
 	}
 	listed := slices.DeleteFunc(slices.Clone(s.Partitions), func(p plan.Placed) bool { return to[p.Partition] == nil })
 	sum := plan.Summarize(listed, to)
+	measure := impact.OfPlan(s.World, s.topics, to, throttle)
+	measure.BetweenDirs = betweenDirs
 	return fmt.Sprintf("The proposal: %d of %d replicas move, %d of %d partitions get another preferred leader.\n%s",
-		sum.Moved, sum.Replicas, sum.LeadersChanged, sum.Leaders, impact.OfPlan(s.World, s.topics, to, throttle).Text())
+		sum.Moved, sum.Replicas, sum.LeadersChanged, sum.Leaders, measure.Text())
 }
