@@ -79,7 +79,7 @@ type container struct {
 	mu      sync.Mutex
 	process *os.Process
 	wanted  bool
-	exits   []error // the exits that nobody asked for
+	exits   []error // the unexpected exits
 }
 
 const volumePath = "/var/lib/barnabas"
@@ -176,7 +176,7 @@ func (c *container) signal(s syscall.Signal) {
 	}
 }
 
-// takeExits returns the exits that nobody asked for, since the last call.
+// takeExits returns the unexpected exits since the last call.
 func (m *machine) takeExits() (exits []error) {
 	for _, c := range m.containers {
 		c.mu.Lock()
