@@ -27,7 +27,7 @@ import (
 // expected output was recorded on Apache Kafka 3.9.1 (testdata/logdirs). BARNABAS_UPDATE=1 runs
 // that broker and records it again.
 func TestKafkasToolsMoveReplicasBetweenDirectories(t *testing.T) {
-	for _, version := range []string{"3.9.1", "2.8.2"} {
+	for _, version := range lane.Sample(t, []string{"3.9.1", "2.8.2"}, 1) {
 		t.Run(version, func(t *testing.T) {
 			file := filepath.Join("testdata", "logdirs", version+".txt")
 			if os.Getenv("BARNABAS_UPDATE") == "1" {
