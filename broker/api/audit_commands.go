@@ -85,6 +85,12 @@ func describeUndeleteCommand(c *undelete.Command) auditedCommand {
 		commandOptions(map[string]any{"topic.id": c.TopicID, "as": c.As, "accept.loss": c.AcceptLoss, "open.transactions": c.OpenTransactions})}
 }
 
+// mirrorDefinitions is not part of mirrorService, whose methods a release has fixed.
+// *mirroring.Service implements it.
+type mirrorDefinitions interface {
+	Definition(name string) *mirrors.Definition
+}
+
 func (d *Dispatcher) describeMirrorCommand(c *mirrors.Command) auditedCommand {
 	if c.DryRun {
 		return auditedCommand{}
@@ -93,8 +99,8 @@ func (d *Dispatcher) describeMirrorCommand(c *mirrors.Command) auditedCommand {
 		commandOptions(map[string]any{"topics": strings.Join(c.Topics, ","), "accept.loss": c.AcceptLoss})...)
 	if c.Definition != nil || c.Verb == mirrors.Delete {
 		var old *mirrors.Definition
-		if d.deps.Mirrors != nil && c.Verb != mirrors.Create {
-			old = d.deps.Mirrors.Definition(c.Name)
+		if defined, ok := d.deps.Mirrors.(mirrorDefinitions); ok && c.Verb != mirrors.Create {
+			old = defined.Definition(c.Name)
 		}
 		changes = append(changes, audit.Diff(mirrorValues(old), mirrorValues(c.Definition), func(key, value string) audit.Value {
 			if strings.HasPrefix(key, mirrorPropertyPrefix) {

@@ -17,7 +17,6 @@ type mirrorService interface {
 	Peer(req mirrors.PeerRequest, reply func(*mirrors.PeerResponse))
 
 	IsMirrored(topic string) bool
-	Definition(name string) *mirrors.Definition // nil if there is no such mirror
 	// CheckReplicas fails if one of these brokers must not get a replica of a mirrored topic.
 	CheckReplicas(ctx context.Context, brokers []int32) error
 }

@@ -112,7 +112,7 @@ func (w *commandChecker) checkFlags(t *testing.T, env, path []string, seen resul
 	below := *w
 	below.env = env
 	listing := oldHelp
-	if len(path) == 0 {
+	if len(path) == 0 && len(subcommandsIn(oldHelp.String())) == 0 {
 		listing = run(w.old, "help") // from 1.2.0 on, --help is an overview
 	}
 	for _, sub := range subcommandsIn(listing.String()) {
