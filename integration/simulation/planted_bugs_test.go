@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -108,6 +109,15 @@ var firstSeedFor = map[string]uint64{
 	"orphaned objects are not looked for":        5,
 }
 
+// scenarioFor aims the faults at planted bugs that a general run seldom meets. Unlike a first seed,
+// it keeps working when the code changes.
+var scenarioFor = map[string]scenario{
+	"re-registered watches are trusted": {
+		kinds: []faultKind{breakConnection, cutFromZooKeeper}, adminOps: scenarios["H32"].adminOps, groups: &groupKinds{},
+		prepare: func(s *Sim) { s.faults.every = 200 * time.Millisecond },
+	},
+}
+
 // Each planted bug must be detected, which shows that the simulation can find bugs. Without a
 // planted bug the same seeds pass (TestSeeds).
 func TestZoo(t *testing.T) {
@@ -131,7 +141,7 @@ func TestZoo(t *testing.T) {
 func findPlantedBug(t *testing.T, hazard, plant string) string {
 	first := max(firstSeedFor[plant], 1)
 	for seed := first; seed < first+uint64(*zooSeeds); seed++ {
-		if _, err := run(seed, nil, plant, nil); err != nil {
+		if _, err := runScenario(seed, nil, plant, nil, scenarioFor[plant]); err != nil {
 			return fmt.Sprintf("%s  %-58s %4d  %.110v", hazard, plant, seed, err)
 		}
 	}
