@@ -70,7 +70,14 @@ def bulk(label: str, workload: str, key: str, test: str) -> Row:
     return Row(label, workload, key, lambda runs: runs.limit(test, key))
 
 
+def small_requests(label: str, conns: int, key: str) -> Row:
+    return Row(f"{conns:,} connections, {label}", f"many/{conns}", key, lambda runs: runs.figures(f"many/{conns}-minimal", "barnabas", key))
+
+
 SECTIONS = {
+    "Mixed traffic over TLS": [
+        Row(f"{name}, {label}", workload, key) for name, workload in (("three brokers", "mixed-3"), ("one broker", "mixed-1"))
+        for label, key in (("CPU cores", "broker_cores"), ("p99, ms", "p99"))],
     "Three brokers in service": [
         *(Row(f"highest rate, {name}, records/s", workload, "sustained_records_s") for workload, name in LADDERS.items()),
         Row("p99 at 2,000 records/s, ms", "service-ladder/2000", "p99", lambda runs: runs.figures("service-ladder/2000", "barnabas", "echo_p99")),
@@ -80,7 +87,8 @@ SECTIONS = {
         Row("MB/s", "produce-1k/kgo", "mb_s"),
         bulk("CPU s/GB", "produce-1k/kgo", "cpu_s_per_gb", "recv_crc_write"),
         *(Row(f"{codec}, prepared requests, CPU s/GB", f"produce-{codec}/raw", "cpu_s_per_gb") for codec in ("lz4", "zstd", "snappy", "gzip")),
-        Row("2,000 connections, CPU µs a request", "many/2000", "cpu_us_per_op")],
+        *(small_requests(label, conns, key) for conns in (500, 2000)
+          for label, key in (("requests/s", "requests_s"), ("CPU µs a request", "cpu_us_per_op")))],
     "Consume a backlog, with prepared requests": [
         bulk("eight readers, from the page cache, MB/s", "consume/8-raw", "mb_s", "sendfile"),
         bulk("their CPU s/GB", "consume/8-raw", "cpu_s_per_gb", "sendfile"),

@@ -159,7 +159,10 @@ func failover() {
 
 // many holds -n connections that each send small batches and wait for the ack.
 func many() {
-	lead := readyLeaders(*addr, *topic)
+	lead := []string{*addr}
+	if !*bare {
+		lead = readyLeaders(*addr, *topic)
+	}
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var all []time.Duration
