@@ -318,7 +318,7 @@ type FetchResult struct {
 	replica   *Partition // the replica that was read; nil if not hosted here
 	readEpoch int32      // leader epoch at the time of the read
 	remote    remoteState
-	// committedMore is set while consumers are yet to be woken for a follower's fetch.
+	// committedMore is set while waiting requests are yet to be woken for a follower's fetch.
 	committedMore bool
 }
 

@@ -58,6 +58,9 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 		return err
 	}
 	p.state.Lock()
+	if !req.Pipelined {
+		p.urgentEnd.Store(log.EndOffset())
+	}
 	a.step.highWatermark = p.state.maybeRaiseHighWatermark(p.m.cfg.Now(), log.EndPosition(), minISR)
 	p.applyStep(log, &a.step)
 	p.state.Unlock()
@@ -122,9 +125,6 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 				wait.pending = append(wait.pending, w)
 			}
 		}
-	}
-	if !req.Pipelined {
-		m.urgentAppends.Add(1)
 	}
 	// Fetches are woken after the last append, so that one response has all partitions.
 	for i := range appended {

@@ -11,10 +11,10 @@ import (
 //
 // The wait must not slow a producer down. So a response is held only if
 //
-//   - every append since the response before the last was pipelined. A producer that waits for each
-//     acknowledgement, or a coordinator, ends the wait at once
-//   - the last response was recent, and had data at minCoalescedRate or more. A producer that cannot
-//     enlarge its batches is limited to its requests in flight per round
+//   - all records that the follower lacks are from pipelined appends. A producer that waits for each
+//     acknowledgement, or a coordinator, ends the wait at once, for the followers of its partition
+//   - the last response was recent, and had pipelined data at minCoalescedRate or more. A producer
+//     that cannot enlarge its batches is limited to its requests in flight per round
 //
 // The follower's position is recorded when its fetch arrives, so acknowledgements of earlier
 // records are not delayed.
@@ -34,30 +34,29 @@ func minCoalescedRate(flush FlushPolicy) int64 {
 	return coalesceMinRate
 }
 
-// followerRounds decides, for one follower's fetch session, whether a response is held. urgent is
-// always the broker's count of appends that were not pipelined. It reads no clock.
+// followerRounds decides, for one follower's fetch session, whether a response is held. It reads no
+// clock.
 type followerRounds struct {
-	mu     sync.Mutex
-	last   time.Time // of the last response
-	urgent uint64    // at the last response
-	busy   bool      // the last response met the conditions above
+	mu   sync.Mutex
+	last time.Time // of the last response
+	busy bool      // the last response met the conditions above
 }
 
-// responded records a response with the given bytes of records.
-func (r *followerRounds) responded(now time.Time, interval time.Duration, minRate, bytes int64, urgent uint64) {
+// responded records a response with the given bytes of pipelined records.
+func (r *followerRounds) responded(now time.Time, interval time.Duration, minRate, bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	took := min(now.Sub(r.last), interval)
-	r.busy = urgent == r.urgent && bytes > 0 && bytes*1000 >= minRate*took.Microseconds()
-	r.last, r.urgent = now, urgent
+	r.busy = bytes > 0 && bytes*1000 >= minRate*took.Microseconds()
+	r.last = now
 }
 
 // hold returns how long the response to a fetch that arrives now is held; 0 if it is not. Intervals
 // end at the same times for all followers, so that the high watermark advances once per interval.
-func (r *followerRounds) hold(now time.Time, interval time.Duration, urgent uint64) time.Duration {
+func (r *followerRounds) hold(now time.Time, interval time.Duration) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.busy || urgent != r.urgent || now.Sub(r.last) >= interval {
+	if !r.busy || now.Sub(r.last) >= interval {
 		return 0
 	}
 	return interval - time.Duration(now.UnixNano())%interval
@@ -66,6 +65,19 @@ func (r *followerRounds) hold(now time.Time, interval time.Duration, urgent uint
 // coalesces reports whether the fetch is one whose responses may be held.
 func (w *fetchWait) coalesces() bool {
 	return w.reader.follower && w.req.Session.session != nil && w.m.cfg.Coalesce > 0
+}
+
+// isUrgentFrom reports whether an append that was not pipelined lies at or after an offset.
+func (p *Partition) isUrgentFrom(offset int64) bool { return offset < p.urgentEnd.Load() }
+
+// pipelinedBytes returns the response's bytes in the partitions that have only pipelined records.
+func (w *fetchWait) pipelinedBytes() (bytes int64) {
+	for i := range w.results {
+		if out := &w.results[i]; out.Records.Length > 0 && !out.replica.isUrgentFrom(w.partitions[i].FetchOffset) {
+			bytes += out.Records.Length
+		}
+	}
+	return bytes
 }
 
 // Extend implements purgatory.Extender. If no records arrived during the hold, the fetch waits on
@@ -80,7 +92,7 @@ func (w *fetchWait) Extend() time.Duration {
 
 // minBytes is how many bytes complete the fetch before its deadline.
 func (w *fetchWait) minBytes() int64 {
-	if w.held && w.urgentAppends == w.m.urgentAppends.Load() {
+	if w.held && !w.hasUrgentRecords {
 		return int64(max(w.req.MinBytes, min(w.req.MaxBytes, coalesceMaxBytes)))
 	}
 	return int64(w.req.MinBytes)

@@ -1,19 +1,21 @@
 package partition
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/purgatory"
 )
 
 func TestWhenAFollowersResponseIsHeld(t *testing.T) {
 	const interval, ms = 2 * time.Millisecond, time.Millisecond
 	for name, row := range map[string]struct {
-		bytes                     int64 // in the last response, which came 1 ms after the one before
-		urgentBefore, urgentSince uint64
-		fetchAfter, want          time.Duration
-		flush                     FlushPolicy
+		bytes            int64 // in the last response, which came 1 ms after the one before
+		fetchAfter, want time.Duration
+		flush            FlushPolicy
 	}{
 		"busy":                     {bytes: 8 << 10, fetchAfter: ms / 4, want: 3 * ms / 4},
 		"busy, in the next period": {bytes: 8 << 10, fetchAfter: 3 * ms / 2, want: 3 * ms / 2},
@@ -22,14 +24,12 @@ func TestWhenAFollowersResponseIsHeld(t *testing.T) {
 		"lower rate with syncs":    {bytes: 2<<10 - 1, flush: FlushAlways},
 		"empty response":           {},
 		"slow follower":            {bytes: 1 << 20, fetchAfter: interval},
-		"urgent append in it":      {bytes: 1 << 20, urgentBefore: 1},
-		"urgent append after it":   {bytes: 1 << 20, urgentSince: 1},
 	} {
 		var r followerRounds
 		start := time.Unix(1000, 0)
-		r.responded(start, interval, minCoalescedRate(row.flush), 1, 0)
-		r.responded(start.Add(ms), interval, minCoalescedRate(row.flush), row.bytes, row.urgentBefore)
-		require.Equal(t, row.want, r.hold(start.Add(ms+row.fetchAfter), interval, row.urgentBefore+row.urgentSince), name)
+		r.responded(start, interval, minCoalescedRate(row.flush), 1)
+		r.responded(start.Add(ms), interval, minCoalescedRate(row.flush), row.bytes)
+		require.Equal(t, row.want, r.hold(start.Add(ms+row.fetchAfter), interval), name)
 	}
 }
 
@@ -69,6 +69,67 @@ func TestWhatEndsAHeldResponse(t *testing.T) {
 	}
 }
 
+func TestAnUrgentAppendEndsOneHoldOfItsOwnFollowers(t *testing.T) {
+	w := newIdleWorld(t, 2)
+	w.m.cfg.Coalesce = time.Hour
+	other := w.partitionState(1, []int32{1, 2}, []int32{1, 2})
+	other.Partition = 1
+	w.apply(other)
+	w.now = w.now.Add(time.Minute)
+	commit := func() {
+		w.m.Produce(&ProduceRequest{Acks: 1, Version: 9, Partitions: []ProducePartition{{Topic: "a", Partition: 1, Records: batch(1, 10)}}},
+			func(r []ProduceResult) { require.NoError(t, r[0].Err) })
+	}
+	fetch := func(offsets ...int64) <-chan []FetchResult {
+		return w.fetch(func(r *FetchRequest) {
+			for _, p := range slices.Clone(w.session.mu.all) {
+				w.session.Forget(p)
+			}
+			for i, offset := range offsets {
+				w.session.Add(FetchPartition{
+					Topic: "a", Partition: int32(i), FetchOffset: offset, MaxBytes: 1 << 20, CurrentLeaderEpoch: None, LastFetchedEpoch: None,
+				})
+			}
+			r.ReplicaID, r.MaxWait = 2, time.Hour
+			r.Session, r.Partitions = w.session.Begin(false, nil)
+		})
+	}
+	requireSent := func(response <-chan []FetchResult) {
+		require.Len(t, response, 1)
+		for _, r := range <-response {
+			r.Records.Release()
+		}
+	}
+	<-w.next(0)
+	w.produceBytes(true, 100)
+	requireSent(fetch(0))
+
+	held := fetch(1)
+	commit()
+	w.produceBytes(true, 100)
+	require.Empty(t, held, "the session does not have the commit's partition")
+	w.produceBytes(true, coalesceMaxBytes)
+	requireSent(held)
+
+	w.produceBytes(true, 100)
+	requireSent(fetch(3, 0))
+
+	w.produceBytes(true, 100)
+	held = fetch(4, 1)
+	require.Empty(t, held, "the round after a commit is held again")
+	commit()
+	requireSent(held)
+}
+
+// expiry is a waiting request that is never ready.
+type expiry struct {
+	purgatory.Wait
+	done chan struct{}
+}
+
+func (*expiry) TryComplete(int) bool { return false }
+func (e *expiry) Complete(bool)      { close(e.done) }
+
 func TestAHoldEndsOnlyWithRecords(t *testing.T) {
 	for name, duringHold := range map[string]bool{"records during the hold": true, "records after it": false} {
 		t.Run(name, func(t *testing.T) {
@@ -84,8 +145,10 @@ func TestAHoldEndsOnlyWithRecords(t *testing.T) {
 			}
 			held := w.next(1)
 			if !duringHold {
-				// Fetches expire in order, so the hold is over when this one returns.
-				<-w.fetch(func(r *FetchRequest) { r.MaxWait, r.Partitions[0].FetchOffset = 2*time.Millisecond, 1 })
+				// The requests of a list expire in order, so the hold is over when this one has.
+				later := &expiry{done: make(chan struct{})}
+				w.m.waiting.fetches.Park(later, &later.Wait, 2*time.Millisecond, &w.session.waiting)
+				<-later.done
 				require.Empty(t, held)
 				w.produceBytes(true, 100)
 				require.Len(t, held, 1, "the response is not held again")

@@ -49,8 +49,7 @@ func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 	}
 	wait, hold := req.MaxWait, time.Duration(0)
 	if w.coalesces() {
-		w.urgentAppends = m.urgentAppends.Load()
-		hold = session.rounds.hold(now, m.cfg.Coalesce, w.urgentAppends)
+		hold = session.rounds.hold(now, m.cfg.Coalesce)
 		w.held = hold > 0
 	}
 	bytes, urgent := w.readAll(now, true)
@@ -58,7 +57,7 @@ func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
 		wait = max(wait, m.cfg.Remote.MaxWait())
 	}
 	if urgent || wait <= 0 || len(req.Partitions)+req.Session.idle == 0 || bytes >= w.minBytes() {
-		w.respond(now, bytes)
+		w.respond(now)
 		return
 	}
 	lists := make([]*purgatory.List, 0, 3)
@@ -111,12 +110,11 @@ type fetchWait struct {
 	// epoch can end the wait. That wait list comes last: its index equals the field places.
 	wakesOnNewEpoch bool
 	downloading     bool // a partition waits for remote storage
-	// held is set if the response is held for coalescing. That ends once Manager.urgentAppends
-	// differs from urgentAppends.
-	held          bool
-	urgentAppends uint64
-	afterHold     time.Duration // what is left of the fetch's wait when the hold ends
-	done          func([]FetchResult)
+	// held is set if the response is held for coalescing, which hasUrgentRecords overrides.
+	held, hasUrgentRecords bool
+	afterHold              time.Duration // what is left of the fetch's wait when the hold ends
+	waker                  commitWaker
+	done                   func([]FetchResult)
 }
 
 // fetchStart is the read position and the readable bytes of one partition of a waiting fetch.
@@ -147,6 +145,9 @@ func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool
 		if out.Err == nil {
 			w.starts[i].at = out.replica.read(now, w.req, w.reader, in, out, min(left, in.MaxBytes), oneBatch, first)
 		}
+		if out.committedMore {
+			w.waker.producers(out.replica) // now, since the next read may wait for a disk
+		}
 		if out.remote == notRemote {
 			urgent = urgent || out.Err != nil || out.DivergingEpoch >= 0 || out.PreferredReadReplica >= 0
 		} else {
@@ -158,6 +159,7 @@ func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool
 			}
 		}
 		if n := out.Records.Length; n > 0 {
+			w.hasUrgentRecords = w.hasUrgentRecords || out.replica.isUrgentFrom(in.FetchOffset)
 			oneBatch = false
 			bytes += n
 			left = int32(max(0, int64(left)-n))
@@ -166,16 +168,17 @@ func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool
 	for i := range w.results {
 		if out := &w.results[i]; out.committedMore {
 			out.committedMore = false
-			out.replica.wakeConsumers()
+			w.waker.consumers(out.replica)
 		}
 	}
+	w.waker.wait()
 	return bytes, urgent
 }
 
 // respond updates the throttle and the metrics, and passes the results to done.
-func (w *fetchWait) respond(now time.Time, bytes int64) {
+func (w *fetchWait) respond(now time.Time) {
 	if w.coalesces() {
-		w.req.Session.session.rounds.responded(now, w.m.cfg.Coalesce, minCoalescedRate(w.m.cfg.Flush), bytes, w.urgentAppends)
+		w.req.Session.session.rounds.responded(now, w.m.cfg.Coalesce, minCoalescedRate(w.m.cfg.Flush), w.pipelinedBytes())
 	}
 	w.m.chargeThrottle(w.reader, w.results)
 	w.m.countFetches(w.reader, w.results)
@@ -258,6 +261,7 @@ func (w *fetchWait) checkPartition(p *Partition, in *FetchPartition, s *fetchSta
 		bytes = min(bytes, int64(in.MaxBytes))
 		w.readableBytes += bytes - s.bytes
 		s.bytes = bytes
+		w.hasUrgentRecords = w.hasUrgentRecords || p.isUrgentFrom(in.FetchOffset)
 	}
 	if in.LastFetchedEpoch >= 0 {
 		epoch, endOffset := log.EndOffsetForEpoch(in.LastFetchedEpoch)
@@ -270,7 +274,7 @@ func (w *fetchWait) checkPartition(p *Partition, in *FetchPartition, s *fetchSta
 
 // Complete implements purgatory.Operation.
 func (w *fetchWait) Complete(expired bool) {
-	// Complete on another goroutine if the caller is the purgatory's only timer goroutine, or a
+	// Complete on another goroutine if the caller is a timer goroutine of the purgatory, or a
 	// producer to just one of several fetched partitions: a read from a stalled disk must not block
 	// that caller.
 	if detach := w.m.cfg.Detach; detach != nil && (expired || max(len(w.results), w.req.Session.size) > 1) {
@@ -285,7 +289,6 @@ func (w *fetchWait) complete() {
 		w.req.Session.collectChangedSlots(w, make([]int, 0, 8))
 	}
 	now := w.m.cfg.Now()
-	w.urgentAppends = w.m.urgentAppends.Load()
-	bytes, _ := w.readAll(now, false)
-	w.respond(now, bytes)
+	w.readAll(now, false)
+	w.respond(now)
 }

@@ -26,7 +26,7 @@ const retryCheckInterval = 125 * time.Millisecond
 // Manager manages all replicas of this broker.
 //
 // Goroutines, all started by NewManager and ended by Close: housekeep, which handles ISRs and
-// failed directories; one per purgatory, for timeouts; and the flushers (flush_policy.go).
+// failed directories; those of the purgatories, for timeouts; and the flushers (flush_policy.go).
 // Controller requests start short ones for their steps (steps.go).
 type Manager struct {
 	cfg      Config
@@ -93,8 +93,6 @@ type Manager struct {
 	}
 
 	newEpochs newEpochTracker // followers of leader epochs that have just begun
-
-	urgentAppends atomic.Uint64 // produce requests that were not pipelined; see coalesce.go
 
 	flusher flusher // flushes logs before their records are committed; see flush_policy.go
 

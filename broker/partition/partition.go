@@ -75,6 +75,9 @@ type Partition struct {
 	leaderSince atomic.Pointer[time.Time] // see LeaderSince
 	reportedEnd atomic.Pointer[int64]     // set while a log report has left out lost records (lost_tail.go)
 
+	// urgentEnd is the log end after the last append that was not pipelined; see coalesce.go.
+	urgentEnd atomic.Int64
+
 	// backOnline is set when a LeaderAndIsr request has brought the replica back online. It is
 	// guarded by Manager.requests.
 	backOnline bool

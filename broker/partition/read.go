@@ -156,8 +156,8 @@ func (p *Partition) read(
 		p.state.Unlock()
 	}
 	p.role.RUnlock()
-	p.performActionsExceptConsumers(s)
-	out.committedMore = s.highWatermark
+	out.committedMore, s.highWatermark = s.highWatermark && s.broken == nil, false // readAll wakes
+	p.performActions(s)
 	return found.StartPos
 }
 

@@ -2,19 +2,22 @@
 //
 // A waiting request embeds a Wait. The Wait is in one List for each thing that it waits for, and in
 // a heap of deadlines. Code that changes such a thing calls List.Wake, which rechecks every request
-// in the list. One goroutine per Purgatory completes the expired requests.
+// in the list. A Purgatory has one heap for each core, each with a goroutine that completes its
+// expired requests.
 //
 // Invariants:
 //
 //   - Operation.Complete is called exactly once for each Wait that was parked
 //   - TryComplete calls of one Wait never overlap, and none begins after Complete
 //   - a Wait that is done is in no list and not in the heap: waiting costs no memory afterwards
+//   - requests with the same first list expire in the order of their deadlines
 //   - no lock of this package is held while Complete runs; while TryComplete
 //     runs, only the Wait's own
 package purgatory
 
 import (
-	"container/heap"
+	"hash/maphash"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -50,10 +53,11 @@ type Wait struct {
 	done          bool
 	op            Operation
 	owner         *Purgatory
+	shard         *shard
 	listEntries   []entry
 	inlineEntries [2]entry // storage for places if there are at most two lists, as is usual
 	deadline      time.Time
-	heapAt        int // index in the heap; -1 when not in it. Guarded by Purgatory.mu
+	heapAt        int // index in the heap; -1 when not in it. Guarded by shard.mu
 }
 
 // entry links a Wait into one List. The list is doubly linked, so removal needs no search.
@@ -155,27 +159,28 @@ func (l *List) remove(e *entry) {
 	l.count.Add(-1)
 }
 
-// Purgatory holds the deadlines of waiting requests, and runs the goroutine that expires them.
+// Purgatory holds the deadlines of waiting requests, and expires them.
 type Purgatory struct {
 	max    int
+	seed   maphash.Seed
+	shards []*shard
 	parked atomic.Int64
-
-	mu     sync.Mutex
-	heap   deadlines
-	closed bool
-	// nextWake is when the expiry goroutine wakes next. If it is zero, the goroutine has no
-	// deadline to wait for.
-	nextWake time.Time
-
-	wakeup  chan struct{}
-	stopped chan struct{}
 }
 
 // New starts a purgatory for at most max requests.
 func New(max int) *Purgatory {
-	p := &Purgatory{max: max, wakeup: make(chan struct{}, 1), stopped: make(chan struct{})}
-	go p.expire()
+	p := &Purgatory{max: max, seed: maphash.MakeSeed()}
+	for range runtime.GOMAXPROCS(0) {
+		p.shards = append(p.shards, newShard())
+	}
 	return p
+}
+
+func (p *Purgatory) shardOf(lists []*List) *shard {
+	if len(lists) == 0 {
+		return p.shards[0]
+	}
+	return p.shards[maphash.Comparable(p.seed, lists[0])%uint64(len(p.shards))]
 }
 
 // Len returns how many requests wait.
@@ -186,7 +191,7 @@ func (p *Purgatory) Len() int { return int(p.parked.Load()) }
 // before Park returns. If the purgatory is full or closed, op is completed as expired at once,
 // which bounds memory without losing a response.
 func (p *Purgatory) Park(op Operation, w *Wait, timeout time.Duration, lists ...*List) {
-	w.op, w.owner, w.heapAt = op, p, -1
+	w.op, w.owner, w.shard, w.heapAt = op, p, p.shardOf(lists), -1
 	if p.parked.Add(1) > int64(p.max) {
 		p.parked.Add(-1)
 		w.done = true
@@ -213,7 +218,7 @@ func (p *Purgatory) Park(op Operation, w *Wait, timeout time.Duration, lists ...
 		op.Complete(false)
 		return
 	}
-	open := p.schedule(w)
+	open := w.shard.schedule(w)
 	if !open {
 		w.done = true
 	}
@@ -263,7 +268,7 @@ func (w *Wait) extend() bool {
 	}
 	more := op.Extend()
 	w.deadline = time.Now().Add(more)
-	return more > 0 && w.owner.schedule(w)
+	return more > 0 && w.shard.schedule(w)
 }
 
 // removeWait removes a finished Wait from its lists and the heap.
@@ -271,118 +276,19 @@ func (p *Purgatory) removeWait(w *Wait) {
 	for i := range w.listEntries {
 		w.listEntries[i].list.remove(&w.listEntries[i])
 	}
-	p.mu.Lock()
-	if w.heapAt >= 0 {
-		heap.Remove(&p.heap, w.heapAt)
-	}
-	p.mu.Unlock()
+	w.shard.cancel(w)
 	p.parked.Add(-1)
 }
 
-// schedule adds w's deadline to the heap. It returns false if the purgatory is closed.
-func (p *Purgatory) schedule(w *Wait) bool {
-	p.mu.Lock()
-	if p.closed {
-		p.mu.Unlock()
-		return false
-	}
-	heap.Push(&p.heap, w)
-	earlier := p.nextWake.IsZero() || w.deadline.Before(p.nextWake)
-	if earlier {
-		p.nextWake = w.deadline
-	}
-	p.mu.Unlock()
-	if earlier {
-		p.signal()
-	}
-	return true
-}
-
-func (p *Purgatory) signal() {
-	select {
-	case p.wakeup <- struct{}{}:
-	default:
-	}
-}
-
-// Close completes all waiting requests as expired and stops the goroutine.
+// Close stops the goroutines, and completes all waiting requests as expired, in the order of their
+// deadlines.
 func (p *Purgatory) Close() {
-	p.mu.Lock()
-	p.closed = true
-	p.mu.Unlock()
-	p.signal()
-	<-p.stopped
-}
-
-// expire runs on the purgatory's goroutine. It sleeps until the earliest deadline, and completes
-// the requests that have expired.
-func (p *Purgatory) expire() {
-	defer close(p.stopped)
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	var due []*Wait
-	for {
-		var closed bool
-		var sleep time.Duration
-		due, sleep, closed = p.popExpired(due[:0], time.Now())
-		for i, w := range due {
-			if !w.extend() {
-				w.expire()
-			}
-			due[i] = nil
-		}
-		if len(due) > 0 {
-			continue
-		}
-		if closed {
-			return
-		}
-		timer.Reset(sleep)
-		select {
-		case <-timer.C:
-		case <-p.wakeup:
-		}
+	var waiting []*Wait
+	for _, s := range p.shards {
+		waiting = append(waiting, s.close()...)
 	}
-}
-
-// maxExpiredPerPass bounds how many expired requests are taken out in one go.
-const maxExpiredPerPass = 1024
-
-// popExpired removes the requests that have expired at now, and returns the time until the next
-// deadline.
-func (p *Purgatory) popExpired(due []*Wait, now time.Time) ([]*Wait, time.Duration, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.heap) > 0 && len(due) < maxExpiredPerPass && (p.closed || !p.heap[0].deadline.After(now)) {
-		due = append(due, heap.Pop(&p.heap).(*Wait))
+	slices.SortStableFunc(waiting, func(a, b *Wait) int { return a.deadline.Compare(b.deadline) })
+	for _, w := range waiting {
+		w.expire()
 	}
-	if len(p.heap) == 0 {
-		p.nextWake = time.Time{}
-		return due, time.Hour, p.closed
-	}
-	p.nextWake = p.heap[0].deadline
-	return due, p.nextWake.Sub(now), p.closed
-}
-
-// deadlines is a heap of waits by deadline.
-type deadlines []*Wait
-
-func (d deadlines) Len() int           { return len(d) }
-func (d deadlines) Less(i, j int) bool { return d[i].deadline.Before(d[j].deadline) }
-func (d deadlines) Swap(i, j int) {
-	d[i], d[j] = d[j], d[i]
-	d[i].heapAt, d[j].heapAt = i, j
-}
-func (d *deadlines) Push(x any) {
-	w := x.(*Wait)
-	w.heapAt = len(*d)
-	*d = append(*d, w)
-}
-func (d *deadlines) Pop() any {
-	old := *d
-	w := old[len(old)-1]
-	old[len(old)-1] = nil
-	*d = old[:len(old)-1]
-	w.heapAt = -1
-	return w
 }

@@ -278,3 +278,21 @@ func TestWakeIsReversedOnlyIfAllRequestsAllowIt(t *testing.T) {
 		require.Equal(t, want, completed)
 	}
 }
+
+func TestASlowExpiryDelaysOnlyItsOwnShard(t *testing.T) {
+	p := New(10)
+	defer p.Close()
+	p.shards = append(p.shards, newShard()) // at least two
+	one, other := []*List{{}}, []*List{{}}
+	for p.shardOf(one) == p.shardOf(other) {
+		other[0] = new(List)
+	}
+	slow, behind, beside := extender{newWaiter(), make(chan time.Duration)}, newWaiter(), newWaiter()
+	p.Park(slow, &slow.Wait, 0, one...)
+	p.Park(behind, &behind.Wait, time.Microsecond, one...)
+	p.Park(beside, &beside.Wait, time.Millisecond, other...)
+	<-beside.done
+	require.Zero(t, behind.completed.Load(), "the requests of a list expire in order")
+	close(slow.more)
+	<-behind.done
+}
