@@ -2,6 +2,7 @@ package api
 
 import (
 	"container/list"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,6 +58,9 @@ type fetchSessions struct {
 		recency    *list.List      // least recently used first
 		partitions int             // total number of partitions in all sessions
 		removed    []*fetchSession // sessions that unlock must close
+		// No session that a consumer may evict is smaller than minVictimSize. While the cache is full,
+		// each fetch of a consumer without a session would otherwise scan it under this lock.
+		minVictimSize int
 	}
 }
 
@@ -195,8 +199,13 @@ func (t *fetchSessions) victimLocked(now time.Time, privileged bool, size int) *
 	if s := t.staleLocked(now); s != nil {
 		return s
 	}
+	if !privileged && size < t.mu.minVictimSize {
+		return nil
+	}
 	var least *fetchSession
+	t.mu.minVictimSize = math.MaxInt
 	for _, s := range t.mu.byID {
+		t.noteVictimLocked(s)
 		if privileged && !s.cached.evictableByFollower || !privileged && !s.cached.evictableByConsumer {
 			continue
 		}
@@ -208,6 +217,12 @@ func (t *fetchSessions) victimLocked(now time.Time, privileged bool, size int) *
 		return nil
 	}
 	return least
+}
+
+func (t *fetchSessions) noteVictimLocked(s *fetchSession) {
+	if s.cached.evictableByConsumer && !s.privileged {
+		t.mu.minVictimSize = min(t.mu.minVictimSize, s.cached.size)
+	}
 }
 
 func (s *fetchSession) ranksBelow(o *fetchSession) bool {
@@ -248,6 +263,7 @@ func (t *fetchSessions) touchLocked(s *fetchSession, now time.Time, size int) {
 	t.mu.partitions += size - s.cached.size
 	s.cached.size, s.cached.lastUsed = size, now
 	s.cached.evictableByConsumer, s.cached.evictableByFollower = old, old || !s.privileged
+	t.noteVictimLocked(s)
 	t.mu.recency.MoveToBack(s.cached.recency)
 }
 

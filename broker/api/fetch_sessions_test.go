@@ -277,6 +277,7 @@ func TestASessionIdleForTwoMinutesIsEvicted(t *testing.T) {
 func TestAnOldActiveSessionIsEvictedByOneAsLarge(t *testing.T) {
 	w := newSessionWorld(t, 1)
 	old := w.open(false, "a", "b")
+	require.Equal(t, noSession, w.open(false, "c", "d"), "the session is still young")
 	w.now = w.now.Add(sessionEvictionAge + time.Second)
 	// Using the session after it has become old makes it evictable.
 	require.NoError(t, w.next(old, 1, nil).err)
@@ -397,4 +398,15 @@ func TestAFollowerThatTruncatedIsSentTheHighWatermarkAgain(t *testing.T) {
 	_, news, err := w.table.finish(w.now, &fetchCtx, []partition.FetchResult{result("a", 11, 0)})
 	require.NoError(t, err)
 	require.Len(t, news, 1)
+}
+
+func BenchmarkAFetchWithoutASessionInAFullCache(b *testing.B) {
+	var id int32
+	sessions, now := newFetchSessions(1000, func() int32 { id++; return id }), time.Now()
+	fetchCtx, results := &fetchContext{fetches: fetchesOf("a")}, []partition.FetchResult{result("a", 0, 0)}
+	for sessions.create(now, fetchCtx, results) != noSession {
+	}
+	for b.Loop() {
+		sessions.create(now, fetchCtx, results)
+	}
 }

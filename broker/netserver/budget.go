@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"errors"
 	"sync"
+	"sync/atomic"
 )
 
 // memoryBudget bounds the bytes of requests that are being read or handled, over all connections.
@@ -13,19 +14,25 @@ import (
 // sends nothing holds nothing. As a result, many half-read frames could use up the budget and
 // deadlock. The overdraft prevents that: the oldest waiting frame may exceed the limit until its
 // request completes. Some small frames are not charged: see frameReader.mayExceedBudget.
+//
+// While no frame waits, requests take no lock. A waiter raises waiters and then reads used, and a
+// release lowers used and then reads waiters, so at least one of them sees the other.
 type memoryBudget struct {
 	limit int64 // in bytes; 0 means no limit, and nothing is counted
 
+	used    atomic.Int64
+	waiters atomic.Int32 // the length of waiting
+
 	mu        sync.Mutex
-	used      int64
 	overdrawn bool
 	waiting   list.List // of *claim, oldest first
 }
 
 // memoryClaim is the share of the memory budget that one request frame holds.
 type memoryClaim struct {
-	held      int64
-	overdraft bool
+	// These are atomic because a request may be completed while its handler panics, and both release.
+	held      atomic.Int64
+	overdraft atomic.Bool
 
 	want    int64
 	granted chan struct{}
@@ -40,14 +47,22 @@ func (b *memoryBudget) take(c *memoryClaim, n int64) bool {
 	if b.limit == 0 {
 		return true
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !c.overdraft && (b.waiting.Len() > 0 || b.used+n > b.limit) {
+	if c.overdraft.Load() {
+		b.used.Add(n)
+	} else if b.hasWaiters() || !b.addIfFits(n) {
 		return false
 	}
-	c.held += n
-	b.used += n
+	c.held.Add(n)
 	return true
+}
+
+func (b *memoryBudget) addIfFits(n int64) bool {
+	for used := b.used.Load(); used+n <= b.limit; used = b.used.Load() {
+		if b.used.CompareAndSwap(used, used+n) {
+			return true
+		}
+	}
+	return false
 }
 
 // wait charges n more bytes to c when they are available, or fails if giveUp is closed first.
@@ -56,6 +71,7 @@ func (b *memoryBudget) wait(c *memoryClaim, n int64, giveUp <-chan struct{}) err
 	c.want = n
 	c.granted = make(chan struct{})
 	place := b.waiting.PushBack(c)
+	b.waiters.Add(1)
 	b.grantLocked()
 	b.mu.Unlock()
 	select {
@@ -70,6 +86,7 @@ func (b *memoryBudget) wait(c *memoryClaim, n int64, giveUp <-chan struct{}) err
 	case <-c.granted:
 	default:
 		b.waiting.Remove(place)
+		b.waiters.Add(-1)
 		b.grantLocked()
 	}
 	return errGivenUp
@@ -80,37 +97,37 @@ func (b *memoryBudget) release(c *memoryClaim) {
 	if b.limit == 0 {
 		return
 	}
+	b.used.Add(-c.held.Swap(0))
+	if !c.overdraft.Load() && !b.hasWaiters() {
+		return
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used -= c.held
-	if c.overdraft {
+	if c.overdraft.Swap(false) {
 		b.overdrawn = false
 	}
-	c.held, c.overdraft = 0, false
 	b.grantLocked()
 }
 
 // hasWaiters reports whether any frame is waiting for memory.
-func (b *memoryBudget) hasWaiters() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.waiting.Len() > 0
-}
+func (b *memoryBudget) hasWaiters() bool { return b.waiters.Load() > 0 }
 
 // grantLocked grants the waiting claims, oldest first, while they fit.
 func (b *memoryBudget) grantLocked() {
 	for b.waiting.Len() > 0 {
 		oldest := b.waiting.Front()
 		c := oldest.Value.(*memoryClaim)
-		if b.used+c.want > b.limit {
+		if !b.addIfFits(c.want) {
 			if b.overdrawn {
 				return
 			}
-			b.overdrawn, c.overdraft = true, true
+			b.overdrawn = true
+			c.overdraft.Store(true)
+			b.used.Add(c.want)
 		}
 		b.waiting.Remove(oldest)
-		c.held += c.want
-		b.used += c.want
+		b.waiters.Add(-1)
+		c.held.Add(c.want)
 		close(c.granted)
 	}
 }

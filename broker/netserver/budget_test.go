@@ -2,6 +2,8 @@ package netserver
 
 import (
 	"encoding/binary"
+	"runtime"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,11 +13,7 @@ import (
 )
 
 // held returns the bytes currently charged to the budget.
-func (b *memoryBudget) held() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.used
-}
+func (b *memoryBudget) held() int64 { return b.used.Load() }
 
 func waitInBackground(b *memoryBudget, c *memoryClaim, n int64, giveUp chan struct{}) chan error {
 	result := make(chan error, 1)
@@ -35,7 +33,7 @@ func TestBudgetGrantsWaitingClaimsInOrder(t *testing.T) {
 	require.True(t, b.take(&a, 90))
 	require.False(t, b.take(&over, 20))
 	require.NoError(t, b.wait(&over, 20, nil), "the first to wait goes beyond the limit")
-	require.True(t, over.overdraft)
+	require.True(t, over.overdraft.Load())
 	second := waitInBackground(b, &c, 15, nil)
 	eventually(t, "second waits", func() bool { return b.queued() == 1 })
 	third := waitInBackground(b, &d, 1, nil)
@@ -217,4 +215,27 @@ func TestARequestThatWaitsCanGiveItsMemoryBack(t *testing.T) {
 		require.Equal(t, "acked", string(producer.receive()))
 	}
 	require.Zero(t, s.memory.held())
+}
+
+func TestConcurrentClaimsKeepTheLimitAndAreAllGranted(t *testing.T) {
+	const limit, half = 100, 30
+	b := newBudget(limit)
+	var frames sync.WaitGroup
+	for range 8 {
+		frames.Go(func() {
+			for range 2000 {
+				var c memoryClaim
+				for range 2 {
+					if !b.take(&c, half) && b.wait(&c, half, nil) != nil || b.held() > limit+2*half {
+						t.Errorf("a claim failed, or %d bytes are held", b.held())
+					}
+					runtime.Gosched()
+				}
+				b.release(&c)
+			}
+		})
+	}
+	frames.Wait()
+	require.Zero(t, b.held())
+	require.False(t, b.hasWaiters())
 }

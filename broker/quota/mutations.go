@@ -82,10 +82,10 @@ func (m *Mutations) Take(n int, now time.Time) bool {
 	if !found {
 		return true
 	}
-	h := &q.kinds[Mutation]
+	h := q.shardOf(Mutation, shared)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	a := h.mu.clients.usageOf(metricWindows, shared, now)
+	a := h.clients.usageOf(metricWindows, shared, now)
 	a.tokens.fill(limit, q.mutationWindows, now)
 	if m.strict && a.tokens.left < 0 {
 		m.throttleTime, m.at = a.tokens.throttleTime(limit, q.mutationWindows), now

@@ -99,6 +99,6 @@ func TestAnOverdrawnBucketIsKeptAfterItsWindowsExpire(t *testing.T) {
 		q.Mutations(Client{"", fmt.Sprint("client-", i)}, true).Take(1, now)
 		now = now.Add(200 * time.Millisecond) // keeps about 300 accounts active
 	}
-	assert.Less(t, len(q.kinds[Mutation].mu.clients.usages), 2*minSweepSize)
+	assert.Less(t, q.accounts(Mutation), 2*minSweepSize)
 	assert.False(t, q.Mutations(debtor, true).Take(1, now), "it owes another five minutes")
 }

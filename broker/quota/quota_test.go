@@ -212,6 +212,13 @@ func TestThrottleTimesAndExemptTimeAreReported(t *testing.T) {
 	assert.Zero(t, q.ExemptRate(now.Add(2*time.Minute)))
 }
 
+func (q *Quotas) accounts(k Kind) (n int) {
+	for i := range usageShards {
+		n += len(q.kinds[k].shards[i].clients.usages)
+	}
+	return n
+}
+
 func TestManyDistinctClientIDsUseBoundedMemory(t *testing.T) {
 	q := New(defaultWindows, defaultWindows)
 	q.Set(Produce, Limits{{Client: Default}: 1000})
@@ -220,7 +227,7 @@ func TestManyDistinctClientIDsUseBoundedMemory(t *testing.T) {
 		q.Record(Produce, Client{"", fmt.Sprint("client-", i)}, 1, now)
 		now = now.Add(20 * time.Millisecond) // about 550 clients per window
 	}
-	assert.LessOrEqual(t, len(q.kinds[Produce].mu.clients.usages), 2*minSweepSize)
+	assert.LessOrEqual(t, q.accounts(Produce), 2*minSweepSize)
 }
 
 func TestIdleAccountsAreDroppedAlsoWhenThereAreFew(t *testing.T) {
@@ -229,7 +236,7 @@ func TestIdleAccountsAreDroppedAlsoWhenThereAreFew(t *testing.T) {
 	for i := range 100 {
 		q.Record(Produce, Client{"", fmt.Sprint("client-", i)}, 1, time.UnixMilli(0).Add(time.Duration(i)*time.Minute))
 	}
-	assert.Len(t, q.kinds[Produce].mu.clients.usages, 1)
+	assert.LessOrEqual(t, q.accounts(Produce), usageShards, "the last one of each shard")
 }
 
 func TestThrottleTimeFitsInInt32(t *testing.T) {

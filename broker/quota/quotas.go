@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"hash/maphash"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -20,11 +21,21 @@ type Quotas struct {
 // kindState holds the limits and the usage of one quota kind.
 type kindState struct {
 	limits atomic.Pointer[Limits] // nil if there are no limits; Set replaces the whole map
+	shards [usageShards]usageShard
+}
 
-	mu struct {
-		sync.Mutex
-		clients usageSet[Client]
-	}
+// usageShards is how many locks the clients of a quota kind are spread over.
+const usageShards = 16
+
+type usageShard struct {
+	mu      sync.Mutex
+	clients usageSet[Client]
+}
+
+var shardSeed = maphash.MakeSeed()
+
+func (q *Quotas) shardOf(k Kind, shared Client) *usageShard {
+	return &q.kinds[k].shards[maphash.Comparable(shardSeed, shared)%usageShards]
 }
 
 // metricWindows are the windows of rates that are only reported: Kafka's metrics.num.samples and
@@ -35,7 +46,9 @@ var metricWindows = Windows{Samples: 2, Size: 30 * time.Second}
 func New(w, mutations Windows) *Quotas {
 	q := &Quotas{windows: w, mutationWindows: mutations}
 	for i := range q.kinds {
-		q.kinds[i].mu.clients = newUsageSet[Client]()
+		for j := range usageShards {
+			q.kinds[i].shards[j].clients = newUsageSet[Client]()
+		}
 	}
 	return q
 }
@@ -87,10 +100,10 @@ func (q *Quotas) recordUsage(k Kind, c Client, n int64, now time.Time, refusable
 	if !found {
 		return 0
 	}
-	h := &q.kinds[k]
+	h := q.shardOf(k, shared)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r := &h.mu.clients.usageOf(q.windowsOf(k), shared, now).rate
+	r := &h.clients.usageOf(q.windowsOf(k), shared, now).rate
 	r.add(q.windows, float64(n), now)
 	perSecond, over := r.measure(q.windows, now)
 	wait := throttleTime(perSecond, limit, over)
@@ -125,10 +138,10 @@ func (q *Quotas) Paused(k Kind, c Client, pause time.Duration, now time.Time) {
 	if !found {
 		return
 	}
-	h := &q.kinds[k]
+	h := q.shardOf(k, shared)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.mu.clients.usageOf(q.windowsOf(k), shared, now).throttleTimes.add(metricWindows, float64(pause.Milliseconds()), now)
+	h.clients.usageOf(q.windowsOf(k), shared, now).throttleTimes.add(metricWindows, float64(pause.Milliseconds()), now)
 }
 
 // Most returns the most bytes that an idle client can get at once without being throttled. A larger
@@ -152,12 +165,18 @@ type Rate struct {
 
 // Rates returns, in no order, the usage of each recently active client that has a quota of kind k.
 func (q *Quotas) Rates(k Kind, now time.Time) []Rate {
-	h := &q.kinds[k]
+	all := []Rate{}
+	for i := range usageShards {
+		all = q.appendRates(all, k, &q.kinds[k].shards[i], now)
+	}
+	return all
+}
+
+func (q *Quotas) appendRates(all []Rate, k Kind, h *usageShard, now time.Time) []Rate {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	w := q.windowsOf(k)
-	all := make([]Rate, 0, len(h.mu.clients.usages))
-	for c, a := range h.mu.clients.usages {
+	for c, a := range h.clients.usages {
 		limit, _, found := q.limit(k, c)
 		if !found || a.idle(w, now) {
 			continue
