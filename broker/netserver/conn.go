@@ -101,9 +101,11 @@ func newConn(s *Server, socket net.Conn, from netip.Addr, acceptedBy Listener) *
 		server: s, raw: socket, socket: socket, acceptedBy: acceptedBy, from: from, killed: make(chan struct{}),
 	}
 	if acceptedBy.TLS != nil {
-		c.socket = newTLSConn(socket, acceptedBy.TLS)
+		secure := newTLSConn(socket, acceptedBy.TLS)
+		c.socket, c.out = secure, &tlsSender{copySender: copySender{socket: secure, touch: c.touch}, conn: secure}
+	} else {
+		c.out = newSender(socket, c.touch)
 	}
-	c.out = newSender(c.socket, c.touch)
 	c.wire.Listener, c.wire.SecurityProtocol = acceptedBy.Name, acceptedBy.Protocol
 	c.wire.Remote, c.wire.Local = socket.RemoteAddr(), socket.LocalAddr()
 	c.mu.change.L = &c.mu

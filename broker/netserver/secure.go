@@ -55,7 +55,10 @@ func (c *conn) handshakeTLS() error {
 // stream. Only the goroutine that currently writes to the connection may call it.
 func (c *conn) sendCloseNotify() {
 	if secure, encrypted := c.socket.(*tlsConn); encrypted {
+		// Errors are ignored, since the connection is closing anyway. CloseWrite ends with a deadline
+		// in the past.
+		_ = secure.CloseWrite()
 		_ = c.raw.SetWriteDeadline(time.Now().Add(closeNotifyTimeout))
-		_ = secure.CloseWrite() // the error is ignored, since the connection is closing anyway
+		_ = secure.underlying.flush()
 	}
 }

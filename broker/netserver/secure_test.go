@@ -250,3 +250,29 @@ func TestTLSRecordsAreCoalescedIntoFewerWrites(t *testing.T) {
 	require.NoError(t, c.Close())
 	require.Equal(t, sent, <-got)
 }
+
+func TestWhatATLSReadWritesToAFullSocketIsHeldUpToALimit(t *testing.T) {
+	var sent []byte
+	space := 3
+	c := &corkedConn{writeWhatFits: func(p []byte) (int, error) {
+		n := min(space, len(p))
+		sent, space = append(sent, p[:n]...), space-n
+		return n, nil
+	}}
+	write := func(p []byte) error {
+		_, err := c.Write(p)
+		return err
+	}
+	require.NoError(t, write([]byte("key update, ")))
+	space = 100
+	c.cork(0)
+	require.NoError(t, write([]byte("response")))
+	whole, err := c.uncork()
+	require.NoError(t, err)
+	require.True(t, whole)
+	require.Equal(t, "key update, response", string(sent))
+
+	space = 0
+	require.NoError(t, write(make([]byte, maxHeldBytes+1)))
+	require.ErrorIs(t, write([]byte("key update")), errUnreadKeyUpdates)
+}

@@ -24,6 +24,17 @@ const maxCopiedRangeBytes = 64 << 10
 // maxScratch bounds the memory in which one send gathers small pieces of files.
 const maxScratch = 64 << 10
 
+// responseSizes returns how many bytes of the responses are in memory, and how many are in files.
+func responseSizes(list *exchange) (bytes, ofFiles int64) {
+	for x := list; x != nil; x = x.next {
+		bytes += x.size
+		for i := range x.response.Parts {
+			ofFiles += max(0, x.response.Parts[i].Range.Length)
+		}
+	}
+	return bytes, ofFiles
+}
+
 // copySender sends over any net.Conn by copying through memory. It combines small pieces, since
 // over TLS each write costs at least one record and one system call.
 type copySender struct {

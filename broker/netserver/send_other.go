@@ -12,3 +12,5 @@ func newSender(socket net.Conn, touch func()) sender {
 }
 
 func newRawReader(socket net.Conn) io.Reader { return socket }
+
+func newNonBlockingWrite(net.Conn) func([]byte) (int, error) { return nil }

@@ -36,6 +36,25 @@ func newSender(socket net.Conn, touch func()) sender {
 	return &copySender{socket: socket, touch: touch}
 }
 
+// newNonBlockingWrite returns a function that writes as much as the socket takes at once, or nil if
+// the socket cannot do that.
+func newNonBlockingWrite(socket net.Conn) func([]byte) (int, error) {
+	s, ok := newSender(socket, func() {}).(*socketSender)
+	if !ok {
+		return nil
+	}
+	return func(p []byte) (int, error) {
+		defer s.clear()
+		s.gathered = append(s.gathered, p)
+		s.pieces = s.gathered
+		err := s.run(s.offerStep)
+		if len(s.pieces) > 0 {
+			return len(p) - len(s.pieces[0]), err
+		}
+		return len(p), err
+	}
+}
+
 // socketSender sends to a TCP socket. It sends bytes in memory with sendmsg, many buffers per call,
 // and file ranges with sendfile.
 //
@@ -101,17 +120,6 @@ func (s *socketSender) offer(list *exchange) (whole bool, err error) {
 	}
 	s.clear()
 	return true, err
-}
-
-// responseSizes returns how many bytes of the responses are in memory, and how many are in files.
-func responseSizes(list *exchange) (bytes, ofFiles int64) {
-	for x := list; x != nil; x = x.next {
-		bytes += x.size
-		for i := range x.response.Parts {
-			ofFiles += max(0, x.response.Parts[i].Range.Length)
-		}
-	}
-	return bytes, ofFiles
 }
 
 // clear drops the pieces of a finished or failed send.

@@ -3,6 +3,8 @@ package netserver
 import (
 	"bytes"
 	"fmt"
+	"net"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -88,4 +90,30 @@ func TestALentBufferIsSentBeforeTheNextIsRequested(t *testing.T) {
 		c.send([]byte("give"))
 		require.True(t, bytes.Equal(body, c.receive()))
 	}
+}
+
+func TestDelayedResponsesOverTLSNeverWaitForTheClientAndKeepTheirOrder(t *testing.T) {
+	const requests, size = 200, 12_000
+	cfg, parked := tlsConfig(t, "none"), make(chan *wire.Request, requests+1)
+	s := start(t, cfg, handler{handle: func(r *wire.Request) { parked <- r }})
+	c, err := dialTLS(t, s, withoutCertificate)
+	require.NoError(t, err)
+	require.NoError(t, s.openConns()[0].raw.(*net.TCPConn).SetWriteBuffer(128<<10))
+	for range requests + 1 {
+		c.send(nil)
+	}
+	eventually(t, "all requests wait", func() bool { return len(parked) == cap(parked) })
+
+	var sent atomic.Int32
+	for i := range requests {
+		response := framed(bytes.Repeat([]byte{byte(i)}, size))
+		response.OnSent = func() { sent.Add(1) }
+		(<-parked).Reply(response)
+		require.Positive(t, sent.Load(), "the first is sent when Reply returns")
+	}
+	require.Less(t, int(sent.Load()), requests, "the socket is full")
+	for i := range requests {
+		require.True(t, bytes.Equal(bytes.Repeat([]byte{byte(i)}, size), c.receive()), i)
+	}
+	(<-parked).NoReply()
 }
