@@ -56,6 +56,9 @@ func (e *newEpochTracker) current(now time.Time) []newLeaderEpoch {
 		return nil
 	}
 	over, _ := slices.BinarySearchFunc(*begun, now, func(b newLeaderEpoch, now time.Time) int { return b.until.Compare(now) })
+	if over == len(*begun) {
+		e.begun.CompareAndSwap(begun, nil) // frees the list
+	}
 	return (*begun)[over:]
 }
 
