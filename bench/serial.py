@@ -17,10 +17,10 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 ROWS = 15
 LOCK_CALL = re.compile(r"\t+([\w.]+)\.(Lock|Unlock)\(\)")
-# The locks of one partition, file, connection, request, session or group. Every other lock counts as shared.
+# The locks of one partition, file, connection, request, session, client or fetcher. Every other lock counts as shared.
 OWN_LOCKS = re.compile(r"commitlog\.(Log|leaderAppend|segment)\b|filecache\.Handle|pagecache\.Checked|segmentindex\."
                        r"|netserver\.(conn|exchange|corkedConn)\b|purgatory\.(Wait|List)\b|purgatory\.Purgatory w\.mu|api\.fetchSession\b"
-                       r"|partition\.(Partition|Session|SessionRequest|subscribers|followerRounds)\b|accounting\.Client")
+                       r"|partition\.(Partition|Session|SessionRequest|subscribers|followerRounds)\b|accounting\.Client|fetcher\.loop")
 # The goroutines of one connection or request.
 OWN_GOROUTINES = re.compile(r"netserver\.|partition\.\(\*(fetchWait|commitWaker)\)")
 # What else is not spread over all cores, by a function that is on the stack meanwhile.
@@ -37,7 +37,7 @@ class Frame:
     line: int
 
     def name(self) -> str:
-        return self.function.partition("[")[0].rpartition("/")[2]
+        return re.sub(r"\[.*\]", "", self.function).rpartition("/")[2]
 
     def source(self) -> Path:
         package = re.match(r"barnabas/([^.]+)", self.function)[1]

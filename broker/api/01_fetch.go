@@ -84,9 +84,9 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 }
 
 // A fetch within these limits of frame size and partition count counts as quick to handle (see
-// wire.Conn.Brief).
+// wire.Conn.Brief). So does a produce request of that size.
 const (
-	briefFetchBytes      = 2 << 10
+	briefFrameBytes      = 2 << 10
 	briefFetchPartitions = 32
 )
 

@@ -365,7 +365,7 @@ func (d *Dispatcher) Disconnected(c *wire.Conn) {
 // or version, except for ApiVersions.
 func (d *Dispatcher) Handle(r *wire.Request) {
 	h, body, err := r.Conn.ParseHeader(r.Frame)
-	r.Conn.SetBrief(h.Key == fetchKey && len(r.Frame) <= briefFetchBytes)
+	r.Conn.SetBrief((h.Key == fetchKey || h.Key == produceKey) && len(r.Frame) <= briefFrameBytes)
 	c := &call{Request: r, header: h, meter: d.deps.Meter, quotas: d.deps.Quotas}
 	if c.beginStages() {
 		defer c.stages.Handled()

@@ -100,11 +100,12 @@ func newConn(s *Server, socket net.Conn, from netip.Addr, acceptedBy Listener) *
 	c := &conn{
 		server: s, raw: socket, socket: socket, acceptedBy: acceptedBy, from: from, killed: make(chan struct{}),
 	}
-	if acceptedBy.TLS != nil {
-		secure := newTLSConn(socket, acceptedBy.TLS)
-		c.socket, c.out = secure, &tlsSender{copySender: copySender{socket: secure, touch: c.touch}, conn: secure}
+	if reader := (&socketReader{conn: c}); acceptedBy.TLS != nil {
+		secure := newTLSConn(socket, reader, acceptedBy.TLS)
+		c.socket, c.in.from = secure, secure
+		c.out = &tlsSender{copySender: copySender{socket: secure, touch: c.touch}, conn: secure}
 	} else {
-		c.out = newSender(socket, c.touch)
+		c.in.from, c.out = reader, newSender(socket, c.touch)
 	}
 	c.wire.Listener, c.wire.SecurityProtocol = acceptedBy.Name, acceptedBy.Protocol
 	c.wire.Remote, c.wire.Local = socket.RemoteAddr(), socket.LocalAddr()

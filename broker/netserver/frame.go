@@ -42,13 +42,11 @@ const (
 // largestBuffer.
 type frameReader struct {
 	conn        *conn
+	from        io.Reader // the TLS connection, or else a socketReader
 	buf         []byte
-	start, end  int // buf[start:end] is read but not yet consumed
-	trustedSize int // size of the largest complete frame so far, at most maxTrustedSize
-	// raw reads the socket with raw system calls, for requests that are expected to be quick (see
-	// wire.Conn.Brief). It is created on first use.
-	raw      io.Reader
-	lastKind ordering.Kind // of the last frame
+	start, end  int           // buf[start:end] is read but not yet consumed
+	trustedSize int           // size of the largest complete frame so far, at most maxTrustedSize
+	lastKind    ordering.Kind // of the last frame
 
 	// Progress of the frame being read, for stall detection: when the measurement began (Unix ns; 0
 	// if there is no frame or it waits for memory), and the bytes received since.
@@ -230,14 +228,7 @@ func (r *frameReader) resizeBuffer(size int) {
 
 // read reads once from the socket.
 func (r *frameReader) read(p []byte) (int, error) {
-	var from io.Reader = r.conn.socket
-	if r.conn.wire.Brief() && len(p) <= largestBuffer {
-		if r.raw == nil {
-			r.raw = newRawReader(r.conn.socket)
-		}
-		from = r.raw
-	}
-	n, err := from.Read(p)
+	n, err := r.from.Read(p)
 	if n > 0 {
 		return n, nil
 	}
@@ -245,6 +236,23 @@ func (r *frameReader) read(p []byte) (int, error) {
 		return 0, errStopping // see interruptRead
 	}
 	return 0, err
+}
+
+// socketReader reads a TCP connection, by raw system calls if the next request is expected to be quick
+// (see wire.Conn.Brief).
+type socketReader struct {
+	conn *conn
+	raw  io.Reader // created on first use
+}
+
+func (r *socketReader) Read(p []byte) (int, error) {
+	if !r.conn.wire.Brief() || len(p) > largestBuffer {
+		return r.conn.raw.Read(p)
+	}
+	if r.raw == nil {
+		r.raw = newRawReader(r.conn.raw)
+	}
+	return r.raw.Read(p)
 }
 
 // holdsFrame reports whether the buffer already holds the whole next frame.

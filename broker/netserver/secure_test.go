@@ -239,7 +239,7 @@ func TestTLSRecordsAreCoalescedIntoFewerWrites(t *testing.T) {
 		got <- all
 	}()
 	socket := &countedWrites{Conn: ours}
-	c := newTLSConn(socket, tlsConfig(t, "none").Listeners[0].TLS)
+	c := newTLSConn(socket, socket, tlsConfig(t, "none").Listeners[0].TLS)
 	require.NoError(t, c.Handshake())
 	socket.n = 0
 	sent := bytes.Repeat([]byte("abc"), maxScratch)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -27,8 +28,8 @@ type tlsConn struct {
 	underlying corkedConn
 }
 
-func newTLSConn(socket net.Conn, cfg *tls.Config) *tlsConn {
-	c := &tlsConn{underlying: corkedConn{Conn: socket}}
+func newTLSConn(socket net.Conn, reader io.Reader, cfg *tls.Config) *tlsConn {
+	c := &tlsConn{underlying: corkedConn{Conn: socket, reader: reader}}
 	c.Conn = tls.Server(&c.underlying, cfg)
 	return c
 }
@@ -70,6 +71,7 @@ func (c *tlsConn) offer(p []byte) (whole bool, err error) {
 // if that waited, so would another client's goroutine in offer.
 type corkedConn struct {
 	net.Conn
+	reader io.Reader // reads Conn
 	// writeWhatFits is nil during the handshake, and if the socket has no non-blocking write.
 	writeWhatFits func([]byte) (int, error)
 
@@ -80,6 +82,8 @@ type corkedConn struct {
 		beforeWrite func()
 	}
 }
+
+func (c *corkedConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
 
 // cork holds back the following writes, which have about the given size.
 func (c *corkedConn) cork(size int) {

@@ -60,6 +60,23 @@ func TestARequestIsHandledAfterTheResponseBeforeIt(t *testing.T) {
 	}
 }
 
+func TestATLSConnectionGoesOnAfterARawReadAheadIsInterrupted(t *testing.T) {
+	w := &turns{handled: make(chan *wire.Request, 10)}
+	w.server = start(t, tlsConfig(t, "none"), ordering.Kafka{Handler: handler{handle: func(r *wire.Request) {
+		r.Conn.SetBrief(true)
+		w.handled <- r
+	}}})
+	var err error
+	w.client, err = dialTLS(t, w.server, withoutCertificate)
+	require.NoError(t, err)
+	for range 3 {
+		echo(w.sendBehind(kmsg.Fetch, kmsg.ListOffsets))
+		echo(<-w.handled)
+		require.Equal(t, requestOf(kmsg.Fetch), w.receive())
+		require.Equal(t, requestOf(kmsg.ListOffsets), w.receive())
+	}
+}
+
 func TestWritesOfOneKindArePipelined(t *testing.T) {
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.OffsetCommit} {
 		w := startTurns(t)
