@@ -11,7 +11,7 @@ import (
 	"barnabas/broker/wire"
 )
 
-func TestOnlySmallFetchesMarkTheConnectionAsFastToServe(t *testing.T) {
+func TestOnlySmallFetchesAndProducesMarkTheConnectionAsFastToServe(t *testing.T) {
 	w := newFakeWorld(t)
 	briefAfter := func(req kmsg.Request) bool {
 		conn := w.conns["PLAINTEXT"]
@@ -28,10 +28,14 @@ func TestOnlySmallFetchesMarkTheConnectionAsFastToServe(t *testing.T) {
 	for _, long := range []kmsg.Request{
 		kmsg.NewPtrApiVersionsRequest(),
 		fetchOf(briefFetchPartitions+1, "x", 11),
-		fetchOf(1, strings.Repeat("x", briefFetchBytes), 11),
+		fetchOf(1, strings.Repeat("x", briefFrameBytes), 11),
 		fetchOf(1, "x", 3), // version 3 needs down-conversion
 	} {
 		require.True(t, briefAfter(fetchOf(1, "x", 11)))
 		require.False(t, briefAfter(long))
 	}
+	produce := &kmsg.ProduceRequest{Version: 8, Acks: 1}
+	require.True(t, briefAfter(produce))
+	produce.Topics = []kmsg.ProduceRequestTopic{{Topic: strings.Repeat("x", briefFrameBytes)}}
+	require.False(t, briefAfter(produce))
 }
