@@ -15,7 +15,7 @@ from throughput import TLS
 
 Rows = Iterator[tuple[str, dict]]
 PRODUCERS, GROUPS, PARTITIONS, RECORD_BYTES = 200, 20, 6, 200
-RATES = {1: 5000, 3: 1500}  # records/s by the number of brokers; they leave Kafka idle time on two cores
+RATES = {1: 5000, 3: 1500}  # records/s by the number of brokers; low, to leave Kafka idle time on two cores
 SECONDS, WARM_SECONDS = 30, 20
 PROFILE_PORTS = 20  # from a broker's plaintext port to its pprof listener
 CONFIG = TLS + """inter.broker.listener.name=SSL
@@ -40,7 +40,7 @@ class Mixed:
         c.gen("create", topic="backlog", parts=1, rf=c.n, dur="60s")
         c.gen("rawproduce", topic="backlog", bytes=6_000_000 * (self.seconds + 5), size=1000, acks=-1)
         if c.target not in self.bench.COMMANDS:
-            c.warm(partial(self.run, 3 * RATES[c.n], WARM_SECONDS), partial(self.run, RATES[c.n], WARM_SECONDS), most=300)
+            c.warm(*(partial(self.run, factor * RATES[c.n], WARM_SECONDS) for factor in (1, 3)), most=300)
 
     def run(self, rate: int, seconds: int, on_ready: Callable[[], None] = lambda: None) -> dict:
         """Measures from the moment when all clients are connected, so that handshakes and rebalances do not count."""

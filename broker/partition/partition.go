@@ -63,6 +63,10 @@ type Partition struct {
 
 	writeTimes offsetWriteTimes
 
+	// backOnline is set when a LeaderAndIsr request has brought the replica back online. It is
+	// guarded by Manager.requests.
+	backOnline bool
+
 	broken        atomic.Bool                   // an invariant failed; the partition is going offline
 	throttleFlags atomic.Pointer[throttleFlags] // see Partition.throttled
 
@@ -77,10 +81,6 @@ type Partition struct {
 
 	// urgentEnd is the log end after the last append that was not pipelined; see coalesce.go.
 	urgentEnd atomic.Int64
-
-	// backOnline is set when a LeaderAndIsr request has brought the replica back online. It is
-	// guarded by Manager.requests.
-	backOnline bool
 
 	flush struct { // pending flush; see flush_policy.go
 		sync.Mutex
