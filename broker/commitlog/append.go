@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/producerstate"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 )
 
@@ -19,8 +21,8 @@ import (
 //     codec. This takes most of the time, and runs concurrently for many appends.
 //  2. Under the lock: check for a duplicate. Write offsets, leader epoch and, for LogAppendTime,
 //     the timestamp into the batch. Compute the new producer state on a copy. Roll the segment if
-//     necessary. Write the batch. Only then update producer state, leader epochs and the end
-//     offset, so that a failed write changes nothing (BR-043).
+//     necessary. Write a new epoch to the ledger, and then the batch. Only then update the state in
+//     memory, so that a failed write changes nothing (BR-043).
 //  3. Flush the log if flush.messages requires it.
 //
 // Validating under the lock would let the client with the most expensive batches slow down all
@@ -206,7 +208,8 @@ func (ap *leaderAppend) checkConvertedSize(size int) error {
 
 func (ap *leaderAppend) validationRules() record.Rules {
 	return record.Rules{
-		Partition: ap.l.tp.String(), AllowControl: ap.Origin != Client, RequireKey: ap.c.CleanupCompact,
+		Partition:    filepath.Base(ap.l.Dir()), // the same as tp.String, without an allocation
+		AllowControl: ap.Origin != Client, RequireKey: ap.c.CleanupCompact,
 		CheckTimestamps: !ap.c.LogAppendTime, Now: ap.l.env.nowMs(), BeforeMax: ap.c.TimestampBefore, AfterMax: ap.c.TimestampAfter,
 		Limits: ap.l.env.limits,
 	}
@@ -234,8 +237,8 @@ func (ap *leaderAppend) appendBatch(b record.Batch, res record.Result, info *App
 	}
 	p, resets := &l.mu.producers, ap.followsCopy()
 	if ap.Origin == Client {
-		if b.HasProducerID() && l.damage.list().AwaitsProducers() {
-			return false, l.damage.errStaleProducers()
+		if b.HasProducerID() && l.damage.List().AwaitsProducers() {
+			return false, l.damage.ErrStaleProducers()
 		}
 		if old, ok := p.Duplicate(b); ok && !resets {
 			*info = l.nothingAppended()
@@ -270,10 +273,9 @@ func (ap *leaderAppend) appendBatch(b record.Batch, res record.Result, info *App
 	}
 	b.SetMaxTimestamp(maxTime, ap.c.LogAppendTime)
 
-	if err := l.writeLocked(b, []appendEntry{batchEntry(b, 0)}, ap.c, ap.Origin); err != nil {
+	if err := l.writeLocked(b, []segment.AppendEntry{segment.BatchEntry(b, 0)}, ap.c, ap.Origin); err != nil {
 		return false, err
 	}
-	l.setEpochs(l.epochs.load().Assign(ap.epoch, b.BaseOffset()))
 
 	info.FirstOffset, info.LastOffset = b.BaseOffset(), b.LastOffset()
 	info.LogAppendTime, info.LogStartOffset = appendTime, l.StartOffset()
@@ -300,11 +302,7 @@ func (ap *leaderAppend) resetProducersLocked() error {
 	b := record.NewProducerReset(l.env.nowMs(), end-l.StartOffset())
 	b.SetBaseOffset(end)
 	b.SetPartitionLeaderEpoch(ap.epoch)
-	if err := l.writeLocked(b, []appendEntry{batchEntry(b, 0)}, ap.c, Replication); err != nil {
-		return err
-	}
-	l.setEpochs(l.epochs.load().Assign(ap.epoch, end))
-	return nil
+	return l.writeLocked(b, []segment.AppendEntry{segment.BatchEntry(b, 0)}, ap.c, Replication)
 }
 
 func (ap *leaderAppend) checkFitsSegment(size int) error {
@@ -322,28 +320,28 @@ func (l *Log) flushMessagesReached(c *Config) bool {
 // writeLocked rolls if necessary, validates the entries against the producer state, writes them and
 // publishes the result. data is the entries' bytes, with their final offsets. After an error that
 // leaves the log directory online, nothing has changed.
-func (l *Log) writeLocked(data []byte, entries []appendEntry, c *Config, origin Origin) error {
+func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config, origin Origin) error {
 	s := l.active()
-	if err := s.loadForAppend(); err != nil {
+	if err := s.LoadForAppend(); err != nil {
 		return l.fail(err)
 	}
-	facts, err := s.rollInputs(entries, int64(len(data)), l.env.nowMs())
+	facts, err := rollInputsOf(s, entries, int64(len(data)), l.env.nowMs())
 	if err != nil {
 		return l.fail(err)
 	}
-	base, pos := s.base, s.size.Load()
-	roll := facts.shouldRoll(c, s.jitter)
+	base, pos := s.Base, s.Size.Load()
+	roll := facts.shouldRoll(c, s.Jitter)
 	if roll {
 		base, pos = nextBase(l.EndOffset(), entries), 0
 	}
 	var ch producerstate.Change
 	for i := range entries {
 		e := &entries[i]
-		if e.batch == nil {
+		if e.Batch == nil {
 			continue // v0 and v1 messages have no producer id
 		}
-		at := producerstate.Position{Offset: e.base, SegmentBase: base, SegmentPos: pos + e.at}
-		if err := l.mu.producers.Plan(&ch, e.batch, at, producerstate.Origin(origin)); err != nil {
+		at := producerstate.Position{Offset: e.Base, SegmentBase: base, SegmentPos: pos + e.At}
+		if err := l.mu.producers.Plan(&ch, e.Batch, at, producerstate.Origin(origin)); err != nil {
 			return err
 		}
 	}
@@ -358,26 +356,34 @@ func (l *Log) writeLocked(data []byte, entries []appendEntry, c *Config, origin 
 			return l.readError(err)
 		}
 	}
-	if c.Preallocate && pos == 0 && !s.reserved && l.env.requireSpace(l.parent, int64(c.SegmentBytes)) == nil {
-		if err := s.preallocateDiskSpace(int64(c.SegmentBytes)); err != nil {
+	if c.Preallocate && pos == 0 && !s.Reserved && l.env.requireSpace(l.parent, int64(c.SegmentBytes)) == nil {
+		if err := s.PreallocateDiskSpace(int64(c.SegmentBytes)); err != nil {
 			return l.parent.Fail(err)
 		}
 	}
-	if err := s.append(data, entries, int64(c.IndexInterval)); err != nil {
-		return l.fail(fmt.Errorf("append to %s: %w", l.segmentPath(s.base, fileformat.LogSuffix), err))
+	epochs, changed, err := l.recordEpochsOf(entries)
+	if err == nil {
+		err = s.Append(data, entries, int64(c.IndexInterval))
 	}
-	end := Position{entries[len(entries)-1].last + 1, base, pos + int64(len(data))}
+	if err != nil {
+		l.setEpochs(l.epochList(), false)
+		return l.fail(fmt.Errorf("append to %s: %w", l.segmentPath(s.Base, fileformat.LogSuffix), err))
+	}
+	end := Position{entries[len(entries)-1].Last + 1, base, pos + int64(len(data))}
 	for _, a := range l.mu.producers.Apply(&ch, end.Offset) {
-		if err := s.addAborted(a); err != nil {
+		if err := s.AddAborted(a); err != nil {
 			return l.parent.Fail(err)
 		}
 	}
 	if ch.AffectsTransactions() {
 		l.updateUnstableLocked()
 	}
-	s.modified = l.env.nowMs()
-	l.noteAppendLocked(s, pos, s.modified)
-	s.size.Store(end.SegmentPos)
+	s.Modified = l.env.nowMs()
+	l.noteAppendLocked(s, pos, s.Modified)
+	if changed {
+		l.epochs.Store(new(epochs))
+	}
+	s.Size.Store(end.SegmentPos)
 	l.end.Store(&end)
 	l.queueForAllTasks()
 	l.warnOfFutureTimestamps(entries, c)
@@ -390,14 +396,14 @@ const futureWarningMs = 365 * 24 * 3600 * 1000
 // warnOfFutureTimestamps warns once per log about timestamps so far in the future that retention.ms
 // will not delete the records for years. The usual causes are a producer that sends microseconds,
 // or a wrong clock (BR-050).
-func (l *Log) warnOfFutureTimestamps(entries []appendEntry, c *Config) {
+func (l *Log) warnOfFutureTimestamps(entries []segment.AppendEntry, c *Config) {
 	if l.mu.warned || !c.CleanupDelete || c.RetentionMs < 0 {
 		return
 	}
 	for i := range entries {
-		if ts := entries[i].maxTime; ts-l.env.nowMs() > futureWarningMs {
+		if ts := entries[i].MaxTime; ts-l.env.nowMs() > futureWarningMs {
 			l.mu.warned = true
-			l.env.log.WithField("partition", l.tp.String()).WithField("segment", l.active().base).
+			l.env.log.WithField("partition", l.tp.String()).WithField("segment", l.active().Base).
 				Warnf("Record timestamp %d is more than a year in the future: retention.ms will not delete its segment before then", ts)
 			return
 		}

@@ -6,6 +6,8 @@ import (
 	"io"
 	"math"
 
+	"barnabas/broker/commitlog/internal/segment"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -37,76 +39,70 @@ func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) {
 
 // wholeEntries splits fetched records into batches or legacy messages, and checks their CRCs and
 // that their offsets increase.
-func (l *Log) wholeEntries(records []byte) ([]appendEntry, int, error) {
-	var entries []appendEntry
+func (l *Log) wholeEntries(records []byte) ([]segment.AppendEntry, int, error) {
+	var entries []segment.AppendEntry
 	last := int64(-1)
 	for rest := records; ; {
-		w, next, err := nextEntry(rest, int64(len(records)-len(rest)))
+		w, next, err := segment.NextEntry(rest, int64(len(records)-len(rest)))
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return entries, len(records) - len(rest), nil
 		}
 		if err != nil {
 			return nil, 0, fmt.Errorf("%w: in the records fetched from the leader of %s: %w", kerr.CorruptMessage, l.tp, err)
 		}
-		if w.last < w.base || w.base <= last {
+		if w.Last < w.Base || w.Base <= last {
 			return nil, 0, fmt.Errorf("%w: out-of-order offsets fetched from the leader of %s: %d, %d, %d",
-				kerr.CorruptMessage, l.tp, last, w.base, w.last)
+				kerr.CorruptMessage, l.tp, last, w.Base, w.Last)
 		}
-		if len(entries) > 0 && w.last-entries[0].base > math.MaxInt32 {
+		if len(entries) > 0 && w.Last-entries[0].Base > math.MaxInt32 {
 			// This batch is more than 2^31-1 offsets after the first, so both cannot be in one
 			// segment, although the leader has them in one (KAFKA-6264). The remaining batches are
 			// left to the next fetch.
 			return entries, len(records) - len(rest), nil
 		}
-		last = w.last
+		last = w.Last
 		entries = append(entries, w)
 		rest = next
 	}
 }
 
 // appendFetched is the part of a follower's append that holds the log's lock (step 2 in append.go).
-func (l *Log) appendFetched(data []byte, entries []appendEntry, c *Config, info *AppendInfo) (flush bool, err error) {
+func (l *Log) appendFetched(data []byte, entries []segment.AppendEntry, c *Config, info *AppendInfo) (flush bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.Err(); err != nil {
 		return false, err
 	}
 	first, end, start := entries[0], l.EndOffset(), l.StartOffset()
-	if first.base < end {
-		if start != end || first.last < end {
+	if first.Base < end {
+		if start != end || first.Last < end {
 			return false, fmt.Errorf("%w: the log end offset of %s is %d, but the fetched records start at %d",
-				kerr.OffsetOutOfRange, l.tp, end, first.base)
+				kerr.OffsetOutOfRange, l.tp, end, first.Base)
 		}
 		// Empty the log and let it begin at the base offset of the first batch. DeleteRecords can
 		// put the leader's log start offset inside a batch, and batches are fetched whole (BR-034).
-		if err := l.truncateFullyLocked(first.base, first.base); err != nil {
+		if err := l.truncateFullyLocked(first.Base, first.Base); err != nil {
 			return false, l.parent.Fail(err)
 		}
-	}
-	epochs, changed := l.epochs.load(), l.epochs.savedPastEnd()
-	for i := range entries {
-		next, more := entries[i].epochsAfterAppend(epochs)
-		epochs, changed = next, changed || more
 	}
 	if err := l.writeLocked(data, entries, c, Replication); err != nil {
 		return false, err
 	}
-	l.setEpochs(epochs, changed)
 	l.restoreStartLocked(start)
-	if flush = l.active().noteGaps(end, entries); flush {
+	if flush = l.active().NoteGaps(end, entries); flush {
 		l.unflushedGaps.Store(true)
 	}
 
-	info.FirstOffset, info.LastOffset = first.base, entries[len(entries)-1].last
+	info.FirstOffset, info.LastOffset = first.Base, entries[len(entries)-1].Last
 	for i := range entries {
 		e := &entries[i]
-		if e.maxTime > info.MaxTimestamp {
-			info.MaxTimestamp, info.OffsetOfMaxTimestamp = e.maxTime, e.last
+		if e.MaxTime > info.MaxTimestamp {
+			info.MaxTimestamp, info.OffsetOfMaxTimestamp = e.MaxTime, e.Last
 		}
-		info.Count += e.count()
+		info.Count += e.Count()
 	}
 	info.LogStartOffset, info.Bytes, info.End = l.StartOffset(), len(data), l.EndPosition()
-	return flush || l.flushMessagesReached(c), nil
+	return flush || l.flushMessagesReached(c), l.fail(l.ledger.Write())
 }
 
 // restoreStartLocked raises the log start offset back to start, after the log was emptied to begin
@@ -116,7 +112,7 @@ func (l *Log) restoreStartLocked(start int64) {
 	defer l.offsetsMu.Unlock()
 	if l.start.Load() < start {
 		l.setStart(start)
-		l.setEpochs(l.epochs.load().TruncateStart(start))
+		l.setEpochs(l.epochList().TruncateStart(start))
 		l.setHighWatermarkLocked(*l.highWatermarkPos.Load())
 		l.updateUnstableLocked()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 )
 
@@ -193,7 +194,6 @@ func (ap *leaderAppend) appendMessages(list recordList, res record.Result, codec
 	if err := l.writeLocked(data, entries, ap.c, Client); err != nil {
 		return false, err
 	}
-	l.setEpochs(nil, len(l.epochs.load()) > 0)
 
 	info.FirstOffset, info.LastOffset = first, first+int64(len(list))-1
 	info.LogAppendTime, info.LogStartOffset = appendTime, l.StartOffset()
@@ -206,8 +206,8 @@ func (ap *leaderAppend) appendMessages(list recordList, res record.Result, codec
 }
 
 // splitEncodedMessages splits newly encoded messages into entries, and checks their sizes.
-func (ap *leaderAppend) splitEncodedMessages(data []byte) ([]appendEntry, error) {
-	var entries []appendEntry
+func (ap *leaderAppend) splitEncodedMessages(data []byte) ([]segment.AppendEntry, error) {
+	var entries []segment.AppendEntry
 	for rest := data; len(rest) > 0; {
 		m, next, err := record.NextMessage(rest)
 		if err == nil {
@@ -216,7 +216,7 @@ func (ap *leaderAppend) splitEncodedMessages(data []byte) ([]appendEntry, error)
 		if err != nil {
 			return nil, err
 		}
-		entries = append(entries, messageEntry(m, int64(len(data)-len(rest))))
+		entries = append(entries, segment.MessageEntry(m, int64(len(data)-len(rest))))
 		rest = next
 	}
 	return entries, ap.checkFitsSegment(len(data))

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"barnabas/broker/commitlog/internal/millis"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Periodic tasks visit only the logs that changed since their last visit, or whose timer is due.
@@ -75,7 +76,7 @@ func (c *taskQueues) add(l *Log) {
 // startTasks is called when the manager registers a log. Until then the log counts as already
 // queued, so that no task visits it.
 func (l *Log) startTasks() {
-	l.quarantine.register()
+	l.quarantine.Register()
 	l.queuedTasks.Store(0)
 	l.queueForAllTasks()
 }
@@ -141,8 +142,8 @@ func (c *taskQueues) setTimer(t task, l *Log, dueMs int64) {
 }
 
 // runTask visits the logs that may have work for a task.
-func (m *Manager) runTask(t task, nowMs int64, visit func(*Log) (dueMs int64)) {
-	for _, d := range m.dirs {
+func (s dirSet) runTask(t task, nowMs int64, visit func(*Log) (dueMs int64)) {
+	for _, d := range s.dirs {
 		instance := d.instance.Load()
 		logs := instance.taskQueues.dequeue(t, nowMs)
 		slices.SortFunc(logs, compareLogs) // a fixed order keeps simulations deterministic
@@ -154,7 +155,7 @@ func (m *Manager) runTask(t task, nowMs int64, visit func(*Log) (dueMs int64)) {
 	}
 }
 
-func (l *Log) setSegments(list []*segment) {
+func (l *Log) setSegments(list []*segment.Segment) {
 	l.segments.Store(&list)
 	l.queueForAllTasks()
 }

@@ -17,7 +17,7 @@ func requireChangeQueuesLog(t *testing.T, l *Log, step func()) {
 		return [...]any{
 			l.StartOffset(), l.EndOffset(), l.HighWatermark(), l.LastStableOffset(), l.RecoveryPoint(),
 			l.highWatermarkToCheckpoint(), l.recoveryPointToCheckpoint(),
-			l.cleanerCheckpoint.Load(), l.Config(), l.segments.Load(), l.epochs.list.Load(), l.creationUnsynced.Load(), l.closed.Load(), l.Size(),
+			l.cleanerCheckpoint.Load(), l.Config(), l.segments.Load(), l.epochs.Load(), l.creationUnsynced.Load(), l.closed.Load(), l.Size(),
 		}
 	}
 	l.parent.taskQueues.dequeue(retentionTask, 0)
@@ -137,7 +137,7 @@ func TestRetentionRollsAnIdleLogOnceItsRecordsAreCommitted(t *testing.T) {
 	require.Zero(t, l.StartOffset())
 	l.SetHighWatermark(1)
 	r.advanceAndRunJobs(0)
-	require.EqualValues(t, 1, l.active().base)
+	require.EqualValues(t, 1, l.active().Base)
 	require.EqualValues(t, 1, l.StartOffset())
 }
 
@@ -150,9 +150,9 @@ func TestFlushMsAndTheIndexSpillReachAnIdleLog(t *testing.T) {
 		produce(t, l, batchSpec{ts: r.env.nowMs()})
 	}
 	r.advanceAndRunJobs(fileSweepInterval - time.Millisecond)
-	require.Zero(t, l.active().offsets.View.Load().OnDisk)
+	require.Zero(t, l.active().Offsets.View.Load().OnDisk)
 	r.advanceAndRunJobs(time.Millisecond)
-	require.Equal(t, 2, l.active().offsets.View.Load().OnDisk)
+	require.Equal(t, 2, l.active().Offsets.View.Load().OnDisk)
 
 	r.alter(func(c *Config) { c.FlushMs = 60_000 })
 	r.advanceAndRunJobs(30*time.Second - time.Millisecond)
@@ -238,7 +238,7 @@ func TestTasksThatNeverRunKeepNoDeletedLog(t *testing.T) {
 	taskQueues := &r.logWithSegments(0, 2).parent.taskQueues
 	require.NotEmpty(t, taskQueues.tasks[retentionTask].timers)
 	require.NoError(t, r.Delete(tp0))
-	r.sweepIdleFilesAndIndexes()
+	r.writeIdleIndexes()
 	for task, w := range taskQueues.tasks {
 		require.Empty(t, w.changed, "task %d", task)
 		require.Empty(t, w.timers, "task %d", task)

@@ -12,7 +12,9 @@ import (
 
 	"barnabas/broker/commitlog/internal/compaction"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/internal/base/freeze"
 	"barnabas/internal/base/logging"
 )
@@ -186,7 +188,7 @@ func (c *cleaner) cleanDirtiest(r *cleanerRun) bool {
 	case logdir.IsFull(err), logdir.LacksDescriptors(err):
 		l.cleaning.retryAtMs = retry
 		l.warnf("Compaction is postponed until there is enough disk space: %v", err)
-	case l.damage.scheduleScan(err):
+	case l.damage.ScheduleScan(err):
 		l.cleaning.retryAtMs = retry
 	default:
 		l.cleaning.markUncleanable(err)
@@ -245,12 +247,12 @@ func (cs *cleaningState) cleanableScope(nowMs int64) (scope compaction.Scope, du
 	if !cfg.CleanupCompact || l.IsFuture() || l.CleanerError() != nil {
 		return compaction.Scope{}, never
 	}
-	if cs.busy || cs.retryAtMs > nowMs || l.damage.blocksCleaning() || freeze.Has(l) {
+	if cs.busy || cs.retryAtMs > nowMs || l.damage.BlocksCleaning() || freeze.Has(l) {
 		return compaction.Scope{}, dueAtNextRun
 	}
 	facts, err := cs.compactionInputs(cfg, nowMs)
 	if err != nil {
-		if l.Err() == nil && !errors.Is(err, errLogChanged) && !logdir.LacksDescriptors(err) && !l.damage.scheduleScan(err) {
+		if l.Err() == nil && !errors.Is(err, errLogChanged) && !logdir.LacksDescriptors(err) && !l.damage.ScheduleScan(err) {
 			cs.markUncleanable(err)
 		}
 		return compaction.Scope{}, dueAtNextRun
@@ -275,14 +277,14 @@ func (cs *cleaningState) compactionInputs(c *Config, nowMs int64) (compaction.Fa
 	}
 	last := len(list) - 1
 	f := compaction.Facts{
-		Active: list[last].base, Stable: stable, NowMs: nowMs, LagMs: c.MinCompactionLagMs, MaxLagMs: c.MaxCompactionLagMs,
+		Active: list[last].Base, Stable: stable, NowMs: nowMs, LagMs: c.MinCompactionLagMs, MaxLagMs: c.MaxCompactionLagMs,
 		MinDirtyRatio: c.MinCleanableDirtyRatio, Dirty: compaction.FirstDirty(l.cleanerCheckpoint.Load(), l.StartOffset(), l.EndOffset()),
 	}
 	for i, s := range list[:last] {
-		fact := compaction.Segment{Base: s.base, Size: s.size.Load()}
-		if list[i+1].base > f.Dirty {
+		fact := compaction.Segment{Base: s.Base, Size: s.Size.Load()}
+		if list[i+1].Base > f.Dirty {
 			var err error
-			if fact.Newest, fact.Oldest, err = s.lagTimestamps(c); err != nil {
+			if fact.Newest, fact.Oldest, err = lagTimestamps(s, c); err != nil {
 				if !l.rewriter.stillHasSegments(list[:last], truncations) {
 					err = errLogChanged
 				}
@@ -297,19 +299,19 @@ func (cs *cleaningState) compactionInputs(c *Config, nowMs int64) (compaction.Fa
 // lagTimestamps returns the largest timestamp of the segment (or the file's modification time, if
 // records have none) and that of its first batch. Each is read only if its compaction lag is
 // configured.
-func (s *segment) lagTimestamps(c *Config) (newest, oldest int64, err error) {
+func lagTimestamps(s *segment.Segment, c *Config) (newest, oldest int64, err error) {
 	if c.MinCompactionLagMs > 0 {
-		if newest, err = s.retentionTime(); err != nil {
+		if newest, err = s.RetentionTime(); err != nil {
 			return 0, 0, err
 		}
 	}
-	if c.MaxCompactionLagMs < math.MaxInt64 && s.size.Load() > 0 {
-		f, err := s.open()
+	if c.MaxCompactionLagMs < math.MaxInt64 && s.Size.Load() > 0 {
+		f, err := s.Open()
 		if err != nil {
 			return 0, 0, err
 		}
-		defer s.file.Release()
-		e, _, err := newScanner(f, 0, s.size.Load(), fileformat.PeekBytes).next()
+		defer s.File.Release()
+		e, _, err := segment.NewScanner(f, 0, s.Size.Load(), fileformat.PeekBytes).Next()
 		if err != nil {
 			return 0, 0, err
 		}
@@ -327,7 +329,7 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 	if err := l.flushSealed(); err != nil {
 		return err
 	}
-	if _, err := l.listed.survey(math.MaxInt); err != nil { // a merge would hide the unlisted gaps
+	if _, err := l.surveySegments(math.MaxInt); err != nil { // a merge would hide the unlisted gaps
 		return err
 	}
 	if l.RecoveryPoint() < scope.Bound {
@@ -338,34 +340,33 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 		return err
 	}
 	threads := int64(max(r.cfg.Threads, 1))
-	p := cleanPass{
-		l: l, c: *l.Config(), scope: scope, nowMs: nowMs, buffer: int(max(r.cfg.BufferBytes/threads/2, minBufferBytes)),
-		pace: func(n int64) error {
-			if err := l.Err(); err != nil {
-				// The log is offline or closed. Abort now, because its directory cannot be reopened
-				// until the cleaning has ended.
-				return err
-			}
-			return r.pace(n)
-		},
-	}
+	p := newCleaning(l, scope, nowMs, int(max(r.cfg.BufferBytes/threads/2, minBufferBytes)), func(n int64) error {
+		if err := l.Err(); err != nil {
+			// The log is offline or closed. Abort now, because its directory cannot be reopened
+			// until the cleaning has ended.
+			return err
+		}
+		return r.pace(n)
+	})
 	began := l.env.now()
 	if err := p.run(r.cfg.DedupeBytes/threads, r.cfg.LoadFactor); err != nil {
 		return err
 	}
 	l.offsetsMu.Lock()
 	if l.truncations.Load() == p.truncations {
-		l.cleanerCheckpoint.Store(p.upTo)
+		l.cleanerCheckpoint.Store(p.pass.UpTo)
+		l.ledger.Edit(func(s *ledger.State) { s.Cleaned = p.pass.UpTo })
 		l.queueForAllTasks()
 	}
 	l.offsetsMu.Unlock()
-	c.count(p.stats)
+	c.count(p.pass.Stats)
 	took := l.env.now().Sub(began)
 	l.env.metrics.cleanTime.Store(int64(took))
 	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).Infof(
-		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.upTo,
+		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.pass.UpTo,
 		took.Round(time.Millisecond),
-		p.stats.RecordsWritten, p.stats.RecordsRead, p.stats.BytesWritten, p.stats.BytesRead)
+		p.pass.Stats.RecordsWritten, p.pass.Stats.RecordsRead, p.pass.Stats.BytesWritten, p.pass.Stats.BytesRead)
+	l.syncLedger()
 	return c.m.writeOffsets(d, cleanedOffsets)
 }
 
@@ -377,11 +378,6 @@ func (c *cleaner) count(s compaction.Stats) {
 	c.stats.BytesWritten += s.BytesWritten
 	c.stats.RecordsRead += s.RecordsRead
 	c.stats.RecordsWritten += s.RecordsWritten
-}
-
-func (m *Manager) dirOf(l *Log) *managedDir {
-	i := slices.IndexFunc(m.dirs, func(d *managedDir) bool { return d.path == l.parent.Path })
-	return m.dirs[i]
 }
 
 // ensureRecoveryPoint makes sure that the log's checkpointed recovery point is at least offset,

@@ -83,7 +83,7 @@ func (s *compactionScript) clean() {
 	}
 	s.cleanings++
 	require.NoError(s.t, s.log.CleanerError())
-	s.now.flushed = max(s.now.flushed, min(s.log.RecoveryPoint(), s.log.active().base))
+	s.now.flushed = max(s.now.flushed, min(s.log.RecoveryPoint(), s.log.active().Base))
 	s.now.created = true
 	s.recordState("clean to %d", s.log.cleanerCheckpoint.Load())
 }
@@ -128,7 +128,7 @@ func (s *compactionScript) step() {
 		s.recordState("checkpoints")
 	case n < 97:
 		s.clock.advance(2 * time.Second)
-		s.m.sweepIdleFilesAndIndexes()
+		s.m.writeIdleIndexes()
 		s.m.removeDue(s.clock.at)
 		s.recordState("sweep")
 	default:

@@ -27,22 +27,20 @@ func appendRepeatedKeys(t *testing.T, l *Log, ts int64, batches int) {
 
 // prepareNextCleanPass returns the log that the cleaner would clean now, with a pass prepared for
 // it.
-func prepareNextCleanPass(t *testing.T, m *testManager) (*Log, *cleanPass) {
+func prepareNextCleanPass(t *testing.T, m *testManager) (*Log, *cleanedLog) {
 	l, scope := m.cleaner.choose(m.clock.at.UnixMilli())
 	require.NotNil(t, l)
 	require.NoError(t, l.flushSealed())
-	return l, &cleanPass{
-		l: l, c: *l.Config(), scope: scope, nowMs: m.clock.at.UnixMilli(), buffer: 1 << 16, pace: func(int64) error { return nil },
-	}
+	return l, newCleaning(l, scope, m.clock.at.UnixMilli(), 1<<16, func(int64) error { return nil })
 }
 
 func TestH10TruncationAndDeletionDoNotWaitForTheCleaner(t *testing.T) {
 	for name, cut := range map[string]func(m *testManager, l *Log) error{
-		"truncated":  func(m *testManager, l *Log) error { return l.TruncateTo(l.segmentList()[1].base) },
+		"truncated":  func(m *testManager, l *Log) error { return l.TruncateTo(l.segmentList()[1].Base) },
 		"begun anew": func(m *testManager, l *Log) error { return l.TruncateFullyAndStartAt(5, -1) },
 		"deleted":    func(m *testManager, l *Log) error { return m.Delete(l.TP()) },
 		"start moved": func(m *testManager, l *Log) error {
-			if _, err := l.AdvanceStartOffset(l.segmentList()[2].base, "test"); err != nil {
+			if _, err := l.AdvanceStartOffset(l.segmentList()[2].Base, "test"); err != nil {
 				return err
 			}
 			return l.applyRetention(m.clock.at.UnixMilli())
@@ -56,7 +54,7 @@ func TestH10TruncationAndDeletionDoNotWaitForTheCleaner(t *testing.T) {
 				l.SetHighWatermark(0)
 			}
 			cutNow := false
-			p.pace = func(int64) error {
+			p.pass.Pace = func(int64) error {
 				if !cutNow {
 					cutNow = true
 					return cut(m, l)
@@ -139,7 +137,7 @@ func TestH48SegmentsAreNotMergedIfTheirRelativeOffsetsWouldOverflow(t *testing.T
 	require.Equal(t, want, got)
 	for i, s := range l.segmentList() {
 		if i > 0 {
-			require.Less(t, l.segmentList()[i-1].base, s.base)
+			require.Less(t, l.segmentList()[i-1].Base, s.Base)
 		}
 	}
 	require.NoError(t, m.Close())
@@ -207,7 +205,7 @@ func TestCleanerThreadsRunInTheBackgroundUntilStopped(t *testing.T) {
 	m := openWith(t, cfg, newClock())
 	l := m.log()
 	appendRepeatedKeys(t, l, m.clock.at.UnixMilli(), 100)
-	require.Eventually(t, func() bool { return l.cleanerCheckpoint.Load() == l.active().base }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return l.cleanerCheckpoint.Load() == l.active().Base }, time.Minute, time.Millisecond)
 	m.ConfigureCleaner(CleanerConfig{})
 	require.Positive(t, m.CleanerStats().Cleanings)
 }

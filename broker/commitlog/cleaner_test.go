@@ -119,7 +119,7 @@ func TestCompactionKeepsTheLastRecordOfEachKey(t *testing.T) {
 			m = openManager(t, fs, compactedConfig(), clk, "/data")
 			again, _ := survivingRecords(t, m.log())
 			require.Equal(t, want, again)
-			require.Equal(t, l.active().base, m.log().cleanerCheckpoint.Load(), "the checkpoint tells how far the log is clean")
+			require.Equal(t, l.active().Base, m.log().cleanerCheckpoint.Load(), "the checkpoint tells how far the log is clean")
 		})
 	}
 }

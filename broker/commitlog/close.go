@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Close stops the background work, flushes every log, writes checkpoints and the clean shutdown
@@ -61,7 +62,7 @@ func (m *Manager) closeDir(d *managedDir) error {
 			return nil
 		}
 		err := logs[i].close()
-		if _, damaged := logs[i].damage.fileOf(err); damaged && d.err() == nil {
+		if _, damaged := logs[i].damage.FileOf(err); damaged && d.err() == nil {
 			m.log.WithField("partition", logs[i].tp.String()).Errorf("Cannot close the log cleanly: %v", err)
 			unclean.Store(true)
 			return nil
@@ -115,19 +116,12 @@ func (l *Log) close() error {
 		return err
 	}
 	if l.creationUnsynced.Load() && l.EndOffset() == 0 {
-		var err error
-		if !l.active().notCreated.Load() {
-			err = l.epochs.writeUnsynced(l.env.fs, l.Dir())
-		}
 		// Close without a flush: the log never had records, so a power failure cannot lose any.
 		l.markClosed()
-		return l.parent.Fail(err)
-	}
-	if l.EndOffset() != l.loadedEnd && !l.env.isFull(l.parent) { // the snapshot needs the space
-		writeTopicIDCopy(l.env.fs, l.Dir(), l.TopicID())
+		return nil
 	}
 	l.mu.Lock()
-	err := l.active().seal()
+	err := l.active().Seal()
 	if err == nil {
 		err = l.takeSnapshotLocked()
 	}
@@ -135,18 +129,18 @@ func (l *Log) close() error {
 	if err != nil {
 		return l.fail(err)
 	}
-	if err := l.damage.save(); err != nil {
+	if err := l.saveDamage(); err != nil {
 		return err
 	}
-	if err := l.flushTo(l.EndOffset, (*segment).syncAll); err != nil {
+	if err := l.flushTo(l.EndOffset, (*segment.Segment).SyncAll); err != nil {
 		return err
 	}
 	// Sync the active segment's indexes, which are trusted after a clean shutdown. A truncation
 	// leaves them unsynced, and the flush above may have had nothing to do.
-	if err := l.active().syncAll(); err != nil {
+	if err := l.active().SyncAll(); err != nil {
 		return l.fail(err)
 	}
-	if err := l.listed.update(); err != nil {
+	if err := l.listSegments(); err != nil {
 		return err
 	}
 	l.markClosed()
@@ -159,7 +153,7 @@ func (l *Log) markClosed() {
 	l.queueForAllTasks()
 	l.parent.taskQueues.anyClosed.Store(true)
 	for _, s := range l.segmentList() {
-		s.closeWhenIdle()
+		s.CloseWhenIdle()
 	}
 }
 

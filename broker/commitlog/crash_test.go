@@ -197,7 +197,7 @@ func (s *crashScript) step() {
 		s.recordState("flush")
 	case n < 69:
 		s.m.dirs[0].flusher.work(false)
-		s.now.flushed = max(s.now.flushed, min(l.RecoveryPoint(), l.active().base))
+		s.now.flushed = max(s.now.flushed, min(l.RecoveryPoint(), l.active().Base))
 		s.recordState("background flush")
 	case n < 74:
 		to := l.EndOffset()
@@ -232,7 +232,7 @@ func (s *crashScript) step() {
 		s.recordState("epoch %d", s.epoch)
 	case n < 96:
 		s.clock.advance(2 * time.Second)
-		s.m.sweepIdleFilesAndIndexes()
+		s.m.writeIdleIndexes()
 		s.m.removeDue(s.clock.at)
 		s.recordState("sweep")
 	case n < 98:

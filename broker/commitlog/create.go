@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Creating a log. The new files are not synced when they are created, but before the first append.
@@ -12,17 +13,19 @@ import (
 // newLog returns an empty log, without touching any file.
 func newLog(env *environment, parent *logDir, tp TopicPartition, dir string, c Config) *Log {
 	l := &Log{tp: tp, env: env, parent: parent}
-	l.listed.l = l
-	l.damage.l, l.inspector.l, l.rewriter.l, l.quarantine.l, l.tier.l, l.txnCheck.l, l.cleaning.l = l, l, l, l, l, l, l
+	l.ledger.Dir = &l.files.Dir
+	l.damage.Init(logView{l}, &env.damage.Counters)
+	l.quarantine.Init(logView{l}, &l.damage, &parent.quarantines)
+	l.inspector.l, l.rewriter.l, l.tier.l, l.txnCheck.l, l.cleaning.l = l, l, l, l, l
 	// Mark the log as already queued for all periodic tasks, so that none visits it before
 	// startTasks is called.
 	l.queuedTasks.Store(uint32(allTasks))
-	l.files.FS, l.files.Cache, l.files.log = env.fs, env.files, l
+	l.files.FS, l.files.Cache, l.files.Damage, l.files.Log = env.fs, env.files, &l.damage, logView{l}
 	l.files.Path.Store(&dir)
 	l.config.Store(env.configs.share(c))
-	s := emptySegment(&l.files, 0, env.nowMs())
-	s.jitter = jitter(tp, 0, &c)
-	l.segments.Store(&[]*segment{s})
+	s := segment.Empty(&l.files, 0, env.nowMs())
+	s.Jitter = jitter(tp, 0, &c)
+	l.segments.Store(&[]*segment.Segment{s})
 	l.end.Store(&zeroPosition)
 	l.highWatermarkPos.Store(&zeroPosition)
 	l.lastFlush.Store(env.nowMs())
@@ -52,8 +55,8 @@ func (l *Log) create(id TopicID, dirExisted bool) error {
 		l.topicID.Store(&id)
 	}
 	if !dirExisted {
-		l.active().notCreated.Store(true)
-	} else if err := l.active().createFiles(); err != nil {
+		l.active().NotCreated.Store(true)
+	} else if err := l.active().CreateFiles(); err != nil {
 		return err
 	}
 	l.creationUnsynced.Store(true)
@@ -77,11 +80,11 @@ func (l *Log) syncCreationLocked() error {
 	if !l.creationUnsynced.Load() {
 		return nil
 	}
-	if s := l.segmentList()[0]; s.notCreated.Load() {
+	if s := l.segmentList()[0]; s.NotCreated.Load() {
 		if err := l.Err(); err != nil {
 			return err // a closed log's directory may belong to another log by now
 		}
-		if err := s.createFiles(); err != nil {
+		if err := s.CreateFiles(); err != nil {
 			return l.parent.Fail(err)
 		}
 	}
@@ -94,6 +97,7 @@ func (l *Log) syncCreationLocked() error {
 			return l.parent.Fail(err)
 		}
 	}
+	l.recordTopicID()
 	if err := errors.Join(l.env.fs.SyncDir(l.Dir()), l.env.fs.SyncDir(l.parent.Path)); err != nil {
 		return l.parent.Fail(err)
 	}
@@ -101,3 +105,6 @@ func (l *Log) syncCreationLocked() error {
 	l.queueForAllTasks()
 	return nil
 }
+
+// openCreate are the flags to open a file for reading and writing, creating it if necessary.
+const openCreate = os.O_RDWR | os.O_CREATE

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
@@ -100,7 +101,7 @@ func TestOnlyRecentAppendsAreReadWithoutACRCCheck(t *testing.T) {
 	l := m.log()
 	pos := l.EndPosition().SegmentPos
 	produce(t, l, batchSpec{size: 100, ts: 1})
-	corruptByte(t, disk, l.segmentPath(l.EndPosition().SegmentBase, fileformat.LogSuffix), pos+l.active().size.Load()-pos-5)
+	corruptByte(t, disk, l.segmentPath(l.EndPosition().SegmentBase, fileformat.LogSuffix), pos+l.active().Size.Load()-pos-5)
 	r, err := l.Read(120, ReadOptions{MaxBytes: 1000, UpTo: 121})
 	require.NoError(t, err)
 	r.Range.Release()
@@ -125,7 +126,7 @@ func TestAFollowerQuarantinesTheCommittedRecordsThatItTruncates(t *testing.T) {
 		total += n
 	}
 	require.Equal(t, 45*size, total)
-	copied, err := readSmallFile(l.env.fs, filepath.Join(kept, fileformat.FileName(30, fileformat.LogSuffix)), 1<<20)
+	copied, err := logdir.ReadFile(l.env.fs, filepath.Join(kept, fileformat.FileName(30, fileformat.LogSuffix)), 1<<20)
 	require.NoError(t, err)
 	first, err := fileformat.ParseEntry(copied)
 	require.NoError(t, err)
@@ -206,9 +207,9 @@ func TestATopicIDWithOneWrongCharacterIsRestored(t *testing.T) {
 	require.NoError(t, l.RestoreTopicID(other))
 	require.Equal(t, flipped, l.TopicID())
 	require.NoError(t, l.RestoreTopicID(id))
-	stored, err := readPartitionMetadata(l.env.fs, l.Dir())
+	stored, err := logdir.ReadTopicID(l.env.fs, l.Dir())
 	require.NoError(t, err)
-	require.Equal(t, id, stored)
+	require.EqualValues(t, id, stored)
 }
 
 // refillFrom repairs the damaged ranges of l with batches from other, as the broker does when the
@@ -332,7 +333,7 @@ func TestDeletedDamageDoesNotReturnAsAGapAfterACrash(t *testing.T) {
 	require.NotEmpty(t, l.Damage())
 
 	_, err = l.AdvanceStartOffset(l.Damage()[0].To, "test")
-	require.NoError(t, errors.Join(err, l.damage.save()))
+	require.NoError(t, errors.Join(err, l.saveDamage()))
 	after := openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
 	require.Equal(t, l.StartOffset(), after.StartOffset())
 }
@@ -354,7 +355,7 @@ func damageLastBatches(t *testing.T, stopped bool) {
 			size = int64(info.Bytes)
 		}
 		m.log().SetHighWatermark(int64(batches))
-		m.flushEpochs()
+		m.syncLedgers()
 		m.CheckpointHighWatermarks()
 		if stopped {
 			require.NoError(t, m.Close())

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/vfs"
 )
 
@@ -32,7 +33,7 @@ func StrayLog(f vfs.FS, path string) (tp TopicPartition, id TopicID, ok bool) {
 	if !ok || state != fileformat.StrayDir {
 		return tp, id, false
 	}
-	id, _ = readPartitionMetadata(f, path)
+	id, _ = logdir.ReadTopicID(f, path)
 	return tp, id, true
 }
 
@@ -108,8 +109,8 @@ func (l *Log) rename(name string, retire bool) (string, error) {
 	if retire {
 		l.markClosed()
 	}
-	l.files.renaming.Store(true)
-	defer l.files.renaming.Store(false)
+	l.files.Renaming.Store(true)
+	defer l.files.Renaming.Store(false)
 	if err := l.env.fs.Rename(l.Dir(), to); err != nil {
 		return "", l.parent.Fail(err)
 	}

@@ -2,71 +2,34 @@ package commitlog
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"math"
 	"slices"
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
-// Deriving the leader epoch cache and the producer state again while the log is in use.
+// Deriving imported leader epochs and the producer state again while the log is in use.
 
-func (dt *damageTracker) epochCacheWasRebuilt() bool {
-	d := dt.state.Load()
-	if d == nil {
-		return false
+// rebuildStaleProducers rebuilds a stale producer state, once no batch is missing for that.
+func (rw *rewriter) rebuildStaleProducers() error {
+	if list := rw.l.damage.List(); list.Stale && !list.Lacks(list.StaleFrom, never) {
+		return rw.fail(rw.deriveProducers(list.StaleFrom))
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.epochsRebuilt
-}
-
-// epochsRestartedAfter reports whether the leader epoch cache lacks the epoch of the batch at
-// offset because, later in the log, the epochs start again from a lower value.
-func (dt *damageTracker) epochsRestartedAfter(epoch int32, offset int64) bool {
-	d := dt.state.Load()
-	if d == nil {
-		return false
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.epochsRestarted && dt.l.epochs.load().RestartedAfter(epoch, offset)
-}
-
-func (dt *damageTracker) scheduleEpochRebuild() {
-	if !dt.epochCacheWasRebuilt() {
-		dt.with(func(d *damageState) { d.epochsNeedRebuild = true })
-	}
-}
-
-// rebuildEpochsAndProducers rebuilds the leader epoch cache and the producer state if they are
-// marked as wrong or stale.
-func (dt *damageTracker) rebuildEpochsAndProducers() error {
-	d := dt.state.Load()
-	d.mu.Lock()
-	due := d.epochsNeedRebuild
-	d.mu.Unlock()
-	var err error
-	if due { // first, since deriveProducers clears Stale, which also covers the epochs
-		err = dt.l.rewriter.fail(dt.deriveEpochs())
-	}
-	if list := d.list.Load(); list.Stale && !list.Lacks(list.StaleFrom, never) {
-		err = cmp.Or(dt.l.rewriter.fail(dt.deriveProducers(list.StaleFrom)), err)
-	}
-	return err
+	return nil
 }
 
 // deriveProducers rebuilds the producer state by replaying the log from the segment that contains
 // offset from. It blocks appends meanwhile.
-func (dt *damageTracker) deriveProducers(from int64) error {
-	l := dt.l
+func (rw *rewriter) deriveProducers(from int64) error {
+	l := rw.l
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
@@ -75,8 +38,8 @@ func (dt *damageTracker) deriveProducers(from int64) error {
 		return err
 	}
 	list := l.segmentList()
-	list = list[floorSegmentIndex(list, from):]
-	for n := len(l.mu.snapshots); n > 0 && l.mu.snapshots[n-1] > list[0].base; n-- {
+	list = list[segment.Floor(list, from):]
+	for n := len(l.mu.snapshots); n > 0 && l.mu.snapshots[n-1] > list[0].Base; n-- {
 		if err := logdir.RemoveIfExists(l.env.fs, l.segmentPath(l.mu.snapshots[n-1], fileformat.SnapshotSuffix)); err != nil {
 			return err
 		}
@@ -84,7 +47,7 @@ func (dt *damageTracker) deriveProducers(from int64) error {
 	}
 	current := l.mu.producers
 	l.mu.producers = producerstate.State{}
-	p, err := l.producersBefore(list[0].base)
+	p, err := l.producersBefore(list[0].Base)
 	l.mu.producers = current
 	if err != nil {
 		return err
@@ -92,12 +55,12 @@ func (dt *damageTracker) deriveProducers(from int64) error {
 	for _, s := range list {
 		aborted, err := l.replaySegment(s, &p, math.MaxInt64)
 		if err == nil {
-			err = s.replaceAborted(aborted)
+			err = s.ReplaceAborted(aborted)
 		}
 		if err != nil {
 			return err
 		}
-		s.aborted.Store(&aborted)
+		s.Aborted.Store(&aborted)
 		p.Committed(l.HighWatermark())
 	}
 	if err := l.env.fs.SyncDir(l.Dir()); err != nil {
@@ -106,24 +69,26 @@ func (dt *damageTracker) deriveProducers(from int64) error {
 	p.End, p.Verifications = l.EndOffset(), current.Verifications
 	l.mu.producers = p
 	l.updateUnstableLocked()
-	dt.change(func(d *damagelist.List) { d.Stale = d.Lacks(d.StaleFrom, never) })
+	rw.l.damage.Change(func(d *damagelist.List) { d.Stale = d.Lacks(d.StaleFrom, never) })
 	return nil
 }
 
-// deriveEpochs rebuilds the leader epoch cache from the batch headers. It keeps the entries that
-// the scan cannot see: those in damaged ranges and those of concurrent appends.
-func (dt *damageTracker) deriveEpochs() error {
-	l := dt.l
-	l.mu.Lock()
-	list, start, end, truncations := l.segmentList(), l.StartOffset(), l.EndPosition(), l.truncations.Load()
-	l.mu.Unlock()
-	damage := dt.list()
-	var found leaderepoch.List
-	for _, s := range list[floorSegmentIndex(list, start):] {
-		if err := dt.collectSegmentEpochs(s, l.readableSize(s, end), damage, &found); err != nil {
-			return err
-		}
+// importEpochsAgain rebuilds the imported leader epochs from the batch headers.
+func (l *Log) importEpochsAgain() error {
+	truncations, h := l.truncations.Load(), l.history()
+	runs, err := l.scanEpochs(max(l.LocalStartOffset(), h.Restart), h.Imported, h)
+	if err != nil {
+		return err
 	}
+	return l.correctEpochs(truncations, func(list leaderepoch.List) leaderepoch.List {
+		list, restart := list.Import(runs, never, l.EndOffset())
+		l.ledger.Edit(func(s *ledger.State) { s.Restart = max(s.Restart, restart) })
+		return list
+	})
+}
+
+// correctEpochs durably replaces the leader epochs, unless the log has been truncated.
+func (l *Log) correctEpochs(truncations int64, correct func(leaderepoch.List) leaderepoch.List) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
@@ -131,70 +96,145 @@ func (dt *damageTracker) deriveEpochs() error {
 		l.mu.Unlock()
 		return errLogChanged
 	}
-	old := l.epochs.load()
-	if l.tiered() {
-		remote, _ := old.TruncateEnd(list[0].base)
-		for len(found) > 0 && len(remote) > 0 && remote[len(remote)-1].Epoch > found[0].Epoch {
-			remote = remote[:len(remote)-1] // its start offset was damaged
-		}
-		found = slices.Concat(remote, found)
-	}
-	next, _ := withUnseenEpochs(found, old, damage, end.Offset).TruncateStart(l.StartOffset())
-	changed := !slices.Equal(next, old)
+	next, _ := correct(l.epochList()).TruncateStart(l.StartOffset())
+	changed := !slices.Equal(next, l.epochList())
 	l.setEpochs(next, changed)
 	l.mu.Unlock()
-	dt.with(func(d *damageState) { d.epochsNeedRebuild, d.epochsRebuilt, d.epochWait = false, true, epochWait{} })
 	if changed {
-		dt.reportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the log", l.files.PathOf(fileformat.EpochFile)))
+		l.damage.ReportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the log", l.files.PathOf(fileformat.EpochFile)))
 	}
-	return l.flushEpochs()
+	return l.syncLedgerLocked()
 }
 
-func (dt *damageTracker) collectSegmentEpochs(s *segment, limit int64, damage *damagelist.List, found *leaderepoch.List) error {
-	if limit == 0 {
-		return nil
+// scanEpochs compares the headers of the batches in [from, to) with h. It leaves out the rest of a
+// damaged segment, which is examined later.
+func (l *Log) scanEpochs(from, to int64, h *leaderepoch.History) (runs leaderepoch.Runs, _ error) {
+	end, list := l.EndPosition(), l.segmentList()
+	add := func(_ *segment.Scanner, e fileformat.Entry, _ int64) error { runs.Add(e, h); return nil }
+	for i := segment.Floor(list, from); i < len(list) && max(from, list[i].Base) < to; i++ {
+		err := list[i].Scan(from, to, l.readableSize(list[i], end), boundOfSegment(list, i, end), segment.SeekWindow, add)
+		if err = cmp.Or(l.rewriter.stopIfClosed(0), err); err != nil && !l.damage.ScheduleScan(err) {
+			return nil, err
+		}
 	}
-	f, err := s.open()
-	if errors.Is(err, fs.ErrNotExist) && !slices.Contains(dt.l.segmentList(), s) {
-		return errLogChanged
-	}
-	if err != nil {
+	return runs, nil
+}
+
+// Checking the files that are derived from a segment's batches.
+
+// checkIndexesAndSnapshot checks the derived files of an examined segment whose batches are good,
+// and rebuilds those that are wrong.
+func (in inspector) checkIndexesAndSnapshot(x *examinedSegment, a *inspect.Audit) error {
+	l := in.l
+	in.checkEnd(x)
+	if err := in.checkEpochs(x); err != nil {
 		return err
 	}
-	defer s.file.Release()
-	sc := newScanner(f, 0, limit, seekWindow)
-	for {
-		e, _, err := sc.next()
-		if err == io.EOF {
-			return dt.l.rewriter.stopIfClosed(0)
-		}
-		if err != nil {
-			return err
-		}
-		if e.Magic < 2 {
-			*found = nil
-		} else if r := damage.First(e.Base, e.Last+1); r == nil || r.Kind != damagelist.Mismatch {
-			if latest, _ := found.Latest(); e.Epoch < latest && e.Epoch != leaderepoch.Undefined {
-				dt.with(func(d *damageState) { d.epochsRestarted = true })
-			}
-			*found, _ = found.Follow(e.Epoch, e.Base)
+	for _, bounds := range a.SuspectOffsetRanges {
+		l.damage.MarkMismatch(bounds, x.path, "a batch's offsets differ from those in the offset index")
+	}
+	if x.GapsInDoubt.Swap(false) || l.damage.ListLost.Load() {
+		in.markInnerGapsDamaged(x)
+	}
+	s := x.State
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	if l.rewriter.segmentChanged(s) {
+		return errLogChanged
+	}
+	if fault := a.Finish(s.Active); fault != nil {
+		l.damage.ReportRebuilt("the indexes of "+x.path, fault)
+		if err := in.rebuildIndexes(s.Segment); err != nil {
+			return l.rewriter.fail(err)
 		}
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := in.checkSnapshotLocked(s.Base); err != nil {
+		return l.parent.Fail(err)
+	}
+	return l.rewriter.fail(in.checkAbortedFileLocked(x, a))
 }
 
-// withUnseenEpochs returns the rebuilt leader epochs e, plus the entries of old that the rebuild
-// could not see: those that start in a damaged range, or at or after end.
-func withUnseenEpochs(e, old leaderepoch.List, damage *damagelist.List, end int64) leaderepoch.List {
-	all := slices.Clone(e)
-	for _, entry := range old {
-		if entry.Start >= end || damage.First(entry.Start, entry.Start+1) != nil {
-			all = append(all, entry)
+func (in inspector) rebuildIndexes(s *segment.Segment) error {
+	if s == in.l.active() { // blocks appends during the rebuild
+		in.l.mu.Lock()
+		defer in.l.mu.Unlock()
+	}
+	return s.RebuildBothIndexes(nil)
+}
+
+func (in inspector) checkSnapshotLocked(offset int64) error {
+	l := in.l
+	if !slices.Contains(l.mu.snapshots, offset) {
+		return nil
+	}
+	_, err := segment.ReadSnapshot(l.env.fs, l.Dir(), offset)
+	if !fileformat.IsCorruption(err) {
+		return err
+	}
+	l.damage.ReportRebuilt("producer state from the log when it is needed", err)
+	l.mu.snapshots = slices.DeleteFunc(slices.Clone(l.mu.snapshots), func(o int64) bool { return o == offset })
+	l.tier.snapshotSeen.CompareAndSwap(offset, 0) // LacksFirstSnapshot must notice the removal
+	l.dirNeedsSync.Store(true)
+	return logdir.RemoveIfExists(l.env.fs, l.segmentPath(offset, fileformat.SnapshotSuffix))
+}
+
+func (in inspector) checkAbortedFileLocked(x *examinedSegment, a *inspect.Audit) error {
+	s, d := x.Segment, in.l.damage.List()
+	if d.Stale || d.Lacks(s.Base, x.State.Bound) {
+		return nil // the transaction index is rebuilt after the repair
+	}
+	path := in.l.segmentPath(s.Base, fileformat.TxnIndexSuffix)
+	data, fault := logdir.ReadFile(in.l.env.fs, path, segment.MaxAbortedBytes)
+	var have []fileformat.AbortedTxn
+	if fault == nil {
+		have, fault = segment.ParseAborted(path, data, s.Base)
+	}
+	if loaded := s.Aborted.Load(); fault == nil && loaded != nil && !slices.Equal(have, *loaded) {
+		fault = fileformat.CorruptAt(path, -1, "it has changed on disk")
+	}
+	if fault == nil && !s.AbortedRebuilt.Load() {
+		compacted := x.Sparse || len(d.Accepted) > 0 || in.l.mayBeCompacted()
+		fault = a.CheckTxnIndexEntries(path, have, x.State.Bound, compacted)
+	}
+	if !fileformat.IsCorruption(fault) {
+		return fault
+	}
+	return in.l.txnCheck.rebuildAbortedLocked(s, fault)
+}
+
+// checkEpochs lists the batches that contradict the leader epochs. Imported epochs are rebuilt first.
+func (in inspector) checkEpochs(x *examinedSegment) error {
+	l := in.l
+	isNew := func(r leaderepoch.Run) bool {
+		return r.Lacked && l.history().Contradicts(r.Entry) && !l.damage.List().Knows(max(r.Base, l.StartOffset()), r.Last+1)
+	}
+	if i := slices.IndexFunc(x.Epochs, isNew); i >= 0 && x.Epochs[i].Base < l.history().Imported {
+		if err := l.importEpochsAgain(); err != nil {
+			return l.rewriter.fail(err)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b leaderepoch.Entry) int { return cmp.Compare(a.Start, b.Start) })
-	var merged leaderepoch.List
-	for _, entry := range all {
-		merged, _ = merged.Assign(entry.Epoch, entry.Start)
+	for _, r := range x.Epochs {
+		if isNew(r) {
+			l.damage.MarkMismatch(OffsetRange{From: r.Base, To: r.Last + 1}, x.path, "a batch's leader epoch differs from that in "+fileformat.EpochFile)
+		}
 	}
-	return merged
+	return nil
+}
+
+// markInnerGapsDamaged adds every offset gap inside the segment to the damage list. It is used
+// after the damage file was lost, when any gap may have been a damaged range.
+func (in inspector) markInnerGapsDamaged(x *examinedSegment) {
+	for _, gap := range x.Gaps {
+		gap.From = max(gap.From, in.l.StartOffset())
+		if in.l.Config().CleanupCompact {
+			in.l.damage.MarkUnverified(gap)
+		} else if gap.From < gap.To && !in.l.damage.List().Knows(gap.From, gap.To) {
+			d := Damage{From: gap.From, To: gap.To, File: x.path, Cause: "the offsets are missing", Since: in.l.env.now()}
+			in.l.damage.Change(func(list *damagelist.List) {
+				list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: true})
+			})
+		}
+	}
 }

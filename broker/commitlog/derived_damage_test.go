@@ -51,7 +51,7 @@ func TestAnEpochCheckpointThatIsMissingBelowTheRecoveryPointIsReportedAfterAKill
 	disk = afterKill(disk)
 	require.NoError(t, disk.Remove(m.log().files.PathOf(fileformat.EpochFile)))
 	l := openManager(t, disk, smallConfig(), m.clock, "/data").log()
-	require.EqualValues(t, 1, l.env.damage.rebuilt.Load())
+	require.EqualValues(t, 1, l.env.damage.Rebuilt.Load())
 }
 
 // closeWithLaggingStart deletes a log's first segment and closes it. Then it sets one checkpoint
@@ -59,57 +59,18 @@ func TestAnEpochCheckpointThatIsMissingBelowTheRecoveryPointIsReportedAfterAKill
 func closeWithLaggingStart(t *testing.T, lagging string) (disk *vfs.CrashFS, m *testManager, marker string, first int64) {
 	disk, m, _ = openFilledLog(t)
 	l := m.log()
-	first, epoch := l.segmentList()[1].base, l.epochs.load()[0].Epoch
+	first, epoch := l.segmentList()[1].Base, l.epochList()[0].Epoch
 	_, err := l.AdvanceStartOffset(first+1, "test")
 	require.NoError(t, err)
 	require.NoError(t, l.applyRetention(0))
-	require.Equal(t, first, l.segmentList()[0].base)
+	require.Equal(t, first, l.segmentList()[0].Base)
 	require.NoError(t, m.Close())
 	if lagging == fileformat.EpochFile {
 		require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), lagging, fmt.Appendf(nil, "0\n1\n%d 0\n", epoch)))
 	} else {
 		require.NoError(t, logdir.ReplaceFile(disk, "/data", lagging, []byte("0\n0\n")))
 	}
-	return disk, m, l.files.PathOf(fileformat.SegmentListMarkers[0]), first
-}
-
-// Kafka checkpoints the log start offset once a minute, and early releases wrote the epochs late.
-func TestALogStartOffsetThatLagsIsReportedUnlessAnotherBrokerCrashed(t *testing.T) {
-	for _, lagging := range []string{fileformat.StartOffsetFile, fileformat.EpochFile} {
-		for _, c := range []struct{ killed, other bool }{{true, true}, {true, false}, {false, true}} {
-			disk, m, marker, first := closeWithLaggingStart(t, lagging)
-			if c.killed {
-				require.NoError(t, disk.Remove("/data/"+fileformat.CleanShutdownFile))
-			}
-			if c.other {
-				require.NoError(t, disk.Remove(marker))
-			}
-
-			_, l := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
-			_, err := l.listed.survey(l.Segments())
-			require.NoError(t, err)
-			require.NoError(t, l.SettleStart(first+1, 1, 1))
-			require.Equal(t, first+1, l.StartOffset())
-			require.Equal(t, c.killed && c.other, l.env.damage.rebuilt.Load() == 0, "%s %+v", lagging, c)
-			_, listed := l.listed.at(first)
-			require.True(t, listed, "%s %+v", lagging, c)
-		}
-	}
-}
-
-func TestASegmentIsListedWhenTheLeadersStartOffsetEndsItsDoubt(t *testing.T) {
-	disk, m, marker, first := closeWithLaggingStart(t, fileformat.EpochFile)
-	require.NoError(t, disk.Remove(marker))
-
-	d, l := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
-	d.dirs[0].flusher.work(false)
-	_, listed := l.listed.at(first)
-	require.False(t, listed)
-	_, err := l.AdvanceStartOffset(first+1, "test")
-	require.NoError(t, err)
-	d.dirs[0].flusher.work(false)
-	_, listed = l.listed.at(first)
-	require.True(t, listed)
+	return disk, m, l.files.PathOf(fileformat.MarkersOf(fileformat.LedgerFile)[0]), first
 }
 
 func TestAHighWatermarkBeyondACompactedLogIsOnlyPresumed(t *testing.T) {
@@ -145,6 +106,7 @@ func TestALeaderEpochThatStartsInsideABatchIsFoundAndDerivedAgain(t *testing.T) 
 	}
 	dir, path := m.log().Dir(), m.log().files.PathOf(fileformat.EpochFile)
 	require.NoError(t, m.Close())
+	voidLedger(t, disk, dir)
 	f, err := disk.OpenFile(path, os.O_RDWR, 0)
 	require.NoError(t, err)
 	// The new checkpoint says that epoch 1 starts at offset 2; it really starts at offset 3.
@@ -161,7 +123,7 @@ func TestALeaderEpochThatStartsInsideABatchIsFoundAndDerivedAgain(t *testing.T) 
 	repairWithoutReplicas(t, l)
 	_, end := l.EndOffsetForEpoch(0)
 	require.EqualValues(t, 3, end)
-	require.EqualValues(t, 1, l.env.damage.rebuilt.Load())
+	require.EqualValues(t, 1, l.env.damage.Rebuilt.Load())
 }
 
 // When one log forces the high watermark checkpoint to be written, the file also gets the high
@@ -192,42 +154,17 @@ func TestAHighWatermarkIsNotCheckpointedAheadOfItsLeaderEpoch(t *testing.T) {
 	commit(2)
 	require.NoError(t, m.writeOffsets(m.dirs[0], highWatermarks))
 	l := openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
-	require.Empty(t, l.damage.list().Ranges)
+	require.Empty(t, l.damage.List().Ranges)
 	require.EqualValues(t, 1, l.HighWatermark())
 
 	m.CheckpointHighWatermarks()
 	l = openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
-	require.Empty(t, l.damage.list().Ranges)
+	require.Empty(t, l.damage.List().Ranges)
 	require.EqualValues(t, 2, l.HighWatermark())
 }
 
-// A late LeaderAndIsr request can have a lower epoch than a batch that was written since the start.
-func TestOnlyARecoveredLastBatchIsDoubtedForItsEpoch(t *testing.T) {
-	for _, rewritten := range []bool{false, true} {
-		disk := vfs.NewCrashFS()
-		m := openManager(t, disk, smallConfig(), newClock(), "/data")
-		write := func(l *Log, epoch int32) {
-			_, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), epoch, AppendOptions{RequireV2: true})
-			require.NoError(t, err)
-		}
-		write(m.log(), 1)
-		write(m.log(), 3)
-		l := openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").log()
-		if rewritten {
-			require.NoError(t, l.TruncateTo(1))
-			write(l, 3)
-		}
-		l.DoubtEpochsAbove(2)
-		require.Equal(t, rewritten, len(l.damage.list().Ranges) == 0, "rewritten: %v", rewritten)
-		_, _, err := l.CheckedEndOffsetForEpoch(1)
-		require.NoError(t, err, "a follower may truncate its own batch")
-		_, _, err = l.ServedEndOffsetForEpoch(1)
-		require.Equal(t, !rewritten, IsDamage(err), "no follower may truncate by an epoch that is in doubt: %v", err)
-	}
-}
-
 func TestTheEndOfAnEpochIsNotServedFromACacheThatWasRebuiltWithoutItsBatches(t *testing.T) {
-	for _, checkpoint := range []string{"intact", "corrupt", "missing"} {
+	for _, checkpoint := range []string{"intact", "in the ledger", "corrupt", "missing"} {
 		for lost := range int64(2) {
 			t.Run(fmt.Sprint(checkpoint, lost), func(t *testing.T) {
 				disk := vfs.NewCrashFS()
@@ -239,16 +176,19 @@ func TestTheEndOfAnEpochIsNotServedFromACacheThatWasRebuiltWithoutItsBatches(t *
 				}
 				require.NoError(t, m.Close())
 				require.NoError(t, disk.Remove(l.segmentPath(lost, fileformat.LogSuffix)))
+				if checkpoint != "in the ledger" {
+					voidLedger(t, disk, l.Dir())
+				}
 				switch checkpoint {
 				case "corrupt":
 					require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.EpochFile, []byte("x")))
-				case "missing":
+				case "missing", "in the ledger":
 					require.NoError(t, disk.Remove(l.files.PathOf(fileformat.EpochFile)))
 				}
 				for range 2 { // the second start finds the rebuilt file
 					m = openManager(t, disk, smallConfig(), m.clock, "/data")
 					_, end, err := m.log().ServedEndOffsetForEpoch(int32(lost))
-					if checkpoint == "intact" {
+					if checkpoint == "intact" || checkpoint == "in the ledger" {
 						require.Equal(t, lost, end)
 						_, _, err = m.log().ServedEndOffsetForEpoch(int32(lost) + 1)
 						require.NoError(t, err)
@@ -258,32 +198,12 @@ func TestTheEndOfAnEpochIsNotServedFromACacheThatWasRebuiltWithoutItsBatches(t *
 					_, _, err = m.log().ServedEndOffsetForEpoch(3)
 					require.NoError(t, err)
 					if checkpoint == "missing" {
-						require.False(t, m.log().damage.list().Stale, "read_committed consumers and producers go on")
-					}
-					if checkpoint != "intact" {
-						requireEpochWaitEnds(t, m.log(), m.clock, int32(lost))
+						require.False(t, m.log().damage.List().Stale, "read_committed consumers and producers go on")
 					}
 					require.NoError(t, m.Close())
 				}
 			})
 		}
-	}
-}
-
-// requireEpochWaitEnds lets repairs fail while a replica is silent.
-func requireEpochWaitEnds(t *testing.T, l *Log, c *clock, epoch int32) {
-	for _, waits := range []bool{true, false} {
-		_, _, err := l.ServedEndOffsetForEpoch(epoch)
-		require.True(t, IsDamage(err), "time alone does not end the wait")
-		refill, err := l.BeginRefill(0)
-		require.NoError(t, err)
-		_, to, _ := refill.Wanted()
-		refill.Leave(to, false)
-		require.NoError(t, refill.Commit())
-		refill.Close()
-		_, _, err = l.ServedEndOffsetForEpoch(epoch)
-		require.Equal(t, waits, IsDamage(err))
-		c.advance(minEpochWait)
 	}
 }
 
@@ -295,6 +215,7 @@ func TestAWrongEpochOfTheFirstBatchIsFoundWithoutACheckpoint(t *testing.T) {
 		require.NoError(t, err)
 	}
 	image := afterKill(disk)
+	voidLedger(t, image, m.log().Dir())
 	require.NoError(t, image.RemoveAll(m.log().files.PathOf(fileformat.EpochFile)))
 	f, err := image.OpenFile(m.log().segmentPath(0, fileformat.LogSuffix), openCreate, 0o644)
 	require.NoError(t, err)
@@ -304,7 +225,7 @@ func TestAWrongEpochOfTheFirstBatchIsFoundWithoutACheckpoint(t *testing.T) {
 	l := openManager(t, image, smallConfig(), m.clock, "/data").log()
 	_, _, err = l.Scrub(0, nil, nil)
 	require.NoError(t, err)
-	ranges := l.damage.list().Ranges
+	ranges := l.damage.List().Ranges
 	require.Len(t, ranges, 1)
 	require.Equal(t, [2]int64{0, 1}, [2]int64{ranges[0].From, ranges[0].To})
 }
@@ -330,7 +251,7 @@ func TestTheEpochOfALeaderThatWroteNothingLeavesTheCheckpointWhenTheLogGrows(t *
 		disk = disk.Image(disk.Ops(), vfs.Everything, 0)
 		m = openManager(t, disk, smallConfig(), m.clock, "/data")
 		follow(1)
-		saved, err := readEpochs(disk, m.log().Dir())
+		saved, err := logdir.ReadEpochs(disk, m.log().Dir())
 		require.NoError(t, err)
 		require.EqualValues(t, []EpochStart{{Epoch: 0, Start: 0}}, saved)
 	}
@@ -362,6 +283,7 @@ func TestAWrongEpochStartIsNeverGivenAsAnEndOffset(t *testing.T) {
 		}
 		dir := m.log().Dir()
 		require.NoError(t, m.Close())
+		voidLedger(t, disk, dir)
 		require.NoError(t, logdir.ReplaceFile(disk, dir, fileformat.EpochFile, fmt.Appendf(nil, "0\n2\n0 0\n1 %d\n", start)))
 
 		l := openManager(t, disk, smallConfig(), m.clock, "/data").log()
@@ -402,8 +324,7 @@ func TestABatchWithItsNeighboursLeaderEpochDoesNotRebuildTheCache(t *testing.T) 
 	}
 }
 
-// The file still has the epoch in which the replica led without records.
-func TestAHighWatermarkIsNotCheckpointedBeyondAnOutdatedEpochEntry(t *testing.T) {
+func TestAnEpochWithoutRecordsDoesNotHoldBackTheHighWatermarkCheckpoint(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 	l, err := d.GetOrCreate(tp0, TopicID{}, false)
@@ -415,8 +336,8 @@ func TestAHighWatermarkIsNotCheckpointedBeyondAnOutdatedEpochEntry(t *testing.T)
 	require.NoError(t, d.writeOffsets(d.dirs[0], highWatermarks))
 
 	_, l = openWithoutGoroutines(t, afterKill(disk), smallConfig(), newClock())
-	require.Empty(t, l.damage.list().Ranges)
-	require.EqualValues(t, 1, l.HighWatermark())
+	require.Empty(t, l.damage.List().Ranges)
+	require.EqualValues(t, 2, l.HighWatermark())
 	require.Len(t, readAll(t, l, 0, 2), 2)
 }
 
@@ -427,8 +348,11 @@ func TestABatchWithADoubtfulEpochIsNotReplacedByOtherRecords(t *testing.T) {
 	replicateAt(t, m.log(), 0)
 	_, err := m.log().AppendAsLeader(batchSpec{ts: 1}.build(t), 3, AppendOptions{})
 	require.NoError(t, err)
-	_, l := openWithoutGoroutines(t, afterKill(disk), smallConfig(), m.clock)
-	l.DoubtEpochsAbove(2)
+	dir := m.log().Dir()
+	require.NoError(t, m.Close())
+	voidLedger(t, disk, dir)
+	require.NoError(t, logdir.ReplaceFile(disk, dir, fileformat.EpochFile, []byte("0\n1\n0 0\n")))
+	_, l := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
 	require.NoError(t, l.Contain())
 	r, err := l.BeginRefill(0)
 	require.NoError(t, err)
@@ -467,6 +391,7 @@ func TestAnUndeletePutsNoOtherStartOffsetInDoubt(t *testing.T) {
 	require.NoError(t, d.Restore(TopicID{1}, 1, "deleted", []int32{0}))
 
 	_, l = openWithoutGoroutines(t, afterKill(disk), smallConfig(), newClock())
-	require.Empty(t, l.damage.list().Ranges)
-	require.EqualValues(t, 2, l.StartOffset())
+	require.Empty(t, l.damage.List().Ranges)
+	require.Equal(t, l.Epochs()[0].Start, l.StartOffset())
+	require.Zero(t, l.env.damage.Rebuilt.Load())
 }

@@ -17,35 +17,35 @@
 //
 // # Where things are
 //
-// This package has everything that takes a log's locks. Start with log.go and append.go. Log appends,
-// reads, rolls and truncates. Its other jobs are types of their own: loader, segmentFile,
-// damageTracker, inspector, rewriter, quarantine and localTier.
+// This package has everything that takes a log's locks. Start with log.go and append.go.
 //
-//	state       log.go, offsets.go, epochs.go, producers.go, segment*.go, txnindex.go
+//	state       log.go, offsets.go, epochs.go, producers.go, txnindex.go, segment_list.go
 //	writing     append*.go, roll.go (roll and flush), truncate.go, retention.go
-//	reading     read*.go, timelookup.go, scanner.go
-//	startup     load*.go, recover*.go, gaps.go, segment_list.go
-//	compaction  cleaner.go (threads), cleaner_pass.go, cleaner_output.go, swap.go
-//	damage      damage.go (overview), examine.go, contain.go, refill*.go, scrub.go, verify*.go,
-//	            read_errors.go, quarantine*.go, replacement.go, damage_gaps.go, missing_head.go
+//	reading     read*.go, timelookup.go
+//	startup     load*.go, recover.go, gaps.go
+//	compaction  cleaner.go (threads), cleaner_pass.go, swap.go
+//	damage      scrub.go and contain.go find it; refill*.go, replacement.go and
+//	            quarantine_restore.go repair it; segment_copy.go writes the result
 //	tiering     tiered.go (overview), tiered_upload.go, tiered_restart.go, tiered_lookup.go
 //	manager     manager.go, log_dirs.go, offset_files.go (checkpoints), scheduler.go,
 //	            future_log.go (moves between directories), reopen.go (full disks), close.go
 //
 // The packages under internal/ do not know Log:
 //
-//	fileformat     file names, batch headers, checkpoints, transaction index, metadata files
-//	segmentindex   the offset index and the time index
-//	leaderepoch    the leader epoch cache and its checkpoint
+//	ledger         what a replica holds: topic id, leader epochs, log start offset, sealed segments
+//	leaderepoch    the leader epochs, how batches are checked against them, and their import
+//	segment        one segment's files; segmentindex has its offset index and time index
 //	producerstate  sequence numbers, transactions and producer snapshots
-//	compaction     the cleaner's decisions, offset map and record filter
 //	recovery       what to do with the files that a crash left
-//	segmentlist    the list of sealed segments, and its comparison with the files
-//	invariants     the lock order, checked under the build tag of that name
-//	damagelist     the damaged offset ranges of a log, and their file
-//	eviction       which files leave the quarantine
-//	logdir         a log directory's lock, clean shutdown marker, free space and failure
+//	cleaning       one run of the cleaner; compaction has its decisions
+//	inspect        what is wrong in a segment, its indexes, or a closed log
+//	damage         suspected segments and damaged offsets; damagelist has their list and its format
+//	quarantine     files that may still be needed; eviction decides which are deleted
+//	replica        the read-only view of a log that damage and quarantine get
+//	fileformat     file names, batch headers, checkpoints, transaction index, metadata files
+//	logdir         a log directory's lock, small files, free space and failure
 //	filecache      opening segment files on demand, and closing idle ones
+//	invariants     the lock order, checked under the build tag of that name
 //	millis         overflow-safe times in milliseconds
 //
 // # Terms
@@ -53,10 +53,10 @@
 // A sealed (or closed) segment is any but the active one. A segment's bound is the next segment's
 // base offset, or the log end offset. An entry of a segment is a v2 batch or a legacy (v0 or v1)
 // message. A range of offsets is listed if it is in the log's damage list. Derived files are those
-// that can be rebuilt from the batches: indexes, leader epochs and producer snapshots.
+// that can be rebuilt from the batches: indexes and producer snapshots.
 //
 // # Goroutines
 //
-// The Manager owns all of them, and Close ends them: the scheduler, which runs the periodic jobs;
-// one flusher per log directory, which syncs rolled segments; and log.cleaner.threads cleaners.
+// The Manager owns all of them, and Close ends them. Each log directory has a scheduler for the
+// periodic jobs, and a flusher for rolled segments. One more scheduler and the cleaners serve all.
 package commitlog

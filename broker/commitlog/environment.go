@@ -7,6 +7,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/commitlog/internal/filecache"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
@@ -33,9 +34,7 @@ type environment struct {
 	checkpointLowered  func(l *Log) error // writes offsets that decreased, before the next append
 	checkpointStart    func(l *Log) error // writes the log start offset
 	checkpointCleaned  func(l *Log) error // writes the cleaner's checkpoint
-	// The two halves of checkpointStart. The second is called with flushMu held.
-	prepareStartOffsets func(l *Log)
-	writeStart          func(l *Log) error
+	writeStart         func(l *Log) error // checkpointStart, for a caller that holds flushMu
 
 	damage   damageRegistry
 	stopping atomic.Bool // set at shutdown, so that damage scans and repairs end early
@@ -45,9 +44,19 @@ type environment struct {
 
 func (e *environment) nowMs() int64 { return e.now().UnixMilli() }
 
-// logFiles is the directory in which a log's segments open their files, with a pointer to that log.
-type logFiles struct {
-	filecache.Dir
-	renaming atomic.Bool // set while Path may be outdated
-	log      *Log
+// logView is a log as the packages under internal/ see it.
+type logView struct{ *Log }
+
+func (v logView) Name() string              { return v.tp.String() }
+func (v logView) Logger() *logrus.Entry     { return v.env.log.WithField("partition", v.Name()) }
+func (v logView) Now() time.Time            { return v.env.now() }
+func (v logView) FS() vfs.FS                { return v.env.fs }
+func (v logView) PathOf(name string) string { return v.files.PathOf(name) }
+func (v logView) MayBeCompacted() bool      { return v.mayBeCompacted() }
+
+func (v logView) RequireSpace(bytes int64) error { return v.env.requireSpace(v.parent, bytes) }
+
+func (v logView) SegmentBase(offset int64) int64 {
+	list := v.segmentList()
+	return list[segment.Floor(list, offset)].Base
 }

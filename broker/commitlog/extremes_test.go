@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
@@ -40,7 +41,7 @@ func TestMaximumDelaysDoNotOverflow(t *testing.T) {
 	left := readAll(t, l, 0, 3)
 	require.Len(t, left, 3)
 	require.EqualValues(t, 7, left[1].Timestamp)
-	_, err = l.AdvanceStartOffset(l.segmentList()[1].base, "the test")
+	_, err = l.AdvanceStartOffset(l.segmentList()[1].Base, "the test")
 	require.NoError(t, err)
 	require.NoError(t, l.applyRetention(m.env.nowMs()))
 	m.removeDue(m.clock.now())
@@ -62,7 +63,7 @@ func TestRecoveryDoesNotTruncateOffsetsThatOverflow(t *testing.T) {
 	disk := diskWith(t, map[string][]byte{fileformat.FileName(0, fileformat.LogSuffix): data})
 	l := openManager(t, disk, compactedConfig(), newClock(), "/data").log()
 	require.ErrorContains(t, l.Err(), "too far")
-	after, err := readSmallFile(disk, l.segmentPath(0, fileformat.LogSuffix), 1<<20)
+	after, err := logdir.ReadFile(disk, l.segmentPath(0, fileformat.LogSuffix), 1<<20)
 	require.NoError(t, err)
 	require.Equal(t, data, after)
 }
@@ -71,7 +72,7 @@ func TestRecoveryKeepsASealedSegmentThatOverflowsInUse(t *testing.T) {
 	late := record.Batch(batchSpec{ts: 9, keys: true}.build(t))
 	late.SetBaseOffset(1 << 31)
 	disk := diskWith(t, map[string][]byte{
-		fileformat.FileName(0, fileformat.LogSuffix):       append(batchAt(t, 0, 2*defaultIndexInterval), late...),
+		fileformat.FileName(0, fileformat.LogSuffix):       append(batchAt(t, 0, 2*segment.DefaultIndexInterval), late...),
 		fileformat.FileName(1<<31+1, fileformat.LogSuffix): batchAt(t, 1<<31+1, 1),
 	})
 	// The first round opens the log through recovery. The second uses the indexes that this
@@ -103,14 +104,14 @@ func TestRestartedLeaderEpochsSurviveAKillAndAreReplicated(t *testing.T) {
 	follower := openManager(t, vfs.NewCrashFS(), compactedConfig(), newClock(), "/data").log()
 	_, err := follower.AppendAsFollower(data)
 	require.NoError(t, err)
-	require.Equal(t, want, follower.epochs.load())
+	require.Equal(t, want, follower.epochList())
 
 	for point := range len(epochs) + 1 {
 		disk := diskWith(t, map[string][]byte{fileformat.FileName(0, fileformat.LogSuffix): data, fileformat.EpochFile: want.Encode()})
 		require.NoError(t, logdir.ReplaceFile(disk, "/data", "recovery-point-offset-checkpoint", fmt.Appendf(nil, "0\n1\ntopic 0 %d\n", point)))
 		m := openManager(t, disk, compactedConfig(), newClock(), "/data")
 		require.EqualValues(t, len(epochs), m.log().EndOffset(), "recovery point %d", point)
-		require.Equal(t, want, m.log().epochs.load(), "recovery point %d", point)
+		require.Equal(t, want, m.log().epochList(), "recovery point %d", point)
 		require.NoError(t, m.Close())
 		problems, err := Verify(disk, "/data/topic-0")
 		require.NoError(t, err)
@@ -127,7 +128,7 @@ func openOverflowedLog(t *testing.T, data []byte) *testManager {
 }
 
 func TestOffsetsThatOverflowAreReadWithoutTheIndex(t *testing.T) {
-	l := openOverflowedLog(t, append(batchAt(t, 1, 2*defaultIndexInterval), batchAt(t, 1<<32+5, 1)...)).log()
+	l := openOverflowedLog(t, append(batchAt(t, 1, 2*segment.DefaultIndexInterval), batchAt(t, 1<<32+5, 1)...)).log()
 	require.Len(t, readAll(t, l, 1<<32, l.EndOffset()), 1)
 }
 
@@ -144,7 +145,7 @@ func TestSplittingAnOverflowedSegmentKeepsEachAbortedTxnWithItsMarker(t *testing
 	l := m.log()
 	m.cleanAgain()
 	for _, marker := range []int64{2, 1 << 32} {
-		list, err := l.segmentList()[floorSegmentIndex(l.segmentList(), marker)].abortedList()
+		list, err := l.segmentList()[segment.Floor(l.segmentList(), marker)].AbortedList()
 		require.NoError(t, err)
 		require.Len(t, list, 1)
 		require.Equal(t, marker, list[0].Last)
@@ -153,12 +154,12 @@ func TestSplittingAnOverflowedSegmentKeepsEachAbortedTxnWithItsMarker(t *testing
 
 func TestACleanedSegmentEndsBeforeItsPositionsOverflow(t *testing.T) {
 	l := openManager(t, vfs.NewCrashFS(), compactedConfig(), newClock(), "/data").log()
-	out := cleanOutput{files: &l.files, oldest: l.active(), pace: func(int64) error { return nil }}
-	defer out.discard()
-	require.NoError(t, out.begin(0))
-	out.pos = math.MaxInt32 - 10
-	require.NoError(t, out.add(batchAt(t, 5, 1), fileformat.Entry{Base: 5, Last: 5}))
-	require.Len(t, out.done, 2)
+	out := segment.Output{Files: &l.files, Oldest: l.active(), Pace: func(int64) error { return nil }}
+	defer out.Discard()
+	require.NoError(t, out.Begin(0))
+	out.Pos = math.MaxInt32 - 10
+	require.NoError(t, out.Add(batchAt(t, 5, 1), fileformat.Entry{Base: 5, Last: 5}))
+	require.Len(t, out.Done, 2)
 }
 
 // A leader's segment may have overflowed (KAFKA-6264), and then one fetch holds more offsets than a
@@ -173,7 +174,7 @@ func TestAFollowerDoesNotReproduceTheLeadersSegmentOffsetOverflow(t *testing.T) 
 			require.Positive(t, info.Bytes)
 			rest = rest[info.Bytes:]
 		}
-		require.LessOrEqual(t, want[1]-l.active().base, int64(math.MaxInt32))
+		require.LessOrEqual(t, want[1]-l.active().Base, int64(math.MaxInt32))
 		_, got := survivingRecords(t, openManager(t, afterKill(disk), compactedConfig(), newClock(), "/data").log())
 		require.Equal(t, want, got)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
@@ -89,7 +90,7 @@ func files(t testing.TB, dir string) map[string][]byte {
 	t.Helper()
 	out := map[string][]byte{}
 	require.NoError(t, filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
-		if err != nil || info.IsDir() || strings.HasPrefix(strings.TrimPrefix(info.Name(), "."), fileformat.SegmentListFile) { // not Kafka's
+		if err != nil || info.IsDir() || strings.HasPrefix(strings.TrimPrefix(info.Name(), "."), fileformat.LedgerFile) { // not Kafka's
 			return err
 		}
 		rel, _ := filepath.Rel(dir, path)
@@ -161,7 +162,7 @@ func TestADirectoryThatKafkaLeftInACrashIsRecoveredToWhatTheCleanOneHolds(t *tes
 				require.True(t, l.Recovery().Ran)
 				require.Zero(t, l.Recovery().Truncated)
 				require.Equal(t, w.EndOffset(), l.EndOffset(), l.TP())
-				require.Equal(t, w.epochs.load(), l.epochs.load(), l.TP())
+				require.Equal(t, w.epochList(), l.epochList(), l.TP())
 				require.Equal(t, w.ProducerStates(), l.ProducerStates(), l.TP())
 				require.Equal(t, w.LastStableOffset(), l.LastStableOffset())
 				a, err := abortedNow(w, 0, w.EndOffset())
@@ -204,7 +205,7 @@ func TestALogThatIsWrittenAsKafkaWroteItHasTheSameFiles(t *testing.T) {
 				if !ok || !d.IsDir() || tp.Topic == "compacted" || strings.HasPrefix(tp.Topic, "fmt-v0") || strings.HasPrefix(tp.Topic, "fmt-v1") {
 					continue
 				}
-				id, err := readPartitionMetadata(vfs.OS, filepath.Join(from, d.Name()))
+				id, err := logdir.ReadTopicID(vfs.OS, filepath.Join(from, d.Name()))
 				require.NoError(t, err)
 				l, err := m.GetOrCreate(tp, id, false)
 				require.NoError(t, err)

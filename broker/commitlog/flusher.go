@@ -74,8 +74,8 @@ func (f *flusher) work(wait bool) {
 		_ = l.flushSealed()
 		l.parent.rolledSegmentFlushed.Store(true)
 		if !unlisted {
-			_ = l.listed.update()
-		} else if more, _ := l.listed.survey(surveyStep); more {
+			_ = l.listSegments()
+		} else if more, _ := l.surveySegments(surveyStep); more {
 			f.addUnlisted(l)
 		}
 	}

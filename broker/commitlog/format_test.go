@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 )
 
@@ -47,10 +48,10 @@ func TestTheExamplesOfTheFormatPageDecodeToWhatItSays(t *testing.T) {
 	require.Len(t, times, 3*segmentindex.TimeEntryBytes)
 	ts, offset := segmentindex.TimeEntry(times[2*segmentindex.TimeEntryBytes:], 388)
 	require.Equal(t, []int64{0x1a2295c24eb, 492}, []int64{ts, offset})
-	aborted, err := parseAborted("page", bytesOf("BASE.txnindex"), 388)
+	aborted, err := segment.ParseAborted("page", bytesOf("BASE.txnindex"), 388)
 	require.NoError(t, err)
 	require.Equal(t, []fileformat.AbortedTxn{{ProducerID: 1, First: 410, Last: 450, Stable: 451}}, aborted)
-	snapshot, err := parseSnapshot("page", bytesOf("OFFSET.snapshot"))
+	snapshot, err := segment.ParseSnapshot("page", bytesOf("OFFSET.snapshot"))
 	require.NoError(t, err)
 	require.Len(t, snapshot, 1)
 	last, _ := snapshot[0].Last()
@@ -66,4 +67,16 @@ func TestTheExamplesOfTheFormatPageDecodeToWhatItSays(t *testing.T) {
 	id, err := fileformat.ParsePartitionMetadata([]byte(all["partition.metadata"]))
 	require.NoError(t, err)
 	require.Equal(t, "AfCbXWjdQMKqwpP2LxO3OQ", TopicID(id).String())
+}
+
+// parseOffsetCheckpoint parses an offset checkpoint.
+func parseOffsetCheckpoint(data []byte) (map[TopicPartition]int64, error) {
+	offsets := map[TopicPartition]int64{}
+	err := fileformat.ParseOffsets(data, func(topic string, partition int32, offset int64) {
+		offsets[TopicPartition{topic, partition}] = offset
+	})
+	if err != nil {
+		return nil, err
+	}
+	return offsets, nil
 }

@@ -27,29 +27,29 @@ func (e *environment) isFull(d *logDir) bool {
 
 // freeSpace applies retention if a directory is full, and trims its quarantine if nothing else is
 // left to delete. removeDue deletes the segments in its next run, which leaves reads time to end.
-func (m *Manager) freeSpace(now time.Time) {
+func (s dirSet) freeSpace(now time.Time) {
 	var full []*logDir
-	for _, managed := range m.dirs {
+	for _, managed := range s.dirs {
 		d := managed.instance.Load()
 		was := d.freeing
-		if d.freeing = m.env.isFull(d); d.freeing {
+		if d.freeing = s.m.env.isFull(d); d.freeing {
 			full = append(full, d)
 		}
 		if d.freeing && !was {
-			for _, l := range m.logsIn(d) {
+			for _, l := range s.m.logsIn(d) {
 				l.queueForAllTasks() // their active segments may be deletable now
 			}
 		}
 	}
 	if len(full) > 0 {
-		m.applyRetention(now)
-		m.env.files.Sweep() // an open file that was deleted by hand still takes its space
-	} else if forecast, ok := m.env.space.(interface{ AnyFilling() bool }); ok && forecast.AnyFilling() {
-		m.applyRetention(now) // a lowered retention must not wait for the next check
+		s.applyRetention(now)
+		s.m.env.files.Sweep() // an open file that was deleted by hand still takes its space
+	} else if forecast, ok := s.m.env.space.(interface{ AnyFilling() bool }); ok && forecast.AnyFilling() {
+		s.applyRetention(now) // a lowered retention must not wait for the next check
 	}
 	for _, d := range full {
-		if m.env.space != nil && !m.deletions.waitIn(d) {
-			m.trimQuarantine(d, m.env.space.Shortfall(d.Path))
+		if s.m.env.space != nil && !s.m.dirAt(d.Path).deletions.waitIn(d) {
+			s.m.trimQuarantine(d, s.m.env.space.Shortfall(d.Path))
 		}
 	}
 }
@@ -58,10 +58,6 @@ func (ds *deletions) waitIn(d *logDir) bool {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	return slices.ContainsFunc(ds.waiting, func(w deletion) bool { return w.dir == d })
-}
-
-func (m *Manager) anyFull() bool {
-	return slices.ContainsFunc(m.dirs, func(d *managedDir) bool { return m.env.isFull(d.instance.Load()) })
 }
 
 // requireSpace returns ENOSPC if a compaction or repair that writes size bytes more would make the

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/internal/base/freeze"
 )
@@ -100,7 +101,7 @@ func (f futureCopy) truncateToMatch() error {
 	start, end := current.StartOffset(), l.EndOffset()
 	to := min(end, current.EndOffset())
 	if start < to {
-		to = l.epochs.load().AgreeUntil(current.epochs.load(), start, to)
+		to = l.epochList().AgreeUntil(current.epochList(), start, to)
 	}
 	switch {
 	case l.corrupt.Load() != nil, l.StartOffset() > start, to <= start && l.StartOffset() < end,
@@ -118,9 +119,11 @@ func (f futureCopy) adoptEpochs() {
 	l, current := f.l, f.current
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	epochs, _ := current.epochs.load().TruncateEnd(l.EndOffset())
+	epochs, _ := current.epochList().TruncateEnd(l.EndOffset())
 	epochs, _ = epochs.TruncateStart(l.StartOffset())
-	l.setEpochs(epochs, !slices.Equal(epochs, l.epochs.load()))
+	h := current.history()
+	l.ledger.Edit(func(s *ledger.State) { s.Imported, s.Restart = h.Imported, h.Restart })
+	l.setEpochs(epochs, !slices.Equal(epochs, l.epochList()))
 }
 
 // skipTo advances the log end offset over offsets that compaction has removed.
@@ -195,16 +198,16 @@ func (f futureCopy) copyState() error {
 		return err
 	}
 	l.mu.Lock()
-	epochs, _ := old.epochs.load().TruncateStart(l.StartOffset())
+	epochs, _ := old.epochList().TruncateStart(l.StartOffset())
 	l.setEpochs(epochs, true)
 	l.mu.Unlock()
-	for _, gap := range old.damage.list().Unverified {
-		l.damage.markUnverified(gap)
+	for _, gap := range old.damage.List().Unverified {
+		l.damage.MarkUnverified(gap)
 	}
 	if err := l.syncCreation(); err != nil {
 		return err
 	}
-	if err := errors.Join(l.damage.save(), l.Flush()); err != nil {
+	if err := errors.Join(l.saveDamage(), l.Flush()); err != nil {
 		return err
 	}
 	// This log is about to be the only copy. Checkpoint its recovery point, so that recovery does
@@ -214,7 +217,7 @@ func (f futureCopy) copyState() error {
 
 // readMoveCount returns the number in the log's "replaces" file, or 0 if there is none.
 func readMoveCount(l *Log) (int64, error) {
-	data, err := readSmallFile(l.env.fs, l.files.PathOf(moveCountFile), maxSmallFile)
+	data, err := logdir.ReadFile(l.env.fs, l.files.PathOf(moveCountFile), logdir.MaxSmallFile)
 	if err != nil || data == nil {
 		return 0, err
 	}

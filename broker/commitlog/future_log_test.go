@@ -341,10 +341,10 @@ func TestAFutureLogFollowsWhateverHappensToTheCurrentOne(t *testing.T) {
 		}
 		copyTo(t, next, l)
 		want := readAll(t, l, l.StartOffset(), l.EndOffset())
-		epochs := l.epochs.load()
+		epochs := l.epochList()
 		promoted, err := m.PromoteFuture(tp0)
 		require.NoError(t, err, "seed %d: %v", seed, trace)
-		require.Equal(t, epochs, promoted.epochs.load(), "seed %d: %v", seed, trace)
+		require.Equal(t, epochs, promoted.epochList(), "seed %d: %v", seed, trace)
 		got := map[int64]record.Record{}
 		for _, r := range readAll(t, promoted, promoted.StartOffset(), promoted.EndOffset()) {
 			got[r.Offset] = r

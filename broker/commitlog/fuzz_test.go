@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/vfs"
 )
 
@@ -67,7 +68,7 @@ func FuzzEpochs(f *testing.F) {
 func FuzzSnapshot(f *testing.F) {
 	seed(f, fileformat.SnapshotSuffix)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		list, err := parseSnapshot("file", data)
+		list, err := segment.ParseSnapshot("file", data)
 		if err != nil {
 			return
 		}
@@ -75,7 +76,7 @@ func FuzzSnapshot(f *testing.F) {
 		for i := range list {
 			ordered[i] = &list[i]
 		}
-		again, err := parseSnapshot("file", producerstate.EncodeSnapshot(ordered))
+		again, err := segment.ParseSnapshot("file", producerstate.EncodeSnapshot(ordered))
 		require.NoError(t, err)
 		require.Equal(t, list, again)
 	})
@@ -84,7 +85,7 @@ func FuzzSnapshot(f *testing.F) {
 func FuzzTransactionIndex(f *testing.F) {
 	seed(f, fileformat.TxnIndexSuffix)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		list, err := parseAborted("file", data, 0)
+		list, err := segment.ParseAborted("file", data, 0)
 		if err != nil {
 			return
 		}
@@ -176,10 +177,10 @@ func FuzzSegment(f *testing.F) {
 			served, err := r.Range.ReadAll()
 			require.NoError(t, err)
 			r.Range.Release()
-			sc := &scanner{f: bytes.NewReader(served), name: "served", limit: int64(len(served)), window: walkWindow}
+			sc := &segment.Scanner{F: bytes.NewReader(served), Name: "served", Limit: int64(len(served)), Window: segment.WalkWindow}
 			last := int64(-1)
 			for {
-				e, _, err := sc.next()
+				e, _, err := sc.Next()
 				if err == io.EOF {
 					break
 				}

@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 )
 
@@ -20,12 +21,12 @@ import (
 
 // nextBase returns the base offset for a new segment that will hold entries. That is the log end
 // offset, unless the entries' offsets relative to it would overflow 31 bits.
-func nextBase(end int64, entries []appendEntry) int64 {
-	lowest := entries[len(entries)-1].last - math.MaxInt32
+func nextBase(end int64, entries []segment.AppendEntry) int64 {
+	lowest := entries[len(entries)-1].Last - math.MaxInt32
 	if lowest <= end {
 		return end
 	}
-	return max(entries[0].firstOffsetOrZero(), min(lowest, entries[0].base))
+	return max(entries[0].FirstOffsetOrZero(), min(lowest, entries[0].Base))
 }
 
 // rollInGap rolls the log if a truncation left its end offset beyond its last batch, and has the
@@ -35,28 +36,16 @@ func (l *Log) rollInGap() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.active()
-	if s.size.Load() == 0 {
+	if s.Size.Load() == 0 {
 		return nil
 	}
-	end, err := s.findEnd()
+	end, err := s.FindEnd()
 	if err != nil || end >= l.EndOffset() {
 		return l.readError(err)
 	}
 	l.unflushedGaps.Store(true)
-	s.end.Store(end)
+	s.End.Store(end)
 	return l.rollLocked(l.EndOffset())
-}
-
-// noteGaps reports whether the segment's only gap is before its last batch, after entries were
-// appended at offset next. Above the recovery point, recovery takes that gap for a damaged base
-// offset. All replicas of a mirror get it, so all would lose the batch.
-func (s *segment) noteGaps(next int64, entries []appendEntry) (beforeLast bool) {
-	for i := 0; i < len(entries) && !s.hasGap; i++ {
-		e := &entries[i]
-		s.hasGap = e.batch != nil && e.base > next
-		next, beforeLast = e.last+1, s.hasGap && i == len(entries)-1
-	}
-	return beforeLast
 }
 
 // checkpointAboveGaps flushes the log and checkpoints a recovery point above any new gap that
@@ -76,7 +65,7 @@ func (c checkpoints) mayBeTorn() bool { return c.listed && !c.clean }
 // them. This cannot be postponed: the next write of the recovery point checkpoint gives every log a
 // line, and recovery keeps such gaps only in a log without one.
 func (ld *loader) checkpointAboveLoadedGaps() error {
-	if ld.c.mayBeTorn() || ld.l.Segments() == 1 || ld.l.active().base <= ld.c.recoveryPoint {
+	if ld.c.mayBeTorn() || ld.l.Segments() == 1 || ld.l.active().Base <= ld.c.recoveryPoint {
 		return nil
 	}
 	ld.l.unflushedGaps.Store(true)
@@ -96,23 +85,23 @@ func (ld *loader) isGapFromPowerFailure(base int64) (bool, error) {
 	}
 	// Either a repair removed damaged batches here (contain.go), or a segment is missing that had been
 	// synced in part.
-	if r := ld.l.damage.list().First(base-1, base); r != nil && (r.Kind == damagelist.Lost || r.Kind == damagelist.Gap && r.From < ld.c.recoveryPoint) {
+	if r := ld.l.damage.List().First(base-1, base); r != nil && (r.Kind == damagelist.Lost || r.Kind == damagelist.Gap && r.From < ld.c.recoveryPoint) {
 		return false, nil
 	}
 	cfg, last := ld.l.Config(), ld.l.active()
 	if !cfg.CleanupCompact {
 		return true, nil
 	}
-	f, err := last.offsets.Acquire(&ld.l.files.Dir, fileformat.FileName(last.base, fileformat.IndexSuffix))
+	f, err := last.Offsets.Acquire(&ld.l.files.Dir, fileformat.FileName(last.Base, fileformat.IndexSuffix))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	defer last.offsets.Release()
+	defer last.Offsets.Release()
 	capacity := int(f.Size() / segmentindex.OffsetEntryBytes)
-	used, err := last.offsets.TrimZeros(f, capacity)
+	used, err := last.Offsets.TrimZeros(f, capacity)
 	if err != nil || used == capacity || capacity != int(cfg.SegmentIndexBytes)/segmentindex.OffsetEntryBytes {
 		return true, err
 	}

@@ -149,7 +149,7 @@ func TestALogNewerThanTheLastCheckpointIsTruncatedWhereASegmentLostItsEnd(t *tes
 	replicateAt(t, openManager(t, disk, compactedConfig(), newClock(), "/data").log(), 0, 1, 2)
 	disk = afterKill(disk)
 	// The flusher may have synced and listed the segment by now. Its loss would then be damage.
-	require.NoError(t, logdir.RemoveIfExists(disk, "/data/topic-0/"+fileformat.SegmentListFile))
+	require.NoError(t, logdir.RemoveIfExists(disk, "/data/topic-0/"+fileformat.LedgerFile))
 	require.NoError(t, logdir.ReplaceFile(disk, "/data/topic-0", fileformat.FileName(1, fileformat.LogSuffix), nil))
 	require.EqualValues(t, 1, openManager(t, disk, compactedConfig(), newClock(), "/data").log().EndOffset())
 }

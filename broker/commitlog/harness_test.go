@@ -194,7 +194,7 @@ func readPastGaps(t testing.TB, l *Log, from int64, o ReadOptions) (ReadResult, 
 	r, err := l.Read(from, o)
 	for gaps := 0; err != nil && l.NeedsRepair() && gaps < l.Segments(); gaps++ {
 		repairWithoutReplicas(t, l)
-		require.Zero(t, l.env.damage.found.Load(), "%v", err)
+		require.Zero(t, l.env.damage.Found.Load(), "%v", err)
 		r, err = l.Read(from, o)
 	}
 	return r, err
@@ -204,7 +204,6 @@ func readPastGaps(t testing.TB, l *Log, from int64, o ReadOptions) (ReadResult, 
 func repairWithoutReplicas(t testing.TB, l *Log) {
 	t.Helper()
 	require.NoError(t, l.Contain())
-	require.NoError(t, l.SettleStart(-1, 0, 0))
 	require.NoError(t, l.StartAfterDamage(l.FirstStored()))
 	for next := int64(0); ; {
 		r, err := l.BeginRefill(next)
@@ -213,7 +212,11 @@ func repairWithoutReplicas(t testing.TB, l *Log) {
 			return
 		}
 		for _, to, more := r.Wanted(); more; _, to, more = r.Wanted() {
-			r.Leave(to, true)
+			restored, err := r.RestoreEpoch()
+			require.NoError(t, err)
+			if !restored {
+				r.Leave(to, true)
+			}
 		}
 		require.NoError(t, r.Commit())
 		r.Close()
@@ -225,7 +228,7 @@ func repairWithoutReplicas(t testing.TB, l *Log) {
 func roll(l *Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.active().size.Load() == 0 {
+	if l.active().Size.Load() == 0 {
 		return nil
 	}
 	return l.rollLocked(l.EndOffset())

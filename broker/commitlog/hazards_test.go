@@ -46,7 +46,7 @@ func TestH06ASavedEpochWithoutRecordsIsNoDamageAfterAKill(t *testing.T) {
 	disk, m, _ := openFilledLog(t)
 	l := m.log()
 	require.NoError(t, l.AssignEpochStart(60, 120))
-	l.flushChangedEpochs()
+	l.syncLedger()
 	require.NoError(t, l.TruncateTo(120))
 	for i, epoch := range []int32{30, 80} {
 		next := record.Batch(batchSpec{ts: 2}.build(t))
@@ -74,12 +74,12 @@ func TestH07ABrokenEpochCheckpointIsRebuiltFromTheLog(t *testing.T) {
 			_, err := l.AppendAsLeader(batchSpec{count: 2, ts: 1}.build(t), epoch*2, AppendOptions{})
 			require.NoError(t, err)
 		}
-		want := l.epochs.load()
+		want := l.epochList()
 		require.Len(t, want, 5)
 		require.NoError(t, m.Close())
 		require.NoError(t, logdir.ReplaceFile(fs, "/data/topic-0", fileformat.EpochFile, []byte(content)))
 		l = openManager(t, fs, smallConfig(), clk, "/data").log()
-		require.Equal(t, want, l.epochs.load(), "%q", content)
+		require.Equal(t, want, l.epochList(), "%q", content)
 	}
 }
 
@@ -91,13 +91,13 @@ func TestH07APowerCutInATruncationLeavesTheOldEpochsOrTheNew(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.NoError(t, l.Flush())
-	before, from := l.epochs.load(), fs.Ops()
+	before, from := l.epochList(), fs.Ops()
 	require.NoError(t, l.TruncateTo(4))
-	after, to := l.epochs.load(), fs.Ops()
+	after, to := l.epochList(), fs.Ops()
 	require.Len(t, after, 2)
 	for _, adversary := range vfs.Adversaries {
 		for at := from; at <= to; at++ {
-			got, err := readEpochs(fs.Image(at, adversary, 1), l.Dir())
+			got, err := logdir.ReadEpochs(fs.Image(at, adversary, 1), l.Dir())
 			require.NoError(t, err, "%s at %d", adversary, at)
 			require.Contains(t, []leaderepoch.List{before, after}, got, "%s at %d", adversary, at)
 			if at == to {
@@ -136,10 +136,10 @@ func TestH41RetentionStopsAtTheHighWatermark(t *testing.T) {
 	require.Greater(t, segments, 4)
 	require.NoError(t, l.applyRetention(clk.at.UnixMilli()))
 	require.Equal(t, segments, l.Segments())
-	l.SetHighWatermark(l.segmentList()[2].base + 1)
+	l.SetHighWatermark(l.segmentList()[2].Base + 1)
 	require.NoError(t, l.applyRetention(clk.at.UnixMilli()))
 	require.Equal(t, segments-2, l.Segments())
-	require.Equal(t, l.segmentList()[0].base, l.StartOffset())
+	require.Equal(t, l.segmentList()[0].Base, l.StartOffset())
 	require.LessOrEqual(t, l.StartOffset(), l.HighWatermark())
 	l.SetHighWatermark(200)
 	require.NoError(t, l.applyRetention(clk.at.UnixMilli()))

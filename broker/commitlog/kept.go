@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/millis"
 	"barnabas/internal/base/volume"
 )
@@ -112,7 +113,7 @@ func (m *Manager) Keep(tp TopicPartition, deletion, keepMs int64, sound bool) er
 		l.warnf("Cannot keep the log of the deleted topic: it is corrupt, or its disk is full")
 		return m.closeAndRename(l, fileformat.DeletedDir)
 	}
-	l.flushChangedEpochs() // before the high watermark and the log start offset, as for the checkpoints
+	l.syncLedger() // before the high watermark and the log start offset, as for the checkpoints
 	name, err := fileformat.DirName(tp.Topic, tp.Partition, fileformat.DeletedDir)
 	if err != nil {
 		return err
@@ -158,7 +159,7 @@ func (m *Manager) foundDeleted(d *logDir, name string) {
 	k, path := &KeptLog{Dir: d.Path, parent: d}, filepath.Join(d.Path, name)
 	files, _ := m.cfg.FS.ReadDir(path)
 	if slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() == keptFile }) {
-		data, err := readSmallFile(m.cfg.FS, filepath.Join(path, keptFile), maxKeptFileBytes)
+		data, err := logdir.ReadFile(m.cfg.FS, filepath.Join(path, keptFile), maxKeptFileBytes)
 		if err == nil && json.Unmarshal(data, k) == nil && k.Version == keptVersion && k.Name == name {
 			m.kept.take(func(old *KeptLog) bool { return old.parent != d && old.path() == path }) // before a Reopen
 			m.kept.add(m.measured(k))
@@ -217,9 +218,7 @@ func (m *Manager) syncKept(path string) {
 	files, _ := m.cfg.FS.ReadDir(path)
 	for _, file := range files {
 		if name := file.Name(); name == keptFile || name == fileformat.PartitionMetadataFile || strings.HasSuffix(name, fileformat.LogSuffix) {
-			if f, err := m.cfg.FS.OpenFile(filepath.Join(path, name), os.O_RDWR, 0); err == nil {
-				_, _ = f.Sync(), f.Close()
-			}
+			_ = logdir.SyncIfExists(m.cfg.FS, filepath.Join(path, name))
 		}
 	}
 	_ = m.cfg.FS.SyncDir(path)
@@ -252,8 +251,7 @@ func (m *Manager) Restore(id TopicID, deletion int64, topic string, partitions [
 	// The checkpoints come before the names: a log that a start found without its log start offset
 	// would serve deleted records.
 	for _, d := range m.dirs {
-		if i := slices.IndexFunc(loaded, func(l *Log) bool { return l.parent == d.instance.Load() }); i >= 0 {
-			m.prepareStartOffsets(loaded[i])
+		if slices.ContainsFunc(loaded, func(l *Log) bool { return l.parent == d.instance.Load() }) {
 			failed = errors.Join(failed, m.checkpointDir(d), m.writeOffsets(d, cleanedOffsets))
 		}
 	}

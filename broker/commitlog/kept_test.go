@@ -114,7 +114,7 @@ func TestDeletedSegmentsAreRemovedFromARenamedDirectory(t *testing.T) {
 		hasDeleted := func() bool {
 			files, err := disk.ReadDir(l.Dir())
 			require.NoError(t, err)
-			return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return filepath.Ext(f.Name()) == ".deleted" })
+			return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return f.Name()[0] != '.' && filepath.Ext(f.Name()) == ".deleted" })
 		}
 		d.applyRetention(clock.now())
 		require.NoError(t, rename(d))

@@ -2,11 +2,11 @@ package commitlog
 
 import (
 	"errors"
-	"io"
 	"slices"
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/commitlog/internal/recovery"
@@ -14,7 +14,7 @@ import (
 
 // Loading a log. After a clean shutdown, only the last few batches of the last segment are read.
 // After a crash, recover.go checks everything that is not known to be synced. load_files.go selects
-// the files, and load_epochs.go the leader epochs.
+// the files, and load_ledger.go the leader epochs and the log start offset.
 
 // checkpoints is what the log directory's checkpoint files contain for one partition.
 type checkpoints struct {
@@ -49,6 +49,13 @@ func (c checkpoints) committed() int64 {
 type loader struct {
 	l *Log
 	c checkpoints
+
+	stored        ledger.Content
+	state         ledger.State
+	checkpointed  leaderepoch.List // the epochs in Kafka's checkpoint
+	checkpointErr error
+	last          fileformat.Entry // the last batch, if it has been read
+	runs          leaderepoch.Runs // the epochs of the batches that have been read
 }
 
 // load opens the log. A *CorruptionError makes this log unusable; any other error is a disk
@@ -62,13 +69,13 @@ func (ld *loader) load() error {
 	if err != nil {
 		return err
 	}
-	if len(plan.Segments)+len(plan.Snapshots) == 0 && !plan.HasSegmentList && max(ld.c.recoveryPoint, ld.c.start, ld.c.highWatermark, ld.c.cleaned) <= 0 {
+	if len(plan.Segments)+len(plan.Snapshots) == 0 && plan.Ledger == "" && max(ld.c.recoveryPoint, ld.c.start, ld.c.highWatermark, ld.c.cleaned) <= 0 {
 		return ld.loadUnused()
 	}
 	if c := l.Config(); (c.RemoteIgnored || c.RemoteDropped) && l.tier.markedTiered() {
 		l.tier.wasTiered.Store(true)
 	}
-	if err := ld.loadDamage(plan); err != nil {
+	if err := l.damage.Load(plan); err != nil {
 		return err
 	}
 	if err := ld.openSegments(plan); err != nil {
@@ -81,17 +88,16 @@ func (ld *loader) load() error {
 		return err
 	}
 	l.recoveryPoint.Store(ld.c.recoveryPoint)
-	l.cleanerCheckpoint.Store(ld.c.cleaned)
-	epochs, broken, err := ld.loadEpochs()
-	if err != nil {
+	if err := ld.loadState(); err != nil {
 		return err
 	}
-	ld.c.start = ld.checkStartOffset(epochs)
+	l.cleanerCheckpoint.Store(ld.c.cleaned)
+	epochs := ld.state.Epochs
 	if err := ld.markLostSegmentsDamaged(&plan, epochs); err != nil {
 		return err
 	}
 	if !l.tiered() {
-		l.start.Store(max(ld.c.start, l.segmentList()[0].base))
+		l.start.Store(max(ld.c.start, l.segmentList()[0].Base))
 	} else if err := ld.loadTieredStart(plan, epochs); err != nil {
 		return err
 	}
@@ -100,30 +106,19 @@ func (ld *loader) load() error {
 	if err != nil {
 		return err
 	}
-	if first < len(plan.Segments) || broken {
-		if broken {
-			// The leader epoch checkpoint is corrupt, so recover all segments to rebuild it.
-			first = 0
-		}
-		if err := ld.recover(first, epochs, broken); err != nil {
-			return err
-		}
-	} else if err := ld.findEnd(epochs); err != nil {
+	if first < len(plan.Segments) {
+		err = ld.recover(first)
+	} else {
+		err = ld.findEnd()
+	}
+	if err != nil {
 		return err
 	}
 	if err := ld.alignToEnd(foundProducers); err != nil {
 		return err
 	}
-	if err := l.listed.forget(l.active().base, never); err != nil { // the log may have become shorter
+	if err := l.ledger.Forget(l.active().Base, never); err != nil { // the log may have become shorter
 		return err
-	}
-	l.epochs.loadedEnd.Store(l.EndOffset())
-	l.checkLastEpoch()
-	// Leader epochs are checkpointed before high watermarks, so the leader epoch checkpoint has the
-	// epoch of every committed batch. A committed last batch with a higher epoch is therefore
-	// suspect.
-	if latest, known := epochs.Latest(); known && ld.c.highWatermark >= l.EndOffset() {
-		l.DoubtEpochsAbove(latest)
 	}
 	for _, name := range plan.Expired {
 		if err := logdir.RemoveIfExists(l.env.fs, l.files.PathOf(name)); err != nil {
@@ -135,7 +130,7 @@ func (ld *loader) load() error {
 
 // loadUnused opens a log that was never appended to, and removes its leader epoch checkpoint.
 func (ld *loader) loadUnused() error {
-	ld.l.active().notCreated.Store(true)
+	ld.l.active().NotCreated.Store(true)
 	ld.l.creationUnsynced.Store(true)
 	ld.l.recovered.Ran = !ld.c.clean
 	// Remove the leader epoch checkpoint, or a later startup would apply its stale epochs to new
@@ -150,10 +145,10 @@ func (ld *loader) loadUnused() error {
 // crash right after the log's creation.
 func (ld *loader) loadTopicID() error {
 	l := ld.l
-	id, err := readPartitionMetadata(l.env.fs, l.Dir())
+	id, err := logdir.ReadTopicID(l.env.fs, l.Dir())
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 		if id := ReadTopicIDCopy(l.env.fs, l.Dir()); !id.IsZero() {
-			l.damage.reportRebuilt(fileformat.PartitionMetadataFile, err)
+			l.damage.ReportRebuilt(fileformat.PartitionMetadataFile, err)
 			l.topicID.Store(&id) // not SetTopicID, whose lock comes before the one held here
 			err := logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(id))
 			if logdir.IsResourceShortage(err) {
@@ -164,7 +159,7 @@ func (ld *loader) loadTopicID() error {
 		if l.Size() == 0 {
 			l.warnf("Ignoring the unreadable topic id of an empty log: %v", err)
 		} else {
-			l.damage.reportRebuilt("the topic id from the controller's next request", err)
+			l.damage.ReportRebuilt("the topic id from the controller's next request", err)
 		}
 		l.dirNeedsSync.Store(true)
 		return logdir.RemoveIfExists(l.env.fs, l.files.PathOf(fileformat.PartitionMetadataFile))
@@ -172,8 +167,8 @@ func (ld *loader) loadTopicID() error {
 	if err != nil {
 		return err
 	}
-	l.topicID.Store(&id)
-	if len(l.segmentList()) == 1 && l.active().base == 0 && l.Size() == 0 {
+	l.topicID.Store(new(TopicID(id)))
+	if len(l.segmentList()) == 1 && l.active().Base == 0 && l.Size() == 0 {
 		l.creationUnsynced.Store(true) // the previous process may not have synced it
 	}
 	return nil
@@ -181,28 +176,26 @@ func (ld *loader) loadTopicID() error {
 
 // findEnd finds the end offset of a log that was closed cleanly. It reads only the batches after
 // the last index entry of the last segment.
-func (ld *loader) findEnd(epochs leaderepoch.List) error {
+func (ld *loader) findEnd() error {
 	l := ld.l
 	s := l.active()
-	last, end, err := s.findLast()
-	if err == nil && ld.c.listed && end != ld.c.recoveryPoint && s.size.Load() > 0 {
+	last, end, err := s.FindLast()
+	if err == nil && ld.c.listed && end != ld.c.recoveryPoint && s.Size.Load() > 0 {
 		// A clean shutdown leaves the recovery point at the log end offset. Here the two differ, so
 		// the last batch or the checkpoint is wrong.
-		return ld.recover(len(l.segmentList())-1, epochs, false)
-	}
-	if _, agrees := epochs.Agrees(last); err == nil && last.Size > 0 && !agrees {
-		l.damage.suspect(s.base)
+		return ld.recover(len(l.segmentList()) - 1)
 	}
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 		l.warnf("The end of the log is corrupt despite a clean shutdown: %v", err)
-		return ld.recover(len(l.segmentList())-1, epochs, false)
+		return ld.recover(len(l.segmentList()) - 1)
 	}
 	if err != nil {
 		return err
 	}
-	l.epochs.set(epochs, true)
-	l.epochs.dirty.Store(false)
-	l.end.Store(&Position{end, s.base, s.size.Load()})
+	if ld.last = last; last.Size > 0 {
+		ld.runs.Add(last, &ld.state.History)
+	}
+	l.end.Store(&Position{end, s.Base, s.Size.Load()})
 	l.recoveryPoint.Store(end)
 	l.txnCheck.below.Store(end)
 	if ld.c.highWatermark > end {
@@ -226,42 +219,6 @@ func (ld *loader) rememberLoss() {
 	}
 }
 
-func (s *segment) findEnd() (int64, error) {
-	_, end, err := s.findLast()
-	return end, err
-}
-
-// findLast walks from the last entry of the index to the end of the segment.
-func (s *segment) findLast() (last fileformat.Entry, end int64, err error) {
-	size := s.size.Load()
-	if size == 0 {
-		return last, s.base, nil
-	}
-	f, err := s.open()
-	if err != nil {
-		return last, 0, err
-	}
-	defer s.file.Release()
-	pos := int64(0)
-	if size > defaultIndexInterval {
-		if pos, err = s.lookup(f, int64(1)<<62); err != nil {
-			return last, 0, err
-		}
-	}
-	sc := newScanner(f, pos, size, seekWindow)
-	for end = s.base; ; end = last.Last + 1 {
-		e, _, err := sc.next()
-		if err == io.EOF {
-			return last, end, nil
-		}
-		if err != nil {
-			return last, 0, err
-		}
-		last = e
-		last.Header = sc.keepHeader(e)
-	}
-}
-
 // alignToEnd aligns start offset, leader epochs, high watermark and producer state with the log end
 // offset, once that is known.
 func (ld *loader) alignToEnd(foundProducers bool) error {
@@ -275,12 +232,11 @@ func (ld *loader) alignToEnd(foundProducers bool) error {
 		}
 		l.recovered.EndOffset = ld.c.start
 	}
-	end, start := l.EndOffset(), l.StartOffset()
-	if err := ld.recoverMissingEpochs(start, ld.c.clean); err != nil {
+	end = l.EndOffset()
+	if err := ld.settleEpochs(); err != nil {
 		return err
 	}
-	ld.trimEpochs(start, end)
-	l.damage.clip()
+	l.damage.Clip(l.LocalStartOffset(), l.EndOffset())
 	high := min(max(ld.c.highWatermark, l.LocalStartOffset()), end)
 	// A follower without leader epochs truncates to its high watermark, so it keeps the checkpoint's.
 	if _, hasEpochs := l.LatestEpoch(); ld.c.highWatermark > end && hasEpochs && l.Config().CleanupCompact && l.Config().Format == FormatV2 {
@@ -298,10 +254,7 @@ func (ld *loader) alignToEnd(foundProducers bool) error {
 		return err
 	}
 	l.updateUnstableLocked()
-	if err := l.epochs.flush(l.env.fs, l.Dir()); err != nil {
-		return err
-	}
-	if err := l.damage.saveLocked(); err != nil {
+	if err := l.saveDamageLocked(); err != nil {
 		return err
 	}
 	if l.dirNeedsSync.Swap(false) {
@@ -316,8 +269,8 @@ func (ld *loader) alignToEnd(foundProducers bool) error {
 // also write snapshots.
 func (ld *loader) mayHaveProducers() bool {
 	for _, s := range slices.Backward(ld.l.segmentList()) {
-		if s.size.Load() > 0 {
-			last, _, err := s.findLast()
+		if s.Size.Load() > 0 {
+			last, _, err := s.FindLast()
 			return err == nil && last.Header != nil
 		}
 	}
@@ -335,7 +288,7 @@ func (ld *loader) alignProducers(clean bool) error {
 	}
 	keep := l.mu.snapshots[:0]
 	for _, o := range l.mu.snapshots {
-		if o > end || o < l.segmentList()[0].base {
+		if o > end || o < l.segmentList()[0].Base {
 			l.dirNeedsSync.Store(true)
 			if err := logdir.RemoveIfExists(l.env.fs, l.segmentPath(o, fileformat.SnapshotSuffix)); err != nil {
 				return err
@@ -344,14 +297,14 @@ func (ld *loader) alignProducers(clean bool) error {
 		}
 		keep = append(keep, o)
 	}
-	builtByRecovery := l.mu.producers.End == end && end > l.active().base && len(keep) == len(l.mu.snapshots)
+	builtByRecovery := l.mu.producers.End == end && end > l.active().Base && len(keep) == len(l.mu.snapshots)
 	l.mu.snapshots = keep
 	if !builtByRecovery {
 		if err := l.loadProducersLocked(end); err != nil {
 			return err
 		}
 	}
-	if err := ld.restoreRecentBatches(); !l.damage.scheduleScan(err) {
+	if err := ld.restoreRecentBatches(); !l.damage.ScheduleScan(err) {
 		return err
 	}
 	return nil

@@ -2,63 +2,31 @@ package commitlog
 
 import (
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/recovery"
-	"barnabas/broker/commitlog/internal/segmentlist"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
-// Damage that startup can detect without reading old segments: missing files, and checkpoints that
-// contradict each other.
-
-// loadDamage reads the damage list. If that file is corrupt itself, every segment is examined.
-func (ld *loader) loadDamage(plan recovery.FilePlan) error {
-	l := ld.l
-	if !plan.HasDamageFile {
-		return nil
-	}
-	list, err := readDamage(l.env.fs, l.Dir())
-	if isCorruption(err) {
-		l.damage.reportRebuilt("the list of damaged offsets", err)
-		l.damage.listLost.Store(true)
-		for _, base := range plan.Segments {
-			l.damage.suspect(base)
-		}
-		list, err = &damagelist.List{}, nil
-	}
-	l.damage.with(func(d *damageState) {
-		d.list.Store(list)
-		d.saved.Store(list)
-		if l.damage.listLost.Load() {
-			d.saved.Store(nil)
-		}
-	})
-	return err
-}
+// Damage that startup can detect without reading old segments.
 
 // applySegmentList compares the segments with their list. A segment with another size is examined,
 // and one that is not part of the log goes to the quarantine.
 func (ld *loader) applySegmentList(plan *recovery.FilePlan) error {
 	l := ld.l
-	entries, intact, err := readSegmentList(l.env.fs, l.Dir(), *plan)
-	if err != nil {
+	if err := ld.openLedger(*plan); err != nil {
 		return err
 	}
-	l.listed.entries, l.listed.outdated, l.listed.marked = entries, !intact, plan.HasSegmentList
-	if !intact && ld.c.clean { // a power failure can tear the last entry
-		l.damage.reportRebuilt("the list of segments", changedOnDisk(l.files.PathOf(fileformat.SegmentListFile), nil))
-	}
-	list := l.segmentList()
-	for _, base := range entries.Foreign(plan.Segments, func(i int) int64 { return list[i].size.Load() }) {
-		i := floorSegmentIndex(list, base)
+	entries, list := ld.stored.Segments, l.segmentList()
+	for _, base := range entries.Foreign(plan.Segments, func(i int) int64 { return list[i].Size.Load() }) {
+		i := segment.Floor(list, base)
 		if err := l.inspector.quarantineForeign(base); err != nil {
 			return err
 		}
@@ -69,13 +37,13 @@ func (ld *loader) applySegmentList(plan *recovery.FilePlan) error {
 		l.setSegments(list)
 	}
 	for _, s := range list[:len(list)-1] {
-		if e, listed := entries.At(s.base); listed {
-			if s.end.Store(e.End); e.Size != s.size.Load() {
-				l.damage.suspect(s.base)
+		if e, listed := entries.At(s.Base); listed {
+			if s.End.Store(e.End); e.Size != s.Size.Load() {
+				l.damage.Suspect(s.Base)
 			}
 		}
 	}
-	if !plan.HasDamageFile && l.quarantine.changed.Load() {
+	if !plan.HasDamageFile && l.quarantine.Changed.Load() {
 		ld.suspectUnrepairedSegments()
 	}
 	return nil
@@ -84,12 +52,12 @@ func (ld *loader) applySegmentList(plan *recovery.FilePlan) error {
 // suspectUnrepairedSegments notices that the damage file was deleted. A segment that has a damaged
 // copy in the quarantine is listed again only once it is repaired.
 func (ld *loader) suspectUnrepairedSegments() {
-	files, _, _ := ld.l.quarantine.list()
+	files, _, _ := ld.l.quarantine.List()
 	list := ld.l.segmentList()
 	for _, f := range files {
-		if i := floorSegmentIndex(list, f.Base); f.Cause == eviction.Damaged && list[i].base == f.Base && i+1 < len(list) && list[i].end.Load() == noOffset {
-			list[i].gapsInDoubt.Store(true)
-			ld.l.damage.suspect(f.Base)
+		if i := segment.Floor(list, f.Base); f.Cause == eviction.Damaged && list[i].Base == f.Base && i+1 < len(list) && list[i].End.Load() == noOffset {
+			list[i].GapsInDoubt.Store(true)
+			ld.l.damage.Suspect(f.Base)
 		}
 	}
 }
@@ -101,174 +69,58 @@ func (ld *loader) markLostSegmentsDamaged(plan *recovery.FilePlan, epochs leader
 	start, first := ld.c.start, l.segmentList()[0]
 	if l.tiered() {
 		// Only the remote segments show whether a first local segment was lost (ReportMissing).
-		start = max(start, first.base)
+		start = max(start, first.Base)
 	}
 	// A roll writes a snapshot, and a full truncation does not.
-	reachedFirst := max(ld.c.highWatermark, ld.c.recoveryPoint) >= first.base || slices.Contains(plan.Snapshots, first.base)
+	reachedFirst := max(ld.c.highWatermark, ld.c.recoveryPoint) >= first.Base || slices.Contains(plan.Snapshots, first.Base)
 	if !ld.c.clean && l.Size() == 0 && len(plan.Orphans) == 0 && !reachedFirst {
 		epochs = nil // a follower crashed during a full truncation, so the epochs are stale
 	}
-	plan.Deleted = slices.DeleteFunc(plan.Deleted, l.listed.entries.Surrounds)
-	mark := func(lost segmentlist.Loss, kind damagelist.Kind, presumed bool) {
-		if lost.From >= lost.To || l.damage.list().Knows(lost.From, lost.To) {
+	plan.Deleted = slices.DeleteFunc(plan.Deleted, l.ledger.Segments().Surrounds)
+	mark := func(lost ledger.Loss, kind damagelist.Kind, presumed bool) {
+		if lost.From >= lost.To || l.damage.List().Knows(lost.From, lost.To) {
 			return
 		}
 		// First segments are reported later, since the other replicas may have deleted them too.
-		r := damagelist.Range{Kind: kind, Presumed: presumed, MissingBytes: max(lost.Bytes, 1), Reported: kind == damagelist.Lost && lost.To != first.base}
+		r := damagelist.Range{Kind: kind, Presumed: presumed, MissingBytes: max(lost.Bytes, 1), Reported: kind == damagelist.Lost && lost.To != first.Base}
 		r.Damage = Damage{
 			From: lost.From, To: lost.To, File: l.segmentPath(lost.From, fileformat.LogSuffix), Cause: damagelist.FileMissing, Since: l.env.now(),
 		}
-		if l.damage.change(func(list *damagelist.List) { list.Add(r) }); r.Reported {
-			l.damage.reportFound(r.Damage, "fetching these offsets from another replica")
+		if l.damage.Change(func(list *damagelist.List) { list.Add(r) }); r.Reported {
+			l.damage.ReportFound(r.Damage, "fetching these offsets from another replica")
 		}
 	}
-	for _, lost := range l.listed.entries.Missing(plan.Segments, plan.DeletedUpTo(start, epochs)) {
+	for _, lost := range l.ledger.Segments().Missing(plan.Segments, plan.DeletedUpTo(start, epochs)) {
 		mark(lost, damagelist.Lost, true)
 	}
 	for _, gap := range recovery.LostUnlisted(*plan, start, epochs) {
-		if before := l.segmentList()[floorSegmentIndex(l.segmentList(), gap.From)]; gap.To == first.base {
+		if before := l.segmentList()[segment.Floor(l.segmentList(), gap.From)]; gap.To == first.Base {
 			// The leader epoch checkpoint alone may simply be out of date.
 			presumed := start > 0 || len(plan.Orphans) > 0 && plan.Orphans[0] < gap.To || l.mayBeCompacted()
-			mark(segmentlist.Loss{Span: gap, Bytes: first.size.Load()}, damagelist.Gap, presumed)
-		} else if end, err := before.findEnd(); before.end.Load() == noOffset {
+			mark(ledger.Loss{Span: gap, Bytes: first.Size.Load()}, damagelist.Gap, presumed)
+		} else if end, err := before.FindEnd(); before.End.Load() == noOffset {
 			if err == nil {
 				gap.From = max(gap.From, end) // the index may be left over from a merge of segments
 			}
-			mark(segmentlist.Loss{Span: gap}, damagelist.Gap, true)
+			mark(ledger.Loss{Span: gap}, damagelist.Gap, true)
 		}
 	}
-	if err := l.damage.saveLocked(); err != nil {
+	if err := l.saveDamageLocked(); err != nil {
 		return err
 	}
 	list := l.segmentList()
-	r := l.damage.list().First(start, list[0].base)
-	if r == nil || r.Kind == damagelist.Start || start >= list[0].base {
+	r := l.damage.List().First(start, list[0].Base)
+	if r == nil || start >= list[0].Base {
 		return nil
 	}
 	plan.Segments = slices.Insert(plan.Segments, 0, r.From)
-	s, err := createSegment(&l.files, r.From, l.env.nowMs())
+	s, err := segment.Create(&l.files, r.From, l.env.nowMs())
 	if err != nil {
 		return err
 	}
 	l.dirNeedsSync.Store(true)
-	l.setSegments(append([]*segment{s}, list...))
+	l.setSegments(append([]*segment.Segment{s}, list...))
 	return nil
-}
-
-// checkStartOffset returns the log start offset to begin with, given the checkpointed one. The
-// leader epoch checkpoint is trimmed before the start offset is checkpointed, so a start offset
-// above its first entry may be corrupt. Such a value is not used until another replica confirms it:
-// a leader would pass it on, and its followers would delete good records.
-func (ld *loader) checkStartOffset(epochs leaderepoch.List) int64 {
-	l := ld.l
-	start := ld.c.start
-	if len(epochs) == 0 {
-		// An empty log would restart there, and then seem more complete than other replicas' logs.
-		if end := l.active().base; l.Size() == 0 && start > max(end, ld.c.highWatermark, ld.c.recoveryPoint) {
-			l.warnf("Ignoring offset %d in %s: no other file shows that the log has reached it", start, fileformat.StartOffsetFile)
-			return end
-		}
-		return start
-	}
-	first := l.segmentList()[0].base
-	byAnotherBroker := !l.listed.marked && l.active().base > 0 // a log that has rolled here has a list
-	if !ld.c.clean && byAnotherBroker && !l.tiered() && (start < epochs[0].Start || epochs[0].Start < first) {
-		l.damage.with(func(d *damageState) { d.startLags = true })
-	}
-	low := max(epochs[0].Start, first)
-	if l.tiered() && l.tier.markedTiered() {
-		low = epochs[0].Start
-	}
-	if start <= low {
-		return start
-	}
-	d := Damage{
-		From: low, To: start, File: filepath.Join(l.parent.Path, fileformat.StartOffsetFile), Since: l.env.now(),
-		Cause: fmt.Sprintf("the log start offset is %d, by %s it is %d", start, fileformat.EpochFile, low),
-	}
-	if l.damage.list().First(low, start) != nil {
-		// These offsets are already in the damage list. The leader's log start offset will show
-		// whether they were deleted.
-		return low
-	}
-	l.damage.change(func(list *damagelist.List) {
-		list.Add(damagelist.Range{Damage: d, Kind: damagelist.Start, Presumed: true})
-	})
-	return low
-}
-
-// StartInDoubt reports whether two files disagree on the log start offset, and returns the value in
-// the start offset checkpoint. withheld means that this value is above StartOffset, and that the
-// offsets in between are neither served nor deleted until SettleStart.
-func (l *Log) StartInDoubt() (checkpointed int64, withheld, doubt bool) {
-	d := l.damage.state.Load()
-	if d == nil {
-		return 0, false, false
-	}
-	for _, r := range d.list.Load().Ranges {
-		if r.Kind == damagelist.Start {
-			return r.To, true, true
-		}
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return l.StartOffset(), false, d.startOffsetFromEpochs > 0
-}
-
-// SettleStart resolves the disagreement that StartInDoubt reports. highest is the highest log start
-// offset that the other replicas reported, responded is how many of them responded, and replicas is
-// how many there are.
-func (l *Log) SettleStart(highest int64, responded, replicas int) error {
-	d := l.damage.state.Load()
-	checkpointed, withheld, doubt := l.StartInDoubt()
-	if !doubt {
-		return nil
-	}
-	d.mu.Lock()
-	hint, lags := d.startOffsetFromEpochs, d.startLags
-	d.mu.Unlock()
-	var listed damagelist.Range
-	if withheld {
-		if r := l.damage.list().First(checkpointed-1, checkpointed); r != nil {
-			listed = *r
-		}
-		hint = checkpointed
-	}
-	switch {
-	case replicas == 0:
-		// With no other replica that could delete good records, trust the checkpoint.
-		highest = checkpointed
-	case responded == 0:
-		if withheld && !listed.Reported && l.env.now().Sub(listed.Since) > time.Minute {
-			listed.Reported = true
-			l.damage.change(func(d *damagelist.List) { d.Add(listed) })
-			l.damage.reportFound(listed.Damage, "waiting for another replica to tell whether these offsets were deleted")
-		}
-		return nil
-	}
-	start := max(l.StartOffset(), min(highest, hint))
-	if start > l.HighWatermark() {
-		// Only committed records are ever deleted, so the offsets below start were committed.
-		l.SetHighWatermark(start)
-	}
-	if _, err := l.AdvanceStartOffset(min(start, l.HighWatermark()), "confirmed by another replica"); err != nil {
-		return err
-	}
-	wrong := l.files.PathOf(fileformat.EpochFile)
-	if start != checkpointed {
-		wrong = filepath.Join(l.parent.Path, fileformat.StartOffsetFile)
-	}
-	if !lags || withheld && start != checkpointed {
-		l.damage.reportRebuilt("the log start offset", fmt.Errorf("it is %d, unlike in %s", start, wrong))
-	}
-	l.damage.with(func(d *damageState) { d.startOffsetFromEpochs = 0 })
-	l.damage.change(func(d *damagelist.List) {
-		d.Ranges = slices.DeleteFunc(d.Ranges, func(r damagelist.Range) bool { return r.Kind == damagelist.Start })
-	})
-	if err := l.env.checkpointStart(l); err != nil {
-		return err
-	}
-	return l.listed.update() // saves the damage list, and lists the segment that was in doubt
 }
 
 // loadOrSalvage loads a log. If a damaged segment stops the load, it isolates the damage and loads
@@ -277,8 +129,8 @@ func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
 	salvaged, dropped := map[string]bool{}, int64(0)
 	for {
 		l := fresh()
-		err := (&loader{l, c}).load()
-		file, damaged := l.damage.fileOf(err)
+		err := (&loader{l: l, c: c}).load()
+		file, damaged := l.damage.FileOf(err)
 		if !damaged || salvaged[file] {
 			if l.recovered.Ran {
 				l.recovered.Truncated += dropped
@@ -287,10 +139,10 @@ func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
 		}
 		salvaged[file] = true
 		for _, s := range l.segmentList() {
-			s.closeWhenIdle()
+			s.CloseWhenIdle()
 		}
 		unloaded := fresh()
-		salvageErr := (&loader{unloaded, c}).salvage(err)
+		salvageErr := (&loader{l: unloaded, c: c}).salvage(err)
 		unloaded.markClosed()
 		dropped += unloaded.recovered.Truncated
 		if errors.Is(salvageErr, errNotSalvaged) && logdir.IsUnreadable(err) {
@@ -301,7 +153,7 @@ func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
 		}
 		if logdir.IsFull(salvageErr) {
 			// A corruption error takes only this replica offline, not its log directory.
-			return l, corruptAt(file, -1, "%v; it cannot be contained: %v", err, salvageErr)
+			return l, fileformat.CorruptAt(file, -1, "%v; it cannot be contained: %v", err, salvageErr)
 		}
 		if salvageErr != nil {
 			return l, salvageErr
@@ -317,14 +169,14 @@ var errNotSalvaged = errors.New("no damaged segment was found")
 // contain.go). l is the log that failed to load.
 func (ld *loader) salvage(cause error) error {
 	l := ld.l
-	file, _ := l.damage.fileOf(cause)
+	file, _ := l.damage.FileOf(cause)
 	base, suffix, ok := fileformat.ParseFileName(filepath.Base(file))
 	if !ok || suffix != fileformat.LogSuffix {
 		return errNotSalvaged
 	}
 	plan, err := ld.arrangeFiles()
 	if err == nil {
-		err = ld.loadDamage(plan)
+		err = l.damage.Load(plan)
 	}
 	if err == nil {
 		err = ld.openSegments(plan)
@@ -335,13 +187,14 @@ func (ld *loader) salvage(cause error) error {
 	if err != nil {
 		return err
 	}
-	l.start.Store(min(ld.c.start, ld.c.highWatermark))
+	checkpointed, _ := logdir.ReadEpochs(l.env.fs, l.Dir())
+	l.start.Store(min(ld.stored.StartOffset(ld.c.start, checkpointed), ld.c.highWatermark))
 	l.recovered.KnownCommitted = ld.c.knownEndOffset()
 	s := l.rewriter.segmentStateAt(base)
-	if s.active {
-		s.bound = never
+	if s.Active {
+		s.Bound = never
 	}
-	s.loading, s.committed = true, ld.c.committed()
+	s.Loading, s.Committed = true, ld.c.committed()
 	x, release, err := l.inspector.scanOpenSegment(s, nil)
 	if err != nil {
 		return err
@@ -352,10 +205,10 @@ func (ld *loader) salvage(cause error) error {
 	}
 	err = l.inspector.rewriteWithoutDamage(x)
 	// No damage list shows a lost end, and it may have been committed after the last checkpoint.
-	if n := len(x.bad); err == nil && n > 0 && x.bad[n-1].To == never {
-		l.recovered.Truncated = x.segmentState.size
-		if n := len(x.good); n > 0 {
-			l.recovered.Truncated -= x.good[n-1].end
+	if n := len(x.Bad); err == nil && n > 0 && x.Bad[n-1].To == never {
+		l.recovered.Truncated = x.State.Size
+		if n := len(x.Good); n > 0 {
+			l.recovered.Truncated -= x.Good[n-1].End
 		}
 	}
 	return err

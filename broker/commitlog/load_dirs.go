@@ -40,10 +40,13 @@ func (m *Manager) loadDir(d *managedDir) error {
 		}
 		return nil
 	})
-	// A start offset that checkStartOffset has ignored would be believed once the log has grown past it.
-	ignored := func(l *Log) bool { return l.Size() == 0 && found.starts[l.tp] > l.EndOffset() }
-	if err == nil && slices.ContainsFunc(m.logsIn(instance), ignored) {
-		_ = m.writeOffsets(d, startOffsets) // a disk error takes the directory offline
+	// Kafka would believe an offset that the load has rejected. A disk error takes the directory offline.
+	logs := m.logsIn(instance)
+	if err == nil && slices.ContainsFunc(logs, func(l *Log) bool { return found.starts[l.tp] > l.StartOffset() }) {
+		_ = m.writeOffsets(d, startOffsets)
+	}
+	if err == nil && slices.ContainsFunc(logs, func(l *Log) bool { return found.cleaned[l.tp] > max(l.CleanedOffset(), 0) }) {
+		_ = m.writeOffsets(d, cleanedOffsets)
 	}
 	return err
 }
@@ -89,7 +92,7 @@ func (m *Manager) scanLogDir(d *managedDir, instance *logDir) (foundDir, error) 
 	read := func(name string) map[TopicPartition]int64 {
 		offsets, e := readOffsetCheckpoint(m.cfg.FS, d.path, name)
 		if corrupt := (*CorruptionError)(nil); errors.As(e, &corrupt) {
-			m.env.damage.rebuilt.Add(1)
+			m.env.damage.Rebuilt.Add(1)
 			m.log.WithField("dir", d.path).Warnf("Rebuilding an invalid checkpoint file: %v", e)
 			return offsets
 		}
@@ -159,7 +162,7 @@ func (m *Manager) loadLog(d *logDir, f foundLog, found *foundDir) *Log {
 	_, c.startListed = found.starts[f.tp]
 	l, err := loadOrSalvage(fresh, c)
 	if err == nil {
-		err = (&loader{l, c}).checkpointAboveLoadedGaps()
+		err = (&loader{l: l, c: c}).checkpointAboveLoadedGaps()
 	}
 	if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 		m.log.WithField("partition", f.tp.String()).Errorf("Cannot load the log; the partition is offline: %v", err)
@@ -195,7 +198,7 @@ func (m *Manager) adoptLocked(l *Log) {
 	m.logs(l.IsFuture())[l.tp] = l
 	m.logsChangedLocked()
 	l.startTasks()
-	if l.Err() == nil && l.listed.hasUnlisted() {
+	if l.Err() == nil && l.hasUnlisted() {
 		m.dirOf(l).flusher.addUnlisted(l)
 	}
 	l.parent.logs++

@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/recovery"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Preparing a log's files for loading: removing leftovers and completing interrupted swaps, as
@@ -23,6 +24,9 @@ func (ld *loader) arrangeFiles() (recovery.FilePlan, error) {
 		return recovery.FilePlan{}, err
 	}
 	plan := recovery.PlanFiles(names)
+	if plan.KafkaRan {
+		l.parent.kafkaRan.Store(true)
+	}
 	// The .deleted files of the first segments prove that those segments were not lost, so they are
 	// kept until the new log start offset is on disk.
 	var expired []string
@@ -76,7 +80,7 @@ func (l *Log) fileNames() ([]string, error) {
 		if !e.IsDir() {
 			names = append(names, e.Name())
 		} else if e.Name() == QuarantineDir {
-			l.quarantine.noteChange()
+			l.quarantine.NoteChange()
 		}
 	}
 	return names, nil
@@ -102,7 +106,7 @@ func (ld *loader) finishSwaps(swaps []string) error {
 		// empty.
 		high = max(high, end, base+1)
 	}
-	if err := l.quarantine.finishMove(low, high); err != nil {
+	if err := l.quarantine.FinishMove(low, high); err != nil {
 		return err
 	}
 	names, err := l.fileNames()
@@ -133,14 +137,14 @@ func (ld *loader) endOfFile(name string, base int64) (int64, error) {
 	}
 	defer f.Close()
 	end := base
-	sc := newScanner(f, 0, f.Size(), walkWindow)
+	sc := segment.NewScanner(f, 0, f.Size(), segment.WalkWindow)
 	for {
-		e, _, err := sc.next()
+		e, _, err := sc.Next()
 		if err == io.EOF {
 			return end, nil
 		}
 		if err != nil {
-			return end, ignoreCorruption(err)
+			return end, fileformat.IgnoreCorruption(err)
 		}
 		end = e.Last + 1
 	}
@@ -149,36 +153,36 @@ func (ld *loader) endOfFile(name string, base int64) (int64, error) {
 func (ld *loader) openSegments(plan recovery.FilePlan) error {
 	l := ld.l
 	now, c := l.env.nowMs(), l.Config()
-	list := make([]*segment, 0, max(1, len(plan.Segments)))
+	list := make([]*segment.Segment, 0, max(1, len(plan.Segments)))
 	for _, base := range plan.Segments {
 		info, err := l.env.fs.Stat(l.segmentPath(base, fileformat.LogSuffix))
 		if err != nil {
 			return err
 		}
-		s := newSegment(&l.files, base, info.Size(), now)
-		s.modified = info.ModTime().UnixMilli()
-		s.indexSynced.Store(true) // recovery clears this flag again for the segments that it checks
-		s.jitter = jitter(l.tp, base, c)
+		s := segment.New(&l.files, base, info.Size(), now)
+		s.Modified = info.ModTime().UnixMilli()
+		s.IndexSynced.Store(true) // recovery clears this flag again for the segments that it checks
+		s.Jitter = jitter(l.tp, base, c)
 		if !plan.Indexed[base].Aborted {
-			s.aborted.Store(&noAborted)
+			s.Aborted.Store(&segment.NoAborted)
 		}
 		list = append(list, s)
 	}
 	if len(list) == 0 {
 		base := l.start.Load()
-		s, err := createSegment(&l.files, base, now)
+		s, err := segment.Create(&l.files, base, now)
 		if err != nil {
 			return err
 		}
-		s.jitter = jitter(l.tp, base, c)
+		s.Jitter = jitter(l.tp, base, c)
 		list = append(list, s)
 		l.dirNeedsSync.Store(true)
 	}
-	list[len(list)-1].reserved = c.Preallocate
+	list[len(list)-1].Reserved = c.Preallocate
 	l.segments.Store(&list)
 	stray := recovery.StraySnapshots(plan.Snapshots, plan.Segments)
 	for _, o := range plan.Snapshots {
-		if o < list[0].base && l.tiered() {
+		if o < list[0].Base && l.tiered() {
 			continue // the file stays for ReportMissing, in case its segment was lost
 		}
 		if slices.Contains(stray, o) {

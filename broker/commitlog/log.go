@@ -3,14 +3,18 @@ package commitlog
 import (
 	"fmt"
 	"path/filepath"
-	"sort"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/commitlog/internal/damage"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/invariants"
+	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/producerstate"
+	"barnabas/broker/commitlog/internal/quarantine"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 	"barnabas/internal/base/freeze"
 )
@@ -32,50 +36,52 @@ type Log struct {
 	tp     TopicPartition
 	env    *environment
 	parent *logDir
-	files  logFiles
+	files  segment.Files
 
-	future  atomic.Bool
 	topicID atomic.Pointer[TopicID]
 	config  atomic.Pointer[Config]
 	corrupt atomic.Pointer[CorruptionError] // recovery found that committed data is damaged
 	closed  atomic.Bool
+	future  atomic.Bool
+	// The log start offset has passed a damaged range. The damage file keeps that range until the start
+	// offset is on disk, or a crash would bring the offsets back as a silent gap.
+	damageBelowStart atomic.Bool
 	// A bit for each periodic task that has the log in its queue (changes.go).
 	queuedTasks atomic.Uint32
 
 	// The segments in offset order; the last one is active. The slice is never empty, and is
 	// replaced rather than modified.
-	segments         atomic.Pointer[[]*segment]
+	segments         atomic.Pointer[[]*segment.Segment]
 	start            atomic.Int64
 	end              atomic.Pointer[Position]
 	highWatermarkPos atomic.Pointer[Position]
 	// First unstable offset; nil if no transaction is open or has an unreplicated marker.
 	firstUnstable atomic.Pointer[Position]
 	readCursors   readCursors
-	epochs        epochCache
+	epochs        atomic.Pointer[leaderepoch.List] // replaced under mu
 	txnCheck      txnCheck
 	recent        atomic.Pointer[recentAppends]
 
 	// The parts of a log with jobs of their own.
-	listed     segmentFile
-	damage     damageTracker
+	ledger     ledger.Ledger
+	damage     damage.Tracker
 	inspector  inspector
 	rewriter   rewriter
-	quarantine quarantine
+	quarantine quarantine.Dir
 	tier       localTier
 
 	onStartMoved atomic.Pointer[func()]
-	nextStart    atomic.Int64 // the log start offset to checkpoint during a full truncation, or 0
 
 	recovered      Recovery
 	recoveredPoint int64 // the checkpointed recovery point from which recovery ran
 	loadedEnd      int64 // the log end offset when the log was opened
 	// The checkpoints do not describe the log, so it is unknown whether it was ever compacted.
 	lacksCheckpoints bool
+	lossAccepted     atomic.Bool
 	// committedBeforeLoss is the offset known to have been committed before a crash, if recovery
 	// ended below it. It stays in the high watermark checkpoint, so that another restart does not
 	// forget the loss, until the replica continues from its shorter log as leader or follower.
 	committedBeforeLoss atomic.Int64
-	lossAccepted        atomic.Bool
 	presumedHigh        atomic.Int64 // see PresumedHighWatermark; 0 once a leader has set the real one
 	recoveryPoint       atomic.Int64
 	lastFlush           atomic.Int64 // time of the last flush, in ms
@@ -164,7 +170,7 @@ func (l *Log) Err() error {
 func (l *Log) Size() int64 {
 	var size int64
 	for _, s := range l.segmentList() {
-		size += s.size.Load()
+		size += s.Size.Load()
 	}
 	return size
 }
@@ -172,17 +178,11 @@ func (l *Log) Size() int64 {
 // Segments is the number of segments.
 func (l *Log) Segments() int { return len(l.segmentList()) }
 
-func (l *Log) segmentList() []*segment { return *l.segments.Load() }
+func (l *Log) segmentList() []*segment.Segment { return *l.segments.Load() }
 
-func (l *Log) active() *segment {
+func (l *Log) active() *segment.Segment {
 	list := l.segmentList()
 	return list[len(list)-1]
-}
-
-// floorSegmentIndex returns the index of the last segment whose base offset is at most offset, or
-// 0.
-func floorSegmentIndex(list []*segment, offset int64) int {
-	return max(0, sort.Search(len(list), func(i int) bool { return list[i].base > offset })-1)
 }
 
 func (l *Log) segmentPath(base int64, suffix string) string {

@@ -2,10 +2,15 @@ package commitlog
 
 import (
 	"errors"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
+	"time"
 
+	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/quarantine"
 	"barnabas/broker/vfs"
 )
 
@@ -19,9 +24,10 @@ type logDir struct {
 	logs int // number of current and future logs; guarded by Manager.mu
 
 	taskQueues  taskQueues
-	quarantines dirQuarantines
+	quarantines quarantine.Set
 	freeing     bool // freeSpace has seen the directory full; used only by the scheduler
 
+	kafkaRan             atomic.Bool // Kafka has loaded a log since Barnabas last did
 	rolledSegmentFlushed atomic.Bool // a rolled segment was flushed since the last recovery point checkpoint
 	logRemoved           atomic.Bool // a log was deleted or marked as stray, and the checkpoints may list it
 	startMoved           atomic.Bool // a log start offset advanced since the last start offset checkpoint
@@ -35,6 +41,7 @@ type managedDir struct {
 	// Close, even while the directory is offline.
 	lock       vfs.Lock
 	flusher    flusher
+	deletions  deletions
 	checkpoint invariants.Mutex[invariants.Checkpoint] // held while checkpoints are written
 	written    map[string]writtenFile
 
@@ -129,7 +136,7 @@ func (m *Manager) Dirs() []DirInfo {
 	for _, d := range m.dirs {
 		instance := d.instance.Load()
 		info := DirInfo{Path: d.path, Err: instance.Err(), Full: instance.Full(), Lock: m.lockIdentity(d)}
-		info.Quarantine = instance.quarantines.currentUsage()
+		info.Quarantine = instance.quarantines.CurrentUsage()
 		for _, l := range m.logsIn(instance) {
 			info.Logs++
 			info.Size += l.Size()
@@ -156,4 +163,38 @@ func (m *Manager) lockIdentity(d *managedDir) string {
 		return ""
 	}
 	return d.lock.Identity()
+}
+
+// Meta is the content of meta.properties, version 0 (a broker that uses ZooKeeper).
+type Meta struct {
+	Version     int
+	BrokerID    int32
+	HasBrokerID bool
+	ClusterID   string
+	Extra       map[string]string // keys that this version does not know, kept when rewritten
+}
+
+// ReadMeta reads meta.properties of a log directory; false when there is none.
+func ReadMeta(f vfs.FS, dir string) (Meta, bool, error) {
+	path := filepath.Join(dir, fileformat.MetaFile)
+	data, err := logdir.ReadFile(f, path, logdir.MaxSmallFile)
+	if err != nil || data == nil {
+		return Meta{}, false, err
+	}
+	m, err := fileformat.ParseMeta(data)
+	if err != nil {
+		return Meta{}, true, fileformat.CorruptAt(path, -1, "%v", err)
+	}
+	return Meta(m), true, nil
+}
+
+// WriteMeta replaces meta.properties of a log directory.
+func WriteMeta(f vfs.FS, dir string, m Meta) error {
+	return logdir.ReplaceFile(f, dir, fileformat.MetaFile, fileformat.Meta(m).Encode(time.Now()))
+}
+
+func (m *Manager) dirOf(l *Log) *managedDir { return m.dirAt(l.parent.Path) }
+
+func (m *Manager) dirAt(path string) *managedDir {
+	return m.dirs[slices.IndexFunc(m.dirs, func(d *managedDir) bool { return d.path == path })]
 }

@@ -35,7 +35,7 @@ func TestTheLossOfAllRecordsIsNoticedAfterACrash(t *testing.T) {
 		require.NoError(t, roll(l))
 		require.NoError(t, l.Flush())
 		disk = afterKill(disk)
-		removeByPrefix(t, disk, l.Dir(), fileformat.FileName(0, ""), fileformat.SegmentListFile)
+		removeByPrefix(t, disk, l.Dir(), fileformat.FileName(0, ""), fileformat.LedgerFile)
 		writeRecoveryPoint(t, disk, 0)
 		if evidence == "checkpoints" {
 			writeRecoveryPoint(t, disk, 2)
@@ -55,7 +55,7 @@ func TestTheLossOfAllRecordsIsNoticedAfterACrash(t *testing.T) {
 func TestALogLoadsWithoutAnUnlistedFirstSegmentThatWasSyncedInPart(t *testing.T) {
 	disk, m, _ := openFilledLog(t)
 	disk = afterKill(disk)
-	removeByPrefix(t, disk, m.log().Dir(), fileformat.FileName(0, fileformat.LogSuffix), fileformat.SegmentListFile)
+	removeByPrefix(t, disk, m.log().Dir(), fileformat.FileName(0, fileformat.LogSuffix), fileformat.LedgerFile)
 	writeRecoveryPoint(t, disk, 4)
 
 	_, l := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
@@ -67,7 +67,7 @@ func TestALogLoadsWithoutAnUnlistedFirstSegmentThatWasSyncedInPart(t *testing.T)
 
 func TestAFileLeftByATruncationDoesNotHideALostFirstSegment(t *testing.T) {
 	disk, m, _ := openFilledLog(t)
-	require.NoError(t, m.log().listed.update())
+	require.NoError(t, m.log().listSegments())
 	disk = afterKill(disk)
 	dir := m.log().Dir()
 	removeByPrefix(t, disk, dir, fileformat.FileName(0, ""))
@@ -108,7 +108,7 @@ func TestALogLoadsWithItsHighWatermarkInDamageBeforeTheLastBatch(t *testing.T) {
 	_, _, err := l.Scrub(0, nil, nil)
 	require.NoError(t, err)
 	disk = afterKill(disk)
-	removeByPrefix(t, disk, l.Dir(), fileformat.FileName(3, ""), fileformat.SegmentListFile)
+	removeByPrefix(t, disk, l.Dir(), fileformat.FileName(3, ""), fileformat.LedgerFile)
 	writeRecoveryPoint(t, disk, 0)
 
 	_, l = openWithoutGoroutines(t, disk, smallConfig(), m.clock)

@@ -23,13 +23,13 @@ import (
 // Manager owns the log directories of one broker and every log in them. Its methods may be called
 // from any goroutine.
 //
-// It runs one scheduler goroutine (scheduler.go), one flusher per log directory (flusher.go) and
+// It runs a scheduler (scheduler.go) and a flusher (flusher.go) for each log directory, and
 // the cleaner threads (cleaner.go). Close stops them and waits for them.
 type Manager struct {
-	cfg  ManagerConfig
-	env  *environment
-	log  *logrus.Entry
-	dirs []*managedDir
+	cfg    ManagerConfig
+	env    *environment
+	log    *logrus.Entry
+	dirSet // all log directories
 
 	mu struct {
 		sync.Mutex
@@ -60,10 +60,9 @@ type Manager struct {
 	cleanerConfigMu sync.Mutex // held while the cleaner threads are started or stopped
 	cleanerRun      *cleanerRun
 
-	deletions deletions
-	kept      keptLogs
-	stop      chan struct{}
-	running   sync.WaitGroup
+	kept    keptLogs
+	stop    chan struct{}
+	running sync.WaitGroup
 }
 
 func (cfg *ManagerConfig) setDefaults() {
@@ -125,7 +124,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	files := &filecache.Cache{}
 	cfg.FS = filecache.RetryFS{FS: cfg.FS, Cache: files}
 	m := &Manager{cfg: cfg, log: cfg.Log, stop: make(chan struct{})}
-	m.cleaner.m, m.cleaner.dirty = m, map[*Log]float64{}
+	m.dirSet.m, m.cleaner.m, m.cleaner.dirty = m, m, map[*Log]float64{}
 	m.mu.pendingConfigs = map[TopicPartition]*Config{}
 	m.mu.current = map[TopicPartition]*Log{}
 	m.mu.future = map[TopicPartition]*Log{}
@@ -136,7 +135,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 		limits: record.Limits{MaxDecompressed: cfg.MaxDecompressed}, storedLimits: storedLimits(cfg.MaxDecompressed),
 		flushSoon: m.flushSoon, removeLater: m.removeFilesLater, checkpointFlushed: m.checkpointFlushed,
 		ensureCheckpointed: m.ensureCheckpointed, checkpointLowered: m.checkpointLowered,
-		checkpointStart: m.checkpointStart, prepareStartOffsets: m.prepareStartOffsets, writeStart: m.writeStart,
+		checkpointStart: m.checkpointStart, writeStart: m.writeStart,
 		checkpointCleaned: func(l *Log) error { return m.writeOffsets(m.dirOf(l), cleanedOffsets) },
 	}
 	m.env.damage.signal = make(chan struct{}, 1)

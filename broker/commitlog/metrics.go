@@ -47,8 +47,8 @@ func (m *Manager) CleanerHealth() (CleanerHealth, bool) {
 func (l *Log) DirtyBytes() (n int64) {
 	list, cleaned := l.segmentList(), l.cleanerCheckpoint.Load()
 	for i, s := range list[:len(list)-1] {
-		if list[i+1].base > cleaned {
-			n += s.size.Load()
+		if list[i+1].Base > cleaned {
+			n += s.Size.Load()
 		}
 	}
 	return n

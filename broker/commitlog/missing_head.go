@@ -5,6 +5,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Operators free a full disk by deleting the oldest segments, and Kafka then starts the log after
@@ -13,15 +14,15 @@ import (
 // FirstStored returns the log start offset or, if the files of the first segments are missing, the
 // offset after those.
 func (l *Log) FirstStored() int64 {
-	end, _ := l.damage.missingHead()
+	end, _ := l.inspector.missingHead()
 	return end
 }
 
 // missingHead returns the offset after the missing first segments, and their size.
-func (dt *damageTracker) missingHead() (end, bytes int64) {
-	end = dt.l.StartOffset()
-	for _, r := range dt.list().Ranges {
-		if r.From > end || r.MissingBytes == 0 || dt.l.tiered() {
+func (in inspector) missingHead() (end, bytes int64) {
+	end = in.l.StartOffset()
+	for _, r := range in.l.damage.List().Ranges {
+		if r.From > end || r.MissingBytes == 0 || in.l.tiered() {
 			break
 		}
 		end, bytes = max(end, r.To), bytes+r.MissingBytes
@@ -33,7 +34,7 @@ func (dt *damageTracker) missingHead() (end, bytes int64) {
 // suggests that first segments are lost, the part of them that the replica stores becomes damage. A
 // log that ends within them does not count: it cannot follow, so its high watermark would not rise.
 func (l *Log) ConfirmHead(start, end int64) {
-	l.damage.change(func(d *damagelist.List) {
+	l.damage.Change(func(d *damagelist.List) {
 		if r := d.First(0, l.StartOffset()+1); r != nil && r.MissingBytes > 0 && !r.Presumed && start < r.To && r.To <= end {
 			stored := *r
 			stored.From, stored.Presumed = max(r.From, start), true
@@ -47,7 +48,7 @@ func (l *Log) ConfirmHead(start, end int64) {
 func (l *Log) StartAfterDamage(stored int64) error {
 	from := l.StartOffset()
 	to := from
-	for _, r := range l.damage.list().Ranges {
+	for _, r := range l.damage.List().Ranges {
 		if r.From <= to {
 			to = max(to, r.To)
 		}
@@ -64,35 +65,35 @@ func (l *Log) StartAfterDamage(stored int64) error {
 
 // hasSpaceFor reports whether restoring first segments leaves half of the free space, or a tenth of
 // the volume.
-func (dt *damageTracker) hasSpaceFor(bytes int64) bool {
-	total, usable, err := dt.l.env.fs.Space(dt.l.parent.Path)
+func (in inspector) hasSpaceFor(bytes int64) bool {
+	total, usable, err := in.l.env.fs.Space(in.l.parent.Path)
 	return err != nil || usable-bytes >= min(total/10, bytes)
 }
 
 // waitsForSpace returns the offset below which nothing is fetched, because the missing first
 // segments of the log directory do not fit.
-func (dt *damageTracker) waitsForSpace() int64 {
-	l, r := dt.l, &dt.l.env.damage
-	end, own := dt.missingHead()
+func (in inspector) waitsForSpace() int64 {
+	l, r := in.l, &in.l.env.damage
+	end, own := in.missingHead()
 	if own == 0 {
 		return 0
 	}
 	var all int64
 	r.mu.Lock()
 	for other := range r.logs {
-		if _, bytes := other.damage.missingHead(); other.parent == l.parent && other.Err() == nil {
+		if _, bytes := other.inspector.missingHead(); other.parent == l.parent && other.Err() == nil {
 			all += bytes
 		}
 	}
 	r.mu.Unlock()
-	if dt.hasSpaceFor(all) {
+	if in.hasSpaceFor(all) {
 		return 0
 	}
-	for _, missing := range dt.list().Ranges {
+	for _, missing := range in.l.damage.List().Ranges {
 		if missing.From < end && (!missing.NoSpace || !missing.Reported) {
 			missing.NoSpace, missing.Reported = true, true
-			dt.change(func(d *damagelist.List) { d.Add(missing) })
-			dt.reportFound(missing.Damage, "it is not fetched again while that would fill the disk")
+			in.l.damage.Change(func(d *damagelist.List) { d.Add(missing) })
+			in.l.damage.ReportFound(missing.Damage, "it is not fetched again while that would fill the disk")
 		}
 	}
 	return end
@@ -101,15 +102,15 @@ func (dt *damageTracker) waitsForSpace() int64 {
 // wasDeletedByHand reports whether s, whose file is missing, is one of several missing first
 // segments, or the only one on a full disk. Restoring just those that happen to be open would leave
 // a hole in the log.
-func (in inspector) wasDeletedByHand(s segmentState) bool {
+func (in inspector) wasDeletedByHand(s segment.State) bool {
 	l := in.l
 	list, stored := l.segmentList(), l.FirstStored()
-	n := slices.IndexFunc(list, func(other *segment) bool {
-		_, err := l.env.fs.Stat(l.segmentPath(other.base, fileformat.LogSuffix))
-		return err == nil && (other.base >= stored || other.size.Load() > 0) // not an empty stand-in
+	n := slices.IndexFunc(list, func(other *segment.Segment) bool {
+		_, err := l.env.fs.Stat(l.segmentPath(other.Base, fileformat.LogSuffix))
+		return err == nil && (other.Base >= stored || other.Size.Load() > 0) // not an empty stand-in
 	})
-	if n < 0 || list[n].base <= s.base || l.tiered() {
+	if n < 0 || list[n].Base <= s.Base || l.tiered() {
 		return false
 	}
-	return n-floorSegmentIndex(list, l.StartOffset()) > 1 || !l.damage.hasSpaceFor(s.size)
+	return n-segment.Floor(list, l.StartOffset()) > 1 || !l.inspector.hasSpaceFor(s.Size)
 }

@@ -21,11 +21,11 @@ import (
 func (m *model) stored() []plainBatch {
 	var out []plainBatch
 	for _, s := range m.log.segmentList() {
-		f, err := s.open()
+		f, err := s.Open()
 		require.NoError(m.t, err)
-		data, err := vfs.NewRange(f, 0, s.size.Load(), nil).ReadAll()
+		data, err := vfs.NewRange(f, 0, s.Size.Load(), nil).ReadAll()
 		require.NoError(m.t, err)
-		s.file.Release()
+		s.File.Release()
 		for len(data) > 0 {
 			e, rest, err := record.NextEntry(data)
 			require.NoError(m.t, err)

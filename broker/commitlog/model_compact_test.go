@@ -9,7 +9,7 @@ import (
 	"barnabas/broker/commitlog/internal/compaction"
 )
 
-// compact runs a cleaning, alone or with concurrent operations, and with an offset map that holds
+// compact runs a modelCleaning, alone or with concurrent operations, and with an offset map that holds
 // all keys or only some. Sometimes it simulates a power failure during the cleaning.
 func (m *model) compact() {
 	m.clock.advance(time.Duration(2+m.rng.IntN(1500)) * time.Millisecond)
@@ -51,7 +51,7 @@ func (m *model) compact() {
 	require.LessOrEqual(m.t, upTo, bound, "%v", m.trace)
 	require.Greater(m.t, upTo, m.plain.firstDirty(), "%v", m.trace)
 	require.True(m.t, upTo == bound || mapBytes < 1<<20, "%v", m.trace)
-	states := m.interruptedCleaningStates(cleaning{
+	states := m.interruptedCleaningStates(modelCleaning{
 		segments: segments, upTo: upTo, nowMs: now, retainMs: m.config.DeleteRetentionMs, isLast: m.isLastOfProducer(),
 	})
 	if overtaken {
@@ -88,7 +88,7 @@ func (m *model) concurrentOperation() {
 		require.NoError(m.t, roll(m.log))
 	case 4:
 		m.note("sweep")
-		m.m.sweepIdleFilesAndIndexes()
+		m.m.writeIdleIndexes()
 	default:
 		m.truncate()
 	}
@@ -134,9 +134,9 @@ func (m *model) isLastOfProducer() func(plainHeader) bool {
 }
 
 // interruptedCleaningStates returns all states that an interrupted cleaning may leave. The first is
-// the completed and checkpointed cleaning, and the second the completed one without its checkpoint.
+// the completed and checkpointed modelCleaning, and the second the completed one without its checkpoint.
 // In each further state, one segment fewer has been cleaned.
-func (m *model) interruptedCleaningStates(c cleaning) []plainLog {
+func (m *model) interruptedCleaningStates(c modelCleaning) []plainLog {
 	c.untouched = m.plain.end
 	var bases []int64
 	for _, s := range c.segments {
@@ -172,7 +172,7 @@ func (m *model) interruptedCleaningStates(c cleaning) []plainLog {
 	return states
 }
 
-// countCleaningEffects counts the effects of a cleaning, so that the test can require that the
+// countCleaningEffects counts the effects of a modelCleaning, so that the test can require that the
 // seeds cover all of them.
 func (m *model) countCleaningEffects(before *plainLog, inPart bool) {
 	m.counts["done"]++

@@ -284,7 +284,7 @@ func (p *plainLog) cleanable(segments []segmentInfo, stable, nowMs, lagMs int64)
 }
 
 // cleaning is the input of a cleaning of the model.
-type cleaning struct {
+type modelCleaning struct {
 	segments  []segmentInfo          // the log's segments; records before the first one are deleted
 	untouched int64                  // base offset of the first segment that is not rewritten
 	upTo      int64                  // the offset map covers the dirty section up to here
@@ -294,7 +294,7 @@ type cleaning struct {
 }
 
 // clean applies cleaning c to the model, removing the records that the real cleaner would remove.
-func (p *plainLog) clean(c cleaning) {
+func (p *plainLog) clean(c modelCleaning) {
 	aborted, dirty := p.aborted(), p.firstDirty()
 	last := map[string]int64{}
 	for _, b := range p.batches {
@@ -341,7 +341,7 @@ func (p *plainLog) clean(c cleaning) {
 	p.batches, p.dirty = left, c.upTo
 }
 
-func (p *plainLog) survives(r plainRecord, tombstonesGo bool, last map[string]int64, c cleaning) bool {
+func (p *plainLog) survives(r plainRecord, tombstonesGo bool, last map[string]int64, c modelCleaning) bool {
 	switch {
 	case r.offset < p.start:
 		return false
@@ -355,7 +355,7 @@ func (p *plainLog) survives(r plainRecord, tombstonesGo bool, last map[string]in
 }
 
 // afterCleaning returns what a cleaning leaves of the batch, given which of its records survive.
-func (b plainBatch) afterCleaning(survives func(plainRecord) bool, c cleaning) plainBatch {
+func (b plainBatch) afterCleaning(survives func(plainRecord) bool, c modelCleaning) plainBatch {
 	var stay []plainRecord
 	newest, tombstones := int64(math.MinInt64), false
 	for _, r := range b.records {
@@ -381,7 +381,7 @@ func (b plainBatch) afterCleaning(survives func(plainRecord) bool, c cleaning) p
 
 // cleanedMarker returns what a cleaning leaves of a marker. met means that a batch of its
 // transaction remains.
-func (b plainBatch) cleanedMarker(met bool, c cleaning) plainBatch {
+func (b plainBatch) cleanedMarker(met bool, c modelCleaning) plainBatch {
 	switch {
 	case met || len(b.records) == 0:
 	case b.horizon < 0:

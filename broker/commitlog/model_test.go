@@ -121,7 +121,7 @@ func (m *model) nowMs() int64 { return m.clock.at.UnixMilli() }
 func (m *model) segmentInfos() []segmentInfo {
 	var out []segmentInfo
 	for _, s := range m.log.segmentList() {
-		out = append(out, segmentInfo{s.base, s.size.Load(), s.modified})
+		out = append(out, segmentInfo{s.Base, s.Size.Load(), s.Modified})
 	}
 	return out
 }
@@ -419,7 +419,7 @@ func (m *model) step() {
 		require.NoError(m.t, m.log.AssignEpochStart(m.epoch, m.plain.end))
 	case n < 86:
 		m.note("background")
-		m.m.sweepIdleFilesAndIndexes()
+		m.m.writeIdleIndexes()
 		m.m.dirs[0].flusher.work(false)
 		m.m.removeDue(m.clock.at)
 	case n < 87:

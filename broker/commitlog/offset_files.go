@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/vfs"
 )
 
 // The offset checkpoints of a log directory. Kafka's format has no way to change one line, so each
@@ -32,7 +33,7 @@ var (
 	// deleted segments, and the loss of a first segment must be detectable. As in Kafka, a
 	// tiered log always gets a line.
 	startOffsets = offsetFile{fileformat.StartOffsetFile, startOffsetTask, func(l *Log) (int64, bool) {
-		start := max(l.StartOffset(), l.nextStart.Load())
+		start := min(l.ledger.State().Start, l.ledger.Synced().Start)
 		return start, start > 0 || l.Config().Tiered
 	}}
 
@@ -201,31 +202,32 @@ func (m *Manager) updateOffsets(d *managedDir, f offsetFile) {
 	}
 }
 
-func (m *Manager) updateAllOffsets(f offsetFile) {
-	for _, d := range m.dirs {
-		m.updateOffsets(d, f)
+func (s dirSet) updateAllOffsets(f offsetFile) {
+	for _, d := range s.dirs {
+		s.m.updateOffsets(d, f)
 	}
 }
 
 // CheckpointHighWatermarks writes the high watermarks of all logs now. It writes the leader epochs
 // first, because a checkpointed high watermark never passes an unsaved epoch
 // (highWatermarkToCheckpoint).
-func (m *Manager) CheckpointHighWatermarks() {
-	m.flushEpochs()
-	m.updateAllOffsets(highWatermarks)
+func (m *Manager) CheckpointHighWatermarks() { m.checkpointHighWatermarks() }
+
+func (s dirSet) checkpointHighWatermarks() {
+	s.syncLedgers()
+	s.updateAllOffsets(highWatermarks)
 }
 
-func (m *Manager) checkpointRecoveryPoints() { m.updateAllOffsets(recoveryPoints) }
+func (s dirSet) checkpointRecoveryPoints() { s.updateAllOffsets(recoveryPoints) }
 
-// checkpointStartOffsets writes the log start offsets of all logs. It writes the leader epochs
-// first: at the next startup, their first entry confirms the log start offset (checkStartOffset).
-func (m *Manager) checkpointStartOffsets() {
-	m.flushEpochs()
-	m.updateAllOffsets(startOffsets)
+// checkpointStartOffsets writes the log start offsets of all logs. It syncs the ledgers first, since
+// the checkpoint has only what they have.
+func (s dirSet) checkpointStartOffsets() {
+	s.syncLedgers()
+	s.updateAllOffsets(startOffsets)
 }
 
 func (m *Manager) checkpointStart(l *Log) error {
-	m.prepareStartOffsets(l)
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if err := l.Err(); err != nil {
@@ -234,29 +236,19 @@ func (m *Manager) checkpointStart(l *Log) error {
 	return m.writeStart(l)
 }
 
-// prepareStartOffsets saves the leader epochs of the logs that share l's start offset checkpoint,
-// where they would contradict it (checkStartOffset).
-func (m *Manager) prepareStartOffsets(l *Log) {
-	for _, other := range m.logsIn(l.parent) {
-		if saved := other.epochs.saved.Load(); saved != nil && len(*saved) > 0 && (*saved)[0].Start < other.StartOffset() {
-			other.flushChangedEpochs()
-		}
-	}
-}
-
 // writeStart writes l's leader epochs and start offset. The caller holds its flushMu.
 func (m *Manager) writeStart(l *Log) error {
-	if err := l.flushEpochs(); err != nil {
+	if err := l.syncLedgerLocked(); err != nil {
 		return err
 	}
 	return m.writeOffsets(m.dirOf(l), startOffsets)
 }
 
-func (m *Manager) checkpointMovedStarts() {
-	for _, d := range m.dirs {
+func (s dirSet) checkpointMovedStarts() {
+	for _, d := range s.dirs {
 		if d.instance.Load().startMoved.Swap(false) {
-			m.flushEpochs()
-			m.updateOffsets(d, startOffsets)
+			s.syncLedgers()
+			s.m.updateOffsets(d, startOffsets)
 		}
 	}
 }
@@ -264,19 +256,25 @@ func (m *Manager) checkpointMovedStarts() {
 // CheckpointRemovals drops removed logs from the checkpoints, and touches no other log directory.
 // After a crash, a line without a directory counts as a lost replica, also of a new topic with the
 // same name.
-func (m *Manager) CheckpointRemovals() {
-	for _, d := range m.dirs {
+func (m *Manager) CheckpointRemovals() { m.checkpointRemovals() }
+
+func (s dirSet) checkpointRemovals() {
+	for _, d := range s.dirs {
 		if d.instance.Load().logRemoved.Swap(false) {
-			m.updateOffsets(d, recoveryPoints)
-			m.updateOffsets(d, highWatermarks)
+			s.m.updateOffsets(d, recoveryPoints)
+			s.m.updateOffsets(d, highWatermarks)
 		}
 	}
 }
 
-func (m *Manager) checkpointAfterRolls() {
-	for _, d := range m.dirs {
+func (s dirSet) checkpointAfterRolls() {
+	for _, d := range s.dirs {
 		if d.instance.Load().rolledSegmentFlushed.Swap(false) {
-			m.updateOffsets(d, recoveryPoints)
+			s.m.updateOffsets(d, recoveryPoints)
 		}
 	}
+}
+
+func readOffsetCheckpoint(f vfs.FS, dir, name string) (map[TopicPartition]int64, error) {
+	return logdir.ReadOffsets(f, dir, name, func(topic string, partition int32) TopicPartition { return TopicPartition{topic, partition} })
 }

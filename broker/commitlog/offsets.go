@@ -1,6 +1,11 @@
 package commitlog
 
-import "time"
+import (
+	"time"
+
+	"barnabas/broker/commitlog/internal/ledger"
+	"barnabas/broker/commitlog/internal/segment"
+)
 
 // A log's offsets: log start offset, last stable offset, high watermark, log end offset and
 // recovery point.
@@ -15,10 +20,18 @@ func (l *Log) OnStartMoved(f func()) { l.onStartMoved.Store(&f) }
 
 func (l *Log) setStart(offset int64) {
 	l.start.Store(offset)
+	l.recordStart(offset)
 	l.queueForAllTasks()
 	if f := l.onStartMoved.Load(); f != nil {
 		(*f)()
 	}
+}
+
+func (l *Log) recordStart(offset int64) {
+	l.ledger.Edit(func(s *ledger.State) {
+		s.Start = offset
+		s.Epochs, _ = s.Epochs.TruncateStart(offset)
+	})
 }
 
 // EndOffset is the offset that the next record will get.
@@ -31,7 +44,7 @@ func (l *Log) EndPosition() Position { return *l.end.Load() }
 func (l *Log) LastModified() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.UnixMilli(l.active().modified)
+	return time.UnixMilli(l.active().Modified)
 }
 
 // HighWatermark is the offset below which everything is committed, as far as this replica knows.
@@ -49,12 +62,9 @@ func (l *Log) HighWatermarkPosition() Position { return l.resolvePosition(&l.hig
 // highWatermarkToCheckpoint returns the high watermark to write to the checkpoint.
 func (l *Log) highWatermarkToCheckpoint() int64 {
 	high := l.HighWatermark()
-	// Do not checkpoint a high watermark beyond the start of a leader epoch that is not in the
-	// leader epoch checkpoint yet. The next startup would treat a committed batch with an unknown
-	// epoch as damage.
-	if from, unsaved := l.epochs.unsavedFrom(); unsaved && from < high {
-		high = from
-		l.queueForAllTasks() // queues the log, so that the next checkpoint catches up
+	// A start takes a committed batch for damaged if the ledger lacks its leader epoch.
+	if s, synced := l.ledger.State(), l.ledger.Synced(); s != synced {
+		high = s.Epochs.AgreeUntil(synced.Epochs, max(s.Start, s.Restart, synced.Start), high)
 	}
 	if l.EndOffset() != l.recovered.EndOffset {
 		// The log was appended to or truncated since its recovery, so the checkpoint need not
@@ -166,10 +176,10 @@ func (l *Log) recoveryPointToCheckpoint() int64 {
 		return point // it was checkpointed as it is, and must not fall with each restart
 	}
 	list := l.segmentList()
-	s := list[floorSegmentIndex(list, point-1)]
+	s := list[segment.Floor(list, point-1)]
 	// An empty segment has no indexes. If it stands in for a lost one, a recovery point inside it
 	// would make recovery truncate the log there.
-	if s.base < point && s.size.Load() > 0 && !s.indexSynced.Load() {
+	if s.Base < point && s.Size.Load() > 0 && !s.IndexSynced.Load() {
 		return point - 1
 	}
 	return point

@@ -1,11 +1,16 @@
 package commitlog
 
 import (
-	"path/filepath"
+	"errors"
+	"io"
+	"slices"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
-	"barnabas/broker/vfs"
+	"barnabas/broker/commitlog/internal/segment"
+	"barnabas/broker/record"
 )
 
 // ProducerState is what the log knows of one producer id (DescribeProducers, KIP-664).
@@ -62,20 +67,168 @@ func (l *Log) expireProducers(nowMs int64) (dueMs int64) {
 	return l.mu.producers.Expire(nowMs, l.env.expirationMs.Load())
 }
 
-const maxSnapshotBytes = 1 << 30
+// reloadProducersLocked rewinds the producer state to end after a truncation, from the newest
+// remaining snapshot and a replay. It removes the snapshots above end, which describe truncated
+// records. lastEpoch is the log's latest leader epoch before the truncation.
+func (l *Log) reloadProducersLocked(end int64, lastEpoch int32) error {
+	keep := l.mu.snapshots[:0]
+	for _, o := range l.mu.snapshots {
+		if o > end {
+			if err := logdir.RemoveIfExists(l.env.fs, l.segmentPath(o, fileformat.SnapshotSuffix)); err != nil {
+				return err
+			}
+			continue
+		}
+		keep = append(keep, o)
+	}
+	l.mu.snapshots = keep
+	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(o int64) bool { return o > end })
+	// A log without producers had none before, unless a producer reset was truncated.
+	if len(l.mu.producers.ByID) == 0 && l.mu.producers.End >= end && lastEpoch < record.MinProducerResetEpoch {
+		l.mu.producers.End = end
+		return nil
+	}
+	return l.loadProducersLocked(end)
+}
 
-// readSnapshot reads the producer snapshot for an offset from the partition directory dir.
-func readSnapshot(f vfs.FS, dir string, offset int64) ([]producerstate.Producer, error) {
-	path := filepath.Join(dir, fileformat.FileName(offset, fileformat.SnapshotSuffix))
-	data, err := readSmallFile(f, path, maxSnapshotBytes)
+// loadProducersLocked builds the producer state at end from the newest valid snapshot and a replay.
+// The replay includes records below the log start offset that still exist; Kafka skips them, and so
+// forgets sequence numbers.
+func (l *Log) loadProducersLocked(end int64) error {
+	p := &l.mu.producers
+	p.Load(nil, l.segmentList()[0].Base, 0, 0)
+	l.tier.snapshotSeen.Store(0) // LacksFirstSnapshot must notice if the state is rebuilt without it
+	for len(l.mu.snapshots) > 0 {
+		newest := l.mu.snapshots[len(l.mu.snapshots)-1]
+		list, err := segment.ReadSnapshot(l.env.fs, l.Dir(), newest)
+		if err == nil {
+			p.Load(list, newest, l.env.nowMs(), l.env.expirationMs.Load())
+			break
+		}
+		if bad := (*CorruptionError)(nil); !errors.As(err, &bad) {
+			return err
+		}
+		l.damage.ReportRebuilt("producer state from the log", err)
+		l.dirNeedsSync.Store(true)
+		if err := logdir.RemoveIfExists(l.env.fs, l.segmentPath(newest, fileformat.SnapshotSuffix)); err != nil {
+			return err
+		}
+		l.mu.snapshots = l.mu.snapshots[:len(l.mu.snapshots)-1]
+	}
+	return l.replayLocked(end)
+}
+
+// replayLocked replays the log into the producer state up to end.
+func (l *Log) replayLocked(end int64) error {
+	p := &l.mu.producers
+	if p.End >= end {
+		p.End = end
+		return nil
+	}
+	l.damage.MarkStaleIfBatchesMissing(p, end)
+	list := l.segmentList()
+	for _, s := range list[segment.Floor(list, p.End):] {
+		if s.Base >= end {
+			break
+		}
+		if _, err := l.replaySegment(s, p, end); err != nil {
+			return err
+		}
+	}
+	p.End = end
+	return nil
+}
+
+// replaySegment applies the batches of s below end, and returns the transactions that they abort.
+func (l *Log) replaySegment(s *segment.Segment, p *producerstate.State, end int64) (aborted []fileformat.AbortedTxn, err error) {
+	if s.Size.Load() == 0 {
+		return nil, nil
+	}
+	f, err := s.Open()
 	if err != nil {
 		return nil, err
 	}
-	return parseSnapshot(path, data)
+	defer s.File.Release()
+	from, err := s.Lookup(f, p.End)
+	if err != nil {
+		return nil, err
+	}
+	sc := s.ValidatingScanner(segment.NewScanner(f, from, s.Size.Load(), segment.WalkWindow), never)
+	for {
+		e, pos, err := sc.Next()
+		if err == io.EOF {
+			l.inspector.markStaleIfGapFollows(s, p, end)
+		}
+		if err == io.EOF || err == nil && e.Base >= end {
+			return aborted, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if e.Last < p.End {
+			continue
+		}
+		ended, err := inspect.ReplayBatch(p, sc.Scanner, e, pos, s.Base)
+		if err != nil {
+			return nil, err
+		}
+		aborted = append(aborted, ended...)
+	}
 }
 
-// parseSnapshot parses a producer snapshot. file names it in errors.
-func parseSnapshot(file string, data []byte) ([]producerstate.Producer, error) {
-	list, err := producerstate.ParseSnapshot(data)
-	return list, corruptionIn(file, err)
+// recentBatchBytes is how much of the log's end restoreRecentBatches reads.
+const recentBatchBytes = 64 << 10
+
+// restoreRecentBatches restores the producers' recent batches from the end of the log. A snapshot
+// has only the last batch of each producer, but after a broker restart a client may retry up to
+// five (BR-004).
+func (ld *loader) restoreRecentBatches() error {
+	s := ld.l.active()
+	size := s.Size.Load()
+	if len(ld.l.mu.producers.ByID) == 0 || size == 0 {
+		return nil
+	}
+	f, err := s.Open()
+	if err != nil {
+		return err
+	}
+	defer s.File.Release()
+	from, err := s.BoundaryBefore(size - recentBatchBytes)
+	if err != nil {
+		return err
+	}
+	seen := map[int64]*producerstate.Producer{}
+	sc := s.ValidatingScanner(segment.NewScanner(f, from, size, segment.WalkWindow), never)
+	for {
+		e, _, err := sc.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if e.Header != nil && e.Header.IsProducerReset() {
+			clear(seen)
+		}
+		if e.Header == nil || e.Header.IsControl() || ld.l.mu.producers.ByID[e.Header.ProducerID()] == nil {
+			continue
+		}
+		p := seen[e.Header.ProducerID()]
+		if p == nil {
+			fresh := producerstate.NewProducer(e.Header.ProducerID())
+			p = &fresh
+			seen[p.ID] = p
+		}
+		p.SetEpoch(e.Header.ProducerEpoch())
+		p.Add(producerstate.BatchOf(e.Header))
+	}
+	for id, found := range seen {
+		known := ld.l.mu.producers.ByID[id]
+		have, _ := known.Last()
+		last, _ := found.Last()
+		if known.Epoch == found.Epoch && known.Count < found.Count && have.LastOffset == last.LastOffset {
+			known.Batches, known.Count = found.Batches, found.Count
+		}
+	}
+	return nil
 }

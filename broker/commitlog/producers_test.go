@@ -210,13 +210,13 @@ func TestAFollowerListsEveryAbortedTransactionOfOneFetch(t *testing.T) {
 		aborted, err := abortedNow(l, 2, 4)
 		require.NoError(t, err)
 		require.Equal(t, []AbortedTxn{{1, 2}}, aborted)
-		list, err := l.active().abortedList()
+		list, err := l.active().AbortedList()
 		require.NoError(t, err)
 		require.Equal(t, []fileformat.AbortedTxn{{ProducerID: 1, First: 0, Last: 1, Stable: 2}, {ProducerID: 1, First: 2, Last: 3, Stable: 4}}, list)
 	}
 	// These are the entries that an Apache Kafka follower writes.
 	theirs := []fileformat.AbortedTxn{{ProducerID: 1, First: 0, Last: 1, Stable: 4}, {ProducerID: 1, First: 2, Last: 3, Stable: 4}}
-	follower.active().aborted.Store(&theirs)
+	follower.active().Aborted.Store(&theirs)
 	aborted, err := abortedNow(follower, 2, 4)
 	require.NoError(t, err)
 	require.Equal(t, []AbortedTxn{{1, 2}}, aborted)

@@ -3,10 +3,8 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +13,8 @@ import (
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/vfs"
 )
 
@@ -40,21 +40,21 @@ type reread struct {
 	version [2]int64 // the file's size and modification time at the last read
 }
 
-// restore reads the files of the open ranges that are due, and puts their good batches back into
+// restoreFromQuarantine reads the files of the open ranges that are due, and puts their good batches back into
 // the log. The caller holds rewriter.mu.
-func (q *quarantine) restore() error {
+func (rw *rewriter) restoreFromQuarantine() error {
 	open := map[string][]damagelist.Range{}
-	for _, r := range q.l.damage.list().Ranges {
+	for _, r := range rw.l.damage.List().Ranges {
 		if r.Kind == damagelist.Lost && r.KeptFile == "" && r.Unreadable() {
-			r = q.withGuessedFile(r)
+			r = rw.withGuessedFile(r)
 		}
 		if r.Kind == damagelist.Lost && r.KeptFile != "" {
 			open[r.KeptFile] = append(open[r.KeptFile], r)
 		}
 	}
-	maps.DeleteFunc(q.rereads, func(file string, _ *reread) bool { return open[file] == nil })
+	maps.DeleteFunc(rw.rereads, func(file string, _ *reread) bool { return open[file] == nil })
 	for _, file := range slices.Sorted(maps.Keys(open)) {
-		if err := q.restoreIfDue(file, open[file]); err != nil {
+		if err := rw.restoreIfDue(file, open[file]); err != nil {
 			return err
 		}
 	}
@@ -62,28 +62,28 @@ func (q *quarantine) restore() error {
 }
 
 // withGuessedFile finds the file of a range that 1.0.0 listed: the first copy of its segment since.
-func (q *quarantine) withGuessedFile(r damagelist.Range) damagelist.Range {
-	files, _, _ := q.list()
+func (rw *rewriter) withGuessedFile(r damagelist.Range) damagelist.Range {
+	files, _, _ := rw.l.quarantine.List()
 	for _, f := range files {
 		name := filepath.Base(f.Path)
 		if f.Cause == eviction.Damaged && name == filepath.Base(r.File) && !f.Since.Before(r.Since.Truncate(time.Second)) {
 			r.KeptFile, r.KeptBytes = filepath.Join(filepath.Base(filepath.Dir(f.Path)), name), f.Bytes
-			r.KeptBound = q.l.rewriter.segmentStateAt(r.From).bound
+			r.KeptBound = rw.segmentStateAt(r.From).Bound
 			break
 		}
 	}
 	return r
 }
 
-func (q *quarantine) restoreIfDue(file string, ranges []damagelist.Range) error {
-	l, path, now := q.l, q.pathOf(file), q.l.env.now()
-	try := q.rereads[file]
+func (rw *rewriter) restoreIfDue(file string, ranges []damagelist.Range) error {
+	l, path, now := rw.l, rw.l.quarantine.PathOf(file), rw.l.env.now()
+	try := rw.rereads[file]
 	if try == nil {
 		// Other replicas usually repair the range before the first pause ends.
-		if q.rereads == nil {
-			q.rereads = map[string]*reread{}
+		if rw.rereads == nil {
+			rw.rereads = map[string]*reread{}
 		}
-		q.rereads[file] = &reread{last: now, pause: firstRereadPause}
+		rw.rereads[file] = &reread{last: now, pause: firstRereadPause}
 		return nil
 	}
 	waited := now.Sub(try.last).Abs()
@@ -102,15 +102,15 @@ func (q *quarantine) restoreIfDue(file string, ranges []damagelist.Range) error 
 	}
 	if version := [2]int64{info.Size(), info.ModTime().UnixNano()}; version != try.version {
 		try.version, try.pause = version, firstRereadPause
-		q.noteChange()
+		rw.l.quarantine.NoteChange()
 	} else if waited < try.pause {
 		return nil
 	}
 	longest := lastRereadPause
 	f, err := l.env.fs.OpenFile(path, os.O_RDONLY, 0)
 	if err == nil {
-		c := &keptCopy{l: l, f: f, inLog: inLog, reader: &tolerantReader{f: f, pace: l.rewriter.stopIfClosed}}
-		if err = c.restore(ranges); err == nil && !c.reader.unreadable() {
+		c := &keptCopy{l: l, f: f, inLog: inLog, reader: &inspect.TolerantReader{F: f, Pace: l.rewriter.stopIfClosed}}
+		if err = c.restore(ranges); err == nil && !c.reader.Unreadable() {
 			longest = unchangedRereadPause
 		}
 		_ = f.Close()
@@ -130,38 +130,53 @@ type keptCopy struct {
 	l      *Log
 	f      vfs.File
 	inLog  bool // the file is still the log's segment
-	reader *tolerantReader
-	x      *examination
+	reader *inspect.TolerantReader
+	x      *inspect.Examination
 }
 
 // restore repairs the parts of ranges that the file has.
 func (c *keptCopy) restore(ranges []damagelist.Range) error {
-	l := c.l
 	parts, err := c.examine(ranges)
-	for err == nil && len(parts.Ranges) > 0 {
-		s := l.rewriter.segmentStateAt(parts.Ranges[0].From)
-		if s.active && !c.inLog {
-			if err := l.rewriter.rollForRepair(s); err != nil {
-				return err
-			}
-			s = l.rewriter.segmentStateAt(parts.Ranges[0].From)
+	for offset := int64(0); err == nil; {
+		var r *Refill
+		if r, err = c.l.beginRefill(parts.Ranges, offset, ""); r == nil {
+			break
 		}
-		here := *parts
-		here.Remove(s.bound, never)
-		parts.Remove(0, s.bound)
-		// A range that is gone was truncated, skipped or deleted meanwhile.
-		gone := func(r damagelist.Range) bool { return !l.damage.list().IsLost(r.From, r.To) }
-		if len(here.Ranges) == 0 || s.active && !c.inLog || slices.ContainsFunc(here.Ranges, gone) {
-			return errLogChanged
-		}
-		if !c.inLog {
-			err = c.merge(s, &here)
-		}
-		if err == nil {
-			err = c.finish(s, here.Ranges)
-		}
+		offset, err = r.End(), c.refill(r)
 	}
 	return err
+}
+
+// refill is the source of one segment's repair.
+func (c *keptCopy) refill(r *Refill) error {
+	defer r.Close()
+	// A range that is gone was truncated, skipped or deleted meanwhile.
+	if slices.ContainsFunc(r.todo, func(part damagelist.Range) bool { return !c.l.damage.List().IsLost(part.From, part.To) }) {
+		return errLogChanged
+	}
+	endPartsBelow := func(offset int64) {
+		for len(r.todo) > 0 && r.todo[0].To <= offset {
+			r.advance(r.todo[0].To, refillCopied, c.f.Name(), false)
+		}
+	}
+	err := c.x.EachGood(func(e fileformat.Entry, whole []byte) error {
+		endPartsBelow(e.Base)
+		from, to, wanted := r.Wanted()
+		if !wanted || e.Last < from || c.inLog {
+			return nil
+		}
+		if err := r.copy.admit(e, from, to); err != nil {
+			return fmt.Errorf("%w: %w", ErrBadCopy, err)
+		}
+		return r.supply([][]byte{whole}, e.Last+1, c.f.Name())
+	})
+	if err != nil {
+		return r.copy.failed(err)
+	}
+	endPartsBelow(never)
+	defer c.l.damage.Suspect(r.s.Base) // it is examined like any other, now that all of it can be seen
+	c.l.txnCheck.forgetScans()
+	return r.commitLocked()
 }
 
 // examine returns the parts of ranges for which the file has all batches that the log had.
@@ -177,36 +192,35 @@ func (c *keptCopy) examine(ranges []damagelist.Range) (*damagelist.List, error) 
 		}
 		return nil, fmt.Errorf("a compacted log needs an exact copy of the segment, with %d bytes", kept.KeptBytes)
 	}
-	c.x = &examination{
-		sc: c.scan(0, c.f.Size()), base: base, bound: kept.KeptBound, epochs: l.epochs.load(),
-		density: density{compact: l.Config().CleanupCompact}, indexed: func(int64) bool { return false },
+	c.x = &inspect.Examination{
+		Sc: &segment.Scanner{F: c.reader, Name: c.f.Name(), Limit: c.f.Size(), Window: segment.WalkWindow}, Base: base, Bound: kept.KeptBound, History: *l.history(),
+		Density: inspect.Density{Compact: l.Config().CleanupCompact}, Indexed: func(int64) bool { return false },
 	}
 	if !same {
-		c.x.bound = never // another replica's segment may end later
+		c.x.Bound = never // another replica's segment may end later
 	}
-	if err := c.x.run(); err != nil {
+	if err := c.x.Run(); err != nil {
 		return nil, err
 	}
-	// A leader epoch cache that was rebuilt without these batches lacks their epochs. Read errors
-	// may have caused that in an earlier process too.
-	rebuilt := l.damage.epochCacheWasRebuilt() || l.recovered.Ran
-	if c.x.badEpochs && !(same && (rebuilt || kept.Unreadable())) {
-		return nil, errors.New("its leader epochs are not those of this log")
+	parts := &damagelist.List{Ranges: slices.Clone(ranges)}
+	var lacking []damagelist.Span
+	for _, r := range c.x.Epochs {
+		switch {
+		case c.x.History.Admits(r.Entry, l.mayBeCompacted()):
+		case r.Batches > 1:
+			return nil, errors.New("its leader epochs are not those of this log")
+		default:
+			lacking = append(lacking, damagelist.Span{From: r.Base, To: r.Last + 1})
+		}
 	}
-	_, known := l.epochs.load().At(kept.From)
-	c.x.badEpochs = c.x.badEpochs || rebuilt || !known
-	parts, lacking := &damagelist.List{Ranges: slices.Clone(ranges)}, c.x.epochMismatches
-	if same && rebuilt && kept.Unreadable() {
-		lacking = nil
-	}
-	for _, bad := range c.x.bad {
+	for _, bad := range c.x.Bad {
 		lacking = append(lacking, bad.Span)
 	}
 	if !same {
-		lacking = append(lacking, c.x.gaps...)
+		lacking = append(lacking, c.x.Gaps...)
 	}
 	if !same || kept.KeptBound == never {
-		lacking = append(lacking, damagelist.Span{From: c.x.next, To: never})
+		lacking = append(lacking, damagelist.Span{From: c.x.Next, To: never})
 	}
 	for _, span := range lacking {
 		if span.From < span.To {
@@ -214,111 +228,4 @@ func (c *keptCopy) examine(ranges []damagelist.Range) (*damagelist.List, error) 
 		}
 	}
 	return parts, nil
-}
-
-func (c *keptCopy) scan(from, to int64) *scanner {
-	return &scanner{f: c.reader, name: c.f.Name(), pos: from, limit: to, window: walkWindow}
-}
-
-// merge replaces segment s with one that also has the file's batches in parts.
-func (c *keptCopy) merge(s segmentState, parts *damagelist.List) error {
-	l := c.l
-	f, err := s.open()
-	if err != nil {
-		return l.rewriter.fail(err)
-	}
-	defer s.file.Release()
-	if err := l.rewriter.requireFreeSpace(max(s.size, c.f.Size())); err != nil {
-		return err
-	}
-	start := l.StartOffset()
-	return l.rewriter.rewrite(s, rewriteOptions{}, func(take func(fileformat.Entry, []byte) error) error {
-		own := s.validatingScanner(newScanner(f, 0, s.size, walkWindow), s.bound)
-		head, pos, headErr := own.next()
-		takeOwn := func(below int64) error {
-			for ; headErr == nil && head.Last < below; head, pos, headErr = own.next() {
-				if parts.First(head.Last, head.Last+1) != nil {
-					continue // an earlier restore was interrupted before it closed the range
-				}
-				whole, err := own.entryBytes(pos, head.Size)
-				if err == nil {
-					err = take(head, whole)
-				}
-				if err != nil {
-					return err
-				}
-			}
-			if headErr == io.EOF {
-				return nil
-			}
-			return headErr
-		}
-		for _, run := range c.x.good {
-			// The file is read again, so its CRCs are checked again.
-			sc := c.scan(run.pos, run.end)
-			err := (&checkedScan{scanner: sc, bound: c.x.bound}).each(func(e fileformat.Entry, whole []byte) error {
-				r := parts.First(e.Base, e.Last+1)
-				if r == nil {
-					return nil
-				}
-				if e.Last >= r.To || e.Base < s.base || e.Base < r.From && r.From > start || fileformat.CheckEntry(whole) != nil {
-					return corruptAt(sc.name, -1, "the batch at offset %d does not fit", e.Base)
-				}
-				if err := takeOwn(e.Base); err != nil {
-					return err
-				}
-				return take(e, whole)
-			})
-			if err != nil {
-				return err
-			}
-		}
-		return takeOwn(math.MaxInt64)
-	})
-}
-
-// finish takes the restored parts of segment s out of the damage list.
-func (c *keptCopy) finish(s segmentState, parts []damagelist.Range) error {
-	l := c.l
-	l.txnCheck.forgetScans()
-	if err := c.closeRanges(s, parts); err != nil {
-		return err
-	}
-	for _, r := range parts {
-		l.env.damage.repaired.Add(1)
-		l.warnf("Repaired offsets %d to %d of %s from %s", r.From, r.To-1, r.File, c.f.Name())
-	}
-	// Examine the segment like any other, now that all of it can be seen.
-	l.damage.suspect(s.base)
-	if c.x.badEpochs {
-		l.damage.with(func(d *damageState) { d.epochsNeedRebuild = true })
-	}
-	return l.damage.save()
-}
-
-func (c *keptCopy) closeRanges(s segmentState, parts []damagelist.Range) error {
-	l := c.l
-	l.flushMu.Lock()
-	defer l.flushMu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.Err() != nil || l.truncations.Load() != s.truncations {
-		return errLogChanged
-	}
-	without := func(d *damagelist.List) {
-		for _, r := range parts {
-			d.Remove(r.From, r.To)
-		}
-	}
-	left, list := *l.damage.list(), l.segmentList()
-	without(&left)
-	// The transaction index may have been rebuilt without these batches. While others are missing,
-	// a rebuild would find fewer entries than it has.
-	if now := list[floorSegmentIndex(list, s.base)]; !c.inLog && now.base == s.base && !left.Lacks(0, s.bound) {
-		if err := l.txnCheck.deriveAbortedLocked(now, false); err != nil {
-			return l.rewriter.fail(err)
-		}
-	}
-	l.damage.change(without)
-	return nil
 }

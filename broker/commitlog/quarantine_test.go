@@ -15,7 +15,9 @@ import (
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/quarantine"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
@@ -99,11 +101,11 @@ func (q *quarantineTest) fill() *quarantineTest {
 }
 
 func (q *quarantineTest) path(segment int) string {
-	return q.log().segmentPath(q.log().segmentList()[segment].base, fileformat.LogSuffix)
+	return q.log().segmentPath(q.log().segmentList()[segment].Base, fileformat.LogSuffix)
 }
 
 func (q *quarantineTest) content(path string) []byte {
-	data, err := readSmallFile(q.CrashFS, path, 1<<30)
+	data, err := logdir.ReadFile(q.CrashFS, path, 1<<30)
 	require.NoError(q.t, err)
 	return data
 }
@@ -135,7 +137,7 @@ func (q *quarantineTest) flip(segment int, at int64) (kept string, good []byte) 
 	corruptByte(q.t, q.CrashFS, q.path(segment), at)
 	q.scrub()
 	damage := q.log().Damage()
-	return q.log().quarantine.pathOf(damage[len(damage)-1].KeptFile), good
+	return q.log().quarantine.PathOf(damage[len(damage)-1].KeptFile), good
 }
 
 func (q *quarantineTest) repairWith(kept string, good []byte) {
@@ -153,7 +155,7 @@ func TestAShortOutageChangesNoSegment(t *testing.T) {
 	want, segments := q.records(), q.log().segmentList()
 	for _, segment := range []int{0, len(segments) - 1} {
 		q.badPath, q.bad = q.path(segment), wholeFile
-		_, err := q.log().Read(segments[segment].base, ReadOptions{MaxBytes: 1 << 20, UpTo: 120})
+		_, err := q.log().Read(segments[segment].Base, ReadOptions{MaxBytes: 1 << 20, UpTo: 120})
 		require.ErrorIs(t, err, kerr.KafkaStorageError)
 		for range 5 {
 			q.scrub() // many tries do not make up for time
@@ -174,13 +176,13 @@ func TestOnlyBlocksThatWereReadCountAsBad(t *testing.T) {
 	c.SegmentBytes = 1 << 20
 	q := newQuarantineTest(t, c).fill()
 	size := q.log().Size() / 60
-	q.badPath, q.bad = q.path(0), damagelist.Span{From: diskBlock, To: 13 * diskBlock}
+	q.badPath, q.bad = q.path(0), damagelist.Span{From: inspect.DiskBlock, To: 13 * inspect.DiskBlock}
 	q.scrub()
 	q.run(8)
 	damage := q.log().Damage()
 	require.Len(t, damage, 1)
 	require.True(t, damage[0].Unreadable())
-	require.Equal(t, []int64{diskBlock / size * 2, (13*diskBlock/size + 1) * 2}, []int64{damage[0].From, damage[0].To})
+	require.Equal(t, []int64{inspect.DiskBlock / size * 2, (13*inspect.DiskBlock/size + 1) * 2}, []int64{damage[0].From, damage[0].To})
 }
 
 func TestRecordsComeBackWhenReadErrorsEnd(t *testing.T) {
@@ -213,12 +215,12 @@ func TestRecordsComeBackWhenReadErrorsEnd(t *testing.T) {
 				require.EqualValues(t, len(good), q.usage().Bytes, "a file with an open range stays")
 				q.bad.From = int64(len(good)) - 1
 				q.run(70)
-				require.Equal(t, len(good) > diskBlock, q.log().Damage()[0].From > 0, "what is readable is back")
+				require.Equal(t, len(good) > inspect.DiskBlock, q.log().Damage()[0].From > 0, "what is readable is back")
 			}
 			require.Len(t, q.log().Damage(), 1)
 			q.badPath = ""
 			if strings.Contains(name, "1.0.0") {
-				q.log().damage.change(func(d *damagelist.List) { d.Ranges[0].KeptFile = "" })
+				q.log().damage.Change(func(d *damagelist.List) { d.Ranges[0].KeptFile = "" })
 				require.EqualValues(t, len(good), q.usage().Bytes)
 			}
 			if strings.Contains(name, "killed") {
@@ -267,7 +269,7 @@ func TestRestoredBatchesBringTheirLeaderEpochsBack(t *testing.T) {
 		require.NoError(t, err)
 	}
 	q.log().SetHighWatermark(5)
-	want := q.log().epochs.load()
+	want := q.log().epochList()
 	q.badPath = q.path(0)
 	require.NoError(t, q.Close())
 	require.NoError(t, logdir.ReplaceFile(q.CrashFS, "/data/topic-0", fileformat.EpochFile, []byte("unreadable too")))
@@ -279,7 +281,7 @@ func TestRestoredBatchesBringTheirLeaderEpochsBack(t *testing.T) {
 	q.open(q.CrashFS)
 	q.run(8)
 	require.Len(t, q.records(), 5)
-	require.Equal(t, want, q.log().epochs.load())
+	require.Equal(t, want, q.log().epochList())
 }
 
 func TestARestoreSurvivesACrashAtAnyPoint(t *testing.T) {
@@ -362,7 +364,7 @@ func TestTheQuarantineIsBoundedAndFollowsTheLogStartOffset(t *testing.T) {
 }
 
 func TestManyQuarantinesAreCountedAfterTheStartAndInTurn(t *testing.T) {
-	const logs = quarantineListsPerSweep + 10
+	const logs = quarantine.QuarantineListsPerSweep + 10
 	q := newQuarantineTest(t, smallConfig())
 	for i := range logs {
 		dir := fmt.Sprintf("/data/old-%d/quarantine/20231114T221320Z-truncated", i)
@@ -371,16 +373,16 @@ func TestManyQuarantinesAreCountedAfterTheStartAndInTurn(t *testing.T) {
 	}
 	q.open(afterKill(q.CrashFS))
 	require.Zero(t, q.Dirs()[0].Quarantine)
-	require.EqualValues(t, quarantineListsPerSweep, q.usage().Bytes)
-	q.clock.advance(quarantineListInterval)
+	require.EqualValues(t, quarantine.QuarantineListsPerSweep, q.usage().Bytes)
+	q.clock.advance(quarantine.QuarantineListInterval)
 	require.EqualValues(t, logs, q.usage().Bytes)
 }
 
 func TestAFullDiskDelaysATruncationButDoesNotBlockIt(t *testing.T) {
 	q := newQuarantineTest(t, smallConfig()).fill()
 	l := q.log()
-	last := l.active().size.Load()
-	offset := l.active().base - 2
+	last := l.active().Size.Load()
+	offset := l.active().Base - 2
 	q.usable = 100
 	for range 3 {
 		_, err := l.TruncateAndKeep(offset)

@@ -13,7 +13,9 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
+	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
 
@@ -35,7 +37,7 @@ type ReadResult struct {
 	StartPos             Position
 
 	log  *Log
-	list []*segment // the segment list at the time of the read
+	list []*segment.Segment // the segment list at the time of the read
 }
 
 // readAttempts limits how often a read restarts because its segment was deleted or truncated
@@ -82,12 +84,12 @@ func (l *Log) readError(err error) error {
 	if err == nil {
 		return nil
 	}
-	damaged := l.damage.scheduleScan(err)
+	damaged := l.damage.ScheduleScan(err)
 	if ke := (*kerr.Error)(nil); errors.As(err, &ke) {
 		return err
 	}
 	if damaged || errors.Is(err, segmentindex.ErrMismatch) {
-		return l.damage.retriable(err)
+		return l.damage.Retriable(err)
 	}
 	if l.closed.Load() || errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.ErrUnexpectedEOF) || logdir.LacksDescriptors(err) {
 		return fmt.Errorf("%w: %s: %w", kerr.KafkaStorageError, l.tp, err)
@@ -105,8 +107,8 @@ func (l *Log) read(from int64, o ReadOptions) (ReadResult, error) {
 		return ReadResult{}, fmt.Errorf("%w: requested offset %d of %s, but the log has offsets %d to %d",
 			kerr.OffsetOutOfRange, from, l.tp, start, end.Offset)
 	}
-	if from < list[0].base && l.tiered() {
-		return ReadResult{}, l.tier.errNotLocal(from, list[0].base)
+	if from < list[0].Base && l.tiered() {
+		return ReadResult{}, l.tier.errNotLocal(from, list[0].Base)
 	}
 	if from == end.Offset {
 		return ReadResult{StartPos: end}, nil
@@ -122,10 +124,10 @@ func (l *Log) read(from int64, o ReadOptions) (ReadResult, error) {
 		p, err := l.positionIn(list, from, end)
 		return ReadResult{StartPos: p}, err
 	}
-	if listed := l.damage.list().First(from, from+1); listed != nil {
+	if listed := l.damage.List().First(from, from+1); listed != nil {
 		return ReadResult{}, listed.Err()
 	}
-	for i := floorSegmentIndex(list, from); i < len(list) && list[i].base <= upTo.SegmentBase; i++ {
+	for i := segment.Floor(list, from); i < len(list) && list[i].Base <= upTo.SegmentBase; i++ {
 		r, found, err := l.readSegment(list, i, from, upTo, end, o)
 		if err != nil || found {
 			return r, err
@@ -166,20 +168,20 @@ func (l *Log) positionOf(offset int64) (Position, error) {
 	}
 }
 
-func (l *Log) positionIn(list []*segment, offset int64, end Position) (Position, error) {
+func (l *Log) positionIn(list []*segment.Segment, offset int64, end Position) (Position, error) {
 	if offset >= end.Offset {
 		return end, nil
 	}
-	for i := floorSegmentIndex(list, offset); i < len(list) && list[i].base <= end.SegmentBase; i++ {
+	for i := segment.Floor(list, offset); i < len(list) && list[i].Base <= end.SegmentBase; i++ {
 		s := list[i]
-		f, err := s.open()
+		f, err := s.Open()
 		if err != nil {
 			return Position{}, err
 		}
-		_, pos, err := s.locate(f, offset, l.readableSize(s, end))
-		s.file.Release()
+		_, pos, err := s.Locate(f, offset, l.readableSize(s, end))
+		s.File.Release()
 		if err == nil {
-			return Position{offset, s.base, pos}, nil
+			return Position{offset, s.Base, pos}, nil
 		}
 		if err != io.EOF {
 			return Position{}, err
@@ -189,9 +191,9 @@ func (l *Log) positionIn(list []*segment, offset int64, end Position) (Position,
 }
 
 // readableSize returns the readable size of a segment, for a reader that sees the log up to end.
-func (l *Log) readableSize(s *segment, end Position) int64 {
-	size := s.size.Load()
-	if s.base == end.SegmentBase {
+func (l *Log) readableSize(s *segment.Segment, end Position) int64 {
+	size := s.Size.Load()
+	if s.Base == end.SegmentBase {
 		// If end was read before a compaction shrank the segment, its position may be beyond the
 		// segment's size.
 		return min(end.SegmentPos, size)
@@ -201,10 +203,10 @@ func (l *Log) readableSize(s *segment, end Position) int64 {
 
 // readSegment reads from the i'th segment. It returns false if the segment has no batch at or after
 // offset from.
-func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position, o ReadOptions) (ReadResult, bool, error) {
+func (l *Log) readSegment(list []*segment.Segment, i int, from int64, upTo, end Position, o ReadOptions) (ReadResult, bool, error) {
 	s := list[i]
 	limit := l.readableSize(s, upTo)
-	f, err := s.open()
+	f, err := s.Open()
 	if err != nil {
 		return ReadResult{}, false, err
 	}
@@ -212,15 +214,15 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 	batch, err := l.findFirst(s, f, from, limit)
 	if err == io.EOF {
 		err = check.checkTail(limit, i+1 < len(list))
-		s.file.Release()
+		s.File.Release()
 		return ReadResult{}, false, err
 	}
 	if err != nil {
-		s.file.Release()
+		s.File.Release()
 		return ReadResult{}, false, err
 	}
 	pos, first := batch.pos, batch.size
-	r := ReadResult{StartPos: Position{from, s.base, pos}, log: l, list: list}
+	r := ReadResult{StartPos: Position{from, s.Base, pos}, log: l, list: list}
 	n := min(limit-pos, int64(max(o.MaxBytes, 0)))
 	if n < first {
 		if o.MinOneBatch {
@@ -230,25 +232,25 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 		}
 	}
 	if first >= largeBatch && first < n && n < limit-pos {
-		if _, start := s.indexedUpTo(pos + n); start >= pos+first {
+		if _, start := s.IndexedUpTo(pos + n); start >= pos+first {
 			n = start - pos
 		}
 	}
 	if n > 0 {
 		if n, err = check.sendable(batch, n); err != nil {
-			s.file.Release()
+			s.File.Release()
 			return ReadResult{}, false, err
 		}
 	}
-	if n == limit-pos && s.base == upTo.SegmentBase {
+	if n == limit-pos && s.Base == upTo.SegmentBase {
 		l.readCursors.add(upTo)
 	}
 	if n == 0 {
-		s.file.Release()
+		s.File.Release()
 		return r, true, nil
 	}
 	r.Bytes = int(n)
-	r.Range = vfs.NewRange(f, pos, n, s.file.Release)
+	r.Range = vfs.NewRange(f, pos, n, s.File.Release)
 	return r, true, nil
 }
 
@@ -256,18 +258,18 @@ func (l *Log) readSegment(list []*segment, i int, from int64, upTo, end Position
 type batchStart struct{ offset, pos, size int64 }
 
 // findFirst returns the batch that contains offset from, or else the next one.
-func (l *Log) findFirst(s *segment, f vfs.File, from, limit int64) (batchStart, error) {
-	if c := l.readCursors.find(from); c != nil && c.SegmentBase == s.base && c.SegmentPos < limit {
+func (l *Log) findFirst(s *segment.Segment, f vfs.File, from, limit int64) (batchStart, error) {
+	if c := l.readCursors.find(from); c != nil && c.SegmentBase == s.Base && c.SegmentPos < limit {
 		// Check that the cached read position still holds the requested offset: the log may have
 		// been truncated and appended to since it was cached.
-		sc := pooledScanner(f, c.SegmentPos, limit, fileformat.PeekBytes)
-		e, at, err := sc.next()
-		sc.done()
+		sc := segment.PooledScanner(f, c.SegmentPos, limit, fileformat.PeekBytes)
+		e, at, err := sc.Next()
+		sc.Done()
 		if err == nil && e.Base <= from && from <= e.Last {
 			return batchStart{e.Base, at, e.Size}, nil
 		}
 	}
-	e, at, err := s.locate(f, from, limit)
+	e, at, err := s.Locate(f, from, limit)
 	return batchStart{e.Base, at, e.Size}, err
 }
 
@@ -285,8 +287,8 @@ const abortedTxnTrimThreshold = 64
 // [from, upTo), and possibly a few later ones. It does not list all up to upTo: a lagging consumer
 // would get those of the whole log with each fetch. Call it before releasing Range.
 func (r ReadResult) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {
-	if d := r.log.damage.list(); d.Stale && r.end(upTo) > d.StaleFrom && r.log.hasTransactions() {
-		return nil, r.log.damage.errStaleProducers()
+	if d := r.log.damage.List(); d.Stale && r.end(upTo) > d.StaleFrom && r.log.hasTransactions() {
+		return nil, r.log.damage.ErrStaleProducers()
 	}
 	if from < r.log.txnCheck.below.Load() {
 		if err := r.log.txnCheck.ensureAbortedTxnsIndexed(r.list, from, r.end(upTo)); err != nil {
@@ -310,17 +312,17 @@ func (l *Log) hasTransactions() bool {
 
 // end is the offset after the batches that were read, at most upTo.
 func (r ReadResult) end(upTo int64) int64 {
-	s := r.list[floorSegmentIndex(r.list, r.StartPos.SegmentBase)]
-	if end, ok := s.offsetAfter(r.Range.Offset, r.Range.Offset+r.Range.Length); ok {
+	s := r.list[segment.Floor(r.list, r.StartPos.SegmentBase)]
+	if end, ok := s.OffsetAfter(r.Range.Offset, r.Range.Offset+r.Range.Length); ok {
 		return min(upTo, end)
 	}
 	return upTo
 }
 
 // abortedIn returns up to most aborted transactions that have records in [from, upTo).
-func (l *Log) abortedIn(list []*segment, from, upTo int64, most int) ([]AbortedTxn, error) {
+func (l *Log) abortedIn(list []*segment.Segment, from, upTo int64, most int) ([]AbortedTxn, error) {
 	var found []AbortedTxn
-	for _, s := range list[floorSegmentIndex(list, from):] {
+	for _, s := range list[segment.Floor(list, from):] {
 		entries, err := l.abortedOf(s)
 		if err != nil {
 			return nil, l.readError(err)
@@ -336,4 +338,63 @@ func (l *Log) abortedIn(list []*segment, from, upTo int64, most int) ([]AbortedT
 		}
 	}
 	return found, nil
+}
+
+// FirstConsumable searches [from, upTo) for a batch from which a read_committed consumer would get
+// records. It reads a few megabytes at most. If it finds none, next is the offset at which to
+// continue the search.
+func (l *Log) FirstConsumable(from, upTo int64) (next int64, found bool, err error) {
+	for _, maxBytes := range []int{1, 16 << 10, 256 << 10, 1 << 20, 1 << 20, 1 << 20} {
+		r, err := l.Read(from, ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: upTo})
+		if err != nil {
+			return from, false, err
+		}
+		if r.Range.Length == 0 {
+			return upTo, false, nil
+		}
+		from, found, err = r.firstConsumable(from, upTo)
+		r.Range.Release()
+		if err != nil || found || from >= upTo {
+			return min(from, upTo), found, err
+		}
+	}
+	return from, false, nil
+}
+
+// firstConsumable is like FirstConsumable, but for the result of one read. It reads only batch
+// headers.
+func (r ReadResult) firstConsumable(from, upTo int64) (next int64, found bool, err error) {
+	var aborted []AbortedTxn
+	header, listed := make(record.Batch, record.HeaderSize), false
+	for rest := r.Range; rest.Length > 0; {
+		head := header[:min(rest.Length, record.HeaderSize)]
+		if err := rest.ReadInto(head); err != nil {
+			return from, false, err
+		}
+		// v0 and v1 messages are never transactional
+		if magic, ok := record.PeekMagic(head); ok && magic < 2 {
+			return from, true, nil
+		}
+		size, _ := record.PeekSize(head)
+		if len(head) < record.HeaderSize || size < record.HeaderSize || int64(size) > rest.Length {
+			break
+		}
+		if header.IsTransactional() && !listed {
+			if aborted, err = r.AbortedTransactions(from, upTo); err != nil {
+				return from, false, err
+			}
+			aborted, listed = slices.Clone(aborted), true
+		}
+		covers := func(t AbortedTxn) bool {
+			return t.ProducerID == header.ProducerID() && t.FirstOffset <= header.LastOffset()
+		}
+		switch {
+		case header.IsControl():
+			aborted = slices.DeleteFunc(aborted, covers)
+		case header.Count() > 0 && (!header.IsTransactional() || !slices.ContainsFunc(aborted, covers)):
+			return max(from, header.BaseOffset()), true, nil
+		}
+		from, rest.Offset, rest.Length = header.NextOffset(), rest.Offset+int64(size), rest.Length-int64(size)
+	}
+	return from, false, nil
 }

@@ -1,67 +1,36 @@
 package commitlog
 
 import (
-	"fmt"
 	"io"
 	"sync"
 
+	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
+	"barnabas/broker/commitlog/internal/segment"
+	"barnabas/broker/commitlog/internal/segmentindex"
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/pagecache"
 )
 
 // Checking what is read from disk.
 //
 // A batch's CRC leaves out its base offset, its length and its leader epoch. A wrong length fails
 // the CRC. A wrong epoch disagrees with the leader epoch cache. A wrong base offset makes the batch
-// overlap one of its neighbours, unless it moves within a gap that compaction left (read_gaps.go).
+// overlap one of its neighbours, unless it moves within a gap that compaction left.
 // A gap inside a segment is never damage by itself: bytes do not vanish from the middle of a file.
-
-// checkedScan is a scanner that returns only entries with a good CRC and offsets in order.
-type checkedScan struct {
-	*scanner
-	low   int64 // the lowest valid offset for the next batch
-	bound int64 // all offsets of the segment are below it
-}
-
-// validatingScanner wraps sc, a scanner of this segment, so that it checks each batch's CRC and
-// offsets. bound is the next segment's base offset, or the log end offset.
-func (s *segment) validatingScanner(sc *scanner, bound int64) *checkedScan {
-	return &checkedScan{scanner: sc, low: s.base, bound: bound}
-}
-
-// next returns the next entry, with a header that is valid until the next step.
-func (c *checkedScan) next() (fileformat.Entry, int64, error) {
-	e, pos, err := c.scanner.next()
-	if err != nil {
-		return e, pos, err
-	}
-	if e.FirstInOrder() < c.low || e.Last >= c.bound {
-		return e, pos, corruptAt(c.name, pos, "offsets %d to %d where %d to %d may come", e.Base, e.Last, c.low, c.bound-1)
-	}
-	if e.Base > c.low {
-		if following, ok := c.peek(); ok && following.FirstInOrder() <= e.Last {
-			return e, pos, corruptAt(c.name, pos, "offsets %d to %d are followed by offset %d", e.Base, e.Last, following.Base)
-		}
-	}
-	e.Header = c.keepHeader(e)
-	if err := c.checkCRC(e, pos); err != nil {
-		return e, pos, err
-	}
-	c.low = e.Last + 1
-	return e, pos, nil
-}
 
 // checkScanners pools the scanners that check reads of older data. Their buffers grow to
 // checkWindow.
-var checkScanners = sync.Pool{New: func() any { return new(scanner) }}
+var checkScanners = sync.Pool{New: func() any { return new(segment.Scanner) }}
 
 const checkWindow = 128 << 10
 
 // boundOfSegment returns the exclusive end offset of the i'th segment, for a reader that sees the
 // log up to end.
-func boundOfSegment(list []*segment, i int, end Position) int64 {
+func boundOfSegment(list []*segment.Segment, i int, end Position) int64 {
 	if i+1 < len(list) {
-		return list[i+1].base
+		return list[i+1].Base
 	}
 	return end.Offset
 }
@@ -69,7 +38,7 @@ func boundOfSegment(list []*segment, i int, end Position) int64 {
 // segmentRead is a read of one segment that is to be checked.
 type segmentRead struct {
 	l           *Log
-	s           *segment
+	s           *segment.Segment
 	f           vfs.File
 	from        int64 // the requested offset
 	size, bound int64 // the segment's size in bytes, and its exclusive end offset
@@ -80,7 +49,7 @@ type segmentRead struct {
 
 // readOf returns a read of the i'th segment, which is open as f, for a reader that sees the log up to
 // end. It has the same bounds as a scan for damage, which must confirm whatever a read reports.
-func (l *Log) readOf(list []*segment, i int, f vfs.File, from int64, end Position) segmentRead {
+func (l *Log) readOf(list []*segment.Segment, i int, f vfs.File, from int64, end Position) segmentRead {
 	return segmentRead{l: l, s: list[i], f: f, from: from, size: l.readableSize(list[i], end), bound: boundOfSegment(list, i, end)}
 }
 
@@ -88,29 +57,29 @@ func (l *Log) readOf(list []*segment, i int, f vfs.File, from int64, end Positio
 // corrupt or in the damage list. It returns an error if that is the very first batch. whole
 // leaves out a partial last batch, which is not checked.
 func (r *segmentRead) check(pos, n int64) (good, whole int64, _ error) {
-	sc := checkScanners.Get().(*scanner)
-	*sc = scanner{
-		f: r.f, name: r.f.Name(), pos: pos, limit: r.size, window: int(min(checkWindow, n+2*fileformat.PeekBytes)), buf: sc.buf[:0],
+	sc := checkScanners.Get().(*segment.Scanner)
+	*sc = segment.Scanner{
+		F: r.f, Name: r.f.Name(), Pos: pos, Limit: r.size, Window: int(min(checkWindow, n+2*fileformat.PeekBytes)), Buf: sc.Buf[:0],
 	}
-	defer func() { sc.f = nil; checkScanners.Put(sc) }()
-	c := r.s.validatingScanner(sc, r.bound)
-	damage, previous := r.l.damage.list(), fileformat.Entry{}
+	defer func() { sc.F = nil; checkScanners.Put(sc) }()
+	c := r.s.ValidatingScanner(sc, r.bound)
+	damage, previous := r.l.damage.List(), fileformat.Entry{}
 	for next := r.from; ; {
-		at := sc.pos
+		at := sc.Pos
 		if at == pos+n {
 			return n, n, nil
 		}
 		var e fileformat.Entry
 		var err error
-		low := c.low
-		if head, ok := sc.peek(); ok && at+head.Size > pos+n && at+head.Size <= r.size {
+		low := c.Low
+		if head, ok := sc.Peek(); ok && at+head.Size > pos+n && at+head.Size <= r.size {
 			// Clients discard a partial batch, but its bytes must be readable for sendfile.
-			if _, err = sc.fill(pos+n-1, 1); err == nil && (at == pos || head.Magic == previous.Magic) {
+			if _, err = sc.Fill(pos+n-1, 1); err == nil && (at == pos || head.Magic == previous.Magic) {
 				return n, at - pos, nil
 			} else if at > pos {
 				return at - pos, at - pos, nil
 			}
-		} else if e, _, err = c.next(); err == nil && at == pos {
+		} else if e, _, err = c.Next(); err == nil && at == pos {
 			err = r.checkFirst(c, e, pos)
 		}
 		if err == nil {
@@ -136,8 +105,8 @@ func (r *segmentRead) check(pos, n int64) (good, whole int64, _ error) {
 // checkFirst checks that the read starts with the right batch. It does if the batch contains the
 // requested offset and the next batch follows without a gap. Otherwise the preceding batches are
 // checked too.
-func (r *segmentRead) checkFirst(c *checkedScan, e fileformat.Entry, pos int64) error {
-	following, ok := c.peek()
+func (r *segmentRead) checkFirst(c *segment.CheckedScan, e fileformat.Entry, pos int64) error {
+	following, ok := c.Peek()
 	if e.Base <= r.from && (ok && following.Base == e.Last+1 || e.Last+1 == r.bound) {
 		return nil
 	}
@@ -148,20 +117,20 @@ func (r *segmentRead) checkFirst(c *checkedScan, e fileformat.Entry, pos int64) 
 // checkBefore validates batches up to file position upTo, starting at a batch boundary before the
 // index entry of the requested offset. It returns the offset after those batches.
 func (r *segmentRead) checkBefore(upTo int64) (int64, error) {
-	pos, err := r.s.lookup(r.f, r.from)
+	pos, err := r.s.Lookup(r.f, r.from)
 	if err == nil {
-		pos, err = r.s.boundaryBefore(pos - 1)
+		pos, err = r.s.BoundaryBefore(pos - 1)
 	}
 	if err != nil {
 		return 0, err
 	}
-	sc := pooledScanner(r.f, pos, r.size, seekWindow)
-	defer sc.done()
-	c, before := r.s.validatingScanner(sc, r.bound), *r
+	sc := segment.PooledScanner(r.f, pos, r.size, segment.SeekWindow)
+	defer sc.Done()
+	c, before := r.s.ValidatingScanner(sc, r.bound), *r
 	before.indexRead = false
-	for sc.pos < upTo {
-		low := c.low
-		e, at, err := c.next()
+	for sc.Pos < upTo {
+		low := c.Low
+		e, at, err := c.Next()
 		if err == nil {
 			err = before.checkAgainstIndex(c, e, at, low, upTo)
 		}
@@ -169,25 +138,25 @@ func (r *segmentRead) checkBefore(upTo int64) (int64, error) {
 			return 0, err
 		}
 	}
-	return c.low, nil
+	return c.Low, nil
 }
 
-// checkEpoch compares a batch with the leader epoch cache. One damaged byte affects one batch, so
-// if two consecutive batches have the same unexpected epoch, the cache is wrong.
-func (r *segmentRead) checkEpoch(c *checkedScan, e fileformat.Entry, pos int64, previous fileformat.Entry) error {
-	epochs := r.l.epochs.load()
-	cached, agrees := epochs.Agrees(e)
-	if agrees || r.l.damage.list().Knows(e.Base, e.Last+1) {
+// checkEpoch compares a batch with the leader epochs.
+func (r *segmentRead) checkEpoch(c *segment.CheckedScan, e fileformat.Entry, pos int64, previous fileformat.Entry) error {
+	h := r.l.history()
+	if !h.Contradicts(e) || r.l.damage.List().Knows(e.Base, e.Last+1) {
 		return nil
 	}
-	if following, ok := c.peek(); epochs.BothDisagree(e, previous) || ok && epochs.BothDisagree(e, following) {
-		r.l.damage.scheduleEpochRebuild()
+	// Kafka serves a log whose checkpoint is wrong, so reads do not wait for the rebuild of an imported one.
+	alike := func(other fileformat.Entry) bool {
+		return other.Size > 0 && other.Epoch == e.Epoch && h.Contradicts(other)
+	}
+	if following, _ := c.Peek(); e.Base < h.Imported && (alike(previous) || alike(following)) {
+		r.l.damage.Suspect(r.s.Base)
 		return nil
 	}
-	if r.l.damage.epochsRestartedAfter(e.Epoch, e.Base) {
-		return nil
-	}
-	return corruptAt(c.name, pos, "leader epoch is %d, by %s it is %d", e.Epoch, fileformat.EpochFile, cached)
+	recorded, _ := h.Epochs.At(e.Last)
+	return fileformat.CorruptAt(c.Name, pos, "leader epoch is %d, by %s it is %d", e.Epoch, fileformat.EpochFile, recorded)
 }
 
 // checkTail checks the end of a segment before a read skips to the next one. closed means that the
@@ -197,15 +166,112 @@ func (r *segmentRead) checkTail(limit int64, closed bool) error {
 	if err != nil && err != io.EOF {
 		return err
 	}
-	if listed := r.l.damage.list().First(r.from, r.bound); listed != nil && limit == r.size {
+	if listed := r.l.damage.List().First(r.from, r.bound); listed != nil && limit == r.size {
 		return listed.Err()
 	}
-	if closed && limit == r.size && !r.l.damage.gapExplained(r.s, end, r.bound) {
-		return corruptAt(r.f.Name(), -1, "%s", gapCause(end, r.bound))
+	if closed && limit == r.size && !r.l.inspector.gapExplained(r.s, end, r.bound) {
+		return fileformat.CorruptAt(r.f.Name(), -1, "%s", inspect.GapCause(end, r.bound))
 	}
 	return nil
 }
 
-func gapCause(from, to int64) string {
-	return fmt.Sprintf("it ends before offset %d, and the next segment begins at %d", from, to)
+// checkAgainstIndex compares a batch next to a gap with its index entry. low is the offset after
+// the previous batch, if this read has seen that batch.
+func (r *segmentRead) checkAgainstIndex(c *segment.CheckedScan, e fileformat.Entry, pos, low, end int64) (err error) {
+	bounds := damagelist.Span{From: low, To: r.bound}
+	if following, ok := c.Peek(); ok {
+		bounds.To = following.Base
+	}
+	if !r.l.mayBeCompacted() || e.Base <= low && e.Last+1 >= bounds.To {
+		return nil
+	}
+	if !r.indexRead {
+		if r.entries, err = r.s.EntriesIn(pos, end); err != nil {
+			r.l.damage.Suspect(r.s.Base)
+			return err
+		}
+		r.indexRead = true
+	}
+	for ; len(r.entries) > 0; r.entries = r.entries[segmentindex.OffsetEntryBytes:] {
+		offset, at := segmentindex.OffsetEntry(r.entries, r.s.Base)
+		if at > pos {
+			break
+		}
+		if at == pos && inspect.MayHaveWrongBaseOffset(e, offset, bounds) && !r.l.damage.List().Knows(e.Base, e.Last+1) {
+			return fileformat.CorruptAt(c.Name, pos, "the batch ends with offset %d, by the index with %d", e.Last, offset)
+		}
+	}
+	return nil
+}
+
+func (l *Log) mayBeCompacted() bool {
+	return l.Config().CleanupCompact || l.cleanerCheckpoint.Load() >= 0
+}
+
+// GapIndexBytes returns the index size up to which batches next to gaps are indexed. That is half
+// of the maximum index size; the other half is left for regular entries.
+func (v logView) GapIndexBytes() int64 {
+	if !v.mayBeCompacted() {
+		return 0
+	}
+	return int64(v.Config().SegmentIndexBytes) / 2
+}
+
+// Deciding which reads need no check. A batch is checked when it arrives, and again only if it may
+// have come from the disk or been changed since. Package pagecache finds that out.
+
+// recentMs is how long after its append a batch is assumed to be unchanged. So reads at the log end
+// make no system call for that, and need no check on any system.
+const recentMs = 500
+
+// recentAppends has two sampled positions in the active segment, each with the time at which it was
+// appended. The newer one is first. They give an upper bound for the age of the batches after them.
+type recentAppends struct {
+	segment *segment.Segment
+	marks   [2]struct{ pos, ms int64 }
+}
+
+// noteAppendLocked records the time of an append at pos, every recentMs/2.
+func (l *Log) noteAppendLocked(s *segment.Segment, pos, nowMs int64) {
+	old := l.recent.Load()
+	if old != nil && old.segment == s && uint64(nowMs-old.marks[0].ms) < recentMs/2 {
+		return
+	}
+	next := &recentAppends{s, [2]struct{ pos, ms int64 }{{pos, nowMs}, {pos, nowMs}}}
+	if old != nil && old.segment == s {
+		next.marks[1] = old.marks[0]
+	}
+	l.recent.Store(next)
+}
+
+// IsRecent reports whether the batch at pos is known to be at most recentMs old.
+func (v logView) IsRecent(s *segment.Segment, pos int64) bool {
+	l := v.Log
+	if appends := l.recent.Load(); appends != nil && appends.segment == s {
+		for _, mark := range appends.marks {
+			if pos >= mark.pos {
+				return uint64(l.env.nowMs()-mark.ms) <= recentMs
+			}
+		}
+	}
+	return false
+}
+
+// sendable returns how many of the n bytes from a batch on may be sent, and checks them if necessary.
+func (r *segmentRead) sendable(first batchStart, n int64) (int64, error) {
+	if r.l.files.Log.IsRecent(r.s, first.pos) {
+		return n, nil
+	}
+	checked := pagecache.Of(r.f)
+	// A first batch after the requested offset may come from a damaged index, and skip records.
+	if first.offset <= r.from && r.l.damage.List().First(r.from, r.bound) == nil {
+		// A check leaves out a partial last batch. Send a little less, and not check it all again.
+		if good := checked.Length(first.pos, min(n, max(first.size, n-n/8)), n); good > 0 {
+			return good, nil
+		}
+	}
+	check := checked.BeginCheck(first.pos)
+	n, whole, err := r.check(first.pos, n)
+	check.Passed(first.pos + whole)
+	return n, err
 }

@@ -84,7 +84,7 @@ func TestTheCleanerReadsALargeBatchOnceInEachPhase(t *testing.T) {
 	for l.Segments() < 2 {
 		appendKeyed(t, l, record.BuilderOptions{}, 1, keyedRecord{key: "k", value: strings.Repeat("v", 600<<10)})
 	}
-	sealed, before := l.segmentList()[0].size.Load(), disk.bytes.Load()
+	sealed, before := l.segmentList()[0].Size.Load(), disk.bytes.Load()
 	require.True(t, m.cleanOnce())
 	require.NoError(t, l.CleanerError())
 	require.InEpsilon(t, 2*sealed, disk.bytes.Load()-before, 0.1, "one read builds the offset map, and one copies")

@@ -2,69 +2,64 @@ package commitlog
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"slices"
 
+	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
-	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/commitlog/internal/recovery"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
+	"barnabas/broker/record"
+	"barnabas/broker/vfs"
 )
 
-// Log recovery. Package recovery makes the decisions, and recover_scan.go scans one segment.
+// Log recovery. Package recovery makes the decisions.
 
-// recover checks the segments from index first on and rebuilds the files derived from them. If
-// fresh is set, leader epochs are derived from the batches alone.
-func (ld *loader) recover(first int, epochs leaderepoch.List, fresh bool) error {
+// recover checks the segments from index first on and rebuilds the files derived from them.
+func (ld *loader) recover(first int) error {
 	l := ld.l
 	list := l.segmentList()
 	committed := max(ld.c.recoveryPoint, ld.c.highWatermark)
 	l.recovered = Recovery{Ran: true, KnownCommitted: committed}
-	l.txnCheck.below.Store(list[first].base)
-	from := ld.c.recoveryPoint
-	if ld.c.clean {
-		// Recovery after a clean shutdown means that damage was found, so the whole segment is
-		// checked and none of it is trusted.
-		from = list[first].base
-	}
+	l.txnCheck.below.Store(list[first].Base)
 	if err := ld.dropTornSnapshots(ld.c.recoveryPoint); err != nil {
 		return err
 	}
-	asRead := epochs
-	if !fresh {
-		epochs, _ = epochs.TruncateEnd(max(from, list[first].base))
-	}
-	p, err := l.producersBefore(list[first].base)
+	p, err := l.producersBefore(list[first].Base)
 	if err != nil {
 		return err
 	}
-	l.damage.markStaleIfBatchesMissing(&p, never)
+	l.damage.MarkStaleIfBatchesMissing(&p, never)
 	for i := first; i < len(list); i++ {
 		s := list[i]
 		known := ld.c.knownEndOffset()
 		if i+1 < len(list) {
-			known = list[i+1].base
+			known = list[i+1].Base
 		}
 		w := segmentWalk{
-			order: batchOrder{base: s.base, next: s.base}, known: known, committed: ld.c.committed(),
-			producers: p, epochs: epochs, checkpoint: asRead, knownDamage: l.damage.list(),
-			density: density{compact: l.Config().CleanupCompact, sparse: l.damage.list().Lacks(s.base, never)},
-			index:   segmentindex.NewBuilder(s.base, int64(l.Config().IndexInterval), 0),
+			order: inspect.BatchOrder{Base: s.Base, Next: s.Base}, known: known, committed: ld.c.committed(),
+			producers: p, ld: ld, endsLog: i == len(list)-1, knownDamage: l.damage.List(),
+			density: inspect.Density{Compact: l.Config().CleanupCompact, Sparse: l.damage.List().Lacks(s.Base, never)},
+			index:   segmentindex.NewBuilder(s.Base, int64(l.Config().IndexInterval), 0),
 		}
 		if err := ld.walkSegment(s, &w); err != nil {
 			return err
 		}
-		if w.bad == nil && i+1 < len(list) && w.order.next < list[i+1].base && s.end.Load() == noOffset {
-			torn, err := ld.isGapFromPowerFailure(list[i+1].base)
+		if w.bad == nil && i+1 < len(list) && w.order.Next < list[i+1].Base && s.End.Load() == noOffset {
+			torn, err := ld.isGapFromPowerFailure(list[i+1].Base)
 			if err != nil {
 				return err
 			}
 			if torn {
-				w.damage = recovery.BadBatch{Offset: w.order.next}
-				w.bad = corruptAt(l.segmentPath(s.base, fileformat.LogSuffix), w.pos,
+				w.damage = recovery.BadBatch{Offset: w.order.Next}
+				w.bad = fileformat.CorruptAt(l.segmentPath(s.Base, fileformat.LogSuffix), w.pos,
 					"ends before offset %d, the next segment begins at %d",
-					w.order.next, list[i+1].base)
+					w.order.Next, list[i+1].Base)
 			}
 		}
 		if w.bad != nil {
@@ -72,53 +67,44 @@ func (ld *loader) recover(first int, epochs leaderepoch.List, fresh bool) error 
 			if recovery.Decide(w.damage, ld.c.recoveryPoint) == recovery.Fail {
 				return w.bad
 			}
-			l.warnf("Truncating to offset %d during log recovery: %v", w.order.next, w.bad)
-			if w.order.next < ld.c.recoveryPoint {
-				l.damage.reportFound(Damage{
-					From: w.order.next, To: ld.c.recoveryPoint, File: w.bad.File, Cause: w.bad.Cause,
+			l.warnf("Truncating to offset %d during log recovery: %v", w.order.Next, w.bad)
+			if w.order.Next < ld.c.recoveryPoint {
+				l.damage.ReportFound(Damage{
+					From: w.order.Next, To: ld.c.recoveryPoint, File: w.bad.File, Cause: w.bad.Cause,
 				}, "the log ends before them")
 			}
-			if w.damage.More || w.damage.Framed && w.order.next < committed {
-				l.quarantine.keepTail(i, w.pos, w.order.next)
+			if w.damage.More || w.unrecorded || w.damage.Framed && w.order.Next < committed {
+				l.quarantine.KeepTail(list[i:], w.pos, w.order.Next)
 			}
 			if err := ld.truncateAt(i, w.pos); err != nil {
 				return err
 			}
 		}
-		if err := s.installIndexes(&w); err != nil {
+		if err := s.InstallIndexes(&w.index, w.aborted); err != nil {
 			return err
 		}
 		if w.bad == nil {
-			l.damage.markStaleIfGapFollows(s, &w.producers, never)
+			l.inspector.markStaleIfGapFollows(s, &w.producers, never)
 		}
-		if w.epochMismatches {
-			l.damage.suspect(s.base)
-		}
-		p, epochs = w.producers, w.epochs
+		p = w.producers
 		if w.bad != nil || i == len(list)-1 {
-			l.end.Store(&Position{w.order.next, s.base, s.size.Load()})
+			l.end.Store(&Position{w.order.Next, s.Base, s.Size.Load()})
 			// Keep the producer state if alignProducers would replay the same batches. A newer
 			// snapshot takes precedence: it also covers batches that were compacted or lost.
-			newer := slices.ContainsFunc(l.mu.snapshots, func(o int64) bool { return o > list[first].base })
+			newer := slices.ContainsFunc(l.mu.snapshots, func(o int64) bool { return o > list[first].Base })
 			if w.bad == nil && !newer {
 				l.mu.producers = p
 			}
 			break
 		}
-		if list[i+1].base <= ld.c.recoveryPoint {
+		if list[i+1].Base <= ld.c.recoveryPoint {
 			// Sync the segment now: its indexes were just rebuilt, and later flushes skip segments
 			// below the recovery point.
-			if err := s.syncAll(); err != nil {
+			if err := s.SyncAll(); err != nil {
 				return err
 			}
 		}
 	}
-	kept, _ := asRead.TruncateEnd(l.EndOffset())
-	if d := l.damage.list(); len(d.Ranges) > 0 {
-		epochs = withUnseenEpochs(epochs, kept, d, never)
-	}
-	l.epochs.set(epochs, true)
-	l.epochs.dirty.Store(fresh || !slices.Equal(kept, epochs))
 	l.recoveryPoint.Store(min(ld.c.recoveryPoint, l.EndOffset()))
 	l.recovered.EndOffset, l.recoveredPoint = l.EndOffset(), ld.c.recoveryPoint
 	if l.recovered.LostCommitted() {
@@ -135,7 +121,7 @@ func (ld *loader) dropTornSnapshots(from int64) error {
 	keep := l.mu.snapshots[:0]
 	for _, o := range l.mu.snapshots {
 		if o >= from {
-			_, err := readSnapshot(l.env.fs, l.Dir(), o)
+			_, err := segment.ReadSnapshot(l.env.fs, l.Dir(), o)
 			if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 				// This does not count as damage: a power failure can tear a snapshot.
 				l.warnf("Rebuilding producer state from the log: %v", err)
@@ -175,30 +161,30 @@ func (l *Log) producersBefore(base int64) (producerstate.State, error) {
 	return p, err
 }
 
-func (ld *loader) walkSegment(s *segment, w *segmentWalk) error {
-	f, err := s.open()
+func (ld *loader) walkSegment(s *segment.Segment, w *segmentWalk) error {
+	f, err := s.Open()
 	if err != nil {
 		return err
 	}
-	defer s.file.Release()
-	return w.run(f, s.base, s.size.Load())
+	defer s.File.Release()
+	return w.run(f, s.Base, s.Size.Load())
 }
 
 // anyStartsWithGoodBatch reports whether one of the segments begins with a good batch.
-func (ld *loader) anyStartsWithGoodBatch(list []*segment) bool {
+func (ld *loader) anyStartsWithGoodBatch(list []*segment.Segment) bool {
 	for _, s := range list {
-		f, err := s.open()
+		f, err := s.Open()
 		if err != nil {
 			continue
 		}
-		sc := newScanner(f, 0, s.size.Load(), walkWindow)
-		e, pos, err := sc.next()
+		sc := segment.NewScanner(f, 0, s.Size.Load(), segment.WalkWindow)
+		e, pos, err := sc.Next()
 		good := false
 		if err == nil {
-			whole, err := sc.entryBytes(pos, e.Size)
+			whole, err := sc.EntryBytes(pos, e.Size)
 			good = err == nil && fileformat.CheckEntry(whole) == nil
 		}
-		s.file.Release()
+		s.File.Release()
 		if good {
 			return true
 		}
@@ -210,17 +196,17 @@ func (ld *loader) anyStartsWithGoodBatch(list []*segment) bool {
 func (ld *loader) truncateAt(i int, pos int64) error {
 	list := ld.l.segmentList()
 	s := list[i]
-	f, err := s.open()
+	f, err := s.Open()
 	if err != nil {
 		return err
 	}
-	defer s.file.Release()
-	ld.l.recovered.Truncated = s.size.Load() - pos
+	defer s.File.Release()
+	ld.l.recovered.Truncated = s.Size.Load() - pos
 	for _, later := range list[i+1:] {
-		ld.l.recovered.Truncated += later.size.Load()
+		ld.l.recovered.Truncated += later.Size.Load()
 	}
-	s.size.Store(pos)
-	s.end.Store(noOffset)
+	s.Size.Store(pos)
+	s.End.Store(noOffset)
 	if err := f.Truncate(pos); err != nil {
 		return err
 	}
@@ -229,24 +215,7 @@ func (ld *loader) truncateAt(i int, pos int64) error {
 	}
 	shorter := list[: i+1 : i+1]
 	ld.l.segments.Store(&shorter)
-	return ld.l.discardLocked(newestFirst(list[i+1:]))
-}
-
-// installIndexes replaces the segment's indexes with those that a recovery scan built.
-func (s *segment) installIndexes(w *segmentWalk) error {
-	s.indexSynced.Store(false)
-	s.mu.Lock()
-	err := s.installIndexesLocked(&w.index)
-	s.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	if err := s.replaceAborted(w.aborted); err != nil {
-		return err
-	}
-	list := slices.Clone(w.aborted)
-	s.aborted.Store(&list)
-	return nil
+	return ld.l.discardLocked(segment.NewestFirst(list[i+1:]))
 }
 
 // LacksCommitted reports whether the log ends below what it had committed before a crash, unless
@@ -285,3 +254,106 @@ func (r Recovery) LostCommitted() bool { return r.Ran && r.EndOffset < r.KnownCo
 
 // Recovery returns the result of the log's recovery at load time.
 func (l *Log) Recovery() Recovery { return l.recovered }
+
+// segmentWalk scans one segment during recovery. It checks every batch, and rebuilds the derived
+// state on the way.
+type segmentWalk struct {
+	order       inspect.BatchOrder
+	density     inspect.Density
+	ld          *loader
+	endsLog     bool  // the segment is the last one
+	unrecorded  bool  // see isUnrecorded
+	committed   int64 // the checkpointed high watermark, if it is above the log start offset
+	knownDamage *damagelist.List
+	known       int64 // the log is known to have had all offsets below this one
+	index       segmentindex.Builder
+	producers   producerstate.State
+	aborted     []fileformat.AbortedTxn
+	bad         *CorruptionError
+	damage      recovery.BadBatch
+	pos         int64 // the byte position after the last good batch
+}
+
+// committedIn reports whether the checkpointed high watermark lies inside batch e or in the offset
+// gap before it. The high watermark is always at the end of a batch, so that is a sign of a damaged
+// base offset. A gap that is already in the damage list does not count.
+func (w *segmentWalk) committedIn(e fileformat.Entry) bool {
+	return w.order.Next < w.committed && w.committed <= e.Last && !w.knownDamage.Knows(w.order.Next, e.Base)
+}
+
+// run scans the segment up to its end or the first damage.
+func (w *segmentWalk) run(f vfs.File, base, size int64) error {
+	sc := segment.NewScanner(f, 0, size, segment.WalkWindow)
+	for {
+		e, pos, err := sc.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err == nil {
+			err = w.checkBatch(sc, e, pos, base)
+		}
+		if err == nil {
+			w.pos = pos + e.Size
+			continue
+		}
+		bad, ok := err.(*CorruptionError)
+		if !ok {
+			return err
+		}
+		w.bad = bad
+		w.damage.Offset, w.damage.Framed = w.order.Next, e.Size > 0
+		w.damage.More, err = inspect.BatchFollows(f, pos+1, size, w.order.Next)
+		return err
+	}
+}
+
+func (w *segmentWalk) checkBatch(sc *segment.Scanner, e fileformat.Entry, pos, base int64) error {
+	// The whole segment is checked, even the synced part below the recovery point: it has to be
+	// read for the indexes anyway, and otherwise a consumer would find the damage. The CRC does not
+	// cover the base offset, so a torn one is detected by the order of offsets.
+	whole, err := sc.EntryBytes(pos, e.Size)
+	if err != nil {
+		return err
+	}
+	if e.Header != nil {
+		e.Header = record.Batch(whole) // the scanner may have moved its buffer
+	}
+	if err = fileformat.CheckEntry(whole); err != nil {
+		w.damage.Written = !recovery.LacksSector(whole, pos)
+	} else {
+		err = w.order.CheckOffsets(e)
+	}
+	if errors.Is(err, inspect.ErrOverflow) && e.Last < w.known {
+		// The log is known to have had these offsets, so the overflow is not damage. Keep the
+		// batch; it has no index entry until compaction splits the segment.
+		err = nil
+	}
+	if (err == nil || errors.Is(err, inspect.ErrOverflow)) && e.Base > w.order.Next {
+		// The gap before this batch may come from a damaged base offset. If so, the next batch
+		// overlaps this one.
+		if following, ok := sc.Peek(); ok && following.FirstInOrder() <= e.Last && following.Base >= w.order.Next {
+			err = fmt.Errorf("offsets %d to %d are followed by offset %d", e.Base, e.Last, following.Base)
+		} else if sc.Pos == sc.Limit && e.Header != nil && e.Last >= w.known && (w.density.RulesOutGap() || w.committedIn(e)) {
+			err = errors.New(inspect.LastBatchGapCause(e, w.order.Next))
+		}
+		w.density.Sparse = true
+	}
+	if err == nil && w.endsLog && sc.Pos == sc.Limit && w.ld.isUnrecorded(e) {
+		w.unrecorded, err = true, fmt.Errorf("the ledger does not have leader epoch %d of the last batch", e.Epoch)
+	}
+	w.density.Batches++
+	if err != nil {
+		w.damage.Overflow = errors.Is(err, inspect.ErrOverflow)
+		return fileformat.CorruptAt(sc.Name, pos, "%v", err)
+	}
+	aborted, err := inspect.ReplayBatch(&w.producers, sc, e, pos, base)
+	if err != nil {
+		return err
+	}
+	w.aborted = append(w.aborted, aborted...)
+	w.order.Next = e.Last + 1
+	w.index.Add(e, pos)
+	w.ld.runs.Add(e, &w.ld.state.History)
+	w.ld.last = e
+	return nil
+}

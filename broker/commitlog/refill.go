@@ -1,36 +1,32 @@
 package commitlog
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
-	"barnabas/broker/vfs"
+	"barnabas/broker/commitlog/internal/segment"
+	"barnabas/broker/record"
 )
 
-// A refill repairs the damaged ranges of one segment with batches from other replicas. The batches
-// are collected in a temporary file, so that the segment is not rewritten if no replica has a good
-// copy. A compacted log is replaced instead (replacement.go).
-
-const refillFile = "repair" + fileformat.TemporarySuffix
+// A refill repairs the damaged ranges of one segment. Its sources are other replicas, the quarantine
+// and, for a batch's leader epoch, the ledger. Nothing is written until a source has a good batch.
+// A compacted log takes all its sealed segments from one replica instead (replacement.go).
 
 // Refill is the repair of one segment with batches fetched from other replicas. Only one goroutine
 // may use it, and must call Close at the end.
 type Refill struct {
 	l *Log
-	s segmentState
+	s segment.State
 	// The offset ranges left to fetch. The first one shrinks as its offsets are handled.
-	todo    []damagelist.Range
-	outcome []refillPart
-	spool   vfs.File
-	first   int64 // base offset of the first batch in the temporary file (spool)
-	// unknownEpoch is set once a fetched batch has a leader epoch that the log did not know. The
-	// damaged batches may then have been others, and the producer state still describes them.
-	unknownEpoch bool
+	todo         []damagelist.Range
+	outcome      []refillPart
+	copy         *segmentCopy
+	transactions bool // the copy has got a transactional batch
 }
 
 // refillPart is the outcome of a repair for one part of a damaged range. A range has several parts
@@ -38,8 +34,8 @@ type Refill struct {
 type refillPart struct {
 	damagelist.Range
 	result  refillResult
-	broker  int32
-	records bool // the other replica had batches in this part
+	source  string
+	changed bool // the source had batches that the segment did not have
 }
 
 // isContinuedBy reports whether two parts can be joined. Those that stay listed must agree in all
@@ -47,14 +43,14 @@ type refillPart struct {
 func (part refillPart) isContinuedBy(next refillPart) bool {
 	joined := part.Range
 	joined.From, joined.To = next.From, next.To
-	return part.To == next.From && part.result == next.result && part.broker == next.broker && part.Kind == next.Kind &&
-		(part.result != refillFailed || joined == next.Range)
+	sameOutcome := part.result == next.result && part.source == next.source && part.Kind == next.Kind
+	return part.To == next.From && sameOutcome && (part.result != refillFailed || joined == next.Range)
 }
 
 type refillResult int8
 
 const (
-	refillCopied  refillResult = iota // another replica's batches replace the part
+	refillCopied  refillResult = iota // a source has supplied the part
 	refillCleared                     // the part leaves the damage list: nothing shows that it is damaged
 	refillFailed                      // the part stays damaged
 )
@@ -62,27 +58,29 @@ const (
 // BeginRefill begins the repair of the first segment that has a range in the damage list at or
 // after offset. It returns nil if there is none.
 func (l *Log) BeginRefill(offset int64) (*Refill, error) {
-	offset = max(offset, l.damage.waitsForSpace())
-	ranges := slices.DeleteFunc(slices.Clone(l.damage.list().Ranges), func(r damagelist.Range) bool {
-		return r.To <= offset || r.Kind == damagelist.Start
-	})
+	return l.beginRefill(l.damage.List().Ranges, max(offset, l.inspector.waitsForSpace()), unlockedSuffix)
+}
+
+func (l *Log) beginRefill(ranges []damagelist.Range, offset int64, suffix string) (*Refill, error) {
+	ranges = slices.DeleteFunc(slices.Clone(ranges), func(r damagelist.Range) bool { return r.To <= offset })
 	if len(ranges) == 0 {
 		return nil, nil
 	}
 	from := max(ranges[0].From, offset)
 	s := l.rewriter.segmentStateAt(from)
-	if s.active {
+	if s.Active {
 		if err := l.rewriter.rollForRepair(s); err != nil {
 			return nil, err
 		}
 		s = l.rewriter.segmentStateAt(from)
-		if s.active {
+		if s.Active {
 			return nil, errLogChanged
 		}
 	}
-	r := &Refill{l: l, s: s}
+	r := &Refill{l: l, s: s, copy: l.rewriter.copyOf(s, suffix)}
+	r.copy.rollBytes = max(int64(l.Config().SegmentBytes), s.Size, ranges[0].KeptBytes)
 	for _, listed := range ranges {
-		listed.From, listed.To = max(listed.From, from), min(listed.To, s.bound)
+		listed.From, listed.To = max(listed.From, from), min(listed.To, s.Bound)
 		if listed.From < listed.To {
 			r.todo = append(r.todo, listed)
 		}
@@ -91,7 +89,7 @@ func (l *Log) BeginRefill(offset int64) (*Refill, error) {
 }
 
 // End returns the exclusive end offset of the segment that is being repaired.
-func (r *Refill) End() int64 { return r.s.bound }
+func (r *Refill) End() int64 { return r.s.Bound }
 
 // Wanted returns the offsets to fetch next, or false if none are left.
 func (r *Refill) Wanted() (from, to int64, ok bool) {
@@ -103,11 +101,11 @@ func (r *Refill) Wanted() (from, to int64, ok bool) {
 
 // advance records the outcome for the offsets from the start of the Wanted range up to upTo, and
 // removes them from that range.
-func (r *Refill) advance(upTo int64, result refillResult, broker int32, records bool) {
-	part := refillPart{r.todo[0], result, broker, records}
+func (r *Refill) advance(upTo int64, result refillResult, source string, changed bool) {
+	part := refillPart{r.todo[0], result, source, changed}
 	part.To = min(part.To, upTo)
 	if n := len(r.outcome); n > 0 && r.outcome[n-1].isContinuedBy(part) {
-		r.outcome[n-1].To, r.outcome[n-1].records = part.To, records || r.outcome[n-1].records
+		r.outcome[n-1].To, r.outcome[n-1].changed = part.To, changed || r.outcome[n-1].changed
 	} else {
 		r.outcome = append(r.outcome, part)
 	}
@@ -125,129 +123,131 @@ var ErrBadCopy = errors.New("the other replica's copy does not fit")
 // returns the end of the gap. A gap is recognized only by a batch after it, because a response can
 // be empty for other reasons.
 func (r *Refill) Add(broker int32, records []byte) (gapEnd int64, err error) {
-	want, l := r.todo[0], r.l
-	sparse := l.mayBeCompacted()
-	next, size, upTo := want.From, 0, want.From
-	for rest := records; next < want.To; {
-		w, more, err := nextEntry(rest, 0)
+	want, sparse := r.todo[0], r.l.mayBeCompacted()
+	var batches [][]byte
+	next, upTo := want.From, want.From
+	for next < want.To {
+		e, whole, rest, err := firstEntry(records)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
-		if err == nil {
-			err = r.checkFits(w, next)
+		if err == nil && e.Header == nil {
+			err = r.copy.admit(e, next, r.s.Bound) // a compressed message may begin in the range
+		} else if err == nil && e.Base < want.To {
+			err = r.copy.admit(e, next, want.To)
 		}
-		if err != nil && size == 0 {
+		if err != nil && len(batches) == 0 {
 			return 0, fmt.Errorf("%w: %w", ErrBadCopy, err)
 		}
 		if err != nil {
 			break
 		}
-		sparse = sparse || w.batch != nil && w.batch.Count() <= w.batch.LastOffsetDelta()
-		if w.batch != nil && w.base > next && (!sparse || w.base >= want.To) {
-			upTo = w.base
+		sparse = sparse || e.Header != nil && e.Header.Count() <= e.Header.LastOffsetDelta()
+		if afterGap := e.Header != nil && e.Base > next; afterGap && (!sparse || e.Base >= want.To) {
+			upTo = min(e.Base, want.To)
 			break
 		}
-		if r.spool == nil && size == 0 {
-			r.first = w.base
-		}
-		next, size, rest = w.last+1, size+int(w.size), more
+		batches, records, next = append(batches, whole), rest, e.Last+1
 	}
-	if size == 0 && upTo <= next {
-		return 0, fmt.Errorf("%w: it has no committed record at offset %d", ErrBadCopy, next)
-	}
-	if size == 0 && !sparse {
-		return min(upTo, want.To), nil
-	}
-	if err := r.write(records[:size]); err != nil {
-		return 0, err
-	}
-	if sparse && next < min(upTo, want.To) {
-		next = upTo
-	}
-	if want.Kind == damagelist.Gap && size > 0 {
-		// The gap had records, so its rest is damage too, even if it is above that replica's high watermark.
-		r.todo[0].Presumed = true
-	}
-	r.advance(next, refillCopied, broker, size > 0)
-	return 0, nil
-}
-
-// checkFits rejects a batch from a replica whose log has diverged, as after an unclean leader
-// election.
-func (r *Refill) checkFits(w appendEntry, next int64) error {
-	want, l := r.todo[0], r.l
 	switch {
-	case w.base >= want.To && w.batch != nil:
-		return nil
-	case w.last < next || w.last >= r.s.bound || w.batch != nil && w.last >= want.To:
-		return fmt.Errorf("offsets %d to %d where %d to %d are wanted", w.base, w.last, next, want.To-1)
-	case w.batch == nil:
-		return nil
-	case w.base < next && next > l.StartOffset():
-		return fmt.Errorf("a batch begins at offset %d, not at %d", w.base, next)
+	case len(batches) == 0 && upTo <= next:
+		return 0, fmt.Errorf("%w: it has no committed record at offset %d", ErrBadCopy, next)
+	case len(batches) == 0 && !sparse:
+		return upTo, nil
+	case sparse:
+		next = max(next, upTo)
 	}
-	if want.Kind == damagelist.Mismatch && !l.mayBeCompacted() {
-		return r.checkSameRecords(w)
-	}
-	epochs, epoch := l.epochs.load(), w.batch.PartitionLeaderEpoch()
-	cached, agrees := epochs.Agrees(fileformat.Entry{Base: w.base, Epoch: epoch})
-	if agrees || want.Kind == damagelist.Mismatch || l.damage.epochsRestartedAfter(epoch, w.base) {
-		return nil
-	}
-	// Accept an epoch that the leader epoch cache does not have, if the cache was rebuilt while
-	// these batches were missing. It then lacks the epochs that start among them.
-	if later, _ := epochs.At(want.To); cached < epoch && (epoch <= later || want.To == l.EndOffset()) &&
-		(want.EpochsUnknown || l.damage.list().Stale || l.damage.epochCacheWasRebuilt() || l.recovered.Ran) {
-		r.unknownEpoch = true
-		return nil
-	}
-	l.damage.scheduleEpochRebuild()
-	return fmt.Errorf("offset %d has leader epoch %d, here it has %d", w.base, epoch, cached)
+	return 0, r.copy.failed(r.supply(batches, next, fmt.Sprintf("broker %d", broker)))
 }
 
-// checkSameRecords checks that a fetched batch has the same records as the local batch, of which
-// only the leader epoch is suspect. If the records differ, the two logs have diverged. The follower
-// then has to truncate to where they agree, and replacing this batch would hide the divergence.
-func (r *Refill) checkSameRecords(w appendEntry) error {
-	f, err := r.s.open()
-	if err != nil {
-		return err
+// supply takes a source's batches for the offsets from the start of the Wanted range up to upTo.
+func (r *Refill) supply(batches [][]byte, upTo int64, source string) error {
+	want, changed := &r.todo[0], len(batches) > 0
+	if want.Kind == damagelist.Mismatch {
+		same, sameRecords, err := r.compareWithOwn(batches, want.From, upTo)
+		switch {
+		case err != nil:
+			return err
+		case !sameRecords && r.isCompactedAt(want.From):
+			want.Presumed = true // so the next attempt replaces the log
+			r.advance(want.To, refillFailed, "", false)
+			return nil
+		case !sameRecords && want.From < r.l.history().Imported:
+			// The logs may have diverged, which the copy would hide from the follower's truncation.
+			return fmt.Errorf("%w: offsets %d to %d have other records here", ErrBadCopy, want.From, upTo-1)
+		}
+		changed, r.copy.keep = !same, true
 	}
-	defer r.s.file.Release()
-	own, pos, err := r.s.locate(f, w.last, r.s.size)
+	if want.Kind == damagelist.Gap && changed {
+		// The gap had records, so its rest is damage too, even if it is above that replica's high watermark.
+		want.Presumed = true
+	}
+	for _, whole := range batches {
+		r.copy.epochs.Add(entryOf(whole), r.l.history())
+	}
+	if changed {
+		if err := r.write(batches, want.From, upTo); err != nil {
+			return err
+		}
+	}
+	r.advance(upTo, refillCopied, source, changed)
+	return nil
+}
+
+// write puts batches in the place of the segment's offsets [from, to).
+func (r *Refill) write(batches [][]byte, from, to int64) (err error) {
+	if !r.copy.isBegun() {
+		err = r.l.rewriter.requireFreeSpace(r.s.Size)
+	}
 	if err == nil {
-		// Parse the batch again, because locate returns it without its header.
-		own, _, err = newScanner(f, pos, r.s.size, fileformat.PeekBytes).next()
+		err = r.copy.keepOwn(from)
 	}
-	if err == nil && (own.Header == nil || own.Base != w.base || own.Header.CRC() != w.batch.CRC()) {
-		err = fmt.Errorf("offsets %d to %d have other records here", w.base, w.last)
+	for i := 0; i < len(batches) && err == nil; i++ {
+		e := entryOf(batches[i])
+		r.transactions = r.transactions || e.Header != nil && e.Header.IsTransactional()
+		err = r.copy.write(e, batches[i])
 	}
+	r.copy.next = to
 	return err
 }
 
-func (r *Refill) write(batches []byte) (err error) {
-	if len(batches) == 0 {
-		return nil
-	}
-	l := r.l
-	if r.spool == nil {
-		if r.spool, err = l.env.fs.OpenFile(l.files.PathOf(refillFile), openCreate|os.O_TRUNC, 0o644); err != nil {
-			r.spool = nil
-			return r.failed(err)
+// compareWithOwn reports whether the segment has exactly these batches in [from, to), and whether
+// they differ at most in the fields that their CRC leaves out.
+func (r *Refill) compareWithOwn(batches [][]byte, from, to int64) (same, sameRecords bool, _ error) {
+	const magicAt = 16
+	same, sameRecords = true, true
+	err := r.l.eachSealed(from, to, func(_ fileformat.Entry, own []byte) error {
+		if sameRecords = sameRecords && len(batches) > 0 && bytes.Equal(batches[0][magicAt:], own[magicAt:]); sameRecords {
+			same, batches = same && bytes.Equal(batches[0], own), batches[1:]
 		}
-	}
-	if err := l.rewriter.requireFreeSpace(r.s.size + r.spool.Size() + 2*int64(len(batches))); err != nil {
-		// The free space check includes the space for rewriting the segment.
-		return l.damage.noteNoSpace(err)
-	}
-	return r.failed(r.spool.Append(batches))
+		return nil
+	})
+	sameRecords = sameRecords && len(batches) == 0
+	return same && sameRecords, sameRecords, err
 }
 
-func (r *Refill) failed(err error) error {
-	if err != nil && r.l.rewriter.segmentChanged(r.s) {
-		return errLogChanged
+// RestoreEpoch settles the leader epoch of the first Wanted batch, of which no replica has a copy, and
+// reports whether it did. The batch gets the ledger's epoch. An imported epoch yields to the batch's,
+// if that is in order.
+func (r *Refill) RestoreEpoch() (bool, error) {
+	want, l, h := r.todo[0], r.l, r.l.history()
+	if want.Kind != damagelist.Mismatch || want.Presumed {
+		return false, nil
 	}
-	return r.l.damage.noteNoSpace(r.l.rewriter.fail(err))
+	e, s := l.batchAt(want.From)
+	if s == nil || e.Last >= want.To || !h.Contradicts(e) {
+		return false, nil
+	}
+	epoch, _ := h.Epochs.At(e.Last)
+	if e.Base < h.Imported && l.epochList().InOrder(e, l.EndOffset()) {
+		epoch = e.Epoch
+	} else if l.rewriter.requireFreeSpace(r.s.Size+2*e.Size) != nil {
+		return false, nil // the records are intact, so reads do not wait for disk space
+	}
+	return true, r.copy.failed(l.eachSealed(e.Last, e.Last+1, func(_ fileformat.Entry, whole []byte) error {
+		record.Batch(whole).SetPartitionLeaderEpoch(epoch)
+		return r.supply([][]byte{whole}, e.Last+1, "the leader epoch cache")
+	}))
 }
 
 // SameGap records that all other replicas also lack the offsets from the start of the Wanted range
@@ -257,7 +257,7 @@ func (r *Refill) SameGap(upTo int64) bool {
 	if r.todo[0].Kind != damagelist.Gap {
 		return false
 	}
-	r.advance(upTo, refillCleared, -1, false)
+	r.advance(upTo, refillCleared, "", false)
 	return true
 }
 
@@ -265,30 +265,28 @@ func (r *Refill) SameGap(upTo int64) bool {
 // returned. noCopy means that all replicas have responded, so none has a good copy.
 func (r *Refill) Leave(upTo int64, noCopy bool) {
 	want := &r.todo[0]
-	want.NoCopy, want.Withheld = noCopy, false
+	want.NoCopy = noCopy
 	if want.Presumed || !noCopy { // a replica that has not responded could still show that it is damage
-		r.advance(upTo, refillFailed, -1, false)
+		r.advance(upTo, refillFailed, "", false)
 	} else {
-		r.advance(upTo, refillCleared, -1, false)
+		r.advance(upTo, refillCleared, "", false)
 	}
 }
 
 // AwaitCopy is Leave for offsets that another replica stores above its high watermark. It returns
 // false and records nothing unless they are known to be damaged.
 func (r *Refill) AwaitCopy(upTo int64) bool {
-	want := &r.todo[0]
-	if !want.Presumed {
+	if !r.todo[0].Presumed {
 		return false
 	}
-	want.NoCopy, want.Withheld = false, true
-	r.advance(upTo, refillFailed, -1, false)
+	r.Leave(upTo, false)
 	return true
 }
 
 // isFirstSegment reports whether range d is exactly the empty segment that stands in for a lost
 // first segment, at the log start offset.
 func (r *Refill) isFirstSegment(d Damage) bool {
-	return r.s.size == 0 && d.From == r.l.StartOffset() && d.To == r.s.bound && !r.l.mayBeCompacted()
+	return r.s.Size == 0 && d.From == r.l.StartOffset() && d.To == r.s.Bound && !r.l.mayBeCompacted()
 }
 
 // Postpone leaves the range that Wanted returns to a later repair, unless it has already been
@@ -301,11 +299,5 @@ func (r *Refill) Postpone() bool {
 	return true
 }
 
-// Close drops the temporary file.
-func (r *Refill) Close() {
-	if r.spool != nil {
-		_ = r.spool.Close()
-		_ = r.l.env.fs.Remove(r.spool.Name()) // if this fails, the next startup removes the file
-		r.spool = nil
-	}
-}
+// Close removes the files of a repair that was not committed.
+func (r *Refill) Close() { r.copy.close() }

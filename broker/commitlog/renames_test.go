@@ -34,7 +34,7 @@ func (r *renameFS) Rename(from, to string) error {
 // replicas on the disk offline.
 func TestALogThatIsDeletedWhileAFileOfItIsWrittenTakesNoDirectoryOffline(t *testing.T) {
 	for name, write := range map[string]func(o *testManager, l *Log){
-		"the epochs by the housekeeper": func(o *testManager, _ *Log) { o.flushEpochs() },
+		"the epochs by the housekeeper": func(o *testManager, _ *Log) { o.syncLedgers() },
 		"the id of its topic":           func(_ *testManager, l *Log) { _ = l.SetTopicID(TopicID{1}) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestALogThatIsDeletedWhileAFileOfItIsWrittenTakesNoDirectoryOffline(t *test
 			l := o.log()
 			produce(t, l, batchSpec{count: 1, size: 10})
 			require.NoError(t, l.Flush())
-			require.NoError(t, l.AssignEpochStart(7, l.EndOffset()))
+			appendInEpochs(t, l, 7)
 
 			deleted := make(chan error, 1)
 			disk.before = func(from string) {

@@ -55,10 +55,10 @@ func cleanForDays(t *testing.T, cleaned, other *testManager) {
 }
 
 func truncateSegment(t *testing.T, l *Log, i int) {
-	f, err := l.env.fs.OpenFile(l.segmentPath(l.segmentList()[i].base, fileformat.LogSuffix), os.O_RDWR, 0)
+	f, err := l.env.fs.OpenFile(l.segmentPath(l.segmentList()[i].Base, fileformat.LogSuffix), os.O_RDWR, 0)
 	require.NoError(t, err)
 	require.NoError(t, f.Truncate(10))
-	l.damage.suspect(l.segmentList()[i].base)
+	l.damage.Suspect(l.segmentList()[i].Base)
 }
 
 // A repair from a replica that has compacted more or less than this one must not restore a deleted
@@ -102,7 +102,7 @@ func TestRepairFromADifferentlyCompactedReplicaRestoresNoDeletedOrAbortedRecord(
 					values, _ = survivingRecords(t, l)
 					require.NotContains(t, values, "K")
 					require.Contains(t, values, "between13")
-					require.True(t, l.damage.list().Empty())
+					require.True(t, l.damage.List().Empty())
 				})
 			}
 		}
@@ -186,9 +186,9 @@ func TestTheScrubberWaitsForTheCleanersSwap(t *testing.T) {
 func TestStaleFilesAreNotMistakenForLostSegments(t *testing.T) {
 	disk, m, _ := openFilledLog(t)
 	l := m.log()
-	epochs, err := readSmallFile(disk, l.files.PathOf(fileformat.EpochFile), maxSmallFile)
+	epochs, err := logdir.ReadFile(disk, l.files.PathOf(fileformat.EpochFile), logdir.MaxSmallFile)
 	require.NoError(t, err)
-	start := l.segmentList()[2].base
+	start := l.segmentList()[2].Base
 	_, err = l.AdvanceStartOffset(start, "test")
 	require.NoError(t, err)
 	require.NoError(t, l.applyRetention(m.clock.at.UnixMilli()))
@@ -232,11 +232,11 @@ func TestACompactedSegmentThatIsLostOrOlderWithItsIndexesIsRepaired(t *testing.T
 		before := afterKill(disk)
 		require.True(t, a.cleanOnce())
 		_, want := survivingRecords(t, a.log())
-		base := a.log().segmentList()[1].base
+		base := a.log().segmentList()[1].Base
 		require.NoError(t, a.Close())
 		for _, suffix := range []string{fileformat.LogSuffix, fileformat.IndexSuffix, fileformat.TimeIndexSuffix, fileformat.SnapshotSuffix} {
 			path := a.log().segmentPath(base, suffix)
-			data, err := readSmallFile(before, path, 1<<20)
+			data, err := logdir.ReadFile(before, path, 1<<20)
 			require.NoError(t, err)
 			if require.NoError(t, logdir.RemoveIfExists(disk, path)); older {
 				require.NoError(t, logdir.ReplaceFile(disk, "/data/topic-0", fileformat.FileName(base, suffix), data))
@@ -278,15 +278,15 @@ func TestASegmentFromBeforeAMergeThatIsPutBackDoesNoHarm(t *testing.T) {
 				appendDistinct(t, l, "replaced", 8)
 			}
 		})
-		before, base := afterKill(disk), a.log().segmentList()[1].base
+		before, base := afterKill(disk), a.log().segmentList()[1].Base
 		for _, m := range []*testManager{a, b} {
 			require.True(t, m.cleanOnce())
 			appendDistinct(t, m.log(), "replaced", 40)
 			require.True(t, m.cleanOnce())
 		}
-		require.NotEqual(t, base, a.log().segmentList()[1].base, "it was merged into the first")
+		require.NotEqual(t, base, a.log().segmentList()[1].Base, "it was merged into the first")
 		want, _ := survivingRecords(t, a.log())
-		old, err := readSmallFile(before, a.log().segmentPath(base, fileformat.LogSuffix), 1<<20)
+		old, err := logdir.ReadFile(before, a.log().segmentPath(base, fileformat.LogSuffix), 1<<20)
 		require.NoError(t, err)
 		require.NoError(t, logdir.ReplaceFile(disk, "/data/topic-0", fileformat.FileName(base, fileformat.LogSuffix), old))
 		if running {

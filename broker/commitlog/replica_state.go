@@ -86,15 +86,19 @@ func (d *managedDir) recordStateAtStart(found *foundDir) {
 // DirsAtStart describes the log directories. Call it before the first SaveReplicaState.
 func (m *Manager) DirsAtStart() []DirAtStart {
 	dirs := make([]DirAtStart, len(m.dirs))
+	kafkaRan := slices.ContainsFunc(m.dirs, func(d *managedDir) bool { return d.instance.Load().kafkaRan.Load() })
 	for i, d := range m.dirs {
 		dirs[i] = d.atStart
 		dirs[i].Path = d.path
-		data, err := readSmallFile(m.cfg.FS, filepath.Join(d.path, replicaStateFile), maxCheckpointBytes)
+		data, err := logdir.ReadFile(m.cfg.FS, filepath.Join(d.path, replicaStateFile), logdir.MaxCheckpointBytes)
 		if err == nil && data != nil {
 			dirs[i].State, err = parseReplicaState(data)
 		}
 		if err != nil {
 			m.log.WithField("dir", d.path).Warnf("Ignoring the unreadable file %s: %v", replicaStateFile, err)
+		}
+		if kafkaRan { // it has left the file as it was, and appended without flushing
+			dirs[i].State.Flushed, dirs[i].State.AllFlushed = nil, false
 		}
 	}
 	return dirs
@@ -132,14 +136,14 @@ func (m *Manager) writeReplicaStateLocked(d *managedDir, instance *logDir) error
 // older copy.
 func (m *Manager) scrubReplicaStateLocked(d *managedDir) error {
 	path := filepath.Join(d.path, replicaStateFile)
-	have, err := readSmallFile(m.cfg.FS, path, maxCheckpointBytes)
+	have, err := logdir.ReadFile(m.cfg.FS, path, logdir.MaxCheckpointBytes)
 	if d.replicaState == nil || bytes.Equal(have, d.replicaState) {
 		return nil
 	}
-	if err != nil && !isCorruption(err) {
+	if err != nil && !fileformat.IsCorruption(err) {
 		return err
 	}
-	m.env.damage.rebuilt.Add(1)
+	m.env.damage.Rebuilt.Add(1)
 	m.log.WithField("dir", d.path).Warnf("Rebuilding %s: %v", replicaStateFile, changedOnDisk(path, err))
 	return d.fail(logdir.ReplaceFile(m.cfg.FS, d.path, replicaStateFile, d.replicaState))
 }

@@ -6,7 +6,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/millis"
-	"barnabas/broker/record"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/internal/base/freeze"
 )
 
@@ -55,16 +55,16 @@ func countDeletable(segments []segmentRetentionInfo, c *Config, start, high, now
 }
 
 // retentionFactsLocked returns the arguments of countDeletable for a log's segments.
-func retentionFactsLocked(l *Log, list []*segment, nowMs int64) ([]segmentRetentionInfo, Config, error) {
+func retentionFactsLocked(l *Log, list []*segment.Segment, nowMs int64) ([]segmentRetentionInfo, Config, error) {
 	c := l.Config().localRetention()
 	if l.IsFuture() || freeze.Has(l) {
 		c.CleanupDelete = false // a future log follows the start offset of the current log
 	}
 	facts := make([]segmentRetentionInfo, len(list))
 	for i, s := range list {
-		facts[i] = segmentRetentionInfo{next: l.EndOffset(), size: s.size.Load(), last: i == len(list)-1}
+		facts[i] = segmentRetentionInfo{next: l.EndOffset(), size: s.Size.Load(), last: i == len(list)-1}
 		if !facts[i].last {
-			facts[i].next = list[i+1].base
+			facts[i].next = list[i+1].Base
 		} else if facts[i].size > 0 && l.env.isFull(l.parent) {
 			facts[i].last = false // no append will roll it, so DeleteRecords could not free it
 		}
@@ -120,7 +120,7 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	// its records may not have expired.
 	var gap error
 	if next := facts[n-1].next; n < len(list) && next > l.StartOffset() {
-		if gap = l.readError(l.damage.checkGapAfter(list[n-1], next)); gap != nil {
+		if gap = l.readError(l.inspector.checkGapAfter(list[n-1], next)); gap != nil {
 			n-- // still delete the earlier segments: the repair may need the disk space
 		}
 	}
@@ -132,7 +132,7 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 			return expiry{}, err
 		}
 	}
-	below := l.segmentList()[n].base
+	below := l.segmentList()[n].Base
 	if _, err := l.advanceStartLocked(below); err != nil {
 		return expiry{}, errors.Join(gap, err)
 	}
@@ -148,7 +148,7 @@ func (l *Log) retentionDue() int64 {
 	if freeze.Has(l) {
 		return dueAtNextRun
 	}
-	if !c.CleanupDelete || c.RetentionMs < 0 || l.IsFuture() || len(list) == 1 && list[0].size.Load() == 0 {
+	if !c.CleanupDelete || c.RetentionMs < 0 || l.IsFuture() || len(list) == 1 && list[0].Size.Load() == 0 {
 		return never
 	}
 	t, err := l.tier.expiryTime(list, 0, l.env.nowMs())
@@ -161,26 +161,13 @@ func (l *Log) retentionDue() int64 {
 // retentionTime returns the timestamp from which retention.ms counts for the i'th segment. If the
 // segment lacks records because of damage, their age is unknown, so the segment counts as no older
 // than the next one.
-func (l *Log) retentionTime(list []*segment, i int) (int64, error) {
-	if i+1 < len(list) && l.damage.list().Lacks(list[i].base, list[i+1].base) {
-		own, err := list[i].largestTimestamp()
+func (l *Log) retentionTime(list []*segment.Segment, i int) (int64, error) {
+	if i+1 < len(list) && l.damage.List().Lacks(list[i].Base, list[i+1].Base) {
+		own, err := list[i].LargestTimestamp()
 		next, nextErr := l.retentionTime(list, i+1)
 		return max(own.Timestamp, next), errors.Join(err, nextErr)
 	}
-	return list[i].retentionTime()
-}
-
-// retentionTime returns the segment's largest timestamp, or the file's modification time if records
-// have none.
-func (s *segment) retentionTime() (int64, error) {
-	newest, err := s.largestTimestamp()
-	if err != nil {
-		return 0, err
-	}
-	if newest.Timestamp == record.NoTimestamp {
-		return s.modified, nil
-	}
-	return newest.Timestamp, nil
+	return list[i].RetentionTime()
 }
 
 // deleteExpired carries out an expiry, once the log start offset is checkpointed. It also does so if
@@ -194,20 +181,20 @@ func (l *Log) deleteExpired(e expiry) error {
 		return err
 	}
 	list := l.segmentList()
-	n := floorSegmentIndex(list, min(e.below, l.StartOffset())) // the log may have been truncated meanwhile
+	n := segment.Floor(list, min(e.below, l.StartOffset())) // the log may have been truncated meanwhile
 	if n == 0 {
 		return nil
 	}
 	gone, rest := list[:n:n], list[n:len(list):len(list)]
 	l.setSegments(rest)
 	l.env.log.WithField("partition", l.tp.String()).
-		Infof("Deleting segments with offsets %d to %d (%s); segments deleted: %d", gone[0].base, rest[0].base-1, e.reason, n)
+		Infof("Deleting segments with offsets %d to %d (%s); segments deleted: %d", gone[0].Base, rest[0].Base-1, e.reason, n)
 	return l.parent.Fail(l.discardLocked(gone))
 }
 
 // discardLocked renames the files and snapshots of segments that were removed from the log, and
 // schedules their deletion. A reader that holds a range of one can continue to read it.
-func (l *Log) discardLocked(gone []*segment) error {
+func (l *Log) discardLocked(gone []*segment.Segment) error {
 	var names []string
 	rename := func(name string) error {
 		from := l.files.PathOf(name)
@@ -223,14 +210,14 @@ func (l *Log) discardLocked(gone []*segment) error {
 	for _, s := range gone {
 		// Load the transaction index for readers that still hold a range: once the file is renamed,
 		// no transaction would seem aborted.
-		_, _ = s.abortedList()
+		_, _ = s.AbortedList()
 		for _, suffix := range fileformat.SegmentSuffixes {
-			if err := rename(fileformat.FileName(s.base, suffix)); err != nil {
+			if err := rename(fileformat.FileName(s.Base, suffix)); err != nil {
 				return err
 			}
 		}
 		for i, o := range l.mu.snapshots {
-			if o == s.base {
+			if o == s.Base {
 				if err := rename(fileformat.FileName(o, fileformat.SnapshotSuffix)); err != nil {
 					return err
 				}
@@ -238,7 +225,7 @@ func (l *Log) discardLocked(gone []*segment) error {
 				break
 			}
 		}
-		s.closeWhenIdle()
+		s.CloseWhenIdle()
 	}
 	l.dirNeedsSync.Store(true)
 	l.env.removeLater(l, l.Config().FileDeleteDelayMs, names)

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 	"barnabas/broker/record"
 )
@@ -27,19 +29,19 @@ type rollInputs struct {
 	lastOffset   int64
 }
 
-func (s *segment) rollInputs(entries []appendEntry, bytes, nowMs int64) (rollInputs, error) {
-	first, err := s.firstTime()
+func rollInputsOf(s *segment.Segment, entries []segment.AppendEntry, bytes, nowMs int64) (rollInputs, error) {
+	first, err := s.FirstTime()
 	if err != nil {
 		return rollInputs{}, err
 	}
 	f := rollInputs{
-		base: s.base, size: s.size.Load(), firstTime: first, created: s.created, now: nowMs,
-		offsets:  s.offsets.View.Load().Entries(segmentindex.OffsetEntryBytes),
-		times:    s.times.View.Load().Entries(segmentindex.TimeEntryBytes),
-		appended: bytes, maxTime: record.NoTimestamp, lastOffset: entries[len(entries)-1].last,
+		base: s.Base, size: s.Size.Load(), firstTime: first, created: s.Created, now: nowMs,
+		offsets:  s.Offsets.View.Load().Entries(segmentindex.OffsetEntryBytes),
+		times:    s.Times.View.Load().Entries(segmentindex.TimeEntryBytes),
+		appended: bytes, maxTime: record.NoTimestamp, lastOffset: entries[len(entries)-1].Last,
 	}
 	for i := range entries {
-		f.maxTime = max(f.maxTime, entries[i].maxTime)
+		f.maxTime = max(f.maxTime, entries[i].MaxTime)
 	}
 	return f, nil
 }
@@ -92,7 +94,7 @@ func jitter(tp TopicPartition, base int64, c *Config) int64 {
 func (l *Log) Roll() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.Err(); err != nil || l.active().size.Load() == 0 {
+	if err := l.Err(); err != nil || l.active().Size.Load() == 0 {
 		return err
 	}
 	return l.rollLocked(l.EndOffset())
@@ -109,21 +111,21 @@ func (l *Log) rollLocked(base int64) error {
 		}
 	}
 	old := l.active()
-	if err := old.seal(); err != nil {
+	if err := old.Seal(); err != nil {
 		return l.fail(err)
 	}
 	c := l.Config()
-	s, err := createSegment(&l.files, base, l.env.nowMs())
+	s, err := segment.Create(&l.files, base, l.env.nowMs())
 	if err != nil {
 		return l.fail(err)
 	}
-	s.jitter = jitter(l.tp, base, c)
+	s.Jitter = jitter(l.tp, base, c)
 	l.dirNeedsSync.Store(true)
 	l.mu.producers.End = base
 	if err := l.takeSnapshotLocked(); err != nil {
 		return l.parent.Fail(err)
 	}
-	old.end.CompareAndSwap(noOffset, max(old.base, l.EndOffset()))
+	old.End.CompareAndSwap(noOffset, max(old.Base, l.EndOffset()))
 	list := append(l.segmentList()[:len(l.segmentList()):len(l.segmentList())], s)
 	l.setSegments(list)
 	if base > l.EndOffset() {
@@ -157,7 +159,7 @@ func (l *Log) takeSnapshotLocked() error {
 	if p.End <= last {
 		return nil
 	}
-	if base := l.segmentList()[0].base; p.End == base && base > l.StartOffset() && l.Config().Tiered {
+	if base := l.segmentList()[0].Base; p.End == base && base > l.StartOffset() && l.Config().Tiered {
 		return nil // it would hide that this snapshot is lost: see LacksFirstSnapshot
 	}
 	f, err := l.env.fs.OpenFile(l.segmentPath(p.End, fileformat.SnapshotSuffix), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
@@ -174,19 +176,19 @@ func (l *Log) takeSnapshotLocked() error {
 }
 
 // Flush makes everything appended so far durable and moves the recovery point to the end.
-func (l *Log) Flush() error { return l.flushTo(l.EndOffset, (*segment).sync) }
+func (l *Log) Flush() error { return l.flushTo(l.EndOffset, (*segment.Segment).Sync) }
 
 // flushSealed makes everything but the active segment durable.
 func (l *Log) flushSealed() error {
-	return l.flushTo(func() int64 { return l.active().base }, (*segment).sync)
+	return l.flushTo(func() int64 { return l.active().Base }, (*segment.Segment).Sync)
 }
 
 // flushTo flushes the log below the offset that bound returns, and advances the recovery point to
-// that offset, while appends continue. It syncs in this order: leader epochs (recovery trusts those
+// that offset, while appends continue. It syncs in this order: the ledger (recovery trusts it
 // below the recovery point), batches and indexes, snapshots, the directory. The function active
 // syncs the active segment. It may skip that segment's indexes, which change with every batch and
 // can be rebuilt.
-func (l *Log) flushTo(bound func() int64, active func(*segment) error) error {
+func (l *Log) flushTo(bound func() int64, active func(*segment.Segment) error) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if err := l.Err(); err != nil {
@@ -197,8 +199,8 @@ func (l *Log) flushTo(bound func() int64, active func(*segment) error) error {
 	}
 	truncations := l.truncations.Load()
 	end := bound()
-	if err := l.epochs.flush(l.env.fs, l.Dir()); err != nil {
-		return l.fail(err)
+	if err := l.syncLedgerLocked(); err != nil {
+		return err
 	}
 	if end <= l.RecoveryPoint() && !l.dirNeedsSync.Load() {
 		return nil
@@ -208,8 +210,8 @@ func (l *Log) flushTo(bound func() int64, active func(*segment) error) error {
 	list := l.segmentList()
 	// Start one offset below the recovery point. If the recovery point reached a segment's end
 	// while that segment was still active, the segment's indexes are not synced yet.
-	for i := floorSegmentIndex(list, l.RecoveryPoint()-1); i < len(list) && list[i].base < end; i++ {
-		sync := (*segment).syncAll
+	for i := segment.Floor(list, l.RecoveryPoint()-1); i < len(list) && list[i].Base < end; i++ {
+		sync := (*segment.Segment).SyncAll
 		if i == len(list)-1 {
 			sync = active
 		}
@@ -243,14 +245,7 @@ func (l *Log) syncSnapshots() error {
 	l.mu.unsynced = nil
 	l.mu.Unlock()
 	for _, o := range offsets {
-		f, err := l.env.fs.OpenFile(l.segmentPath(o, fileformat.SnapshotSuffix), os.O_RDWR, 0)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		if err := logdir.SyncIfExists(l.env.fs, l.segmentPath(o, fileformat.SnapshotSuffix)); err != nil {
 			return err
 		}
 	}

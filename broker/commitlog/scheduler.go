@@ -33,11 +33,11 @@ func (d deletion) currentPath() string {
 
 // removeLater deletes directories that belong to no log, after a delay.
 func (m *Manager) removeLater(d *logDir, delayMs int64, paths []string) {
-	m.deletions.add(deletion{dueMs: millis.After(m.env.nowMs(), delayMs), dir: d}, paths)
+	m.dirAt(d.Path).deletions.add(deletion{dueMs: millis.After(m.env.nowMs(), delayMs), dir: d}, paths)
 }
 
 func (m *Manager) removeFilesLater(l *Log, delayMs int64, names []string) {
-	m.deletions.add(deletion{dueMs: millis.After(m.env.nowMs(), delayMs), dir: l.parent, log: l}, names)
+	m.dirOf(l).deletions.add(deletion{dueMs: millis.After(m.env.nowMs(), delayMs), dir: l.parent, log: l}, names)
 }
 
 func (ds *deletions) add(d deletion, paths []string) {
@@ -49,41 +49,56 @@ func (ds *deletions) add(d deletion, paths []string) {
 	ds.earliest = min(ds.earliest, d.dueMs)
 }
 
-// removeDue deletes the files that are due, and all in a full directory. A failure is only logged: it
-// is no reason to take a log directory offline (H45), and the next start retries.
-func (m *Manager) removeDue(now time.Time) {
-	m.deletions.mu.Lock()
-	if now.UnixMilli() < m.deletions.earliest && !m.anyFull() {
-		m.deletions.mu.Unlock()
-		return
+func (ds *deletions) takeDue(nowMs int64, all bool) (due []deletion) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if nowMs < ds.earliest && !all {
+		return nil
 	}
-	m.deletions.earliest = never
-	var due, later []deletion
-	for _, d := range m.deletions.waiting {
-		if d.dueMs <= now.UnixMilli() || m.env.isFull(d.dir) {
+	waiting := ds.waiting
+	ds.waiting, ds.earliest = nil, never
+	for _, d := range waiting {
+		if all || d.dueMs <= nowMs || d.dir.Full() {
 			due = append(due, d)
 		} else {
-			later = append(later, d)
-			m.deletions.earliest = min(m.deletions.earliest, d.dueMs)
+			ds.waiting, ds.earliest = append(ds.waiting, d), min(ds.earliest, d.dueMs)
 		}
 	}
-	m.deletions.waiting = later
-	m.deletions.mu.Unlock()
+	return due
+}
+
+// removeDue deletes the files that are due, and all in a full directory. A failure is only logged: it
+// is no reason to take a log directory offline (H45), and the next start retries.
+func (s dirSet) removeDue(now time.Time) {
+	var due []deletion
+	for _, d := range s.dirs {
+		due = append(due, d.deletions.takeDue(now.UnixMilli(), s.m.env.isFull(d.instance.Load()))...)
+	}
+	if len(due) == 0 {
+		return
+	}
 	// Checkpoint the log start offsets before removing files. Until that checkpoint is written,
 	// only the .deleted files show that the segments were deleted on purpose and not lost.
-	m.checkpointMovedStarts()
+	s.checkpointMovedStarts()
 	for _, d := range due {
 		if d.dir.Err() != nil && !d.dir.Full() {
 			continue // deletions continue in a full directory, to free space
 		}
 		path := d.currentPath()
-		if err := m.cfg.FS.RemoveAll(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			m.log.Warnf("Cannot delete %s: %v", path, err)
+		if err := s.m.cfg.FS.RemoveAll(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.m.log.Warnf("Cannot delete %s: %v", path, err)
 		}
-		if d.log != nil && (d.log.files.renaming.Load() || d.currentPath() != path) {
-			m.deletions.add(d, []string{d.path}) // the file may have been missed
+		if d.log != nil && (d.log.files.Renaming.Load() || d.currentPath() != path) {
+			s.m.dirOf(d.log).deletions.add(d, []string{d.path}) // the file may have been missed
 		}
 	}
+}
+
+// dirSet is log directories with their periodic work. Each directory has a scheduler of its own, so
+// that a slow disk delays no other.
+type dirSet struct {
+	m    *Manager
+	dirs []*managedDir
 }
 
 // job is a periodic job.
@@ -104,25 +119,24 @@ const (
 	startCheckpointInterval = time.Second
 )
 
-func (m *Manager) jobs(now time.Time) []*job {
+func (s dirSet) jobs(now time.Time) []*job {
 	jobs := []*job{
-		{every: startCheckpointInterval, run: func(time.Time) { m.checkpointMovedStarts() }},
-		{every: startCheckpointInterval, run: func(time.Time) { m.CheckpointRemovals() }},
-		{every: fileRemovalInterval, run: m.sweepKept},
-		{every: fileRemovalInterval, run: m.removeDue},
-		{every: quarantineSweepInterval, run: m.sweepQuarantines},
-		{every: fileRemovalInterval, run: m.freeSpace},
+		{every: startCheckpointInterval, run: func(time.Time) { s.checkpointMovedStarts() }},
+		{every: startCheckpointInterval, run: func(time.Time) { s.checkpointRemovals() }},
+		{every: fileRemovalInterval, run: s.removeDue},
+		{every: quarantineSweepInterval, run: s.sweepQuarantines},
+		{every: fileRemovalInterval, run: s.freeSpace},
 		// Checkpoint the recovery point soon after a roll: above the checkpointed one, recovery may
 		// mistake damage for a torn write.
-		{every: max(m.cfg.CheckpointInterval/60, startCheckpointInterval), run: func(time.Time) { m.checkpointAfterRolls() }},
-		{every: m.cfg.HighWatermarkInterval, run: func(time.Time) { m.CheckpointHighWatermarks() }},
-		{every: epochFlushInterval, run: func(time.Time) { m.flushEpochs() }},
-		{every: fileSweepInterval, run: func(time.Time) { m.sweepIdleFilesAndIndexes() }},
-		{every: m.cfg.FlushCheck, run: m.flushOverdue},
-		{every: m.cfg.CheckpointInterval, run: func(time.Time) { m.checkpointRecoveryPoints() }},
-		{every: m.cfg.StartOffsetCheckpointInterval, run: func(time.Time) { m.checkpointStartOffsets() }},
-		{every: m.cfg.ProducerIDCheck, run: m.expireProducers},
-		{every: m.cfg.RetentionCheck, run: m.applyRetention, next: now.Add(min(initialTaskDelay, m.cfg.RetentionCheck))},
+		{every: max(s.m.cfg.CheckpointInterval/60, startCheckpointInterval), run: func(time.Time) { s.checkpointAfterRolls() }},
+		{every: s.m.cfg.HighWatermarkInterval, run: func(time.Time) { s.checkpointHighWatermarks() }},
+		{every: epochFlushInterval, run: func(time.Time) { s.syncLedgers() }},
+		{every: fileSweepInterval, run: func(time.Time) { s.writeIdleIndexes() }},
+		{every: s.m.cfg.FlushCheck, run: s.flushOverdue},
+		{every: s.m.cfg.CheckpointInterval, run: func(time.Time) { s.checkpointRecoveryPoints() }},
+		{every: s.m.cfg.StartOffsetCheckpointInterval, run: func(time.Time) { s.checkpointStartOffsets() }},
+		{every: s.m.cfg.ProducerIDCheck, run: s.expireProducers},
+		{every: s.m.cfg.RetentionCheck, run: s.applyRetention, next: now.Add(min(initialTaskDelay, s.m.cfg.RetentionCheck))},
 	}
 	for _, j := range jobs {
 		if j.next.IsZero() {
@@ -132,17 +146,26 @@ func (m *Manager) jobs(now time.Time) []*job {
 	return jobs
 }
 
+// sharedJobs returns the jobs that concern all log directories together.
+func (m *Manager) sharedJobs(now time.Time) []*job {
+	return []*job{
+		{every: fileRemovalInterval, next: now.Add(fileRemovalInterval), run: m.sweepKept},
+		{every: fileSweepInterval, next: now.Add(fileSweepInterval), run: func(time.Time) { m.env.files.Sweep() }},
+	}
+}
+
 func (m *Manager) start() {
+	now := time.Now()
 	for _, d := range m.dirs {
 		m.running.Go(d.flusher.run)
+		m.running.Go(func() { m.runScheduler(dirSet{m, []*managedDir{d}}.jobs(now)) })
 	}
-	m.running.Go(m.runScheduler)
+	m.running.Go(func() { m.runScheduler(m.sharedJobs(now)) })
 	m.ConfigureCleaner(m.cfg.Cleaner)
 }
 
-// runScheduler is the goroutine that runs the periodic jobs, one at a time.
-func (m *Manager) runScheduler() {
-	jobs := m.jobs(time.Now())
+// runScheduler is a goroutine that runs periodic jobs, one at a time.
+func (m *Manager) runScheduler(jobs []*job) {
 	timer := time.NewTimer(fileRemovalInterval)
 	defer timer.Stop()
 	for {
@@ -179,14 +202,14 @@ func (m *Manager) eachLog(do func(l *Log)) {
 }
 
 // applyRetention deletes the segments that are past retention or below the log start offset.
-func (m *Manager) applyRetention(now time.Time) {
+func (s dirSet) applyRetention(now time.Time) {
 	report := func(l *Log, err error) {
 		if err != nil {
-			m.log.WithField("partition", l.tp.String()).Errorf("Cannot apply retention: %v", err)
+			s.m.log.WithField("partition", l.tp.String()).Errorf("Cannot apply retention: %v", err)
 		}
 	}
 	var deletions []func()
-	m.runTask(retentionTask, now.UnixMilli(), func(l *Log) int64 {
+	s.runTask(retentionTask, now.UnixMilli(), func(l *Log) int64 {
 		e, err := l.expire(now.UnixMilli())
 		if e.below > 0 {
 			deletions = append(deletions, func() { report(l, l.deleteExpired(e)) })
@@ -197,15 +220,15 @@ func (m *Manager) applyRetention(now time.Time) {
 		return l.retentionDue()
 	})
 	if len(deletions) > 0 {
-		m.checkpointStartOffsets() // once for all logs
+		s.checkpointStartOffsets() // once for all logs
 	}
 	for _, deleteSegments := range deletions {
 		deleteSegments()
 	}
 }
 
-func (m *Manager) flushOverdue(now time.Time) {
-	m.runTask(flushTask, now.UnixMilli(), func(l *Log) int64 {
+func (s dirSet) flushOverdue(now time.Time) {
+	s.runTask(flushTask, now.UnixMilli(), func(l *Log) int64 {
 		due := l.flushDue()
 		if due <= now.UnixMilli() {
 			_ = l.Flush() // an error has taken the directory offline
@@ -214,40 +237,25 @@ func (m *Manager) flushOverdue(now time.Time) {
 	})
 }
 
-// flushEpochs writes the changed leader epoch checkpoints. It skips logs without appends, whose
-// epochs describe no records.
-func (m *Manager) flushEpochs() {
-	m.runTask(epochTask, 0, func(l *Log) int64 {
-		l.flushChangedEpochs()
+// syncLedgers makes the changed log start offsets and leader epochs durable.
+func (s dirSet) syncLedgers() {
+	s.runTask(epochTask, 0, func(l *Log) int64 {
+		l.syncLedger()
 		return never
 	})
 }
 
-// flushChangedEpochs writes the leader epoch checkpoint, unless the log's directory is not durable
-// yet. It waits for a write in progress. An error takes the log directory offline.
-func (l *Log) flushChangedEpochs() {
-	if !l.epochs.unsaved() || l.creationUnsynced.Load() {
-		return
-	}
-	l.flushMu.Lock()
-	defer l.flushMu.Unlock()
-	if !l.creationUnsynced.Load() && l.Err() == nil {
-		_ = l.flushEpochs()
-	}
+func (s dirSet) expireProducers(now time.Time) {
+	s.runTask(producerTask, now.UnixMilli(), func(l *Log) int64 { return l.expireProducers(now.UnixMilli()) })
 }
 
-func (m *Manager) expireProducers(now time.Time) {
-	m.runTask(producerTask, now.UnixMilli(), func(l *Log) int64 { return l.expireProducers(now.UnixMilli()) })
-}
-
-// sweepIdleFilesAndIndexes closes idle files, and writes the pending index entries of idle logs.
-func (m *Manager) sweepIdleFilesAndIndexes() {
-	now := m.env.nowMs()
-	m.runTask(indexWriteTask, now, func(l *Log) int64 { return l.writeIndexesIfIdle(now) })
-	for _, d := range m.dirs {
+// writeIdleIndexes writes the pending index entries of idle logs.
+func (s dirSet) writeIdleIndexes() {
+	now := s.m.env.nowMs()
+	s.runTask(indexWriteTask, now, func(l *Log) int64 { return l.writeIndexesIfIdle(now) })
+	for _, d := range s.dirs {
 		d.instance.Load().taskQueues.dropClosed()
 	}
-	m.env.files.Sweep()
 }
 
 // writeIndexesIfIdle writes the pending index entries to their files if nothing was appended for a
@@ -256,14 +264,14 @@ func (l *Log) writeIndexesIfIdle(nowMs int64) (dueMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.active()
-	offsets, times := s.offsets.View.Load(), s.times.View.Load()
+	offsets, times := s.Offsets.View.Load(), s.Times.View.Load()
 	if l.closed.Load() || offsets == nil || times == nil || len(offsets.Tail)+len(times.Tail) == 0 {
 		return never
 	}
-	if due := s.modified + fileSweepInterval.Milliseconds(); due > nowMs {
+	if due := s.Modified + fileSweepInterval.Milliseconds(); due > nowMs {
 		return due
 	}
-	_ = l.fail(s.writePendingIndexEntries())
+	_ = l.fail(s.WritePendingIndexEntries())
 	return never
 }
 
@@ -300,7 +308,7 @@ func (m *Manager) checkpointLowered(l *Log) error {
 }
 
 func (m *Manager) checkpointFlushed(l *Log) error {
-	return m.ensureRecoveryPoint(m.dirOf(l), l, max(l.active().base, l.recoveryPointToCheckpoint()))
+	return m.ensureRecoveryPoint(m.dirOf(l), l, max(l.active().Base, l.recoveryPointToCheckpoint()))
 }
 
 // ensureCheckpointed writes the recovery point checkpoint if it has no line for the log yet
@@ -311,4 +319,43 @@ func (m *Manager) ensureCheckpointed(l *Log) error {
 		return nil
 	}
 	return m.writeOffsets(d, recoveryPoints)
+}
+
+// Driven is a Manager without goroutines. Its owner calls Work for background work, so that a
+// simulation can run many brokers deterministically on one thread. Dropping it without Close
+// simulates a crash.
+type Driven struct {
+	*Manager
+	jobs []*job
+}
+
+// OpenDriven is like Open, but without background goroutines. now comes from a monotonic clock,
+// which schedules the background work; ManagerConfig.Now may jump.
+func OpenDriven(cfg ManagerConfig, now time.Time) (*Driven, error) {
+	cfg.driven = true
+	m, err := load(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Driven{Manager: m, jobs: append(m.sharedJobs(now), m.jobs(now)...)}, nil
+}
+
+// Work does the background work that is due, in a fixed order: it flushes sealed segments, then
+// runs the scheduler's jobs.
+func (d *Driven) Work(now time.Time) {
+	for _, dir := range d.dirs {
+		dir.flusher.work(false)
+	}
+	for _, j := range d.jobs {
+		if !now.Before(j.next) {
+			j.run(d.cfg.Now())
+			j.next = now.Add(j.every)
+		}
+	}
+}
+
+// Clean does one step of a cleaner thread, without throttling: it cleans the log with the highest
+// dirty ratio. It returns false if no log is due.
+func (d *Driven) Clean(cfg CleanerConfig) bool {
+	return d.cleaner.cleanDirtiest(&cleanerRun{cfg: cfg.withDefaults(), pace: func(int64) error { return nil }})
 }

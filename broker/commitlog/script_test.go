@@ -257,7 +257,7 @@ func (s *script) state() []string {
 	l := s.log
 	out := []string{fmt.Sprintf("start %d, stable %d, high %d, end %d, recovery point %d, segments %d",
 		l.StartOffset(), l.LastStableOffset(), l.HighWatermark(), l.EndOffset(), l.RecoveryPoint(), l.Segments())}
-	for _, e := range l.epochs.load() {
+	for _, e := range l.epochList() {
 		out = append(out, fmt.Sprintf("epoch %d from %d", e.Epoch, e.Start))
 	}
 	for _, p := range l.ProducerStates() {

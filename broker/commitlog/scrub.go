@@ -12,9 +12,12 @@ import (
 	"path/filepath"
 	"slices"
 
+	"barnabas/broker/commitlog/internal/damage"
 	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Scrubbing a log: checking it for damage one segment at a time. Each file is opened anew by name,
@@ -44,19 +47,19 @@ func (l *Log) Scrub(
 			return from, false, err
 		}
 		s, err := l.inspector.openForScrub(from, open)
-		if err != nil || s.notCreated.Load() {
-			return s.bound, err == nil, err
+		if err != nil || s.NotCreated.Load() {
+			return s.Bound, err == nil, err
 		}
-		if err = l.inspector.scrubSegment(s, pace); err == nil && s.active {
-			err = errors.Join(l.inspector.checkSmallFiles(), l.listed.scrub())
+		if err = l.inspector.scrubSegment(s, pace); err == nil && s.Active {
+			err = errors.Join(l.inspector.checkSmallFiles(), l.listSegments())
 		}
 		if !errors.Is(err, errLogChanged) {
-			return s.bound, s.active && err == nil, err
+			return s.Bound, s.Active && err == nil, err
 		}
-		if l.Err() == nil && !s.inLog() && s.bound > from {
+		if l.Err() == nil && !l.hasSegment(s.Segment) && s.Bound > from {
 			// The segment is deleted, or was just written anew from checked batches. Starting over
 			// would never end if the cleaner is faster than the scrub.
-			return s.bound, false, nil
+			return s.Bound, false, nil
 		}
 	}
 	return from, false, cmp.Or(l.Err(), fmt.Errorf("the log was truncated during each of %d checks of a segment", maxScrubTries))
@@ -64,34 +67,33 @@ func (l *Log) Scrub(
 
 const maxScrubTries = 5
 
-// inLog reports whether the segment is still one of its log's.
-func (s scrubTarget) inLog() bool {
-	list := s.files.log.segmentList()
-	return list[floorSegmentIndex(list, s.base)] == s.segment
+func (l *Log) hasSegment(s *segment.Segment) bool {
+	list := l.segmentList()
+	return list[segment.Floor(list, s.Base)] == s
 }
 
 // scrubTarget is a segment that is opened for scrubbing, with a snapshot of its state and its index
 // files.
 type scrubTarget struct {
-	segmentState
+	segment.State
 	file  ScrubFile // nil if the segment's file is missing
 	fault string
-	audit *indexAudit
+	audit *inspect.Audit
 }
 
 // openForScrub opens a segment under flushMu, so that it is not in the middle of a swap or rename.
 func (in inspector) openForScrub(offset int64, open func(string) (ScrubFile, error)) (s scrubTarget, err error) {
 	in.l.flushMu.Lock()
 	defer in.l.flushMu.Unlock()
-	s.segmentState = in.l.rewriter.segmentStateAt(offset)
-	if s.notCreated.Load() {
+	s.State = in.l.rewriter.segmentStateAt(offset)
+	if s.NotCreated.Load() {
 		return s, nil
 	}
-	if s.fault, err = in.fileFault(s.segmentState); err != nil {
+	if s.fault, err = in.fileFault(s.State); err != nil {
 		return s, err
 	}
-	s.audit = in.newAudit(s.segmentState)
-	if f, err := open(in.l.segmentPath(s.base, fileformat.LogSuffix)); err == nil {
+	s.audit = inspect.NewAudit(s.State)
+	if f, err := open(in.l.segmentPath(s.Base, fileformat.LogSuffix)); err == nil {
 		s.file = f
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return s, err
@@ -101,9 +103,9 @@ func (in inspector) openForScrub(offset int64, open func(string) (ScrubFile, err
 
 func (in inspector) scrubSegment(files scrubTarget, pace func(int) error) error {
 	l := in.l
-	s, audit := files.segmentState, files.audit
-	r := &tolerantReader{strict: true, pace: func(bytes int) error {
-		if !files.inLog() {
+	s, audit := files.State, files.audit
+	r := &inspect.TolerantReader{Strict: true, Pace: func(bytes int) error {
+		if !l.hasSegment(files.Segment) {
 			return errLogChanged
 		}
 		if pace == nil {
@@ -112,7 +114,7 @@ func (in inspector) scrubSegment(files scrubTarget, pace func(int) error) error 
 		return pace(bytes)
 	}}
 	if files.file != nil {
-		r.f = files.file
+		r.F = files.file
 		defer files.file.Close()
 	}
 	x, err := in.scanSegment(s, r, files.fault, audit)
@@ -120,18 +122,18 @@ func (in inspector) scrubSegment(files scrubTarget, pace func(int) error) error 
 	switch {
 	case l.rewriter.segmentChanged(s):
 		return errLogChanged
-	case r.unreadable():
-		fault = r.failed.Error()
+	case r.Unreadable():
+		fault = r.Failed.Error()
 	case err != nil:
 		return err
 	case !x.damaged():
-		return errors.Join(in.checkIndexesAndSnapshot(x, audit), l.damage.save())
+		return errors.Join(in.checkIndexesAndSnapshot(x, audit), l.saveDamage())
 	case x.fault != "":
 		fault = x.fault
 	default:
-		fault = x.bad[0].cause
+		fault = x.Bad[0].Cause
 	}
-	l.damage.suspect(s.base) // the cleaner leaves a log with a suspected segment alone
+	l.damage.Suspect(s.Base) // the cleaner leaves a log with a suspected segment alone
 	l.rewriter.mu.Lock()
 	defer l.rewriter.mu.Unlock()
 	if l.rewriter.segmentChanged(s) {
@@ -140,9 +142,10 @@ func (in inspector) scrubSegment(files scrubTarget, pace func(int) error) error 
 	if err := in.restoreDir(); err != nil {
 		return err
 	}
-	settled, err := in.isolateDamage(s.base, fault)
+	settled, err := in.isolateDamage(s.Base, fault)
 	if settled {
-		l.damage.with(func(d *damageState) { delete(d.suspects, s.base) })
+		l.damage.Examined(s.Base, true, true)
+		l.env.damage.wake()
 	}
 	return err
 }
@@ -161,25 +164,27 @@ func (in inspector) checkSmallFiles() error {
 func (in inspector) checkSmallFilesLocked() error {
 	l := in.l
 	if id := l.TopicID(); !id.IsZero() {
-		if have, err := readPartitionMetadata(l.env.fs, l.Dir()); have != id {
+		if have, err := logdir.ReadTopicID(l.env.fs, l.Dir()); have != id {
 			if err := in.rewriteSmallFile(fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(id), err); err != nil {
 				return err
 			}
 		}
-		if l.EndOffset() > 0 && !l.env.isFull(l.parent) {
-			writeTopicIDCopy(l.env.fs, l.Dir(), id)
-		}
 	}
-	if saved := l.epochs.saved.Load(); saved != nil && len(*saved) > 0 {
-		if have, err := readEpochs(l.env.fs, l.Dir()); !slices.Equal(have, *saved) {
+	if changed, err := l.ledger.Scrub(); err != nil {
+		return l.readError(err)
+	} else if changed {
+		l.damage.ReportRebuilt("the ledger", changedOnDisk(l.files.PathOf(fileformat.LedgerFile), nil))
+	}
+	if saved := l.ledger.Synced().Epochs; len(saved) > 0 {
+		if have, err := logdir.ReadEpochs(l.env.fs, l.Dir()); !slices.Equal(have, saved) {
 			if err := in.rewriteSmallFile(fileformat.EpochFile, saved.Encode(), err); err != nil {
 				return err
 			}
 		}
 	}
-	if d := l.damage.state.Load(); d != nil && d.saved.Load() != nil {
-		want := d.saved.Load().Encode()
-		if have, err := readDamage(l.env.fs, l.Dir()); !bytes.Equal(have.Encode(), want) {
+	if stored := l.damage.Stored(); stored != nil {
+		want := stored.Encode()
+		if have, err := damage.Read(l.env.fs, l.Dir()); !bytes.Equal(have.Encode(), want) {
 			if err := in.rewriteSmallFile(fileformat.DamageFile, want, err); err != nil {
 				return err
 			}
@@ -208,7 +213,7 @@ func (in inspector) removeStraySegmentsLocked() error {
 	list := l.segmentList()
 	for _, name := range names {
 		base, suffix, _ := fileformat.ParseFileName(name)
-		foreign := slices.Contains(fileformat.SegmentSuffixes[:], suffix) && list[floorSegmentIndex(list, base)].base != base ||
+		foreign := slices.Contains(fileformat.SegmentSuffixes[:], suffix) && list[segment.Floor(list, base)].Base != base ||
 			suffix == fileformat.SnapshotSuffix && !slices.Contains(l.mu.snapshots, base)
 		if !foreign {
 			continue
@@ -227,23 +232,23 @@ func (in inspector) removeStraySegmentsLocked() error {
 }
 
 func (in inspector) quarantineForeign(base int64) error {
-	in.l.damage.reportRebuilt("the partition's directory",
+	in.l.damage.ReportRebuilt("the partition's directory",
 		fmt.Errorf("%s is not one of the log's segments, and goes to the quarantine", in.l.segmentPath(base, fileformat.LogSuffix)))
-	kept, err := in.l.quarantine.newDir(eviction.Foreign, "")
+	kept, err := in.l.quarantine.NewDir(eviction.Foreign, "")
 	if err != nil {
 		return err
 	}
-	return in.l.quarantine.move([]*segment{{base: base}}, kept)
+	return in.l.quarantine.Move([]*segment.Segment{{Base: base}}, kept)
 }
 
 // rewriteSmallFile replaces a file whose content differs from the state in memory. readErr is the
 // error from reading the file, if any.
 func (in inspector) rewriteSmallFile(name string, data []byte, readErr error) error {
 	l := in.l
-	if readErr != nil && !isCorruption(readErr) {
+	if readErr != nil && !fileformat.IsCorruption(readErr) {
 		return l.readError(readErr)
 	}
-	l.damage.reportRebuilt(name, changedOnDisk(l.files.PathOf(name), readErr))
+	l.damage.ReportRebuilt(name, changedOnDisk(l.files.PathOf(name), readErr))
 	return l.fail(logdir.ReplaceFile(l.env.fs, l.Dir(), name, data))
 }
 
@@ -277,13 +282,13 @@ func (m *Manager) scrubCheckpoints(d *managedDir) error {
 	for _, name := range slices.Sorted(maps.Keys(d.written)) {
 		lines := d.written[name].lines
 		have, err := readOffsetCheckpoint(m.cfg.FS, d.path, name)
-		if err != nil && !isCorruption(err) {
+		if err != nil && !fileformat.IsCorruption(err) {
 			return err
 		}
 		if err == nil && slices.Equal(linesOf(have), lines) {
 			continue
 		}
-		m.env.damage.rebuilt.Add(1)
+		m.env.damage.Rebuilt.Add(1)
 		m.log.WithField("dir", d.path).Warnf("Rebuilding %s: %v", name, changedOnDisk(filepath.Join(d.path, name), err))
 		if err := logdir.ReplaceFile(m.cfg.FS, d.path, name, lines.encode()); err != nil {
 			return instance.Fail(err)

@@ -4,120 +4,49 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
+	"maps"
 	"slices"
-	"sort"
 
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/filecache"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/invariants"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
-	"barnabas/broker/commitlog/internal/recovery"
-	"barnabas/broker/commitlog/internal/segmentlist"
-	"barnabas/broker/vfs"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
-// The file "segments" lists a log's sealed segments. A listed segment that is missing or shorter is
-// damage, and the offset gap after a listed segment is none.
-//
-// The file never claims too much. A segment is added once it is synced, and is durably removed
-// before it is truncated or replaced. The entries of deleted first segments may stay, because the
-// log start offset is checkpointed before the deletion.
-//
-// Kafka and earlier releases change segments without updating the file. But when they load a log,
-// they delete one of the two empty files in fileformat.SegmentListMarkers, and that voids the list.
-// Unlisted segments are then read in the background, and their gaps compared with other replicas.
+// The ledger lists a log's sealed segments. A listed segment that is missing or shorter is damage, and
+// the offset gap after a listed segment is none. The segments of a log without a ledger are read in the
+// background, and their gaps compared with other replicas.
 
-// segmentFile keeps the file "segments" of one log.
-type segmentFile struct {
-	l  *Log
-	mu invariants.Mutex[invariants.SegmentList] // held while the file is written
-	// entries is the content of the file, unless outdated is set.
-	entries  segmentlist.List
-	outdated bool
-	marked   bool // the markers exist
-}
-
-// readSegmentList returns the valid entries of a partition's list, and whether it has nothing else.
-func readSegmentList(f vfs.FS, dir string, plan recovery.FilePlan) (_ segmentlist.List, intact bool, _ error) {
-	if !plan.HasSegmentList {
-		return nil, true, nil
-	}
-	data, err := readSmallFile(f, filepath.Join(dir, fileformat.SegmentListFile), maxCheckpointBytes)
-	entries, intact := segmentlist.Parse(data)
-	return entries, intact && err == nil, ignoreCorruption(err)
-}
-
-func (sf *segmentFile) at(base int64) (segmentlist.Entry, bool) {
-	sf.mu.Lock()
-	defer sf.mu.Unlock()
-	return sf.entries.At(base)
-}
-
-// forget durably removes the entries of the segments with offsets in [from, to).
-func (sf *segmentFile) forget(from, to int64) error {
-	sf.mu.Lock()
-	defer sf.mu.Unlock()
-	if left := sf.entries.Without(from, to); len(left) < len(sf.entries) || sf.outdated {
-		return sf.replaceLocked(left)
-	}
-	return nil
-}
-
-func (sf *segmentFile) replaceLocked(entries segmentlist.List) error {
-	err := logdir.ReplaceFile(sf.l.env.fs, sf.l.Dir(), fileformat.SegmentListFile, entries.Encode())
-	if logdir.IsResourceShortage(err) { // an empty list needs no space
-		entries, err = nil, errors.Join(logdir.RemoveIfExists(sf.l.env.fs, sf.l.files.PathOf(fileformat.SegmentListFile)), sf.l.env.fs.SyncDir(sf.l.Dir()))
-	}
-	sf.entries, sf.outdated = entries, err != nil
-	return err
-}
-
-// update adds the flushed segments to the file. Unless the file has to be replaced, it syncs
+// listSegments adds the flushed segments to the ledger. Unless that has to be replaced, it syncs
 // nothing, so that it does not delay a flush for which a producer waits.
-func (sf *segmentFile) update() error {
-	l := sf.l
-	if err := l.damage.save(); err != nil { // an unverified gap is stored before its segment is listed
+func (l *Log) listSegments() error {
+	if err := l.saveDamage(); err != nil { // an unverified gap is stored before its segment is listed
 		return err
 	}
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	sf.mu.Lock()
-	defer sf.mu.Unlock()
 	if err := l.Err(); err != nil {
 		return err
 	}
-	var added segmentlist.List
-	list, kept, start := l.segmentList(), sf.entries, l.StartOffset()
+	var added ledger.Segments
+	list, kept, start := l.segmentList(), l.ledger.Segments(), l.StartOffset()
 	for i, s := range list[:len(list)-1] {
-		e := segmentlist.Entry{Base: s.base, End: s.end.Load(), Next: list[i+1].base, Size: s.size.Load()}
-		old, listed := kept.At(s.base)
+		e := ledger.Segment{Base: s.Base, End: s.End.Load(), Next: list[i+1].Base, Size: s.Size.Load()}
+		old, listed := kept.At(s.Base)
 		// A changed size stays listed as it was, until the segment has been examined.
-		if listed && old.Next == e.Next || e.End == noOffset || e.Next <= start || e.Next > l.RecoveryPoint() ||
-			l.damage.list().First(e.Base, e.Next) != nil {
-			continue
+		unchanged := listed && old.Next == e.Next
+		flushed := e.End != noOffset && start < e.Next && e.Next <= l.RecoveryPoint()
+		if !unchanged && flushed && l.damage.List().First(e.Base, e.Next) == nil {
+			added = append(added, e)
 		}
-		if n := len(kept); n > 0 && kept[n-1].Next > e.Base {
-			kept = kept.Without(e.Base, e.Next)
-		}
-		added = append(added, e)
 	}
-	deleted := sort.Search(len(kept), func(i int) bool { return kept[i].Next > list[0].base })
-	var err error
-	switch {
-	case sf.outdated || len(kept) < len(sf.entries) || deleted > len(list)+maxDeletedEntries:
-		err = sf.replaceLocked(kept[deleted:].With(added))
-	case len(added) > 0:
-		err = sf.appendTo(fileformat.SegmentListFile, added.Encode())
-		sf.entries, sf.outdated = kept.With(added), err != nil
-	}
-	if err == nil && !sf.marked && len(sf.entries) > 0 {
-		err = errors.Join(sf.appendTo(fileformat.SegmentListMarkers[0], nil), sf.appendTo(fileformat.SegmentListMarkers[1], nil))
-		sf.marked = err == nil
-	}
+	err := l.ledger.Add(added, list[0].Base)
 	if invariants.Enabled && err == nil {
-		sf.checkAgainstDirectoryLocked()
+		l.checkLedgerAgainstDirectory()
 	}
 	if logdir.IsResourceShortage(err) {
 		return nil // the next update lists the segments
@@ -125,111 +54,144 @@ func (sf *segmentFile) update() error {
 	return l.fail(err)
 }
 
-// checkAgainstDirectoryLocked panics if the next start would find a listed segment missing or
+// checkLedgerAgainstDirectory panics if the next start would find a listed segment missing or
 // changed, although this process has removed or changed its file. Tests damage files too, so a file
 // counts only if the log's own state agrees with it.
-func (sf *segmentFile) checkAgainstDirectoryLocked() {
-	l := sf.l
+func (l *Log) checkLedgerAgainstDirectory() {
 	list := l.segmentList()
-	for _, e := range sf.entries {
-		s := list[floorSegmentIndex(list, e.Base)]
-		if e.End <= l.LocalStartOffset() || l.damage.state.Load() != nil && (l.NeedsRepair() || !l.damage.list().Empty()) {
+	for _, e := range l.ledger.Segments() {
+		s := list[segment.Floor(list, e.Base)]
+		if e.End <= l.LocalStartOffset() || l.NeedsRepair() || !l.damage.List().Empty() {
 			continue
 		}
 		info, err := l.env.fs.Stat(l.segmentPath(e.Base, fileformat.LogSuffix))
-		differs := errors.Is(err, fs.ErrNotExist) && s.base != e.Base || err == nil && info.Size() != e.Size && s.size.Load() != e.Size
-		if e.Size > 0 && differs || s.base == e.Base && s == list[len(list)-1] {
+		differs := errors.Is(err, fs.ErrNotExist) && s.Base != e.Base || err == nil && info.Size() != e.Size && s.Size.Load() != e.Size
+		if e.Size > 0 && differs || s.Base == e.Base && s == list[len(list)-1] {
 			panic(fmt.Sprintf("%s does not have the listed segment %+v", l.Dir(), e))
 		}
 	}
 }
 
-// maxDeletedEntries keeps a log with few segments from replacing the file at each roll.
-const maxDeletedEntries = 64
-
-func (sf *segmentFile) appendTo(name string, data []byte) error {
-	f, err := sf.l.env.fs.OpenFile(sf.l.files.PathOf(name), openCreate, 0o644)
-	if err != nil {
-		return err
-	}
-	if len(data) > 0 {
-		err = f.Append(data)
-	}
-	return errors.Join(err, f.Close())
-}
-
-// scrub writes the file and its markers again if they have changed on disk.
-func (sf *segmentFile) scrub() error {
-	l := sf.l
-	l.flushMu.Lock()
-	sf.mu.Lock()
-	have, intact, err := readSegmentList(l.env.fs, l.Dir(), recovery.FilePlan{HasSegmentList: true})
-	if err == nil && !sf.outdated && (!intact || !slices.Equal(have, sf.entries)) {
-		l.damage.reportRebuilt("the list of segments", changedOnDisk(l.files.PathOf(fileformat.SegmentListFile), nil))
-		sf.outdated = true
-	}
-	sf.marked = false
-	sf.mu.Unlock()
-	l.flushMu.Unlock()
-	return errors.Join(l.readError(err), sf.update())
-}
-
-// survey finds the ends of at most limit unlisted segments and lists them. It reports whether there
+// surveySegments finds the ends of at most limit unlisted segments and lists them. It reports whether there
 // are more. A segment that cannot be read stays unlisted, and is examined.
-func (sf *segmentFile) survey(limit int) (more bool, _ error) {
-	l := sf.l
+func (l *Log) surveySegments(limit int) (more bool, _ error) {
 	truncations, list := l.truncations.Load(), l.segmentList()
 	for i, s := range list[:len(list)-1] {
-		bound := list[i+1].base
-		if s.end.Load() != noOffset || bound <= l.StartOffset() || l.damage.isSuspected(s.base) {
+		bound := list[i+1].Base
+		if s.End.Load() != noOffset || bound <= l.StartOffset() || l.damage.IsSuspected(s.Base) {
 			continue
 		}
 		if more = limit == 0; more {
 			break
 		}
 		limit--
-		end, err := s.checkedEnd(bound)
-		for _, h := range []*filecache.Handle{&s.file, &s.offsets.Handle, &s.times.Handle} {
+		end, err := l.checkedEnd(s, bound)
+		for _, h := range []*filecache.Handle{&s.File, &s.Offsets.Handle, &s.Times.Handle} {
 			h.CloseIfIdle() // or a broker with many segments would run out of file descriptors
 		}
 		switch {
 		case !l.rewriter.stillHasSegments(list[i:i+1], truncations):
-		case err != nil && !l.damage.scheduleScan(err):
+		case err != nil && !l.damage.ScheduleScan(err):
 			return false, l.readError(err)
 		case err != nil:
-		case !l.damage.gapExplained(s, end, bound):
-			l.damage.suspect(s.base)
+		case !l.inspector.gapExplained(s, end, bound):
+			l.damage.Suspect(s.Base)
 		default:
-			sf.adopt(s, end, bound)
+			l.adoptEnd(s, end, bound)
 		}
 	}
-	err := sf.update()
+	err := l.listSegments()
 	return more && err == nil, err
 }
 
-// adopt takes end for the end of an unlisted segment. Compaction may have made the gap after it, so
+// adoptEnd takes end for the end of an unlisted segment. Compaction may have made the gap after it, so
 // reads pass that gap as they do on Kafka, until a comparison shows that records are missing.
-func (sf *segmentFile) adopt(s *segment, end, bound int64) {
-	if s.end.Load() == noOffset {
-		sf.l.damage.markUnverified(damagelist.Span{From: end, To: bound})
-		s.end.CompareAndSwap(noOffset, end)
+func (l *Log) adoptEnd(s *segment.Segment, end, bound int64) {
+	if s.End.Load() == noOffset {
+		l.damage.MarkUnverified(damagelist.Span{From: end, To: bound})
+		s.End.CompareAndSwap(noOffset, end)
 	}
 }
 
-// hasUnlisted reports whether survey has work.
-func (sf *segmentFile) hasUnlisted() bool {
-	list := sf.l.segmentList()
-	return slices.ContainsFunc(list[:len(list)-1], func(s *segment) bool { return s.end.Load() == noOffset })
+// hasUnlisted reports whether surveySegments has work.
+func (l *Log) hasUnlisted() bool {
+	list := l.segmentList()
+	return slices.ContainsFunc(list[:len(list)-1], func(s *segment.Segment) bool { return s.End.Load() == noOffset })
 }
 
 // checkedEnd returns the offset after the last batch of a sealed segment, having checked the last
 // batches. bound is the next segment's base offset.
-func (s *segment) checkedEnd(bound int64) (int64, error) {
-	f, err := s.open()
+func (l *Log) checkedEnd(s *segment.Segment, bound int64) (int64, error) {
+	f, err := s.Open()
 	if err != nil {
 		return 0, err
 	}
-	defer s.file.Release()
-	r := segmentRead{l: s.files.log, s: s, f: f, from: bound - 1, size: s.size.Load(), bound: bound}
+	defer s.File.Release()
+	r := segmentRead{l: l, s: s, f: f, from: bound - 1, size: s.Size.Load(), bound: bound}
 	return r.checkBefore(r.size)
+}
+
+// OffsetRange is the offsets from From up to, but without, To.
+type OffsetRange = damagelist.Span
+
+// GapCheck is a compacted log with offset gaps that may come from compaction or from a lost segment.
+// Another broker or release made them, so they are not in the ledger.
+type GapCheck struct {
+	Log  *Log
+	Gaps []OffsetRange // sorted and disjoint
+}
+
+// GapChecks returns the gaps that have to be compared with the other replicas, in a fixed order.
+func (m *Manager) GapChecks() (checks []GapCheck) {
+	r := &m.env.damage
+	r.mu.Lock()
+	maps.DeleteFunc(r.unverified, func(l *Log, _ bool) bool { return l.Err() != nil || len(l.damage.List().Unverified) == 0 })
+	logs := slices.Collect(maps.Keys(r.unverified))
+	r.mu.Unlock()
+	slices.SortFunc(logs, compareLogs)
+	for _, l := range logs {
+		if gaps := l.damage.List().Unverified; len(gaps) > 0 && m.Get(l.tp) == l {
+			checks = append(checks, GapCheck{l, gaps})
+		}
+	}
+	return checks
+}
+
+// Settle ends the check. lost are the gaps in which all other replicas have records that compaction
+// cannot have removed. They become damage.
+func (c GapCheck) Settle(lost []OffsetRange) error {
+	l := c.Log
+	for _, gap := range lost {
+		if slices.Contains(l.damage.List().Unverified, gap) { // unless it was truncated meanwhile
+			gap.From = max(gap.From, l.StartOffset())
+			l.damage.MarkLost(gap, l.Dir(), "the other replicas have records there that compaction keeps")
+		}
+	}
+	l.damage.Change(func(d *damagelist.List) {
+		d.Unverified = slices.DeleteFunc(d.Unverified, func(gap OffsetRange) bool { return slices.Contains(c.Gaps, gap) })
+	})
+	return l.saveDamage()
+}
+
+// gapExplained reports whether reads may pass the offset gap [from, to) between the last batch of
+// sealed segment s and the next segment.
+func (in inspector) gapExplained(s *segment.Segment, from, to int64) bool {
+	from = max(from, in.l.StartOffset())
+	if from >= to || in.l.damage.List().Knows(from, to) {
+		return true
+	}
+	if end := s.End.Load(); end != noOffset {
+		return from >= end
+	}
+	return in.l.mayBeCompacted()
+}
+
+// checkGapAfter returns an error if segment s has lost its end, or the next one is missing. The
+// cleaner and retention call it first, because their work would hide that.
+func (in inspector) checkGapAfter(s *segment.Segment, bound int64) error {
+	end, err := in.l.checkedEnd(s, bound)
+	if err == nil && !in.gapExplained(s, end, bound) {
+		return fileformat.CorruptAt(in.l.segmentPath(s.Base, fileformat.LogSuffix), -1, "%s", inspect.GapCause(end, bound))
+	}
+	return err
 }

@@ -13,8 +13,8 @@ import (
 
 	"barnabas/broker/commitlog/internal/filecache"
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
-	"barnabas/broker/commitlog/internal/segmentlist"
 	"barnabas/broker/vfs"
 	"barnabas/integration/lane"
 )
@@ -98,14 +98,14 @@ func TestAStartDoesNotReadOldSegments(t *testing.T) {
 		}
 		var listed int64
 		for p := range logs {
-			var entries segmentlist.List
+			var entries ledger.Segments
 			partition := filepath.Join(dir, fmt.Sprintf("topic-%d", p))
 			for base := range int64(old) {
 				require.NoError(t, os.Truncate(filepath.Join(partition, fileformat.FileName(base, fileformat.LogSuffix)), 100<<20))
-				entries = append(entries, segmentlist.Entry{Base: base, End: base + 1, Next: base + 1, Size: 100 << 20})
+				entries = append(entries, ledger.Segment{Base: base, End: base + 1, Next: base + 1, Size: 100 << 20})
 			}
-			require.NoError(t, os.WriteFile(filepath.Join(partition, fileformat.SegmentListFile), entries.Encode(), 0o644))
-			for _, marker := range fileformat.SegmentListMarkers {
+			require.NoError(t, os.WriteFile(filepath.Join(partition, fileformat.LedgerFile), entries.Encode(), 0o644))
+			for _, marker := range fileformat.MarkersOf(fileformat.LedgerFile) {
 				require.NoError(t, os.WriteFile(filepath.Join(partition, marker), nil, 0o644))
 			}
 			listed += int64(len(entries.Encode()))

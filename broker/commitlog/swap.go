@@ -7,13 +7,14 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Replacing segments with their cleaned copies. After a power failure at any point, the next start
 // (arrangeFiles) ends up with either the old segments or the new ones:
 //
 //  1. The new files are complete and durable as .cleaned: a start removes them. The old
-//     segments are taken off the list of segments.
+//     segments are taken out of the ledger.
 //  2. They are renamed to .swap, durably. From here on a start finishes the swap: it removes every
 //     segment whose base is within the offsets of the .swap files, then renames those.
 //  3. The new segments replace the old ones in memory. Readers of an old segment continue with its
@@ -35,7 +36,7 @@ var errLogChanged = errors.New("the log changed while it was cleaned")
 
 // swapIn replaces the consecutive segments old with those that out has written. truncations is the
 // value of Log.truncations from before the old segments were read.
-func (rw *rewriter) swapIn(old []*segment, out *cleanOutput, truncations int64) error {
+func (rw *rewriter) swapIn(old []*segment.Segment, out *segment.Output, truncations int64) error {
 	rw.l.flushMu.Lock()
 	defer rw.l.flushMu.Unlock()
 	if !rw.stillHasSegments(old, truncations) {
@@ -49,7 +50,7 @@ func (rw *rewriter) swapIn(old []*segment, out *cleanOutput, truncations int64) 
 // flushMu.
 func (sw *swap) run() error {
 	l := sw.l
-	if err := l.listed.forget(sw.out.done[0].base, sw.bound()); err != nil {
+	if err := l.ledger.Forget(sw.out.Done[0].Base, sw.bound()); err != nil {
 		return l.parent.Fail(err)
 	}
 	if err := sw.renameToSwap(); err != nil {
@@ -66,20 +67,20 @@ func (sw *swap) run() error {
 func (sw *swap) bound() int64 {
 	list := sw.l.segmentList()
 	if i := indexOfRun(list, sw.old) + len(sw.old); i < len(list) {
-		return list[i].base
+		return list[i].Base
 	}
 	return never // the last segment is replaced while the log is loaded
 }
 
 // stillHasSegments reports whether the log still has these sealed segments and has not been
 // truncated since.
-func (rw *rewriter) stillHasSegments(old []*segment, truncations int64) bool {
+func (rw *rewriter) stillHasSegments(old []*segment.Segment, truncations int64) bool {
 	list := rw.l.segmentList()
 	return rw.l.Err() == nil && rw.l.truncations.Load() == truncations && indexOfRun(list[:len(list)-1], old) >= 0
 }
 
 // indexOfRun returns the index at which list contains the consecutive segments run, or -1.
-func indexOfRun(list, run []*segment) int {
+func indexOfRun(list, run []*segment.Segment) int {
 	i := slices.Index(list, run[0])
 	if i < 0 || len(list)-i < len(run) || !slices.Equal(list[i:i+len(run)], run) {
 		return -1
@@ -89,8 +90,8 @@ func indexOfRun(list, run []*segment) int {
 
 type swap struct {
 	l           *Log
-	old         []*segment
-	out         *cleanOutput
+	old         []*segment.Segment
+	out         *segment.Output
 	truncations int64
 	quarantine  string // the directory that gets the old .log files; if "", they are deleted
 	deleted     []string
@@ -98,26 +99,15 @@ type swap struct {
 
 func (sw *swap) syncDir() error { return sw.l.env.fs.SyncDir(sw.l.Dir()) }
 
-// renameSegmentFile changes the extra suffix of a new segment's file, such as from .cleaned to .swap.
-func renameSegmentFile(files *logFiles, base int64, suffix, from, to string) error {
-	name := files.PathOf(fileformat.FileName(base, suffix))
-	if suffix == fileformat.TxnIndexSuffix {
-		if _, err := files.FS.Stat(name + from); errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-	}
-	return files.FS.Rename(name+from, name+to)
-}
-
 // renameToSwap renames the .cleaned files to .swap (step 2). It renames the last segment first:
 // startup ignores .swap files after a .cleaned file.
 func (sw *swap) renameToSwap() error {
 	if err := sw.syncDir(); err != nil {
 		return err
 	}
-	for _, s := range newestFirst(sw.out.done) {
+	for _, s := range segment.NewestFirst(sw.out.Done) {
 		for _, suffix := range fileformat.SegmentSuffixes {
-			if err := renameSegmentFile(&sw.l.files, s.base, suffix, fileformat.CleanedSuffix, fileformat.SwapSuffix); err != nil {
+			if err := segment.RenameFile(&sw.l.files, s.Base, suffix, fileformat.CleanedSuffix, fileformat.SwapSuffix); err != nil {
 				return err
 			}
 		}
@@ -141,7 +131,7 @@ func (sw *swap) locked(step func() error) error {
 // complete replaces the old segments with the new ones, in memory and on disk (steps 3 to 5).
 func (sw *swap) complete() error {
 	covered := 0 // the number of old segments that startup would remove after a crash
-	for covered < len(sw.old) && sw.old[covered].base < sw.out.next {
+	for covered < len(sw.old) && sw.old[covered].Base < sw.out.Next {
 		covered++
 	}
 	err := sw.locked(func() error {
@@ -161,11 +151,11 @@ func (sw *swap) complete() error {
 	// overlook the loss of the new segment. So these do not wait for file.delete.delay.ms.
 	left := slices.DeleteFunc(sw.deleted, func(name string) bool { return logdir.RemoveIfExists(sw.l.env.fs, sw.l.files.PathOf(name)) == nil })
 	sw.l.env.removeLater(sw.l, 0, left)
-	rename := func(segments []*segment, suffixes []string) error {
+	rename := func(segments []*segment.Segment, suffixes []string) error {
 		return sw.thenSync(sw.locked(func() error {
 			for _, s := range segments {
 				for _, suffix := range suffixes {
-					if err := renameSegmentFile(&sw.l.files, s.base, suffix, fileformat.SwapSuffix, ""); err != nil {
+					if err := segment.RenameFile(&sw.l.files, s.Base, suffix, fileformat.SwapSuffix, ""); err != nil {
 						return err
 					}
 				}
@@ -174,12 +164,12 @@ func (sw *swap) complete() error {
 		}))
 	}
 	// One by one, oldest first: a start would remove a segment between two remaining .swap files.
-	for i := range sw.out.done {
-		if err := rename(sw.out.done[i:i+1], fileformat.SegmentSuffixes[:1]); err != nil {
+	for i := range sw.out.Done {
+		if err := rename(sw.out.Done[i:i+1], fileformat.SegmentSuffixes[:1]); err != nil {
 			return err
 		}
 	}
-	return rename(sw.out.done, fileformat.SegmentSuffixes[1:])
+	return rename(sw.out.Done, fileformat.SegmentSuffixes[1:])
 }
 
 func (sw *swap) thenSync(err error) error {
@@ -195,8 +185,8 @@ func (sw *swap) publishLocked() {
 	l := sw.l
 	list := l.segmentList()
 	i := indexOfRun(list, sw.old)
-	next := slices.Concat(list[:i], sw.out.done, list[i+len(sw.old):])
-	l.mu.producers.ForgetPositions(sw.old[0].base, sw.bound())
+	next := slices.Concat(list[:i], sw.out.Done, list[i+len(sw.old):])
+	l.mu.producers.ForgetPositions(sw.old[0].Base, sw.bound())
 	l.setSegments(next)
 	l.rewriter.swaps.Add(1)
 	l.offsetsMu.Lock()
@@ -209,36 +199,36 @@ func (sw *swap) publishLocked() {
 	}
 	l.readCursors.clear()
 	for _, s := range sw.old {
-		s.closeWhenIdle()
+		s.CloseWhenIdle()
 	}
 }
 
 func (sw *swap) replaces(p *Position) bool {
-	return slices.ContainsFunc(sw.old, func(s *segment) bool { return s.base == p.SegmentBase })
+	return slices.ContainsFunc(sw.old, func(s *segment.Segment) bool { return s.Base == p.SegmentBase })
 }
 
 // discardLocked renames the files of old segments to .deleted. That includes their snapshots,
 // except those at the base of a new segment.
-func (sw *swap) discardLocked(gone []*segment) error {
+func (sw *swap) discardLocked(gone []*segment.Segment) error {
 	l := sw.l
-	if err := l.quarantine.move(gone, sw.quarantine); err != nil {
+	if err := l.quarantine.Move(gone, sw.quarantine); err != nil {
 		return err
 	}
 	for _, s := range gone {
 		names := []string{fileformat.LogSuffix, fileformat.IndexSuffix, fileformat.TimeIndexSuffix, fileformat.TxnIndexSuffix}
-		if !slices.ContainsFunc(sw.out.done, func(n *segment) bool { return n.base == s.base }) {
+		if !slices.ContainsFunc(sw.out.Done, func(n *segment.Segment) bool { return n.Base == s.Base }) {
 			names = append(names, fileformat.SnapshotSuffix)
-			l.mu.snapshots = slices.DeleteFunc(l.mu.snapshots, func(o int64) bool { return o == s.base })
+			l.mu.snapshots = slices.DeleteFunc(l.mu.snapshots, func(o int64) bool { return o == s.Base })
 		}
 		for _, suffix := range names {
-			from := l.files.PathOf(fileformat.FileName(s.base, suffix))
+			from := l.files.PathOf(fileformat.FileName(s.Base, suffix))
 			if _, err := l.env.fs.Stat(from); errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
 			if err := l.env.fs.Rename(from, from+fileformat.DeletedSuffix); err != nil {
 				return err
 			}
-			sw.deleted = append(sw.deleted, fileformat.FileName(s.base, suffix)+fileformat.DeletedSuffix)
+			sw.deleted = append(sw.deleted, fileformat.FileName(s.Base, suffix)+fileformat.DeletedSuffix)
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ func TestARepairDoesNotExposeRecordsAboveAHighWatermarkInItsRange(t *testing.T) 
 	own := afterKill(disk)
 	l := openManager(t, own, smallConfig(), good.clock, "/data").log()
 	l.SetHighWatermark(120)
-	end := l.segmentList()[1].base
+	end := l.segmentList()[1].Base
 	for _, offset := range []int64{end - 4, end - 2} {
 		corruptByte(t, own, l.segmentPath(0, fileformat.LogSuffix), offset/2*size+200)
 	}

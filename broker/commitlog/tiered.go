@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/recovery"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/internal/base/freeze"
 )
 
@@ -41,7 +42,7 @@ func (l *Log) LocalStartOffset() int64 {
 	if !l.tiered() {
 		return l.StartOffset()
 	}
-	return max(l.StartOffset(), l.segmentList()[0].base)
+	return max(l.StartOffset(), l.segmentList()[0].Base)
 }
 
 // errNotLocal is the error for a read between the log start offset and the first local segment.
@@ -89,7 +90,7 @@ func (l *Log) DropRemote() error {
 type EpochStart = leaderepoch.Entry
 
 // Epochs returns the leader epochs from the log start offset on. The caller must not modify them.
-func (l *Log) Epochs() []EpochStart { return l.epochs.load() }
+func (l *Log) Epochs() []EpochStart { return l.epochList() }
 
 // SealedSegment describes a segment that gets no more batches.
 type SealedSegment struct {
@@ -131,8 +132,8 @@ func (l *Log) TierFacts() TierFacts {
 	if freeze.Has(l) {
 		f.LastStable = f.Start // nothing is uploaded
 	}
-	f.Active = l.active().describe(l.active().base, f.End)
-	if len(l.damage.list().Ranges) > 0 {
+	f.Active = describeSegment(l.active(), l.active().Base, f.End)
+	if len(l.damage.List().Ranges) > 0 {
 		f.Expired = f.End // A remote copy may replace a damaged segment.
 	} else if facts, c, err := retentionFactsLocked(l, list, l.env.nowMs()); err == nil {
 		if n, _ := countDeletable(facts, &c, f.Start, f.HighWatermark, l.env.nowMs()); n > 0 {
@@ -140,25 +141,25 @@ func (l *Log) TierFacts() TierFacts {
 		}
 	}
 	l.mu.Unlock()
-	list = list[floorSegmentIndex(list, f.Start):]
-	base := list[0].base
-	first := slices.IndexFunc(list, func(s *segment) bool { return s.size.Load() > 0 || s == list[len(list)-1] })
-	f.Stored = max(f.Start, list[first].base)
+	list = list[segment.Floor(list, f.Start):]
+	base := list[0].Base
+	first := slices.IndexFunc(list, func(s *segment.Segment) bool { return s.Size.Load() > 0 || s == list[len(list)-1] })
+	f.Stored = max(f.Start, list[first].Base)
 	for i, s := range list[:len(list)-1] {
-		if s.size.Load() > 0 {
-			f.Sealed = append(f.Sealed, s.describe(base, list[i+1].base))
-			base = list[i+1].base
+		if s.Size.Load() > 0 {
+			f.Sealed = append(f.Sealed, describeSegment(s, base, list[i+1].Base))
+			base = list[i+1].Base
 		}
 	}
 	return f
 }
 
-func (s *segment) describe(base, next int64) SealedSegment {
-	newest, err := s.retentionTime()
+func describeSegment(s *segment.Segment, base, next int64) SealedSegment {
+	newest, err := s.RetentionTime()
 	if err != nil {
-		newest = s.modified // OpenUpload reports the error
+		newest = s.Modified // OpenUpload reports the error
 	}
-	return SealedSegment{Base: base, Next: next, Size: s.size.Load(), MaxTimestamp: newest}
+	return SealedSegment{Base: base, Next: next, Size: s.Size.Load(), MaxTimestamp: newest}
 }
 
 // describesLocked reports whether f was taken from this log, with no truncation since.
@@ -185,10 +186,10 @@ func (l *Log) RemoteEnd() int64 { return l.tier.remoteEnd.Load() }
 // epoch checkpoint was lost and rebuilt from the local segments. earlier is the ascending list from
 // the remote segments that precede the local log.
 func (l *Log) RestoreEpochs(f TierFacts, earlier []EpochStart) {
-	defer l.flushChangedEpochs() // or a kill would leave the remote records unreadable again
+	defer l.syncLedger() // or a kill would leave the remote records unreadable again
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	known, below := l.epochs.load(), l.LocalStartOffset()
+	known, below := l.epochList(), l.LocalStartOffset()
 	if len(known) > 0 {
 		below = known[0].Start
 	}
@@ -211,13 +212,13 @@ func (l *Log) RestoreEpochs(f TierFacts, earlier []EpochStart) {
 // CorrectEpochs replaces the leader epochs from the first entry of corrected up to offset until,
 // which is at most f.Stored. corrected comes from the remote segments.
 func (l *Log) CorrectEpochs(f TierFacts, corrected []EpochStart, until int64) {
-	defer l.flushChangedEpochs()
+	defer l.syncLedger()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.tier.describesLocked(f) || len(corrected) == 0 || until > f.Stored {
 		return
 	}
-	known := l.epochs.load()
+	known := l.epochList()
 	all, _ := known.TruncateEnd(corrected[0].Start)
 	later, _ := known.TruncateStart(until)
 	for _, e := range slices.Concat(corrected, later) {
@@ -225,7 +226,7 @@ func (l *Log) CorrectEpochs(f TierFacts, corrected []EpochStart, until int64) {
 	}
 	if all, _ = all.TruncateStart(l.StartOffset()); !slices.Equal(all, known) {
 		l.setEpochs(all, true)
-		l.damage.reportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the remote segments", l.files.PathOf(fileformat.EpochFile)))
+		l.damage.ReportRebuilt("the leader epoch cache", fmt.Errorf("%s does not match the remote segments", l.files.PathOf(fileformat.EpochFile)))
 	}
 }
 
@@ -238,10 +239,8 @@ func (l *Log) ReportMissing(f TierFacts, from int64) error {
 		return nil
 	}
 	// Remote segments are found by their leader epochs, so a wrong cache makes them look lost.
-	if !l.damage.epochCacheWasRebuilt() {
-		if err := l.checkEpochAt(l.epochs.load(), f.LocalStart); err != nil {
-			return err
-		}
+	if err := l.checkImportedEpoch(f.LocalStart); err != nil {
+		return err
 	}
 	// Recovery would truncate the log at the new gap if that were above the recovery point.
 	if err := l.flushAndCheckpoint(); err != nil {
@@ -252,30 +251,30 @@ func (l *Log) ReportMissing(f TierFacts, from int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	list := l.segmentList()
-	if !l.tier.describesLocked(f) || list[0].base != f.LocalStart || from < l.StartOffset() {
+	if !l.tier.describesLocked(f) || list[0].Base != f.LocalStart || from < l.StartOffset() {
 		return nil
 	}
 	d := Damage{
 		From: from, To: f.LocalStart, File: l.segmentPath(from, fileformat.LogSuffix), Since: l.env.now(),
 		Cause: "the file is missing, and __remote_log_metadata names no remote copy",
 	}
-	l.damage.change(func(list *damagelist.List) {
+	l.damage.Change(func(list *damagelist.List) {
 		list.Add(damagelist.Range{Damage: d, Kind: damagelist.Gap, Presumed: true})
 	})
-	if err := l.damage.saveLocked(); err != nil {
+	if err := l.saveDamageLocked(); err != nil {
 		return err
 	}
-	s, err := createSegment(&l.files, from, l.env.nowMs())
+	s, err := segment.Create(&l.files, from, l.env.nowMs())
 	if err != nil {
 		return l.fail(err)
 	}
-	if _, err := readSnapshot(l.env.fs, l.Dir(), from); err == nil {
+	if _, err := segment.ReadSnapshot(l.env.fs, l.Dir(), from); err == nil {
 		// The repair needs this snapshot to index the aborts of transactions that began earlier.
 		l.mu.snapshots = slices.Insert(l.mu.snapshots, 0, from)
 	}
 	l.tier.remoteEnd.Store(min(l.RemoteEnd(), from))
 	l.dirNeedsSync.Store(true)
-	l.setSegments(append([]*segment{s}, list...))
+	l.setSegments(append([]*segment.Segment{s}, list...))
 	return nil
 }
 
@@ -300,10 +299,10 @@ func (c Config) localRetention() Config {
 
 // expiryTime returns the timestamp from which the i'th segment's time on this disk counts. As in
 // KAFKA-20609, a record from the future does not keep the segments of a tiered log local.
-func (lt *localTier) expiryTime(list []*segment, i int, nowMs int64) (int64, error) {
+func (lt *localTier) expiryTime(list []*segment.Segment, i int, nowMs int64) (int64, error) {
 	t, err := lt.l.retentionTime(list, i)
 	if t > nowMs && lt.l.Config().Tiered {
-		t = list[i].modified
+		t = list[i].Modified
 	}
 	return t, err
 }
@@ -317,14 +316,14 @@ func (lt *localTier) prepareLocalExpiry() (int64, error) {
 		return 0, l.DropRemote()
 	}
 	list, start := l.segmentList(), l.StartOffset()
-	bound := list[floorSegmentIndex(list, max(l.RemoteEnd(), start))].base
-	if bound == list[0].base || lt.checkFirstSnapshot() != nil {
+	bound := list[segment.Floor(list, max(l.RemoteEnd(), start))].Base
+	if bound == list[0].Base || lt.checkFirstSnapshot() != nil {
 		return 0, nil
 	}
-	if d := l.damage.list(); d.Stale && !d.Lacks(d.StaleFrom, never) {
+	if d := l.damage.List(); d.Stale && !d.Lacks(d.StaleFrom, never) {
 		return 0, nil // The later snapshots are about to be derived again from the first one.
 	}
-	if floorSegmentIndex(list, start) > 0 {
+	if segment.Floor(list, start) > 0 {
 		// With an older start offset, the deleted records would seem to be lost after a crash.
 		if err := l.CheckpointStartOffset(); err != nil {
 			return 0, err
@@ -339,24 +338,24 @@ func (lt *localTier) prepareLocalExpiry() (int64, error) {
 func (lt *localTier) expireLocalLocked(n int, deletable int64, reason string) error {
 	l := lt.l
 	list, bound := l.segmentList(), max(l.RemoteEnd(), l.StartOffset())
-	if n == len(list) && bound >= l.active().base {
+	if n == len(list) && bound >= l.active().Base {
 		// As in Kafka, an expired active segment is rolled so that it can be uploaded.
 		if err := l.rollLocked(l.EndOffset()); err != nil {
 			return err
 		}
 		list = l.segmentList()
 	}
-	for _, r := range l.damage.list().Ranges {
+	for _, r := range l.damage.List().Ranges {
 		// The remote copy replaces a damaged first segment, and one that no replica can repair.
-		last := floorSegmentIndex(list, r.To-1)
-		if r.Kind != damagelist.Start && (last == 0 || r.NoCopy) && last >= n && last+1 < len(list) && list[last+1].base <= bound {
+		last := segment.Floor(list, r.To-1)
+		if (last == 0 || r.NoCopy) && last >= n && last+1 < len(list) && list[last+1].Base <= bound {
 			n, reason = last+1, "damaged"
 		}
 	}
-	if n = min(n, floorSegmentIndex(list, min(bound, deletable, l.HighWatermark()))); n == 0 {
+	if n = min(n, segment.Floor(list, min(bound, deletable, l.HighWatermark()))); n == 0 {
 		return nil
 	}
-	next, truncations := list[n].base, l.truncations.Load()
+	next, truncations := list[n].Base, l.truncations.Load()
 	// Appends continue during the syncs. The caller's flushMu excludes truncations and rewrites.
 	l.mu.Unlock()
 	err := lt.saveStateAt(next)
@@ -366,9 +365,9 @@ func (lt *localTier) expireLocalLocked(n int, deletable int64, reason string) er
 	}
 	list = l.segmentList()
 	l.setSegments(slices.Clone(list[n:]))
-	l.damage.clip()
+	l.damage.Clip(l.LocalStartOffset(), l.EndOffset())
 	l.env.log.WithField("partition", l.tp.String()).Infof(
-		"Deleting segments with offsets %d to %d from the local log (%s); segments deleted: %d", list[0].base, next-1, reason, n)
+		"Deleting segments with offsets %d to %d from the local log (%s); segments deleted: %d", list[0].Base, next-1, reason, n)
 	return l.parent.Fail(l.discardLocked(list[:n]))
 }
 
@@ -379,7 +378,7 @@ func (lt *localTier) saveStateAt(base int64) error {
 	if err := l.syncCreationLocked(); err != nil {
 		return err
 	}
-	if err := l.flushEpochs(); err != nil {
+	if err := l.syncLedgerLocked(); err != nil {
 		return err
 	}
 	if err := lt.markTiered(); err != nil {
@@ -406,14 +405,14 @@ func (lt *localTier) saveStateAt(base int64) error {
 // knowsProducersAt reports whether the local files give the producer state at a segment's base
 // without a replay that lacks damaged batches.
 func (lt *localTier) knowsProducersAt(base int64) bool {
-	d := lt.l.damage.list()
+	d := lt.l.damage.List()
 	if d.Stale && d.StaleFrom < base {
 		return false
 	}
 	if !d.Lacks(0, base) {
 		return true
 	}
-	_, err := readSnapshot(lt.l.env.fs, lt.l.Dir(), base)
+	_, err := segment.ReadSnapshot(lt.l.env.fs, lt.l.Dir(), base)
 	return err == nil
 }
 
@@ -422,10 +421,10 @@ func (lt *localTier) knowsProducersAt(base int64) bool {
 // flushMu.
 func (lt *localTier) dropSnapshotsUpTo(base int64) error {
 	l := lt.l
-	if err := l.damage.saveLocked(); err != nil {
+	if err := l.saveDamageLocked(); err != nil {
 		return err
 	}
-	first := l.segmentList()[0].base
+	first := l.segmentList()[0].Base
 	dropped := func(o int64) bool { return first < o && o <= base }
 	l.mu.Lock()
 	all := l.mu.snapshots
@@ -458,21 +457,14 @@ func (lt *localTier) markedTiered() bool {
 
 // loadTieredStart sets the log start offset of a tiered log that is being loaded.
 func (ld *loader) loadTieredStart(plan recovery.FilePlan, epochs leaderepoch.List) error {
-	start, local := ld.c.start, ld.l.segmentList()[0].base
+	start, local := ld.c.start, ld.l.segmentList()[0].Base
 	// Tiering may have been turned on since the last checkpoint, which like Kafka's omits the start
 	// offset of an untiered log that begins with its first segment.
 	newlyTiered := start < local && !ld.c.startListed && !ld.l.tier.markedTiered()
-	switch {
-	case len(epochs) == 0:
-		if newlyTiered {
-			start = ld.firstUndeleted(plan)
-		}
-	case epochs[0].Start <= start || epochs[0].Start > local:
-	case newlyTiered:
-		start = epochs[0].Start
-	default:
-		// Either a crash lost the newest start offset, or the earlier epochs were lost.
-		ld.l.damage.with(func(d *damageState) { d.startOffsetFromEpochs = epochs[0].Start })
+	if newlyTiered && len(epochs) == 0 {
+		start = ld.firstUndeleted(plan)
+	} else if newlyTiered && epochs[0].Start <= local {
+		start = max(start, epochs[0].Start)
 	}
 	ld.l.start.Store(start)
 	if start >= local {
@@ -482,11 +474,11 @@ func (ld *loader) loadTieredStart(plan recovery.FilePlan, epochs leaderepoch.Lis
 }
 
 // firstUndeleted returns the base offset of the first segment, or of an earlier one whose loss the
-// list of segments or an orphaned index shows.
+// ledger or an orphaned index shows.
 func (ld *loader) firstUndeleted(plan recovery.FilePlan) int64 {
-	first := ld.l.segmentList()[0].base
+	first := ld.l.segmentList()[0].Base
 	deleted := plan.DeletedUpTo(ld.c.start, nil)
-	for _, lost := range ld.l.listed.entries.Missing(plan.Segments, deleted) {
+	for _, lost := range ld.l.ledger.Segments().Missing(plan.Segments, deleted) {
 		first = min(first, lost.From)
 	}
 	for _, lost := range recovery.LostUnlisted(plan, deleted, nil) {

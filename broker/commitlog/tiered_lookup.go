@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 )
 
@@ -79,11 +80,11 @@ func (l *Log) LocalAborted(from, upTo int64) (found []AbortedTxn, localBase int6
 		return nil, 0, err
 	}
 	// A stale producer state may not know of the remote transactions that the caller has found.
-	if l.damage.list().Stale {
-		return nil, 0, l.damage.errStaleProducers()
+	if l.damage.List().Stale {
+		return nil, 0, l.damage.ErrStaleProducers()
 	}
 	list := l.segmentList()
-	localBase = list[0].base
+	localBase = list[0].Base
 	if err := l.txnCheck.ensureAbortedTxnsIndexed(list, max(from, localBase), max(upTo, localBase)); err != nil {
 		return nil, 0, l.readError(err)
 	}
@@ -94,11 +95,11 @@ func (l *Log) LocalAborted(from, upTo int64) (found []AbortedTxn, localBase int6
 // addRemoteTxns adds to a scan the transactions that are open at the first local segment, so that
 // the index entries of their markers are checked too.
 func (lt *localTier) addRemoteTxns(scan *txnScan, base int64) error {
-	producers, err := readSnapshot(lt.l.env.fs, lt.l.Dir(), base)
+	producers, err := segment.ReadSnapshot(lt.l.env.fs, lt.l.Dir(), base)
 	for _, p := range producers {
 		if p.TxnStart != noOffset {
 			scan.open[p.ID] = p.TxnStart
 		}
 	}
-	return ignoreCorruption(err)
+	return fileformat.IgnoreCorruption(err)
 }

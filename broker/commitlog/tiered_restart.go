@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 )
 
@@ -95,8 +96,9 @@ func (l *Log) RestartFromRemote(next, start int64, epochCheckpoint, producerSnap
 	}
 	epochs, _ = epochs.TruncateEnd(next)
 	epochs, _ = epochs.TruncateStart(start)
-	l.setEpochs(epochs, true)
-	err = errors.Join(l.tier.markTiered(), l.epochs.flush(l.env.fs, l.Dir()),
+	l.epochs.Store(&epochs)
+	l.recordEpochs(epochs, next)
+	err = errors.Join(l.tier.markTiered(), l.ledger.Sync(),
 		logdir.ReplaceFile(l.env.fs, l.Dir(), snapshotName(next), producerSnapshot))
 	if err == nil {
 		err = l.tier.moveEmptySegmentLocked(next)
@@ -114,17 +116,17 @@ func (l *Log) RestartFromRemote(next, start int64, epochCheckpoint, producerSnap
 func (lt *localTier) moveEmptySegmentLocked(base int64) error {
 	l := lt.l
 	old := l.active()
-	old.closeWhenIdle()
-	if err := l.env.fs.Rename(l.segmentPath(old.base, fileformat.LogSuffix), l.segmentPath(base, fileformat.LogSuffix)); err != nil {
+	old.CloseWhenIdle()
+	if err := l.env.fs.Rename(l.segmentPath(old.Base, fileformat.LogSuffix), l.segmentPath(base, fileformat.LogSuffix)); err != nil {
 		return err
 	}
-	s, err := createSegment(&l.files, base, l.env.nowMs())
+	s, err := segment.Create(&l.files, base, l.env.nowMs())
 	if err != nil {
 		return err
 	}
-	s.jitter = jitter(l.tp, base, l.Config())
+	s.Jitter = jitter(l.tp, base, l.Config())
 	for _, suffix := range fileformat.SegmentSuffixes {
-		if err := logdir.RemoveIfExists(l.env.fs, l.segmentPath(old.base, suffix)); err != nil {
+		if err := logdir.RemoveIfExists(l.env.fs, l.segmentPath(old.Base, suffix)); err != nil {
 			return err
 		}
 	}
@@ -135,7 +137,7 @@ func (lt *localTier) moveEmptySegmentLocked(base int64) error {
 	l.truncations.Add(1)
 	l.offsetsMu.Lock()
 	defer l.offsetsMu.Unlock()
-	l.setSegments([]*segment{s})
+	l.setSegments([]*segment.Segment{s})
 	l.end.Store(&end)
 	l.highWatermarkPos.Store(&end)
 	return nil
@@ -147,11 +149,11 @@ func (lt *localTier) moveEmptySegmentLocked(base int64) error {
 // Until RestoreFirstSnapshot, the log neither lists these aborts nor uploads, deletes or copies a
 // segment.
 func (l *Log) LacksFirstSnapshot() (base int64, lost bool) {
-	base = l.segmentList()[0].base
+	base = l.segmentList()[0].Base
 	if !l.Config().Tiered || base <= l.StartOffset() || l.tier.snapshotSeen.Load() == base {
 		return base, false
 	}
-	if _, err := readSnapshot(l.env.fs, l.Dir(), base); err != nil {
+	if _, err := segment.ReadSnapshot(l.env.fs, l.Dir(), base); err != nil {
 		return base, true
 	}
 	l.tier.snapshotSeen.Store(base)
@@ -161,7 +163,7 @@ func (l *Log) LacksFirstSnapshot() (base int64, lost bool) {
 // checkFirstSnapshot returns a retriable error while LacksFirstSnapshot is true.
 func (lt *localTier) checkFirstSnapshot() error {
 	if base, lost := lt.l.LacksFirstSnapshot(); lost {
-		return lt.l.damage.retriable(fmt.Errorf("the producer snapshot at offset %d is lost, and is being restored from remote storage", base))
+		return lt.l.damage.Retriable(fmt.Errorf("the producer snapshot at offset %d is lost, and is being restored from remote storage", base))
 	}
 	return nil
 }
@@ -183,8 +185,8 @@ func (l *Log) RestoreFirstSnapshot(f TierFacts, base int64, snapshot []byte) err
 	}
 	forgotten := slices.ContainsFunc(replay.state.Sorted(), func(p *producerstate.Producer) bool { return l.mu.producers.ByID[p.ID] == nil })
 	if _, open := replay.FirstOpen(); open || forgotten {
-		l.damage.markProducerStateStale(&producerstate.State{End: l.StartOffset()})
-		if err := l.damage.saveLocked(); err != nil {
+		l.damage.MarkProducerStateStale(&producerstate.State{End: l.StartOffset()})
+		if err := l.saveDamageLocked(); err != nil {
 			return err
 		}
 	}
@@ -211,11 +213,11 @@ func (f futureCopy) restart() error {
 	}
 	l.tier.wasTiered.Store(true)
 	current.flushMu.Lock() // keeps retention from deleting the snapshot
-	local = current.segmentList()[0].base
+	local = current.segmentList()[0].Base
 	snapshot, err := current.tier.snapshotAt(local)
 	current.flushMu.Unlock()
 	if err != nil {
 		return current.readError(err)
 	}
-	return l.RestartFromRemote(local, start, current.epochs.load().Encode(), snapshot)
+	return l.RestartFromRemote(local, start, current.epochList().Encode(), snapshot)
 }

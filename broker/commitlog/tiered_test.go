@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
@@ -113,7 +114,8 @@ func TestLocalRetentionDeletesOnlyWhatIsRemoteAndKeepsTheStartOffset(t *testing.
 	l = openManager(t, disk, tieredConfig(), m.clock, "/data").log()
 	requireOffsets(t, l, 0, 20, 40)
 	require.False(t, l.NeedsRepair())
-	require.NoError(t, l.damage.deriveEpochs())
+	l.ledger.Edit(func(s *ledger.State) { s.Imported = l.EndOffset() })
+	require.NoError(t, l.importEpochsAgain())
 	require.Equal(t, fourEpochs, l.Epochs())
 	_, err = l.Read(19, ReadOptions{MaxBytes: 1000, UpTo: 40})
 	require.ErrorIs(t, err, kerr.OffsetMovedToTieredStorage)
@@ -137,7 +139,7 @@ func TestLocalRetentionBytesAndTheTotalRetentionAsItsDefault(t *testing.T) {
 	_, _, l := tieredLog(t, c)
 	expireBelow(t, l, 30)
 	requireOffsets(t, l, 0, 0, 40)
-	c.LocalRetentionBytes = l.Size() - l.segmentList()[0].size.Load()
+	c.LocalRetentionBytes = l.Size() - l.segmentList()[0].Size.Load()
 	l.SetConfig(c)
 	expireBelow(t, l, 30)
 	requireOffsets(t, l, 0, 10, 40)
@@ -184,7 +186,7 @@ func TestAnUploadHasGoodIndexesAndASnapshotWhateverTheFilesHold(t *testing.T) {
 	disk, m, l := tieredLog(t, tieredConfig())
 	second, third := openUpload(t, l, 1), openUpload(t, l, 2)
 	begin := newClock().at.UnixMilli()
-	require.Equal(t, SealedSegment{Base: 10, Next: 20, Size: l.segmentList()[1].size.Load(), MaxTimestamp: begin + 19}, second.SealedSegment)
+	require.Equal(t, SealedSegment{Base: 10, Next: 20, Size: l.segmentList()[1].Size.Load(), MaxTimestamp: begin + 19}, second.SealedSegment)
 	require.Equal(t, fourEpochs[1:2], second.Epochs)
 	require.Equal(t, "0\n2\n0 0\n1 10\n", string(second.EpochCheckpoint))
 	require.Nil(t, second.TxnIndex)
@@ -274,7 +276,7 @@ func TestALostSegmentOfATieredLogIsDamageUntilACopyIsFound(t *testing.T) {
 	l.SetConfig(c)
 	expireBelow(t, l, 30)
 	requireOffsets(t, l, 0, 20, 40)
-	require.Empty(t, l.damage.list().Ranges, "the remote copy replaces the segment")
+	require.Empty(t, l.damage.List().Ranges, "the remote copy replaces the segment")
 
 	l = lose(10)
 	repairWithoutReplicas(t, l)
@@ -489,8 +491,9 @@ func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, other.CheckpointStartOffset())
 	l = openManager(t, afterKill(disk), tieredConfig(), m.clock, "/data").log()
-	require.Empty(t, l.damage.list().Ranges)
-	requireOffsets(t, l, 5, 5, 40)
+	require.Empty(t, l.damage.List().Ranges)
+	requireOffsets(t, l, 0, 0, 40) // its own checkpoint was not due yet
+	require.Zero(t, l.env.damage.Rebuilt.Load())
 }
 
 func TestLeaderEpochsAreUnsavedWhileTheyAreWritten(t *testing.T) {
@@ -499,7 +502,7 @@ func TestLeaderEpochsAreUnsavedWhileTheyAreWritten(t *testing.T) {
 	disk.Inject(func(op vfs.Op) error {
 		if strings.Contains(op.Name, fileformat.EpochFile) {
 			writes.Add(1)
-			if !l.epochs.unsaved() {
+			if !l.ledger.Unsynced(l.EndOffset()) {
 				whileSaved.Add(1)
 			}
 		}
@@ -507,10 +510,10 @@ func TestLeaderEpochsAreUnsavedWhileTheyAreWritten(t *testing.T) {
 	})
 	_, err := l.AdvanceStartOffset(5, "a test")
 	require.NoError(t, err)
-	l.flushChangedEpochs()
+	l.syncLedger()
 	require.Positive(t, writes.Load())
 	require.Zero(t, whileSaved.Load())
-	require.False(t, l.epochs.unsaved())
+	require.False(t, l.ledger.Unsynced(l.EndOffset()))
 }
 
 func TestAFutureLogOfATieredLogGetsItsRemoteState(t *testing.T) {
@@ -575,6 +578,7 @@ func TestLostEpochsOfRemoteOffsetsAreRestored(t *testing.T) {
 	expireBelow(t, l, 20)
 	require.NoError(t, m.Close())
 	require.NoError(t, disk.Remove(l.files.PathOf(fileformat.EpochFile)))
+	voidLedger(t, disk, l.Dir())
 	l = openManager(t, disk, tieredConfig(), m.clock, "/data").log()
 	requireOffsets(t, l, 0, 20, 40)
 	require.Equal(t, fourEpochs[2:], l.Epochs())
@@ -586,7 +590,7 @@ func TestLostEpochsOfRemoteOffsetsAreRestored(t *testing.T) {
 func TestTheStartOffsetOfATieredLogIsCheckedAtStartup(t *testing.T) {
 	reopen := func(c Config, checkpoint string) *Log {
 		disk, m, l := tieredLog(t, c)
-		c.RetentionBytes = l.Size() - l.segmentList()[0].size.Load()
+		c.RetentionBytes = l.Size() - l.segmentList()[0].Size.Load()
 		l.SetConfig(c)
 		expireBelow(t, l, 10)
 		require.NoError(t, m.Close())
@@ -599,9 +603,6 @@ func TestTheStartOffsetOfATieredLogIsCheckedAtStartup(t *testing.T) {
 
 	// A wrong start offset would have the remote segments deleted.
 	l := reopen(tieredConfig(), "0\n1\ntopic 0 8\n")
-	_, withheld, _ := l.StartInDoubt()
-	require.True(t, withheld)
-	require.NoError(t, l.SettleStart(0, 1, 1))
 	requireOffsets(t, l, 0, 10, 40)
 }
 
@@ -618,14 +619,14 @@ func TestTieringIsTurnedOnAfterAPowerCutDuringRetention(t *testing.T) {
 	disk, m, l := tieredLog(t, c)
 	first := disk.Ops()
 	m.applyRetention(m.clock.now())
-	require.EqualValues(t, 40, l.segmentList()[0].base)
+	require.EqualValues(t, 40, l.segmentList()[0].Base)
 	eachPowerCut(t, disk, m, first, func(l *Log) { require.Equal(t, l.StartOffset(), l.LocalStartOffset()) })
 }
 
 func TestANewlyTieredLogKeepsItsStartOffsetWithoutItsFirstSegmentAndEpochs(t *testing.T) {
 	for evidence, alsoLost := range map[string][]string{
 		"the list of segments": {"00000000000000000000.index", "00000000000000000000.timeindex", "00000000000000000000.txnindex"},
-		"orphaned indexes":     {fileformat.SegmentListFile},
+		"orphaned indexes":     {fileformat.LedgerFile},
 	} {
 		t.Run(evidence, func(t *testing.T) {
 			disk, m, l := tieredLog(t, smallConfig())
@@ -653,7 +654,7 @@ func TestOnlyTheLeaderEpochsOfRemoteOffsetsAreCorrected(t *testing.T) {
 	require.EqualValues(t, 14, l.Epochs()[1].Start)
 	l.CorrectEpochs(f, fourEpochs[1:2], 20)
 	require.Equal(t, fourEpochs, l.Epochs())
-	saved, err := readEpochs(disk, l.Dir())
+	saved, err := logdir.ReadEpochs(disk, l.Dir())
 	require.NoError(t, err)
 	require.EqualValues(t, fourEpochs, saved)
 	require.NoError(t, m.Close())
@@ -670,7 +671,7 @@ func TestALogThatIsNoLongerTieredKeepsOrDropsItsRemoteOffsets(t *testing.T) {
 	l = m.log()
 	require.NoError(t, l.DropRemote())
 	requireOffsets(t, l, 0, 20, 40)
-	require.Empty(t, l.damage.list().Ranges)
+	require.Empty(t, l.damage.List().Ranges)
 
 	first := disk.Ops()
 	l.SetConfig(dropped)
@@ -682,7 +683,7 @@ func TestALogThatIsNoLongerTieredKeepsOrDropsItsRemoteOffsets(t *testing.T) {
 			after := openManager(t, disk.Image(op, a, uint64(op)), dropped, m.clock, "/data")
 			require.NoError(t, after.log().applyRetention(m.clock.at.UnixMilli()))
 			requireOffsets(t, after.log(), 20, 20, 40)
-			require.Empty(t, after.log().damage.list().Ranges)
+			require.Empty(t, after.log().damage.List().Ranges)
 			require.NoError(t, after.Close())
 		}
 	}
@@ -722,6 +723,7 @@ func TestALeaderEpochThatWronglyStartsInRemoteStorageIsCorrected(t *testing.T) {
 	expireBelow(t, l, 20)
 	require.NoError(t, m.Close())
 	require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.EpochFile, []byte("0\n4\n0 0\n1 10\n2 15\n3 18\n")))
+	voidLedger(t, disk, l.Dir())
 
 	_, l = openWithoutGoroutines(t, disk, tieredConfig(), m.clock)
 	_, end, err := l.CheckedEndOffsetForEpoch(2)

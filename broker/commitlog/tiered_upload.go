@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/producerstate"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 )
 
@@ -32,7 +34,7 @@ type Upload struct {
 	EpochCheckpoint        []byte // all leader epochs below Next
 
 	log   *Log
-	state segmentState
+	state segment.State
 }
 
 // OpenUpload checks every batch and the indexes of a segment that TierFacts listed, and opens it.
@@ -47,19 +49,19 @@ func (l *Log) OpenUpload(sealed SealedSegment) (*Upload, error) {
 		return nil, err
 	}
 	s := l.rewriter.segmentStateAt(sealed.Next - 1)
-	if s.active || s.bound != sealed.Next || s.size != sealed.Size || s.base < sealed.Base || s.bound > l.LastStableOffset() {
+	if s.Active || s.Bound != sealed.Next || s.Size != sealed.Size || s.Base < sealed.Base || s.Bound > l.LastStableOffset() {
 		return nil, errLogChanged
 	}
 	u := &Upload{SealedSegment: sealed, log: l, state: s}
 	if err := u.Check(); err != nil {
 		return nil, err
 	}
-	f, err := s.open()
+	f, err := s.Open()
 	if err == nil {
 		// The checksum is taken first, so that it never covers damage that verify has not seen.
-		records := &checkedReader{u: u, r: io.NewSectionReader(f, 0, s.size)}
+		records := &checkedReader{u: u, r: io.NewSectionReader(f, 0, s.Size)}
 		u.Records = records
-		if records.want, err = checksumOf(io.NewSectionReader(f, 0, s.size)); err == nil {
+		if records.want, err = checksumOf(io.NewSectionReader(f, 0, s.Size)); err == nil {
 			err = u.verify()
 		}
 		if err == nil {
@@ -69,8 +71,8 @@ func (l *Log) OpenUpload(sealed SealedSegment) (*Upload, error) {
 	// Check explains an error better, and also sees the damage that verify has just listed.
 	if failed := u.Check(); failed != nil {
 		err = failed
-	} else if l.damage.scheduleScan(err) {
-		err = l.damage.retriable(err)
+	} else if l.damage.ScheduleScan(err) {
+		err = l.damage.Retriable(err)
 	} else if !IsInterrupted(err) {
 		err = l.readError(err)
 	}
@@ -92,8 +94,8 @@ func (c *checkedReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.got = crc32.Update(c.got, crc32.IEEETable, p[:n])
 	if err == io.EOF && c.got != c.want {
-		c.u.log.damage.suspect(c.u.state.base)
-		err = c.u.log.damage.retriable(fmt.Errorf("the segment at offset %d changed after it was verified", c.u.state.base))
+		c.u.log.damage.Suspect(c.u.state.Base)
+		err = c.u.log.damage.Retriable(fmt.Errorf("the segment at offset %d changed after it was verified", c.u.state.Base))
 	}
 	return n, err
 }
@@ -111,18 +113,12 @@ func (u *Upload) Check() error {
 	if l.rewriter.segmentChanged(u.state) {
 		return errLogChanged
 	}
-	d := l.damage.state.Load()
-	if d == nil {
-		return nil
-	}
-	list := d.list.Load()
+	list := l.damage.List()
 	if r := list.First(u.Base, u.Next); r != nil {
-		return l.damage.retriable(fmt.Errorf("offsets %d to %d wait for repair: %s", r.From, r.To-1, r.Cause))
+		return l.damage.Retriable(fmt.Errorf("offsets %d to %d wait for repair: %s", r.From, r.To-1, r.Cause))
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.suspects[u.state.base] || d.epochsNeedRebuild || list.Stale && list.StaleFrom < u.Next {
-		return l.damage.retriable(fmt.Errorf("the segment at offset %d may be damaged and waits for repair", u.state.base))
+	if l.damage.IsSuspected(u.state.Base) || list.Stale && list.StaleFrom < u.Next {
+		return l.damage.Retriable(fmt.Errorf("the segment at offset %d may be damaged and waits for repair", u.state.Base))
 	}
 	return nil
 }
@@ -131,7 +127,7 @@ func (u *Upload) Check() error {
 func (u *Upload) Close() {
 	if u.Records != nil {
 		u.Records = nil
-		u.state.file.Release()
+		u.state.File.Release()
 	}
 }
 
@@ -139,23 +135,23 @@ func (u *Upload) Close() {
 func (u *Upload) verify() error {
 	l, s := u.log, u.state
 	for _, empty := range l.segmentList() {
-		if u.Base <= empty.base && empty.base < s.base {
-			if err := l.damage.checkGapAfter(empty, l.rewriter.segmentStateAt(empty.base).bound); err != nil {
+		if u.Base <= empty.Base && empty.Base < s.Base {
+			if err := l.inspector.checkGapAfter(empty, l.rewriter.segmentStateAt(empty.Base).Bound); err != nil {
 				return err
 			}
 		}
 	}
-	audit := l.inspector.newAudit(s)
-	if !audit.exact {
+	audit := inspect.NewAudit(s)
+	if !audit.Exact {
 		// Without the snapshot at its base, the audit would not notice that the transaction index
 		// lacks a transaction that began in an earlier segment.
-		producers, err := l.tier.producersAt(s.base)
+		producers, err := l.tier.producersAt(s.Base)
 		if err != nil {
 			return err
 		}
 		for _, p := range producers {
 			if p.TxnStart != noOffset {
-				audit.open[p.ID] = p.TxnStart
+				audit.Open[p.ID] = p.TxnStart
 			}
 		}
 	}
@@ -165,27 +161,27 @@ func (u *Upload) verify() error {
 	}
 	defer release()
 	if x.damaged() {
-		return corruptAt(x.path, -1, "the segment is damaged")
+		return fileformat.CorruptAt(x.path, -1, "the segment is damaged")
 	}
-	return errors.Join(l.inspector.checkIndexesAndSnapshot(x, audit), l.damage.save())
+	return errors.Join(l.inspector.checkIndexesAndSnapshot(x, audit), l.saveDamage())
 }
 
 func (u *Upload) readDerived() error {
 	l, s := u.log, u.state
-	indexes := l.inspector.newAudit(s)
-	aborted, err := l.abortedOf(s.segment)
-	if err = errors.Join(err, indexes.indexFault); err != nil {
+	indexes := inspect.NewAudit(s)
+	aborted, err := l.abortedOf(s.Segment)
+	if err = errors.Join(err, indexes.IndexFault); err != nil {
 		return err
 	}
 	for _, a := range aborted {
 		u.TxnIndex = append(u.TxnIndex, a.Encode()...)
 	}
-	u.OffsetIndex = rebaseIndex(indexes.offsets, segmentindex.OffsetEntryBytes, 0, s.base-u.Base)
-	u.TimeIndex = rebaseIndex(indexes.times, segmentindex.TimeEntryBytes, 8, s.base-u.Base)
-	if u.MaxTimestamp, err = s.retentionTime(); err != nil {
+	u.OffsetIndex = rebaseIndex(indexes.Offsets, segmentindex.OffsetEntryBytes, 0, s.Base-u.Base)
+	u.TimeIndex = rebaseIndex(indexes.Times, segmentindex.TimeEntryBytes, 8, s.Base-u.Base)
+	if u.MaxTimestamp, err = s.RetentionTime(); err != nil {
 		return err
 	}
-	epochs, _ := l.epochs.load().TruncateEnd(u.Next)
+	epochs, _ := l.epochList().TruncateEnd(u.Next)
 	u.EpochCheckpoint = epochs.Encode()
 	u.Epochs, _ = epochs.TruncateStart(u.Base)
 	u.ProducerSnapshot, err = l.tier.snapshotAt(u.Next)
@@ -215,22 +211,22 @@ func (lt *localTier) snapshotAt(base int64) ([]byte, error) {
 // torn, it replays the log from the nearest good one.
 func (lt *localTier) producersAt(base int64) ([]*producerstate.Producer, error) {
 	list := lt.l.segmentList()
-	list = list[:floorSegmentIndex(list, base)+1]
-	if list[len(list)-1].base != base {
+	list = list[:segment.Floor(list, base)+1]
+	if list[len(list)-1].Base != base {
 		return nil, fmt.Errorf("%w: %w", kerr.KafkaStorageError, errLogChanged)
 	}
-	p := producerstate.State{End: list[0].base}
+	p := producerstate.State{End: list[0].Base}
 	for _, s := range slices.Backward(list) {
-		known, err := readSnapshot(lt.l.env.fs, lt.l.Dir(), s.base)
+		known, err := segment.ReadSnapshot(lt.l.env.fs, lt.l.Dir(), s.Base)
 		if err == nil {
-			p.Load(known, s.base, 0, math.MaxInt64)
+			p.Load(known, s.Base, 0, math.MaxInt64)
 			break
 		}
-		if !isCorruption(err) {
+		if !fileformat.IsCorruption(err) {
 			return nil, err
 		}
 	}
-	for _, s := range list[floorSegmentIndex(list, p.End) : len(list)-1] {
+	for _, s := range list[segment.Floor(list, p.End) : len(list)-1] {
 		if _, err := lt.l.replaySegment(s, &p, base); err != nil {
 			return nil, err
 		}

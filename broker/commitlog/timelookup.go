@@ -5,6 +5,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
@@ -30,7 +31,7 @@ func (l *Log) OffsetForTimestamp(ts int64) (offset, timestamp int64, leaderEpoch
 		hit, err := q.searchTime(ts)
 		// Fail the lookup if the first matching record may be in a damaged range. That is ruled out
 		// only if an intact record after the range is still older than ts.
-		for _, r := range l.damage.list().Ranges {
+		for _, r := range l.damage.List().Ranges {
 			if err == nil && (hit.found && r.From <= hit.offset && hit.offset <= r.To || !hit.found && r.To == l.EndOffset()) {
 				err = r.Err()
 			}
@@ -56,12 +57,12 @@ func (l *Log) OffsetsBefore(ts int64, limit int) []int64 {
 	type place struct{ offset, changed int64 }
 	places := make([]place, 0, len(list)+1)
 	for _, s := range list {
-		places = append(places, place{max(s.base, start), s.modified})
+		places = append(places, place{max(s.Base, start), s.Modified})
 	}
 	if l.tiered() {
 		places[0].offset = start // a consumer that resets its offset must not skip the remote records
 	}
-	if l.active().size.Load() > 0 {
+	if l.active().Size.Load() > 0 {
 		places = append(places, place{l.EndOffset(), l.env.nowMs()})
 	}
 	last := len(places) - 1
@@ -114,10 +115,10 @@ func (q timeSearch) lookupResult(h timeHit, err error) (offset, timestamp int64,
 func (q timeSearch) searchTime(ts int64) (timeHit, error) {
 	end, start := q.l.EndPosition(), q.l.StartOffset()
 	list := q.l.segmentList()
-	first := floorSegmentIndex(list, start)
-	for i := first; i < len(list) && list[i].base <= end.SegmentBase; i++ {
+	first := segment.Floor(list, start)
+	for i := first; i < len(list) && list[i].Base <= end.SegmentBase; i++ {
 		s := list[i]
-		newest, err := s.largestTimestamp()
+		newest, err := s.LargestTimestamp()
 		if err != nil {
 			return timeHit{}, err
 		}
@@ -125,8 +126,8 @@ func (q timeSearch) searchTime(ts int64) (timeHit, error) {
 			continue
 		}
 		h, err := q.searchSegment(s, end, boundOfSegment(list, i, end), start, ts)
-		if err == nil && h.found && h.offset == s.base && i > first {
-			err = q.l.damage.checkGapAfter(list[i-1], s.base)
+		if err == nil && h.found && h.offset == s.Base && i > first {
+			err = q.l.inspector.checkGapAfter(list[i-1], s.Base)
 		}
 		if err != nil || h.found {
 			return h, err
@@ -137,27 +138,27 @@ func (q timeSearch) searchTime(ts int64) (timeHit, error) {
 
 // searchSegment finds a segment's first record with an offset of at least start and a timestamp of
 // at least ts.
-func (q timeSearch) searchSegment(s *segment, end Position, bound, start, ts int64) (timeHit, error) {
+func (q timeSearch) searchSegment(s *segment.Segment, end Position, bound, start, ts int64) (timeHit, error) {
 	limit := q.l.readableSize(s, end)
 	if limit == 0 {
 		return timeHit{}, nil
 	}
-	f, err := s.open()
+	f, err := s.Open()
 	if err != nil {
 		return timeHit{}, err
 	}
-	defer s.file.Release()
-	from, err := s.searchStartForTime(f, ts)
+	defer s.File.Release()
+	from, err := s.SearchStartForTime(f, ts)
 	if err != nil {
 		return timeHit{}, err
 	}
-	pos, err := s.lookup(f, max(from, start))
+	pos, err := s.Lookup(f, max(from, start))
 	if err != nil {
 		return timeHit{}, err
 	}
-	sc := s.validatingScanner(newScanner(f, pos, limit, 4*seekWindow), bound)
+	sc := s.ValidatingScanner(segment.NewScanner(f, pos, limit, 4*segment.SeekWindow), bound)
 	for {
-		e, at, err := sc.next()
+		e, at, err := sc.Next()
 		if err == io.EOF {
 			return timeHit{}, nil
 		}
@@ -167,7 +168,7 @@ func (q timeSearch) searchSegment(s *segment, end Position, bound, start, ts int
 		if e.MaxTime < ts || e.Last < start {
 			continue
 		}
-		h, err := q.searchBatch(sc.scanner, e, at, start, ts)
+		h, err := q.searchBatch(sc.Scanner, e, at, start, ts)
 		if err != nil || h.found {
 			return h, err
 		}
@@ -175,9 +176,9 @@ func (q timeSearch) searchSegment(s *segment, end Position, bound, start, ts int
 }
 
 // searchBatch is like searchSegment, but for one batch.
-func (q timeSearch) searchBatch(sc *scanner, e fileformat.Entry, pos, start, ts int64) (timeHit, error) {
+func (q timeSearch) searchBatch(sc *segment.Scanner, e fileformat.Entry, pos, start, ts int64) (timeHit, error) {
 	var hit timeHit
-	whole, err := sc.entryBytes(pos, e.Size)
+	whole, err := sc.EntryBytes(pos, e.Size)
 	if err != nil {
 		return hit, err
 	}
@@ -188,25 +189,25 @@ func (q timeSearch) searchBatch(sc *scanner, e fileformat.Entry, pos, start, ts 
 		return !hit.found
 	})
 	if err != nil {
-		return timeHit{}, corruptAt(sc.name, pos, "%v", err)
+		return timeHit{}, fileformat.CorruptAt(sc.Name, pos, "%v", err)
 	}
 	return hit, nil
 }
 
 func (q timeSearch) searchMax() (timeHit, error) {
-	if listed := q.l.damage.list().First(0, never); listed != nil {
+	if listed := q.l.damage.List().First(0, never); listed != nil {
 		return timeHit{}, listed.Err()
 	}
 	end, start := q.l.EndPosition(), q.l.StartOffset()
 	list := q.l.segmentList()
-	list = list[floorSegmentIndex(list, start):]
-	var best *segment
+	list = list[segment.Floor(list, start):]
+	var best *segment.Segment
 	newest := segmentindex.TimeOffset{Timestamp: record.NoTimestamp}
 	for _, s := range list {
-		if s.base > end.SegmentBase {
+		if s.Base > end.SegmentBase {
 			break
 		}
-		n, err := s.largestTimestamp()
+		n, err := s.LargestTimestamp()
 		if err != nil {
 			return timeHit{}, err
 		}
@@ -218,7 +219,7 @@ func (q timeSearch) searchMax() (timeHit, error) {
 		return timeHit{}, nil
 	}
 	if newest.Offset >= start {
-		bound := boundOfSegment(list, floorSegmentIndex(list, best.base), end)
+		bound := boundOfSegment(list, segment.Floor(list, best.Base), end)
 		if h, err := q.searchSegment(best, end, bound, start, newest.Timestamp); err != nil || h.found {
 			return h, err
 		}
@@ -228,10 +229,10 @@ func (q timeSearch) searchMax() (timeHit, error) {
 	return q.scanMax(list, end, start)
 }
 
-func (q timeSearch) scanMax(list []*segment, end Position, start int64) (timeHit, error) {
+func (q timeSearch) scanMax(list []*segment.Segment, end Position, start int64) (timeHit, error) {
 	var best timeHit
 	for _, s := range list {
-		if s.base > end.SegmentBase {
+		if s.Base > end.SegmentBase {
 			break
 		}
 		if err := q.scanSegmentMax(s, end, start, &best); err != nil {
@@ -241,26 +242,26 @@ func (q timeSearch) scanMax(list []*segment, end Position, start int64) (timeHit
 	return best, nil
 }
 
-func (q timeSearch) scanSegmentMax(s *segment, end Position, start int64, best *timeHit) error {
+func (q timeSearch) scanSegmentMax(s *segment.Segment, end Position, start int64, best *timeHit) error {
 	if q.l.readableSize(s, end) == 0 {
 		return nil
 	}
-	f, err := s.open()
+	f, err := s.Open()
 	if err != nil {
 		return err
 	}
-	defer s.file.Release()
+	defer s.File.Release()
 	return findMaxTimestampFrom(f, s, start, q.l.readableSize(s, end), q.l.env.storedLimits, best)
 }
 
-func findMaxTimestampFrom(f vfs.File, s *segment, start, limit int64, limits record.Limits, best *timeHit) error {
-	pos, err := s.lookup(f, start)
+func findMaxTimestampFrom(f vfs.File, s *segment.Segment, start, limit int64, limits record.Limits, best *timeHit) error {
+	pos, err := s.Lookup(f, start)
 	if err != nil {
 		return err
 	}
-	sc := s.validatingScanner(newScanner(f, pos, limit, walkWindow), never)
+	sc := s.ValidatingScanner(segment.NewScanner(f, pos, limit, segment.WalkWindow), never)
 	for {
-		e, at, err := sc.next()
+		e, at, err := sc.Next()
 		if err == io.EOF {
 			return nil
 		}
@@ -270,7 +271,7 @@ func findMaxTimestampFrom(f vfs.File, s *segment, start, limit int64, limits rec
 		if e.Last < start || best.found && e.MaxTime <= best.timestamp {
 			continue
 		}
-		whole, err := sc.entryBytes(at, e.Size)
+		whole, err := sc.EntryBytes(at, e.Size)
 		if err != nil {
 			return err
 		}
@@ -281,7 +282,7 @@ func findMaxTimestampFrom(f vfs.File, s *segment, start, limit int64, limits rec
 			return true
 		})
 		if err != nil {
-			return corruptAt(sc.name, at, "%v", err)
+			return fileformat.CorruptAt(sc.Name, at, "%v", err)
 		}
 	}
 }

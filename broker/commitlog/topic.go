@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/vfs"
 )
@@ -82,17 +82,24 @@ func (l *Log) SetTopicID(id TopicID) error {
 		return l.parent.Fail(err)
 	}
 	l.topicID.Store(&id)
-	if !ReadTopicIDCopy(l.env.fs, l.Dir()).IsZero() { // an operator may have removed the old id
-		writeTopicIDCopy(l.env.fs, l.Dir(), id)
+	l.recordTopicID()
+	if l.creationUnsynced.Load() {
+		return nil
 	}
-	return nil
+	return l.fail(l.ledger.Write())
 }
 
 // RestoreTopicID adopts the controller's topic id if the log has another one only because
-// partition.metadata is damaged. That is so if the log's copy of the id is the controller's, or if
+// partition.metadata is damaged. That is so if the ledger has the controller's id, or if
 // the ids differ in one character: random ones are never that similar.
 func (l *Log) RestoreTopicID(id TopicID) error {
-	if l.TopicID() == id || l.TopicID().IsZero() || id.IsZero() {
+	if l.TopicID().IsZero() || id.IsZero() {
+		return nil
+	}
+	if l.TopicID() == id {
+		if !l.creationUnsynced.Load() {
+			l.recordTopicID() // an operator may have changed partition.metadata
+		}
 		return nil
 	}
 	own, want, differences := l.TopicID().String(), id.String(), 0
@@ -101,33 +108,31 @@ func (l *Log) RestoreTopicID(id TopicID) error {
 			differences++
 		}
 	}
-	if (differences != 1 || !id.isRandom()) && ReadTopicIDCopy(l.env.fs, l.Dir()) != id {
+	if (differences != 1 || !id.isRandom()) && l.ledger.State().TopicID != id {
 		return nil
 	}
-	l.damage.reportRebuilt(fileformat.PartitionMetadataFile,
+	l.damage.ReportRebuilt(fileformat.PartitionMetadataFile,
 		fmt.Errorf("%s has topic id %s instead of %s", l.files.PathOf(fileformat.PartitionMetadataFile), own, want))
 	l.topicID.Store(nil)
 	return l.SetTopicID(id)
 }
 
-// ReadTopicIDCopy returns the id in the file topic-id of a partition's directory, or zero.
+// ReadTopicIDCopy returns the topic id in the ledger of a partition's directory, or zero.
 func ReadTopicIDCopy(f vfs.FS, dir string) TopicID {
-	data, _ := readSmallFile(f, filepath.Join(dir, fileformat.TopicIDCopyFile), maxSmallFile)
+	if c, _ := ledger.Read(f, dir, fileformat.LedgerFile); c.State != nil {
+		return c.State.TopicID
+	}
+	return readOldTopicIDCopy(f, dir)
+}
+
+func readOldTopicIDCopy(f vfs.FS, dir string) TopicID {
+	data, _ := logdir.ReadFile(f, filepath.Join(dir, fileformat.TopicIDCopyFile), logdir.MaxSmallFile)
 	id, _ := fileformat.ParsePartitionMetadata(data)
 	return id
 }
 
-// writeTopicIDCopy stores the topic id a second time, which tells a damaged partition.metadata from
-// that of a deleted topic. It runs at a close or a scrub, where no client waits. Nothing is synced
-// and errors are ignored, since a log works without the copy.
-func writeTopicIDCopy(f vfs.FS, dir string, id TopicID) {
-	if id.IsZero() || ReadTopicIDCopy(f, dir) == id {
-		return
-	}
-	if file, err := f.OpenFile(filepath.Join(dir, fileformat.TopicIDCopyFile), openCreate|os.O_TRUNC, 0o644); err == nil {
-		_ = file.Append(fileformat.EncodePartitionMetadata(id))
-		_ = file.Close()
-	}
+func (l *Log) recordTopicID() {
+	l.ledger.Edit(func(s *ledger.State) { s.TopicID = l.TopicID() })
 }
 
 // PartitionOfDir returns the partition that a directory name belongs to, and whether it is a future

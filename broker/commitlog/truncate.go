@@ -13,8 +13,7 @@ import (
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Truncating a log: at its end (a follower that diverged), at its start (DeleteRecords, retention),
@@ -50,13 +49,13 @@ func (l *Log) truncateTo(offset int64, keepBelow int64) (kept string, err error)
 	if offset < l.EndOffset() {
 		base, err := l.batchBase(offset)
 		if err == nil {
-			err = l.segmentList()[floorSegmentIndex(l.segmentList(), offset)].loadForAppend()
+			err = l.segmentList()[segment.Floor(l.segmentList(), offset)].LoadForAppend()
 		}
 		if err != nil {
 			return "", l.fail(err)
 		}
 		if max(base, l.StartOffset()) < keepBelow {
-			if kept, err = l.quarantine.keepTruncated(base); err != nil {
+			if kept, err = l.rewriter.keepTruncated(base); err != nil {
 				return "", err
 			}
 		}
@@ -83,15 +82,15 @@ func (l *Log) truncateTo(offset int64, keepBelow int64) (kept string, err error)
 // batchBase returns the first offset of the batch that holds offset, or offset when there is none.
 func (l *Log) batchBase(offset int64) (int64, error) {
 	logEnd, list := *l.end.Load(), l.segmentList()
-	i := floorSegmentIndex(list, offset)
+	i := segment.Floor(list, offset)
 	s := list[i]
-	f, err := s.open()
+	f, err := s.Open()
 	if err != nil {
 		return 0, err
 	}
-	defer s.file.Release()
+	defer s.File.Release()
 	r := l.readOf(list, i, f, offset, logEnd)
-	e, pos, err := s.locate(f, offset, r.size)
+	e, pos, err := s.Locate(f, offset, r.size)
 	if err != nil && err != io.EOF {
 		return 0, err
 	}
@@ -102,28 +101,8 @@ func (l *Log) batchBase(offset int64) (int64, error) {
 	if err == io.EOF {
 		return offset, nil
 	}
-	first, err := s.firstOffset(f, e, pos, l.env.storedLimits)
+	first, err := s.FirstOffset(f, e, pos, l.env.storedLimits)
 	return min(offset, first), err
-}
-
-// firstOffset returns the offset of the first record of the entry at pos. A compressed legacy
-// message has to be decompressed for that; if this fails, its last offset is used. Kafka always
-// uses the last offset, so after it truncates inside a wrapper, its log end offset is too high
-// until the next restart.
-func (s *segment) firstOffset(f vfs.File, e fileformat.Entry, pos int64, limits record.Limits) (int64, error) {
-	if e.Magic == 2 {
-		return e.Base, nil
-	}
-	first := e.Base
-	whole, err := newScanner(f, pos, s.size.Load(), fileformat.PeekBytes).entryBytes(pos, e.Size)
-	if err != nil {
-		return 0, err
-	}
-	_ = fileformat.EachRecord(whole, limits, func(r record.Record) bool {
-		first = min(first, max(r.Offset, s.base))
-		return false
-	})
-	return first, nil
 }
 
 // lowerRecoveryPoint lowers and checkpoints the recovery point before a truncation: a power failure
@@ -142,14 +121,14 @@ func (l *Log) truncateLocked(offset int64, kept string) error {
 	if offset >= l.EndOffset() {
 		// No batch is removed, but a leader that wrote nothing may have left a leader epoch entry
 		// at the log end. Drop it, since it would contradict the next leader's batches (H06).
-		l.setEpochs(l.epochs.load().TruncateEnd(l.EndOffset()))
+		l.setEpochs(l.epochList().TruncateEnd(l.EndOffset()))
 		return nil
 	}
 	defer l.queueForAllTasks()
 	list := l.segmentList()
-	if offset < list[0].base {
+	if offset < list[0].Base {
 		l.truncations.Add(1)
-		if err := errors.Join(l.listed.forget(0, never), l.quarantine.move(newestFirst(list), kept)); err != nil {
+		if err := errors.Join(l.ledger.Forget(0, never), l.quarantine.Move(segment.NewestFirst(list), kept)); err != nil {
 			return err
 		}
 		if l.tiered() {
@@ -159,68 +138,60 @@ func (l *Log) truncateLocked(offset int64, kept string) error {
 		}
 		return l.truncateFullyLocked(offset, offset)
 	}
-	keep := list[:floorSegmentIndex(list, offset)+1]
+	keep := list[:segment.Floor(list, offset)+1]
 	last := keep[len(keep)-1]
 	if err := l.loadAbortedLocked(last); err != nil {
 		return err
 	}
-	f, err := last.open()
+	f, err := last.Open()
 	if err != nil {
 		return err
 	}
-	defer last.file.Release()
+	defer last.File.Release()
 	first := offset
-	e, pos, err := last.locate(f, offset, last.size.Load())
+	e, pos, err := last.Locate(f, offset, last.Size.Load())
 	switch {
 	case err == io.EOF:
 		// The offset is in a gap at the segment's end, so none of its batches is removed.
-		pos = last.size.Load()
+		pos = last.Size.Load()
 	case err != nil:
 		return err
 	default:
-		if first, err = last.firstOffset(f, e, pos, l.env.storedLimits); err != nil {
+		if first, err = last.FirstOffset(f, e, pos, l.env.storedLimits); err != nil {
 			return err
 		}
 	}
-	end := min(offset, max(first, last.base))
-	if err := l.listed.forget(last.base, never); err != nil {
+	end := min(offset, max(first, last.Base))
+	if err := l.ledger.Forget(last.Base, never); err != nil {
 		return err
 	}
 	l.truncations.Add(1)
-	l.lowerEndOffset(Position{end, last.base, pos})
+	l.lowerEndOffset(Position{end, last.Base, pos})
 	if len(keep) < len(list) {
 		rest := list[len(keep):]
 		shorter := keep[:len(keep):len(keep)]
 		l.setSegments(shorter)
-		if err := l.quarantine.move(newestFirst(rest), kept); err != nil {
+		if err := l.quarantine.Move(segment.NewestFirst(rest), kept); err != nil {
 			return err
 		}
-		if err := l.discardLocked(newestFirst(rest)); err != nil {
+		if err := l.discardLocked(segment.NewestFirst(rest)); err != nil {
 			return err
 		}
 	}
-	if err := last.truncate(end, pos, l.env.nowMs()); err != nil {
+	if err := last.Truncate(end, pos, l.env.nowMs()); err != nil {
 		return err
 	}
 	lastEpoch, _ := l.LatestEpoch()
-	l.setEpochs(l.epochs.load().TruncateEnd(end))
-	l.damage.clip()
-	if err := l.reloadProducersLocked(end, lastEpoch); l.damage.scheduleScan(err) {
-		l.damage.markProducerStateStale(&l.mu.producers)
+	l.setEpochs(l.epochList().TruncateEnd(end))
+	l.damage.Clip(l.LocalStartOffset(), l.EndOffset())
+	if err := l.reloadProducersLocked(end, lastEpoch); l.damage.ScheduleScan(err) {
+		l.damage.MarkProducerStateStale(&l.mu.producers)
 		l.mu.producers.End = end
 	} else if err != nil {
 		return err
 	}
 	l.updateUnstableLocked()
 	return nil
-}
-
-// newestFirst returns a reversed copy of list. Segments are removed from the end of a log in that
-// order, so that a power failure leaves a shorter log and not one with a hole.
-func newestFirst(list []*segment) []*segment {
-	reversed := slices.Clone(list)
-	slices.Reverse(reversed)
-	return reversed
 }
 
 // lowerEndOffset lowers the log end, and every offset that must not exceed it.
@@ -253,13 +224,21 @@ func (l *Log) syncTruncation() error {
 	if err := l.env.checkpointLowered(l); err != nil {
 		return err
 	}
-	if err := l.flushEpochs(); err != nil {
+	if err := l.syncTruncatedLedger(); err != nil {
 		return err
 	}
-	if err := l.damage.saveLocked(); err != nil {
+	if err := l.saveDamageLocked(); err != nil {
 		return err
 	}
-	return l.parent.Fail(errors.Join(l.active().sync(), l.env.fs.SyncDir(l.Dir())))
+	return l.parent.Fail(errors.Join(l.active().Sync(), l.env.fs.SyncDir(l.Dir())))
+}
+
+// syncTruncatedLedger also removes the truncated epochs from Kafka's checkpoint.
+func (l *Log) syncTruncatedLedger() error {
+	if !l.ledger.Unsynced(never) {
+		return l.fail(l.ledger.Write())
+	}
+	return l.fail(l.ledger.Sync())
 }
 
 // TruncateFullyAndStartAt removes all records; the next one gets newOffset. The log start offset
@@ -284,8 +263,8 @@ func (l *Log) TruncateFullyAndStartAt(newOffset int64, logStart int64) error {
 		if err := l.TruncateFullyAndStartAt(start, start); err != nil {
 			return err
 		}
-		l.nextStart.Store(logStart)
-		defer l.nextStart.Store(0)
+		l.recordStart(logStart)
+		defer func() { l.recordStart(l.StartOffset()) }()
 		l.queueForAllTasks()
 		if err := l.CheckpointStartOffset(); err != nil {
 			return err
@@ -296,7 +275,7 @@ func (l *Log) TruncateFullyAndStartAt(newOffset int64, logStart int64) error {
 	if err := l.parent.Err(); err != nil {
 		return err
 	}
-	if err := l.lowerRecoveryPoint(min(newOffset, l.segmentList()[0].base)); err != nil {
+	if err := l.lowerRecoveryPoint(min(newOffset, l.segmentList()[0].Base)); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -317,19 +296,19 @@ func (l *Log) TruncateFullyAndStartAt(newOffset int64, logStart int64) error {
 func (l *Log) truncateFullyLocked(offset, start int64) error {
 	l.truncations.Add(1)
 	for _, s := range l.segmentList() {
-		s.closeWhenIdle()
+		s.CloseWhenIdle()
 	}
 	if err := l.removeAllLocked(); err != nil {
 		return err
 	}
-	s, err := createSegment(&l.files, offset, l.env.nowMs())
+	s, err := segment.Create(&l.files, offset, l.env.nowMs())
 	if err != nil {
 		return err
 	}
 	c := l.Config()
-	s.jitter = jitter(l.tp, offset, c)
+	s.Jitter = jitter(l.tp, offset, c)
 	l.dirNeedsSync.Store(true)
-	list := []*segment{s}
+	list := []*segment.Segment{s}
 	end := Position{offset, offset, 0}
 	l.offsetsMu.Lock()
 	l.setSegments(list)
@@ -346,8 +325,8 @@ func (l *Log) truncateFullyLocked(offset, start int64) error {
 	l.setEpochs(nil, true)
 	l.mu.producers = producerstate.State{End: offset}
 	l.mu.snapshots, l.mu.unsynced = nil, nil
-	if !l.damage.list().Empty() {
-		l.damage.change(func(d *damagelist.List) { *d = damagelist.List{} })
+	if !l.damage.List().Empty() {
+		l.damage.Change(func(d *damagelist.List) { *d = damagelist.List{} })
 	}
 	l.updateUnstableLocked()
 	return nil
@@ -356,7 +335,7 @@ func (l *Log) truncateFullyLocked(offset, start int64) error {
 // removeAllLocked deletes the files of all segments and snapshots, the last segments first: a crash
 // in between leaves a log that ends early, not one with a hole.
 func (l *Log) removeAllLocked() error {
-	if err := l.listed.forget(0, never); err != nil {
+	if err := l.ledger.Forget(0, never); err != nil {
 		return err
 	}
 	names, err := l.fileNames()
@@ -408,13 +387,13 @@ func (l *Log) advanceStartLocked(offset int64) (bool, error) {
 	// point checkpoint may reach the disk before the start offset checkpoint. After a crash in
 	// between, unsynced records below this offset would be trusted and served.
 	l.offsetsMu.Unlock()
-	l.setEpochs(l.epochs.load().TruncateStart(offset))
+	l.setEpochs(l.epochList().TruncateStart(offset))
 	l.updateUnstableLocked()
-	if l.damage.list().First(0, offset) != nil {
-		l.damage.state.Load().belowStart.Store(true)
+	if l.damage.List().First(0, offset) != nil {
+		l.damageBelowStart.Store(true)
 		defer l.env.flushSoon(l) // lists the segment that the damage has kept out of the list
 	}
-	l.damage.clip()
+	l.damage.Clip(l.LocalStartOffset(), l.EndOffset())
 	l.parent.startMoved.Store(true)
 	return true, nil
 }

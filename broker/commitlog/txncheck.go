@@ -9,8 +9,9 @@ import (
 	"sync/atomic"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/invariants"
-	"barnabas/broker/record"
+	"barnabas/broker/commitlog/internal/segment"
 )
 
 // Checking transaction indexes that were found on disk. A .txnindex has no checksum and exists only
@@ -19,86 +20,11 @@ import (
 // read_committed consumer or to the cleaner, their batch headers are scanned once, as far as the
 // markers of their transactions.
 
-// openTxns are the transactions that a scan has seen records of and no marker yet: the offset of
-// the first such record, by producer id.
-type openTxns map[int64]int64
-
-// endedTxn describes the transaction that a marker ends. The zero value means that the batch ended
-// no transaction.
-type endedTxn struct {
-	found, aborted        bool
-	fileformat.AbortedTxn // its Stable field is only an upper bound
-}
-
-// observe updates the open transactions with the next batch of a scan, and returns the transaction
-// that the batch ends, if any. It ignores batches that compaction has emptied, since they need no
-// transaction index entry.
-func (o openTxns) observe(sc *scanner, e fileformat.Entry, pos int64) (endedTxn, error) {
-	if e.Header == nil || !e.Header.IsTransactional() || e.Header.Count() == 0 {
-		return endedTxn{}, nil
-	}
-	id := e.Header.ProducerID()
-	first, open := o[id]
-	if !e.Header.IsControl() {
-		if !open {
-			o[id] = e.Base
-		}
-		return endedTxn{}, nil
-	}
-	if !open {
-		return endedTxn{}, nil
-	}
-	whole, err := sc.entryBytes(pos, e.Size)
-	if err != nil {
-		return endedTxn{}, err
-	}
-	marker, _, found, err := fileformat.EndTxnMarker(record.Batch(whole))
-	if err != nil {
-		return endedTxn{}, corruptAt(sc.name, pos, "%v", err)
-	}
-	if found {
-		delete(o, id)
-	}
-	t := endedTxn{
-		found: found, aborted: found && marker.Type == record.Abort,
-		AbortedTxn: fileformat.AbortedTxn{ProducerID: id, First: first, Last: e.Base, Stable: e.Base + 1},
-	}
-	if t.aborted {
-		for _, first := range o {
-			t.Stable = min(t.Stable, first)
-		}
-	}
-	return t, nil
-}
-
-// openBefore counts the transactions that have records below an offset.
-func (o openTxns) openBefore(offset int64) (n int) {
-	for _, first := range o {
-		if first < offset {
-			n++
-		}
-	}
-	return n
-}
-
-// hasEntryFor reports whether index entries include the one for a transaction's marker.
-func hasEntryFor(entries []fileformat.AbortedTxn, a fileformat.AbortedTxn) bool {
-	i := sort.Search(len(entries), func(i int) bool { return entries[i].Last >= a.Last })
-	return i < len(entries) && entries[i].Last == a.Last && entries[i].ProducerID == a.ProducerID
-}
-
-// hasCoveringEntry is like hasEntryFor, but also requires that the entry reaches back to the
-// transaction's first record.
-func hasCoveringEntry(entries []fileformat.AbortedTxn, a fileformat.AbortedTxn) bool {
-	i := sort.Search(len(entries), func(i int) bool { return entries[i].Last >= a.Last })
-	return hasEntryFor(entries, a) && entries[i].First <= a.First && entries[i].StableAfter() <= a.Stable
-}
-
 // txnScan is a range of offsets whose transactions have been compared with the transaction indexes,
 // except for the transactions that are still open at the end of the range.
 type txnScan struct {
 	from, next int64
-	open       openTxns
+	open       inspect.OpenTxns
 	committed  []fileformat.AbortedTxn // committed transactions not yet compared with the indexes
 }
 
@@ -142,7 +68,7 @@ func (tc *txnCheck) scanAt(offset int64) *txnScan {
 		}
 	}
 	if best.open == nil {
-		best.open = openTxns{}
+		best.open = inspect.OpenTxns{}
 	}
 	tc.scans = slices.DeleteFunc(tc.scans, func(s *txnScan) bool { return s.from >= best.from && s.next <= best.next })
 	if len(tc.scans) == maxTxnScans {
@@ -154,7 +80,7 @@ func (tc *txnCheck) scanAt(offset int64) *txnScan {
 
 // ensureAbortedTxnsIndexed makes sure that the indexes of list have every aborted transaction with
 // records in [from, upTo), and rebuilds an index that does not.
-func (tc *txnCheck) ensureAbortedTxnsIndexed(list []*segment, from, upTo int64) error {
+func (tc *txnCheck) ensureAbortedTxnsIndexed(list []*segment.Segment, from, upTo int64) error {
 	l := tc.l
 	if from >= tc.below.Load() {
 		return nil
@@ -162,19 +88,19 @@ func (tc *txnCheck) ensureAbortedTxnsIndexed(list []*segment, from, upTo int64) 
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	scan := tc.scanAt(from)
-	if l.tiered() && scan.next == list[0].base {
+	if l.tiered() && scan.next == list[0].Base {
 		if err := l.tier.addRemoteTxns(scan, scan.next); err != nil {
 			return err
 		}
 	}
-	for i := floorSegmentIndex(list, scan.next); i < len(list); i++ {
+	for i := segment.Floor(list, scan.next); i < len(list); i++ {
 		s := list[i]
-		if scan.next >= tc.below.Load() || scan.next >= upTo && scan.open.openBefore(upTo) == 0 {
+		if scan.next >= tc.below.Load() || scan.next >= upTo && scan.open.OpenBefore(upTo) == 0 {
 			break
 		}
 		err := tc.scanSegmentTxns(s, scan, upTo)
-		if err == nil && i+1 < len(list) && scan.next < list[i+1].base && scan.open.openBefore(upTo) > 0 {
-			err = l.damage.checkGapAfter(s, list[i+1].base) // the markers may be in a lost segment
+		if err == nil && i+1 < len(list) && scan.next < list[i+1].Base && scan.open.OpenBefore(upTo) > 0 {
+			err = l.inspector.checkGapAfter(s, list[i+1].Base) // the markers may be in a lost segment
 		}
 		if err == nil {
 			err = tc.ensureCommittedNotIndexed(list, scan)
@@ -186,7 +112,7 @@ func (tc *txnCheck) ensureAbortedTxnsIndexed(list []*segment, from, upTo int64) 
 			return err
 		}
 	}
-	if d := l.damage.list(); scan.open.openBefore(upTo) > 0 && d.Lacks(scan.next, tc.below.Load()) {
+	if d := l.damage.List(); scan.open.OpenBefore(upTo) > 0 && d.Lacks(scan.next, tc.below.Load()) {
 		return d.First(scan.next, never).Err()
 	}
 	if scan.next >= tc.below.Load() && scan.from <= l.LocalStartOffset() {
@@ -198,42 +124,42 @@ func (tc *txnCheck) ensureAbortedTxnsIndexed(list []*segment, from, upTo int64) 
 
 // scanSegmentTxns advances a scan to the end of a segment, or until the transactions with records
 // below upTo have ended.
-func (tc *txnCheck) scanSegmentTxns(s *segment, scan *txnScan, upTo int64) error {
-	f, err := s.open()
+func (tc *txnCheck) scanSegmentTxns(s *segment.Segment, scan *txnScan, upTo int64) error {
+	f, err := s.Open()
 	if err != nil {
 		return err
 	}
-	defer s.file.Release()
-	size := s.size.Load()
-	_, start, err := s.locate(f, scan.next, size)
+	defer s.File.Release()
+	size := s.Size.Load()
+	_, start, err := s.Locate(f, scan.next, size)
 	if err == io.EOF {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	sc := pooledScanner(f, start, size, seekWindow)
-	defer sc.done()
+	sc := segment.PooledScanner(f, start, size, segment.SeekWindow)
+	defer sc.Done()
 	// waiting is the number of open transactions that have records below upTo. It is -1 until the
 	// scan reaches upTo.
 	waiting := -1
 	for waiting != 0 && scan.next < tc.below.Load() {
-		e, pos, err := sc.next()
+		e, pos, err := sc.Next()
 		if err == io.EOF {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if d := tc.l.damage.list(); d.Lacks(scan.next, e.Base) && scan.next < e.Base {
+		if d := tc.l.damage.List(); d.Lacks(scan.next, e.Base) && scan.next < e.Base {
 			// The damaged range may have held an abort marker, whose index entry may be missing
 			// too.
 			return d.First(scan.next, e.Base).Err()
 		}
-		t, err := scan.open.observe(sc, e, pos)
-		if err == nil && t.aborted {
+		t, err := scan.open.Observe(sc, e, pos)
+		if err == nil && t.Aborted {
 			err = tc.rebuildTxnIndexIfLacking(s, t.AbortedTxn)
-		} else if t.found {
+		} else if t.Found {
 			scan.committed = append(scan.committed, t.AbortedTxn)
 		}
 		if err != nil {
@@ -241,8 +167,8 @@ func (tc *txnCheck) scanSegmentTxns(s *segment, scan *txnScan, upTo int64) error
 		}
 		scan.next = e.Last + 1
 		if waiting < 0 && scan.next >= upTo {
-			waiting = scan.open.openBefore(upTo)
-		} else if waiting > 0 && t.found && t.First < upTo {
+			waiting = scan.open.OpenBefore(upTo)
+		} else if waiting > 0 && t.Found && t.First < upTo {
 			waiting--
 		}
 	}
@@ -251,7 +177,7 @@ func (tc *txnCheck) scanSegmentTxns(s *segment, scan *txnScan, upTo int64) error
 
 // ensureCommittedNotIndexed rebuilds a transaction index if one of its entries also spans a
 // committed transaction of the same producer. Consumers would drop that transaction's records.
-func (tc *txnCheck) ensureCommittedNotIndexed(list []*segment, scan *txnScan) error {
+func (tc *txnCheck) ensureCommittedNotIndexed(list []*segment.Segment, scan *txnScan) error {
 	committed := scan.committed
 	scan.committed = nil
 	if len(committed) == 0 {
@@ -262,15 +188,15 @@ func (tc *txnCheck) ensureCommittedNotIndexed(list []*segment, scan *txnScan) er
 		markers[t.ProducerID] = append(markers[t.ProducerID], t.Last)
 	}
 	from, to := committed[0].Last, committed[len(committed)-1].Last
-	for _, s := range list[floorSegmentIndex(list, from):] {
+	for _, s := range list[segment.Floor(list, from):] {
 		entries, err := tc.l.abortedOf(s)
 		if err != nil {
 			return err
 		}
 		for _, a := range entries[sort.Search(len(entries), func(i int) bool { return entries[i].Last >= from }):] {
 			i, _ := slices.BinarySearch(markers[a.ProducerID], a.First)
-			if own := markers[a.ProducerID]; i < len(own) && own[i] <= a.Last && !s.abortedRebuilt.Load() {
-				return tc.rebuildAborted(s, a.Last, corruptAt(tc.l.segmentPath(s.base, fileformat.TxnIndexSuffix), -1,
+			if own := markers[a.ProducerID]; i < len(own) && own[i] <= a.Last && !s.AbortedRebuilt.Load() {
+				return tc.rebuildAborted(s, a.Last, fileformat.CorruptAt(tc.l.segmentPath(s.Base, fileformat.TxnIndexSuffix), -1,
 					"the transaction of producer %d that was committed at offset %d is listed as aborted", a.ProducerID, own[i]))
 			}
 			if a.StableAfter() > to {
@@ -283,16 +209,16 @@ func (tc *txnCheck) ensureCommittedNotIndexed(list []*segment, scan *txnScan) er
 
 // rebuildTxnIndexIfLacking rebuilds the index of a segment if it lacks a transaction, or part of
 // it.
-func (tc *txnCheck) rebuildTxnIndexIfLacking(s *segment, a fileformat.AbortedTxn) error {
+func (tc *txnCheck) rebuildTxnIndexIfLacking(s *segment.Segment, a fileformat.AbortedTxn) error {
 	entries, err := tc.l.abortedOf(s)
-	if err != nil || hasCoveringEntry(entries, a) || s.abortedRebuilt.Load() && hasEntryFor(entries, a) {
+	if err != nil || inspect.HasCoveringEntry(entries, a) || s.AbortedRebuilt.Load() && inspect.HasEntryFor(entries, a) {
 		return err
 	}
-	missing := missingAborted(tc.l.segmentPath(s.base, fileformat.TxnIndexSuffix), a)
+	missing := inspect.MissingAborted(tc.l.segmentPath(s.Base, fileformat.TxnIndexSuffix), a)
 	if err := tc.rebuildAborted(s, a.Last, missing); err != nil {
 		return err
 	}
-	if !hasEntryFor(*s.aborted.Load(), a) {
+	if !inspect.HasEntryFor(*s.Aborted.Load(), a) {
 		// Even the rebuilt index lacks the entry, so the producer snapshot that it was built from
 		// is wrong too.
 		return missing
@@ -301,16 +227,12 @@ func (tc *txnCheck) rebuildTxnIndexIfLacking(s *segment, a fileformat.AbortedTxn
 }
 
 // rebuildAborted rebuilds the transaction index that should list the marker at an offset.
-func (tc *txnCheck) rebuildAborted(s *segment, marker int64, why error) error {
+func (tc *txnCheck) rebuildAborted(s *segment.Segment, marker int64, why error) error {
 	l := tc.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.Err() != nil || !slices.Contains(l.segmentList(), s) || marker >= tc.below.Load() && s.base >= tc.below.Load() {
+	if l.Err() != nil || !slices.Contains(l.segmentList(), s) || marker >= tc.below.Load() && s.Base >= tc.below.Load() {
 		return errors.Join(why, fs.ErrNotExist) // the segment was deleted or truncated meanwhile
 	}
 	return tc.rebuildAbortedLocked(s, why)
-}
-
-func missingAborted(file string, a fileformat.AbortedTxn) error {
-	return corruptAt(file, -1, "the transaction of producer %d that was aborted at offset %d is missing", a.ProducerID, a.Last)
 }

@@ -10,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
@@ -28,20 +30,20 @@ func abortedFor(t *testing.T, l *Log, from int64, size int) (listed []AbortedTxn
 	require.NoError(t, err)
 	got, _, err := l.wholeEntries(data)
 	require.NoError(t, err)
-	return listed, got[len(got)-1].last + 1
+	return listed, got[len(got)-1].Last + 1
 }
 
 // damageTxnIndexes rewrites every .txnindex of a closed log.
 func damageTxnIndexes(t *testing.T, disk vfs.FS, l *Log, damage func([]fileformat.AbortedTxn) []fileformat.AbortedTxn) {
 	t.Helper()
 	for _, s := range l.segmentList() {
-		path := l.segmentPath(s.base, fileformat.TxnIndexSuffix)
-		data, err := readSmallFile(disk, path, maxAbortedBytes)
+		path := l.segmentPath(s.Base, fileformat.TxnIndexSuffix)
+		data, err := logdir.ReadFile(disk, path, segment.MaxAbortedBytes)
 		require.NoError(t, err)
-		list, err := parseAborted(path, data, s.base)
+		list, err := segment.ParseAborted(path, data, s.Base)
 		require.NoError(t, err)
 		if len(list) > 0 {
-			require.NoError(t, s.replaceAborted(damage(list)))
+			require.NoError(t, s.ReplaceAborted(damage(list)))
 		}
 	}
 }
@@ -69,7 +71,7 @@ func writeInterleavedTxns(t *testing.T, l *Log) (aborted []fileformat.AbortedTxn
 		}
 	}
 	for _, s := range l.segmentList() {
-		aborted = append(aborted, *s.aborted.Load()...)
+		aborted = append(aborted, *s.Aborted.Load()...)
 	}
 	require.Greater(t, len(aborted), 10)
 	return aborted
@@ -138,7 +140,7 @@ func TestTheTxnIndexCheckScansOnlyWhatIsRead(t *testing.T) {
 	ops := disk.Ops()
 	abortedFor(t, l, 50, 1)
 	abortedFor(t, l, 52, 1)
-	require.Equal(t, []*txnScan{{from: 50, next: 54, open: openTxns{}}}, l.txnCheck.scans)
+	require.Equal(t, []*txnScan{{from: 50, next: 54, open: inspect.OpenTxns{}}}, l.txnCheck.scans)
 	for from := int64(0); from < l.EndOffset(); {
 		_, from = abortedFor(t, l, from, 500)
 	}
@@ -188,9 +190,9 @@ func TestVerifyReportsMissingTxnIndexEntries(t *testing.T) {
 			l := m.log()
 			writeInterleavedTxns(t, l)
 			require.NoError(t, m.Close())
-			for _, s := range l.segmentList()[:floorSegmentIndex(l.segmentList(), start)] { // as retention does
+			for _, s := range l.segmentList()[:segment.Floor(l.segmentList(), start)] { // as retention does
 				for _, suffix := range fileformat.SegmentSuffixes {
-					require.NoError(t, logdir.RemoveIfExists(disk, l.segmentPath(s.base, suffix)))
+					require.NoError(t, logdir.RemoveIfExists(disk, l.segmentPath(s.Base, suffix)))
 				}
 			}
 			problems, err := Verify(disk, l.Dir())

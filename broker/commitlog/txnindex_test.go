@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
 )
@@ -36,7 +37,7 @@ func TestALaggingReaderGetsTheAbortedTransactionsOfItsBatches(t *testing.T) {
 			r.Range.Release()
 			got, _, err := l.wholeEntries(data)
 			require.NoError(t, err)
-			needed, err := abortedNow(l, from, got[len(got)-1].last+1)
+			needed, err := abortedNow(l, from, got[len(got)-1].Last+1)
 			require.NoError(t, err)
 			for _, a := range needed {
 				require.True(t, slices.Contains(listed, a), "%v in %d bytes from offset %d", a, size, from)
@@ -51,7 +52,7 @@ func TestAnAbortNeitherCopiesNorChangesTheListThatReadersHold(t *testing.T) {
 	abort := func(pid int64) []fileformat.AbortedTxn {
 		appendTransactional(t, l, pid, 0)
 		require.NoError(t, endTxn(t, l, pid, record.Abort, 0))
-		return *l.active().aborted.Load()
+		return *l.active().Aborted.Load()
 	}
 	copies := map[*fileformat.AbortedTxn]bool{}
 	for pid := range int64(200) {
@@ -111,7 +112,7 @@ func TestACorruptTransactionIndexIsRebuiltOnFirstUse(t *testing.T) {
 			require.NoError(t, endTxn(t, l, 1, record.Abort, 0))
 			appendTransactional(t, l, 2, 0)
 			require.NoError(t, m.Close())
-			good, err := readSmallFile(fs, l.segmentPath(1, fileformat.TxnIndexSuffix), maxAbortedBytes)
+			good, err := logdir.ReadFile(fs, l.segmentPath(1, fileformat.TxnIndexSuffix), segment.MaxAbortedBytes)
 			require.NoError(t, err)
 			require.NoError(t, logdir.ReplaceFile(fs, l.Dir(), fileformat.FileName(1, fileformat.TxnIndexSuffix), good[:len(good)-1]))
 
@@ -120,7 +121,7 @@ func TestACorruptTransactionIndexIsRebuiltOnFirstUse(t *testing.T) {
 			listed, err := abortedNow(m.log(), 0, 2)
 			require.NoError(t, err)
 			require.Equal(t, []AbortedTxn{{1, 0}}, listed)
-			rebuilt, err := readSmallFile(fs, l.segmentPath(1, fileformat.TxnIndexSuffix), maxAbortedBytes)
+			rebuilt, err := logdir.ReadFile(fs, l.segmentPath(1, fileformat.TxnIndexSuffix), segment.MaxAbortedBytes)
 			require.NoError(t, err)
 			require.Equal(t, good, rebuilt[:len(good)])
 		})
@@ -165,8 +166,8 @@ func TestAbortedTransactionsStayAbortedWhenAllIndexesAreDeleted(t *testing.T) {
 
 // Consumers would drop the producer's committed records from offset 0 on.
 func TestATransactionIndexEntryOfZerosIsCorrupt(t *testing.T) {
-	_, err := parseAborted("index", fileformat.AbortedTxn{ProducerID: 7}.Encode(), 0)
-	require.True(t, isCorruption(err))
-	_, err = parseAborted("index", fileformat.AbortedTxn{ProducerID: 7, Stable: 1}.Encode(), 0)
+	_, err := segment.ParseAborted("index", fileformat.AbortedTxn{ProducerID: 7}.Encode(), 0)
+	require.True(t, fileformat.IsCorruption(err))
+	_, err = segment.ParseAborted("index", fileformat.AbortedTxn{ProducerID: 7, Stable: 1}.Encode(), 0)
 	require.NoError(t, err, "a marker without records")
 }

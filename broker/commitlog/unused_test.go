@@ -44,7 +44,8 @@ func TestALogHasNoSegmentFilesBeforeItsFirstAppend(t *testing.T) {
 		require.Equal(t, Recovery{Ran: !clean}, l.Recovery(), "a leader must learn that it crashed")
 	}
 	produce(t, l, batchSpec{count: 2, ts: 1})
-	require.Equal(t, []string{
+	require.ElementsMatch(t, []string{
+		"ledger", ".ledger.deleted", ".ledger.tmp",
 		fileformat.FileName(0, fileformat.IndexSuffix), fileformat.FileName(0, fileformat.LogSuffix),
 		fileformat.FileName(0, fileformat.TimeIndexSuffix), fileformat.PartitionMetadataFile,
 	}, filesOf(t, l))

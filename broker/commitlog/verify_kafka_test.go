@@ -46,11 +46,11 @@ func TestTheScrubberAcceptsOldKafkaIndexesThatHoldBaseOffsets(t *testing.T) {
 				// scrubber does rebuild it.
 				continue
 			}
-			before := l.env.damage.rebuilt.Load()
+			before := l.env.damage.Rebuilt.Load()
 			_, _, err := l.Scrub(0, nil, func(int) error { return nil })
 			require.NoError(t, err)
 			assert.Empty(t, l.Damage(), "%s %s", name, l.TP())
-			assert.Equal(t, before, l.env.damage.rebuilt.Load(), "%s %s", name, l.TP())
+			assert.Equal(t, before, l.env.damage.Rebuilt.Load(), "%s %s", name, l.TP())
 		}
 	}
 }

@@ -135,10 +135,6 @@ func describeLogUpTo(log *commitlog.Log, doubt logreport.Doubt, end int64) *logr
 	if log.LacksCommitted() {
 		l.Committed = log.Recovery().KnownCommitted
 	}
-	if epoch, from, corrected := log.CorrectedLastEpoch(); corrected {
-		l.Epochs = []logreport.Epoch{{Epoch: epoch, Start: from}}
-		return l
-	}
 	for end := l.End; end > 0 && len(l.Epochs) < logreport.MaxEpochs; {
 		epoch, known := log.EpochAt(end - 1)
 		if !known {

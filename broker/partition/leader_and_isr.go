@@ -173,9 +173,6 @@ func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp commitlog.To
 		if err := log.RestoreTopicID(o.TopicID); err != nil {
 			return nil, err
 		}
-		if !o.IsNew {
-			log.DoubtEpochsAbove(o.LeaderEpoch)
-		}
 	}
 	if log := m.logs.Get(tp); log != nil && !o.TopicID.IsZero() && !log.TopicID().IsZero() && log.TopicID() != o.TopicID {
 		if !o.IsNew && (p != nil && p.controllerEpoch() == m.requests.controllerEpoch || o.reliesOnLog(m.cfg.BrokerID, log)) {

@@ -92,9 +92,6 @@ func (p *Partition) listOffset(
 		} else if replicaID == DebuggingConsumer {
 			start = log.FirstStored() // tells another replica's repair that the first segments are gone here too
 		}
-		if _, withheld, _ := log.StartInDoubt(); withheld && consumer {
-			return noTimestamp, None, None, kerr.KafkaStorageError
-		}
 		return noTimestamp, start, epochAt(log, start), nil
 	case TimeLatestTiered, timeEarliestPendingUpload:
 		if m.cfg.Remote != nil && log.Config().Tiered {

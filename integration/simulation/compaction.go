@@ -125,7 +125,7 @@ func (n *node) mayDieSince(first int, chance float64) {
 	n.undoneOps = 0
 }
 
-// mayVoidSegmentLists does to a stopped broker's compacted logs what Kafka and earlier releases do
+// mayVoidSegmentLists does to a stopped broker's compacted logs what earlier releases do
 // when they load them. The broker must then compare their offset gaps, and find no loss.
 func (n *node) mayVoidSegmentLists() {
 	s := n.s
@@ -136,7 +136,7 @@ func (n *node) mayVoidSegmentLists() {
 	for _, log := range n.broker.sortedLogs() {
 		if s.isCompacted(log.TP().Topic) && (ignored || !n.damaged[log.TP()]) {
 			s.w.tracef("node %d: the list of segments of %s is void", n.id, log.TP())
-			must(n.disk.RemoveAll(path.Join(log.Dir(), ".segments.deleted")))
+			must(n.disk.RemoveAll(path.Join(log.Dir(), ".ledger.tmp")))
 			n.listsAreVoid = !ignored
 		}
 	}

@@ -23,7 +23,7 @@ import (
 // batches without verifying them.
 const unverifiedWindow = 600 * time.Millisecond
 
-const segmentList = "segments"
+const ledgerFile = "ledger"
 
 var (
 	partitionFiles = []string{".log", ".log", ".log", ".log", ".log", ".index", ".timeindex", ".txnindex", ".snapshot",
@@ -125,6 +125,8 @@ func (s *Sim) pickTarget(n *node, segmentOf *commitlog.Log) (t damageTarget, _ r
 	if segmentOf != nil {
 		log = segmentOf
 		names, t.logs = filesOf(n.disk, log.Dir(), ".log"), []commitlog.TopicPartition{log.TP()}
+	} else if s.only.aims {
+		names, t.logs = s.aimedFiles(n, log)
 	} else if s.w.chance(0.15) {
 		names = filesOf(n.disk, dataDir, pick(s.w, directoryFiles))
 		for _, l := range logs {
@@ -133,7 +135,7 @@ func (s *Sim) pickTarget(n *node, segmentOf *commitlog.Log) (t damageTarget, _ r
 	} else {
 		suffix := pick(s.w, partitionFiles)
 		if s.only.overlaps && s.w.chance(0.1) {
-			suffix = segmentList
+			suffix = ledgerFile
 		}
 		names, t.logs = filesOf(n.disk, log.Dir(), suffix), []commitlog.TopicPartition{log.TP()}
 	}
@@ -247,6 +249,9 @@ func (s *Sim) damageKindsFor(n *node, t damageTarget) []damageKind {
 func (s *Sim) applyDamage(n *node, t damageTarget) restriction {
 	at, size := s.w.rand.IntN(len(t.data)), 1
 	kind := pick(s.w, s.damageKindsFor(n, t))
+	if s.only.aims {
+		kind, at = flipBit, s.aimedByte(t, at)
+	}
 	switch kind {
 	case unreadableBlock:
 		at -= at % blockBytes
@@ -293,6 +298,9 @@ func (n *node) damageBytes(t damageTarget, kind damageKind, at, size int) (what 
 	switch kind {
 	case flipBit:
 		bit := n.s.w.rand.IntN(8)
+		if n.s.only.aims && n.s.w.chance(0.8) {
+			bit %= 3 // a small change is the hardest to notice, and most digits stay digits
+		}
 		what = fmt.Sprintf("gets bit %d of byte %d flipped", bit, at)
 		_, err = f.WriteAt([]byte{t.data[at] ^ 1<<bit}, int64(at))
 	case zeroBytes:

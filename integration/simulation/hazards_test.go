@@ -122,6 +122,10 @@ func TestH47_OverlappingDamageIsRepaired(t *testing.T) {
 	requirePasses(t, 60, "H47-overlap", func(d Tally) int { return min(d.StoppedDamaged, 3*d.DamagedTwice, 6*d.DamagedInReassignment) })
 }
 
+func TestH47_FlipsThatNoCRCShowsAreRepaired(t *testing.T) {
+	requirePasses(t, 40, "H47-aimed", func(d Tally) int { return min(d.StoppedDamaged, d.Repaired) })
+}
+
 // Reads fail for some seconds, also of the only copy of a record.
 func TestH47_ReadErrorsThatEndLoseNothing(t *testing.T) {
 	requirePasses(t, 8, "H47-reads", func(d Tally) int { return d.ReadErrors })

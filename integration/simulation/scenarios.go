@@ -30,6 +30,7 @@ type scenario struct {
 	readErrors             bool // reads fail for a while or for good; see read_errors.go
 	restores               bool // ZooKeeper falls back to an older state; see older_zookeeper.go
 	containers             bool // a kill takes the shared memory, and leaves the copy of the log ends
+	aims                   bool // all damage is bit flips that no CRC shows; see aimed_flips.go
 	// overlaps lets damage meet other damage, reassignments, disk faults and crashes; see
 	// overlapping_damage.go. Only older saved seeds and planted bugs run without it.
 	overlaps bool
@@ -85,6 +86,9 @@ var scenarios = map[string]scenario{
 	"H47-overlap": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, crash, powerCut, breakDisk, fillDisk, cutLink},
 		groups: &groupKinds{}, adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, reassignByAPI, cancelReassignment}, overlaps: true,
 		prepare: (*Sim).loseFilesOnAGoodNetwork},
+	"H47-aimed": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, crash, powerCut, breakDisk, fillDisk, cutLink},
+		groups: &groupKinds{}, adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, reassignByAPI, cancelReassignment, deleteRecords},
+		overlaps: true, aims: true, prepare: (*Sim).loseFilesOnAGoodNetwork},
 	"H47-reads": {kinds: []faultKind{failReads, failReads, failReads, crash}, adminOps: []func(*Sim){createTopic, flipLeader, reassignByAPI},
 		readErrors: true, overlaps: true},
 	"H22": {kinds: []faultKind{crash, isolate}, adminOps: []func(*Sim){createTopic, createTopic, reassignByAPI},

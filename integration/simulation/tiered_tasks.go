@@ -256,7 +256,7 @@ func (k *tierTask) put(r *routine, id tier.ID, u *commitlog.Upload) error {
 // expire advances the log start offset by retention, and deletes what the log no longer needs.
 func (k *tierTask) expire(r *routine) error {
 	f, l, err := k.facts()
-	if _, _, doubt := k.log.StartInDoubt(); doubt || err != nil {
+	if err != nil {
 		return err
 	}
 	now := k.b.n.clock().UnixMilli()

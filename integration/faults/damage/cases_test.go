@@ -79,6 +79,7 @@ const (
 	startOffsets   = "log-start-offset-checkpoint"
 	cleanerOffsets = "cleaner-offset-checkpoint"
 	epochFile      = "leader-epoch-checkpoint"
+	ledgerFile     = "ledger"
 	topicIDFile    = "partition.metadata"
 	metaFile       = "meta.properties"
 	cleanMarker    = ".kafka_cleanshutdown"
@@ -103,7 +104,7 @@ type matrixRow struct{ files, faults []string }
 
 var partitionRows = []matrixRow{
 	{[]string{"first.log", "middle.log", "active.log"}, logFaults},
-	{[]string{".index", ".timeindex", ".txnindex", ".snapshot", topicIDFile}, fileFaults},
+	{[]string{".index", ".timeindex", ".txnindex", ".snapshot", topicIDFile, ledgerFile}, fileFaults},
 	{[]string{topicIDFile}, []string{otherID}},
 	{[]string{epochFile}, textFaults},
 	{[]string{"first-segment", "middle-segment", "dirty-segment", "active-segment", partitionDir}, dirFaults},

@@ -45,7 +45,7 @@ func (s *testCluster) damagePartition(t *testing.T, p *partition) {
 		s.damageLog(t, segment(2, "middle"), c.fault, 0.99)
 	case c.file == partitionDir:
 		s.damageDir(t, p.name(), c.fault)
-	case c.file == epochFile || c.file == topicIDFile:
+	case c.file == epochFile || c.file == ledgerFile || c.file == topicIDFile:
 		s.damageSmallFile(t, filepath.Join(p.name(), c.file), c.fault)
 	case kind == "log":
 		s.damageLog(t, segment(victim, which), c.fault, 0.5)
@@ -222,7 +222,7 @@ func (s *testCluster) damageSmallFile(t *testing.T, name, fault string) {
 		require.NoError(t, os.WriteFile(path, data, 0o644))
 	case fault == otherID:
 		overwrite(t, path, []byte("version: 0\ntopic_id: AfCbXWjdQMKqwpP2LxO3OQ"))
-	case fault != flip && fault != flipDown || name == cleanMarker:
+	case fault != flip && fault != flipDown || name == cleanMarker || filepath.Base(name) == ledgerFile:
 		s.damageFile(t, path, fault)
 	case name == metaFile:
 		overwrite(t, path, bytes.Replace(readFile(t, path), []byte("broker.id=1"), []byte("broker.id=5"), 1))

@@ -66,14 +66,14 @@ func checkCompacted(t require.TestingT, logDir, topic string, last int64) {
 
 // checkListed checks that a valid list has each sealed segment, and that no finding is open.
 func checkListed(t require.TestingT, dir string) {
-	list, err := os.ReadFile(filepath.Join(dir, "segments"))
+	list, err := os.ReadFile(filepath.Join(dir, "ledger"))
 	require.NoError(t, err)
 	segments := segmentsOf(t, dir)
 	for i, s := range segments[:len(segments)-1] {
 		assert.Regexp(t, fmt.Sprintf(`(?m)^1 %d \d+ %d %d `, s.base, segments[i+1].base, len(s.data)), string(list), dir)
 	}
-	assert.FileExists(t, filepath.Join(dir, ".segments.deleted"))
-	assert.FileExists(t, filepath.Join(dir, ".segments.tmp"))
+	assert.FileExists(t, filepath.Join(dir, ".ledger.deleted"))
+	assert.FileExists(t, filepath.Join(dir, ".ledger.tmp"))
 	damage, err := os.ReadFile(filepath.Join(dir, "damage"))
 	assert.ErrorIs(t, err, os.ErrNotExist, "%s: %s", dir, damage)
 }

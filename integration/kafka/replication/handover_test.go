@@ -23,7 +23,7 @@ func TestNoFalseAlarmAfterKafkaHasChangedTheSegments(t *testing.T) {
 		t.Run(fmt.Sprintf("%s killed=%t", r.version, r.killed), func(t *testing.T) {
 			lane.KafkaJars(t, r.version)
 			handover.Run(t, handover.Case{
-				Program: cluster.Kafka(r.version), Protocol: r.version[:3], Marker: ".segments.deleted", Killed: r.killed,
+				Program: cluster.Kafka(r.version), Protocol: r.version[:3], Marker: ".ledger.deleted", Killed: r.killed,
 				SkipPlainRetention: r.version != "3.9.1" && !lane.All(),
 			})
 		})

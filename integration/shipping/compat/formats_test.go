@@ -20,6 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/broker/commitlog"
+	"barnabas/broker/vfs"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/internal/engine/tiering/tier"
@@ -126,7 +128,7 @@ func TestVersion1OfWhatABrokerKeepsAboutItselfIsWrittenAndRead(t *testing.T) {
 		assert.Equal(t, 16, strings.Index(contentOf(t, fmt.Sprintf("/dev/shm/barnabas-log-ends-%x", name[:12])), string(pair)))
 	}
 	p.Stop(t)
-	assert.Equal(t, contentOf(t, p.Dir, "orders-0", "partition.metadata"), contentOf(t, p.Dir, "orders-0", "topic-id"))
+	assert.Contains(t, contentOf(t, p.Dir, "orders-0", "partition.metadata"), commitlog.ReadTopicIDCopy(vfs.OS, filepath.Join(p.Dir, "orders-0")).String())
 
 	const znode, file = "/cluster/barnabas_stamps/1", "barnabas-zookeeper-stamp"
 	lines := func(stamp string) string { return strings.Repeat(fmt.Sprintf("%-511s\n", stamp), 2) }

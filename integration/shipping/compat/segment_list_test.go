@@ -32,11 +32,7 @@ func TestNoFalseAlarmAfterAReleaseHasChangedTheSegments(t *testing.T) {
 		old := releases[r.release]
 		t.Run(fmt.Sprintf("%s killed=%t", old.name, r.killed), func(t *testing.T) {
 			require.NoError(t, old.Build())
-			c := handover.Case{Program: old.brokerCommand, Protocol: "3.9", Killed: r.killed}
-			if old.Version == unnumbered || old.Version == "1.0.0" {
-				c.Marker = ".segments.tmp"
-			}
-			handover.Run(t, c)
+			handover.Run(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9", Killed: r.killed, Marker: ".ledger.tmp"})
 		})
 	}
 }
@@ -61,14 +57,13 @@ func TestVersion1OfTheListOfSegmentsIsWrittenAndRead(t *testing.T) {
 	dir := filepath.Join(b.Dir, "listed-0")
 	files := map[string]string{"segments": segmentListV1, ".segments.deleted": "", ".segments.tmp": ""}
 	cluster.Eventually(t, patience, func(try *assert.CollectT) {
-		for name, want := range files {
-			got, err := os.ReadFile(filepath.Join(dir, name))
-			require.NoError(try, err)
-			assert.Equal(try, want, string(got), name)
-		}
+		got, err := os.ReadFile(filepath.Join(dir, "ledger"))
+		require.NoError(try, err)
+		assert.Regexp(try, `^2 -?\d+ -?\d+ 0 0 0 0 0 0 [0-9a-f]{8}\n`+segmentListV1+"$", string(got))
 	})
 
 	b.Stop(t)
+	require.NoError(t, os.Remove(filepath.Join(dir, ".ledger.tmp"))) // as release 1.1.0 does
 	for name, content := range files {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
 	}

@@ -34,13 +34,6 @@ func (a *attempt) addBound(offset int64) {
 
 // settleStart acts on the other replicas' log start offsets.
 func (a *attempt) settleStart() error {
-	highest := int64(-1)
-	if len(a.starts) > 0 {
-		highest = slices.Max(a.starts)
-	}
-	if err := a.log.SettleStart(highest, len(a.starts), a.others); err != nil {
-		return err
-	}
 	// What all other replicas have deleted is not fetched again.
 	switch {
 	case a.others == 0:

@@ -156,7 +156,7 @@ func (c *cluster) loseSegment(r *replica, i int) {
 }
 
 // runKafka does to the list of segments what loading the log in Kafka does.
-func (c *cluster) runKafka(r *replica) { require.NoError(c.t, r.disk.Remove(dir+".segments.deleted")) }
+func (c *cluster) runKafka(r *replica) { require.NoError(c.t, r.disk.Remove(dir+".ledger.deleted")) }
 
 func TestALostSegmentOfACompactedLogIsRepairedHoweverFarEachReplicaIsCleaned(t *testing.T) {
 	for seed := range uint64(12) {

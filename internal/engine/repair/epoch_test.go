@@ -36,7 +36,7 @@ func (c *cluster) fillEpochs(stride int64, epochs ...int32) *replica {
 	return r
 }
 
-func TestALeaderEpochOutOfOrderIsRestoredWithoutACopy(t *testing.T) {
+func TestALeaderEpochThatIsWrongIsRestoredWithoutACopy(t *testing.T) {
 	epochs := []int32{8, 8, 8, 9, 10, 10, 11, 11}
 	flips := []struct {
 		name string
@@ -45,9 +45,6 @@ func TestALeaderEpochOutOfOrderIsRestoredWithoutACopy(t *testing.T) {
 	}{{"negative", 12, 128}, {"raised", 12, 8}, {"lowered", 15, 8}}
 	for _, flip := range flips {
 		for i := range epochs {
-			if i == 0 && flip.name == "lowered" {
-				continue // it is in order
-			}
 			for variant := range 8 {
 				replicas, compact, crash := 1+variant&1, variant&2 > 0, variant&4 > 0
 				t.Run(fmt.Sprintf("%s/batch=%d/replicas=%d/compact=%t/crash=%t", flip.name, i, replicas, compact, crash), func(t *testing.T) {
@@ -77,6 +74,7 @@ func TestAWrongCheckpointDoesNotChangeABatch(t *testing.T) {
 		c.edit(r, dir+"leader-epoch-checkpoint", func(data []byte) []byte {
 			return bytes.Replace(data, []byte("5 2"), []byte(entry), 1)
 		})
+		c.runKafka(r)
 		c.open(r)
 		c.scrub(r)
 		require.True(t, r.log().NeedsRepair())
@@ -108,4 +106,28 @@ func TestAWrongLeaderEpochDoesNotBlockReadsOnAFullDisk(t *testing.T) {
 	c.repair(3)
 	_, err := c.read(r, 0)
 	require.NoError(t, err)
+}
+
+func TestABatchThatMovesIntoADamagedRangeIsRepairedToo(t *testing.T) {
+	const lastByteOfOffset = 7
+	for _, contained := range []bool{false, true} {
+		for _, moved := range []int64{2, 3} { // the flip exchanges these offsets
+			c := newCluster(t, 1, 2, false)
+			config := *c.replicas[0].log().Config()
+			config.SegmentBytes = 1 << 20
+			c.replicas[0].log().SetConfig(config)
+			r := c.fillEpochs(1, 3, 3, 3, 3, 3, 3)
+			c.replicas[1].log().SetHighWatermark(c.end())
+			c.flipBatch(r, moved^1, 100, 1)
+			if contained {
+				c.scrub(r)
+			}
+			c.flipBatch(r, moved, lastByteOfOffset, 1)
+			if !contained {
+				c.scrub(r)
+			}
+			c.repair(10)
+			c.requireWhole(r, 0)
+		}
+	}
 }

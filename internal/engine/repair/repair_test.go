@@ -196,7 +196,7 @@ func TestRecordsOfAnotherLeaderEpochAreNotTaken(t *testing.T) {
 	require.True(t, c.replicas[0].log().Damage()[0].NoCopy)
 }
 
-// After a crash the leader epoch cache may be incomplete, so a later epoch is accepted at the log's end.
+// Imported leader epochs may be incomplete, so a later epoch is accepted at the log's end.
 func TestProducersAreDerivedAgainAfterARepairWithALaterEpoch(t *testing.T) {
 	c := newCluster(t, 4, 2, false)
 	c.fill(3)
@@ -215,6 +215,7 @@ func TestProducersAreDerivedAgainAfterARepairWithALaterEpoch(t *testing.T) {
 		}
 	}
 	victim.disk = &badDisk{CrashFS: victim.disk.Image(victim.disk.Ops(), vfs.Everything, 0)}
+	c.runKafka(victim)
 	c.open(victim)
 	c.flipBatch(victim, end, 70, 1)
 	c.scrub(victim)
@@ -275,7 +276,7 @@ func TestTheSearchAsksLogarithmicallyOften(t *testing.T) {
 func (c *cluster) loseUnlistedFirstSegment() *replica {
 	r := c.fillEpochs(1, 0, 0, 0, 0)
 	require.NoError(c.t, r.logs.Close())
-	for _, name := range []string{"segments", "00000000000000000000.log", "00000000000000000000.index", "00000000000000000000.timeindex"} {
+	for _, name := range []string{"ledger", "00000000000000000000.log", "00000000000000000000.index", "00000000000000000000.timeindex"} {
 		require.NoError(c.t, r.disk.Remove(dir+name))
 	}
 	c.open(r)

@@ -242,8 +242,7 @@ func (r *Repairer) step(now time.Time) (int32, kmsg.Request, error) {
 	if r.waiting[a.log].copy != nil {
 		return r.stepCopy(now)
 	}
-	_, listed := a.log.FirstListed()
-	if _, _, doubt := a.log.StartInDoubt(); !listed && !doubt && a.refill == nil {
+	if _, listed := a.log.FirstListed(); !listed && a.refill == nil {
 		return 0, nil, nil
 	}
 	if len(a.unasked) > 0 {

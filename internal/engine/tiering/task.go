@@ -216,9 +216,6 @@ func (m *Manager) confirm(ctx context.Context, p tier.Partition, s tier.Segment)
 
 // expire advances the log start offset by retention, and deletes what the log no longer needs.
 func (t *task) expire(ctx context.Context) error {
-	if _, _, doubt := t.log.StartInDoubt(); doubt {
-		return nil
-	}
 	var start int64
 	f, err := t.decide(func(s *tier.Segments, l tier.Log) { start = s.NextStart(l, time.Now().UnixMilli()) })
 	if err == nil && start > f.Start {

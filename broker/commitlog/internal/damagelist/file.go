@@ -81,6 +81,9 @@ func Parse(data []byte) (*List, error) {
 			return nil, fmt.Errorf("offsets %d to %d are out of order", r.From, r.To)
 		}
 		next = r.To
+		if r.Kind == "start" { // of releases up to 1.1.0: the records are there, and may have been deleted
+			continue
+		}
 		if r.Kind == "resync" { // of release 1.0.0: the records are there, but may differ from the other replicas'
 			r.Kind = Mismatch
 		}

@@ -1,5 +1,5 @@
 // Package damagelist is the list of a log's damaged offset ranges, and the file "damage" that
-// stores it. The life cycle of a range is described in damage.go of package commitlog.
+// stores it. The life cycle of a range is described in package damage.
 package damagelist
 
 import (
@@ -38,12 +38,9 @@ type Kind string
 // The reasons for which a range is in the damage list.
 const (
 	Lost Kind = "lost" // the log is known to have had the range
-	Gap  Kind = "gap"  // no segment has the offsets, and the list of segments does not say why
+	Gap  Kind = "gap"  // no segment has the offsets, and the ledger does not say why
 	// The range's batch disagrees with the leader epoch checkpoint or the offset index.
 	Mismatch Kind = "mismatch"
-	// The start offset checkpoint says that the range was deleted, but the leader epoch checkpoint
-	// says that it was not.
-	Start Kind = "start"
 )
 
 // FileMissing is the cause of a range whose segments are gone.
@@ -54,7 +51,6 @@ type Range struct {
 	Damage
 	Kind     Kind
 	Presumed bool // the range counts as damage unless another replica shows otherwise
-	Withheld bool // all replicas have responded, and the only copy is above a high watermark; not stored
 	Reported bool // the range has been logged and is shown to the operator
 
 	// The size and the bound that the segment in KeptFile had in the log.
@@ -81,7 +77,7 @@ type List struct {
 	// pass them. They are sorted and disjoint.
 	Unverified []Span
 
-	// If Stale is set, producer state, transaction indexes and leader epochs were derived while
+	// If Stale is set, producer state and transaction indexes were derived while
 	// batches were missing, and may be wrong from StaleFrom on.
 	Stale     bool
 	StaleFrom int64
@@ -98,10 +94,10 @@ func (d *List) First(from, to int64) *Range {
 }
 
 // Lacks reports whether records in [from, to) are missing or about to be replaced. Ranges of kind
-// Mismatch and Start do not count: their records are there, and only await confirmation.
+// Mismatch do not count: their records are there, and only await confirmation.
 func (d *List) Lacks(from, to int64) bool {
 	return slices.ContainsFunc(d.Ranges, func(r Range) bool {
-		return r.Kind != Mismatch && r.Kind != Start && r.To > from && r.From < to
+		return r.Kind != Mismatch && r.To > from && r.From < to
 	})
 }
 
@@ -124,6 +120,9 @@ func (d *List) Knows(from, to int64) bool {
 	}
 	return true
 }
+
+// Accepts reports whether every offset in [from, to) is in Accepted.
+func (d *List) Accepts(from, to int64) bool { return d.Knows(from, to) && d.First(from, to) == nil }
 
 // IsLost reports whether one range of kind Lost already covers [from, to).
 func (d *List) IsLost(from, to int64) bool {
@@ -153,6 +152,15 @@ func (d *List) Remove(from, to int64) {
 func (d *List) Add(r Range) {
 	d.Remove(r.From, r.To)
 	d.Ranges = append(d.Ranges, r)
+}
+
+// AddAround adds the parts of r that no range has yet.
+func (d *List) AddAround(r Range) {
+	parts := List{Ranges: []Range{r}}
+	for _, listed := range d.Ranges {
+		parts.Remove(listed.From, listed.To)
+	}
+	d.Ranges = append(d.Ranges, parts.Ranges...)
 }
 
 // AddUnverified adds a gap to Unverified, and joins it with those that it overlaps.

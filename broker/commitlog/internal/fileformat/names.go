@@ -47,16 +47,19 @@ const (
 const (
 	EpochFile             = "leader-epoch-checkpoint"
 	PartitionMetadataFile = "partition.metadata"
-	SegmentListFile       = "segments"
+	LedgerFile            = "ledger"
+	SegmentListFile       = "segments"           // the ledger of release 1.1.0, with segments only
 	CompactedFile         = "compacted-segments" // of release 1.0.0
 	DamageFile            = "damage"
 	TieredFile            = "tiered"
-	TopicIDCopyFile       = "topic-id"
+	TopicIDCopyFile       = "topic-id" // of release 1.1.0
 )
 
-// SegmentListMarkers are empty files without which the list of segments is void. Kafka deletes the
-// first when it loads a log, and releases up to 1.0.0 delete the second.
-var SegmentListMarkers = [...]string{".segments" + DeletedSuffix, ".segments" + TemporarySuffix}
+// MarkersOf returns the names of two empty files without which a ledger is void. Kafka deletes the
+// first when it loads a log, and a release that does not know the ledger deletes the second.
+func MarkersOf(ledger string) [2]string {
+	return [...]string{"." + ledger + DeletedSuffix, "." + ledger + TemporarySuffix}
+}
 
 // SegmentSuffixes lists the suffixes of the files that a segment may have.
 var SegmentSuffixes = [...]string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix}

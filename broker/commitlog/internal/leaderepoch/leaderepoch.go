@@ -34,6 +34,9 @@ func (e List) Assign(epoch int32, start int64) (List, bool) {
 	if n := len(e); n > 0 && e[n-1].Epoch == epoch && e[n-1].Start <= start {
 		return e, false
 	}
+	if before, _ := e.TruncateEnd(start); len(before) > 0 && before[len(before)-1].Epoch == epoch {
+		return before, true // the epoch goes on, after one without records
+	}
 	keep := len(e)
 	for keep > 0 && (e[keep-1].Epoch >= epoch || e[keep-1].Start >= start) {
 		keep--
@@ -154,12 +157,4 @@ func (e List) Agrees(b fileformat.Entry) (int32, bool) {
 		cached, known = e.At(b.Last) // the log start offset may be inside the batch
 	}
 	return cached, !known || b.Epoch == Undefined || b.Epoch == cached
-}
-
-// BothDisagree reports whether a batch next to b, which disagrees with the list, has b's epoch and
-// disagrees too. If it agrees, b is at the border of an epoch, and may as well be damaged as the list.
-// A neighbour of size 0 is none.
-func (e List) BothDisagree(b, neighbour fileformat.Entry) bool {
-	_, agrees := e.Agrees(neighbour)
-	return neighbour.Size > 0 && neighbour.Epoch == b.Epoch && !agrees
 }

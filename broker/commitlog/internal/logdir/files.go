@@ -98,3 +98,15 @@ func RemoveIfExists(f vfs.FS, path string) error {
 	}
 	return nil
 }
+
+// SyncIfExists syncs a file by its name. A missing file is no error.
+func SyncIfExists(f vfs.FS, path string) error {
+	h, err := f.OpenFile(path, os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(h.Sync(), h.Close())
+}

@@ -23,9 +23,10 @@ type FilePlan struct {
 	Deleted []int64 // base offsets of the segments that were being deleted
 	// The .deleted files of segments at the start of the log. They are removed only after the log
 	// is loaded.
-	Expired        []string
-	HasDamageFile  bool // the directory has a damage file
-	HasSegmentList bool // the directory has a list of segments that is still valid
+	Expired       []string
+	HasDamageFile bool   // the directory has a damage file
+	Ledger        string // the name of the ledger; "" if there is none, or another broker has made it void
+	KafkaRan      bool   // Kafka has loaded the log since the ledger was written
 }
 
 // deletedBelow reports whether a segment below base was being deleted.
@@ -64,14 +65,19 @@ func PlanFiles(names []string) FilePlan {
 		}
 	}
 	logs := map[int64]bool{}
-	markers := fileformat.SegmentListMarkers[:]
-	p.HasSegmentList = slices.Contains(names, markers[0]) && slices.Contains(names, markers[1]) && slices.Contains(names, fileformat.SegmentListFile)
+	for _, ledger := range []string{fileformat.SegmentListFile, fileformat.LedgerFile} {
+		markers := fileformat.MarkersOf(ledger)
+		if slices.Contains(names, ledger) && slices.Contains(names, markers[0]) && slices.Contains(names, markers[1]) {
+			p.Ledger = ledger
+		}
+		p.KafkaRan = p.KafkaRan || slices.Contains(names, markers[1]) && !slices.Contains(names, markers[0])
+	}
 	for _, name := range names {
-		ofList := name == fileformat.SegmentListFile || slices.Contains(markers, name)
-		if ofList && p.HasSegmentList {
+		ledger := ledgerOf(name)
+		if ledger != "" && ledger == p.Ledger {
 			continue
 		}
-		if ofList || name == fileformat.CompactedFile || strings.HasSuffix(name, fileformat.TemporarySuffix) {
+		if ledger != "" || name == fileformat.CompactedFile || strings.HasSuffix(name, fileformat.TemporarySuffix) {
 			p.Remove = append(p.Remove, name)
 			continue
 		}
@@ -175,4 +181,15 @@ func LostUnlisted(plan FilePlan, start int64, epochs leaderepoch.List) []damagel
 		}
 	}
 	return lost
+}
+
+// ledgerOf returns the ledger that a file is, or is a marker of, or "".
+func ledgerOf(name string) string {
+	if marked, hidden := strings.CutPrefix(name, "."); hidden {
+		name = strings.TrimSuffix(strings.TrimSuffix(marked, fileformat.DeletedSuffix), fileformat.TemporarySuffix)
+	}
+	if name != fileformat.LedgerFile && name != fileformat.SegmentListFile {
+		return ""
+	}
+	return name
 }

@@ -1,0 +1,89 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"sort"
+	"sync/atomic"
+
+	"barnabas/broker/commitlog/internal/damage"
+	"barnabas/broker/commitlog/internal/filecache"
+	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/producerstate"
+	"barnabas/broker/vfs"
+)
+
+// State is a snapshot of a segment's size and its bound, which is the next segment's base
+// offset or the log end offset.
+type State struct {
+	*Segment
+	Size, Bound int64
+	Active      bool
+	Loading     bool  // the log is still loading, so the end offset of its last segment is unknown
+	Committed   int64 // the checkpointed high watermark; set only while loading
+	Truncations int64
+	Unreadable  bool // its read errors have lasted, and count as damage
+}
+
+// Files is the directory in which a log's segments open their files.
+type Files struct {
+	filecache.Dir
+	Renaming atomic.Bool // set while Path may be outdated
+	Damage   *damage.Tracker
+	Log      segmentOwner
+}
+
+// segmentOwner is what segments need of their log.
+type segmentOwner interface {
+	StartOffset() int64
+	MayBeCompacted() bool
+	GapIndexBytes() int64
+	IsRecent(s *Segment, pos int64) bool
+	RequireSpace(bytes int64) error
+}
+
+// Floor returns the index of the last segment whose base offset is at most offset, or
+// 0.
+func Floor(list []*Segment, offset int64) int {
+	return max(0, sort.Search(len(list), func(i int) bool { return list[i].Base > offset })-1)
+}
+
+const maxSnapshotBytes = 1 << 30
+
+// ReadSnapshot reads the producer snapshot for an offset from the partition directory dir.
+func ReadSnapshot(f vfs.FS, dir string, offset int64) ([]producerstate.Producer, error) {
+	path := filepath.Join(dir, fileformat.FileName(offset, fileformat.SnapshotSuffix))
+	data, err := logdir.ReadFile(f, path, maxSnapshotBytes)
+	if err != nil {
+		return nil, err
+	}
+	return ParseSnapshot(path, data)
+}
+
+// ParseSnapshot parses a producer snapshot. file names it in errors.
+func ParseSnapshot(file string, data []byte) ([]producerstate.Producer, error) {
+	list, err := producerstate.ParseSnapshot(data)
+	return list, fileformat.CorruptionIn(file, err)
+}
+
+// RenameFile changes the extra suffix of a new segment's file, such as from .cleaned to .swap.
+func RenameFile(files *Files, base int64, suffix, from, to string) error {
+	name := files.PathOf(fileformat.FileName(base, suffix))
+	if suffix == fileformat.TxnIndexSuffix {
+		if _, err := files.FS.Stat(name + from); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+	}
+	return files.FS.Rename(name+from, name+to)
+}
+
+// NewestFirst returns a reversed copy of list. Segments are removed from the end of a log in that
+// order, so that a power failure leaves a shorter log and not one with a hole.
+func NewestFirst(list []*Segment) []*Segment {
+	reversed := slices.Clone(list)
+	slices.Reverse(reversed)
+	return reversed
+}

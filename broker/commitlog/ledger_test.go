@@ -1,0 +1,202 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/record"
+	"barnabas/broker/vfs"
+)
+
+// voidLedger does what Kafka does when it loads a log.
+func voidLedger(t testing.TB, disk vfs.FS, dir string) {
+	require.NoError(t, disk.Remove(filepath.Join(dir, ".ledger.deleted")))
+}
+
+func fileContent(t testing.TB, disk vfs.FS, path string) []byte {
+	data, err := logdir.ReadFile(disk, path, logdir.MaxSmallFile)
+	require.NoError(t, err)
+	return data
+}
+
+func appendInEpochs(t testing.TB, l *Log, epochs ...int32) {
+	for _, epoch := range epochs {
+		_, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), epoch, AppendOptions{RequireV2: true})
+		require.NoError(t, err)
+	}
+}
+
+// Kafka checkpoints the log start offset once a minute, and early releases wrote the epochs late.
+func TestOnlyALedgerKeepsAStartOffsetThatOneCheckpointLacks(t *testing.T) {
+	for _, lagging := range []string{fileformat.StartOffsetFile, fileformat.EpochFile} {
+		for _, otherCrashed := range []bool{false, true} {
+			disk, m, marker, first := closeWithLaggingStart(t, lagging)
+			want := first + 1
+			if otherCrashed {
+				require.NoError(t, errors.Join(disk.Remove("/data/"+fileformat.CleanShutdownFile), disk.Remove(marker)))
+				want = first
+			}
+			_, l := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
+			require.Equal(t, want, l.StartOffset(), "%s %v", lagging, otherCrashed)
+			require.False(t, l.NeedsRepair())
+			require.Equal(t, want, l.Epochs()[0].Start)
+			if otherCrashed {
+				require.Zero(t, l.env.damage.Rebuilt.Load(), lagging)
+			}
+		}
+	}
+}
+
+func TestAWrongStartOffsetCheckpointDeletesNothing(t *testing.T) {
+	for _, wrong := range []int{0, 90, 910} {
+		for _, imported := range []bool{false, true} {
+			disk, m, _ := openFilledLog(t)
+			l := m.log()
+			_, err := l.AdvanceStartOffset(10, "test")
+			require.NoError(t, errors.Join(err, m.Close()))
+			require.NoError(t, logdir.ReplaceFile(disk, "/data", fileformat.StartOffsetFile, fmt.Appendf(nil, "0\n1\ntopic 0 %d\n", wrong)))
+			want := 10
+			if imported {
+				voidLedger(t, disk, l.Dir())
+				want = min(wrong, 10)
+			}
+			_, l = openWithoutGoroutines(t, disk, smallConfig(), m.clock)
+			require.EqualValues(t, want, l.StartOffset())
+			require.Len(t, readAll(t, l, 10, 120), 110)
+			require.EqualValues(t, 1, l.env.damage.Rebuilt.Load())
+			starts, err := readOffsetCheckpoint(disk, "/data", fileformat.StartOffsetFile)
+			require.NoError(t, err)
+			require.LessOrEqual(t, starts[tp0], int64(10), "Kafka could start now")
+		}
+	}
+}
+
+func TestARaisedCleanerOffsetIsNotUsed(t *testing.T) {
+	disk, m, _ := openFilledLog(t)
+	require.NoError(t, m.Close())
+	require.NoError(t, logdir.ReplaceFile(disk, "/data", fileformat.CleanerOffsetFile, []byte("0\n1\ntopic 0 90\n")))
+	_, l := openWithoutGoroutines(t, disk, compactedConfig(), m.clock)
+	require.Zero(t, l.CleanedOffset())
+}
+
+func TestTheLedgerRestoresATopicIDAfterAKill(t *testing.T) {
+	disk, id := vfs.NewCrashFS(), TopicID{1, 2, 3}
+	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
+	l, err := d.GetOrCreate(tp0, id, false)
+	require.NoError(t, err)
+	appendInEpochs(t, l, 0)
+	disk = afterKill(disk)
+	require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(TopicID{9, 9, 9})))
+
+	_, l = openWithoutGoroutines(t, disk, smallConfig(), newClock())
+	require.NoError(t, l.RestoreTopicID(TopicID{7}))
+	require.Equal(t, TopicID{9, 9, 9}, l.TopicID(), "a new topic does not get the old one's records")
+	require.NoError(t, l.RestoreTopicID(id))
+	require.Equal(t, id, l.TopicID())
+}
+
+// Each prefix of the file is a lost, a torn or a stale ledger.
+func TestALostTornOrStaleLedgerLosesNoRecord(t *testing.T) {
+	for _, clean := range []bool{false, true} {
+		disk := vfs.NewCrashFS()
+		m := openManager(t, disk, smallConfig(), newClock(), "/data")
+		l := m.log()
+		appendInEpochs(t, l, 0, 0, 2, 3, 3)
+		l.SetHighWatermark(5)
+		_, err := l.AdvanceStartOffset(1, "test")
+		require.NoError(t, errors.Join(err, l.CheckpointStartOffset()))
+		appendInEpochs(t, l, 5, 6)
+		if clean {
+			require.NoError(t, m.Close())
+		} else {
+			appendInEpochs(t, l, 6) // a single last batch: see the next test
+		}
+		data := fileContent(t, disk, l.files.PathOf(fileformat.LedgerFile))
+		for size := range data {
+			image := afterKill(disk)
+			require.NoError(t, logdir.ReplaceFile(image, l.Dir(), fileformat.LedgerFile, data[:size]))
+			_, loaded := openWithoutGoroutines(t, image, smallConfig(), m.clock)
+			require.Equal(t, l.Epochs(), loaded.Epochs(), "%q", data[:size])
+			require.EqualValues(t, 1, loaded.StartOffset())
+			require.Len(t, readAll(t, loaded, 1, l.EndOffset()), int(l.EndOffset()-1))
+			require.False(t, loaded.NeedsRepair())
+		}
+	}
+}
+
+func TestALastBatchWithAnUnrecordedEpochIsTornUnlessItIsCommitted(t *testing.T) {
+	for _, committed := range []bool{false, true} {
+		disk := vfs.NewCrashFS()
+		m := openManager(t, disk, smallConfig(), newClock(), "/data")
+		l := m.log()
+		appendInEpochs(t, l, 1, 1, 1)
+		if committed {
+			l.SetHighWatermark(3)
+			m.CheckpointHighWatermarks()
+		}
+		disk = afterKill(disk)
+		corruptByte(t, disk, l.segmentPath(0, fileformat.LogSuffix), l.Size()/3*2+14)
+
+		_, loaded := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
+		require.Equal(t, l.Epochs(), loaded.Epochs())
+		if first, _ := loaded.FirstListed(); committed {
+			require.EqualValues(t, 2, first)
+		} else {
+			require.EqualValues(t, 2, loaded.EndOffset())
+			require.Equal(t, []int64{l.Size() / 3}, quarantined(t, loaded))
+		}
+	}
+}
+
+func TestALeaderWithoutRecordsWritesNothing(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	m := openManager(t, disk, smallConfig(), newClock(), "/data")
+	appendInEpochs(t, m.log(), 0)
+	m.CheckpointHighWatermarks()
+	before := disk.Ops()
+	require.NoError(t, m.log().AssignEpochStart(1, 1))
+	m.CheckpointHighWatermarks()
+	require.Equal(t, before, disk.Ops())
+}
+
+func TestTheScrubberFindsAMovedCompressedMessage(t *testing.T) {
+	for _, format := range []Format{FormatV0, FormatV1} {
+		for moved := range int64(4) {
+			c, disk := smallConfig(), vfs.NewCrashFS()
+			c.Format, c.Compression = format, Compression{Codec: record.Gzip, Level: record.DefaultLevel}
+			l := openManager(t, disk, c, newClock(), "/data").log()
+			var at []int64
+			for range 4 {
+				at = append(at, l.Size())
+				produce(t, l, batchSpec{count: 3, ts: 1})
+			}
+			f, err := disk.OpenFile(l.segmentPath(0, fileformat.LogSuffix), os.O_RDWR, 0)
+			require.NoError(t, err)
+			_, err = f.WriteAt([]byte{byte(3*moved+2) ^ 1}, at[moved]+7)
+			require.NoError(t, errors.Join(err, f.Close()))
+
+			_, _, err = l.Scrub(0, nil, nil)
+			require.NoError(t, err)
+			require.Len(t, l.Damage(), 1)
+			require.Equal(t, [2]int64{3 * moved, 3*moved + 3}, [2]int64{l.Damage()[0].From, l.Damage()[0].To})
+		}
+	}
+}
+
+func TestNoReplicaCountsAsFlushedAfterKafkaHasRun(t *testing.T) {
+	disk, m, _ := openFilledLog(t)
+	require.True(t, m.SaveReplicaState(ReplicaState{Generation: 3, Flushed: []TopicPartition{tp0}}))
+	d, _ := openWithoutGoroutines(t, afterKill(disk), smallConfig(), m.clock)
+	require.NotEmpty(t, d.DirsAtStart()[0].State.Flushed)
+	voidLedger(t, disk, m.log().Dir())
+	d, _ = openWithoutGoroutines(t, afterKill(disk), smallConfig(), m.clock)
+	require.Empty(t, d.DirsAtStart()[0].State.Flushed)
+	require.EqualValues(t, 3, d.DirsAtStart()[0].State.Generation)
+}
