@@ -207,9 +207,8 @@ func (n *node) failDisk(fault faultKind, kinds []vfs.OpKind, succeed int, err er
 	})
 }
 
-// planOperatorCheck models an operator who looks for replicas that are offline because flushed data
-// is damaged (H47). The operator deletes such a replica, unless it is the last ISR member, and the
-// broker replicates it again.
+// planOperatorCheck models an operator. It restarts a broker that lacked the space to contain damage,
+// and deletes a replica that has the id of a deleted topic.
 func (s *Sim) planOperatorCheck() {
 	s.w.schedule(2*time.Second, func() {
 		for _, n := range s.nodes {
@@ -232,17 +231,11 @@ func (s *Sim) replaceDamaged(n *node) {
 			n.start()
 			return
 		}
-		state := s.facts.states[s.statePath(log.TP().Topic, log.TP().Partition)]
-		damaged := log.Err() != nil && !slices.Equal(state.ISR, []int32{n.id})
-		if !damaged && !s.belongsToDeletedTopic(n, log) {
+		if !s.belongsToDeletedTopic(n, log) {
 			continue
 		}
 		s.Done.Damaged++
-		if damaged {
-			s.avoid(operatorRemovesOffline)
-		} else {
-			s.avoid(operatorRemovesOldTopic)
-		}
+		s.avoid(operatorRemovesOldTopic)
 		s.w.tracef("node %d: the operator removes the damaged replica of %s", n.id, log.TP())
 		dir := log.Dir()
 		in := s.incarnation(controller.TopicPartition(log.TP()))

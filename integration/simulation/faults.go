@@ -174,7 +174,11 @@ func (s *Sim) controlledShutdown(n *node) restriction {
 			return
 		}
 		n.resume()
-		n.crash(processCrash)
+		if s.only.overlaps && n.up && !n.broker.failed && s.w.chance(0.5) {
+			n.stopCleanly()
+		} else {
+			n.crash(processCrash)
+		}
 		n.startAgain()
 	})
 	return permitted

@@ -26,7 +26,6 @@ const (
 	lastGoodRecord
 	damageAfterAppend
 	scrubBeforeStop
-	operatorRemovesOffline
 	operatorRestartsOffline
 	operatorRemovesOldTopic
 	overtakenControlRequest
@@ -56,7 +55,6 @@ const (
 	brokersReturn
 	fixedCluster
 	clientsReachAll
-	shutdownEndsInKill
 	noExpiryInMirrors
 	earlyProducers
 
@@ -105,7 +103,6 @@ var restrictions = [restrictionCount]struct {
 		limit: limit{"design/limits.md", "Damage that is not noticed, or not at once"}},
 	scrubBeforeStop: {what: "a damaged broker scrubs before a clean stop, and before a crash whose recovery may truncate the last copy; else the run ends",
 		limit: recordLossLimit},
-	operatorRemovesOffline:  {what: "an operator deletes a replica that is offline for damage, unless it is the last ISR member", limit: undocumented},
 	operatorRestartsOffline: {what: "an operator restarts a broker that found damage at a start with a full disk", limit: operatorLimit},
 	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
@@ -142,7 +139,6 @@ var restrictions = [restrictionCount]struct {
 	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"reference/failure-detection.md", "Limits"}},
 	noExpiryInMirrors:       {what: "with two clusters, tombstones and transaction markers do not expire", limit: mirrorLimit},
 	earlyProducers:          {what: "producers that return to the first site wait until the failback has reached the leader", limit: mirrorLimit},
-	shutdownEndsInKill:      {what: "a controlled shutdown ends in a kill; logs are closed cleanly only before files are lost", limit: undocumented},
 }
 
 // errAtLimit ends a run without a violation.
