@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"barnabas/controller/internal/lists"
 )
 
 // TopicPartition names one partition.
@@ -51,23 +53,23 @@ type assignment struct {
 func (a assignment) reassigning() bool { return len(a.adding) > 0 || len(a.removing) > 0 }
 
 // target is the replica set once the reassignment is complete.
-func (a assignment) target() []int32 { return without(a.replicas, a.removing) }
+func (a assignment) target() []int32 { return lists.Without(a.replicas, a.removing) }
 
 // origin is the replica set before the reassignment began, and what a cancelled one returns to.
-func (a assignment) origin() []int32 { return without(a.replicas, a.adding) }
+func (a assignment) origin() []int32 { return lists.Without(a.replicas, a.adding) }
 
 // reassignTo returns the assignment that starts a reassignment to the target replicas. It
 // supersedes a running reassignment: replicas that were being added and are not in target are left
 // out.
 func (a assignment) reassignTo(target []int32) assignment {
 	origin := a.origin()
-	removing := without(origin, target)
-	return assignment{replicas: slices.Concat(target, removing), adding: without(target, origin), removing: removing}
+	removing := lists.Without(origin, target)
+	return assignment{replicas: slices.Concat(target, removing), adding: lists.Without(target, origin), removing: removing}
 }
 
 func (a assignment) removeReplica(id int32) assignment {
 	gone := []int32{id}
-	return assignment{replicas: without(a.replicas, gone), adding: without(a.adding, gone), removing: without(a.removing, gone)}
+	return assignment{replicas: lists.Without(a.replicas, gone), adding: lists.Without(a.adding, gone), removing: lists.Without(a.removing, gone)}
 }
 
 func (a assignment) equal(b assignment) bool {
@@ -75,7 +77,7 @@ func (a assignment) equal(b assignment) bool {
 }
 
 func (a assignment) String() string {
-	return fmt.Sprintf("replicas %s, adding %s, removing %s", joinIDs(a.replicas), joinIDs(a.adding), joinIDs(a.removing))
+	return fmt.Sprintf("replicas %s, adding %s, removing %s", lists.Join(a.replicas), lists.Join(a.adding), lists.Join(a.removing))
 }
 
 // leadership is the content of /brokers/topics/T/partitions/P/state: the leader, leader epoch and
@@ -102,25 +104,5 @@ func (l leadership) sameState(o leadership) bool {
 }
 
 func (l leadership) String() string {
-	return fmt.Sprintf("leader %d, leader epoch %d, ISR %s, partition epoch %d", l.leader, l.leaderEpoch, joinIDs(l.isr), l.version)
-}
-
-// without returns a new slice with the ids that are not in gone, in their original order.
-func without(ids, gone []int32) []int32 {
-	kept := make([]int32, 0, len(ids))
-	for _, id := range ids {
-		if !slices.Contains(gone, id) {
-			kept = append(kept, id)
-		}
-	}
-	return kept
-}
-
-func subset(small, big []int32) bool {
-	for _, id := range small {
-		if !slices.Contains(big, id) {
-			return false
-		}
-	}
-	return true
+	return fmt.Sprintf("leader %d, leader epoch %d, ISR %s, partition epoch %d", l.leader, l.leaderEpoch, lists.Join(l.isr), l.version)
 }

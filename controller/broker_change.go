@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/extension/logreport"
 	"barnabas/zkstate"
 )
@@ -26,7 +27,7 @@ func (c *Core) readBrokers(names []string) (map[int32]*broker, error) {
 		ids = append(ids, id)
 		ops = append(ops, zkstate.Get(zkstate.BrokerIDPath(id)).Watched())
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return nil, err
 	}
@@ -54,11 +55,11 @@ func (c *Core) barnabasBrokers(ids []int32) ([]int32, error) {
 	for i, id := range ids {
 		ops[i] = zkstate.Exists(zkstate.LogDirGenerationPath(id))
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return nil, err
 	}
-	return filterIDs(ids, func(id int32) bool { return results[slices.Index(ids, id)].Err == nil }), nil
+	return lists.Filter(ids, func(id int32) bool { return results[slices.Index(ids, id)].Err == nil }), nil
 }
 
 // brokersChanged compares the registrations in ZooKeeper with the known brokers. A registration
@@ -74,7 +75,7 @@ func (c *Core) brokersChanged() error {
 		return err
 	}
 	var arrived, bounced, lost []int32
-	for _, id := range sortedKeys(found) {
+	for _, id := range lists.SortedKeys(found) {
 		switch known := c.cluster.brokers[id]; {
 		case known == nil:
 			arrived = append(arrived, id)
@@ -90,7 +91,7 @@ func (c *Core) brokersChanged() error {
 	if len(arrived)+len(bounced)+len(lost) == 0 {
 		return nil
 	}
-	c.reportBrokers(arrived, bounced, lost, sortedKeys(found))
+	c.reportBrokers(arrived, bounced, lost, lists.SortedKeys(found))
 	if err := c.brokersStarted(found, arrived); err != nil {
 		return err
 	}
@@ -182,7 +183,7 @@ func (c *Core) brokersLost(ids []int32) error {
 func (c *Core) replicasLost(gone []replica) error {
 	var deleting, serving []replica
 	for _, r := range gone {
-		c.cluster.partition(r.TopicPartition).forgetLog(r.broker)
+		c.cluster.partition(r.TopicPartition).check.Offline(r.broker)
 		c.cluster.noteResignation(r)
 		if c.cluster.beingDeleted(r.Topic) {
 			deleting = append(deleting, r)
@@ -216,7 +217,7 @@ func (c *Core) replicasLost(gone []replica) error {
 
 // brokerInfoChanged applies changed endpoints, rack or features of a broker that stayed registered.
 func (c *Core) brokerInfoChanged(id int32) error {
-	results, err := c.read(zkstate.Get(zkstate.BrokerIDPath(id)).Watched())
+	results, err := c.zk.Read(zkstate.Get(zkstate.BrokerIDPath(id)).Watched())
 	known := c.cluster.brokers[id]
 	switch {
 	case err != nil:
@@ -245,7 +246,7 @@ func (c *Core) brokerInfoChanged(id int32) error {
 
 func sameBroker(a, b zkstate.Broker) bool {
 	sameRack := a.Rack == b.Rack || a.Rack != nil && b.Rack != nil && *a.Rack == *b.Rack
-	sameFeatures := slices.EqualFunc(sortedKeys(a.Features), sortedKeys(b.Features), func(x, y string) bool {
+	sameFeatures := slices.EqualFunc(lists.SortedKeys(a.Features), lists.SortedKeys(b.Features), func(x, y string) bool {
 		return x == y && a.Features[x] == b.Features[y]
 	})
 	return sameRack && sameFeatures && slices.Equal(a.Endpoints, b.Endpoints)
@@ -292,7 +293,6 @@ func (c *Core) handleLeaderAndISRResponse(id int32, req *kmsg.LeaderAndISRReques
 		}
 	}
 	c.cluster.offlineDirs[id] = now
-	c.clearAwaitedAcks(id, req, codes)
 	due, confirmed, short := c.storeLogReports(id, req, resp, codes)
 	confirmed = append(confirmed, c.storeDamageReports(id, resp, codes)...)
 	if err := c.recordLosses(short); err != nil {
@@ -383,7 +383,7 @@ func (c *Core) logDirsFailed() error {
 	for i, name := range names {
 		ops[i] = zkstate.Get(zkstate.LogDirEventNotificationPath + "/" + name)
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return err
 	}
@@ -411,5 +411,5 @@ func (c *Core) logDirsFailed() error {
 	if err := c.transitionReplicas(replicas, onlineReplica); err != nil {
 		return err
 	}
-	return c.deleteNodes(zkstate.LogDirEventNotificationPath, names)
+	return c.zk.DeleteChildren(zkstate.LogDirEventNotificationPath, names)
 }

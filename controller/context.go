@@ -4,6 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/logcheck"
+	"barnabas/controller/internal/undeletion"
 	"barnabas/internal/engine/liveness"
 	"barnabas/zkstate"
 )
@@ -32,16 +35,7 @@ type partition struct {
 	reassigning bool
 	damaged     []int32 // the replicas that wait for a repair; see damaged_replicas.go
 	resigned    []int32 // the whole replicas that gave up the leadership while those wait
-	// awaitedAcks holds the replicas that may not win an unclean election yet. Each one's broker
-	// must first respond to a LeaderAndIsr request with at least the leader epoch stored here. See
-	// awaited.go.
-	awaitedAcks map[int32]int32
-	// lastElectionEpoch is the leader epoch in which this controller last elected a leader.
-	// leaderlessSince is the leader epoch in which it last left the partition without one. A
-	// broker's report about its log is stale, and is ignored, if it responds to a request with an
-	// older epoch.
-	lastElectionEpoch, leaderlessSince int32
-	logCheck                           *logCheck
+	check       logcheck.Check
 }
 
 // isAddingAndNeverInISR tells whether a replica is being added and has not been in the ISR yet.
@@ -76,17 +70,14 @@ type topic struct {
 	// deletionIneligible pauses the deletion: a replica is offline, a reassignment is running, or a
 	// broker failed to delete a replica.
 	deletionIneligible bool
-	// undeletion, if not nil, holds the deletion up and may cancel it.
-	undeletion *undeletion
-	doubted    []int32 // see noteRoleOfKept
+	doubted            []int32 // see noteRoleOfKept
 }
 
 // cluster is the controller's state: what it last read from or wrote to ZooKeeper, which is
 // authoritative. Only the core's procedures access it, one at a time. It exists only while this
 // broker is the controller.
 type cluster struct {
-	epoch        int32
-	epochVersion int32
+	epoch int32
 
 	brokers      map[int32]*broker
 	shuttingDown map[int32]bool
@@ -109,7 +100,7 @@ type cluster struct {
 	// recentlyDeletedTopics are the names of the last maxDeletedNames topics that this controller
 	// has deleted.
 	recentlyDeletedTopics []string
-	deleted               deletedTopics
+	deleted               *undeletion.Machine
 
 	// withDamage has the partitions whose list of damaged replicas is not empty.
 	withDamage map[TopicPartition]bool
@@ -118,14 +109,14 @@ type cluster struct {
 
 	mirrored         map[string]*mirroredTopic
 	mirroredDue      map[string]bool // the mirrored topics that may need a new leader epoch
-	waitTimerRunning bool            // see election_wait.go
+	waitTimerRunning bool            // see setWaitTimer
 }
 
 const maxDeletedNames = 1000
 
-func newCluster(epoch, epochVersion int32) *cluster {
+func newCluster(epoch int32) *cluster {
 	return &cluster{
-		epoch: epoch, epochVersion: epochVersion,
+		epoch:   epoch,
 		brokers: map[int32]*broker{}, shuttingDown: map[int32]bool{}, offlineDirs: map[int32]map[TopicPartition]bool{},
 		topics: map[string]*topic{}, topicNames: map[TopicID]string{}, unreadableTopics: map[string]bool{},
 		fenceRecords: map[int32]*fenceRecord{}, withDamage: map[TopicPartition]bool{},
@@ -162,7 +153,7 @@ func (c *cluster) removeTopic(name string) {
 	for _, p := range t.partitionsInOrder() {
 		delete(c.withDamage, TopicPartition{name, p.id})
 	}
-	for _, id := range sortedKeys(c.offlineDirs) {
+	for _, id := range lists.SortedKeys(c.offlineDirs) {
 		for _, p := range t.partitionsInOrder() {
 			delete(c.offlineDirs[id], TopicPartition{name, p.id})
 		}
@@ -192,7 +183,7 @@ func (t *topic) partition(id int32) *partition {
 func (t *topic) partitionsInOrder() []numberedPartition {
 	if t.sorted == nil {
 		t.sorted = make([]numberedPartition, 0, len(t.partitions))
-		for _, id := range sortedKeys(t.partitions) {
+		for _, id := range lists.SortedKeys(t.partitions) {
 			t.sorted = append(t.sorted, numberedPartition{id, t.partitions[id]})
 		}
 	}
@@ -203,7 +194,7 @@ func (t *topic) partitionsInOrder() []numberedPartition {
 func (c *cluster) sortedTopics() []*topic {
 	if c.sorted == nil {
 		c.sorted = make([]*topic, 0, len(c.topics))
-		for _, name := range sortedKeys(c.topics) {
+		for _, name := range lists.SortedKeys(c.topics) {
 			c.sorted = append(c.sorted, c.topics[name])
 		}
 	}
@@ -248,7 +239,7 @@ func (c *cluster) offlineReplicas(tp TopicPartition, ids []int32) []int32 {
 }
 
 // registered returns the ids of all registered brokers, including those that are shutting down.
-func (c *cluster) registered() []int32 { return sortedKeys(c.brokers) }
+func (c *cluster) registered() []int32 { return lists.SortedKeys(c.brokers) }
 
 // each calls f for every partition, in order.
 func (c *cluster) each(f func(TopicPartition, *topic, *partition)) {

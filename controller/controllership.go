@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/controller/internal/zkio"
 	"barnabas/zkstate"
 )
 
@@ -38,7 +39,7 @@ func (c *Core) checkControllerZnode() error {
 		// Sync before a retry. If this session's ZooKeeper server lags, every attempt could
 		// otherwise read the same stale state and fail.
 		if attempt > 0 {
-			if err := c.sync(); err != nil {
+			if err := c.zk.Sync(); err != nil {
 				return err
 			}
 		}
@@ -112,14 +113,14 @@ type owner struct {
 // readControllerZnode reads /controller and sets a watch. The watch is set first, by a separate
 // Exists: on a missing znode it fires on creation, on an existing one on deletion.
 func (c *Core) readControllerZnode() (owner, error) {
-	watched, err := c.read(zkstate.Exists(zkstate.ControllerPath).Watched())
+	watched, err := c.zk.Read(zkstate.Exists(zkstate.ControllerPath).Watched())
 	if err != nil {
 		return owner{}, err
 	}
 	if errors.Is(watched[0].Err, zkstate.ErrNoNode) {
 		return owner{}, nil
 	}
-	got, err := c.read(zkstate.Get(zkstate.ControllerPath))
+	got, err := c.zk.Read(zkstate.Get(zkstate.ControllerPath))
 	switch {
 	case err != nil:
 		return owner{}, err
@@ -142,7 +143,7 @@ func (c *Core) readControllerZnode() (owner, error) {
 // two controllers share an epoch. If it wins, this broker becomes the controller. On false the
 // caller must read /controller to learn the outcome, which also covers a lost response.
 func (c *Core) runForController() (bool, error) {
-	read, err := c.read(zkstate.Get(zkstate.ControllerEpochPath))
+	read, err := c.zk.Read(zkstate.Get(zkstate.ControllerEpochPath))
 	if err != nil {
 		return false, err
 	}
@@ -160,7 +161,7 @@ func (c *Core) runForController() (bool, error) {
 		}
 	}
 	epoch++
-	results, err := c.awaitZKBatch(ZKBatch{Multi: true, Fence: noEpochCheck, Ops: append(ops,
+	results, err := c.awaitZKBatch(ZKBatch{Multi: true, Fence: zkio.NoFence, Ops: append(ops,
 		zkstate.CreateEphemeral(zkstate.ControllerPath, zkstate.Controller{
 			Version: controllerNodeVersion, BrokerID: c.cfg.BrokerID, TimestampMs: c.now.UnixMilli(), KRaftEpoch: -1}.Encode()),
 		zkstate.Set(zkstate.ControllerEpochPath, zkstate.EncodeControllerEpoch(epoch), read[0].Stat.Version),
@@ -173,7 +174,7 @@ func (c *Core) runForController() (bool, error) {
 		return false, nil
 	}
 	raised := results[len(results)-1].Stat
-	watched, err := c.read(zkstate.Exists(zkstate.ControllerPath).Watched())
+	watched, err := c.zk.Read(zkstate.Exists(zkstate.ControllerPath).Watched())
 	if err != nil || watched[0].Err != nil || watched[0].Stat.Czxid != raised.Mzxid {
 		// /controller was deleted since this broker created it, and another broker may own it now.
 		return false, err
@@ -186,7 +187,7 @@ func (c *Core) runForController() (bool, error) {
 // znodes, because /controller may have been deleted and another controller elected since it was
 // read. If activateAsZnodeOwner returns false, the caller must read /controller again.
 func (c *Core) activateAsZnodeOwner(mine owner) (bool, error) {
-	read, err := c.read(zkstate.Get(zkstate.ControllerEpochPath))
+	read, err := c.zk.Read(zkstate.Get(zkstate.ControllerEpochPath))
 	if err != nil {
 		return false, err
 	}
@@ -209,7 +210,8 @@ func (c *Core) activateAsZnodeOwner(mine owner) (bool, error) {
 // becomeController makes this broker the controller in the given controller epoch. version is the
 // znode version of /controller_epoch, which all later writes check.
 func (c *Core) becomeController(epoch, version int32) error {
-	c.cluster = newCluster(epoch, version)
+	c.cluster, c.zk.Fence = newCluster(epoch), version
+	c.cluster.deleted = c.newUndeletion()
 	c.setStatus(StatusChanged{ControllerID: c.cfg.BrokerID, Active: true, Epoch: epoch})
 	c.logf(LogInfo, "Broker %d successfully elected as the controller, with controller epoch %d", c.cfg.BrokerID, epoch)
 	err := c.failover()
@@ -225,7 +227,7 @@ const reasonLeftBehind = "which this broker left behind when it was the controll
 // The deletion is conditional on the version of /controller_epoch, which is read before the owner
 // is checked again, so it fails if another controller is elected in between.
 func (c *Core) deleteControllerZnode(gone owner, why string) error {
-	read, err := c.read(zkstate.Get(zkstate.ControllerEpochPath))
+	read, err := c.zk.Read(zkstate.Get(zkstate.ControllerEpochPath))
 	if err != nil || read[0].Err != nil {
 		return err
 	}
@@ -247,7 +249,7 @@ func (c *Core) resignAndDeleteZnode() error {
 	if c.cluster == nil {
 		return nil
 	}
-	fence := c.cluster.epochVersion
+	fence := c.zk.Fence
 	c.resign()
 	c.justResigned = true
 	c.emit(SetTimer{ID: TimerElect, After: electionBackoff})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/extension/logreport"
 )
 
@@ -46,7 +47,7 @@ func (c *Core) storeDamageReports(id int32, resp *kmsg.LeaderAndISRResponse, cod
 
 func (c *cluster) setDamaged(r replica, damaged bool) {
 	p := c.partition(r.TopicPartition)
-	p.damaged = without(p.damaged, []int32{r.broker})
+	p.damaged = lists.Without(p.damaged, []int32{r.broker})
 	if damaged {
 		p.damaged = append(p.damaged, r.broker)
 	}
@@ -64,7 +65,7 @@ func (c *cluster) noteResignation(r replica) {
 	p := c.partition(r.TopicPartition)
 	switch {
 	case c.brokers[r.broker] == nil:
-		p.resigned = without(p.resigned, []int32{r.broker})
+		p.resigned = lists.Without(p.resigned, []int32{r.broker})
 	case len(p.damaged) > 0 && p.leadership != nil && p.leadership.leader == r.broker &&
 		!slices.Contains(p.damaged, r.broker) && !slices.Contains(p.resigned, r.broker):
 		p.resigned = append(p.resigned, r.broker)
@@ -82,15 +83,15 @@ func (p *partition) damagedLast(ids []int32) []int32 {
 	if len(p.damaged) == 0 {
 		return ids
 	}
-	first := without(ids, slices.Concat(p.damaged, p.resigned))
-	return slices.Concat(first, without(ids, first))
+	first := lists.Without(ids, slices.Concat(p.damaged, p.resigned))
+	return slices.Concat(first, lists.Without(ids, first))
 }
 
 // wholeSuccessors returns the whole ISR members that could lead instead of a damaged replica. It
 // leaves out those that have resigned, and those from which fencing might move the leadership back.
 func (c *Core) wholeSuccessors(tp TopicPartition, now leadership) []int32 {
 	p, in := c.cluster.partition(tp), c.candidate(tp, now)
-	return filterIDs(without(in.replicas, p.resigned), func(id int32) bool {
+	return lists.Filter(lists.Without(in.replicas, p.resigned), func(id int32) bool {
 		return in.eligible(id) && c.cluster.isWhole(p, id) && c.mayTakeOver(id, now) && !c.cluster.fences.Stuck(id, now.isr)
 	})
 }
@@ -133,9 +134,9 @@ func (c *Core) keepsWholeReplica(tp TopicPartition, a assignment) bool {
 	if len(a.removing) == 0 || slices.ContainsFunc(a.target(), func(id int32) bool { return c.cluster.isWhole(p, id) }) {
 		return true
 	}
-	if subset(a.target(), p.damaged) {
+	if lists.Subset(a.target(), p.damaged) {
 		c.logf(LogWarn, "The reassignment of partition %s waits for a repair: target replicas %s are damaged, and replicas %s may have the only good copy",
-			tp, joinIDs(a.target()), joinIDs(a.removing))
+			tp, lists.Join(a.target()), lists.Join(a.removing))
 	}
 	return false
 }

@@ -9,7 +9,7 @@ import (
 
 func TestABrokersFirstResponseResumesReassignmentsThatItDoesNotName(t *testing.T) {
 	c := NewCore(CoreConfig{})
-	c.cluster = newCluster(1, 1)
+	c.cluster = newCluster(1)
 	c.cluster.brokers[5] = &broker{id: 5}
 	topic := c.cluster.addTopic("t", TopicID{})
 	topic.addPartition(0, assignment{replicas: []int32{5, 1}, removing: []int32{1}})

@@ -1,6 +1,11 @@
 package controller
 
-import "slices"
+import (
+	"slices"
+
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/logcheck"
+)
 
 // This file chooses leaders, in pure functions. Each selector returns (leadership, true) for a
 // successful election, or false if no replica may lead. Every election increments the leader epoch,
@@ -9,7 +14,7 @@ import "slices"
 //
 // Invariants of every result: the leader is in the ISR. The ISR is a non-empty subset of the
 // previous ISR, unless the leader was elected from outside it; then it contains only the leader.
-// comparison.go has the selector for partitions without a leader.
+// Package logcheck has the selector for partitions without a leader.
 
 // candidate is the input of one partition's leader election: its current state and the replicas
 // that can be elected.
@@ -23,21 +28,21 @@ type candidate struct {
 	online []int32
 	// adding are the replicas that a reassignment is adding.
 	adding []int32
-	// These four are copied from the partition's logCheck.
+	// unconfirmed are the ISR members that may have lost records.
 	unconfirmed []int32
-	presumed    []int32
-	logs        map[int32]replicaLog
-	overdue     bool
-	// waited is set once the wait for offline replicas has ended; see election_wait.go.
-	waited bool
 	// stopping are the brokers that asked for a controlled shutdown; they may be alive but must not
 	// win.
 	stopping []int32
-	// unclean allows a leader from outside the ISR, at the price of committed records.
-	unclean bool
-	// markRecovery sets the leader recovery state to RECOVERING after an unclean election
-	// (KIP-704).
-	markRecovery bool
+}
+
+func (c candidate) forCheck(unclean bool) logcheck.Partition {
+	return logcheck.Partition{Leader: c.current.leader, ISR: c.current.isr, Replicas: c.replicas, Adding: c.adding, Online: c.online, Unclean: unclean}
+}
+
+// electionResult is the outcome of an election, with the state to write if it found a leader.
+type electionResult struct {
+	logcheck.Result
+	leadership
 }
 
 func (c candidate) eligible(id int32) bool {
@@ -85,5 +90,5 @@ func electControlledShutdown(c candidate) (leadership, bool) {
 	if !ok {
 		return leadership{}, false
 	}
-	return c.current.withLeader(leader, without(c.current.isr, c.stopping)), true
+	return c.current.withLeader(leader, lists.Without(c.current.isr, c.stopping)), true
 }

@@ -4,26 +4,41 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/extension/logreport"
 )
 
-// electOfflineAfterTimeout runs electOffline as if the wait for log reports had timed out. Without
-// reports, all online logs count as empty.
-func electOfflineAfterTimeout(c candidate) (leadership, bool) {
-	c.overdue = true
-	if c.logs == nil {
-		c.logs = map[int32]replicaLog{}
-		for _, id := range c.online {
-			c.logs[id] = replicaLog{}
+type reportedLogs = map[int32]logreport.Log
+
+// checkAfterTimeout returns a Check whose wait for reports has timed out. Without logs, all online
+// replicas have reported an empty one.
+func checkAfterTimeout(c candidate, logs reportedLogs) *logcheck.Check {
+	k := &logcheck.Check{}
+	for _, id := range c.online {
+		if l, reported := logs[id]; reported || logs == nil {
+			k.Responded(id, logcheck.Response{Log: l, Reported: true}, noLeader, c.current.isr)
 		}
 	}
-	v := electOffline(c)
-	return v.leadership, v.elected
+	for _, id := range c.unconfirmed {
+		k.Distrust(id)
+	}
+	k.Defer(logcheck.Result{Pending: c.online}, false, time.Time{})
+	k.TimeOutReports()
+	return k
+}
+
+func electOffline(unclean bool, logs reportedLogs) func(candidate) (leadership, bool) {
+	return func(c candidate) (leadership, bool) {
+		r := checkAfterTimeout(c, logs).Elect(c.forCheck(unclean), time.Time{})
+		return c.current.withLeader(r.Leader, r.ISR), r.Elected
+	}
 }
 
 func TestLeaderElectionRules(t *testing.T) {
@@ -36,21 +51,21 @@ func TestLeaderElectionRules(t *testing.T) {
 		leader int32 // -1: no leader
 		isr    []int32
 	}{
-		"offline: the first replica online and in the ISR":           {electOfflineAfterTimeout, candidate{current: led(1, 1, 2, 3), replicas: []int32{1, 2, 3}, online: []int32{2, 3}}, 2, []int32{2, 3}},
-		"offline: no ISR member is online":                           {electOfflineAfterTimeout, candidate{current: led(1, 1), replicas: []int32{1, 2}, online: []int32{2}}, -1, nil},
-		"offline: unclean takes the first online":                    {electOfflineAfterTimeout, candidate{current: led(1, 1), replicas: []int32{1, 2, 3}, online: []int32{2, 3}, unclean: true}, 2, []int32{2}},
-		"offline: unclean is not used while an ISR member is online": {electOfflineAfterTimeout, candidate{current: led(1, 1, 3), replicas: []int32{1, 2, 3}, online: []int32{2, 3}, unclean: true}, 3, []int32{3}},
-		"offline: unclean prefers an old replica to one being added": {electOfflineAfterTimeout,
-			candidate{current: led(4, 4), replicas: []int32{3, 2, 4}, adding: []int32{3}, online: []int32{2, 3}, unclean: true}, 2, []int32{2}},
-		"offline: unclean takes a replica being added as the last resort": {electOfflineAfterTimeout,
-			candidate{current: led(4, 4), replicas: []int32{3, 2, 4}, adding: []int32{3}, online: []int32{3}, unclean: true}, 3, []int32{3}},
-		"offline: unclean takes no replica that its broker has not confirmed": {electOfflineAfterTimeout,
-			candidate{current: led(4, 4), replicas: []int32{3, 2, 4}, adding: []int32{3}, logs: map[int32]replicaLog{}, online: []int32{3}, unclean: true}, -1, nil},
-		"offline: unclean passes over whose broker has not confirmed": {electOfflineAfterTimeout,
-			candidate{current: led(4, 4), replicas: []int32{3, 1, 4}, adding: []int32{3, 1}, logs: map[int32]replicaLog{1: {}}, online: []int32{1, 3}, unclean: true}, 1, []int32{1}},
-		"offline: a member of the ISR is not waited for": {electOfflineAfterTimeout,
-			candidate{current: led(4, 4, 3), replicas: []int32{3, 2, 4}, adding: []int32{3}, logs: map[int32]replicaLog{2: {}}, online: []int32{2, 3}, unclean: true}, 3, []int32{3}},
-		"offline: no replica is online":                         {electOfflineAfterTimeout, candidate{current: led(1, 1), replicas: []int32{1}, unclean: true}, -1, nil},
+		"offline: the first replica online and in the ISR":           {electOffline(false, nil), candidate{current: led(1, 1, 2, 3), replicas: []int32{1, 2, 3}, online: []int32{2, 3}}, 2, []int32{2, 3}},
+		"offline: no ISR member is online":                           {electOffline(false, nil), candidate{current: led(1, 1), replicas: []int32{1, 2}, online: []int32{2}}, -1, nil},
+		"offline: unclean takes the first online":                    {electOffline(true, nil), candidate{current: led(1, 1), replicas: []int32{1, 2, 3}, online: []int32{2, 3}}, 2, []int32{2}},
+		"offline: unclean is not used while an ISR member is online": {electOffline(true, nil), candidate{current: led(1, 1, 3), replicas: []int32{1, 2, 3}, online: []int32{2, 3}}, 3, []int32{3}},
+		"offline: unclean prefers an old replica to one being added": {electOffline(true, nil),
+			candidate{current: led(4, 4), replicas: []int32{3, 2, 4}, adding: []int32{3}, online: []int32{2, 3}}, 2, []int32{2}},
+		"offline: unclean takes a replica being added as the last resort": {electOffline(true, nil),
+			candidate{current: led(4, 4), replicas: []int32{3, 2, 4}, adding: []int32{3}, online: []int32{3}}, 3, []int32{3}},
+		"offline: unclean takes no replica that its broker has not confirmed": {electOffline(true, reportedLogs{}),
+			candidate{current: led(4, 4), replicas: []int32{3, 2, 4}, adding: []int32{3}, online: []int32{3}}, -1, nil},
+		"offline: unclean passes over whose broker has not confirmed": {electOffline(true, reportedLogs{1: {}}),
+			candidate{current: led(4, 4), replicas: []int32{3, 1, 4}, adding: []int32{3, 1}, online: []int32{1, 3}}, 1, []int32{1}},
+		"offline: a member of the ISR is not waited for": {electOffline(true, reportedLogs{2: {}}),
+			candidate{current: led(4, 4, 3), replicas: []int32{3, 2, 4}, adding: []int32{3}, online: []int32{2, 3}}, 3, []int32{3}},
+		"offline: no replica is online":                         {electOffline(true, nil), candidate{current: led(1, 1), replicas: []int32{1}}, -1, nil},
 		"reassigned: the first of the target in the ISR":        {electReassigned, candidate{current: led(1, 1, 3), replicas: []int32{2, 3}, online: []int32{2, 3}}, 3, []int32{1, 3}},
 		"reassigned: none of the target is in the ISR":          {electReassigned, candidate{current: led(1, 1), replicas: []int32{2, 3}, online: []int32{2, 3}}, -1, nil},
 		"preferred: the first replica":                          {electPreferred, candidate{current: led(2, 2, 1), replicas: []int32{1, 2}, online: []int32{1, 2}}, 1, []int32{2, 1}},
@@ -84,13 +99,14 @@ func TestElectionsKeepTheirInvariants(t *testing.T) {
 		return ids
 	}
 	for range 20_000 {
-		in := candidate{current: leadership{leader: int32(r.IntN(6)), isr: some()}, replicas: some(), online: some(), stopping: some(), unconfirmed: some(), unclean: r.IntN(2) == 0}
-		in.online, in.logs = filterIDs(in.online, func(id int32) bool { return slices.Contains(in.replicas, id) }), map[int32]replicaLog{}
+		in := candidate{current: leadership{leader: int32(r.IntN(6)), isr: some()}, replicas: some(), online: some(), stopping: some(), unconfirmed: some()}
+		unclean, logs := r.IntN(2) == 0, reportedLogs{}
+		in.online = lists.Filter(in.online, func(id int32) bool { return slices.Contains(in.replicas, id) })
 		for _, id := range some() {
-			in.logs[id] = logOf(logreport.Doubt(r.IntN(4)), r.Int64N(3), int32(r.IntN(3)), 2+r.Int64N(3))
+			logs[id] = logreport.Log{Doubt: logreport.Doubt(r.IntN(4)), HighWatermark: r.Int64N(3), Epochs: []logreport.Epoch{{Epoch: r.Int32N(3)}}, End: 2 + r.Int64N(3)}
 		}
 		in.adding = in.replicas[:r.IntN(len(in.replicas)+1)]
-		for _, elect := range []func(candidate) (leadership, bool){electOfflineAfterTimeout, electReassigned, electPreferred, electControlledShutdown} {
+		for _, elect := range []func(candidate) (leadership, bool){electOffline(unclean, logs), electReassigned, electPreferred, electControlledShutdown} {
 			got, ok := elect(in)
 			if !ok {
 				continue
@@ -98,9 +114,9 @@ func TestElectionsKeepTheirInvariants(t *testing.T) {
 			require.Contains(t, got.isr, got.leader)
 			require.Contains(t, in.replicas, got.leader)
 			require.Contains(t, in.online, got.leader)
-			clean := subset(got.isr, in.current.isr)
-			_, reported := in.logs[got.leader]
-			allowed := in.unclean || slices.ContainsFunc(in.online, in.inISR) && len(in.electableWithoutCompare()) == 0
+			clean := lists.Subset(got.isr, in.current.isr)
+			_, reported := logs[got.leader]
+			allowed := unclean || slices.ContainsFunc(in.online, in.inISR) && !checkAfterTimeout(in, logs).HasTrustedMember(in.forCheck(false))
 			require.True(t, clean || allowed && slices.Equal(got.isr, []int32{got.leader}) && reported, "%+v", in)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/zkio"
 	"barnabas/internal/engine/liveness"
 	"barnabas/internal/losses"
 	"barnabas/internal/mirrors"
@@ -86,6 +88,7 @@ type Core struct {
 
 	status  StatusChanged
 	cluster *cluster // nil unless this broker is the controller
+	zk      zkio.Conn
 	outbox  outbox
 	reports reports
 	// liveness holds the brokers' liveness reports, even while this broker is not the controller;
@@ -131,7 +134,12 @@ func (look) event()     {}
 
 // NewCore makes a core that does nothing before its first SessionReady.
 func NewCore(cfg CoreConfig) *Core {
-	return &Core{cfg: cfg, openRequests: map[uint64]kmsg.Request{}, queuedOnce: map[Event]bool{}, status: StatusChanged{ControllerID: -1}}
+	c := &Core{cfg: cfg, openRequests: map[uint64]kmsg.Request{}, queuedOnce: map[Event]bool{}, status: StatusChanged{ControllerID: -1}}
+	c.zk.Run = func(ops []zkstate.Op, multi bool, fence int32) ([]zkstate.Result, error) {
+		return c.awaitZKBatch(ZKBatch{Ops: ops, Multi: multi, Fence: fence})
+	}
+	c.zk.Warnf = func(format string, args ...any) { c.logf(LogWarn, format, args...) }
+	return c
 }
 
 // Step handles one event at the given time and returns the effects to carry out, in order.
@@ -297,7 +305,7 @@ func (c *Core) resign() {
 		c.cluster = nil
 		c.outbox.clear()
 	}
-	for _, id := range sortedKeys(c.openRequests) {
+	for _, id := range lists.SortedKeys(c.openRequests) {
 		c.respond(id, errorResponse(c.openRequests[id], notController))
 	}
 	if c.status.Active {
@@ -442,7 +450,7 @@ func (c *Core) timerFired(id TimerID) error {
 	case id == timerLosses:
 		return c.expireLosses()
 	case id == timerExpiry:
-		return c.expireDeletedTopics()
+		return c.cluster.deleted.Expire()
 	case id == timerUndeletion:
 		return c.advanceUndeletions()
 	case id == TimerFencing:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/losses"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -39,8 +40,8 @@ func (c *Core) failover() error {
 		do   func() error
 	}{
 		{"feature node", func() error { return c.setUpFeatures(found.features) }},
-		{"log directory events", func() error { return c.deleteNodes(zkstate.LogDirEventNotificationPath, found.logDirEvents) }},
-		{"ISR change notifications", func() error { return c.deleteNodes(zkstate.ISRChangeNotificationPath, found.isrChanges) }},
+		{"log directory events", func() error { return c.zk.DeleteChildren(zkstate.LogDirEventNotificationPath, found.logDirEvents) }},
+		{"ISR change notifications", func() error { return c.zk.DeleteChildren(zkstate.ISRChangeNotificationPath, found.isrChanges) }},
 		{"brokers", func() error { return c.loadBrokers(found.brokers) }},
 		{"topics", func() error { return c.loadTopics(found.topics) }},
 		{"mirrored topics", func() error { return c.readMirroredTopics(found.mirrored) }},
@@ -49,14 +50,14 @@ func (c *Core) failover() error {
 			unseen, err = c.loadStates()
 			return err
 		}},
-		{"deleted topics", func() error { return c.loadDeletedTopics(found.deletions) }},
+		{"deleted topics", func() error { return c.cluster.deleted.Load(found.deletions) }},
 		{"deletions", func() error { return c.queueDeletions(found.deletions) }},
 		{"followers outside the ISR", func() error {
 			_, err := c.fenceEarlierFetches(c.cluster.replicasOn(c.cluster.registered())) // the next step sends all states
 			return err
 		}},
 		{"initial states", c.startStateMachines},
-		{"brokers that restarted during the failover", func() error { return c.brokersStarted(unseen, sortedKeys(unseen)) }},
+		{"brokers that restarted during the failover", func() error { return c.brokersStarted(unseen, lists.SortedKeys(unseen)) }},
 		{"fenced brokers", c.applyFences},
 		{"reassignments", c.resumeReassignments},
 		{"deletions", c.resumeDeletions},
@@ -71,7 +72,7 @@ func (c *Core) failover() error {
 		c.emit(SetTimer{ID: TimerRebalance, After: firstImbalanceCheckDelay})
 	}
 	c.logf(LogInfo, "Controller is ready (controller epoch %d); live brokers: %s; topics: %d", c.cluster.epoch,
-		joinIDs(c.cluster.registered()), len(c.cluster.topics))
+		lists.Join(c.cluster.registered()), len(c.cluster.topics))
 	return nil
 }
 
@@ -84,7 +85,7 @@ type initialZnodes struct {
 }
 
 func (c *Core) readInitialZnodes() (initialZnodes, error) {
-	results, err := c.read(
+	results, err := c.zk.Read(
 		zkstate.Get(zkstate.FeaturePath),
 		zkstate.Children(zkstate.LogDirEventNotificationPath).Watched(),
 		zkstate.Children(zkstate.ISRChangeNotificationPath).Watched(),
@@ -126,12 +127,12 @@ func (c *Core) children(path string) ([]string, error) {
 }
 
 func (c *Core) unsortedChildren(path string) ([]string, error) {
-	results, err := c.read(zkstate.Children(path).Watched())
+	results, err := c.zk.Read(zkstate.Children(path).Watched())
 	if err != nil {
 		return nil, err
 	}
 	if errors.Is(results[0].Err, zkstate.ErrNoNode) {
-		created, err := c.read(zkstate.Exists(path).Watched())
+		created, err := c.zk.Read(zkstate.Exists(path).Watched())
 		if err != nil {
 			return nil, err
 		}
@@ -153,30 +154,12 @@ func childrenOf(r zkstate.Result) ([]string, error) {
 	return r.Children, nil
 }
 
-// deleteNodes deletes the named children of parent. A missing child is not an error.
-func (c *Core) deleteNodes(parent string, names []string) error {
-	ops := make([]zkstate.Op, len(names))
-	for i, name := range names {
-		ops[i] = zkstate.Delete(parent+"/"+name, zkstate.AnyVersion)
-	}
-	results, err := c.write(ops...)
-	if err != nil {
-		return err
-	}
-	for i, r := range results {
-		if r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
-			c.logf(LogWarn, "Cannot remove %s: %v", ops[i].Path, r.Err)
-		}
-	}
-	return nil
-}
-
 func (c *Core) loadBrokers(names []string) error {
 	found, err := c.readBrokers(names)
 	if err != nil {
 		return err
 	}
-	for _, id := range sortedKeys(found) {
+	for _, id := range lists.SortedKeys(found) {
 		c.cluster.brokers[id] = found[id]
 		c.connect(id)
 	}
@@ -201,12 +184,12 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 	// If no controller has handled this broker's own restart, the others may have failed with it.
 	outage := c.cluster.restartWentUnhandled(c.cfg.BrokerID, changed)
 	unseen = c.cluster.restartedDuringFailover(changed)
-	for _, id := range sortedKeys(unseen) {
+	for _, id := range lists.SortedKeys(unseen) {
 		c.logf(LogWarn, "Broker %d restarted while there was no controller; handling it as a broker startup", id)
 		c.emit(Disconnect{BrokerID: id, BrokerEpoch: unseen[id].epoch})
 		delete(c.cluster.brokers, id)
 	}
-	absent := sortedKeys(unseen)
+	absent := lists.SortedKeys(unseen)
 	if outage {
 		absent = c.cluster.absentISRMembers()
 	}
@@ -235,9 +218,9 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 				stayed = append(stayed, id)
 			}
 		}
-		if len(stayed) > 0 && (len(restarted) > 0 || outage && len(stayed) > 1) {
-			v := p.ensureLogCheck()
-			v.unconfirmed, v.presumed = append(v.unconfirmed, restarted...), stayed
+		mayHaveFailedToo := len(restarted) > 0 || outage && len(stayed) > 1
+		if len(stayed) > 0 && mayHaveFailedToo {
+			p.check.Presume(stayed, restarted)
 		}
 	})
 	return unseen, nil
@@ -264,7 +247,7 @@ func (c *cluster) absentISRMembers() []int32 {
 			}
 		}
 	})
-	return sortedKeys(absent)
+	return lists.SortedKeys(absent)
 }
 
 // restartedDuringFailover returns the brokers that restarted while no controller could see it, and
@@ -273,7 +256,7 @@ func (c *cluster) absentISRMembers() []int32 {
 //
 // Another ISR member stayed up. The restarted broker may have lost records that the other has (H20
 // in docs/design/hazards.md), and a controller that had seen it fail would have removed it from the
-// ISR. Barnabas leaves it once the other has responded (logCheck.presumed). If all members restarted,
+// ISR. Barnabas leaves it once the other has responded (Check.Presume). If all members restarted,
 // their log reports decide instead (log_reports.go).
 //
 // The restarted broker is the leader and the only ISR member. It needs a new leader epoch: a
@@ -313,7 +296,7 @@ func (c *Core) refreshStates(tps []TopicPartition) (changed map[TopicPartition]i
 	for i, tp := range tps {
 		ops[i] = zkstate.Get(zkstate.PartitionStatePath(tp.Topic, tp.Partition))
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return nil, err
 	}
@@ -350,7 +333,9 @@ func (c *Core) startStateMachines() error {
 				p.replicas[id] = deletionIneligible
 			}
 		}
-		p.awaitAcksAfterFailover()
+		if p.leadership != nil { // the previous controller may have requested the deletion of these
+			p.check.Await(slices.Concat(p.assignment.adding, p.assignment.removing), p.leadership.leaderEpoch)
+		}
 		switch {
 		case p.leadership == nil:
 			p.state = newPartition

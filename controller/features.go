@@ -37,7 +37,7 @@ func (c *Core) setUpFeatures(found zkstate.Result) error {
 		}
 		write = zkstate.Set(zkstate.FeaturePath, node.Encode(), r.Stat.Version)
 	}
-	results, err := c.write(write)
+	results, err := c.zk.Write(write)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/engine/liveness"
 	"barnabas/zkstate"
 )
@@ -68,7 +69,7 @@ func (c *Core) rereadLiveness() {
 func (c *Core) livenessChanged(path string) error {
 	before := c.brokerFencing()
 	var err error
-	if c.liveness, err = c.liveness.Refresh(path, c.read); err != nil {
+	if c.liveness, err = c.liveness.Refresh(path, c.zk.Read); err != nil {
 		return err
 	}
 	if len(before.Fences)+len(c.brokerFencing().Fences) > 0 {
@@ -90,14 +91,14 @@ func (c *Core) deposeFencedController(o owner) (bool, error) {
 	// Reread the liveness reports: some may have been withdrawn before the owner was elected, and
 	// their watches may not have fired yet.
 	var err error
-	if c.liveness, err = c.liveness.Refresh(liveness.Dir, c.read); err != nil {
+	if c.liveness, err = c.liveness.Refresh(liveness.Dir, c.zk.Read); err != nil {
 		return false, err
 	}
 	f, fenced := c.brokerFencing().Of(o.broker)
 	if !fenced {
 		return false, nil
 	}
-	return true, c.deleteControllerZnode(o, "to replace broker "+joinIDs([]int32{o.broker})+" as the controller: "+f.Reason())
+	return true, c.deleteControllerZnode(o, "to replace broker "+lists.Join([]int32{o.broker})+" as the controller: "+f.Reason())
 }
 
 // applyFences changes leaders and ISRs according to the current liveness reports.
@@ -140,7 +141,7 @@ func (c *Core) recordFences() (open bool) {
 			})
 		}
 	}
-	for _, id := range sortedKeys(records) {
+	for _, id := range lists.SortedKeys(records) {
 		r := records[id]
 		_, reporting := c.liveness[id]
 		if r.fenced && !c.cluster.fences.Fenced(id) {
@@ -214,7 +215,7 @@ func (c *Core) voidISRExpansions(stuck []TopicPartition, elections map[TopicPart
 			continue
 		}
 		now[tp] = ids
-		if err, held := elections[tp]; (!held || err != nil) && len(without(ids, before[tp])) > 0 {
+		if err, held := elections[tp]; (!held || err != nil) && len(lists.Without(ids, before[tp])) > 0 {
 			due = append(due, tp)
 		}
 	}
@@ -241,7 +242,7 @@ func (c *Core) readMinISRs(tps []TopicPartition) error {
 			names, ops = append(names, tp.Topic), append(ops, zkstate.Get(zkstate.EntityPath(zkstate.TopicEntity, tp.Topic)))
 		}
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	for i, r := range results {
 		t := c.cluster.topics[names[i]]
 		t.minISRCachedUntil = c.now.Add(minISRCacheTime)
@@ -257,8 +258,8 @@ func (c *Core) readMinISRs(tps []TopicPartition) error {
 // nothing changes.
 func electAroundFault(c candidate, v liveness.Fencing, controller int32, minISR int) (leadership, bool) {
 	leader, isr, changed := v.Decide(liveness.Partition{
-		Leader: c.current.leader, ISR: c.current.isr, Electable: filterIDs(c.replicas, c.eligible),
-		Outside: without(c.online, c.current.isr), MinISR: min(minISR, len(c.replicas)),
+		Leader: c.current.leader, ISR: c.current.isr, Electable: lists.Filter(c.replicas, c.eligible),
+		Outside: lists.Without(c.online, c.current.isr), MinISR: min(minISR, len(c.replicas)),
 	}, controller)
 	return c.current.withLeader(leader, isr), changed
 }
@@ -278,7 +279,7 @@ func (c *Core) mayTakeOver(id int32, now leadership) bool {
 // for the probation time, regardless of auto.leader.rebalance.enable.
 func (c *Core) restoreUnfencedLeaders() error {
 	var due []TopicPartition
-	for _, id := range sortedKeys(c.cluster.fenceRecords) {
+	for _, id := range lists.SortedKeys(c.cluster.fenceRecords) {
 		r := c.cluster.fenceRecords[id]
 		if r.onProbation(c.now) {
 			continue

@@ -30,7 +30,7 @@ func TestAFaultElectsNoReplicaThatMayHaveLostRecords(t *testing.T) {
 }
 
 func TestAStalledReplicaJoinsOnlyAnISRThatIsTooSmall(t *testing.T) {
-	c, tp := newCluster(1, 1), TopicPartition{"t", 0}
+	c, tp := newCluster(1), TopicPartition{"t", 0}
 	c.addTopic("t", TopicID{}).minISR, c.fences = 2, stalledDisk(3)
 	assert.False(t, c.mayJoinISR(3, tp, leadership{leader: 1, isr: []int32{1, 2}}))
 	assert.True(t, c.mayJoinISR(3, tp, leadership{leader: 1, isr: []int32{1}}))
@@ -39,7 +39,7 @@ func TestAStalledReplicaJoinsOnlyAnISRThatIsTooSmall(t *testing.T) {
 
 func TestANewControllerGivesBackWhatItsPredecessorMoved(t *testing.T) {
 	c := NewCore(CoreConfig{Probation: time.Second})
-	c.cluster = newCluster(1, 1)
+	c.cluster = newCluster(1)
 	topic := c.cluster.addTopic("t", TopicID{})
 	for id, p := range []struct{ replicas, isr []int32 }{{[]int32{1, 2}, []int32{2}}, {[]int32{1, 2}, []int32{2, 1}}, {[]int32{2, 1}, []int32{2}}} {
 		topic.addPartition(int32(id), assignment{replicas: p.replicas})
@@ -52,7 +52,7 @@ func TestANewControllerGivesBackWhatItsPredecessorMoved(t *testing.T) {
 
 func TestProbationDoublesWhileABrokerKeepsFailing(t *testing.T) {
 	c := NewCore(CoreConfig{Probation: 10 * time.Second})
-	c.now, c.cluster, c.liveness = time.Unix(1, 0), newCluster(1, 1), liveness.Reports{1: {}}
+	c.now, c.cluster, c.liveness = time.Unix(1, 0), newCluster(1), liveness.Reports{1: {}}
 	c.cluster.brokers[1] = &broker{id: 1}
 	failAndRecover := func() (probation time.Duration) {
 		c.cluster.fences = stalledDisk(1)

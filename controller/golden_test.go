@@ -254,7 +254,7 @@ func (s *harness) logReports(id int32, req *kmsg.LeaderAndISRRequest) (reports [
 				l.Doubt = logreport.None
 				s.logs[key] = l
 			}
-			if l.length == lengthKnown && (p.Leader == noLeader || l.Doubt != logreport.None) {
+			if !l.kafka && (p.Leader == noLeader || l.Doubt != logreport.None) {
 				reports = append(reports, logreport.Report{Partition: tp, Log: l.Log})
 			}
 		}
@@ -497,10 +497,10 @@ func (s *harness) command(words []string) {
 	// its log of t-0.
 	case "log":
 		committed, end := int64(s.number(arg(5))), int64(s.number(arg(4)))
-		l := logOf(map[string]logreport.Doubt{"unverified": logreport.Unverified, "suspect": logreport.Suspect}[arg(6)], min(committed, end), s.number(arg(3)), end)
-		l.Committed = committed
-		if arg(6) == "kafka" {
-			l.length = lengthNotRequested
+		l := replicaLog{Log: logreport.Log{End: end, HighWatermark: min(committed, end), Committed: committed}, kafka: arg(6) == "kafka"}
+		l.Doubt = map[string]logreport.Doubt{"unverified": logreport.Unverified, "suspect": logreport.Suspect}[arg(6)]
+		if end > 0 {
+			l.Epochs = []logreport.Epoch{{Epoch: s.number(arg(3))}}
 		}
 		s.logs[arg(1)+" "+arg(2)] = l
 	case "damaged": // "damaged 2 t-0" makes broker 2 report damage in t-0; "damaged 2 t-0 no" ends that
@@ -744,4 +744,9 @@ func describeResponse(resp kmsg.Response) string {
 		fmt.Fprintf(&b, "%s from %d, %d", codeText(r.ErrorCode), r.ProducerIDStart, r.ProducerIDLen)
 	}
 	return b.String()
+}
+
+type replicaLog struct {
+	logreport.Log
+	kafka bool // the broker sends no reports
 }

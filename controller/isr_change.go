@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/zkstate"
 )
 
@@ -22,7 +23,7 @@ func (c *Core) isrChangesNotified() error {
 	for i, name := range names {
 		ops[i] = zkstate.Get(zkstate.ISRChangeNotificationPath + "/" + name)
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (c *Core) isrChangesNotified() error {
 			}
 		}
 	}
-	return c.deleteNodes(zkstate.ISRChangeNotificationPath, names)
+	return c.zk.DeleteChildren(zkstate.ISRChangeNotificationPath, names)
 }
 
 // isrProposal is one partition of an AlterPartition request.
@@ -104,7 +105,7 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 			outcomes[w.tp] = v
 			if v.err != nil {
 				rejected++
-				if rejected <= partitionsShown {
+				if rejected <= lists.Shown {
 					c.logf(LogInfo, "Rejected AlterPartition from broker %d for partition %s (%s): %s", req.BrokerID, w.tp, w.want, v.why)
 				}
 			}
@@ -117,10 +118,10 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 		accepted = append(accepted, w)
 		ops = append(ops, zkstate.Set(zkstate.PartitionStatePath(w.tp.Topic, w.tp.Partition), encodeState(w.want), w.want.version))
 	}
-	if more := rejected - partitionsShown; more > 0 {
+	if more := rejected - lists.Shown; more > 0 {
 		c.logf(LogInfo, "Rejected AlterPartition from broker %d for %d more of its request's partitions", req.BrokerID, more)
 	}
-	results, err := c.write(ops...)
+	results, err := c.zk.Write(ops...)
 	if err != nil {
 		return err
 	}
@@ -276,7 +277,7 @@ func (c *Core) checkProposal(req *kmsg.AlterPartitionRequest, w isrProposal) (is
 		return refuse(kerr.InvalidRequest, "the leader recovery state cannot change from RECOVERED to RECOVERING")
 	case len(w.want.isr) == 0 || !slices.Contains(w.want.isr, now.leader):
 		return refuse(kerr.InvalidRequest, "the ISR must contain the leader")
-	case !subset(w.want.isr, p.assignment.replicas):
+	case !lists.Subset(w.want.isr, p.assignment.replicas):
 		// The leader has a stale assignment: a previous controller wrote the new one and failed
 		// before sending it. Bump the leader epoch to send it now, or the leader would repeat this
 		// request forever.
@@ -292,7 +293,7 @@ func (c *Core) checkProposal(req *kmsg.AlterPartitionRequest, w isrProposal) (is
 		v.needsEpochBump = true
 		return v, settled
 	}
-	if subset(w.want.isr, now.isr) && subset(now.isr, w.want.isr) {
+	if lists.Subset(w.want.isr, now.isr) && lists.Subset(now.isr, w.want.isr) {
 		// The leader withdraws a change whose earlier attempt may still arrive (H59). The write raises
 		// the partition epoch, which invalidates that attempt.
 		return isrResult{}, false

@@ -10,7 +10,8 @@ import (
 
 func TestControlPlaneAndInterBrokerListenersAreKeptApart(t *testing.T) {
 	c := NewCore(CoreConfig{Listener: "CONTROL", LeaderListener: "BROKERS"})
-	c.cluster = newCluster(1, 1)
+	c.cluster = newCluster(1)
+	c.cluster.deleted = c.newUndeletion()
 	c.cluster.brokers[2] = &broker{epoch: 7, info: zkstate.Broker{ID: 2, Endpoints: []zkstate.Endpoint{{Listener: "BROKERS", Host: "a", Port: 1}, {Listener: "CONTROL", Host: "b", Port: 2}}}}
 	to, ok := c.endpointOf(2)
 	assert.True(t, ok)

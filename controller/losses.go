@@ -2,10 +2,11 @@ package controller
 
 import (
 	"errors"
-	"path"
 	"slices"
 	"time"
 
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/extension"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/losses"
@@ -30,19 +31,12 @@ const (
 // lossesByTopic holds losses that are not written yet.
 type lossesByTopic map[string][]extension.Loss
 
-// addElection adds the loss of an election without a trusted ISR member. p still has the log reports.
-func (all lossesByTopic) addElection(c *Core, tp TopicPartition, p *partition, v electionResult) {
-	l := extension.Loss{Partition: tp.Partition, Time: c.now.UnixMilli(), Cause: v.loss, Leader: v.leader, LeaderEpoch: v.leaderEpoch,
-		End: -1, Absent: v.missing}
-	if won := p.logCheck.logs[v.leader]; won.length == lengthKnown {
-		l.End = won.End
-	}
-	for _, id := range sortedKeys(p.logCheck.logs) {
-		l.Committed = max(l.Committed, p.logCheck.logs[id].Committed)
-	}
-	if v.agreed {
-		l.LastEpoch, _ = p.logCheck.logs[v.leader].LastEpoch()
-		c.awaitReplicas(&l, v.missing)
+// addElection adds the loss of an election without a trusted ISR member.
+func (all lossesByTopic) addElection(c *Core, tp TopicPartition, v electionResult) {
+	l, _ := v.Finding()
+	l.Partition, l.Time, l.LeaderEpoch = tp.Partition, c.now.UnixMilli(), v.leaderEpoch
+	if v.Agreed {
+		c.awaitReplicas(&l, v.Missing)
 	}
 	all[tp.Topic] = append(all[tp.Topic], l)
 }
@@ -62,27 +56,20 @@ func (c *Core) compareReturned(id int32, logs map[logreport.Partition]logreport.
 	for tp := range logs {
 		topics[tp.Topic] = true
 	}
-	return c.updateLosses(sortedKeys(topics), func(topic string, read zkstate.Result) (zkstate.Op, bool) {
+	return c.updateLosses(lists.SortedKeys(topics), func(topic string, read zkstate.Result) (zkstate.Op, bool) {
 		return losses.Revise(topic, read, c.now, func(l *extension.Loss) bool {
 			log, reported := logs[logreport.Partition{Topic: topic, Partition: l.Partition}]
 			if !reported || !slices.Contains(l.Awaited, id) {
 				return false
 			}
-			if agreesOnReturn(log, *l) {
-				c.awaitReplicas(l, without(l.Awaited, []int32{id}))
+			if logcheck.AgreesOnReturn(log, *l) {
+				c.awaitReplicas(l, lists.Without(l.Awaited, []int32{id}))
 			} else {
 				l.Awaited = nil
 			}
 			return true
 		})
 	})
-}
-
-// agreesOnReturn reports whether a log is the one that the leader of l had, or an intact part of it.
-func agreesOnReturn(log logreport.Log, l extension.Loss) bool {
-	epoch, _ := log.LastEpoch()
-	return !log.Doubt.ShowsLoss() && log.Committed <= l.End && epoch == l.LastEpoch &&
-		(log.End == l.End || log.End < l.End && log.Doubt == logreport.None)
 }
 
 // expireLosses deletes the losses that have expired.
@@ -105,13 +92,11 @@ func (c *Core) recordLosses(all lossesByTopic) error {
 		return nil
 	}
 	if len(c.cluster.topicsWithLosses) == 0 {
-		for _, parent := range []string{path.Dir(losses.Root), losses.Root} { // the writes of one batch have no order
-			if _, err := c.write(zkstate.Create(parent, nil)); err != nil {
-				return err
-			}
+		if err := c.zk.CreateWithParent(losses.Root); err != nil {
+			return err
 		}
 	}
-	err := c.updateLosses(sortedKeys(all), func(topic string, read zkstate.Result) (zkstate.Op, bool) {
+	err := c.updateLosses(lists.SortedKeys(all), func(topic string, read zkstate.Result) (zkstate.Op, bool) {
 		return losses.Add(topic, read, all[topic]), true
 	})
 	if err != nil {
@@ -127,7 +112,7 @@ func (c *Core) updateLosses(names []string, update func(topic string, read zksta
 		for i, name := range names {
 			ops[i] = zkstate.Get(losses.Path(name))
 		}
-		read, err := c.read(ops...)
+		read, err := c.zk.Read(ops...)
 		if err != nil {
 			return err
 		}
@@ -138,7 +123,7 @@ func (c *Core) updateLosses(names []string, update func(topic string, read zksta
 				writes, written = append(writes, op), append(written, i)
 			}
 		}
-		results, err := c.write(writes...)
+		results, err := c.zk.Write(writes...)
 		if err != nil {
 			return err
 		}
@@ -175,5 +160,5 @@ func (c *Core) forgetLosses(topic string) error {
 	if !c.cluster.hasLosses(topic) {
 		return nil
 	}
-	return c.deleteNodes(losses.Root, []string{topic})
+	return c.zk.DeleteChildren(losses.Root, []string{topic})
 }

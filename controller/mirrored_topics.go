@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -45,7 +46,7 @@ func (c *Core) readMirroredTopics(names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	results, err := c.read(mirroredTopicReads(names)...)
+	results, err := c.zk.Read(mirroredTopicReads(names)...)
 	if err != nil {
 		return err
 	}
@@ -92,7 +93,7 @@ func (c *Core) raiseMirroredEpochs() error {
 		return nil
 	}
 	var tps []TopicPartition
-	for _, name := range sortedKeys(c.cluster.mirroredDue) {
+	for _, name := range lists.SortedKeys(c.cluster.mirroredDue) {
 		m, due := c.cluster.mirrorOf(name), false
 		if m != nil && !c.cluster.beingDeleted(name) {
 			for _, p := range c.cluster.topics[name].partitionsInOrder() {
@@ -129,5 +130,5 @@ func (c *Core) forgetMirroredTopic(name string) error {
 		return nil
 	}
 	delete(c.cluster.mirrored, name)
-	return c.deleteNodes(mirrors.TopicsRoot, []string{name})
+	return c.zk.DeleteChildren(mirrors.TopicsRoot, []string{name})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
 )
@@ -99,7 +100,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 			}
 		}
 	}
-	for _, id := range sortedKeys(o.leaders) {
+	for _, id := range lists.SortedKeys(o.leaders) {
 		req := &kmsg.LeaderAndISRRequest{
 			Version: version, ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch, BrokerEpoch: c.cluster.brokers[id].epoch,
 		}
@@ -203,9 +204,7 @@ func (c *Core) metadataState(tp TopicPartition, t *topic, p *partition) kmsg.Upd
 		// For a topic that is being deleted, UpdateMetadata carries the special leader id -2, and
 		// the initial leader epoch and partition epoch.
 		l.leader, l.leaderEpoch, l.version = leaderInDeletion, initialLeaderEpoch, 0
-		if t.undeletion != nil {
-			t.undeletion.disturbed = true
-		}
+		c.cluster.deleted.DeletionAnnounced(t.id)
 	}
 	return kmsg.UpdateMetadataRequestTopicPartition{
 		Topic: tp.Topic, Partition: tp.Partition, ControllerEpoch: l.controllerEpoch,
@@ -232,13 +231,15 @@ func (c *Core) liveBrokers() []kmsg.UpdateMetadataRequestLiveBroker {
 	return live
 }
 
+func (c *Core) emptyStopReplica(to int32) kmsg.StopReplicaRequest {
+	return kmsg.StopReplicaRequest{Version: c.cfg.IBP.requestVersion(stopReplicaVersions),
+		ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch, BrokerEpoch: c.cluster.brokers[to].epoch}
+}
+
 func (o *outbox) flushStopReplicas(c *Core) {
-	version := c.cfg.IBP.requestVersion(stopReplicaVersions)
-	for _, id := range sortedKeys(o.stops) {
-		base := kmsg.StopReplicaRequest{
-			Version: version, ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch, BrokerEpoch: c.cluster.brokers[id].epoch,
-		}
-		if version >= 3 {
+	for _, id := range lists.SortedKeys(o.stops) {
+		base := c.emptyStopReplica(id)
+		if base.Version >= 3 {
 			base.Topics = o.stopTopics(c, id, func(bool) bool { return true })
 			c.send(id, &base)
 			continue
@@ -277,7 +278,7 @@ func (o *outbox) stopTopics(c *Core, id int32, want func(deleteIt bool) bool) []
 
 // send queues a request for a registered broker.
 func (c *Core) send(id int32, req kmsg.Request) {
-	c.attachControl(id, req)
+	c.cluster.deleted.AttachControl(id, req)
 	c.emit(Send{BrokerID: id, BrokerEpoch: c.cluster.brokers[id].epoch, Request: req})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
@@ -132,7 +133,7 @@ func (c *Core) initializeLeaderAndISR(tps []TopicPartition, outcomes map[TopicPa
 	for _, tp := range tps {
 		online := c.cluster.onlineReplicas(tp, c.cluster.partition(tp).assignment.replicas)
 		if len(online) == 0 {
-			outcomes[tp] = fmt.Errorf("%w: replicas %s are all offline", errNoLeader, joinIDs(c.cluster.partition(tp).assignment.replicas))
+			outcomes[tp] = fmt.Errorf("%w: replicas %s are all offline", errNoLeader, lists.Join(c.cluster.partition(tp).assignment.replicas))
 			continue
 		}
 		l := leadership{leader: online[0], leaderEpoch: initialLeaderEpoch, isr: online, controllerEpoch: c.cluster.epoch}
@@ -145,11 +146,11 @@ func (c *Core) initializeLeaderAndISR(tps []TopicPartition, outcomes map[TopicPa
 		ready = append(ready, tp)
 	}
 	for _, ops := range [][]zkstate.Op{parents, nodes} {
-		if _, err := c.write(ops...); err != nil {
+		if _, err := c.zk.Write(ops...); err != nil {
 			return nil, err
 		}
 	}
-	results, err := c.write(states...)
+	results, err := c.zk.Write(states...)
 	if err != nil {
 		return nil, err
 	}
@@ -188,12 +189,12 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 	lost := lossesByTopic{}
 	for _, tp := range sortedPartitions(current) {
 		v := c.chooseLeaderAndISR(tp, current[tp], s, unclean[tp.Topic])
-		if !v.elected {
-			outcomes[tp] = c.deferElection(tp, v, s)
+		if !v.Elected {
+			outcomes[tp] = c.deferElection(tp, v.Result, s)
 			continue
 		}
-		if v.loss != "" {
-			lost.addElection(c, tp, c.cluster.partition(tp), v)
+		if v.Loss != "" {
+			lost.addElection(c, tp, v)
 		}
 		won = append(won, v)
 		winners = append(winners, tp)
@@ -202,7 +203,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 	if err := c.recordLosses(lost); err != nil {
 		return nil, err
 	}
-	results, err := c.write(ops...)
+	results, err := c.zk.Write(ops...)
 	if err != nil {
 		return nil, err
 	}
@@ -212,15 +213,16 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 		case results[i].Err == nil:
 			v, p := won[i], c.cluster.partition(tp)
 			v.version = results[i].Stat.Version
-			elected = append(elected, election{tp: tp, before: current[tp], result: v, logCheck: p.logCheck, allowed: unclean[tp.Topic]})
-			p.applyElection(v)
+			elected = append(elected, election{tp: tp, before: current[tp], result: v, allowed: unclean[tp.Topic]})
+			p.leadership = new(v.leadership)
+			p.check.Elected(v.Result, v.leaderEpoch)
 			outcomes[tp] = nil
-			if p.reassigning && subset(p.assignment.target(), v.isr) {
+			if p.reassigning && lists.Subset(p.assignment.target(), v.isr) {
 				// No ISR change may follow that would complete the reassignment.
 				c.enqueue(look{zkstate.PartitionStatePath(tp.Topic, tp.Partition)})
 			}
-			if v.compared {
-				c.outbox.compared.add(tp, v.loss == extension.LossCompared)
+			if v.Compared {
+				c.outbox.compared.add(tp, v.Loss == extension.LossCompared)
 			}
 			c.outbox.leaderAndISR(c, c.electionRecipients(tp, s), tp, false)
 		case errors.Is(results[i].Err, zkstate.ErrBadVersion):
@@ -241,7 +243,7 @@ func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]erro
 	for i, tp := range tps {
 		ops[i] = zkstate.Get(zkstate.PartitionStatePath(tp.Topic, tp.Partition))
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return nil, err
 	}
@@ -264,6 +266,48 @@ func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]erro
 	return states, nil
 }
 
+// updateStates applies change to the partitions' state znodes, and retries where another writer was
+// faster. It returns the resulting states, changed or not, and records errors in failed.
+func (c *Core) updateStates(tps []TopicPartition, failed map[TopicPartition]error,
+	change func(TopicPartition, leadership) (_ leadership, changed bool)) (map[TopicPartition]leadership, error) {
+	states := make(map[TopicPartition]leadership, len(tps))
+	for len(tps) > 0 {
+		current, err := c.readStates(tps, failed)
+		if err != nil {
+			return nil, err
+		}
+		var changing []TopicPartition
+		var ops []zkstate.Op
+		for _, tp := range sortedPartitions(current) {
+			l, changed := change(tp, current[tp])
+			if !changed {
+				states[tp] = l
+				continue
+			}
+			l.controllerEpoch = c.cluster.epoch
+			current[tp], changing = l, append(changing, tp)
+			ops = append(ops, zkstate.Set(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(l), l.version))
+		}
+		results, err := c.zk.Write(ops...)
+		if err != nil {
+			return nil, err
+		}
+		tps = nil
+		for i, tp := range changing {
+			switch l := current[tp]; {
+			case errors.Is(results[i].Err, zkstate.ErrBadVersion):
+				tps = append(tps, tp)
+			case results[i].Err != nil:
+				failed[tp] = fmt.Errorf("writing the partition state: %w", results[i].Err)
+			default:
+				l.version = results[i].Stat.Version
+				states[tp] = l
+			}
+		}
+	}
+	return states, nil
+}
+
 // uncleanAllowed returns the topics that allow a leader from outside the ISR. It reads only the
 // configs of topics that need such a leader.
 func (c *Core) uncleanAllowed(current map[TopicPartition]leadership, s strategy) (map[string]bool, error) {
@@ -274,7 +318,7 @@ func (c *Core) uncleanAllowed(current map[TopicPartition]leadership, s strategy)
 	var names []string
 	var ops []zkstate.Op
 	for _, tp := range sortedPartitions(current) {
-		if len(names) > 0 && names[len(names)-1] == tp.Topic || len(c.candidate(tp, current[tp]).electableWithoutCompare()) > 0 {
+		if len(names) > 0 && names[len(names)-1] == tp.Topic || c.cluster.partition(tp).check.HasTrustedMember(c.candidate(tp, current[tp]).forCheck(false)) {
 			continue
 		}
 		names = append(names, tp.Topic)
@@ -286,7 +330,7 @@ func (c *Core) uncleanAllowed(current map[TopicPartition]leadership, s strategy)
 		}
 		return allowed, nil
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return nil, err
 	}
@@ -318,15 +362,10 @@ func (c *Core) uncleanByConfig(topic string, config zkstate.Result) bool {
 // candidate builds the input for a partition's election.
 func (c *Core) candidate(tp TopicPartition, current leadership) candidate {
 	p := c.cluster.partition(tp)
-	in := candidate{
+	return candidate{
 		current: current, replicas: p.assignment.replicas, adding: p.assignment.adding, online: c.cluster.onlineReplicas(tp, p.assignment.replicas),
-		markRecovery: c.cfg.IBP.leaderRecovery(), stopping: sortedKeys(c.cluster.shuttingDown),
+		unconfirmed: p.check.Unconfirmed(), stopping: lists.SortedKeys(c.cluster.shuttingDown),
 	}
-	if v := p.logCheck; v != nil {
-		in.unconfirmed, in.logs, in.overdue, in.unclean = v.unconfirmed, v.logs, v.overdue, v.requested
-		in.presumed, in.waited = v.presumed, v.hasWaited(c.now)
-	}
-	return in
 }
 
 // chooseLeaderAndISR picks a partition's new leader and ISR by the given strategy.
@@ -342,26 +381,29 @@ func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strat
 	var v electionResult
 	switch s {
 	case forOffline, forOfflineUnclean:
-		in.unclean = in.unclean || unclean
-		v = electOffline(in)
+		v.Result = p.check.Elect(in.forCheck(unclean), c.now)
+		v.leadership = current.withLeader(v.Leader, v.ISR)
+		if !in.inISR(v.Leader) && c.cfg.IBP.leaderRecovery() {
+			v.recovery = recovering // KIP-704
+		}
 	case forReassigned:
 		in.replicas = bestFirst(p.assignment.target())
-		v.leadership, v.elected = electReassigned(in)
+		v.leadership, v.Elected = electReassigned(in)
 	case forDamaged:
 		in.replicas = c.wholeSuccessors(tp, current)
-		v.leadership, v.elected = electReassigned(in)
+		v.leadership, v.Elected = electReassigned(in)
 	case forPreferred:
-		in.online = filterIDs(in.online, func(id int32) bool { return c.mayTakeOver(id, current) && !c.yieldsToWholeReplica(id, tp, current) })
-		v.leadership, v.elected = electPreferred(in)
+		in.online = lists.Filter(in.online, func(id int32) bool { return c.mayTakeOver(id, current) && !c.yieldsToWholeReplica(id, tp, current) })
+		v.leadership, v.Elected = electPreferred(in)
 	case forFenced:
-		v.leadership, v.elected = electAroundFault(in, c.cluster.fences, c.cfg.BrokerID, c.cluster.topics[tp.Topic].minISR)
+		v.leadership, v.Elected = electAroundFault(in, c.cluster.fences, c.cfg.BrokerID, c.cluster.topics[tp.Topic].minISR)
 	case forUnansweredLeader:
-		v.leadership, v.elected = current.withLeader(current.leader, current.isr), in.eligible(current.leader)
+		v.leadership, v.Elected = current.withLeader(current.leader, current.isr), in.eligible(current.leader)
 	case forControlledShutdown:
 		in.online = c.reachableReplicas(tp, in.replicas)
-		v.leadership, v.elected = electControlledShutdown(in)
+		v.leadership, v.Elected = electControlledShutdown(in)
 	}
-	v.controllerEpoch = c.cluster.epoch
+	v.Leader, v.ISR, v.controllerEpoch = v.leader, v.isr, c.cluster.epoch
 	return v
 }
 

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/zkio"
 	"barnabas/zkstate"
 )
 
@@ -21,10 +23,10 @@ func (c *Core) resumePreferredElections() error { return c.preferredElectionNode
 // preferredElectionNodeChanged runs the elections in /admin/preferred_replica_election, deletes the
 // znode, and watches for the next one.
 func (c *Core) preferredElectionNodeChanged() error {
-	if _, err := c.read(zkstate.Exists(zkstate.PreferredReplicaElectionPath).Watched()); err != nil {
+	if _, err := c.zk.Read(zkstate.Exists(zkstate.PreferredReplicaElectionPath).Watched()); err != nil {
 		return err
 	}
-	results, err := c.read(zkstate.Get(zkstate.PreferredReplicaElectionPath))
+	results, err := c.zk.Read(zkstate.Get(zkstate.PreferredReplicaElectionPath))
 	switch {
 	case err != nil:
 		return err
@@ -60,16 +62,16 @@ func (c *Core) preferredElectionNodeChanged() error {
 // A version check is not enough: a znode that was deleted and created again is back at version 0.
 func (c *Core) removePreferredElectionNode(read zkstate.Stat) error {
 	const path = zkstate.PreferredReplicaElectionPath
-	results, err := c.read(zkstate.Exists(path))
+	results, err := c.zk.Read(zkstate.Exists(path))
 	if err != nil {
 		return err
 	}
 	if results[0].Err == nil && results[0].Stat.Mzxid == read.Mzxid {
-		if results, err = c.writeOnce(zkstate.Delete(path, read.Version)); err != nil {
+		if results, err = c.zk.WriteOnce(zkstate.Delete(path, read.Version)); err != nil {
 			return err
 		}
 	}
-	if err := results[0].Err; err != nil && !needsReread(err) {
+	if err := results[0].Err; err != nil && !zkio.NeedsReread(err) {
 		c.logf(LogError, "Cannot remove %s: %v", path, err)
 		return nil
 	}
@@ -101,10 +103,10 @@ func (c *Core) logSkippedElections(named []TopicPartition) {
 		}
 	}
 	if len(unknown) > 0 {
-		c.logf(LogWarn, "Skipping replica leader election for partitions that do not exist: %s", abbreviateList(unknown))
+		c.logf(LogWarn, "Skipping replica leader election for partitions that do not exist: %s", lists.Abbreviate(unknown))
 	}
 	if len(deleted) > 0 {
-		c.logf(LogWarn, "Skipping replica leader election for partitions of topics that are being deleted: %s", abbreviateList(deleted))
+		c.logf(LogWarn, "Skipping replica leader election for partitions of topics that are being deleted: %s", lists.Abbreviate(deleted))
 	}
 }
 
@@ -211,7 +213,7 @@ func (c *Core) rebalanceLeaders() error {
 			preferred[p.assignment.replicas[0]] = append(preferred[p.assignment.replicas[0]], tp)
 		}
 	})
-	for _, id := range sortedKeys(preferred) {
+	for _, id := range lists.SortedKeys(preferred) {
 		led := 0
 		var candidates []TopicPartition
 		for _, tp := range preferred[id] {

@@ -28,7 +28,7 @@ func (c *Core) allocateProducerIDs(id uint64, req *kmsg.AllocateProducerIDsReque
 		if err != nil {
 			return err
 		}
-		results, err := c.awaitZKBatch(ZKBatch{Ops: []zkstate.Op{write}, Fence: c.cluster.epochVersion})
+		results, err := c.awaitZKBatch(ZKBatch{Ops: []zkstate.Op{write}, Fence: c.zk.Fence})
 		switch {
 		case err != nil:
 			return err
@@ -49,7 +49,7 @@ func (c *Core) allocateProducerIDs(id uint64, req *kmsg.AllocateProducerIDsReque
 // allocates it.
 func (c *Core) nextProducerIDs(broker int32) (zkstate.ProducerIDBlock, zkstate.Op, error) {
 	next := zkstate.ProducerIDBlock{Broker: broker, First: 0, Last: zkstate.ProducerIDBlockSize - 1}
-	results, err := c.read(zkstate.Get(zkstate.ProducerIDBlockPath))
+	results, err := c.zk.Read(zkstate.Get(zkstate.ProducerIDBlockPath))
 	if err != nil {
 		return next, zkstate.Op{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/zkstate"
 )
 
@@ -106,11 +107,11 @@ func (c *Core) checkDropKeepsISR(tp TopicPartition, ids []int32) error {
 	if !ok {
 		return fmt.Errorf("%w: partition %s: %w", errReassignment, tp, outcomes[tp])
 	}
-	if confirmed := without(l.isr, c.cluster.partition(tp).unconfirmedISRMembers()); subset(confirmed, ids) && len(without(l.isr, ids)) < len(l.isr) {
+	if confirmed := lists.Without(l.isr, c.cluster.partition(tp).check.Unconfirmed()); lists.Subset(confirmed, ids) && len(lists.Without(l.isr, ids)) < len(l.isr) {
 		return wouldEmptyISRError(tp, l)
 	}
-	if kept := without(l.isr, ids); len(kept) < len(l.isr) && subset(kept, c.cluster.partition(tp).damaged) {
-		return fmt.Errorf("%w of partition %s: it would keep only damaged replicas (%s) of the ISR; wait for their repair", errWouldLose, tp, joinIDs(kept))
+	if kept := lists.Without(l.isr, ids); len(kept) < len(l.isr) && lists.Subset(kept, c.cluster.partition(tp).damaged) {
+		return fmt.Errorf("%w of partition %s: it would keep only damaged replicas (%s) of the ISR; wait for their repair", errWouldLose, tp, lists.Join(kept))
 	}
 	if c.cfg.IBP.alterPartition() || !slices.Contains(ids, l.leader) {
 		return nil
@@ -123,7 +124,7 @@ func (c *Core) checkDropKeepsISR(tp TopicPartition, ids []int32) error {
 	}
 	p := c.cluster.partition(tp)
 	p.leadership = &l
-	if !subset(l.isr, ids) {
+	if !lists.Subset(l.isr, ids) {
 		return nil
 	}
 	if err := c.bumpLeaderEpoch(tp, p.assignment); err != nil {
@@ -133,7 +134,7 @@ func (c *Core) checkDropKeepsISR(tp TopicPartition, ids []int32) error {
 }
 
 func wouldEmptyISRError(tp TopicPartition, l leadership) error {
-	return fmt.Errorf("%w of partition %s: it would remove every replica in the ISR (%s)", errWouldLose, tp, joinIDs(l.isr))
+	return fmt.Errorf("%w of partition %s: it would remove every replica in the ISR (%s)", errWouldLose, tp, lists.Join(l.isr))
 }
 
 // applyReassignment marks the partition as reassigning. If the assignment differs from the current
@@ -141,7 +142,7 @@ func wouldEmptyISRError(tp TopicPartition, l leadership) error {
 func (c *Core) applyReassignment(tp TopicPartition, to assignment) error {
 	p := c.cluster.partition(tp)
 	if before := p.assignment; !before.equal(to) {
-		unneeded := without(before.replicas, to.replicas)
+		unneeded := lists.Without(before.replicas, to.replicas)
 		if len(unneeded) > 0 {
 			if err := c.checkDropKeepsISR(tp, unneeded); err != nil {
 				return err
@@ -154,11 +155,10 @@ func (c *Core) applyReassignment(tp TopicPartition, to assignment) error {
 		}
 		// Keep the added replicas from winning an unclean election until they have acknowledged the
 		// next leader epoch, which is higher than that of any request for an earlier assignment.
-		// See awaited.go.
-		p.awaitLeaderAndISRAcks(without(to.adding, before.adding), p.leadership.leaderEpoch+1)
+		p.check.Await(lists.Without(to.adding, before.adding), p.leadership.leaderEpoch+1)
 		c.logf(LogInfo, "Reassigning partition %s from replicas %s to %s (adding %s, removing %s)", tp,
-			joinIDs(without(before.replicas, before.adding)), joinIDs(without(to.replicas, to.removing)),
-			joinIDs(to.adding), joinIDs(to.removing))
+			lists.Join(lists.Without(before.replicas, before.adding)), lists.Join(lists.Without(to.replicas, to.removing)),
+			lists.Join(to.adding), lists.Join(to.removing))
 		if slices.Contains(unneeded, p.leadership.leader) {
 			// The leader is among the replicas to drop, so elect a new one now. No later event
 			// would trigger that election.
@@ -173,7 +173,7 @@ func (c *Core) applyReassignment(tp TopicPartition, to assignment) error {
 			// stale. Second, if leaders write the ISR to ZooKeeper themselves: the controller then
 			// does not know the current ISR, and only a new epoch keeps a leader from adding a
 			// replica back while it is being deleted.
-			if !c.cfg.IBP.alterPartition() || len(without(unneeded, p.leadership.isr)) == len(unneeded) {
+			if !c.cfg.IBP.alterPartition() || len(lists.Without(unneeded, p.leadership.isr)) == len(unneeded) {
 				if err := c.bumpLeaderEpoch(tp, to); err != nil {
 					return err
 				}
@@ -187,14 +187,14 @@ func (c *Core) applyReassignment(tp TopicPartition, to assignment) error {
 	if !c.cfg.IBP.alterPartition() {
 		// Without AlterPartition, leaders write the ISR to ZooKeeper themselves. Watch the
 		// partition's state znode to learn when the new replicas have caught up.
-		_, err := c.read(zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition)).Watched())
+		_, err := c.zk.Read(zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition)).Watched())
 		return err
 	}
 	return nil
 }
 
 // reassignmentComplete reports whether every target replica is in the ISR in ZooKeeper. It returns
-// false while one of them may have lost records in a restart (see logCheck.unconfirmed), or none is
+// false while one of them may have lost records in a restart (see package logcheck), or none is
 // known to be without damage.
 func (c *Core) reassignmentComplete(tp TopicPartition, a assignment) (bool, error) {
 	if !a.reassigning() {
@@ -206,7 +206,7 @@ func (c *Core) reassignmentComplete(tp TopicPartition, a assignment) (bool, erro
 		return false, err
 	}
 	l, ok := states[tp]
-	return ok && subset(a.target(), without(l.isr, c.cluster.partition(tp).unconfirmedISRMembers())) && c.keepsWholeReplica(tp, a), nil
+	return ok && lists.Subset(a.target(), lists.Without(l.isr, c.cluster.partition(tp).check.Unconfirmed())) && c.keepsWholeReplica(tp, a), nil
 }
 
 // bumpLeaderEpoch bumps the leader epoch and sends the assignment to the replicas. The original
@@ -236,41 +236,13 @@ func (c *Core) writeNextEpoch(tp TopicPartition) (leadership, error) {
 
 // writeNextEpochs is writeNextEpoch for many partitions. It records their errors in failed.
 func (c *Core) writeNextEpochs(tps []TopicPartition, failed map[TopicPartition]error) (map[TopicPartition]leadership, error) {
-	written := map[TopicPartition]leadership{}
-	for len(tps) > 0 {
-		states, err := c.readStates(tps, failed)
-		if err != nil {
-			return nil, err
+	return c.updateStates(tps, failed, func(tp TopicPartition, l leadership) (leadership, bool) {
+		l, _ = electSameLeader(candidate{current: l})
+		if m := c.cluster.mirrorOf(tp.Topic); m != nil {
+			l.leaderEpoch = max(l.leaderEpoch, m.MinEpoch)
 		}
-		read := sortedPartitions(states)
-		ops := make([]zkstate.Op, len(read))
-		for i, tp := range read {
-			l, _ := electSameLeader(candidate{current: states[tp]})
-			l.controllerEpoch = c.cluster.epoch
-			if m := c.cluster.mirrorOf(tp.Topic); m != nil {
-				l.leaderEpoch = max(l.leaderEpoch, m.MinEpoch)
-			}
-			ops[i] = zkstate.Set(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(l), states[tp].version)
-			states[tp] = l
-		}
-		results, err := c.write(ops...)
-		if err != nil {
-			return nil, err
-		}
-		tps = nil
-		for i, tp := range read {
-			switch l := states[tp]; {
-			case errors.Is(results[i].Err, zkstate.ErrBadVersion):
-				tps = append(tps, tp)
-			case results[i].Err != nil:
-				failed[tp] = results[i].Err
-			default:
-				l.version = results[i].Stat.Version
-				written[tp] = l
-			}
-		}
-	}
-	return written, nil
+		return l, true
+	})
 }
 
 // completeReassignment finishes a reassignment whose target replicas are all in the ISR: it moves
@@ -291,12 +263,12 @@ func (c *Core) completeReassignment(tp TopicPartition, a assignment) error {
 	// reassignment completes even without a leader: the partition gets one when its broker returns.
 	switch err := c.moveLeaderIfRequired(tp, done); {
 	case errors.Is(err, errLeaderless) && !a.reassigning():
-		c.logf(LogWarn, "Partition %s stays offline: none of replicas %s is eligible as leader", tp, joinIDs(done.replicas))
+		c.logf(LogWarn, "Partition %s stays offline: none of replicas %s is eligible as leader", tp, lists.Join(done.replicas))
 	case err != nil:
 		p.assignment = a
 		return err
 	}
-	if len(a.removing) > 0 && !subset(done.replicas, p.leadership.isr) {
+	if len(a.removing) > 0 && !lists.Subset(done.replicas, p.leadership.isr) {
 		// A leader that writes the ISR itself has removed a target replica meanwhile, so the old
 		// replicas are still needed.
 		p.assignment = a
@@ -316,7 +288,7 @@ func (c *Core) completeReassignment(tp TopicPartition, a assignment) error {
 		return err
 	}
 	c.broadcastMetadata(tp)
-	c.logf(LogInfo, "Reassignment of partition %s completed; replicas: %s", tp, joinIDs(done.replicas))
+	c.logf(LogInfo, "Reassignment of partition %s completed; replicas: %s", tp, lists.Join(done.replicas))
 	return c.resumeDeletionOf([]string{tp.Topic})
 }
 
@@ -335,7 +307,7 @@ func (c *Core) moveLeaderIfRequired(tp TopicPartition, done assignment) error {
 		return err
 	}
 	if !slices.Contains(done.replicas, p.leadership.leader) {
-		return fmt.Errorf("%w: partition %s, replicas %s", errLeaderless, tp, joinIDs(done.replicas))
+		return fmt.Errorf("%w: partition %s, replicas %s", errLeaderless, tp, lists.Join(done.replicas))
 	}
 	return nil
 }
@@ -365,11 +337,11 @@ func (c *Core) dropUnassignedFromISR(tps []TopicPartition) error {
 		if p == nil || p.leadership == nil {
 			continue
 		}
-		strays := without(p.leadership.isr, p.assignment.replicas)
+		strays := lists.Without(p.leadership.isr, p.assignment.replicas)
 		if len(strays) == 0 || len(strays) == len(p.leadership.isr) {
 			continue
 		}
-		c.logf(LogWarn, "The ISR of partition %s contains brokers that are not its replicas: %s", tp, joinIDs(strays))
+		c.logf(LogWarn, "The ISR of partition %s contains brokers that are not its replicas: %s", tp, lists.Join(strays))
 		var stopped []replica
 		for _, id := range strays {
 			stopped = append(stopped, replica{tp, id})
@@ -425,7 +397,7 @@ func (c *Core) reassignedISRChanged(tp TopicPartition) error {
 	if p == nil || !p.reassigning {
 		return nil
 	}
-	if _, err := c.read(zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition)).Watched()); err != nil {
+	if _, err := c.zk.Read(zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition)).Watched()); err != nil {
 		return err
 	}
 	return c.completeIfCaughtUp(tp)

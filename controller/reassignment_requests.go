@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/zkio"
 	"barnabas/zkstate"
 )
 
@@ -63,7 +65,7 @@ func (c *Core) processReassignNode() (map[TopicPartition]bool, error) {
 			}
 		}
 		if failed != nil {
-			c.logf(LogWarn, "Rejected the reassignment of partition %s to replicas %s in %s: %s", tp, joinIDs(target),
+			c.logf(LogWarn, "Rejected the reassignment of partition %s to replicas %s in %s: %s", tp, lists.Join(target),
 				zkstate.ReassignPartitionsPath, failed.text)
 			refused[tp] = true
 			continue
@@ -104,11 +106,11 @@ func (c *Core) discoverPartitions(tps []TopicPartition) error {
 // znode does not exist. An invalid znode counts as empty.
 func (c *Core) readReassignNode(watch bool) (wanted map[TopicPartition][]int32, stat *zkstate.Stat, err error) {
 	if watch {
-		if _, err := c.read(zkstate.Exists(zkstate.ReassignPartitionsPath).Watched()); err != nil {
+		if _, err := c.zk.Read(zkstate.Exists(zkstate.ReassignPartitionsPath).Watched()); err != nil {
 			return nil, nil, err
 		}
 	}
-	results, err := c.read(zkstate.Get(zkstate.ReassignPartitionsPath))
+	results, err := c.zk.Read(zkstate.Get(zkstate.ReassignPartitionsPath))
 	switch {
 	case err != nil:
 		return nil, nil, err
@@ -151,11 +153,11 @@ func (c *Core) removeFromReassignNode(remove func(TopicPartition, []int32) bool)
 			}
 			op = zkstate.Set(path, zkstate.EncodeReassignments(kept), stat.Version)
 		}
-		results, err := c.writeOnce(op)
+		results, err := c.zk.WriteOnce(op)
 		switch {
 		case err != nil:
 			return err
-		case needsReread(results[0].Err):
+		case zkio.NeedsReread(results[0].Err):
 			continue
 		case results[0].Err != nil:
 			c.logf(LogError, "Cannot update %s: %v", path, results[0].Err)
@@ -190,7 +192,7 @@ func (c *Core) checkTargetReplicas(tp TopicPartition, target []int32, alive bool
 	refuse := func(e *kerr.Error, format string, args ...any) *partitionError {
 		return &partitionError{e.Code, fmt.Sprintf(format, args...)}
 	}
-	if len(distinct(target)) < len(target) { // Kafka checks for duplicates first
+	if len(lists.Distinct(target)) < len(target) { // Kafka checks for duplicates first
 		return refuse(kerr.InvalidReplicaAssignment, "Duplicate replica ids in partition reassignment replica list: %s", scalaBuffer(target))
 	}
 	if slices.ContainsFunc(target, func(id int32) bool { return id < 0 }) {

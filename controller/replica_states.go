@@ -2,9 +2,9 @@ package controller
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/zkstate"
 )
 
@@ -59,7 +59,7 @@ func (c *Core) transitionReplicas(replicas []replica, to replicaState) error {
 			c.transitionReplica(r, to)
 		}
 	}
-	for _, id := range sortedKeys(byBroker) {
+	for _, id := range lists.SortedKeys(byBroker) {
 		if err := c.takeOffline(id, byBroker[id], lost); err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func (c *Core) transitionReplica(r replica, to replicaState) {
 		}
 	case onlineReplica:
 		// See noteRoleOfKept. Only the response tells that an offline replica is back.
-		needless := c.cluster.isKept(r.Topic) && !c.cluster.offlineDirs[r.broker][r.TopicPartition]
+		needless := c.cluster.deleted.Keeps(r.Topic) && !c.cluster.offlineDirs[r.broker][r.TopicPartition]
 		if p.replicas[r.broker] != newReplica && p.leadership != nil && !needless {
 			c.outbox.leaderAndISR(c, []int32{r.broker}, r.TopicPartition, false)
 		}
@@ -90,8 +90,7 @@ func (c *Core) transitionReplica(r replica, to replicaState) {
 	case nonExistentReplica:
 		p.assignment = p.assignment.removeReplica(r.broker)
 		delete(p.replicas, r.broker)
-		delete(p.awaitedAcks, r.broker)
-		p.forgetLog(r.broker)
+		p.check.Removed(r.broker)
 		c.cluster.setDamaged(r, false)
 		return
 	}
@@ -110,71 +109,19 @@ func (c *Core) takeOffline(id int32, replicas []replica, lost bool) error {
 		c.outbox.updateAllBrokers(r.TopicPartition)
 		c.cluster.partition(r.TopicPartition).replicas[id] = offlineReplica
 	}
-	for len(led) > 0 {
-		again, err := c.removeFromISR(id, led, lost)
-		if err != nil {
-			return err
-		}
-		led = again
-	}
-	return nil
-}
-
-// removeFromISR makes one attempt to remove a broker from the ISRs. It returns the partitions whose
-// state znode changed meanwhile, to be retried.
-func (c *Core) removeFromISR(id int32, tps []TopicPartition, lost bool) (again []TopicPartition, err error) {
 	failed := map[TopicPartition]error{}
-	current, err := c.readStates(tps, failed)
+	states, err := c.updateStates(led, failed, func(tp TopicPartition, l leadership) (leadership, bool) {
+		return c.withoutReplica(replica{tp, id}, l, lost)
+	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var changing []TopicPartition
-	var ops []zkstate.Op
-	for _, tp := range sortedPartitions(current) {
-		l := current[tp]
-		if !slices.Contains(l.isr, id) {
-			c.markReplicaOffline(id, tp, l)
-			continue
-		}
-		// Never remove the last assigned replica from the ISR: the ISR has to record which broker
-		// has the committed records.
-		isr, leader := without(l.isr, []int32{id}), l.leader
+	for _, tp := range sortedPartitions(states) {
 		p := c.cluster.partition(tp)
-		if !slices.ContainsFunc(isr, func(other int32) bool { return slices.Contains(p.assignment.replicas, other) }) {
-			isr = l.isr
-		}
-		// If no usable leader is left, keep the whole ISR: any member may come back as the only one
-		// with an intact log.
-		if lost && (leader == id || len(c.reachableReplicas(tp, []int32{leader})) == 0 || slices.Contains(p.unconfirmedISRMembers(), leader)) {
-			isr, leader = l.isr, noLeader
-		}
-		if lost && leader != noLeader && p.awaitsSurvivor(id) {
-			c.markReplicaOffline(id, tp, l)
-			continue
-		}
-		if leader == id {
-			leader = noLeader
-		}
-		l = l.withLeader(leader, isr)
-		l.controllerEpoch = c.cluster.epoch
-		current[tp] = l
-		changing = append(changing, tp)
-		ops = append(ops, zkstate.Set(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(l), l.version))
-	}
-	results, err := c.write(ops...)
-	if err != nil {
-		return nil, err
-	}
-	for i, tp := range changing {
-		switch {
-		case results[i].Err == nil:
-			l := current[tp]
-			l.version = results[i].Stat.Version
-			c.markReplicaOffline(id, tp, l)
-		case errors.Is(results[i].Err, zkstate.ErrBadVersion):
-			again = append(again, tp)
-		default:
-			failed[tp] = fmt.Errorf("writing the partition state: %w", results[i].Err)
+		p.setLeadership(states[tp])
+		p.replicas[id] = offlineReplica
+		if !c.cluster.beingDeleted(tp.Topic) {
+			c.outbox.leaderAndISR(c, lists.Without(p.assignment.replicas, []int32{id}), tp, false)
 		}
 	}
 	for _, tp := range sortedPartitions(failed) {
@@ -184,16 +131,31 @@ func (c *Core) removeFromISR(id int32, tps []TopicPartition, lost bool) (again [
 			c.cluster.partition(tp).replicas[id] = offlineReplica
 		}
 	}
-	return again, nil
+	return nil
 }
 
-func (c *Core) markReplicaOffline(id int32, tp TopicPartition, l leadership) {
-	p := c.cluster.partition(tp)
-	p.setLeadership(l)
-	p.replicas[id] = offlineReplica
-	if !c.cluster.beingDeleted(tp.Topic) {
-		c.outbox.leaderAndISR(c, without(p.assignment.replicas, []int32{id}), tp, false)
+// withoutReplica returns a partition's state after a replica has gone offline, and whether that is
+// a new state.
+func (c *Core) withoutReplica(r replica, l leadership, lost bool) (leadership, bool) {
+	p, isr := c.cluster.partition(r.TopicPartition), lists.Without(l.isr, []int32{r.broker})
+	// Never remove the last assigned replica from the ISR: the ISR has to record which broker has the
+	// committed records.
+	if !slices.ContainsFunc(isr, func(other int32) bool { return slices.Contains(p.assignment.replicas, other) }) {
+		isr = l.isr
 	}
+	leaderIsUp := l.leader != r.broker && len(c.reachableReplicas(r.TopicPartition, []int32{l.leader})) > 0
+	switch {
+	case !slices.Contains(l.isr, r.broker):
+		return l, false
+	case lost && (!leaderIsUp || slices.Contains(p.check.Unconfirmed(), l.leader)):
+		// Keep the whole ISR: any member may come back as the only one with an intact log.
+		return l.withLeader(noLeader, l.isr), true
+	case lost && p.check.StaysInISR(r.broker):
+		return l, false
+	case l.leader == r.broker:
+		return l.withLeader(noLeader, isr), true
+	}
+	return l.withLeader(l.leader, isr), true
 }
 
 func (c *Core) replicasInState(name string, s replicaState) []replica {

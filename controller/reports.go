@@ -6,31 +6,22 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/extension"
 )
 
 // This file logs the events that lose records or take partitions offline. It writes one line per
 // event and cause, however many partitions are affected.
 
-const (
-	partitionsShown = 10 // most partitions or topics named in one line
-	// uncleanElectionsPerLine is the number of partitions in one log line about unclean elections.
-	// All such partitions are logged, in several lines if needed.
-	uncleanElectionsPerLine = 100
-)
+// uncleanElectionsPerLine is the number of partitions in one log line about unclean elections. All
+// such partitions are logged, in several lines if needed.
+const uncleanElectionsPerLine = 100
 
 // reports holds what the controller remembers for the log lines in this file. It is kept when the
 // controller resigns.
 type reports struct {
 	previousController []int32 // the last other broker seen as the controller, if any
 	uncleanElections   int
-}
-
-func joinIDs(ids []int32) string {
-	if len(ids) == 0 {
-		return "none"
-	}
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
 }
 
 func countPartitions(n int) string {
@@ -40,26 +31,12 @@ func countPartitions(n int) string {
 	return fmt.Sprintf("%d partitions", n)
 }
 
-// abbreviateList joins the first names and counts the rest.
-func abbreviateList(names []string) string { return abbreviateListOf(names, len(names)) }
-
-// abbreviateListOf is like abbreviateList, but names holds only the first entries of a list of
-// total entries.
-func abbreviateListOf(names []string, total int) string {
-	shown := strings.Join(names[:min(len(names), partitionsShown)], ", ")
-	if more := total - partitionsShown; more > 0 {
-		shown += fmt.Sprintf(", and %d more", more)
-	}
-	return shown
-}
-
 // election describes an election whose result was written to ZooKeeper.
 type election struct {
-	tp       TopicPartition
-	before   leadership
-	result   electionResult
-	logCheck *logCheck // the partition's logCheck before the election
-	allowed  bool      // the topic's config or the request allowed an unclean election
+	tp      TopicPartition
+	before  leadership
+	result  electionResult
+	allowed bool // the topic's config or the request allowed an unclean election
 }
 
 // reportElections logs the leaders that were elected from the ISR.
@@ -72,16 +49,16 @@ func (c *Core) reportElections(elected []election, s strategy) {
 			continue
 		}
 		clean++
-		if clean <= partitionsShown {
+		if clean <= lists.Shown {
 			was := "none"
 			if e.before.leader >= 0 {
 				was = fmt.Sprint(e.before.leader)
 			}
-			shown = append(shown, fmt.Sprintf("%s (leader %d, was %s; ISR %s)", e.tp, l.leader, was, joinIDs(l.isr)))
+			shown = append(shown, fmt.Sprintf("%s (leader %d, was %s; ISR %s)", e.tp, l.leader, was, lists.Join(l.isr)))
 		}
 	}
 	if clean > 0 {
-		c.stateChangef(LogInfo, "Elected leaders for %s (%s): %s", countPartitions(clean), s, abbreviateListOf(shown, clean))
+		c.stateChangef(LogInfo, "Elected leaders for %s (%s): %s", countPartitions(clean), s, lists.AbbreviateFirst(shown, clean))
 	}
 }
 
@@ -89,7 +66,7 @@ func (c *Core) reportElections(elected []election, s strategy) {
 // to the cluster's state.
 func (c *Core) reportBrokers(arrived, bounced, lost, live []int32) {
 	report := func(level LogLevel, id int32, what string) {
-		c.logf(level, "Broker %d %s; live brokers: %s", id, what, joinIDs(live))
+		c.logf(level, "Broker %d %s; live brokers: %s", id, what, lists.Join(live))
 	}
 	for _, id := range arrived {
 		report(LogInfo, id, "is up")
@@ -124,7 +101,7 @@ func (c *Core) reportBrokersDown() error {
 			expected[id] = true
 		}
 	})
-	for _, id := range sortedKeys(expected) {
+	for _, id := range lists.SortedKeys(expected) {
 		if c.cluster.brokers[id] != nil {
 			continue
 		}
@@ -132,7 +109,7 @@ func (c *Core) reportBrokersDown() error {
 		if slices.Contains(previous, id) {
 			why = "it was the controller and its ZooKeeper session ended"
 		}
-		c.logf(LogWarn, "Broker %d is down: %s; live brokers: %s", id, why, joinIDs(c.cluster.registered()))
+		c.logf(LogWarn, "Broker %d is down: %s; live brokers: %s", id, why, lists.Join(c.cluster.registered()))
 	}
 	return nil
 }
@@ -148,13 +125,13 @@ func (c *Core) reportFailedElections(outcomes map[TopicPartition]error, s strate
 			byCause[err.Error()] = append(byCause[err.Error()], tp)
 		}
 	}
-	for _, cause := range sortedKeys(byCause) {
+	for _, cause := range lists.SortedKeys(byCause) {
 		tps := byCause[cause]
 		var shown []string
-		for _, tp := range tps[:min(len(tps), partitionsShown)] {
+		for _, tp := range tps[:min(len(tps), lists.Shown)] {
 			name := tp.String()
 			if p := c.cluster.partition(tp); p != nil && p.leadership != nil {
-				name += " (ISR " + joinIDs(p.leadership.isr) + ")"
+				name += " (ISR " + lists.Join(p.leadership.isr) + ")"
 			}
 			shown = append(shown, name)
 		}
@@ -172,16 +149,19 @@ func (c *Core) reportComparisons(elected []election, s strategy) {
 	byCause := map[string][]string{}
 	var compared, timed []string
 	for _, e := range elected {
-		if !e.result.compared {
+		if !e.result.Compared {
 			continue
 		}
-		c.reportLoss(e)
-		leader := e.result.leader
-		if e.result.loss == extension.LossTimed {
-			timed = append(timed, fmt.Sprintf("%s (leader %d, without %s)", e.tp, leader, joinIDs(e.result.missing)))
+		if l, witness := e.result.Finding(); l.End >= 0 && l.Committed > l.End {
+			c.logf(LogError, "Data loss in partition %s: offsets %d to %d were committed according to the checkpoints of broker %d, "+
+				"and the most complete log, on broker %d, does not have them", e.tp, l.End, l.Committed-1, witness, l.Leader)
 		}
-		if len(e.logCheck.logs) > 1 {
-			compared = append(compared, fmt.Sprintf("%s (leader %d; %s)", e.tp, leader, describeLogs(e.logCheck.logs)))
+		leader := e.result.leader
+		if e.result.Loss == extension.LossTimed {
+			timed = append(timed, fmt.Sprintf("%s (leader %d, without %s)", e.tp, leader, lists.Join(e.result.Missing)))
+		}
+		if logs := e.result.DescribeLogs(); logs != "" {
+			compared = append(compared, fmt.Sprintf("%s (leader %d; %s)", e.tp, leader, logs))
 		}
 		if slices.Contains(e.before.isr, leader) {
 			continue
@@ -192,56 +172,26 @@ func (c *Core) reportComparisons(elected []election, s strategy) {
 			cause = "the replicas in the ISR may have lost records"
 		}
 		switch {
-		case s == forOfflineUnclean || e.logCheck.requested:
+		case s == forOfflineUnclean || e.result.Requested:
 			cause += " and an administrator requested it"
 		case e.allowed:
 			cause += " and unclean.leader.election.enable is true"
 		default:
 			cause += " and another has the most complete log"
 		}
-		byCause[cause] = append(byCause[cause], fmt.Sprintf("%s (leader %d, ISR was %s)", e.tp, leader, joinIDs(e.before.isr)))
+		byCause[cause] = append(byCause[cause], fmt.Sprintf("%s (leader %d, ISR was %s)", e.tp, leader, lists.Join(e.before.isr)))
 	}
 	if len(compared) > 0 {
-		c.logf(LogInfo, "Compared the logs of %s and elected the most complete: %s", countPartitions(len(compared)), abbreviateList(compared))
+		c.logf(LogInfo, "Compared the logs of %s and elected the most complete: %s", countPartitions(len(compared)), lists.Abbreviate(compared))
 	}
 	for line := range slices.Chunk(timed, uncleanElectionsPerLine) {
 		c.logf(LogWarn, "Stopped waiting for offline replicas of %s after %v (barnabas.election.wait.ms), committed records may be lost: %s",
 			countPartitions(len(line)), c.cfg.ElectionWait, strings.Join(line, ", "))
 	}
-	for _, cause := range sortedKeys(byCause) {
+	for _, cause := range lists.SortedKeys(byCause) {
 		for line := range slices.Chunk(byCause[cause], uncleanElectionsPerLine) {
 			c.logf(LogWarn, "Unclean leader election for %s, committed records may be lost: %s: %s",
 				countPartitions(len(line)), cause, strings.Join(line, ", "))
 		}
 	}
-}
-
-func (c *Core) reportLoss(e election) {
-	logs := e.logCheck.logs
-	won, witness := logs[e.result.leader], e.result.leader
-	for _, id := range sortedKeys(logs) {
-		if logs[id].Committed > logs[witness].Committed {
-			witness = id
-		}
-	}
-	if committed := logs[witness].Committed; won.length == lengthKnown && committed > won.End {
-		c.logf(LogError, "Data loss in partition %s: offsets %d to %d were committed according to the checkpoints of broker %d, "+
-			"and the most complete log, on broker %d, does not have them", e.tp, won.End, committed-1, witness, e.result.leader)
-	}
-}
-
-func describeLogs(logs map[int32]replicaLog) string {
-	var ends []string
-	for _, id := range sortedKeys(logs) {
-		l := logs[id]
-		if epoch, known := l.LastEpoch(); known {
-			ends = append(ends, fmt.Sprintf("%d at %d in epoch %d", id, l.End, epoch))
-		} else if l.length == lengthKnown {
-			ends = append(ends, fmt.Sprintf("%d at %d", id, l.End))
-		}
-	}
-	if len(ends) == 0 {
-		return "no log end is known"
-	}
-	return "logs end: " + strings.Join(ends, ", ")
 }

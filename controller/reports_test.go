@@ -7,6 +7,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/logcheck"
 )
 
 func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {
@@ -17,10 +20,10 @@ func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {
 	for id := range int32(partitions + 1) {
 		orders.partitions[id] = &partition{}
 		elected = append(elected, election{tp: TopicPartition{Topic: "orders", Partition: id}, before: leadership{isr: []int32{1, 2}},
-			result: electionResult{leadership: leadership{leader: 3}, compared: true}, logCheck: &logCheck{logs: map[int32]replicaLog{3: logOf(0, 0, 4, 7)}}})
+			result: electionResult{leadership: leadership{leader: 3}, Result: logcheck.Result{Compared: true}}})
 	}
 	// Make the last election a clean one: its new leader, broker 3, was in the ISR.
-	elected[partitions].before.isr, elected[partitions].result.compared = []int32{1, 3}, false
+	elected[partitions].before.isr, elected[partitions].result.Compared = []int32{1, 3}, false
 
 	c.reportComparisons(elected, forOfflineUnclean)
 	require.Len(t, c.out, 2)
@@ -34,13 +37,13 @@ func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {
 
 func TestRejectedISRChangesOfOneRequestAreCounted(t *testing.T) {
 	c := NewCore(CoreConfig{})
-	c.cluster = newCluster(1, 1)
+	c.cluster = newCluster(1)
 	c.cluster.brokers[1] = &broker{id: 1}
 	unknown := kmsg.AlterPartitionRequestTopic{Topic: "orders"}
-	for id := range int32(partitionsShown + 5) {
+	for id := range int32(lists.Shown + 5) {
 		unknown.Partitions = append(unknown.Partitions, kmsg.AlterPartitionRequestTopicPartition{Partition: id})
 	}
 	require.NoError(t, c.alterPartition(1, &kmsg.AlterPartitionRequest{BrokerID: 1, Topics: []kmsg.AlterPartitionRequestTopic{unknown}}))
-	require.Len(t, c.out, partitionsShown+1)
-	require.Equal(t, "Rejected AlterPartition from broker 1 for 5 more of its request's partitions", c.out[partitionsShown].(Log).Message)
+	require.Len(t, c.out, lists.Shown+1)
+	require.Equal(t, "Rejected AlterPartition from broker 1 for 5 more of its request's partitions", c.out[lists.Shown].(Log).Message)
 }

@@ -64,7 +64,7 @@ func errorResponse(req kmsg.Request, e *kerr.Error) kmsg.Response {
 		r.ErrorCode = e.Code
 		r.ErrorMessage = errorMessagePtr(e)
 	case *kmsg.DeleteTopicsResponse:
-		undelete.Attach(&r.UnknownTags, refusal(e, "%s", e.Description))
+		undelete.Attach(&r.UnknownTags, undelete.Result{Code: e.Code, Message: e.Description})
 	case *kmsg.ElectLeadersResponse:
 		refuseElection(req.(*kmsg.ElectLeadersRequest), r, e)
 	}

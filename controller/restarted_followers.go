@@ -1,6 +1,10 @@
 package controller
 
-import "slices"
+import (
+	"slices"
+
+	"barnabas/controller/internal/lists"
+)
 
 // Below inter-broker protocol 3.5 a Fetch has no broker epoch, so a leader cannot tell that it comes
 // from before the follower's restart. Such a Fetch, or an ISR change that it caused, could add the
@@ -30,7 +34,7 @@ func (c *Core) fenceEarlierFetches(replicas []replica) ([]TopicPartition, error)
 		}
 		byLeader[l.leader][r.TopicPartition] = true
 	}
-	leaders, err := c.barnabasBrokers(sortedKeys(byLeader))
+	leaders, err := c.barnabasBrokers(lists.SortedKeys(byLeader))
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/losses"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -44,7 +45,7 @@ func (c *Core) resync() {
 		c.enqueue(look{losses.Root})
 	}
 	c.enqueue(look{mirrors.TopicsRoot})
-	for _, name := range sortedKeys(c.cluster.mirrored) {
+	for _, name := range lists.SortedKeys(c.cluster.mirrored) {
 		c.enqueue(look{mirrors.TopicPath(name)})
 	}
 	if !c.cfg.IBP.alterPartition() {
@@ -60,7 +61,7 @@ func (c *Core) resync() {
 // for znodes that changed without a watch firing. Its reads set no watch, so that they can be
 // batched; the watches that are already registered on this connection report all later changes.
 func (c *Core) resyncTopicsAfter(after string) error {
-	names := sortedKeys(c.cluster.topics)
+	names := lists.SortedKeys(c.cluster.topics)
 	at, found := slices.BinarySearch(names, after)
 	if found {
 		at++
@@ -72,7 +73,7 @@ func (c *Core) resyncTopicsAfter(after string) error {
 	for i, name := range names {
 		ops[i] = zkstate.Get(zkstate.TopicPath(name))
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return err
 	}

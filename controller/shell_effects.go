@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/zkio"
 	"barnabas/internal/base/logging"
 	"barnabas/zkstate"
 )
@@ -90,9 +91,9 @@ func (c *Controller) runBatch(b ZKBatch) {
 func (c *Controller) execute(ctx context.Context, b ZKBatch) ([]zkstate.Result, error) {
 	ctx = zkstate.WithGeneration(ctx, b.Generation)
 	switch {
-	case b.Fence != noEpochCheck && b.Multi:
+	case b.Fence != zkio.NoFence && b.Multi:
 		return c.zk.FenceIn(b.Fence, b.Generation).Multi(ctx, b.Ops)
-	case b.Fence != noEpochCheck:
+	case b.Fence != zkio.NoFence:
 		return c.zk.FenceIn(b.Fence, b.Generation).Do(ctx, b.Ops)
 	case b.Multi:
 		return c.zk.Multi(ctx, b.Ops)

@@ -1,20 +1,11 @@
 package controller
 
 import (
-	"cmp"
 	"iter"
 	"slices"
-)
 
-// sortedKeys must be used to iterate over any map whose order could change the core's effects.
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
-	keys := make([]K, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
-}
+	"barnabas/controller/internal/lists"
+)
 
 func sortedPartitions[V any](m map[TopicPartition]V) []TopicPartition {
 	var set partitionSet
@@ -57,7 +48,7 @@ func (s *partitionSet) add(tp TopicPartition, flag bool) {
 	*entries = append(*entries, entry)
 }
 
-func (s *partitionSet) topics() []string { return sortedKeys(s.entries) }
+func (s *partitionSet) topics() []string { return lists.SortedKeys(s.entries) }
 
 // maxLen returns an upper bound for the number of a topic's partitions in the set. It counts a
 // partition that was added twice as two.

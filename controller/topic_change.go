@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/zkstate"
 )
 
@@ -23,7 +24,7 @@ func (c *Core) readTopics(names []string, withMirrors bool) ([]TopicPartition, e
 	if withMirrors {
 		ops = append(ops, mirroredTopicReads(names)...)
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err == nil && withMirrors {
 		err = c.noteMirroredTopics(names, results[len(names):])
 	}
@@ -55,7 +56,7 @@ func (c *Core) readTopics(names []string, withMirrors bool) ([]TopicPartition, e
 		t := c.cluster.addTopic(name, node.ID)
 		stat := results[i].Stat
 		t.zxidsAtLastRead.czxid, t.zxidsAtLastRead.mzxid, t.version = stat.Czxid, stat.Mzxid, stat.Version
-		for _, id := range sortedKeys(node.Partitions) {
+		for _, id := range lists.SortedKeys(node.Partitions) {
 			t.addPartition(id, toAssignment(node.Partitions[id]))
 			found = append(found, TopicPartition{name, id})
 		}
@@ -77,7 +78,7 @@ func (c *Core) ignoreTopic(name string, why error) {
 // checkTopicNode rejects an assignment with an empty replica list, which would break the controller
 // later.
 func checkTopicNode(node zkstate.TopicAssignment) error {
-	for _, id := range sortedKeys(node.Partitions) {
+	for _, id := range lists.SortedKeys(node.Partitions) {
 		replicas := node.Partitions[id].Replicas
 		if len(replicas) == 0 {
 			return fmt.Errorf("partition %d has no replicas", id)
@@ -87,7 +88,7 @@ func checkTopicNode(node zkstate.TopicAssignment) error {
 }
 
 func toAssignment(a zkstate.ReplicaAssignment) assignment {
-	return assignment{replicas: distinct(a.Replicas), adding: a.Adding, removing: a.Removing}
+	return assignment{replicas: lists.Distinct(a.Replicas), adding: a.Adding, removing: a.Removing}
 }
 
 // assignTopicIDs assigns ids to topics that were created without one (KIP-516).
@@ -102,7 +103,7 @@ func (c *Core) assignTopicIDs(topics []*topic) error {
 		c.cluster.topicNames[id] = t.name
 		ops[i] = zkstate.Set(zkstate.TopicPath(t.name), topicNode(t).Encode(), t.version)
 	}
-	results, err := c.write(ops...)
+	results, err := c.zk.Write(ops...)
 	if err != nil {
 		return err
 	}
@@ -163,7 +164,7 @@ func (c *Core) topicsChanged() error {
 		return err
 	}
 	if len(partitions) > 0 {
-		c.logf(LogInfo, "New topics: %s (%s)", abbreviateList(created), countPartitions(len(partitions)))
+		c.logf(LogInfo, "New topics: %s (%s)", lists.Abbreviate(created), countPartitions(len(partitions)))
 	}
 	return c.createPartitions(partitions)
 }
@@ -196,7 +197,7 @@ func (c *Core) partitionsChanged(name string) error {
 		// The topic is not loaded yet, perhaps because its znode was invalid.
 		return c.topicsChanged()
 	}
-	results, err := c.read(zkstate.Get(zkstate.TopicPath(name)).Watched())
+	results, err := c.zk.Read(zkstate.Get(zkstate.TopicPath(name)).Watched())
 	switch {
 	case err != nil:
 		return err
@@ -230,12 +231,12 @@ func (c *Core) partitionsChanged(name string) error {
 		// the watch causes another read.
 		c.logf(LogWarn, "Restoring the topic id of %s, which is missing from its znode", name)
 		node.Version, node.ID = topicNodeVersion, t.id
-		if _, err := c.write(zkstate.Set(zkstate.TopicPath(name), node.Encode(), t.version)); err != nil {
+		if _, err := c.zk.Write(zkstate.Set(zkstate.TopicPath(name), node.Encode(), t.version)); err != nil {
 			return err
 		}
 	}
 	var added []int32
-	for _, id := range sortedKeys(node.Partitions) {
+	for _, id := range lists.SortedKeys(node.Partitions) {
 		if t.partitions[id] == nil {
 			added = append(added, id)
 		}
@@ -261,7 +262,7 @@ func (c *Core) partitionsChanged(name string) error {
 func (c *Core) writeAssignment(t *topic) error {
 	path, node, version := zkstate.TopicPath(t.name), topicNode(t), t.version
 	for {
-		results, err := c.write(zkstate.Set(path, node.Encode(), version))
+		results, err := c.zk.Write(zkstate.Set(path, node.Encode(), version))
 		if err != nil {
 			return err
 		}
@@ -288,7 +289,7 @@ func (c *Core) writeAssignment(t *topic) error {
 // the znode has, and the znode's version.
 func (c *Core) withAddedPartitions(t *topic) (zkstate.TopicAssignment, int32, error) {
 	node := topicNode(t)
-	results, err := c.read(zkstate.Get(zkstate.TopicPath(t.name)))
+	results, err := c.zk.Read(zkstate.Get(zkstate.TopicPath(t.name)))
 	if err != nil {
 		return node, 0, err
 	}
@@ -303,7 +304,7 @@ func (c *Core) withAddedPartitions(t *topic) (zkstate.TopicAssignment, int32, er
 	if err != nil || checkTopicNode(stored) != nil || t.queuedForDeletion {
 		return node, r.Stat.Version, nil
 	}
-	for _, id := range sortedKeys(stored.Partitions) {
+	for _, id := range lists.SortedKeys(stored.Partitions) {
 		if t.partitions[id] == nil {
 			node.Partitions[id] = stored.Partitions[id]
 		}

@@ -2,13 +2,13 @@ package controller
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/zkstate"
 )
 
@@ -67,7 +67,7 @@ func (c *Core) dropDeletionRequests(names []string) error {
 	for i, name := range names {
 		ops[i] = zkstate.Delete(zkstate.DeleteTopicPath(name), zkstate.AnyVersion)
 	}
-	results, err := c.writeOnce(ops...)
+	results, err := c.zk.WriteOnce(ops...)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (c *Core) missingTopics(unknown []string) ([]string, error) {
 	for i, name := range unknown {
 		ops[i] = zkstate.Exists(zkstate.TopicPath(name))
 	}
-	results, err := c.read(ops...)
+	results, err := c.zk.Read(ops...)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (c *Core) resumeDeletions() error {
 	var begin []string
 	var retry []replica
 	for _, t := range c.cluster.sortedTopics() {
-		if !t.queuedForDeletion || t.undeletion != nil {
+		if !t.queuedForDeletion || c.cluster.deleted.Holds(t.id) {
 			continue
 		}
 		name := t.name
@@ -191,8 +191,8 @@ func (c *Core) beginDeletion(names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	c.logf(LogInfo, "Deleting topics: %s", abbreviateList(names))
-	if err := c.recordDeletions(names); err != nil {
+	c.logf(LogInfo, "Deleting topics: %s", lists.Abbreviate(names))
+	if err := c.cluster.deleted.Record(names); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -274,8 +274,8 @@ func (c *Core) handleStopReplicaResponse(id int32, req *kmsg.StopReplicaRequest,
 			}
 		}
 	}
-	if len(req.Topics) == 0 {
-		return c.stepAnswered(id, req, resp)
+	if len(req.Topics) == 0 && c.cluster.deleted.StepAnswered(id, req, resp) {
+		return c.advanceUndeletions()
 	}
 	if len(asked) == 0 {
 		return nil
@@ -375,10 +375,10 @@ func (c *Core) removeTopicNodes(name string) error {
 	if err := c.forgetMirroredTopic(name); err != nil {
 		return err
 	}
-	if err := c.deleteDescendants(zkstate.TopicPath(name)); err != nil {
+	if err := c.zk.DeleteDescendants(zkstate.TopicPath(name)); err != nil {
 		return err
 	}
-	if err := c.deleteZnodesInOneMulti(zkstate.TopicPath(name), zkstate.EntityPath(zkstate.TopicEntity, name), zkstate.DeleteTopicPath(name)); err != nil {
+	if err := c.zk.DeleteTogether(zkstate.TopicPath(name), zkstate.EntityPath(zkstate.TopicEntity, name), zkstate.DeleteTopicPath(name)); err != nil {
 		return err
 	}
 	c.cluster.removeTopic(name)
@@ -386,83 +386,5 @@ func (c *Core) removeTopicNodes(name string) error {
 	// Read the topic list again. If a topic of the same name was already created, its watch event
 	// was handled while the controller still knew the old topic, and so was missed.
 	c.enqueue(look{zkstate.TopicsPath})
-	return nil
-}
-
-// deleteZnodesInOneMulti deletes the existing znodes among paths in one multi. After a lost
-// response it keeps znodes that were created since: they belong to a new topic of the same name.
-func (c *Core) deleteZnodesInOneMulti(paths ...string) error {
-	checks := make([]zkstate.Op, len(paths))
-	for i, path := range paths {
-		checks[i] = zkstate.Exists(path)
-	}
-	var beforeLoss []zkstate.Result
-	for {
-		there, err := c.read(checks...)
-		if err != nil {
-			return err
-		}
-		var ops []zkstate.Op
-		for i, path := range paths {
-			if there[i].Err == nil && (beforeLoss == nil || there[i].Stat.Czxid == beforeLoss[i].Stat.Czxid) {
-				ops = append(ops, zkstate.Delete(path, zkstate.AnyVersion))
-			}
-		}
-		if len(ops) == 0 {
-			return nil
-		}
-		_, err = c.awaitZKBatch(ZKBatch{Ops: ops, Multi: true, Fence: c.cluster.epochVersion})
-		switch {
-		case errors.Is(err, zkstate.ErrConnectionLoss):
-			if beforeLoss == nil {
-				beforeLoss = there
-			}
-		case !errors.Is(err, zkstate.ErrNoNode):
-			return err
-		}
-		if err := c.sync(); err != nil {
-			return err
-		}
-	}
-}
-
-// deleteDescendants removes everything below a node, level by level from the bottom.
-func (c *Core) deleteDescendants(root string) error {
-	var levels [][]string
-	for level := []string{root}; len(level) > 0; {
-		ops := make([]zkstate.Op, len(level))
-		for i, path := range level {
-			ops[i] = zkstate.Children(path)
-		}
-		results, err := c.read(ops...)
-		if err != nil {
-			return err
-		}
-		var below []string
-		for i, r := range results {
-			for _, name := range sortedStrings(r.Children) {
-				below = append(below, level[i]+"/"+name)
-			}
-		}
-		level = below
-		if len(below) > 0 {
-			levels = append(levels, below)
-		}
-	}
-	for _, level := range slices.Backward(levels) {
-		ops := make([]zkstate.Op, len(level))
-		for i, path := range level {
-			ops[i] = zkstate.Delete(path, zkstate.AnyVersion)
-		}
-		results, err := c.write(ops...)
-		if err != nil {
-			return err
-		}
-		for i, r := range results {
-			if r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
-				return fmt.Errorf("removing %s: %w", level[i], r.Err)
-			}
-		}
-	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/zkstate"
 )
 
@@ -51,24 +52,12 @@ func encodeState(l leadership) []byte {
 		Recovering: l.recovery == recovering}.Encode()
 }
 
-// distinct removes duplicate ids, keeping the first. Kafka tolerates a broker that is listed twice
-// in a topic's znode, and copies the duplicate into the ISR.
-func distinct(ids []int32) []int32 {
-	seen, kept := map[int32]bool{}, make([]int32, 0, len(ids))
-	for _, id := range ids {
-		if !seen[id] {
-			seen[id], kept = true, append(kept, id)
-		}
-	}
-	return kept
-}
-
 func decodeState(r zkstate.Result) (leadership, error) {
 	s, err := zkstate.DecodePartitionState(r.Data)
 	if err != nil {
 		return leadership{}, err
 	}
-	l := leadership{leader: s.Leader, leaderEpoch: s.LeaderEpoch, isr: distinct(s.ISR), controllerEpoch: s.ControllerEpoch, version: r.Stat.Version}
+	l := leadership{leader: s.Leader, leaderEpoch: s.LeaderEpoch, isr: lists.Distinct(s.ISR), controllerEpoch: s.ControllerEpoch, version: r.Stat.Version}
 	if s.Recovering {
 		l.recovery = recovering
 	}
@@ -77,7 +66,7 @@ func decodeState(r zkstate.Result) (leadership, error) {
 
 func topicNode(t *topic) zkstate.TopicAssignment {
 	node := zkstate.TopicAssignment{Version: topicNodeVersion, ID: t.id, Partitions: map[int32]zkstate.ReplicaAssignment{}}
-	for _, id := range sortedKeys(t.partitions) {
+	for _, id := range lists.SortedKeys(t.partitions) {
 		a := t.partitions[id].assignment
 		node.Partitions[id] = zkstate.ReplicaAssignment{Replicas: a.replicas, Adding: a.adding, Removing: a.removing}
 	}

@@ -1,4 +1,4 @@
-package controller
+package undeletion
 
 import (
 	"errors"
@@ -9,81 +9,69 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/mirrors"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
 
-// This file begins an undelete: it checks the name, and reserves it.
-
 // keptAfterAttempt leaves time for another attempt after a refusal.
 const keptAfterAttempt = 10 * time.Minute
 
-func (c *Core) beginUndelete(u *undeletion) (undelete.Result, error) {
-	name, pending := u.Name(), c.cluster.stillDeleting(u.TopicID)
-	if refused := c.mayUndelete(u, pending); refused.Code != 0 || refused.Pending {
+// beginUndelete reserves the name. pending is the topic, if its deletion has not ended.
+func (m *Machine) beginUndelete(u *run, pending Topic) (undelete.Result, error) {
+	if refused := m.mayUndelete(u, pending); refused.Code != 0 || refused.Pending {
 		return refused, nil
 	}
 	var err error
-	if u.detaches, err = c.mustDetach(u); err != nil {
+	if u.detaches, err = m.mustDetach(u); err != nil {
 		return undelete.Result{}, err
 	}
 	r := *u.record.Record
-	r.UntilMs = max(r.UntilMs, c.now.Add(min(keptAfterAttempt, c.cfg.DeletedTopicRetention)).UnixMilli())
+	r.UntilMs = max(r.UntilMs, m.cfg.Now().Add(min(keptAfterAttempt, m.cfg.Retention)).UnixMilli())
 	var ops []zkstate.Op
-	if pending == nil {
-		if ops, err = c.topicCreation(u); err != nil {
+	if !pending.exists() {
+		if ops, err = m.topicCreation(u); err != nil {
 			return undelete.Result{}, err
 		}
 	}
-	if refused, err := c.writeRecord(u, &r, ops...); err != nil || refused.Code != 0 {
+	if refused, err := m.writeRecord(u, &r, ops...); err != nil || refused.Code != 0 {
 		return refused, err
 	}
-	if u.topic = pending; pending == nil {
-		tps, err := c.readTopics([]string{name}, true)
-		if u.topic = c.cluster.topics[name]; err != nil || u.topic == nil {
-			return refusal(kerr.UnknownServerError, "the znode of topic %s was removed meanwhile", name), err
-		}
-		u.topic.queuedForDeletion, u.topic.beingDeleted, u.topic.deletionStarted = true, true, true
-		for _, replica := range c.cluster.replicasOf(tps) {
-			c.cluster.partition(replica.TopicPartition).replicas[replica.broker] = deletionSuccessful
-		}
-	}
-	u.topic.undeletion = u
-	c.logf(LogInfo, "Undeleting topic %s (id %s) as %s", u.Topic, u.TopicID, name)
-	c.beginAttempt(u, phaseNotes)
+	m.cfg.Infof("Undeleting topic %s (id %s) as %s", u.Topic, u.TopicID, u.Name())
+	m.beginAttempt(u, phaseNotes)
 	return undelete.Result{}, nil
 }
 
-// mayUndelete checks the new name. pending is the topic, if its deletion has not ended.
-func (c *Core) mayUndelete(u *undeletion, pending *topic) undelete.Result {
+// mayUndelete checks the new name.
+func (m *Machine) mayUndelete(u *run, pending Topic) undelete.Result {
 	name := u.Name()
-	switch holder := c.cluster.topics[name]; {
-	case !c.cfg.DeleteTopics:
+	switch holder := m.cluster.Topic(name); {
+	case !m.cfg.DeleteTopics:
 		return refusal(kerr.TopicDeletionDisabled, "a topic cannot be undeleted while delete.topic.enable is false")
 	case name != u.Topic && whyNameIsFixed(u.record.Record) != "":
 		return refusal(kerr.InvalidRequest, "%s", whyNameIsFixed(u.record.Record))
-	case pending != nil && pending == holder:
+	case pending.Name == name:
 		return undelete.Result{}
-	case holder != nil && holder.beingDeleted && !holder.deletionIneligible, holder == nil && pending != nil && !pending.deletionIneligible:
+	case holder.goneSoon(), !holder.exists() && pending.goneSoon():
 		return undelete.Result{Pending: true, Message: "waiting for a deletion to end"}
-	case holder != nil && holder.queuedForDeletion:
+	case holder.Queued:
 		return refusal(kerr.TopicAlreadyExists, "another topic has the name %s, and its deletion waits for a replica or a reassignment; "+
 			"try again when it has ended", name)
-	case holder != nil:
+	case holder.exists():
 		return nameTaken(u)
-	case pending != nil:
-		return refusal(kerr.InvalidRequest, "the deletion of %s waits for a replica, so the topic can only be undeleted under that name", pending.name)
+	case pending.exists():
+		return refusal(kerr.InvalidRequest, "the deletion of %s waits for a replica, so the topic can only be undeleted under that name", pending.Name)
 	}
-	for _, t := range c.cluster.sortedTopics() {
-		if strings.ReplaceAll(t.name, ".", "_") == strings.ReplaceAll(name, ".", "_") {
-			return refusal(kerr.InvalidTopicException, "the name %s collides with topic %s", name, t.name)
+	for _, other := range m.cluster.TopicNames() {
+		if strings.ReplaceAll(other, ".", "_") == strings.ReplaceAll(name, ".", "_") {
+			return refusal(kerr.InvalidTopicException, "the name %s collides with topic %s", name, other)
 		}
 	}
 	return undelete.Result{}
 }
 
-func nameTaken(u *undeletion) undelete.Result {
+func nameTaken(u *run) undelete.Result {
 	if why := whyNameIsFixed(u.record.Record); why != "" {
 		return refusal(kerr.TopicAlreadyExists, "another topic has the name %s, and %s", u.Name(), why)
 	}
@@ -103,7 +91,7 @@ func whyNameIsFixed(r *undelete.Record) string {
 }
 
 // mustDetach reports whether the topic is a copy that no mirror would follow or promote.
-func (c *Core) mustDetach(u *undeletion) (bool, error) {
+func (m *Machine) mustDetach(u *run) (bool, error) {
 	if u.record.Mirror == nil || u.record.Detached || u.Name() != u.Topic {
 		return u.record.Mirror != nil, nil
 	}
@@ -111,7 +99,7 @@ func (c *Core) mustDetach(u *undeletion) (bool, error) {
 	if err != nil || copied.Mirror == "" {
 		return false, nil
 	}
-	found, err := c.read(zkstate.Get(mirrors.Path(copied.Mirror)))
+	found, err := m.zk.Read(zkstate.Get(mirrors.Path(copied.Mirror)))
 	if err != nil {
 		return false, err
 	}
@@ -120,10 +108,10 @@ func (c *Core) mustDetach(u *undeletion) (bool, error) {
 }
 
 // topicCreation returns the operations that create the topic as one that is being deleted.
-func (c *Core) topicCreation(u *undeletion) ([]zkstate.Op, error) {
+func (m *Machine) topicCreation(u *run) ([]zkstate.Op, error) {
 	name := u.Name()
-	node := zkstate.TopicAssignment{Version: topicNodeVersion, ID: u.id, Partitions: map[int32]zkstate.ReplicaAssignment{}}
-	for _, id := range sortedKeys(u.record.Partitions) {
+	node := zkstate.TopicAssignment{Version: 3, ID: u.id, Partitions: map[int32]zkstate.ReplicaAssignment{}}
+	for _, id := range lists.SortedKeys(u.record.Partitions) {
 		node.Partitions[id] = zkstate.ReplicaAssignment{Replicas: u.record.Partitions[id].Replicas}
 	}
 	config := zkstate.EntityConfig{}
@@ -133,7 +121,7 @@ func (c *Core) topicCreation(u *undeletion) ([]zkstate.Op, error) {
 		ops = append(ops, zkstate.Create(mirrors.TopicPath(name), u.record.Mirror))
 	}
 	for i, op := range ops { // a failed creation or deletion may have left one of these
-		found, err := c.read(zkstate.Exists(op.Path))
+		found, err := m.zk.Read(zkstate.Exists(op.Path))
 		if err != nil {
 			return nil, err
 		}

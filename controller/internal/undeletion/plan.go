@@ -1,4 +1,4 @@
-package controller
+package undeletion
 
 import (
 	"encoding/json"
@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"barnabas/broker/record"
+	"barnabas/controller/internal/lists"
+	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
@@ -36,18 +38,18 @@ type ending struct {
 // one with some of them, and the most complete log may still lack some.
 func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, live []int32, e ending) returning {
 	r := returning{Restored: undelete.Restored{Partition: id}, leaderEpoch: p.LeaderEpoch + 1, commit: map[int64]bool{}}
-	in := candidate{replicas: p.Replicas, logs: map[int32]replicaLog{}}
-	present := filterIDs(p.Replicas, func(b int32) bool { _, has := logs[b]; return has })
+	reports := map[int32]logreport.Log{}
+	present := lists.Filter(p.Replicas, func(b int32) bool { _, has := logs[b]; return has })
 	var committed int64
 	for _, b := range present {
 		l := logreport.Log{End: logs[b].End, HighWatermark: min(logs[b].HighWatermark, logs[b].End)}
 		for _, e := range logs[b].Epochs {
 			l.Epochs, r.leaderEpoch = append(l.Epochs, logreport.Epoch(e)), max(r.leaderEpoch, e.Epoch+1)
 		}
-		in.logs[b], committed = replicaLog{Log: l}, max(committed, logs[b].HighWatermark)
+		reports[b], committed = l, max(committed, logs[b].HighWatermark)
 	}
 	if len(present) == 0 {
-		if r.ISR = filterIDs(p.Replicas, func(b int32) bool { return slices.Contains(live, b) }); len(r.ISR) == 0 {
+		if r.ISR = lists.Filter(p.Replicas, func(b int32) bool { return slices.Contains(live, b) }); len(r.ISR) == 0 {
 			r.ISR = p.Replicas
 		}
 		if p.LeaderEpoch >= 0 {
@@ -55,14 +57,14 @@ func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, liv
 		}
 		return r
 	}
-	whole := filterIDs(present, func(b int32) bool { return logs[b].Whole && slices.Contains(p.ISR, b) })
+	whole := lists.Filter(present, func(b int32) bool { return logs[b].Whole && slices.Contains(p.ISR, b) })
 	among := whole
 	if len(whole) == 0 {
 		among = present
 	}
-	best := in.mostComplete(among)
-	r.End, r.ISR = logs[best].End, filterIDs(among, func(b int32) bool { return sameEnd(in.logs[b], in.logs[best]) })
-	switch missing := without(p.Replicas, present); {
+	best, equal := logcheck.MostComplete(among, reports)
+	r.End, r.ISR = logs[best].End, equal
+	switch missing := lists.Without(p.Replicas, present); {
 	case len(whole) > 0:
 	case len(missing) > 0:
 		r.loss = "may lack records: " + whyMissing(missing, live)
@@ -100,10 +102,10 @@ func planReturn(id int32, p undelete.Partition, logs map[int32]undelete.Log, liv
 func (r returning) needsMarkers() bool { return len(r.commit) > 0 }
 
 func whyMissing(replicas, live []int32) string {
-	if down := without(replicas, live); len(down) > 0 {
-		return "brokers that are down: " + joinIDs(down)
+	if down := lists.Without(replicas, live); len(down) > 0 {
+		return "brokers that are down: " + lists.Join(down)
 	}
-	return "brokers that have not kept it, as when short of disk space or on Apache Kafka: " + joinIDs(replicas)
+	return "brokers that have not kept it, as when short of disk space or on Apache Kafka: " + lists.Join(replicas)
 }
 
 // outcomeOf returns how a transaction has ended. Outcomes that contradict each other say nothing.

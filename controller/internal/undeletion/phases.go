@@ -1,4 +1,4 @@
-package controller
+package undeletion
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/controller/internal/lists"
+	"barnabas/internal/mirrors"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
@@ -19,94 +21,90 @@ import (
 // A step restores at most so many logs, since other controller requests wait behind it.
 const logsPerStep = 50
 
-func (c *Core) restoreLogs(u *undeletion) error {
-	_, notes, err := c.readChildren(undelete.Path(u.TopicID))
+func (m *Machine) restoreLogs(u *run) error {
+	_, notes, err := m.zk.ReadChildren(undelete.Path(u.TopicID))
 	if err != nil {
 		return err
 	}
 	u.notes = mergeNotes(notes, u.record.OffsetsPartitions)
-	if u.notes.unsaved > 0 && c.now.Sub(time.UnixMilli(u.record.DeletedMs)).Abs() < coordinatorPatience {
+	if u.notes.unsaved > 0 && m.cfg.Now().Sub(time.UnixMilli(u.record.DeletedMs)).Abs() < coordinatorPatience {
 		return nil
 	}
 	u.phase = phaseLogs
-	for _, id := range sortedKeys(u.brokers) {
-		var partitions []int32
-		for _, p := range u.topic.partitionsInOrder() {
-			if slices.Contains(p.assignment.replicas, id) {
-				partitions, p.replicas[id] = append(partitions, p.id), offlineReplica // to be deleted again
-			}
-		}
-		c.sendStep(u, id, undelete.Step{}) // every broker's undelete.Fence needs a step
+	all := m.cluster.Partitions(u.Name())
+	for _, id := range lists.SortedKeys(u.brokers) {
+		partitions := lists.Filter(lists.SortedKeys(all), func(p int32) bool { return slices.Contains(all[p].Replicas, id) })
+		m.cluster.MarkRestored(u.Name(), id)
+		m.sendStep(u, id, undelete.Step{}) // every broker's undelete.Fence needs a step
 		for some := range slices.Chunk(partitions, logsPerStep) {
-			c.sendStep(u, id, undelete.Step{Restore: some})
+			m.sendStep(u, id, undelete.Step{Restore: some})
 		}
 	}
 	return nil
 }
 
-func (c *Core) endTransactions(u *undeletion) error {
+func (m *Machine) endTransactions(u *run) error {
 	var losses, undecided []string
 	r := *u.record.Record
 	r.Partitions, r.Detached, u.plan = maps.Clone(r.Partitions), u.detaches, nil
 	markers := map[int32][]undelete.Markers{}
-	for _, p := range u.topic.partitionsInOrder() {
-		saved, logs := r.Partitions[p.id], u.logs[p.id]
-		if saved.Replicas = p.assignment.replicas; p.leadership != nil {
-			saved.LeaderEpoch = max(saved.LeaderEpoch, p.leadership.leaderEpoch)
-		}
+	current := m.cluster.Partitions(u.Name())
+	for _, id := range lists.SortedKeys(current) {
+		saved, logs := r.Partitions[id], u.logs[id]
+		saved.Replicas, saved.LeaderEpoch = current[id].Replicas, max(saved.LeaderEpoch, current[id].LeaderEpoch)
 		if r.Mirror != nil && !u.detaches { // the source ends its transactions
-			for _, b := range sortedKeys(logs) {
+			for _, b := range lists.SortedKeys(logs) {
 				l := logs[b]
 				l.Open = nil
 				logs[b] = l
 			}
 		}
-		plan := planReturn(p.id, saved, logs, sortedKeys(u.brokers), u.ending())
+		plan := planReturn(id, saved, logs, lists.SortedKeys(u.brokers), u.ending())
 		if plan.loss != "" {
-			losses = append(losses, fmt.Sprintf("partition %d %s", p.id, plan.loss))
+			losses = append(losses, fmt.Sprintf("partition %d %s", id, plan.loss))
 		}
 		for _, producer := range plan.undecided {
-			undecided = append(undecided, fmt.Sprintf("producer id %d in partition %d", producer, p.id))
+			undecided = append(undecided, fmt.Sprintf("producer id %d in partition %d", producer, id))
 		}
 		if plan.needsMarkers() {
 			markers[plan.ISR[0]] = append(markers[plan.ISR[0]], undelete.Markers{
-				Partition: p.id, LeaderEpoch: plan.leaderEpoch, Commit: plan.commit, ResetProducers: plan.reset,
+				Partition: id, LeaderEpoch: plan.leaderEpoch, Commit: plan.commit, ResetProducers: plan.reset,
 			})
 			saved.LeaderEpoch = plan.leaderEpoch
 		}
-		r.Partitions[p.id], u.plan = saved, append(u.plan, plan)
+		r.Partitions[id], u.plan = saved, append(u.plan, plan)
 	}
 	switch {
 	case len(losses) > 0 && !u.AcceptLoss:
-		return c.giveUp(u, refusal(kerr.ReplicaNotAvailable, "%s. With --accept-loss the topic comes back with what is there, "+
-			"and what a broker that is down has kept is lost for good", abbreviateList(losses)))
+		return m.giveUp(u, refusal(kerr.ReplicaNotAvailable, "%s. With --accept-loss the topic comes back with what is there, "+
+			"and what a broker that is down has kept is lost for good", lists.Abbreviate(losses)))
 	case len(undecided) > 0:
-		return c.giveUp(u, refusal(kerr.InvalidTxnState, "transactions were open at the deletion, and no outcome is recorded: %s. Try again when they have "+
+		return m.giveUp(u, refusal(kerr.InvalidTxnState, "transactions were open at the deletion, and no outcome is recorded: %s. Try again when they have "+
 			"ended or timed out. If 'kafka-transactions list' shows that they have, a restart has lost the outcome: "+
-			"decide with --open-transactions abort or commit", abbreviateList(undecided)))
+			"decide with --open-transactions abort or commit", lists.Abbreviate(undecided)))
 	case len(losses) > 0:
-		u.result.Incomplete = append(u.result.Incomplete, abbreviateList(losses))
+		u.result.Incomplete = append(u.result.Incomplete, lists.Abbreviate(losses))
 	}
 	if len(markers) > 0 { // another attempt must not write other markers in the same leader epoch
-		if refused, err := c.writeRecord(u, &r); err != nil {
+		if refused, err := m.writeRecord(u, &r); err != nil {
 			return err
 		} else if refused.Code != 0 {
-			return c.giveUp(u, refused)
+			return m.giveUp(u, refused)
 		}
 	}
 	u.phase = phaseMarkers
-	for _, id := range sortedKeys(markers) {
+	for _, id := range lists.SortedKeys(markers) {
 		for some := range slices.Chunk(markers[id], logsPerStep) {
-			c.sendStep(u, id, undelete.Step{Markers: some})
+			m.sendStep(u, id, undelete.Step{Markers: some})
 		}
 	}
 	if len(markers) == 0 {
-		return c.advance(u)
+		return m.advance(u)
 	}
 	return nil
 }
 
-func (u *undeletion) ending() ending {
+func (u *run) ending() ending {
 	if u.detaches { // the producers are the source's, so this cluster knows nothing of them
 		return ending{unknown: cmp.Or(u.OpenTransactions, undelete.Abort), resetProducers: true}
 	}
@@ -114,10 +112,10 @@ func (u *undeletion) ending() ending {
 }
 
 // restoreOffsets sends every broker the offsets that are not committed yet.
-func (c *Core) restoreOffsets(u *undeletion) {
+func (m *Machine) restoreOffsets(u *run) {
 	first := u.phase != phaseOffsets
 	if first {
-		u.phase, u.phaseSince, u.groups = phaseOffsets, c.now, map[string]bool{}
+		u.phase, u.phaseSince, u.groups = phaseOffsets, m.cfg.Now(), map[string]bool{}
 	}
 	ends := map[int32]int64{}
 	for _, p := range u.plan {
@@ -135,81 +133,76 @@ func (c *Core) restoreOffsets(u *undeletion) {
 	if first {
 		u.result.Groups = len(u.groups)
 	}
-	for _, id := range sortedKeys(u.brokers) {
-		c.sendStep(u, id, undelete.Step{Offsets: offsets})
+	for _, id := range lists.SortedKeys(u.brokers) {
+		m.sendStep(u, id, undelete.Step{Offsets: offsets})
 	}
 }
 
-func (c *Core) completeUndelete(u *undeletion) error {
+func (m *Machine) completeUndelete(u *run) error {
 	name := u.Name()
-	if err := c.deleteDescendants(zkstate.TopicPath(name)); err != nil {
+	if err := m.zk.DeleteDescendants(zkstate.TopicPath(name)); err != nil {
 		return err
 	}
 	levels := [3][]zkstate.Op{{zkstate.Create(zkstate.TopicPartitionsPath(name), nil)}}
 	for _, p := range u.plan {
-		state := leadership{leader: noLeader, leaderEpoch: p.leaderEpoch, isr: p.ISR, controllerEpoch: c.cluster.epoch}
+		state := zkstate.PartitionState{Leader: -1, LeaderEpoch: p.leaderEpoch, ISR: p.ISR, ControllerEpoch: m.cfg.ControllerEpoch}
 		levels[1] = append(levels[1], zkstate.Create(zkstate.TopicPartitionPath(name, p.Partition), nil))
-		levels[2] = append(levels[2], zkstate.Create(zkstate.PartitionStatePath(name, p.Partition), encodeState(state)))
+		levels[2] = append(levels[2], zkstate.Create(zkstate.PartitionStatePath(name, p.Partition), state.Encode()))
 		u.result.Partitions = append(u.result.Partitions, p.Restored)
 	}
-	for _, p := range u.topic.partitionsInOrder() {
-		p.leadership = nil // of the znodes that were just removed
-	}
+	m.cluster.ForgetStates(name)
 	for _, ops := range levels {
-		results, err := c.write(ops...)
+		results, err := m.zk.Write(ops...)
 		if err != nil {
 			return err
 		}
 		for i, r := range results {
 			if r.Err != nil {
-				return c.giveUp(u, refusal(kerr.UnknownServerError, "cannot write %s: %v", ops[i].Path, r.Err))
+				return m.giveUp(u, refusal(kerr.UnknownServerError, "cannot write %s: %v", ops[i].Path, r.Err))
 			}
 		}
 	}
 	// A broker that has restarted before the states were written would pass as a trusted ISR member.
-	var ids []string
-	for _, id := range sortedKeys(u.brokers) {
-		ids = append(ids, fmt.Sprint(id))
+	var reads []zkstate.Op
+	for _, id := range lists.SortedKeys(u.brokers) {
+		reads = append(reads, zkstate.Exists(zkstate.BrokerIDPath(id)))
 	}
-	registered, err := c.readBrokers(ids)
+	registered, err := m.zk.Read(reads...)
 	if err != nil {
 		return err
 	}
-	if !maps.EqualFunc(u.brokers, registered, func(epoch int64, b *broker) bool { return epoch == b.epoch }) {
-		c.beginAttempt(u, phaseNotes)
+	if !slices.EqualFunc(lists.SortedKeys(u.brokers), registered, func(id int32, r zkstate.Result) bool { return r.Stat.Czxid == u.brokers[id] }) {
+		m.beginAttempt(u, phaseNotes)
 		return nil
 	}
-	if u.result.Detached = u.detaches; u.detaches && c.cluster.mirrorOf(name) != nil { // left by a deletion that has not ended
-		if err := c.forgetMirroredTopic(name); err != nil {
+	if u.result.Detached = u.detaches; u.detaches && m.cluster.Topic(name).Mirror != nil { // left by a deletion that has not ended
+		if err := m.zk.DeleteChildren(mirrors.TopicsRoot, []string{name}); err != nil {
 			return err
 		}
 	}
 	r := *u.record.Record
 	r.Undeleted = true
-	if refused, err := c.writeRecord(u, &r, zkstate.Delete(zkstate.DeleteTopicPath(name), zkstate.AnyVersion)); err != nil {
+	if refused, err := m.writeRecord(u, &r, zkstate.Delete(zkstate.DeleteTopicPath(name), zkstate.AnyVersion)); err != nil {
 		return err
 	} else if refused.Code != 0 {
-		return c.giveUp(u, refused)
+		return m.giveUp(u, refused)
 	}
 	u.result.Incomplete = append(u.result.Incomplete, u.notes.gaps(u.TopicID, u.record.OffsetsPartitions)...)
 	if u.result.Groups -= len(u.groups); len(u.groups) > 0 {
-		u.result.Incomplete = append(u.result.Incomplete, "groups whose coordinator did not take their offsets: "+abbreviateList(sortedKeys(u.groups)))
+		u.result.Incomplete = append(u.result.Incomplete, "groups whose coordinator did not take their offsets: "+lists.Abbreviate(lists.SortedKeys(u.groups)))
 	}
 	u.result.Saved = u.saved()
-	c.endCommand(u, u.result)
-	c.logf(LogInfo, "Undeleted topic %s (id %s) as %s", u.Topic, u.TopicID, name)
-	c.cluster.removeTopic(name)
-	if err := c.topicsChanged(); err != nil {
-		return err
-	}
-	return c.expireDeletedTopics()
+	m.endCommand(u, u.result)
+	m.cfg.Infof("Undeleted topic %s (id %s) as %s", u.Topic, u.TopicID, name)
+	m.ended = append(m.ended, Ended{Topic: name, Restored: true})
+	return nil
 }
 
 // maxSavedBytes limits the group offsets in a result, which must fit in a response.
 const maxSavedBytes = 256 << 10
 
 // saved describes what the topic had, for the tool's comparison.
-func (u *undeletion) saved() *undelete.Saved {
+func (u *run) saved() *undelete.Saved {
 	s := &undelete.Saved{Configs: u.record.Configs, Starts: map[int32]int64{}, Groups: map[string]map[int32]int64{}}
 	for _, p := range u.plan {
 		s.Starts[p.Partition] = -1

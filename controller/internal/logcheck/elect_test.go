@@ -1,10 +1,12 @@
-package controller
+package logcheck
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
+	"barnabas/controller/internal/lists"
 	"barnabas/internal/extension"
 	"barnabas/internal/extension/logreport"
 )
@@ -107,26 +109,29 @@ func TestTheMostCompleteLogIsElected(t *testing.T) {
 		"and beats an empty log":              {isr: ids(1), unclean: true, logs: logs{1: empty, 3: {length: lengthFailed}}, elected: ids(3)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in := candidate{current: leadership{leader: noLeader, isr: c.isr}, replicas: ids(1, 2, 3), logs: c.logs, unclean: c.unclean, overdue: c.overdue,
-				waited: c.waited, adding: c.adding}
+			in := Partition{Leader: noLeader, ISR: c.isr, Replicas: ids(1, 2, 3), Unclean: c.unclean, Adding: c.adding}
+			k, now := Check{round: round{logs: c.logs}}, time.Unix(1, 0)
+			if k.overdue = c.overdue; c.waited {
+				k.waitEnds = now
+			}
 			if c.two {
-				in.replicas = ids(1, 2)
+				in.Replicas = ids(1, 2)
 			}
-			in.online = append(sortedKeys(c.logs), c.silent...)
-			in.unconfirmed = filterIDs(c.isr, func(id int32) bool { l, told := c.logs[id]; return !told || l.Doubt != sure })
-			v := electOffline(in)
-			assert.Equal(t, c.elected != nil, v.elected)
-			if v.elected {
-				assert.Equal(t, c.elected, append(ids(v.leader), without(v.isr, ids(v.leader))...))
+			in.Online = append(lists.SortedKeys(c.logs), c.silent...)
+			k.unconfirmed = lists.Filter(c.isr, func(id int32) bool { l, told := c.logs[id]; return !told || l.Doubt != sure })
+			v := k.Elect(in, now)
+			assert.Equal(t, c.elected != nil, v.Elected)
+			if v.Elected {
+				assert.Equal(t, c.elected, append(ids(v.Leader), lists.Without(v.ISR, ids(v.Leader))...))
 			}
-			assert.ElementsMatch(t, c.pending, v.pending)
-			if !v.elected {
-				assert.ElementsMatch(t, c.missing, v.missing)
+			assert.ElementsMatch(t, c.pending, v.Pending)
+			if !v.Elected {
+				assert.ElementsMatch(t, c.missing, v.Missing)
 			}
-			if c.loss != "" || len(in.electableWithoutCompare()) > 0 || !v.elected {
-				assert.Equal(t, c.loss, v.loss)
+			if c.loss != "" || k.HasTrustedMember(in) || !v.Elected {
+				assert.Equal(t, c.loss, v.Loss)
 			} else {
-				assert.NotEmpty(t, v.loss, "no member is trusted")
+				assert.NotEmpty(t, v.Loss, "no member is trusted")
 			}
 		})
 	}
@@ -166,8 +171,8 @@ func TestOnlyLogsWithoutASignOfALossAgree(t *testing.T) {
 		"equally emptied":                   {both, emptied, emptied, false},
 		"more was committed":                {last, crashed, replicaLog{Log: logreport.Log{End: 5, Committed: 6}}, false},
 	} {
-		v := electOffline(candidate{current: leadership{leader: noLeader, isr: c.isr}, replicas: both, online: both, unconfirmed: c.isr,
-			logs: map[int32]replicaLog{1: c.one, 2: c.two}})
-		assert.Equal(t, []any{extension.LossCompared, c.want}, []any{v.loss, v.agreed}, name)
+		k := Check{round: round{unconfirmed: c.isr, logs: map[int32]replicaLog{1: c.one, 2: c.two}}}
+		v := k.Elect(Partition{Leader: noLeader, ISR: c.isr, Replicas: both, Online: both}, time.Time{})
+		assert.Equal(t, []any{extension.LossCompared, c.want}, []any{v.Loss, v.Agreed}, name)
 	}
 }
