@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"barnabas/controller/internal/lists"
+	"barnabas/internal/extension/elr"
 )
 
 // TopicPartition names one partition.
@@ -88,17 +89,21 @@ type leadership struct {
 	isr             []int32
 	recovery        int8
 	controllerEpoch int32
+	limit           *elr.Limit // see eligible_replicas.go
 	// version is the data version of the znode, called partition epoch on the wire.
 	version int32
 }
 
 func (l leadership) withLeader(leader int32, isr []int32) leadership {
+	if leader != l.leader && leader != noLeader {
+		l.limit = nil // it binds only the leader that stored it
+	}
 	l.leader, l.isr, l.leaderEpoch = leader, slices.Clone(isr), l.leaderEpoch+1
 	return l
 }
 
 // sameState reports whether two states have the same leader, leader epoch, recovery state and ISR.
-// It ignores the znode version and the controller epoch.
+// It ignores the znode version, the controller epoch and the commit limit.
 func (l leadership) sameState(o leadership) bool {
 	return l.leader == o.leader && l.leaderEpoch == o.leaderEpoch && l.recovery == o.recovery && slices.Equal(l.isr, o.isr)
 }

@@ -5,6 +5,7 @@ import (
 
 	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/logcheck"
+	"barnabas/internal/engine/liveness"
 )
 
 // This file chooses leaders, in pure functions. Each selector returns (leadership, true) for a
@@ -33,10 +34,16 @@ type candidate struct {
 	// stopping are the brokers that asked for a controlled shutdown; they may be alive but must not
 	// win.
 	stopping []int32
+	fences   liveness.Fencing
 }
 
 func (c candidate) forCheck(unclean bool) logcheck.Partition {
-	return logcheck.Partition{Leader: c.current.leader, ISR: c.current.isr, Replicas: c.replicas, Adding: c.adding, Online: c.online, Unclean: unclean}
+	p := logcheck.Partition{Leader: c.current.leader, ISR: c.current.isr, Replicas: c.replicas, Adding: c.adding, Online: c.online, Unclean: unclean}
+	if c.current.limit != nil {
+		// As the only ISR member, a fenced broker would block the partition even after the others return.
+		p.MayBeEligible = lists.Filter(c.online, func(id int32) bool { return !c.fences.Fenced(id) })
+	}
+	return p
 }
 
 // electionResult is the outcome of an election, with the state to write if it found a leader.

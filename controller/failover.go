@@ -202,6 +202,9 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 		if p.leadership == nil {
 			return
 		}
+		if c.cluster.mayIgnoreLimit(*p.leadership) {
+			p.leadership.limit = nil
+		}
 		var stayed, restarted []int32
 		for _, id := range p.leadership.isr {
 			// An ISR member has to confirm its log before it can lead if its broker restarted after
@@ -308,7 +311,7 @@ func (c *Core) refreshStates(tps []TopicPartition) (changed map[TopicPartition]i
 		if results[i].Err != nil {
 			return nil, fmt.Errorf("reading %s: %w", ops[i].Path, results[i].Err)
 		}
-		l, err := decodeState(results[i])
+		l, err := c.cluster.partition(tp).decodeState(results[i])
 		if err != nil {
 			c.logf(LogError, "The state of partition %s in ZooKeeper is invalid: %v", tp, err)
 			continue

@@ -111,7 +111,16 @@ func (c *Core) applyFences() error {
 		// Leave the partitions to the next controller, which will also give the leaderships back.
 		v = liveness.Fencing{}
 	}
+	unfenced := slices.ContainsFunc(c.cluster.registered(), func(id int32) bool { return c.cluster.fences.Fenced(id) && !v.Fenced(id) })
 	c.cluster.fences = v
+	if unfenced { // it may have an eligible leader replica
+		err := c.resumeElections(c.cluster.partitionsWhere(func(_ TopicPartition, _ *topic, p *partition) bool {
+			return p.state == offlinePartition && p.shownLimit() != nil
+		}), nil)
+		if err != nil {
+			return err
+		}
+	}
 	if v.Healthy() {
 		c.cluster.notAwaited = nil
 	}

@@ -229,7 +229,7 @@ func (c *Core) proposalsOf(req *kmsg.AlterPartitionRequest) (proposals []isrProp
 		}
 		for _, p := range t.Partitions {
 			w := isrProposal{tp: TopicPartition{name, p.Partition}, want: leadership{leader: req.BrokerID, leaderEpoch: p.LeaderEpoch,
-				isr: p.NewISR, recovery: p.LeaderRecoveryState, version: p.PartitionEpoch}}
+				isr: p.NewISR, recovery: p.LeaderRecoveryState, version: p.PartitionEpoch, limit: c.cluster.proposedLimit(&p.UnknownTags, req.BrokerEpoch)}}
 			if req.Version >= 3 {
 				w.want.isr = nil
 				for _, member := range p.NewEpochISR {
@@ -295,7 +295,7 @@ func (c *Core) checkProposal(req *kmsg.AlterPartitionRequest, w isrProposal) (is
 	}
 	if lists.Subset(w.want.isr, now.isr) && lists.Subset(now.isr, w.want.isr) {
 		// The leader withdraws a change whose earlier attempt may still arrive (H59). The write raises
-		// the partition epoch, which invalidates that attempt.
+		// the partition epoch, which invalidates that attempt. Or it changes only its commit limit.
 		return isrResult{}, false
 	}
 	if req.Version == 0 {

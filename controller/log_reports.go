@@ -150,6 +150,9 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 		accepted := result.code == 0 || result.code == kerr.StaleControllerEpoch.Code
 		response := logcheck.Response{Log: log, Reported: reported, Accepted: accepted, LeaderEpoch: epoch}
 		isDue, isConfirmed := p.check.Responded(id, response, now.leader, now.isr)
+		if p.check.IsIneligible(id) && slices.Contains(now.limit.Eligible(), id) {
+			c.outbox.updateAllBrokers(tp)
+		}
 		if isDue {
 			due = append(due, tp)
 		}
@@ -157,6 +160,7 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 			confirmed = append(confirmed, tp)
 		}
 	}
+	c.outbox.flush(c)
 	return due, confirmed, short
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/controller/internal/lists"
+	"barnabas/internal/extension/elr"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
 )
@@ -142,6 +143,9 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 			}
 		}
 		if len(req.TopicStates) > 0 {
+			if c.cfg.IBP.topicIDs() { // else the log of a deleted topic could pass as eligible
+				req.UnknownTags = elr.Asking()
+			}
 			logreport.Ask(req, compared)
 			logreport.NameComparedAll(req, comparedAll)
 			logreport.NameLosses(req, withLosses)
@@ -158,7 +162,7 @@ func leaderAndISRState(tp TopicPartition, p *partition, isNew bool) kmsg.LeaderA
 		ControllerEpoch: p.leadership.controllerEpoch, Leader: p.leadership.leader, LeaderEpoch: p.leadership.leaderEpoch,
 		ISR: p.leadership.isr, ZKVersion: p.leadership.version,
 		Replicas: p.assignment.replicas, AddingReplicas: p.assignment.adding, RemovingReplicas: p.assignment.removing,
-		IsNew: isNew, LeaderRecoveryState: p.leadership.recovery,
+		IsNew: isNew, LeaderRecoveryState: p.leadership.recovery, UnknownTags: p.leadership.limit.Tags(),
 	}
 }
 
@@ -209,7 +213,7 @@ func (c *Core) metadataState(tp TopicPartition, t *topic, p *partition) kmsg.Upd
 	return kmsg.UpdateMetadataRequestTopicPartition{
 		Topic: tp.Topic, Partition: tp.Partition, ControllerEpoch: l.controllerEpoch,
 		Leader: l.leader, LeaderEpoch: l.leaderEpoch, ISR: l.isr, ZKVersion: l.version, Replicas: p.assignment.replicas,
-		OfflineReplicas: c.cluster.offlineReplicas(tp, p.assignment.replicas),
+		OfflineReplicas: c.cluster.offlineReplicas(tp, p.assignment.replicas), UnknownTags: p.shownLimit().Tags(),
 	}
 }
 

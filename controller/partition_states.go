@@ -253,7 +253,7 @@ func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]erro
 			outcomes[tp] = fmt.Errorf("reading the partition state: %w", results[i].Err)
 			continue
 		}
-		l, err := decodeState(results[i])
+		l, err := c.cluster.partition(tp).decodeState(results[i])
 		switch {
 		case err != nil:
 			outcomes[tp] = err
@@ -364,7 +364,7 @@ func (c *Core) candidate(tp TopicPartition, current leadership) candidate {
 	p := c.cluster.partition(tp)
 	return candidate{
 		current: current, replicas: p.assignment.replicas, adding: p.assignment.adding, online: c.cluster.onlineReplicas(tp, p.assignment.replicas),
-		unconfirmed: p.check.Unconfirmed(), stopping: lists.SortedKeys(c.cluster.shuttingDown),
+		unconfirmed: p.check.Unconfirmed(), fences: c.cluster.fences, stopping: lists.SortedKeys(c.cluster.shuttingDown),
 	}
 }
 
@@ -383,7 +383,7 @@ func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strat
 	case forOffline, forOfflineUnclean:
 		v.Result = p.check.Elect(in.forCheck(unclean), c.now)
 		v.leadership = current.withLeader(v.Leader, v.ISR)
-		if !in.inISR(v.Leader) && c.cfg.IBP.leaderRecovery() {
+		if !in.inISR(v.Leader) && !v.Eligible && c.cfg.IBP.leaderRecovery() {
 			v.recovery = recovering // KIP-704
 		}
 	case forReassigned:

@@ -39,13 +39,13 @@ type election struct {
 	allowed bool // the topic's config or the request allowed an unclean election
 }
 
-// reportElections logs the leaders that were elected from the ISR.
+// reportElections logs the leaders that were elected from the ISR or as eligible leader replicas.
 func (c *Core) reportElections(elected []election, s strategy) {
 	var shown []string
 	clean := 0
 	for _, e := range elected {
 		l := e.result
-		if !slices.Contains(e.before.isr, l.leader) {
+		if !slices.Contains(e.before.isr, l.leader) && !l.Eligible {
 			continue
 		}
 		clean++
@@ -53,6 +53,9 @@ func (c *Core) reportElections(elected []election, s strategy) {
 			was := "none"
 			if e.before.leader >= 0 {
 				was = fmt.Sprint(e.before.leader)
+			}
+			if l.Eligible {
+				was += "; eligible leader replica"
 			}
 			shown = append(shown, fmt.Sprintf("%s (leader %d, was %s; ISR %s)", e.tp, l.leader, was, lists.Join(l.isr)))
 		}
@@ -149,7 +152,7 @@ func (c *Core) reportComparisons(elected []election, s strategy) {
 	byCause := map[string][]string{}
 	var compared, timed []string
 	for _, e := range elected {
-		if !e.result.Compared {
+		if !e.result.Compared || e.result.Eligible {
 			continue
 		}
 		if l, witness := e.result.Finding(); l.End >= 0 && l.Committed > l.End {

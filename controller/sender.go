@@ -108,6 +108,7 @@ func (l *brokerChannel) pop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.mu.queue) > 0 {
+		l.mu.queue[0] = nil // the array must not keep a large request alive
 		l.mu.queue = l.mu.queue[1:]
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"barnabas/controller/internal/lists"
+	"barnabas/internal/extension/elr"
 	"barnabas/zkstate"
 )
 
@@ -48,8 +49,8 @@ func decodeMinISR(data []byte, byDefault int) int {
 }
 
 func encodeState(l leadership) []byte {
-	return zkstate.PartitionState{ControllerEpoch: l.controllerEpoch, Leader: l.leader, LeaderEpoch: l.leaderEpoch, ISR: l.isr,
-		Recovering: l.recovery == recovering}.Encode()
+	return l.limit.AddToState(zkstate.PartitionState{ControllerEpoch: l.controllerEpoch, Leader: l.leader, LeaderEpoch: l.leaderEpoch, ISR: l.isr,
+		Recovering: l.recovery == recovering}.Encode())
 }
 
 func decodeState(r zkstate.Result) (leadership, error) {
@@ -58,6 +59,7 @@ func decodeState(r zkstate.Result) (leadership, error) {
 		return leadership{}, err
 	}
 	l := leadership{leader: s.Leader, leaderEpoch: s.LeaderEpoch, isr: lists.Distinct(s.ISR), controllerEpoch: s.ControllerEpoch, version: r.Stat.Version}
+	l.limit = elr.InState(r.Data)
 	if s.Recovering {
 		l.recovery = recovering
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/extension"
+	"barnabas/internal/extension/elr"
 )
 
 // This file finds a broker that serves metadata while others do not respond or refuse Metadata
@@ -41,7 +42,7 @@ func (c *Cluster) bulkMetadata(ctx context.Context, topics []kmsg.MetadataReques
 	if listed.Version == 0 && topics == nil { // a version 0 response already lists all topics
 		return metadataResult{resp: listed, from: probe.Meta.NodeID}, nil
 	}
-	resp, err := (&kmsg.MetadataRequest{Topics: topics}).RequestWith(ctx, first)
+	resp, err := (&kmsg.MetadataRequest{Topics: topics, UnknownTags: elr.Asking()}).RequestWith(ctx, first)
 	if err == nil && resp.ErrorCode == 0 {
 		return metadataResult{resp: resp, from: probe.Meta.NodeID}, nil
 	}
@@ -59,7 +60,7 @@ func (c *Cluster) bulkMetadata(ctx context.Context, topics []kmsg.MetadataReques
 	case found.refused != nil:
 		return found, outdatedError(*found.refused.Broker)
 	}
-	found.resp, err = (&kmsg.MetadataRequest{Topics: topics}).RequestWith(ctx, c.client)
+	found.resp, err = (&kmsg.MetadataRequest{Topics: topics, UnknownTags: elr.Asking()}).RequestWith(ctx, c.client)
 	return found, err
 }
 
@@ -87,7 +88,7 @@ func (c *Cluster) findBroker(ctx context.Context) kgo.ResponseShard {
 // and turns to the next bootstrap server, so the request is repeated once for each of those.
 func (c *Cluster) requestMetadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) kgo.ResponseShard {
 	for left := len(c.client.SeedBrokers()); ; left-- {
-		shard := c.client.RequestSharded(ctx, &kmsg.MetadataRequest{Topics: topics})[0]
+		shard := c.client.RequestSharded(ctx, &kmsg.MetadataRequest{Topics: topics, UnknownTags: elr.Asking()})[0]
 		if shard.Err != nil || left == 0 || len(shard.Resp.(*kmsg.MetadataResponse).Brokers) > 0 {
 			return shard
 		}
@@ -101,7 +102,7 @@ func (c *Cluster) metadataOfAny(ctx context.Context, brokers []Broker, topics []
 		go func() {
 			ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 			defer cancel()
-			resp, err := (&kmsg.MetadataRequest{Topics: topics}).RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(b.ID))})
+			resp, err := (&kmsg.MetadataRequest{Topics: topics, UnknownTags: elr.Asking()}).RequestWith(ctx, retryOnceRequestor{c.client.Broker(int(b.ID))})
 			if err != nil || resp.ErrorCode != 0 || len(resp.Brokers) == 0 {
 				resp = nil
 			}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/extension/elr"
 )
 
 // Topic is a topic with its partitions, which are sorted by partition number.
@@ -40,6 +42,7 @@ type Partition struct {
 	ISR              []int32
 	Offline          []int32 // replicas whose broker or log directory is offline
 	Adding, Removing []int32 // the replicas that a running reassignment adds and removes
+	Eligible         []int32 // the eligible leader replicas (KIP-966), which only Barnabas reports
 }
 
 // Setting is a configuration key with its value.
@@ -171,7 +174,7 @@ func topicsOf(resp *kmsg.MetadataResponse) []Topic {
 		d.Partitions = slices.Grow(d.Partitions, len(t.Partitions))
 		for _, p := range t.Partitions {
 			d.Partitions = append(d.Partitions, Partition{ID: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-				LeaderAlive: alive[p.Leader], Replicas: p.Replicas, ISR: p.ISR, Offline: p.OfflineReplicas})
+				LeaderAlive: alive[p.Leader], Replicas: p.Replicas, ISR: p.ISR, Offline: p.OfflineReplicas, Eligible: elr.InTags(&p.UnknownTags).Eligible()})
 		}
 		slices.SortFunc(d.Partitions, func(a, b Partition) int { return cmp.Compare(a.ID, b.ID) })
 		topics = append(topics, d)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
+	"barnabas/internal/extension/elr"
 )
 
 // Metadata, key 3, versions 0 to 12. Changes by version:
@@ -88,7 +89,7 @@ func (d *Dispatcher) hasClusterState(s *metadata.Snapshot) bool {
 }
 
 func (d *Dispatcher) respondMetadata(c *call, req *kmsg.MetadataRequest, snapshot *metadata.Snapshot) {
-	q := metadataQuery{d: d, call: c, req: req, snapshot: snapshot, listener: c.Conn.Listener}
+	q := metadataQuery{d: d, call: c, req: req, snapshot: snapshot, listener: c.Conn.Listener, withLimits: elr.Asked(&req.UnknownTags)}
 	missing := q.collect()
 	if len(missing) == 0 {
 		c.respond(d.metadataResponse(&q))
@@ -197,6 +198,8 @@ type metadataQuery struct {
 	snapshot *metadata.Snapshot
 	listener string
 	topics   []kmsg.MetadataResponseTopic
+
+	withLimits bool // a tool asks for the eligible leader replicas
 }
 
 // collect adds the existing topics to the response and returns the names of the missing ones. As in
@@ -324,6 +327,9 @@ func (q *metadataQuery) partition(to *kmsg.MetadataResponseTopicPartition, from 
 	to.Default()
 	to.Partition, to.Leader, to.LeaderEpoch = from.ID, from.Leader, from.LeaderEpoch
 	to.Replicas, to.ISR, to.OfflineReplicas = from.Replicas, from.ISR, from.OfflineReplicas
+	if from.Limit != nil && q.withLimits {
+		to.UnknownTags = from.Limit.Tags()
+	}
 	if q.req.Version == 0 { // version 0 has no field for offline replicas
 		to.Replicas, to.ISR = q.reachable(from.Replicas), q.reachable(from.ISR)
 	}

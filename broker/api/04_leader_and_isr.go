@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/extension/elr"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
 )
@@ -38,6 +39,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 		Type:            req.Type,
 		Version:         req.Version,
 		LiveLeaders:     liveLeaders(req),
+		TakesLimits:     elr.Asked(&req.UnknownTags),
 	}
 	count := len(req.PartitionStates)
 	for i := range req.TopicStates {
@@ -107,6 +109,7 @@ func leaderAndISRPartition(topic string, id commitlog.TopicID, p *kmsg.LeaderAnd
 		Removing:        p.RemovingReplicas,
 		IsNew:           p.IsNew,
 		LeaderRecovery:  p.LeaderRecoveryState,
+		Limit:           elr.InTags(&p.UnknownTags),
 	}
 }
 

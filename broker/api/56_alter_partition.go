@@ -3,6 +3,8 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/extension/elr"
 )
 
 // AlterPartition, key 56, versions 0 to 3, from a leader to the controller (KIP-497). Changes by
@@ -17,6 +19,11 @@ func (d *Dispatcher) alterPartition(c *call, req *kmsg.AlterPartitionRequest) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		c.respond(resp)
 		return
+	}
+	for _, t := range req.Topics {
+		for i := range t.Partitions { // tagged fields alias the frame, which is freed before the controller reads them
+			t.Partitions[i].UnknownTags = elr.InTags(&t.Partitions[i].UnknownTags).Tags()
+		}
 	}
 	d.toController(c, req)
 }

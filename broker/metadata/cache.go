@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/extension/elr"
 )
 
 // Cache holds the newest Snapshot. It maintains these invariants:
@@ -233,6 +235,7 @@ func (u *update) set(name string, id TopicID, p *kmsg.UpdateMetadataRequestTopic
 		ControllerEpoch: p.ControllerEpoch,
 		PartitionEpoch:  p.ZKVersion,
 		OfflineReplicas: slices.Clone(p.OfflineReplicas),
+		Limit:           elr.InTags(&p.UnknownTags),
 	}
 	i, found := t.search(p.Partition)
 	if found && slices.Equal(t.Partitions[i].Replicas, p.Replicas) {

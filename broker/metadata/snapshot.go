@@ -10,6 +10,8 @@ import (
 	"iter"
 	"slices"
 	"sync"
+
+	"barnabas/internal/extension/elr"
 )
 
 // NoLeader is the leader of a partition that has none.
@@ -67,6 +69,8 @@ type Partition struct {
 	ISR             []int32
 	Replicas        []int32
 	OfflineReplicas []int32 // replicas on dead brokers or failed log directories
+
+	Limit *elr.Limit // names the eligible leader replicas; usually nil
 }
 
 // Topic is a topic with those of its partitions that the controller has sent, in order of their

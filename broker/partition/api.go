@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/senders"
+	"barnabas/internal/extension/elr"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
 	"barnabas/internal/undelete"
@@ -142,8 +143,10 @@ type ISRChange struct {
 	ControllerEpoch int32
 	PartitionEpoch  int32 // the current partition epoch (or state znode version) that the leader expects
 	ISR             []ISRMember
-	Recovering      bool // leader recovery state (KIP-704)
+	Recovering      bool       // leader recovery state (KIP-704)
+	Limit           *elr.Limit // the commit limit that the new state has, if any
 
+	keepsISR           bool  // see pendingISR
 	serial             int64 // identifies the change among those of its partition
 	flushBeforeSending bool  // the new ISR has no follower to rely on: flush the log before sending the change
 }
@@ -368,6 +371,8 @@ type LeaderAndISR struct {
 	// ReplacesDamagedLeaders is set if the controller moves leadership from damaged replicas to whole
 	// ones, so that they need not hand over.
 	ReplacesDamagedLeaders bool
+	// TakesLimits is set if the controller stores commit limits, and elects eligible leader replicas.
+	TakesLimits bool
 	// TopicsWithLosses are those in which an election may have lost committed records.
 	TopicsWithLosses map[string]bool
 	// Mirrored has the mirrored topics. It is nil if the controller does not know mirrors.
@@ -391,6 +396,8 @@ type LeaderAndISRPartition struct {
 	LeaderRecovery  int8
 	Compared        bool // leader and ISR result from a comparison of the replicas' logs
 	ComparedAll     bool // that comparison had the log of every replica
+
+	Limit *elr.Limit // the commit limit in the partition's state, if any
 
 	// Mirror is nil unless the topic is mirrored. ApplyLeaderAndISR sets it from the request.
 	Mirror *mirrors.Topic

@@ -61,6 +61,9 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	if !req.Pipelined {
 		p.urgentEnd.Store(log.EndOffset())
 	}
+	if req.Acks != -1 {
+		p.state.expose(a.info.LastOffset + 1)
+	}
 	a.step.highWatermark = p.state.maybeRaiseHighWatermark(p.m.cfg.Now(), log.EndPosition(), minISR)
 	p.applyStep(log, &a.step)
 	p.state.Unlock()

@@ -21,10 +21,11 @@ import (
 //   - at most one ISR change is in flight; hw and acknowledgements use the larger of the committed
 //     and the proposed ISR
 type core struct {
-	self   int32
 	maxLag time.Duration // replica.lag.time.max.ms
+	self   int32
 
 	role            role
+	recovering      bool
 	leader          int32
 	leaderEpoch     int32
 	partitionEpoch  int32
@@ -44,7 +45,7 @@ type core struct {
 	noExpandUntil time.Time       // backoff after a rejected ISR expansion (hazard H18)
 	remotes       []remoteReplica // the other assigned replicas, in assignment order
 	hw            commitlog.Position
-	recovering    bool
+	commitLimit
 
 	// flush and durable are used by a leader that commits only flushed records (flush_policy.go).
 	flush   FlushPolicy
@@ -146,6 +147,11 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 	// If this broker missed a leader epoch, another broker may have led in it. The followers may
 	// then have truncated records that they had fetched from this broker.
 	skipped := o.LeaderEpoch > c.leaderEpoch+1
+	// A mirror may have truncated the log.
+	if !wasLeader || skipped || o.Mirror != nil {
+		c.inheritedEnd, c.previousLeader, c.exposedEnd = end.Offset, c.leader, min(c.exposedEnd, end.Offset)
+	}
+	c.limit = o.Limit
 	c.applyState(o)
 	c.role = roleLeader
 	c.isr = slices.Clone(o.ISR)
@@ -156,7 +162,7 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 
 	c.endIdle()
 	old := c.remotes
-	c.remotes = make([]remoteReplica, 0, len(o.Replicas))
+	c.remotes = make([]remoteReplica, 0, max(len(o.Replicas)-1, 0))
 	for _, id := range o.Replicas {
 		if id == c.self {
 			continue

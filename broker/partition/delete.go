@@ -30,6 +30,9 @@ func (m *Manager) DeleteRecords(
 	for tp, offset := range offsets {
 		p, wanted, low, err := m.deleteOne(tp, offset)
 		w.results[tp] = DeleteRecordsResult{LowWatermark: low, Err: err}
+		if err == nil {
+			p.reviewLimit()
+		}
 		if err == nil && low < wanted {
 			w.pending = append(w.pending, pendingDelete{p: p, wanted: wanted})
 			lists = append(lists, &p.deletes)

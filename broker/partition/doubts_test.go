@@ -13,7 +13,9 @@ import (
 	"barnabas/internal/extension/logreport"
 )
 
-func TestDoubtsAreDecidedWithoutIO(t *testing.T) { purecore.Check(t, ".", "doubts.go") }
+func TestDoubtsAreDecidedWithoutIO(t *testing.T) {
+	purecore.Check(t, ".", "doubts.go", "commit_limit.go")
+}
 
 // doubtsWorld is a fixture that runs the broker's startup check for lost or outdated log
 // directories. Its replica has 3 committed records of leader epoch 1.

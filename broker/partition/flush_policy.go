@@ -54,7 +54,8 @@ func (c *core) mayBeOnlyISRMember() bool {
 // shrinksToLeaderOnly reports whether a shrink is in flight that leaves no reliable follower.
 func (c *core) shrinksToLeaderOnly() bool {
 	f := c.inFlight
-	return f != nil && f.adds == None && !slices.ContainsFunc(f.want, func(m ISRMember) bool { return c.isOtherNonAddingReplica(m.ID) })
+	shrinks := f != nil && f.adds == None && !f.keepsISR
+	return shrinks && !slices.ContainsFunc(f.want, func(m ISRMember) bool { return c.isOtherNonAddingReplica(m.ID) })
 }
 
 // isOtherNonAddingReplica reports whether id is another replica that would remain if a reassignment

@@ -192,6 +192,9 @@ func (c *core) needsNoLagCheck(end int64) bool {
 	if c.role != roleLeader {
 		return true
 	}
+	if c.limit != nil {
+		return false // retention and config changes affect it
+	}
 	if c.inFlight != nil || c.hw.Offset != end || c.hasUnassignedMember() {
 		return false
 	}

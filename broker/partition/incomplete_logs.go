@@ -94,6 +94,7 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 		if log := m.logs.Get(out.TP); log != nil && (out.Err == nil || errors.Is(out.Err, kerr.StaleControllerEpoch)) {
 			out.Log = describeLogUpTo(log, o.doubt, m.endToReport(log, o))
 			out.Log.SameBoot = o.doubt == logreport.Unverified && m.cfg.LogEnds.SameBoot()
+			out.Log.Eligible = m.becomeEligible(log, o)
 		}
 		if o.doubt.Level() == logreport.Suspect {
 			doubted = append(doubted, out.TP.String())

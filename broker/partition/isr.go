@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/extension/elr"
 )
 
 // pendingISR is an ISR change that awaits its response.
@@ -19,6 +20,11 @@ type pendingISR struct {
 	tries        int
 	afterRestart bool // the shrink is due to a follower's restart, not its lag; used in log messages
 	passesOver   bool // the shrink is due to full disks; used in log messages
+
+	// keepsISR is set if the change only stores limit or, if that is nil, removes the commit limit.
+	keepsISR bool
+	limit    *elr.Limit
+	fetched  []int32 // the followers that have fetched during such a change
 
 	// rejected is set once the controller has rejected the change, while an earlier attempt may still
 	// reach it. withdrawing is set while the request to send is the withdrawal, not the change.
@@ -52,6 +58,9 @@ func (c *core) mayJoinISR(r *remoteReplica) bool {
 // hazard H11).
 func (c *core) maybeExpand(now time.Time, i int) *ISRChange {
 	r := &c.remotes[i]
+	if f := c.inFlight; f != nil && f.keepsISR && !slices.Contains(f.fetched, r.id) {
+		f.fetched = append(f.fetched, r.id)
+	}
 	if c.inFlight != nil || now.Before(c.noExpandUntil) || slices.Contains(c.isr, r.id) || !c.mayJoinISR(r) {
 		return nil
 	}
@@ -116,6 +125,7 @@ func (c *core) pendingISRRequest() *ISRChange {
 		PartitionEpoch:  c.partitionEpoch,
 		Recovering:      c.recovering,
 		serial:          c.inFlight.serial,
+		keepsISR:        c.inFlight.keepsISR,
 	}
 	if c.inFlight.withdrawing {
 		// Kafka's controller writes nothing for the list that it already has, so reverse the order.
@@ -124,7 +134,7 @@ func (c *core) pendingISRRequest() *ISRChange {
 		}
 		return change
 	}
-	change.ISR = slices.Clone(c.inFlight.want)
+	change.ISR, change.Limit = slices.Clone(c.inFlight.want), c.inFlight.limit
 	change.flushBeforeSending = c.flush != FlushAsKafka && c.shrinksToLeaderOnly() && len(c.remotes) > 0
 	return change
 }
@@ -172,6 +182,14 @@ func (c *core) handleISRResponse(now time.Time, serial int64, got ISRChanged, er
 			// The follower restarted while the change was in flight. Apache Kafka's controller adds
 			// it to the ISR anyway, so request its removal.
 			out = c.removeRestarted(f.adds)
+		}
+		if f.limit == nil || f.withdrawing {
+			c.limit = nil
+		}
+		for _, id := range f.fetched { // their next fetch may take replica.fetch.wait.max.ms
+			if i := findRemote(c.remotes, id); i >= 0 && out == nil {
+				out = c.maybeExpand(now, i)
+			}
 		}
 	case errors.Is(err, kerr.OperationNotAttempted), errors.Is(err, kerr.IneligibleReplica):
 		c.noExpandUntil = now.Add(expandBackoff)

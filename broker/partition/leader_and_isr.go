@@ -66,6 +66,7 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 			m.awaitDelayed(each[i].TP)
 		}
 	}
+	m.renewLimits(&req)
 	if req.ComparesLogs {
 		m.describeLogs(&req, each)
 		m.reportDamage(each)

@@ -44,7 +44,8 @@ func (p *Partition) LedAfter(moment time.Time) bool {
 // Held reports whether this replica leads and its records up to offset upTo would survive any clean
 // election: see core.replicatedUpTo.
 func (p *Partition) Held(upTo int64) bool {
-	return p.queryCore(func(c *core) bool { return c.replicatedUpTo(upTo) })
+	defer p.reviewLimit()
+	return p.queryCore(func(c *core) bool { return c.replicatedUpTo(upTo) && c.expose(upTo) })
 }
 
 func (p *Partition) queryCore(query func(*core) bool) bool {

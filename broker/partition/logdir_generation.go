@@ -12,6 +12,7 @@ package partition
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sirupsen/logrus"
 
@@ -30,6 +31,8 @@ type doubtState struct {
 	mu               sync.Mutex // locked after saving
 	logDirGeneration int64
 	doubts           lossDoubts
+
+	olderZooKeeper atomic.Bool // Recorded.OlderZooKeeper: its commit limits may have been removed since
 
 	changedISRs struct {
 		sync.Mutex
@@ -63,6 +66,7 @@ func (m *Manager) LoadDoubts(recorded Recorded) {
 	v := &m.doubtState
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.olderZooKeeper.Store(recorded.OlderZooKeeper)
 	recorded.LogEnds = m.cfg.LogEnds.Previous()
 	v.doubts, v.logDirGeneration = checkDirs(m.logs, m.logs.DirsAtStart(), recorded, m.cfg.Log)
 	if m.logs.OfflineDir() != "" {

@@ -40,6 +40,8 @@ type Manager struct {
 
 	brokerEpoch atomic.Int64 // epoch of this broker's registration; -1 until it is registered
 
+	limitsController atomic.Int32 // the controller's epoch if it takes commit limits, else 0
+
 	brokers atomic.Pointer[map[int32]BrokerInfo] // the live brokers; stored under mu
 
 	down        atomic.Pointer[[]int32] // ids of the fenced brokers; see SetDown

@@ -233,6 +233,9 @@ func (p *Partition) leaderHint() (id, epoch int32) {
 // into s.broken. The caller holds role and state.
 func (p *Partition) applyStep(log *commitlog.Log, s *actions) {
 	p.role.logEnd.Set(log.EndOffset())
+	if s.change == nil {
+		s.change = p.reviewLimitLocked(log)
+	}
 	s.flush = p.state.wantsFlush(log.EndOffset())
 	if s.highWatermark {
 		log.SetHighWatermarkPosition(p.state.hw)
@@ -319,12 +322,12 @@ func (p *Partition) submit(change *ISRChange) {
 		}
 	}
 	p.reportISRChange(change)
-	serial := change.serial
-	p.m.isr.ChangeISR(*change, func(got ISRChanged, err error) { p.handleISRResponse(serial, got, err) })
+	serial, keepsISR := change.serial, change.keepsISR
+	p.m.isr.ChangeISR(*change, func(got ISRChanged, err error) { p.handleISRResponse(serial, keepsISR, got, err) })
 }
 
 // handleISRResponse handles the response to an ISR change.
-func (p *Partition) handleISRResponse(serial int64, got ISRChanged, err error) {
+func (p *Partition) handleISRResponse(serial int64, keepsISR bool, got ISRChanged, err error) {
 	p.role.RLock()
 	log := p.role.log
 	if log == nil || p.role.dead != nil {
@@ -334,8 +337,9 @@ func (p *Partition) handleISRResponse(serial int64, got ISRChanged, err error) {
 	minISR := p.minISR()
 	p.state.Lock()
 	before, wasAlone, committed := p.state.isr, p.state.isOnlyISRMember(), p.state.hw.Offset
+	wasLimited := p.state.limit != nil
 	s := p.state.handleISRResponse(p.m.cfg.Now(), serial, got, err, log.EndPosition(), minISR)
-	if len(p.state.isr) < len(before) {
+	if len(p.state.isr) < len(before) || wasLimited && p.state.limit == nil {
 		p.noteStateLocked(log, committed)
 	}
 	p.applyStep(log, &s)
@@ -350,6 +354,8 @@ func (p *Partition) handleISRResponse(serial int64, got ISRChanged, err error) {
 	}
 	entry := p.m.cfg.Log.WithField("partition", p.tp.String())
 	switch {
+	case err != nil && keepsISR:
+		entry.WithError(err).Debug("Failed to update the commit limit")
 	case err != nil:
 		p.m.counts.isrFailed.Add(1)
 		next := "not retrying"

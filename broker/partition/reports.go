@@ -77,6 +77,9 @@ func (c *core) describeChange(serial int64) string {
 	if f == nil || f.serial != serial || f.tries > 0 {
 		return ""
 	}
+	if f.keepsISR {
+		return ""
+	}
 	want := make([]int32, len(f.want))
 	for i, member := range f.want {
 		want[i] = member.ID

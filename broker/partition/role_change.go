@@ -76,8 +76,9 @@ func lastRecordEpoch(log *commitlog.Log) int32 {
 	return max(epoch, 0)
 }
 
-// noteStateLocked reports a new leader epoch or a smaller ISR to OnState. Later records depend on
-// it, and so do those that a leader has not committed before. The caller holds state.
+// noteStateLocked reports a new leader epoch, a smaller ISR or the end of a commit limit to OnState.
+// Later records depend on it, and so do those that a leader has not committed before. The caller
+// holds state.
 func (p *Partition) noteStateLocked(log *commitlog.Log, committed int64) {
 	if log == nil || p.m.cfg.OnState == nil {
 		return

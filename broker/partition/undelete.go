@@ -10,7 +10,7 @@ import (
 	"barnabas/internal/undelete"
 )
 
-// A broker's part in undeleting a topic. The controller decides; see controller/undeletion.go.
+// A broker's part in undeleting a topic. The controller decides; see controller/internal/undeletion.
 
 // disposal returns what a StopReplica request does with the log of a replica that it deletes.
 func (m *Manager) disposal(tp commitlog.TopicPartition, keep undelete.Keep) func(commitlog.TopicPartition) error {

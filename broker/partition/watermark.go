@@ -28,14 +28,16 @@ import (
 // the controller removes it, or this leader requests its removal.
 //
 // Nor does it advance while the committed ISR is below the effective min.insync.replicas: consumers
-// must not see records with fewer copies than the topic requires (KIP-966).
+// must not see records with fewer copies than the topic requires (KIP-966). A commit limit
+// holds it until the controller has removed that (commit_limit.go).
 
 // maybeRaiseHighWatermark raises the high watermark as far as the rules allow and reports whether
 // it moved. end is the leader's log end. It must be called whenever an input changes, including the
 // live brokers and the time: a producer that waits for the high watermark may be the only source of
 // further appends.
 func (c *core) maybeRaiseHighWatermark(now time.Time, end commitlog.Position, minISR int32) bool {
-	if c.role != roleLeader || c.underMinISR(minISR) || c.hasUnassignedMember() {
+	held := c.underMinISR(minISR) || c.limit != nil || c.hasUnassignedMember()
+	if c.role != roleLeader || held {
 		return false
 	}
 	to := end

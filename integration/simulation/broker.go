@@ -19,6 +19,7 @@ import (
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/repair"
 	"barnabas/internal/engine/senders"
+	"barnabas/internal/extension/elr"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
 	"barnabas/internal/undelete"
@@ -277,7 +278,7 @@ func (b *broker) checkEpochsNotStale(controllerEpoch int32, brokerEpoch int64) {
 
 func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	request := partition.LeaderAndISR{ControllerID: req.ControllerID, ControllerEpoch: req.ControllerEpoch, BrokerEpoch: req.BrokerEpoch,
-		Type: req.Type, Version: req.Version, LiveLeaders: map[int32]partition.Endpoint{}}
+		Type: req.Type, Version: req.Version, TakesLimits: b.n.s.only.eligible && elr.Asked(&req.UnknownTags), LiveLeaders: map[int32]partition.Endpoint{}}
 	b.n.s.bugInjector.alterStaleEpochs(b, &request.ControllerEpoch, &request.BrokerEpoch)
 	for _, l := range req.LiveLeaders {
 		request.LiveLeaders[l.BrokerID] = partition.Endpoint{ID: l.BrokerID, Host: l.Host, Port: l.Port}
@@ -291,7 +292,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 			Topic: topic, TopicID: commitlog.TopicID(id), Partition: p.Partition, ControllerEpoch: p.ControllerEpoch, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
 			ISR: p.ISR, PartitionEpoch: p.ZKVersion, Replicas: p.Replicas, Adding: p.AddingReplicas, Removing: p.RemovingReplicas, IsNew: p.IsNew,
 			LeaderRecovery: p.LeaderRecoveryState, Compared: compared[logreport.Partition{Topic: topic, Partition: p.Partition}],
-			ComparedAll: comparedAll[logreport.Partition{Topic: topic, Partition: p.Partition}],
+			ComparedAll: comparedAll[logreport.Partition{Topic: topic, Partition: p.Partition}], Limit: elr.InTags(&p.UnknownTags),
 		})
 	}
 	for i := range req.PartitionStates {

@@ -8,6 +8,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/controller"
+	"barnabas/internal/extension/elr"
 	"barnabas/zkstate"
 )
 
@@ -45,6 +46,8 @@ type history struct {
 	// allowed to from the leader epoch realignedIn on.
 	realigning  bool
 	realignedIn int32
+
+	limit *elr.Limit // the commit limit in the partition's state
 
 	// The rest is for losses.go.
 	recorded        *recordedElection

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/controller"
+	"barnabas/internal/extension/elr"
 	"barnabas/zkstate"
 )
 
@@ -154,8 +155,11 @@ func (s *Sim) checkPartitionStateChange(c change) {
 	number, err := strconv.Atoi(partition)
 	s.check(err == nil, "I19: %s", c.path)
 	in := s.incarnation(controller.TopicPartition{Topic: topic[0], Partition: int32(number)})
-	s.noteElection(in, before, now)
-	if !common && s.unclean {
+	eligible := s.noteCommitLimit(in, before, now, elr.InState(c.data))
+	s.noteElection(in, before, now, eligible)
+	if eligible {
+		s.Done.EligibleElections++ // no loss is allowed, so checkNewLeader requires every committed record
+	} else if !common && s.unclean {
 		s.Done.Unclean++
 		s.checkUncleanElection(c.path, now)
 		h := s.history(in)

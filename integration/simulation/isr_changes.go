@@ -34,12 +34,14 @@ var noState = partition.ISRChanged{PartitionEpoch: partition.None}
 
 // ChangeISR implements partition.ISRChanger.
 func (c *isrChanges) ChangeISR(req partition.ISRChange, done func(partition.ISRChanged, error)) {
-	if c.b.n.s.hasPlantedBug("ISR changes are done when they are asked for") {
+	if skip := c.skipsLimitRemoval(req); skip || c.b.n.s.hasPlantedBug("ISR changes are done when they are asked for") {
 		now := partition.ISRChanged{LeaderID: req.LeaderID, LeaderEpoch: req.LeaderEpoch, PartitionEpoch: req.PartitionEpoch}
 		for _, m := range req.ISR {
 			now.ISR = append(now.ISR, m.ID)
 		}
-		done(now, nil)
+		if done(now, nil); skip {
+			return
+		}
 		done = func(partition.ISRChanged, error) {}
 	}
 	if !c.b.n.s.alterPartition {
@@ -138,6 +140,7 @@ func (c *isrChanges) request(items []isrItem) *kmsg.AlterPartitionRequest {
 		}
 		p := kmsg.NewAlterPartitionRequestTopicPartition()
 		p.Partition, p.LeaderEpoch, p.PartitionEpoch = i.TP.Partition, i.LeaderEpoch, i.PartitionEpoch
+		p.UnknownTags = i.Limit.Tags()
 		if i.Recovering {
 			p.LeaderRecoveryState = 1
 		}

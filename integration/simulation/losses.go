@@ -68,7 +68,7 @@ func (s *Sim) regainsLostRecords(in incarnation, member, leader int32) bool {
 }
 
 // noteElection is called for each change of a partition's state.
-func (s *Sim) noteElection(in incarnation, before, now zkstate.PartitionState) {
+func (s *Sim) noteElection(in incarnation, before, now zkstate.PartitionState, eligible bool) {
 	h := s.history(in)
 	if now.Leader < 0 && before.Leader >= 0 {
 		h.leaderlessSince = s.w.now
@@ -77,7 +77,7 @@ func (s *Sim) noteElection(in incarnation, before, now zkstate.PartitionState) {
 		return
 	}
 	l, found := s.findingOf(in, now.LeaderEpoch)
-	s.check(found || slices.Contains(before.ISR, now.Leader), "H22: %s has leader %d from outside the ISR %v, and no finding", in.tp, now.Leader, before.ISR)
+	s.check(found || eligible || slices.Contains(before.ISR, now.Leader), "H22: %s has leader %d from outside the ISR %v, and no finding", in.tp, now.Leader, before.ISR)
 	if !found || l.Leader != now.Leader {
 		return
 	}

@@ -84,7 +84,7 @@ func newPair(seed uint64, trace *strings.Builder, plant string, drop map[int]boo
 		s.fetchVersion = pick(w, []int16{11, 12, 13, 13})
 		s.hidesIDs = s == p.a && s.fetchVersion == 11 && w.chance(0.5)
 		newSim(seed+uint64(i)<<62, trace, "", drop, scenario{
-			site: s, digests: only.digests, defaults: only.defaults, groups: groups, compacted: compacted,
+			site: s, digests: only.digests, defaults: only.defaults, eligible: only.eligible, groups: groups, compacted: compacted,
 			fencing: only.defaults || w.chance(0.3), tiered: w.chance(0.25), restores: w.chance(0.05), late: true, hangs: true, overlaps: true, readErrors: true,
 			prepare: func(*Sim) { s.prepare(unclean && (s == p.a || w.chance(0.3))) },
 		})

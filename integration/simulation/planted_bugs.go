@@ -103,6 +103,9 @@ func (p bugInjector) alterLogReports(reports []logreport.Report) []logreport.Rep
 			reports[i].Log = logreport.Log{Doubt: reports[i].Doubt, Returned: reports[i].Returned}
 		}
 	}
+	for i := range reports {
+		reports[i].Eligible = reports[i].Eligible || p.name == plantedAnyEligible
+	}
 	return reports
 }
 

@@ -37,6 +37,8 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H20", "a last ISR member is trusted after a power cut"},
 	{"H21", "no flush before commit"},
 	{"H22", "unclean elections where they are not allowed"},
+	{"H22", plantedAnyEligible},
+	{"H22", plantedKeptLimit},
 	{"H23", "controllers write without the fence"},
 	{"H24", "a controller is made first and its epoch then"},
 	{"H25", "orders of earlier controllers"},
@@ -112,6 +114,8 @@ var firstSeedFor = map[string]uint64{
 // scenarioFor aims the faults at planted bugs that a general run seldom meets. Unlike a first seed,
 // it keeps working when the code changes.
 var scenarioFor = map[string]scenario{
+	plantedAnyEligible: scenarios["H22-eligible"],
+	plantedKeptLimit:   scenarios["H22-min-isr"],
 	"re-registered watches are trusted": {
 		kinds: []faultKind{breakConnection, cutFromZooKeeper}, adminOps: scenarios["H32"].adminOps, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.faults.every = 200 * time.Millisecond },

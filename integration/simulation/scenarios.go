@@ -34,6 +34,9 @@ type scenario struct {
 	// overlaps lets damage meet other damage, reassignments, disk faults and crashes; see
 	// overlapping_damage.go. Only older saved seeds and planted bugs run without it.
 	overlaps bool
+	// eligible lets leaders store commit limits, as in all runs of TestSeeds. Without it they act like
+	// those of 1.1.0, which keeps the meaning of older saved seeds and tests.
+	eligible bool
 	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
 	defaults bool
 	// warmUp delays the faults of brokers and the admin operations, so that groups form first. In most
@@ -94,6 +97,16 @@ var scenarios = map[string]scenario{
 	"H22": {kinds: []faultKind{crash, isolate}, adminOps: []func(*Sim){createTopic, createTopic, reassignByAPI},
 		groups: &groupKinds{}, closesOldSession: true,
 		prepare: func(s *Sim) { s.bugInjector.useTopicIDs(s); s.unclean = true }},
+	"H22-eligible": {eligible: true, kinds: []faultKind{powerCut, isolate, controlledShutdown, deposeController, copyDisk, loseFiles, damageFile, fillDisk},
+		adminOps: []func(*Sim){createTopic, stopOneByOne, stopOneByOne, reassignByAPI, deleteRecords}, closesOldSession: true, overlaps: true,
+		prepare: func(s *Sim) {
+			s.bugInjector.useTopicIDs(s)
+			s.loseFilesOnAGoodNetwork()
+			s.logConfig.MinInsync, s.faults.every = 2, 2*time.Second
+		}},
+	"H22-min-isr": {eligible: true, kinds: []faultKind{crash, isolate, cutLink, deposeController}, groups: &groupKinds{}, closesOldSession: true,
+		adminOps: []func(*Sim){createTopic, stopOneByOne, changeMinISR, changeMinISR},
+		prepare:  func(s *Sim) { s.bugInjector.useTopicIDs(s); s.logConfig.MinInsync, s.faults.every = 1, 2*time.Second }},
 	"H24": {kinds: []faultKind{crash, endSession, breakConnection, deposeController}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{}},
 	"H27": {kinds: []faultKind{crash, deposeController}, adminOps: []func(*Sim){createTopic, reassignAwayAndCrash, reassignByAPI}, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.unclean, s.faults.every = true, 3*time.Second }},

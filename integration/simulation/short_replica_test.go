@@ -93,13 +93,15 @@ func (c *shortReplicaCluster) requireState(leader int32, isr ...int32) {
 	require.Equal(c.t, c.processID, c.short.processID, "no restart")
 }
 
-func (c *shortReplicaCluster) produce(n *node) {
+func (c *shortReplicaCluster) produce(n *node) { c.produceWithAcks(n, 1) }
+
+func (c *shortReplicaCluster) produceWithAcks(n *node, acks int16) {
 	c.history(c.incarnation(shortTP)).sent["v"] = true
 	b := record.NewBuilder(record.BuilderOptions{})
 	b.Append(c.wallClock().UnixMilli(), nil, []byte("v"))
 	records, err := b.Build()
 	require.NoError(c.t, err)
-	n.broker.replicas.Produce(&partition.ProduceRequest{Acks: 1, Timeout: noTimeout, Version: 9,
+	n.broker.replicas.Produce(&partition.ProduceRequest{Acks: acks, Timeout: noTimeout, Version: 9,
 		Partitions: []partition.ProducePartition{{Topic: shortTP.Topic, Records: records}}},
 		func(rs []partition.ProduceResult) { require.NoError(c.t, rs[0].Err) })
 	n.broker.afterStep()

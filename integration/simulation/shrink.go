@@ -25,6 +25,7 @@ type savedSeed struct {
 	Restores   bool `json:"restores,omitempty"`
 	Undeletes  bool `json:"undeletes,omitempty"`
 	Containers bool `json:"containers,omitempty"`
+	Eligible   bool `json:"eligible,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -46,6 +47,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.undeletes = only.undeletes || k.Undeletes
 	only.restores = only.restores || k.Restores
 	only.containers = only.containers || k.Containers
+	only.eligible = only.eligible || k.Eligible
 	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)
 }

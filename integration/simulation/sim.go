@@ -81,7 +81,7 @@ type Tally struct {
 	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated               int
 	TopicsCreated, TopicsDeleted, Reassignments, ISRChanges                                       int
 	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                            int
-	Losses, TimedElections                                                                        int
+	Losses, TimedElections, EligibleElections, LimitsRemoved                                      int
 	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                            int
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
@@ -103,7 +103,7 @@ const (
 // Run runs one seed to its end. It returns the first violated invariant, or what did not converge.
 func Run(seed uint64, trace *strings.Builder) (*Sim, error) {
 	return runScenario(seed, trace, "", nil, scenario{digests: true, late: true, tiered: seed%2 == 0, compacted: seed%3 != 0,
-		overlaps: true, readErrors: true})
+		overlaps: true, readErrors: true, eligible: true})
 }
 
 // run runs a seed with the named planted bug, and without the faults and admin operations in drop.

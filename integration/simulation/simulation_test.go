@@ -56,7 +56,7 @@ func seedFromFlags(seed uint64) savedSeed {
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && (seed%3 == 0 || seed%13 < 2), Hangs: general, Compacted: general && seed%5 < 2,
 		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6,
-		Containers: general && seed%17 < 6}
+		Containers: general && seed%17 < 6, Eligible: *plant == ""}
 }
 
 func TestSeeds(t *testing.T) {
@@ -237,6 +237,8 @@ func (t *Tally) add(o Tally) {
 	t.Restores += o.Restores
 	t.RefusedZooKeeper += o.RefusedZooKeeper
 	t.TimedElections += o.TimedElections
+	t.EligibleElections += o.EligibleElections
+	t.LimitsRemoved += o.LimitsRemoved
 	t.Transactions += o.Transactions
 	t.Elections += o.Elections
 	t.Crashes += o.Crashes

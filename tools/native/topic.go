@@ -91,6 +91,7 @@ type partitionLine struct {
 	Preferred   *int64  `json:"preferred_leader"`
 	Replicas    []int32 `json:"replicas"`
 	ISR         []int32 `json:"isr"`
+	Eligible    []int32 `json:"eligible_leader_replicas,omitempty"`
 	Offline     []int32 `json:"offline_replicas"`
 	Adding      []int32 `json:"adding_replicas"`
 	Removing    []int32 `json:"removing_replicas"`
@@ -120,6 +121,11 @@ func (d *describedTopics) show(w io.Writer) {
 				ids(p.Replicas), ids(p.ISR), ids(p.Adding), ids(p.Removing), numberOrDash(p.Start), numberOrDash(p.End)})
 		}
 		columns(w, rows)
+		for _, p := range t.Partitions {
+			if len(p.Eligible) > 0 {
+				safeLine(w, "Eligible leader replicas of partition %s: %s\n", strconv.Itoa(int(p.Partition)), ids(p.Eligible))
+			}
+		}
 		t.showRemote(w)
 		t.showFindings(w)
 	}
@@ -186,7 +192,7 @@ func described(t cluster.Topic, starts, ends map[plan.Partition]int64, tiers clu
 	}
 	for _, p := range t.Partitions {
 		line := partitionLine{Partition: p.ID, LeaderEpoch: documents.Known(int64(p.LeaderEpoch)), Preferred: documents.Known(int64(p.Preferred())),
-			Replicas: documents.List(p.Replicas), ISR: documents.List(p.ISR), Offline: documents.List(p.Offline),
+			Replicas: documents.List(p.Replicas), ISR: documents.List(p.ISR), Eligible: p.Eligible, Offline: documents.List(p.Offline),
 			Adding: documents.List(p.Adding), Removing: documents.List(p.Removing)}
 		if !p.Unavailable() {
 			line.Leader = documents.Known(int64(p.Leader))

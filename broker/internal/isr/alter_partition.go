@@ -164,6 +164,7 @@ func (c *AlterPartition) send(items []pendingChange) error {
 		}
 		p := kmsg.NewAlterPartitionRequestTopicPartition()
 		p.Partition, p.LeaderEpoch, p.PartitionEpoch = i.TP.Partition, i.LeaderEpoch, i.PartitionEpoch
+		p.UnknownTags = i.Limit.Tags()
 		if i.Recovering {
 			p.LeaderRecoveryState = 1
 		}

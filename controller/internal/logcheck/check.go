@@ -3,10 +3,13 @@
 //
 // Being in the ISR proves that a replica had all committed records, not that it still has them. An
 // ISR member whose broker has restarted is trusted once that broker reports that it does not
-// suspect a loss (logreport.Doubt). If no member is trusted, the replica with the most complete log
-// wins. Any replica may then be the only one with some committed records, even one outside the ISR:
-// it may have left after another had lost power. So that election waits for all replicas, unless it
-// is unclean or has waited long enough, and it counts as a possible loss.
+// suspect a loss (logreport.Doubt). If no member is trusted, an eligible leader replica leads: one
+// that has all records below the last leader's commit limit (package elr).
+//
+// Without either, the replica with the most complete log wins. Any replica may then be the only one
+// with some committed records, even one outside the ISR: it may have left after another had lost
+// power. So that election waits for all replicas, unless it is unclean or has waited long enough,
+// and it counts as a possible loss.
 package logcheck
 
 import (
@@ -49,6 +52,12 @@ func (k *Check) ExpectsResponses() bool { return k.IsOpen() || len(k.awaited) > 
 
 // Unconfirmed returns the ISR members that may not lead for now.
 func (k *Check) Unconfirmed() []int32 { return k.unconfirmed }
+
+// IsIneligible reports whether a replica has reported a log that is not eligible.
+func (k *Check) IsIneligible(id int32) bool {
+	l, reported := k.logs[id]
+	return reported && !l.Eligible
+}
 
 // Distrust keeps an ISR member from leading until its broker responds without a doubt.
 func (k *Check) Distrust(id int32) {
@@ -138,7 +147,7 @@ func (k *Check) Responded(id int32, r Response, leader int32, isr []int32) (due,
 	}
 	if leader == noLeader {
 		k.storeLog(id, r)
-		return k.waiting || slices.Contains(isr, id), confirmed
+		return k.waiting || r.Eligible || slices.Contains(isr, id), confirmed
 	}
 	if len(k.unconfirmed)+len(k.presumed) == 0 {
 		k.round = round{}

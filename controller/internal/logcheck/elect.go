@@ -19,6 +19,8 @@ type Partition struct {
 	Adding   []int32 // those that a reassignment is adding
 	Online   []int32 // those on live brokers that are not shutting down, in working log directories
 	Unclean  bool    // a leader from outside the ISR is allowed, at the price of committed records
+	// MayBeEligible are the replicas that can be elected for having all records below the commit limit.
+	MayBeEligible []int32
 }
 
 type election struct {
@@ -26,14 +28,20 @@ type election struct {
 	round
 }
 
-// Elect finds a leader for a partition that needs one: the first trusted ISR member, else the
-// replica with the most complete log. The caller passes the result to Elected or Defer.
+// Elect finds a leader for a partition that needs one: the first trusted ISR member, else an eligible
+// leader replica, else the replica with the most complete log.
+// The caller passes the result to Elected or Defer.
 func (k *Check) Elect(p Partition, now time.Time) (r Result) {
 	c := election{p, k.round}
 	c.Unclean = c.Unclean || k.requested
-	switch trusted := c.trusted(); {
+	switch trusted, eligible, pending := c.trusted(), c.eligible(), c.pendingMembers(); {
+	case len(trusted)+len(eligible) > 0 && len(pending) > 0:
+		r.Pending = pending
 	case len(trusted) > 0:
 		r = c.electTrusted(trusted)
+	case len(eligible) > 0:
+		r = c.electMostComplete(eligible)
+		r.Eligible = true
 	case slices.ContainsFunc(c.Online, c.inISR), c.Unclean && len(c.Online) > 0:
 		r = c.electByComparison(k.HasWaited(now))
 	}
@@ -52,6 +60,10 @@ func (c election) trusted() []int32 {
 	})
 }
 
+func (c election) eligible() []int32 {
+	return lists.Filter(c.MayBeEligible, func(id int32) bool { return c.logs[id].Eligible && !c.lacksCommittedRecords(id) })
+}
+
 // pendingMembers returns the online ISR members whose reports are worth waiting for, so that members
 // that restart together all stay in the ISR.
 func (c election) pendingMembers() []int32 {
@@ -65,9 +77,6 @@ func (c election) pendingMembers() []int32 {
 }
 
 func (c election) electTrusted(trusted []int32) Result {
-	if pending := c.pendingMembers(); len(pending) > 0 {
-		return Result{Pending: pending}
-	}
 	// The trust can be misplaced, as in a virtual machine that was reverted to a snapshot.
 	if known := lists.Filter(lists.Filter(c.Online, c.inISR), c.hasKnownLog); c.Leader == noLeader && lists.Subset(trusted, known) {
 		if best := c.electMostComplete(known); !lists.Subset(trusted, best.ISR) {

@@ -15,6 +15,7 @@ type Result struct {
 	Leader    int32
 	ISR       []int32
 	Compared  bool                // the logs decided, which ends the doubts of the new ISR's members
+	Eligible  bool                // the leader has all records below the commit limit
 	Requested bool                // an administrator had asked for an unclean election
 	Loss      extension.LossCause // set if the leader may lack committed records
 	Agreed    bool                // with Loss: nothing in the known logs shows one

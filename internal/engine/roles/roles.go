@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/engine/liveness"
+	"barnabas/internal/extension/elr"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
@@ -64,7 +65,7 @@ func Read(read liveness.ReadFunc, tps []commitlog.TopicPartition) (states []part
 		s := partition.LeaderAndISRPartition{
 			Topic: tp.Topic, TopicID: commitlog.TopicID(topic.ID), Partition: tp.Partition, ControllerEpoch: state.ControllerEpoch,
 			Leader: state.Leader, LeaderEpoch: state.LeaderEpoch, ISR: state.ISR, PartitionEpoch: znode.Stat.Version,
-			Replicas: assignment.Replicas, Adding: assignment.Adding, Removing: assignment.Removing,
+			Replicas: assignment.Replicas, Adding: assignment.Adding, Removing: assignment.Removing, Limit: elr.InState(znode.Data),
 		}
 		if state.Recovering {
 			s.LeaderRecovery = 1

@@ -18,6 +18,7 @@ const (
 	comparedAllTag = 0x4248
 	returnedTag    = 0x424c
 	sameBootTag    = 0x424d
+	eligibleTag    = 0x424f
 )
 
 // RecoveryEpochMargin is what `barnabas recover` adds to the highest leader epoch that it finds. An
@@ -102,6 +103,8 @@ type Log struct {
 	// SameBoot marks a log that is Unverified only because Kafka or an earlier release was killed, and
 	// whose host has not rebooted since. It affects the finding, and not the election.
 	SameBoot bool
+	// Eligible marks an intact log with all records below the request's commit limit (package elr).
+	Eligible bool
 }
 
 // EpochAt returns the leader epoch of the record at an offset below End, if it is known.
@@ -197,14 +200,20 @@ func NamedLosses(req *kmsg.LeaderAndISRRequest) map[string]bool {
 func Attach(resp *kmsg.LeaderAndISRResponse, reports []Report) {
 	attach(resp, tag, slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return r.Returned }))
 	attach(resp, returnedTag, slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return !r.Returned }))
-	var sameBoot []Partition
+	flag(resp, sameBootTag, reports, func(r Report) bool { return r.SameBoot })
+	flag(resp, eligibleTag, reports, func(r Report) bool { return r.Eligible })
+}
+
+// flag names the partitions, if there are any, whose reports have a flag that their layout lacks.
+func flag(resp *kmsg.LeaderAndISRResponse, tag uint32, reports []Report, isSet func(Report) bool) {
+	var flagged []Partition
 	for _, r := range reports {
-		if r.SameBoot {
-			sameBoot = append(sameBoot, r.Partition)
+		if isSet(r) {
+			flagged = append(flagged, r.Partition)
 		}
 	}
-	if len(sameBoot) > 0 {
-		setPartitions(&resp.UnknownTags, sameBootTag, sameBoot)
+	if len(flagged) > 0 {
+		setPartitions(&resp.UnknownTags, tag, flagged)
 	}
 }
 
@@ -233,6 +242,7 @@ func Returned(resp *kmsg.LeaderAndISRResponse) map[Partition]Log { return attach
 func attached(resp *kmsg.LeaderAndISRResponse, tag uint32) map[Partition]Log {
 	r := readerOf(&resp.UnknownTags, tag)
 	sameBoot, _ := partitionsIn(&resp.UnknownTags, sameBootTag)
+	eligible, _ := partitionsIn(&resp.UnknownTags, eligibleTag)
 	logs := map[Partition]Log{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		p := readPartition(r)
@@ -240,7 +250,7 @@ func attached(resp *kmsg.LeaderAndISRResponse, tag uint32) map[Partition]Log {
 		for epochs := r.ArrayLen(); epochs > 0 && r.Ok(); epochs-- {
 			l.Epochs = append(l.Epochs, Epoch{Epoch: r.Int32(), Start: r.Int64()})
 		}
-		l.SameBoot = sameBoot[p]
+		l.SameBoot, l.Eligible = sameBoot[p], eligible[p]
 		logs[p] = l
 	}
 	if r.Complete() != nil {

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
+	"barnabas/internal/extension/elr"
 	"barnabas/tools/internal/cli"
 	"barnabas/tools/internal/connect"
 	"barnabas/zkstate"
@@ -278,7 +279,7 @@ func (s *byZooKeeper) read(name string) (topicDescription, error) {
 			if err != nil {
 				return topicDescription{}, err
 			}
-			p.Leader, p.ISR = state.Leader, state.ISR
+			p.Leader, p.ISR, p.Eligible = state.Leader, state.ISR, elr.InState(results[i+1].Data).Eligible()
 		}
 		d.Partitions = append(d.Partitions, p)
 	}

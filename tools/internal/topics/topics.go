@@ -2,6 +2,7 @@ package topics
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"regexp"
@@ -449,7 +450,7 @@ func printPartition(w io.Writer, t topicDescription, p cluster.Partition) {
 		fmt.Fprintf(w, "\tAdding Replicas: %s\tRemoving Replicas: %s", cli.JoinInts(p.Adding), cli.JoinInts(p.Removing))
 	}
 	if cli.Compat39() {
-		fmt.Fprint(w, "\tElr: N/A\tLastKnownElr: N/A")
+		fmt.Fprintf(w, "\tElr: %s\tLastKnownElr: N/A", cmp.Or(cli.JoinInts(p.Eligible), "N/A"))
 	}
 	if t.deleting {
 		fmt.Fprint(w, "\tMarkedForDeletion: true")

@@ -1,0 +1,67 @@
+package partition
+
+import (
+	"barnabas/broker/commitlog"
+	"barnabas/internal/extension/elr"
+)
+
+// reviewLimitLocked follows each step of the core; see commit_limit.go. The caller holds role and state.
+func (p *Partition) reviewLimitLocked(log *commitlog.Log) *ISRChange {
+	c, minISR := &p.state.core, log.Config().MinInsync
+	if c.role != roleLeader || c.limit == nil && !c.underMinISR(minISR) {
+		return nil
+	}
+	controller := p.m.limitsController.Load()
+	if p.role.mirror != nil {
+		controller = 0 // a copy has the source's leader epochs, and may give up committed records
+	}
+	return c.reviewLimit(p.m.cfg.Now(), log, minISR, controller)
+}
+
+// renewLimits sends the commit limits to a new controller, or removes them if it takes none.
+func (m *Manager) renewLimits(req *LeaderAndISR) {
+	var controller int32
+	if req.TakesLimits {
+		controller = req.ControllerEpoch
+	}
+	if m.limitsController.Swap(controller) != controller {
+		for _, p := range m.All() {
+			p.reviewLimit()
+		}
+	}
+}
+
+// reviewLimit is for the changes that are no step of the core.
+func (p *Partition) reviewLimit() { p.asLeader(func(*commitlog.Log) actions { return actions{} }) }
+
+// becomeEligible reports whether a log has all records below the commit limit of a leaderless
+// partition. If so, it takes over the last leader's log start offset, as a fetch would have.
+func (m *Manager) becomeEligible(log *commitlog.Log, o *LeaderAndISRPartition) bool {
+	p := m.lookup(log.TP())
+	applies := o.Limit != nil && o.Mirror == nil && !m.doubtState.olderZooKeeper.Load()
+	if !applies || p == nil || !hasAllBelow(log, o.Limit) {
+		return false
+	}
+	start := o.Limit.LogStart
+	if start <= log.StartOffset() {
+		return true
+	}
+	p.io.Lock()
+	defer p.io.Unlock()
+	log.SetHighWatermark(max(start, log.HighWatermark()))
+	_, err := log.AdvanceStartOffset(start, "leader offset increment")
+	return err == nil
+}
+
+// hasAllBelow relies on the rule that two logs with the same leader epoch at an offset are equal up
+// to that offset. So it does not matter how the broker stopped, or whether its disk was restored.
+func hasAllBelow(log *commitlog.Log, limit *elr.Limit) bool {
+	intact := log.Err() == nil && !lacksRecords(log) && !log.LacksCommitted()
+	if !intact || log.EndOffset() < limit.Offset || log.HighWatermark() > limit.Offset {
+		return false
+	}
+	if epoch, known := log.EpochAt(limit.Offset - 1); known && limit.LastEpoch != None {
+		return epoch == limit.LastEpoch
+	}
+	return limit.LogStart == limit.Offset && log.HighWatermark() == limit.Offset // all records are deleted
+}

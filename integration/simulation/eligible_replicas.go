@@ -1,0 +1,79 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"barnabas/broker/partition"
+	"barnabas/controller"
+	"barnabas/internal/extension/elr"
+	"barnabas/zkstate"
+)
+
+// This file checks eligible leader replicas (KIP-966).
+
+const (
+	plantedAnyEligible = "every replica is eligible"
+	plantedKeptLimit   = "a leader commits before its limit is removed"
+)
+
+// noteCommitLimit is called for each change of a partition's state, with its new limit. It reports
+// whether the change elects an eligible leader replica from outside the ISR.
+func (s *Sim) noteCommitLimit(in incarnation, before, now zkstate.PartitionState, limit *elr.Limit) (eligible bool) {
+	h := s.history(in)
+	l, found := s.findingOf(in, now.LeaderEpoch)
+	outsider := now.Leader >= 0 && !slices.Contains(before.ISR, now.Leader)
+	eligible = h.limit != nil && outsider && !(found && l.Leader == now.Leader)
+	if h.limit != nil && limit == nil && now.Leader == before.Leader && slices.Equal(now.ISR, before.ISR) {
+		s.Done.LimitsRemoved++
+	}
+	h.limit = limit
+	if _, exists := s.exists(in); exists && limit != nil && !h.lossy && s.site == nil {
+		s.check(h.end <= limit.Offset, "H22: %s has the commit limit %d, and committed is all up to %d", in.tp, limit.Offset, h.end)
+	}
+	return eligible
+}
+
+// changeMinISR changes min.insync.replicas, which each broker learns at another time. s.logConfig has
+// the lowest value.
+func changeMinISR(s *Sim) {
+	minISR := pick(s.w, []int32{1, 2, 3, 3})
+	for _, n := range s.nodes {
+		s.duringFaults(s.w.between(0, time.Second), func() { n.setMinISR(minISR) })
+	}
+}
+
+// setMinISR lasts until the broker restarts.
+func (n *node) setMinISR(minISR int32) {
+	n.s.w.tracef("node %d: has min.insync.replicas=%d", n.id, minISR)
+	for _, p := range n.broker.everyPartition() {
+		if log := p.Log(); log != nil {
+			config := *log.Config()
+			config.MinInsync = minISR
+			log.SetConfig(config)
+		}
+	}
+}
+
+// stopOneByOne kills all brokers in turn, and starts them in any order.
+func stopOneByOne(s *Sim) {
+	if slices.ContainsFunc(s.nodes, func(n *node) bool { return !n.up }) || !s.w.chance(0.3) {
+		return
+	}
+	step := s.w.between(lagMax, 2*lagMax)
+	all := time.Duration(len(s.nodes)) * step
+	for i, at := range s.w.rand.Perm(len(s.nodes)) {
+		n := s.nodes[at]
+		s.duringFaults(time.Duration(i)*step, func() { s.kill(n) })
+		s.duringFaults(all+s.w.between(0, 2*sessionTimeout), n.startAgain)
+	}
+}
+
+// skipsLimitRemoval reports whether the planted bug confirms a change without sending it.
+func (c *isrChanges) skipsLimitRemoval(req partition.ISRChange) bool {
+	if !c.b.n.s.hasPlantedBug(plantedKeptLimit) {
+		return false
+	}
+	status, _ := c.b.status(controller.TopicPartition(req.TP))
+	return req.Limit == nil && len(req.ISR) == len(status.ISR)
+}
