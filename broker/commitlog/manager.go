@@ -136,7 +136,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 		flushSoon: m.flushSoon, removeLater: m.removeFilesLater, checkpointFlushed: m.checkpointFlushed,
 		ensureCheckpointed: m.ensureCheckpointed, checkpointLowered: m.checkpointLowered,
 		checkpointStart: m.checkpointStart, writeStart: m.writeStart,
-		checkpointCleaned: func(l *Log) error { return m.writeOffsets(m.dirOf(l), cleanedOffsets) },
+		checkpointCleaned: m.checkpointLoweredCleaned,
 	}
 	m.env.damage.signal = make(chan struct{}, 1)
 	m.ExpireProducerIDs(cfg.ProducerIDExpiration)

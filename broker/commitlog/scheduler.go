@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/broker/commitlog/internal/fileformat"
+	"barnabas/broker/commitlog/internal/ledger"
 	"barnabas/broker/commitlog/internal/millis"
 )
 
@@ -301,10 +302,20 @@ func (m *Manager) checkpointLowered(l *Log) error {
 			}
 		}
 		if d.writtenAbove(fileformat.CleanerOffsetFile, l.tp, max(l.cleanerCheckpoint.Load(), 0)) {
-			return m.writeOffsets(d, cleanedOffsets)
+			return m.checkpointLoweredCleaned(l)
 		}
 	}
 	return nil
+}
+
+// checkpointLoweredCleaned lowers the cleaner's checkpoint, and only then its bound in the ledger.
+func (m *Manager) checkpointLoweredCleaned(l *Log) error {
+	err := m.writeOffsets(m.dirOf(l), cleanedOffsets)
+	if err == nil {
+		l.ledger.Edit(func(s *ledger.State) { s.Cleaned = max(l.CleanedOffset(), 0) })
+		l.queueForAllTasks()
+	}
+	return err
 }
 
 func (m *Manager) checkpointFlushed(l *Log) error {
