@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -199,4 +200,22 @@ func TestNoReplicaCountsAsFlushedAfterKafkaHasRun(t *testing.T) {
 	d, _ = openWithoutGoroutines(t, afterKill(disk), smallConfig(), m.clock)
 	require.Empty(t, d.DirsAtStart()[0].State.Flushed)
 	require.EqualValues(t, 3, d.DirsAtStart()[0].State.Generation)
+}
+
+func TestARepairComparesWithTheFileAndNotWithTheCachedAppend(t *testing.T) {
+	l := openManager(t, vfs.OS, smallConfig(), newClock(), t.TempDir()).log()
+	replicateAt(t, l, 0)
+	readAll(t, l, 0, 1) // a reader at the end turns the cache on
+	pos := l.Size()
+	replicateAt(t, l, 1)
+	path := l.segmentPath(0, fileformat.LogSuffix)
+	good := fileContent(t, vfs.OS, path)
+	bad := slices.Clone(good)
+	bad[pos+15]++
+	require.NoError(t, os.WriteFile(path, bad, 0o644))
+
+	_, _, err := l.Scrub(0, nil, nil)
+	require.NoError(t, err)
+	repairWithoutReplicas(t, l)
+	require.Equal(t, good, fileContent(t, vfs.OS, path))
 }

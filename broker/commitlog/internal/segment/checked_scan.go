@@ -6,6 +6,7 @@ import (
 	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/millis"
+	"barnabas/internal/base/pagecache"
 )
 
 // CheckedScan is a scanner that returns only entries with a good CRC and offsets in order.
@@ -86,6 +87,9 @@ func (s *Segment) Scan(from, to, size, bound int64, window int, take func(sc *Sc
 		return err
 	}
 	defer s.File.Release()
+	if c := pagecache.Of(f); c != nil {
+		c.DropCopies() // the last appends are kept in memory, and would hide damage in the file
+	}
 	pos, err := s.Lookup(f, from)
 	for sc := s.ValidatingScanner(NewScanner(f, pos, size, window), bound); err == nil; {
 		var e fileformat.Entry
