@@ -352,10 +352,11 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 	if err := p.run(r.cfg.DedupeBytes/threads, r.cfg.LoadFactor); err != nil {
 		return err
 	}
+	l.ledger.Edit(func(s *ledger.State) { s.Cleaned = p.pass.UpTo })
+	l.syncLedger() // first, since another thread may write the checkpoint
 	l.offsetsMu.Lock()
 	if l.truncations.Load() == p.truncations {
 		l.cleanerCheckpoint.Store(p.pass.UpTo)
-		l.ledger.Edit(func(s *ledger.State) { s.Cleaned = p.pass.UpTo })
 		l.queueForAllTasks()
 	}
 	l.offsetsMu.Unlock()
@@ -366,7 +367,6 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.pass.UpTo,
 		took.Round(time.Millisecond),
 		p.pass.Stats.RecordsWritten, p.pass.Stats.RecordsRead, p.pass.Stats.BytesWritten, p.pass.Stats.BytesRead)
-	l.syncLedger()
 	return c.m.writeOffsets(d, cleanedOffsets)
 }
 

@@ -219,3 +219,31 @@ func TestARepairComparesWithTheFileAndNotWithTheCachedAppend(t *testing.T) {
 	repairWithoutReplicas(t, l)
 	require.Equal(t, good, fileContent(t, vfs.OS, path))
 }
+
+func TestAnIdleImportedLogGetsNoLedger(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	m := openManager(t, disk, smallConfig(), newClock(), "/data")
+	l := m.log()
+	appendInEpochs(t, l, 0)
+	require.NoError(t, m.Close())
+	voidLedger(t, disk, l.Dir())
+	require.NoError(t, openManager(t, disk, smallConfig(), m.clock, "/data").Close())
+	require.Nil(t, fileContent(t, disk, l.files.PathOf(fileformat.LedgerFile)))
+}
+
+func TestAKillBeforeTheStartOffsetCheckpointIsNoDamage(t *testing.T) {
+	disk, m, _ := openFilledLog(t)
+	_, err := m.log().AdvanceStartOffset(10, "test")
+	require.NoError(t, err)
+	m.syncLedgers()
+	_, l := openWithoutGoroutines(t, afterKill(disk), smallConfig(), m.clock)
+	require.EqualValues(t, 10, l.StartOffset())
+	require.Zero(t, l.env.damage.Rebuilt.Load())
+}
+
+func TestRestoringBothCheckpointsLowersTheStartOffset(t *testing.T) {
+	disk, m, marker, first := closeWithLaggingStart(t, fileformat.StartOffsetFile)
+	require.NoError(t, logdir.ReplaceFile(disk, filepath.Dir(marker), fileformat.EpochFile, fmt.Appendf(nil, "0\n1\n0 %d\n", first)))
+	_, l := openWithoutGoroutines(t, disk, smallConfig(), m.clock)
+	require.Equal(t, first, l.StartOffset())
+}

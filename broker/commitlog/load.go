@@ -81,10 +81,10 @@ func (ld *loader) load() error {
 	if err := ld.openSegments(plan); err != nil {
 		return err
 	}
-	if err := ld.applySegmentList(&plan); err != nil {
+	if err := ld.loadTopicID(); err != nil {
 		return err
 	}
-	if err := ld.loadTopicID(); err != nil {
+	if err := ld.applySegmentList(&plan); err != nil {
 		return err
 	}
 	l.recoveryPoint.Store(ld.c.recoveryPoint)

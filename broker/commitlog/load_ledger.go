@@ -23,8 +23,13 @@ func (ld *loader) openLedger(plan recovery.FilePlan) (err error) {
 	if ld.stored, err = ledger.Read(l.env.fs, l.Dir(), plan.Ledger); err != nil {
 		return err
 	}
+	all := ld.stored
+	if all.State != nil {
+		ld.state.TopicID = all.State.TopicID
+	}
+	ld.stored = all.For(l.TopicID(), ld.c.cleaned)
 	l.ledger.Open(ld.stored, plan.Ledger != "")
-	if ld.stored.Damaged && ld.c.clean { // a power failure can tear the last line
+	if all.Damaged && ld.c.clean { // a power failure can tear the last line
 		l.damage.ReportRebuilt("the ledger", changedOnDisk(l.files.PathOf(plan.Ledger), nil))
 	}
 	if plan.Ledger != fileformat.SegmentListFile {
@@ -43,6 +48,9 @@ func (ld *loader) loadState() (err error) {
 	if err := fileformat.IgnoreCorruption(ld.checkpointErr); err != nil {
 		return err
 	}
+	if s := ld.stored.State; s != nil && ld.c.clean && len(ld.checkpointed) > 0 && max(ld.c.start, ld.checkpointed[0].Start) < s.Start {
+		ld.stored.State = nil // a clean stop leaves all three equal, so both of Kafka's files were restored
+	}
 	first, start := l.segmentList()[0].Base, ld.stored.StartOffset(ld.c.start, ld.checkpointed)
 	if !l.tiered() || !l.tier.markedTiered() {
 		start = max(start, min(ld.c.start, first)) // no record is at stake
@@ -55,15 +63,14 @@ func (ld *loader) loadState() (err error) {
 	} else {
 		ld.state = ledger.State{
 			History: leaderepoch.History{Epochs: ld.checkpointed},
-			TopicID: cmp.Or(readOldTopicIDCopy(l.env.fs, l.Dir()), l.TopicID()), Cleaned: max(ld.c.cleaned, 0),
+			TopicID: cmp.Or(ld.state.TopicID, readOldTopicIDCopy(l.env.fs, l.Dir()), l.TopicID()), Cleaned: max(ld.c.cleaned, 0),
 		}
 		if l.Size() == 0 && start > max(l.active().Base, ld.c.highWatermark, ld.c.recoveryPoint) {
 			start = l.active().Base // or the log would seem more complete than other replicas' logs
 		}
 	}
-	// A crash of another broker can leave its two files different, and one of ours both behind the ledger.
-	bothLag := ld.c.start < start && (len(ld.checkpointed) == 0 || ld.checkpointed[0].Start < start)
-	if ordinary := !ld.c.clean && (ld.stored.State == nil || bothLag); start != ld.c.start && !ordinary {
+	// After a crash, the checkpoint may lag behind the ledger, and another broker's two files may differ.
+	if ordinary := !ld.c.clean && (ld.stored.State == nil || ld.c.start < start); start != ld.c.start && !ordinary {
 		ld.overrule(&ld.c.start, start, fileformat.StartOffsetFile)
 	}
 	ld.c.start = start

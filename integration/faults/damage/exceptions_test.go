@@ -46,6 +46,7 @@ var exceptions = []exception{
 	except(unlogged, `^running/[a-z-]+-checkpoint/`, "the next checkpoint may replace the file before anything reads it"),
 	except(unlogged, `/(recovery-point|replication|cleaner)-offset-checkpoint/(flip-down|deleted|older)`, "these checkpoints may lag or be absent"),
 	except(unlogged, `/cleaner-offset-checkpoint/flip`, "the checkpoint may lag, so a raised offset can still be at most the ledger's"),
+	except(unlogged, `^killed/log-start-offset-checkpoint/(flip-down|deleted|older)`, "a kill can leave it behind the ledger, which has the offset"),
 	except(unlogged, `^killed/.*/ledger/|^(stopped|last-isr)/.*/ledger/(deleted|older|truncated)`, "a ledger may lag or be absent, and a crash can tear it"),
 	except(unlogged, `/\.kafka_cleanshutdown/`, "only its existence counts, and a directory with or without it is in a legal state"),
 }

@@ -109,14 +109,37 @@ func Parse(data []byte) Content {
 // StartOffset returns the log start offset, given those of Kafka's two checkpoints. Neither has a
 // checksum, and one wrong digit would delete records on all replicas, so they count only together.
 func (c Content) StartOffset(checkpointed int64, epochs leaderepoch.List) int64 {
-	if len(epochs) > 0 {
-		checkpointed = min(checkpointed, epochs[0].Start)
-	}
-	switch {
-	case c.State == nil:
+	switch s := c.State; {
+	case s == nil && len(epochs) == 0:
 		return checkpointed
-	case len(epochs) == 0:
-		return c.State.Start
+	case s == nil:
+		return min(checkpointed, epochs[0].Start)
+	case len(epochs) == 0 || epochs[0].Start != checkpointed:
+		return s.Start
+	case len(s.Epochs) > 0 && s.Epochs[0] == epochs[0]:
+		return s.Start // the entry has not moved: old messages without epochs may precede it
+	default:
+		return max(s.Start, checkpointed)
 	}
-	return max(c.State.Start, checkpointed)
+}
+
+// For returns the part that can describe a log with a topic id and a cleaner's checkpoint. The file
+// may have been restored from a deleted topic of the same name, or from before a compaction.
+func (c Content) For(id [16]byte, cleaned int64) Content {
+	if c.State == nil {
+		return c
+	}
+	differences := 0 // a few are damage in partition.metadata
+	for i := range id {
+		if id[i] != c.State.TopicID[i] {
+			differences++
+		}
+	}
+	if bothKnown := id != [16]byte{} && c.State.TopicID != [16]byte{}; bothKnown && differences > len(id)/2 {
+		return Content{Damaged: true, Bytes: c.Bytes}
+	}
+	if cleaned > c.State.Cleaned {
+		c.Segments, c.Damaged = c.Segments.Without(0, cleaned), true
+	}
+	return c
 }

@@ -185,10 +185,14 @@ func (l *Ledger) Segments() Segments {
 // maxDeletedSegments keeps a log with few segments from replacing the file at each roll.
 const maxDeletedSegments = 64
 
-// Add lists synced segments, in a log whose first segment begins at first. It also writes the state.
+// Add lists synced segments, in a log whose first segment begins at first. It also writes the state,
+// but creates no file for that alone: an idle log needs none, and the disk may be full.
 func (l *Ledger) Add(added Segments, first int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if len(added) == 0 && l.bytes == 0 && !l.outdated {
+		return nil
+	}
 	for _, e := range added {
 		if n := len(l.segments); n > 0 && l.segments[n-1].Next > e.Base {
 			l.dropLocked(e.Base, e.Next)

@@ -47,3 +47,21 @@ func TestOnlyAnUnchangedSegmentShowsThatTheNextIsForeign(t *testing.T) {
 	require.Equal(t, []int64{25}, example.Foreign(have, func(int) int64 { return 700 }))
 	require.Empty(t, example.Foreign(have, func(int) int64 { return 400 }))
 }
+
+func TestOneFileDoesNotRaiseTheStartOffset(t *testing.T) {
+	afterOldMessages := leaderepoch.List{{Epoch: 0, Start: 50}}
+	c := Content{State: &State{Start: 10, History: leaderepoch.History{Epochs: afterOldMessages}}}
+	for _, wrong := range []int64{0, 30, 50, 90} {
+		require.EqualValues(t, 10, c.StartOffset(wrong, afterOldMessages))
+	}
+	require.EqualValues(t, 55, c.StartOffset(55, leaderepoch.List{{Epoch: 0, Start: 55}}), "the ledger is stale")
+}
+
+func TestARestoredLedgerCountsOnlyWhereItFits(t *testing.T) {
+	id := [16]byte([]byte("abcdefghijklmnop"))
+	c := Content{State: &State{TopicID: id, Start: 3}, Segments: example}
+	require.Equal(t, c, c.For(id, -1))
+	require.Equal(t, c, c.For([16]byte([]byte("ABCdefghijklmnop")), -1))
+	require.Equal(t, Content{Damaged: true}, c.For([16]byte([]byte("ABCDEFGHIJKLMNOP")), -1))
+	require.Equal(t, example[2:], c.For(id, 20).Segments, "compacted since")
+}
