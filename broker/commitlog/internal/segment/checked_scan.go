@@ -87,7 +87,7 @@ func (s *Segment) Scan(from, to, size, bound int64, window int, take func(sc *Sc
 		return err
 	}
 	defer s.File.Release()
-	if c := pagecache.Of(f); c != nil {
+	if c := pagecache.Of(f); c != nil && c.DropCopies != nil {
 		c.DropCopies() // the last appends are kept in memory, and would hide damage in the file
 	}
 	pos, err := s.Lookup(f, from)
