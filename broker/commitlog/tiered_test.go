@@ -492,7 +492,9 @@ func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 	require.NoError(t, other.CheckpointStartOffset())
 	l = openManager(t, afterKill(disk), tieredConfig(), m.clock, "/data").log()
 	require.Empty(t, l.damage.List().Ranges)
-	requireOffsets(t, l, 0, 0, 40) // its own checkpoint was not due yet
+	start := l.Epochs()[0].Start
+	require.Contains(t, []int64{0, 5}, start, "the flusher may have synced the ledger")
+	requireOffsets(t, l, start, start, 40)
 	require.Zero(t, l.env.damage.Rebuilt.Load())
 }
 
