@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 )
@@ -169,7 +170,12 @@ func (d *drill) requireMoment(west *site, m moment) {
 		if between(m.before.logs[at].end, l.end, source.end, "the end of", at); at == prices {
 			west.requireEntries(l, d.written, source)
 		} else {
-			west.requireBatches(at, l, source.batches)
+			// Streams may purge between the two snapshots, even batches that neither of them has.
+			before := m.before.logs[at]
+			isPurged := func(b record.Batch) bool { return b.LastOffset() < source.start }
+			purged := slices.DeleteFunc(slices.Clone(before.batches), func(b record.Batch) bool { return !isPurged(b) })
+			l.batches = slices.DeleteFunc(l.batches, func(b record.Batch) bool { return isPurged(b) && b.BaseOffset() >= before.end })
+			west.requireBatches(at, l, append(purged, source.batches...))
 		}
 	}
 	require.NotEmpty(t, m.before.groups["billing"])
