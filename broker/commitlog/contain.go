@@ -308,9 +308,9 @@ func (in inspector) keepGoodBatches(x *examinedSegment, keepIn string) error {
 		return err
 	}
 	c := in.l.rewriter.copyOf(x.State, "")
-	defer c.close()
-	c.keep, c.keepIn = true, keepIn
-	if err := c.failed(x.EachGood(c.write)); err != nil {
+	defer c.Close()
+	c.KeepOld, c.keepIn = true, keepIn
+	if err := c.failed(x.EachGood(c.Write)); err != nil {
 		return err
 	}
 	return c.swapIn()

@@ -24,8 +24,7 @@
 //	reading     read*.go, timelookup.go
 //	startup     load*.go, recover.go, gaps.go
 //	compaction  cleaner.go (threads), cleaner_pass.go, swap.go
-//	damage      scrub.go and contain.go find it; refill*.go, replacement.go and
-//	            quarantine_restore.go repair it; segment_copy.go writes the result
+//	damage      scrub.go and contain.go find it; refill.go and replacement.go swap the repair in
 //	tiering     tiered.go (overview), tiered_upload.go, tiered_restart.go, tiered_lookup.go
 //	manager     manager.go, log_dirs.go, offset_files.go (checkpoints), scheduler.go,
 //	            future_log.go (moves between directories), reopen.go (full disks), close.go
@@ -40,8 +39,9 @@
 //	cleaning       one run of the cleaner; compaction has its decisions
 //	inspect        what is wrong in a segment, its indexes, or a closed log
 //	damage         suspected segments and damaged offsets; damagelist has their list and its format
+//	refill         the repair: a new version of segments, from other replicas or the quarantine
 //	quarantine     files that may still be needed; eviction decides which are deleted
-//	replica        the read-only view of a log that damage and quarantine get
+//	replica        the read-only view of a log that damage, refill and quarantine get
 //	fileformat     file names, batch headers, checkpoints, transaction index, metadata files
 //	logdir         a log directory's lock, small files, free space and failure
 //	filecache      opening segment files on demand, and closing idle ones

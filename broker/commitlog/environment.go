@@ -7,6 +7,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/commitlog/internal/filecache"
+	"barnabas/broker/commitlog/internal/leaderepoch"
 	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
@@ -59,4 +60,14 @@ func (v logView) RequireSpace(bytes int64) error { return v.env.requireSpace(v.p
 func (v logView) SegmentBase(offset int64) int64 {
 	list := v.segmentList()
 	return list[segment.Floor(list, offset)].Base
+}
+
+func (v logView) SegmentList() []*segment.Segment { return v.segmentList() }
+func (v logView) History() *leaderepoch.History   { return v.history() }
+func (v logView) EpochList() leaderepoch.List     { return v.epochList() }
+
+func (v logView) RequireFreeSpace(bytes int64) error { return v.rewriter.requireFreeSpace(bytes) }
+
+func (v logView) IsCompactedAt(offset int64) bool {
+	return !v.tiered() && (v.Config().CleanupCompact || offset < v.cleanerCheckpoint.Load())
 }

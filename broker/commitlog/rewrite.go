@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/invariants"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/refill"
 	"barnabas/broker/commitlog/internal/segment"
 )
 
@@ -24,9 +25,9 @@ type rewriter struct {
 	swaps atomic.Int64                          // counts the replacements, so that a concurrent read notices one
 
 	// The failed examinations of segments with read errors, by base offset; guarded by mu.
-	readErrors map[int64]failures
-	rereads    map[string]*reread // by Damage.KeptFile; guarded by mu
-	noSpace    failures           // of keepTruncated; guarded by flushMu
+	readErrors  map[int64]failures
+	quarantined *refill.Quarantined // guarded by mu
+	noSpace     failures            // of keepTruncated; guarded by flushMu
 }
 
 // requireFreeSpace returns an error unless the disk has enough free space to write bytes more. A

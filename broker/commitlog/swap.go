@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/broker/commitlog/internal/replica"
 	"barnabas/broker/commitlog/internal/segment"
 )
 
@@ -30,9 +31,7 @@ import (
 // do not wait for the disk. Only a follower that restarts its log empty can intervene, and it
 // removes every file.
 
-// errLogChanged aborts a cleaning or a repair because the log was truncated, closed or lost
-// segments meanwhile.
-var errLogChanged = errors.New("the log changed while it was cleaned")
+var errLogChanged = replica.ErrChanged
 
 // swapIn replaces the consecutive segments old with those that out has written. truncations is the
 // value of Log.truncations from before the old segments were read.

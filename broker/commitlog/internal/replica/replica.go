@@ -3,6 +3,7 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -26,3 +27,7 @@ type View interface {
 	SegmentBase(offset int64) int64 // of the segment that has offset
 	MayBeCompacted() bool
 }
+
+// ErrChanged aborts a cleaning or a repair because the log was truncated, closed or lost segments
+// meanwhile.
+var ErrChanged = errors.New("the log changed while it was cleaned")

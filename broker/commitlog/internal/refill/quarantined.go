@@ -1,4 +1,4 @@
-package commitlog
+package refill
 
 import (
 	"errors"
@@ -14,6 +14,9 @@ import (
 	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/inspect"
+	"barnabas/broker/commitlog/internal/millis"
+	"barnabas/broker/commitlog/internal/quarantine"
+	"barnabas/broker/commitlog/internal/replica"
 	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/vfs"
 )
@@ -40,123 +43,125 @@ type reread struct {
 	version [2]int64 // the file's size and modification time at the last read
 }
 
-// restoreFromQuarantine reads the files of the open ranges that are due, and puts their good batches back into
-// the log. The caller holds rewriter.mu.
-func (rw *rewriter) restoreFromQuarantine() error {
+// Quarantined repairs one log from its quarantine.
+type Quarantined struct {
+	Log  Log
+	Dir  *quarantine.Dir
+	Pace func(bytes int) error
+	// Repair has fill supply the parts, one segment after the other, and swaps each copy in.
+	Repair func(parts []damagelist.Range, fill func(*Ranges) error) error
+
+	rereads map[string]*reread // by Damage.KeptFile
+}
+
+// Restore reads the files of the damaged ranges that are due. compact is the cleanup policy.
+func (q *Quarantined) Restore(damaged []damagelist.Range, compact bool) error {
 	open := map[string][]damagelist.Range{}
-	for _, r := range rw.l.damage.List().Ranges {
+	for _, r := range damaged {
 		if r.Kind == damagelist.Lost && r.KeptFile == "" && r.Unreadable() {
-			r = rw.withGuessedFile(r)
+			r = q.withGuessedFile(r)
 		}
 		if r.Kind == damagelist.Lost && r.KeptFile != "" {
 			open[r.KeptFile] = append(open[r.KeptFile], r)
 		}
 	}
-	maps.DeleteFunc(rw.rereads, func(file string, _ *reread) bool { return open[file] == nil })
+	maps.DeleteFunc(q.rereads, func(file string, _ *reread) bool { return open[file] == nil })
+	var errs []error
 	for _, file := range slices.Sorted(maps.Keys(open)) {
-		if err := rw.restoreIfDue(file, open[file]); err != nil {
-			return err
-		}
+		errs = append(errs, q.restoreIfDue(file, open[file], compact))
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // withGuessedFile finds the file of a range that 1.0.0 listed: the first copy of its segment since.
-func (rw *rewriter) withGuessedFile(r damagelist.Range) damagelist.Range {
-	files, _, _ := rw.l.quarantine.List()
+func (q *Quarantined) withGuessedFile(r damagelist.Range) damagelist.Range {
+	files, _, _ := q.Dir.List()
 	for _, f := range files {
 		name := filepath.Base(f.Path)
 		if f.Cause == eviction.Damaged && name == filepath.Base(r.File) && !f.Since.Before(r.Since.Truncate(time.Second)) {
 			r.KeptFile, r.KeptBytes = filepath.Join(filepath.Base(filepath.Dir(f.Path)), name), f.Bytes
-			r.KeptBound = rw.segmentStateAt(r.From).Bound
+			r.KeptBound = q.Log.EndOffset()
+			list := q.Log.SegmentList()
+			if next := segment.Floor(list, r.From) + 1; next < len(list) {
+				r.KeptBound = list[next].Base
+			}
 			break
 		}
 	}
 	return r
 }
 
-func (rw *rewriter) restoreIfDue(file string, ranges []damagelist.Range) error {
-	l, path, now := rw.l, rw.l.quarantine.PathOf(file), rw.l.env.now()
-	try := rw.rereads[file]
+func (q *Quarantined) restoreIfDue(file string, ranges []damagelist.Range, compact bool) error {
+	l, path, now := q.Log, q.Dir.PathOf(file), q.Log.Now()
+	try := q.rereads[file]
 	if try == nil {
 		// Other replicas usually repair the range before the first pause ends.
-		if rw.rereads == nil {
-			rw.rereads = map[string]*reread{}
+		if q.rereads == nil {
+			q.rereads = map[string]*reread{}
 		}
-		rw.rereads[file] = &reread{last: now, pause: firstRereadPause}
+		q.rereads[file] = &reread{last: now, pause: firstRereadPause}
 		return nil
 	}
 	waited := now.Sub(try.last).Abs()
 	if waited < firstRereadPause {
 		return nil
 	}
-	info, err := l.env.fs.Stat(path)
+	info, err := l.FS().Stat(path)
 	inLog := errors.Is(err, fs.ErrNotExist) && ranges[0].Unreadable()
 	if inLog {
 		// A crash or a full disk may have prevented the rewrite, so that the segment is still whole.
-		path = l.files.PathOf(filepath.Base(file))
-		info, err = l.env.fs.Stat(path)
+		path = l.PathOf(filepath.Base(file))
+		info, err = l.FS().Stat(path)
 	}
 	if err != nil {
 		return nil
 	}
 	if version := [2]int64{info.Size(), info.ModTime().UnixNano()}; version != try.version {
 		try.version, try.pause = version, firstRereadPause
-		rw.l.quarantine.NoteChange()
+		q.Dir.NoteChange()
 	} else if waited < try.pause {
 		return nil
 	}
 	longest := lastRereadPause
-	f, err := l.env.fs.OpenFile(path, os.O_RDONLY, 0)
+	f, err := l.FS().OpenFile(path, os.O_RDONLY, 0)
 	if err == nil {
-		c := &keptCopy{l: l, f: f, inLog: inLog, reader: &inspect.TolerantReader{F: f, Pace: l.rewriter.stopIfClosed}}
-		if err = c.restore(ranges); err == nil && !c.reader.Unreadable() {
+		c := &keptCopy{l: l, f: f, inLog: inLog, reader: &inspect.TolerantReader{F: f, Pace: q.Pace}}
+		var parts *damagelist.List
+		if parts, err = c.examine(ranges, compact); err == nil {
+			err = q.Repair(parts.Ranges, c.fill)
+		}
+		if err == nil && !c.reader.Unreadable() {
 			longest = unchangedRereadPause
 		}
 		_ = f.Close()
 	}
 	// A dying disk takes seconds for each bad block, and the repair of other logs waits meanwhile.
-	try.last = l.env.now()
+	try.last = l.Now()
 	try.pause = max(min(2*try.pause, longest), min(10*try.last.Sub(now), unchangedRereadPause))
-	if err != nil && l.Err() == nil && !IsInterrupted(err) {
-		l.warnf("Cannot repair the log from %s: %v", path, err)
-		return nil // the repair from other replicas goes on
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
 	}
-	return err
+	return nil
 }
 
 // keptCopy is a quarantined file that is being read again.
 type keptCopy struct {
-	l      *Log
+	l      Log
 	f      vfs.File
 	inLog  bool // the file is still the log's segment
 	reader *inspect.TolerantReader
 	x      *inspect.Examination
 }
 
-// restore repairs the parts of ranges that the file has.
-func (c *keptCopy) restore(ranges []damagelist.Range) error {
-	parts, err := c.examine(ranges)
-	for offset := int64(0); err == nil; {
-		var r *Refill
-		if r, err = c.l.beginRefill(parts.Ranges, offset, ""); r == nil {
-			break
-		}
-		offset, err = r.End(), c.refill(r)
-	}
-	return err
-}
-
-// refill is the source of one segment's repair.
-func (c *keptCopy) refill(r *Refill) error {
-	defer r.Close()
+// fill is the source of one segment's repair.
+func (c *keptCopy) fill(r *Ranges) error {
 	// A range that is gone was truncated, skipped or deleted meanwhile.
-	if slices.ContainsFunc(r.todo, func(part damagelist.Range) bool { return !c.l.damage.List().IsLost(part.From, part.To) }) {
-		return errLogChanged
+	if slices.ContainsFunc(r.todo, func(part damagelist.Range) bool { return !r.copy.Damage.List().IsLost(part.From, part.To) }) {
+		return replica.ErrChanged
 	}
 	endPartsBelow := func(offset int64) {
 		for len(r.todo) > 0 && r.todo[0].To <= offset {
-			r.advance(r.todo[0].To, refillCopied, c.f.Name(), false)
+			r.advance(r.todo[0].To, copied, c.f.Name(), false)
 		}
 	}
 	err := c.x.EachGood(func(e fileformat.Entry, whole []byte) error {
@@ -170,34 +175,29 @@ func (c *keptCopy) refill(r *Refill) error {
 		}
 		return r.supply([][]byte{whole}, e.Last+1, c.f.Name())
 	})
-	if err != nil {
-		return r.copy.failed(err)
-	}
-	endPartsBelow(never)
-	defer c.l.damage.Suspect(r.s.Base) // it is examined like any other, now that all of it can be seen
-	c.l.txnCheck.forgetScans()
-	return r.commitLocked()
+	endPartsBelow(millis.Never)
+	return err
 }
 
 // examine returns the parts of ranges for which the file has all batches that the log had.
-func (c *keptCopy) examine(ranges []damagelist.Range) (*damagelist.List, error) {
+func (c *keptCopy) examine(ranges []damagelist.Range, compact bool) (*damagelist.List, error) {
 	l, kept := c.l, ranges[0]
 	base, _, _ := fileformat.ParseFileName(filepath.Base(kept.KeptFile))
 	// In a file of the segment's size, an offset gap is one that the segment had too. Any other
 	// copy may be incomplete, or compacted differently.
 	same := c.f.Size() == kept.KeptBytes && !slices.ContainsFunc(ranges, func(r damagelist.Range) bool { return r.KeptBytes != kept.KeptBytes })
-	if !same && l.mayBeCompacted() {
+	if !same && l.MayBeCompacted() {
 		if c.inLog {
 			return &damagelist.List{}, nil
 		}
 		return nil, fmt.Errorf("a compacted log needs an exact copy of the segment, with %d bytes", kept.KeptBytes)
 	}
 	c.x = &inspect.Examination{
-		Sc: &segment.Scanner{F: c.reader, Name: c.f.Name(), Limit: c.f.Size(), Window: segment.WalkWindow}, Base: base, Bound: kept.KeptBound, History: *l.history(),
-		Density: inspect.Density{Compact: l.Config().CleanupCompact}, Indexed: func(int64) bool { return false },
+		Sc: &segment.Scanner{F: c.reader, Name: c.f.Name(), Limit: c.f.Size(), Window: segment.WalkWindow}, Base: base, Bound: kept.KeptBound, History: *l.History(),
+		Density: inspect.Density{Compact: compact}, Indexed: func(int64) bool { return false },
 	}
 	if !same {
-		c.x.Bound = never // another replica's segment may end later
+		c.x.Bound = millis.Never // another replica's segment may end later
 	}
 	if err := c.x.Run(); err != nil {
 		return nil, err
@@ -206,7 +206,7 @@ func (c *keptCopy) examine(ranges []damagelist.Range) (*damagelist.List, error) 
 	var lacking []damagelist.Span
 	for _, r := range c.x.Epochs {
 		switch {
-		case c.x.History.Admits(r.Entry, l.mayBeCompacted()):
+		case c.x.History.Admits(r.Entry, l.MayBeCompacted()):
 		case r.Batches > 1:
 			return nil, errors.New("its leader epochs are not those of this log")
 		default:
@@ -219,8 +219,8 @@ func (c *keptCopy) examine(ranges []damagelist.Range) (*damagelist.List, error) 
 	if !same {
 		lacking = append(lacking, c.x.Gaps...)
 	}
-	if !same || kept.KeptBound == never {
-		lacking = append(lacking, damagelist.Span{From: c.x.Next, To: never})
+	if !same || kept.KeptBound == millis.Never {
+		lacking = append(lacking, damagelist.Span{From: c.x.Next, To: millis.Never})
 	}
 	for _, span := range lacking {
 		if span.From < span.To {
