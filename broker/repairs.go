@@ -13,17 +13,19 @@ import (
 // runRepairs repairs damaged logs until the broker stops. It has connections of its own, since a
 // large response must not delay ISR changes or markers.
 func (b *Broker) runRepairs() {
-	others := b.newInterBrokerPool()
-	defer others.Close()
 	defer context.AfterFunc(b.ctx, b.logs.InterruptRepair)()
-	repair.New(repair.Config{
+	cfg := repair.Config{
 		BrokerID: b.brokerID,
 		Logs:     b.logs,
 		Replicas: b.replicasOf,
 		HandOver: b.resignDamagedLeader,
 		Log:      logging.Part(b.log, "log"),
-	}).Run(b.ctx, func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
-		return others.Request(ctx, id, req, req.GetVersion())
+	}
+	repair.Run(b.ctx, cfg, func() (repair.Ask, func()) {
+		others := b.newInterBrokerPool()
+		return func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error) {
+			return others.Request(ctx, id, req, req.GetVersion())
+		}, others.Close
 	})
 }
 

@@ -83,7 +83,7 @@ func (r *Repairer) beginComparison(now time.Time) (sleep time.Duration, ok bool)
 			if now.Before(q.due) {
 				return q.due.Sub(now), false
 			}
-			q.queue = r.cfg.Logs.GapChecks()
+			q.queue = slices.DeleteFunc(r.cfg.Logs.GapChecks(), func(c commitlog.GapCheck) bool { return r.isElsewhere(c.Log) })
 			known := q.waiting
 			q.waiting = map[*commitlog.Log]*comparison{}
 			for _, check := range q.queue {

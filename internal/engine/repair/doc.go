@@ -6,7 +6,7 @@
 // follower, and two damaged replicas from each other.
 //
 // search.go decides which replica is asked for which offset, without I/O. A Repairer applies that
-// to the logs, one at a time; Run gives it a goroutine and connections. A compacted log is replaced
+// to a disk's logs in turn; Run gives it a goroutine and connections. A compacted log is replaced
 // rather than patched (replace.go). In its spare time a Repairer compares the offset gaps of
 // compacted logs that another broker wrote (compare.go, live_keys.go).
 package repair

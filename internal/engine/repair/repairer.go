@@ -19,6 +19,7 @@ import (
 type Config struct {
 	BrokerID int32
 	Logs     *commitlog.Manager
+	Dir      string // only the logs of this log directory are repaired; "" for all
 	// Replicas returns a partition's assignment; nil while the metadata does not have it.
 	Replicas func(commitlog.TopicPartition) []int32
 	// HandOver is called for a log whose damage another replica may not have.
@@ -142,10 +143,12 @@ func (r *Repairer) Next(now time.Time) (broker int32, req kmsg.Request, sleep ti
 	}
 }
 
+func (r *Repairer) isElsewhere(l *commitlog.Log) bool { return r.cfg.Dir != "" && !l.IsIn(r.cfg.Dir) }
+
 // contain contains the damage of all logs but the attempt's, and returns the one that is due
 // longest.
 func (r *Repairer) contain(now time.Time) (next *commitlog.Log) {
-	logs := r.cfg.Logs.ToRepair()
+	logs := slices.DeleteFunc(r.cfg.Logs.ToRepair(), r.isElsewhere)
 	known := r.waiting
 	r.waiting = make(map[*commitlog.Log]*schedule, len(logs))
 	if a := r.attempt; a != nil {
@@ -390,42 +393,4 @@ func holds(records []byte, offset int64, compacted bool) bool {
 	}
 	b, v2 := e.Batch()
 	return e.LastOffset() >= offset && (!v2 || b.CheckCRC() == nil && (compacted || b.BaseOffset() <= offset))
-}
-
-// Ask sends a request to a broker at the highest version that both know, up to the request's own.
-type Ask func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
-
-// Run repairs until ctx ends.
-func (r *Repairer) Run(ctx context.Context, ask Ask) {
-	defer func() {
-		if r.attempt != nil {
-			r.end(time.Now(), nil)
-		}
-		for _, s := range r.waiting {
-			s.dropCopy()
-		}
-	}()
-	for ctx.Err() == nil {
-		broker, req, sleep := r.Next(time.Now())
-		if req != nil {
-			request, cancel := context.WithTimeout(ctx, requestTimeout)
-			resp, err := ask(request, broker, req)
-			cancel()
-			if ctx.Err() == nil {
-				r.Respond(time.Now(), resp, err)
-			}
-			continue
-		}
-		var due <-chan time.Time
-		if sleep >= 0 {
-			due = time.After(sleep)
-		}
-		select {
-		case <-ctx.Done():
-		case <-due:
-		case <-r.cfg.Logs.RepairSignal():
-			// Each failed read signals, so the pause bounds how often the logs are looked at.
-			time.Sleep(time.Millisecond)
-		}
-	}
 }
