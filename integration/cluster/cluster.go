@@ -211,10 +211,23 @@ func (b *Broker) Start(t testing.TB) {
 	}(b.cmd)
 }
 
-// WaitReady waits until the broker responds, is registered, and knows a controller.
+// WaitReady waits until the broker responds, is registered, and knows a controller and its topics.
 func (b *Broker) WaitReady(t testing.TB) {
 	t.Helper()
 	b.awaitBrokersInMetadata(t, b.ID)
+	b.awaitTopics(t)
+}
+
+// awaitTopics waits for a new controller's second update, before which a Produce or Fetch finds no
+// topic. Barnabas delays the list of topics until then. An error does not fail the test: a broker
+// refuses this request during some faults.
+func (b *Broker) awaitTopics(t testing.TB) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
+	require.NoError(t, err)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	_, _ = client.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
 }
 
 // WaitTogether waits until every broker is ready and knows all the others, so that any of them can
@@ -227,6 +240,7 @@ func (c *Cluster) WaitTogether(t testing.TB) {
 	}
 	for _, b := range c.Brokers {
 		b.awaitBrokersInMetadata(t, all...)
+		b.awaitTopics(t)
 	}
 }
 
