@@ -7,8 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
@@ -156,6 +158,82 @@ func TestALastBatchWithAnUnrecordedEpochIsTornUnlessItIsCommitted(t *testing.T) 
 	}
 }
 
+func setBaseOffset(t testing.TB, disk vfs.FS, l *Log, pos int64, offset byte) {
+	f, err := disk.OpenFile(l.segmentPath(0, fileformat.LogSuffix), os.O_RDWR, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte{offset}, pos+7)
+	require.NoError(t, errors.Join(err, f.Close()))
+}
+
+func TestAReadDoesNotSkipAMovedBatchBeforeARecentOne(t *testing.T) {
+	disk, clock := vfs.NewCrashFS(), newClock()
+	l := openManager(t, disk, smallConfig(), clock, "/data").log()
+	appendInEpochs(t, l, 0, 0)
+	clock.advance(time.Second)
+	appendInEpochs(t, l, 0)
+	setBaseOffset(t, disk, l, l.Size()/3, 0)
+	_, err := l.Read(1, ReadOptions{UpTo: 3, MaxBytes: 1 << 20})
+	require.ErrorIs(t, err, kerr.KafkaStorageError)
+}
+
+func TestABatchDoesNotMoveIntoOffsetsThatARepairHasDropped(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
+	for range 3 {
+		produce(t, l, batchSpec{count: 3, ts: 1})
+	}
+	l.SetHighWatermark(9)
+	_, err := l.AdvanceStartOffset(4, "test")
+	require.NoError(t, err)
+	setBaseOffset(t, disk, l, 0, 4)
+	_, _, err = l.Scrub(0, nil, nil)
+	require.NoError(t, err)
+	require.Empty(t, l.Damage())
+
+	setBaseOffset(t, disk, l, 0, 1)
+	_, err = l.Read(4, ReadOptions{UpTo: 9, MaxBytes: 1 << 20})
+	require.ErrorIs(t, err, kerr.KafkaStorageError)
+	require.NoError(t, l.Contain())
+	first, _ := l.FirstListed()
+	require.EqualValues(t, 4, first)
+}
+
+func TestTheGapOfAMovedBatchIsNotRestoredFromTheQuarantine(t *testing.T) {
+	disk, clock := vfs.NewCrashFS(), newClock()
+	l := openManager(t, disk, smallConfig(), clock, "/data").log()
+	appendInEpochs(t, l, 0, 0, 0, 0)
+	second := l.Size() / 4
+	for _, wrong := range []byte{2, 1} { // offset 1 is lost, and offset 2 moves into its place
+		setBaseOffset(t, disk, l, second, wrong)
+		_, _, err := l.Scrub(0, nil, nil)
+		require.NoError(t, err)
+	}
+	for range 3 {
+		require.NoError(t, l.Contain())
+		require.True(t, l.damage.List().Lacks(2, 3))
+		clock.advance(time.Minute)
+	}
+}
+
+func TestAFailedRepairDoesNotListOffsetsThatWereDeletedMeanwhile(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
+	produce(t, l, batchSpec{count: 3, ts: 1})
+	l.SetHighWatermark(3)
+	setBaseOffset(t, disk, l, 0, 9)
+	_, _, err := l.Scrub(0, nil, nil)
+	require.NoError(t, err)
+	r, err := l.BeginRefill(0)
+	require.NoError(t, err)
+	defer r.Close()
+	_, err = l.AdvanceStartOffset(1, "test")
+	require.NoError(t, err)
+	r.Leave(3, false)
+	require.NoError(t, r.Commit())
+	first, _ := l.FirstListed()
+	require.EqualValues(t, 1, first)
+}
+
 func TestALeaderWithoutRecordsWritesNothing(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
@@ -178,12 +256,9 @@ func TestTheScrubberFindsAMovedCompressedMessage(t *testing.T) {
 				at = append(at, l.Size())
 				produce(t, l, batchSpec{count: 3, ts: 1})
 			}
-			f, err := disk.OpenFile(l.segmentPath(0, fileformat.LogSuffix), os.O_RDWR, 0)
-			require.NoError(t, err)
-			_, err = f.WriteAt([]byte{byte(3*moved+2) ^ 1}, at[moved]+7)
-			require.NoError(t, errors.Join(err, f.Close()))
+			setBaseOffset(t, disk, l, at[moved], byte(3*moved+2)^1)
 
-			_, _, err = l.Scrub(0, nil, nil)
+			_, _, err := l.Scrub(0, nil, nil)
 			require.NoError(t, err)
 			require.Len(t, l.Damage(), 1)
 			require.Equal(t, [2]int64{3 * moved, 3*moved + 3}, [2]int64{l.Damage()[0].From, l.Damage()[0].To})

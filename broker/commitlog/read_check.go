@@ -182,7 +182,7 @@ func (r *segmentRead) checkAgainstIndex(c *segment.CheckedScan, e fileformat.Ent
 	if following, ok := c.Peek(); ok {
 		bounds.To = following.Base
 	}
-	if !r.l.mayBeCompacted() || e.Base <= low && e.Last+1 >= bounds.To {
+	if !r.s.Files.MayFollowGap(pos) || e.Base <= low && e.Last+1 >= bounds.To {
 		return nil
 	}
 	if !r.indexRead {
@@ -210,12 +210,7 @@ func (l *Log) mayBeCompacted() bool {
 
 // GapIndexBytes returns the index size up to which batches next to gaps are indexed. That is half
 // of the maximum index size; the other half is left for regular entries.
-func (v logView) GapIndexBytes() int64 {
-	if !v.mayBeCompacted() {
-		return 0
-	}
-	return int64(v.Config().SegmentIndexBytes) / 2
-}
+func (v logView) GapIndexBytes() int64 { return int64(v.Config().SegmentIndexBytes) / 2 }
 
 // Deciding which reads need no check. A batch is checked when it arrives, and again only if it may
 // have come from the disk or been changed since. Package pagecache finds that out.
@@ -259,12 +254,13 @@ func (v logView) IsRecent(s *segment.Segment, pos int64) bool {
 
 // sendable returns how many of the n bytes from a batch on may be sent, and checks them if necessary.
 func (r *segmentRead) sendable(first batchStart, n int64) (int64, error) {
-	if r.l.files.Log.IsRecent(r.s, first.pos) {
+	// A first batch after the requested offset may come from a damaged index or base offset.
+	skips := first.offset > r.from
+	if !skips && r.l.files.Log.IsRecent(r.s, first.pos) {
 		return n, nil
 	}
 	checked := pagecache.Of(r.f)
-	// A first batch after the requested offset may come from a damaged index, and skip records.
-	if first.offset <= r.from && r.l.damage.List().First(r.from, r.bound) == nil {
+	if !skips && r.l.damage.List().First(r.from, r.bound) == nil {
 		// A check leaves out a partial last batch. Send a little less, and not check it all again.
 		if good := checked.Length(first.pos, min(n, max(first.size, n-n/8)), n); good > 0 {
 			return good, nil

@@ -35,7 +35,7 @@ type Audit struct {
 	// The offset ranges around batches that disagree with their index entry, and so may have a
 	// damaged base offset. Each range reaches from the previous batch to the next one.
 	SuspectOffsetRanges []damagelist.Span
-	compacted           bool
+	files               *segment.Files
 	known               *damagelist.List
 	newest              int64
 	indexedTime         int64
@@ -53,7 +53,7 @@ func NewAudit(s segment.State) *Audit {
 	a := &Audit{
 		base: s.Base, wantOffset: fileformat.NoOffset, newest: record.NoTimestamp, indexedTime: record.NoTimestamp, Open: OpenTxns{},
 	}
-	a.next, a.bound, a.compacted = s.Base, s.Bound, s.Files.Log.MayBeCompacted()
+	a.next, a.bound, a.files = s.Base, s.Bound, s.Files
 	a.known = s.Files.Damage.List()
 	s.WithStableIndexes(func() { a.Offsets, a.Times = a.readIndex(s, &s.Offsets), a.readIndex(s, &s.Times) })
 	if known, err := segment.ReadSnapshot(s.Files.FS, *s.Files.Path.Load(), s.Base); err == nil {
@@ -134,7 +134,7 @@ func (a *Audit) visitIndexes(sc *segment.Scanner, e fileformat.Entry, pos int64)
 			if following, ok := sc.Peek(); ok {
 				bounds.To = following.Base
 			}
-			if a.compacted && MayHaveWrongBaseOffset(e, offset, bounds) && !a.known.Accepts(bounds.From, bounds.To) {
+			if a.files.MayFollowGap(pos) && MayHaveWrongBaseOffset(e, offset, bounds) && !a.known.Accepts(bounds.From, bounds.To) {
 				a.SuspectOffsetRanges, a.wantOffset = append(a.SuspectOffsetRanges, bounds), fileformat.NoOffset
 			} else if firstOffsets(e, a.next).Has(offset) {
 				a.wantOffset = fileformat.NoOffset

@@ -118,7 +118,10 @@ func (r *Ranges) keepInDamageList(part rangePart, listed damagelist.Range) {
 		return
 	}
 	part.Reported = true
-	r.copy.Damage.Change(func(d *damagelist.List) { d.Add(part.Range) })
+	r.copy.Damage.Change(func(d *damagelist.List) {
+		d.Add(part.Range)
+		d.Remove(0, r.l.StartOffset()) // it may have advanced during the repair
+	})
 	if part.NoCopy && !listed.NoCopy {
 		r.l.Logger().Errorf(
 			"No replica has a good copy of offsets %d to %d, so reads of them fail; barnabas doctor gives the command that skips them",

@@ -216,10 +216,12 @@ func (c *keptCopy) examine(ranges []damagelist.Range, compact bool) (*damagelist
 	for _, bad := range c.x.Bad {
 		lacking = append(lacking, bad.Span)
 	}
-	if !same {
+	// In bytes that could be read before, a gap may be the very damage: a batch has moved.
+	hadGaps := same && (l.MayBeCompacted() || kept.Unreadable())
+	if !hadGaps {
 		lacking = append(lacking, c.x.Gaps...)
 	}
-	if !same || kept.KeptBound == millis.Never {
+	if !hadGaps || kept.KeptBound == millis.Never {
 		lacking = append(lacking, damagelist.Span{From: c.x.Next, To: millis.Never})
 	}
 	for _, span := range lacking {

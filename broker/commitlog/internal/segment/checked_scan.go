@@ -114,3 +114,7 @@ func (f *Files) MovedIntoListed(e fileformat.Entry, between damagelist.Span) boo
 func (f *Files) IsUnexplainedGap(from, to int64) bool {
 	return from < to && !f.Log.MayBeCompacted() && !f.Damage.List().Knows(max(from, f.Log.StartOffset()), to)
 }
+
+// MayFollowGap reports whether the batch at pos may follow an offset gap that is not listed. Compaction
+// makes those, and so does a repair that drops the batches below the log start offset.
+func (f *Files) MayFollowGap(pos int64) bool { return pos == 0 || f.Log.MayBeCompacted() }

@@ -141,7 +141,7 @@ func (s *Segment) tryLookup(f vfs.File, target int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if e.Last > offset && e.Base != offset && s.Files.Log.MayBeCompacted() {
+	if e.Last > offset && e.Base != offset && s.Files.MayFollowGap(pos) {
 		// The batch may be damaged rather than the index, and rebuilding the index would hide that.
 		if !s.Files.Damage.List().Knows(e.Base, e.Last+1) {
 			s.Files.Damage.Suspect(s.Base)
