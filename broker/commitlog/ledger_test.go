@@ -234,6 +234,17 @@ func TestAFailedRepairDoesNotListOffsetsThatWereDeletedMeanwhile(t *testing.T) {
 	require.EqualValues(t, 1, first)
 }
 
+func TestANewEpochIsSyncedBeforeItsBatchesAreChecked(t *testing.T) {
+	clock := newClock()
+	d, _ := openWithoutGoroutines(t, vfs.NewCrashFS(), smallConfig(), clock)
+	l, err := d.GetOrCreate(tp0, TopicID{}, false)
+	require.NoError(t, err)
+	appendInEpochs(t, l, 3)
+	require.True(t, l.ledger.Unsynced(1), "the append does not wait")
+	d.Work(clock.now().Add(recentMs * time.Millisecond))
+	require.False(t, l.ledger.Unsynced(1))
+}
+
 func TestALeaderWithoutRecordsWritesNothing(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")

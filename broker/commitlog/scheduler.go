@@ -113,8 +113,9 @@ const (
 	fileSweepInterval   = 30 * time.Second
 	fileRemovalInterval = time.Second
 	// The first retention check is delayed until the leaders are known (log.initial.task.delay.ms).
-	initialTaskDelay   = 30 * time.Second
-	epochFlushInterval = 10 * time.Second
+	initialTaskDelay = 30 * time.Second
+	// Until a new epoch is synced, a power failure can leave its batches with nothing to check them by.
+	epochFlushInterval = 250 * time.Millisecond
 	// A log start offset that moved is checkpointed within this time, so that deleted records do
 	// not reappear after a crash. Kafka can take a minute (BR-034).
 	startCheckpointInterval = time.Second
