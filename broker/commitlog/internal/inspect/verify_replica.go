@@ -92,7 +92,8 @@ func (c *Checkpoints) VerifyReplica(f vfs.FS, dir string) ([]Problem, error) {
 	if err != nil {
 		return v.problems, err
 	}
-	entries := stored.Segments
+	id, _ := logdir.ReadTopicID(f, dir) // verifyLog has reported an error
+	entries := stored.For(id, cleaned).Segments
 	if stored.Damaged && c.clean {
 		v.addf(filepath.Join(dir, plan.Ledger), -1, "an entry is invalid")
 	}
