@@ -28,13 +28,14 @@ func (c *cluster) proposedLimit(tags *kmsg.Tags, brokerEpoch int64) *elr.Limit {
 
 // mayIgnoreLimit reports whether the leader in a state that a new controller has found may commit
 // beyond its limit. A controller in between may have been Kafka's, which hides limits from leaders. And
-// a leader that goes on after a restart may be Kafka or an earlier release now.
-func (c *cluster) mayIgnoreLimit(l leadership) bool {
+// a leader that goes on after a restart may be Kafka or an earlier release now, unless it is self.
+func (c *cluster) mayIgnoreLimit(l leadership, self int32) bool {
 	if l.limit == nil || l.leader == noLeader {
 		return false
 	}
 	b := c.brokers[l.leader]
-	return l.controllerEpoch < c.epoch-1 || b != nil && b.epoch != l.limit.BrokerEpoch
+	restarted := b != nil && b.epoch != l.limit.BrokerEpoch
+	return l.controllerEpoch < c.epoch-1 || restarted && l.leader != self
 }
 
 // decodeState decodes the partition's state znode. Once the state is loaded, a limit counts only if

@@ -13,7 +13,7 @@ import (
 
 func TestANewControllerKeepsOnlyLimitsThatTheLeaderObeys(t *testing.T) {
 	c := newCluster(5)
-	c.brokers[1], c.brokers[2] = &broker{epoch: 77}, &broker{epoch: 78}
+	c.brokers[1], c.brokers[2], c.brokers[4] = &broker{epoch: 77}, &broker{epoch: 78}, &broker{epoch: 79}
 	for name, test := range map[string]struct {
 		leader, writer int32
 		ignored        bool
@@ -21,11 +21,12 @@ func TestANewControllerKeepsOnlyLimitsThatTheLeaderObeys(t *testing.T) {
 		"the same process":          {1, 4, false},
 		"a leader that is down":     {3, 4, false},
 		"a restarted leader":        {2, 4, true},
+		"the controller itself":     {4, 4, false},
 		"a controller in between":   {1, 3, true},
 		"no leader for a long time": {noLeader, 1, false},
 	} {
 		state := leadership{leader: test.leader, controllerEpoch: test.writer, limit: &elr.Limit{BrokerEpoch: 77}}
-		assert.Equal(t, test.ignored, c.mayIgnoreLimit(state), name)
+		assert.Equal(t, test.ignored, c.mayIgnoreLimit(state, 4), name)
 	}
 }
 

@@ -202,7 +202,7 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 		if p.leadership == nil {
 			return
 		}
-		if c.cluster.mayIgnoreLimit(*p.leadership) {
+		if c.cluster.mayIgnoreLimit(*p.leadership, c.cfg.BrokerID) {
 			p.leadership.limit = nil
 		}
 		var stayed, restarted []int32

@@ -383,6 +383,9 @@ func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strat
 	case forOffline, forOfflineUnclean:
 		v.Result = p.check.Elect(in.forCheck(unclean), c.now)
 		v.leadership = current.withLeader(v.Leader, v.ISR)
+		if v.Leader == c.cfg.BrokerID && in.inISR(v.Leader) && v.Loss == "" {
+			v.limit = current.limit // this broker is known to obey it, so its restart ends no eligibility
+		}
 		if !in.inISR(v.Leader) && !v.Eligible && c.cfg.IBP.leaderRecovery() {
 			v.recovery = recovering // KIP-704
 		}
