@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
@@ -147,7 +148,7 @@ func (d doctor) addReplaceBrokersCommand(f *Finding) {
 			case p.Unavailable():
 				obstacle = fmt.Sprintf("%v has no leader to copy from", name)
 			case len(p.Replicas) > len(d.s.Brokers):
-				obstacle = fmt.Sprintf("%v has %d replicas, and there are %s", name, len(p.Replicas), countWithNoun(len(d.s.Brokers), "live broker"))
+				obstacle = fmt.Sprintf("%v has %d replicas, and the cluster has %s", name, len(p.Replicas), countWithNoun(len(d.s.Brokers), "live broker"))
 			case slices.ContainsFunc(p.Offline, func(id int32) bool { return registered(d.s, id) }):
 				obstacle = fmt.Sprintf("%v has a replica in an offline log directory", name)
 			}
@@ -167,7 +168,13 @@ func (d doctor) addReplaceBrokersCommand(f *Finding) {
 func (d doctor) uncleanElectionRemedy(f Finding) []Finding {
 	f.Inspect = []string{d.command("kafka-topics", "--describe", "--unavailable-partitions")}
 	h := newSplitFinding(f, "start a broker that has a replica, or repair its log directory; no replica is online, so no election can help")
+	var eligible []string
 	d.eachPartition(func(t cluster.Topic, p cluster.Partition, name plan.Partition) {
+		for _, id := range p.Eligible {
+			if p.Unavailable() && !d.online(p, id) && !slices.Contains(eligible, brokerText(id)) {
+				eligible = append(eligible, brokerText(id))
+			}
+		}
 		switch {
 		case !p.Unavailable():
 		case slices.ContainsFunc(p.Replicas, func(id int32) bool { return d.online(p, id) }):
@@ -176,6 +183,10 @@ func (d doctor) uncleanElectionRemedy(f Finding) []Finding {
 			h.add(name.String(), "")
 		}
 	})
+	if slices.Sort(eligible); len(eligible) > 0 {
+		h.fixable.Advice = "first start the brokers with eligible leader replicas (" + strings.Join(eligible, ", ") +
+			"), which have all committed records. Otherwise " + remedyOf(f.Rule)
+	}
 	return h.symptomFindings(d.s)
 }
 

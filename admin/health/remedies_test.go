@@ -51,6 +51,14 @@ func TestTheAdvisedACLLetsTheApplicationWork(t *testing.T) {
 	}
 }
 
+func TestAnEligibleReplicaIsAdvisedBeforeAnUncleanElection(t *testing.T) {
+	s := snapshotWithDeadBroker(-1, []int32{3, 4, 1}, []int32{3})
+	s.Topics[0].Partitions[0].Eligible = []int32{4}
+	found, _ := Doctor(s, "h:1")
+	i := slices.IndexFunc(found, func(f Finding) bool { return f.Rule == "offline_partitions" })
+	assert.Regexp(t, `^first start .* eligible leader replicas \(broker 4\).* unclean election`, found[i].Advice)
+}
+
 func TestNoCommandIsSuggestedThatCannotWork(t *testing.T) {
 	assert.Empty(t, commands(snapshotWithDeadBroker(1, []int32{3, 1, 2}, []int32{1, 2})), "three replicas do not fit on two brokers, and a dead broker cannot be elected")
 	assert.Empty(t, commands(snapshotWithDeadBroker(-1, []int32{3}, []int32{3})), "the only replica can be neither replaced nor copied")

@@ -68,6 +68,10 @@ func elect(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	if i := slices.IndexFunc(due, func(e election) bool { return len(e.eligible) > 0 }); i >= 0 && dry {
+		c.note("Warning: %v has eligible leader replicas (%s). Starting one of those brokers loses no committed record.",
+			due[i].partition, ids(due[i].eligible))
+	}
 	d := &changes{documents.Version, dry, []change{}}
 	results := map[plan.Partition]error{}
 	if !dry && len(due) > 0 {
@@ -96,6 +100,7 @@ func elect(c *call) (document, error) {
 type election struct {
 	partition plan.Partition
 	from, to  *string
+	eligible  []int32 // would lead without a loss
 }
 
 // electable returns the partitions whose leader would change, among the named ones or all.
@@ -124,6 +129,7 @@ func electable(topics []cluster.Topic, args []string, kind cluster.ElectionType)
 			}
 			switch {
 			case kind == cluster.ElectUnclean && p.Unavailable():
+				e.eligible = p.Eligible
 			case kind == cluster.ElectPreferred && p.Leader != p.Preferred():
 				e.to = newText("%d", p.Preferred())
 			default:

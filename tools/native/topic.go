@@ -123,7 +123,7 @@ func (d *describedTopics) show(w io.Writer) {
 		columns(w, rows)
 		for _, p := range t.Partitions {
 			if len(p.Eligible) > 0 {
-				safeLine(w, "Eligible leader replicas of partition %s: %s\n", strconv.Itoa(int(p.Partition)), ids(p.Eligible))
+				safeLine(w, "Eligible leader replicas of partition %s: %s", strconv.Itoa(int(p.Partition)), ids(p.Eligible))
 			}
 		}
 		t.showRemote(w)
