@@ -123,9 +123,10 @@ class Shares:
         return {part: round(100 * samples / self.samples, 2) for part, samples in self.parts.most_common(ROWS)}
 
     def table(self) -> str:
+        warning = ["Too few samples to rely on: profile for longer, or under more load."] if self.samples < 500 else []
         rows = [f"{samples:7} {samples / self.samples:6.1%} {self.samples / samples:6.0f}  {part}" for part, samples in self.parts.most_common(ROWS)]
         return "\n".join([f"Of {self.samples:,} samples; CORES is how many busy cores would saturate one such lock or goroutine.",
-                          "SAMPLES  SHARE  CORES  PART", *rows])
+                          "SAMPLES  SHARE  CORES  PART", *rows, *warning])
 
 
 def take(address: str, seconds: int) -> bytes:
