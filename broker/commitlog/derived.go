@@ -217,7 +217,7 @@ func (in inspector) checkEpochs(x *examinedSegment) error {
 	}
 	for _, r := range x.Epochs {
 		if isNew(r) {
-			l.damage.MarkMismatch(OffsetRange{From: r.Base, To: r.Last + 1}, x.path, "a batch's leader epoch differs from that in "+fileformat.EpochFile)
+			l.damage.MarkMismatch(OffsetRange{From: r.Base, To: r.Last + 1}, x.path, damagelist.WrongEpoch)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/record"
@@ -243,6 +244,21 @@ func TestANewEpochIsSyncedBeforeItsBatchesAreChecked(t *testing.T) {
 	require.True(t, l.ledger.Unsynced(1), "the append does not wait")
 	d.Work(clock.now().Add(recentMs * time.Millisecond))
 	require.False(t, l.ledger.Unsynced(1))
+}
+
+// A crash can leave a repaired batch in the damage list.
+func TestAConfirmedEpochIsStillChecked(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
+	appendInEpochs(t, l, 0)
+	path := l.segmentPath(0, fileformat.LogSuffix)
+	l.damage.MarkMismatch(OffsetRange{To: 1}, path, damagelist.WrongEpoch)
+	r, err := l.BeginRefill(0)
+	require.NoError(t, err)
+	defer r.Close()
+	_, err = r.Add(2, fileContent(t, disk, path))
+	require.NoError(t, errors.Join(err, r.Commit()))
+	require.True(t, l.damage.List().Empty())
 }
 
 func TestALeaderWithoutRecordsWritesNothing(t *testing.T) {

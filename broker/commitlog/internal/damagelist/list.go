@@ -46,6 +46,9 @@ const (
 // FileMissing is the cause of a range whose segments are gone.
 const FileMissing = "the file is missing"
 
+// WrongEpoch is the cause of a Mismatch with the leader epochs.
+const WrongEpoch = "a batch's leader epoch differs from that in leader-epoch-checkpoint"
+
 // Range is one range of a list.
 type Range struct {
 	Damage

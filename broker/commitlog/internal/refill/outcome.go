@@ -90,13 +90,15 @@ func (r *Ranges) isFirstSegment(d damagelist.Damage) bool {
 
 func (r *Ranges) removeFromDamageList(part rangePart, listed damagelist.Range) {
 	repaired := part.result == copied && (part.changed || part.Kind == damagelist.Lost)
+	// Accepted offsets are never checked again. A confirmed epoch is in the ledger, and needs no exception.
+	confirmed := part.result == copied && part.Cause == damagelist.WrongEpoch
 	r.copy.Damage.Change(func(d *damagelist.List) {
 		if rest := listed; repaired && part.Presumed && !rest.Presumed {
 			rest.Presumed = true
 			d.Add(rest)
 		}
 		d.Remove(part.From, part.To)
-		if !repaired {
+		if !repaired && !confirmed {
 			d.Accepted = append(d.Accepted, damagelist.Span{From: part.From, To: part.To})
 		}
 	})
