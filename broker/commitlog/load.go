@@ -70,7 +70,7 @@ func (ld *loader) load() error {
 		return err
 	}
 	if len(plan.Segments)+len(plan.Snapshots) == 0 && plan.Ledger == "" && max(ld.c.recoveryPoint, ld.c.start, ld.c.highWatermark, ld.c.cleaned) <= 0 {
-		return ld.loadUnused()
+		return ld.loadUnused(plan)
 	}
 	if c := l.Config(); (c.RemoteIgnored || c.RemoteDropped) && l.tier.markedTiered() {
 		l.tier.wasTiered.Store(true)
@@ -129,14 +129,16 @@ func (ld *loader) load() error {
 }
 
 // loadUnused opens a log that was never appended to, and removes its leader epoch checkpoint.
-func (ld *loader) loadUnused() error {
+func (ld *loader) loadUnused(plan recovery.FilePlan) error {
 	ld.l.active().NotCreated.Store(true)
 	ld.l.creationUnsynced.Store(true)
 	ld.l.recovered.Ran = !ld.c.clean
 	// Remove the leader epoch checkpoint, or a later startup would apply its stale epochs to new
 	// records.
-	if err := logdir.RemoveIfExists(ld.l.env.fs, ld.l.files.PathOf(fileformat.EpochFile)); err != nil {
-		return err
+	if plan.HasEpochFile {
+		if err := logdir.RemoveIfExists(ld.l.env.fs, ld.l.files.PathOf(fileformat.EpochFile)); err != nil {
+			return err
+		}
 	}
 	return ld.loadTopicID()
 }

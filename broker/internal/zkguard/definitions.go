@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 
 	"barnabas/broker/commitlog"
 	"barnabas/internal/mirrors"
@@ -21,8 +20,13 @@ var changeParents = []string{
 // readDefinitions returns a digest that differs after such a change, even one that was made while
 // the broker was down, and after a change of the broker's replicas or of their retention.
 func readDefinitions(ctx context.Context, zk *zkstate.Client, logs []*commitlog.Log) (digest uint64, _ error) {
-	add := func(values ...any) {
-		sum := sha256.Sum256(fmt.Appendln(nil, values...))
+	var buf []byte
+	add := func(name string, id []byte, values ...int64) {
+		buf = append(append(buf[:0], name...), id...)
+		for _, v := range values {
+			buf = binary.BigEndian.AppendUint64(buf, uint64(v))
+		}
+		sum := sha256.Sum256(buf)
 		digest += binary.BigEndian.Uint64(sum[:])
 	}
 	var ops []zkstate.Op
@@ -35,11 +39,12 @@ func readDefinitions(ctx context.Context, zk *zkstate.Client, logs []*commitlog.
 	}
 	for i, r := range results {
 		// The sum counts each created child twice. It stays when old notifications are deleted.
-		add(changeParents[i], r.Stat.Cversion+r.Stat.NumChildren)
+		add(changeParents[i], nil, int64(r.Stat.Cversion+r.Stat.NumChildren))
 	}
+	bit := map[bool]int64{true: 1}
 	for _, l := range logs {
-		c := l.Config()
-		add(l.TP(), l.TopicID(), c.RetentionMs, c.RetentionBytes, c.CleanupDelete, c.CleanupCompact)
+		c, tp, id := l.Config(), l.TP(), l.TopicID()
+		add(tp.Topic, id[:], int64(tp.Partition), c.RetentionMs, c.RetentionBytes, bit[c.CleanupDelete], bit[c.CleanupCompact])
 	}
 	return digest, nil
 }

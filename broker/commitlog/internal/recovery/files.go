@@ -24,7 +24,8 @@ type FilePlan struct {
 	// The .deleted files of segments at the start of the log. They are removed only after the log
 	// is loaded.
 	Expired       []string
-	HasDamageFile bool   // the directory has a damage file
+	HasDamageFile bool // the directory has a damage file
+	HasEpochFile  bool
 	Ledger        string // the name of the ledger; "" if there is none, or another broker has made it void
 	KafkaRan      bool   // Kafka has loaded the log since the ledger was written
 }
@@ -83,6 +84,7 @@ func PlanFiles(names []string) FilePlan {
 		}
 		base, suffix, ok := fileformat.ParseFileName(name)
 		p.HasDamageFile = p.HasDamageFile || name == fileformat.DamageFile
+		p.HasEpochFile = p.HasEpochFile || name == fileformat.EpochFile
 		if !ok {
 			continue
 		}
