@@ -37,10 +37,10 @@ func TestOnlyElectionsThatChangeTheLeaderAreRun(t *testing.T) {
 	p := func(topic string, id int32) plan.Partition { return plan.Partition{Topic: topic, ID: id} }
 	got, err := electable(topics, nil, cluster.ElectPreferred)
 	require.NoError(t, err)
-	assert.Equal(t, []election{{p("a", 1), newText("1"), newText("2")}, {p("a", 2), nil, newText("3")}, {p("b", 0), newText("2"), newText("1")}}, got)
+	assert.Equal(t, []election{{p("a", 1), newText("1"), newText("2"), nil}, {p("a", 2), nil, newText("3"), nil}, {p("b", 0), newText("2"), newText("1"), nil}}, got)
 	got, err = electable(topics, []string{"b", "a-1"}, cluster.ElectPreferred)
 	require.NoError(t, err)
-	assert.Equal(t, []election{{p("a", 1), newText("1"), newText("2")}, {p("b", 0), newText("2"), newText("1")}}, got)
+	assert.Equal(t, []election{{p("a", 1), newText("1"), newText("2"), nil}, {p("b", 0), newText("2"), newText("1"), nil}}, got)
 	got, err = electable(topics, []string{"a"}, cluster.ElectUnclean)
 	require.NoError(t, err)
 	assert.Equal(t, []election{{partition: p("a", 2)}}, got)
