@@ -16,7 +16,7 @@ import (
 // kafka4Keys are the dynamic broker configs of Kafka 4.4 that Barnabas does not have. Storing one
 // would tell the operator that it is in effect.
 var kafka4Keys = []string{
-	"cordoned.log.dirs", "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
+	"cordoned.log.dirs",
 	"follower.fetch.last.tiered.offset.enable", "group.consumer.assignment.interval.ms", "group.consumer.assignor.offload.enable",
 	"group.coordinator.cached.buffer.max.bytes", "group.share.assignment.interval.ms", "group.share.assignor.offload.enable",
 	"group.streams.assignment.interval.ms", "group.streams.assignor.offload.enable", "log.remote.copy.lag.bytes", "log.remote.copy.lag.ms",

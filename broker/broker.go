@@ -77,7 +77,7 @@ type Broker struct {
 	groupConfigs       *dynconfig.Groups // nil if the consumer protocol is disabled
 	features           *registrations.Features
 	registrations      *registrations.Watcher
-	consumerGuard      *registrations.ConsumerProtocolGuard // nil if the consumer protocol is disabled
+	consumerGuard      *registrations.ProtocolGuard // nil if the consumer protocol is disabled
 	internalPartitions *statetopic.PartitionCounts
 
 	// Requests to this broker.
@@ -130,6 +130,7 @@ type Broker struct {
 	deletedNotes *undeleting.Notes
 	producerIDs  *producerids.Allocator
 	transactions *txn.Coordinator
+	shares       shareGroups
 
 	// Monitoring.
 	collector  *measure.Collector
@@ -179,9 +180,12 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk, zkGuard: zkGuard, host: host,
 		log: log.WithField("broker", id.BrokerID), cluster: metadata.NewCache(), features: registrations.NewFeatures(zk)}
 	if v.ConsumerProtocol() {
-		b.consumerGuard = registrations.NewConsumerProtocolGuard(zk, b.log)
+		b.consumerGuard = registrations.NewProtocolGuard(zk, registrations.ConsumerProtocol, b.log)
 	}
-	b.registrations = registrations.NewWatcher(zk, b.consumerGuard)
+	if v.ShareGroups() {
+		b.shares.guard = registrations.NewProtocolGuard(zk, registrations.ShareProtocol, b.log)
+	}
+	b.registrations = registrations.NewWatcher(zk, b.consumerGuard, b.shares.guard)
 	if err := b.loadConfigs(ctx); err != nil {
 		return nil, err
 	}
@@ -367,6 +371,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 	// a rebalance would otherwise keep their connections open.
 	b.groups.Close()
 	b.transactions.Close()
+	b.shares.close()
 	drain, cancel := context.WithTimeout(ctx, drainFor)
 	defer cancel()
 	b.gate.Close()

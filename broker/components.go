@@ -28,6 +28,7 @@ func (b *Broker) connectComponents() error {
 	v := b.values
 	ibp := v.ProtocolVersion("inter.broker.protocol.version")
 	b.peers, b.txnMarkerPeers, b.lagPeers = b.newInterBrokerPool(), b.newInterBrokerPool(), b.newInterBrokerPool()
+	b.shares.statePeers, b.shares.deadLetterPeers = b.newInterBrokerPool(), b.newInterBrokerPool()
 	b.controlPlanePeers = b.peers
 	if name := v.ControlListener(); name != v.InterBrokerListener() {
 		b.controlPlanePeers = b.newPool(name, b.security.ControlPlane())
@@ -98,6 +99,7 @@ func (b *Broker) connectComponents() error {
 	b.scrubber.IncludeRemote(b.tiered.Segments())
 	b.detector = b.newFailureDetector()
 	b.deletedNotes = undeleting.NewNotes(b.zk, b.log)
+	b.connectShareGroups()
 	b.groups = b.newGroups()
 	b.producerIDs = producerids.New(b.zk, b.brokerID)
 	b.producerIDs.OnBlock = b.zkGuard.Changed
@@ -123,7 +125,7 @@ func (b *Broker) newFailureDetector() *detector.Detector {
 		FlushAlways:  v.String("barnabas.flush.policy") == "always",
 		Listener:     v.InterBrokerListener(),
 		Security:     b.security.InterBroker(),
-		Pools:        []*peerclient.Pool{b.peers, b.controlPlanePeers, b.txnMarkerPeers, b.lagPeers},
+		Pools:        []*peerclient.Pool{b.peers, b.controlPlanePeers, b.txnMarkerPeers, b.lagPeers, b.shares.statePeers, b.shares.deadLetterPeers},
 		LimitedSince: b.listeners.Server.LimitedSince,
 		Disconnect:   b.listeners.Server.Disconnect,
 		Go:           b.background.Go,

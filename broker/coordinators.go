@@ -34,6 +34,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 			OffsetsRetentionMs:      v.Int("offsets.retention.minutes") * time.Minute.Milliseconds(),
 			Format:                  group.FormatSince23,
 			Consumer:                b.consumerEnvironment(),
+			Share:                   b.shareEnvironment(),
 			OnRebalance:             func() { b.rebalances.Classic.Add(1) },
 		},
 		MinSessionTimeoutMs: int32(v.Int("group.min.session.timeout.ms")),
@@ -42,6 +43,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 		Codec:               record.Codec(v.Int("offsets.topic.compression.codec")),
 		Limits:              record.Limits{MaxDecompressed: budget.MaxDecompressedBytes(v)},
 		Partitions:          b.internalPartitions.Offsets,
+		ShareState:          b.shares.store.Administer,
 		Now:                 time.Now,
 		Log:                 logging.Part(b.log, "groups"),
 	}, topic)
@@ -50,6 +52,9 @@ func (b *Broker) newGroups() *group.Coordinator {
 // notifyCoordinators loads or unloads groups and transactions when this broker gains or loses
 // leadership of a partition of their internal topic.
 func (b *Broker) notifyCoordinators(roles []partition.Role) {
+	if b.shares.service != nil {
+		b.shares.service.RolesChanged(roles)
+	}
 	for _, r := range roles {
 		switch {
 		case r.TP.Topic == statetopic.Transactions && r.Leader:

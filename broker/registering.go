@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/internal/restarts"
 	"barnabas/config"
 	"barnabas/internal/extension"
+	"barnabas/internal/sharestate"
 	"barnabas/zkstate"
 )
 
@@ -59,6 +60,9 @@ func (b *Broker) currentRegistration() (zkstate.Broker, error) {
 	}
 	if b.values.ConsumerProtocol() {
 		reg.Features = map[string]zkstate.FeatureRange{zkstate.ConsumerProtocolFeature: {Min: 1, Max: 1}}
+	}
+	if b.values.ShareGroups() {
+		reg.Features[sharestate.Feature] = zkstate.FeatureRange{Min: 1, Max: 1}
 	}
 	if rack := b.values.String("broker.rack"); rack != "" {
 		reg.Rack = &rack

@@ -23,6 +23,7 @@ import (
 	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
 	"barnabas/internal/losses"
+	"barnabas/internal/sharestate"
 	"barnabas/zkstate"
 )
 
@@ -133,6 +134,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Replicas: shutdown.ObservedReplicas{Manager: b.replicas, Observer: &b.stopObserver},
 		Metadata: b.cluster, Admin: b.newAdmin(), Controller: controller, ProducerIDs: b.producerIDs, BrokerEpoch: b, Registrations: b.registrations,
 		Groups: b.groups, ConsumerGroups: b.consumerGroups(), Transactions: b.transactions, LegacyOffsets: legacyoffsets.Store{ZK: b.zk},
+		ShareGroups: b.groups, Sharing: b.shares.service,
 		GroupHistories: b.groups, Backlogs: b.replicas, Audit: b.startAudit(controller), Znodes: b.znodes,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
 		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk}, Mirrors: b.mirrors,
@@ -197,6 +199,8 @@ func (b *Broker) autoCreateTopicDefaults(name string) api.AutoTopic {
 			ReplicationFactor: int16(v.Int("transaction.state.log.replication.factor")), Configs: map[string]string{
 				"cleanup.policy": "compact", "compression.type": "uncompressed", "segment.bytes": v.String("transaction.state.log.segment.bytes"),
 				"min.insync.replicas": v.String("transaction.state.log.min.isr"), "unclean.leader.election.enable": "false"}}
+	case sharestate.Topic:
+		return b.shareStateTopic()
 	case tier.MetadataTopic:
 		if v.Tiering() {
 			return b.remoteMetadataTopic()

@@ -23,6 +23,8 @@ var topicKeys = []Key{
 	{Name: "delete.retention.ms", Type: Long, Default: new("86400000"), Valid: atLeast(0),
 		Importance: Medium, Synonyms: []Synonym{{Name: "log.cleaner.delete.retention.ms"}}, Acted: true,
 		Doc: "Retention time of tombstones in a compacted topic."},
+	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: new("false"), Importance: Low, Internal: true, Acted: true,
+		Doc: "Whether share groups may write dead letters to this topic."},
 	{Name: "file.delete.delay.ms", Type: Long, Default: new("60000"), Valid: atLeast(0),
 		Importance: Medium, Synonyms: []Synonym{{Name: "log.segment.delete.delay.ms"}}, Acted: true,
 		Doc: "Delay before the files of a deleted segment are removed from disk."},

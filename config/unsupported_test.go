@@ -17,7 +17,7 @@ var safeToIgnore = map[string][]string{
 		"broker.heartbeat.interval.ms", "broker.session.timeout.ms", "controller.quorum.*", "early.start.listeners", "eligible.leader.replicas.enable",
 		"initial.broker.registration.timeout.ms", "log.dir.failure.timeout.ms", "max.request.partition.size.limit", "metadata.*", "sasl.mechanism.controller.protocol",
 		"server.max.startup.time.ms", "telemetry.max.bytes", "unclean.leader.election.interval.ms", "zookeeper.metadata.migration.min.batch.size",
-		"group.share.*", "group.coordinator.append.linger.ms", "group.coordinator.new.enable", "group.coordinator.threads",
+		"group.share.enable", "group.share.max.groups", "group.coordinator.append.linger.ms", "group.coordinator.new.enable", "group.coordinator.threads",
 	},
 	"it needs tiered storage, which is refused": {"remote.*", "log.local.retention.*"},
 	"it offers more, and restricts nothing":     {"unstable.*"},

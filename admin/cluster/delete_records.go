@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 )
 
 // RecordDeletion describes the deletion of the offsets in [Start, Before) from a partition whose
@@ -72,7 +73,7 @@ func (c *Cluster) PlanRecordDeletion(ctx context.Context, scope string, before R
 
 func (c *Cluster) deletablePartitions(ctx context.Context, scope string) ([]plan.Partition, error) {
 	topic, _, _ := strings.Cut(scope, ":")
-	if topic == GroupOffsetsTopic || topic == "__transaction_state" {
+	if topic == GroupOffsetsTopic || topic == "__transaction_state" || topic == topicref.ShareState {
 		return nil, fmt.Errorf("brokers do not delete records of the internal topic %s", topic)
 	}
 	all, err := c.Scope(ctx, []string{topic})

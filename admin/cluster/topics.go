@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/extension/elr"
 )
 
@@ -76,7 +77,7 @@ func (p Partition) Preferred() int32 {
 
 // IsInternal reports whether a topic is __consumer_offsets or __transaction_state.
 func IsInternal(name string) bool {
-	return name == "__consumer_offsets" || name == "__transaction_state"
+	return name == "__consumer_offsets" || name == "__transaction_state" || name == topicref.ShareState
 }
 
 // TopicNames returns the names of all topics, sorted.

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/metadata"
+	"barnabas/internal/sharestate"
 )
 
 // FindCoordinator, key 10, versions 0 to 6. Changes by version:
@@ -19,7 +20,7 @@ import (
 //	3  flexible encoding
 //	4  several keys at once (KIP-699)
 //	5  the client knows TRANSACTION_ABORTABLE (KIP-890)
-//	6  share groups (KIP-932), which ZooKeeper mode does not have
+//	6  share groups (KIP-932)
 //
 // An internal topic is created by the first request that needs it. The response is
 // COORDINATOR_NOT_AVAILABLE until the partition has a leader, and while there are fewer live
@@ -100,6 +101,8 @@ func (d *Dispatcher) coordinator(c *call, req *kmsg.FindCoordinatorRequest, key 
 		return d.leaderOf(c, offsetsTopic, d.deps.Groups.PartitionFor(key))
 	case kind == transactionCoordinator:
 		return d.leaderOf(c, transactionsTopic, d.deps.Transactions.PartitionFor(key))
+	case kind == shareCoordinator && req.Version >= 6 && d.deps.Sharing != nil:
+		return d.leaderOf(c, sharestate.Topic, d.deps.Sharing.Store().PartitionFor(key))
 	case kind == shareCoordinator && req.Version >= 6:
 		return noCoordinator, kerr.CoordinatorNotAvailable
 	}
@@ -124,6 +127,9 @@ func (d *Dispatcher) leaderOf(c *call, topic string, partition int32) (coordinat
 	}
 	return coordinatorNode{p.Leader, e.Host, e.Port}, nil
 }
+
+// CreateShareStateTopic starts creating __share_group_state, which no client asks for.
+func (d *Dispatcher) CreateShareStateTopic() { d.createInternal(&call{}, sharestate.Topic) }
 
 // createInternal creates an internal topic in the background, with one attempt at a time.
 func (d *Dispatcher) createInternal(c *call, topic string) {
@@ -176,8 +182,11 @@ func (h *createFailureLog) logFailure(d *Dispatcher, topic string, err error) {
 		return
 	}
 	setting, waiting := "offsets.topic.replication.factor", "consumer groups"
-	if topic == transactionsTopic {
+	switch topic {
+	case transactionsTopic:
 		setting, waiting = "transaction.state.log.replication.factor", "transactions"
+	case sharestate.Topic:
+		setting, waiting = "share.coordinator.state.topic.replication.factor", "share groups"
 	}
 	alive := len(d.deps.Metadata.Load().Brokers)
 	if errors.Is(err, kerr.InvalidReplicationFactor) {

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/internal/base/refusal"
 )
 
 // DescribeGroups, key 15, versions 0 to 5, and 6 with the consumer protocol enabled. Changes by
@@ -33,7 +33,7 @@ func (d *Dispatcher) describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 	for i, name := range req.Groups {
 		d.describeGroup(c, name, func(g group.Description) {
 			if req.Version >= 6 && g.Err == nil && g.State == group.Dead.String() {
-				g.Err = consumergroup.Errorf(kerr.GroupIDNotFound, "Group %s not found.", name)
+				g.Err = refusal.New(kerr.GroupIDNotFound, "Group %s not found.", name)
 			}
 			resp.Groups[i] = describedGroup(&g)
 			if req.IncludeAuthorizedOperations && g.Err == nil {

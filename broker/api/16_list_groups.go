@@ -21,8 +21,8 @@ func (d *Dispatcher) listGroups(c *call, req *kmsg.ListGroupsRequest) {
 		resp.ErrorCode, _ = errorCodeAndMessage(err)
 		for _, g := range list {
 			groupType := "classic"
-			if g.Consumer {
-				groupType = "consumer"
+			if g.Consumer || g.Share {
+				groupType = g.ProtocolType
 			}
 			if !matchesFilter(req.StatesFilter, g.State.String()) || !matchesFilter(req.TypesFilter, groupType) {
 				continue

@@ -39,6 +39,11 @@ func (d *Dispatcher) apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 			resp.ApiKeys[i].MaxVersion = version
 		}
 	}
+	if d.deps.Sharing != nil {
+		for _, api := range wire.ShareAPIs {
+			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: api.Key, MinVersion: api.Min, MaxVersion: api.Max})
+		}
+	}
 	if d.cfg.FeaturesEpoch != nil {
 		resp.FinalizedFeaturesEpoch = d.cfg.FeaturesEpoch()
 	}

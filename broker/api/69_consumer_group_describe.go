@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/internal/base/refusal"
 )
 
 // ConsumerGroupDescribe, key 69, versions 0 and 1 (KIP-848). Changes by version:
@@ -83,7 +84,7 @@ func (d *Dispatcher) describedConsumerGroup(c *call, from *consumergroup.Descrip
 		})
 	}
 	if hidden {
-		return kmsg.NewConsumerGroupDescribeResponseGroup(), consumergroup.Errorf(kerr.TopicAuthorizationFailed,
+		return kmsg.NewConsumerGroupDescribeResponseGroup(), refusal.New(kerr.TopicAuthorizationFailed,
 			"the group is assigned topics that the client may not describe")
 	}
 	return g, nil

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/acl"
 	"barnabas/broker/internal/restarts"
+	"barnabas/broker/internal/sharing"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/quota"
@@ -109,9 +110,11 @@ type Dependencies struct {
 	Transactions  Transactions
 	LegacyOffsets LegacyOffsets
 
-	ConsumerGroups ConsumerGroups // nil: the consumer protocol is disabled
-	GroupHistories GroupHistories // nil: group histories are not reported
-	Backlogs       Backlogs       // nil: consumer backlogs are not reported
+	ConsumerGroups ConsumerGroups   // nil: the consumer protocol is disabled
+	Sharing        *sharing.Service // nil: share groups are disabled
+	ShareGroups    shareGroups      // needed with Sharing
+	GroupHistories GroupHistories   // nil: group histories are not reported
+	Backlogs       Backlogs         // nil: consumer backlogs are not reported
 
 	Authorizer Authorizer    // nil: everything is allowed
 	Tokens     Tokens        // nil: delegation tokens are disabled
@@ -342,6 +345,14 @@ var handlers = map[int16]handler{
 	67: handle((*Dispatcher).allocateProducerIDs),
 	68: handle((*Dispatcher).consumerGroupHeartbeat),
 	69: handle((*Dispatcher).consumerGroupDescribe),
+	76: handle((*Dispatcher).shareGroupHeartbeat),
+	77: handle((*Dispatcher).shareGroupDescribe),
+	78: handle((*Dispatcher).shareFetch),
+	79: handle((*Dispatcher).shareAcknowledge),
+	85: handle((*Dispatcher).writeShareGroupState),
+	90: handle((*Dispatcher).describeShareGroupOffsets),
+	91: handle((*Dispatcher).alterShareGroupOffsets),
+	92: handle((*Dispatcher).deleteShareGroupOffsets),
 }
 
 // handle adapts a handler of one request type. DecodeRequest gives the type
@@ -356,6 +367,9 @@ func (d *Dispatcher) Connected(*wire.Conn) {}
 // Disconnected completes the connection's waiting fetches, whose deadline may be weeks away. Fetch
 // sessions outlive the connection (KIP-227).
 func (d *Dispatcher) Disconnected(c *wire.Conn) {
+	if d.deps.Sharing != nil {
+		d.deps.Sharing.Disconnected(c.ID) // first, so that its waiting fetch acquires nothing
+	}
 	c.Fetches.Trim(0)
 	d.countClosed(c)
 	d.committedGroups.Delete(c)
@@ -380,7 +394,7 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 	}
 	var req kmsg.Request
 	switch {
-	case d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(h):
+	case d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(h), d.deps.Sharing != nil && wire.IsShare(h):
 		frame := r.Frame
 		if decodedFromCopy[h.Key] {
 			frame = bytes.Clone(frame)

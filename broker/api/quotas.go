@@ -74,7 +74,7 @@ func (c *call) hasRequestQuota() bool { return c.quotas != nil && c.quotas.Any(q
 
 // exemptFromRequestQuota lists the inter-broker APIs, which are never throttled unless
 // authorization fails.
-var exemptFromRequestQuota = map[int16]bool{4: true, 5: true, 6: true, 7: true, 27: true, 56: true}
+var exemptFromRequestQuota = map[int16]bool{4: true, 5: true, 6: true, 7: true, 27: true, 56: true, 85: true}
 
 // isProbe reports whether another broker asks for nothing but the list of brokers, or for the API
 // versions before that. A throttled probe would make this broker seem silent. As for a follower's
@@ -141,12 +141,12 @@ func (op *produceCall) countProduced() (throttleMs int32) {
 
 // maxFetchBytes limits a consumer's response to the largest size that its quota allows without
 // throttling.
-func (op *fetchCall) maxFetchBytes(maxBytes int32) int32 {
-	q := op.quotas
-	if q == nil || op.follower || !q.Any(quota.Fetch) {
+func (c *call) maxFetchBytes(maxBytes int32) int32 {
+	q := c.quotas
+	if q == nil || c.follower || !q.Any(quota.Fetch) {
 		return maxBytes
 	}
-	return int32(min(int64(maxBytes), q.Most(quota.Fetch, op.quotaClient())))
+	return int32(min(int64(maxBytes), q.Most(quota.Fetch, c.quotaClient())))
 }
 
 // respondIfThrottled reports whether a consumer has exceeded its fetch or request quota. If so, it

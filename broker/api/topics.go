@@ -1,5 +1,9 @@
 package api
 
+import (
+	"barnabas/internal/base/topicref"
+)
+
 // The topics that the coordinators keep their state in. Clients cannot write to
 // them.
 const (
@@ -7,8 +11,10 @@ const (
 	transactionsTopic = "__transaction_state"
 )
 
-// isInternal reports whether a topic is __consumer_offsets or __transaction_state.
-func isInternal(topic string) bool { return topic == offsetsTopic || topic == transactionsTopic }
+// isInternal reports whether a coordinator keeps its state in a topic.
+func isInternal(topic string) bool {
+	return topic == offsetsTopic || topic == transactionsTopic || topic == topicref.ShareState
+}
 
 const maxTopicName = 249
 

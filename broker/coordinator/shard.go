@@ -82,6 +82,9 @@ func (s *Shard[C]) Go(work func(ctx context.Context) func(core C, nowMs int64)) 
 	s.shell.running.Go(func() { s.queueResultHandler(work(s.ctx)) })
 }
 
+// Partition returns the number of the shard's partition.
+func (s *Shard[C]) Partition() int32 { return s.partition }
+
 // Deposed reports whether the leadership has ended.
 func (s *Shard[C]) Deposed() bool { return s.ctx.Err() != nil }
 

@@ -20,7 +20,7 @@ func keyOf(tp TopicPartition) verdict.Key { return verdict.Key{Topic: tp.Topic, 
 
 func (c *Core) history(nowMs int64, name string) History {
 	h, g := History{Description: c.Describe(name)}, c.groups[name]
-	if g == nil {
+	if g == nil || g.isShare() {
 		return h
 	}
 	var keys []verdict.Key

@@ -24,7 +24,7 @@ func (c *Core) List() []Listed {
 			l.ProtocolType = *g.protocolType
 		}
 		if g.consumer != nil {
-			l.ProtocolType, l.State, l.Consumer = consumerProtocolType, g.consumer.state(), true
+			l.ProtocolType, l.State, l.Consumer, l.Share = g.consumer.Protocol(), g.consumer.state(), !g.isShare(), g.isShare()
 		}
 		list = append(list, l)
 	}
@@ -33,7 +33,7 @@ func (c *Core) List() []Listed {
 
 // Describe returns the description of one group. A group that does not exist has the state Dead.
 func (c *Core) Describe(name string) Description {
-	if g := c.groups[name]; g != nil {
+	if g := c.groups[name]; g != nil && !g.isShare() {
 		if g.consumer != nil {
 			return c.describeAsClassic(g)
 		}
@@ -46,7 +46,7 @@ func (c *Core) Describe(name string) Description {
 func (c *Core) DeleteGroup(nowMs int64, name string) error {
 	g := c.groups[name]
 	switch {
-	case g == nil:
+	case g == nil, g.isShare():
 		return kerr.GroupIDNotFound
 	case g.state != Empty || g.consumer.inUse():
 		return kerr.NonEmptyGroup
@@ -60,7 +60,7 @@ func (c *Core) DeleteGroup(nowMs int64, name string) error {
 func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []TopicPartition) DeleteOffsetsResult {
 	g := c.groups[name]
 	switch {
-	case g == nil:
+	case g == nil, g.isShare():
 		return DeleteOffsetsResult{Err: kerr.GroupIDNotFound}
 	case g.state != Empty && !g.hasConsumerProtocolType():
 		return DeleteOffsetsResult{Err: kerr.NonEmptyGroup}
@@ -139,10 +139,12 @@ func (c *Core) deleteOffsetsWithTombstones(g *group, nowMs int64, partitions []T
 			records = append(records, coordinator.KeyValue{Key: offsetKey(g.name, tp)})
 		}
 	}
-	if whole || g.state == Empty && !g.hasOffsets() && len(g.pending) == 0 && !g.consumer.inUse() {
+	if whole || g.state == Empty && !g.hasOffsets() && len(g.pending) == 0 && !g.consumer.inUse() && !g.isShare() {
 		c.discard(g, nowMs)
 		if g.consumer != nil {
-			records = append(records, tombstones(g.name, g.consumer.Tombstones())...)
+			for _, key := range g.consumer.Tombstones() {
+				records = append(records, coordinator.KeyValue{Key: g.consumer.EncodeKey(key)})
+			}
 		}
 		if g.generation > 0 {
 			records = append(records, coordinator.KeyValue{Key: groupKey(g.name)})

@@ -44,7 +44,7 @@ func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult))
 		err = c.mayCommitAsConsumer(g.consumer, req)
 	}
 	switch {
-	case req.Restores:
+	case req.Restores && !g.isShare():
 	case err != nil:
 		fail(err)
 		return
@@ -224,7 +224,7 @@ func (c *Core) beginTxnOffset(g *group, producer int64, tp TopicPartition, v *of
 // FetchOffsets returns committed offsets, in any state of the group.
 func (c *Core) FetchOffsets(req *FetchOffsetsRequest, reply func(FetchOffsetsResult)) {
 	g := c.groups[req.Group]
-	if g != nil && g.consumer != nil && req.MemberID != nil {
+	if g != nil && g.consumer != nil && !g.isShare() && req.MemberID != nil {
 		if err := g.consumer.CheckFetch(*req.MemberID, req.MemberEpoch); err != nil {
 			c.queueReply(func() { reply(FetchOffsetsResult{Err: err}) })
 			return

@@ -9,15 +9,18 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/internal/base/refusal"
 )
 
-// consumerProtocolGroup holds the members of a group that uses the consumer protocol (KIP-848). The
-// enclosing group struct stays in state Empty and holds the offsets.
+// consumerProtocolGroup holds the members of a group that uses the consumer protocol (KIP-848), or
+// of a share group. The enclosing group struct stays in state Empty and holds the offsets.
 //
 // One write is in flight at a time, and events wait for it. So each write builds on committed
 // state, and a failed write is undone by returning to that state.
 type consumerProtocolGroup struct {
 	*consumergroup.Group
+	env *consumergroup.Environment
+	shareWork
 	writing bool
 	waiting []consumerEvent
 	timer   *timer
@@ -41,11 +44,14 @@ const tickRetryMs = 1000
 func (k *consumerProtocolGroup) inUse() bool { return k != nil && (k.Size() > 0 || k.writing) }
 
 func (c *Core) attachConsumerGroup(g *group, members *consumergroup.Group) {
-	k := &consumerProtocolGroup{Group: members, batchBytes: batchBytes}
+	k := &consumerProtocolGroup{Group: members, env: c.cfg.Consumer, batchBytes: batchBytes}
+	if members.Protocol() == shareProtocolType {
+		k.env = c.cfg.Share
+	}
 	k.timer = newTimer(func(nowMs int64) {
 		k.ticking = true
 		c.submit(nowMs, g, consumerEvent{
-			run:  func(nowMs int64) { k.Tick(nowMs, c.cfg.Consumer.Metadata(), k.batchBytes) },
+			run:  func(nowMs int64) { k.Tick(nowMs, k.env.Metadata(), k.batchBytes) },
 			done: func(error) { k.ticking = false },
 		})
 	})
@@ -73,7 +79,7 @@ func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply 
 			c.groups[g.name] = g
 		}
 		if g.consumer == nil && c.trimLeftoverRecords(g) {
-			done(consumergroup.Errorf(kerr.CoordinatorLoadInProgress, "the records of the previous members of group %s are being removed", g.name))
+			done(refusal.New(kerr.CoordinatorLoadInProgress, "the records of the previous members of group %s are being removed", g.name))
 			return
 		}
 		if g.consumer == nil && g.state == Empty {
@@ -88,9 +94,11 @@ func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply 
 	}
 	switch {
 	case g == nil:
-		done(consumergroup.Errorf(kerr.GroupIDNotFound, "consumer group %s does not exist", req.Group))
+		done(refusal.New(kerr.GroupIDNotFound, "consumer group %s does not exist", req.Group))
+	case g.isShare():
+		done(refusal.New(kerr.GroupIDNotFound, "group %s is a share group", req.Group))
 	case g.consumer == nil:
-		done(consumergroup.Errorf(kerr.GroupIDNotFound, "group %s uses the classic protocol", req.Group))
+		done(refusal.New(kerr.GroupIDNotFound, "group %s uses the classic protocol", req.Group))
 	default:
 		k := g.consumer
 		c.submit(nowMs, g, consumerEvent{run: func(nowMs int64) { resp = k.Heartbeat(nowMs, req, env.Metadata()) }, done: done})
@@ -118,13 +126,13 @@ func (c *Core) runWaiting(nowMs int64, g *group, notBeforeMs int64) {
 		changes := k.Changes()
 		if len(changes) == 0 {
 			finish(events, nil)
-		} else if err := c.cfg.Consumer.MayWrite(); err != nil {
+		} else if err := k.env.MayWrite(); err != nil {
 			if k.refusal != err.Error() {
 				k.refusal = err.Error()
-				c.logf("Consumer group %q cannot change: %v", g.name, err)
+				c.logf("%s cannot change: %v", k, err)
 			}
 			k.Rollback(nowMs, nil)
-			k.fail(events, consumergroup.Errorf(kerr.CoordinatorNotAvailable, "%v", err))
+			k.fail(events, refusal.New(kerr.CoordinatorNotAvailable, "%v", err))
 			notBeforeMs = nowMs + tickRetryMs
 		} else {
 			k.refusal = ""
@@ -136,10 +144,12 @@ func (c *Core) runWaiting(nowMs int64, g *group, notBeforeMs int64) {
 		k.batchBytes = batchBytes
 	}
 	switch {
+	case !k.writing && !k.Stored() && g.isShare():
+		c.discard(g, nowMs)
 	case !k.writing && !k.Stored():
 		c.timers.cancel(k.timer)
 		g.consumer = nil // the group's first member was refused
-	case !k.writing && c.cfg.Consumer.Downgrade && k.Downgradable() && g.generation == 0:
+	case !k.writing && k.env.Downgrade && k.Downgradable() && g.generation == 0:
 		c.downgrade(nowMs, g)
 	case ok && !k.ticking:
 		c.timers.set(k.timer, max(atMs, notBeforeMs))
@@ -170,7 +180,7 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 		records = append(records, coordinator.KeyValue{Key: groupKey(g.name)})
 	}
 	for _, change := range changes {
-		records = append(records, coordinator.KeyValue{Key: change.Key.Encode(g.name), Value: change.Value})
+		records = append(records, coordinator.KeyValue{Key: k.EncodeKey(change.Key), Value: change.Value})
 	}
 	k.writing = true
 	c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: records, Alone: true, Done: func(nowMs, _ int64, err error) {
@@ -181,7 +191,7 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 			finish(append(slices.Clone(events), k.waiting...), kerr.NotCoordinator)
 		case err == nil:
 			k.Commit(changes)
-			g.generation, g.protocolType, g.stateMs = 0, new(consumerProtocolType), nowMs
+			g.generation, g.protocolType, g.stateMs = 0, new(k.Protocol()), nowMs
 			c.out.Remarks = append(c.out.Remarks, k.Remarks()...)
 			g.noteMembership(nowMs)
 			finish(events, nil)
@@ -191,7 +201,7 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 			k.batchBytes, k.waiting = smaller/2, slices.Concat(events, k.waiting)
 			c.runWaiting(nowMs, g, 0)
 		default:
-			c.logf("Consumer group %q: cannot write its records: %v", g.name, err)
+			c.logf("%s: cannot write its records: %v", k, err)
 			if tooLarge {
 				changes = nil // a rejected batch is certainly not in the log
 			}
@@ -270,6 +280,9 @@ func (c *Core) loadConsumers(nowMs int64, loaded map[string]*loadedConsumer) {
 // mayCommitAsConsumer checks a commit to a consumer group. As in classic groups, a transaction may
 // commit without naming a member.
 func (c *Core) mayCommitAsConsumer(k *consumerProtocolGroup, req *CommitRequest) error {
+	if k.env.Share {
+		return kerr.GroupIDNotFound
+	}
 	anonymous := req.Producer != nil && req.MemberID == "" && req.InstanceID == nil
 	if req.Generation < 0 && (k.Size() == 0 || anonymous) {
 		return nil

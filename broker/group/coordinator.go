@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"time"
 
 	"github.com/google/uuid"
@@ -8,6 +9,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/record"
+	"barnabas/internal/sharestate"
 )
 
 // Config configures a Coordinator.
@@ -28,8 +30,10 @@ type Config struct {
 	// existed.
 	Partitions func() (count int32, exists bool)
 
-	Now func() time.Time
-	Log *logrus.Entry
+	// ShareState runs operations on the share coordinators. It is needed with Core.Share.
+	ShareState func(context.Context, []sharestate.Operation) []sharestate.Result
+	Now        func() time.Time
+	Log        *logrus.Entry
 }
 
 type shell = coordinator.Shell[*Core]
@@ -49,9 +53,19 @@ func New(cfg Config, topic coordinator.Topic) *Coordinator {
 	c := &Coordinator{cfg: cfg, shell: coordinator.New(coordinator.Config[*Core]{
 		NewCore:    func(int32) *Core { return NewCore(cfg.Core) },
 		NewLoader:  func() coordinator.Loader[*Core] { return NewLoader(cfg.Limits) },
-		Take:       func(_ *coordinator.Shard[*Core], core *Core) coordinator.Effects { return core.Take() },
+		Take:       cfg.take,
 		Partitions: cfg.Partitions, Codec: cfg.Codec, Now: cfg.Now, Log: cfg.Log,
 	}, topic)}
 	c.Every(cfg.ExpiryCheck, (*Core).Expire)
 	return c
+}
+
+func (cfg *Config) take(s *coordinator.Shard[*Core], core *Core) coordinator.Effects {
+	for _, call := range core.takeStateCalls() {
+		s.Go(func(ctx context.Context) func(*Core, int64) {
+			results := cfg.ShareState(ctx, call.ops)
+			return func(_ *Core, nowMs int64) { call.done(nowMs, results) }
+		})
+	}
+	return core.Take()
 }

@@ -28,6 +28,8 @@ type CoreConfig struct {
 
 	// Consumer is nil if the consumer protocol (KIP-848) is disabled.
 	Consumer *consumergroup.Environment
+	// Share is nil if share groups (KIP-932) are disabled.
+	Share *consumergroup.Environment
 }
 
 // newMemberJoinTimeoutMs limits how long a new member's JoinGroup may wait. Such a member does not
@@ -45,6 +47,7 @@ type Core struct {
 	openTxnGroups map[int64][]string
 	timers        timers
 	out           coordinator.Effects
+	stateCalls    []stateCall
 }
 
 // NewCore returns a Core without groups.

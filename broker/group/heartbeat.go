@@ -6,7 +6,7 @@ import (
 
 // Heartbeat extends a member's session. REBALANCE_IN_PROGRESS tells the member to rejoin.
 func (c *Core) Heartbeat(nowMs int64, req *HeartbeatRequest, reply func(error)) {
-	if g := c.groups[req.Group]; g != nil && g.consumer != nil {
+	if g := c.groups[req.Group]; g != nil && g.consumer != nil && !g.isShare() {
 		c.heartbeatConsumerGroup(nowMs, g, req, reply)
 		return
 	}
@@ -37,7 +37,7 @@ func (c *Core) heartbeat(nowMs int64, req *HeartbeatRequest) error {
 func (c *Core) Leave(nowMs int64, req *LeaveRequest, reply func(LeaveResult)) {
 	r := LeaveResult{Members: make([]error, len(req.Members))}
 	g := c.groups[req.Group]
-	if g != nil && g.consumer != nil {
+	if g != nil && g.consumer != nil && !g.isShare() {
 		c.leaveConsumerGroup(nowMs, g, req, reply)
 		return
 	}

@@ -19,6 +19,10 @@ func (c *Core) Join(nowMs int64, req *JoinRequest, reply func(JoinResult)) {
 		g = newGroup(req.Group, nowMs)
 		c.groups[g.name] = g
 	}
+	if g.isShare() {
+		c.refuseJoin(reply, req.MemberID, kerr.InconsistentGroupProtocol)
+		return
+	}
 	if g.consumer != nil && !g.consumer.inUse() && req.MemberID == "" {
 		c.toClassic(nowMs, g, g.consumer.Group)
 	}

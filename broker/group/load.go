@@ -19,6 +19,7 @@ type Loader struct {
 	committed map[string]map[TopicPartition]offset
 	open      map[int64]map[string]map[TopicPartition]*offset
 	consumers map[string]*loadedConsumer
+	shares    map[string]map[consumergroup.Key][]byte
 	names     map[string]string // interned group and topic names
 
 	// A new group's offsets map is sized by the previous group's, up to the records of the current
@@ -38,7 +39,7 @@ func NewLoader(l record.Limits) *Loader {
 	return &Loader{
 		limits: l, groups: map[string]*group{}, committed: map[string]map[TopicPartition]offset{},
 		open: map[int64]map[string]map[TopicPartition]*offset{}, names: map[string]string{},
-		consumers: map[string]*loadedConsumer{},
+		consumers: map[string]*loadedConsumer{}, shares: map[string]map[consumergroup.Key][]byte{},
 	}
 }
 
@@ -105,6 +106,10 @@ func (l *Loader) put(group string, tp TopicPartition, v offset) {
 func (l *Loader) record(producer int64, r *record.Record) error {
 	if name, k, ok := consumergroup.DecodeKey(r.Key); ok {
 		l.consumer(name, k, r)
+		return nil
+	}
+	if name, k, ok := consumergroup.DecodeShareKey(r.Key); ok {
+		l.share(name, k, r.Value)
 		return nil
 	}
 	k, err := readKey(r.Key)
@@ -188,6 +193,17 @@ func (l *Loader) consumer(name string, k consumergroup.Key, r *record.Record) {
 	}
 }
 
+func (l *Loader) share(name string, k consumergroup.Key, value []byte) {
+	if l.shares[name] == nil {
+		l.shares[name] = map[consumergroup.Key][]byte{}
+	}
+	if value != nil {
+		l.shares[name][k] = bytes.Clone(value)
+	} else if delete(l.shares[name], k); len(l.shares[name]) == 0 {
+		delete(l.shares, name)
+	}
+}
+
 func (l *Loader) intern(s string) string {
 	known, found := l.names[s]
 	if !found {
@@ -240,6 +256,7 @@ func (c *Core) Loaded(nowMs int64, l *Loader) {
 		}
 	}
 	c.loadConsumers(nowMs, l.consumers)
+	c.loadShares(nowMs, l.shares)
 	if l.Bad > 0 {
 		c.logf("Skipped %d unreadable records in __consumer_offsets; the first is at %v", l.Bad, l.First)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/internal/base/refusal"
 )
 
 // Online migration: a classic group becomes a consumer group (KIP-848) when the first member with
@@ -53,9 +54,9 @@ func (c *Core) convertToConsumerGroup(nowMs int64, g *group, req *consumergroup.
 	env := c.cfg.Consumer
 	switch {
 	case !g.hasConsumerProtocolType():
-		return nil, consumergroup.Errorf(kerr.GroupIDNotFound, "group %s is not a group of consumers", g.name)
+		return nil, refusal.New(kerr.GroupIDNotFound, "group %s is not a group of consumers", g.name)
 	case !env.Upgrade:
-		return nil, consumergroup.Errorf(kerr.GroupIDNotFound,
+		return nil, refusal.New(kerr.GroupIDNotFound,
 			"group %s has classic members; stop them first, or set group.consumer.migration.policy=bidirectional", g.name)
 	}
 	from := consumergroup.ClassicGroup{

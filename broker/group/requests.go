@@ -2,7 +2,6 @@ package group
 
 import (
 	"barnabas/broker/coordinator"
-
 	"barnabas/internal/engine/senders"
 )
 
@@ -214,6 +213,7 @@ type Listed struct {
 	ProtocolType string
 	State        State
 	Consumer     bool // the group uses the consumer protocol
+	Share        bool // it is a share group
 }
 
 // DeleteOffsetsResult is the result of DeleteOffsets. If Err is set, the whole request failed and

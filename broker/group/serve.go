@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/internal/base/refusal"
 	"barnabas/internal/undelete"
 )
 
@@ -109,6 +110,10 @@ func (c *Coordinator) Describe(group string, reply func(Description)) {
 // DeleteGroup is [Core.DeleteGroup] on the group's shard.
 func (c *Coordinator) DeleteGroup(group string, reply func(error)) {
 	c.Do(group, func(core *Core, nowMs int64) {
+		if g := core.groups[group]; g.isShare() {
+			core.deleteShareGroup(nowMs, g, reply)
+			return
+		}
 		err := core.DeleteGroup(nowMs, group)
 		core.queueReply(func() { reply(err) })
 	}, reply)
@@ -170,9 +175,9 @@ func (c *Coordinator) ConsumerDescribe(name string, reply func(consumergroup.Des
 	c.Do(name, func(core *Core, _ int64) {
 		switch g := core.groups[name]; {
 		case g == nil:
-			refuse(consumergroup.Errorf(kerr.GroupIDNotFound, "Group %s not found.", name))
-		case g.consumer == nil:
-			refuse(consumergroup.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", name))
+			refuse(refusal.New(kerr.GroupIDNotFound, "Group %s not found.", name))
+		case g.consumer == nil, g.isShare():
+			refuse(refusal.New(kerr.GroupIDNotFound, "Group %s is not a consumer group.", name))
 		default:
 			d := g.consumer.Describe()
 			core.queueReply(func() { reply(d, nil) })

@@ -8,7 +8,7 @@ import (
 // assignment is in the log.
 func (c *Core) Sync(nowMs int64, req *SyncRequest, reply func(SyncResult)) {
 	g := c.groups[req.Group]
-	if g != nil && g.consumer != nil {
+	if g != nil && g.consumer != nil && !g.isShare() {
 		c.syncConsumerGroup(nowMs, g, req, reply)
 		return
 	}

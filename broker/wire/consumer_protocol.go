@@ -29,9 +29,9 @@ func IsConsumerProtocol(h Header) bool {
 	return ok && h.Version == version
 }
 
-// DecodeConsumerProtocol decodes a request that has its API's ConsumerProtocolVersion. For such a
-// frame, ParseHeader returns a partial header h and an *UnsupportedError. DecodeConsumerProtocol
-// fills in the rest of h.
+// DecodeConsumerProtocol decodes a request that has its API's ConsumerProtocolVersion, or one of
+// ShareAPIs. For such a frame, ParseHeader returns a partial header h and an *UnsupportedError.
+// DecodeConsumerProtocol fills in the rest of h.
 func DecodeConsumerProtocol(h *Header, frame []byte) (req kmsg.Request, err error) {
 	var body []byte
 	if h.ClientID, body, err = readClientID(frame[8:], h.ClientID); err != nil {

@@ -141,4 +141,20 @@ var layouts = map[int16]string{
 	68: "s s 4 s? s? 4 [? s] s?@1+ s? [? 16 [4] t] t",
 	// ConsumerGroupDescribe
 	69: "[s] 1 t",
+	// ShareGroupHeartbeat
+	76: "s s 4 s? [? s] t",
+	// ShareGroupDescribe
+	77: "[s] 1 t",
+	// ShareFetch
+	78: "s? s? 4 4 4 4 4@1+ 4@1+ 1@2+ 1@2+ [16 [4 4@0-0 [8 8 [1] t] t] t] [16 [4] t] t",
+	// ShareAcknowledge
+	79: "s? s? 4 1@2+ [16 [4 [8 8 [1] t] t] t] t",
+	// WriteShareGroupState
+	85: "s [16 [4 4 4 8 4@1+ [8 8 1 2 t] t] t] t",
+	// DescribeShareGroupOffsets
+	90: "[s [? s [4] t] t] t",
+	// AlterShareGroupOffsets
+	91: "s [s [4 8 t] t] t",
+	// DeleteShareGroupOffsets
+	92: "s [s t] t",
 }

@@ -11,6 +11,7 @@ import (
 const (
 	Uniform = "uniform"
 	Range   = "range"
+	Simple  = "simple" // of share groups
 )
 
 // assignor returns the configured assignor that most members prefer.
@@ -100,6 +101,8 @@ func (g *Group) sameSubscription() bool {
 // assign computes the target assignment for the current group epoch.
 func (g *Group) assign(nowMs int64, md Metadata) {
 	switch {
+	case g.cfg.Share:
+		g.assignShared(g.newPlan(md))
 	case g.assignor() == Range:
 		p := g.newPlan(md)
 		p.assignRanges()

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/refusal"
 )
 
 // Classic is the extra state of a consumer group member that uses JoinGroup, SyncGroup and
@@ -25,7 +27,7 @@ type Protocol struct {
 func (r *Request) Subscribe(md Metadata) error {
 	var s kmsg.ConsumerMemberMetadata
 	if len(r.Classic.Protocols) == 0 || s.ReadFrom(r.Classic.Protocols[0].Metadata) != nil {
-		return Errorf(kerr.InconsistentGroupProtocol, "the subscription of member %s cannot be read", r.MemberID)
+		return refusal.New(kerr.InconsistentGroupProtocol, "the subscription of member %s cannot be read", r.MemberID)
 	}
 	r.Topics, r.Regex, r.RackID, r.Owned = append([]string{}, s.Topics...), new(""), s.Rack, []Partition{}
 	for _, t := range s.OwnedPartitions {

@@ -12,8 +12,9 @@ import (
 	"unique"
 )
 
-// Config is the group.consumer.* configs.
+// Config is the group.consumer.* or group.share.* configs.
 type Config struct {
+	Share               bool // the groups are share groups
 	SessionTimeoutMs    int32
 	HeartbeatIntervalMs int32
 	MaxSize             int
@@ -119,7 +120,7 @@ const firstEpoch = 1
 
 const never = math.MaxInt64
 
-// Group is one consumer group.
+// Group is one consumer group or share group.
 type Group struct {
 	name string
 	cfg  *Config
@@ -133,8 +134,9 @@ type Group struct {
 	static             map[string]*member
 	owners             map[Partition]*member
 	regexes            map[string]*resolvedRegex
-	seen               Metadata // the metadata that hash was computed from
-	nextMs             int64    // lower bound of all member deadlines
+	shared             map[[16]byte]*SharedTopic // by topic id; nil in a consumer group
+	seen               Metadata                  // the metadata that hash was computed from
+	nextMs             int64                     // lower bound of all member deadlines
 
 	stored    map[Key][]byte // the committed records
 	dirty     map[Key]bool
@@ -166,6 +168,8 @@ func (g *Group) State() string {
 	switch {
 	case len(g.members) == 0:
 		return "Empty"
+	case g.cfg.Share:
+		return "Stable"
 	case g.epoch > g.targetEpoch:
 		return "Assigning"
 	case slices.ContainsFunc(g.order, func(m *member) bool { return m.state != stable || m.Epoch != g.targetEpoch }):
@@ -179,11 +183,12 @@ type Description struct {
 	State, Assignor    string
 	Epoch, TargetEpoch int32
 	Members            []Member
+	Shared             []SharedTopic
 }
 
 // Describe returns a description that later changes do not affect.
 func (g *Group) Describe() Description {
-	d := Description{State: g.State(), Assignor: g.assignor(), Epoch: g.epoch, TargetEpoch: g.targetEpoch}
+	d := Description{State: g.State(), Assignor: g.assignor(), Epoch: g.epoch, TargetEpoch: g.targetEpoch, Shared: g.SharedTopics()}
 	for _, m := range g.order {
 		shown := m.Member
 		if len(m.revoking) > 0 { // it owns them until it confirms their revocation
@@ -221,8 +226,24 @@ func (g *Group) noteChange(clientID, host, id, what string, removal bool) {
 	g.changes = append(g.changes, MembershipChange{cause, !removal && len(g.members) == 0, removal})
 }
 
+// String names the group at the start of a log message.
+func (g *Group) String() string {
+	if g.cfg.Share {
+		return fmt.Sprintf("Share group %q", g.name)
+	}
+	return fmt.Sprintf("Consumer group %q", g.name)
+}
+
+// Protocol returns "consumer" or "share".
+func (g *Group) Protocol() string {
+	if g.cfg.Share {
+		return "share"
+	}
+	return "consumer"
+}
+
 func (g *Group) queueLogMessage(format string, args ...any) {
-	g.logMessages = append(g.logMessages, fmt.Sprintf("Consumer group %q: ", g.name)+fmt.Sprintf(format, args...))
+	g.logMessages = append(g.logMessages, g.String()+": "+fmt.Sprintf(format, args...))
 }
 
 func (g *Group) position(id string) int {
@@ -258,6 +279,9 @@ func (g *Group) markMemberDirty(id string) {
 }
 
 func (g *Group) claimPartitions(m *member) {
+	if g.cfg.Share {
+		return // its partitions have no owner
+	}
 	for _, p := range slices.Concat(m.Assigned, m.revoking) {
 		g.owners[p] = m
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/refusal"
 )
 
 // Special values of the member epoch in a heartbeat request.
@@ -17,7 +19,8 @@ const (
 )
 
 // Request is a ConsumerGroupHeartbeat request. A nil field, or a timeout of -1, means that the
-// value has not changed since the member's last heartbeat.
+// value has not changed since the member's last heartbeat. A ShareGroupHeartbeat has an empty Owned,
+// since its member never has to revoke a partition.
 type Request struct {
 	Group, MemberID      string
 	Epoch                int32
@@ -41,20 +44,6 @@ type Response struct {
 	Assignment    []Partition
 }
 
-// Error is a Kafka error code with a message for the client.
-type Error struct {
-	Code    *kerr.Error
-	Message string
-}
-
-func (e *Error) Error() string { return e.Message }
-func (e *Error) Unwrap() error { return e.Code }
-
-// Errorf returns an *Error.
-func Errorf(code *kerr.Error, format string, args ...any) error {
-	return &Error{code, fmt.Sprintf(format, args...)}
-}
-
 // Validate performs the checks of a request that do not depend on the group's state.
 func (r *Request) Validate(cfg *Config) error {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
@@ -71,6 +60,10 @@ func (r *Request) Validate(cfg *Config) error {
 		problem = "RackId is empty"
 	case tooLong(&r.Group) || tooLong(&r.MemberID) || tooLong(r.Regex):
 		problem = "GroupId, MemberId and SubscribedTopicRegex are limited to 32767 bytes"
+	case cfg.Share && join && len(r.Topics) == 0:
+		problem = "a joining member must send SubscribedTopicNames"
+	case cfg.Share && r.Epoch < leaveEpoch:
+		problem = fmt.Sprintf("member epoch %d is invalid", r.Epoch)
 	case join && r.RebalanceTimeoutMs == -1:
 		problem = "a joining member must send RebalanceTimeoutMs"
 	case join && (r.Owned == nil || len(r.Owned) > 0):
@@ -83,14 +76,14 @@ func (r *Request) Validate(cfg *Config) error {
 		problem = fmt.Sprintf("member epoch %d is invalid", r.Epoch)
 	}
 	if problem != "" {
-		return &Error{kerr.InvalidRequest, problem}
+		return refusal.New(kerr.InvalidRequest, "%s", problem)
 	}
 	if r.Assignor != nil && !slices.Contains(cfg.Assignors, *r.Assignor) {
-		return Errorf(kerr.UnsupportedAssignor, "assignor %q is not supported; use one of: %s", *r.Assignor, strings.Join(cfg.Assignors, ", "))
+		return refusal.New(kerr.UnsupportedAssignor, "assignor %q is not supported; use one of: %s", *r.Assignor, strings.Join(cfg.Assignors, ", "))
 	}
 	if r.Regex != nil {
 		if _, err := compileRegex(*r.Regex); err != nil {
-			return Errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex %q is not a valid RE2 expression: %v", *r.Regex, err)
+			return refusal.New(kerr.InvalidRegularExpression, "SubscribedTopicRegex %q is not a valid RE2 expression: %v", *r.Regex, err)
 		}
 	}
 	return nil
@@ -139,13 +132,13 @@ func (g *Group) findMember(req *Request) (*member, error) {
 		if m := g.members[req.MemberID]; m != nil {
 			return m, nil
 		}
-		return nil, Errorf(kerr.UnknownMemberID, "member %s is not in group %s", req.MemberID, g.name)
+		return nil, refusal.New(kerr.UnknownMemberID, "member %s is not in group %s", req.MemberID, g.name)
 	}
 	switch m := g.static[*req.InstanceID]; {
 	case m == nil:
-		return nil, Errorf(kerr.UnknownMemberID, "instance id %s is not in group %s", *req.InstanceID, g.name)
+		return nil, refusal.New(kerr.UnknownMemberID, "instance id %s is not in group %s", *req.InstanceID, g.name)
 	case m.ID != req.MemberID:
-		return nil, Errorf(kerr.FencedInstanceID, "instance id %s belongs to member %s", *req.InstanceID, m.ID)
+		return nil, refusal.New(kerr.FencedInstanceID, "instance id %s belongs to member %s", *req.InstanceID, m.ID)
 	default:
 		return m, nil
 	}
@@ -163,7 +156,7 @@ func (g *Group) findOrAddMember(req *Request) (m *member, isNew bool, err error)
 	// The previous epoch is accepted because the response with the new one may have been lost.
 	foreign := func(p Partition) bool { return !contains(m.Assigned, p) }
 	if req.Epoch > m.Epoch || req.Epoch != m.previousEpoch || req.Owned == nil || slices.ContainsFunc(req.Owned, foreign) {
-		return nil, false, Errorf(kerr.FencedMemberEpoch, "member epoch %d is not the current epoch %d; give up all partitions and rejoin", req.Epoch, m.Epoch)
+		return nil, false, refusal.New(kerr.FencedMemberEpoch, "member epoch %d is not the current epoch %d; give up all partitions and rejoin", req.Epoch, m.Epoch)
 	}
 	return m, false, nil
 }
@@ -176,9 +169,9 @@ func (g *Group) join(req *Request) (m *member, isNew bool, err error) {
 	}
 	switch {
 	case m != nil && req.InstanceID != nil && holder != m:
-		return nil, false, Errorf(kerr.InvalidRequest, "member %s joined with another instance id", m.ID)
+		return nil, false, refusal.New(kerr.InvalidRequest, "member %s joined with another instance id", m.ID)
 	case holder != nil && holder != m && holder.Epoch != staticLeaveEpoch && holder.Classic == nil && req.Classic == nil:
-		return nil, false, Errorf(kerr.UnreleasedInstanceID, "instance id %s is in use by member %s", *req.InstanceID, holder.ID)
+		return nil, false, refusal.New(kerr.UnreleasedInstanceID, "instance id %s is in use by member %s", *req.InstanceID, holder.ID)
 	case m != nil && m.Epoch != staticLeaveEpoch:
 		return m, false, nil
 	case m != nil || holder != nil:
@@ -192,7 +185,7 @@ func (g *Group) join(req *Request) (m *member, isNew bool, err error) {
 		}
 		m.ID, m.Epoch, m.previousEpoch = req.MemberID, JoinEpoch, JoinEpoch
 	case len(g.members) >= g.cfg.MaxSize:
-		return nil, false, Errorf(kerr.GroupMaxSizeReached, "group %s has reached group.consumer.max.size of %d members", g.name, g.cfg.MaxSize)
+		return nil, false, refusal.New(kerr.GroupMaxSizeReached, "group %s has reached group.%s.max.size of %d members", g.name, g.Protocol(), g.cfg.MaxSize)
 	default:
 		g.queueLogMessage("member %q joined", req.MemberID)
 		g.noteChange(req.ClientID, req.ClientHost, req.MemberID, "joined", false)

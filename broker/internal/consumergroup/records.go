@@ -58,6 +58,8 @@ func DecodeKey(b []byte) (group string, k Key, ok bool) {
 func (g *Group) encodeValue(k Key) []byte {
 	b, m := []byte{0, 0}, g.members[k.Name]
 	switch {
+	case g.cfg.Share && differsWhenShared(k):
+		return g.encodeShared(k)
 	case k.Kind == groupRecord:
 		return appendTaggedInt64(kbin.AppendInt32(b, g.epoch), g.hash)
 	case k.Kind == targetEpochRecord:
@@ -161,6 +163,10 @@ func (g *Group) applyRecord(k Key, value []byte) error {
 	m := g.members[k.Name]
 	if m == nil && (k.Kind == targetAssignmentRecord || k.Kind == currentAssignmentRecord) {
 		return errors.New("the member has no metadata record")
+	}
+	if g.cfg.Share && differsWhenShared(k) {
+		g.applyShared(k, r)
+		return r.Complete()
 	}
 	switch k.Kind {
 	case groupRecord:

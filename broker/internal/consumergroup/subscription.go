@@ -92,6 +92,9 @@ func (g *Group) topicsHash(md Metadata) (hash int64) {
 	for _, name := range sortedNames(g.Subscribed()) {
 		if id, count := md.Topic(name); count > 0 {
 			h.Write(binary.BigEndian.AppendUint32(id[:], uint32(count)))
+			if t := g.shared[id]; t != nil {
+				h.Write(binary.BigEndian.AppendUint32(nil, uint32(len(t.Initialized))))
+			}
 			hash = int64(h.Sum64())
 		}
 	}
@@ -102,6 +105,9 @@ func (g *Group) topicsHash(md Metadata) (hash int64) {
 func (g *Group) maybeBumpGroupEpoch(md Metadata, membersChanged bool) {
 	if !membersChanged && g.seen == md {
 		return
+	}
+	if g.cfg.Share {
+		g.addSubscribedPartitions(md)
 	}
 	g.seen = md
 	if hash := g.topicsHash(md); membersChanged || hash != g.hash {

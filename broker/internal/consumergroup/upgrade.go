@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/refusal"
 )
 
 // ClassicGroup describes the classic group that Upgrade converts to a consumer group.
@@ -37,7 +39,7 @@ func Upgrade(nowMs int64, cfg *Config, from *ClassicGroup, md Metadata) (*Group,
 		g.updateMember(m, req)
 		g.extendSession(m, nowMs)
 		if !g.inheritPartitions(m, assigned) {
-			return nil, Errorf(kerr.GroupIDNotFound, "classic group %s cannot be upgraded: a partition is assigned to several members", g.name)
+			return nil, refusal.New(kerr.GroupIDNotFound, "classic group %s cannot be upgraded: a partition is assigned to several members", g.name)
 		}
 	}
 	settled := !from.Rebalancing && g.assignsEverything(md)
@@ -53,7 +55,7 @@ func Upgrade(nowMs int64, cfg *Config, from *ClassicGroup, md Metadata) (*Group,
 	}
 	for i, req := range from.Joins {
 		if !g.inheritPartitions(g.members[req.MemberID], unassigned[i]) {
-			return nil, Errorf(kerr.CoordinatorLoadInProgress, "classic group %s is rebalancing, and several members report the same partition", g.name)
+			return nil, refusal.New(kerr.CoordinatorLoadInProgress, "classic group %s is rebalancing, and several members report the same partition", g.name)
 		}
 		settled = settled && len(unassigned[i]) == 0
 	}
@@ -79,11 +81,11 @@ func (from *ClassicGroup) decodeMember(i int, md Metadata) (assigned []Partition
 	var a kmsg.ConsumerMemberAssignment
 	req, data := from.Joins[i], from.Assignments[i]
 	if req.Subscribe(md) != nil || len(data) > 0 && a.ReadFrom(data) != nil {
-		return nil, Errorf(kerr.GroupIDNotFound, "classic group %s cannot be upgraded: the subscription or assignment "+
+		return nil, refusal.New(kerr.GroupIDNotFound, "classic group %s cannot be upgraded: the subscription or assignment "+
 			"of member %s cannot be read", from.Name, req.MemberID)
 	}
 	if len(a.UserData) > 0 {
-		return nil, Errorf(kerr.GroupIDNotFound, "classic group %s cannot be upgraded online: its assignor %s puts user data into assignments; "+
+		return nil, refusal.New(kerr.GroupIDNotFound, "classic group %s cannot be upgraded online: its assignor %s puts user data into assignments; "+
 			"stop all members first, or change partition.assignment.strategy", from.Name, from.Assignor)
 	}
 	for _, t := range a.Topics {

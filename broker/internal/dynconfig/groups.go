@@ -1,11 +1,11 @@
 package dynconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -13,38 +13,39 @@ import (
 
 	"barnabas/broker/internal/notify"
 	"barnabas/config"
+	"barnabas/internal/groupconfig"
 	"barnabas/zkstate"
 )
 
-// Groups holds the configs of consumer groups (KIP-848). Few groups have any, so every change
+// Groups holds the configs of consumer and share groups. Few groups have any, so every change
 // rereads the configs of all groups.
 type Groups struct {
-	zk     *zkstate.Client
-	static *config.Values
-	log    *logrus.Entry
+	zk    *zkstate.Client
+	table groupconfig.Broker
+	log   *logrus.Entry
 
-	defaults groupTimeouts
+	defaults *groupconfig.Values
 	stored   map[string]string // the znodes' data by group; used only by Load
-	byGroup  atomic.Pointer[map[string]groupTimeouts]
+	byGroup  atomic.Pointer[map[string]*groupconfig.Values]
 }
-
-type groupTimeouts struct{ sessionMs, heartbeatMs int32 }
 
 // NewGroups returns a Groups without overrides. Load reads them.
 func NewGroups(zk *zkstate.Client, static *config.Values, log *logrus.Entry) *Groups {
-	g := &Groups{zk: zk, static: static, log: log}
-	g.defaults = groupTimeouts{int32(static.Int("group.consumer.session.timeout.ms")), int32(static.Int("group.consumer.heartbeat.interval.ms"))}
-	g.byGroup.Store(&map[string]groupTimeouts{})
+	g := &Groups{zk: zk, table: static.String, log: log}
+	g.defaults = g.table.Values(nil)
+	g.byGroup.Store(&map[string]*groupconfig.Values{})
 	return g
 }
 
-// Timeouts returns a group's session timeout and heartbeat interval. It does not block.
+// Of returns a group's effective configs. It does not block.
+func (g *Groups) Of(group string) *groupconfig.Values {
+	return cmp.Or((*g.byGroup.Load())[group], g.defaults)
+}
+
+// Timeouts returns a consumer group's session timeout and heartbeat interval.
 func (g *Groups) Timeouts(group string) (sessionMs, heartbeatMs int32) {
-	t, overridden := (*g.byGroup.Load())[group]
-	if !overridden {
-		t = g.defaults
-	}
-	return t.sessionMs, t.heartbeatMs
+	t := g.Of(group).Consumer
+	return t.SessionMs, t.HeartbeatMs
 }
 
 // Follow applies changes until ctx ends.
@@ -74,7 +75,7 @@ func (g *Groups) Load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	before, stored, byGroup := *g.byGroup.Load(), map[string]string{}, map[string]groupTimeouts{}
+	before, stored, byGroup := *g.byGroup.Load(), map[string]string{}, map[string]*groupconfig.Values{}
 	for i, r := range results {
 		if errors.Is(r.Err, zkstate.ErrNoNode) {
 			continue // the znode was deleted after it was listed
@@ -89,9 +90,8 @@ func (g *Groups) Load(ctx context.Context) error {
 			g.log.WithError(err).Warnf("Ignoring the unreadable group configs in %s", reads[i].Path)
 			continue
 		}
-		t := groupTimeouts{g.clampedTimeoutMs(group, c, "session.timeout.ms"), g.clampedTimeoutMs(group, c, "heartbeat.interval.ms")}
-		stored[group], byGroup[group] = string(r.Data), t
-		g.log.Infof("Group %q: consumer.session.timeout.ms=%d, consumer.heartbeat.interval.ms=%d", group, t.sessionMs, t.heartbeatMs)
+		stored[group], byGroup[group] = string(r.Data), g.table.Values(c)
+		g.logOverrides(group, c)
 	}
 	for _, group := range slices.Sorted(maps.Keys(g.stored)) {
 		if _, kept := stored[group]; !kept {
@@ -103,22 +103,20 @@ func (g *Groups) Load(ctx context.Context) error {
 	return nil
 }
 
-// clampedTimeoutMs returns a group's override of a config, clamped to this broker's minimum and
-// maximum. Without a valid override it returns the broker's default.
-func (g *Groups) clampedTimeoutMs(group string, c zkstate.EntityConfig, what string) int32 {
-	def := int32(g.static.Int("group.consumer." + what))
-	text, set := c["consumer."+what]
-	if !set {
-		return def
+func (g *Groups) logOverrides(group string, c zkstate.EntityConfig) {
+	var applied []string
+	for _, k := range g.table.Keys() {
+		text, set := c[k.Name]
+		value, valid := g.table.Value(k, c)
+		switch {
+		case !set:
+			continue
+		case !valid:
+			g.log.Warnf("Group %q: ignoring %s=%q, which is not valid", group, k.Name, text)
+		case !strings.EqualFold(value, config.Trim(text)):
+			g.log.Warnf("Group %q: %s=%s is outside this broker's bounds; using %s", group, k.Name, config.Trim(text), value)
+		}
+		applied = append(applied, k.Name+"="+value)
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
-	if err != nil {
-		g.log.Warnf("Group %q: ignoring consumer.%s=%q, which is not a number", group, what, text)
-		return def
-	}
-	bounded := min(max(n, g.static.Int("group.consumer.min."+what)), g.static.Int("group.consumer.max."+what))
-	if bounded != n {
-		g.log.Warnf("Group %q: consumer.%s=%d is outside this broker's bounds; using %d", group, what, n, bounded)
-	}
-	return int32(bounded)
+	g.log.Infof("Group %q: config overrides %q", group, applied)
 }

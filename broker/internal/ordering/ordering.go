@@ -29,7 +29,8 @@ type Kafka struct{ wire.Handler }
 // only acknowledge them. OffsetCommit version 0 is not among them, since it writes to ZooKeeper.
 func (Kafka) Overlaps(earlier, next Kind) bool {
 	commits := func(k Kind) bool { return k.Key == kmsg.OffsetCommit.Int16() && k.Version > 0 }
-	return produces(earlier) && produces(next) || commits(earlier) && commits(next)
+	storesShares := earlier.Key == next.Key && next.Key == kmsg.WriteShareGroupState.Int16()
+	return produces(earlier) && produces(next) || commits(earlier) && commits(next) || storesShares
 }
 
 // EndsFetchWait keeps a producer that shares its connection with a consumer, as sarama's can, from

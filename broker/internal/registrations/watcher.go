@@ -5,6 +5,7 @@ package registrations
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -23,12 +24,12 @@ type Watcher struct {
 	zk     *zkstate.Client
 	epochs atomic.Pointer[map[int32]int64]
 
-	guard *ConsumerProtocolGuard // nil: the consumer protocol is disabled
+	guards []*ProtocolGuard
 }
 
-// NewWatcher returns a Watcher that keeps guard current. guard may be nil.
-func NewWatcher(zk *zkstate.Client, guard *ConsumerProtocolGuard) *Watcher {
-	w := &Watcher{zk: zk, guard: guard}
+// NewWatcher returns a Watcher that keeps the guards current. It ignores those that are nil.
+func NewWatcher(zk *zkstate.Client, guards ...*ProtocolGuard) *Watcher {
+	w := &Watcher{zk: zk, guards: slices.DeleteFunc(guards, func(g *ProtocolGuard) bool { return g == nil })}
 	w.epochs.Store(&map[int32]int64{})
 	return w
 }
@@ -52,9 +53,10 @@ func (w *Watcher) Follow(ctx context.Context, events <-chan zkstate.Event, chang
 // until the next session: a stale epoch would keep a follower out of the ISR permanently.
 func (w *Watcher) refresh(ctx context.Context, changed func()) {
 	var live liveBrokers
-	if w.guard != nil {
-		live = w.guard.refresh(ctx, w.read)
-	} else {
+	for _, g := range w.guards {
+		live = g.refresh(ctx, w.read)
+	}
+	if len(w.guards) == 0 {
 		live, _ = w.read(ctx)
 	}
 	if ctx.Err() != nil {
@@ -66,9 +68,17 @@ func (w *Watcher) refresh(ctx context.Context, changed func()) {
 
 // liveBrokers is the content of /brokers/ids.
 type liveBrokers struct {
-	parent      zkstate.Stat
-	epochs      map[int32]int64
-	classicOnly []int32 // ids of the brokers without the consumer protocol, ascending
+	parent   zkstate.Stat
+	epochs   map[int32]int64
+	features map[int32]map[string]zkstate.FeatureRange
+}
+
+// without returns the sorted ids of the brokers that lack a feature.
+func (l liveBrokers) without(feature string) []int32 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.features)), func(id int32) bool {
+		_, has := l.features[id][feature]
+		return has
+	})
 }
 
 func (w *Watcher) read(ctx context.Context) (liveBrokers, error) {
@@ -87,17 +97,16 @@ func (w *Watcher) read(ctx context.Context) (liveBrokers, error) {
 	if err != nil {
 		return liveBrokers{}, err
 	}
-	live := liveBrokers{parent: list.Stat, epochs: make(map[int32]int64, len(ids))}
+	live := liveBrokers{parent: list.Stat, epochs: make(map[int32]int64, len(ids)), features: map[int32]map[string]zkstate.FeatureRange{}}
 	for i, result := range results {
 		if result.Err == nil {
 			live.epochs[ids[i]] = result.Stat.Czxid
 		}
 		// An unreadable registration counts as a broker without features.
 		reg, _ := zkstate.DecodeBroker(ids[i], result.Data)
-		if _, serves := reg.Features[zkstate.ConsumerProtocolFeature]; !serves && !errors.Is(result.Err, zkstate.ErrNoNode) {
-			live.classicOnly = append(live.classicOnly, ids[i])
+		if !errors.Is(result.Err, zkstate.ErrNoNode) {
+			live.features[ids[i]] = reg.Features
 		}
 	}
-	slices.Sort(live.classicOnly)
 	return live, nil
 }

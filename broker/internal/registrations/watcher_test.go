@@ -28,7 +28,7 @@ func TestARestartedBrokerHasANewBrokerEpoch(t *testing.T) {
 	require.NoError(t, watcher.MakePersistentPaths(ctx))
 
 	looks := make(chan struct{}, 100)
-	r := NewWatcher(watcher, nil)
+	r := NewWatcher(watcher)
 	events := watcher.Subscribe()
 	defer events.Close()
 	var background sync.WaitGroup
@@ -69,7 +69,7 @@ func TestARestartedBrokerHasANewBrokerEpoch(t *testing.T) {
 func TestRegistrationsAndFeaturesAreRereadAfterAZooKeeperReconnect(t *testing.T) {
 	zk := brokertest.Connect(t, zktest.Embedded(t))
 	require.NoError(t, zk.MakePersistentPaths(t.Context()))
-	r, f := NewWatcher(zk, nil), NewFeatures(zk)
+	r, f := NewWatcher(zk), NewFeatures(zk)
 	follow := func(ctx context.Context, events <-chan zkstate.Event) { r.Follow(ctx, events, func() {}) }
 	reconnects := []func(){brokertest.WithoutWatches(t, follow), brokertest.WithoutWatches(t, f.Follow)}
 	stat, err := zk.RegisterEphemeral(t.Context(), zkstate.BrokerIDPath(2), nil)

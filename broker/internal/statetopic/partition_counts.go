@@ -6,6 +6,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -28,7 +29,7 @@ type PartitionCounts struct {
 // than the others, it would map groups to partitions that do not hold their offsets.
 func ReadPartitionCounts(ctx context.Context, zk *zkstate.Client, v *config.Values, cluster *metadata.Cache) (*PartitionCounts, error) {
 	c := &PartitionCounts{values: v, cluster: cluster, atStart: map[string]int32{}}
-	for _, topic := range []string{Offsets, Transactions} {
+	for _, topic := range []string{Offsets, Transactions, topicref.ShareState} {
 		r, err := zk.One(ctx, zkstate.Get(zkstate.TopicPath(topic)))
 		if errors.Is(err, zkstate.ErrNoNode) {
 			continue
@@ -52,6 +53,15 @@ func (c *PartitionCounts) Offsets() (count int32, exists bool) {
 // Transactions returns the partition count of the transaction topic, and whether the topic exists.
 func (c *PartitionCounts) Transactions() (count int32, exists bool) {
 	return c.of(Transactions, "transaction.state.log.num.partitions")
+}
+
+// ShareState returns the partition count of the share groups' topic, and whether the topic exists.
+func (c *PartitionCounts) ShareState() (count int32, exists bool) {
+	key := "share.coordinator.state.topic.num.partitions"
+	if _, set := c.values.Lookup(key); !set {
+		key = "offsets.topic.num.partitions"
+	}
+	return c.of(topicref.ShareState, key)
 }
 
 // of returns the partition count of an internal topic. If the topic does not

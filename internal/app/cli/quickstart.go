@@ -127,7 +127,7 @@ func (q quickstart) brokerConfig(id int) map[string]string {
 		"transaction.state.log.replication.factor": strconv.Itoa(factor),
 		"transaction.state.log.min.isr":            strconv.Itoa(minISR),
 		"group.initial.rebalance.delay.ms":         "0",
-		"group.coordinator.rebalance.protocols":    "classic,consumer",
+		"group.coordinator.rebalance.protocols":    "classic,consumer,share",
 		"controlled.shutdown.retry.backoff.ms":     "200", // all stop at once, so the last cannot move leadership
 	}
 	maps.Copy(configs, q.chosenConfigs(id))

@@ -70,7 +70,7 @@ func defaults(brokers int) map[string]string {
 		"transaction.state.log.replication.factor": factor,
 		"transaction.state.log.min.isr":            minISR,
 		"transaction.state.log.num.partitions":     "1",
-		"group.coordinator.rebalance.protocols":    "classic,consumer",
+		"group.coordinator.rebalance.protocols":    "classic,consumer,share",
 
 		"group.initial.rebalance.delay.ms":     "0",
 		"group.min.session.timeout.ms":         "100",

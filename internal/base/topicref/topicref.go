@@ -21,11 +21,14 @@ func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(
 // Offsets is the topic in which group coordinators keep their state.
 const Offsets = "__consumer_offsets"
 
+// ShareState is the topic that holds the delivery state of share groups.
+const ShareState = "__share_group_state"
+
 // RemoteMetadata is the topic that records the remote segments of all tiered topics.
 const RemoteMetadata = "__remote_log_metadata"
 
 // OfBrokers reports whether brokers keep their own state in a topic. They need all its records to
 // start, so it is never tiered and clients cannot delete its records.
 func OfBrokers(topic string) bool {
-	return topic == Offsets || topic == "__transaction_state" || topic == RemoteMetadata
+	return topic == Offsets || topic == "__transaction_state" || topic == ShareState || topic == RemoteMetadata
 }

@@ -1,5 +1,9 @@
 package diskspace
 
+import (
+	"barnabas/internal/base/topicref"
+)
+
 // Class is a kind of append. As a disk fills, the classes are refused in this order.
 type Class int32
 
@@ -19,7 +23,7 @@ const (
 // ClassOf returns the class of an append to a topic. ordinary is its class in a user's topic.
 func ClassOf(topic string, ordinary Class) Class {
 	switch topic {
-	case "__consumer_offsets", "__transaction_state":
+	case "__consumer_offsets", "__transaction_state", topicref.ShareState:
 		return Coordination
 	case "__remote_log_metadata":
 		return RemoteMetadata

@@ -14,7 +14,7 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-func TestConsumerProtocolGuardAccountsForBrokersThatAreDown(t *testing.T) {
+func TestProtocolGuardAccountsForBrokersThatAreDown(t *testing.T) {
 	zktest.Each(t, func(t *testing.T, srv zktest.Server) {
 		zk := brokertest.Connect(t, srv)
 		_, err := zk.JoinCluster(t.Context(), "id")
@@ -31,9 +31,9 @@ func TestConsumerProtocolGuardAccountsForBrokersThatAreDown(t *testing.T) {
 			do(zkstate.CreateEphemeral(zkstate.BrokerIDPath(id), reg.Encode()))
 		}
 		stop := func(id int32) { do(zkstate.Delete(zkstate.BrokerIDPath(id), zkstate.AnyVersion)) }
-		// Each check creates a new ConsumerProtocolGuard, as a broker restart does.
+		// Each check creates a new ProtocolGuard, as a broker restart does.
 		check := func(replicas ...int32) error {
-			g, cache := NewConsumerProtocolGuard(zk, brokertest.Log()), metadata.NewCache()
+			g, cache := NewProtocolGuard(zk, ConsumerProtocol, brokertest.Log()), metadata.NewCache()
 			_, err := cache.Apply(&kmsg.UpdateMetadataRequest{Version: 5, TopicStates: []kmsg.UpdateMetadataRequestTopicState{{
 				Topic: statetopic.Offsets, PartitionStates: []kmsg.UpdateMetadataRequestTopicPartition{{Leader: 1, Replicas: replicas}},
 			}}})
@@ -75,7 +75,7 @@ func TestConsumerProtocolGuardAccountsForBrokersThatAreDown(t *testing.T) {
 	})
 }
 
-func TestConsumerProtocolGuardWaitsForTheRegistrationOfABrokerInTheMetadata(t *testing.T) {
+func TestProtocolGuardWaitsForTheRegistrationOfABrokerInTheMetadata(t *testing.T) {
 	cache := metadata.NewCache()
 	_, err := cache.Apply(&kmsg.UpdateMetadataRequest{
 		Version: 5, LiveBrokers: []kmsg.UpdateMetadataRequestLiveBroker{{ID: 1}, {ID: 2}},
@@ -84,7 +84,7 @@ func TestConsumerProtocolGuardWaitsForTheRegistrationOfABrokerInTheMetadata(t *t
 		}},
 	})
 	require.NoError(t, err)
-	var g ConsumerProtocolGuard
+	var g ProtocolGuard
 	g.known.Store(&protocolSupport{capable: []int32{1, 2}, registered: map[int32]int64{1: 10}})
 	require.ErrorIs(t, g.MayWrite(cache.Load()), kerr.CoordinatorNotAvailable, "it may have come back without the protocol")
 	g.known.Store(&protocolSupport{capable: []int32{1, 2}, registered: map[int32]int64{1: 10, 2: 11}})

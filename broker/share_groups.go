@@ -1,0 +1,110 @@
+package broker
+
+import (
+	"strconv"
+
+	"barnabas/broker/api"
+	"barnabas/broker/internal/budget"
+	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/internal/registrations"
+	"barnabas/broker/internal/sharing"
+	"barnabas/broker/internal/statetopic"
+	"barnabas/broker/record"
+	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/peerclient"
+	"barnabas/internal/sharestate"
+)
+
+// shareGroups holds the components of share groups. Without them, it has only the unused pools.
+type shareGroups struct {
+	guard   *registrations.ProtocolGuard
+	store   *sharing.Store
+	service *sharing.Service
+	// Both kinds of request wait for replication, and would delay others on their connections.
+	statePeers, deadLetterPeers *peerclient.Pool
+}
+
+func (b *Broker) connectShareGroups() {
+	v, s := b.values, &b.shares
+	if !v.ShareGroups() {
+		return
+	}
+	limits, log := record.Limits{MaxDecompressed: budget.MaxDecompressedBytes(v)}, logging.Part(b.log, "groups")
+	s.store = sharing.NewStore(sharing.StoreConfig{
+		BrokerID: b.brokerID,
+		Replicas: b.replicas,
+		Cluster:  b.cluster,
+		Peers:    s.statePeers,
+		Topic: statetopic.New(statetopic.Config{
+			Replicas:   b.replicas,
+			Name:       sharestate.Topic,
+			Acks:       -1,
+			Timeout:    v.Millis("share.coordinator.write.timeout.ms"),
+			LoadBuffer: v.Int("offsets.load.buffer.size"),
+			Sessions:   b.detector,
+		}),
+		Partitions:         b.internalPartitions.ShareState,
+		CreateTopic:        func() { b.dispatcher.CreateShareStateTopic() },
+		UpdatesPerSnapshot: int(v.Int("share.coordinator.snapshot.update.records.per.snapshot")),
+		PruneInterval:      v.Millis("share.coordinator.state.topic.prune.interval.ms"),
+		Limits:             limits,
+		Log:                log.WithField("topic", sharestate.Topic),
+	})
+	s.service = sharing.New(sharing.Config{
+		Replicas:    b.replicas,
+		Cluster:     b.cluster,
+		Store:       s.store,
+		Groups:      b.groupConfigs.Of,
+		MaxSessions: int(v.Int("group.share.max.share.sessions")),
+		Limits:      limits,
+		DeadLetters: &sharing.DeadLetterTopics{ZK: b.zk, Admin: b.newAdmin(), Cluster: b.cluster, Peers: s.deadLetterPeers, Values: b.configs.Values},
+		Log:         log,
+	})
+}
+
+func (s *shareGroups) close() {
+	if s.service != nil {
+		s.service.Close()
+		s.statePeers.Close()
+		s.deadLetterPeers.Close()
+	}
+}
+
+// shareEnvironment returns nil if share groups are disabled.
+func (b *Broker) shareEnvironment() *consumergroup.Environment {
+	if !b.values.ShareGroups() {
+		return nil
+	}
+	return &consumergroup.Environment{
+		Config: consumergroup.Config{
+			Share:     true,
+			MaxSize:   int(b.values.Int("group.share.max.size")),
+			Assignors: []string{consumergroup.Simple},
+			Timeouts: func(group string) (sessionMs, heartbeatMs int32) {
+				t := b.groupConfigs.Of(group).Share
+				return t.SessionMs, t.HeartbeatMs
+			},
+		},
+		Metadata: func() consumergroup.Metadata { return topicMetadata{b.cluster.Load()} },
+		MayWrite: func() error { return b.shares.guard.MayWrite(b.cluster.Load()) },
+	}
+}
+
+// shareStateTopic follows __consumer_offsets by default, so that a small cluster needs no more configs.
+func (b *Broker) shareStateTopic() api.AutoTopic {
+	or := func(what string, fallback int64) int64 {
+		name := "share.coordinator.state.topic." + what
+		if _, set := b.values.Lookup(name); set {
+			return b.values.Int(name)
+		}
+		return fallback
+	}
+	factor := or("replication.factor", b.values.Int("offsets.topic.replication.factor"))
+	partitions, _ := b.internalPartitions.ShareState()
+	return api.AutoTopic{Partitions: partitions, ReplicationFactor: int16(factor), Configs: map[string]string{
+		"cleanup.policy": "delete", "compression.type": "producer", "retention.ms": "-1", "retention.bytes": "-1",
+		"segment.bytes":                  b.values.String("share.coordinator.state.topic.segment.bytes"),
+		"min.insync.replicas":            strconv.FormatInt(or("min.isr", min(2, max(1, factor-1))), 10),
+		"unclean.leader.election.enable": "false",
+	}}
+}
