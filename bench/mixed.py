@@ -15,7 +15,7 @@ from throughput import TLS
 
 Rows = Iterator[tuple[str, dict]]
 PRODUCERS, GROUPS, PARTITIONS, RECORD_BYTES = 200, 20, 6, 200
-RATES = {1: 2500, 3: 1500}  # records/s by the number of brokers; low, to leave Kafka idle time on two cores
+RATES = {1: 2500, 3: 500}  # records/s by the number of brokers; low, to leave Kafka idle time on two cores
 SECONDS, WARM_SECONDS = 30, 20
 PROFILE_PORTS = 20  # from a broker's plaintext port to its pprof listener
 CONFIG = TLS + """inter.broker.listener.name=SSL
