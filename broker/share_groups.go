@@ -77,9 +77,10 @@ func (b *Broker) shareEnvironment() *consumergroup.Environment {
 	}
 	return &consumergroup.Environment{
 		Config: consumergroup.Config{
-			Share:     true,
-			MaxSize:   int(b.values.Int("group.share.max.size")),
-			Assignors: []string{consumergroup.Simple},
+			Share:       true,
+			OnRebalance: func() { b.rebalances.Share.Add(1) },
+			MaxSize:     int(b.values.Int("group.share.max.size")),
+			Assignors:   []string{consumergroup.Simple},
 			Timeouts: func(group string) (sessionMs, heartbeatMs int32) {
 				t := b.groupConfigs.Of(group).Share
 				return t.SessionMs, t.HeartbeatMs

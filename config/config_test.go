@@ -42,6 +42,9 @@ func TestTablesHoldEveryKeyOfKafkaWithItsTypeAndDefault(t *testing.T) {
 				// ZooKeeper mode.
 				f[3] = "bidirectional"
 			}
+			if f[1] == "group.share.partition.max.record.locks" {
+				f[3] = "2000" // likewise
+			}
 			if f[3] == "<<null>>" {
 				assert.Nil(t, k.Default, f[1])
 			} else if assert.NotNil(t, k.Default, f[1]) {
@@ -227,7 +230,7 @@ func TestBarnabasKeys(t *testing.T) {
 	for _, k := range Own.Keys() {
 		require.Nil(t, Broker.Lookup(k.Name), "a key of ours must not stand in for one of Kafka's")
 		mode := ReadOnly
-		if strings.HasPrefix(k.Name, "barnabas.scrub.") || k.Name == "barnabas.quarantine.max.bytes" {
+		if strings.HasPrefix(k.Name, "barnabas.scrub.") || strings.HasPrefix(k.Name, "errors.deadletterqueue.") || k.Name == "barnabas.quarantine.max.bytes" {
 			// These are the only Barnabas keys that can change without a restart.
 			mode = ClusterWide
 		}

@@ -113,9 +113,7 @@ func fillShareOffset(row *shareOffset, read, inspected sharestate.Result) *share
 	if row.ErrorCode, row.ErrorMessage = errorCodeAndMessage(inspected.Err); status == nil {
 		return nil
 	}
-	if s.Start != sharestate.None {
-		row.Lag = max(0, status.End-s.Start-s.Finished())
-	}
+	row.Lag = s.Lag(status.End)
 	status.Retried, status.Archiving, status.Dead, status.Unsent = s.Count(sharestate.Available), s.Count(sharestate.Archiving), s.Dead, s.Unsent
 	return status
 }

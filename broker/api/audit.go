@@ -44,6 +44,8 @@ var auditors = [kmsg.MaxKey + 1]auditor{
 	44: audited(nil, auditIncrementalAlterConfigs),
 	45: audited(nil, auditReassignments),
 	47: audited(nil, auditOffsetDelete),
+	91: audited(nil, auditAlterShareOffsets),
+	92: audited(nil, auditDeleteShareOffsets),
 	49: audited(nil, auditAlterClientQuotas),
 	51: audited(nil, auditAlterScram),
 	57: audited(nil, auditUpdateFeatures),

@@ -156,3 +156,28 @@ func auditLeaveGroup(a *auditedCall, req *kmsg.LeaveGroupRequest) func(*kmsg.Lea
 		}
 	}
 }
+
+func auditAlterShareOffsets(a *auditedCall, req *kmsg.AlterShareGroupOffsetsRequest) func(*kmsg.AlterShareGroupOffsetsResponse) {
+	return func(resp *kmsg.AlterShareGroupOffsetsResponse) {
+		if resp.ErrorCode != 0 {
+			a.add(groupResource(req.GroupID), resp.ErrorCode)
+		}
+		for i, t := range resp.Topics {
+			for j, p := range t.Partitions {
+				offset := audit.Text(req.Topics[i].Partitions[j].StartOffset)
+				a.add(groupResource(req.GroupID), p.ErrorCode, audit.Set(audit.Partition(t.Topic, p.Partition), offset))
+			}
+		}
+	}
+}
+
+func auditDeleteShareOffsets(a *auditedCall, req *kmsg.DeleteShareGroupOffsetsRequest) func(*kmsg.DeleteShareGroupOffsetsResponse) {
+	return func(resp *kmsg.DeleteShareGroupOffsetsResponse) {
+		if resp.ErrorCode != 0 {
+			a.add(groupResource(req.GroupID), resp.ErrorCode)
+		}
+		for _, t := range resp.Topics {
+			a.add(groupResource(req.GroupID), t.ErrorCode, audit.Change("topic", audit.Text(t.Topic), audit.None))
+		}
+	}
+}

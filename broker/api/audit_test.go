@@ -15,9 +15,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/internal/sharing"
 	"barnabas/broker/wire"
 	"barnabas/internal/audit"
 	"barnabas/internal/extension"
+	"barnabas/internal/sharestate"
 	"barnabas/internal/undelete"
 )
 
@@ -27,11 +29,11 @@ var unaudited = map[string]string{
 		DescribeLogDirs DescribeDelegationToken ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials
 		DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupDescribe
 		DamageSubject TieringSubject LivenessSubject ClientsSubject LossesSubject UnreferencedSubject MirrorsSubject KeptSubject
-		GroupsSubject BacklogsSubject AuditSubject`,
+		ShareGroupDescribe DescribeShareGroupOffsets GroupsSubject BacklogsSubject AuditSubject`,
 	"data": `Produce FindCoordinator JoinGroup Heartbeat SyncGroup ConsumerGroupHeartbeat InitProducerID AddPartitionsToTxn
-		AddOffsetsToTxn EndTxn TxnOffsetCommit`,
+		AddOffsetsToTxn EndTxn TxnOffsetCommit ShareGroupHeartbeat ShareFetch ShareAcknowledge`,
 	"authentication":  `SASLHandshake SASLAuthenticate`,
-	"between brokers": `LeaderAndISR StopReplica UpdateMetadata ControlledShutdown AlterPartition AllocateProducerIDs MirrorPeerSubject WritesSubject`,
+	"between brokers": `LeaderAndISR StopReplica UpdateMetadata ControlledShutdown AlterPartition AllocateProducerIDs WriteShareGroupState MirrorPeerSubject WritesSubject`,
 }
 
 // auditCase is a request as JSON, and a pattern of its line in which * stands for any text. With a
@@ -51,6 +53,8 @@ var auditedHMAC = base64.StdEncoding.EncodeToString(fakeSecret.HMAC("token-1"))
 
 // auditCases run in this order.
 var auditCases = []auditCase{
+	{kmsg.AlterShareGroupOffsets, "", `{"GroupID":"q","Topics":[{"Topic":"two","Partitions":[{"StartOffset":7}]}]}`, "AlterShareGroupOffsets done group:q [two-0*7]"},
+	{kmsg.DeleteShareGroupOffsets, "", `{"GroupID":"q","Topics":[{"Topic":"two"}]}`, "DeleteShareGroupOffsets done group:q [topic: two -> (none)]"},
 	{kmsg.Metadata, "", `{"Topics":[{"Topic":"auto"}],"AllowAutoTopicCreation":true}`,
 		"AutoCreateTopics done topic:auto [partitions: (none) -> 1; replication.factor: (none) -> 1]"},
 	{kmsg.CreateTopics, "", `{"TimeoutMillis":0,"Topics":[{"Topic":"t","NumPartitions":2,"ReplicationFactor":-1,"Configs":[{"Name":"retention.ms","Value":"9"}]}]}`,
@@ -140,9 +144,20 @@ func TestEveryRequestIsAuditedOrListed(t *testing.T) {
 // superUser is signed in, as the APIs of delegation tokens require.
 const superUser = "ANONYMOUS"
 
+type emptyShareGroups struct{ shareGroups }
+
+func (emptyShareGroups) ResetShareOffsets(_ string, _ []sharestate.StartOffsets, reply func(error)) {
+	reply(nil)
+}
+
+func (emptyShareGroups) DeleteShareOffsets(_ string, ids [][16]byte, reply func([][16]byte, error)) {
+	reply(ids, nil)
+}
+
 func newAuditWorld(t *testing.T) *aclWorld {
 	w := newACLWorld(t, aclScript{settings: []string{authorizerOn, tokensOn}})
 	w.d.deps.Scrubber, w.d.deps.Mirrors, w.d.deps.Undelete = &fakeScrubber{}, echoingMirrors{}, struct{ undeleteService }{}
+	w.d.deps.Sharing, w.d.deps.ShareGroups = &sharing.Service{}, emptyShareGroups{}
 	w.controller.do = func(req kmsg.Request) kmsg.Response {
 		resp := req.ResponseKind()
 		switch r := resp.(type) {

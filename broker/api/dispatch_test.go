@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ import (
 
 func TestEveryAPIServedHasAHandlerAndNoOtherHasOne(t *testing.T) {
 	served := make(map[int16]bool)
-	for _, api := range wire.APIs {
+	for _, api := range slices.Concat(wire.APIs, wire.ShareAPIs) {
 		served[api.Key] = true
 		require.Contains(t, handlers, api.Key, api.Name)
 	}

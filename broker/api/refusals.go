@@ -48,6 +48,8 @@ func (c *call) countRefusal(resp kmsg.Response) {
 		count(req.Group, req.SessionTimeoutMillis, strings.Join(assignors, ","))
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		count(req.Group, 0, stringOrEmpty(req.ServerAssignor))
+	case *kmsg.ShareGroupHeartbeatRequest:
+		count(req.GroupID, 0, "")
 	case *kmsg.HeartbeatRequest:
 		count(req.Group, 0, "")
 	case *kmsg.OffsetCommitRequest:

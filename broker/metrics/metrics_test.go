@@ -135,6 +135,8 @@ func TestNamesAreThoseThatTheJMXExporterGivesKafkas(t *testing.T) {
 		FetcherLag.Name} // the recorded Kafka broker had no follower replicas
 	// The exporter's kafka-2_0_0.yml has no rule for Kafka 4's group-coordinator-metrics either.
 	ours = append(ours, GroupsByProtocol.Name, ClassicGroups.Name, ConsumerGroups.Name, ClassicRebalances.Name, ConsumerRebalances.Name)
+	// Kafka 3.9.1 has no share groups.
+	ours = append(ours, ShareGroups.Name, ShareRebalances.Name, ShareAcknowledgements.Name, ShareSessions.Name, ShareSessionPartitions.Name, ShareSessionEvictions.Name)
 	// Attributes of socket-server-metrics, as Strimzi's rules name them.
 	ours = append(ours, ConnectionsCreated.Name, ConnectionsClosed.Name, Authentications.Name, FailedAuthentications.Name, Reauthentications.Name,
 		FailedReauthentications.Name, ExpiredConnections.Name, SoftwareConnections.Name)

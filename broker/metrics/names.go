@@ -450,6 +450,35 @@ var (
 		attribute("kafka.server:type=group-coordinator-metrics", "consumer-group-rebalance-count").withRate("consumer-group-rebalance-rate")
 )
 
+// Share groups. Only a broker that has them enabled reports these.
+var (
+	ShareGroups = gauge("kafka_server_group_coordinator_metrics_share_group_count",
+		"Share groups, with the label state: Empty, Stable or Dead.").
+		attribute("kafka.server:type=group-coordinator-metrics", "share-group-count")
+	ShareRebalances = gauge("kafka_server_group_coordinator_metrics_share_group_rebalance_count",
+		"Increments of the epochs of share groups since the broker started.").
+		attribute("kafka.server:type=group-coordinator-metrics", "share-group-rebalance-count").withRate("share-group-rebalance-rate")
+	ShareAcknowledgements = counter("kafka_server_sharegroupmetrics_recordacknowledgements_total",
+		"Acknowledged records, with the label ackType: Accept, Release, Reject or Renew.").
+		meter("kafka.server:type=ShareGroupMetrics,name=RecordAcknowledgementsPerSec", "records")
+	ShareSessions = gauge("kafka_server_sharesessioncache_sharesessionscount",
+		"Share sessions. group.share.max.share.sessions is their limit.").
+		intGauge("kafka.server:type=ShareSessionCache,name=ShareSessionsCount")
+	ShareSessionPartitions = gauge("kafka_server_sharesessioncache_sharepartitionscount",
+		"Partitions in share sessions.").
+		longGauge("kafka.server:type=ShareSessionCache,name=SharePartitionsCount")
+	ShareSessionEvictions = counter("kafka_server_sharesessioncache_sharesessionevictions_total",
+		"Share sessions that ended because their connection was closed.").
+		meter("kafka.server:type=ShareSessionCache,name=ShareSessionEvictionsPerSec", "evictions")
+	ShareWaitingFetches    = gauge("barnabas_share_waiting_fetches", "ShareFetch requests that wait for records.")
+	ShareExpiredLocks      = counter("barnabas_share_expired_locks_total", "Records whose lock expired.")
+	ShareDeadLetters       = counter("barnabas_share_dead_letters_total", "Dead letters written.")
+	ShareUnsentDeadLetters = counter("barnabas_share_unsent_dead_letters_total", "Dead letters that their topic did not accept.")
+	ShareLag               = gauge("barnabas_share_group_lag", "Unfinished records, by group, topic and partition, from the group's coordinator. Absent if unknown.")
+	ShareInFlight          = gauge("barnabas_share_group_in_flight_records", "Records that members have locked, with the same labels.")
+	ShareDead              = counter("barnabas_share_group_dead_records_total", "Records that were rejected or reached the delivery limit, with the same labels.")
+)
+
 // Consumer group lag. The names are kafka_exporter's. A group's coordinator reports it, with the
 // labels consumergroup, topic and partition.
 var (

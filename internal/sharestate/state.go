@@ -123,6 +123,14 @@ func (s *State) Count(states ...RecordState) (n int64) {
 // Finished returns the number of finished offsets from Start on.
 func (s *State) Finished() int64 { return s.Count(Acknowledged, Archived) }
 
+// Lag returns the number of unfinished offsets below end, or None without a start offset.
+func (s *State) Lag(end int64) int64 {
+	if s.Start == None {
+		return None
+	}
+	return max(0, end-s.Start-s.Finished())
+}
+
 // Apply merges an update. Nothing moves back, so a repeated or late update does no harm.
 func (s *State) Apply(u *State) {
 	s.LeaderEpoch, s.Start, s.LogEpoch = max(s.LeaderEpoch, u.LeaderEpoch), max(s.Start, u.Start), max(s.LogEpoch, u.LogEpoch)

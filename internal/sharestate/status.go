@@ -14,6 +14,7 @@ type Status struct {
 	End        int64  `json:"end"`
 	Loaded     bool   `json:"loaded"` // the leader has the state in memory, as it does while members fetch
 	InFlight   int64  `json:"in_flight"`
+	Fetches    int    `json:"fetches"`               // that wait for records
 	WindowFull bool   `json:"window_full,omitempty"` // share.partition.max.record.locks is reached
 	Holder     string `json:"holder,omitempty"`      // the member that has acquired the start offset
 	StalledMs  int64  `json:"stalled_ms,omitempty"`  // how long the start offset's record has been unfinished

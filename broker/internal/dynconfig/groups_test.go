@@ -18,6 +18,7 @@ func TestGroupConfigsAreClampedToBrokerLimitsAndHiddenFromKafka(t *testing.T) {
 	defer zk.Close()
 	defaults, err := config.New(nil)
 	require.NoError(t, err)
+	type groupTimeouts struct{ sessionMs, heartbeatMs int32 }
 	g := NewGroups(zk, defaults, brokertest.Log())
 	for _, c := range []struct {
 		group  string

@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/group"
+	"barnabas/broker/internal/sharing"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/netserver"
@@ -48,6 +49,7 @@ type Sources struct {
 	Liveness func() *extension.Liveness
 
 	Groups                *group.Coordinator
+	Sharing               *sharing.Service // nil: share groups are disabled
 	Rebalances            *Rebalances
 	MaxTransactionTimeout time.Duration
 
@@ -91,6 +93,7 @@ func (c *Collector) Measure(ctx context.Context, s *metrics.Scrape) {
 	c.measureReplicas(s)
 	c.measureTraffic(s)
 	c.src.Rebalances.measure(s)
+	c.measureSharing(s)
 	c.src.Tiering(s)
 	if s.CountersOnly() {
 		return

@@ -9,9 +9,9 @@ import (
 	"barnabas/broker/metrics"
 )
 
-// Rebalances counts the rebalances of classic groups and of consumer groups. The group
+// Rebalances counts the rebalances of classic, consumer and share groups. The group
 // coordinator's shards increment it.
-type Rebalances struct{ Classic, Consumer atomic.Int64 }
+type Rebalances struct{ Classic, Consumer, Share atomic.Int64 }
 
 func (r *Rebalances) measure(s *metrics.Scrape) {
 	s.Set(&metrics.ClassicRebalances, float64(r.Classic.Load()))
@@ -31,7 +31,7 @@ func measureGroupTypes(s *metrics.Scrape, all []group.Listed) {
 	} {
 		total, n := 0, map[group.State]int{}
 		for _, g := range all {
-			if g.Consumer == protocol.consumer {
+			if g.Consumer == protocol.consumer && !g.Share {
 				total++
 				n[g.State]++
 			}
@@ -67,6 +67,7 @@ func (c *Collector) measureGroups(ctx context.Context, s *metrics.Scrape) {
 		s.Set(&metrics.GroupsStable, float64(n[group.Stable]))
 		s.Set(&metrics.GroupsDead, float64(n[group.Dead]))
 		measureGroupTypes(s, all)
+		c.measureShareGroups(ctx, s, all)
 		if !s.ForMBeans() && c.src.ConsumerLag {
 			c.lag.measure(ctx, s, all)
 		}

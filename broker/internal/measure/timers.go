@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -28,7 +29,7 @@ func (c *Collector) EnableTimers() {
 	if c.requests != nil {
 		return
 	}
-	c.requests, c.meters = metrics.NewRequests(measuredAPIs()), new(meters)
+	c.requests, c.meters = metrics.NewRequests(c.measuredAPIs()), new(meters)
 	c.src.ZK.OnRequest(c.meters.zkLatency.Add)
 	c.src.Logs.OnFlush(c.meters.flushTime.Add)
 	// Take a baseline reading for the first scrape.
@@ -78,10 +79,14 @@ func measureDiskBytes(s *metrics.Scrape) {
 }
 
 // measuredAPIs lists the APIs for the request metrics, with their names spelled as in Kafka.
-func measuredAPIs() []metrics.API {
+func (c *Collector) measuredAPIs() []metrics.API {
 	kafkas := strings.NewReplacer("ISR", "Isr", "SASL", "Sasl", "SCRAM", "Scram", "ACL", "Acl", "ID", "Id")
-	apis := make([]metrics.API, len(wire.APIs))
-	for i, a := range wire.APIs {
+	served := wire.APIs
+	if c.src.Sharing != nil {
+		served = slices.Concat(served, wire.ShareAPIs)
+	}
+	apis := make([]metrics.API, len(served))
+	for i, a := range served {
 		apis[i] = metrics.API{Key: a.Key, MaxVersion: a.Max, Name: kafkas.Replace(a.Name)}
 		if version, ok := wire.ConsumerProtocolVersion(a.Key); ok {
 			apis[i].MaxVersion = version

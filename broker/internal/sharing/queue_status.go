@@ -54,6 +54,7 @@ func (q *queue) describe(s *sharestate.Status) {
 			s.Problem, s.ProblemMs = p.text, q.nowMs()-p.sinceMs
 		}
 	}
+	s.Fetches = len(q.line)
 	if s.Loaded = q.core != nil; s.Loaded && q.core.Pending() > 0 {
 		s.InFlight, s.Holder = q.core.InFlight()
 		s.WindowFull, s.StalledMs = q.core.Pending() >= q.rules().MaxLocks, q.nowMs()-q.oldest.sinceMs

@@ -76,7 +76,7 @@ func (h *Handler) decode(raw *wire.Request) (r request, candidates []*Fault) {
 	r = request{Request: raw, header: header}
 	switch {
 	case len(candidates) == 0:
-	case wire.IsConsumerProtocol(header):
+	case wire.IsConsumerProtocol(header), wire.IsShare(header):
 		r.body, err = wire.DecodeConsumerProtocol(&r.header, bytes.Clone(raw.Frame))
 	case err == nil:
 		r.body, err = wire.DecodeRequest(header, bytes.Clone(body))

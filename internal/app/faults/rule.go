@@ -32,16 +32,17 @@ type Rule struct {
 // brokers send.
 var unreachable = []kmsg.Key{
 	kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.LeaderAndISR, kmsg.StopReplica, kmsg.UpdateMetadata,
-	kmsg.ControlledShutdown, kmsg.AlterPartition, kmsg.AllocateProducerIDs,
+	kmsg.ControlledShutdown, kmsg.AlterPartition, kmsg.AllocateProducerIDs, kmsg.WriteShareGroupState,
 }
 
 // parse validates a rule, and returns its API and error code.
 func (r Rule) parse(brokers int) (key kmsg.Key, code int16, err error) {
-	at := slices.IndexFunc(wire.APIs, func(api wire.API) bool { return strings.EqualFold(api.Name, r.API) })
+	apis := slices.Concat(wire.APIs, wire.ShareAPIs)
+	at := slices.IndexFunc(apis, func(api wire.API) bool { return strings.EqualFold(api.Name, r.API) })
 	if at < 0 {
 		return 0, 0, fmt.Errorf("unknown API %.100q; use a name of Kafka's protocol, such as Produce, Fetch or OffsetCommit", r.API)
 	}
-	switch key = kmsg.Key(wire.APIs[at].Key); {
+	switch key = kmsg.Key(apis[at].Key); {
 	case slices.Contains(unreachable, key):
 		err = fmt.Errorf("%s cannot have a fault: only the requests of authenticated clients can", r.API)
 	case r.Topic != "" && !slices.Contains(failByTopic, key) && !slices.Contains(failWithTopic, key):

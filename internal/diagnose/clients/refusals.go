@@ -52,7 +52,7 @@ var causes = map[extension.Cause]struct {
 	extension.SessionTimeout: {CannotJoin, atOnce, "cannot join group {name} with session.timeout.ms={value} (INVALID_SESSION_TIMEOUT)",
 		"set session.timeout.ms between the brokers' group.min.session.timeout.ms and group.max.session.timeout.ms, by default 6000 and 1800000"},
 	extension.GroupFull: {CannotJoin, repeated, "cannot join group {name}, which is full (GROUP_MAX_SIZE_REACHED)",
-		"run fewer consumers, or raise the brokers' group.max.size or group.consumer.max.size"},
+		"run fewer consumers, or raise the brokers' group.max.size, group.consumer.max.size or group.share.max.size"},
 	extension.InstanceFenced: {CannotJoin, repeated, "has the group.instance.id of another member of group {name} (FENCED_INSTANCE_ID)",
 		"give each consumer its own group.instance.id"},
 	extension.NotAMember:     {RemovedFromGroup, repeated, "cannot commit because it is not, or no longer, a member of group {name} (UNKNOWN_MEMBER_ID)", ""},

@@ -232,4 +232,6 @@ func (j *judge) changedDefaults(id int32, c Configs) {
 
 // equivalentDefaults differ between releases without a change in behaviour, or have their own
 // finding.
-var equivalentDefaults = []string{ibp.Key, "log.message.format.version", "broker.id", "node.id", "group.consumer.migration.policy"}
+var equivalentDefaults = []string{
+	ibp.Key, "log.message.format.version", "broker.id", "node.id", "group.consumer.migration.policy", "group.share.partition.max.record.locks",
+}

@@ -1,0 +1,86 @@
+package measure
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"barnabas/broker/group"
+	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/metrics"
+	"barnabas/internal/engine/delivery"
+	"barnabas/internal/sharestate"
+)
+
+func (c *Collector) measureSharing(s *metrics.Scrape) {
+	if c.src.Sharing == nil {
+		return
+	}
+	counts := &c.src.Sharing.Counts
+	for i, name := range []string{"Accept", "Release", "Reject", "Renew"} {
+		s.With(metrics.Label{Name: "ackType", Value: name}).Set(&metrics.ShareAcknowledgements, float64(counts.Acknowledged[int(delivery.Accept)+i].Load()))
+	}
+	sessions, partitions, waiting := c.src.Sharing.Sizes()
+	s.Set(&metrics.ShareSessions, float64(sessions))
+	s.Set(&metrics.ShareSessionPartitions, float64(partitions))
+	s.Set(&metrics.ShareWaitingFetches, float64(waiting))
+	s.Set(&metrics.ShareSessionEvictions, float64(counts.Evictions.Load()))
+	s.Set(&metrics.ShareExpiredLocks, float64(counts.Expired.Load()))
+	s.Set(&metrics.ShareDeadLetters, float64(counts.DeadLetters.Load()))
+	s.Set(&metrics.ShareUnsentDeadLetters, float64(counts.UnsentDeadLetters.Load()))
+	s.Set(&metrics.ShareRebalances, float64(c.src.Rebalances.Share.Load()))
+}
+
+func (c *Collector) measureShareGroups(ctx context.Context, s *metrics.Scrape, all []group.Listed) {
+	if c.src.Sharing == nil {
+		return
+	}
+	var names []string
+	byState := map[group.State]int{}
+	for _, g := range all {
+		if g.Share {
+			names = append(names, g.Group)
+			byState[g.State]++
+		}
+	}
+	s.With(metrics.Label{Name: "protocol", Value: "share"}).Set(&metrics.GroupsByProtocol, float64(len(names)))
+	for _, state := range []group.State{group.Empty, group.Stable, group.Dead} {
+		s.With(metrics.Label{Name: "state", Value: state.String()}).Set(&metrics.ShareGroups, float64(byState[state]))
+	}
+	if !s.ForMBeans() && c.src.ConsumerLag {
+		c.measureShareLag(ctx, s, slices.DeleteFunc(names, func(name string) bool { return !utf8.ValidString(name) }))
+	}
+}
+
+// measureShareLag omits the partitions whose state or leader does not respond.
+func (c *Collector) measureShareLag(ctx context.Context, s *metrics.Scrape, names []string) {
+	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
+	defer cancel()
+	snapshot := c.src.Cluster.Load()
+	var ops []sharestate.Operation
+	for _, name := range names {
+		described := make(chan []consumergroup.SharedTopic, 1)
+		c.src.Groups.ShareDescribe(name, func(d consumergroup.Description, _ error) { described <- d.Shared })
+		topics, _ := receive(ctx, described)
+		for _, t := range topics {
+			for _, index := range t.Initialized {
+				if key := (sharestate.Key{Group: name, TopicID: t.ID, Partition: index}); snapshot.TopicByID(t.ID) != nil {
+					ops = append(ops, sharestate.Operation{Action: sharestate.Read, Key: key}, sharestate.Operation{Action: sharestate.Inspect, Key: key})
+				}
+			}
+		}
+	}
+	results := c.src.Sharing.Store().Do(ctx, ops, 0)
+	for i := 0; i < len(ops); i += 2 {
+		key, state, status := ops[i].Key, results[i].State, results[i+1].Status
+		if state == nil || state.Start == sharestate.None || status == nil {
+			continue
+		}
+		at := s.With(metrics.Label{Name: "group", Value: key.Group}, metrics.Label{Name: "topic", Value: snapshot.TopicByID(key.TopicID).Name},
+			metrics.Label{Name: "partition", Value: strconv.Itoa(int(key.Partition))})
+		at.Set(&metrics.ShareLag, float64(state.Lag(status.End)))
+		at.Set(&metrics.ShareInFlight, float64(status.InFlight))
+		at.Set(&metrics.ShareDead, float64(state.Dead))
+	}
+}
