@@ -53,7 +53,7 @@ var auditedHMAC = base64.StdEncoding.EncodeToString(fakeSecret.HMAC("token-1"))
 
 // auditCases run in this order.
 var auditCases = []auditCase{
-	{kmsg.AlterShareGroupOffsets, "", `{"GroupID":"q","Topics":[{"Topic":"two","Partitions":[{"StartOffset":7}]}]}`, "AlterShareGroupOffsets done group:q [two-0*7]"},
+	{kmsg.AlterShareGroupOffsets, "", `{"GroupID":"q","Topics":[{"Topic":"two","Partitions":[{"StartOffset":7}]}]}`, "AlterShareGroupOffsets done group:q [two-0: 7]"},
 	{kmsg.DeleteShareGroupOffsets, "", `{"GroupID":"q","Topics":[{"Topic":"two"}]}`, "DeleteShareGroupOffsets done group:q [topic: two -> (none)]"},
 	{kmsg.Metadata, "", `{"Topics":[{"Topic":"auto"}],"AllowAutoTopicCreation":true}`,
 		"AutoCreateTopics done topic:auto [partitions: (none) -> 1; replication.factor: (none) -> 1]"},
