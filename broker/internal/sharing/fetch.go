@@ -138,28 +138,32 @@ func (f *fetch) acquire(s *source) error {
 			return nil
 		}
 		limit := f.Fetch.MaxBytes - f.bytes
-		records, err := q.readBatches(first, last, limit)
+		e, err := q.readBatches(first, last, limit)
 		if errors.Is(err, errLogStartMoved) {
 			continue
 		}
-		// Only the first batch of a response may exceed its limit.
-		if err != nil || records.Length == 0 || records.Length > limit && f.bytes > 0 {
-			records.Release()
+		if e == nil {
 			return err
+		}
+		from, _ := e.find(first, first, limit)
+		_, to := e.find(first, last+max(0, e.batches[from].First-first), limit) // compaction may have removed the first offsets
+		if f.bytes > 0 && e.positions[to]-e.positions[from] > limit {           // only the first batch of a response may exceed it
+			e.release()
+			return nil
 		}
 		var acquired []sharestate.Range
 		q.mu.Lock()
 		if !f.abandoned.Load() { // otherwise the member's records may have been released already
-			acquired = q.core.Acquire(q.nowMs(), demand, q.rules(), first, q.reader.batches)
+			acquired = q.core.Acquire(q.nowMs(), demand, q.rules(), first, e.batches[from:to])
 		}
 		q.act()
 		q.mu.Unlock()
 		if len(acquired) == 0 {
-			records.Release()
+			e.release()
 			continue
 		}
 		r := f.result(s.PartitionID)
-		r.Acquired, r.Records = acquired, q.reader.trim(records, acquired[0].First, acquired[len(acquired)-1].Last)
+		r.Acquired, r.Records = acquired, e.slice(e.find(acquired[0].First, acquired[len(acquired)-1].Last, limit))
 		for _, a := range acquired {
 			f.records += a.Len()
 		}

@@ -50,6 +50,8 @@ type Service struct {
 	ctx              context.Context
 	cancel           context.CancelFunc
 	running          sync.WaitGroup
+	idle             chan func(context.Context) // read by goroutines that wait for more work
+	idlers           atomic.Int32
 	stopping         sync.RWMutex // orders Go and Close
 	Counts           Counts
 
@@ -73,6 +75,7 @@ func New(cfg Config) *Service {
 		cfg: cfg, started: time.Now(), fetches: purgatory.New(math.MaxInt), watches: purgatory.New(math.MaxInt),
 		sessions: map[sessionKey]*session{}, byConnection: map[uint64][]*session{}, queues: map[sharestate.Key]*queue{},
 	}
+	s.idle = make(chan func(context.Context))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	cfg.Store.inspect = s.inspect
 	return s
@@ -83,12 +86,32 @@ func (s *Service) Store() *Store { return s.cfg.Store }
 
 // Go runs f on a goroutine that Close waits for. After Close, f runs with an ended context.
 func (s *Service) Go(f func(context.Context)) {
+	select {
+	case s.idle <- f:
+		return
+	default:
+	}
 	s.stopping.RLock()
 	defer s.stopping.RUnlock()
 	if s.ctx.Err() == nil {
-		s.running.Go(func() { f(s.ctx) })
+		s.running.Go(func() { s.work(f) })
 	} else {
 		go f(s.ctx)
+	}
+}
+
+// work keeps some goroutines for later requests, since growing a new stack costs a tenth of a fetch.
+func (s *Service) work(f func(context.Context)) {
+	const maxIdlers = 64
+	for f != nil {
+		f(s.ctx)
+		if f = nil; s.idlers.Add(1) <= maxIdlers {
+			select {
+			case f = <-s.idle:
+			case <-s.ctx.Done():
+			}
+		}
+		s.idlers.Add(-1)
 	}
 }
 
