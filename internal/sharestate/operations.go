@@ -18,7 +18,7 @@ type Action int8
 const (
 	Read    Action = iota
 	Create         // stores Start, unless the key has a state
-	Reset          // replaces the state by Start, if StateEpoch is higher than the stored one
+	Reset          // replaces the state by Start, if StateEpoch is higher than the stored one; a leader adds its epochs
 	Delete         // deletes the state, if it still has CreateMs
 	Claim          // reads the state for the leader in LeaderEpoch, and fences earlier leaders
 	Write          // merges an update from that leader

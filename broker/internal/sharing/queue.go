@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/refusal"
 	"barnabas/internal/engine/delivery"
@@ -30,6 +31,7 @@ type queue struct {
 	mu      sync.Mutex
 	core    *delivery.Partition // nil until it is loaded
 	claimed sharestate.State
+	log     *commitlog.Log // at the claim
 	members map[string]bool
 	// line holds the waiting fetches. Only the first may acquire, so that members take turns: one
 	// that acknowledges and fetches in one request would otherwise keep the free locks to itself.

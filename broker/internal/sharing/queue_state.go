@@ -51,17 +51,21 @@ func (q *queue) claim() error {
 	if r.Err != nil {
 		return r.Err
 	}
-	tp := q.replica.TP()
+	tp, log := q.replica.TP(), q.replica.Log()
+	if log == nil {
+		return kerr.NotLeaderForPartition
+	}
 	logStart, err := q.listOffset(q.replica, partition.TimeEarliest)
 	if err != nil {
 		return err
 	}
-	_, epochEnd, err := q.cfg.Replicas.OffsetForLeaderEpoch(tp.Topic, tp.Partition, q.epoch.Load(), r.State.LogEpoch)
+	logEpoch, epochEnd, err := q.cfg.Replicas.OffsetForLeaderEpoch(tp.Topic, tp.Partition, q.epoch.Load(), r.State.LogEpoch)
 	if err != nil {
 		return err
 	}
 	if restart, truncated := delivery.Truncated(r.State, logStart, epochEnd); truncated {
-		if err := q.call(sharestate.Reset, sharestate.State{StateEpoch: r.State.StateEpoch + 1, Start: restart}).Err; err != nil {
+		reset := sharestate.State{StateEpoch: r.State.StateEpoch + 1, Start: restart, LeaderEpoch: q.epoch.Load(), LogEpoch: logEpoch}
+		if err := q.call(sharestate.Reset, reset).Err; err != nil {
 			return err
 		}
 		q.logger().Warnf("The log was truncated to offset %d after the share group had read up to %d; delivering from %d", epochEnd, r.State.End(), restart)
@@ -73,7 +77,7 @@ func (q *queue) claim() error {
 			return err
 		}
 	}
-	q.update(func() { q.claimed, q.core = *r.State, delivery.Load(r.State, initial, q.rules()) })
+	q.update(func() { q.claimed, q.log, q.core = *r.State, log, delivery.Load(r.State, initial, q.rules()) })
 	return nil
 }
 
@@ -98,6 +102,7 @@ func (q *queue) startWrite() {
 	}
 	if u, ok := q.core.NextWrite(); ok {
 		u.StateEpoch, u.CreateMs, u.LeaderEpoch = q.claimed.StateEpoch, q.claimed.CreateMs, q.epoch.Load()
+		delivery.CoverEnd(&u, q.log)
 		q.cfg.Store.send(&sharestate.Operation{Action: sharestate.Write, Key: q.key, State: u}, q.endWrite)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"math"
 	"slices"
 
+	"barnabas/broker/commitlog"
 	"barnabas/internal/sharestate"
 )
 
@@ -64,6 +65,15 @@ func Load(s *sharestate.State, initial int64, rules Rules) *Partition {
 func Truncated(s *sharestate.State, logStart, epochEnd int64) (restart int64, truncated bool) {
 	kept := max(logStart, epochEnd)
 	return min(s.Start, kept), s.LogEpoch >= 0 && epochEnd >= 0 && kept < s.End()
+}
+
+// CoverEnd raises an update's LogEpoch to that of its last offset, so that Truncated also holds for
+// offsets that were passed without a read: by share.auto.offset.reset or by the log start offset.
+func CoverEnd(u *sharestate.State, log *commitlog.Log) {
+	epoch, known := log.EpochAt(max(u.End()-1, log.StartOffset()))
+	if known && epoch <= u.LeaderEpoch && u.End() <= log.HighWatermark() { // a reset may point beyond the log
+		u.LogEpoch = max(u.LogEpoch, epoch)
+	}
 }
 
 // Start is the offset below which all records are finished.

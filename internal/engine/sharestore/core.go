@@ -127,11 +127,19 @@ func (c *Core) decide(nowMs int64, e *entry, op *sharestate.Operation) (*sharest
 	switch arg := &op.State; op.Action {
 	case sharestate.Read:
 	case sharestate.Create, sharestate.Reset:
+		byLeader := arg.LeaderEpoch > 0 // after a truncation, which another one may follow
+		if byLeader && s != nil && arg.LeaderEpoch < s.LeaderEpoch {
+			return nil, kerr.FencedLeaderEpoch
+		}
 		if s == nil || op.Action == sharestate.Reset && arg.StateEpoch > s.StateEpoch {
-			return &sharestate.State{
+			s = &sharestate.State{
 				StateEpoch: arg.StateEpoch, Start: max(arg.Start, sharestate.None), CreateMs: nowMs,
 				LeaderEpoch: sharestate.None, LogEpoch: sharestate.None,
-			}, nil
+			}
+			if byLeader {
+				s.LeaderEpoch, s.LogEpoch = arg.LeaderEpoch, arg.LogEpoch
+			}
+			return s, nil
 		}
 		if op.Action == sharestate.Reset && (arg.StateEpoch != s.StateEpoch || arg.Start != s.Start) {
 			return nil, kerr.FencedStateEpoch

@@ -87,6 +87,16 @@ func TestAFailedAppendIsOverwritten(t *testing.T) {
 	assert.EqualValues(t, 5, f.read("g").Start)
 }
 
+func TestAResetAfterATruncationKeepsTheEpochs(t *testing.T) {
+	f := newFixture()
+	f.do("g", sharestate.Create, sharestate.State{Start: 9})
+	f.do("g", sharestate.Claim, sharestate.State{LeaderEpoch: 5})
+	assert.ErrorIs(t, f.do("g", sharestate.Reset, sharestate.State{StateEpoch: 1, LeaderEpoch: 4}).Err, kerr.FencedLeaderEpoch)
+	require.NoError(t, f.do("g", sharestate.Reset, sharestate.State{StateEpoch: 1, Start: 7, LeaderEpoch: 5, LogEpoch: 2}).Err)
+	assert.EqualValues(t, 2, f.read("g").LogEpoch)
+	assert.ErrorIs(t, f.do("g", sharestate.Claim, sharestate.State{LeaderEpoch: 4}).Err, kerr.FencedLeaderEpoch)
+}
+
 func TestStaleOperationsAreFenced(t *testing.T) {
 	type state = sharestate.State
 	f := newFixture()
