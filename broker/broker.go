@@ -386,6 +386,9 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.fetchers.Close()
 	b.logDirMovers.Close()
 	b.replicas.Close()
+	if b.shares.store != nil {
+		b.shares.store.Close()
+	}
 	b.tiered.Close(tieringStopTimeout)
 	b.isr.Close()
 	b.peers.Close()

@@ -125,7 +125,7 @@ func (s *Service) Close() {
 	}
 	s.fetches.Close()
 	s.watches.Close()
-	s.cfg.Store.shell.Close()
+	s.cfg.Store.shell.Stop()
 	s.running.Wait()
 }
 

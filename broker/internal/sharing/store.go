@@ -47,7 +47,7 @@ type Store struct {
 // pruneRecords is about 3 MB of updates.
 const pruneRecords = 20_000
 
-// NewStore returns a Store, which is closed with its Service.
+// NewStore returns a Store, which stops with its Service.
 func NewStore(cfg StoreConfig) *Store {
 	s := &Store{cfg: cfg}
 	core := sharestore.Config{UpdatesPerSnapshot: cfg.UpdatesPerSnapshot, PruneRecords: pruneRecords, LeaderEpoch: func(key sharestate.Key) int32 {
@@ -64,6 +64,9 @@ func NewStore(cfg StoreConfig) *Store {
 	s.shell.Every(cfg.PruneInterval, (*sharestore.Core).Prune)
 	return s
 }
+
+// Close waits for the appends in flight, which end at once when the replicas are closed.
+func (s *Store) Close() { s.shell.Close() }
 
 func (s *Store) take(shard *coordinator.Shard[*sharestore.Core], core *sharestore.Core) coordinator.Effects {
 	out, below := core.Take()
