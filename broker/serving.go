@@ -63,6 +63,9 @@ func (b *Broker) Serve(controller Controller) {
 	b.background.Go(func() { b.dirGenerations.Run(b.ctx, b.replicas) })
 	b.background.Go(func() { b.zkGuard.Run(b.ctx) })
 	b.background.Go(func() { b.deletedNotes.Run(b.ctx) })
+	if interval := b.values.Millis("offsets.retention.check.interval.ms"); b.values.ShareGroups() {
+		b.background.Go(func() { b.deletedNotes.PurgeShareState(b.ctx, b.groups, b.cluster, interval) })
+	}
 	b.detector.Start(b.ctx)
 	b.listeners.Server.Serve(ordering.Kafka{Handler: b.gate})
 }

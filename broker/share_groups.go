@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"strconv"
-
 	"barnabas/broker/api"
 	"barnabas/broker/internal/budget"
 	"barnabas/broker/internal/consumergroup"
@@ -91,21 +89,8 @@ func (b *Broker) shareEnvironment() *consumergroup.Environment {
 	}
 }
 
-// shareStateTopic follows __consumer_offsets by default, so that a small cluster needs no more configs.
 func (b *Broker) shareStateTopic() api.AutoTopic {
-	or := func(what string, fallback int64) int64 {
-		name := "share.coordinator.state.topic." + what
-		if _, set := b.values.Lookup(name); set {
-			return b.values.Int(name)
-		}
-		return fallback
-	}
-	factor := or("replication.factor", b.values.Int("offsets.topic.replication.factor"))
+	_, factor, configs := sharestate.TopicSpec(b.values)
 	partitions, _ := b.internalPartitions.ShareState()
-	return api.AutoTopic{Partitions: partitions, ReplicationFactor: int16(factor), Configs: map[string]string{
-		"cleanup.policy": "delete", "compression.type": "producer", "retention.ms": "-1", "retention.bytes": "-1",
-		"segment.bytes":                  b.values.String("share.coordinator.state.topic.segment.bytes"),
-		"min.insync.replicas":            strconv.FormatInt(or("min.isr", min(2, max(1, factor-1))), 10),
-		"unclean.leader.election.enable": "false",
-	}}
+	return api.AutoTopic{Partitions: partitions, ReplicationFactor: factor, Configs: configs}
 }

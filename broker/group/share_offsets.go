@@ -15,8 +15,10 @@ type stateChange struct {
 	// begin marks the partitions as initializing, and returns the operations. If the change is
 	// interrupted, the next member's join creates the states that are missing.
 	begin func() []sharestate.Operation
-	end   func()
-	done  func(nowMs int64, err error)
+	// expected may have the start offset that each operation must find.
+	expected []int64
+	end      func()
+	done     func(nowMs int64, err error)
 }
 
 func (c *Core) changeState(nowMs int64, g *group, change stateChange) {
@@ -44,7 +46,7 @@ func (c *Core) changeState(nowMs int64, g *group, change stateChange) {
 				finish(nowMs, err)
 				return
 			}
-			c.replaceStates(g, ops, func(nowMs int64, err error) {
+			c.replaceStates(g, ops, change.expected, func(nowMs int64, err error) {
 				if err != nil {
 					finish(nowMs, err)
 					return
@@ -57,7 +59,7 @@ func (c *Core) changeState(nowMs int64, g *group, change stateChange) {
 
 // replaceStates reads the states, and runs the operations on just those. An operation that arrives
 // late then cannot undo what members have done since.
-func (c *Core) replaceStates(g *group, ops []sharestate.Operation, done func(nowMs int64, err error)) {
+func (c *Core) replaceStates(g *group, ops []sharestate.Operation, expected []int64, done func(nowMs int64, err error)) {
 	reads := make([]sharestate.Operation, len(ops))
 	for i := range ops {
 		reads[i] = sharestate.Operation{Action: sharestate.Read, Key: ops[i].Key}
@@ -68,7 +70,11 @@ func (c *Core) replaceStates(g *group, ops []sharestate.Operation, done func(now
 			return
 		}
 		for i, r := range results {
-			was := cmp.Or(r.State, &sharestate.State{})
+			was := cmp.Or(r.State, &sharestate.State{Start: sharestate.None})
+			if expected != nil && was.Start != expected[i] {
+				done(nowMs, kerr.UnstableOffsetCommit)
+				return
+			}
 			ops[i].State.StateEpoch, ops[i].State.CreateMs = was.StateEpoch+1, was.CreateMs
 		}
 		c.callState(g, ops, func(nowMs int64, _ []sharestate.Result, err error) { done(nowMs, err) })

@@ -12,6 +12,7 @@ type SavedOffset struct {
 	Partition int32  `json:"p"`
 	Offset    int64  `json:"o"`
 	Metadata  string `json:"m,omitempty"`
+	Share     bool   `json:"s,omitempty"`
 }
 
 // Epochs are the leader epochs from From up to, but without, To.

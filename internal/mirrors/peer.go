@@ -21,6 +21,8 @@ type PeerResponse struct {
 	Coordinated []int32 `json:"coordinated,omitempty"`
 	// Drills is set in a report by the brokers that know drills.
 	Drills bool `json:"drills,omitempty"`
+	// Shares is set in a report by the brokers that serve share groups.
+	Shares bool `json:"shares,omitempty"`
 	// SourceCluster is what the probe found. With Error, only some of its brokers have failed.
 	SourceCluster string `json:"source_cluster_id,omitempty"`
 	silent        bool
@@ -41,6 +43,9 @@ func (r PeerResponse) Silent() bool { return r.silent }
 type GroupOffsets struct {
 	Group   string   `json:"group"`
 	Offsets []Offset `json:"offsets"`
+	// Share says that they are the start offsets of a share group. The source reports -1 for a
+	// partition that has none yet.
+	Share *Share `json:"-"`
 }
 
 // Offset is a committed offset. A commit of -1 removes it.
@@ -51,4 +56,7 @@ type Offset struct {
 	Metadata  string `json:"metadata,omitempty"`
 	// Expected is, in a commit, the offset that the group must have until then, or -1 for none.
 	Expected int64 `json:"expected,omitempty"`
+	// Delivered is, in a report of a share group, the offset after the last record with a delivery
+	// state, or 0. A commit discards those states.
+	Delivered int64 `json:"delivered,omitempty"`
 }

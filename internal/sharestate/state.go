@@ -172,3 +172,11 @@ type StartOffsets struct {
 	TopicID [16]byte
 	Offsets map[int32]int64
 }
+
+// StartChange replaces a start offset on the condition that it is From. Either offset may be None.
+type StartChange struct {
+	Topic     string
+	TopicID   [16]byte
+	Partition int32
+	From, To  int64
+}

@@ -17,8 +17,12 @@ import (
 
 // planGroups finds the offsets to set. The brokers set those of the topics that they create.
 func (c *call) planGroups(d *restoration) (err error) {
+	selected := len(d.plan.Groups)
+	if err := c.planShareGroups(d); err != nil {
+		return err
+	}
 	if len(d.plan.Groups) == 0 {
-		if len(d.request.Groups) > 0 && d.request.Wants(backups.Groups) {
+		if selected == 0 && len(d.request.Groups) > 0 && d.request.Wants(backups.Groups) {
 			d.problem("--group selects no group with offsets for these topics; 'barnabas backup list --only groups' shows the groups")
 		}
 		return nil
@@ -44,13 +48,13 @@ func (c *call) offsetsToSet(d *restoration, groups []mirrors.GroupOffsets) (all 
 	}
 	replaces := !d.request.Wants(backups.Topics)
 	for _, g := range groups {
-		committed, err := c.cluster.Committed(c.ctx, g.Group)
+		committed, err := c.positions(g.Group, g.Share != nil)
 		if errors.Is(err, kerr.GroupAuthorizationFailed) && !replaces {
 			continue // the comparison reports it
 		} else if err != nil {
 			return nil, fmt.Errorf("cannot read the offsets of group %s: %w", g.Group, err)
 		}
-		to := mirrors.GroupOffsets{Group: g.Group}
+		to := mirrors.GroupOffsets{Group: g.Group, Share: g.Share}
 		for _, o := range g.Offsets {
 			p := plan.Partition{Topic: o.Topic, ID: o.Partition}
 			at, found := committed[p]
@@ -99,13 +103,13 @@ func (c *call) checkOffsetsFit(d *restoration) {
 // findActiveGroups divides the groups that need offsets into Groups and SkippedGroups.
 func (c *call) findActiveGroups(d *restoration) error {
 	// Unlike a description, a listing does not create the offsets topic.
-	listed, err := c.cluster.Groups(c.ctx)
+	listed, err := kadm.NewClient(c.client).ListGroups(c.ctx)
 	if err != nil {
 		return err
 	}
 	active := map[string]bool{}
 	for _, g := range listed {
-		active[g.Name] = g.State != "Empty" && g.State != "Dead"
+		active[g.Group] = g.State != "Empty" && g.State != "Dead"
 	}
 	d.Groups, d.SkippedGroups = []string{}, []string{}
 	for _, g := range d.offsets {
@@ -181,6 +185,9 @@ func (c *call) commitOffsets(d *restoration) (err error) {
 
 // commitGroup also commits the metadata, in which Kafka Streams keeps its stream time.
 func (c *call) commitGroup(g mirrors.GroupOffsets) error {
+	if g.Share != nil {
+		return c.restoreStartOffsets(g)
+	}
 	for some := range slices.Chunk(g.Offsets, 200) { // a commit must fit in one batch
 		var offsets kadm.Offsets
 		for _, o := range some {

@@ -40,6 +40,7 @@ type restoration struct {
 	Faults        []string        `json:"faults"`
 	Notes         []string        `json:"notes"`
 	Problems      []string        `json:"problems"`
+	Warnings      []string        `json:"warnings"`
 
 	Aborted           []string `json:"aborted_transactions"`
 	Unchecked         []string `json:"unchecked_groups"`
@@ -57,6 +58,8 @@ type restoration struct {
 	defaults      mirrors.Defaults
 	configs       []configChange
 	offsets       []mirrors.GroupOffsets // that are still to be set
+	shares        map[string]bool        // the names of the share groups
+	newShares     []mirrors.GroupOffsets // those that get their configs
 	// These are the ACLs and quotas that this cluster lacks.
 	acls, clusterACLs []acl.Binding
 	quotas            []admin.QuotaSpec
@@ -102,6 +105,7 @@ func (d restorePlan) show(w io.Writer) {
 	d.showRevoked(w)
 	showEach(w, "Fault", d.Faults)
 	showEach(w, "Note", d.Notes)
+	showEach(w, "Warning", d.Warnings)
 	showEach(w, "Problem", d.Problems)
 	if d.DryRun || len(d.Problems) > 0 {
 		fmt.Fprintln(w, "Nothing was changed.")
@@ -180,7 +184,7 @@ func (c *call) planRestore(place *backups.Place) (*restoration, error) {
 	p.Mirror.Source.Properties, p.Mirror.Rate, p.Mirror.ReplicationFactor = place.Properties, rate, int16(c.Int("replication-factor"))
 	d := &restoration{Version: documents.Version, DryRun: c.Bool("dry-run"), Earlier: noEarlierRun, Point: pointLineOf(catalog, &name), Mirror: p.Mirror.Name,
 		Topics: []restoredTopic{}, Groups: []string{}, SkippedGroups: []string{}, Faults: documents.List(p.Faults), Notes: documents.List(p.Notes), Problems: []string{},
-		Aborted: []string{}, Unchecked: []string{}, RetentionCommands: []string{}, Changes: []change{}, Revoked: []aclLine{},
+		Aborted: []string{}, Unchecked: []string{}, RetentionCommands: []string{}, Changes: []change{}, Revoked: []aclLine{}, Warnings: []string{},
 		request: request, plan: p, point: point, newest: newest}
 	if slices.ContainsFunc(running, func(m mirrors.Status) bool { return m.Name == d.Mirror }) {
 		d.Earlier = interrupted

@@ -29,7 +29,7 @@ The brokers read the store themselves, through a mirror that the command promote
 
 It waits for groups that have members, unless it makes a copy beside the topic that they read. At the end it compares offsets, configs and read access with the point. Exits with 1 if the plan has a problem or a group would skip or repeat records, and with 6 if the account may not read the offsets.
 
-Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirror, topics (` + backupTopicFields + `, restored_as, source_replication_factor), groups, skipped_groups, acls, quotas, faults, notes, problems, aborted_transactions, unchecked_groups, retention_commands, changes (kind, name, action, what, from, to, done, error), revoked_acls (as in acl list), ` + differenceFields + `. ` + pointFields + `
+Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirror, topics (` + backupTopicFields + `, restored_as, source_replication_factor), groups, skipped_groups, acls, quotas, faults, notes, problems, warnings, aborted_transactions, unchecked_groups, retention_commands, changes (kind, name, action, what, from, to, done, error), revoked_acls (as in acl list), ` + differenceFields + `. ` + pointFields + `
 
     barnabas backup restore s3://backups/east --dry-run
     barnabas backup restore s3://backups/east --at 20m --topic orders --as orders-before
@@ -117,6 +117,7 @@ func (d *restoration) show(w io.Writer) {
 	}
 	showEach(w, "Aborted the open transaction", d.Aborted)
 	showEach(w, "Not checked, since this account may not read its offsets", d.Unchecked)
+	showEach(w, "Warning", d.Warnings)
 	showEach(w, "Problem", d.Problems)
 	if len(d.RetentionCommands) > 0 {
 		fmt.Fprintln(w, "The restore has turned off retention and unclean leader election. These commands put both back, which deletes the expired records:")
@@ -142,6 +143,7 @@ func (c *call) restore(d *restoration) error {
 	} else if err := c.enforceACLs(d.acls); err != nil {
 		return err
 	}
+	c.restoreShareConfigs(d)
 	if d.createsTopics() {
 		if _, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(false)); err != nil {
 			return err

@@ -20,10 +20,10 @@ import (
 const differenceFields = "differences (kind, effect, topic, partition, group, text)"
 
 // readSide reads some topics, the offsets of some groups, and the ACLs. What it cannot read is unknown.
-func (c *call) readSide(topics, groups []string) comparison.Side {
+func (c *call) readSide(topics, groups []string, shares map[string]bool) comparison.Side {
 	s := comparison.Side{Topics: c.readComparedTopics(topics), Groups: map[string]comparison.Group{}, Access: c.readAccess()}
 	for _, group := range groups {
-		committed, err := c.cluster.Committed(c.ctx, group)
+		committed, err := c.positions(group, shares[group])
 		s.Groups[group] = comparison.Group{Err: err}
 		for p, offset := range committed {
 			s.SetOffset(group, p.Topic, p.ID, offset)

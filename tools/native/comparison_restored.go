@@ -74,7 +74,7 @@ func (c *call) compareRestore(d *restoration) {
 	groups := slices.Sorted(maps.Keys(original.Groups))
 	var here comparison.Side
 	c.pollFor(settleTime, func() bool {
-		here = c.readSide(d.plan.Names(), groups)
+		here = c.readSide(d.plan.Names(), groups, d.shares)
 		return d.settled(original, here)
 	})
 	for _, name := range groups {
@@ -132,7 +132,7 @@ func (c *call) compareUndelete(command undelete.Command, r *undelete.Result) com
 	}
 	var here comparison.Side
 	c.pollFor(settleTime, func() bool {
-		here = c.readSide([]string{command.Name()}, slices.Sorted(maps.Keys(original.Groups)))
+		here = c.readSide([]string{command.Name()}, slices.Sorted(maps.Keys(original.Groups)), nil)
 		return reaches(here.Topics[command.Name()], was)
 	})
 	// The logs have the records, but a high watermark waits while the ISR is too small.

@@ -11,7 +11,7 @@ import (
 	"barnabas/internal/mirrors"
 )
 
-const drillFields = "Fields: dry_run, mirror, done, waiting, topics (topic, state (drill or following), partitions, written_offsets)."
+const drillFields = "Fields: dry_run, mirror, done, waiting, warnings, topics (topic, state (drill or following), partitions, written_offsets)."
 
 func mirrorDrill() *cli.Command {
 	topics := func() []cli.Flag { return []cli.Flag{many("topic", "only this `TOPIC` (repeatable)"), matchFlag()} }
@@ -66,6 +66,8 @@ type drill struct {
 	Waiting []string       `json:"waiting"`
 	Topics  []drilledTopic `json:"topics"`
 
+	Warnings []string `json:"warnings"`
+
 	verb mirrors.Verb
 }
 
@@ -87,7 +89,8 @@ func (c *call) drill(verb mirrors.Verb, dryRun bool, before []drilledTopic) (doc
 	if r == nil {
 		return nil, err
 	}
-	d, discarded := &drill{documents.Version, dryRun, c.Args().First(), r.Done, documents.List(waitingOf(r)), []drilledTopic{}, verb}, map[string]*int64{}
+	d := &drill{documents.Version, dryRun, c.Args().First(), r.Done, documents.List(waitingOf(r)), []drilledTopic{}, documents.List(r.Warnings), verb}
+	discarded := map[string]*int64{}
 	for _, t := range before {
 		discarded[t.Topic] = t.Written
 	}
@@ -121,6 +124,7 @@ func (d *drill) show(w io.Writer) {
 	}
 	columns(w, rows)
 	fmt.Fprintln(w)
+	showEach(w, "Warning", d.Warnings)
 	showEach(w, "Waiting", d.Waiting)
 	switch {
 	case d.DryRun:

@@ -13,6 +13,7 @@ type SharedTopic struct {
 	Name         string
 	Initialized  []int32 // only these are assigned
 	Initializing []int32 // these may or may not have a state
+	Deleted      bool    // the controller has announced its deletion; it may have been undeleted since
 }
 
 // Partitions returns the partitions of both lists.
@@ -55,6 +56,14 @@ func (g *Group) SetInitialized(id [16]byte, name string, partitions []int32, ini
 	*from = without(*from, *to)
 	t.Name, g.shared[id] = name, t
 	g.sharedChanged()
+}
+
+// SetDeleted records whether a topic is deleted.
+func (g *Group) SetDeleted(id [16]byte, deleted bool) {
+	if t := g.shared[id]; t != nil && t.Deleted != deleted {
+		t.Deleted = deleted
+		g.sharedChanged()
+	}
 }
 
 // ForgetTopic removes a topic whose delivery state is deleted.

@@ -44,7 +44,11 @@ func (g *Group) encodeShared(k Key) []byte {
 	case k.Kind == partitionsRecord:
 		b = g.appendSharedTopics(b, func(t SharedTopic) []int32 { return t.Initializing })
 		b = g.appendSharedTopics(b, func(t SharedTopic) []int32 { return t.Initialized })
-		b = kbin.AppendCompactArrayLen(b, 0) // topics that are being deleted count as initializing
+		deleted := slices.DeleteFunc(g.SharedTopics(), func(t SharedTopic) bool { return !t.Deleted })
+		b = kbin.AppendCompactArrayLen(b, len(deleted))
+		for _, t := range deleted {
+			b = append(kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name), 0)
+		}
 	case m == nil:
 		return nil
 	case k.Kind == memberRecord:
@@ -80,6 +84,11 @@ func (g *Group) applyShared(k Key, r *kbin.Reader) {
 				g.SetInitialized(r.Uuid(), r.CompactString(), readInt32s(r), initialized)
 				readTagZero(r)
 			}
+		}
+		for range r.CompactArrayLen() {
+			g.SetDeleted(r.Uuid(), true)
+			r.CompactString()
+			readTagZero(r)
 		}
 	case memberRecord:
 		m = &member{Member: Member{ID: k.Name}, revokeEndMs: never}

@@ -69,7 +69,7 @@ func (s *Service) coordinate(name string, w *coordinating) {
 		TopicIDs: v.ProtocolVersion("inter.broker.protocol.version") >= config.V2_8IV0, Logf: log.Infof, ReplaceAfter: s.replaceAfter(),
 		TopicDefaults: s.allTopicDefaults, AllowUnlisted: v.Bool("allow.everyone.if.no.acl.found"),
 		ConsumerProtocol: v.ConsumerProtocol(), MinISR: func() int64 { return s.cfg.Effective().Int("min.insync.replicas") },
-		Defaults: world.defaultsReader(),
+		Defaults: world.defaultsReader(), CheckGroupConfigs: s.groupConfigCheck(),
 	}, world)
 	var due time.Time
 	for {

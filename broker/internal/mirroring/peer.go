@@ -37,6 +37,10 @@ func (s *Service) serve(ctx context.Context, req mirrors.PeerRequest) *mirrors.P
 		resp.Defaults = s.topicDefaults()
 	case len(req.Commits) > 0:
 		resp.Codes, err = collect(ctx, req.Commits, func(g mirrors.GroupOffsets, reply func(int16)) {
+			if g.Share != nil {
+				s.setStartOffsets(g, func(err error) { reply(codeOf(err)) })
+				return
+			}
 			s.cfg.Groups.Commit(mirror.CommitRequest(g), func(r group.CommitResult) { reply(codeOf(cmp.Or(r.Errs...))) })
 		})
 		s.deleteRemoved(ctx, req.Commits, resp.Codes)
@@ -50,7 +54,7 @@ func (s *Service) serve(ctx context.Context, req mirrors.PeerRequest) *mirrors.P
 				resp.Coordinated = led
 			}
 		}
-		resp.Partitions, resp.Drills = s.report(req.Report), true
+		resp.Partitions, resp.Drills, resp.Shares = s.report(req.Report), true, s.cfg.Shares != nil
 	}
 	if err != nil {
 		resp.Error = extension.Clip(err.Error())
@@ -64,7 +68,7 @@ func (s *Service) deleteRemoved(ctx context.Context, commits []mirrors.GroupOffs
 	for i, code := range codes {
 		var removed []group.TopicPartition
 		for _, o := range commits[i].Offsets {
-			if code == 0 && o.Offset == group.NoOffset {
+			if code == 0 && commits[i].Share == nil && o.Offset == group.NoOffset {
 				removed = append(removed, group.TopicPartition{Topic: o.Topic, Partition: o.Partition})
 			}
 		}
@@ -115,6 +119,7 @@ func (s *Service) offsets(ctx context.Context, topics []string) (all []mirrors.G
 	if err != nil {
 		return nil, err
 	}
+	lists[0].groups = slices.DeleteFunc(lists[0].groups, func(g group.Listed) bool { return g.Share })
 	fetched, err := collect(ctx, lists[0].groups, func(g group.Listed, reply func(group.FetchOffsetsResult)) {
 		s.cfg.Groups.FetchOffsets(&group.FetchOffsetsRequest{Group: g.Group, All: true}, reply)
 	})
@@ -130,7 +135,8 @@ func (s *Service) offsets(ctx context.Context, topics []string) (all []mirrors.G
 			all = append(all, g)
 		}
 	}
-	return all, cmp.Or(lists[0].err, err)
+	shares, shareErr := s.startOffsets(ctx, topics)
+	return append(all, shares...), cmp.Or(lists[0].err, err, shareErr)
 }
 
 // probe connects to each broker that a source advertises, as a Copier would, and returns its cluster id.

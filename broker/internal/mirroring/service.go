@@ -23,6 +23,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/internal/producerids"
 	"barnabas/broker/internal/registrations"
+	"barnabas/broker/internal/sharing"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/config"
@@ -44,6 +45,7 @@ type Config struct {
 	Logs               *commitlog.Manager
 	Replicas           *partition.Manager
 	Groups             *group.Coordinator
+	Shares             *sharing.Store // nil without share groups
 	ProducerIDs        *producerids.Allocator
 	ACLs               *admin.ACLs // nil without an authorizer
 	NewPool            func() *peerclient.Pool

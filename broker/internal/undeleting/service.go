@@ -77,6 +77,11 @@ type DeletedTopic struct {
 // TopicsDeleted removes the committed offsets of deleted partitions, and saves them.
 func (s *Service) TopicsDeleted(partitions []group.TopicPartition, topics map[string]DeletedTopic) {
 	s.deletions.remember(topics, time.Now())
+	ids := map[string]bool{}
+	for _, t := range topics {
+		ids[t.ID] = true
+	}
+	s.Groups.MarkSharedTopics(ids)
 	s.Groups.TakeOffsets(partitions, func(offsetsPartition int32, taken map[string][]undelete.Offset) {
 		s.saveOffsets(topics, offsetsPartition, taken)
 	})

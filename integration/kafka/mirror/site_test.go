@@ -53,7 +53,7 @@ func startSource(t *testing.T, version string) (site, string) {
 	}
 	switch version {
 	case "barnabas":
-		program = cluster.Barnabas
+		program, configs["group.coordinator.rebalance.protocols"] = cluster.Barnabas, "classic,consumer,share"
 	case "4.4.0":
 		controller := cluster.FreeAddr(t)
 		program = kraft("broker-" + version)
@@ -62,6 +62,8 @@ func startSource(t *testing.T, version string) (site, string) {
 			"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@" + controller, "initial.broker.registration.timeout.ms": "240000",
 			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT",
 			"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+
+			"share.coordinator.state.topic.num.partitions": "1", "share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
 		})
 	}
 	s := startSite(t, program, 1, configs)

@@ -222,7 +222,7 @@ func (p *Plan) addGroups(point *backupstore.Point) error {
 		}
 	}
 	for _, g := range point.Groups {
-		to := mirrors.GroupOffsets{Group: g.Group}
+		to := mirrors.GroupOffsets{Group: g.Group, Share: g.Share}
 		for _, o := range g.Offsets {
 			if t, found := topics[o.Topic]; found && o.Offset >= 0 && int(o.Partition) < len(t.Partitions) {
 				log := t.Partitions[o.Partition]

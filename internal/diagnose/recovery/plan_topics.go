@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"barnabas/internal/extension"
+	"barnabas/internal/groupconfig"
+	"barnabas/internal/sharestate"
 	"barnabas/textfile"
 	"barnabas/zkstate"
 )
@@ -87,6 +89,10 @@ func (p *planner) planTopics() {
 	}
 	for i, name := range sortedKeys(topics) {
 		p.planTopic(name, *topics[name], i)
+	}
+	if topics[sharestate.Topic] != nil {
+		p.note("The configs of share groups, such as share.isolation.level and the dead-letter topic, are only in ZooKeeper, as is %s. "+
+			"Set those that it lacks before you start the share consumers.", groupconfig.AcceptsDeadLetters)
 	}
 	if len(p.stateTopics) > 0 {
 		p.note("By their names, these topics have an application's state, so their retention stays off. Give them the cleanup.policy that "+

@@ -23,6 +23,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/mirrors"
+	"barnabas/internal/sharestate"
 	"barnabas/internal/zkstamp"
 	"barnabas/tools/logdir"
 )
@@ -279,6 +280,7 @@ func brokerConfigs(v *config.Values) BrokerConfigs {
 	}
 	policy, _ := v.TopicDefault("cleanup.policy")
 	remote, _ := v.RemoteMetadataTopic() // an invalid config stops the broker's start, not the scan
+	sharePartitions, _, shareConfigs := sharestate.TopicSpec(v)
 	c := BrokerConfigs{
 		SecureZnodes: v.Bool("zookeeper.set.acl"), Authorizer: lookup("authorizer.class.name") != "", SuperUsers: lookup("super.users") != "",
 		AllowEveryone: strings.EqualFold(lookup("allow.everyone.if.no.acl.found"), "true"), Compacts: strings.Contains(policy, "compact"),
@@ -288,6 +290,7 @@ func brokerConfigs(v *config.Values) BrokerConfigs {
 			transactionsTopic: {int32(v.Int("transaction.state.log.num.partitions")), map[string]string{
 				"cleanup.policy": "compact", "compression.type": "uncompressed", "segment.bytes": v.String("transaction.state.log.segment.bytes"),
 				"min.insync.replicas": strconv.FormatInt(v.Int("transaction.state.log.min.isr"), 10)}},
+			sharestate.Topic: {sharePartitions, shareConfigs},
 			remoteMetadataTopic: {remote.Partitions, map[string]string{
 				"cleanup.policy": "delete", "remote.storage.enable": "false", "retention.ms": "-1", "retention.bytes": "-1"}},
 		},

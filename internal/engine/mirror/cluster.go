@@ -101,6 +101,8 @@ type CoordinatorConfig struct {
 	Configs          admin.ConfigTable
 	Secrets          mirrors.Secrets
 	ConsumerProtocol bool // this cluster serves it
+	// CheckGroupConfigs validates the overrides of a group. It is nil without share groups.
+	CheckGroupConfigs func(map[string]string) error
 	// MinISR returns the default of min.insync.replicas here. It may be nil.
 	MinISR func() int64
 	// ReplaceAfter is how long the source must have had another topic of a copy's name before the copy is

@@ -198,7 +198,7 @@ func (p *pass) check(isNew bool, r *mirrors.Result) error {
 		outage(fmt.Errorf("cannot read the source's group offsets: %w", err))
 	}
 	selected := setOf(namesOf(slices.Concat(p.topics, candidates)))
-	for _, g := range groups {
+	for _, g := range p.servedHere(groups) {
 		if slices.ContainsFunc(g.Offsets, func(o mirrors.Offset) bool { return selected[o.Topic] }) {
 			r.Groups = append(r.Groups, g.Group)
 		}
@@ -215,6 +215,7 @@ func (p *pass) check(isNew bool, r *mirrors.Result) error {
 		r.Warnings = append(r.Warnings, "no selected group has offsets yet; the source hides those for which the account lacks Describe")
 	}
 	p.warnOfUnmatched(groups, r)
+	p.warnOfShareGroups(groups, selected, r)
 	p.warnOfGroupTypes(groups, selected, r)
 	p.readACLs()
 	return nil

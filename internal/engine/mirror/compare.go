@@ -108,7 +108,7 @@ func (p *pass) sourceSide(topics []*copied, groups []SourceGroup, groupsErr erro
 		}
 		s.Topics[name] = to
 	}
-	for _, g := range groups {
+	for _, g := range p.servedHere(groups) {
 		for _, o := range g.Offsets {
 			s.SetOffset(g.Group, o.Topic, o.Partition, o.Offset)
 		}

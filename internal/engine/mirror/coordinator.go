@@ -20,12 +20,13 @@ type Coordinator struct {
 	Cluster
 	cfg CoordinatorConfig
 
-	fence     int32 // the version of the controller epoch's znode, to which the fields below belong
-	last      *mirrors.Sync
-	configsAt time.Time
-	offsets   map[groupPartition]*sourceOffset
-	ends      map[string][]int64  // by topic id: the source's last known high watermarks
-	quiet     map[string]quietEnd // by topic id
+	fence       int32 // the version of the controller epoch's znode, to which the fields below belong
+	last        *mirrors.Sync
+	configsAt   time.Time
+	offsets     map[groupPartition]*sourceOffset
+	shareGroups []SourceGroup       // the source's, for the warnings of a failover
+	ends        map[string][]int64  // by topic id: the source's last known high watermarks
+	quiet       map[string]quietEnd // by topic id
 
 	unreachable      error               // why the last attempt did not reach the source
 	compared         map[string]*sides   // by topic id, while it is being promoted
@@ -62,6 +63,7 @@ type pass struct {
 	losses map[partitionID]string // the results of Missed.Loss
 
 	withoutDrills []int32  // the brokers that have reported, and do not know drills
+	withoutShares bool     // a broker does not serve share groups
 	stuck         []string // see mirrors.Result
 
 	deleting []string // selected topics that are copied once their deletion here has ended
@@ -110,7 +112,7 @@ func (c *Coordinator) begin(dry bool) (*pass, error) {
 			compared: map[string]*sides{}, truncationAwaits: map[string][]string{},
 			offsets: map[groupPartition]*sourceOffset{}, ends: map[string][]int64{}, quiet: map[string]quietEnd{}}
 	}
-	p := &pass{Coordinator: c, dry: dry, version: found[1].Stat.Version}
+	p := &pass{Coordinator: c, dry: dry, version: found[1].Stat.Version, withoutShares: c.cfg.CheckGroupConfigs == nil}
 	if found[1].Err == nil {
 		if p.mirror, err = mirrors.DecodeMirror(found[1].Data); err == nil {
 			p.filter, err = p.mirror.Filter()
@@ -157,9 +159,10 @@ func (p *pass) ask(offsetsOf []*copied) {
 		} else if !responses[id].Drills {
 			p.withoutDrills = append(p.withoutDrills, id)
 		}
+		p.withoutShares = p.withoutShares || responses[id].Error == "" && !responses[id].Shares
 		for _, g := range responses[id].Groups {
 			for _, o := range g.Offsets {
-				p.local[groupPartition{g.Group, o.Topic, o.Partition}] = o
+				p.local[groupPartition{g.Group, o.Topic, o.Partition, g.Share != nil}] = o
 			}
 		}
 	}
@@ -262,6 +265,7 @@ func (p *pass) sync(final bool) []SourceGroup {
 	if p.fail("", err); err == nil {
 		p.rememberOffsets(found.groups, found.allGroups)
 		p.write(p.configChanges(found.configs))
+		p.syncShareConfigs(found)
 		p.syncACLs(found.acls)
 		p.fail("", p.addTopicsAndPartitions(found))
 	}

@@ -42,6 +42,9 @@ func (p *pass) drill(command mirrors.Command, r *mirrors.Result) error {
 	if err := step(command, w); err != nil {
 		return err
 	}
+	if command.Verb == mirrors.StartDrill {
+		p.warnOfShareGroups(p.shareGroups, setOf(namesOf(p.where(command, (*copied).isUnpromoted))), r)
+	}
 	r.Done = len(w) == 0 && !p.dry
 	for _, t := range p.where(command, (*copied).isUnpromoted) {
 		row := p.row(t)
@@ -92,7 +95,7 @@ func (p *pass) writeDrills(topics []*copied) error {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(p.local), groupPartition.compare) {
 		o, saved := p.local[key], p.topic(key.topic).Drill.Offsets
-		saved[key.group] = append(saved[key.group], mirrors.SavedOffset{Partition: key.partition, Offset: o.Offset, Metadata: o.Metadata})
+		saved[key.group] = append(saved[key.group], mirrors.SavedOffset{Partition: key.partition, Offset: o.Offset, Metadata: o.Metadata, Share: key.share})
 	}
 	var changes []change
 	for _, t := range topics {
@@ -170,7 +173,7 @@ func (p *pass) rewindOffsets(topics []*copied, w waiting) {
 			to.Offset = min(to.Offset, s.End)
 		}
 		here := p.localOffset(key)
-		if to.Expected = here.Offset; to.Offset != here.Offset || to.Metadata != here.Metadata {
+		if to.Expected = here.Offset; to.Offset != here.Offset || to.Metadata != here.Metadata || here.Delivered > 0 {
 			wanted[key] = to
 		}
 	}
@@ -182,7 +185,7 @@ func (p *pass) rewindOffsets(topics []*copied, w waiting) {
 	}
 	for _, key := range keys {
 		switch err := results[key]; {
-		case err == nil, wanted[key].Expected == saved[key].Offset:
+		case err == nil, wanted[key].Expected == saved[key].Offset && p.local[key].Delivered == 0:
 		case hasMembers(err):
 			p.skipGroup(key.group)
 			w.add(p.topic(key.topic), "%s", membersHere(key.group))
@@ -210,10 +213,11 @@ func (p *pass) offsetsBeforeDrill(topics []*copied) map[groupPartition]mirrors.O
 	for _, t := range topics {
 		for _, name := range sortedKeys(t.Drill.Offsets) {
 			for _, o := range t.Drill.Offsets[name] {
-				saved[groupPartition{name, t.name, o.Partition}] = mirrors.Offset{Offset: o.Offset, Metadata: o.Metadata}
+				saved[groupPartition{name, t.name, o.Partition, o.Share}] = mirrors.Offset{Offset: o.Offset, Metadata: o.Metadata}
 			}
 		}
 	}
+	maps.DeleteFunc(saved, func(key groupPartition, _ mirrors.Offset) bool { return key.share && p.withoutShares })
 	return saved
 }
 

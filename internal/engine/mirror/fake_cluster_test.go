@@ -302,6 +302,9 @@ func (s *fakeSource) Groups(selected func(string) bool, _ bool) (all []mirror.So
 	for name, at := range s.offsets {
 		if selected(name) {
 			offsets := mirrors.GroupOffsets{Group: name, Offsets: []mirrors.Offset{{Topic: "orders", Offset: at}}}
+			if s.types[name] == "share" {
+				offsets.Share = &mirrors.Share{}
+			}
 			all = append(all, mirror.SourceGroup{GroupOffsets: offsets, Type: s.types[name], HasMembers: s.members[name]})
 		}
 	}

@@ -23,9 +23,15 @@ import (
 type groupPartition struct {
 	group, topic string
 	partition    int32
+	share        bool
 }
 
 func (a groupPartition) compare(b groupPartition) int {
+	if a.share && !b.share {
+		return 1
+	} else if b.share && !a.share {
+		return -1
+	}
 	return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 }
 
@@ -46,7 +52,7 @@ func (p *pass) rememberOffsets(groups []SourceGroup, all bool) {
 	seen := map[groupPartition]bool{}
 	for _, g := range groups {
 		for _, o := range g.Offsets {
-			t, key := p.topic(o.Topic), groupPartition{g.Group, o.Topic, o.Partition}
+			t, key := p.topic(o.Topic), groupPartition{g.Group, o.Topic, o.Partition, g.Share != nil}
 			if t == nil || o.Offset < 0 {
 				continue
 			}
@@ -101,7 +107,7 @@ func (p *pass) syncOffsets(topics []*copied) {
 	selected, groups, wanted := setOf(namesOf(topics)), map[string]bool{}, map[groupPartition]mirrors.Offset{}
 	for _, key := range slices.SortedFunc(maps.Keys(p.offsets), groupPartition.compare) {
 		o, t := p.offsets[key], p.topic(key.topic)
-		if !selected[key.topic] || t.ID != o.topicID || t.EndsDrill() || !p.filter.Group(key.group) {
+		if !selected[key.topic] || t.ID != o.topicID || t.EndsDrill() || !p.filter.Group(key.group) || key.share && p.withoutShares {
 			continue
 		}
 		groups[key.group] = true
@@ -129,6 +135,8 @@ func (p *pass) syncOffsets(topics []*copied) {
 		}
 		if delete(groups, key.group); hasMembers(err) {
 			p.skipGroup(key.group)
+		} else if errors.Is(err, kerr.GroupIDNotFound) {
+			p.fail("", fmt.Errorf("group %q is a share group in only one of the clusters; delete it here, or exclude it", key.group))
 		} else {
 			p.fail("", fmt.Errorf("cannot commit the offsets of group %q: %w", key.group, err))
 		}
@@ -136,7 +144,9 @@ func (p *pass) syncOffsets(topics []*copied) {
 	p.result.Groups = len(groups)
 }
 
-func hasMembers(err error) bool { return errors.Is(err, kerr.UnknownMemberID) }
+func hasMembers(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup)
+}
 
 func membersHere(group string) string {
 	return fmt.Sprintf("group %q has members here, so its offsets cannot be set; stop them. A stopped member counts until its session timeout", group)
@@ -175,8 +185,8 @@ func (p *pass) lowerOffsets(t *copied, realignments []mirrors.Realignment) error
 	wanted := map[groupPartition]mirrors.Offset{}
 	//purecore:anyorder it fills a map
 	for key, here := range p.local {
-		if end, truncated := ends[key.partition]; key.topic == t.name && truncated && here.Offset > end {
-			wanted[key] = mirrors.Offset{Offset: end, Metadata: here.Metadata, Expected: here.Offset}
+		if end, truncated := ends[key.partition]; key.topic == t.name && truncated && max(here.Offset, here.Delivered) > end {
+			wanted[key] = mirrors.Offset{Offset: min(here.Offset, end), Metadata: here.Metadata, Expected: here.Offset}
 		}
 	}
 	results, err := p.commit(wanted)
@@ -215,8 +225,9 @@ func (p *pass) lowerOffsetsToEnds(topics []*copied) {
 	beyond := map[string][]mirrors.Realignment{}
 	for _, key := range slices.SortedFunc(maps.Keys(p.local), groupPartition.compare) {
 		if t := p.topic(key.topic); t != nil && len(t.Realignments) > 0 {
-			if s, known := p.status(t, key.partition); known && p.local[key].Offset > s.End {
-				beyond[t.name] = append(beyond[t.name], mirrors.Realignment{Partition: key.partition, End: p.local[key].Offset, To: s.HighWatermark})
+			reached := max(p.local[key].Offset, p.local[key].Delivered)
+			if s, known := p.status(t, key.partition); known && reached > s.End {
+				beyond[t.name] = append(beyond[t.name], mirrors.Realignment{Partition: key.partition, End: reached, To: s.HighWatermark})
 			}
 		}
 	}
@@ -228,7 +239,7 @@ func (p *pass) lowerOffsetsToEnds(topics []*copied) {
 	}
 }
 
-// commitOffsets limits one commit, which must fit in a batch of the offsets topic.
+// commitOffsets limits one commit of a consumer group, which must fit in a batch of the offsets topic.
 const commitOffsets = 200
 
 // commit confirms that nothing was promoted since p.local was read, and then commits and updates p.local.
@@ -238,8 +249,11 @@ func (p *pass) commit(wanted map[groupPartition]mirrors.Offset) (map[groupPartit
 	}
 	var commits []mirrors.GroupOffsets
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), groupPartition.compare) {
-		if n := len(commits); n == 0 || commits[n-1].Group != key.group || len(commits[n-1].Offsets) == commitOffsets {
-			commits = append(commits, mirrors.GroupOffsets{Group: key.group})
+		n := len(commits)
+		if n == 0 || commits[n-1].Group != key.group || key.share != (commits[n-1].Share != nil) || !key.share && len(commits[n-1].Offsets) == commitOffsets {
+			if commits = append(commits, mirrors.GroupOffsets{Group: key.group}); key.share {
+				commits[n].Share = &mirrors.Share{}
+			}
 		}
 		o, last := wanted[key], &commits[len(commits)-1]
 		o.Topic, o.Partition = key.topic, key.partition
@@ -258,7 +272,7 @@ func (p *pass) commit(wanted map[groupPartition]mirrors.Offset) (map[groupPartit
 	results := map[groupPartition]error{}
 	for i, err := range p.Commit(commits) {
 		for _, o := range commits[i].Offsets {
-			key := groupPartition{commits[i].Group, o.Topic, o.Partition}
+			key := groupPartition{commits[i].Group, o.Topic, o.Partition, commits[i].Share != nil}
 			if results[key] = err; err == nil {
 				p.local[key] = o
 			}

@@ -71,6 +71,7 @@ func (p *pass) promote(command mirrors.Command, r *mirrors.Result) error {
 		compared.here = p.localSide(following)
 	}
 	r.Warnings, r.Stuck = p.fenceWarnings(), listed(p.stuck)
+	p.warnOfShareGroups(p.shareGroups, setOf(namesOf(among(p.in(mirrors.Following)))), r)
 	for _, f := range listed(p.failures) {
 		r.Warnings = append(r.Warnings, f.String())
 	}

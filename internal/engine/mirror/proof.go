@@ -104,14 +104,14 @@ func (p *pass) prove(among func([]*copied) []*copied, command mirrors.Command, w
 			w.add(t, "the group offsets of a drill have yet to be discarded")
 		}
 	}
-	for _, g := range groups {
+	for _, g := range p.servedHere(groups) {
 		used, committing := g.Subscribed, map[string]bool{}
 		for _, o := range g.Offsets {
 			if g.Subscribed == nil {
 				used = append(used, o.Topic)
 			}
 			// A consumer that assigns its own partitions is no member.
-			known := p.offsets[groupPartition{g.Group, o.Topic, o.Partition}]
+			known := p.offsets[groupPartition{g.Group, o.Topic, o.Partition, g.Share != nil}]
 			if !g.HasMembers && selected[o.Topic] && !committing[o.Topic] && known != nil && p.Now().Sub(known.changedAt) < quiet {
 				committing[o.Topic] = true
 				w.add(p.topic(o.Topic), "group %q has committed at the source within %s", g.Group, quiet)

@@ -46,7 +46,6 @@ func (p *pass) warnOfGroupTypes(groups []SourceGroup, topics map[string]bool, r 
 			byType[g.Type] = append(byType[g.Type], g.Group)
 		}
 	}
-	warnOf(r, "share groups are not copied, and cannot run here", byType["share"])
 	warnOf(r, "these groups use the streams protocol, and need group.protocol=classic here", byType["streams"])
 	if !p.cfg.ConsumerProtocol {
 		warnOf(r, "these groups use the consumer protocol, which needs group.coordinator.rebalance.protocols=classic,consumer here", byType["consumer"])

@@ -46,7 +46,8 @@ type Client struct {
 
 	brokers        []int32 // from the last Metadata response, like the next field
 	offsetsOffline bool
-	groups         map[string]bool // those that had offsets at the last call of Groups
+	groups         map[string]bool         // those that had offsets at the last call of Groups
+	shares         map[string]shareConfigs // the same for share groups
 }
 
 // New returns a Client, and connects to nothing yet. previous may be an earlier Client of the same cluster.
@@ -67,7 +68,7 @@ func New(ctx context.Context, servers []string, clientID string, security peer.S
 		opts = append(opts, kgo.SASL(security.SASL))
 	}
 	if c = (&Client{Context: ctx}); previous != nil {
-		c.groups = previous.groups
+		c.groups, c.shares = previous.groups, previous.shares
 	}
 	c.client, err = kgo.NewClient(opts...)
 	return c, err
@@ -188,16 +189,21 @@ func (c *Client) GroupOffsets(selected func(string) bool, stable bool) ([]mirror
 
 func (c *Client) readGroups(selected func(string) bool, stable, members bool) (all []mirror.SourceGroup, err error) {
 	// A listing lacks, without an error, the groups whose coordinator is down. Asking for their offsets fails.
-	states, types := map[string]string{}, map[string]string{}
+	states, shareStates, types := map[string]string{}, map[string]string{}, map[string]string{}
 	for name := range c.groups {
 		states[name] = ""
+	}
+	for name := range c.shares {
+		shareStates[name] = ""
 	}
 	err = send(c, kmsg.NewPtrListGroupsRequest(), func(resp *kmsg.ListGroupsResponse) error {
 		for _, g := range resp.Groups {
 			if types[g.Group] = strings.ToLower(g.GroupType); types[g.Group] != "share" {
 				states[g.Group] = g.GroupState
-			} else if selected(g.Group) {
-				all = append(all, mirror.SourceGroup{GroupOffsets: mirrors.GroupOffsets{Group: g.Group}, Type: "share"})
+				delete(shareStates, g.Group)
+			} else {
+				shareStates[g.Group] = g.GroupState
+				delete(states, g.Group)
 			}
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
@@ -206,6 +212,8 @@ func (c *Client) readGroups(selected func(string) bool, stable, members bool) (a
 		err = cmp.Or(err, fmt.Errorf("a partition of %s has no leader", offsetsTopic))
 	}
 	maps.DeleteFunc(states, func(name, _ string) bool { return !selected(name) })
+	maps.DeleteFunc(shareStates, func(name, _ string) bool { return !selected(name) })
+	all, shareErr := c.readShareGroups(shareStates, members)
 	found, known := map[string]*mirror.SourceGroup{}, map[string]bool{}
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(states)), namesPerCall) {
 		req := &kmsg.OffsetFetchRequest{RequireStable: stable}
@@ -233,7 +241,7 @@ func (c *Client) readGroups(selected func(string) bool, stable, members bool) (a
 		found[name].Type = types[name]
 		all = append(all, *found[name])
 	}
-	return all, err
+	return all, cmp.Or(err, shareErr)
 }
 
 func readOffsets(g kmsg.OffsetFetchResponseGroup) (*mirror.SourceGroup, error) {
@@ -342,14 +350,17 @@ func (c *Client) ACLs() (all []acl.Binding, err error) {
 	return all, err
 }
 
-// Quotas returns the client quotas. A cluster before Kafka 2.6 cannot tell them, and has none here.
-func (c *Client) Quotas() (all []kmsg.DescribeClientQuotasResponseEntry, err error) {
-	served := false
+func (c *Client) serves(key kmsg.Key) (served bool, err error) {
 	err = send(c, kmsg.NewPtrApiVersionsRequest(), func(resp *kmsg.ApiVersionsResponse) error {
-		_, served = ibp.Served(resp)[kmsg.DescribeClientQuotas]
+		_, served = ibp.Served(resp)[key]
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
-	if err != nil || !served {
+	return served, err
+}
+
+// Quotas returns the client quotas. A cluster before Kafka 2.6 cannot tell them, and has none here.
+func (c *Client) Quotas() (all []kmsg.DescribeClientQuotasResponseEntry, err error) {
+	if served, err := c.serves(kmsg.DescribeClientQuotas); err != nil || !served {
 		return nil, err
 	}
 	err = send(c, kmsg.NewPtrDescribeClientQuotasRequest(), func(resp *kmsg.DescribeClientQuotasResponse) error {

@@ -95,6 +95,9 @@ func (s *Source) Groups(selected func(string) bool, _ bool) (all []mirror.Source
 			continue
 		}
 		to := mirrors.GroupOffsets{Group: g.Group}
+		if g.Share != nil {
+			to.Share = &mirrors.Share{} // the command sets the configs, since it overwrites none
+		}
 		for _, o := range g.Offsets {
 			if o.Topic = s.names[o.Topic]; o.Topic != "" {
 				to.Offsets = append(to.Offsets, o)

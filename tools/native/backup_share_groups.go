@@ -1,0 +1,124 @@
+package native
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/backups"
+	"barnabas/internal/mirrors"
+)
+
+// planShareGroups leaves the share groups out if this cluster cannot serve them. A restore overwrites
+// nothing, so only those that are new here get their configs.
+func (c *call) planShareGroups(d *restoration) error {
+	content, err := d.request.Select(d.point) // it also has the partitions without a start offset
+	if err != nil || len(content.Groups) == 0 || !d.request.Wants(backups.Groups) {
+		return err
+	}
+	d.shares = map[string]bool{}
+	groups := slices.DeleteFunc(content.Groups, func(g mirrors.GroupOffsets) bool { return g.Share == nil })
+	for _, g := range groups {
+		d.shares[g.Group] = true
+	}
+	if len(groups) > 0 && c.lacksShareGroups() {
+		d.Warnings = append(d.Warnings, mirrors.WithoutShareGroups+": "+firstFew(slices.Sorted(maps.Keys(d.shares))))
+		groups, d.plan.Groups = nil, slices.DeleteFunc(d.plan.Groups, func(g mirrors.GroupOffsets) bool { return g.Share != nil })
+	}
+	listed, err := kadm.NewClient(c.client).ListGroups(c.ctx)
+	for _, g := range d.plan.Groups {
+		if here, exists := listed[g.Group]; exists && d.shares[g.Group] != (here.ProtocolType == "share") {
+			d.problem("group %s is a share group only here or only in the backup; delete it here, or use --exclude-group", g.Group)
+		}
+	}
+	for _, g := range groups {
+		d.Warnings = append(d.Warnings, g.ShareWarnings(func(topic string) bool { return d.exists(topic) || slices.Contains(d.plan.Names(), topic) })...)
+		var configs []string
+		for _, key := range slices.Sorted(maps.Keys(g.Share.Configs)) {
+			configs = append(configs, key+"="+g.Share.Configs[key])
+		}
+		if _, exists := listed[g.Group]; exists && len(configs) > 0 {
+			d.note("Share group %s exists here, and keeps its configs. The restore point has %s.", g.Group, firstFew(configs))
+		} else if len(configs) > 0 {
+			d.note("Share group %s gets the configs %s.", g.Group, firstFew(configs))
+			d.newShares = append(d.newShares, g)
+		}
+	}
+	return err
+}
+
+// lacksShareGroups reports whether a broker is known not to serve them.
+func (c *call) lacksShareGroups() bool {
+	brokers, _ := kadm.NewClient(c.client).ApiVersions(c.ctx)
+	return slices.ContainsFunc(brokers.Sorted(), func(b kadm.BrokerApiVersions) bool {
+		_, served := b.KeyMaxVersion(kmsg.AlterShareGroupOffsets.Int16())
+		return b.Err == nil && !served
+	})
+}
+
+// restoreShareConfigs sets each config by itself, since this cluster may have other bounds for some.
+func (c *call) restoreShareConfigs(d *restoration) {
+	for _, g := range d.newShares {
+		for _, key := range slices.Sorted(maps.Keys(g.Share.Configs)) {
+			req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.Group,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: new(g.Share.Configs[key])}},
+			}}}
+			resp, err := req.RequestWith(c.ctx, c.client)
+			if err == nil && len(resp.Resources) > 0 {
+				err = cluster.ErrorOf(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+			}
+			if err != nil {
+				d.Warnings = append(d.Warnings, fmt.Sprintf("share group %s did not get %s=%s: %s", g.Group, key, g.Share.Configs[key], cluster.Explain(err)))
+			}
+		}
+	}
+}
+
+// positions returns the committed offsets of a consumer group, or the start offsets of a share group.
+func (c *call) positions(group string, share bool) (map[plan.Partition]int64, error) {
+	if !share {
+		return c.cluster.Committed(c.ctx, group)
+	}
+	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
+	resp, err := req.RequestWith(c.ctx, c.client)
+	if err != nil || len(resp.Groups) == 0 {
+		return nil, err
+	}
+	offsets, err := mirrors.StartOffsets(resp.Groups[0])
+	all := map[plan.Partition]int64{}
+	for _, o := range offsets {
+		if o.Offset >= 0 {
+			all[plan.Partition{Topic: o.Topic, ID: o.Partition}] = o.Offset
+		}
+	}
+	return all, err
+}
+
+func (c *call) restoreStartOffsets(g mirrors.GroupOffsets) error {
+	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: g.Group}
+	for i, o := range g.Offsets {
+		if i == 0 || o.Topic != g.Offsets[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: o.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.Offset})
+	}
+	resp, err := req.RequestWith(c.ctx, c.client)
+	if err != nil {
+		return err
+	}
+	err = cluster.ErrorOf(resp.ErrorCode, resp.ErrorMessage)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, cluster.ErrorOf(p.ErrorCode, p.ErrorMessage))
+		}
+	}
+	return err
+}
