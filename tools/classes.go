@@ -34,6 +34,8 @@ var commandsOfClasses = map[string]string{
 	"org.apache.kafka.tools.ClusterTool":                         "kafka-cluster",
 	"kafka.admin.ConsumerGroupCommand":                           "kafka-consumer-groups",
 	"org.apache.kafka.tools.consumer.group.ConsumerGroupCommand": "kafka-consumer-groups",
+	"org.apache.kafka.tools.consumer.group.ShareGroupCommand":    "kafka-share-groups",
+	"org.apache.kafka.tools.consumer.ConsoleShareConsumer":       "kafka-console-share-consumer",
 	"kafka.admin.BrokerApiVersionsCommand":                       "kafka-broker-api-versions",
 	"kafka.tools.GetOffsetShell":                                 "kafka-get-offsets",
 	"org.apache.kafka.tools.GetOffsetShell":                      "kafka-get-offsets",

@@ -50,6 +50,11 @@ func ConsoleProducer(args []string, stdin io.Reader, stdout, stderr io.Writer) i
 	return clients.ConsoleProducer(args, stdin, stdout, stderr)
 }
 
+// ConsoleShareConsumer runs kafka-console-share-consumer and returns its exit code.
+func ConsoleShareConsumer(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	return clients.ConsoleShareConsumer(args, stdin, stdout, stderr)
+}
+
 // ConsumerGroups runs kafka-consumer-groups and returns its exit code.
 func ConsumerGroups(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return groups.ConsumerGroups(args, stdin, stdout, stderr)
@@ -133,6 +138,11 @@ func ReplicaVerification(args []string, stdin io.Reader, stdout, stderr io.Write
 // SecurityMigration runs zookeeper-security-migration and returns its exit code.
 func SecurityMigration(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return security.SecurityMigration(args, stdin, stdout, stderr)
+}
+
+// ShareGroups runs kafka-share-groups and returns its exit code.
+func ShareGroups(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	return groups.ShareGroups(args, stdin, stdout, stderr)
 }
 
 // Storage runs kafka-storage and returns its exit code.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/tools/options"
 )
 
@@ -22,6 +23,8 @@ func (d *dumper) parser(set *options.Set) (func(logRecord) (parsed, error), erro
 		return offsetsAsText, nil
 	case set.Has("transaction-log-decoder"):
 		return transactions, nil
+	case set.Has("share-group-state-decoder"):
+		return func(r logRecord) (parsed, error) { return internalAsJSON(topicref.ShareState, r), nil }, nil
 	case set.Has("cluster-metadata-decoder"), set.Has("remote-log-metadata-decoder"):
 		return nil, fmt.Errorf("records of KRaft's metadata log and of tiered storage are not supported")
 	}
@@ -47,6 +50,26 @@ func (d *dumper) parser(set *options.Set) (func(logRecord) (parsed, error), erro
 		}
 		return p, err
 	}, nil
+}
+
+// internalAsJSON decodes the record types that are newer than ZooKeeper mode, in Kafka 4's layout.
+func internalAsJSON(topic string, r logRecord) parsed {
+	leading := func(b []byte) int16 { return int16(binary.BigEndian.Uint16(b)) }
+	if _, err := internalTypeOf(topic, r.Key); err != nil && len(r.Key) >= 2 {
+		return parsed{key: new(fmt.Sprintf("Unknown record type %d at offset %d, skipping.", leading(r.Key), r.Offset))}
+	}
+	key, err := DecodeInternalKey(topic, r.Key)
+	value := InternalRecord{JSON: deleted}
+	if err == nil && r.Value != nil {
+		if value, err = DecodeInternalValue(topic, r.Key, r.Value); err == nil {
+			_, fields, _ := strings.Cut(value.JSON, ",") // the first field is the version
+			value.JSON = versioned("version", leading(r.Value), "{"+fields)
+		}
+	}
+	if err != nil {
+		return parsed{key: new(fmt.Sprintf("Error at offset %d, skipping. %s", r.Offset, err))}
+	}
+	return parsed{new(versioned("type", leading(r.Key), key.JSON)), &value.JSON}
 }
 
 // bytesDecoder returns the decoder for a Java class name.

@@ -30,6 +30,7 @@ var declared = []options.Option{
 	{Name: "max-bytes", Arity: options.One, Value: "Integer: size", Doc: "Stop reading a log segment after this many bytes. (default: 2147483647)"},
 	{Name: "offsets-decoder", Doc: "Decode records as those of __consumer_offsets."},
 	{Name: "transaction-log-decoder", Doc: "Decode records as those of __transaction_state."},
+	{Name: "share-group-state-decoder", Doc: "Decode records as those of __share_group_state."},
 	{Name: "cluster-metadata-decoder", Doc: "Records of KRaft's metadata log: not supported."},
 	{Name: "remote-log-metadata-decoder", Doc: "Tiered storage metadata records: not supported."},
 	{Name: "key-decoder-class", Arity: options.Maybe, Value: "String",

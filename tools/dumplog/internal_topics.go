@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 // InternalRecord is a key or a value of one of Kafka's internal topics.
@@ -21,11 +23,13 @@ type InternalRecord struct {
 }
 
 // IsInternalTopic reports whether DecodeInternalKey and DecodeInternalValue know a topic.
-func IsInternalTopic(topic string) bool { return topic == offsetsTopic || topic == transactionsTopic }
+func IsInternalTopic(topic string) bool {
+	return topic == offsetsTopic || topic == transactionsTopic || topic == topicref.ShareState
+}
 
 const offsetsTopic, transactionsTopic = "__consumer_offsets", "__transaction_state"
 
-// internalType is a record type. Its key is a series of strings, and for an offset the partition.
+// internalType is a record type. Its key is a series of strings, except for topicId and partition.
 type internalType struct {
 	name       string
 	key        []string
@@ -41,6 +45,8 @@ func internalTypeOf(topic string, key []byte) (internalType, error) {
 	switch {
 	case topic == transactionsTopic && id == 0:
 		return internalType{"TransactionLog", []string{"transactionalId"}, 1, transactionValue}, nil
+	case topic == topicref.ShareState && id >= 0 && int(id) < len(shareStateTypes):
+		return shareStateTypes[id], nil
 	case topic != offsetsTopic:
 	case id >= 0 && id <= lastOffsetKey:
 		return internalType{"OffsetCommit", []string{"group", "topic", "partition"}, 4, offsetValue}, nil
@@ -58,13 +64,15 @@ func internalTypeOf(topic string, key []byte) (internalType, error) {
 		return internalType{"ConsumerGroupTargetAssignmentMember", member, 0, targetAssignmentValue}, nil
 	case id == 8:
 		return internalType{"ConsumerGroupCurrentMemberAssignment", member, 0, currentAssignmentValue}, nil
+	case id >= firstShareGroupType && int(id) < firstShareGroupType+len(shareGroupTypes):
+		return shareGroupTypes[id-firstShareGroupType], nil
 	case id == 16:
 		return internalType{"ConsumerGroupRegularExpression", []string{"group", "regularExpression"}, 0, regularExpressionValue}, nil
 	}
 	return internalType{}, fmt.Errorf("the record type %d of %s is not known", id, topic)
 }
 
-// DecodeInternalKey decodes a key of __consumer_offsets or __transaction_state.
+// DecodeInternalKey decodes a key of __consumer_offsets, __transaction_state or __share_group_state.
 func DecodeInternalKey(topic string, key []byte) (InternalRecord, error) {
 	t, err := internalTypeOf(topic, key)
 	if err != nil {
@@ -72,9 +80,12 @@ func DecodeInternalKey(topic string, key []byte) (InternalRecord, error) {
 	}
 	r, o := &internalReader{Reader: kbin.Reader{Src: key[2:]}, whole: key}, &object{}
 	for _, name := range t.key {
-		if name == "partition" {
+		switch name {
+		case "partition":
 			o.number(name, int64(r.Int32()))
-		} else {
+		case "topicId":
+			o.text(name, topicID(r.Uuid()))
+		default:
 			o.text(name, r.String())
 		}
 	}
@@ -203,15 +214,19 @@ func (r *internalReader) structs(fields func(o *object)) string {
 }
 
 // tags reads the tagged fields, of which these records define at most tag 0.
-func (r *internalReader) tags(zero func(field *internalReader)) {
+func (r *internalReader) tags(zero func(field *internalReader)) { r.tagged(tagReaders{0: zero}) }
+
+type tagReaders map[uint32]func(field *internalReader)
+
+func (r *internalReader) tagged(known tagReaders) {
 	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
 		tag := r.Uvarint()
 		field := &internalReader{Reader: kbin.Reader{Src: r.Span(int(r.Uvarint()))}}
-		if tag != 0 || zero == nil {
+		if known[tag] == nil {
 			r.omitted = true
 			continue
 		}
-		zero(field)
+		known[tag](field)
 		r.invalid, r.omitted = r.invalid || !field.Ok(), r.omitted || field.omitted || len(field.Src) > 0
 	}
 }

@@ -82,6 +82,9 @@ func offsetsAsText(r logRecord) (p parsed, err error) {
 			value = groupAsText(c.group)
 		}
 	default:
+		if _, err := internalTypeOf(offsetsTopic, r.Key); err == nil {
+			return internalAsJSON(offsetsTopic, r), nil
+		}
 		return p, &exception{"java.lang.IllegalStateException", fmt.Sprintf("Unknown group metadata message version: %d", c.version)}
 	}
 	p.value = &value
@@ -149,8 +152,7 @@ func offsetsAsJSON(r logRecord) (p parsed, err error) {
 			value = versioned("version", c.group.Version, groupAsJSON(c.group))
 		}
 	default:
-		p.key, _ = text(fmt.Sprintf("Unknown record type %d at offset %d, skipping.", c.version, r.Offset))
-		return p, nil
+		return internalAsJSON(offsetsTopic, r), nil
 	}
 	key := versioned("type", c.version, data.end())
 	return parsed{key: &key, value: &value}, nil

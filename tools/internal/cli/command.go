@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,6 +85,21 @@ func MissingOption(option string) string {
 // ConflictingOptions is the message for two mutually exclusive options.
 func ConflictingOptions(option, other string) string {
 	return fmt.Sprintf("Option \"[%s]\" can't be used with option \"[%s]\"", option, other)
+}
+
+// Given counts how many of the options were given.
+func Given(set *options.Set, names ...string) (n int) {
+	for _, name := range names {
+		if set.Has(name) {
+			n++
+		}
+	}
+	return n
+}
+
+// Pick returns the options with these names, for a tool that shares them with another.
+func Pick(from []options.Option, names ...string) []options.Option {
+	return slices.DeleteFunc(slices.Clone(from), func(o options.Option) bool { return !slices.Contains(names, o.Name) })
 }
 
 // AtMostOne returns the message for the first two of the options that were both given, or "".

@@ -146,6 +146,14 @@ type BareError struct{ Text string }
 
 func (e *BareError) Error() string { return textfile.Screenful(e.Text) }
 
+// ExplainNoShareGroups replaces the client's error for a broker that lacks the share group APIs.
+func ExplainNoShareGroups(err error) error {
+	if err != nil && strings.Contains(err.Error(), "broker is too old") { // kgo does not export it
+		return &UnsupportedRequest{"share groups: add share to the brokers' group.coordinator.rebalance.protocols"}
+	}
+	return err
+}
+
 // ErrFailed makes the exit code 1, and prints nothing.
 var ErrFailed = errors.New("the command failed")
 

@@ -2,11 +2,9 @@ package clients
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -27,8 +25,9 @@ var consoleConsumerOptions = []options.Option{
 	{Name: "consumer.config", Arity: options.One, Value: "String: config file", Doc: "Properties file with consumer configs."},
 	{Name: "enable-systest-events", Doc: "Also log lifecycle events; accepted for old scripts."},
 	{Name: "formatter", Arity: options.One, Value: "String: class",
-		Doc: "Message formatter class. Kafka's default, logging and no-op formatters are supported."},
+		Doc: "Message formatter class. Kafka's default, logging, no-op and share group formatters are supported."},
 	{Name: "formatter-config", Arity: options.One, Value: "String: config file", Doc: "Properties file for the formatter."},
+	{Name: "formatter-property", Arity: options.Many, Value: "String: prop", Doc: "Kafka 4's name of --property."},
 	{Name: "from-beginning", Doc: "Begin with the oldest record when there is no committed offset."},
 	{Name: "group", Arity: options.One, Value: "String: consumer group id", Doc: "Consume as a member of this group."},
 	{Name: "help", Doc: "Print this text."},
@@ -42,7 +41,7 @@ var consoleConsumerOptions = []options.Option{
 		Doc: "With --partition: where to begin: a number, earliest, or latest. (default: latest)"},
 	{Name: "partition", Arity: options.One, Value: "Integer: partition", Doc: "Consume this partition only."},
 	{Name: "property", Arity: options.Many, Value: "String: prop", Doc: "A formatter property, as name=value: " +
-		"print.timestamp, print.key, print.offset, print.partition, print.headers, print.value, key.separator, " +
+		"print.timestamp, print.key, print.offset, print.delivery, print.epoch, print.partition, print.headers, print.value, key.separator, " +
 		"line.separator, headers.separator, null.literal, key.deserializer, value.deserializer, header.deserializer."},
 	{Name: "skip-message-on-error", Doc: "Go on after a record that cannot be printed."},
 	{Name: "timeout-ms", Arity: options.One, Value: "Integer: timeout_ms", Doc: "Stop if no record arrives for this many milliseconds."},
@@ -71,20 +70,18 @@ func ConsoleConsumer(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	}
 	code, err := consoleConsume(cmd, set)
 	if err != nil {
-		fmt.Fprintf(stderr, "%sUnknown error when running consumer:  (%s)\n%s: %s\n", cmd.LogLine("ERROR"), cmd.Class, cli.ExceptionClass(err), err)
+		logError(cmd, "Unknown error when running consumer", err)
 		return 1
 	}
 	return code
 }
 
+func logError(cmd cli.Command, what string, err error) {
+	fmt.Fprintf(cmd.Stderr, "%s%s:  (%s)\n%s: %s\n", cmd.LogLine("ERROR"), what, cmd.Class, cli.ExceptionClass(err), err)
+}
+
 func checkConsumerArgs(set *options.Set) string {
-	sources := 0
-	for _, name := range []string{"topic", "include", "whitelist"} {
-		if set.Has(name) {
-			sources++
-		}
-	}
-	if sources != 1 {
+	if cli.Given(set, "topic", "include", "whitelist") != 1 {
 		if cli.Compat39() {
 			return "Exactly one of --include/--topic is required. "
 		}
@@ -93,7 +90,7 @@ func checkConsumerArgs(set *options.Set) string {
 	if !set.Has("bootstrap-server") {
 		return cli.MissingOption("bootstrap-server")
 	}
-	for _, names := range [][]string{{"consumer.config", "command-config"}, {"consumer-property", "command-property"}} {
+	for _, names := range [][]string{{"consumer.config", "command-config"}, {"consumer-property", "command-property"}, {"property", "formatter-property"}} {
 		if reason := cli.AtMostOne(set, names); reason != "" {
 			return reason
 		}
@@ -118,9 +115,9 @@ func checkConsumerArgs(set *options.Set) string {
 	return ""
 }
 
-func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
-	text := func(name string) string { v, _ := set.Value(name); return v }
-	from := connect.Options{Servers: []string{"bootstrap-server"}, File: "consumer.config", Single: "consumer-property"}
+// consumerProperties returns the client config. fileOption is the old name of --command-config.
+func consumerProperties(set *options.Set, fileOption string) (map[string]string, error) {
+	from := connect.Options{Servers: []string{"bootstrap-server"}, File: fileOption, Single: "consumer-property"}
 	if set.Has("command-config") {
 		from.File = "command-config"
 	}
@@ -132,10 +129,20 @@ func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
 		return nil, err
 	}
 	// otherwise an empty --group would commit offsets for the group in the config file
-	if id, there := props["group.id"]; there && set.Has("group") && id != text("group") {
+	group, _ := set.Value("group")
+	if id, there := props["group.id"]; there && set.Has("group") && id != group {
 		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("The group ids provided in different places "+
-			"(directly using '--group', via '--consumer-property', or via '--consumer.config') do not match. "+
-			"Detected group ids: '%s', '%s'", text("group"), id)}
+			"(directly using '--group', via '--consumer-property', or via '--%s') do not match. "+
+			"Detected group ids: '%s', '%s'", fileOption, group, id)}
+	}
+	return props, nil
+}
+
+func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
+	text := func(name string) string { v, _ := set.Value(name); return v }
+	props, err := consumerProperties(set, "consumer.config")
+	if err != nil {
+		return nil, err
 	}
 	if set.Has("from-beginning") {
 		props["auto.offset.reset"] = "earliest"
@@ -245,7 +252,14 @@ func consoleConsume(cmd cli.Command, set *options.Set) (int, error) {
 		}
 		for records := fetches.RecordIter(); !records.Done() && (limit < 0 || printed < limit); {
 			r := records.Next()
-			if _, err := cmd.Stdout.Write(format.line(r)); err != nil {
+			line, err := format.line(r, 0)
+			if line == nil && err != nil {
+				if !set.Has("skip-message-on-error") {
+					return 0, err
+				}
+				logError(cmd, "Error processing message, skipping this message", err)
+			}
+			if _, err := cmd.Stdout.Write(line); err != nil {
 				return 1, nil // the output pipe is closed
 			}
 			client.MarkCommitRecords(r)
@@ -261,139 +275,4 @@ func commitPrinted(client *kgo.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	_ = client.CommitMarkedOffsets(ctx) // the group has rebalanced, or reads the records again
-}
-
-// formatter prints a record as Kafka's default formatter does.
-type formatter struct {
-	off                                               bool
-	timestamp, key, offset, partition, headers, value bool
-	keySeparator, lineSeparator, headersSeparator     string
-	nullLiteral                                       string
-	keyText, valueText, headerText                    func([]byte) string
-}
-
-func newFormatter(set *options.Set) (*formatter, error) {
-	props, err := readConsoleProperties(set, "formatter-config")
-	if err != nil {
-		return nil, err
-	}
-	f := &formatter{timestamp: props.boolean("print.timestamp", false), key: props.boolean("print.key", false),
-		offset: props.boolean("print.offset", false), partition: props.boolean("print.partition", false),
-		headers: props.boolean("print.headers", false), value: props.boolean("print.value", true),
-		keySeparator: props.get("key.separator", "\t"), lineSeparator: props.get("line.separator", "\n"),
-		headersSeparator: props.get("headers.separator", ","), nullLiteral: props.get("null.literal", "null")}
-	class := func(option, property string) string {
-		if v, _ := set.Value(option); v != "" {
-			return v
-		}
-		return props[property]
-	}
-	if f.keyText, err = deserializer(class("key-deserializer", "key.deserializer")); err != nil {
-		return nil, err
-	}
-	if f.valueText, err = deserializer(class("value-deserializer", "value.deserializer")); err != nil {
-		return nil, err
-	}
-	if f.headerText, err = deserializer(props["headers.deserializer"]); err != nil {
-		return nil, err
-	}
-	name, err := set.Value("formatter")
-	if err != nil {
-		return nil, err
-	}
-	switch name[strings.LastIndexByte(name, '.')+1:] {
-	case "", "DefaultMessageFormatter":
-	case "NoOpMessageFormatter":
-		f.off = true
-	case "LoggingMessageFormatter":
-		f.timestamp, f.key = true, true
-	default:
-		return nil, &cli.ArgumentError{Reason: "the formatter " + name + " is not supported"}
-	}
-	return f, nil
-}
-
-func (f *formatter) line(r *kgo.Record) []byte {
-	if f.off {
-		return nil
-	}
-	var parts []string
-	if f.timestamp {
-		kind := "CreateTime"
-		if r.Attrs.TimestampType() == 1 {
-			kind = "LogAppendTime"
-		}
-		ms := r.Timestamp.UnixMilli()
-		if r.Attrs.TimestampType() == -1 {
-			kind, parts = "", append(parts, "NO_TIMESTAMP")
-		}
-		if kind != "" {
-			parts = append(parts, kind+":"+strconv.FormatInt(ms, 10))
-		}
-	}
-	if f.partition {
-		parts = append(parts, "Partition:"+strconv.Itoa(int(r.Partition)))
-	}
-	if f.offset {
-		parts = append(parts, "Offset:"+strconv.FormatInt(r.Offset, 10))
-	}
-	if f.headers {
-		parts = append(parts, f.headersOf(r))
-	}
-	if f.key {
-		parts = append(parts, f.text(r.Key, f.keyText))
-	}
-	if f.value {
-		parts = append(parts, f.text(r.Value, f.valueText))
-	}
-	return []byte(strings.Join(parts, f.keySeparator) + f.lineSeparator)
-}
-
-func (f *formatter) headersOf(r *kgo.Record) string {
-	if len(r.Headers) == 0 {
-		return "NO_HEADERS"
-	}
-	var parts []string
-	for _, h := range r.Headers {
-		parts = append(parts, h.Key+":"+f.text(h.Value, f.headerText))
-	}
-	return strings.Join(parts, f.headersSeparator)
-}
-
-func (f *formatter) text(b []byte, as func([]byte) string) string {
-	if b == nil {
-		return f.nullLiteral
-	}
-	return as(b)
-}
-
-// deserializer returns how bytes written by a Java serializer are shown.
-func deserializer(class string) (func([]byte) string, error) {
-	number := func(size int, show func([]byte) string) func([]byte) string {
-		return func(b []byte) string {
-			if len(b) != size {
-				return fmt.Sprintf("(%d bytes instead of %d)", len(b), size)
-			}
-			return show(b)
-		}
-	}
-	switch class[strings.LastIndexByte(class, '.')+1:] {
-	case "", "StringDeserializer", "ByteArrayDeserializer", "BytesDeserializer":
-		return func(b []byte) string { return string(b) }, nil
-	case "LongDeserializer":
-		return number(8, func(b []byte) string { return strconv.FormatInt(int64(binary.BigEndian.Uint64(b)), 10) }), nil
-	case "IntegerDeserializer":
-		return number(4, func(b []byte) string { return strconv.Itoa(int(int32(binary.BigEndian.Uint32(b)))) }), nil
-	case "ShortDeserializer":
-		return number(2, func(b []byte) string { return strconv.Itoa(int(int16(binary.BigEndian.Uint16(b)))) }), nil
-	case "DoubleDeserializer":
-		return number(8, func(b []byte) string {
-			return strconv.FormatFloat(math.Float64frombits(binary.BigEndian.Uint64(b)), 'g', -1, 64)
-		}), nil
-	case "FloatDeserializer":
-		return number(4, func(b []byte) string {
-			return strconv.FormatFloat(float64(math.Float32frombits(binary.BigEndian.Uint32(b))), 'g', -1, 32)
-		}), nil
-	}
-	return nil, &cli.ArgumentError{Reason: "the deserializer " + class + " is not supported"}
 }

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"slices"
 	"strings"
 
 	"barnabas/tools/internal/connect"
@@ -16,7 +17,7 @@ func readConsoleProperties(set *options.Set, option string) (consoleProperties, 
 	if err != nil {
 		return nil, err
 	}
-	return connect.ReadOverrides(file, set.Values("property"))
+	return connect.ReadOverrides(file, slices.Concat(set.Values("property"), set.Values("formatter-property")))
 }
 
 func (p consoleProperties) get(name, def string) string {

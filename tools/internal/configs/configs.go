@@ -21,7 +21,7 @@ var configsOptions = []options.Option{
 		"with brackets around values that contain commas. For topics: " + cli.TopicKeyList() +
 		". For users and clients: " + strings.Join(clientQuotaKeys, ", ") +
 		"; for users also SCRAM-SHA-256 and SCRAM-SHA-512, as [iterations=4096,password=...]. For ips: " +
-		"connection_creation_rate. For groups: consumer.heartbeat.interval.ms, consumer.session.timeout.ms."},
+		"connection_creation_rate. For groups: " + groupKeyList() + "."},
 	{Name: "add-config-file", Arity: options.One, Value: "String", Doc: "Properties file with configs to add."},
 	{Name: "all", Doc: "With --describe: all configs of a topic or broker, not only its overrides."},
 	{Name: "alter", Doc: "Alter the entity's configs."},
@@ -41,7 +41,7 @@ var configsOptions = []options.Option{
 	{Name: "entity-type", Arity: options.Many, Value: "String",
 		Doc: "topics, clients, users, brokers, broker-loggers, ips or groups; users together with clients are the clients of a user."},
 	{Name: "force", Doc: "Do not ask for confirmation."},
-	{Name: "group", Arity: options.One, Value: "String", Doc: "The id of a group of the consumer protocol."},
+	{Name: "group", Arity: options.One, Value: "String", Doc: "The id of a share group, or of a group of the consumer protocol."},
 	{Name: "help", Doc: "Print this text."},
 	{Name: "ip", Arity: options.One, Value: "String", Doc: "An IP address."},
 	{Name: "ip-defaults", Doc: "The default config for all IPs."},

@@ -3,13 +3,25 @@ package configs
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/groupconfig"
 	"barnabas/tools/internal/cli"
 )
+
+// groupKeyList lists the names of all group configs, for the help text.
+func groupKeyList() string {
+	var names []string
+	withShareGroups := groupconfig.Broker(func(string) string { return "share" })
+	for _, k := range withShareGroups.Keys() {
+		names = append(names, k.Name)
+	}
+	return strings.Join(names, ", ")
+}
 
 // allGroups names the existing groups, and the other groups with configs if the broker can list
 // them, which takes Kafka 4.1's ListConfigResources.

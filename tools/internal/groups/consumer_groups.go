@@ -77,7 +77,11 @@ func ConsumerGroups(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	if reason := checkGroupsArgs(cmd, set); reason != "" {
 		return cmd.Usage(reason)
 	}
-	err := consumerGroups(cmd, set)
+	return exitCode(cmd, set, "consumer", runGroupTool(cmd, set, 5000, groupTool.run))
+}
+
+// exitCode reports the error of a command on groups of a kind. As in Kafka, most give exit code 0.
+func exitCode(cmd cli.Command, set *options.Set, kind string, err error) int {
 	var bad *cli.ArgumentError
 	switch {
 	case err == nil:
@@ -87,11 +91,11 @@ func ConsumerGroups(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	case errors.Is(err, cli.ErrFailed):
 		return 1
 	case slices.Contains(set.Values("output"), "json"):
-		fmt.Fprintln(stderr, err)
+		fmt.Fprintln(cmd.Stderr, err)
 		return 1
 	case !errors.Is(err, cli.ErrIncomplete):
-		groupError(cmd, fmt.Sprintf("Executing consumer group command failed due to %s", cli.ExecutionFailure(err)))
-		fmt.Fprint(stderr, cli.StackTrace(err))
+		groupError(cmd, fmt.Sprintf("Executing %s group command failed due to %s", kind, cli.ExecutionFailure(err)))
+		fmt.Fprint(cmd.Stderr, cli.StackTrace(err))
 	}
 	if cli.Strict() {
 		return 1
@@ -103,14 +107,7 @@ func ConsumerGroups(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 func groupError(cmd cli.Command, text string) { fmt.Fprintf(cmd.Stdout, "\nError: %s\n", text) }
 
 func checkGroupsArgs(cmd cli.Command, set *options.Set) string {
-	given := func(names ...string) (n int) {
-		for _, name := range names {
-			if set.Has(name) {
-				n++
-			}
-		}
-		return n
-	}
+	given := func(names ...string) int { return cli.Given(set, names...) }
 	if given(groupActions...) != 1 {
 		return "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets"
 	}
@@ -159,8 +156,8 @@ type groupTool struct {
 	json    bool
 }
 
-func consumerGroups(cmd cli.Command, set *options.Set) error {
-	timeout, err := set.Int("timeout", 5000)
+func runGroupTool(cmd cli.Command, set *options.Set, defaultTimeoutMs int64, run func(groupTool) error) error {
+	timeout, err := set.Int("timeout", defaultTimeoutMs)
 	if err != nil {
 		return &cli.ArgumentError{Reason: err.Error()}
 	}
@@ -178,8 +175,11 @@ func consumerGroups(cmd cli.Command, set *options.Set) error {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), max(time.Duration(timeout)*time.Millisecond, time.Second)*4)
 	defer cancel()
-	g := groupTool{cmd, set, client, cluster.New(client), ctx, output == "json"}
-	switch {
+	return run(groupTool{cmd, set, client, cluster.New(client), ctx, output == "json"})
+}
+
+func (g groupTool) run() error {
+	switch set := g.set; {
 	case set.Has("list"):
 		return g.list()
 	case set.Has("describe"):
@@ -305,14 +305,18 @@ func (g groupTool) deleteGroups() error {
 		failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: "+
 			"java.util.concurrent.ExecutionException: %s: %s", group, cli.ExceptionClass(err), cli.ErrorDescription(err)))
 	}
+	return g.reportDeletion("consumer", done, failed)
+}
+
+func (g groupTool) reportDeletion(kind string, done, failed []string) error {
 	if failed == nil {
-		fmt.Fprintf(g.cmd.Stdout, "Deletion of requested consumer groups (%s) was successful.\n", strings.Join(done, ", "))
+		fmt.Fprintf(g.cmd.Stdout, "Deletion of requested %s groups (%s) was successful.\n", kind, strings.Join(done, ", "))
 		return nil
 	}
-	groupError(g.cmd, "Deletion of some consumer groups failed:")
+	groupError(g.cmd, "Deletion of some "+kind+" groups failed:")
 	fmt.Fprintln(g.cmd.Stdout, strings.Join(failed, "\n"))
 	if done != nil {
-		fmt.Fprintf(g.cmd.Stdout, "\nThese consumer groups were deleted successfully: %s\n", strings.Join(done, ", "))
+		fmt.Fprintf(g.cmd.Stdout, "\nThese %s groups were deleted successfully: %s\n", kind, strings.Join(done, ", "))
 	}
 	return cli.ErrIncomplete
 }

@@ -33,6 +33,9 @@ func (g groupTool) describe() error {
 		case cluster.Gone(d):
 			missing = true
 			groupError(g.cmd, fmt.Sprintf("Consumer group '%s' does not exist.", name))
+			if _, err := (shareTool{g}).description(name); err == nil {
+				fmt.Fprintf(g.cmd.Stderr, "'%s' is a share group. Use kafka-share-groups.\n", name)
+			}
 			continue
 		case d.Err != nil:
 			return d.Err

@@ -24,6 +24,11 @@ type column struct {
 
 // printTable prints an empty line and a table. end follows the last cell of each line.
 func (g groupTool) printTable(columns []column, rows [][]string, end string) {
+	fmt.Fprintln(g.cmd.Stdout)
+	g.printRows(columns, rows, end)
+}
+
+func (g groupTool) printRows(columns []column, rows [][]string, end string) {
 	header := make([]string, len(columns))
 	for i, c := range columns {
 		header[i] = c.title
@@ -33,7 +38,6 @@ func (g groupTool) printTable(columns []column, rows [][]string, end string) {
 			}
 		}
 	}
-	fmt.Fprintln(g.cmd.Stdout)
 	for _, row := range slices.Insert(rows, 0, header) {
 		var cells []string
 		for i, c := range columns {

@@ -1,2 +1,2 @@
-// Package groups is kafka-consumer-groups and kafka-streams-application-reset.
+// Package groups is kafka-consumer-groups, kafka-share-groups and kafka-streams-application-reset.
 package groups

@@ -120,6 +120,12 @@ func (g groupTool) newOffsets(group string, fromFile cluster.GivenOffsets) (map[
 	if err != nil {
 		return nil, err
 	}
+	return g.offsetsAfterReset(group, committed, fromFile)
+}
+
+func (g groupTool) offsetsAfterReset(
+	group string, committed map[plan.Partition]int64, fromFile cluster.GivenOffsets,
+) (to map[plan.Partition]int64, err error) {
 	var partitions []plan.Partition
 	if !g.set.Has("from-file") {
 		if partitions, err = g.scope(committed); err != nil {

@@ -1,0 +1,206 @@
+package clients
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/internal/base/topicref"
+	"barnabas/tools/dumplog"
+	"barnabas/tools/internal/cli"
+	"barnabas/tools/options"
+)
+
+// formatter prints a record as Kafka's default formatter does.
+type formatter struct {
+	off                                               bool
+	timestamp, key, offset, partition, headers, value bool
+	delivery, epoch                                   bool
+	keySeparator, lineSeparator, headersSeparator     string
+	nullLiteral                                       string
+	keyText, valueText, headerText                    deserialize
+	internalTopic                                     string // whose share group records it decodes instead
+}
+
+// deserialize shows a field. If ok is false, text says why it cannot.
+type deserialize func([]byte) (text string, ok bool)
+
+func newFormatter(set *options.Set) (*formatter, error) {
+	props, err := readConsoleProperties(set, "formatter-config")
+	if err != nil {
+		return nil, err
+	}
+	f := &formatter{timestamp: props.boolean("print.timestamp", false), key: props.boolean("print.key", false),
+		offset: props.boolean("print.offset", false), partition: props.boolean("print.partition", false),
+		headers: props.boolean("print.headers", false), value: props.boolean("print.value", true),
+		delivery: props.boolean("print.delivery", false), epoch: props.boolean("print.epoch", false),
+		keySeparator: props.get("key.separator", "\t"), lineSeparator: props.get("line.separator", "\n"),
+		headersSeparator: props.get("headers.separator", ","), nullLiteral: props.get("null.literal", "null")}
+	class := func(option, property string) string {
+		if v, _ := set.Value(option); v != "" {
+			return v
+		}
+		return props[property]
+	}
+	if f.keyText, err = deserializer(class("key-deserializer", "key.deserializer")); err != nil {
+		return nil, err
+	}
+	if f.valueText, err = deserializer(class("value-deserializer", "value.deserializer")); err != nil {
+		return nil, err
+	}
+	if f.headerText, err = deserializer(props["headers.deserializer"]); err != nil {
+		return nil, err
+	}
+	name, err := set.Value("formatter")
+	if err != nil {
+		return nil, err
+	}
+	switch name[strings.LastIndexByte(name, '.')+1:] {
+	case "", "DefaultMessageFormatter":
+	case "NoOpMessageFormatter":
+		f.off = true
+	case "LoggingMessageFormatter":
+		f.timestamp, f.key = true, true
+	case "ShareGroupMessageFormatter":
+		f.internalTopic = topicref.Offsets
+	case "ShareGroupStateMessageFormatter":
+		f.internalTopic = topicref.ShareState
+	default:
+		return nil, &cli.ArgumentError{Reason: "the formatter " + name + " is not supported"}
+	}
+	return f, nil
+}
+
+// line formats a record. deliveries is 0 outside a share group. If a deserializer fails, it returns
+// the error and a line with a placeholder.
+func (f *formatter) line(r *kgo.Record, deliveries int16) (line []byte, err error) {
+	switch {
+	case f.off:
+		return nil, nil
+	case f.internalTopic != "":
+		return shareRecord(f.internalTopic, r)
+	}
+	text := func(b []byte, as deserialize) string {
+		if b == nil {
+			return f.nullLiteral
+		}
+		shown, ok := as(b)
+		if !ok {
+			err = &cli.Exception{Class: "org.apache.kafka.common.errors.SerializationException",
+				Reason: fmt.Sprintf("Cannot deserialize the record at offset %d of %s-%d %s", r.Offset, r.Topic, r.Partition, shown)}
+		}
+		return shown
+	}
+	var parts []string
+	if f.timestamp {
+		kind := "CreateTime"
+		if r.Attrs.TimestampType() == 1 {
+			kind = "LogAppendTime"
+		}
+		ms := r.Timestamp.UnixMilli()
+		if r.Attrs.TimestampType() == -1 {
+			kind, parts = "", append(parts, "NO_TIMESTAMP")
+		}
+		if kind != "" {
+			parts = append(parts, kind+":"+strconv.FormatInt(ms, 10))
+		}
+	}
+	if f.partition {
+		parts = append(parts, "Partition:"+strconv.Itoa(int(r.Partition)))
+	}
+	if f.offset {
+		parts = append(parts, "Offset:"+strconv.FormatInt(r.Offset, 10))
+	}
+	if f.delivery {
+		parts = append(parts, "Delivery:"+optional(int32(deliveries), deliveries > 0))
+	}
+	if f.epoch { // Kafka's share consumer does not show it
+		parts = append(parts, "Epoch:"+optional(r.LeaderEpoch, r.LeaderEpoch >= 0 && deliveries == 0))
+	}
+	if f.headers {
+		parts = append(parts, f.headersOf(r, text))
+	}
+	if f.key {
+		parts = append(parts, text(r.Key, f.keyText))
+	}
+	if f.value {
+		parts = append(parts, text(r.Value, f.valueText))
+	}
+	return []byte(strings.Join(parts, f.keySeparator) + f.lineSeparator), err
+}
+
+func (f *formatter) headersOf(r *kgo.Record, text func([]byte, deserialize) string) string {
+	if len(r.Headers) == 0 {
+		return "NO_HEADERS"
+	}
+	var parts []string
+	for _, h := range r.Headers {
+		parts = append(parts, h.Key+":"+text(h.Value, f.headerText))
+	}
+	return strings.Join(parts, f.headersSeparator)
+}
+
+func optional(n int32, present bool) string {
+	if !present {
+		return "NOT_PRESENT"
+	}
+	return strconv.Itoa(int(n))
+}
+
+// deserializer returns how bytes written by a Java serializer are shown.
+func deserializer(class string) (deserialize, error) {
+	number := func(size int, show func([]byte) string) deserialize {
+		return func(b []byte) (string, bool) {
+			if len(b) != size {
+				return fmt.Sprintf("(%d bytes instead of %d)", len(b), size), false
+			}
+			return show(b), true
+		}
+	}
+	switch class[strings.LastIndexByte(class, '.')+1:] {
+	case "", "StringDeserializer", "ByteArrayDeserializer", "BytesDeserializer":
+		return func(b []byte) (string, bool) { return string(b), true }, nil
+	case "LongDeserializer":
+		return number(8, func(b []byte) string { return strconv.FormatInt(int64(binary.BigEndian.Uint64(b)), 10) }), nil
+	case "IntegerDeserializer":
+		return number(4, func(b []byte) string { return strconv.Itoa(int(int32(binary.BigEndian.Uint32(b)))) }), nil
+	case "ShortDeserializer":
+		return number(2, func(b []byte) string { return strconv.Itoa(int(int16(binary.BigEndian.Uint16(b)))) }), nil
+	case "DoubleDeserializer":
+		return number(8, func(b []byte) string {
+			return strconv.FormatFloat(math.Float64frombits(binary.BigEndian.Uint64(b)), 'g', -1, 64)
+		}), nil
+	case "FloatDeserializer":
+		return number(4, func(b []byte) string {
+			return strconv.FormatFloat(float64(math.Float32frombits(binary.BigEndian.Uint32(b))), 'g', -1, 32)
+		}), nil
+	}
+	return nil, &cli.ArgumentError{Reason: "the deserializer " + class + " is not supported"}
+}
+
+// shareRecord formats a share group's record in an internal topic, and skips other records. As in
+// Kafka, no line separator follows.
+func shareRecord(topic string, r *kgo.Record) ([]byte, error) {
+	if len(r.Key) < 2 {
+		return nil, nil
+	}
+	const firstShareType, lastShareType = 10, 15
+	id := binary.BigEndian.Uint16(r.Key)
+	if topic == topicref.Offsets && (id < firstShareType || id > lastShareType) {
+		return nil, nil
+	}
+	key, err := dumplog.DecodeInternalKey(topic, r.Key)
+	value := dumplog.InternalRecord{JSON: "null"}
+	if err == nil && r.Value != nil {
+		value, err = dumplog.DecodeInternalValue(topic, r.Key, r.Value)
+		value.JSON = strings.Replace(value.JSON, ",", `,"data":{`, 1) + "}" // the first field is the version
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot decode the record at offset %d of %s-%d: %w", r.Offset, r.Topic, r.Partition, err)
+	}
+	return fmt.Appendf(nil, `{"key":{"type":%d,"data":%s},"value":%s}`, id, key.JSON, value.JSON), nil
+}
