@@ -15,6 +15,7 @@ import (
 
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/extension"
 )
 
@@ -237,12 +238,24 @@ func (c *Cluster) KnownReaders(ctx context.Context, s *Snapshot) (readers map[st
 			return none, err
 		}
 		var groups []string
+		shares := map[string]*queues.Group{}
 		for _, g := range resp.Groups {
-			groups = append(groups, g.Group)
+			if isShareGroup(g) {
+				shares[g.Group] = &queues.Group{}
+			} else if groupType(g.GroupType) != queues.Type {
+				groups = append(groups, g.Group)
+			}
 		}
 		committed := map[string]map[plan.Partition]int64{}
 		fetchCommitted(ctx, coordinator, groups, committed)
 		err = ErrorOf(resp.ErrorCode, nil) // a coordinator that is loading lists only some groups
+		shared, failed := c.sharePartitions(ctx, id, shares)
+		for name := range shares {
+			groups, committed[name], err = append(groups, name), map[plan.Partition]int64{}, cmp.Or(err, failed[name])
+			for _, p := range shared[name] {
+				committed[name][p.Partition] = p.Current
+			}
+		}
 		for _, name := range groups {
 			offsets, fetched := committed[name]
 			if !fetched && err == nil {

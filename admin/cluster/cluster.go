@@ -36,6 +36,8 @@ type Cluster struct {
 	// checks need.
 	AllTopicConfigs bool
 
+	shareGroups bool // see WithShareGroups
+
 	// The fields below are pointers so that Cluster values can still be compared with ==, as they
 	// could in earlier releases.
 	zkProbes           *znodeReadProbes
@@ -45,7 +47,7 @@ type Cluster struct {
 	consumerRecordScan *consumerRecordScanProgress
 
 	watermarks    *stuckPartitionCache
-	noneHangingAt atomic.Pointer[time.Time] // when a quick snapshot last found no hanging transaction
+	noneHangingAt *atomic.Pointer[time.Time] // when a quick snapshot last found no hanging transaction
 }
 
 // New returns a Cluster that sends its requests through client.
@@ -54,6 +56,7 @@ func New(client *kgo.Client) *Cluster {
 		client: client, admin: kadm.NewClient(client), StallTime: DefaultStallTime,
 		zkProbes: &znodeReadProbes{}, ensemble: &ensemble{}, groupReadings: newReadings(), addresses: &brokerAddressCache{},
 		consumerRecordScan: &consumerRecordScanProgress{recordFreeUpTo: map[Replica]int64{}}, watermarks: &stuckPartitionCache{},
+		noneHangingAt: &atomic.Pointer[time.Time]{},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/queues"
 )
 
 // The values of ListedGroup.Type.
@@ -28,6 +29,8 @@ type Descriptions struct {
 	// their assignments: kadm can take an assignment only from a DescribeGroups response, so the
 	// members in Groups may have none.
 	Consumer map[string]*ConsumerGroup
+	// Share has the share groups; see WithShareGroups. PartitionsOfGroups adds their configs.
+	Share map[string]*queues.Group
 }
 
 // ConsumerGroup holds the details of a KIP-848 group that ConsumerGroupDescribe reports and
@@ -51,6 +54,9 @@ func (d Descriptions) Assigned(group string, m kadm.DescribedGroupMember) []plan
 	if g := d.Consumer[group]; g != nil {
 		return g.Members[m.MemberID].Assigned
 	}
+	if g := d.Share[group]; g != nil {
+		return g.Assigned[m.MemberID]
+	}
 	return Assigned(m)
 }
 
@@ -71,7 +77,7 @@ func (c *Cluster) Describe(ctx context.Context, groups []ListedGroup) (Descripti
 		names[i] = g.Name
 	}
 	described, err := c.admin.DescribeGroups(ctx, names...)
-	d := Descriptions{Groups: described, Consumer: map[string]*ConsumerGroup{}}
+	d := Descriptions{Groups: described, Consumer: map[string]*ConsumerGroup{}, Share: map[string]*queues.Group{}}
 	var failed *kadm.ShardErrors
 	if errors.As(err, &failed) && len(failed.Errs) > 0 {
 		err = failed.Errs[0].Err // report the broker's error rather than kadm's wrapper
@@ -101,7 +107,7 @@ func (c *Cluster) Describe(ctx context.Context, groups []ListedGroup) (Descripti
 			}
 		}
 	}
-	return d, nil
+	return d, c.describeShareGroups(ctx, d)
 }
 
 // add replaces a group's DescribeGroups result with its ConsumerGroupDescribe result, if the group

@@ -14,7 +14,7 @@ import (
 
 func TestConsumerGroupDescribeReplacesAGroupThatKafkaDoesNotFind(t *testing.T) {
 	describe := func(g kmsg.ConsumerGroupDescribeResponseGroup) Descriptions {
-		d := Descriptions{kadm.DescribedGroups{"g": {Group: "g", State: "Dead", Err: kerr.GroupIDNotFound}}, map[string]*ConsumerGroup{}}
+		d := Descriptions{Groups: kadm.DescribedGroups{"g": {Group: "g", State: "Dead", Err: kerr.GroupIDNotFound}}, Consumer: map[string]*ConsumerGroup{}}
 		g.Group = "g"
 		d.add(g)
 		return d

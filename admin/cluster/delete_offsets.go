@@ -31,6 +31,8 @@ func (c *Cluster) OffsetsToDelete(ctx context.Context, group, scope string) (map
 		return nil, &NotFoundError{"group", group}
 	case g.Err != nil:
 		return nil, g.Err
+	case described.Share[group] != nil && only != nil:
+		return nil, fmt.Errorf("a share group's offsets can be deleted only for all partitions of %s", topic)
 	case len(g.Members) > 0 && g.ProtocolType != "consumer":
 		return nil, fmt.Errorf("the group has members of the protocol type %s; stop them first", g.ProtocolType)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/admin/plan"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/diagnose/queues"
 )
 
 // RecordDeletion describes the deletion of the offsets in [Start, Before) from a partition whose
@@ -102,6 +103,7 @@ func (c *Cluster) deletablePartitions(ctx context.Context, scope string) ([]plan
 
 // DeletionWarnings names the groups that have not consumed all the records to be deleted.
 func (c *Cluster) DeletionWarnings(ctx context.Context, deletions []RecordDeletion) (warnings []string) {
+	c = c.WithShareGroups()
 	groups, err := c.Groups(ctx)
 	if err != nil {
 		return []string{"Could not list the consumer groups: " + err.Error() + "."}
@@ -120,7 +122,9 @@ func (c *Cluster) DeletionWarnings(ctx context.Context, deletions []RecordDeleti
 				unread += max(0, d.Before-max(at, d.Start))
 			}
 		}
-		if unread > 0 {
+		if unread > 0 && g.Type == queues.Type {
+			warnings = append(warnings, fmt.Sprintf("Share group %s has not finished up to %d of these offsets, and skips them without dead letters.", g.Name, unread))
+		} else if unread > 0 {
 			warnings = append(warnings, fmt.Sprintf("Group %s has not consumed %d of these offsets, and continues by its auto.offset.reset.", g.Name, unread))
 		}
 	}

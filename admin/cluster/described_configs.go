@@ -45,6 +45,11 @@ func (c *Cluster) BrokerConfig(ctx context.Context, id int32) ([]DescribedSettin
 	return describeConfig(ctx, c.client.Broker(int(id)), kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)))
 }
 
+// GroupConfig describes all effective configs of a group, which need not exist.
+func (c *Cluster) GroupConfig(ctx context.Context, group string) ([]DescribedSetting, error) {
+	return describeConfig(ctx, c.client, kmsg.ConfigResourceTypeGroupConfig, group)
+}
+
 // ClientMetricsConfig describes a client metrics subscription (KIP-714). A ZooKeeper-mode cluster
 // has none.
 func (c *Cluster) ClientMetricsConfig(ctx context.Context, name string) ([]DescribedSetting, error) {

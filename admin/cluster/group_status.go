@@ -22,6 +22,9 @@ func keyOf(p plan.Partition) verdict.Key { return verdict.Key{Topic: p.Topic, ID
 // JudgeGroup returns a group's status, such as stalled or growing, from its state and some or all
 // of its partitions. err is why the group could not be read.
 func JudgeGroup(state string, partitions []GroupPartition, err error) verdict.Verdict {
+	if err == nil && len(partitions) > 0 && partitions[0].Queue != nil {
+		return judgeShareGroup(state == "Empty", partitions)
+	}
 	g := verdict.Group{Empty: state == "Empty", Rebalancing: Rebalancing(state), Err: err}
 	for _, p := range partitions {
 		if p.Unknown() == "no_such_partition" {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/queues"
 )
 
 // A group's lag is a partition's log end offset minus the committed offset. The committed offset is
@@ -23,7 +24,7 @@ import (
 // ListedGroup is a group as its coordinator lists it.
 type ListedGroup struct {
 	Name, State string
-	Type        string // the group protocol: classic or consumer
+	Type        string // the group protocol: classic, consumer or share
 }
 
 // Groups lists the consumer groups of all brokers, by name. It fails if a broker does not respond,
@@ -38,20 +39,27 @@ func (c *Cluster) Groups(ctx context.Context) ([]ListedGroup, error) {
 		if err := ErrorOf(resp.ErrorCode, nil); err != nil {
 			return nil, err
 		}
-		list = append(list, consumerGroupsIn(resp)...)
+		list = append(list, c.groupsIn(resp)...)
 	}
 	slices.SortFunc(list, func(a, b ListedGroup) int { return cmp.Compare(a.Name, b.Name) })
 	return list, nil
 }
 
-func consumerGroupsIn(resp *kmsg.ListGroupsResponse) (list []ListedGroup) {
+func (c *Cluster) groupsIn(resp *kmsg.ListGroupsResponse) (list []ListedGroup) {
 	for _, g := range resp.Groups {
 		// A group that only commits offsets, without ever having members, has no protocol type.
 		if g.ProtocolType == "consumer" || g.ProtocolType == "" {
 			list = append(list, ListedGroup{g.Group, g.GroupState, groupType(g.GroupType)})
+		} else if c.shareGroups && isShareGroup(g) {
+			list = append(list, ListedGroup{g.Group, g.GroupState, queues.Type})
 		}
 	}
 	return list
+}
+
+// isShareGroup leaves out the groups that only store the progress of a redrive.
+func isShareGroup(g kmsg.ListGroupsResponseGroup) bool {
+	return groupType(g.GroupType) == queues.Type && !strings.HasSuffix(g.Group, queues.RedriveSuffix)
 }
 
 // groupType normalizes a group type. Brokers from before KIP-848 report none.
@@ -161,6 +169,9 @@ func Assigned(m kadm.DescribedGroupMember) []plan.Partition {
 // Committed returns a group's committed offsets.
 func (c *Cluster) Committed(ctx context.Context, group string) (map[plan.Partition]int64, error) {
 	fetched, err := c.admin.FetchOffsets(ctx, group)
+	if c.shareGroups && (err == nil && len(fetched) == 0 || errors.Is(err, kerr.GroupIDNotFound)) {
+		return c.startOffsets(ctx, group)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -185,6 +196,11 @@ func committedOffsets(fetched kadm.OffsetResponses) (map[plan.Partition]int64, e
 
 // Commit sets offsets of a group without members.
 func (c *Cluster) Commit(ctx context.Context, group string, offsets map[plan.Partition]int64) error {
+	if share, _, err := c.shareGroup(ctx, group); err != nil {
+		return err
+	} else if share != nil {
+		return c.SetStartOffsets(ctx, group, offsets)
+	}
 	var list kadm.Offsets
 	for p, at := range offsets {
 		list.AddOffset(p.Topic, p.ID, at, -1)
@@ -196,8 +212,14 @@ func (c *Cluster) Commit(ctx context.Context, group string, offsets map[plan.Par
 	return resp.Error()
 }
 
-// ForgetOffsets deletes committed offsets of a group, and returns each partition's result.
+// ForgetOffsets deletes committed offsets of a group, and returns each partition's result. A
+// share group loses those of the whole topics.
 func (c *Cluster) ForgetOffsets(ctx context.Context, group string, partitions []plan.Partition) (map[plan.Partition]error, error) {
+	if share, _, err := c.shareGroup(ctx, group); err != nil {
+		return nil, err
+	} else if share != nil {
+		return c.forgetStartOffsets(ctx, group, partitions)
+	}
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Group = group
 	at := map[string]int{}
@@ -248,6 +270,8 @@ type GroupPartition struct {
 	Window                   time.Duration
 	CurrentBefore, EndBefore int64
 
+	Queue *queues.Partition // set for a share group, whose Current is the start offset
+
 	facts *historyAndBacklog // the commit history and backlog that JudgeGroup uses
 }
 
@@ -255,6 +279,9 @@ type GroupPartition struct {
 // negative, although End can be below Current if End was read before the commit, or if the log was
 // truncated.
 func (g GroupPartition) Lag() (n int64, known bool) {
+	if g.Queue != nil {
+		return max(g.Queue.Lag, 0), g.Queue.Lag >= 0 && g.End >= 0
+	}
 	return max(g.End-g.Current, 0), g.Current >= 0 && g.End >= 0
 }
 
@@ -264,6 +291,10 @@ func (g GroupPartition) Unknown() string {
 	switch _, known := g.Lag(); {
 	case known:
 		return ""
+	case g.Queue != nil && g.End >= 0 && g.Queue.Err != nil:
+		return "state_unavailable"
+	case g.Queue != nil && g.End >= 0:
+		return "not_reported"
 	case g.Current < 0:
 		return "no_commit"
 	case errors.Is(g.Fault, kerr.UnknownTopicOrPartition):
@@ -310,6 +341,9 @@ func (c *Cluster) PartitionsOfGroups(ctx context.Context, all Descriptions) (map
 			failures[d.Group] = &NotFoundError{"group", d.Group}
 			continue
 		}
+		if all.Share[d.Group] != nil {
+			continue
+		}
 		var err error
 		committed, have := fetched[d.Group]
 		if !have {
@@ -321,6 +355,7 @@ func (c *Cluster) PartitionsOfGroups(ctx context.Context, all Descriptions) (map
 		}
 		of[d.Group] = all.mergeOffsetsAndAssignments(d.Group, committed)
 	}
+	c.addSharePartitions(ctx, all, of, failures)
 	if err := c.measureLag(ctx, of, all.Groups); err != nil {
 		return nil, nil, err
 	}

@@ -21,8 +21,8 @@ import (
 const GroupOffsetsTopic = "__consumer_offsets"
 
 // IsConsumerProtocolKey reports whether a record key in __consumer_offsets belongs to a KIP-848
-// group. Kafka in ZooKeeper mode writes only the key types 0 and 1 (offsets) and 2 (classic
-// groups).
+// group or a share group. Kafka in ZooKeeper mode writes only the key types 0 and 1 (offsets) and 2
+// (classic groups).
 func IsConsumerProtocolKey(key []byte) bool { return len(key) >= 2 && binary.BigEndian.Uint16(key) > 2 }
 
 // ConsumerProtocolBrokers returns the live brokers that have the consumer protocol (KIP-848)

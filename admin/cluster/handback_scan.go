@@ -31,9 +31,9 @@ func (c *Cluster) readConsumerRecords(ctx context.Context, s *Snapshot, kraft bo
 		s.ConsumerProtocolGroups = nil
 		return
 	}
-	// No scan is needed while KIP-848 groups exist. If a broker does not respond, the snapshot
+	// No scan is needed while KIP-848 or share groups exist. If a broker does not respond, the snapshot
 	// already reports the check of the groups as skipped.
-	if len(s.ConsumerProtocolGroups) > 0 || len(s.Silent) > 0 {
+	if len(s.ConsumerProtocolGroups) > 0 || s.hasShareGroups || len(s.Silent) > 0 {
 		return
 	}
 	leaders := map[plan.Partition]int32{}

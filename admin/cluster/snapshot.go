@@ -79,6 +79,8 @@ type Snapshot struct {
 	ConsumerRecords []plan.Partition
 	StalledMoves    []plan.Partition // reassignments that copied nothing for Cluster.StallTime
 
+	hasShareGroups bool
+
 	// unreadBeforeThoroughChecks is the length that Unread had before the checks of a thorough
 	// snapshot began.
 	unreadBeforeThoroughChecks int

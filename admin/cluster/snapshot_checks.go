@@ -15,6 +15,7 @@ import (
 
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/placement"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/extension"
 )
 
@@ -208,6 +209,7 @@ const groupsTimeout = 3 * brokerTimeout
 
 func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	const what = "consumer groups"
+	c = c.WithShareGroups()
 	if len(s.Silent) > 0 || len(s.Views) == 0 {
 		s.recordFetchFailure(what, errors.New("not every broker responds"))
 		return
@@ -223,6 +225,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 		return
 	}
 	for _, g := range listed {
+		s.hasShareGroups = s.hasShareGroups || g.Type == queues.Type
 		if g.Type == ConsumerType {
 			s.ConsumerProtocolGroups = append(s.ConsumerProtocolGroups, g.Name)
 		}
@@ -256,6 +259,9 @@ func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []Listed
 		var deleted *NotFoundError
 		if !errors.As(failures[name], &deleted) {
 			s.recordFetchFailure("group "+name, failures[name])
+		}
+		if share := described.Share[name]; share != nil {
+			s.recordSkippedCheck("the dead-letter topic of group "+name, share.ConfigErr, true)
 		}
 		delete(s.Groups, name)
 		if list, read := groups[name]; read {

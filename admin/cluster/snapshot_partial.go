@@ -42,7 +42,7 @@ func (c *Cluster) ReachableGroups(ctx context.Context, s *Snapshot) (list []List
 		if err != nil {
 			return nil, err
 		}
-		return consumerGroupsIn(resp), ErrorOf(resp.ErrorCode, nil)
+		return c.groupsIn(resp), ErrorOf(resp.ErrorCode, nil)
 	})
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
 		if len(lists) == 0 {

@@ -75,7 +75,7 @@ func (p Partition) Preferred() int32 {
 	return p.Replicas[0]
 }
 
-// IsInternal reports whether a topic is __consumer_offsets or __transaction_state.
+// IsInternal reports whether a topic is __consumer_offsets, __transaction_state or __share_group_state.
 func IsInternal(name string) bool {
 	return name == "__consumer_offsets" || name == "__transaction_state" || name == topicref.ShareState
 }

@@ -156,6 +156,22 @@ func (p *znodeReadProbes) run(ctx context.Context, like *kgo.Client, b Broker, t
 	return errProbeTimeout
 }
 
+// failing reports whether a broker's latest probe has failed or is overdue.
+func (p *znodeReadProbes) failing() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	failing := false
+	for _, of := range p.byBroker {
+		select {
+		case <-of.last.done:
+			failing = failing || of.last.err != nil && !errors.Is(of.last.err, errNotProbed)
+		default:
+			failing = failing || time.Since(of.last.began) > brokerTimeout/2
+		}
+	}
+	return failing
+}
+
 func (p *znodeReadProbes) start(like *kgo.Client, b Broker, topic string) (*probe, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -38,7 +38,7 @@ func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
 		d.groupStatuses, d.offsetsOutOfRange, d.unconsumedLagFindings, d.internalTopicsNotCompacted, d.stalledReassignments, d.clientFindings,
 		d.leftoverThrottles, d.minISRAboveReplicas, d.singleReplicas, d.minISRToleratesNoFailure, d.rackFindings, d.unevenLeaders,
 		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.quarantineFindings,
-		d.tieringRisks, d.pausedRetention,
+		d.tieringRisks, d.pausedRetention, d.queueFindings,
 	} {
 		found = append(found, rule()...)
 	}
@@ -114,7 +114,7 @@ func hangingTransactions(s *cluster.Snapshot) []Finding {
 func (d doctor) internalTopicsNotCompacted() []Finding {
 	return d.suggestTopicOverride(Finding{Rule: "internal_topic_not_compacted",
 		Summary: "internal topics whose cleanup.policy is not compact: retention deletes offsets and transaction state that are in use"}, func(t cluster.Topic) bool {
-		return cluster.IsInternal(t.Name) && t.Settings != nil && t.Settings["cleanup.policy"] != "compact"
+		return cluster.IsInternal(t.Name) && t.Name != topicref.ShareState && t.Settings != nil && t.Settings["cleanup.policy"] != "compact"
 	}, "cleanup.policy=compact")
 }
 

@@ -49,6 +49,8 @@ func (d doctor) groupStatuses() (found []Finding) {
 			found = append(found, findingIfAffected(stuck)...)
 		}
 		switch {
+		case v.Status == lag.Stalled && isShareGroup(named):
+			continue // see stuckQueue
 		case v.Status == lag.Stalled:
 			f.Rule, f.Summary = "group_stalled", f.Summary+", with "+backlogText(named)+"; "+consumersText(d.s.GroupStates[name], named)
 			if waits.explain(&f, name, named); places != "" && f.Advice == "" {
@@ -133,7 +135,7 @@ func (d doctor) consumerProtocolGroups() []Finding {
 	groups := Finding{Rule: "consumer_protocol_groups", Inspect: inspect,
 		Summary: "groups that use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve"}
 	records := Finding{Rule: "consumer_protocol_records", Inspect: inspect,
-		Summary: "partitions with records of former consumer protocol groups (KIP-848), which Apache Kafka 2.x cannot load"}
+		Summary: "partitions with records of former consumer protocol groups (KIP-848) or share groups, which Apache Kafka 2.x cannot load"}
 	for _, name := range d.s.ConsumerProtocolGroups {
 		groups.Add(name, finding.Group(name))
 	}
@@ -194,6 +196,8 @@ func (d doctor) offsetsOutOfRange() []Finding {
 			start, known := d.s.Starts[p.Partition]
 			switch {
 			case p.Current < 0:
+			case p.Queue != nil && p.Current < start && (state != "Empty" || p.Queue.Status == nil):
+				// The next fetch moves the start offset, and the one that Kafka reports trails.
 			case known && p.Current < start && p.Drained():
 				expired.Add(subject, finding.Group(group))
 			case known && p.Current < start:

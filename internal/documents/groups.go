@@ -7,6 +7,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/zkgroups"
 )
 
@@ -25,6 +26,7 @@ type Group struct {
 	Members *int64 `json:"members"`
 	Topics  *int64 `json:"topics"`
 	LagSum
+	*queues.Counts // only of a share group
 	GroupStatus
 	Error *string `json:"error"`
 }
@@ -44,6 +46,18 @@ func LagSumOf(partitions []cluster.GroupPartition) LagSum {
 	return sum
 }
 
+// QueueCounts sums the records of a share group's partitions.
+func QueueCounts(partitions []cluster.GroupPartition) *queues.Counts {
+	if len(partitions) == 0 || partitions[0].Queue == nil {
+		return &queues.Counts{}
+	}
+	sum := partitions[0].Queue.Counts()
+	for _, p := range partitions[1:] {
+		sum = sum.Plus(p.Queue.Counts())
+	}
+	return &sum
+}
+
 // GroupStatus is a group's verdict, as in the console and doctor.
 type GroupStatus struct {
 	Status  lag.Status `json:"status"`
@@ -61,6 +75,9 @@ func GroupStatusOf(g lag.Group) GroupStatus {
 func groupOf(g cluster.ListedGroup, described kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) Group {
 	line := Group{Group: zkgroups.Name(g), State: cmp.Or(described.State, g.State), Type: g.Type}
 	line.GroupStatus = GroupStatusOf(lag.Group{State: line.State, Partitions: partitions, Err: failure})
+	if g.Type == queues.Type {
+		line.Counts = QueueCounts(partitions)
+	}
 	if described.Err == nil && described.State != "" {
 		line.Members = new(int64(len(described.Members)))
 	}

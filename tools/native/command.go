@@ -36,8 +36,8 @@ func Commands() []*cli.Command {
 		parent("topic", "list, describe, create, alter, delete and undelete topics", topicList(), topicDescribe(),
 			topicCreate(), topicAlter(), topicFactor(), topicDelete(), topicDeleted(), topicUndelete(), topicPurge(), topicDeleteRecords(),
 			topicUnused()),
-		parent("group", "list, describe, reset and delete consumer groups", groupList(),
-			groupDescribe(), groupReset(), groupDelete(), groupDeleteOffsets(), groupHandback()),
+		parent("group", "list, describe, reset and delete consumer groups and share groups", groupList(),
+			groupDescribe(), groupReset(), groupDelete(), groupDeleteOffsets(), groupDeadLetters(), groupRedrive(), groupHandback()),
 		parent("client", "list and describe the clients of the brokers", clientList(), clientDescribe()),
 		planCommand(), reassignCommand(), consumeCommand(), produceCommand(), configCommand(), electCommand(),
 		aclCommand(), quotaCommand(), userCommand(),
@@ -86,6 +86,7 @@ type command struct {
 	mayWait          bool          // is long-running with --wait or --throttle
 	longRunning      bool          // has no default timeout: runs until it is done or interrupted
 	timeout          time.Duration // the default of --timeout, if it is not the usual one
+	shareGroups      bool          // treats share groups like other groups
 	backend          backend
 	run              func(c *call) (document, error)
 }
@@ -229,6 +230,9 @@ func (d command) perform(ctx *cli.Context, format string) error {
 		return d.end(ctx, format, err)
 	}
 	defer release()
+	if d.shareGroups {
+		c.cluster = c.cluster.WithShareGroups()
+	}
 	interval, timeout := ctx.Duration("watch"), ctx.Duration("timeout")
 	if d.mayWait && c.waits() {
 		if d.longRunning = true; !ctx.IsSet("timeout") {

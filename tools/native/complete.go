@@ -20,6 +20,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/documents/clusterfile"
+	"barnabas/internal/groupconfig"
 	"barnabas/tools"
 )
 
@@ -190,6 +191,10 @@ func (w *completion) configKeys(kind, suffix string, dynamic bool) {
 		keys = config.Topic.Keys()
 	case "broker":
 		keys = slices.DeleteFunc(slices.Concat(config.Broker.Keys(), config.Own.Keys()), func(k config.Key) bool { return dynamic && k.Update == config.ReadOnly })
+	case "group":
+		for _, k := range groupconfig.Broker(func(string) string { return "share" }).Keys() {
+			keys = append(keys, k.Key)
+		}
 	case "user", "client":
 		for _, name := range quotaNames {
 			w.plain(name + suffix)
@@ -233,7 +238,7 @@ func (w *completion) argument(usage string, given []string) {
 	case "SHELL":
 		w.plain(shells...)
 	case "KIND":
-		w.plain("topic", "broker", "user", "client")
+		w.plain("topic", "broker", "group", "user", "client")
 	case "NAME":
 		w.names = given[at-1]
 	case "PRINCIPAL":
@@ -276,7 +281,7 @@ func fetchNames(ctx context.Context, w completion) []string {
 	case "topic":
 		names, _ = admin.TopicNames(ctx)
 	case "group":
-		groups, _ := admin.Groups(ctx)
+		groups, _ := admin.WithShareGroups().Groups(ctx)
 		for _, g := range groups {
 			names = append(names, g.Name)
 		}

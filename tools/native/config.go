@@ -2,6 +2,7 @@ package native
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -17,13 +18,13 @@ import (
 	"barnabas/internal/documents"
 )
 
-// Configs belong to an entity: a topic, a broker, all brokers ("broker default"), a user or a
-// client. The user or client "default" applies to all that have no overrides.
+// Configs belong to an entity: a topic, a broker, all brokers ("broker default"), a group, a user
+// or a client. The user or client "default" applies to all that have no overrides.
 
-const entities = "topic NAME, broker ID, broker default, user NAME, user default, client ID or client default"
+const entities = "topic NAME, broker ID, broker default, group NAME, user NAME, user default, client ID or client default"
 
 func configCommand() *cli.Command {
-	return parent("config", "get, set, unset and compare configs of topics, brokers, users and clients", configGet(), configSet(), configUnset(), configDiff())
+	return parent("config", "get, set, unset and compare configs of topics, brokers, groups, users and clients", configGet(), configSet(), configUnset(), configDiff())
 }
 
 type configDocument struct {
@@ -65,6 +66,7 @@ func configValueText(s configLine) string {
 var sources = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceDynamicTopicConfig: "topic", kmsg.ConfigSourceDynamicBrokerConfig: "broker", kmsg.ConfigSourceDynamicDefaultBrokerConfig: "all-brokers",
 	kmsg.ConfigSourceStaticBrokerConfig: "file", kmsg.ConfigSourceDefaultConfig: "default", kmsg.ConfigSourceDynamicBrokerLoggerConfig: "logger",
+	kmsg.ConfigSourceGroupConfig: "group",
 }
 
 func configLineOf(s cluster.DescribedSetting) configLine {
@@ -99,6 +101,11 @@ func (c *call) describeConfigs(kind, name string) ([]configLine, error) {
 		if id, err = c.registeredBroker(name); err == nil {
 			list, err = c.cluster.BrokerConfig(c.ctx, id)
 		}
+	case "group":
+		if served, err := cluster.Serves(c.ctx, c.client, int16(kmsg.ConsumerGroupHeartbeat)); !served {
+			return nil, cmp.Or(err, errors.New("groups have configs only if the brokers' group.coordinator.rebalance.protocols includes consumer"))
+		}
+		list, err = c.cluster.GroupConfig(c.ctx, name)
 	case "user", "client":
 		var quotas map[string]float64
 		quotas, err = c.cluster.QuotasOf(c.ctx, quotaEntity(kind, name))
@@ -150,7 +157,7 @@ func configGet() *cli.Command {
 		name: "get", usage: "show configs and their sources", arguments: "KIND NAME [CONFIG...]", minArgs: 2, maxArgs: -1,
 		help: `KIND NAME is one of ` + entities + `. Without config names it shows the configs that are set explicitly, and with --all every config. The default is shown if the broker reports it. The configs of users and clients are quotas.
 
-The source is topic, broker, all-brokers, file (server.properties), default, user or client.
+The source is topic, broker, all-brokers, file (server.properties), default, group, user or client.
 
 Fields: kind, name, settings (name, value, source, default, read_only, sensitive).
 
@@ -165,7 +172,7 @@ Fields: kind, name, settings (name, value, source, default, read_only, sensitive
 			}
 			d := &configDocument{documents.Version, args[0], args[1], []configLine{}}
 			for _, line := range lines {
-				set := line.Source != "default" && (args[0] != "topic" || line.Source == "topic")
+				set := line.Source != "default" && (args[0] != "topic" && args[0] != "group" || line.Source == args[0])
 				if wanted := args[2:]; len(wanted) > 0 && slices.Contains(wanted, line.Name) || len(wanted) == 0 && (set || c.Bool("all")) {
 					d.Configs = append(d.Configs, line)
 				}
@@ -190,6 +197,7 @@ func configSet() *cli.Command {
 ` + changeFields + `
 
     barnabas config set topic orders retention.ms=1d cleanup.policy=compact,delete --dry-run
+    barnabas config set group workers share.delivery.count.limit=3
     barnabas config set client billing consumer_byte_rate=1048576`,
 		run: func(c *call) (document, error) {
 			args := c.Args().Slice()
@@ -251,6 +259,16 @@ func (c *call) alterEntity(kind, name string, set []cluster.Setting, remove []st
 		}
 		return c.alterQuotas(quotaEntity(kind, name), ops, dry)
 	}
+	if kind == "group" {
+		r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name}
+		for _, s := range set {
+			r.Configs = append(r.Configs, cluster.Change(s.Name, &s.Value))
+		}
+		for _, key := range remove {
+			r.Configs = append(r.Configs, cluster.Change(key, nil))
+		}
+		return c.cluster.AlterConfigs(c.ctx, dry, r)
+	}
 	resource := name
 	if kind == "broker" && name == defaultEntity {
 		resource = ""
@@ -311,7 +329,7 @@ func differing(left, right []configLine) []diffLine {
 func configDiff() *cli.Command {
 	return command{
 		name: "diff", usage: "compare the configs of two resources, or of one with the defaults", arguments: "KIND NAME [OTHER]", minArgs: 2, maxArgs: 3,
-		help: `Shows the effective configs that differ between two topics, brokers, users or clients. Without OTHER it compares with the defaults. Passwords are not compared.
+		help: `Shows the effective configs that differ between two topics, brokers, groups, users or clients. Without OTHER it compares with the defaults. Passwords are not compared.
 
 Fields: kind, left, right, differences (name, left, right).
 

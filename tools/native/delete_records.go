@@ -107,8 +107,8 @@ func deleteRecords(c *call) (document, error) {
 func groupDeleteOffsets() *cli.Command {
 	return command{
 		name: "delete-offsets", usage: "delete a group's offsets for one topic", arguments: "GROUP",
-		minArgs: 1, maxArgs: 1, alters: true, risky: true,
-		help: `Deletes the offsets that a group has committed for a topic, or for some of its partitions. The group may have members, but none that is subscribed to the topic. A consumer that subscribes later starts by its auto.offset.reset. At a terminal the group's name must be typed to confirm; otherwise --yes is required.
+		minArgs: 1, maxArgs: 1, alters: true, risky: true, shareGroups: true,
+		help: `Deletes the offsets that a group has committed for a topic, or for some of its partitions. The group may have members, but none that is subscribed to the topic. A consumer that subscribes later starts by its auto.offset.reset. A share group must have no members, and loses the offsets of the whole topic. At a terminal the group's name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error). from is the committed offset.
 

@@ -18,6 +18,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/internal/documents"
 )
@@ -52,6 +53,13 @@ func (d *groupsDocument) show(w io.Writer) {
 		}
 		rows = append(rows, []string{g.Group, orDash(g.State), orDash(g.Type), numberOrDash(g.Members), numberOrDash(g.Topics), total, status})
 	}
+	if slices.ContainsFunc(d.Groups, func(g documents.Group) bool { return g.Counts != nil }) {
+		last := len(rows[0]) - 1
+		rows[0] = slices.Insert(rows[0], last, countHeadings...)
+		for i, g := range d.Groups {
+			rows[i+1] = slices.Insert(rows[i+1], last, countCells(g.Counts)...)
+		}
+	}
 	columns(w, rows)
 	showIncomplete(w, d.Incomplete)
 }
@@ -72,14 +80,14 @@ func exitIncomplete(why *string) error {
 
 func groupList() *cli.Command {
 	return command{
-		name: "list", usage: "list groups with their state and lag", watchable: true,
-		help: `Lists all consumer groups, also those without members. The lag is the sum over the partitions whose lag is known. If that leaves partitions out (offline, or with records and no commit), it is shown as a lower bound, or as unknown (null) instead of 0.
+		name: "list", usage: "list groups with their state and lag", watchable: true, shareGroups: true,
+		help: `Lists all consumer groups and share groups, also those without members. The lag is the sum over the partitions whose lag is known. If that leaves partitions out (offline, or with records and no commit), it is shown as a lower bound, or as unknown (null) instead of 0.
 
 The command fails when a broker does not respond, since its groups would be missing. When partitions of __consumer_offsets are offline it lists the other groups and exits with 6.
 
 The status is the console's verdict: caught_up, steady, catching_up, growing, stalled, blocked, wrong_offset, no_members, rebalancing or unknown. The lag counts offsets, the status only records that can be consumed. Barnabas's brokers report each group's past; with Apache Kafka's, progress takes --observe or --watch. With --zookeeper, groups with offsets in ZooKeeper are listed too, with the type zookeeper; if ZooKeeper is unavailable, the exit code is 6.
 
-Fields: groups (group, state, type, members, topics, lag, lag_unknown_partitions, status, reason, needs_attention, catch_up_seconds, error), incomplete.
+Fields: groups (group, state, type, members, topics, lag, lag_unknown_partitions, status, reason, needs_attention, catch_up_seconds, error), incomplete. A share group also has waiting, in_flight, retried and dead, as in group describe.
 
     barnabas group list --sort lag --top 10`,
 		flags: append([]cli.Flag{
@@ -139,6 +147,7 @@ type describedGroup struct {
 	Storage     string       `json:"offset_storage"` // kafka or zookeeper
 	groupProtocol
 	documents.LagSum
+	shareFields
 	LagSeconds *int64 `json:"lag_seconds"`
 	documents.GroupStatus
 	Members    []member         `json:"members"`
@@ -172,6 +181,14 @@ type groupPartition struct {
 	Member    *string `json:"member_id"`
 	Client    *string `json:"client_id"`
 	Host      *string `json:"host"`
+	*queues.Counts
+}
+
+func (p groupPartition) lagText() string {
+	if p.Unknown != nil {
+		return "- (" + *p.Unknown + ")"
+	}
+	return numberOrDash(p.Lag)
 }
 
 func (d *describedGroups) show(w io.Writer) {
@@ -195,14 +212,13 @@ func (d *describedGroups) show(w io.Writer) {
 			fmt.Fprintln(w)
 			columns(w, rows)
 		}
-		if len(g.Partitions) > 0 {
+		if g.Counts != nil {
+			fmt.Fprintln(w)
+			g.showSharePartitions(w)
+		} else if len(g.Partitions) > 0 {
 			rows := [][]string{{"TOPIC", "PARTITION", "CURRENT", "END", "LAG", "MEMBER"}}
 			for _, p := range g.Partitions {
-				behind := numberOrDash(p.Lag)
-				if p.Unknown != nil {
-					behind = "- (" + *p.Unknown + ")"
-				}
-				rows = append(rows, []string{p.Topic, strconv.Itoa(int(p.Partition)), numberOrDash(p.Current), numberOrDash(p.End), behind, textOrDash(p.Member)})
+				rows = append(rows, []string{p.Topic, strconv.Itoa(int(p.Partition)), numberOrDash(p.Current), numberOrDash(p.End), p.lagText(), textOrDash(p.Member)})
 			}
 			fmt.Fprintln(w)
 			columns(w, rows)
@@ -221,18 +237,22 @@ func (g describedGroup) showHead(w io.Writer) {
 	}
 	if g.Epoch != nil {
 		fmt.Fprintf(w, "Type consumer  group epoch %d  target assignment epoch %d\n", *g.Epoch, *g.TargetEpoch)
+	} else if g.Counts != nil {
+		fmt.Fprintln(w, "Type share")
 	}
 	safeLine(w, "Status: %s; lag in time: %s", g.Reason, lag.FormatDuration(time.Duration(orNone(g.LagSeconds))*time.Second))
 }
 
 func groupDescribe() *cli.Command {
 	return command{
-		name: "describe", usage: "show members, offsets and lag of groups", arguments: "GROUP...", minArgs: 1, maxArgs: -1, watchable: true,
+		name: "describe", usage: "show members, offsets and lag of groups", arguments: "GROUP...", minArgs: 1, maxArgs: -1, watchable: true, shareGroups: true,
 		help: `Shows groups, also those without members. The committed offset is read before the log end offset, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable or not_authorized. The group's lag is then a lower bound, or null instead of 0.
 
 The status is as in group list. Unless a group keeps up, doctor's findings about it are shown with their causes, such as damaged records or a quota. lag_seconds is the age of the oldest unconsumed record, and needs Read on the topics. With --zookeeper, a group of that name with offsets in ZooKeeper is shown too.
 
-Only groups of type consumer (KIP-848) have epochs, member types, assignment and target_assignment; otherwise these are null.
+Only groups of type consumer (KIP-848) have epochs, member types, assignment and target_assignment; otherwise these are null, except for the assignment in a share group.
+
+In a share group, current_offset is the start offset, the lag counts unfinished offsets, and lag_unknown may be state_unavailable or not_reported. The group and its partitions also have waiting, in_flight, retried (those of both that have failed before) and dead (since the last reset), which are null with Apache Kafka. The group has dead_letter_topic if that is set.
 
 Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), offset_storage, type, group_epoch, target_assignment_epoch, lag, lag_unknown_partitions, lag_seconds, status, reason, needs_attention, catch_up_seconds, members, partitions, error, ` + subjectFindingsFields + `.
 Fields of a member: member_id, group_instance_id, client_id, host, partitions, type, member_epoch, assignment and target_assignment (partitions by topic).
@@ -265,6 +285,9 @@ func describeGroups(c *call) (document, error) {
 	for _, g := range shown {
 		one := describedOf(zkgroups.Name(g), all.Described[g.Name], partitions[g.Name], all.Failures[g.Name])
 		one.setProtocol(g, all.consumer[g.Name])
+		if share := all.share[g.Name]; share != nil && one.Error == nil {
+			one.setShare(share, partitions[g.Name])
+		}
 		one.LagSeconds = documents.KnownSeconds(ages[g.Name])
 		if g.Type == zkgroups.Type {
 			one.Storage, one.Coordinator = zkgroups.Type, nil
@@ -273,7 +296,7 @@ func describeGroups(c *call) (document, error) {
 			}
 		}
 		d.Groups, failed = append(d.Groups, one), append(failed, all.Failures[g.Name])
-		if keepsUp := []lag.Status{lag.CaughtUp, lag.Steady, lag.CatchingUp}; one.Coordinator != nil && !slices.Contains(keepsUp, one.Status) {
+		if keepsUp := []lag.Status{lag.CaughtUp, lag.Steady, lag.CatchingUp}; one.Coordinator != nil && !slices.Contains(keepsUp, one.Status) || one.losesLetters {
 			troubled[g.Name], states[g.Name] = partitions[g.Name], one.State
 		}
 	}
@@ -321,7 +344,7 @@ func describedOf(name string, described kadm.DescribedGroup, partitions []cluste
 
 func groupDelete() *cli.Command {
 	return command{
-		name: "delete", usage: "delete groups without members, with their offsets", arguments: "GROUP...", minArgs: 1, maxArgs: -1, alters: true, risky: true,
+		name: "delete", usage: "delete groups without members, with their offsets", arguments: "GROUP...", minArgs: 1, maxArgs: -1, alters: true, risky: true, shareGroups: true,
 		help: `Deletes the given groups. If one has active members or does not exist, none is deleted, and the members are listed. At a terminal the first name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).

@@ -5,12 +5,15 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
 	"barnabas/broker/record"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/documents"
+	"barnabas/internal/groupconfig"
 	"barnabas/tools/dumplog"
 )
 
@@ -21,18 +24,30 @@ type handbackDocument struct {
 	Brokers    []int32  `json:"enabled_on_brokers"`
 	Partitions []int32  `json:"partitions"`
 	Mirrored   []string `json:"mirrored_topics,omitempty"`
+	shareLeftovers
 }
 
 func (d *handbackDocument) show(w io.Writer) {
+	if len(d.ShareGroups) > 0 {
+		safeLine(w, "First delete these share groups with 'barnabas group delete', which needs share in "+
+			"group.coordinator.rebalance.protocols: %s", strings.Join(d.ShareGroups, " "))
+	}
 	if len(d.Brokers) > 0 {
 		fmt.Fprintf(w, "The consumer protocol is enabled on brokers %v. Move the consumers to group.protocol=classic, "+
-			"remove consumer from group.coordinator.rebalance.protocols, and restart the brokers one at a time.\n", d.Brokers)
+			"remove consumer and share from group.coordinator.rebalance.protocols, and restart the brokers one at a time.\n", d.Brokers)
 	}
 	if len(d.Partitions) > 0 {
-		fmt.Fprintf(w, "Partitions %v of %s have records of the consumer protocol.\n", d.Partitions, cluster.GroupOffsetsTopic)
+		fmt.Fprintf(w, "Partitions %v of %s have records of the consumer protocol or of share groups.\n", d.Partitions, cluster.GroupOffsetsTopic)
 	}
 	if len(d.Mirrored) > 0 {
 		safeLine(w, "Topics %s are mirrored, and Apache Kafka would accept writes to them. Promote or delete them first.", firstFew(d.Mirrored))
+	}
+	if len(d.DeadLetterTopics) > 0 {
+		safeLine(w, "Topics %s have %s, with which Apache Kafka refuses changes to their configs. This command removes it.",
+			firstFew(d.DeadLetterTopics), groupconfig.AcceptsDeadLetters)
+	}
+	if d.StateTopic && d.DryRun {
+		safeLine(w, "This command deletes %s once no share group is left.", topicref.ShareState)
 	}
 	if d.Ready {
 		fmt.Fprintf(w, "No replica of %s has records of the consumer protocol. The cluster can be handed back to Apache Kafka.\n", cluster.GroupOffsetsTopic)
@@ -41,10 +56,12 @@ func (d *handbackDocument) show(w io.Writer) {
 
 func groupHandback() *cli.Command {
 	return command{
-		name: "prepare-handback", usage: "remove the records of the consumer protocol before going back to Apache Kafka", alters: true, longRunning: true,
+		name: "prepare-handback", usage: "remove the records of the consumer protocol and of share groups before going back to Apache Kafka", alters: true, longRunning: true,
 		help: `Removes all records of the consumer rebalance protocol (KIP-848) from every replica of __consumer_offsets, and keeps the committed offsets. The protocol must be disabled on every broker first. Until the log cleaner has removed the records, the command overrides segment.ms, delete.retention.ms, min.compaction.lag.ms and min.cleanable.dirty.ratio of that topic. --dry-run only checks. Exits with 5 if the cluster is not ready.
 
-Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such records), mirrored_topics (if there are any; promote them first).
+Share groups must be deleted before they are disabled. The command then removes their records too, the topic __share_group_state, and the topic config errors.deadletterqueue.group.enable. Dead letters stay.
+
+Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such records), mirrored_topics (if there are any; promote them first); while there are any, share_groups, share_state_topic and dead_letter_topics.
 
     barnabas group prepare-handback --dry-run`,
 		run: func(c *call) (document, error) {
@@ -65,7 +82,10 @@ Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such rec
 				return nil, fmt.Errorf("reading the mirrors: %w", err)
 			}
 			d.Mirrored = slices.Sorted(maps.Keys(mirrored))
-			if len(d.Brokers)+len(d.Mirrored) > 0 || d.DryRun && len(d.Partitions) > 0 {
+			if d.shareLeftovers, err = c.findShareLeftovers(s, d.Partitions); err != nil {
+				return nil, err
+			}
+			if len(d.Brokers)+len(d.Mirrored)+len(d.ShareGroups) > 0 || d.DryRun && len(d.Partitions)+len(d.DeadLetterTopics) > 0 {
 				return d, Unhealthy
 			}
 			if len(d.Partitions) > 0 {
@@ -79,6 +99,11 @@ Fields: dry_run, ready, enabled_on_brokers, partitions (that still have such rec
 					reported = left
 				})
 				if err != nil {
+					return nil, err
+				}
+			}
+			if !d.DryRun {
+				if err := c.removeShareLeftovers(&d.shareLeftovers); err != nil {
 					return nil, err
 				}
 			}

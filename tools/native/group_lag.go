@@ -7,6 +7,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/zkgroups"
 )
 
@@ -24,6 +25,7 @@ func lagFlags() []cli.Flag {
 type groupsRead struct {
 	zkgroups.Groups
 	consumer   map[string]*cluster.ConsumerGroup
+	share      map[string]*queues.Group
 	incomplete *string // why the groups in ZooKeeper are missing
 }
 
@@ -67,7 +69,7 @@ func (c *call) readGroupsOnce(listed []cluster.ListedGroup, tree *zkTree) (all g
 		if err != nil {
 			return all, err
 		}
-		all.Described, all.consumer = described.Groups, described.Consumer
+		all.Described, all.consumer, all.share = described.Groups, described.Consumer, described.Share
 		if all.Partitions, all.Failures, err = c.cluster.PartitionsOfGroups(c.ctx, described); err != nil {
 			return all, err
 		}

@@ -14,6 +14,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 	"barnabas/textfile"
@@ -57,8 +58,10 @@ var resetModes = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "
 
 func groupReset() *cli.Command {
 	return command{
-		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", minArgs: 1, maxArgs: 1, alters: true, warns: true,
+		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", minArgs: 1, maxArgs: 1, alters: true, warns: true, shareGroups: true,
 		help: `Resets a group's committed offsets, and shows the old and new offsets and their difference. --topic, --match or --all-topics selects the partitions, and one of the other flags the new offsets. An offset out of range becomes the log start or log end offset. A group with active members is refused, and its members are listed. Except with --all-topics, a group that does not exist is created. It warns of that, and of records that the group skips.
+
+In a share group it sets the start offsets, and forgets which later records were acknowledged or dead, so they are delivered again.
 
 Unlike kafka-consumer-groups, this command applies the change unless --dry-run is given.
 
@@ -70,6 +73,7 @@ Fields: group, dry_run, offsets (topic, partition, old_offset, new_offset, diffe
 		flags: []cli.Flag{
 			many("topic", "`TOPIC`, or TOPIC:0,1 for some of its partitions (repeatable)"),
 			matchFlag(),
+			&cli.BoolFlag{Name: "share", Usage: "create a group that does not exist as a share group"},
 			&cli.BoolFlag{Name: "all-topics", Usage: "all partitions for which the group has committed offsets"},
 			&cli.BoolFlag{Name: "to-earliest", Usage: "reset to the log start offset"},
 			&cli.BoolFlag{Name: "to-latest", Usage: "reset to the log end offset"},
@@ -106,6 +110,8 @@ func resetGroup(c *call) (document, error) {
 	switch {
 	case cluster.Gone(described[name]) && c.Bool("all-topics"):
 		return nil, &cluster.NotFoundError{Kind: "group", Name: name}
+	case c.Bool("share") && described[name].Err == nil && !cluster.Gone(described[name]) && described[name].ProtocolType != queues.Type:
+		return nil, fmt.Errorf("group %s exists, and is not a share group", name)
 	case !cluster.Inactive(described[name]):
 		return nil, notEmptyError(described[name])
 	}
@@ -131,7 +137,11 @@ func resetGroup(c *call) (document, error) {
 		return nil, err
 	}
 	if !c.Bool("dry-run") && len(to) > 0 {
-		if err := c.cluster.Commit(c.ctx, name, to); err != nil {
+		commit := c.cluster.Commit
+		if c.Bool("share") || strings.HasSuffix(name, queues.RedriveSuffix) {
+			commit = c.cluster.SetStartOffsets
+		}
+		if err := commit(c.ctx, name, to); err != nil {
 			return nil, err
 		}
 	}

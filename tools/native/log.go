@@ -347,7 +347,7 @@ func (d *verifiedLogs) show(w io.Writer) {
 			fmt.Fprintf(w, "%s at %s: %s\n", p.File, numberOrDash(p.Position), p.Cause)
 		}
 		if l.ConsumerRecords != nil && *l.ConsumerRecords {
-			fmt.Fprintf(w, "%s has records of the consumer protocol: "+
+			fmt.Fprintf(w, "%s has records of the consumer protocol or of share groups: "+
 				"run 'barnabas group prepare-handback' before going back to Apache Kafka.\n", filepath.Base(l.Dir))
 		} else if l.ConsumerRecords == nil && l.Topic == cluster.GroupOffsetsTopic {
 			fmt.Fprintf(w, "%s could not be read completely, so it may have records of the consumer protocol.\n", filepath.Base(l.Dir))

@@ -105,7 +105,7 @@ func TestUsageErrorsExitWithTwoAndSayWhy(t *testing.T) {
 		"group delete g":                                    "deleting g cannot be undone: use --yes",
 		"elect t --unclean":                                 "an unclean leader election, which may lose records, cannot be undone: use --yes",
 		"config get topic":                                  "takes the arguments KIND NAME [CONFIG...]",
-		"config get group g":                                "group is not one of topic NAME, broker ID",
+		"config get queue g":                                "queue is not one of topic NAME, broker ID",
 		"config set topic t x":                              "x is not of the form NAME=VALUE",
 		"consume t --tail 3 --from newest":                  "--tail cannot be combined with --from, --since or --follow",
 		"consume t --grep-key (":                            "--grep-key: error parsing regexp",
@@ -228,7 +228,7 @@ func TestAPendingDeletionIsNotReportedAsDone(t *testing.T) {
 }
 
 func TestHelpNamesTheExitCodesAndTheFields(t *testing.T) {
-	for _, call := range []string{"topic list", "topic describe", "topic create", "topic alter", "topic delete", "topic delete-records", "group delete-offsets", "group list", "group describe", "group reset", "group delete", "disk", "health", "doctor", "broker list", "broker drain", "plan drain", "plan replace", "plan fill", "plan rf", "plan racks", "plan spread", "plan leaders", "plan bytes", "topic rf",
+	for _, call := range []string{"topic list", "topic describe", "topic create", "topic alter", "topic delete", "topic delete-records", "group delete-offsets", "group list", "group describe", "group reset", "group delete", "group dead-letters", "group redrive", "disk", "health", "doctor", "broker list", "broker drain", "plan drain", "plan replace", "plan fill", "plan rf", "plan racks", "plan spread", "plan leaders", "plan bytes", "topic rf",
 		"reassign run", "reassign list", "reassign watch", "reassign verify", "reassign cancel", "reassign throttle", "config get", "config set", "config unset", "config diff", "elect", "consume", "produce",
 		"acl list", "acl add", "acl remove", "acl check", "acl export", "quota list", "quota set", "quota unset", "user list", "user add", "user remove", "top",
 		"mirror create", "mirror update", "mirror list", "mirror status", "mirror pause", "mirror resume", "mirror promote", "mirror failover", "mirror failback", "mirror delete", "mirror drill start", "mirror drill end"} {

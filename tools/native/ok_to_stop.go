@@ -87,6 +87,7 @@ func (c *call) addAffectedGroups(s *cluster.Snapshot, stop *impact.Stop) error {
 	const timeout = 10 * time.Second
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
+	c.cluster = c.cluster.WithShareGroups()
 	listed, missing, err := c.cluster.ReachableGroups(ctx, s)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/cluster"
@@ -89,6 +90,49 @@ func TestPrepareHandbackAllowsAReturnToKafka(t *testing.T) {
 		b.Stop(t)
 		require.NotContains(t, verify(b), "prepare-handback")
 	}
+}
+
+func TestKafkaRunsAfterTheHandbackOfShareGroups(t *testing.T) {
+	if !lane.Include(t, false) {
+		return
+	}
+	c := start(t, 1)
+	b := c.Brokers[0]
+	must := func(want int, call string) string {
+		out, code := run(t, cluster.Binary(t), append(strings.Fields(call), "--bootstrap-server", c.Bootstrap())...)
+		require.Equal(t, want, code, "%s: %s", call, out)
+		return out
+	}
+	enable := func(list string) {
+		b.Set(protocols, list)
+		restart(t, c, b)
+		awaitCommitted(t, c, "g")
+	}
+	must(0, "group reset g --topic in --to-latest")
+	b.Set("share.coordinator.state.topic.num.partitions", "1")
+	enable("classic,consumer,share")
+	must(0, "topic create dlq.in --config errors.deadletterqueue.group.enable=true")
+	// The groups g and q are in one partition of __consumer_offsets.
+	must(0, "config set group q share.auto.offset.reset=earliest errors.deadletterqueue.topic.name=dlq.in")
+	c.FinishShared(t, "q", "in", records, kgo.AckReject)
+
+	enable("classic")
+	require.Regexp(t, "First delete these share groups.*: q\n", must(5, "group prepare-handback"))
+	require.Contains(t, must(0, "topic list"), "__share_group_state")
+	enable("classic,consumer,share")
+	must(0, "group delete q --yes")
+	enable("classic")
+	require.Contains(t, must(5, "group prepare-handback --dry-run"), "Topics dlq.in have")
+	must(0, "group prepare-handback")
+	must(0, "group prepare-handback --dry-run")
+
+	b.Become(cluster.Kafka("2.8.2"))
+	enable("classic")
+	require.NotContains(t, b.LogTail(1<<24), "Error loading offsets")
+	require.NotContains(t, must(0, "topic list"), "__share_group_state")
+	must(0, "config set topic dlq.in retention.ms=-1")
+	must(0, "group reset q --topic in --to-latest")
+	require.Contains(t, must(1, "config get group q"), "groups have configs only if")
 }
 
 // The handback prepares __consumer_offsets for a return to Kafka. This test shows why it is needed:

@@ -35,7 +35,7 @@ func (s *Server) clusterOf(client *kgo.Client) (splitCluster, error) {
 		return splitCluster{}, err
 	}
 	s.clients = append(s.clients, third)
-	return splitCluster{cluster.New(client), cluster.New(second), cluster.New(third)}, nil
+	return splitCluster{cluster.New(client).WithShareGroups(), cluster.New(second), cluster.New(third)}, nil
 }
 
 func (c splitCluster) Offsets(

@@ -218,6 +218,13 @@ var Table = []Section{
 		rule("group_stuck_at_offset", Warning, Now, "A group's consumers keep restarting, and its committed offset stays the same.",
 			"look in the consumer's log for the record: it is this one, or a later one if the consumer commits in batches. "+
 				"Fix the consumer, or save the record, stop the group's consumers and skip it", "group_stalled group_rebalancing group_without_members"),
+		rule("queue_stuck", Warning, Now, "A share group's state is missing, its leader has failed to read or write for a minute, "+
+			"or records wait behind one that is unfinished for twice the lock duration times the delivery limit.",
+			"reset the group, fix the leader's error, or restart the member, as the finding says"),
+		rule("dead_letter_topic_unusable", Warning, Soon, "A share group's dead-letter topic is missing, not enabled, compacted, or lacks the required prefix.",
+			"create or enable the topic, or correct the group's errors.deadletterqueue.topic.name", "dead_letters_refused"),
+		rule("dead_letters_refused", Note, Contained, "Records of a share group died without a dead letter, since its last reset.",
+			"search the log of the partition's leader for \"without dead letters\", which gives the offsets and the reason; their topic keeps the records until its retention ends"),
 		rule("group_blocked", Warning, Now, "A group waits behind an open transaction.",
 			"make that producer commit or abort, or wait for its transaction.timeout.ms; restarting the consumer does not help"),
 		rule("group_stalled", Warning, Now, "A group has records to consume, and has not moved for longer than its commit interval explains.",
@@ -228,7 +235,7 @@ var Table = []Section{
 			"check that member's log: it restarts, or exceeds max.poll.interval.ms or session.timeout.ms; ignore this during a deployment"),
 		rule("group_lag_growing", Warning, Soon, "A group commits, but consumes less than is produced.",
 			"add consumers, up to one per partition, or make them faster; ignore this during a short burst"),
-		rule("lag_unknown", Unknown, Contained, "A log end offset could not be fetched.",
+		rule("lag_unknown", Unknown, Contained, "A log end offset, or the state of a share group, could not be fetched.",
 			"bring the partitions' leaders back, or use a principal with Describe on the topics"),
 		rule("offsets_before_start", Warning, Contained, "Records were deleted before they were consumed. A note if nothing is left to consume.",
 			"reset the group to the log start offset, and consider a longer retention"),
@@ -240,7 +247,7 @@ var Table = []Section{
 		rule("group_progress_unknown", Note, Contained, "A group has not committed yet, or its brokers keep no history.",
 			"run doctor again later; if the brokers are Apache Kafka, observe for longer than the groups' commit interval, as with --stall-time 2m --timeout 3m"),
 		rule("consumer_protocol_groups", Note, Standing, "Groups use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve.", handBack),
-		rule("consumer_protocol_records", Note, Standing, "`__consumer_offsets` still has records of such groups.", handBack),
+		rule("consumer_protocol_records", Note, Standing, "`__consumer_offsets` still has records of such groups, or of share groups.", handBack),
 	}},
 	{"Clients", []Rule{
 		rule("client_metadata_loop", Warning, Contained, "A client sends Metadata requests in a loop.", "look for a topic that does not exist, a very low "+

@@ -48,6 +48,7 @@ var migrateRules = []Rule{
 	migrateRule("offline_during_swap", Blocker, "Partitions are offline while a broker is replaced."),
 	migrateRule("under_min_isr_during_swap", Blocker, "Partitions fall below `min.insync.replicas` while a broker is replaced."),
 	migrateRule("topics_hidden", Unknown, "The principal may not describe some topics."),
+	migrateRule("share_groups_used", Warning, "Share groups were used, and Kafka 2.x cannot load their records."),
 	migrateRule("mirrored_topics", Blocker, "Topics are mirrored, so no broker may be handed back to Kafka."),
 	migrateRule("tiered_topics", Blocker, "Barnabas could not serve these tiered topics."),
 	migrateRule("tiered_storage", Blocker, "Barnabas cannot use this remote store or plug-in."),

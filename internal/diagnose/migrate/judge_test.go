@@ -92,6 +92,7 @@ func TestDecisions(t *testing.T) {
 			single(f)
 			f.Snapshot.Brokers = f.Snapshot.Brokers[:1]
 		},
+		"go [warning share_groups_used]": func(f *Facts) { f.Snapshot.Topics[0].Name = "__share_group_state" },
 		"no_go [blocker mirrored_topics]": func(f *Facts) {
 			f.Snapshot.Mirrors = []mirrors.Status{{Copies: []mirrors.TopicStatus{{Topic: "orders", State: mirrors.Following}}}}
 		},

@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/health"
 	"barnabas/admin/plan"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/mirrors"
 )
@@ -32,6 +33,17 @@ func (j *judge) health() {
 	for _, what := range j.Snapshot.Optional {
 		if !strings.HasPrefix(what, "configs of broker") { // a finding of brokerConfigs
 			j.notChecked("%s", what)
+		}
+	}
+}
+
+// shareGroups only warns, since the state topic may outlast the groups' records.
+func (j *judge) shareGroups() {
+	for _, t := range j.Snapshot.Topics {
+		if t.Name == topicref.ShareState {
+			j.add(Finding{Rule: "share_groups_used", Severity: Warning, Subjects: []string{t.Name},
+				Summary: "share groups were used: Apache Kafka 2.x cannot load a partition of __consumer_offsets that has their records",
+				Advice:  "run 'barnabas group prepare-handback' before any broker runs Kafka (docs/upgrade.md)"})
 		}
 	}
 }

@@ -92,7 +92,7 @@ func Judge(f *Facts, o Options) *Report {
 		return r
 	}
 	for _, rule := range []func(){
-		j.health, j.versions, j.znodes, j.brokerConfigs, j.tiering, j.mirroredTopics, j.topicConfigs, j.hiddenTopics, j.availability,
+		j.health, j.versions, j.znodes, j.brokerConfigs, j.tiering, j.mirroredTopics, j.shareGroups, j.topicConfigs, j.hiddenTopics, j.availability,
 		j.rangeACLs, j.host, j.logs, j.jmx,
 	} {
 		rule()

@@ -1,12 +1,14 @@
 package warning
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/textfile"
 	"barnabas/tools/spelling"
 )
@@ -38,6 +40,10 @@ func ResetOffsets(ctx context.Context, src Source, group string, committed, to m
 	case 1:
 		amount = "1 offset"
 	}
+	groups, _ := src.Groups(ctx)
+	if slices.ContainsFunc(groups, func(g cluster.ListedGroup) bool { return g.Name == group && g.Type == queues.Type }) {
+		amount = "up to " + amount // some above the start offset may be finished
+	}
 	return List{skippedRecords.with(group, amount, textfile.List(partitions, ", "))}
 }
 
@@ -55,4 +61,13 @@ func withoutOffsets(ctx context.Context, src Source, group string) List {
 		hint = " Did you mean " + like[0] + "?"
 	}
 	return List{newGroup.with(group, hint)}
+}
+
+// Redrive warns of sending a group's dead letters back to a topic. missing is why readers may lack groups.
+func Redrive(group, topic string, readers []string, missing error) Warning {
+	others := textfile.List(slices.DeleteFunc(slices.Clone(readers), func(name string) bool { return name == group }), ", ")
+	if others = cmp.Or(others, "none found"); missing != nil {
+		others += fmt.Sprintf(" (%v)", missing)
+	}
+	return redriveReaders.with(topic, group, others)
 }

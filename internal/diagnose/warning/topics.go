@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 	"barnabas/textfile"
 )
 
@@ -17,6 +18,7 @@ import (
 var internalTopics = map[string]struct{ keys, loss string }{
 	cluster.GroupOffsetsTopic:   {"Groups", "groups lose their committed offsets"},
 	"__transaction_state":       {"Transactional ids", "transactional ids lose their state, and open transactions hang"},
+	topicref.ShareState:         {"Share partitions", "share groups lose their start offsets and acknowledgements"},
 	cluster.RemoteMetadataTopic: {"Tiered partitions", "the remote records of tiered topics become unreadable"},
 }
 

@@ -165,3 +165,12 @@ func TestAGrantLocksNobodyOutIfResourcesWithoutACLsAreClosed(t *testing.T) {
 	assert.Empty(t, ACLs(closed, nil, grant, true))
 	assert.Equal(t, "acl_lock_out", asked(ACLs(closed, grant, grant, false)))
 }
+
+func (fake) Groups(context.Context) ([]cluster.ListedGroup, error) {
+	return []cluster.ListedGroup{{Name: "workers", Type: "share"}}, nil
+}
+
+func TestAShareGroupMaySkipFewerRecords(t *testing.T) {
+	at := func(offset int64) map[plan.Partition]int64 { return map[plan.Partition]int64{{Topic: "t"}: offset} }
+	assert.Contains(t, ResetOffsets(t.Context(), fake{}, "workers", at(1000), at(1004))[0].Text, "skips up to 4 offsets")
+}

@@ -179,7 +179,7 @@ func DeleteOffsetsAction() core.Action {
 			}
 			p.Commands = c.Commands([]string{"group", "delete-offsets", group, "--topic", scope},
 				[]string{"kafka-consumer-groups.sh", "--delete-offsets", "--group", group, "--topic", scope})
-			return p, nil
+			return forGroupType(ctx, c, group, p)
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			scope, committed, err := offsetsToDelete(ctx, c, in)

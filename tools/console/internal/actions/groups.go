@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
@@ -103,7 +104,17 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 	}
 	p.Sentence = fmt.Sprintf("%s of group %s would be reset: %s consumed again, and %s skipped.", core.Plural(len(to), "partition"), name, repeated, core.Number(skipped))
 	p.Carry = map[string]string{"settle": settle.String()}
-	return p, nil
+	return forGroupType(ctx, c, name, p)
+}
+
+// forGroupType adapts a preview if the group is a share group, which kafka-consumer-groups does not find.
+func forGroupType(ctx context.Context, c *core.Console, name string, p *core.Preview) (*core.Preview, error) {
+	described, err := c.Cluster.DescribeGroups(ctx, []string{name})
+	if described[name].ProtocolType == queues.Type {
+		p.Commands, p.Sentence = p.Commands[:1], strings.Replace(p.Sentence, " auto.offset.reset", " share.auto.offset.reset", 1)
+		p.Warnings = append(p.Warnings, "The share group also forgets which later records were acknowledged or dead.")
+	}
+	return p, err
 }
 
 // resetCommand returns the equivalent native command if own is set, and otherwise Kafka's.
@@ -222,7 +233,7 @@ func DeleteGroupAction() core.Action {
 			for _, at := range cluster.PartitionsOf(committed) {
 				p.Rows = append(p.Rows, []string{at.String(), strconv.FormatInt(committed[at], 10)})
 			}
-			return p, nil
+			return forGroupType(ctx, c, name, p)
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			return "deleted group " + in.Get("group"), c.Cluster.DeleteGroup(ctx, in.Get("group"))

@@ -62,6 +62,9 @@ var _ Client = (*cluster.Cluster)(nil)
 var ErrUnsupported = errors.New("this console's cluster client does not support the operation")
 
 func clientOf(c Cluster) Client {
+	if own, ok := c.(*cluster.Cluster); ok {
+		return own.WithShareGroups()
+	}
 	if full, ok := c.(Client); ok {
 		return full
 	}

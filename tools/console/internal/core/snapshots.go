@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/zkgroups"
 )
 
@@ -28,6 +29,7 @@ type GroupsSnapshot struct {
 	Listed     []cluster.ListedGroup
 	Described  kadm.DescribedGroups
 	Consumer   map[string]*cluster.ConsumerGroup
+	Share      map[string]*queues.Group
 	Partitions map[string][]cluster.GroupPartition
 	Failures   map[string]error
 }
@@ -99,7 +101,7 @@ func (g *GroupsSnapshot) read(ctx context.Context, from Client, s *cluster.Snaps
 	if err != nil {
 		return err
 	}
-	g.Described, g.Consumer = all.Groups, all.Consumer
+	g.Described, g.Consumer, g.Share = all.Groups, all.Consumer, all.Share
 	g.Partitions, g.Failures, err = from.PartitionsOfGroups(ctx, all)
 	return err
 }

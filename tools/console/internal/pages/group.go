@@ -16,6 +16,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/tools/console/internal/core"
 )
@@ -33,6 +34,7 @@ type groupData struct {
 	Partitions  core.PageOf[groupPartitionRow]
 	Members     []memberRow
 	Consumer    *cluster.ConsumerGroup // nil unless the group uses the consumer protocol
+	Share       *queues.Group
 	Charts      *core.Charts
 	TopicLinks  []core.RangeLink
 }
@@ -60,6 +62,7 @@ type groupPartitionRow struct {
 	Transactions string // the address of those that block it
 	Member       string
 	Client, Host string
+	Counts       queues.Counts
 }
 
 type memberRow struct {
@@ -114,6 +117,11 @@ func group(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 	if d.Consumer != nil {
 		addConsumerMembers(d.Members, d.Consumer)
 	}
+	if d.Share = g.Share[key]; d.Share != nil {
+		for i, m := range d.Members {
+			d.Members[i].Partitions = len(d.Share.Assigned[m.ID])
+		}
+	}
 	if d.Row.InZooKeeper() {
 		for i, m := range d.Members {
 			d.Members[i].Partitions = zkgroups.Owned(m.ID, g.Partitions[key])
@@ -144,6 +152,9 @@ func groupPartitionRowOf(p cluster.GroupPartition) groupPartitionRow {
 	row.Lag, row.Known = p.Lag()
 	if !row.Known {
 		row.Unknown = strings.ReplaceAll(p.Unknown(), "_", " ")
+	}
+	if p.Queue != nil {
+		row.Counts = p.Queue.Counts()
 	}
 	if p.Member != nil {
 		row.Member, row.Client, row.Host = p.Member.MemberID, p.Member.ClientID, p.Member.ClientHost

@@ -9,7 +9,9 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/internal/documents"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -60,7 +62,7 @@ func groups(ctx context.Context, c *core.Console, req core.Request) (any, error)
 }
 
 // verdictRules are the rules that repeat a group's verdict.
-var verdictRules = []string{"group_stalled", "group_blocked", "group_rebalancing", "group_lag_growing"}
+var verdictRules = []string{"group_stalled", "group_blocked", "group_rebalancing", "group_lag_growing", "queue_stuck"}
 
 func tagGroups(rows []groupRow, found Findings) {
 	for i, g := range rows {
@@ -84,7 +86,8 @@ type groupRow struct {
 	Undecided         bool // neither shown to be fine nor Bad
 	Fault             string
 	Finding           *findingTag
-	Age, CatchUp      time.Duration // lag in time, and time to catch up; negative: unknown
+	Age, CatchUp      time.Duration  // lag in time, and time to catch up; negative: unknown
+	Counts            *queues.Counts // nil unless it is a share group
 }
 
 // InZooKeeper reports whether the group keeps its offsets in ZooKeeper.
@@ -151,6 +154,9 @@ func groupRows(g *core.GroupsSnapshot, k *core.Tracker) []groupRow {
 			Unknown: cluster.UnknownLags(partitions), Trend: v.Trend, Status: v.Status, Verdict: v.Reason, Bad: v.Bad, Undecided: v.Undecided(), CatchUp: v.CatchUp, Age: -1,
 		}
 		row.Lag, row.Known = cluster.TotalLag(partitions)
+		if one.Type == queues.Type {
+			row.Counts = documents.QueueCounts(partitions)
+		}
 		topics := lag.ByTopic(partitions)
 		row.Topics = len(topics)
 		topic := ""

@@ -41,7 +41,7 @@ func allPages() []core.Page {
 		pages.TopicsPage(), pages.TopicPage(), pages.TopicConfigPage(), pages.TopicGroupsPage(),
 		pages.TopicClientsPage(), pages.UnusedTopicsPage(), pages.DeletedTopicsPage(),
 		records.TopicMessagesPage(), records.TopicMessagePage(),
-		pages.GroupsPage(), pages.GroupPage(), pages.ClientsPage(), pages.ClientPage(), pages.HistoryPage(),
+		pages.GroupsPage(), pages.GroupPage(), records.DeadLettersPage(), pages.ClientsPage(), pages.ClientPage(), pages.HistoryPage(),
 		plans.ReassignmentsPage(), plans.NewPlanPage(), plans.PlanPreviewPage(), plans.PlanPage(),
 		pages.MirrorsPage(), pages.AccessPage(),
 		pages.ZooKeeperPage(), pages.ZnodePage(), pages.ClustersPage(),

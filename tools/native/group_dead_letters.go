@@ -1,0 +1,199 @@
+package native
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/deadletters"
+	"barnabas/internal/diagnose/queues"
+	"barnabas/internal/diagnose/warning"
+	"barnabas/internal/documents"
+)
+
+type deadLettersDocument struct {
+	Version int          `json:"version"`
+	Group   string       `json:"group"`
+	Topic   string       `json:"dead_letter_topic"`
+	Letters []deadLetter `json:"letters"`
+	More    bool         `json:"more"`
+}
+
+type deadLetter struct {
+	Topic           string `json:"topic"`
+	Partition       int32  `json:"partition"`
+	Offset          int64  `json:"offset"`
+	Died            int64  `json:"timestamp"`
+	Deliveries      *int64 `json:"delivery_count"`
+	Cause           string `json:"cause"`
+	LetterPartition int32  `json:"letter_partition"`
+	LetterOffset    int64  `json:"letter_offset"`
+	Handled         *bool  `json:"handled"`
+	Doubt           string `json:"doubt,omitempty"`
+	Original        bool   `json:"original"`
+	Record          *row   `json:"record"`
+
+	redrive string
+}
+
+func (d *deadLettersDocument) show(w io.Writer) {
+	short := func(text, coded *string) string {
+		const most = 40
+		all := []rune(shown(text, coded))
+		if len(all) > most {
+			all = append(all[:most], '…')
+		}
+		return string(all)
+	}
+	rows := [][]string{{"DIED", "PARTITION", "OFFSET", "DELIVERIES", "CAUSE", "KEY", "VALUE", "REDRIVE"}}
+	for _, l := range d.Letters {
+		key, value := "(unknown)", "(unknown)"
+		if r := l.Record; r != nil {
+			key, value = short(r.Key, r.KeyBytes), short(r.Value, r.ValBytes)
+		}
+		rows = append(rows, []string{formatMillis(l.Died), fmt.Sprintf("%s-%d", l.Topic, l.Partition), fmt.Sprint(l.Offset),
+			numberOrDash(l.Deliveries), orDash(l.Cause), key, value, l.redrive})
+	}
+	if columns(w, rows); d.More {
+		safeLine(w, "\n%s may have older letters: raise --max.", d.Topic)
+	}
+}
+
+func deadLetterTopicFlag() cli.Flag {
+	return &cli.StringFlag{Name: "dead-letter-topic", DefaultText: "the group's", Usage: "read the letters from `TOPIC`"}
+}
+
+func (c *call) openDeadLetters() (*deadletters.Topic, *cluster.Snapshot, error) {
+	s, err := c.cluster.Topology(c.ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	t, err := deadletters.Open(c.ctx, c.cluster, s.Topics, c.Args().First(), c.String("dead-letter-topic"))
+	return t, s, err
+}
+
+func groupDeadLetters() *cli.Command {
+	return command{
+		name: "dead-letters", usage: "show which records of a share group died, and why", arguments: "GROUP", minArgs: 1, maxArgs: 1, shareGroups: true,
+		help: `Shows the newest dead letters of a share group. The record is the original if its topic still has it, and otherwise the letter's copy of key and value, or null. A letter is handled once 'barnabas group redrive' has sent or skipped it. The table shortens keys and values.
+
+Fields: group, dead_letter_topic, more, letters (topic, partition, offset, timestamp, delivery_count, cause, letter_partition, letter_offset, handled, doubt, original, record (as in consume)).
+
+    barnabas group dead-letters workers --max 5 -o json`,
+		flags: []cli.Flag{&cli.IntFlag{Name: "max", Value: 20, Usage: "show at most `N` letters"}, deadLetterTopicFlag()},
+		run: func(c *call) (document, error) {
+			if c.Int("max") < 1 {
+				return nil, wrongUsage("--max must be at least 1")
+			}
+			t, _, err := c.openDeadLetters()
+			if err != nil {
+				return nil, err
+			}
+			letters, more, err := t.Newest(c.ctx, c.Int("max"))
+			if err != nil {
+				return nil, err
+			}
+			d := &deadLettersDocument{documents.Version, t.Group, t.Name, []deadLetter{}, more}
+			for _, l := range letters {
+				var record *row
+				if l.Original {
+					record = rowOf(l.Record)
+				} else if l.Record != nil {
+					record = newRow(l.Origin.Topic, l.Origin.ID, l.Offset, l.Record.Key, l.Record.Value, nil)
+				}
+				d.Letters = append(d.Letters, deadLetter{l.Origin.Topic, l.Origin.ID, l.Offset, l.Stored.Timestamp.UnixMilli(),
+					documents.Known(l.Deliveries), l.Cause, l.Stored.Partition, l.Stored.Offset, l.Handled, l.Doubt, l.Original, record, l.RedriveText()})
+			}
+			return d, nil
+		},
+	}.build()
+}
+
+type redriveDocument struct {
+	Version int    `json:"version"`
+	Group   string `json:"group"`
+	Topic   string `json:"dead_letter_topic"`
+	DryRun  bool   `json:"dry_run"`
+	deadletters.Tally
+}
+
+func (d *redriveDocument) show(w io.Writer) {
+	sent, skipped := "Sent", "Skipped"
+	if d.DryRun {
+		sent, skipped = "Would send", "Would not send"
+	}
+	for _, topic := range slices.Sorted(maps.Keys(d.Sent)) {
+		safeLine(w, "%s %s from %s back to %s.", sent, count(d.Sent[topic], "record"), d.Topic, topic)
+	}
+	if len(d.Sent) == 0 {
+		safeLine(w, "%s no record from %s.", sent, d.Topic)
+	}
+	if d.WithoutHeaders > 0 {
+		fmt.Fprintf(w, "Without headers, because the original is deleted: %d.\n", d.WithoutHeaders)
+	}
+	if d.Skipped > 0 {
+		safeLine(w, "%s %s.", skipped, count(d.Skipped, "letter"))
+	}
+	for _, why := range slices.Sorted(maps.Keys(d.Doubtful)) {
+		fmt.Fprintf(w, "Doubtful, because %s: %d.\n", why, d.Doubtful[why])
+	}
+}
+
+func groupRedrive() *cli.Command {
+	return command{
+		name: "redrive", usage: "send a share group's dead letters back to their topics", arguments: "GROUP", minArgs: 1, maxArgs: 1,
+		alters: true, risky: true, longRunning: true, shareGroups: true,
+		help: `Appends the record of each new dead letter to the partition that it came from, with its key, value and headers, a new timestamp, and the header ` + deadletters.RedriveHeader + `. Every group of that topic gets it again. If the original is deleted, the letter's copy is sent, which has no headers. At a terminal the group's name must be typed to confirm; otherwise --yes is required.
+
+A letter is doubtful if its record died again after a redrive, was aborted, is newer than the letter, is deleted without a copy, or is in no topic of the group. Then nothing is sent unless --doubtful is given. The last two kinds are skipped with either value.
+
+The next run continues where this one ends. That position is in the share group GROUP` + queues.RedriveSuffix + `, which needs Read and is not listed; reset it to repeat or skip letters. A killed run, or two at once, may send records twice.
+
+Fields: group, dead_letter_topic, dry_run, sent (by topic), without_headers, skipped, doubtful (by reason).
+
+    barnabas group redrive workers --dry-run`,
+		flags: []cli.Flag{&cli.StringFlag{Name: "doubtful", Usage: "what to do with doubtful letters: send or skip"}, deadLetterTopicFlag()},
+		run:   redrive,
+	}.build()
+}
+
+func redrive(c *call) (document, error) {
+	choice, what := deadletters.Choice(c.String("doubtful")), "sending back the dead letters of "+c.Args().First()
+	if c.IsSet("doubtful") && choice != deadletters.Send && choice != deadletters.Skip {
+		return nil, wrongUsage("--doubtful %s is neither send nor skip", choice)
+	}
+	if err := c.confirmable(what, irreversible); err != nil {
+		return nil, err
+	}
+	t, s, err := c.openDeadLetters()
+	if err != nil {
+		return nil, err
+	}
+	d := &redriveDocument{Version: documents.Version, Group: t.Group, Topic: t.Name, DryRun: true}
+	if d.Tally, err = t.Preview(c.ctx, choice); err != nil {
+		return nil, err
+	}
+	if choice == "" && len(d.Doubtful) > 0 {
+		return d, fmt.Errorf("nothing was sent, because of %s: see 'barnabas group dead-letters', and add --doubtful send or --doubtful skip",
+			count(d.Skipped, "doubtful letter"))
+	}
+	readers, missing := c.cluster.KnownReaders(c.ctx, s)
+	for _, topic := range slices.Sorted(maps.Keys(d.Sent)) {
+		c.warnings = append(c.warnings, warning.Redrive(t.Group, topic, readers[topic], missing))
+	}
+	c.showWarnings(c.warnings)
+	pending := len(d.Sent)+d.Skipped > 0
+	if pending && c.asks() {
+		if err := c.confirmPreview(d, what, t.Group); err != nil {
+			return nil, err
+		}
+	}
+	if d.DryRun = c.Bool("dry-run"); pending && !d.DryRun {
+		d.Tally, err = t.Redrive(c.ctx, c.client, choice)
+	}
+	return d, err
+}

@@ -1,0 +1,51 @@
+package native
+
+import (
+	"io"
+	"strconv"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/queues"
+	"barnabas/internal/documents"
+)
+
+// shareFields are those that only a share group has.
+type shareFields struct {
+	*queues.Counts
+	DeadLetterTopic string `json:"dead_letter_topic,omitempty"`
+
+	losesLetters bool
+}
+
+func (d *describedGroup) setShare(g *queues.Group, partitions []cluster.GroupPartition) {
+	d.Type = new(queues.Type)
+	d.shareFields = shareFields{documents.QueueCounts(partitions), g.DeadLetterTopic, g.Refusal != ""}
+	for i, m := range d.Members {
+		d.Members[i].Partitions, d.Members[i].Assignment = len(g.Assigned[m.ID]), partitionsByTopic(g.Assigned[m.ID])
+	}
+	for i, p := range partitions {
+		d.Partitions[i].Counts = new(p.Queue.Counts())
+		d.losesLetters = d.losesLetters || p.Queue.Status != nil && p.Queue.Status.Unsent > 0
+	}
+}
+
+var countHeadings = []string{"WAITING", "IN-FLIGHT", "RETRIED", "DEAD"}
+
+func countCells(c *queues.Counts) []string {
+	if c == nil {
+		c = &queues.Counts{}
+	}
+	return []string{numberOrDash(c.Waiting), numberOrDash(c.InFlight), numberOrDash(c.Retried), numberOrDash(c.Dead)}
+}
+
+func (d *describedGroup) showSharePartitions(w io.Writer) {
+	rows := [][]string{append([]string{"TOPIC", "PARTITION", "START", "END", "LAG"}, countHeadings...)}
+	for _, p := range d.Partitions {
+		row := []string{p.Topic, strconv.Itoa(int(p.Partition)), numberOrDash(p.Current), numberOrDash(p.End), p.lagText()}
+		rows = append(rows, append(row, countCells(p.Counts)...))
+	}
+	columns(w, rows)
+	if d.DeadLetterTopic != "" {
+		safeLine(w, "\nDead letters go to %s; 'barnabas group dead-letters' shows them.", d.DeadLetterTopic)
+	}
+}
