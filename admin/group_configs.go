@@ -62,6 +62,8 @@ func (a *Admin) describeGroup(ctx context.Context, group string, broker brokerVa
 		}
 		if k.Default == nil {
 			all = append(all, a.synonyms("group."+k.Name, broker, false)...)
+		} else {
+			all = append(all, Synonym{Name: k.Name, Value: k.Default, Source: SourceDefault})
 		}
 		out = append(out, a.addSynonymsAndDoc(ConfigDescription{Name: k.Name, Type: configTypes[k.Type], Value: &value}, all, k.Doc, o))
 	}
