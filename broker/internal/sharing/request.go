@@ -77,10 +77,13 @@ func (s *Service) Handle(req *Request, reply func(Response)) {
 		return
 	}
 	deadline := time.Now().Add(confirmTimeout)
-	if req.Fetch == nil || req.hasAcknowledgements() {
+	if acknowledges := req.hasAcknowledgements(); acknowledges || req.Fetch == nil {
 		for _, p := range req.Partitions {
 			r := f.result(p.PartitionID)
 			r.AcknowledgeErr = cmp.Or(r.AcknowledgeErr, f.acknowledge(r, p.Acknowledgements))
+			if !acknowledges && r.AcknowledgeErr == nil {
+				delete(f.results, p.PartitionID) // as in Kafka
+			}
 		}
 	}
 	if req.Epoch == closeEpoch {
