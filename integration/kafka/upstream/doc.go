@@ -6,4 +6,6 @@
 // broker behind the shim (-mode kafka) or without the shim (-mode native):
 //
 //	BARNABAS_LONG=1 go test -v -timeout 1h ./integration/kafka/upstream -classes kafka.api.TransactionsTest -cases Fencing
+//
+// With BARNABAS_ALL=1, Kafka 4.4.0's request tests of share groups run too, through testdata/share.
 package upstream

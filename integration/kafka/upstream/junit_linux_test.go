@@ -72,6 +72,10 @@ func (w *workDir) run(program string, args ...string) error {
 	return nil
 }
 
+func (w *workDir) compile(classPath string, sources []string) {
+	require.NoError(w.t, w.run("javac", append([]string{"-J-XX:TieredStopAtLevel=1", "-nowarn", "-proc:none", "-cp", classPath, "-d", "classes"}, sources...)...))
+}
+
 // buildShim compiles the shim, patches Kafka's classes, and returns the class path.
 func (w *workDir) buildShim() string {
 	lib := lane.KafkaJars(w.t, "tests-3.9.1")
@@ -81,27 +85,33 @@ func (w *workDir) buildShim() string {
 	jars, _ := filepath.Glob(filepath.Join(lib, "*.jar"))
 	// JUnit's jar has an older Hamcrest in it.
 	classPath := strings.Join(append([]string{"classes", filepath.Join(testdata, "resources"), filepath.Join(lib, "hamcrest-2.2.jar")}, jars...), ":")
-	require.NoError(w.t, w.run("javac", append([]string{"-J-XX:TieredStopAtLevel=1", "-nowarn", "-proc:none", "-cp", classPath, "-d", "classes"}, sources...)...))
+	w.compile(classPath, sources)
 	require.NoError(w.t, w.run("java", "-XX:TieredStopAtLevel=1", "-cp", classPath, "shim.Patch", "classes"))
 	return classPath
 }
 
 // runJUnit runs the jobs in one JVM.
-func runJUnit(t *testing.T, jobs []job) (results []result) {
+func runJUnit(t *testing.T, jobs []job) []result {
 	w := newWorkDir(t)
-	if err := w.run("unshare", slices.Concat(isolate, []string{"true"})...); err != nil {
-		lane.Unsupported(t, "cannot create namespaces: %v", err)
-	}
 	var list []byte
 	for _, j := range jobs {
 		list = fmt.Appendf(list, "%s\t%s\t%s\n", j.mode, j.class, j.pattern)
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(w.path, "jobs.tsv"), list, 0o644))
+	return w.runIsolated(w.buildShim(), "shim.Run")
+}
+
+// runIsolated runs a main class that writes results.tsv.
+func (w *workDir) runIsolated(classPath string, args ...string) (results []result) {
+	t := w.t
+	if err := w.run("unshare", slices.Concat(isolate, []string{"true"})...); err != nil {
+		lane.Unsupported(t, "cannot create namespaces: %v", err)
+	}
 	require.NoError(t, w.run("unshare", slices.Concat(isolate, []string{
 		lane.Java(t), "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:+ExitOnOutOfMemoryError", "-XX:-UsePerfData",
 		"--add-opens", "java.base/java.lang=ALL-UNNAMED", "--add-opens", "java.base/java.util=ALL-UNNAMED",
-		"-Djava.io.tmpdir=" + filepath.Join(w.path, "tmp"), "-Dbarnabas.binary=" + cluster.Binary(t), "-cp", w.buildShim(), "shim.Run",
-	})...))
+		"-Djava.io.tmpdir=" + filepath.Join(w.path, "tmp"), "-Dbarnabas.binary=" + cluster.Binary(t), "-cp", classPath,
+	}, args)...))
 	text, err := os.ReadFile(filepath.Join(w.path, "results.tsv"))
 	require.NoError(t, err, "no case ran")
 	counts := map[string]int{}

@@ -17,7 +17,7 @@ import (
 
 var (
 	classes     = flag.String("classes", "", "run these comma-separated classes instead of the listed cases")
-	casePattern = flag.String("cases", "", "with -classes: a regular expression that selects methods")
+	casePattern = flag.String("cases", "", "with -classes, or for share groups: a regular expression that selects methods")
 	mode        = flag.String("mode", "barnabas", "with -classes: barnabas, kafka, native, or for KIP-848 barnabas848 and native848")
 )
 
