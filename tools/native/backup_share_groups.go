@@ -1,7 +1,6 @@
 package native
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -102,23 +101,9 @@ func (c *call) positions(group string, share bool) (map[plan.Partition]int64, er
 }
 
 func (c *call) restoreStartOffsets(g mirrors.GroupOffsets) error {
-	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: g.Group}
-	for i, o := range g.Offsets {
-		if i == 0 || o.Topic != g.Offsets[i-1].Topic {
-			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: o.Topic})
-		}
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.Offset})
+	offsets := map[plan.Partition]int64{}
+	for _, o := range g.Offsets {
+		offsets[plan.Partition{Topic: o.Topic, ID: o.Partition}] = o.Offset
 	}
-	resp, err := req.RequestWith(c.ctx, c.client)
-	if err != nil {
-		return err
-	}
-	err = cluster.ErrorOf(resp.ErrorCode, resp.ErrorMessage)
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			err = cmp.Or(err, cluster.ErrorOf(p.ErrorCode, p.ErrorMessage))
-		}
-	}
-	return err
+	return c.cluster.SetStartOffsets(c.ctx, g.Group, offsets)
 }
