@@ -29,7 +29,7 @@ func TestDaysBesideKafka(t *testing.T) {
 	for seed := *seedFlag; seed < *seedFlag+*daysFlag; seed++ {
 		// Building happens here, before any day is measured.
 		from := cmp.Or(*fromFlag, origins[seed%uint64(len(origins))])
-		days := []*day{{seed: seed, firstImage: images.pull(t, from), nextImage: images.pull(t, *onFlag)}}
+		days := []*day{{seed: seed, firstImage: images.pull(t, from), nextImage: images.pull(t, *onFlag), sharesNext: *onFlag == thisTree}}
 		for _, name := range names[1:] {
 			days = append(days, &day{seed: seed, firstImage: images.pull(t, name), nextImage: images.pull(t, name), reference: true})
 		}

@@ -58,6 +58,9 @@ func newImage(d *day) {
 	for _, b := range d.brokers {
 		b.image = d.nextImage
 	}
+	if d.sharesNext {
+		d.enableShareGroups()
+	}
 	d.up()
 }
 

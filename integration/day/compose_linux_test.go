@@ -64,6 +64,9 @@ func (p *project) newBroker() *container {
 	first, name := p.brokers[0], fmt.Sprint("broker", p.lastID)
 	env := p.environment("broker1", name)
 	env["KAFKA_BROKER_ID"], env["KAFKA_ZOOKEEPER_CONNECT"] = strconv.Itoa(p.lastID), first.env["KAFKA_ZOOKEEPER_CONNECT"]
+	if protocols := first.env[protocolsVariable]; protocols != "" {
+		env[protocolsVariable] = protocols
+	}
 	b := p.create(name, first.image, env)
 	if p.link != nil {
 		p.attach(b)

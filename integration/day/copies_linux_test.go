@@ -58,6 +58,7 @@ func startCopies(d *day) *copies {
 	d.write(shortLived, someClicks)
 	c := &copies{east: d.project, west: newProject(newMachine(d.t), "west-", d.nextImage), backupOK: time.Now()}
 	c.folder = c.west.newVolume()
+	c.west.enableShareGroups()
 	c.west.up()
 	d.at(c.west).awaitFullISRs()
 	c.follow(d, "set_up")

@@ -35,6 +35,7 @@ func TestAnOrdinaryDay(t *testing.T) {
 	images := newRegistry(t)
 	from := cmp.Or(*fromFlag, images[len(images)-1].Version)
 	d := &day{seed: *seedFlag, firstImage: images.pull(t, from), nextImage: images.pull(t, *onFlag), copied: *onFlag == thisTree}
+	d.sharesFirst, d.sharesNext = from == thisTree && *onFlag == thisTree, *onFlag == thisTree
 	d.run(t)
 }
 
@@ -52,6 +53,8 @@ type day struct {
 	reference bool
 	// copied is set if the cluster has a standby and a backup.
 	copied bool
+	// sharesFirst and sharesNext are set if that image runs with share groups.
+	sharesFirst, sharesNext bool
 
 	*project
 	random    *rand.Rand
@@ -59,6 +62,7 @@ type day struct {
 	workloads []workload
 	clients   *clients
 	copies    *copies
+	queue     *queue // nil until share groups are enabled
 	chore     string // the current one
 	outcomes  []outcome
 }
@@ -76,6 +80,9 @@ func (d *day) run(t *testing.T) {
 	if d.copied {
 		d.addLink()
 	}
+	if d.sharesFirst {
+		d.enableShareGroups()
+	}
 	d.up()
 	d.awaitFullISRs()
 	d.probes = startProbes(d)
@@ -83,6 +90,7 @@ func (d *day) run(t *testing.T) {
 	counters := startCounters(d)
 	d.workloads = []workload{d.probes, shop, counters}
 	d.awaitRecovery()
+	d.startQueue()
 	d.takeExits() // the first image is not under test
 	if d.copied {
 		d.copies = startCopies(d)
@@ -92,6 +100,9 @@ func (d *day) run(t *testing.T) {
 		d.doChore()
 	}
 	shop.checkPurging(d)
+	if d.queue != nil {
+		d.queue.summarize(d)
+	}
 	if d.copied {
 		changeSites(d, shop, counters)
 	}
@@ -123,6 +134,7 @@ func (d *day) doChore() {
 	d.probes.takeUnavailability()
 	chores[d.chore](d)
 	d.awaitRecovery()
+	d.startQueue()
 	o := outcome{d.chore, d.probes.takeUnavailability(), d.barnabas("health")}
 	if o.alarm != nil {
 		d.t.Logf("%s: at first, %v", d.chore, o.alarm)
@@ -145,9 +157,11 @@ func (d *day) at(site *project) *day {
 
 func (d *day) awaitRecovery() {
 	d.awaitFullISRs()
-	for _, w := range d.workloads {
-		w.check(d)
-	}
+	d.queue.checkAround(d, func() {
+		for _, w := range d.workloads {
+			w.check(d)
+		}
+	})
 	d.awaitFullISRs()
 }
 

@@ -4,6 +4,8 @@
 // each chore every ISR must become full, every client must catch up, no record may be lost, and
 // `barnabas health` must return to 0, all without help.
 //
+// Once the brokers run this tree, franz-go and librdkafka also work on a queue, as a share group.
+//
 // TestAnOrdinaryDay runs one day and asserts no duration. Its cluster has a standby and a backup,
 // which must raise no lasting alarm either. At the end the applications move between these copies
 // by the manual's commands, which are in testdata/runbook.sh.

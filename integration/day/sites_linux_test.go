@@ -47,6 +47,10 @@ func (c *copies) loseEast(east *day, s *shop, apps *counters) {
 	stallLink(east, c)
 	apps.check(east)
 	kill(apps.streams, s.librdkafka)
+	if east.queue != nil {
+		kill(east.queue.librdkafka)
+		east.queue.readDeadLetters(east)
+	}
 	east.clients.stop()
 	apps.clients.stop()
 	kill(east.servers()...)
@@ -55,6 +59,7 @@ func (c *copies) loseEast(east *day, s *shop, apps *counters) {
 func (c *copies) failOver(west *day, apps *counters) *counters {
 	c.follow(west, "fail_over")
 	apps = apps.startAt(west)
+	west.queue.resumeAt(west)
 	apps.checkResumed(west)
 	west.await("west's alarms to end", func() error { return west.barnabas("health") })
 	return apps
@@ -108,6 +113,7 @@ func (c *copies) restore(east *day, apps *counters) {
 	east.awaitFullISRs()
 	c.follow(east, "restore")
 	apps = apps.startAt(east)
+	east.queue.resumeAt(east)
 	apps.checkExact(east)
 	for topic, log := range logs {
 		east.readIntact(topic, log.records())
