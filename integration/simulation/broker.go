@@ -46,6 +46,7 @@ type broker struct {
 	fetchers     map[int32]*follower // the broker's fetchers, by the id of their leader
 	sessions     *api.DrivenSessions // the fetch session cache, created by fetchSessions
 	coordinators *coordinators
+	queues       map[controller.TopicPartition]*queue
 	senders      *senders.Table
 	toBrokers    connections // the connections that carry WriteTxnMarkers requests
 	isr          *isrChanges
@@ -82,6 +83,7 @@ func newBroker(n *node) *broker {
 	b := &broker{n: n, controllerID: -1, lastSequence: map[int32]int{}, metadata: map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
 		topicNamesByID: map[commitlog.TopicID]string{}, fetchers: map[int32]*follower{}, inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
 	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
+	b.queues = map[controller.TopicPartition]*queue{}
 	b.mirroring = newMirroring(b)
 	b.senders = senders.NewTable(1024)
 	b.isr = &isrChanges{b: b, waiting: map[commitlog.TopicPartition]isrItem{}}
@@ -466,6 +468,7 @@ func (b *broker) onRolesChanged(roles []partition.Role) {
 			b.n.s.checkNewLeader(b.n, r.TP, log, r.LeaderEpoch)
 		}
 		b.coordinators.onRoleChanged(r)
+		b.queues[controller.TopicPartition(r.TP)].followRole(r.Leader, r.LeaderEpoch)
 		b.tiering.noteDeletion(r)
 	}
 }

@@ -15,7 +15,7 @@ func mustLoseNoRecords(topic string) bool {
 	case offsetsTopic, transactionTopic, inputTopic, outputTopic, tableTopic, ledgerTopic:
 		return true
 	}
-	return false
+	return isShareGroupTopic(topic)
 }
 
 // writableTopics returns the topics that the plain producers write to.

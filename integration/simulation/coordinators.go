@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
 	"barnabas/controller"
+	"barnabas/internal/sharestate"
 )
 
 // The topics of the coordinators, and how many partitions each has.
@@ -22,7 +23,11 @@ const (
 	coordinatorPartitions = 2
 )
 
-// coordinators holds the group and transaction coordinators of one broker. It drives the product's
+func isCoordinatorTopic(topic string) bool {
+	return topic == offsetsTopic || topic == transactionTopic || topic == sharestate.Topic
+}
+
+// coordinators holds the group, transaction and share coordinators of a broker. It drives the product's
 // state machines step by step, where the product uses a goroutine for each partition.
 type coordinators struct {
 	b      *broker
@@ -38,7 +43,7 @@ type coreDriver interface {
 	applyOutput(s *shard)
 }
 
-// shard is one partition of __consumer_offsets or __transaction_state that this broker leads,
+// shard is one partition of a coordinator's topic that this broker leads,
 // together with the coordinator state machine for that partition.
 type shard struct {
 	b           *broker
@@ -66,7 +71,7 @@ func groupConfig(s *Sim) group.CoreConfig {
 // onRoleChanged loads or unloads the coordinator of a partition when its leadership changes.
 func (c *coordinators) onRoleChanged(r partition.Role) {
 	tp := controller.TopicPartition(r.TP)
-	if tp.Topic != offsetsTopic && tp.Topic != transactionTopic {
+	if !isCoordinatorTopic(tp.Topic) {
 		return
 	}
 	old := c.shards[tp]
@@ -89,9 +94,12 @@ func (c *coordinators) onRoleChanged(r partition.Role) {
 		old.depose()
 	}
 	s := &shard{b: c.b, tp: tp, epoch: r.LeaderEpoch, clockOffset: c.b.n.clockOffset}
-	if tp.Topic == offsetsTopic {
+	switch tp.Topic {
+	case offsetsTopic:
 		s.driver = &groupDriver{group.NewCore(groupConfig(c.b.n.s))}
-	} else {
+	case sharestate.Topic:
+		s.driver = c.b.newShareDriver()
+	default:
 		s.driver = &txnDriver{txn.NewCore(txn.CoreConfig{MaxTimeoutMs: 15 * 60 * 1000, IDExpirationMs: never}, r.LeaderEpoch)}
 	}
 	c.shards[tp] = s

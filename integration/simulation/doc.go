@@ -25,6 +25,9 @@
 //
 // In six seeds of eleven deleted topics are kept, and are undeleted, purged or expire (undelete.go).
 //
+// With -queues a share group consumes too, with the product's delivery state and share coordinator
+// (share_*.go, I31 to I33).
+//
 // A fault that is not permitted when it is drawn waits until it is (generator.go). The table in
 // restrictions.go lists all that the simulation avoids, each with the documented limit that it
 // stands for. A run of 600 seeds or more fails if a kind of fault, or a pair of kinds, is rare

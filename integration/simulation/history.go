@@ -383,7 +383,7 @@ func (s *Sim) inspectPartition(in incarnation) {
 		return
 	}
 	state := s.facts.states[s.statePath(in.tp.Topic, in.tp.Partition)]
-	internal := in.tp.Topic == offsetsTopic || in.tp.Topic == transactionTopic
+	internal := isCoordinatorTopic(in.tp.Topic)
 	h, model := s.history(in), s.modelOf(in.tp)
 	var first []entry
 	var whose int32

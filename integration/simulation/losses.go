@@ -126,7 +126,7 @@ func (s *Sim) acceptRecordedLoss(n *node, in incarnation, a zkstate.TopicAssignm
 	h.dropCommittedFrom(kept)
 	h.forgetDeletedOfOtherEpochs(log, s.firstRequired(log))
 	h.lossy, h.uncleanEpoch, h.maxHighWatermark, h.flushedBy = true, e.epoch, kept, nil
-	if mustLoseNoRecords(in.tp.Topic) {
+	if mustLoseNoRecords(in.tp.Topic) && !isShareGroupTopic(in.tp.Topic) { // I31 holds after a loss too
 		s.endAtGroupTopicLoss()
 	}
 }

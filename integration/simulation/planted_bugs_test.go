@@ -92,6 +92,14 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H60", "orphaned objects are not looked for"},
 	{"H62", plantedEmptyForMissing},
 	{"H62", plantedNoPurge},
+	{"H63", plantedEarlyConfirmation},
+	{"H63", plantedSingleWrite},
+	{"H63", plantedNoShareFence},
+	{"H63", plantedKeptQueue},
+	{"H63", plantedNoTruncationCheck},
+	{"H63", plantedSingleDeadLetter},
+	{"H63", plantedPrunedSnapshots},
+	{"H63", plantedShortRenewal},
 }
 
 // quickHazards lists the hazards whose planted bugs are tested in a quick run. The first few seeds
@@ -120,6 +128,14 @@ var scenarioFor = map[string]scenario{
 		kinds: []faultKind{breakConnection, cutFromZooKeeper}, adminOps: scenarios["H32"].adminOps, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.faults.every = 200 * time.Millisecond },
 	},
+	plantedEarlyConfirmation: scenarios["H63"],
+	plantedSingleWrite:       scenarios["H63"],
+	plantedNoShareFence:      scenarios["H63"],
+	plantedKeptQueue:         scenarios["H63"],
+	plantedNoTruncationCheck: scenarios["H63-unclean"],
+	plantedSingleDeadLetter:  scenarios["H63"],
+	plantedPrunedSnapshots:   scenarios["H63"],
+	plantedShortRenewal:      scenarios["H63"],
 }
 
 // Each planted bug must be detected, which shows that the simulation can find bugs. Without a

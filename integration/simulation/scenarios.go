@@ -50,6 +50,7 @@ type scenario struct {
 	site   *site // set for each of those
 
 	undeletes bool // deleted topics are kept, undeleted and purged; see undelete.go
+	queues    bool // a share group consumes; see share_group.go
 	untiers   bool // tiered topics stop their uploads, turn tiering off, and turn it on again
 }
 
@@ -69,7 +70,17 @@ var scenarios = map[string]scenario{
 	"H60-unclean":  {tiered: true, kinds: []faultKind{}, prepare: (*Sim).electUncleanly},
 	"H60-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, tiered: true, prepare: func(s *Sim) { s.losesFiles = true }},
-	"H62":         {undeletes: true, groups: &groupKinds{}, adminOps: []func(*Sim){createTopic, createTopic, flipLeader, deleteRecords}},
+	"H62": {undeletes: true, groups: &groupKinds{}, adminOps: []func(*Sim){createTopic, createTopic, flipLeader, deleteRecords}},
+	"H63": {queues: true, compacted: true, eligible: true, groups: &groupKinds{}, closesOldSession: true, warmUp: 2 * time.Second,
+		kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){replaceQueueLeader, flipLeader, electByAPI, reassignByAPI},
+		prepare: func(s *Sim) {
+			s.faults.every, s.faults.lose, s.faults.delay = 2*time.Second, s.faults.lose/5, s.faults.delay/5
+		}},
+	"H63-unclean": {queues: true, kinds: []faultKind{}, warmUp: 2 * time.Second, prepare: func(s *Sim) {
+		s.electUncleanly()
+		s.only.adminOps, s.logConfig.MinInsync = []func(*Sim){loseJobs, electByAPI}, 1
+		s.faults.every, s.faults.lose, s.faults.delay = 4*time.Second, s.faults.lose/10, s.faults.delay/10
+	}},
 	"H60-objects": {tiered: true, kinds: []faultKind{crash}, adminOps: []func(*Sim){createTopic, flipLeader}},
 	"H60":         {late: true, tiered: true},
 	"H60-off": {late: true, tiered: true, untiers: true, groups: &groupKinds{},

@@ -26,6 +26,7 @@ type savedSeed struct {
 	Undeletes  bool `json:"undeletes,omitempty"`
 	Containers bool `json:"containers,omitempty"`
 	Eligible   bool `json:"eligible,omitempty"`
+	Queues     bool `json:"queues,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -48,6 +49,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.restores = only.restores || k.Restores
 	only.containers = only.containers || k.Containers
 	only.eligible = only.eligible || k.Eligible
+	only.queues = only.queues || k.Queues
 	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)
 }

@@ -60,6 +60,7 @@ type Sim struct {
 	tiers            *tiers             // nil in a run without tiered topics
 	compaction       *compaction        // nil in a run without compacted topics
 	undeletes        *undeletes         // nil in a run that keeps no deleted topics
+	shares           *shareGroup        // nil in a run without queues
 	site             *site              // nil in a run with one cluster
 	// assignments caches the decoded topic znodes.
 	assignments     map[string]*cachedAssignment
@@ -93,6 +94,7 @@ type Tally struct {
 	ObjectsDamaged, ObjectsReplaced, WrongStores                                                  int
 	Cleanings, Interrupted, Expired, KeysCompared                                                 int
 	ReadErrors, StoppedDamaged, EndedAtLimit, DamagedTwice, DamagedInReassignment                 int
+	Confirmed, DeadLetters, LocksExpired, Prunes, QueuesKept, QueuesFenced, QueuesReset           int
 }
 
 const (
@@ -154,6 +156,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	if s.compaction != nil && s.site == nil {
 		s.writeTopic(tableTopic, durablePartitions)
 	}
+	s.createShareGroup()
 	for _, n := range s.nodes {
 		s.createGenerationZnode(n.id)
 		n.start()
@@ -236,7 +239,10 @@ func (s *Sim) allConverged() error {
 	if err := s.undeletes.converged(); err != nil {
 		return err
 	}
-	return s.tiers.converged()
+	if err := s.tiers.converged(); err != nil {
+		return err
+	}
+	return s.shares.converged()
 }
 
 func (s *Sim) failed(seed uint64, err error) error {
@@ -261,6 +267,8 @@ func (s *Sim) chooseRunConfig() {
 	versions := []string{"3.9", "3.9", "3.9", "2.8", "2.7", "2.6", "2.4"}
 	if s.only.defaults {
 		versions = versions[:1]
+	} else if s.only.queues {
+		versions = versions[:4] // share groups need topic ids
 	}
 	s.ibp, _ = controller.ParseIBP(pick(s.w, versions))
 	s.bugInjector.selectProtocolVersion(s)

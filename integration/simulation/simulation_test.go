@@ -32,6 +32,7 @@ var (
 	which = flag.String("scenario", "", "the scenario to run, as H27; empty for everything")
 
 	twoClusters = flag.Bool("mirror", false, "run two clusters with a mirror; short for -scenario mirror")
+	queues      = flag.Bool("queues", false, "add a share group to each run with one cluster")
 	defaults    = flag.Bool("defaults", false, "use the product's default configs, where otherwise each seed draws its own")
 )
 
@@ -56,7 +57,7 @@ func seedFromFlags(seed uint64) savedSeed {
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && (seed%3 == 0 || seed%13 < 2), Hangs: general, Compacted: general && seed%5 < 2,
 		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6,
-		Containers: general && seed%17 < 6, Eligible: *plant == ""}
+		Containers: general && seed%17 < 6, Eligible: *plant == "", Queues: *queues && *which != mirrorScenario}
 }
 
 func TestSeeds(t *testing.T) {
@@ -86,7 +87,8 @@ func TestSeeds(t *testing.T) {
 			mirrored.add(s.site.pair.done)
 		}
 		if err != nil {
-			t.Errorf("%v\nreplay: go test ./integration/simulation -run TestSeeds -v -seed %d -scenario %q -defaults=%v", err, seed, *which, *defaults)
+			t.Errorf("%v\nreplay: go test ./integration/simulation -run TestSeeds -v -seed %d -scenario %q -defaults=%v -queues=%v",
+				err, seed, *which, *defaults, *queues)
 			failed = append(failed, seed)
 		}
 	})
@@ -104,7 +106,7 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Logf("%d of %d seeds failed", len(failed), *seeds)
 	// The floors test the generator of faults. Fresh seeds would miss one now and then by chance.
-	if *first != 1 {
+	if *first != 1 || *queues {
 		return
 	}
 	if *which == mirrorScenario {
@@ -227,6 +229,13 @@ func TestASeedReplaysExactly(t *testing.T) {
 
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
+	t.Confirmed += o.Confirmed
+	t.DeadLetters += o.DeadLetters
+	t.LocksExpired += o.LocksExpired
+	t.Prunes += o.Prunes
+	t.QueuesKept += o.QueuesKept
+	t.QueuesFenced += o.QueuesFenced
+	t.QueuesReset += o.QueuesReset
 	t.Losses += o.Losses
 	t.ContainersKilled += o.ContainersKilled
 	t.Undeletes += o.Undeletes

@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/record"
 	"barnabas/internal/engine/tiering/remoteread"
 	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/sharestate"
 )
 
 // This file models the object store and __remote_log_metadata. The model of the metadata topic
@@ -153,7 +154,9 @@ func (s *Sim) topicConfig(topic string) commitlog.Config {
 	switch t := s.tiers; {
 	case s.isCompacted(topic):
 		c = s.compaction.config
-	case t == nil, topic == offsetsTopic, topic == transactionTopic, topic == lateTopic && !t.lateEnabled:
+	case topic == sharestate.Topic:
+		c.SegmentBytes = max(c.SegmentBytes, 8<<10) // a snapshot has to fit
+	case t == nil, isCoordinatorTopic(topic), topic == lateTopic && !t.lateEnabled:
 	case mustLoseNoRecords(topic):
 		c = t.durable
 	default:

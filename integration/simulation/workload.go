@@ -155,7 +155,7 @@ func (s *Sim) somePlainPartition() (controller.TopicPartition, bool) {
 }
 
 func (s *Sim) plainTopics() []string {
-	return slices.DeleteFunc(s.topicNames(), mustLoseNoRecords)
+	return slices.DeleteFunc(s.topicNames(), func(name string) bool { return mustLoseNoRecords(name) || name == jobsTopic })
 }
 
 func (s *Sim) partitionAmong(names []string) (controller.TopicPartition, bool) {

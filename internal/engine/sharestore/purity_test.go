@@ -1,0 +1,9 @@
+package sharestore
+
+import (
+	"testing"
+
+	"barnabas/integration/purecore"
+)
+
+func TestTheCoreDoesNoIO(t *testing.T) { purecore.Check(t, ".") }
