@@ -142,6 +142,13 @@ func TestRecordsReturnAfterADisconnectAnExpiryAndAReset(t *testing.T) {
 	a.client.Close()
 	require.Equal(t, "0-0×2", b.fetch())
 	require.Equal(t, "0-0×3", b.fetch())
+	late := j.member("late", 1)
+	require.Empty(t, late.finish())
+	j.await(func() bool {
+		require.Equal(t, "INVALID_RECORD_STATE", late.finish(acknowledge(0, 0, delivery.Accept)))
+		_, status := j.describe()
+		return status.LateMs > 0
+	})
 	j.reset() // while the session of b keeps the old state in the leader's memory
 	c := j.member("c", 1)
 	j.await(func() bool { return c.fetch() == "0-0×1" })

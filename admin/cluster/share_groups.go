@@ -91,11 +91,19 @@ func (c *Cluster) readShareConfigs(ctx context.Context, broker int32, groups map
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	ofGroup := c.configsOf(ctx, broker, kmsg.ConfigResourceTypeGroupConfig, slices.Sorted(maps.Keys(groups)))
-	byTopic := map[string][]*queues.Group{}
 	for name, g := range groups {
 		var configs map[string]string
 		configs, g.ConfigErr = ofGroup(name)
-		if g.SetConfigs(configs); g.DeadLetterTopic != "" {
+		g.SetConfigs(configs)
+	}
+	c.CheckDeadLetterTopics(ctx, broker, slices.Collect(maps.Values(groups))...)
+}
+
+// CheckDeadLetterTopics sets the groups' Refusal, or else their ConfigErr, from a broker's responses.
+func (c *Cluster) CheckDeadLetterTopics(ctx context.Context, broker int32, groups ...*queues.Group) {
+	byTopic := map[string][]*queues.Group{}
+	for _, g := range groups {
+		if g.DeadLetterTopic != "" {
 			byTopic[g.DeadLetterTopic] = append(byTopic[g.DeadLetterTopic], g)
 		}
 	}

@@ -29,6 +29,8 @@ var stuckRemedies = map[queues.Cause]string{
 	queues.Failing:      "fix what the error names, such as an offline partition, too few replicas in the ISR or damaged records; the leader keeps retrying",
 	queues.WindowFull: "check that member's log and threads, and restart it, which releases its records; " +
 		"if a record may take that long, raise the group's share.partition.max.record.locks",
+	queues.LocksExpire: "give the members share.acquire.mode=record_limit and a lower max.poll.records, " +
+		"raise the group's share.record.lock.duration.ms, or renew the locks",
 	queues.NotFetched: "the members heartbeat but do not poll: check their logs and threads, and restart them",
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/config"
 	"barnabas/internal/extension"
+	"barnabas/internal/groupconfig"
 )
 
 // Value is a value as a line shows it. Text quotes whatever could be taken for one of the
@@ -70,9 +71,9 @@ func ACLEntry(permission, principal, operation, host string) Value {
 	return Text(permission) + " " + Text(principal) + " to " + Text(operation) + " from " + Text(host)
 }
 
-// publicKeys are the configs of groups, the quotas and the throttles, which package config has no table of.
+// publicKeys are the quotas and the throttles, which package config has no table of.
 var publicKeys = []string{
-	"consumer.heartbeat.interval.ms", "consumer.session.timeout.ms",
+
 	"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate",
 	"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second",
 }
@@ -84,7 +85,7 @@ func Config(kind, key, value string) Value {
 	if kind == Topic {
 		known = config.Topic.Lookup(key)
 	}
-	if known != nil && known.Type != config.Password || kind == Loggers || slices.Contains(publicKeys, key) {
+	if known != nil && known.Type != config.Password || kind == Loggers || groupconfig.Known(key) || slices.Contains(publicKeys, key) {
 		return Text(value)
 	}
 	return Hidden

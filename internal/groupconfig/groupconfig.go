@@ -62,6 +62,11 @@ var allKeys = slices.Concat(consumerKeys, []Key{
 	override("share.session.timeout.ms"),
 })
 
+// Known reports whether a name is a group config of any protocol.
+func Known(name string) bool {
+	return slices.ContainsFunc(allKeys, func(k Key) bool { return k.Name == name })
+}
+
 func unless(ok bool, problem string) string {
 	if ok {
 		return ""
@@ -122,7 +127,9 @@ func (b Broker) Value(k Key, overrides map[string]string) (value string, overrid
 func (b Broker) Check(overrides map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		i := slices.IndexFunc(b.Keys(), func(k Key) bool { return k.Name == name })
-		if i < 0 {
+		if i < 0 && Known(name) {
+			return refusal.New(kerr.InvalidConfig, "%s needs group.coordinator.rebalance.protocols=classic,consumer,share on the brokers", name)
+		} else if i < 0 {
 			return refusal.New(kerr.InvalidConfig, "Unknown group config name: %s", name)
 		}
 		k, value := b.Keys()[i], overrides[name]

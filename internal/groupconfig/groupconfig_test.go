@@ -27,7 +27,7 @@ func TestInvalidOverridesAreRefused(t *testing.T) {
 		name, value, _ := strings.Cut(override, "=")
 		assert.ErrorContains(t, b.Check(map[string]string{name: value}), problem, override)
 	}
-	assert.ErrorContains(t, brokerWith(t, "classic,consumer").Check(map[string]string{DeadLetterCopy: "true"}), "Unknown")
+	assert.ErrorContains(t, brokerWith(t, "classic,consumer").Check(map[string]string{DeadLetterCopy: "true"}), "classic,consumer,share")
 }
 
 func TestValuesAreClampedOrTheDefaults(t *testing.T) {

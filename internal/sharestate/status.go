@@ -18,6 +18,7 @@ type Status struct {
 	WindowFull bool   `json:"window_full,omitempty"` // share.partition.max.record.locks is reached
 	Holder     string `json:"holder,omitempty"`      // the member that has acquired the start offset
 	StalledMs  int64  `json:"stalled_ms,omitempty"`  // how long the start offset's record has been unfinished
+	LateMs     int64  `json:"late_ms,omitempty"`     // how long every acknowledgement has come after its lock expired
 	Problem    string `json:"problem,omitempty"`     // why state, records or dead letters cannot be read or written
 	ProblemMs  int64  `json:"problem_ms,omitempty"`  // how long that has lasted
 

@@ -261,3 +261,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Backup {{ $labels.instance }} lacks records that the cluster deleted before they were copied. `barnabas backup status` lists them."
+      - alert: BarnabasQueueLocksExpire
+        expr: rate(barnabas_share_expired_locks_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Record locks of share groups keep expiring on {{ $labels.instance }}, so jobs are repeated. `barnabas group list` shows the queues."
+      - alert: BarnabasDeadLettersRefused
+        expr: increase(barnabas_share_unsent_dead_letters_total[15m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of a share group died on {{ $labels.instance }} without dead letters. `barnabas doctor` has the cause."

@@ -616,3 +616,27 @@ tests:
         exp_alerts:
           - exp_labels: {job: "backup", instance: "east", severity: "warning"}
             exp_annotations: {summary: "Backup east lacks records that the cluster deleted before they were copied. `barnabas backup status` lists them."}
+  - name: BarnabasQueueLocksExpire
+    interval: 1m
+    input_series:
+      - series: 'barnabas_share_expired_locks_total{job="kafka",instance="b1"}'
+        values: 0x5 1x30 2+100x40
+    alert_rule_test:
+      - {eval_time: 30m, alertname: BarnabasQueueLocksExpire}
+      - eval_time: 60m
+        alertname: BarnabasQueueLocksExpire
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Record locks of share groups keep expiring on b1, so jobs are repeated. `barnabas group list` shows the queues."}
+  - name: BarnabasDeadLettersRefused
+    interval: 1m
+    input_series:
+      - series: 'barnabas_share_unsent_dead_letters_total{job="kafka",instance="b1"}'
+        values: 0x10 2x10
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasDeadLettersRefused}
+      - eval_time: 14m
+        alertname: BarnabasDeadLettersRefused
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Records of a share group died on b1 without dead letters. `barnabas doctor` has the cause."}

@@ -10,12 +10,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
+	"barnabas/internal/groupconfig"
 )
 
 // Configs belong to an entity: a topic, a broker, all brokers ("broker default"), a group, a user
@@ -102,10 +105,10 @@ func (c *call) describeConfigs(kind, name string) ([]configLine, error) {
 			list, err = c.cluster.BrokerConfig(c.ctx, id)
 		}
 	case "group":
-		if served, err := cluster.Serves(c.ctx, c.client, int16(kmsg.ConsumerGroupHeartbeat)); !served {
-			return nil, cmp.Or(err, errors.New("groups have configs only if the brokers' group.coordinator.rebalance.protocols includes consumer"))
+		if list, err = c.cluster.GroupConfig(c.ctx, name); errors.Is(err, kerr.InvalidRequest) && name != "" {
+			err = errors.New("groups have no configs here: the brokers need group.coordinator.rebalance.protocols=classic,consumer, " +
+				"or classic,consumer,share for share groups")
 		}
-		list, err = c.cluster.GroupConfig(c.ctx, name)
 	case "user", "client":
 		var quotas map[string]float64
 		quotas, err = c.cluster.QuotasOf(c.ctx, quotaEntity(kind, name))
@@ -266,6 +269,11 @@ func (c *call) alterEntity(kind, name string, set []cluster.Setting, remove []st
 		}
 		for _, key := range remove {
 			r.Configs = append(r.Configs, cluster.Change(key, nil))
+		}
+		for _, s := range set {
+			if s.Name == groupconfig.DeadLetterTopic && dry {
+				c.warnings = append(c.warnings, warning.DeadLetterTopic(c.ctx, c.cluster, name, s.Value)...)
+			}
 		}
 		return c.cluster.AlterConfigs(c.ctx, dry, r)
 	}

@@ -1,7 +1,9 @@
 package sharing
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -41,6 +43,7 @@ type queue struct {
 	expiryMs                       int64 // when the timer fires; 0 if it is not set
 	backingOff, sendingDeadLetters bool
 	oldest                         struct{ offset, sinceMs int64 } // the unfinished record at the start offset
+	late                           struct{ firstMs, lastMs int64 } // the refused acknowledgements since the last valid one
 	problems                       [deadLetterProblem + 1]problem
 }
 
@@ -150,7 +153,9 @@ func (q *queue) act() {
 			q.expiryMs = atMs
 			q.expiry.Reset(time.Duration(atMs-q.nowMs()) * time.Millisecond)
 		}
-		if q.core.Pending() > 0 && q.oldest.offset != q.core.Start() {
+		if q.core.Pending() == 0 {
+			q.late.firstMs, q.late.lastMs = 0, 0
+		} else if q.oldest.offset != q.core.Start() {
 			q.oldest.offset, q.oldest.sinceMs = q.core.Start(), q.nowMs()
 		}
 	}
@@ -167,7 +172,11 @@ func (q *queue) acknowledge(member string, acks []delivery.Acknowledgement) (v d
 			return
 		}
 		err = q.core.Acknowledge(q.nowMs(), member, acks, q.rules())
-		v = q.core.Version()
+		if v = q.core.Version(); err == nil {
+			q.late.firstMs, q.late.lastMs = 0, 0
+		} else if errors.Is(err, delivery.ErrNotOwner) {
+			q.late.firstMs, q.late.lastMs = cmp.Or(q.late.firstMs, q.nowMs()), q.nowMs()
+		}
 	})
 	return v, err
 }

@@ -56,6 +56,7 @@ func (q *queue) describe(s *sharestate.Status) {
 	}
 	s.Fetches = len(q.line)
 	if s.Loaded = q.core != nil; s.Loaded && q.core.Pending() > 0 {
+		s.LateMs = q.late.lastMs - q.late.firstMs
 		s.InFlight, s.Holder = q.core.InFlight()
 		s.WindowFull, s.StalledMs = q.core.Pending() >= q.rules().MaxLocks, q.nowMs()-q.oldest.sinceMs
 	}

@@ -165,8 +165,8 @@ func TestDeadLettersAreShownAndSentBackOnce(t *testing.T) {
 func TestDoctorChecksTheDeadLetterTopic(t *testing.T) {
 	q := newQueue(t)
 	q.must(1, "config set group workers share.delivery.count.limit=99")
-	q.must(0, "config set group workers errors.deadletterqueue.topic.name=dead")
-	assert.Equal(t, "CONFIG VALUE SOURCE DEFAULT errors.deadletterqueue.topic.name dead group -", q.must(0, "config get group workers"))
+	assert.Contains(t, q.must(0, "config set group workers errors.deadletterqueue.topic.name=dead -o json"), "no_dead_letters")
+	assert.Equal(t, "CONFIG VALUE SOURCE DEFAULT errors.deadletterqueue.topic.name dead group", q.must(0, "config get group workers"))
 	q.await("doctor", "topic dead does not begin with")
 	q.must(0, "config set broker default errors.deadletterqueue.topic.name.prefix=de errors.deadletterqueue.auto.create.topics.enable=true")
 	assert.Empty(t, q.findings())

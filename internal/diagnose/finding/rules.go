@@ -219,6 +219,7 @@ var Table = []Section{
 			"look in the consumer's log for the record: it is this one, or a later one if the consumer commits in batches. "+
 				"Fix the consumer, or save the record, stop the group's consumers and skip it", "group_stalled group_rebalancing group_without_members"),
 		rule("queue_stuck", Warning, Now, "A share group's state is missing, its leader has failed to read or write for a minute, "+
+			"its members always acknowledge too late, "+
 			"or records wait behind one that is unfinished for twice the lock duration times the delivery limit.",
 			"reset the group, fix the leader's error, or restart the member, as the finding says"),
 		rule("dead_letter_topic_unusable", Warning, Soon, "A share group's dead-letter topic is missing, not enabled, compacted, or lacks the required prefix.",

@@ -83,10 +83,12 @@ const (
 	Failing    // the leader cannot read or write state, records or dead letters
 	WindowFull // behind a record that a member does not finish
 	NotFetched
+	LocksExpire // members acknowledge, but always too late
 )
 
 const (
 	failingAfterMs   = 60_000  // outlasts a failover
+	lateAfterMs      = 30_000  // more than one round of locks
 	longestRetriesMs = 600_000 // within the brokers' default bounds
 )
 
@@ -100,6 +102,8 @@ func (p *Partition) Stuck() (Cause, string) {
 		return StateMissing, "its delivery state is missing from " + sharestate.Topic
 	case s.Problem != "" && s.ProblemMs >= cmp.Or(p.StallMs, failingAfterMs):
 		return Failing, fmt.Sprintf("for %s the group %s", span(s.ProblemMs), s.Problem)
+	case s.LateMs >= cmp.Or(p.StallMs, lateAfterMs) && len(g.Clients) > 0:
+		return LocksExpire, fmt.Sprintf("for %s every acknowledgement has come after its lock expired, so the same records are repeated", span(s.LateMs))
 	case s.Problem != "", len(g.Clients) == 0, waiting == nil, *waiting == 0:
 	case s.StalledMs < cmp.Or(p.StallMs, max(failingAfterMs, 2*cmp.Or(g.RetriesMs, longestRetriesMs))):
 	case s.WindowFull && s.Holder != "":

@@ -23,6 +23,8 @@ func TestOnlyALastingFaultIsStuck(t *testing.T) {
 		"a long job":              {9, &status{Holder: "m", InFlight: 1, StalledMs: hour}, NotStuck},
 		"nothing waits behind it": {1, &status{WindowFull: true, Holder: "m", InFlight: 1, StalledMs: hour}, NotStuck},
 		"records wait behind it":  {9, &status{WindowFull: true, Holder: "m", InFlight: 1, StalledMs: 300_000}, WindowFull},
+		"late once":               {9, &status{InFlight: 9, LateMs: 200}, NotStuck},
+		"always late":             {9, &status{InFlight: 9, LateMs: 50_000}, LocksExpire},
 		"hung members":            {9, &status{StalledMs: hour}, NotFetched},
 		"failing":                 {9, &status{Problem: "p", ProblemMs: 60_000}, Failing},
 		"missing":                 {-1, &status{Missing: true}, StateMissing},

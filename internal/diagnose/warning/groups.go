@@ -71,3 +71,17 @@ func Redrive(group, topic string, readers []string, missing error) Warning {
 	}
 	return redriveReaders.with(topic, group, others)
 }
+
+// DeadLetterTopic warns of a dead-letter topic that will not accept a group's letters.
+func DeadLetterTopic(ctx context.Context, src *cluster.Cluster, group, topic string) List {
+	ctx, cancel := Bounded(ctx)
+	defer cancel()
+	g := &queues.Group{DeadLetterTopic: topic, Copies: true}
+	if s, err := src.Topology(ctx); err == nil && len(s.Brokers) > 0 {
+		src.CheckDeadLetterTopics(ctx, s.Brokers[0].ID, g)
+	}
+	if g.Refusal == "" {
+		return nil
+	}
+	return List{noDeadLetters.with(group, topic, g.Refusal)}
+}

@@ -67,6 +67,8 @@ var (
 		"Group %s does not exist, and is created.%s"}
 	skippedRecords = rule{"skipped_records", Harmful,
 		"Group %s skips %s that it has not consumed, in %s."}
+	noDeadLetters = rule{"no_dead_letters", Harmful,
+		"Records of group %s will die without dead letters: topic %s %s."}
 	redriveReaders = rule{"redrive_readers", Harmful,
 		"Every consumer of topic %s gets these records again, not only group %s. Its other groups: %s."}
 	unconsumedRecords = rule{"unconsumed_records", Harmful, "%s"}

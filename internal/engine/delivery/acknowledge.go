@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -84,6 +85,9 @@ func (p *Partition) Acknowledge(nowMs int64, member string, acks []Acknowledgeme
 	return nil
 }
 
+// ErrNotOwner refuses the acknowledgement of a record that is in the window.
+var ErrNotOwner = refusal.New(kerr.InvalidRecordState, "the record is not acquired by this member; its lock may have expired")
+
 func (p *Partition) checkOwner(member string, first, last int64) error {
 	switch {
 	case len(p.spans) == 0:
@@ -93,7 +97,7 @@ func (p *Partition) checkOwner(member string, first, last int64) error {
 	}
 	for s := range p.overlapping(first, last) {
 		if s.State != sharestate.Acquired || s.member != member {
-			return refusal.New(kerr.InvalidRecordState, "offset %d is not acquired by this member; its lock may have expired", max(first, s.First))
+			return fmt.Errorf("offset %d: %w", max(first, s.First), ErrNotOwner)
 		}
 	}
 	return nil
