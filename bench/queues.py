@@ -29,17 +29,17 @@ def accept(bench: ModuleType, c: Any, during: Callable[[], None] = lambda: None,
         return c.measure(result)
 
 
-def rates(bench: ModuleType, target: str, _brokers: int) -> Rows:
+def rates(bench: ModuleType, fetch_bytes: int, target: str, _brokers: int) -> Rows:
     backlog = int(BACKLOG_BYTES * bench.SCALE)
 
     def run(c: Any, partitions: int, members: int, strict: int = 0) -> dict:
-        return accept(bench, c, topic=f"q{partitions}", n=members, strict=strict, bytes=backlog // 2, dur=bench.seconds(SECONDS))
+        return accept(bench, c, topic=f"q{partitions}", n=members, strict=strict, fetch=fetch_bytes, bytes=backlog // 2, dur=bench.seconds(SECONDS))
 
     def prepare(c: Any) -> None:
         for partitions in PARTITIONS:
             c.gen("create", topic=f"q{partitions}", parts=partitions, rf=1, dur="60s")
             c.gen("rawproduce", topic=f"q{partitions}", bytes=backlog, size=RECORD_BYTES, batch=BATCH_BYTES, acks=1)
-        c.warm(partial(run, c, 12, 10), partial(run, c, 1, 10), partial(run, c, 12, 100, 10), most=180)
+        c.warm(partial(run, c, 12, 10), partial(run, c, 1, 10), partial(run, c, 12, 100, 10), most=120)
 
     c = bench.kept_cluster(target, 1, CONFIG + ONE_BROKER + ("" if target == "kafka4" else ENABLE), prepare)
     for partitions in PARTITIONS:
@@ -73,4 +73,4 @@ def age(bench: ModuleType, target: str, _brokers: int) -> Rows:
 
 
 def workloads(bench: ModuleType) -> dict[str, Callable[[str, int], Rows]]:
-    return {"queue": partial(rates, bench), "queue-age": partial(age, bench)}
+    return {"queue": partial(rates, bench, 50 << 20), "queue-1mb": partial(rates, bench, 1 << 20), "queue-age": partial(age, bench)}

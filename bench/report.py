@@ -156,6 +156,17 @@ def copies(runs: Runs) -> Iterator[str]:
         yield from ["| | Barnabas | beside | | ratio |", "|---|--:|---|--:|--:|", *rows, ""]
 
 
+def queues(runs: Runs) -> Iterator[str]:
+    rows = []
+    for workload in dict.fromkeys(r["workload"] for r in runs.runs if r["workload"].startswith(("queue/", "queue-1mb/"))):
+        rate, cpu, share = ([runs.figures(workload, t, key) for t in ("barnabas", "kafka4")] for key in ("records_s", "cpu_s_per_gb", "least_share"))
+        cells = [f"`{workload}`", *map(cell, rate), ratio(rate[0], rate[1:], True), ratio(cpu[0], cpu[1:], False), "; ".join(map(cell, share))]
+        rows.append(f"| {' | '.join(cells)} |")
+    if rows:
+        yield "| partitions × members | Barnabas, records/s | Kafka 4.4.0 | ratio | ratio of CPU per record | least share |"
+        yield from ["|---|--:|--:|--:|--:|--:|", *rows, ""]
+
+
 def heaps(runs: Runs) -> Iterator[str]:
     for target, name in list(TARGETS.items())[1:]:
         if default := runs.figures(f"memory/{HEAPS_MB[0]}", target, "rss_mb"):
@@ -178,7 +189,7 @@ def main() -> None:
         runs = Runs(args.runs)
     except (OSError, ValueError) as e:
         parser.error(f"cannot read the runs: {e}")
-    print(*table(runs), "", *copies(runs), *heaps(runs), sep="\n")
+    print(*table(runs), "", *copies(runs), *queues(runs), *heaps(runs), sep="\n")
     if args.chart:
         panels = {name: [p99_by_rate(runs, workload, target) for target in TARGETS] for workload, name in LADDERS.items()}
         with open(args.chart, "w") as f:

@@ -17,6 +17,7 @@ import (
 
 var (
 	strict     = fs.Int("strict", 0, "queue: fetch at most this many records; 0 is the client's default of 500, in whole batches")
+	fetchBytes = fs.Int("fetch", 50<<20, "queue: fetch.max.bytes")
 	shareGroup = fs.String("group", "", "queue: the share group; by default a new one")
 )
 
@@ -35,7 +36,7 @@ func queue() {
 
 	var failed, accepted atomic.Int64
 	options := []kgo.Opt{kgo.ShareGroup(name), kgo.ConsumeTopics(*topic), kgo.MetadataMinAge(50 * time.Millisecond), kgo.FetchMaxWait(500 * time.Millisecond),
-		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+		kgo.FetchMaxBytes(int32(*fetchBytes)), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			for _, r := range results {
 				if r.Err != nil {
 					failed.Add(1)
