@@ -53,6 +53,7 @@ func (b *Broker) connectShareGroups() {
 		Cluster:     b.cluster,
 		Store:       s.store,
 		Groups:      b.groupConfigs.Of,
+		SyncGroups:  b.groupConfigs.Sync,
 		MaxSessions: int(v.Int("group.share.max.share.sessions")),
 		Limits:      limits,
 		DeadLetters: &sharing.DeadLetterTopics{ZK: b.zk, Admin: b.newAdmin(), Cluster: b.cluster, Peers: s.deadLetterPeers, Values: b.configs.Values},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/sirupsen/logrus"
 
@@ -25,13 +26,15 @@ type Groups struct {
 	log   *logrus.Entry
 
 	defaults *groupconfig.Values
-	stored   map[string]string // the znodes' data by group; used only by Load
+	loading  chan struct{}     // held during a load, and guards the next two fields
+	stored   map[string]string // the znodes' data by group
+	syncedAt time.Time         // when the last successful Sync began
 	byGroup  atomic.Pointer[map[string]*groupconfig.Values]
 }
 
 // NewGroups returns a Groups without overrides. Load reads them.
 func NewGroups(zk *zkstate.Client, static *config.Values, log *logrus.Entry) *Groups {
-	g := &Groups{zk: zk, table: static.String, log: log}
+	g := &Groups{zk: zk, table: static.String, log: log, loading: make(chan struct{}, 1)}
 	g.defaults = g.table.Values(nil)
 	g.byGroup.Store(&map[string]*groupconfig.Values{})
 	return g
@@ -59,6 +62,35 @@ func (g *Groups) Follow(ctx context.Context, events <-chan zkstate.Event) {
 
 // Load reads the configs of all groups, and sets the watch for the next change.
 func (g *Groups) Load(ctx context.Context) error {
+	g.loading <- struct{}{}
+	defer func() { <-g.loading }()
+	return g.load(ctx)
+}
+
+// Sync applies every change that was made before the call. Concurrent calls share a load.
+func (g *Groups) Sync(ctx context.Context) error {
+	called := time.Now()
+	select {
+	case g.loading <- struct{}{}:
+		defer func() { <-g.loading }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if g.syncedAt.After(called) {
+		return nil
+	}
+	began := time.Now()
+	if _, err := g.zk.One(ctx, zkstate.Sync(zkstate.GroupConfigsPath)); err != nil {
+		return err
+	}
+	if err := g.load(ctx); err != nil {
+		return err
+	}
+	g.syncedAt = began
+	return nil
+}
+
+func (g *Groups) load(ctx context.Context) error {
 	listed, err := g.zk.Do(ctx, []zkstate.Op{zkstate.Exists(zkstate.GroupConfigsPath).Watched(), zkstate.Children(zkstate.GroupConfigsPath)})
 	if err != nil {
 		return err

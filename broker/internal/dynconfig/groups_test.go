@@ -32,7 +32,7 @@ func TestGroupConfigsAreClampedToBrokerLimitsAndHiddenFromKafka(t *testing.T) {
 		{"a/b c", nil, groupTimeouts{45_000, 5000}},
 	} {
 		require.NoError(t, zk.SetGroupConfig(t.Context(), c.group, c.config))
-		require.NoError(t, g.Load(t.Context()))
+		require.NoError(t, g.Sync(t.Context()))
 		session, heartbeat := g.Timeouts(c.group)
 		assert.Equal(t, c.want, groupTimeouts{session, heartbeat}, c)
 	}

@@ -84,6 +84,12 @@ func (q *queue) claim() error {
 // initialOffset applies share.auto.offset.reset.
 func (q *queue) initialOffset() (int64, error) {
 	end, err := q.listOffset(q.replica, partition.TimeLatest) // first, so that a new record is not skipped
+	// The config is often set just before the first member starts, and the default would skip the backlog.
+	ctx, cancel := context.WithTimeout(q.ctx, 5*time.Second)
+	defer cancel()
+	if err := q.cfg.SyncGroups(ctx); err != nil && q.ctx.Err() == nil {
+		q.logger().WithError(err).Warn("Cannot read the group configs; using the last known share.auto.offset.reset")
+	}
 	timestamp, _ := groupconfig.ResetTime(q.cfg.Groups(q.key.Group).OffsetReset, time.Now().UnixMilli())
 	if err != nil || timestamp == partition.TimeLatest {
 		return end, err

@@ -35,6 +35,7 @@ type Config struct {
 	Cluster     *metadata.Cache
 	Store       *Store
 	Groups      func(group string) *groupconfig.Values
+	SyncGroups  func(context.Context) error // makes Groups current
 	MaxSessions int
 	Limits      record.Limits
 
