@@ -122,6 +122,8 @@ func TestAWaitingMemberGetsTheLocksThatAnotherFrees(t *testing.T) {
 	a, b := j.member("a", 1), j.member("b", 1)
 	require.Equal(t, "0-99×1", a.fetch())
 	require.Empty(t, a.finish(acknowledge(50, 99, delivery.Accept)))
+	a.MaxWaitMillis = 1 << 30
+	require.Empty(t, a.fetch(), "a member does not wait for its own locks")
 	got := make(chan string)
 	go func() { got <- b.fetch() }()
 	j.await(func() bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"sync/atomic"
+	"time"
 
 	"barnabas/internal/sharestate"
 )
@@ -66,12 +67,10 @@ func (f *fetch) run() {
 		readable = readable || s.queue != nil
 	}
 	if readable && !f.try(f.Fetch.MaxWait <= 0) {
-		timeout := &waiter{ended: f.expire}
-		timeout.park(f.fetches, f.Fetch.MaxWait, &f.Connection.Fetches)
-		for <-f.wake; !f.try(f.expired.Load()); {
-			<-f.wake
-		}
-		timeout.stop()
+		f.wait()
+	}
+	if f.records > 0 {
+		f.session.acquiredMs.Store(f.nowMs())
 	}
 	for _, s := range f.sources {
 		if s.inLine {
@@ -82,6 +81,47 @@ func (f *fetch) run() {
 			s.reported.Store(s.err == nil)
 		}
 	}
+}
+
+// wait returns when the fetch is complete.
+//
+// A client that fetches ahead cannot acknowledge while its fetch waits. At the lock limit, all members
+// would then wait for MaxWait. So a member that holds such locks gets an empty response sooner, after
+// half of the time for which it has had its records.
+func (f *fetch) wait() {
+	timeout := &waiter{ended: f.expire}
+	timeout.park(f.fetches, f.Fetch.MaxWait, &f.Connection.Fetches)
+	defer timeout.stop()
+	var check <-chan time.Time
+	for holds, _ := f.heldLocks(); ; {
+		blocks := false
+		if holds && check == nil {
+			check = time.After(max(time.Millisecond, time.Duration(f.nowMs()-f.session.acquiredMs.Load())*time.Millisecond/2))
+		}
+		select {
+		case <-f.wake:
+		case <-check:
+			check = nil
+			holds, blocks = f.heldLocks()
+		}
+		if f.try(blocks || f.expired.Load()) {
+			return
+		}
+	}
+}
+
+// heldLocks reports whether the member has locks in any source, and in one that is at its lock limit.
+func (f *fetch) heldLocks() (holds, blocks bool) {
+	for _, s := range f.sources {
+		if q := s.queue; q != nil {
+			q.mu.Lock()
+			if q.core != nil && q.core.Holds(f.Member) {
+				holds, blocks = true, blocks || q.core.Pending() >= q.rules().MaxLocks
+			}
+			q.mu.Unlock()
+		}
+	}
+	return holds, blocks
 }
 
 // try acquires from the partitions in which it is this fetch's turn, and reports whether the fetch

@@ -36,6 +36,7 @@ type session struct {
 	byID       map[PartitionID]*sessionPartition
 	queues     map[PartitionID]*queue // those in which the member may hold records
 	fetch      *fetch                 // the latest one
+	acquiredMs atomic.Int64           // when the member last got records
 }
 
 type sessionPartition struct {

@@ -172,3 +172,8 @@ func (p *Partition) InFlight() (records int64, holder string) {
 	}
 	return records, holder
 }
+
+// Holds reports whether a member has acquired records that it has not acknowledged.
+func (p *Partition) Holds(member string) bool {
+	return slices.ContainsFunc(p.spans, func(s span) bool { return s.member == member })
+}
