@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/hex"
+	"regexp"
 	"sort"
 	"strings"
 	"testing"
@@ -28,6 +29,9 @@ var liveDifferences = map[string]string{
 // directory.
 var runSpecificConfigs = map[string]bool{"listeners": true, "log.dirs": true, "zookeeper.connect": true}
 
+// oldLockLimit matches a default of Kafka 3.9.1, which has no share groups. Ours is that of Kafka 4.4.
+var oldLockLimit = regexp.MustCompile(`("group\.share\.partition\.max\.record\.locks",\s+"Value": )"200"`)
+
 // compareLive compares a live cluster's responses with the goldens. Topic ids, the cluster id and
 // addresses are normalized.
 func compareLive(t *testing.T, r *recorder) {
@@ -45,6 +49,7 @@ func compareLive(t *testing.T, r *recorder) {
 						t.Skip(why)
 					}
 					recordedText := recorded.clusterIndependentText(t, want[e.name+" @"+e.listener])
+					recordedText = oldLockLimit.ReplaceAllString(recordedText, `$1"2000"`)
 					require.Equal(t, recordedText, r.cluster.clusterIndependentText(t, e))
 				})
 			}
