@@ -84,7 +84,7 @@ func TestConsumingToolsMetricsAndTheHandbackCheck(t *testing.T) {
 
 	assert.Contains(t, at.output(t, "kafka-configs --alter --group brief --add-config consumer.session.timeout.ms=500,consumer.heartbeat.interval.ms=500"), "must be greater than")
 	assert.Contains(t, at.output(t, "kafka-configs --alter --group brief --add-config consumer.session.timeout.ms=500"), "Completed")
-	cluster.Eventually(t, patience, func(t *assert.CollectT) { require.Contains(t, b.LogTail(1<<20), "consumer.session.timeout.ms=500,") })
+	cluster.Eventually(t, patience, func(t *assert.CollectT) { require.Contains(t, b.LogTail(1<<20), `consumer.session.timeout.ms=500\"`) })
 	joinByHeartbeat(t, connect(t, c), "brief", "silent", nil)
 	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		resp, err := http.Get("http://" + metrics + "/metrics")

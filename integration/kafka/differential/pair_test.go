@@ -106,7 +106,24 @@ func (p *pair) compare(kafka, ours reply) []string {
 	case kafka.resp == nil || ours.resp == nil:
 		return nil
 	}
+	if described, ok := kafka.resp.(*kmsg.DescribeConfigsResponse); ok {
+		expectNewLockLimit(described)
+	}
 	return differences("", p.kafka.normalize(kafka.resp), p.ours.normalize(ours.resp))
+}
+
+// expectNewLockLimit replaces a default of Kafka 3.9.1, which has no share groups, with Kafka 4.4's.
+func expectNewLockLimit(resp *kmsg.DescribeConfigsResponse) {
+	for _, r := range resp.Resources {
+		for i, c := range r.Configs {
+			if c.Name == "group.share.partition.max.record.locks" {
+				r.Configs[i].Value = new("2000")
+				for j := range c.ConfigSynonyms {
+					c.ConfigSynonyms[j].Value = new("2000")
+				}
+			}
+		}
+	}
 }
 
 // onlyReads reports whether a request changes nothing. Such a request can be repeated until both
