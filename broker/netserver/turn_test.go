@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/internal/ordering"
+	"barnabas/broker/purgatory"
 	"barnabas/broker/wire"
 )
 
@@ -57,6 +59,26 @@ func TestARequestIsHandledAfterTheResponseBeforeIt(t *testing.T) {
 		echo(<-w.handled)
 		require.Equal(t, requestOf(pair[0]), w.receive())
 		require.Equal(t, requestOf(pair[1]), w.receive())
+	}
+}
+
+// waitingFetch is a fetch for which no records arrive.
+type waitingFetch struct{ request *wire.Request }
+
+func (waitingFetch) TryComplete(int) bool { return false }
+func (f waitingFetch) Complete(bool)      { echo(f.request) }
+
+func TestProduceAndFindCoordinatorEndTheWaitOfAFetch(t *testing.T) {
+	w, fetches := startTurns(t), purgatory.New(1)
+	defer fetches.Close()
+	for _, next := range []kmsg.Key{kmsg.Produce, kmsg.FindCoordinator} {
+		w.send(requestOf(kmsg.Fetch))
+		fetch := <-w.handled
+		fetches.Park(waitingFetch{fetch}, new(purgatory.Wait), time.Hour, &fetch.Conn.Fetches)
+		w.send(requestOf(next))
+		require.Equal(t, requestOf(kmsg.Fetch), w.receive())
+		echo(<-w.handled)
+		require.Equal(t, requestOf(next), w.receive())
 	}
 }
 

@@ -33,8 +33,13 @@ func (Kafka) Overlaps(earlier, next Kind) bool {
 	return produces(earlier) && produces(next) || commits(earlier) && commits(next) || storesShares
 }
 
-// EndsFetchWait keeps a producer that shares its connection with a consumer, as sarama's can, from
-// waiting for fetch.max.wait.ms.
-func (Kafka) EndsFetchWait(next Kind) bool { return produces(next) }
+// EndsFetchWait spares two requests a delay of fetch.max.wait.ms:
+//
+//   - Produce, since sarama's producer can share its connection with a consumer.
+//   - FindCoordinator. If that takes longer than retry.backoff.ms, librdkafka fails the commit that it
+//     is retrying, and looks for the coordinator again. That can repeat until its session expires.
+func (Kafka) EndsFetchWait(next Kind) bool {
+	return produces(next) || next.Key == kmsg.FindCoordinator.Int16()
+}
 
 func produces(k Kind) bool { return k.Key == kmsg.Produce.Int16() }
