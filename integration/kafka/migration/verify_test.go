@@ -3,6 +3,8 @@ package migration
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -108,5 +110,44 @@ func TestLogVerifyPassesKafkasDirectories(t *testing.T) {
 			assert.Zero(t, code, out)
 			assert.Contains(t, out, "unused-1")
 		}
+	})
+}
+
+// Kafka's cleaner replaces one segment after the other, and writes its checkpoint only at the end.
+func TestLogVerifyPassesAnUnfinishedCompaction(t *testing.T) {
+	eachVersion(t, "2.8", "3.9.1", func(t *testing.T, version string) {
+		c := cluster.StartProgram(t, cluster.Kafka(version), zooKeeper(t), 1, variedConfigs, func(int) map[string]string {
+			return map[string]string{"log.cleaner.io.max.bytes.per.second": "30000"}
+		})
+		b, client := c.Brokers[0], newClient(t, c, kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		cluster.CreateTopic(t, client, "table", 1, 1, "segment.bytes=10000", "min.compaction.lag.ms=600000")
+		for i := range 100 {
+			at := time.Now().Add(time.Duration(i-100) * time.Minute)
+			cluster.Produce(t, client, &kgo.Record{Topic: "table", Key: []byte("key"), Value: make([]byte, 6000), Timestamp: at})
+		}
+		compact := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}
+		_, err := kadm.NewClient(client).AlterTopicConfigs(lane.Patience(t), compact, "table")
+		require.NoError(t, err)
+		require.Eventually(t, func() bool {
+			info, err := os.Stat(filepath.Join(b.Dir, "table-0", "00000000000000000001.log"))
+			return err == nil && info.Size() == 0
+		}, 3*time.Minute, 5*time.Millisecond)
+		b.Stop(t)
+		out, code := run(t, "log", "verify", b.Dir)
+		assert.Zero(t, code, out)
+
+		remove := func(pattern string) {
+			files, _ := filepath.Glob(filepath.Join(b.Dir, "table-0", pattern))
+			for _, file := range files {
+				require.NoError(t, os.Remove(file))
+			}
+		}
+		remove("*.deleted") // as Kafka does after a minute
+		out, code = run(t, "log", "verify", b.Dir)
+		assert.Zero(t, code, out)
+
+		remove("00000000000000000097.*") // too new for the cleaner
+		out, _ = run(t, "log", "verify", b.Dir)
+		assert.Contains(t, out, "it ends before offset 97, and the next segment begins at 98")
 	})
 }

@@ -91,6 +91,7 @@ type verifier struct {
 	lastEpoch           int32
 	gaps                []tailGap
 	sizes               []int64 // of the segments
+	sparseSegments      []int64 // base offsets of the segments with inner offset gaps
 	sparse              bool    // the current segment has offset gaps
 	indexed             int64   // the highest offset in the current segment's indexes
 	started             bool
@@ -148,6 +149,9 @@ func (v *verifier) segment(base, next int64, files recovery.FileSet, snapshots [
 		return err
 	}
 	goodBatches := len(v.problems) == before
+	if v.sparse {
+		v.sparseSegments = append(v.sparseSegments, base)
+	}
 	if next >= 0 && v.order.Next > next {
 		v.addf(f.Name(), -1, "holds offset %d, the next segment begins at %d", v.order.Next-1, next)
 	}
@@ -158,7 +162,7 @@ func (v *verifier) segment(base, next int64, files recovery.FileSet, snapshots [
 		err = errors.Join(err, v.verifyTimeIndex(base, batches, next < 0))
 	}
 	if goodBatches && v.order.Next < next {
-		v.gaps = append(v.gaps, tailGap{damagelist.Span{From: v.order.Next, To: next}, base, v.sparse, v.indexed >= v.order.Next})
+		v.gaps = append(v.gaps, tailGap{damagelist.Span{From: v.order.Next, To: next}, base, v.indexed >= v.order.Next})
 	}
 	if f.Size() > 0 && (!files.Offsets || !files.Times && !predatesTimeIndex(batches)) {
 		// Kafka creates index files only when it first uses them, so they can be missing without

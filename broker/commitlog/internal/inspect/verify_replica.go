@@ -23,7 +23,6 @@ import (
 type tailGap struct {
 	damagelist.Span
 	base    int64 // of the segment
-	sparse  bool  // the segment has inner offset gaps, so it was compacted
 	indexed bool  // the segment's indexes have an offset that lies in the gap
 }
 
@@ -84,6 +83,7 @@ func (c *Checkpoints) VerifyReplica(f vfs.FS, dir string) ([]Problem, error) {
 	tp := partitionName(topic, partition)
 	start := c.starts[tp]
 	cleaned, compacted := c.cleaned[tp]
+	rewritten := v.lastRewritten(plan)
 	local := start
 	if len(plan.Segments) > 0 && c.isTiered(f, dir, tp) {
 		local = max(start, plan.Segments[0])
@@ -114,7 +114,7 @@ func (c *Checkpoints) VerifyReplica(f vfs.FS, dir string) ([]Problem, error) {
 		}
 	}
 	for _, gap := range v.gaps {
-		explained := !gap.indexed && (gap.sparse || compacted && gap.To <= cleaned)
+		explained := !gap.indexed && (v.isRewritten(plan, gap.base) || compacted && (gap.To <= cleaned || gap.base <= rewritten))
 		if e, listed := entries.At(gap.base); listed {
 			explained = gap.From >= e.End
 		}
@@ -132,4 +132,22 @@ func (c *Checkpoints) VerifyReplica(f vfs.FS, dir string) ([]Problem, error) {
 			start, fileformat.EpochFile, v.epochs[0].Start)
 	}
 	return v.problems, nil
+}
+
+// lastRewritten returns the base offset of a compacted log's last segment that the cleaner has
+// replaced, or -1. Kafka's cleaner works from the start of the log and writes its checkpoint last, so
+// the checkpoint is behind during a compaction, and after a stop in the middle of one.
+func (v *verifier) lastRewritten(plan recovery.FilePlan) int64 {
+	for i := len(plan.Segments) - 2; i >= 0; i-- { // never the active segment
+		base := plan.Segments[i]
+		if v.sizes[i] == 0 || v.isRewritten(plan, base) {
+			return base
+		}
+	}
+	return -1
+}
+
+// isRewritten reports whether a segment has inner offset gaps, or its original is yet to be removed.
+func (v *verifier) isRewritten(plan recovery.FilePlan, base int64) bool {
+	return slices.Contains(v.sparseSegments, base) || slices.Contains(plan.Deleted, base)
 }
