@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,7 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/barnabastest"
 	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
 )
 
 // However the consumer ends, each record is printed once. Only a failure uses up a delivery.
@@ -113,4 +116,15 @@ func TestToolsSayThatShareGroupsAreOff(t *testing.T) {
 		assert.Equal(t, 1, r.Code, line)
 		assert.Contains(t, r.Stdout+r.Stderr, "add share to the brokers' group.coordinator.rebalance.protocols", line)
 	}
+}
+
+func TestTheConsumerSuggestsAMissingSASLConfig(t *testing.T) {
+	c := barnabastest.Start(t, barnabastest.WithUser("app", "secret"))
+	cmd := exec.CommandContext(lane.Patience(t), cluster.Binary(t), strings.Fields(consumer+"--topic jobs --bootstrap-server "+c.Addrs()[0])...)
+	stderr, err := cmd.StderrPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+	line, _ := bufio.NewReader(stderr).ReadString('\n')
+	assert.Contains(t, line, "SASL")
 }

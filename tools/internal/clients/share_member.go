@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -110,6 +111,7 @@ func pause(ctx context.Context, d time.Duration) {
 
 // heartbeat keeps the membership until the member stops.
 func (m *shareMember) heartbeat() error {
+	warned := false
 	for epoch := int32(0); m.ctx.Err() == nil; {
 		// With the subscription, each response has the assignment, so a lost one does no harm.
 		req := kmsg.ShareGroupHeartbeatRequest{GroupID: m.group, MemberID: m.id, MemberEpoch: epoch, SubscribedTopicNames: []string{m.topic}}
@@ -127,6 +129,9 @@ func (m *shareMember) heartbeat() error {
 			m.assignment.Store(nil)
 		case fatal(err) != nil:
 			return fatal(err)
+		case !warned && errors.As(err, new(*kgo.ErrFirstReadEOF)): // its text suggests SASL or TLS
+			warned = true
+			fmt.Fprintf(m.cmd.Stderr, "%s%v (org.apache.kafka.clients.NetworkClient)\n", m.cmd.LogLine("WARN"), err)
 		}
 		pause(m.ctx, interval)
 	}
