@@ -132,11 +132,11 @@ func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets map
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode != 0 {
-				return fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, ErrorOf(p.ErrorCode, p.ErrorMessage))
+				err = errors.Join(err, fmt.Errorf("partition %s-%d was not reset: %w", t.Topic, p.Partition, ErrorOf(p.ErrorCode, p.ErrorMessage)))
 			}
 		}
 	}
-	return nil
+	return err
 }
 
 // forgetStartOffsets deletes a share group's state of the partitions' whole topics.

@@ -7,6 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
+// The range of the record types that share groups have in __consumer_offsets.
+const (
+	FirstGroupRecord = 10
+	LastGroupRecord  = 15
+)
+
 // RecordType is the type of a record in Topic.
 type RecordType int16
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/sharestate"
 )
 
 // InternalRecord is a key or a value of one of Kafka's internal topics.
@@ -64,8 +65,8 @@ func internalTypeOf(topic string, key []byte) (internalType, error) {
 		return internalType{"ConsumerGroupTargetAssignmentMember", member, 0, targetAssignmentValue}, nil
 	case id == 8:
 		return internalType{"ConsumerGroupCurrentMemberAssignment", member, 0, currentAssignmentValue}, nil
-	case id >= firstShareGroupType && int(id) < firstShareGroupType+len(shareGroupTypes):
-		return shareGroupTypes[id-firstShareGroupType], nil
+	case id >= sharestate.FirstGroupRecord && int(id) < sharestate.FirstGroupRecord+len(shareGroupTypes):
+		return shareGroupTypes[id-sharestate.FirstGroupRecord], nil
 	case id == 16:
 		return internalType{"ConsumerGroupRegularExpression", []string{"group", "regularExpression"}, 0, regularExpressionValue}, nil
 	}

@@ -2,10 +2,7 @@ package dumplog
 
 // The records of share groups (KIP-932). Their fields have the names and the order of Kafka 4.4.
 
-const (
-	firstShareGroupType = 10
-	privateStateTag     = 0x4251 // see internal/sharestate/FORMAT.md
-)
+const privateStateTag = 0x4251 // see internal/sharestate/FORMAT.md
 
 // shareGroupTypes are in __consumer_offsets.
 var shareGroupTypes = []internalType{

@@ -14,6 +14,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/groupconfig"
+	"barnabas/internal/sharestate"
 )
 
 // shareLeftovers is what share groups leave in a cluster. Kafka does not read group configs.
@@ -58,7 +59,7 @@ func (c *call) findShareLeftovers(s *cluster.Snapshot, partitions []int32) (left
 // readShareRecords adds the keys of share groups that have no tombstone, each with its group. A
 // broker without share groups neither lists nor removes them, so the cleaner would never finish.
 func (c *call) readShareRecords(p cluster.Partition, groups map[string]string) error {
-	const firstType, lastType, fetchBytes = 10, 15, 4 << 20
+	const fetchBytes = 4 << 20
 	at := plan.Partition{Topic: topicref.Offsets, ID: p.ID}
 	starts, failed, err := c.cluster.Offsets(c.ctx, []plan.Partition{at}, cluster.Earliest)
 	if err = errors.Join(err, failed[at]); err != nil {
@@ -70,7 +71,7 @@ func (c *call) readShareRecords(p cluster.Partition, groups map[string]string) e
 			key := kbin.Reader{Src: r.Key}
 			if kind := key.Int16(); r.Value == nil {
 				delete(groups, string(r.Key))
-			} else if kind >= firstType && kind <= lastType {
+			} else if kind >= sharestate.FirstGroupRecord && kind <= sharestate.LastGroupRecord {
 				groups[string(r.Key)] = key.String()
 			}
 		}

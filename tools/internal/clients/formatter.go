@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/sharestate"
 	"barnabas/tools/dumplog"
 	"barnabas/tools/internal/cli"
 	"barnabas/tools/options"
@@ -188,9 +189,8 @@ func shareRecord(topic string, r *kgo.Record) ([]byte, error) {
 	if len(r.Key) < 2 {
 		return nil, nil
 	}
-	const firstShareType, lastShareType = 10, 15
 	id := binary.BigEndian.Uint16(r.Key)
-	if topic == topicref.Offsets && (id < firstShareType || id > lastShareType) {
+	if topic == topicref.Offsets && (id < sharestate.FirstGroupRecord || id > sharestate.LastGroupRecord) {
 		return nil, nil
 	}
 	key, err := dumplog.DecodeInternalKey(topic, r.Key)

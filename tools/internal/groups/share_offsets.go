@@ -62,7 +62,7 @@ func (s shareTool) reset(group string) error {
 	}
 	to, err := s.newOffsets(group)
 	if err == nil && s.set.Has("execute") && len(to) > 0 {
-		err = s.retry(func() error { return s.alter(group, to) })
+		err = s.retry(func() error { return s.cluster.SetStartOffsets(s.ctx, group, to) })
 	}
 	if err != nil { // Kafka's tool does not put the class before this message
 		if cli.FromBroker(err) {
@@ -102,29 +102,6 @@ func (s shareTool) newOffsets(group string) (map[plan.Partition]int64, error) {
 		}
 	}
 	return to, err
-}
-
-func (s shareTool) alter(group string, to map[plan.Partition]int64) error {
-	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
-	for i, p := range cluster.PartitionsOf(to) {
-		if i == 0 || req.Topics[len(req.Topics)-1].Topic != p.Topic {
-			req.Topics = append(req.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: p.Topic})
-		}
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p.ID, StartOffset: to[p]})
-	}
-	resp, err := req.RequestWith(s.ctx, s.client)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if failure := cli.CheckResponse(p.ErrorCode, p.ErrorMessage); failure != nil {
-				err = errors.Join(err, fmt.Errorf("partition %s-%d was not reset: %w", t.Topic, p.Partition, failure))
-			}
-		}
-	}
-	return cmp.Or(cli.CheckResponse(resp.ErrorCode, resp.ErrorMessage), err)
 }
 
 func (s shareTool) deleteOffsets(group string) (result error) {
