@@ -72,6 +72,9 @@ func elect(c *call) (document, error) {
 		c.note("Warning: %v has eligible leader replicas (%s). Starting one of those brokers loses no committed record.",
 			due[i].partition, ids(due[i].eligible))
 	}
+	if len(due) == 0 {
+		c.note("No partition needs this election.")
+	}
 	d := &changes{documents.Version, dry, []change{}}
 	results := map[plan.Partition]error{}
 	if !dry && len(due) > 0 {

@@ -128,4 +128,5 @@ func (s *fixture) testConfigCommands() {
 		assert.Equal(s.t, 3, runWith(s.t, "", s.server, strings.Fields(call)...).code, call)
 	}
 	s.mustRun("elect --all", "")
+	assert.Contains(s.t, s.mustRun("elect raw --unclean --dry-run", "").stderr, "No partition needs this election")
 }
