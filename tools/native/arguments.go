@@ -120,7 +120,7 @@ func (d command) yesFlag() cli.Flag {
 	case d.risky:
 		usage = "do not ask for confirmation; required without a terminal"
 	case d.warns:
-		usage = "do not ask after a warning; a script is never asked"
+		usage = "do not ask if records or access are at stake; without a terminal it never asks"
 	}
 	return &cli.BoolFlag{Name: "yes", Usage: usage}
 }

@@ -81,7 +81,7 @@ type command struct {
 	watchable        bool          // has --watch
 	alters           bool          // has --dry-run
 	risky            bool          // needs confirmation or --yes
-	warns            bool          // asks at a terminal if the change has a warning
+	warns            bool          // asks at a terminal if records or access are at stake
 	yesUsage         string        // the help of --yes, if neither risky nor warns describes it
 	mayWait          bool          // is long-running with --wait or --throttle
 	longRunning      bool          // has no default timeout: runs until it is done or interrupted

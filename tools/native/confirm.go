@@ -2,11 +2,13 @@ package native
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
@@ -42,26 +44,51 @@ func (c *call) onCluster() string {
 
 // ask reads a line from the terminal, and fails unless it is accepted.
 func (c *call) ask(prompt string, accept func(string) bool) error {
-	var interrupted <-chan struct{}
-	if c.restartTimeout != nil {
-		defer c.restartTimeout() // the user may take longer than --timeout to decide
-	} else {
-		interrupted = c.ctx.Done() // a long-running command catches the signal
-	}
-	fmt.Fprint(c.App.ErrWriter, prompt)
-	answers := make(chan string, 1)
-	go func() {
+	answer, err := c.awaitAnswer(prompt, "use --yes to confirm", func() (string, error) {
 		line, _ := bufio.NewReader(io.LimitReader(c.App.Reader, 1<<10)).ReadString('\n')
-		answers <- strings.TrimSpace(line)
+		return strings.TrimSpace(line), nil
+	})
+	if err == nil && !accept(answer) {
+		return errors.New("not confirmed; nothing was changed")
+	}
+	return err
+}
+
+// maxAnswerTime limits a prompt of a command that has no timeout.
+const maxAnswerTime = 5 * time.Minute
+
+// awaitAnswer prints a prompt, and waits for read until the command's timeout: nobody types at the
+// terminal of a job under `ssh -tt` or `docker run -t`. remedy says how such a job avoids the prompt.
+func (c *call) awaitAnswer(prompt, remedy string, read func() (string, error)) (string, error) {
+	ctx := c.ctx
+	if c.Duration("timeout") <= 0 || c.restartTimeout == nil && !c.IsSet("timeout") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, maxAnswerTime)
+		defer cancel()
+	}
+	type answer struct {
+		text string
+		err  error
+	}
+	answers := make(chan answer, 1)
+	fmt.Fprint(c.App.ErrWriter, prompt)
+	go func() {
+		text, err := read()
+		answers <- answer{text, err}
 	}()
 	select {
-	case answer := <-answers:
-		if accept(answer) {
-			return nil
+	case a := <-answers:
+		if c.restartTimeout != nil {
+			c.restartTimeout() // the change must not time out because the user was slow
 		}
-	case <-interrupted:
+		return a.text, a.err
+	case <-ctx.Done():
+		fmt.Fprintln(c.App.ErrWriter)
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return "", fmt.Errorf("the prompt timed out, and nothing was changed; %s", remedy)
+		}
+		return "", fmt.Errorf("the prompt was not answered, and nothing was changed; %s", remedy)
 	}
-	return errors.New("not confirmed; nothing was changed")
 }
 
 func (c *call) hasTerminal() bool { return isTerminal(c.App.Reader) && isTerminal(c.App.ErrWriter) }

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/signal"
@@ -12,11 +13,11 @@ import (
 
 // ReadPassword prompts twice for a user's password, or reads the first line of standard input.
 func ReadPassword(ctx *cli.Context, user string) (string, error) {
-	return (&call{Context: ctx}).password(user)
+	return (&call{Context: ctx, ctx: context.Background()}).password(user)
 }
 
-// promptPassword reads a line from a terminal without echo. On a signal it restores the echo,
-// which term.ReadPassword would leave off.
+// promptPassword reads a line from a terminal without echo. On a signal or a timeout it restores
+// the echo, which term.ReadPassword would leave off.
 func (c *call) promptPassword(terminal *os.File, prompt string) ([]byte, error) {
 	fd := int(terminal.Fd())
 	before, err := term.GetState(fd)
@@ -35,7 +36,11 @@ func (c *call) promptPassword(terminal *os.File, prompt string) ([]byte, error) 
 		case <-done:
 		}
 	}()
-	fmt.Fprint(c.App.ErrWriter, prompt)
-	defer fmt.Fprintln(c.App.ErrWriter)
-	return term.ReadPassword(fd)
+	defer func() { _ = term.Restore(fd, before) }()
+	typed, err := c.awaitAnswer(prompt, "use a pipe or a file for the password", func() (string, error) {
+		defer fmt.Fprintln(c.App.ErrWriter)
+		line, err := term.ReadPassword(fd)
+		return string(line), err
+	})
+	return []byte(typed), err
 }

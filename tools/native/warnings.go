@@ -46,15 +46,15 @@ func (c *call) showWarnings(list warning.List) {
 	}
 }
 
-// warn shows the warnings of a valid change, and asks a user who typed the command whether to go on.
-// For a grave change the answer is word. A script is never asked.
+// warn shows the warnings of a valid change. If records or access are at stake, it asks a user who
+// typed the command whether to go on. For a grave change the answer is word.
 func (c *call) warn(list warning.List, word string) error {
 	c.showWarnings(list)
 	switch {
-	case !c.asks() || !c.typedByUser():
+	case !list.NeedsConfirmation() || !c.asks() || !c.typedByUser():
 	case list.Has(warning.Grave):
 		return c.ask(fmt.Sprintf("Type %s to make this change%s: ", word, c.onCluster()), func(answer string) bool { return answer == word })
-	case list.Has(warning.Harmful):
+	default:
 		return c.ask("Make this change"+c.onCluster()+"? [y/N] ", func(answer string) bool {
 			return strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")
 		})

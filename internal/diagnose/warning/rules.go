@@ -25,15 +25,15 @@ var (
 		"Producers' batches above %s are refused."}
 	uncleanElection = rule{"unclean_election", Harmful,
 		"A replica outside the ISR can become the leader, which loses acknowledged records."}
-	minISRAbove = rule{"min_isr_above_factor", Harmful,
+	minISRAbove = rule{"min_isr_above_factor", advisory,
 		"min.insync.replicas=%d is above the replication factor of %d: producers with acks=all are refused while any replica is down, " +
 			"and always by older versions of Kafka."}
-	minISREqual = rule{"min_isr_equals_factor", Harmful,
+	minISREqual = rule{"min_isr_equals_factor", advisory,
 		"min.insync.replicas=%d equals the replication factor: producers with acks=all are refused while any replica is down."}
 	listenerConfig = rule{"listener_config", Grave,
 		"A wrong value of %s can lock out clients, the other brokers, the console and the commands. " +
 			"It also applies after a restart, and may then have to be removed with kafka-configs.sh --zookeeper."}
-	unlistedConfig = rule{"unlisted_config", Harmful,
+	unlistedConfig = rule{"unlisted_config", advisory,
 		"The brokers do not list the config %s. They store a misspelt name and ignore it."}
 
 	// Topics.
@@ -41,7 +41,7 @@ var (
 		"Records older than %s are deleted, whether or not they were consumed."}
 	unreplicated = rule{"unreplicated_topic", Note,
 		"With one replica the topic is offline while its broker is down, and is lost if its disk fails."}
-	keysMove = rule{"keys_move", Harmful,
+	keysMove = rule{"keys_move", advisory,
 		"Keyed records will go to different partitions. This affects consumers that rely on per-key order or keep state by partition. " +
 			"Partitions cannot be removed later."}
 	internalGrowth = rule{"internal_topic_partitions", Grave,
@@ -59,11 +59,11 @@ var (
 		"One replica remains, so the records are lost if its disk fails: %s."}
 	fewerReplicas = rule{"fewer_replicas", Harmful,
 		"Fewer replicas remain, so the records survive fewer failures: %s."}
-	fewerRacks = rule{"fewer_racks", Harmful,
+	fewerRacks = rule{"fewer_racks", advisory,
 		"The replicas are in fewer racks than before: %s."}
 
 	// Groups.
-	newGroup = rule{"new_group", Harmful,
+	newGroup = rule{"new_group", advisory,
 		"Group %s does not exist, and is created.%s"}
 	skippedRecords = rule{"skipped_records", Harmful,
 		"Group %s skips %s that it has not consumed, in %s."}

@@ -16,6 +16,10 @@ const (
 	Note    Level = "note"    // an expected effect, which needs no confirmation
 	Harmful Level = "warning" // records, redundancy or access are lost
 	Grave   Level = "grave"   // it affects the whole cluster, so the user types a name
+
+	// advisory is shown like Harmful, but puts neither records nor access at stake. A command does
+	// not ask for it, since automation with a terminal looks like a user and would wait.
+	advisory Level = "advisory"
 )
 
 // Warning is one consequence of a change.
@@ -23,6 +27,8 @@ type Warning struct {
 	Rule  string `json:"rule"`
 	Level Level  `json:"level"`
 	Text  string `json:"text"`
+
+	advisory bool
 }
 
 // List has the warnings of one change.
@@ -31,6 +37,11 @@ type List []Warning
 // Has reports whether a warning has the level.
 func (l List) Has(level Level) bool {
 	return slices.ContainsFunc(l, func(w Warning) bool { return w.Level == level })
+}
+
+// NeedsConfirmation reports whether the change puts records or access at stake.
+func (l List) NeedsConfirmation() bool {
+	return slices.ContainsFunc(l, func(w Warning) bool { return w.Level != Note && !w.advisory })
 }
 
 // Texts returns the sentences of the warnings.
@@ -48,5 +59,10 @@ type rule struct {
 }
 
 func (r rule) with(values ...any) Warning {
-	return Warning{r.name, r.level, fmt.Sprintf(r.format, values...)}
+	w := Warning{Rule: r.name, Level: r.level, Text: fmt.Sprintf(r.format, values...)}
+	if r.level == advisory {
+		w.Level = Harmful
+		w.advisory = true
+	}
+	return w
 }
