@@ -17,12 +17,12 @@ import (
 // CreatePartitions adds partitions to topics. It refuses a topic that is marked for deletion or
 // being reassigned, since the controller is changing its assignment.
 func (a *Admin) CreatePartitions(ctx context.Context, specs []PartitionsSpec, validateOnly bool) []PartitionsResult {
-	brokers, err := a.Brokers(ctx)
+	targets, err := a.placementTargets(ctx)
 	results := make([]PartitionsResult, len(specs))
 	for i, spec := range specs {
 		results[i].Name = spec.Name
 		if err == nil {
-			results[i].Err = a.createPartitions(ctx, spec, brokers, validateOnly)
+			results[i].Err = a.createPartitions(ctx, spec, targets, validateOnly)
 		} else {
 			results[i].Err = err
 		}
@@ -35,7 +35,7 @@ func (a *Admin) CreatePartitions(ctx context.Context, specs []PartitionsSpec, va
 }
 
 // createPartitions rereads the assignment and retries after a concurrent update.
-func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, brokers []BrokerRack, validateOnly bool) error {
+func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, targets placementTargets, validateOnly bool) error {
 	path := zkstate.TopicPath(spec.Name)
 	unknown := newError(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", spec.Name)
 	if ValidateTopicName(spec.Name) != nil {
@@ -66,7 +66,7 @@ func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, broke
 		if err := a.refuseMirrored(ctx, spec.Name, node.ID); err != nil {
 			return err
 		}
-		added, err := newPartitions(spec, node.Partitions, brokers)
+		added, err := newPartitions(spec, node.Partitions, targets)
 		if err != nil || validateOnly {
 			return err
 		}
@@ -80,14 +80,12 @@ func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, broke
 		node.Version = 3
 		data := node.Encode()
 		_, err = a.zk.One(ctx, zkstate.Set(path, data, r.Stat.Version))
+		inDoubt := errors.Is(err, zkstate.ErrConnectionLoss) && ctx.Err() == nil
 		switch {
-		case err == nil:
+		case err == nil, inDoubt && a.isWritten(ctx, spec.Name, data):
+			a.warnOfDrained(spec.Name, added, targets, spec.Assignment != nil)
 			return nil
-		case errors.Is(err, zkstate.ErrBadVersion):
-		case errors.Is(err, zkstate.ErrConnectionLoss) && ctx.Err() == nil:
-			if a.isWritten(ctx, spec.Name, data) {
-				return nil
-			}
+		case inDoubt, errors.Is(err, zkstate.ErrBadVersion):
 		case errors.Is(err, zkstate.ErrTooLarge):
 			return newError(kerr.InvalidPartitions, "The assignment of %d partitions does not fit in one ZooKeeper node.", spec.Count)
 		default:
@@ -109,7 +107,7 @@ func (a *Admin) refuseMirrored(ctx context.Context, name string, id zkstate.Topi
 }
 
 // newPartitions is the assignment of the partitions to add.
-func newPartitions(spec PartitionsSpec, existing map[int32]zkstate.ReplicaAssignment, brokers []BrokerRack) (map[int32][]int32, error) {
+func newPartitions(spec PartitionsSpec, existing map[int32]zkstate.ReplicaAssignment, targets placementTargets) (map[int32][]int32, error) {
 	for _, p := range existing {
 		if p.Reassigning() {
 			return nil, newError(kerr.ReassignmentInProgress, "A partition reassignment is in progress for the topic '%s'.", spec.Name)
@@ -129,8 +127,9 @@ func newPartitions(spec PartitionsSpec, existing map[int32]zkstate.ReplicaAssign
 		return nil, newError(kerr.UnknownServerError, "Unexpected existing replica assignment for topic '%s', partition id 0 is missing.", spec.Name)
 	}
 	if spec.Assignment != nil {
-		return validateGivenAssignment(spec, have, len(zero.Replicas), brokers)
+		return validateGivenAssignment(spec, have, len(zero.Replicas), targets.live)
 	}
+	brokers := targets.eligible(len(zero.Replicas))
 	index := slices.IndexFunc(brokers, func(b BrokerRack) bool { return b.ID >= zero.Replicas[0] })
 	start := AssignmentStart{Index: max(index, 0), Shift: max(index, 0)}
 	return AssignReplicas(brokers, int(spec.Count-have), len(zero.Replicas), int(have), start)

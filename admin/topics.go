@@ -22,7 +22,7 @@ import (
 // assignment, invalid counts, the name, a pending deletion, colliding names, the assignment, the
 // configs. As in Kafka, an assignment may name brokers that do not exist yet.
 func (a *Admin) CreateTopics(ctx context.Context, specs []TopicSpec, validateOnly bool) []TopicResult {
-	brokers, err := a.Brokers(ctx)
+	targets, err := a.placementTargets(ctx)
 	var values brokerValues
 	if err == nil {
 		values, err = a.brokerValues(ctx)
@@ -31,7 +31,7 @@ func (a *Admin) CreateTopics(ctx context.Context, specs []TopicSpec, validateOnl
 	for i, spec := range specs {
 		results[i].Name = spec.Name
 		if err == nil {
-			results[i] = a.createTopic(ctx, spec, brokers, values, validateOnly)
+			results[i] = a.createTopic(ctx, spec, targets, values, validateOnly)
 		} else {
 			results[i].Err = err
 		}
@@ -40,7 +40,7 @@ func (a *Admin) CreateTopics(ctx context.Context, specs []TopicSpec, validateOnl
 	return results
 }
 
-func (a *Admin) createTopic(ctx context.Context, spec TopicSpec, brokers []BrokerRack, values brokerValues, validateOnly bool) TopicResult {
+func (a *Admin) createTopic(ctx context.Context, spec TopicSpec, targets placementTargets, values brokerValues, validateOnly bool) TopicResult {
 	fail := func(err error) TopicResult { return TopicResult{Name: spec.Name, Err: err} }
 	// Look up only a valid topic name: an invalid one may not be a valid znode path.
 	if ValidateTopicName(spec.Name) == nil {
@@ -48,7 +48,7 @@ func (a *Admin) createTopic(ctx context.Context, spec TopicSpec, brokers []Broke
 			return fail(err)
 		}
 	}
-	assignment, err := a.assignmentFor(spec, brokers)
+	assignment, err := a.assignmentFor(spec, targets)
 	if err != nil {
 		return fail(err)
 	}
@@ -69,6 +69,7 @@ func (a *Admin) createTopic(ctx context.Context, spec TopicSpec, brokers []Broke
 		return fail(err)
 	}
 	result.ID = id
+	a.warnOfDrained(spec.Name, assignment, targets, len(spec.Assignment) > 0)
 	audit.Note(ctx, audit.Resource{Kind: audit.Topic, Name: spec.Name}, audit.NewTopic(len(assignment), len(assignment[0]))...)
 	audit.NoteConfigs(ctx, zkstate.TopicEntity, spec.Name, nil, configs)
 	return result
@@ -87,7 +88,7 @@ func (a *Admin) refuseExisting(ctx context.Context, name string) error {
 }
 
 // assignmentFor returns the assignment in the request, or computes one.
-func (a *Admin) assignmentFor(spec TopicSpec, brokers []BrokerRack) (map[int32][]int32, error) {
+func (a *Admin) assignmentFor(spec TopicSpec, targets placementTargets) (map[int32][]int32, error) {
 	var nulls []string
 	for _, c := range spec.Configs {
 		if c.Value == nil {
@@ -111,6 +112,7 @@ func (a *Admin) assignmentFor(spec TopicSpec, brokers []BrokerRack) (map[int32][
 	if replicas == -1 {
 		replicas = a.cfg.DefaultReplicationFactor
 	}
+	brokers := targets.eligible(int(replicas))
 	var start AssignmentStart
 	if len(brokers) > 0 {
 		start = AssignmentStart{Index: a.cfg.Intn(len(brokers)), Shift: a.cfg.Intn(len(brokers))}

@@ -37,6 +37,8 @@ var behaviours = []struct {
 	{"ATopicMarkedForDeletionIsLeftAlone", aTopicMarkedForDeletionIsLeftAlone},
 	{"ATopicBeingReassignedIsNotEnlarged", aTopicBeingReassignedIsNotEnlarged},
 	{"NewPartitionsContinueTheRound", newPartitionsContinueTheRoundRobinAssignment},
+	{"DrainedBrokersGetNoNewPartitions", drainedBrokersGetNoNewPartitions},
+	{"RacksOutliveRegistrations", racksOutliveRegistrations},
 	{"QuotasAreWrittenAsKafkaWritesThemAndRemovedWhenEmpty", quotasAreWritten},
 	{"BatchedDescribeReturnsEachResourcesConfigs", batchedDescribeReturnsEachResourcesConfigs},
 	{"BadQuotasAreRefused", badQuotasAreRefused},

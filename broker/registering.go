@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/internal/logdirs"
 	"barnabas/broker/internal/restarts"
 	"barnabas/config"
+	"barnabas/internal/brokerstate"
 	"barnabas/internal/extension"
 	"barnabas/internal/sharestate"
 	"barnabas/zkstate"
@@ -45,7 +46,17 @@ func (b *Broker) Register(ctx context.Context) error {
 	}
 	b.mirrors.Registered()
 	b.tiered.Registered(ctx, b.zk, b.brokerID, stat.Czxid)
+	b.rememberRacks(ctx)
 	return nil
+}
+
+// rememberRacks stores the racks of the registered brokers, for plans that are made while one is down.
+// After a failure the next registration of any broker stores them.
+func (b *Broker) rememberRacks(ctx context.Context) {
+	err := brokerstate.Store{ZK: b.zk}.RememberRacks(ctx)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, zkstate.ErrSessionExpired) && !errors.Is(err, zkstate.ErrClosed) {
+		b.log.WithError(err).Warn("Could not store the brokers' racks in ZooKeeper")
+	}
 }
 
 // AnnounceJMX puts a JMX port into the broker's registration. It is called before Serve.

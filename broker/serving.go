@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/brokerstate"
 	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/hosting"
 	"barnabas/internal/engine/tiering/tier"
@@ -140,7 +141,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		ShareGroups: b.groups, Sharing: b.shares.service,
 		GroupHistories: b.groups, Backlogs: b.replicas, Audit: b.startAudit(controller), Znodes: b.znodes,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
-		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk}, Mirrors: b.mirrors,
+		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk}, Mirrors: b.mirrors, BrokerStates: brokerstate.Store{ZK: b.zk},
 		Undelete: &undeleting.Service{Notes: b.deletedNotes, Logs: b.logs, Replicas: b.replicas, Groups: b.groups},
 		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{
 			extension.RemoteData: b.tiered.Unreferenced(),
@@ -184,7 +185,12 @@ func (b *Broker) followZooKeeper(controller Controller) {
 		})
 	}
 	follow(func(ctx context.Context, events <-chan zkstate.Event) {
-		b.registrations.Follow(ctx, events, b.dispatcher.RegistrationsChanged)
+		b.registrations.Follow(ctx, events, func() {
+			b.dispatcher.RegistrationsChanged()
+			if controller.IsActive() {
+				b.rememberRacks(ctx)
+			}
+		})
 	})
 }
 

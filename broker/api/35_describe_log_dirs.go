@@ -52,6 +52,12 @@ func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) 
 			c.respond(resp)
 		})
 		return
+	case extension.BrokersSubject.In(q) && d.deps.BrokerStates != nil:
+		d.runOnWorker(c, func(ctx context.Context) {
+			extension.BrokersSubject.Respond(resp, d.listKnownBrokers(ctx))
+			c.respond(resp)
+		})
+		return
 	case extension.KeptSubject.In(q) && d.deps.Undelete != nil:
 		d.runOnWorker(c, func(context.Context) {
 			extension.KeptSubject.Respond(resp, d.deps.Undelete.Kept())

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -28,7 +29,7 @@ var unaudited = map[string]string{
 	"reads": `Fetch ListOffsets OffsetFetch DescribeGroups ListGroups ApiVersions OffsetForLeaderEpoch DescribeACLs DescribeConfigs
 		DescribeLogDirs DescribeDelegationToken ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials
 		DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupDescribe
-		DamageSubject TieringSubject LivenessSubject ClientsSubject LossesSubject UnreferencedSubject MirrorsSubject KeptSubject
+		DamageSubject TieringSubject LivenessSubject ClientsSubject LossesSubject UnreferencedSubject MirrorsSubject KeptSubject BrokersSubject
 		ShareGroupDescribe DescribeShareGroupOffsets GroupsSubject BacklogsSubject AuditSubject`,
 	"data": `Produce FindCoordinator JoinGroup Heartbeat SyncGroup ConsumerGroupHeartbeat InitProducerID AddPartitionsToTxn
 		AddOffsetsToTxn EndTxn TxnOffsetCommit ShareGroupHeartbeat ShareFetch ShareAcknowledge`,
@@ -96,6 +97,9 @@ var auditCases = []auditCase{
 	{kmsg.UpdateFeatures, "", `{"FeatureUpdates":[{"Feature":"f","MaxVersionLevel":2}]}`, "UpdateFeatures done cluster [f: 2]"},
 
 	{kmsg.AlterReplicaLogDirs, "CommandSubject", `{"scrub":{"id":"j","topic":"two","partition":0}}`, "StartScrub done broker:1 [id: j; partition: 0; topic: two]"},
+	{kmsg.AlterReplicaLogDirs, "CommandSubject", `{"drain":{"brokers":[1],"drained":true}}`, "DrainBroker done broker:1 [drained: false -> true]"},
+	{kmsg.AlterReplicaLogDirs, "CommandSubject", `{"drain":{"brokers":[1]}}`, "DrainBroker done broker:1 [drained: true -> false]"},
+	{kmsg.AlterReplicaLogDirs, "CommandSubject", `{"drain":{"brokers":[99],"drained":true}}`, "DrainBroker refused broker:99 [drained: true]INVALID_REQUEST"},
 	{kmsg.AlterReplicaLogDirs, "CommandSubject", `{"cancel":"j"}`, "CancelScrub done broker:1 [id: j]"},
 	{kmsg.AlterReplicaLogDirs, "CommandSubject", `{"skip":{"topic":"two","to":3}}`, "SkipDamage refused topic:two [from: 0; partition: 0; to: 3]INVALID_REQUEST"},
 	{kmsg.AlterReplicaLogDirs, "CommandSubject", `{"clear_losses":{"topic":"two"}}`, "ClearLosses refused topic:two []INVALID_REQUEST"},
@@ -154,9 +158,22 @@ func (emptyShareGroups) DeleteShareOffsets(_ string, ids [][16]byte, reply func(
 	reply(ids, nil)
 }
 
+// fakeBrokerStates knows broker 1.
+type fakeBrokerStates struct{ drained bool }
+
+func (f *fakeBrokerStates) List(context.Context) ([]extension.KnownBroker, error) {
+	return []extension.KnownBroker{{ID: 1, Drained: f.drained}}, nil
+}
+
+func (f *fakeBrokerStates) SetDrained(_ context.Context, _ int32, drained bool) error {
+	f.drained = drained
+	return nil
+}
+
 func newAuditWorld(t *testing.T) *aclWorld {
 	w := newACLWorld(t, aclScript{settings: []string{authorizerOn, tokensOn}})
 	w.d.deps.Scrubber, w.d.deps.Mirrors, w.d.deps.Undelete = &fakeScrubber{}, echoingMirrors{}, struct{ undeleteService }{}
+	w.d.deps.BrokerStates = &fakeBrokerStates{}
 	w.d.deps.Sharing, w.d.deps.ShareGroups = &sharing.Service{}, emptyShareGroups{}
 	w.controller.do = func(req kmsg.Request) kmsg.Response {
 		resp := req.ResponseKind()

@@ -57,6 +57,10 @@ func (d *Dispatcher) handleScrubberCommand(c *call, req *kmsg.AlterReplicaLogDir
 		respond(kerr.InvalidRequest, extension.ErrNoMirrors)
 	case extension.MirrorCommandSubject.In(command):
 		d.handleMirrorCommand(c, *command.Mirror)
+	case command.Drain != nil && d.deps.BrokerStates == nil:
+		respond(kerr.InvalidRequest, errors.New("this broker cannot mark brokers as drained"))
+	case command.Drain != nil:
+		d.runOnWorker(c, func(ctx context.Context) { d.handleDrain(ctx, c, *command.Drain) })
 	case command.ClearLosses != nil && d.deps.Losses == nil:
 		respond(kerr.InvalidRequest, errors.New("this broker does not report data losses"))
 	case command.ClearLosses != nil:

@@ -126,6 +126,7 @@ type Dependencies struct {
 	Unreferenced *unreferenced.Service // nil: unreferenced data is not reported
 	Mirrors      mirrorService         // nil: the broker responds like one that does not know mirrors
 	Undelete     undeleteService       // nil: it keeps no deleted topics
+	BrokerStates brokerStates          // nil: it knows no drained brokers
 	Audit        *audit.Log            // nil: changes are not logged
 	Znodes       znodeWriter           // nil: its writes to ZooKeeper are not reported
 

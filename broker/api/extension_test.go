@@ -89,6 +89,7 @@ func (everyName) Backlog(string, int32, int64, bool) *verdict.Backlog {
 func newExtensionWorld(t *testing.T) *world {
 	w := newWorld(t, 1, readCluster(t))
 	w.d.deps.Scrubber, w.d.deps.GroupHistories, w.d.deps.Backlogs = &fakeScrubber{}, everyName{}, everyName{}
+	w.d.deps.BrokerStates = &fakeBrokerStates{}
 	w.d.deps.Mirrors = echoingMirrors{}
 	w.d.deps.Clients = accounting.New(time.Now(), 1<<20, func(string) bool { return true })
 	w.d.cfg.Liveness = func() *extension.Liveness { return &extension.Liveness{Broker: new(int32(1))} }
@@ -132,6 +133,8 @@ func TestEverySubjectIsAuthorizedBeforeItIsDecoded(t *testing.T) {
 		"liveness":      {dirs, `{"liveness":true}`, 4 << 10, `"broker":1`, invalid, denied, cluster},
 		"clients":       {dirs, `{"clients":{}}`, 4 << 10, `"clients_uptime_ms"`, invalid, denied, cluster},
 		"command":       {&kmsg.AlterReplicaLogDirsRequest{Version: 2}, `{"cancel":"j"}`, 4 << 20, `{"code":0}`, `"code":42`, `"code":31`, cluster},
+		"brokers":       {dirs, `{"brokers":true}`, 4 << 10, `"known_brokers":[{"id":1}]`, invalid, denied, cluster},
+		"drain":         {&kmsg.AlterReplicaLogDirsRequest{Version: 2}, `{"drain":{"brokers":[1]}}`, 4 << 20, `{"code":0}`, `"code":42`, `"code":31`, cluster},
 		"mirrors":       {dirs, `{"mirrors":{}}`, 4 << 10, `"mirrors":[]`, invalid, denied, cluster},
 		"mirrorcommand": {&kmsg.AlterReplicaLogDirsRequest{Version: 2}, `{"mirror":{"id":"j","verb":"pause"}}`, 4 << 20, `"verb":"pause"`, `"code":42`, `"code":31`, cluster},
 		"mirrorpeer":    {&kmsg.OffsetForLeaderEpochRequest{Version: 4}, `{"report":"dr"}`, 32 << 20, `"error":"dr"`, "", "", cluster},

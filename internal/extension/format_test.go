@@ -29,6 +29,7 @@ var subjects = map[string]anySubject{
 	"mirrorpeer":    MirrorPeerSubject,
 	"audit":         AuditSubject,
 	"writes":        WritesSubject,
+	"brokers":       BrokersSubject,
 	"kept":          KeptSubject,
 	"undelete":      UndeleteSubject,
 	"groups":        GroupsSubject,

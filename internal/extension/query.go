@@ -32,6 +32,8 @@ type LogDirsQuery struct {
 	Mirrors *mirrors.Query `json:"mirrors,omitempty"`
 	// Kept asks for the logs of deleted topics instead.
 	Kept bool `json:"kept,omitempty"`
+	// Brokers asks for KnownBrokers instead.
+	Brokers bool `json:"brokers,omitempty"`
 	// Audit asks for AuditEntries instead, and has precedence over all others.
 	Audit *AuditQuery `json:"audit,omitempty"`
 }

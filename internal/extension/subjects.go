@@ -124,6 +124,11 @@ var (
 		selects:   func(q *LogDirsQuery) bool { return q.Kept },
 		supported: func(k *undelete.KeptLogs) bool { return k.Topics != nil },
 	}
+	BrokersSubject = &LogDirsSubject[KnownBrokers]{
+		carrier: DescribeLogDirs, maxBytes: 16 << 20,
+		selects:   func(q *LogDirsQuery) bool { return q.Brokers },
+		supported: func(k *KnownBrokers) bool { return k.Brokers != nil },
+	}
 	AuditSubject = &LogDirsSubject[AuditEntries]{
 		carrier: DescribeLogDirs, maxBytes: 64 << 20,
 		selects:   func(q *LogDirsQuery) bool { return q.Audit != nil },

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"barnabas/admin"
+	"barnabas/internal/brokerstate"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
@@ -149,13 +150,18 @@ func (p *pass) addTopicsAndPartitions(found sourceState) error {
 		return nil
 	}
 	// A broker that registers after this is in no assignment, and one before is checked.
-	brokers, err := liveBrokers(p)
+	live, err := liveBrokers(p)
 	if err == nil {
 		err = p.checkBrokers()
+	}
+	var marks []string
+	if err == nil {
+		marks, err = children(p, brokerstate.DrainedRoot)
 	}
 	if err != nil {
 		return fmt.Errorf("no topic or partition is added: %w", err)
 	}
+	brokers := targetBrokers{live: live, drained: brokerstate.IDs(marks)}
 	changes, err := p.creations(found, brokers)
 	if err != nil {
 		return err
@@ -171,7 +177,7 @@ func (p *pass) addTopicsAndPartitions(found sourceState) error {
 }
 
 // creations returns the changes that create or take over the candidates.
-func (p *pass) creations(found sourceState, brokers []admin.BrokerRack) (changes []change, err error) {
+func (p *pass) creations(found sourceState, brokers targetBrokers) (changes []change, err error) {
 	stored, err := readEach(p, found.candidates, configPath)
 	if err != nil {
 		return nil, err
@@ -196,26 +202,27 @@ func (p *pass) creations(found sourceState, brokers []admin.BrokerRack) (changes
 	return changes, nil
 }
 
-func (p *pass) creation(t *copied, source SourceConfigs, stored zkstate.Result, brokers []admin.BrokerRack) (change, error) {
+func (p *pass) creation(t *copied, source SourceConfigs, stored zkstate.Result, brokers targetBrokers) (change, error) {
 	if t.FailbackEpoch > 0 {
 		ops, err := p.configOps(t, source, stored)
 		ops = append(ops, zkstate.Check(zkstate.TopicPath(t.name), t.assignmentVersion), zkstate.Create(t.path, t.Encode()))
 		return change{t.name, ops, "failing back; it is read-only, and records that the source lacks are set aside"}, err
 	}
 	s := p.metadata.Topics[t.name]
-	replicas := cmp.Or(int(p.mirror.ReplicationFactor), min(max(s.Replicas, 1), max(p.mirror.Brokers, len(brokers))))
+	replicas := cmp.Or(int(p.mirror.ReplicationFactor), min(max(s.Replicas, 1), max(p.mirror.Brokers, len(brokers.live))))
 	configs, err := p.cfg.initialConfigs(source, replicas)
 	if err != nil {
 		return change{}, err
 	}
 	t.assignment = zkstate.TopicAssignment{Version: 3, ID: p.NewTopicID(), Partitions: map[int32]zkstate.ReplicaAssignment{}}
 	t.ID = t.assignment.ID.String()
-	if err := assign(t, brokers, s.Partitions, replicas); err != nil {
+	warning, err := assign(t, brokers, s.Partitions, replicas)
+	if err != nil {
 		return change{}, err
 	}
 	ops := []zkstate.Op{put(configPath(t), configs.Encode(), stored), zkstate.Create(t.path, t.Encode()),
 		zkstate.Create(zkstate.TopicPath(t.name), t.assignment.Encode())}
-	return change{t.name, ops, fmt.Sprintf("created with %d partitions and replication factor %d", s.Partitions, replicas)}, nil
+	return change{t.name, ops, fmt.Sprintf("created with %d partitions and replication factor %d%s", s.Partitions, replicas, warning)}, nil
 }
 
 // put replaces a znode as it was read, or creates it.
@@ -226,30 +233,43 @@ func put(path string, data []byte, was zkstate.Result) zkstate.Op {
 	return zkstate.Set(path, data, was.Stat.Version)
 }
 
-// assign adds partitions to t.assignment until it has count.
-func assign(t *copied, brokers []admin.BrokerRack, count, replicas int) error {
+// targetBrokers are the brokers that new partitions can be assigned to.
+type targetBrokers struct {
+	live    []admin.BrokerRack
+	drained []int32
+}
+
+// assign adds partitions to t.assignment until it has count. If it needs a drained broker, it returns a
+// warning to append to the change's log line.
+func assign(t *copied, targets targetBrokers, count, replicas int) (warning string, err error) {
+	brokers := brokerstate.Eligible(targets.live, targets.drained, replicas)
 	id, n := t.assignment.ID, max(len(brokers), 1)
 	start := admin.AssignmentStart{Index: int(id[15]) % n, Shift: int(id[14]) % n}
 	added, err := admin.AssignReplicas(brokers, count-t.partitions(), replicas, t.partitions(), start)
 	for _, p := range sortedKeys(added) {
 		t.assignment.Partitions[p] = zkstate.ReplicaAssignment{Replicas: added[p]}
 	}
-	return err
+	warning = brokerstate.Warning(t.name, added, targets.drained, false)
+	if warning != "" {
+		warning = ". " + warning
+	}
+	return warning, err
 }
 
-func (p *pass) growth(t *copied, brokers []admin.BrokerRack) (change, error) {
+func (p *pass) growth(t *copied, brokers targetBrokers) (change, error) {
 	count := p.metadata.Topics[t.name].Partitions
 	for _, i := range sortedKeys(t.assignment.Partitions) {
 		if t.assignment.Partitions[i].Reassigning() {
 			return change{}, fmt.Errorf("it gets the source's %d partitions once its reassignment has ended", count)
 		}
 	}
-	if err := assign(t, brokers, count, len(t.assignment.Partitions[0].Replicas)); err != nil {
+	warning, err := assign(t, brokers, count, len(t.assignment.Partitions[0].Replicas))
+	if err != nil {
 		return change{}, err
 	}
 	t.assignment.Version = 3
 	ops := []zkstate.Op{zkstate.Check(t.path, t.version), zkstate.Set(zkstate.TopicPath(t.name), t.assignment.Encode(), t.assignmentVersion)}
-	return change{t.name, ops, fmt.Sprintf("it has %d partitions now", count)}, nil
+	return change{t.name, ops, fmt.Sprintf("it has %d partitions now%s", count, warning)}, nil
 }
 
 // isFailbackTruncation reports whether a partition has stopped for records that this cluster wrote beyond

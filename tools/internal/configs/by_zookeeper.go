@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sort"
 	"strconv"
@@ -30,7 +31,7 @@ func openConfigsByZooKeeper(cmd cli.Command, servers, tlsFile string) (configsSe
 	if err != nil {
 		return nil, err
 	}
-	adm, err := connect.NewAdmin(zk, nil)
+	adm, err := connect.NewAdmin(zk, nil, io.Discard)
 	if err != nil {
 		zk.Close()
 		return nil, err
@@ -319,7 +320,7 @@ func (s *byZooKeeper) alterBroker(name string, a configsArgs) error {
 			" may also be specified to override the default encoding parameters. "+
 			"Password encoder configs will not be persisted in ZooKeeper.", strings.Join(secrets, ", "))}
 	}
-	adm, err := connect.NewAdmin(s.zk, passwords)
+	adm, err := connect.NewAdmin(s.zk, passwords, io.Discard)
 	if err != nil {
 		return err
 	}

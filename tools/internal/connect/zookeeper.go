@@ -16,16 +16,24 @@ import (
 
 // NewAdmin returns the admin logic that brokers also use for topics and configs. A tool has no
 // broker defaults, so it needs explicit counts. It assigns no topic id: the controller does, if the
-// inter-broker protocol has ids.
-func NewAdmin(zk *zkstate.Client, passwords *secret.Encoder) (*admin.Admin, error) {
+// inter-broker protocol has ids. What a broker would log as a warning goes to warnings.
+func NewAdmin(zk *zkstate.Client, passwords *secret.Encoder, warnings io.Writer) (*admin.Admin, error) {
 	defaults, err := config.New(nil)
 	if err != nil {
 		return nil, err
 	}
-	quiet := logrus.New()
-	quiet.SetOutput(io.Discard)
+	log := logrus.New()
+	log.SetOutput(warnings)
+	log.SetLevel(logrus.WarnLevel)
+	log.SetFormatter(warningFormat{})
 	return admin.New(admin.Config{BrokerID: -1, DefaultPartitions: 1, DefaultReplicationFactor: 1, DeleteTopics: true,
-		Table: admin.NewConfigTable(defaults), Passwords: passwords, Intn: rand.IntN, Log: logrus.NewEntry(quiet)}, zk), nil
+		Table: admin.NewConfigTable(defaults), Passwords: passwords, Intn: rand.IntN, Log: logrus.NewEntry(log)}, zk), nil
+}
+
+type warningFormat struct{}
+
+func (warningFormat) Format(e *logrus.Entry) ([]byte, error) {
+	return []byte("WARNING: " + e.Message + ".\n"), nil
 }
 
 // ReadOnlyZooKeeper opens a session for reading. tlsFile is as for --zk-tls-config-file, or "", and

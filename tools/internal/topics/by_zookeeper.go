@@ -31,7 +31,7 @@ func openTopicsByZooKeeper(cmd cli.Command, servers string) (topicService, error
 	if err != nil {
 		return nil, err
 	}
-	adm, err := connect.NewAdmin(zk, nil)
+	adm, err := connect.NewAdmin(zk, nil, cmd.Stderr)
 	if err != nil {
 		zk.Close()
 		return nil, err
