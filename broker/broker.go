@@ -413,6 +413,7 @@ func (b *Broker) handOverLeaderships(ctx context.Context) error {
 	b.announceStop(ctx)
 	b.replicas.BeginShutdown()
 	b.background.Go(func() { b.stopObserver.ProbeZooKeeper(b.ctx, b.zk) })
+	b.background.Go(func() { b.stopObserver.ProbePeers(b.ctx, b.cluster, b.brokerID, b.lagPeers) })
 	return shutdown.Controlled{
 		BrokerID:    b.brokerID,
 		BrokerEpoch: b.BrokerEpoch,

@@ -154,6 +154,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 func (b *Broker) livenessWithProcess() *extension.Liveness {
 	view := b.detector.View()
 	view.Process = b.process.Report(b.version)
+	view.ShuttingDown = b.state.Load() == stateControlledShutdown
 	view.Setup = extension.Setup{Certificates: b.security.Certificates(), Advertised: b.advertisedAddresses()}
 	return view
 }

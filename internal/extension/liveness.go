@@ -25,6 +25,8 @@ type Liveness struct {
 
 	// Restarting are the brokers that were stopped on purpose within RestartTime, and have not failed since.
 	Restarting []int32 `json:"restarting,omitempty"`
+	// ShuttingDown is set once the responding broker has begun its own shutdown.
+	ShuttingDown bool `json:"shutting_down,omitempty"`
 
 	Setup Setup `json:"setup,omitzero"`
 }

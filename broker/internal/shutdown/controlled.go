@@ -48,7 +48,8 @@ type Controlled struct {
 
 // Run asks the controller to move this broker's leaderships away. As in Kafka,
 // controlled.shutdown.max.retries counts the first attempt too. Unlike Kafka, it gives up early if
-// nothing makes progress, and then returns ErrNoZooKeeper or ErrNoSuccessor.
+// the peers stop too and nothing makes progress, and then returns ErrNoZooKeeper or ErrNoSuccessor. It
+// also returns ErrNoZooKeeper if ZooKeeper is unreachable after the last attempt.
 func (c Controlled) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -85,6 +86,9 @@ func (c Controlled) Run(ctx context.Context) error {
 		default:
 			c.Log.WithError(cmp.Or(err, failure)).Warn("Controlled shutdown request failed")
 		}
+		if c.BrokerEpoch() == registrations.NoEpoch {
+			err = ErrNoZooKeeper // a retry would have no broker epoch
+		}
 		if err == nil && left > 1 {
 			backoff, end := context.WithTimeout(ctx, c.Backoff)
 			err = c.await(backoff.Done(), p, false)
@@ -100,6 +104,9 @@ func (c Controlled) Run(ctx context.Context) error {
 	}
 	c.Log.Warn("Controlled shutdown failed after all retries (controlled.shutdown.max.retries); shutting down " +
 		"anyway. The controller elects new leaders when the ZooKeeper session closes")
+	if p.lacksZooKeeper() {
+		return ErrNoZooKeeper
+	}
 	return nil
 }
 
@@ -116,18 +123,19 @@ func (c Controlled) patience() time.Duration {
 func (c Controlled) await(done <-chan struct{}, p *progress, requesting bool) error {
 	check := time.NewTicker(checkInterval)
 	defer check.Stop()
-	for c.BrokerEpoch() != registrations.NoEpoch {
+	for {
 		select {
 		case <-done:
 			return nil
 		case <-check.C:
 		}
+		now := c.Observe()
+		now.SessionEnded = c.BrokerEpoch() == registrations.NoEpoch
 		// Checks are counted rather than timed, so that a pause of this process is not held against others.
-		if err := p.observe(c.Observe(), checkInterval, requesting); err != nil {
+		if err := p.observe(now, checkInterval, requesting); err != nil {
 			return err
 		}
 	}
-	return ErrNoZooKeeper // the controller already treats this broker as dead
 }
 
 func (c Controlled) requestShutdown(ctx context.Context) (remaining int, err error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/internal/registrations"
 	"barnabas/broker/internal/wait"
 )
 
@@ -20,6 +21,14 @@ type scriptedCluster struct {
 	began                                time.Time
 	noZooKeeper, fetches, leavesISRs     bool
 	responseTime, leadsUntil, failoverAt time.Duration
+	peersRunUntil, sessionEndsAt         time.Duration
+}
+
+func (c scriptedCluster) brokerEpoch() int64 {
+	if c.sessionEndsAt > 0 && time.Since(c.began) >= c.sessionEndsAt {
+		return registrations.NoEpoch
+	}
+	return 1
 }
 
 func (c scriptedCluster) observe() (o Observation) {
@@ -30,6 +39,7 @@ func (c scriptedCluster) observe() (o Observation) {
 	if c.fetches {
 		o.FollowerFetches = int64(elapsed / time.Second)
 	}
+	o.RunningPeerResponses = int64(min(elapsed, c.peersRunUntil) / time.Second)
 	if c.leavesISRs {
 		o.ISRs = 100 - int(elapsed/time.Second)
 	}
@@ -66,11 +76,24 @@ func TestAControlledShutdownLastsOnlyWhileItCanSucceed(t *testing.T) {
 		"a follower catches up":         {cluster: scriptedCluster{fetches: true, leadsUntil: 9 * s}, takes: 10 * s},
 		"a dead controller is replaced": {cluster: scriptedCluster{responseTime: forEver, failoverAt: s}, takes: s},
 		"more retries were asked for":   {cluster: scriptedCluster{leadsUntil: 19 * s}, attempts: 10, takes: 20 * s},
+
+		"ZooKeeper restarts, and the peers run": {
+			cluster: scriptedCluster{noZooKeeper: true, peersRunUntil: forEver, responseTime: 14 * s}, takes: 14 * s},
+		"for longer than the session timeout": {
+			cluster: scriptedCluster{noZooKeeper: true, peersRunUntil: forEver, sessionEndsAt: 18 * s, responseTime: 25 * s}, takes: 25 * s},
+		"it stays away for all attempts": {
+			cluster: scriptedCluster{noZooKeeper: true, peersRunUntil: forEver, leadsUntil: forEver}, takes: 10 * s, want: ErrNoZooKeeper},
+		"the peers stop later": {
+			cluster: scriptedCluster{noZooKeeper: true, peersRunUntil: 5 * s, responseTime: forEver}, takes: 8 * s, want: ErrNoZooKeeper},
+		"no follower fetches, but the leaders run": {
+			cluster: scriptedCluster{peersRunUntil: forEver, leadsUntil: 9 * s}, takes: 10 * s},
+		"the session ends between attempts": {
+			cluster: scriptedCluster{peersRunUntil: forEver, leadsUntil: forEver, sessionEndsAt: s}, takes: s, want: ErrNoZooKeeper},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c.cluster.began = time.Now()
 			log, _ := test.NewNullLogger()
-			err := Controlled{BrokerEpoch: func() int64 { return 1 }, Controller: c.cluster, Observe: c.cluster.observe,
+			err := Controlled{BrokerEpoch: c.cluster.brokerEpoch, Controller: c.cluster, Observe: c.cluster.observe,
 				Attempts: cmp.Or(c.attempts, 3), Backoff: 5 * s, Timeout: 30 * s, Log: logrus.NewEntry(log)}.Run(t.Context())
 			assert.Equal(t, c.want, err, name)
 			assert.Equal(t, c.takes, time.Since(c.cluster.began), name)
