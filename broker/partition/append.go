@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -9,12 +10,18 @@ import (
 	"barnabas/broker/purgatory"
 )
 
+// minRemovalTimeout is the least time that an acks=1 request waits for the removal of a commit limit.
+// Kafka ignores the timeout of such a request, so clients may send any.
+const minRemovalTimeout = 5 * time.Second
+
 // appendResult is the result of an append. It is passed by pointer, because a copy in each stack
 // frame would grow the stack of every producer's connection from 8 to 16 KiB.
 type appendResult struct {
 	info commitlog.AppendInfo
 	term int64 // value of Partition.role.term at the time of the append
 	step actions
+	// beyondLimit is set if an eligible replica could still be elected without the records.
+	beyondLimit bool
 }
 
 // append writes a client's (or coordinator's) records as the leader.
@@ -63,6 +70,7 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	}
 	if req.Acks != -1 {
 		p.state.expose(a.info.LastOffset + 1)
+		a.beyondLimit = p.state.isBeyondLimit(a.info.LastOffset + 1)
 	}
 	a.step.highWatermark = p.state.maybeRaiseHighWatermark(p.m.cfg.Now(), log.EndPosition(), minISR)
 	p.applyStep(log, &a.step)
@@ -71,9 +79,11 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	return nil
 }
 
-// produceWait is an acks=all request whose records wait to be committed.
+// produceWait is an acks=all request whose records wait to be committed, or an acks=1 request whose
+// records wait for the removal of a commit limit.
 type produceWait struct {
 	purgatory.Wait
+	acks    int16
 	results []ProduceResult
 	pending []pendingAppend
 	left    int
@@ -88,10 +98,12 @@ type pendingAppend struct {
 	completed bool
 	// committedMore is set if the append advanced the high watermark, as with a single replica.
 	committedMore bool
+	beyondLimit   bool // see appendResult
 }
 
 // Produce appends records and responds according to acks: 0 and 1 when the leader has them, -1 when
-// every in-sync replica has, or with REQUEST_TIMED_OUT after the request's timeout. done is called
+// every in-sync replica has, or with REQUEST_TIMED_OUT after the request's timeout. With acks=1 it
+// also waits until no replica without the records is eligible (commit_limit.go). done is called
 // exactly once, maybe before Produce returns; the records must stay untouched until then. The
 // results are in request order.
 //
@@ -120,9 +132,9 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 			if w.p != nil {
 				appended = append(appended, w)
 			}
-			if w.p != nil && req.Acks == -1 {
+			if w.p != nil && (req.Acks == -1 || req.Acks == 1 && w.beyondLimit) {
 				if wait == nil {
-					wait = &produceWait{results: results, done: done}
+					wait = &produceWait{acks: req.Acks, results: results, done: done}
 				}
 				w.result = i
 				wait.pending = append(wait.pending, w)
@@ -153,7 +165,11 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 	for i := range wait.pending {
 		lists[i] = &wait.pending[i].p.producers
 	}
-	m.waiting.produces.Park(wait, &wait.Wait, req.Timeout, lists...)
+	timeout := req.Timeout
+	if req.Acks == 1 {
+		timeout = max(timeout, minRemovalTimeout)
+	}
+	m.waiting.produces.Park(wait, &wait.Wait, timeout, lists...)
 }
 
 // produceOne appends to one partition. The returned pendingAppend has no
@@ -195,7 +211,7 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	out.BaseOffset = a.info.FirstOffset
 	out.LogAppendTime = a.info.LogAppendTime
 	out.LogStartOffset = a.info.LogStartOffset
-	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term, committedMore: a.step.highWatermark}
+	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term, committedMore: a.step.highWatermark, beyondLimit: a.beyondLimit}
 }
 
 // omitsLogStart reports whether Kafka returns -1 as the log start offset with this error.
@@ -224,7 +240,7 @@ func (w *produceWait) checkCommitted(a *pendingAppend) {
 	if a.completed {
 		return
 	}
-	done, err := a.p.canAcknowledge(a.required, a.term)
+	done, err := a.p.canAcknowledge(w.acks, a.required, a.term)
 	if !done {
 		return
 	}
@@ -253,7 +269,7 @@ func (w *produceWait) Complete(expired bool) {
 
 // canAcknowledge reports whether an earlier append can be acknowledged. It fails if this replica
 // was a follower in between: the offsets may hold other records by now.
-func (p *Partition) canAcknowledge(required, term int64) (bool, error) {
+func (p *Partition) canAcknowledge(acks int16, required, term int64) (bool, error) {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	if p.role.dead != nil {
@@ -265,6 +281,9 @@ func (p *Partition) canAcknowledge(required, term int64) (bool, error) {
 	minISR := p.minISR()
 	p.state.Lock()
 	defer p.state.Unlock()
+	if acks == 1 {
+		return !p.state.isBeyondLimit(required), nil
+	}
 	done, enough := p.state.acksAllStatus(required, minISR)
 	if done && !enough {
 		return true, kerr.NotEnoughReplicasAfterAppend

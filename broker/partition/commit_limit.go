@@ -13,7 +13,9 @@ import (
 // committed records. The controller cannot rely on that by itself: the config can change at any time,
 // and Kafka before 3.7 lacks the rule. So the leader stores a commit limit in the partition's state,
 // by an AlterPartition request that leaves the ISR as it is. From that request on it commits nothing,
-// until it knows of a state without the limit. Any other AlterPartition request removes it.
+// until it knows of a state without the limit. Any other AlterPartition request removes it. Nor does it
+// acknowledge an acks=1 write until then: without the limit the partition would wait for this leader,
+// and keep the records.
 
 // commitLimit is a leader's state for that.
 type commitLimit struct {
@@ -24,8 +26,11 @@ type commitLimit struct {
 	previousLeader int32
 	// exposedEnd is the end of the records that clients rely on even if they are not committed: those
 	// of acks=0 and acks=1, and those that a group coordinator serves. A partition with such records
-	// waits for an ISR member, since an eligible replica would lose them.
+	// waits for an ISR member, since an eligible replica would lose them. It is not stored, so a new
+	// leader counts its whole log.
 	exposedEnd int64
+	// noReviewUntil is the backoff after a rejected change of the limit, as by Barnabas 1.0.0.
+	noReviewUntil time.Time
 }
 
 // epochLog is what a commit limit says about a log.
@@ -37,7 +42,7 @@ type epochLog interface {
 // reviewLimit returns the ISR change that stores, renews or removes the limit, if one is due.
 // controller is the epoch of a controller that takes this partition's limit, or 0.
 func (c *core) reviewLimit(now time.Time, log epochLog, minISR, controller int32) *ISRChange {
-	backsOff := c.limit != nil && now.Before(c.noExpandUntil) // Barnabas 1.0.0 may reject a removal
+	backsOff := c.limit != nil && now.Before(c.noReviewUntil)
 	if c.inFlight != nil || c.hasUnassignedMember() || backsOff {
 		return nil
 	}
@@ -54,8 +59,12 @@ func (c *core) reviewLimit(now time.Time, log epochLog, minISR, controller int32
 		return nil
 	}
 	c.propose(c.isr, None)
-	if c.inFlight.keepsISR = true; wanted {
-		c.limit = &elr.Limit{Offset: offset, LastEpoch: epoch, LogStart: start, Replicas: c.outsidersWith(offset), Controller: controller}
+	c.inFlight.keepsISR = true
+	if wanted {
+		c.limit = &elr.Limit{
+			Offset: offset, LastEpoch: epoch, LogStart: start, HighWatermark: min(c.hw.Offset, offset),
+			Replicas: c.outsidersWith(offset), Controller: controller,
+		}
 		c.inFlight.limit = c.limit
 	}
 	return c.pendingISRRequest()
@@ -73,9 +82,9 @@ func (c *core) outsidersWith(offset int64) (ids []int32) {
 	return ids
 }
 
-// expose notes that clients rely on the records below end. It reports false as long as an eligible
-// replica may be elected without them.
-func (c *core) expose(end int64) (safe bool) {
-	c.exposedEnd = max(c.exposedEnd, end)
-	return c.limit == nil || c.limit.Offset >= end
-}
+// expose notes that clients are going to rely on the records below end. The next review removes a
+// limit that they are beyond.
+func (c *core) expose(end int64) { c.exposedEnd = max(c.exposedEnd, end) }
+
+// isBeyondLimit reports whether an eligible replica may be elected without some record below end.
+func (c *core) isBeyondLimit(end int64) bool { return c.limit != nil && c.limit.Offset < end }

@@ -29,7 +29,7 @@ func newLimitedLeader(t *testing.T) *limitedLeader {
 	l.follow(&LeaderAndISRPartition{Leader: 2, LeaderEpoch: 3})
 	l.lead(l.now, &LeaderAndISRPartition{Leader: 1, LeaderEpoch: 4, ISR: []int32{1}, Replicas: []int32{1, 2, 3}}, l.end, commitlog.Position{Offset: 8}, 10)
 	require.Nil(t, l.reviewLimit(l.now, logOfOneEpoch{}, 2, 0), "Kafka's controller gets no request")
-	require.Equal(t, &elr.Limit{Offset: 10, LastEpoch: 3, Replicas: []int32{2}, Controller: 7}, l.review(2).Limit)
+	require.Equal(t, &elr.Limit{Offset: 10, LastEpoch: 3, HighWatermark: 8, Replicas: []int32{2}, Controller: 7}, l.review(2).Limit)
 	return l
 }
 
@@ -66,10 +66,36 @@ func TestAFollowerThatFetchedDuringTheRequestForALimitJoinsAtOnce(t *testing.T) 
 func TestRecordsBeyondALimitAreSafeOnlyAfterItsRemoval(t *testing.T) {
 	l := newLimitedLeader(t)
 	l.confirm(2)
-	require.True(t, l.expose(10))
-	require.False(t, l.expose(11))
+	require.False(t, l.isBeyondLimit(10))
+	l.expose(11)
+	require.Nil(t, l.review(2).Limit)
+	require.True(t, l.isBeyondLimit(11))
+	l.confirm(2)
+	require.False(t, l.isBeyondLimit(11))
+	require.Nil(t, l.review(2), "further writes cost no requests")
+}
+
+func TestOnlyARejectedRemovalDelaysTheNextOne(t *testing.T) {
+	l := newLimitedLeader(t)
+	l.confirm(2)
+	reject := func() { l.handleISRResponse(l.now, l.lastSerial, ISRChanged{}, kerr.IneligibleReplica, l.end, 2) }
+	l.propose([]int32{1, 3}, 3)
+	reject()
+	l.expose(11)
+	require.NotNil(t, l.review(2), "a write does not wait for the backoff of an ISR expansion")
+	reject()
+	require.Nil(t, l.review(2))
+	l.now = l.now.Add(expandBackoff)
+	require.NotNil(t, l.review(2))
+}
+
+// Barnabas 1.2.0 acknowledged acks=1 writes before it had removed its limit.
+func TestARestartedLeaderRemovesALimitBelowItsLogEnd(t *testing.T) {
+	l := &limitedLeader{newCore(1, time.Minute), time.Unix(1, 0), commitlog.Position{Offset: 12}}
+	state := LeaderAndISRPartition{Leader: 1, LeaderEpoch: 4, ISR: []int32{1}, Replicas: []int32{1, 2, 3}}
+	state.Limit = &elr.Limit{Offset: 10, LastEpoch: 3, Controller: 7}
+	l.lead(l.now, &state, l.end, commitlog.Position{Offset: 10}, 12)
 	require.Nil(t, l.review(2).Limit)
 	l.confirm(2)
-	require.True(t, l.expose(11))
-	require.Nil(t, l.review(2), "further writes cost no requests")
+	require.EqualValues(t, 12, l.review(2).Limit.Offset)
 }

@@ -149,7 +149,9 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 	skipped := o.LeaderEpoch > c.leaderEpoch+1
 	// A mirror may have truncated the log.
 	if !wasLeader || skipped || o.Mirror != nil {
-		c.inheritedEnd, c.previousLeader, c.exposedEnd = end.Offset, c.leader, min(c.exposedEnd, end.Offset)
+		c.previousLeader = c.leader
+		c.inheritedEnd = end.Offset
+		c.exposedEnd = end.Offset
 	}
 	c.limit = o.Limit
 	c.applyState(o)

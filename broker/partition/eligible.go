@@ -35,20 +35,23 @@ func (m *Manager) renewLimits(req *LeaderAndISR) {
 func (p *Partition) reviewLimit() { p.asLeader(func(*commitlog.Log) actions { return actions{} }) }
 
 // becomeEligible reports whether a log has all records below the commit limit of a leaderless
-// partition. If so, it takes over the last leader's log start offset, as a fetch would have.
+// partition. If so, it takes over the last leader's high watermark and log start offset, as a fetch
+// would have. A leader below min.insync.replicas could not raise the high watermark by itself.
 func (m *Manager) becomeEligible(log *commitlog.Log, o *LeaderAndISRPartition) bool {
 	p := m.lookup(log.TP())
 	applies := o.Limit != nil && o.Mirror == nil && !m.doubtState.olderZooKeeper.Load()
 	if !applies || p == nil || !hasAllBelow(log, o.Limit) {
 		return false
 	}
+	p.io.Lock()
+	defer p.io.Unlock()
 	start := o.Limit.LogStart
+	if committed := max(start, o.Limit.HighWatermark); committed > log.HighWatermark() {
+		log.SetHighWatermark(committed)
+	}
 	if start <= log.StartOffset() {
 		return true
 	}
-	p.io.Lock()
-	defer p.io.Unlock()
-	log.SetHighWatermark(max(start, log.HighWatermark()))
 	_, err := log.AdvanceStartOffset(start, "leader offset increment")
 	return err == nil
 }

@@ -193,6 +193,9 @@ func (c *core) handleISRResponse(now time.Time, serial int64, got ISRChanged, er
 		}
 	case errors.Is(err, kerr.OperationNotAttempted), errors.Is(err, kerr.IneligibleReplica):
 		c.noExpandUntil = now.Add(expandBackoff)
+		if f.keepsISR {
+			c.noReviewUntil = c.noExpandUntil
+		}
 		if i := findRemote(c.remotes, f.adds); i >= 0 {
 			c.remotes[i].expansionRejected = true
 		}

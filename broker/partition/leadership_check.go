@@ -45,7 +45,13 @@ func (p *Partition) LedAfter(moment time.Time) bool {
 // election: see core.replicatedUpTo.
 func (p *Partition) Held(upTo int64) bool {
 	defer p.reviewLimit()
-	return p.queryCore(func(c *core) bool { return c.replicatedUpTo(upTo) && c.expose(upTo) })
+	return p.queryCore(func(c *core) bool {
+		if !c.replicatedUpTo(upTo) {
+			return false
+		}
+		c.expose(upTo)
+		return !c.isBeyondLimit(upTo)
+	})
 }
 
 func (p *Partition) queryCore(query func(*core) bool) bool {

@@ -116,7 +116,7 @@ func TestAppendOfAnEarlierLeadershipIsNotAcknowledgedByALaterOne(t *testing.T) {
 	w.follow([]int32{1, 2})
 	w.lead([]int32{1, 2}, []int32{1})
 	require.EqualValues(t, 5, p.Log().HighWatermark())
-	done, err := p.canAcknowledge(5, term)
+	done, err := p.canAcknowledge(-1, 5, term)
 	require.True(t, done)
 	require.ErrorIs(t, err, kerr.NotLeaderForPartition)
 }

@@ -188,6 +188,9 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 			if r.Err == nil && p.acks == -1 && !discarded {
 				s.checkMinISR(leader, in)
 			}
+			if r.Err == nil && acks == 1 && newest {
+				s.checkAcknowledgedBelowLimit(leader, in, r.BaseOffset)
+			}
 			s.deliverClientResponse(leader, func() {
 				if settled || st.attempt != mine || st.values == nil {
 					return

@@ -34,6 +34,14 @@ func (s *Sim) noteCommitLimit(in incarnation, before, now zkstate.PartitionState
 	return eligible
 }
 
+// checkAcknowledgedBelowLimit is called when the current leader acknowledges an acks=1 write. Without
+// eligible replicas, a partition would keep the record by waiting for its last ISR member.
+func (s *Sim) checkAcknowledgedBelowLimit(n *node, in incarnation, offset int64) {
+	if limit := s.history(in).limit; limit != nil {
+		s.check(offset < limit.Offset, "H22: node %d acknowledges %s offset %d beyond the commit limit %d", n.id, in.tp, offset, limit.Offset)
+	}
+}
+
 // changeMinISR changes min.insync.replicas, which each broker learns at another time. s.logConfig has
 // the lowest value.
 func changeMinISR(s *Sim) {

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -77,6 +78,35 @@ func TestAnEligibleReplicaLeadsAtOnce(t *testing.T) {
 	require.Nil(t, c.zk.leader.nodes[losses.Root])
 	require.Zero(t, c.activeController().core.Counts().UncleanElections)
 	require.Empty(t, c.shownAsEligible(c.nodes[1]))
+}
+
+func TestAnAcks1WriteIsAcknowledgedOnlyOnceNoReplicaIsEligible(t *testing.T) {
+	c := newLimitedCluster(t)
+	acknowledged := false
+	c.produceThen(c.nodes[0], 1, func(err error) {
+		require.NoError(t, err)
+		require.Nil(t, c.history(c.incarnation(shortTP)).limit)
+		acknowledged = true
+	})
+	require.False(t, acknowledged)
+	c.runFor(100 * time.Millisecond)
+	require.True(t, acknowledged)
+
+	acknowledged = false
+	c.produceThen(c.nodes[0], 1, func(err error) { acknowledged = err == nil })
+	require.True(t, acknowledged, "later writes do not wait")
+}
+
+func TestALoneEligibleLeaderServesAllCommittedRecords(t *testing.T) {
+	c := newLimitedCluster(t)
+	eligible := c.nodes[1]
+	checkpoint := filepath.Join(filepath.Dir(c.log(c.nodes[0]).Dir()), "replication-offset-checkpoint")
+	writeFile(eligible.disk, checkpoint, []byte("0\n1\n"+shortTP.Topic+" 0 7\n"))
+	c.kill(c.nodes[0])
+	eligible.start()
+	c.runFor(2 * sessionTimeout)
+	require.Equal(t, []int32{2}, c.state().ISR)
+	require.EqualValues(t, 10, c.log(eligible).HighWatermark())
 }
 
 func TestAnEligibleReplicaEndsTheWaitOfAnEmptiedLastMember(t *testing.T) {

@@ -96,6 +96,10 @@ func (c *shortReplicaCluster) requireState(leader int32, isr ...int32) {
 func (c *shortReplicaCluster) produce(n *node) { c.produceWithAcks(n, 1) }
 
 func (c *shortReplicaCluster) produceWithAcks(n *node, acks int16) {
+	c.produceThen(n, acks, func(err error) { require.NoError(c.t, err) })
+}
+
+func (c *shortReplicaCluster) produceThen(n *node, acks int16, done func(error)) {
 	c.history(c.incarnation(shortTP)).sent["v"] = true
 	b := record.NewBuilder(record.BuilderOptions{})
 	b.Append(c.wallClock().UnixMilli(), nil, []byte("v"))
@@ -103,7 +107,7 @@ func (c *shortReplicaCluster) produceWithAcks(n *node, acks int16) {
 	require.NoError(c.t, err)
 	n.broker.replicas.Produce(&partition.ProduceRequest{Acks: acks, Timeout: noTimeout, Version: 9,
 		Partitions: []partition.ProducePartition{{Topic: shortTP.Topic, Records: records}}},
-		func(rs []partition.ProduceResult) { require.NoError(c.t, rs[0].Err) })
+		func(rs []partition.ProduceResult) { done(rs[0].Err) })
 	n.broker.afterStep()
 }
 

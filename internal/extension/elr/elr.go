@@ -21,6 +21,8 @@ type Limit struct {
 	Offset    int64 `json:"offset"`
 	LastEpoch int32 `json:"last_epoch"` // the leader epoch of the record before Offset, or -1
 	LogStart  int64 `json:"log_start"`
+	// HighWatermark is the leader's, at most Offset. Barnabas 1.2.0 leaves it out.
+	HighWatermark int64 `json:"high_watermark,omitempty"`
 	// Replicas are those outside the ISR that are known to have had the records. They are only shown:
 	// a replica is elected for what its log has.
 	Replicas    []int32 `json:"elr,omitempty"`
@@ -48,7 +50,7 @@ func decode(data []byte) *Limit {
 		return nil
 	}
 	l := &Limit{Offset: -1, LastEpoch: -1}
-	if json.Unmarshal(data, l) != nil || l.LogStart < 0 || l.Offset < l.LogStart {
+	if json.Unmarshal(data, l) != nil || l.LogStart < 0 || l.Offset < max(l.LogStart, l.HighWatermark) {
 		return nil
 	}
 	return l
