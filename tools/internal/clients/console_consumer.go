@@ -166,7 +166,7 @@ func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
 	topic := text("topic")
 	switch {
 	case set.Has("partition"):
-		partition, err := set.Int("partition", 0)
+		partition, err := cli.Int32(set, "partition", 0)
 		if err != nil {
 			return nil, err
 		}
@@ -174,7 +174,7 @@ func consumerClient(cmd cli.Command, set *options.Set) (*kgo.Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		opts = append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {int32(partition): offset}}))
+		opts = append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: offset}}))
 	case set.Has("topic"):
 		opts = append(opts, kgo.ConsumeTopics(topic))
 	default:

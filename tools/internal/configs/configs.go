@@ -413,7 +413,8 @@ func scramSecret(mechanism, text string) (iterations int, password string, err e
 	rest, given := strings.CutPrefix(text, "iterations=")
 	if given {
 		number, after, ok := strings.Cut(rest, ",")
-		iterations, err = strconv.Atoi(number)
+		n, err := strconv.ParseInt(number, 10, 32)
+		iterations = int(n)
 		if err != nil || !ok {
 			return 0, "", &cli.ArgumentError{Reason: fmt.Sprintf("Invalid credential property %s=%s", mechanism, text)}
 		}

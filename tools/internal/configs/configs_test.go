@@ -170,3 +170,8 @@ func TestAnEmptyNameDoesNotAlterTheDefault(t *testing.T) {
 	}
 	assert.NoError(t, read("--entity-type users --entity-default"))
 }
+
+func TestIterationsDoNotWrapAround(t *testing.T) {
+	_, _, err := scramSecret("SCRAM-SHA-256", "iterations=4294971392,password=p")
+	assert.ErrorContains(t, err, "Invalid credential property")
+}

@@ -201,11 +201,11 @@ func readTopicsArgs(set *options.Set) (topicArgs, error) {
 	if a.topicID, err = set.Value("topic-id"); err != nil {
 		return a, err
 	}
-	n, err := set.Int("partitions", -1)
+	n, err := cli.Int32(set, "partitions", -1)
 	if err != nil {
 		return a, err
 	}
-	a.partitions = int32(n)
+	a.partitions = n
 	if set.Has("partitions") && n < 1 && (set.Has("create") || set.Has("alter")) {
 		if cli.Compat39() {
 			return a, &cli.ArgumentError{Reason: "The partitions must be greater than 0"}
@@ -214,11 +214,11 @@ func readTopicsArgs(set *options.Set) (topicArgs, error) {
 			return a, &cli.ArgumentError{Reason: "The partitions must be greater than 0"}
 		}
 	}
-	if n, err = set.Int("replication-factor", -1); err != nil {
+	if n, err = cli.Int32(set, "replication-factor", -1); err != nil {
 		return a, err
 	}
 	a.replicationFactor = int16(n)
-	if set.Has("replication-factor") && (n < 1 || n > 1<<15-1) && set.Has("bootstrap-server") {
+	if set.Has("replication-factor") && (n < 1 && set.Has("bootstrap-server") || n != int32(a.replicationFactor)) {
 		return a, &cli.ArgumentError{Reason: fmt.Sprintf("The replication factor must be between 1 and %d inclusive", 1<<15-1)}
 	}
 	text, err := set.Value("replica-assignment")

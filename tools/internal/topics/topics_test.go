@@ -48,6 +48,21 @@ func TestAnEmptyTopicMatchesNothing(t *testing.T) {
 	assert.Equal(t, "a\nb\n", tooltest.RunLine(tool, "--list").Stdout)
 }
 
+func TestCountsDoNotWrapAround(t *testing.T) {
+	tool := topicsIn(t, "a")
+	for call, want := range map[string]string{
+		"--create --topic b --partitions 4294967298 --replication-factor 1": "Cannot parse argument '4294967298' of option partitions",
+		"--alter --topic a --partitions 4294967298":                         "Cannot parse argument '4294967298' of option partitions",
+		"--create --topic b --partitions 1 --replication-factor 4294967297": "Cannot parse argument '4294967297' of option replication-factor",
+		"--create --topic b --partitions 1 --replication-factor 65537":      "The replication factor must be between 1 and 32767",
+	} {
+		got := tooltest.RunLine(tool, call)
+		assert.Equal(t, 1, got.Code, call)
+		assert.Contains(t, got.Stdout+got.Stderr, want, call)
+	}
+	assert.Equal(t, "a\n", tooltest.RunLine(tool, "--list").Stdout)
+}
+
 func TestInternalTopicsAreNeitherDeletedNorEnlargedThroughZooKeeper(t *testing.T) {
 	tool := topicsIn(t, "A", "__consumer_offsets", "b")
 	for call, want := range map[string]string{
