@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/extension"
 )
 
 // Broker is a registered broker.
@@ -45,7 +46,10 @@ func brokersOf(resp *kmsg.MetadataResponse) []Broker {
 
 // Replicas returns the replica assignment of topics, and the errors of those it cannot describe.
 func (c *Cluster) Replicas(ctx context.Context, topics []string) (found plan.Assignment, failed map[string]error, err error) {
-	return replicasVia(ctx, c.client, topics)
+	checked := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return c.metadata(ctx, req.(*kmsg.MetadataRequest).Topics)
+	}
+	return replicasVia(ctx, extension.RequestorFunc(checked), topics)
 }
 
 // replicasVia is like Cluster.Replicas, but sends the Metadata request through via.
@@ -114,7 +118,8 @@ func downBrokers(registered []Broker, topics []Topic) []int32 {
 	return slices.Sorted(maps.Keys(down))
 }
 
-// ErrNoMetadata is the error for a Metadata response that has neither brokers nor topics.
+// ErrNoMetadata is the error for a Metadata response without brokers, which says nothing about the
+// cluster.
 var ErrNoMetadata = errors.New("the bootstrap broker has received no metadata from a controller")
 
 // clusterMetadata fetches the metadata of all topics, and fails rather than report an empty

@@ -79,9 +79,6 @@ func (c *Cluster) BrokersIgnoringDrains(ctx context.Context) ([]int32, error) {
 
 func (c *Cluster) runningBrokers(ctx context.Context) (ids []int32, err error) {
 	brokers, _, err := c.Brokers(ctx)
-	if err == nil && len(brokers) == 0 {
-		err = ErrNoMetadata
-	}
 	for _, b := range brokers {
 		ids = append(ids, b.ID)
 	}

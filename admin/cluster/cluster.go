@@ -62,7 +62,7 @@ func New(client *kgo.Client) *Cluster {
 
 // ID returns the cluster id, or "" for brokers before Kafka 0.10.1.
 func (c *Cluster) ID(ctx context.Context) (string, error) {
-	resp, err := c.metadata(ctx, []kmsg.MetadataRequestTopic{})
+	resp, err := c.uncheckedMetadata(ctx, []kmsg.MetadataRequestTopic{})
 	if err != nil || resp.ClusterID == nil {
 		return "", err
 	}

@@ -49,6 +49,9 @@ func (c *Cluster) offsetsPartitions(ctx context.Context) ([]kadm.PartitionDetail
 	if err != nil {
 		return nil, err
 	}
+	if len(m.Brokers) == 0 {
+		return nil, ErrNoMetadata
+	}
 	t := m.Topics[GroupOffsetsTopic]
 	if errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 		return nil, nil

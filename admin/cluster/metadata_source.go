@@ -39,6 +39,9 @@ func (c *Cluster) bulkMetadata(ctx context.Context, topics []kmsg.MetadataReques
 		return metadataResult{}, probe.Err
 	}
 	listed, first := probe.Resp.(*kmsg.MetadataResponse), c.client.Broker(int(probe.Meta.NodeID))
+	if len(listed.Brokers) == 0 && topics != nil { // the broker would call each topic unknown, or refuse
+		return metadataResult{}, ErrNoMetadata
+	}
 	if listed.Version == 0 && topics == nil { // a version 0 response already lists all topics
 		return metadataResult{resp: listed, from: probe.Meta.NodeID}, nil
 	}
@@ -118,8 +121,16 @@ func (c *Cluster) metadataOfAny(ctx context.Context, brokers []Broker, topics []
 }
 
 // metadata sends a Metadata request to any broker, and to the others if that one closes the
-// connection.
+// connection. It fails with ErrNoMetadata rather than report an empty cluster.
 func (c *Cluster) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
+	resp, err := c.uncheckedMetadata(ctx, topics)
+	if err == nil && len(resp.Brokers) == 0 {
+		return nil, ErrNoMetadata
+	}
+	return resp, err
+}
+
+func (c *Cluster) uncheckedMetadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
 	onlyBrokers := topics != nil && len(topics) == 0
 	if !onlyBrokers {
 		// If the request is slow, fetch the list of brokers in parallel. Until kgo has that list, it

@@ -53,6 +53,11 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 			c.Close(errOutdated)
 			return
 		}
+		// Brokers without topics would pass for an empty cluster, and the topics are about to arrive.
+		if !asksOnlyForBrokers(req) && hasBrokers(s) && d.expectsTopics(s) {
+			d.waits.await(time.Until(d.topicsDeadline()), d.hasClusterState, func(s *metadata.Snapshot) { d.respondMetadata(c, req, s) })
+			return
+		}
 		d.respondMetadata(c, req, s)
 	})
 }

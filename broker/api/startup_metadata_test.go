@@ -45,6 +45,16 @@ func TestARestartedBrokerCallsNoTopicUnknownBeforeItHasTheTopics(t *testing.T) {
 	require.Equal(t, kerr.UnknownTopicOrPartition.Code, response().Topics[0].ErrorCode, "the last topic was deleted")
 }
 
+func TestAListingAfterALongWaitForAControllerHasTheTopics(t *testing.T) {
+	w, deadline := startingBroker(t, -time.Second, true), time.Now().Add(time.Hour)
+	w.d.topicsDeadline = func() time.Time { return deadline }
+	w.applyUpdate(startingCluster)
+	pending := w.start("PLAINTEXT", frame(&kmsg.MetadataRequest{Version: 9}))
+	require.Empty(t, pending, "a new controller's first update has only brokers")
+	w.applyUpdate(startingCluster, topicState("orders", [16]byte{1}, [][]int32{{2, 1}}))
+	require.Contains(t, string(await(t, pending).response), "orders")
+}
+
 func TestANewBrokerWaitsOnlyForTheBrokers(t *testing.T) {
 	w := startingBroker(t, time.Hour, false)
 	pending, response := w.startMetadataOf("orders")

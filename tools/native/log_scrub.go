@@ -84,8 +84,6 @@ func (c *call) brokersWith(scope extension.Scope) (up []int32, down map[int32]er
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case len(registered) == 0:
-		return nil, nil, cluster.ErrNoMetadata
 	case errors.Is(failed[scope.Topic], kerr.UnknownTopicOrPartition):
 		return nil, nil, &cluster.NotFoundError{Kind: "topic", Name: scope.Topic}
 	case failed[scope.Topic] != nil:

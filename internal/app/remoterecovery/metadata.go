@@ -107,10 +107,15 @@ func checkNotEmpty(store fmt.Stringer, partitions []tieredPartition) error {
 
 // tieredPartitions returns the partitions of the named topics, or of all tiered ones.
 func tieredPartitions(ctx context.Context, admin *kadm.Client, named []string) (partitions []tieredPartition, _ error) {
-	topics, err := admin.ListTopics(ctx)
+	metadata, err := admin.Metadata(ctx)
 	if err != nil {
 		return nil, err
 	}
+	if len(metadata.Brokers) == 0 {
+		return nil, cluster.ErrNoMetadata
+	}
+	topics := metadata.Topics
+	topics.FilterInternal()
 	for _, name := range named {
 		if !topics.Has(name) {
 			return nil, &cluster.NotFoundError{Kind: "topic", Name: name}

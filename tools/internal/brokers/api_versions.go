@@ -51,7 +51,7 @@ func apiVersions(stdout io.Writer, set *options.Set) error {
 
 	meta := kmsg.NewPtrMetadataRequest()
 	meta.Topics = []kmsg.MetadataRequestTopic{}
-	cluster, err := meta.RequestWith(ctx, client)
+	cluster, err := connect.Metadata(ctx, client, meta)
 	if err != nil {
 		return err
 	}

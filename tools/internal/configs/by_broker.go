@@ -14,6 +14,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/connect"
 )
 
 // byBroker implements --bootstrap-server. Topic and broker configs are here; those of clients,
@@ -98,7 +99,7 @@ func (s *byBroker) allOf(entityType string) ([]string, error) {
 	if entityType == groupsType {
 		return s.allGroups()
 	}
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), s.client)
+	resp, err := connect.Metadata(context.Background(), s.client, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, err
 	}

@@ -223,7 +223,7 @@ func getOffsets(cmd cli.Command, set *options.Set) error {
 }
 
 func selectedPartitions(client *kgo.Client, filters []partitionFilter, excludeInternal bool) (map[string][]int32, error) {
-	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), client)
+	meta, err := connect.Metadata(context.Background(), client, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return nil, err
 	}

@@ -146,7 +146,7 @@ func (v *replicaVerifier) run(ctx context.Context) error {
 }
 
 func (v *replicaVerifier) findPartitions(ctx context.Context) error {
-	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, v.client)
+	meta, err := connect.Metadata(ctx, v.client, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/connect"
 )
 
 // A transaction hangs when a partition has its records but no coordinator will write a marker,
@@ -166,7 +167,7 @@ func (t transactionTool) searched(broker *int32) ([]plan.Partition, error) {
 		topic.Topic = kmsg.StringPtr(t.call.Value("topic"))
 		req.Topics, failed = append(req.Topics, topic), "Failed to describe 1 topics"
 	}
-	resp, err := req.RequestWith(t.ctx, t.client)
+	resp, err := connect.Metadata(t.ctx, t.client, req)
 	if err != nil {
 		return nil, transactionsFailed(failed, err)
 	}
