@@ -92,7 +92,7 @@ func (d *Dispatcher) newAuditedCall(c *call, operation string) *auditedCall {
 		d: d, conn: c.Conn, subject: c.subject, before: d.deps.Metadata.Load(), notes: audit.Notes{}, changes: map[auditOutcome][]string{},
 		common: audit.Entry{
 			TimeMs: c.Received.UnixMilli(), Operation: operation, Result: audit.Done, Via: audit.ViaRequest,
-			Principal: principalOf(c.Conn).String(), Address: fmt.Sprint(c.Conn.Remote), ClientID: c.clientID(),
+			Principal: principalOf(c.Conn).String(), Address: fmt.Sprint(c.Conn.Remote), ClientID: c.clientID(), Token: c.Conn.TokenID,
 			Software: strings.TrimSpace(c.Conn.ClientSoftwareName + " " + c.Conn.ClientSoftwareVersion),
 		},
 	}

@@ -22,27 +22,6 @@ func (c *call) isAdminClient() bool {
 	return strings.HasPrefix(c.clientID(), "adminclient-") || c.clientID() == extension.ConsoleClientID
 }
 
-// maxCommittedGroups bounds the groups that are remembered for one connection.
-const maxCommittedGroups = 100
-
-// isOffsetReset selects commits from outside a group. A consumer that assigns its own partitions
-// sends the same request as a tool, but again and again. So a group's commit is audited if it is
-// the first on its connection, or the first after a description of groups, by which tools check
-// that a group is empty.
-func isOffsetReset(d *Dispatcher, c *call, req *kmsg.OffsetCommitRequest) bool {
-	if req.Generation >= 0 && req.MemberID != "" {
-		return false
-	}
-	stored, _ := d.committedGroups.Load(c.Conn)
-	groups, _ := stored.([]string)
-	name := extension.ClientText(req.Group)
-	if slices.Contains(groups, name) {
-		return c.isAdminClient()
-	}
-	d.committedGroups.Store(c.Conn, append(groups[max(0, len(groups)+1-maxCommittedGroups):], name))
-	return true
-}
-
 // readOldOffsets queues a read at the coordinator, ahead of the change.
 func (a *auditedCall) readOldOffsets(name string) {
 	if !a.d.allows(a.subject, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, name) {

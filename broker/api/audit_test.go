@@ -241,8 +241,9 @@ func TestOrdinaryRequestsAreNotAudited(t *testing.T) {
 
 	assert.NotEmpty(t, send(superUser, kmsg.OffsetCommit, fmt.Sprintf(auditedCommit, 1)))
 	assert.Empty(t, send(superUser, kmsg.OffsetCommit, fmt.Sprintf(auditedCommit, 7)), "a consumer with its own assignment")
+	assert.Equal(t, "OffsetCommit done group:g [two-0: 7 -> 4; two-1: 2]", send(superUser, kmsg.OffsetCommit, fmt.Sprintf(auditedCommit, 4)))
 	assert.Empty(t, send(superUser, kmsg.DescribeGroups, `{"Groups":["g"]}`))
-	assert.Equal(t, "OffsetCommit done group:g [two-0: 7 -> 3; two-1: 2]", send(superUser, kmsg.OffsetCommit, fmt.Sprintf(auditedCommit, 3)))
+	assert.Equal(t, "OffsetCommit done group:g [two-0: 4 -> 5; two-1: 2]", send(superUser, kmsg.OffsetCommit, fmt.Sprintf(auditedCommit, 5)))
 
 	const dryRun = `{"ValidateOnly":true,"Topics":[{"Topic":"one","Count":3}]}`
 	assert.Empty(t, send(superUser, kmsg.CreatePartitions, dryRun))
@@ -258,6 +259,16 @@ func TestOrdinaryRequestsAreNotAudited(t *testing.T) {
 
 	w.controller.active = false
 	assert.Empty(t, send(superUser, kmsg.DeleteTopics, `{"Topics":[{"Topic":"one"}]}`), "the client asks the controller next")
+}
+
+func TestALineNamesTheDelegationTokenOfItsClient(t *testing.T) {
+	d := newAuditWorld(t).d
+	conn := &wire.Conn{Principal: wire.Principal{Type: "User", Name: "alice"}, ByToken: true, TokenID: "token-1"}
+	a := d.newAuditedCall(&call{Request: &wire.Request{Conn: conn}}, "DeleteTopics")
+	a.add(topicResource("one"), 0)
+	a.write()
+	entries := d.deps.Audit.Read(extension.AuditQuery{}).Entries
+	assert.Equal(t, "token-1", entries[len(entries)-1].Token)
 }
 
 func TestAuditorsAllocateNothingForData(t *testing.T) {

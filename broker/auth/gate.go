@@ -68,6 +68,7 @@ func (g *Gate) Handle(r *wire.Request) {
 			r.Conn.Principal = *v.Proven
 		}
 		r.Conn.ByToken = v.ByToken
+		r.Conn.TokenID = v.TokenID
 	}
 	response := wire.Response{}
 	if v.Answer != nil {

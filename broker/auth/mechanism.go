@@ -28,6 +28,7 @@ type Identity struct {
 	User string
 	// ByToken is set if the client authenticated with a delegation token of that user (KIP-48).
 	ByToken bool
+	TokenID string // of that token
 	// Expires is when the credential expires; zero: never.
 	Expires time.Time
 }

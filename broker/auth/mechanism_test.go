@@ -180,7 +180,7 @@ func TestADelegationTokenStandsForItsOwner(t *testing.T) {
 
 	proven, err := exchangeForIdentity(scram.Auth{User: "t1", Pass: hmac, IsToken: true}.AsSha512Mechanism(), server)
 	require.NoError(t, err)
-	assert.Equal(t, Identity{User: "alice", ByToken: true, Expires: token.Expires}, proven)
+	assert.Equal(t, Identity{User: "alice", ByToken: true, TokenID: "t1", Expires: token.Expires}, proven)
 
 	for _, refused := range []scram.Auth{
 		{User: "t1", Pass: hmac}, {User: "t1", Pass: hmac + "x", IsToken: true}, {User: "t2", Pass: hmac, IsToken: true},

@@ -147,7 +147,7 @@ func (x *scramExchange) lookUp(first *clientFirst) error {
 	if !found {
 		return errToken
 	}
-	x.credential, x.identity = token.Credential, Identity{User: token.Owner, ByToken: true, Expires: token.Expires}
+	x.credential, x.identity = token.Credential, Identity{User: token.Owner, ByToken: true, TokenID: first.user, Expires: token.Expires}
 	return nil
 }
 

@@ -30,6 +30,7 @@ type Action struct {
 	// nil. ByToken is set if the client used a delegation token.
 	Proven  *wire.Principal
 	ByToken bool
+	TokenID string // of that token
 }
 
 // minReauthInterval is the shortest time allowed between two re-authentications of a connection.
@@ -71,6 +72,7 @@ type Session struct {
 
 	principal  wire.Principal
 	byToken    bool
+	tokenID    string
 	reauth     bool
 	expires    time.Time // zero: never
 	lastReauth time.Time
@@ -190,7 +192,7 @@ func (s *Session) handleSASLToken(frame []byte, now time.Time) Action {
 		if err != nil {
 			return Action{Failure: s.failure(err)}
 		}
-		v := Action{Proven: p, ByToken: s.byToken}
+		v := Action{Proven: p, ByToken: s.byToken, TokenID: s.tokenID}
 		if reply != nil { // a GSSAPI client expects no response to its last message
 			v.Answer = append(binary.BigEndian.AppendUint32(nil, uint32(len(reply))), reply...)
 		}
@@ -221,7 +223,7 @@ func (s *Session) handleSASLToken(frame []byte, now time.Time) Action {
 	if p != nil && !s.expires.IsZero() {
 		resp.SessionLifetimeMillis = max(0, s.expires.Sub(now).Milliseconds())
 	}
-	return Action{Answer: wire.AppendResponse(nil, h, resp), Proven: p, ByToken: s.byToken}
+	return Action{Answer: wire.AppendResponse(nil, h, resp), Proven: p, ByToken: s.byToken, TokenID: s.tokenID}
 }
 
 // illegalStateResponse refuses a request that belongs before the SASL tokens. Other requests get no
@@ -257,6 +259,7 @@ func (s *Session) step(token []byte, now time.Time) ([]byte, *wire.Principal, er
 			s.principal.Type, s.principal.Name, p.Type, p.Name))
 	}
 	s.principal, s.byToken, s.stage, s.exchange = p, identity.ByToken, authenticated, nil
+	s.tokenID = identity.TokenID
 	s.expires = identity.Expires
 	if limit := now.Add(s.mechanism.Lifetime); s.mechanism.Lifetime > 0 && (identity.Expires.IsZero() || limit.Before(identity.Expires)) {
 		s.expires = limit

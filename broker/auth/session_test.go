@@ -239,7 +239,7 @@ type tokenMechanism struct{ expires time.Time }
 func (m *tokenMechanism) Name() string    { return "TOKEN" }
 func (m *tokenMechanism) Begin() Exchange { return m }
 func (m *tokenMechanism) Step([]byte) ([]byte, Identity, error) {
-	return nil, Identity{User: "alice", ByToken: true, Expires: m.expires}, nil
+	return nil, Identity{User: "alice", ByToken: true, TokenID: "id", Expires: m.expires}, nil
 }
 
 func TestASessionEndsWithItsTokenAtTheLatest(t *testing.T) {
@@ -248,6 +248,7 @@ func TestASessionEndsWithItsTokenAtTheLatest(t *testing.T) {
 		s := NewSession([]Offer{{m, lifetime}})
 		v := authenticate(t, s, began, "TOKEN", "x")
 		assert.True(t, v.ByToken)
+		assert.Equal(t, "id", v.TokenID)
 		assert.EqualValues(t, want.Milliseconds(), authenticateResponse(t, v, 2).SessionLifetimeMillis)
 		assert.True(t, s.Take(metadata(), began.Add(want)).Pass)
 

@@ -34,6 +34,7 @@ type Conn struct {
 	ClientSoftwareVersion string
 	Attachment            any
 	ByToken               bool   // Principal was proven by a delegation token (KIP-48)
+	TokenID               string // of that token
 	Authenticating        bool   // the listener uses SASL, and the first exchange has not succeeded
 	LoginFailure          string // why authentication failed, or ""
 	Account               any    // the handler's request counters for this connection

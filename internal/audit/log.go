@@ -63,7 +63,7 @@ func Write(log *logrus.Entry, e Entry) {
 	fields := logrus.Fields{}
 	for name, value := range map[string]string{
 		"resource": ResourceOf(&e), "changes": strings.Join(e.Changes, "; "), "reason": e.Reason, "via": e.Via,
-		"principal": e.Principal, "address": e.Address, "client": e.ClientID, "software": e.Software,
+		"principal": e.Principal, "token": e.Token, "address": e.Address, "client": e.ClientID, "software": e.Software,
 	} {
 		if value != "" {
 			fields[name] = value
@@ -139,7 +139,7 @@ func (l *Log) isLatestLocked(e *Entry) bool {
 
 func size(e *Entry) int {
 	const perEntry, perChange = 256, 16
-	n := perEntry + len(e.Name) + len(e.Reason) + len(e.Principal) + len(e.ClientID) + len(e.Software)
+	n := perEntry + len(e.Name) + len(e.Reason) + len(e.Principal) + len(e.Token) + len(e.ClientID) + len(e.Software)
 	for _, change := range e.Changes {
 		n += perChange + len(change)
 	}

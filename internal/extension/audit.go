@@ -27,6 +27,7 @@ type AuditEntry struct {
 	Reason    string   `json:"reason,omitempty"`
 	Via       string   `json:"via"`
 	Principal string   `json:"principal,omitempty"`
+	Token     string   `json:"token,omitempty"` // the id of the delegation token that proved Principal
 	Address   string   `json:"address,omitempty"`
 	ClientID  string   `json:"client_id,omitempty"`
 	Software  string   `json:"software,omitempty"`

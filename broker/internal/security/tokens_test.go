@@ -94,7 +94,7 @@ func TestTokenIsValidOnEveryBrokerUntilItExpires(t *testing.T) {
 		} {
 			principal, err := client(scram.Auth{User: created.ID, Pass: base64.StdEncoding.EncodeToString(mine.HMAC(created.ID)), IsToken: true})
 			require.NoError(t, err, mechanism)
-			assert.Equal(t, auth.Identity{User: "alice", ByToken: true, Expires: time.UnixMilli(created.Expires)}, principal)
+			assert.Equal(t, auth.Identity{User: "alice", ByToken: true, TokenID: created.ID, Expires: time.UnixMilli(created.Expires)}, principal)
 		}
 	}
 

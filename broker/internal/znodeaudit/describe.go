@@ -23,6 +23,7 @@ const (
 	deletionZnode
 	reassignmentZnode
 	electionZnode
+	controllerZnode
 )
 
 // classify returns the kind of a znode, and the part of its path that names the resource.
@@ -50,6 +51,8 @@ func classify(path string) (znodeKind, string) {
 		return reassignmentZnode, ""
 	case path == zkstate.PreferredReplicaElectionPath:
 		return electionZnode, ""
+	case path == zkstate.ControllerPath:
+		return controllerZnode, ""
 	}
 	return otherZnode, ""
 }
@@ -82,6 +85,8 @@ func describe(c change, cluster *metadata.Snapshot) []audit.Entry {
 		return describeReassignments(c, cluster)
 	case kind == electionZnode && !deleted:
 		return describeElections(c, cluster)
+	case kind == controllerZnode:
+		return line("DeleteController", audit.Resource{Kind: audit.Cluster}, audit.Done, []string{audit.Set(c.Path, audit.None)}, nil)
 	}
 	return nil
 }

@@ -17,6 +17,9 @@ type ledger struct {
 	known   map[string]version
 	markers map[string]bool // the paths below /admin/delete_topics
 	writes  map[string][]*ownWrite
+
+	session    int64 // the client's current one; the caller sets it before end
+	controller controllership
 }
 
 // version is a znode as it was last read or written. The zxids of an own creation are 0.
@@ -70,6 +73,9 @@ func (l *ledger) begin(ops []zkstate.Op) request {
 			r.writes[i] = &ownWrite{zxid: zxid}
 			l.writes[op.Path] = append(l.writes[op.Path], r.writes[i])
 		}
+		if op.Kind == zkstate.OpDelete && op.Path == zkstate.ControllerPath {
+			l.controller.resign()
+		}
 	}
 	return r
 }
@@ -82,6 +88,10 @@ func (l *ledger) end(r request, results []zkstate.Result, now time.Time) (found 
 		case !isAudited(op):
 		case r.writes[i] != nil:
 			l.written(op, r.writes[i], result, now)
+		case op.Path == zkstate.ControllerPath:
+			if (op.Kind == zkstate.OpGet || op.Kind == zkstate.OpExists) && l.controller.read(result, l.session, r.began, l.tick) {
+				found = append(found, change{ZnodeWrite: extension.ZnodeWrite{Path: op.Path, Zxid: extension.ZnodeDeleted}, timeMs: now.UnixMilli()})
+			}
 		case op.Kind == zkstate.OpChildren && result.Err == nil:
 			found = append(found, l.listedMarkers(result, r.began, now)...)
 		case op.Kind == zkstate.OpGet && !l.overlapsOwnWrite(op.Path, r.began):

@@ -68,11 +68,16 @@ func (o *Observer) begin(ops []zkstate.Op) func([]zkstate.Result) {
 }
 
 func (o *Observer) end(r request, results []zkstate.Result) {
+	session, _ := o.zk.Session()
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.ledger.session = session
 	found := o.ledger.end(r, results, time.Now())
-	if len(found) == 0 || o.cfg == nil || !o.cfg.IsController() {
+	if len(found) == 0 || o.cfg == nil {
 		return
+	}
+	if !o.cfg.IsController() {
+		found = slices.DeleteFunc(found, func(c change) bool { return c.Path != zkstate.ControllerPath })
 	}
 	cluster := o.cfg.Cluster.Load()
 	for _, c := range found {
