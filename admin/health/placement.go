@@ -139,7 +139,29 @@ func (d doctor) leftoverThrottles() []Finding {
 			h.add(t.Name, d.alterTopic(t.Name, change...), finding.Topic(t.Name))
 		}
 	}
+	// Operators throttle the replicas of a replaced broker in this way, so that its copying does not
+	// starve the clients.
+	if slices.ContainsFunc(d.s.Topics, hasThrottledReplicaBehind) {
+		h.fixable.Severity = Note
+		h.fixable.Summary = "replication throttles without a reassignment limit how fast the replicas outside the ISR catch up"
+		h.fixable.Advice = "keep them if that is intended, as while a broker is replaced, and remove them once the ISRs are whole. " +
+			"If the replicas do not catch up, the rate is too low: raise or remove it"
+		h.fixable.Commands = nil
+	}
 	return h.findings()
+}
+
+func hasThrottledReplicaBehind(t cluster.Topic) bool {
+	return len(throttledReplicas(t)) > 0 && slices.ContainsFunc(t.Partitions, cluster.Partition.UnderReplicated)
+}
+
+// catchingUp reports whether an online replica is outside the ISR, other than one that is being added.
+func (d doctor) catchingUp() (found bool) {
+	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, _ plan.Partition) {
+		behind := plan.Without(plan.Without(p.Replicas, p.Adding), p.ISR)
+		found = found || slices.ContainsFunc(behind, func(id int32) bool { return d.online(p, id) })
+	})
+	return found
 }
 
 func (d doctor) movesBetweenDirs() bool {
@@ -222,6 +244,10 @@ func (d doctor) unevenLeaders() []Finding {
 			w.Partitions = append(w.Partitions, plan.Placed{Partition: name, Replicas: p.Replicas})
 		}
 	})
+	// Operators demote a replaced broker until it has caught up, and it could not lead before anyway.
+	if d.catchingUp() {
+		return nil
+	}
 	f := unevenBrokers(w, nil)
 	f.Rule, f.Summary, f.Advice = "uneven_leaders", "preferred leaders are spread unevenly over the brokers", notReassignableAdvice
 	if len(f.Subjects) == 0 || !reassignable {

@@ -5,8 +5,31 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/placement"
 )
+
+func TestAThrottleAndADemotionStayWhileAReplacedBrokerCatchesUp(t *testing.T) {
+	s := healthyCluster()
+	s.Throttles = map[int32][]cluster.Setting{3: {{Name: cluster.FollowerThrottleRate, Value: "1000000"}}}
+	orders := &s.Topics[1]
+	orders.Overrides = []cluster.Setting{{Name: cluster.FollowerThrottleReplicas, Value: "*"}}
+	orders.Partitions = nil
+	for id := range int32(30) {
+		leader := 1 + id%2
+		orders.Partitions = append(orders.Partitions,
+			cluster.Partition{ID: id, Leader: leader, LeaderAlive: true, Replicas: []int32{leader, 3 - leader, 3}, ISR: []int32{1, 2}})
+	}
+	found, _ := Doctor(s, "h:1")
+	assert.Equal(t, []string{"critical under_replicated_partitions", "note leftover_throttles"}, rules(found))
+	assert.Empty(t, commands(s))
+
+	for i := range orders.Partitions {
+		orders.Partitions[i].ISR = []int32{1, 2, 3}
+	}
+	found, _ = Doctor(s, "h:1")
+	assert.Equal(t, []string{"warning leftover_throttles", "warning uneven_leaders"}, rules(found))
+}
 
 func TestTheLossOfARackIsAWarningOnlyIfAReassignmentHelps(t *testing.T) {
 	for _, c := range []struct {

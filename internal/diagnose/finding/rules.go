@@ -158,7 +158,7 @@ var Table = []Section{
 		rule("reassignments", Note, Now, "Partitions are being reassigned.", "wait for them to finish"),
 		rule("reassignment_stalled", Warning, Contained, "A target replica is offline, all are damaged, there is no leader, nothing is copied, or the throttle makes it take over a week.",
 			"start the broker or repair its log directory; otherwise cancel the reassignments"),
-		rule("leftover_throttles", Warning, Standing, "Replication throttles remain without a reassignment.", "remove them"),
+		rule("leftover_throttles", Warning, Standing, "Replication throttles remain without a reassignment. A note while throttled replicas catch up.", "remove them"),
 	}},
 	{"Damaged logs", []Rule{
 		rule("damaged_records_no_copy", Critical, Contained, "A replica cannot read a range of offsets, and no other replica has it.",
