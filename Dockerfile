@@ -9,7 +9,7 @@ FROM ${BUILD_IMAGE} AS build
 ARG BINARY
 WORKDIR /src
 COPY . .
-RUN mkdir /data && if [ -n "$BINARY" ]; then install "$BINARY" /barnabas; \
+RUN mkdir /data /empty && mkdir -m 1777 /empty/tmp && if [ -n "$BINARY" ]; then install "$BINARY" /barnabas; \
     else scripts/build-static.sh /barnabas; fi
 
 FROM ${BASE_IMAGE} AS compatible
@@ -29,7 +29,10 @@ FROM scratch AS minimal
 COPY --from=build /barnabas /barnabas
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build --chown=65532:65532 /data /var/lib/barnabas
-ENV BARNABAS_PROBE_SOCKET=/dev/shm/barnabas-probe
+# Copied through its parent, /tmp keeps its mode.
+COPY --from=build /empty /
+# The console keeps its history under HOME. Brokers ignore the hidden directories there.
+ENV HOME=/var/lib/barnabas BARNABAS_PROBE_SOCKET=/dev/shm/barnabas-probe
 USER 65532:65532
 VOLUME /var/lib/barnabas
 EXPOSE 9092

@@ -21,6 +21,7 @@ func TestImages(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"the project's compose file":     e.testOwnComposeFile,
 		"the backup's compose example":   e.testBackupExample,
+		"the minimal image's console":    e.testConsoleInMinimalImage,
 		"cp-kafka with two listeners":    e.testConfluent,
 		"cp-kafka with TLS":              e.testConfluentTLS,
 		"Bitnami with SASL":              e.testBitnamiSASL,
@@ -48,6 +49,15 @@ func (e *engine) roundTrip(t *testing.T, container, server, configFile string) {
 		echo hello | kafka-console-producer --bootstrap-server %[1]s --topic greetings --producer.config %[2]s
 		kafka-console-consumer.sh --bootstrap-server %[1]s --topic greetings --consumer.config %[2]s --group g --from-beginning --max-messages 1 --timeout-ms 120000`,
 		server, configFile)), "hello\n")
+}
+
+// The console has no broker here, and needs none to open its history.
+func (e *engine) testConsoleInMinimalImage(t *testing.T) {
+	t.Cleanup(func() { _, _ = e.try("docker", "rm", "-fv", "console") })
+	e.run(t, "docker", "run", "-d", "--name", "console", "--network", "none", "barnabas", "console", "--name", "east")
+	root := "/proc/" + strings.TrimSpace(e.run(t, "docker", "inspect", "-f", "{{.State.Pid}}", "console")) + "/root"
+	assert.Equal(t, "1777\n", e.run(t, "stat", "-c", "%a", root+"/tmp"))
+	e.await(t, "history.db", "ls", root+"/var/lib/barnabas/.local/state/barnabas/console/east")
 }
 
 func (e *engine) testConfluent(t *testing.T) {
