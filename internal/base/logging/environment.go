@@ -14,9 +14,10 @@ const (
 	defaultOldFiles      = 10
 )
 
-// Configure applies BARNABAS_LOG_FORMAT and BARNABAS_LOG_LEVEL. An invalid value is logged and
-// ignored: a broker does not stay down for its log.
+// Configure applies systemd's JOURNAL_STREAM, BARNABAS_LOG_FORMAT and BARNABAS_LOG_LEVEL. An invalid
+// value is logged and ignored: a broker does not stay down for its log.
 func (t *Tree) Configure(getenv func(string) string) {
+	t.out.detectJournal(getenv("JOURNAL_STREAM"))
 	if name := strings.TrimSpace(getenv("BARNABAS_LOG_FORMAT")); name != "" {
 		if format := formats[strings.ToLower(name)]; format != nil {
 			t.out.setFormat(format)

@@ -30,6 +30,7 @@ var fileOf = map[string]string{
 type output struct {
 	mu                       sync.Mutex
 	stdout                   io.Writer
+	journal                  bool // stdout is systemd's journal
 	stdoutFormat, fileFormat format
 	files                    map[string]*file // by name; nil without LOG_DIR
 }
@@ -40,6 +41,12 @@ func (o *output) setFormat(f format) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.stdoutFormat, o.fileFormat = f, f
+}
+
+func (o *output) detectJournal(stream string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.journal = isJournal(o.stdout, stream)
 }
 
 // openFiles creates the files at once, so that a log shipper finds the quiet ones too.
@@ -79,7 +86,11 @@ func (o *output) write(logger string, e *logrus.Entry) error {
 			return nil // stdout is not rotated
 		}
 	}
-	_, err := o.stdout.Write(o.stdoutFormat(logger, e))
+	line := o.stdoutFormat(logger, e)
+	if o.journal {
+		line = withPriority(line, e.Level)
+	}
+	_, err := o.stdout.Write(line)
 	if errors.Is(err, syscall.EPIPE) { // a server outlives the reader of its output
 		err = nil
 	}
