@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,11 +30,11 @@ func mountIdentity(dir string) (string, error) {
 	case unix.BTRFS_SUPER_MAGIC: // its device numbers are virtual, so all such file systems count
 		pattern = "/sys/fs/btrfs/*-*"
 	default:
-		device, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(uint64(st.Dev)), unix.Minor(uint64(st.Dev))))
+		device, err := blockDeviceName("/sys", uint64(st.Dev))
 		if err != nil {
-			return "", fmt.Errorf("the file system is not on a block device: %w", err)
+			return "", err
 		}
-		pattern = "/sys/fs/*/" + filepath.Base(device)
+		pattern = "/sys/fs/*/" + device
 	}
 	entries, _ := filepath.Glob(pattern)
 	if len(entries) == 0 {
@@ -46,6 +47,20 @@ func mountIdentity(dir string) (string, error) {
 		identity += fmt.Sprintf(":%d", st.Ino)
 	}
 	return identity, nil
+}
+
+// blockDeviceName returns the kernel's name of a device, such as vda1. It searches all devices, since
+// Podman and CRI-O may hide the links by number in /sys/dev/block.
+func blockDeviceName(sys string, device uint64) (string, error) {
+	number := fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
+	files, _ := filepath.Glob(sys + "/class/block/*/dev")
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // another device may have been removed since
+		if strings.TrimSpace(string(text)) == number {
+			return filepath.Base(filepath.Dir(file)), nil
+		}
+	}
+	return "", fmt.Errorf("the file system is not on a block device: %s/class/block has no device %s", sys, number)
 }
 
 func checkKernel() error {
