@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -43,7 +44,11 @@ func secure(props map[string]string) ([]kgo.Opt, error) {
 		dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
-			return dialTLS(ctx, network, addr, s.TLS(addr))
+			conn, err := dialTLS(ctx, network, addr, s.TLS(addr))
+			if errors.Is(err, io.EOF) && closesUnasked(ctx, addr) {
+				return nil, failedDial(errClosedUnasked)
+			}
+			return conn, err
 		}
 	}
 	opts := []kgo.Opt{kgo.Dialer(dial)}

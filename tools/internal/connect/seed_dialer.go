@@ -25,7 +25,8 @@ const (
 
 // seedDialer connects without TLS, and names the server when a bootstrap address is not a broker's.
 // ZooKeeper closes the connection on a Kafka request and an HTTP server waits for the end of the
-// line, so either needs a probe to show itself. An address that has responded is never probed.
+// line, so either needs a probe to show itself. An address that has responded gets no such probe.
+// At any address, it tells a port whose broker is absent from a listener that wants TLS.
 type seedDialer struct {
 	net.Dialer
 	seeds     []string
@@ -38,25 +39,40 @@ func newSeedDialer(seeds []string) *seedDialer {
 
 func (d *seedDialer) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := d.DialContext(ctx, network, addr)
-	if _, known := d.responded.Load(addr); err != nil || known || !slices.Contains(d.seeds, addr) {
-		return conn, err
+	if err != nil {
+		return nil, err
 	}
-	return &seedConn{Conn: conn, dialer: d, addr: addr}, nil
+	return &watchedConn{Conn: conn, dialer: d, addr: addr}, nil
 }
 
-// seedConn watches the first read from a bootstrap address.
-type seedConn struct {
+// watchedConn explains a failure of its first read.
+type watchedConn struct {
 	net.Conn
 	dialer *seedDialer
 	addr   string
 	used   bool
 }
 
-func (c *seedConn) Read(p []byte) (int, error) {
+func (c *watchedConn) Read(p []byte) (int, error) {
 	if c.used {
 		return c.Conn.Read(p)
 	}
 	c.used = true
+	read := c.Conn.Read
+	_, known := c.dialer.responded.Load(c.addr)
+	if !known && slices.Contains(c.dialer.seeds, c.addr) {
+		read = c.readFromSeed
+	}
+	n, err := read(p)
+	// The client would ask "is TLS missing?", and give up. It retries a reset by itself.
+	if errors.Is(err, io.EOF) && closesUnasked(context.Background(), c.addr) {
+		return 0, failedDial(errClosedUnasked)
+	}
+	return n, err
+}
+
+// readFromSeed fails with the server's name if that is no broker.
+func (c *watchedConn) readFromSeed(p []byte) (int, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	probed := make(chan string, 1)
