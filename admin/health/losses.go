@@ -35,8 +35,9 @@ func lossFindings(s *cluster.Snapshot) []Finding {
 	if s.Losses.More > 0 {
 		possible.Subjects = append(possible.Subjects, countWithNoun(s.Losses.More, "topic")+" not listed")
 	}
+	// Replicas that lose power together lose the same records, so their agreement proves nothing.
 	return slices.Concat(summarizeLosses(known, "committed records were lost"), summarizeLosses(possible, "committed records may have been lost"),
-		summarizeLosses(agreed, "all replicas were compared after a restart, with no sign of a loss,"))
+		summarizeLosses(agreed, "the replicas agree after a restart, but if they all lost power, their last records may be lost"))
 }
 
 func summarizeLosses(f Finding, what string) []Finding {

@@ -35,4 +35,5 @@ func TestReplicasThatAgreedAreOnlyAWarning(t *testing.T) {
 	require.Len(t, found, 1)
 	assert.Equal(t, []any{"replicas_compared", Warning}, []any{found[0].Rule, found[0].Severity})
 	assert.Equal(t, StatusHealthy, StatusOf(found))
+	assert.Equal(t, "the replicas agree after a restart, but if they all lost power, their last records may be lost in 1 partition (a-0)", found[0].Summary)
 }

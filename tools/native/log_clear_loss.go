@@ -63,7 +63,7 @@ func clearLosses(c *call) (document, error) {
 		for _, l := range t.Losses {
 			what := fmt.Sprintf("%s: %v", time.UnixMilli(l.Time).UTC().Format(time.RFC3339), l)
 			if l.Agreed() {
-				what += " (replicas_compared: no sign of a loss)"
+				what += " (replicas_compared: all replicas agree)"
 			}
 			errs = append(errs, d.result(change{Kind: "partition", Name: plan.Partition{Topic: t.Topic, ID: l.Partition}.String(), Action: "clear", What: what}, err))
 		}

@@ -147,9 +147,9 @@ var Table = []Section{
 				"If it is another topic, stop these brokers and move the directories out of log.dirs", "writes_stuck"),
 		rule("data_loss", Critical, Contained, "An election lost committed records.", restoreLost),
 		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records.", restoreLost),
-		rule("replicas_compared", Warning, Contained, "No replica could prove that it had all committed records, but all were compared and none showed a loss.",
-			"nothing; this ends after an hour. If all these brokers lost power at once or were restored from snapshots, "+
-				"they may all lack the same last records, which only the producers can tell"),
+		rule("replicas_compared", Warning, Contained, "No replica could prove that it had all committed records, but they all agree. They may all have lost the same records.",
+			"if all these brokers lost power at once or were restored from snapshots, check with the producers which records are missing; "+
+				"otherwise nothing. This ends after an hour"),
 		rule("duplicate_replicas", Critical, Standing, "An assignment names a broker twice.",
 			"reassign them to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate"),
 		rule("leaders_not_preferred", Warning, Contained, "Another replica leads, usually after a restart.", "run a preferred leader election"),
