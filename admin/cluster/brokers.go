@@ -159,6 +159,27 @@ type BrokerStatus struct {
 	Broker
 	State                                   BrokerState
 	Leaders, Preferred, Replicas, OutOfSync int
+	Drained                                 bool // also false if Snapshot.Records is nil
+}
+
+// readBrokerRecords asks a Barnabas broker that has responded, so that it waits for none that hangs.
+// A failure leaves the records unknown, and is no finding: no health check depends on them.
+func (c *Cluster) readBrokerRecords(ctx context.Context, s *Snapshot) {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	for _, id := range s.Answering() {
+		if s.Liveness[id] == nil || s.ZooKeeper.Failed[id] != nil || s.ZooKeeper.State == ZooKeeperUnavailable {
+			continue
+		}
+		known, err := c.knownBrokersOf(ctx, id)
+		if errors.Is(err, ErrNoBrokerStates) {
+			continue
+		}
+		if err == nil {
+			s.Records = recordsOf(known)
+		}
+		return
+	}
 }
 
 // BrokerStatuses lists the registered brokers and those that are down, by id.
@@ -173,6 +194,12 @@ func (s *Snapshot) BrokerStatuses() []BrokerStatus {
 	for _, id := range downBrokers(s.Brokers, s.Topics) {
 		byID[id] = &BrokerStatus{Broker: s.Addresses[id], State: BrokerDown}
 		byID[id].ID = id
+		if record := s.Records[id]; record.RackKnown {
+			byID[id].Rack = record.Rack
+		}
+	}
+	for id, b := range byID {
+		b.Drained = s.Records[id].Drained
 	}
 	for _, t := range s.Topics {
 		for _, p := range t.Partitions {

@@ -35,6 +35,10 @@ func (c *Cluster) BrokerStates(ctx context.Context) (map[int32]BrokerRecord, err
 	if err != nil {
 		return nil, err
 	}
+	return recordsOf(known), nil
+}
+
+func recordsOf(known *extension.KnownBrokers) map[int32]BrokerRecord {
 	states := map[int32]BrokerRecord{}
 	for _, b := range known.Brokers {
 		state := BrokerRecord{RackKnown: b.Rack != nil, Drained: b.Drained}
@@ -46,7 +50,7 @@ func (c *Cluster) BrokerStates(ctx context.Context) (map[int32]BrokerRecord, err
 		}
 		states[b.ID] = state
 	}
-	return states, nil
+	return states
 }
 
 // SetDrained sets or clears the drained mark of brokers, running or not. It moves no replica, needs no

@@ -37,3 +37,20 @@ func (c *Cluster) hidesTopics(ctx context.Context, listed []Topic, dirs map[int3
 	}
 	return false
 }
+
+// mayHide returns the brokers that are not known to have only replicas of the listed topics.
+func mayHide(brokers []Broker, listed []Topic, dirs map[int32][]Dir) (ids []int32) {
+	visible := map[string]bool{}
+	for _, t := range listed {
+		visible[t.Name] = true
+	}
+	doubtful := func(dir Dir) bool {
+		return dir.Err != nil || slices.ContainsFunc(dir.Replicas, func(r DirReplica) bool { return !visible[r.Partition.Topic] })
+	}
+	for _, b := range brokers {
+		if len(dirs[b.ID]) == 0 || slices.ContainsFunc(dirs[b.ID], doubtful) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}

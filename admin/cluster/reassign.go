@@ -274,14 +274,21 @@ func (c *Cluster) InSync(ctx context.Context, replicas plan.Assignment) bool {
 // Progress tracks the bytes left and the copy rate of reassignments.
 type Progress struct {
 	cluster *Cluster
-	only    []plan.Partition // the partitions to track; nil means all
+	only    map[plan.Partition]bool // the partitions to track; nil means all
 	total   Pace
 	each    map[plan.Partition]*Pace
 }
 
 // Follow returns a Progress that tracks the given partitions' reassignments, or all if only is nil.
 func (c *Cluster) Follow(only []plan.Partition) *Progress {
-	return &Progress{cluster: c, only: only, each: map[plan.Partition]*Pace{}}
+	p := &Progress{cluster: c, each: map[plan.Partition]*Pace{}}
+	if only != nil {
+		p.only = map[plan.Partition]bool{}
+	}
+	for _, at := range only {
+		p.only[at] = true
+	}
+	return p
 }
 
 // Left is the remaining work of one reassignment.
@@ -290,6 +297,26 @@ type Left struct {
 	Move
 	Bytes int64 // -1: not known
 	Pace  *Pace
+
+	// What the reassignment waits for, as far as the metadata could be read.
+	Leaderless bool    // the partition has no leader to copy from
+	Offline    []int32 // the target replicas whose broker or log directory is offline
+	Behind     []int32 // the other target replicas that are not in the ISR
+}
+
+// setObstacles sets what the reassignment waits for. It ends only when all its target replicas are
+// in the ISR, also those that it does not add.
+func (l *Left) setObstacles(p Partition, alive []Broker) {
+	l.Leaderless = p.Unavailable()
+	for _, id := range l.Target() {
+		registered := slices.ContainsFunc(alive, func(b Broker) bool { return b.ID == id })
+		switch {
+		case !registered || slices.Contains(p.Offline, id):
+			l.Offline = append(l.Offline, id)
+		case !slices.Contains(p.ISR, id):
+			l.Behind = append(l.Behind, id)
+		}
+	}
 }
 
 // Look polls the cluster. It returns the remaining work by partition, and the total bytes and copy
@@ -301,7 +328,7 @@ func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pa
 	}
 	moves, partitions := Moves{}, plan.Assignment{}
 	for at, m := range active {
-		if p.only == nil || slices.Contains(p.only, at) {
+		if p.only == nil || p.only[at] {
 			moves[at], partitions[at] = m, nil
 		}
 	}
@@ -312,6 +339,7 @@ func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pa
 			left, total = BytesLeft(stored, moves), 0
 		}
 	}
+	states, alive := p.cluster.partitionStates(ctx, topicsIn(partitions))
 	now := time.Now()
 	for _, at := range partitions.Partitions() {
 		one := Left{Partition: at, Move: moves[at], Bytes: -1}
@@ -319,15 +347,43 @@ func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pa
 			p.each[at] = &Pace{}
 		}
 		one.Pace = p.each[at]
-		if left != nil {
+		if state, read := states[at]; read {
+			one.setObstacles(state, alive)
+		}
+		if left != nil && !one.Leaderless { // only the leader's size says what there is to copy
 			one.Bytes = left[at]
 			one.Pace.See(now, one.Bytes)
 			total += one.Bytes
 		}
 		list = append(list, one)
 	}
+	if slices.ContainsFunc(list, func(l Left) bool { return l.Bytes < 0 }) {
+		total = -1
+	}
 	p.total.See(now, total)
 	return list, total, &p.total, nil
+}
+
+// partitionStates returns the partitions of topics and the registered brokers; nothing after an error.
+func (c *Cluster) partitionStates(ctx context.Context, topics []string) (map[plan.Partition]Partition, []Broker) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	var wanted []kmsg.MetadataRequestTopic
+	for _, name := range topics {
+		wanted = append(wanted, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := c.metadata(ctx, wanted)
+	if err != nil {
+		return nil, nil
+	}
+	states := map[plan.Partition]Partition{}
+	for _, t := range topicsOf(resp) {
+		for _, p := range t.Partitions {
+			states[plan.Partition{Topic: t.Name, ID: p.ID}] = p
+		}
+	}
+	return states, brokersOf(resp)
 }
 
 // EndThrottles removes the throttles of topics and brokers, even during a reassignment.

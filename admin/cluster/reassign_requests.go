@@ -20,6 +20,12 @@ const (
 // Move is a partition reassignment in progress. Replicas includes Adding and Removing.
 type Move struct{ Replicas, Adding, Removing []int32 }
 
+// Origin returns the replicas from before the reassignment, to which a cancellation returns.
+func (m Move) Origin() []int32 { return plan.Without(m.Replicas, m.Adding) }
+
+// Target returns the replicas after the reassignment.
+func (m Move) Target() []int32 { return plan.Without(m.Replicas, m.Removing) }
+
 // Moves are the reassignments under way.
 type Moves map[plan.Partition]Move
 

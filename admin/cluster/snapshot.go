@@ -48,6 +48,9 @@ type Snapshot struct {
 	// DefaultThrottles are the cluster-wide throttle rates. Throttles has the per-broker ones.
 	DefaultThrottles []Setting
 	Addresses        map[int32]Broker // the last known address of every broker seen so far
+	// Records has the brokers' last racks and drained marks. It is nil if the brokers do not keep them,
+	// or if they could not be read.
+	Records map[int32]BrokerRecord
 
 	// Damage holds, for each broker in Dirs, the status of its scrubber, the background check for
 	// corrupt log segments, and of tiered storage. The status is nil if the broker has no scrubber.
@@ -127,6 +130,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	c.readStuckPartitions(ctx, s)
 	c.readDirs(ctx, s)
 	sized := time.Now()
+	c.readBrokerRecords(ctx, s)
 	c.readLosses(ctx, s)
 	c.readMirrors(ctx, s)
 	s.unreadBeforeThoroughChecks = len(s.Unread)

@@ -6,12 +6,15 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/placement"
 )
 
 // World is the cluster's brokers, partitions and sizes, as input for the reassignment planner. A
-// partition that is being reassigned appears with its target replicas.
+// partition that is being reassigned appears with its target replicas. Plan with Placement, which
+// also knows the brokers that are down or drained.
 type World struct {
 	plan.World
 	Alive  []Broker
@@ -22,50 +25,110 @@ type World struct {
 
 	Tiers          Tiers   // the sizes in Partitions are only the local parts of these
 	WithoutTiering []int32 // the Barnabas brokers whose tiered storage is off
+
+	ISR plan.Assignment
+	// Down are the brokers that have replicas and are not registered. Their Rack is the last one, or
+	// "" if that is unknown.
+	Down []Broker
+	// Records is what the cluster remembers of its brokers. It is nil if the brokers remember nothing,
+	// or if that could not be read.
+	Records map[int32]BrokerRecord
+	// MayHide are the brokers that may have replicas of topics that ACLs keep out of Partitions.
+	MayHide []int32
+
+	recordsErr error
 }
 
 // World reads the planner's input. If a broker does not report its replica sizes, they are unknown;
 // that is not an error.
 func (c *Cluster) World(ctx context.Context) (*World, error) {
-	resp, err := c.metadata(ctx, nil)
+	resp, moves, err := c.metadataAndMoves(ctx)
 	if err != nil {
 		return nil, err
 	}
-	moves, err := c.Moves(ctx)
-	if err != nil {
-		return nil, err
-	}
-	w := &World{Alive: brokersOf(resp), InSync: map[plan.Partition]int{}, Free: map[int32]int64{}, Moving: moves}
+	w := &World{Alive: brokersOf(resp), InSync: map[plan.Partition]int{}, ISR: plan.Assignment{}, Free: map[int32]int64{}, Moving: moves}
 	topics := topicsOf(resp)
+	w.Records, w.recordsErr = c.BrokerStates(ctx)
+	for _, id := range downBrokers(w.Alive, topics) {
+		w.Down = append(w.Down, Broker{ID: id, Rack: w.Records[id].Rack})
+	}
 	sizes := c.sizes(ctx, w, topics)
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			key := plan.Partition{Topic: t.Name, ID: p.ID}
 			replicas := p.Replicas
 			if m, moving := moves[key]; moving {
-				replicas = plan.Without(m.Replicas, m.Removing)
+				replicas = m.Target()
 			}
 			if len(replicas) == 0 {
 				continue
 			}
 			w.InSync[key] = len(p.ISR)
+			w.ISR[key] = p.ISR
 			w.Partitions = append(w.Partitions, plan.Placed{Partition: key, Replicas: replicas, Bytes: sizes[key]})
 		}
 	}
-	racked := 0
-	for _, b := range w.Alive {
-		w.Brokers = append(w.Brokers, plan.Broker{ID: b.ID, Rack: b.Rack})
-		if b.Rack != "" {
-			racked++
-		}
-	}
-	if racked != 0 && racked != len(w.Brokers) {
-		w.Notes = append(w.Notes, "only some brokers have broker.rack, so racks are ignored")
-		for i := range w.Brokers {
-			w.Brokers[i].Rack = ""
-		}
-	}
+	w.SetBrokers()
 	return w, nil
+}
+
+// SetBrokers derives Brokers from Alive. If only some have a rack, it leaves out all racks, since
+// the methods of plan.World refuse a mix.
+func (w *World) SetBrokers() {
+	mixed := len(w.WithoutRack()) > 0
+	w.Brokers = nil
+	for _, b := range w.Alive {
+		planned := plan.Broker{ID: b.ID, Rack: b.Rack}
+		if mixed {
+			planned.Rack = ""
+		}
+		w.Brokers = append(w.Brokers, planned)
+	}
+}
+
+// metadataAndMoves reads all topics, and the reassignments whose replicas they may list.
+func (c *Cluster) metadataAndMoves(ctx context.Context) (*kmsg.MetadataResponse, Moves, error) {
+	if _, err := c.runningBrokers(ctx); err != nil {
+		return nil, nil, err
+	}
+	before, err := c.movesForPlanning(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	resp, err := c.clusterMetadata(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	after, err := c.movesForPlanning(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	return resp, movesDuring(topicsOf(resp), before, after), nil
+}
+
+func (c *Cluster) movesForPlanning(ctx context.Context) (Moves, error) {
+	moves, err := c.Moves(ctx)
+	if err != nil && !isDenied(err) && !IsUnreachable(err) {
+		return nil, fmt.Errorf("the controller did not list the running reassignments: %w", err)
+	}
+	return moves, err
+}
+
+// movesDuring combines the reassignments from before and after topics were read. One that ended in
+// between still counts while the topics list its old and new replicas together, or a plan would take
+// those for the replication factor.
+func movesDuring(topics []Topic, before, after Moves) Moves {
+	moves := maps.Clone(after)
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			at := plan.Partition{Topic: t.Name, ID: p.ID}
+			_, running := after[at]
+			if m, ran := before[at]; ran && !running && slices.Equal(m.Replicas, p.Replicas) {
+				moves[at] = m
+			}
+		}
+	}
+	return moves
 }
 
 // sizes returns the size of each partition's largest replica, and sets w.Free and the fields of
@@ -83,6 +146,7 @@ func (c *Cluster) sizes(ctx context.Context, w *World, topics []Topic) map[plan.
 	}
 	if c.hidesTopics(ctx, topics, stored.dirs, failures) {
 		w.Notes = append(w.Notes, placement.HiddenTopics)
+		w.MayHide = mayHide(slices.Concat(w.Alive, w.Down), topics, stored.dirs)
 	}
 	sizes := map[plan.Partition]int64{}
 	for id, dirs := range stored.dirs {
@@ -120,5 +184,5 @@ func (w *World) Factor(n int) (plan.Assignment, error) {
 			return nil, fmt.Errorf("partition %v is under-replicated; replicas are removed only when all are in the ISR", p.Partition)
 		}
 	}
-	return placement.Cluster{Partitions: w.Partitions, Brokers: w.Brokers, Selected: w.Moves, Free: w.Free}.Factor(n)
+	return w.Placement().Factor(n)
 }

@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/impact"
 	"barnabas/internal/diagnose/placement"
 )
 
@@ -37,6 +38,8 @@ func (d doctor) stalledReassignments() []Finding {
 		return Finding{Rule: "reassignment_stalled", Summary: summary, Advice: advice, Inspect: []string{d.command("reassign list")}}
 	}
 	blocked := stalled("a target replica is offline, so reassignments cannot finish", "")
+	needed := stalled("a target replica is offline, so reassignments cannot finish, and their new replicas are needed in the ISR",
+		"start the broker or repair its log directory, or drain it if it is lost. Do not cancel the reassignments: that deletes in-sync replicas")
 	leaderless := stalled("there is no leader to copy from, so reassignments cannot finish", "bring the partition back online")
 	throttled := stalled("the throttle may be too low: the throttled reassignments did not advance while they were observed, or need more than a week",
 		"remove the throttle, or raise it with 'barnabas reassign throttle RATE'. Under a low throttle, copying pauses between fetches")
@@ -53,14 +56,17 @@ func (d doctor) stalledReassignments() []Finding {
 		const week = 7 * 24 * time.Hour
 		rate, limited := d.throttleOf(t, m)
 		stopped := slices.Contains(d.s.StalledMoves, name)
-		offline := slices.DeleteFunc(slices.Clone(plan.Without(m.Replicas, m.Removing)), func(id int32) bool { return d.online(p, id) })
+		offline := slices.DeleteFunc(m.Target(), func(id int32) bool { return d.online(p, id) })
 		switch {
 		case p.Unavailable():
 			leaderless.Add(name.String(), subjectOf(name))
+		case len(offline) > 0 && impact.OfCancel(p, m).LosesInSyncReplica():
+			needed.Add(name.String(), subjectOf(name))
+			needed.Cause = append(needed.Cause, finding.Brokers(offline...)...)
 		case len(offline) > 0:
 			blocked.Add(name.String(), subjectOf(name))
 			blocked.Cause = append(blocked.Cause, finding.Brokers(offline...)...)
-			cancel[name] = plan.Without(m.Replicas, m.Adding)
+			cancel[name] = m.Origin()
 		case len(m.Removing) > 0 && !slices.ContainsFunc(plan.Without(m.Replicas, m.Removing), func(id int32) bool { return !d.isDamaged(name, id) }):
 			damaged.Add(name.String(), subjectOf(name))
 		case limited && (stopped || rate > 0 && left[name]/rate > int64(week.Seconds())):
@@ -74,7 +80,7 @@ func (d doctor) stalledReassignments() []Finding {
 	if len(cancel) < len(d.s.Moves) {
 		blocked.Commands = []string{echoAssignmentPipe(cancel) + d.command("reassign cancel", "-")}
 	}
-	found := slices.Concat(findingIfAffected(blocked), findingIfAffected(leaderless), findingIfAffected(damaged), findingIfAffected(throttled), findingIfAffected(idle))
+	found := slices.Concat(findingIfAffected(blocked), findingIfAffected(needed), findingIfAffected(leaderless), findingIfAffected(damaged), findingIfAffected(throttled), findingIfAffected(idle))
 	for i, f := range found {
 		found[i].Summary += " (" + firstNamesAndRestCount(f.Subjects) + ")"
 	}
@@ -185,11 +191,32 @@ func (d doctor) singleReplicas() []Finding {
 	}, d.addReplicasCommand)
 }
 
-func (d doctor) placementBrokers() (list []placement.Broker) {
-	for _, b := range d.s.Brokers {
-		list = append(list, placement.Broker{ID: b.ID, Rack: b.Rack})
+// placementCluster has the brokers as the planner sees them, so that a finding agrees with the plan
+// that it advises. A broker that is drained and empty has left.
+func (d doctor) placementCluster() placement.Cluster {
+	w := cluster.World{Records: d.s.Records}
+	for _, b := range d.s.BrokerStatuses() {
+		switch {
+		case b.Drained && b.Replicas == 0:
+		case b.State == cluster.BrokerDown:
+			w.Down = append(w.Down, b.Broker)
+		default:
+			w.Alive = append(w.Alive, b.Broker)
+		}
 	}
-	return list
+	w.SetBrokers()
+	return w.Placement()
+}
+
+// brokersWithoutRack finds the brokers that keep Kafka's algorithm from placing new partitions.
+func (d doctor) brokersWithoutRack() []Finding {
+	lacking := d.s.WithoutRack()
+	f := Finding{Rule: "broker_without_rack", Summary: "broker.rack is missing on " + placement.BrokerList(lacking) +
+		" and set on others: creating topics and partitions fails unless their replicas are given"}
+	for _, id := range lacking {
+		f.Add(brokerText(id), finding.Broker(id))
+	}
+	return findingIfAffected(f)
 }
 
 // rackRule returns the rule for what the loss of a rack would do to a partition, or "". Other rules
@@ -208,9 +235,9 @@ func rackRule(racks placement.Racks, minISR int, replicas []int32) string {
 	return "too_few_racks"
 }
 
-// rackFindings skips partitions with a replica on a broker that is down, whose rack is unknown.
+// rackFindings skips partitions with a replica whose rack is unknown.
 func (d doctor) rackFindings() []Finding {
-	racks := placement.RacksOf(d.placementBrokers())
+	racks := d.placementCluster().Racks()
 	if !racks.InUse() {
 		return nil
 	}
@@ -237,10 +264,15 @@ func (d doctor) rackFindings() []Finding {
 // unevenLeaders reports an uneven spread of preferred leaders. The rule leaders_not_preferred
 // covers the actual leaders.
 func (d doctor) unevenLeaders() []Finding {
-	w, reassignable := placement.Cluster{Brokers: d.placementBrokers()}, true
+	w, reassignable := d.placementCluster(), true
+	// A broker that is down or drained is not expected to have its share.
+	w.Brokers = slices.DeleteFunc(w.Brokers, func(b placement.Broker) bool {
+		return slices.Contains(w.Down, b.ID) || slices.Contains(w.Drained, b.ID)
+	})
+	w.Down = nil
 	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
 		reassignable = reassignable && d.reassignable(p, name)
-		if registered(d.s, p.Preferred()) {
+		if registered(d.s, p.Preferred()) && !d.s.Records[p.Preferred()].Drained {
 			w.Partitions = append(w.Partitions, plan.Placed{Partition: name, Replicas: p.Replicas})
 		}
 	})

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -58,4 +59,37 @@ func TestTheLossOfARackIsAWarningOnlyIfAReassignmentHelps(t *testing.T) {
 		}
 		assert.Equal(t, c.rule, rackRule(placement.RacksOf(brokers), c.minISR, c.replicas), "%+v", c)
 	}
+}
+
+func TestACancellationIsNotAdvisedIfItDeletesANeededReplica(t *testing.T) {
+	advised := func(isr ...int32) string {
+		s := snapshotWithDeadBroker(1, []int32{2, 3, 1}, isr)
+		s.Moves = cluster.Moves{{Topic: "t"}: {Replicas: []int32{2, 3, 1}, Adding: []int32{2}, Removing: []int32{1}}}
+		return strings.Join(commands(s), "\n")
+	}
+	assert.Contains(t, advised(1), "reassign cancel")
+	assert.NotContains(t, advised(1, 2), "reassign cancel")
+}
+
+func TestABrokerWithoutARackIsFound(t *testing.T) {
+	s := healthyCluster()
+	s.Brokers[2].Rack = ""
+	found, _ := Doctor(s, "h:1")
+	assert.Contains(t, rules(found), "warning broker_without_rack")
+	s.Brokers[0].Rack = ""
+	s.Brokers[1].Rack = ""
+	found, _ = Doctor(s, "h:1")
+	assert.NotContains(t, rules(found), "warning broker_without_rack")
+}
+
+func TestADrainedBrokerIsNotExpectedToLead(t *testing.T) {
+	s := healthyCluster()
+	s.Topics = []cluster.Topic{{Name: "t"}}
+	for id := range int32(40) {
+		replicas := []int32{1 + id%2, 2 - id%2}
+		s.Topics[0].Partitions = append(s.Topics[0].Partitions, cluster.Partition{ID: id, Leader: replicas[0], LeaderAlive: true, Replicas: replicas, ISR: replicas})
+	}
+	assert.NotEmpty(t, doctor{s: s}.unevenLeaders())
+	s.Records = map[int32]cluster.BrokerRecord{3: {Drained: true}}
+	assert.Empty(t, doctor{s: s}.unevenLeaders())
 }

@@ -33,6 +33,8 @@ type Broker struct {
 	FailedDirs *int64              `json:"failed_log_dirs"` // which Size leaves out
 	Error      *string             `json:"error"`           // why it does not respond
 
+	Drained *bool `json:"drained"` // null if the brokers do not keep that, or it could not be read
+
 	Release *string           `json:"barnabas_version"`
 	Uptime  *int64            `json:"uptime_seconds"`
 	Fill    cluster.FillState `json:"disk_forecast"`
@@ -59,6 +61,9 @@ func BrokersOf(s *cluster.Snapshot) *Brokers {
 		}
 		if b.Rack != "" {
 			line.Rack = &b.Rack
+		}
+		if s.Records != nil {
+			line.Drained = &b.Drained
 		}
 		switch b.State {
 		case cluster.BrokerDown:

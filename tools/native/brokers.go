@@ -32,6 +32,9 @@ func (d *brokersDocument) show(w io.Writer) {
 		case orNone(b.FailedDirs) > 0:
 			state += fmt.Sprintf("; log directories offline: %d", *b.FailedDirs)
 		}
+		if b.Drained != nil && *b.Drained {
+			state += "; drained"
+		}
 		rows = append(rows, []string{strconv.Itoa(int(b.ID)), orDash(b.Address), textOrDash(b.Rack),
 			role, strconv.Itoa(b.Leaders), strconv.Itoa(b.Preferred), strconv.Itoa(b.Replicas),
 			strconv.Itoa(b.OutOfSync), size(b.Size), b.Process.VersionText(), b.Process.UptimeText(), b.Process.FullText(), state})
@@ -47,15 +50,15 @@ func (d *brokersDocument) show(w io.Writer) {
 
 // BrokerCommands returns the native subcommands of `barnabas broker`.
 func BrokerCommands() []*cli.Command {
-	return []*cli.Command{brokerList(), brokerDescribe(), brokerDrain(), brokerOKToStop()}
+	return []*cli.Command{brokerList(), brokerDescribe(), brokerDrain(), brokerUndrain(), brokerOKToStop()}
 }
 
 func brokerList() *cli.Command {
 	return command{
 		name: "list", usage: "list brokers with their leader and replica counts", watchable: true,
-		help: `Lists the registered brokers, and those that have replicas and are not registered. The state is up, unresponsive (registered, but does not respond) or down. The metadata has no address for a broker that is down. DISK-FULL is when the first of its disks will be full at the recent rate. Apache Kafka reports no version, uptime or forecast.
+		help: `Lists the registered brokers, and those that have replicas and are not registered. The state is up, unresponsive (registered, but does not respond) or down. The metadata has no address for a broker that is down; its rack is the last one. A drained broker gets no new replicas until 'barnabas broker undrain'. DISK-FULL is when the first of its disks will be full at the recent rate. Apache Kafka reports no version, uptime, forecast, last rack or drained mark.
 
-Fields: controller, brokers (id, host, port, rack, controller, state, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, failed_log_dirs, error, barnabas_version, uptime_seconds, disk_forecast (filling, not_filling, measuring, not_available or unknown), disk_full_in_seconds, disk_forecast_log_dir), partitions, offline_partitions, zookeeper.`,
+Fields: controller, brokers (id, host, port, rack, controller, state, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, failed_log_dirs, error, drained, barnabas_version, uptime_seconds, disk_forecast (filling, not_filling, measuring, not_available or unknown), disk_full_in_seconds, disk_forecast_log_dir), partitions, offline_partitions, zookeeper.`,
 		run: func(c *call) (document, error) {
 			s, err := c.brokersSnapshot()
 			if err != nil {

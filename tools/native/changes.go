@@ -76,6 +76,14 @@ func (c *changes) result(one change, err error) error {
 	return err
 }
 
+// unlessEmpty returns no document if a command has failed before it changed anything.
+func (c *changes) unlessEmpty(err error) document {
+	if err != nil && len(c.Changes) == 0 {
+		return nil
+	}
+	return c
+}
+
 // validated runs a command's changes as a dry run, and for real only if none of them fails there.
 // After a failed dry run the document marks the valid changes as not done.
 // The dry run leaves its warnings in c.warnings, and subject is what confirms a grave one.

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -22,7 +21,7 @@ import (
 func brokerOKToStop() *cli.Command {
 	return command{
 		name: "ok-to-stop", usage: "show what stopping brokers or a rack would do now", arguments: "[BROKER...]", maxArgs: -1, watchable: true,
-		help: `Forecasts, from the current ISRs, which partitions would go offline or below min.insync.replicas, which consumer groups would be affected, and which brokers would take over the leaderships. It changes nothing, and works with Apache Kafka's brokers too. It needs Describe on the cluster, and Describe and DescribeConfigs on every topic. It does not check ZooKeeper's quorum.
+		help: `Forecasts, from the current ISRs, which partitions would go offline, or be below min.insync.replicas until the brokers return, which consumer groups would be affected, and which brokers would take over the leaderships. It changes nothing, and works with Apache Kafka's brokers too. It needs Describe on the cluster, and Describe and DescribeConfigs on every topic. It does not check ZooKeeper's quorum.
 
 The exit code is 0 if no partition would be harmed, 5 if one would, and 6 if that is unknown, as when another broker does not respond. A partition with a single replica, or with as many as min.insync.replicas, is harmed however long you wait; --allow-unavoidable lets a rolling restart go on in spite of these.
 
@@ -46,13 +45,9 @@ type stopDocument struct {
 }
 
 func okToStop(c *call) (document, error) {
-	var stopping []int32
-	for _, text := range strings.Fields(strings.ReplaceAll(strings.Join(c.Args().Slice(), " "), ",", " ")) {
-		id, err := brokerID(text)
-		if err != nil {
-			return nil, err
-		}
-		stopping = append(stopping, id)
+	stopping, err := brokerIDs(c.Args().Slice())
+	if err != nil {
+		return nil, err
 	}
 	if len(stopping)+len(c.values("rack")) == 0 {
 		return nil, wrongUsage("a broker id or --rack is required")

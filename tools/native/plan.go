@@ -1,6 +1,7 @@
 package native
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -71,18 +72,16 @@ func (c *call) noteMeasure(measure impact.Plan) {
 
 // planOf computes the effects of an assignment on a cluster.
 func planOf(goal string, w *cluster.World, to plan.Assignment, measure impact.Plan) *planDocument {
-	preview := plan.PreviewOf(w.World, to, w.InSync)
+	preview := w.Preview(to)
 	d := &planDocument{Version: documents.Version, Goal: goal, Partitions: to.File().Partitions,
 		Moves: []plannedReassignment{}, Brokers: []plannedShare{}, Moved: preview.Moved, MovedBytes: preview.MovedBytes,
-		Leaders: preview.LeadersChanged, Crowded: [2]int{preview.Crowded, preview.CrowdedAfter}, Notes: w.Notes, Measure: measure}
+		Leaders: preview.LeadersChanged, Crowded: [2]int{preview.Crowded, preview.CrowdedAfter}, Notes: w.Caveats(), Measure: measure}
 	notes, warnings := w.TieringRemarks(preview.Changes)
 	d.Notes, d.Warnings = documents.List(slices.Concat(d.Notes, notes)), documents.List(warnings)
-	back := plan.Assignment{}
 	for _, c := range preview.Changes {
-		back[c.Partition] = c.From
 		d.Moves = append(d.Moves, plannedReassignment{c.Topic, c.ID, c.From, c.To, c.Bytes, c.From[0], c.To[0]})
 	}
-	d.Rollback = back.File()
+	d.Rollback = originOf(w, to).File()
 	d.ISR = documents.Known(int64(preview.SmallestISR))
 	if d.ISR != nil {
 		d.ISRAt = newText("%v", preview.SmallestISRAt)
@@ -111,7 +110,11 @@ func planOf(goal string, w *cluster.World, to plan.Assignment, measure impact.Pl
 
 func (d *planDocument) show(w io.Writer) {
 	if len(d.Moves) == 0 {
-		fmt.Fprintf(w, "%s: no reassignment is needed.\n", d.Goal)
+		if d.Measure.BetweenDirs == "" {
+			fmt.Fprintf(w, "%s: no reassignment is needed.\n", d.Goal)
+		} else {
+			fmt.Fprintf(w, "%s: %s copied between log directories.\n", d.Goal, d.Measure.BetweenDirs)
+		}
 		d.showWords(w)
 		return
 	}
@@ -175,10 +178,21 @@ func save(path string, d any) error {
 	return err
 }
 
+// saveOnce is save, except that a repeated command, which starts nothing new, accepts the file of
+// its first run.
+func (c *call) saveOnce(path string, d any, repeated bool) error {
+	err := save(path, d)
+	if repeated && errors.Is(err, os.ErrExist) {
+		c.note("%s exists, and is left as it is.", path)
+		return nil
+	}
+	return err
+}
+
 // files writes the files that the plan's flags name.
-func (d *planDocument) files(c *call) error {
-	if err := save(c.String("save"), d); err != nil {
+func (d *planDocument) files(c *call, repeated bool) error {
+	if err := c.saveOnce(c.String("save"), d, repeated); err != nil {
 		return err
 	}
-	return save(c.String("rollback"), d.Rollback)
+	return c.saveOnce(c.String("rollback"), d.Rollback, repeated)
 }

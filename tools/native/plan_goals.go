@@ -1,7 +1,6 @@
 package native
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/impact"
 )
 
 // goal is the purpose of a plan, and a subcommand of plan.
@@ -26,7 +24,7 @@ var goals = []goal{
 	{"drain", "reassign all replicas off brokers", "BROKER...", 1, -1,
 		"The brokers may be down. Their replicas go to the other brokers, or to those in --to. No other replica moves.",
 		[]cli.Flag{&cli.StringFlag{Name: "to", Usage: "target broker `IDS`, such as 4,5"}},
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return planDrain(c, w, c.Args().Slice()) }},
+		planDrain},
 	{"replace", "replace one broker with another", "OLD NEW", 2, 2,
 		"The old broker may be down. The new one takes its position in each replica list, and so its preferred leaderships.", nil,
 		func(c *call, w *cluster.World) (plan.Assignment, error) {
@@ -38,7 +36,7 @@ var goals = []goal{
 			if err != nil {
 				return nil, err
 			}
-			return impact.Placement(w).Replace(old, by[0])
+			return w.Placement().Replace(old, by[0])
 		}},
 	{"fill", "reassign replicas to new brokers", "BROKER...", 1, -1,
 		"Replicas move from the brokers with the most until the counts are even. No replica moves between the other brokers.", nil,
@@ -47,7 +45,7 @@ var goals = []goal{
 			if err != nil {
 				return nil, err
 			}
-			return impact.Placement(w).Fill(ids)
+			return w.Placement().Fill(ids)
 		}},
 	{"rf", "change the replication factor of topics", "N", 1, 1, "Followers are added or removed so that racks " +
 		"and brokers stay even. The preferred leader does not change.", nil,
@@ -63,35 +61,19 @@ var goals = []goal{
 			return w.Changes(to), err
 		}},
 	{"racks", "spread the replicas of partitions over the racks", "", 0, 0, "Reassigns only partitions with more replicas in one rack than necessary.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return impact.Placement(w).SpreadRacks() }},
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.Placement().SpreadRacks() }},
 	{"spread", "balance replicas, bytes and leaders", "", 0, 0, "Spreads each partition over the racks, then balances replicas, bytes and " +
 		"leaders, also for the time when a broker is stopped, and copies few bytes. Plans for single topics are parts of one plan for all. " +
 		"kafka-reassign-partitions --generate proposes the same plan.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return impact.Placement(w).Spread() }},
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.Placement().Spread() }},
 	{"leaders", "balance preferred leaders", "", 0, 0, "Changes only the order of replicas, which also decides where a stopped broker's leaderships go. No data moves.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return impact.Placement(w).EvenLeaders() }},
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.Placement().EvenLeaders() }},
 	{"bytes", "balance disk usage", "", 0, 0, "Moves replicas from the fullest brokers to the emptiest, " +
 		"whatever that does to their numbers of replicas. Differences under 5% of the mean are ignored.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) { return impact.Placement(w).EvenBytes() }},
-	{"show", "show the effects of a plan from a file", "FILE", 1, 1, "Reads a kafka-reassign-partitions file; FILE - is standard input.", nil,
-		func(c *call, w *cluster.World) (plan.Assignment, error) {
-			to, err := readPlan(c.Args().First())
-			if err != nil {
-				return nil, err
-			}
-			maps.DeleteFunc(to, func(p plan.Partition, _ []int32) bool { return w.Moves != nil && !w.Moves(p) })
-			if err := c.requireTopics(topicsOf(to)); err != nil {
-				return nil, err
-			}
-			if _, err := c.cluster.Admissible(c.ctx, to); err != nil {
-				return nil, err
-			}
-			c.showWarnings(c.replicaWarnings(w, to))
-			return w.Changes(to), nil
-		}},
+		func(c *call, w *cluster.World) (plan.Assignment, error) { return w.Placement().EvenBytes() }},
 }
 
-const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and 'barnabas reassign run' read), moves (topic, partition, from, to, bytes, preferred_leader_from, preferred_leader_to), brokers (broker, rack, replicas, preferred_leaders, bytes: each before and after; bytes_in, bytes_out, free_bytes, free_bytes_after), replicas_moved, bytes_moved, preferred_leaders_changed, partitions_crowded_in_racks (before and after), smallest_isr, smallest_isr_partition, measure (before and after (below_min_isr_after_rack_loss, crowded_in_racks, most_leaders_after_a_stop; replicas, bytes, preferred_leaders: each the least and most of a broker), bytes_copied, rate_bytes_per_second, seconds_at_rate, overfull_brokers), warnings, notes, rollback (the plan that undoes it).
+const planFields = `Fields: goal, partitions (what kafka-reassign-partitions and 'barnabas reassign run' read), moves (topic, partition, from, to, bytes, preferred_leader_from, preferred_leader_to), brokers (broker, rack, replicas, preferred_leaders, bytes: each before and after; bytes_in, bytes_out, free_bytes, free_bytes_after), replicas_moved, bytes_moved, preferred_leaders_changed, partitions_crowded_in_racks (before and after), smallest_isr, smallest_isr_partition, measure (before and after (below_min_isr_after_rack_loss, crowded_in_racks, unknown_racks, most_leaders_after_a_stop; replicas, bytes, preferred_leaders: each the least and most of a broker), bytes_copied, rate_bytes_per_second, seconds_at_rate, overfull_brokers), warnings, notes, rollback (the plan that undoes it).
 
     barnabas plan drain 3 --save moves.json --rollback back.json
     barnabas plan spread -o json | barnabas reassign run - --throttle 50MB/s`
@@ -117,23 +99,39 @@ func estimateFlag() cli.Flag {
 	return flag
 }
 
+func (g goal) command(run func(*call) (*planDocument, error)) *cli.Command {
+	return command{
+		name: g.name, usage: g.usage, arguments: g.arguments, minArgs: g.minArgs, maxArgs: g.maxArgs,
+		help: g.help + " Nothing is changed; 'barnabas reassign run' executes a plan. The same cluster state gives the same plan. " +
+			"It starts from the targets of running reassignments. A broker that is down or drained gets no replica, " +
+			"and one that is down keeps its own unless it is drained or replaced.\n\n" + planFields,
+		flags: slices.Concat(g.flags, scope(), planFiles(), []cli.Flag{estimateFlag()}),
+		run: func(c *call) (document, error) {
+			d, err := run(c)
+			if err != nil {
+				return nil, err
+			}
+			return d, d.files(c, false)
+		},
+	}.build()
+}
+
+// showPlan computes a plan, and prints the warnings that running it would give.
+func (c *call) showPlan(name string, of func(c *call, w *cluster.World) (plan.Assignment, error)) (*planDocument, error) {
+	d, w, to, err := c.plan(name, of)
+	if err != nil {
+		return nil, err
+	}
+	c.showWarnings(c.replicaWarnings(w, to))
+	return d, nil
+}
+
 func planCommand() *cli.Command {
 	var commands []*cli.Command
 	for _, g := range goals {
-		commands = append(commands, command{
-			name: g.name, usage: g.usage, arguments: g.arguments, minArgs: g.minArgs, maxArgs: g.maxArgs,
-			help: g.help + " Nothing is changed; 'barnabas reassign run' executes a plan. " +
-				"The same cluster state gives the same plan. Running reassignments count as complete.\n\n" + planFields,
-			flags: slices.Concat(g.flags, scope(), planFiles(), []cli.Flag{estimateFlag()}),
-			run: func(c *call) (document, error) {
-				d, _, _, err := c.plan(strings.TrimSpace(g.name+" "+strings.Join(c.Args().Slice(), " ")), g.plan)
-				if err != nil {
-					return nil, err
-				}
-				return d, d.files(c)
-			},
-		}.build())
+		commands = append(commands, g.command(func(c *call) (*planDocument, error) { return c.showPlan(g.name, g.plan) }))
 	}
+	commands = append(commands, showGoal.command(planShow))
 	return parent("plan", "plan reassignments: drain, replace, fill, spread and more", commands...)
 }
 
@@ -165,6 +163,7 @@ func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assign
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	name = strings.TrimSpace(name + " " + strings.Join(c.Args().Slice(), " "))
 	return planOf(name, w, to, c.measure(w, to)), w, to, nil
 }
 
@@ -186,34 +185,68 @@ func aliveIDs(w *cluster.World, texts []string) ([]int32, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(w.Alive, func(b cluster.Broker) bool { return b.ID == id }) {
-			return nil, &cluster.NotFoundError{Kind: "broker", Name: text}
+		if !w.IsAlive(id) {
+			return nil, notAlive(w, id)
 		}
 		list = append(list, id)
 	}
 	return list, nil
 }
 
-// planDrain plans the removal of all replicas from brokers. A broker that is not registered and has
-// no replicas is reported as not found.
-func planDrain(c *call, w *cluster.World, texts []string) (plan.Assignment, error) {
-	var leaving, to []int32
-	for _, text := range texts {
+// notAlive is the error for a broker that cannot get replicas. Its exit code is that of a missing one.
+func notAlive(w *cluster.World, id int32) error {
+	missing := &cluster.NotFoundError{Kind: "broker", Name: strconv.Itoa(int(id))}
+	if w.Knows(id) {
+		return brokerDownError{missing}
+	}
+	return missing
+}
+
+type brokerDownError struct{ missing *cluster.NotFoundError }
+
+func (e brokerDownError) Error() string {
+	return "broker " + e.missing.Name + " is down, and cannot get replicas"
+}
+func (e brokerDownError) Unwrap() error { return e.missing }
+
+// brokerIDs parses ids that are separated by spaces or commas, and returns each once, in order.
+func brokerIDs(args []string) (list []int32, _ error) {
+	for _, text := range strings.Fields(strings.ReplaceAll(strings.Join(args, " "), ",", " ")) {
 		id, err := brokerID(text)
 		if err != nil {
 			return nil, err
 		}
-		has := slices.ContainsFunc(w.Partitions, func(p plan.Placed) bool { return slices.Contains(p.Replicas, id) })
-		if _, err := aliveIDs(w, []string{text}); err != nil && !has {
-			return nil, err
-		}
-		leaving = append(leaving, id)
+		list = append(list, id)
 	}
+	slices.Sort(list)
+	return slices.Compact(list), nil
+}
+
+// brokerArguments parses the arguments of a command that takes at least one broker.
+func (c *call) brokerArguments() ([]int32, error) {
+	list, err := brokerIDs(c.Args().Slice())
+	if err == nil && len(list) == 0 {
+		return nil, wrongUsage("a broker id is required")
+	}
+	return list, err
+}
+
+// planDrain plans the removal of all replicas from the brokers that the arguments name.
+func planDrain(c *call, w *cluster.World) (plan.Assignment, error) {
+	leaving, err := c.brokerArguments()
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range leaving {
+		if !w.Knows(id) {
+			return nil, notAlive(w, id)
+		}
+	}
+	var to []int32
 	if c.IsSet("to") {
-		var err error
 		if to, err = aliveIDs(w, strings.Split(c.String("to"), ",")); err != nil {
 			return nil, err
 		}
 	}
-	return impact.Placement(w).Vacate(leaving, to)
+	return w.Placement().Vacate(leaving, to)
 }

@@ -11,9 +11,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/documents"
+	"barnabas/textfile"
 )
 
 // progressDocument is the progress of reassignments.
@@ -37,6 +41,24 @@ type progressLine struct {
 	Rate      *int64  `json:"rate_bytes_per_second"`
 	ETA       *int64  `json:"eta_seconds"`
 	Stalled   bool    `json:"stalled"`
+
+	NoLeader bool    `json:"no_leader"`
+	Offline  []int32 `json:"offline_replicas"` // of the target, like the next
+	Behind   []int32 `json:"replicas_catching_up"`
+}
+
+func (l progressLine) name() string { return plan.Partition{Topic: l.Topic, ID: l.Partition}.String() }
+
+func (l progressLine) state() string {
+	switch {
+	case l.NoLeader:
+		return "waits for a leader"
+	case len(l.Offline) > 0:
+		return "waits for " + placement.BrokerList(l.Offline)
+	case l.Stalled:
+		return "stalled"
+	}
+	return "moving"
 }
 
 type throttleLine struct {
@@ -50,7 +72,8 @@ func progressOf(left []cluster.Left, total int64, interval *cluster.Pace, thrott
 	d.Rate, d.ETA = speed(interval)
 	for _, l := range left {
 		line := progressLine{Topic: l.Partition.Topic, Partition: l.Partition.ID, Replicas: documents.List(l.Replicas),
-			Adding: documents.List(l.Adding), Removing: documents.List(l.Removing), Left: documents.Known(l.Bytes), Stalled: l.Pace.Stalled()}
+			Adding: documents.List(l.Adding), Removing: documents.List(l.Removing), Left: documents.Known(l.Bytes), Stalled: l.Pace.Stalled(),
+			NoLeader: l.Leaderless, Offline: documents.List(l.Offline), Behind: documents.List(l.Behind)}
 		line.Rate, line.ETA = speed(l.Pace)
 		d.Stalled = d.Stalled || line.Stalled
 		d.Moves = append(d.Moves, line)
@@ -78,12 +101,8 @@ func (d *progressDocument) show(w io.Writer) {
 		fmt.Fprintln(w, d.line())
 		rows := [][]string{{"PARTITION", "REPLICAS", "ADDING", "REMOVING", "LEFT", "RATE", "ETA", "STATE"}}
 		for _, m := range d.Moves {
-			state := "moving"
-			if m.Stalled {
-				state = "stalled"
-			}
-			rows = append(rows, []string{plan.Partition{Topic: m.Topic, ID: m.Partition}.String(), ids(m.Replicas),
-				ids(m.Adding), ids(m.Removing), size(m.Left), perSecond(m.Rate), seconds(m.ETA), state})
+			rows = append(rows, []string{m.name(), ids(m.Replicas),
+				ids(m.Adding), ids(m.Removing), size(m.Left), perSecond(m.Rate), seconds(m.ETA), m.state()})
 		}
 		columns(w, rows)
 	}
@@ -117,7 +136,31 @@ func (d *progressDocument) line() string {
 	case waiting > 0:
 		parts = append(parts, "stalled")
 	}
-	return strings.Join(parts, ", ")
+	return strings.Join(append([]string{strings.Join(parts, ", ")}, d.obstacles()...), "; ")
+}
+
+// obstacles names what the reassignments wait for, other than the copying of data.
+func (d *progressDocument) obstacles() (texts []string) {
+	var leaderless []string
+	var offline, behind []int32
+	for _, m := range d.Moves {
+		if m.NoLeader {
+			leaderless = append(leaderless, m.name())
+		}
+		offline = append(offline, m.Offline...)
+		behind = append(behind, m.Behind...)
+	}
+	if len(leaderless) > 0 {
+		texts = append(texts, "waiting for a leader of "+textfile.List(leaderless, ", "))
+	}
+	if len(offline) > 0 {
+		texts = append(texts, "waiting for offline replicas on "+placement.BrokerList(offline)+" (start or repair a broker, or drain it if it is lost)")
+	}
+	nothingToCopy := d.Left == nil || *d.Left == 0
+	if len(texts) == 0 && len(behind) > 0 && (nothingToCopy || d.Stalled && d.ETA == nil) {
+		texts = append(texts, "waiting for replicas on "+placement.BrokerList(behind)+" to join the ISR")
+	}
+	return texts
 }
 
 func perSecond(rate *int64) string {
@@ -150,32 +193,62 @@ func (c *call) follow(only []plan.Partition, interval time.Duration, report func
 	progress := c.cluster.Follow(only)
 	tick := time.NewTicker(progressPause)
 	defer tick.Stop()
-	interrupted := &errInterrupted{"the reassignment and its throttle remain active; 'barnabas reassign watch' waits for it and removes the throttle"}
 	var printed time.Time
+	var awaited []string // as of the last poll
+	interrupted := func() error {
+		const remains = "the reassignment and its throttle remain active; repeat the command, or let 'barnabas reassign watch' wait and remove the throttle"
+		return &errInterrupted{strings.Join(append(awaited, remains), "; ")}
+	}
 	seen = cluster.Moves{}
 	for {
 		left, total, overall, err := progress.Look(c.ctx)
+		due := time.Since(printed) >= interval
 		switch {
 		case errors.Is(c.ctx.Err(), context.Canceled):
-			return nil, interrupted
-		case err != nil:
+			return nil, interrupted()
+		case err != nil && !c.lacksOnlyController(err):
 			return nil, err
+		case err != nil:
+			awaited = []string{"waiting for a controller"}
+			if due {
+				printed = time.Now()
+				c.note("Waiting for a controller: %v", err)
+			}
 		case len(left) == 0:
 			return seen, nil
-		}
-		for _, l := range left {
-			seen[l.Partition] = l.Move
-		}
-		if now := time.Now(); now.Sub(printed) >= interval {
-			printed = now
-			if err := report(progressOf(left, total, overall, nil)); err != nil {
-				return nil, err
+		default:
+			for _, l := range left {
+				seen[l.Partition] = l.Move
+			}
+			d := progressOf(left, total, overall, nil)
+			awaited = d.obstacles()
+			if due {
+				printed = time.Now()
+				if err := report(d); err != nil {
+					return nil, err
+				}
 			}
 		}
 		select {
 		case <-c.ctx.Done():
-			return nil, interrupted
+			return nil, interrupted()
 		case <-tick.C:
 		}
 	}
+}
+
+// lacksOnlyController reports whether a wait can go on after the reassignments could not be listed.
+// The next controller continues them, so a failover is no reason to give up and remove their throttle.
+func (c *call) lacksOnlyController(err error) bool {
+	if errors.Is(err, kerr.NotController) {
+		return true
+	}
+	if _, refused := errors.AsType[*kerr.Error](err); refused {
+		return false
+	}
+	brokers, controller, failure := c.cluster.Brokers(c.ctx)
+	if failure != nil || len(brokers) == 0 {
+		return false
+	}
+	return cluster.IsUnreachable(err) || !slices.ContainsFunc(brokers, func(b cluster.Broker) bool { return b.ID == controller })
 }

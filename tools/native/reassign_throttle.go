@@ -2,7 +2,6 @@ package native
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -86,11 +85,14 @@ func (c *call) noteOtherThrottles() {
 	}
 }
 
-// startReassignments starts reassignments. A rate that is not negative throttles them and the
-// running ones.
+// startReassignments starts reassignments beside the running ones. A rate that is not negative
+// throttles both.
 func (c *call) startReassignments(targets plan.Assignment, rate int64) (unreachable []int32, err error) {
 	start := func() error {
-		_, err := c.cluster.StartMoves(c.ctx, targets, -1, c.Bool("additional"))
+		if len(targets) == 0 {
+			return nil
+		}
+		_, err := c.cluster.StartMoves(c.ctx, targets, -1, true)
 		return err
 	}
 	if rate < 0 {
@@ -99,9 +101,6 @@ func (c *call) startReassignments(targets plan.Assignment, rate int64) (unreacha
 	active, err := c.cluster.Moves(c.ctx)
 	if err != nil {
 		return nil, err
-	}
-	if len(active) > 0 && !c.Bool("additional") { // before their throttle is changed
-		return nil, fmt.Errorf("reassignments of %d partitions are already running", len(active))
 	}
 	now, err := c.cluster.Admissible(c.ctx, targets)
 	if err != nil {

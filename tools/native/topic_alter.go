@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"strconv"
 	"time"
 
@@ -149,7 +148,7 @@ func (a alteration) factor(n int) error {
 	refused := func(err error) error {
 		return a.result("set", "replication factor", newText("%d", a.topic.ReplicationFactor), newText("%d", n), err)
 	}
-	w, now, err := a.world()
+	w, err := a.world()
 	if err != nil {
 		return refused(err)
 	}
@@ -157,71 +156,69 @@ func (a alteration) factor(n int) error {
 	if err != nil {
 		return refused(err)
 	}
+	k := factorWork(w, targets, n)
+	targets = k.all()
 	if len(targets) == 0 {
 		return nil
 	}
-	failed, err := a.reassign(w, targets)
+	failed, err := a.reassignFactor(w, k)
 	if err != nil {
 		return refused(err)
 	}
 	var first error
+	origin := originOf(w, targets)
 	for _, p := range targets.Partitions() {
-		first = cmp.Or(first, a.result("set", "replicas of "+strconv.Itoa(int(p.ID)), newText("%s", ids(now[p])), newText("%s", ids(targets[p])), failed[p]))
+		first = cmp.Or(first, a.result("set", "replicas of "+strconv.Itoa(int(p.ID)), newText("%s", ids(origin[p])), newText("%s", ids(targets[p])), failed[p]))
 	}
 	return first
 }
 
-// reassign starts the reassignment of a new factor, and waits for it on request.
-func (a alteration) reassign(w *cluster.World, targets plan.Assignment) (failed map[plan.Partition]error, _ error) {
-	rate, err := a.rate()
-	switch {
-	case err != nil:
-		return nil, err
-	case rate >= 0 && len(w.Moving) > 0 && !a.Bool("additional"):
-		return nil, errors.New("other reassignments are running; with --additional they are throttled too")
-	case a.changes.DryRun:
-		a.noteMeasure(a.measure(w, targets))
-		a.warnings = append(a.warnings, warning.Replicas(w, targets, []cluster.Topic{a.topic})...)
-		return a.cluster.Reassign(a.ctx, nil, targets) // such a request only checks that this client may reassign
-	case rate < 0:
-		failed, err = a.cluster.Reassign(a.ctx, targets.Partitions(), targets)
-	default:
-		var refused *cluster.RefusedError
-		if _, err = a.startReassignments(targets, rate); errors.As(err, &refused) {
-			failed, err = refused.Partitions, nil
-		}
-	}
-	started := maps.Clone(targets)
-	maps.DeleteFunc(started, func(p plan.Partition, _ []int32) bool { return failed[p] != nil })
-	if err != nil || !a.waits() || len(started) == 0 {
-		return failed, err
-	}
-	return failed, a.awaitReassignments(w, started, rate >= 0)
+// factorWork joins the running reassignments that give the selected partitions n replicas.
+func factorWork(w *cluster.World, targets plan.Assignment, n int) work {
+	return workOf(w.Moving, targets, func(p plan.Partition, m cluster.Move) bool {
+		return w.Moves(p) && len(m.Target()) == n && len(m.Origin()) != n
+	})
 }
 
-// world returns the cluster to plan on, and the topic's replicas in it. It waits for partitions
-// that were just added: a broker's metadata may lag behind the controller's response.
-func (a alteration) world() (*cluster.World, plan.Assignment, error) {
+// reassignFactor starts the reassignment of a new factor, and waits for it on request.
+func (a alteration) reassignFactor(w *cluster.World, k work) (failed map[plan.Partition]error, _ error) {
+	if a.IsSet("throttle") && k.others > 0 && !a.Bool("additional") {
+		return nil, errors.New("other reassignments are running; with --additional they are throttled too")
+	}
+	if !a.changes.DryRun {
+		return a.reassign(w, k)
+	}
+	if len(k.start) > 0 {
+		a.noteMeasure(a.measure(w, k.start))
+	}
+	a.warnings = append(a.warnings, warning.Replicas(w, k.start, []cluster.Topic{a.topic})...)
+	return a.cluster.Reassign(a.ctx, nil, k.start) // such a request only checks that this client may reassign
+}
+
+// world returns the cluster to plan on. It waits for partitions that were just added: a broker's
+// metadata may lag behind the controller's response.
+func (a alteration) world() (*cluster.World, error) {
 	const pause = 50 * time.Millisecond
 	for {
 		w, err := a.cluster.World(a.ctx)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		w.World.Moves = func(p plan.Partition) bool { return p.Topic == a.topic.Name }
-		now := plan.Assignment{}
+		listed := 0
 		for _, p := range w.Partitions {
 			if p.Topic == a.topic.Name {
-				now[p.Partition] = p.Replicas
+				listed++
 			}
 		}
-		if len(now) >= a.partitionCount {
-			return w, now, nil
+		// A topic without partitions would look as if it had the factor already.
+		if listed >= max(1, a.partitionCount) {
+			return w, nil
 		}
 		select {
 		case <-time.After(pause):
 		case <-a.ctx.Done():
-			return nil, nil, fmt.Errorf("waiting for the new partitions: %w", a.ctx.Err())
+			return nil, fmt.Errorf("waiting for the new partitions: %w", a.ctx.Err())
 		}
 	}
 }
@@ -230,7 +227,7 @@ func topicFactor() *cli.Command {
 	return command{
 		name: "rf", usage: "change the replication factor of a topic", arguments: "TOPIC N", minArgs: 2, maxArgs: 2,
 		alters: true, warns: true, mayWait: true,
-		help: `Starts the reassignment that 'barnabas plan rf' shows. Followers are added or removed so that racks and brokers stay even. The preferred leader does not change. 'barnabas reassign watch' shows the progress. Partitions that already have N replicas are skipped. It refuses partitions that are being reassigned, and removing replicas from under-replicated partitions.
+		help: `Starts the reassignment that 'barnabas plan rf' shows. Followers are added or removed so that racks and brokers stay even. The preferred leader does not change. 'barnabas reassign watch' shows the progress. Partitions that already have N replicas are skipped. A repeated command joins the running reassignments; with --wait or --throttle it exits with 0 only when they are complete. It refuses partitions that are being reassigned to another factor, and removing replicas from under-replicated partitions.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 

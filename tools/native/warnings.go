@@ -95,15 +95,28 @@ func (c *call) configWarnings(kind, name string, set []cluster.Setting, remove [
 	return warning.BrokerConfigs(c.ctx, c.cluster, change)
 }
 
-// replicaWarnings checks a reassignment. It reads min.insync.replicas only if redundancy is lost.
-func (c *call) replicaWarnings(w *cluster.World, targets plan.Assignment) warning.List {
-	if warning.Replicas(w, targets, nil) == nil {
-		return nil
-	}
+// topicStates describes the topics of partitions for a warning. A reassignment does not need
+// DescribeConfigs, so min.insync.replicas may be unknown.
+func (c *call) topicStates(partitions plan.Assignment) []cluster.Topic {
 	ctx, cancel := warning.Bounded(c.ctx)
 	defer cancel()
-	topics, _ := c.cluster.Topics(ctx, topicsOf(targets)) // a reassignment does not need DescribeConfigs
-	return warning.Replicas(w, targets, topics)
+	topics, err := c.cluster.Topics(ctx, topicsOf(partitions))
+	if err != nil {
+		topics, _ = c.cluster.AllTopics(ctx)
+	}
+	return topics
+}
+
+func (c *call) replicaWarnings(w *cluster.World, targets plan.Assignment) warning.List {
+	return warning.Replicas(w, targets, c.topicStates(w.Changes(targets)))
+}
+
+func (c *call) cancelWarnings(active cluster.Moves, cancelled plan.Assignment) warning.List {
+	moves := cluster.Moves{}
+	for p := range cancelled {
+		moves[p] = active[p]
+	}
+	return warning.Cancel(moves, c.topicStates(cancelled))
 }
 
 func (c *call) aclWarnings(changed []acl.Binding, adding bool) (warning.List, error) {

@@ -20,7 +20,7 @@ func TestCommandsWithOnlyAConsumersACLs(t *testing.T) {
 	sasl := net.JoinHostPort("127.0.0.1", strconv.Itoa(cluster.Port(t)))
 	s := newFixture(t, cluster.Barnabas, append(slices.Clone(authorizerConfigs),
 		"listeners=PLAINTEXT://${addr},SASL_PLAINTEXT://"+sasl, "sasl.enabled.mechanisms=PLAIN",
-		"listener.name.sasl_plaintext.plain.sasl.jaas.config="+module+`user_billing="secret";`)...)
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config="+module+`user_billing="secret" user_ops="secret";`)...)
 	s.mustRun("topic create orders audit --partitions 2", "")
 	s.produceAndCommit()
 	s.mustRun("acl add User:billing topic:orders group:billing --consumer", "")
@@ -67,4 +67,13 @@ func TestCommandsWithOnlyAConsumersACLs(t *testing.T) {
 		}, settle, 100*time.Millisecond, step.grant)
 	}
 	assert.Contains(t, asBilling("broker ok-to-stop 1").stdout, "--allow-unavoidable")
+
+	// Nor is a broker empty because the user sees none of its topics.
+	require.Empty(t, run(t, s.server, strings.Fields("acl add User:ops cluster --op describe,alter")...).stderr)
+	ops := inputFile(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config="+module+`username="ops" password="secret";`)
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		got := run(s.t, sasl, "broker", "drain", "1", "--wait", "--command-config", ops)
+		assert.Equal(t, 6, got.code)
+		assert.Contains(t, got.stderr, "Broker 1 may still have replicas of topics that this user may not describe")
+	}, settle, 100*time.Millisecond)
 }

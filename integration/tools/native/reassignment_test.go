@@ -260,6 +260,7 @@ func TestABrokerIsDrainedAndFilledAgain(t *testing.T) {
 	const brokers = 3
 	m := newReassigner(t, cluster.Barnabas, brokers)
 	m.drainAndRollBack(brokers)
+	m.mustRun("broker undrain 3")
 	m.speedUpAndCancel(brokers)
 
 	piped := m.mustRun("plan rf 3 --topic orders -o json")

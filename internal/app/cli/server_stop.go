@@ -275,5 +275,5 @@ func (p serverProcess) brokerConfig() (map[string]string, error) {
 
 // isBrokerTool recognizes the subcommands of "barnabas broker" that are no server.
 func isBrokerTool(word string) bool {
-	return word == "list" || word == "describe" || word == "drain" || word == "ok-to-stop"
+	return word == "list" || word == "describe" || word == "drain" || word == "undrain" || word == "ok-to-stop"
 }

@@ -284,6 +284,8 @@ var Table = []Section{
 		rule("min_isr_leaves_no_room", Warning, Standing, "`acks=all` fails as soon as one broker stops.", "set min.insync.replicas to one less than the replication factor"),
 		rule("min_isr_above_replicas", Warning, Standing, "`min.insync.replicas` is above the replication factor. Barnabas, and Kafka from 3.7 on, then require only all replicas.",
 			"add replicas or, with too few brokers for that, lower min.insync.replicas"),
+		rule("broker_without_rack", Warning, Standing, "Only some brokers have `broker.rack`, so new topics and partitions cannot be placed.",
+			"set broker.rack on these brokers, and restart them"),
 		rule("one_rack", Warning, Standing, "All replicas of a partition are in one rack.", "spread the replicas over the racks"),
 		rule("rack_loss_below_min_isr", Warning, Standing, "`acks=all` fails if one rack is lost, and another placement would prevent that.", "spread the replicas over the racks"),
 		rule("too_few_racks", Note, Standing, "`acks=all` fails if one rack is lost, wherever the replicas are placed.",

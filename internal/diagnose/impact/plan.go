@@ -17,15 +17,10 @@ import (
 	"barnabas/internal/diagnose/placement"
 )
 
-// Placement returns the planner's view of a cluster, with the free disk space.
-func Placement(w *cluster.World) placement.Cluster {
-	return placement.Cluster{Partitions: w.Partitions, Brokers: w.Brokers, Selected: w.Moves, Free: w.Free}
-}
-
 // ReadTopics reads the configs that OfPlan needs, which are none without racks. A plan must not
 // require the right to describe configs, so it returns nil after an error.
 func ReadTopics(ctx context.Context, c *cluster.Cluster, w *cluster.World) (topics []cluster.Topic) {
-	if !placement.RacksOf(w.Brokers).InUse() {
+	if !w.Placement().Racks().InUse() {
 		return nil
 	}
 	const atOnce, timeout = 1000, 5 * time.Second
@@ -73,6 +68,7 @@ type Plan struct {
 type Measure struct {
 	RackLoss         *int      `json:"below_min_isr_after_rack_loss"`
 	Crowded          int       `json:"crowded_in_racks"`
+	Unjudged         int       `json:"unknown_racks"` // partitions that Crowded leaves out
 	Replicas         [2]int64  `json:"replicas"`
 	Bytes            *[2]int64 `json:"bytes"`
 	Leaders          [2]int64  `json:"preferred_leaders"`
@@ -84,7 +80,7 @@ const exampleRate = 50_000_000
 
 // OfPlan measures an assignment. topics supply min.insync.replicas. A throttle below 1 is none.
 func OfPlan(w *cluster.World, topics []cluster.Topic, to plan.Assignment, throttle int64) Plan {
-	c := Placement(w)
+	c := w.Placement()
 	c.MinISR = map[string]int{}
 	for _, t := range topics {
 		c.MinISR[t.Name] = t.MinISR
@@ -97,7 +93,7 @@ func OfPlan(w *cluster.World, topics []cluster.Topic, to plan.Assignment, thrott
 	}
 	transfer := c.Transfer(to)
 	p := Plan{Before: measureOf(c, allSized), After: measureOf(c.After(to), allSized), Rate: exampleRate,
-		Overfull: append([]int32{}, transfer.Overfull...), racks: placement.RacksOf(c.Brokers).InUse(), throttled: throttle > 0}
+		Overfull: append([]int32{}, transfer.Overfull...), racks: c.Racks().InUse(), throttled: throttle > 0}
 	if p.throttled {
 		p.Rate = throttle
 	}
@@ -109,7 +105,7 @@ func OfPlan(w *cluster.World, topics []cluster.Topic, to plan.Assignment, thrott
 
 func measureOf(c placement.Cluster, sized bool) Measure {
 	m, pair := c.Measure(), func(r placement.Range) [2]int64 { return [2]int64{r.Min, r.Max} }
-	out := Measure{m.RackLoss, m.Crowded, pair(m.Replicas), nil, pair(m.Leaders), m.LeadersAfterStop}
+	out := Measure{m.RackLoss, m.Crowded, m.Unjudged, pair(m.Replicas), nil, pair(m.Leaders), m.LeadersAfterStop}
 	if sized {
 		out.Bytes = new(pair(m.Bytes))
 	}
@@ -132,7 +128,12 @@ func (p Plan) Rows() (rows []Row) {
 			}
 			return strconv.Itoa(*m.RackLoss)
 		})
-		add("Partitions with too many replicas in a rack", func(m Measure) string { return strconv.Itoa(m.Crowded) })
+		add("Partitions with too many replicas in a rack", func(m Measure) string {
+			if m.Unjudged > 0 {
+				return fmt.Sprintf("%d to %d", m.Crowded, m.Crowded+m.Unjudged)
+			}
+			return strconv.Itoa(m.Crowded)
+		})
 	}
 	add("Replicas per broker", func(m Measure) string { return rangeText(&m.Replicas, number) })
 	add("Data per broker", func(m Measure) string { return rangeText(m.Bytes, cluster.ByteCount) })

@@ -78,7 +78,7 @@ type AffectedGroup struct {
 }
 
 // OfStop forecasts the stop of brokers from the current ISRs. A partition that has none of them in
-// its ISR is not listed, whatever its state.
+// its ISR is listed only if it refuses acks=all, and needs one of them to recover.
 func OfStop(s *cluster.Snapshot, brokers []int32) *Stop {
 	stop := &Stop{Brokers: brokers, Partitions: []HarmedPartition{}, Heirs: []Heir{},
 		Controller: slices.Contains(brokers, s.Controller) && s.ZooKeeper.State != cluster.ZooKeeperNotUsed}
@@ -111,16 +111,24 @@ func OfStop(s *cluster.Snapshot, brokers []int32) *Stop {
 // addPartition lists a partition if the stop harms it. It returns the leader that the controller
 // would elect: the first replica that is alive and in the ISR.
 func (stop *Stop) addPartition(t cluster.Topic, p cluster.Partition, stays map[int32]bool) (leader int32, effect Effect) {
-	if p.Unavailable() || !slices.ContainsFunc(p.ISR, func(id int32) bool { return slices.Contains(stop.Brokers, id) }) {
+	stops := func(id int32) bool { return slices.Contains(stop.Brokers, id) }
+	online := slices.DeleteFunc(plan.Without(p.Replicas, p.Offline), func(id int32) bool {
+		_, registered := stays[id]
+		return !registered
+	})
+	alive := slices.DeleteFunc(slices.Clone(online), stops)
+	required := placement.RequiredISR(t.MinISR, len(p.Replicas))
+	// A replica outside the ISR matters if the others are too few to bring back acks=all.
+	needed := len(alive) < required && len(online) >= required
+	if p.Unavailable() || !slices.ContainsFunc(p.ISR, stops) && !needed {
 		return p.Leader, ""
 	}
-	alive := slices.DeleteFunc(plan.Without(p.Replicas, p.Offline), func(id int32) bool { return !stays[id] })
 	isr := slices.DeleteFunc(slices.Clone(alive), func(id int32) bool { return !slices.Contains(p.ISR, id) })
 	effectWith := func(inSync int) Effect {
 		switch {
 		case inSync == 0:
 			return Offline
-		case inSync < placement.RequiredISR(t.MinISR, len(p.Replicas)):
+		case inSync < required:
 			return BelowMinISR
 		}
 		return ""

@@ -55,3 +55,11 @@ func TestGroupsAreAffectedThroughTheirCoordinatorAndTheirPartitions(t *testing.T
 	stop.AddGroups(map[string][]cluster.GroupPartition{"a": nil, "b": nil, "c": nil, "d": nil, "h": {{Partition: plan.Partition{Topic: "single"}}}})
 	assert.Equal(t, []AffectedGroup{{"a", NoCoordinator}, {"b", CannotCommit}, {"c", NewCoordinator}, {"h", CannotFetch}}, stop.Groups)
 }
+
+func TestTheOnlyReplicaThatIsCatchingUpMayNotStop(t *testing.T) {
+	const down = 9
+	s := snapshot(topic("waiting", 2, []int32{1, 2, down}, 1), topic("writable", 1, []int32{1, 2, down}, 1))
+	assert.Equal(t, []HarmedPartition{{"waiting", 0, BelowMinISR, []int32{1}, []int32{1}, false}}, OfStop(s, []int32{2}).Partitions)
+	assert.Empty(t, OfStop(s, []int32{3}).Partitions)
+	assert.Empty(t, OfStop(s, []int32{down}).Partitions)
+}

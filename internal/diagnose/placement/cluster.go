@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 )
 
 // Partition names a partition.
@@ -37,17 +39,51 @@ type Broker struct {
 	Rack string
 }
 
+// BrokerList names brokers, as "broker 3" or "brokers 3, 6".
+func BrokerList(ids []int32) string {
+	var texts []string
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		texts = append(texts, strconv.Itoa(int(id)))
+	}
+	if len(texts) == 1 {
+		return "broker " + texts[0]
+	}
+	return "brokers " + strings.Join(texts, ", ")
+}
+
 // Assignment has the replicas of some partitions.
 type Assignment = map[Partition][]int32
 
 // Cluster is what is measured and planned. Its plans list only the partitions that change.
 type Cluster struct {
 	Partitions []Placed
-	Brokers    []Broker             // the brokers that may get replicas
+	Brokers    []Broker             // the brokers that may hold replicas
 	Selected   func(Partition) bool // the partitions that a plan may change; nil: all
 	Free       map[int32]int64      // free disk space, of the brokers that report it
 	MinISR     map[string]int       // min.insync.replicas, of the topics for which it is known
 	Unlisted   map[int32]int        // each broker's number of replicas that Partitions lacks
+
+	// Down are those of Brokers that get no replica, and keep theirs unless a goal names them.
+	Down []int32
+	// Drained are those of Brokers that get a replica only if a goal names them, or if a partition
+	// has no other broker left.
+	Drained []int32
+	// UnknownRacks allows some Brokers to lack a rack. Otherwise that is ErrRacks.
+	UnknownRacks bool
+}
+
+// Racks returns the racks that are known.
+func (c Cluster) Racks() Racks {
+	if !c.UnknownRacks {
+		return RacksOf(c.Brokers)
+	}
+	return RacksOf(slices.DeleteFunc(slices.Clone(c.Brokers), func(b Broker) bool { return b.Rack == "" }))
+}
+
+// naming returns the cluster for a goal in which the operator names the brokers that get replicas.
+func (c Cluster) naming(ids ...int32) Cluster {
+	c.Drained = slices.DeleteFunc(slices.Clone(c.Drained), func(id int32) bool { return slices.Contains(ids, id) })
+	return c
 }
 
 func (c Cluster) selects(p Partition) bool { return c.Selected == nil || c.Selected(p) }
@@ -85,7 +121,7 @@ func (c Cluster) sorted() (Cluster, error) {
 		switch {
 		case i > 0 && c.Brokers[i-1].ID == b.ID:
 			return c, fmt.Errorf("broker %d is listed twice", b.ID)
-		case (b.Rack == "") != (c.Brokers[0].Rack == ""):
+		case !c.UnknownRacks && (b.Rack == "") != (c.Brokers[0].Rack == ""):
 			return c, ErrRacks
 		}
 	}

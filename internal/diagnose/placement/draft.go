@@ -12,8 +12,10 @@ type draft struct {
 	partial    bool    // only a part of the draft becomes the plan
 	ids        []int32 // by broker: those of cluster.Brokers, then the others that have replicas
 	rack       []int   // by broker; a broker without a rack has one to itself
+	unracked   []bool  // by broker: racks are in use, and its own is unknown
 	receives   []bool  // by broker
 	receivers  []int
+	drained    []int // the brokers that would be receivers if they were not drained
 	topics     int
 	partitions []draftPartition // as in cluster.Partitions
 }
@@ -24,7 +26,7 @@ type draftPartition struct {
 	was, now []int // the brokers before and after the plan
 	index    int
 	slots    []slot // nil if the partition may not change
-	crowding int64  // pairs of replicas that share a rack, minus those at the start
+	crowding int64  // the rack risk of the replicas, minus that at the start
 }
 
 func (p *draftPartition) shrinks() bool { return len(p.now) < len(p.was) }
@@ -35,22 +37,26 @@ func (p *draftPartition) moved() bool {
 
 func newDraft(c Cluster, g goal) (*draft, error) {
 	d := &draft{cluster: c, goal: g, partitions: make([]draftPartition, len(c.Partitions))}
-	indexes := map[int32]int{}
+	indexes, racks := map[int32]int{}, c.Racks()
 	index := func(id int32) int {
 		b, known := indexes[id]
 		if !known {
 			b = len(d.ids)
 			indexes[id], d.ids, d.rack, d.receives = b, append(d.ids, id), append(d.rack, b), append(d.receives, false)
+			d.unracked = append(d.unracked, racks.InUse() && !racks.Knows(id))
 		}
 		return b
 	}
-	racked := RacksOf(c.Brokers).InUse()
 	for _, broker := range c.Brokers {
 		b := index(broker.ID)
-		if racked {
+		if racks.Knows(broker.ID) {
 			d.rack[b] = slices.IndexFunc(c.Brokers, func(other Broker) bool { return other.Rack == broker.Rack })
 		}
-		if g.receives == nil || g.receives(broker.ID) {
+		switch {
+		case slices.Contains(c.Down, broker.ID), g.receives != nil && !g.receives(broker.ID):
+		case slices.Contains(c.Drained, broker.ID):
+			d.drained = append(d.drained, b)
+		default:
 			d.receives[b], d.receivers = true, append(d.receivers, b)
 		}
 	}
@@ -98,10 +104,34 @@ func (d *draft) open(p *draftPartition, slots []slot) (lacking int) {
 			lacking--
 		}
 	}
+	for lacking > 0 && d.useDrained(&opened) {
+		lacking--
+	}
 	if lacking == 0 {
 		*p = opened
 	}
 	return lacking
+}
+
+// useDrained gives a vacant slot to a drained broker, if there is one. The slot is pinned, so that
+// the search puts no more replicas on drained brokers than the partition needs.
+func (d *draft) useDrained(p *draftPartition) bool {
+	free := slices.DeleteFunc(slices.Clone(d.drained), func(b int) bool {
+		return slices.Contains(p.now, b) || p.shrinks() && !slices.Contains(p.was, b)
+	})
+	if len(free) == 0 {
+		return false
+	}
+	inNewRack := slices.DeleteFunc(slices.Clone(free), func(b int) bool {
+		return slices.ContainsFunc(p.now, func(other int) bool { return other != nowhere && d.rack[other] == d.rack[b] })
+	})
+	if len(inNewRack) > 0 {
+		free = inNewRack
+	}
+	position := slices.Index(p.slots, vacant)
+	p.slots[position] = pinned
+	p.now[position] = free[p.index%len(free)]
+	return true
 }
 
 // candidates returns the brokers for a partition's replicas. A lower factor copies nothing.

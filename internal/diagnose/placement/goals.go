@@ -18,6 +18,8 @@ type goal struct {
 	// anticipates plans the unselected partitions too, and then drops them from the plan. Plans for
 	// single topics are then parts of one plan, and fit together even if none of them has run yet.
 	anticipates bool
+	// acceptsUnknownRacks is for a goal that is pointless unless its receivers get replicas.
+	acceptsUnknownRacks bool
 }
 
 // slot is what may happen to one position of a replica list.
@@ -57,17 +59,21 @@ func eachReplica(of func(p Placed, i int) slot) func(Placed) []slot {
 	}
 }
 
-// movableIfListed makes the replicas on c.Brokers movable. The others, and duplicates, get otherwise.
+// movableIfListed makes the replicas on c.Brokers movable, unless their broker is down. The others,
+// and duplicates, get otherwise.
 func (c Cluster) movableIfListed(otherwise slot) func(Placed) []slot {
 	listed := map[int32]bool{}
 	for _, b := range c.Brokers {
 		listed[b.ID] = true
 	}
 	return eachReplica(func(p Placed, i int) slot {
-		if id := p.Replicas[i]; listed[id] && !slices.Contains(p.Replicas[:i], id) {
-			return movable
+		switch id := p.Replicas[i]; {
+		case !listed[id] || slices.Contains(p.Replicas[:i], id):
+			return otherwise
+		case slices.Contains(c.Down, id):
+			return pinned
 		}
-		return otherwise
+		return movable
 	})
 }
 
@@ -79,7 +85,7 @@ func (c Cluster) Spread() (Assignment, error) {
 // Vacate moves all replicas off the leaving brokers, which may be down, and moves no other replica.
 // The replicas go to the brokers in to, or to any other broker if to is nil.
 func (c Cluster) Vacate(leaving, to []int32) (Assignment, error) {
-	out, err := c.plan(goal{
+	out, err := c.naming(to...).plan(goal{
 		slots: eachReplica(func(p Placed, i int) slot {
 			if slices.Contains(leaving, p.Replicas[i]) {
 				return vacant
@@ -115,8 +121,8 @@ func (c Cluster) Replace(old, by int32) (Assignment, error) {
 // Fill moves replicas to the brokers in ids until they have as many as the others. Nothing moves
 // between the others.
 func (c Cluster) Fill(ids []int32) (Assignment, error) {
-	return c.plan(goal{slots: c.movableIfListed(pinned), receives: func(id int32) bool { return slices.Contains(ids, id) },
-		counts: totalsFirst, racks: preserveRacks, leaders: leadersOfMoved})
+	return c.naming(ids...).plan(goal{slots: c.movableIfListed(pinned), receives: func(id int32) bool { return slices.Contains(ids, id) },
+		counts: totalsFirst, racks: preserveRacks, leaders: leadersOfMoved, acceptsUnknownRacks: true})
 }
 
 // EvenBytes balances the brokers' bytes, whatever that does to their numbers of replicas.
@@ -131,10 +137,10 @@ func (c Cluster) EvenLeaders() (Assignment, error) {
 
 // SpreadRacks moves followers only of partitions with more replicas in one rack than necessary.
 func (c Cluster) SpreadRacks() (Assignment, error) {
-	racks := RacksOf(c.Brokers)
+	racks := c.Racks()
 	return c.plan(goal{
 		slots: eachReplica(func(p Placed, i int) slot {
-			if i > 0 && racks.Crowded(p.Replicas) {
+			if i > 0 && racks.Crowded(p.Replicas) && !slices.Contains(c.Down, p.Replicas[i]) {
 				return movable
 			}
 			return pinned
@@ -153,7 +159,7 @@ func (c Cluster) Factor(n int) (Assignment, error) {
 	lowers := slices.ContainsFunc(c.Partitions, func(p Placed) bool { return len(p.Replicas) > n && c.selects(p.Partition) })
 	for _, p := range c.Partitions {
 		if n > len(c.Brokers) && len(p.Replicas) != n && c.selects(p.Partition) {
-			return nil, &TooFewBrokersError{p.Partition, n, len(c.Brokers)}
+			return nil, c.namingDown(&TooFewBrokersError{p.Partition, n, len(c.Brokers) - len(c.Down)})
 		}
 	}
 	return c.plan(goal{
@@ -171,6 +177,14 @@ func (c Cluster) Factor(n int) (Assignment, error) {
 	})
 }
 
+// namingDown adds the brokers that are down to the error that there are too few.
+func (c Cluster) namingDown(tooFew error) error {
+	if len(c.Down) == 0 {
+		return tooFew
+	}
+	return fmt.Errorf("%w Down: %s", tooFew, BrokerList(c.Down))
+}
+
 // plan chooses the brokers of each partition, then its preferred leader, then its second replica.
 func (c Cluster) plan(g goal) (Assignment, error) {
 	c, err := c.sorted()
@@ -179,7 +193,7 @@ func (c Cluster) plan(g goal) (Assignment, error) {
 	}
 	d, err := newDraft(c, g)
 	if err != nil {
-		return nil, err
+		return nil, c.namingDown(err)
 	}
 	if fits := d.chooseReplicas(); !fits && g.anticipates && c.Selected != nil {
 		// Topics that may never be reassigned must not take the space that the selected ones need.

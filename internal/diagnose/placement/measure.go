@@ -8,6 +8,7 @@ type Measure struct {
 	// It is nil without racks, or if a min.insync.replicas or a replica's rack is unknown.
 	RackLoss *int
 	Crowded  int // partitions with more replicas in one rack than necessary
+	Unjudged int // partitions that Crowded leaves out, because a replica's rack is unknown
 
 	Replicas, Bytes, Leaders Range // per broker; the leaders are the preferred ones
 	// LeadersAfterStop is the most partitions that a broker leads while any one other is stopped.
@@ -20,11 +21,13 @@ type Range struct{ Min, Max int64 }
 // Load is what one broker holds.
 type Load struct{ Replicas, Bytes, Leaders int64 }
 
-// Loads returns the load of each broker that is in c.Brokers or has replicas.
+// Loads returns the load of each broker that has replicas, or is in c.Brokers and not drained.
 func (c Cluster) Loads() map[int32]Load {
 	loads := map[int32]Load{}
 	for _, b := range c.Brokers {
-		loads[b.ID] = Load{}
+		if !slices.Contains(c.Drained, b.ID) {
+			loads[b.ID] = Load{}
+		}
 	}
 	for _, p := range c.Partitions {
 		for i, id := range p.Replicas {
@@ -42,7 +45,7 @@ func (c Cluster) Loads() map[int32]Load {
 
 // Measure rates the whole cluster, whichever partitions are selected.
 func (c Cluster) Measure() Measure {
-	loads, racks := c.Loads(), RacksOf(c.Brokers)
+	loads, racks := c.Loads(), c.Racks()
 	m := Measure{
 		Replicas: rangeOf(loads, func(l Load) int64 { return l.Replicas }),
 		Bytes:    rangeOf(loads, func(l Load) int64 { return l.Bytes }),
@@ -50,12 +53,15 @@ func (c Cluster) Measure() Measure {
 	}
 	m.LeadersAfterStop = m.Leaders.Max
 	inherited := map[[2]int32]int64{}
-	exposed, known := 0, racks.InUse() && len(loads) == len(c.Brokers)
+	exposed, known := 0, racks.InUse()
 	for _, p := range c.Partitions {
 		if racks.Crowded(p.Replicas) {
 			m.Crowded++
 		}
-		known = known && c.MinISR[p.Topic] > 0
+		if racks.CannotJudge(p.Replicas) {
+			m.Unjudged++
+		}
+		known = known && racks.Knows(p.Replicas[0]) && !racks.CannotJudge(p.Replicas) && c.MinISR[p.Topic] > 0
 		if racks.Survivors(p.Replicas) < RequiredISR(c.MinISR[p.Topic], len(p.Replicas)) {
 			exposed++
 		}

@@ -30,6 +30,17 @@ func RacksOf(brokers []Broker) Racks {
 // InUse reports whether every broker has a rack, and there are at least two racks.
 func (r Racks) InUse() bool { return len(r.size) > 0 }
 
+// Knows reports whether racks are in use, and the broker's is known.
+func (r Racks) Knows(id int32) bool {
+	_, known := r.of[id]
+	return known
+}
+
+// CannotJudge reports whether racks are in use, and an unknown one may be shared by two replicas.
+func (r Racks) CannotJudge(replicas []int32) bool {
+	return r.InUse() && len(replicas) > 1 && slices.ContainsFunc(replicas, func(id int32) bool { return !r.Knows(id) })
+}
+
 // count returns the number of replicas in each rack and the largest of these, or nil and 0.
 func (r Racks) count(replicas []int32) (inRack []int, most int) {
 	inRack = make([]int, len(r.size))

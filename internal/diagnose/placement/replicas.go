@@ -169,6 +169,41 @@ func (r *replicaRules) rackMates(it replica, broker int) (n int64) {
 	return n
 }
 
+// The units of a rack risk. A rack that is only possibly shared is the smaller evil.
+const (
+	possiblySharedRack = 1
+	sharedRack         = 2
+)
+
+// rackRisk rates the rack of a broker for a replica. An unknown rack is no reason to move a replica
+// that exists, but a new replica must not make the spread worse.
+func (r *replicaRules) rackRisk(it replica, broker int) int64 {
+	certain := sharedRack * r.rackMates(it, broker)
+	if !r.cluster.UnknownRacks || it.copies(broker) == 0 || len(it.now) == 1 {
+		return certain
+	}
+	if r.unracked[broker] {
+		if r.goal.acceptsUnknownRacks {
+			return 0
+		}
+		// If it counted as a rack of its own, this broker would get a replica of every partition
+		// that has more replicas than there are racks.
+		return sharedRack
+	}
+	// Next to a replica whose rack is unknown, only the racks that the partition had are no worse.
+	besideUnknown := false
+	for i, b := range it.was {
+		if r.rack[b] == r.rack[broker] {
+			return certain
+		}
+		besideUnknown = besideUnknown || r.unracked[b] && i != it.position && i < len(it.slots) && it.slots[i] != vacant
+	}
+	if besideUnknown {
+		return certain + possiblySharedRack
+	}
+	return certain
+}
+
 // copies is 1 if a replica on the broker has to be copied.
 func (it replica) copies(broker int) int64 {
 	if broker == nowhere || slices.Contains(it.was, broker) {
@@ -184,10 +219,10 @@ func (r *replicaRules) risk(item, from, to int) (risk, bool) {
 	if slices.Contains(it.now, to) || !r.receives[to] && !returns || added > 0 && it.shrinks() {
 		return risk{}, false
 	}
-	c := risk{racks: r.rackMates(it, to) - r.rackMates(it, from)}
+	c := risk{racks: r.rackRisk(it, to) - r.rackRisk(it, from)}
 	switch r.goal.racks {
 	case onlyImproveRacks:
-		c.racks = 2*c.racks + added - saved
+		c.racks += added - saved
 	case preserveRacks:
 		c.racks = max(0, it.crowding+c.racks) - max(0, it.crowding)
 	}
@@ -274,7 +309,7 @@ func (r *replicaRules) share(others []int, factor, b int, sign float64) {
 
 func (r *replicaRules) move(item, from, to int) {
 	it := r.items[item]
-	it.crowding += r.rackMates(it, to) - r.rackMates(it, from)
+	it.crowding += r.rackRisk(it, to) - r.rackRisk(it, from)
 	it.now[it.position] = nowhere
 	if from != nowhere {
 		r.bytes[from] -= it.bytes

@@ -61,6 +61,24 @@ var (
 		"Fewer replicas remain, so the records survive fewer failures: %s."}
 	fewerRacks = rule{"fewer_racks", advisory,
 		"The replicas are in fewer racks than before: %s."}
+	writesPause = rule{"writes_pause", Harmful,
+		"Producers with acks=all are refused until new replicas have caught up, because the ISR is smaller than min.insync.replicas " +
+			"meanwhile: %s. To avoid that, lower min.insync.replicas first, and raise it afterwards."}
+	writesMayPause = rule{"writes_may_pause", advisory,
+		"min.insync.replicas could not be read. If it is above 1, producers with acks=all are refused until new replicas have caught up: %s."}
+	cancelStopsWrites = rule{"cancel_stops_writes", Harmful,
+		"Producers with acks=all will be refused, because the ISR is smaller than min.insync.replicas without the new replicas: %s."}
+	inSyncReplicaLost = rule{"in_sync_replica_deleted", Harmful,
+		"A new replica that is in the ISR is deleted, while a remaining one is not in sync: %s."}
+	waitsForBroker = rule{"waits_for_broker", advisory,
+		"Reassignments that keep a replica on a broker that is down do not complete until it is back: %s. Down: %s. " +
+			"If a broker is lost, drain it too."}
+	noLeaderToCopy = rule{"no_replica_to_copy", advisory,
+		"No live replica is in the ISR to copy from: %s."}
+	unknownRacks = rule{"unknown_racks", advisory,
+		"The rack of %s is unknown, so replicas may end up in the same rack: %s."}
+	drainedTarget = rule{"drained_broker", advisory,
+		"Replicas are added to %s, in spite of the drain: %s. 'barnabas broker undrain' takes a broker back."}
 
 	// Groups.
 	newGroup = rule{"new_group", advisory,

@@ -3,14 +3,11 @@ package warning
 import (
 	"context"
 	"maps"
-	"slices"
 	"strconv"
 	"time"
 
 	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
 	"barnabas/internal/base/topicref"
-	"barnabas/textfile"
 )
 
 // internalTopics says what the brokers assign to the partitions of their own topics, and what happens
@@ -74,55 +71,6 @@ func DeleteRecords(ctx context.Context, src Source, topic string, deletions []cl
 	}
 	for _, text := range texts {
 		list = append(list, unconsumedRecords.with(text))
-	}
-	return list
-}
-
-// Replicas checks a reassignment. topics has the min.insync.replicas that are known.
-func Replicas(w *cluster.World, to plan.Assignment, topics []cluster.Topic) (list List) {
-	least, rackOf := map[string]int{}, map[int32]string{}
-	for _, t := range topics {
-		least[t.Name] = t.MinISR
-	}
-	for _, b := range w.Brokers {
-		rackOf[b.ID] = b.Rack
-	}
-	// The rack of a broker that is down is unknown, so the count has two bounds.
-	racks := func(replicas []int32) (atLeast, atMost int) {
-		known := map[string]bool{}
-		for _, id := range replicas {
-			if rackOf[id] == "" {
-				atMost++
-			} else {
-				known[rackOf[id]] = true
-			}
-		}
-		return len(known), len(known) + atMost
-	}
-	hits := map[rule][]plan.Partition{}
-	for _, p := range w.Partitions {
-		n := len(to[p.Partition])
-		if n == 0 || slices.Equal(p.Replicas, to[p.Partition]) {
-			continue
-		}
-		add := func(applies bool, r rule) {
-			if applies {
-				hits[r] = append(hits[r], p.Partition)
-			}
-		}
-		fewer := n < len(p.Replicas)
-		before, _ := racks(p.Replicas)
-		_, after := racks(to[p.Partition])
-		add(fewer && n < least[p.Topic], belowMinISR)
-		add(fewer && n > 1 && n == least[p.Topic], atMinISR)
-		add(fewer && n == 1, oneReplica)
-		add(fewer && n > 1, fewerReplicas)
-		add(after < before && n > 1, fewerRacks)
-	}
-	for _, r := range []rule{belowMinISR, atMinISR, oneReplica, fewerReplicas, fewerRacks} {
-		if len(hits[r]) > 0 {
-			list = append(list, r.with(textfile.List(hits[r], ", ")))
-		}
 	}
 	return list
 }

@@ -131,12 +131,14 @@ func TestABrokerConfigReachesTheTopicsWithoutAnOverride(t *testing.T) {
 
 func TestLessRedundancyIsWarnedOf(t *testing.T) {
 	w := &cluster.World{World: plan.World{Partitions: []plan.Placed{{Partition: orders0, Replicas: []int32{1, 2, 3}}},
-		Brokers: []plan.Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}, {ID: 4, Rack: "a"}}}}
+		Brokers: []plan.Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}, {ID: 4, Rack: "a"}}},
+		Alive: []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 9}}}
 	for want, to := range map[string][]int32{
 		"replicas_below_min_isr one_replica": {1},
 		"replicas_at_min_isr fewer_replicas": {1, 3},
 		"fewer_racks":                        {1, 2, 4},
-		"":                                   {1, 2, 9}, // the rack of 9 is unknown
+		"unknown_racks":                      {1, 2, 9},
+		"":                                   {1, 4, 3},
 	} {
 		assert.Equal(t, want, asked(Replicas(w, plan.Assignment{orders0: to}, []cluster.Topic{{Name: "orders", MinISR: 2}})))
 	}

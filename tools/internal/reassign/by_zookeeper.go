@@ -58,6 +58,12 @@ func (d *ByZooKeeper) brokers() ([]plan.Broker, error) {
 }
 
 func (d *ByZooKeeper) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
+	return d.assignments(topics, false)
+}
+
+// assignments reads the topics' znodes. These list the old and new replicas of a running reassignment
+// together; withoutRemoving leaves out the old ones.
+func (d *ByZooKeeper) assignments(topics []string, withoutRemoving bool) (plan.Assignment, map[string]error, error) {
 	found, failed := plan.Assignment{}, map[string]error{}
 	for _, topic := range topics {
 		r, err := d.ZK.One(context.Background(), zkstate.Get(zkstate.TopicPath(topic)))
@@ -73,7 +79,11 @@ func (d *ByZooKeeper) Replicas(topics []string) (plan.Assignment, map[string]err
 			return nil, nil, err
 		}
 		for id, p := range assigned.Partitions {
-			found[plan.Partition{Topic: topic, ID: id}] = p.Replicas
+			replicas := p.Replicas
+			if withoutRemoving {
+				replicas = plan.Without(replicas, p.Removing)
+			}
+			found[plan.Partition{Topic: topic, ID: id}] = replicas
 		}
 	}
 	return found, failed, nil
@@ -84,7 +94,21 @@ func (d *ByZooKeeper) survey(ctx context.Context) (survey, error) {
 	if err != nil {
 		return survey{}, err
 	}
-	return surveyOfTopics(d, r.Children)
+	targets, _, err := d.assignments(r.Children, true)
+	if err != nil {
+		return survey{}, err
+	}
+	// The controller may not have started these yet, and before Kafka 2.4 it marks no old replicas.
+	requested, err := d.active()
+	if err != nil {
+		return survey{}, err
+	}
+	for p, m := range requested {
+		if targets[p] != nil && len(m.Replicas) > 0 {
+			targets[p] = m.Replicas
+		}
+	}
+	return surveyOf(d, targets)
 }
 
 // active knows only the reassignments that were started through ZooKeeper.

@@ -8,7 +8,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/impact"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/tools/internal/cli"
 	"barnabas/tools/options"
 )
@@ -55,7 +55,7 @@ func (r reassigner) generate(set *options.Set) error {
 	case "", "least":
 		proposed, err = spread(whole, now, brokers)
 	case "kafka":
-		proposed, err = assignLikeKafka(now, brokers)
+		proposed, err = assignLikeKafka(whole.targetsOf(now), brokers)
 	default:
 		return &cli.ArgumentError{Reason: fmt.Sprintf("Unknown strategy %q; valid strategies are least and kafka", strategy)}
 	}
@@ -66,6 +66,12 @@ func (r reassigner) generate(set *options.Set) error {
 		return err
 	}
 	fmt.Fprintln(r.cmd.Stderr, whole.summary(proposed, 0, ""))
+	for _, id := range wanted {
+		listed := slices.ContainsFunc(brokers, func(b plan.Broker) bool { return b.ID == id })
+		if !listed && slices.ContainsFunc(now.Partitions(), func(p plan.Partition) bool { return slices.Contains(now[p], id) }) {
+			fmt.Fprintf(r.cmd.Stderr, "Warning: The proposal moves all these replicas off broker %d, which is down. If it will return, wait for that.\n", id)
+		}
+	}
 	r.printLine("Current partition replica assignment\n%s\n", reassignmentJSON(now))
 	r.printLine("Proposed partition reassignment configuration\n%s", reassignmentJSON(proposed))
 	return nil
@@ -105,8 +111,9 @@ func (r reassigner) usableBrokers(wanted []int32, withoutRacks bool) ([]plan.Bro
 
 // spread plans the named partitions onto the brokers. Like Kafka's tool, it lists all of them.
 func spread(whole survey, named plan.Assignment, brokers []plan.Broker) (plan.Assignment, error) {
-	c := impact.Placement(whole.World)
-	c.Brokers, c.Selected = brokers, func(p plan.Partition) bool { return named[p] != nil }
+	// --broker-list says which brokers get replicas, whether or not they are drained.
+	c := placement.Cluster{Partitions: whole.Partitions, Brokers: brokers, Free: whole.Free,
+		Selected: func(p plan.Partition) bool { return named[p] != nil }}
 	changes, err := c.Spread()
 	if err != nil {
 		return nil, err

@@ -202,16 +202,22 @@ func readBrokerList(text string) ([]int32, error) {
 // reassignmentJSON writes an assignment in the form that --reassignment-json-file reads.
 func reassignmentJSON(a plan.Assignment) string { return string(cli.PlainJSON(a.File())) }
 
-// ReadReassignment reads a file as --execute does. Moves between directories of one broker are
-// refused: that is for kafka-reassign-partitions.
-func ReadReassignment(path string) (plan.Assignment, error) {
+// ReadWithLogDirs reads a file as --execute does. dirs has the replicas with a log directory.
+func ReadWithLogDirs(path string) (_ plan.Assignment, dirs map[cluster.Replica]string, _ error) {
 	file, err := cli.ReadJSONFile(path)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	requested, err := readReassignmentToExecute(file)
-	if err == nil && len(requested.dirs) > 0 {
+	return requested.targets(), requested.dirs, err
+}
+
+// ReadReassignment is ReadWithLogDirs, but refuses moves between directories of one broker: that is
+// for kafka-reassign-partitions.
+func ReadReassignment(path string) (plan.Assignment, error) {
+	targets, dirs, err := ReadWithLogDirs(path)
+	if err == nil && len(dirs) > 0 {
 		err = errors.New("the file has log_dirs; use kafka-reassign-partitions to move replicas between log directories")
 	}
-	return requested.targets(), err
+	return targets, err
 }

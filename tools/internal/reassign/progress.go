@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/tools/internal/cli"
 )
 
@@ -69,7 +71,8 @@ func (r reassigner) wait(ctx context.Context, requested reassignmentFile) error 
 // remaining is the work that is left.
 type remaining struct {
 	partitions, dirMoves int
-	bytes                int64 // -1: not known
+	bytes                int64   // -1: not known
+	down                 []int32 // the brokers of target replicas that are not registered
 }
 
 // left fetches the remaining work. Other throttled reassignments count too, but only the file's
@@ -85,7 +88,7 @@ func (r reassigner) left(requested reassignmentFile) (remaining, error) {
 			moves[p] = m
 		}
 	}
-	out := remaining{partitions: len(moves), bytes: -1}
+	out := remaining{partitions: len(moves), bytes: -1, down: r.downTargets(moves)}
 	svc, ok := r.svc.(logDirService)
 	if !ok || len(moves)+len(requested.dirs) == 0 {
 		return out, nil
@@ -101,10 +104,32 @@ func (r reassigner) left(requested reassignmentFile) (remaining, error) {
 	return out, nil
 }
 
+// downTargets returns the brokers that the reassignments wait for; none if that is unknown.
+func (r reassigner) downTargets(moves cluster.Moves) (down []int32) {
+	if len(moves) == 0 {
+		return nil
+	}
+	brokers, err := r.svc.brokers()
+	if err != nil || len(brokers) == 0 {
+		return nil
+	}
+	var alive []int32
+	for _, b := range brokers {
+		alive = append(alive, b.ID)
+	}
+	for _, m := range moves {
+		down = append(down, plan.Without(m.Target(), alive)...)
+	}
+	return down
+}
+
 func (l remaining) line(pace *cluster.Pace) string {
 	text := fmt.Sprintf("%d partition%s moving", l.partitions, cli.Plural(l.partitions))
 	if l.dirMoves > 0 {
 		text += fmt.Sprintf(", %d between log directories", l.dirMoves)
+	}
+	if len(l.down) > 0 {
+		text += ", waiting for offline replicas on " + placement.BrokerList(l.down)
 	}
 	if l.bytes < 0 {
 		return text

@@ -133,10 +133,10 @@ func TestProgressShowsRateAndTimeLeft(t *testing.T) {
 	for i := range 60 {
 		pace.See(time.Unix(1000+int64(i), 0), int64(100_000_000-i*1_000_000))
 	}
-	assert.Equal(t, "2 partitions moving, 41.0 MB left, 1.0 MB/s, about 41s to go", remaining{2, 0, 41_000_000}.line(&pace))
+	assert.Equal(t, "2 partitions moving, 41.0 MB left, 1.0 MB/s, about 41s to go", remaining{partitions: 2, dirMoves: 0, bytes: 41_000_000}.line(&pace))
 	var none cluster.Pace
-	assert.Equal(t, "1 partition moving, 3 between log directories, 41 B left", remaining{1, 3, 41}.line(&none))
-	assert.Equal(t, "1 partition moving", remaining{1, 0, -1}.line(&none))
+	assert.Equal(t, "1 partition moving, 3 between log directories, 41 B left", remaining{partitions: 1, dirMoves: 3, bytes: 41}.line(&none))
+	assert.Equal(t, "1 partition moving", remaining{partitions: 1, dirMoves: 0, bytes: -1}.line(&none))
 }
 
 func TestALogDirMoveIsReportedByItsState(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/impact"
+	"barnabas/internal/diagnose/warning"
 )
 
 // survey is the whole cluster, as far as it could be read.
@@ -44,6 +45,17 @@ func surveyOf(svc service, replicas plan.Assignment) (survey, error) {
 	return survey{World: &cluster.World{World: plan.World{Brokers: brokers, Partitions: unsized(replicas)}}}, err
 }
 
+// targetsOf returns the replicas of the named partitions once the running reassignments are complete.
+func (s survey) targetsOf(named plan.Assignment) plan.Assignment {
+	targets := plan.Assignment{}
+	for _, p := range s.Partitions {
+		if named[p.Partition] != nil {
+			targets[p.Partition] = p.Replicas
+		}
+	}
+	return targets
+}
+
 // surveyOfTopics is surveyOf for the replicas of the topics.
 func surveyOfTopics(svc service, topics []string) (survey, error) {
 	replicas, _, err := svc.Replicas(topics)
@@ -62,19 +74,27 @@ func unsized(replicas plan.Assignment) (list []plan.Placed) {
 	return list
 }
 
-// betweenDirs describes the size of the logs that a plan moves within their brokers; "" if it moves none.
 func (r reassigner) betweenDirs(requested reassignmentFile) string {
 	svc, ok := r.svc.(logDirService)
 	if !ok || len(requested.dirs) == 0 {
 		return ""
 	}
-	stored, err := svc.stored(requested.partitions)
+	return BetweenDirs(requested.dirs, svc.stored)
+}
+
+// BetweenDirs describes the size of the logs that a plan moves within their brokers; "" if it moves none.
+func BetweenDirs(dirs map[cluster.Replica]string, read func([]plan.Partition) ([]cluster.StoredReplica, error)) string {
+	partitions := plan.Assignment{}
+	for replica := range dirs {
+		partitions[replica.Partition] = nil
+	}
+	stored, err := read(partitions.Partitions())
 	if err != nil {
 		return "an unknown amount"
 	}
 	bytes, moves := int64(0), false
 	for _, s := range stored {
-		if dir, named := requested.dirs[s.Replica]; named && !s.Future && path.Clean(dir) != path.Clean(s.Dir) {
+		if dir, named := dirs[s.Replica]; named && !s.Future && path.Clean(dir) != path.Clean(s.Dir) {
 			bytes, moves = bytes+s.Size, true
 		}
 	}
@@ -93,6 +113,10 @@ func (s survey) summary(to plan.Assignment, throttle int64, betweenDirs string) 
 	sum := plan.Summarize(listed, to)
 	measure := impact.OfPlan(s.World, s.topics, to, throttle)
 	measure.BetweenDirs = betweenDirs
-	return fmt.Sprintf("The proposal: %d of %d replicas move, %d of %d partitions get another preferred leader.\n%s",
+	text := fmt.Sprintf("The proposal: %d of %d replicas move, %d of %d partitions get another preferred leader.\n%s",
 		sum.Moved, sum.Replicas, sum.LeadersChanged, sum.Leaders, measure.Text())
+	for _, one := range warning.OnDrained(s.World, to) {
+		text += "\nWarning: " + one.Text
+	}
+	return text
 }

@@ -40,6 +40,7 @@ type Client interface {
 	AlterQuotas(ctx context.Context, entity admin.QuotaEntity, ops []admin.QuotaOp, validateOnly bool) error
 	AlterUser(ctx context.Context, name string, set []cluster.NewPassword, remove []admin.ScramMechanism) error
 	World(ctx context.Context) (*cluster.World, error)
+	SetDrained(ctx context.Context, brokers []int32, drained bool) error
 	Moves(ctx context.Context) (cluster.Moves, error)
 	Brokers(ctx context.Context) ([]cluster.Broker, int32, error)
 	Replicas(ctx context.Context, topics []string) (plan.Assignment, map[string]error, error)
@@ -169,6 +170,8 @@ func (Basic) AlterQuotas(context.Context, admin.QuotaEntity, []admin.QuotaOp, bo
 func (Basic) AlterUser(context.Context, string, []cluster.NewPassword, []admin.ScramMechanism) error {
 	return ErrUnsupported
 }
+
+func (Basic) SetDrained(context.Context, []int32, bool) error { return ErrUnsupported }
 
 func (Basic) World(context.Context) (*cluster.World, error) {
 	return nil, ErrUnsupported

@@ -53,6 +53,7 @@ type brokerRow struct {
 	Rack          string
 	Controller    bool
 	Down          bool // has replicas, and is not registered
+	Drained       bool
 	NoZooKeeper   bool
 	Fenced        bool
 	Stalled       bool   // writes to a log directory hang
@@ -85,7 +86,7 @@ func brokerRows(s *cluster.Snapshot) []brokerRow {
 	var rows []brokerRow
 	fenced := health.Fenced(s)
 	for _, b := range s.BrokerStatuses() {
-		row := brokerRow{ID: b.ID, Address: b.Address(), Rack: b.Rack, Down: b.State == cluster.BrokerDown, NoZooKeeper: s.ZooKeeper.Failed[b.ID] != nil,
+		row := brokerRow{ID: b.ID, Address: b.Address(), Rack: b.Rack, Drained: b.Drained, Down: b.State == cluster.BrokerDown, NoZooKeeper: s.ZooKeeper.Failed[b.ID] != nil,
 			Leaders: b.Leaders, Preferred: b.Preferred, Replicas: b.Replicas, OutOfSync: b.OutOfSync, Bytes: -1, Total: -1, Usable: -1}
 		row.Controller = b.ID == s.Controller && !row.Down && !s.ControllerInactive
 		if len(s.ZooKeeper.Failed) > 0 && s.ZooKeeper.Count(cluster.ServerServing)+len(s.ZooKeeper.Reached) == 0 {

@@ -17,6 +17,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
 )
@@ -119,7 +120,13 @@ func draftPlan(ctx context.Context, c *core.Console, in url.Values, _ core.User)
 	if err != nil {
 		return "", err
 	}
-	return previewDraft(c, draft{goal: g.describe(in), world: w, targets: to, rate: defaultRate, batch: defaultBatch}, "")
+	d := draft{goal: g.describe(in), world: w, targets: to, rate: defaultRate, batch: defaultBatch}
+	if g.Name == "drain" && w.Moves == nil && w.Records != nil {
+		d.drains, _ = parseBrokerIDs(in.Get("brokers")) // solve has checked them
+		d.notes = []string{"Starting the plan marks " + placement.BrokerList(d.drains) +
+			" as drained: plans and new topics put no replicas there until 'barnabas broker undrain'."}
+	}
+	return previewDraft(c, d, "")
 }
 
 func previewDraft(c *core.Console, d draft, page string) (string, error) {
@@ -175,9 +182,24 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 	if err := planRegistryOf(c).add(p); err != nil {
 		return "", err
 	}
+	if len(d.drains) > 0 {
+		markDrained(ctx, c, p.ID, d.drains, user)
+	}
 	c.NoteAction(user, false, fmt.Sprintf("started plan %d (%s): %s", p.ID, p.Goal, core.Plural(len(p.Reassignments), "partition")))
 	c.Workers.Start(func() { runPlan(c, p.ID) })
 	return core.Link("/moves/plan", "id", p.ID), nil
+}
+
+// markDrained records its outcome in the plan's log. The plan can run without the mark.
+func markDrained(ctx context.Context, c *core.Console, id int, brokers []int32, user core.User) {
+	text := "Marked " + placement.BrokerList(brokers) + " as drained"
+	if err := c.Cluster.SetDrained(ctx, brokers, true); err != nil {
+		text = fmt.Sprintf("Could not mark %s as drained: %v", placement.BrokerList(brokers), err)
+	}
+	_ = planRegistryOf(c).update(id, func(p *runner.Plan) error { // the runner reports a store that fails
+		p.Log = append(p.Log, runner.Entry{At: time.Now(), User: user.Name, Text: text})
+		return nil
+	})
 }
 
 // checkStart refuses a plan that no longer fits the cluster.

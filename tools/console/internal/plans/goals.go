@@ -12,7 +12,6 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/impact"
 	"barnabas/internal/diagnose/placement"
 	"barnabas/textfile"
 	"barnabas/tools/console/internal/core"
@@ -37,7 +36,7 @@ func planGoals() []planGoal {
 		return core.Field{Name: name, Label: label, Kind: "text", Help: help}
 	}
 	plain := func(solve func(placement.Cluster) (placement.Assignment, error)) func(*cluster.World, url.Values) (plan.Assignment, error) {
-		return func(w *cluster.World, _ url.Values) (plan.Assignment, error) { return solve(impact.Placement(w)) }
+		return func(w *cluster.World, _ url.Values) (plan.Assignment, error) { return solve(w.Placement()) }
 	}
 	return []planGoal{
 		{"drain", "Drain brokers", "Moves all replicas off brokers, which may be down. No other replica moves.",
@@ -129,20 +128,15 @@ func parseBrokerIDs(text string) (ids []int32, err error) {
 	return ids, nil
 }
 
-func isAlive(w *cluster.World, id int32) bool {
-	return slices.ContainsFunc(w.Alive, func(b cluster.Broker) bool { return b.ID == id })
-}
-
 // brokersIn reads at least one broker id. A broker that is down is accepted if mayBeDown is set
-// and it has replicas.
+// and the cluster knows it.
 func brokersIn(w *cluster.World, text string, mayBeDown bool) ([]int32, error) {
 	ids, err := parseBrokerIDs(text)
 	if err == nil && len(ids) == 0 {
 		err = errors.New("a broker id is required")
 	}
 	for _, id := range ids {
-		holds := func(p plan.Placed) bool { return slices.Contains(p.Replicas, id) }
-		if !isAlive(w, id) && (!mayBeDown || !slices.ContainsFunc(w.Partitions, holds)) {
+		if !w.IsAlive(id) && (!mayBeDown || !w.Knows(id)) {
 			return nil, fmt.Errorf("broker %d is not registered", id)
 		}
 	}
@@ -158,7 +152,7 @@ func solveDrain(w *cluster.World, in url.Values) (plan.Assignment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return impact.Placement(w).Vacate(leaving, to)
+	return w.Placement().Vacate(leaving, to)
 }
 
 func solveFill(w *cluster.World, in url.Values) (plan.Assignment, error) {
@@ -166,7 +160,7 @@ func solveFill(w *cluster.World, in url.Values) (plan.Assignment, error) {
 	if err != nil {
 		return nil, err
 	}
-	return impact.Placement(w).Fill(ids)
+	return w.Placement().Fill(ids)
 }
 
 func solveReplace(w *cluster.World, in url.Values) (plan.Assignment, error) {
@@ -181,7 +175,7 @@ func solveReplace(w *cluster.World, in url.Values) (plan.Assignment, error) {
 	if len(old) != 1 || len(by) != 1 || old[0] == by[0] {
 		return nil, errors.New("enter one old broker and one other, new broker")
 	}
-	return impact.Placement(w).Replace(old[0], by[0])
+	return w.Placement().Replace(old[0], by[0])
 }
 
 var errNoScope = errors.New("enter the topics, or a regular expression such as .* for all")
@@ -292,7 +286,7 @@ func checkTargets(w *cluster.World, to plan.Assignment) error {
 			if slices.Contains(to[at][:i], id) {
 				return fmt.Errorf("partition %v lists broker %d twice", at, id)
 			}
-			if !isAlive(w, id) && !slices.Contains(now[at], id) {
+			if !w.IsAlive(id) && !slices.Contains(now[at], id) {
 				return fmt.Errorf("partition %v: broker %d is not registered", at, id)
 			}
 		}

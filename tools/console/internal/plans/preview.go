@@ -15,7 +15,6 @@ import (
 	"barnabas/internal/diagnose/impact"
 	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/diagnose/warning"
-	"barnabas/textfile"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
 )
@@ -26,6 +25,7 @@ type draft struct {
 	world    *cluster.World
 	targets  plan.Assignment // may list partitions that do not change, for editing
 	notes    []string
+	drains   []int32 // the brokers that are marked as drained when the plan starts
 	rate     int64
 	batch    int
 }
@@ -43,7 +43,7 @@ func (d *draft) plan() *runner.Plan {
 }
 
 func (d *draft) preview() plan.Preview {
-	return plan.PreviewOf(d.world.World, d.world.Changes(d.targets), d.world.InSync)
+	return d.world.Preview(d.world.Changes(d.targets))
 }
 
 func PlanPreviewPage() core.Page {
@@ -172,7 +172,7 @@ func shareRows(w *cluster.World, shares []plan.Share) (rows []shareRow) {
 		}
 	}
 	for _, s := range shares {
-		row := shareRow{Share: s, Down: !isAlive(w, s.ID), FreeAfter: -1}
+		row := shareRow{Share: s, Down: !w.IsAlive(s.ID), FreeAfter: -1}
 		if free, known := w.Free[s.ID]; known {
 			row.FreeAfter = max(0, free-s.In+s.Out)
 		}
@@ -192,34 +192,13 @@ func planWarnings(d *draft, p plan.Preview, s *cluster.Snapshot) []string {
 	for _, text := range refusals {
 		warnings = append(warnings, "Warning: "+text+".")
 	}
-	for _, note := range slices.Concat(d.world.Notes, notes) {
+	for _, note := range slices.Concat(d.world.Caveats(), notes) {
 		warnings = append(warnings, "Note: "+note+".")
 	}
 	if s == nil {
 		s = &cluster.Snapshot{}
 	}
 	warnings = append(warnings, warning.Replicas(d.world, d.targets, s.Topics).Texts()...)
-	for _, check := range []struct {
-		text string
-		hits func(plan.Change) bool
-	}{
-		{"No live replica is in the ISR to copy from", func(c plan.Change) bool {
-			return d.world.InSync[c.Partition] == 0 || !slices.ContainsFunc(c.From, func(id int32) bool { return isAlive(d.world, id) })
-		}},
-		{"A replica stays on a broker that is down, so the controller may refuse or not complete the reassignment", func(c plan.Change) bool {
-			return slices.ContainsFunc(c.To, func(id int32) bool { return !isAlive(d.world, id) })
-		}},
-	} {
-		var names []string
-		for _, c := range p.Changes {
-			if check.hits(c) {
-				names = append(names, c.Partition.String())
-			}
-		}
-		if len(names) > 0 {
-			warnings = append(warnings, check.text+": "+textfile.List(names, ", ")+".")
-		}
-	}
 	for _, share := range p.Shares {
 		var total int64
 		for _, dir := range s.Dirs[share.ID] {

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
 )
@@ -50,10 +51,22 @@ type planProgressData struct {
 	Fault, Token              string
 	RateText, RateField, Left string
 	Copied                    int64
+	CancelWarnings            []string
 	Rows                      core.PageOf[planRow]
 }
 
 func (d *planProgressData) PageTitle() string { return "Plan " + strconv.Itoa(d.ID) }
+
+// cancelWarnings says what cancelling a plan now would do to the ISRs.
+func cancelWarnings(p *runner.Plan, s *cluster.Snapshot) []string {
+	own := cluster.Moves{}
+	for _, r := range p.Reassignments {
+		if m, running := s.Moves[r.Partition()]; running {
+			own[r.Partition()] = m
+		}
+	}
+	return warning.Cancel(own, s.Topics).Texts()
+}
 
 func planProgress(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	id, err := strconv.Atoi(req.Get("id"))
@@ -73,6 +86,7 @@ func planProgress(ctx context.Context, c *core.Console, req core.Request) (any, 
 			s = current
 		}
 	}
+	d.CancelWarnings = cancelWarnings(p, s)
 	left, rest := cluster.BytesLeft(s.Stored(), s.Moves), p.Clone()
 	var rows []planRow
 	for i, m := range p.Reassignments {

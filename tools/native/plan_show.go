@@ -1,0 +1,39 @@
+package native
+
+import (
+	"maps"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/tools/internal/reassign"
+)
+
+var showGoal = goal{name: "show", usage: "show the effects of a plan from a file", arguments: "FILE", minArgs: 1, maxArgs: 1,
+	help: "Reads a kafka-reassign-partitions file; FILE - is standard input."}
+
+func planShow(c *call) (*planDocument, error) {
+	var dirs map[cluster.Replica]string
+	d, err := c.showPlan(showGoal.name, func(c *call, w *cluster.World) (to plan.Assignment, err error) {
+		to, dirs, err = reassign.ReadWithLogDirs(planPath(c.Args().First()))
+		if err != nil {
+			return nil, err
+		}
+		maps.DeleteFunc(to, func(p plan.Partition, _ []int32) bool { return w.Moves != nil && !w.Moves(p) })
+		maps.DeleteFunc(dirs, func(r cluster.Replica, _ string) bool { return to[r.Partition] == nil })
+		if err := c.requireTopics(topicsOf(to)); err != nil {
+			return nil, err
+		}
+		if _, err := c.cluster.Admissible(c.ctx, to); err != nil {
+			return nil, err
+		}
+		return w.Changes(to), nil
+	})
+	if err != nil || len(dirs) == 0 {
+		return d, err
+	}
+	d.Measure.BetweenDirs = reassign.BetweenDirs(dirs, func(partitions []plan.Partition) ([]cluster.StoredReplica, error) {
+		return c.cluster.Stored(c.ctx, partitions)
+	})
+	d.Notes = append(d.Notes, "the file has log_dirs, which this output leaves out; run the file itself with kafka-reassign-partitions --execute")
+	return d, nil
+}

@@ -1,0 +1,63 @@
+package native
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+)
+
+var t0, t1 = plan.Partition{Topic: "t"}, plan.Partition{Topic: "t", ID: 1}
+
+// midDrain moves t-0 from broker 3 to 2, and gives t-1 a second replica on broker 4.
+func midDrain() *cluster.World {
+	w := &cluster.World{Moving: cluster.Moves{
+		t0: {Replicas: []int32{2, 3}, Adding: []int32{2}, Removing: []int32{3}},
+		t1: {Replicas: []int32{1, 4}, Adding: []int32{4}},
+	}}
+	w.Partitions = []plan.Placed{placed("t", 0, 0, 2), placed("t", 1, 0, 1, 4)}
+	return w
+}
+
+func TestARepeatedCommandJoinsItsReassignments(t *testing.T) {
+	w, none := midDrain(), plan.Assignment{}
+	assert.Equal(t, work{start: none, joined: plan.Assignment{t0: {2}}, others: 1}, drainWork(w, []int32{3}, none))
+	assert.Equal(t, work{start: plan.Assignment{t1: {1, 2}}, joined: plan.Assignment{t0: {2}}},
+		drainWork(w, []int32{3, 4}, plan.Assignment{t1: {1, 2}}), "a reassignment to a leaving broker is replaced")
+
+	never := func(plan.Partition, cluster.Move) bool { return false }
+	assert.Equal(t, work{start: plan.Assignment{t1: {1, 2}}, joined: plan.Assignment{t0: {2}}, others: 1},
+		workOf(w.Moving, plan.Assignment{t0: {2}, t1: {1, 2}}, never))
+
+	w.Moves = func(plan.Partition) bool { return true }
+	assert.Equal(t, plan.Assignment{t1: {1, 4}}, factorWork(w, none, 2).joined)
+	assert.Empty(t, factorWork(w, none, 1).joined, "t-0 has one replica before and after")
+	assert.Equal(t, plan.Assignment{t0: {3}}, originOf(w, plan.Assignment{t0: {2}}), "a rollback undoes the running reassignment too")
+}
+
+func TestOnlyAnEmptyBrokerCanBeStopped(t *testing.T) {
+	w := midDrain()
+	w.MayHide = []int32{6}
+	for id, want := range map[int32]string{3: "still has replicas of 1 partition", 5: "it can be stopped", 6: "may not describe"} {
+		text, known := drainVerdict(w, id)
+		assert.Contains(t, text, want)
+		assert.Equal(t, id != 6, known)
+	}
+	w.Moves = func(p plan.Partition) bool { return p == t1 }
+	text, _ := drainVerdict(w, 3)
+	assert.Equal(t, "Broker 3 has no replicas of the selected topics left.", text)
+}
+
+func TestAWaitNamesWhatItWaitsFor(t *testing.T) {
+	for want, left := range map[string]cluster.Left{
+		"0 B left; waiting for offline replicas on broker 3": {Offline: []int32{3}},
+		"moving; waiting for a leader of t-0":                {Leaderless: true, Bytes: -1},
+		"waiting for replicas on broker 4 to join the ISR":   {Behind: []int32{4}},
+	} {
+		left.Partition = t0
+		left.Pace = &cluster.Pace{}
+		assert.Contains(t, progressOf([]cluster.Left{left}, left.Bytes, left.Pace, nil).line(), want)
+	}
+}
