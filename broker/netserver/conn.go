@@ -1,8 +1,10 @@
 package netserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"runtime"
@@ -63,6 +65,9 @@ type conn struct {
 	slowness     slowness // only the connection's goroutine uses it
 	// inProgress counts the requests that the handler has not completed. It changes under mu.
 	inProgress atomic.Int32
+	// inputEnded is set once the client has closed the connection, or only its sending side. The
+	// two look the same until a response is written.
+	inputEnded atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -127,6 +132,11 @@ func (c *conn) run() {
 	}
 	if errors.Is(err, errStopping) {
 		err = c.drain()
+	} else if errors.Is(err, io.EOF) {
+		// A client that has closed only its sending side still reads. As in Kafka, it gets the
+		// responses to all that it has sent.
+		c.inputEnded.Store(true)
+		err = cmp.Or(c.drain(), err)
 	}
 	c.kill(err)
 	c.finish()
@@ -262,7 +272,7 @@ func (c *conn) drain() error {
 	for {
 		c.flush()
 		c.mu.Lock()
-		for c.mu.head != nil && c.mu.broken == nil && !c.headReadyLocked() {
+		for (c.mu.head != nil || c.mu.writing) && c.mu.broken == nil && !c.headReadyLocked() {
 			c.mu.change.Wait()
 		}
 		done, broken := c.mu.head == nil && !c.mu.writing, c.mu.broken

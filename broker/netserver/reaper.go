@@ -67,9 +67,9 @@ func (s *Server) Disconnect(reason error) {
 }
 
 // waitsForHandler reports whether a request is in progress and no response is blocked on the
-// client. Such a connection is not idle, however long a fetch waits.
+// client. Such a connection is not idle, however long a fetch waits, unless its client may have gone.
 func (c *conn) waitsForHandler() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.mu.head != nil && !c.mu.writing
+	return c.mu.head != nil && !c.mu.writing && !c.inputEnded.Load()
 }

@@ -3,6 +3,7 @@ package netserver
 import (
 	"encoding/binary"
 	"errors"
+	"io"
 	"time"
 
 	"barnabas/broker/internal/ordering"
@@ -25,8 +26,8 @@ func (r *frameReader) awaitTurn(size int) error {
 	if err := r.fillTo(kindBytes); err != nil {
 		return err
 	}
-	earlier, head := r.lastKind, r.buf[r.start:]
-	r.lastKind = ordering.Kind{Key: int16(binary.BigEndian.Uint16(head)), Version: int16(binary.BigEndian.Uint16(head[2:]))}
+	earlier := r.lastKind
+	r.lastKind = kindOf(r.buf[r.start:])
 	if c.inProgress.Load() == 0 || rules.Overlaps(earlier, r.lastKind) {
 		return nil
 	}
@@ -34,12 +35,12 @@ func (r *frameReader) awaitTurn(size int) error {
 		c.wire.Fetches.Trim(0)
 	}
 	c.flush()
-	return r.awaitEarlierRequests()
+	return r.awaitEarlierRequests(size)
 }
 
 // awaitEarlierRequests returns when no request is in progress. It keeps reading meanwhile, since
 // nothing else shows that the client has gone, and a fetch may wait for weeks.
-func (r *frameReader) awaitEarlierRequests() error {
+func (r *frameReader) awaitEarlierRequests(size int) error {
 	c := r.conn
 	for r.makeSpace() {
 		if !c.beginReadAhead() {
@@ -48,6 +49,10 @@ func (r *frameReader) awaitEarlierRequests() error {
 		err := r.fill()
 		if ended := c.endReadAhead(); ended != nil {
 			return ended
+		}
+		if errors.Is(err, io.EOF) && !r.holdsUnconfirmed(size) {
+			c.inputEnded.Store(true)
+			break // the client may still read, so the order holds
 		}
 		if err != nil && !errors.Is(err, errStopping) {
 			return nil // the client has gone, but what it sent is still handled: it may be acks=0
@@ -60,6 +65,28 @@ func (r *frameReader) awaitEarlierRequests() error {
 		c.mu.change.Wait()
 	}
 	return c.endedLocked()
+}
+
+func kindOf(frame []byte) ordering.Kind {
+	return ordering.Kind{Key: int16(binary.BigEndian.Uint16(frame)), Version: int16(binary.BigEndian.Uint16(frame[2:]))}
+}
+
+// holdsUnconfirmed reports whether the buffer, which begins with a frame of the given size, has a
+// request whose client may not wait for a response. That one cannot wait for its turn: the first
+// responses to a client that has gone would break the connection, and its records would be lost.
+func (r *frameReader) holdsUnconfirmed(size int) bool {
+	for rest := r.buf[r.start:r.end]; size >= kindBytes && size <= len(rest); {
+		if r.conn.server.rules.MayLackResponse(kindOf(rest)) {
+			return true
+		}
+		rest = rest[size:]
+		if len(rest) < 4 {
+			break
+		}
+		size = int(int32(binary.BigEndian.Uint32(rest)))
+		rest = rest[4:]
+	}
+	return false
 }
 
 // makeSpace grows a full buffer. It returns false if the buffer holds maxReadAhead bytes.

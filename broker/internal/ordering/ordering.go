@@ -20,6 +20,8 @@ type Rules interface {
 	Overlaps(earlier, next Kind) bool
 	// EndsFetchWait reports whether a waiting fetch responds at once to make way for next.
 	EndsFetchWait(next Kind) bool
+	// MayLackResponse reports whether a client may send such a request and close its connection.
+	MayLackResponse(Kind) bool
 }
 
 // Kafka adds the Rules of Kafka's protocol to a handler.
@@ -41,5 +43,8 @@ func (Kafka) Overlaps(earlier, next Kind) bool {
 func (Kafka) EndsFetchWait(next Kind) bool {
 	return produces(next) || next.Key == kmsg.FindCoordinator.Int16()
 }
+
+// MayLackResponse selects Produce, which has no response with acks=0.
+func (Kafka) MayLackResponse(k Kind) bool { return produces(k) }
 
 func produces(k Kind) bool { return k.Key == kmsg.Produce.Int16() }
