@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,15 +44,43 @@ func TestTheIAMLoginEqualsThatOfAWSsJavaClient(t *testing.T) {
 	})
 }
 
-func TestTheIAMLoginAssumesItsRole(t *testing.T) {
+// mockSTS lets any keys but those of a profile assume the role arn:mirror.
+func mockSTS(t *testing.T) {
 	sts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		assert.Equal(t, "arn:mirror", r.FormValue("RoleArn"))
+		assert.NotContains(t, r.Header.Get("Authorization"), "of-the-profile")
 		fmt.Fprint(w, `<AssumeRoleResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleResult><Credentials>`+
 			`<AccessKeyId>of-the-role</AccessKeyId><SecretAccessKey>s</SecretAccessKey></Credentials></AssumeRoleResult></AssumeRoleResponse>`)
 	}))
-	defer sts.Close()
+	t.Cleanup(sts.Close)
 	t.Setenv("AWS_ENDPOINT_URL_STS", sts.URL)
 	t.Setenv("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "")
+}
+
+func TestTheIAMLoginPrefersItsProfileToItsRole(t *testing.T) {
+	mockSTS(t)
+	file := filepath.Join(t.TempDir(), "credentials")
+	require.NoError(t, os.WriteFile(file, []byte("[dr]\naws_access_key_id=of-the-profile\naws_secret_access_key=s\n"), 0o600))
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", file)
+	t.Setenv("AWS_CONFIG_FILE", file+".missing")
+	const role, keys = ` awsRoleArn="arn:mirror"`, ` awsRoleAccessKeyId="k" awsRoleSecretAccessKey="s"`
+	for options, want := range map[string]string{
+		`awsProfileName="dr"`:                    "of-the-profile/",
+		`awsProfileName="dr"` + role:             "of-the-profile/",
+		`awsProfileName="dr"` + role + keys:      "of-the-profile/",
+		`awsProfileName="missing"` + role:        "of-the-role/",
+		`awsProfileName="missing"` + role + keys: "of-the-role/",
+	} {
+		message, err := mskFirstMessage(t, options)
+		require.NoError(t, err, options)
+		assert.Contains(t, message, want, options)
+	}
+	_, err := mskFirstMessage(t, `awsProfileName="missing"`)
+	assert.ErrorContains(t, err, "no AWS credentials in profile missing")
+}
+
+func TestTheIAMLoginAssumesItsRole(t *testing.T) {
+	mockSTS(t)
 	message, err := mskFirstMessage(t, `awsRoleArn="arn:mirror"`)
 	require.NoError(t, err)
 	assert.Contains(t, message, "of-the-role/")

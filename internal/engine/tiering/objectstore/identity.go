@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -11,9 +12,9 @@ import (
 
 // Identity selects the AWS credentials for another service than S3. The zero value tries each Source.
 type Identity struct {
+	Profile string // takes precedence
 	Keys    Keys
-	Profile string
-	// RoleARN is assumed with those credentials.
+	// RoleARN is assumed with Keys, or else with the credentials of the first Source.
 	RoleARN, SessionName, ExternalID, Region string
 }
 
@@ -26,22 +27,39 @@ func (id Identity) Provider() func() (Keys, error) {
 	}
 }
 
-func (id *Identity) find() (value credentials.Value, err error) {
+// find tries the profile before the role, as AWS's Java library for MSK does. With both, the role is
+// not assumed with the profile's keys: it serves only where the profile has no credentials.
+func (id *Identity) find() (credentials.Value, error) {
 	p, cc := &provider{region: id.Region}, &credentials.CredContext{Client: &http.Client{Timeout: 10 * time.Second}}
-	switch {
-	case id.Keys.ID != "":
-		value = credentials.Value{AccessKeyID: id.Keys.ID, SecretAccessKey: id.Keys.Secret, SessionToken: id.Keys.SessionToken}
-	case id.Profile != "":
-		if value, err = p.fromProfile(cc, id.Profile, nil); err != nil || value.AccessKeyID == "" {
-			err = fmt.Errorf("no AWS credentials in profile %s: %w", id.Profile, cmp.Or(err, errNotSet))
-		}
-	default:
+	if id.Profile == "" {
+		return id.findWithoutProfile(p, cc)
+	}
+	value, err := p.fromProfile(cc, id.Profile, nil)
+	if err == nil && value.AccessKeyID != "" {
+		return value, nil
+	}
+	profileErr := fmt.Errorf("no AWS credentials in profile %s: %w", id.Profile, cmp.Or(err, errNotSet))
+	// A profile whose own role fails, perhaps only for a moment, must not log in as someone else.
+	if id.RoleARN == "" || errors.Is(err, errRole) {
+		return credentials.Value{}, profileErr
+	}
+	value, err = id.findWithoutProfile(p, cc)
+	if err != nil {
+		return credentials.Value{}, fmt.Errorf("%w; %w", profileErr, err)
+	}
+	return value, nil
+}
+
+func (id *Identity) findWithoutProfile(p *provider, cc *credentials.CredContext) (value credentials.Value, err error) {
+	value = credentials.Value{AccessKeyID: id.Keys.ID, SecretAccessKey: id.Keys.Secret, SessionToken: id.Keys.SessionToken}
+	if id.Keys.ID == "" {
 		value, err = p.find()
 	}
 	if err != nil || id.RoleARN == "" {
 		return value, err
 	}
-	if value, err = p.assumeRole(cc, value, id.RoleARN, id.SessionName, id.ExternalID); err != nil {
+	value, err = p.assumeRole(cc, value, id.RoleARN, id.SessionName, id.ExternalID)
+	if err != nil {
 		err = fmt.Errorf("%w %s: %w", errRole, id.RoleARN, err)
 	}
 	return value, err
