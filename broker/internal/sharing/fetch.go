@@ -15,7 +15,7 @@ type fetch struct {
 	*Service
 	*Request
 	session        *session
-	partitions     []*sessionPartition
+	partitions     rotation
 	sources        []source
 	results        map[PartitionID]*ResponsePartition
 	records, bytes int64 // acquired so far
@@ -60,7 +60,7 @@ func (f *fetch) run() {
 	f.sources = make([]source, len(f.partitions))
 	for i := range f.sources {
 		s := &f.sources[i]
-		s.sessionPartition = f.partitions[(i+int(f.Epoch))%len(f.partitions)] // each is first in turn
+		s.sessionPartition = f.partitions[i].sessionPartition
 		if s.err = f.Check(s.PartitionID); s.err == nil && reads {
 			s.queue, s.err = f.queueOf(f.session, s.PartitionID, true)
 		}
@@ -71,6 +71,7 @@ func (f *fetch) run() {
 	}
 	if f.records > 0 {
 		f.session.acquiredMs.Store(f.nowMs())
+		f.rotate(f.session, f.delivered())
 	}
 	for _, s := range f.sources {
 		if s.inLine {
@@ -81,6 +82,17 @@ func (f *fetch) run() {
 			s.reported.Store(s.err == nil)
 		}
 	}
+}
+
+// delivered counts the acquired records by partition.
+func (f *fetch) delivered() map[PartitionID]int64 {
+	records := map[PartitionID]int64{}
+	for id, r := range f.results {
+		for _, a := range r.Acquired {
+			records[id] += a.Len()
+		}
+	}
+	return records
 }
 
 // wait returns when the fetch is complete.

@@ -31,8 +31,8 @@ type sessionKey struct{ group, member string }
 type session struct {
 	sessionKey
 	connection uint64
-	epoch      int32               // of the next request
-	partitions []*sessionPartition // not modified in place
+	epoch      int32 // of the next request
+	partitions rotation
 	byID       map[PartitionID]*sessionPartition
 	queues     map[PartitionID]*queue // those in which the member may hold records
 	fetch      *fetch                 // the latest one
@@ -76,6 +76,9 @@ func (s *Service) begin(f *fetch) error {
 	own.fetch.abandon()
 	own.fetch = f
 	err := own.update(req)
+	if opens {
+		own.partitions = own.partitions.startedFor(own.member)
+	}
 	f.partitions = own.partitions
 	return err
 }
@@ -109,15 +112,23 @@ func (own *session) update(req *Request) error {
 			return refusal.New(kerr.InvalidRequest, "a share session is limited to %d partitions", maxSessionPartitions)
 		}
 		added := &sessionPartition{PartitionID: p.PartitionID}
-		own.byID[p.PartitionID], own.partitions = added, append(own.partitions, added)
+		own.byID[p.PartitionID] = added
+		own.partitions = append(own.partitions, place{sessionPartition: added})
 	}
 	if req.Epoch != openEpoch && len(req.Fetch.Forgotten) > 0 {
 		for _, id := range req.Fetch.Forgotten {
 			delete(own.byID, id)
 		}
-		own.partitions = slices.DeleteFunc(slices.Clone(own.partitions), func(p *sessionPartition) bool { return own.byID[p.PartitionID] == nil })
+		own.partitions = slices.DeleteFunc(slices.Clone(own.partitions), func(p place) bool { return own.byID[p.PartitionID] == nil })
 	}
 	return nil
+}
+
+// rotate orders a session's partitions for its next fetch.
+func (s *Service) rotate(own *session, delivered map[PartitionID]int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own.partitions = own.partitions.after(delivered)
 }
 
 // end closes a session and releases the member's records.

@@ -55,6 +55,7 @@ func TestResultsAreThoseOfKafka(t *testing.T) {
 	}
 	compare("client-java", runJavaConsumers)
 	compare("client-python", runPythonConsumer)
+	compare("client-backlog", runConsumersOfABacklog)
 	if lane.Include(t, lane.InTurn(0, 3)) {
 		compare("client-performance", runPerformanceConsumer)
 	}
