@@ -23,6 +23,7 @@ const (
 	// Each consumer reads this many records, in 24 fetches of the default size. Each partition has
 	// as many, so none runs empty.
 	backlogRecords = 12_000
+	batchRecords   = 250
 )
 
 // stockClient consumes a backlog once in each mode. A mode is ACKNOWLEDGEMENT-COMMIT-ACQUIRE, and
@@ -44,8 +45,11 @@ func modesOf(commits, acquireModes []string) (modes []string) {
 	return modes
 }
 
-// Spring's container defaults to Java's explicit-sync-batch_optimized. librdkafka has one acquire
-// mode, and franz-go has no asynchronous commit, since it sends acknowledgements by itself.
+// springDefaults is how Spring's listener container uses Java's client unless it is configured.
+const springDefaults = "explicit-sync-batch_optimized"
+
+// librdkafka has one acquire mode. franz-go has no asynchronous commit, since it sends
+// acknowledgements by itself.
 var stockClients = []stockClient{
 	{"java", modesOf([]string{"poll", "sync", "async"}, []string{"batch_optimized", "record_limit"}), consumeWithJava},
 	{"librdkafka", modesOf([]string{"poll", "sync", "async"}, []string{"batch_optimized"}), consumeWithPython},
@@ -55,26 +59,35 @@ var stockClients = []stockClient{
 // runConsumersOfABacklog requires that no partition gets less than half of an even share. Kafka's
 // shares are only logged.
 func runConsumersOfABacklog(s *script) {
-	const batchRecords = 250
 	s.createTopic(s.name, backlogPartitions)
 	for partition := range int32(backlogPartitions) {
-		s.produce(partition, slices.Repeat([]int{batchRecords}, backlogRecords/batchRecords)...)
+		s.produce(partition, slices.Repeat([]int{batchRecords}, 1+backlogRecords/batchRecords)...)
 	}
 	peers := s.peers[barnabas:]
 	if lane.Include(s.t, false) {
 		peers = s.peers
 	}
 	for _, client := range stockClients {
+		for _, mode := range client.modes {
+			group := s.name + "-" + client.name + "-" + mode
+			configs := alterConfigs(group, "share.auto.offset.reset=earliest", fmt.Sprint("share.record.lock.duration.ms=", longMs))
+			require.NotContains(s.t, s.request(configs), "Error")
+		}
+	}
+	s.configure() // returns when this change applies, and with it the earlier ones
+	for _, client := range stockClients {
 		s.t.Run(client.name, func(t *testing.T) {
 			prefix := s.name + "-" + client.name
-			for _, mode := range client.modes {
-				group := &script{t: t, peers: s.peers, name: prefix + "-" + mode, lockMs: longMs}
-				group.configure("share.auto.offset.reset=earliest")
-				group.initialize(group.name, backlogPartitions, s.name)
+			modes := lane.Sample(t, client.modes, 2)
+			if !slices.Contains(modes, springDefaults) {
+				modes = append(slices.Clone(modes), springDefaults)
+			}
+			for _, mode := range modes {
+				loadPartitions(&script{t: t, peers: s.peers, name: prefix + "-" + mode}, s.name)
 			}
 			for _, p := range peers {
-				counts := client.consume(t, p, s.name, prefix, client.modes)
-				for _, mode := range client.modes {
+				counts := client.consume(t, p, s.name, prefix, modes)
+				for _, mode := range modes {
 					require.Len(t, counts[mode], backlogPartitions, mode)
 					share := float64(slices.Min(counts[mode])*backlogPartitions) / float64(sum(counts[mode]))
 					t.Logf("%v, %s: %v, at least %.0f %% of an even share", p, mode, counts[mode], 100*share)
@@ -84,6 +97,19 @@ func runConsumersOfABacklog(s *script) {
 				}
 			}
 		})
+	}
+}
+
+// loadPartitions finishes the first batch of each partition, in a session that stays open. Otherwise
+// the shares would depend on how soon the broker has loaded each partition's state.
+func loadPartitions(group *script, topic string) {
+	group.initialize(group.name, backlogPartitions, topic)
+	c := group.consumer("loader")
+	for partition := range int32(backlogPartitions) {
+		c.take(call{Topic: topic, Partition: partition, MaxRecords: batchRecords})
+		done := call{Topic: topic, Partition: partition, Acks: acks(0, batchRecords-1, accept), Acknowledge: true}
+		require.NotContains(group.t, c.do(done), "Error")
+		c.do(call{Topic: topic, Partition: partition, Forget: []int32{partition}})
 	}
 }
 
