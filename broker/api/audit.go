@@ -170,23 +170,6 @@ func (d *Dispatcher) allows(who *acl.Subject, op kmsg.ACLOperation, resource kms
 	return d.deps.Authorizer == nil || d.deps.Authorizer.Allows(*who, op, resource, name)
 }
 
-// readAuditLog returns the entries whose values the client could also get by Kafka's APIs.
-func (d *Dispatcher) readAuditLog(c *call, q extension.AuditQuery) *extension.AuditEntries {
-	r := d.deps.Audit.Read(q)
-	r.Entries = slices.DeleteFunc(r.Entries, func(e audit.Entry) bool {
-		switch e.Kind {
-		case audit.Topic:
-			return !d.allows(c.subject, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, e.Name)
-		case audit.Group:
-			return !d.allows(c.subject, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, e.Name)
-		case tokenKind:
-			return !d.allows(c.subject, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeDelegationToken, e.Name)
-		}
-		return !d.allows(c.subject, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeCluster, acl.ClusterName)
-	})
-	return r
-}
-
 // znodeWriter knows which znodes this broker has written; *znodeaudit.Observer implements it.
 type znodeWriter interface {
 	Claim([]extension.ZnodeWrite) *extension.OwnWrites

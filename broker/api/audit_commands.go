@@ -110,8 +110,10 @@ func (d *Dispatcher) describeMirrorCommand(c *mirrors.Command) auditedCommand {
 			return audit.Text(value)
 		})...)
 	}
-	return auditedCommand{"AlterMirror", audit.Resource{Kind: "mirror", Name: c.Name}, changes}
+	return auditedCommand{"AlterMirror", audit.Resource{Kind: mirrorKind, Name: c.Name}, changes}
 }
+
+const mirrorKind = "mirror"
 
 // mirrorPropertyPrefix marks the source's properties, which hold its credentials.
 const mirrorPropertyPrefix = "property."

@@ -221,7 +221,7 @@ func TestEachChangeAndDenialIsOneAuditLine(t *testing.T) {
 	}
 
 	w.d.deps.Authorizer = authorizerOf(t, []kmsg.ACLResourceType{kmsg.ACLResourceTypeCluster, kmsg.ACLResourceTypeTopic},
-		"allow describe kafka-cluster", "allow describe_configs auto")
+		"allow describe kafka-cluster", "allow describe_configs auto", "allow describe auto")
 	read, _, err := extension.AuditSubject.Call(t.Context(), atVersion{w.world, 4}, extension.LogDirsQuery{Audit: &extension.AuditQuery{}})
 	require.NoError(t, err)
 	require.Len(t, read.Entries, 1, "a client reads only the entries of what it may describe")
