@@ -4,6 +4,7 @@ package topicaccess
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -57,6 +58,20 @@ const everyone = "User:*"
 // Gains describes each principal that may do more with the entries after than with those before, as in
 // "User:intern (Read, Describe)". Create does not count, since it does nothing to an existing topic.
 func Gains(policy acl.Policy, before, after []acl.Entry) (gains []string, _ error) {
+	gained, err := GainedOperations(policy, before, after)
+	for _, name := range slices.Sorted(maps.Keys(gained)) {
+		var words []string
+		for _, op := range gained[name] {
+			words = append(words, acl.Word(op.String()))
+		}
+		gains = append(gains, name+" ("+strings.Join(words, ", ")+")")
+	}
+	return gains, err
+}
+
+// GainedOperations is Gains by principal.
+func GainedOperations(policy acl.Policy, before, after []acl.Entry) (map[string][]kmsg.ACLOperation, error) {
+	gained := map[string][]kmsg.ACLOperation{}
 	table, err := (*acl.Table)(nil).With(map[acl.Pattern][]acl.Entry{literal("before"): before, literal("after"): after})
 	if err != nil {
 		return nil, err
@@ -68,21 +83,17 @@ func Gains(policy acl.Policy, before, after []acl.Entry) (gains []string, _ erro
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(principals))) {
 		principal, _ := acl.ParsePrincipal(name) // the table has checked it
 		from := slices.Compact(slices.Sorted(slices.Values(slices.Concat(hosts[name], hosts[everyone]))))
-		var gained []string
 		for _, op := range acl.Operations(kmsg.ACLResourceTypeTopic) {
 			if op != kmsg.ACLOperationCreate && slices.ContainsFunc(from, func(host string) bool {
 				subject := acl.Subject{Principal: principal, Host: host}
 				return policy.Allows(table, subject, op, kmsg.ACLResourceTypeTopic, "after") &&
 					!policy.Allows(table, subject, op, kmsg.ACLResourceTypeTopic, "before")
 			}) {
-				gained = append(gained, acl.Word(op.String()))
+				gained[name] = append(gained[name], op)
 			}
 		}
-		if len(gained) > 0 {
-			gains = append(gains, name+" ("+strings.Join(gained, ", ")+")")
-		}
 	}
-	return gains, nil
+	return gained, nil
 }
 
 // addresses returns the first address of an ACL's host and the one after its last. A decision can change

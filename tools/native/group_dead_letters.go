@@ -151,6 +151,8 @@ func groupRedrive() *cli.Command {
 
 A letter is doubtful if its record died again after a redrive, was aborted, is newer than the letter, is deleted without a copy, or is in no topic of the group. Then nothing is sent unless --doubtful is given. The last two kinds are skipped with either value.
 
+With an authorizer a letter may be forged, so it is also doubtful if its original is gone, or if a principal may write to the dead-letter topic but not to the letter's topic. If both apply, it is skipped with either value. Finding such principals needs Describe on the cluster.
+
 The next run continues where this one ends. That position is in the share group GROUP` + queues.RedriveSuffix + `, which needs Read and is not listed; reset it to repeat or skip letters. A killed run, or two at once, may send records twice.
 
 Fields: group, dead_letter_topic, dry_run, sent (by topic), without_headers, skipped, doubtful (by reason).

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/broker/acl"
 	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/groupconfig"
 	"barnabas/internal/sharestate"
@@ -26,6 +27,8 @@ type Source interface {
 	Offsets(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, map[plan.Partition]error, error)
 	Read(ctx context.Context, leader int32, p plan.Partition, from int64, maxBytes int32) (cluster.Piece, error)
 	Aborted(ctx context.Context, leader int32, p plan.Partition, offsets []int64) (map[int64]bool, error)
+	ACLs(ctx context.Context, f acl.Filter) ([]acl.Binding, error)
+	ACLPolicy(ctx context.Context) (cluster.ACLPolicy, error)
 }
 
 // Letter is a dead letter.
@@ -40,6 +43,7 @@ type Letter struct {
 	Record   *kgo.Record // the original, or else the letter's key and value; nil if neither is left
 	Original bool
 	Doubt    string // why it is not sent back without a decision
+	barred   bool   // it is not sent back even with one
 }
 
 // RedriveText says what a redrive has done, or would do, with the letter.
@@ -66,6 +70,7 @@ type Topic struct {
 	handled      map[plan.Partition]int64
 	handledErr   error
 	fetched      map[plan.Partition]fetched
+	authors      map[string]authors // by the topic that the letters name
 }
 
 // ErrNoTopic is the error for a group that keeps no dead letters.
@@ -86,7 +91,7 @@ func Open(ctx context.Context, src Source, topics []cluster.Topic, group, name s
 		return nil, err
 	}
 	t := &Topic{Name: cmp.Or(name, g.DeadLetterTopic), Group: group, src: src,
-		leaders: map[plan.Partition]int32{}, consumed: map[string]bool{}, fetched: map[plan.Partition]fetched{}}
+		leaders: map[plan.Partition]int32{}, consumed: map[string]bool{}, fetched: map[plan.Partition]fetched{}, authors: map[string]authors{}}
 	if t.Name == "" {
 		return nil, cmp.Or(g.ConfigErr, ErrNoTopic)
 	}
@@ -190,7 +195,7 @@ func (t *Topic) Newest(ctx context.Context, most int) (letters []*Letter, more b
 		more = more || to > t.starts[p]
 	}
 	for _, l := range slices.Backward(letters) {
-		if err := t.findRecord(ctx, l); err != nil {
+		if err := t.examine(ctx, l); err != nil {
 			l.Doubt = err.Error()
 		}
 	}

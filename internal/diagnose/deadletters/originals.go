@@ -27,15 +27,32 @@ type fetched struct {
 	aborted    map[int64]bool
 }
 
-// findRecord sets Record, Original and Doubt.
-func (t *Topic) findRecord(ctx context.Context, l *Letter) error {
+// examine finds a letter's record, and decides whether it can be sent back.
+func (t *Topic) examine(ctx context.Context, l *Letter) error {
 	if l.Stored.Key != nil || l.Stored.Value != nil {
 		l.Record = &kgo.Record{Key: l.Stored.Key, Value: l.Stored.Value}
 	}
 	if !t.mayWrite(l) {
 		l.Doubt = "the group does not consume its partition"
+		l.barred = true
 		return nil
 	}
+	if err := t.findOriginal(ctx, l); err != nil || l.Record == nil {
+		return err
+	}
+	authors, err := t.authorsFor(ctx, l.Origin.Topic)
+	if err != nil {
+		return fmt.Errorf("reading the ACLs of topics %s and %s: %w", t.Name, l.Origin.Topic, err)
+	}
+	if why, barred := authors.doubt(l.Original); why != "" {
+		l.Doubt = why
+		l.barred = barred
+	}
+	return nil
+}
+
+// findOriginal replaces the letter's copy by the original, if the log still has it.
+func (t *Topic) findOriginal(ctx context.Context, l *Letter) error {
 	r, err := t.original(ctx, l.Origin, l.Offset)
 	if err != nil {
 		return fmt.Errorf("reading %v at offset %d: %w", l.Origin, l.Offset, err)

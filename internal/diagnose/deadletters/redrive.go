@@ -19,7 +19,7 @@ type Choice string
 
 // The choices.
 const (
-	Send Choice = "send" // those that have a record and a partition
+	Send Choice = "send" // those that have a record, and are not barred
 	Skip Choice = "skip"
 )
 
@@ -53,10 +53,10 @@ func (t *Topic) pending(ctx context.Context, p plan.Partition, choice Choice, vi
 		return fmt.Errorf("%v was truncated below the offset of group %s; reset that group", p, t.ProgressGroup())
 	}
 	return t.scan(ctx, p, max(t.starts[p], t.handled[p]), t.ends[p], func(l *Letter) error {
-		if err := t.findRecord(ctx, l); err != nil {
+		if err := t.examine(ctx, l); err != nil {
 			return err
 		}
-		return visit(l, l.Doubt == "" || choice == Send && l.Record != nil && t.mayWrite(l))
+		return visit(l, l.Doubt == "" || choice == Send && l.Record != nil && !l.barred)
 	})
 }
 
