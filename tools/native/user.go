@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 	"barnabas/textfile"
+	"barnabas/tools/internal/passwords"
 )
 
 // A SCRAM password is read from standard input or a prompt. It is never an argument, which other
@@ -116,6 +118,8 @@ func userAdd() *cli.Command {
 		name: "add", usage: "create a SCRAM user or change its password", arguments: "USER", minArgs: 1, maxArgs: 1, alters: true,
 		help: `The password is the first line of standard input; at a terminal it is asked for twice and not shown. Only the salted hash is sent to the brokers. With --dry-run no password is asked for.
 
+The password also replaces that of the user's other mechanism, which keeps its iterations, so the old password ends. Open connections stay until they re-authenticate.
+
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas user add alice < password-file
@@ -142,24 +146,28 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			if err != nil {
 				return nil, err
 			}
-			if slices.ContainsFunc(mechanisms, func(m admin.ScramMechanism) bool { return has[m] > 0 }) {
+			var requested, existing []admin.ScramInfo
+			for _, m := range mechanisms {
+				requested = append(requested, admin.ScramInfo{Mechanism: m, Iterations: int32(iterations)})
+			}
+			for _, m := range slices.Sorted(maps.Keys(has)) {
+				existing = append(existing, admin.ScramInfo{Mechanism: m, Iterations: has[m]})
+			}
+			if len(existing) > 0 {
 				c.showWarnings(warning.ReplacePassword())
 			}
+			affected := passwords.Affected(requested, existing)
 			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
 			if !d.DryRun {
 				password := ""
 				if password, err = c.password(name); err != nil {
 					return nil, err
 				}
-				var set []cluster.NewPassword
-				for _, m := range mechanisms {
-					set = append(set, cluster.NewPassword{ScramInfo: admin.ScramInfo{Mechanism: m, Iterations: int32(iterations)}, Password: password})
-				}
-				err = c.cluster.AlterUser(c.ctx, name, set, nil)
+				err = c.cluster.AlterUser(c.ctx, name, passwords.Set(affected, password), nil)
 			}
-			for _, m := range mechanisms {
-				one := change{Kind: "user", Name: name, Action: "add", What: m.String(), To: iterationsText(iterations)}
-				if before, there := has[m]; there {
+			for _, info := range affected {
+				one := change{Kind: "user", Name: name, Action: "add", What: info.Mechanism.String(), To: iterationsText(int(info.Iterations))}
+				if before, there := has[info.Mechanism]; there {
 					one.Action, one.From = "replace", iterationsText(int(before))
 				}
 				_ = d.result(one, err)

@@ -11,37 +11,39 @@ import (
 	"strings"
 
 	"barnabas/admin"
-	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/internal/passwords"
 )
 
-// readCredential reads the form, and reports whether the credential exists.
-func readCredential(ctx context.Context, c *core.Console, in url.Values) (info admin.ScramInfo, exists bool, err error) {
+// readCredential reads the form, and the credentials that its user has.
+func readCredential(ctx context.Context, c *core.Console, in url.Values) (info admin.ScramInfo, existing []admin.ScramInfo, err error) {
 	name := in.Get("user")
 	if strings.TrimSpace(name) == "" {
-		return info, false, errors.New("a user name is required")
+		return info, nil, errors.New("a user name is required")
 	}
 	var known bool
 	info.Mechanism, known = admin.ParseScramMechanism(in.Get("mechanism"))
 	if !known {
-		return info, false, fmt.Errorf("%.80q is not a SCRAM mechanism", in.Get("mechanism"))
+		return info, nil, fmt.Errorf("%.80q is not a SCRAM mechanism", in.Get("mechanism"))
 	}
 	n, err := strconv.ParseInt(cmp.Or(strings.TrimSpace(in.Get("iterations")), "4096"), 10, 32)
 	info.Iterations = int32(n)
 	if err != nil || n < 4096 || n > 16384 {
-		return info, false, fmt.Errorf("%.80q is not a number of iterations from 4096 to 16384", in.Get("iterations"))
+		return info, nil, fmt.Errorf("%.80q is not a number of iterations from 4096 to 16384", in.Get("iterations"))
 	}
 	users, err := c.Cluster.Users(ctx, name)
 	for _, u := range users {
 		err = cmp.Or(err, u.Err)
-		exists = exists || u.User == name && slices.ContainsFunc(u.Credentials, func(has admin.ScramInfo) bool { return has.Mechanism == info.Mechanism })
+		if u.User == name {
+			existing = u.Credentials
+		}
 	}
-	return info, exists, err
+	return info, existing, err
 }
 
 func alterCredential(ctx context.Context, c *core.Console, in url.Values, remove bool) (string, error) {
-	info, _, err := readCredential(ctx, c, in)
+	info, existing, err := readCredential(ctx, c, in)
 	if err != nil {
 		return "", err
 	}
@@ -49,7 +51,13 @@ func alterCredential(ctx context.Context, c *core.Console, in url.Values, remove
 	if remove {
 		return fmt.Sprintf("deleted the %v credential of user %s", info.Mechanism, name), c.Cluster.AlterUser(ctx, name, nil, []admin.ScramMechanism{info.Mechanism})
 	}
-	return fmt.Sprintf("set the %v password of user %s", info.Mechanism, name), c.Cluster.AlterUser(ctx, name, []cluster.NewPassword{{ScramInfo: info, Password: in.Get("secret")}}, nil)
+	affected := passwords.Affected([]admin.ScramInfo{info}, existing)
+	var mechanisms []string
+	for _, one := range affected {
+		mechanisms = append(mechanisms, one.Mechanism.String())
+	}
+	done := fmt.Sprintf("set the %s password of user %s", strings.Join(mechanisms, " and "), name)
+	return done, c.Cluster.AlterUser(ctx, name, passwords.Set(affected, in.Get("secret")), nil)
 }
 
 func SetUserAction() core.Action {
@@ -62,16 +70,22 @@ func SetUserAction() core.Action {
 			}, nil
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
-			info, exists, err := readCredential(ctx, c, in)
+			info, existing, err := readCredential(ctx, c, in)
 			if err != nil {
 				return nil, err
 			}
-			name, mechanism, iterations := in.Get("user"), info.Mechanism.String(), strconv.Itoa(int(info.Iterations))
-			p := &core.Preview{Sentence: "User " + name + " would get a credential. The brokers receive only the salted password.", Secret: "Password",
-				Heading: []string{"User", "Mechanism", "Iterations"}, Rows: [][]string{{name, mechanism, iterations}},
-				Commands: c.Commands([]string{"user", "add", name, "--mechanism", mechanism, "--iterations", iterations},
-					[]string{"kafka-configs.sh", "--alter", "--entity-type", "users", "--entity-name", name, "--add-config", mechanism + "=[iterations=" + iterations + ",password=" + core.SecretVariable + "]"})}
-			if exists {
+			name := in.Get("user")
+			var rows [][]string
+			var configs []string
+			for _, one := range passwords.Affected([]admin.ScramInfo{info}, existing) {
+				rows = append(rows, []string{name, one.Mechanism.String(), fmt.Sprint(one.Iterations)})
+				configs = append(configs, fmt.Sprintf("%v=[iterations=%d,password=%s]", one.Mechanism, one.Iterations, core.SecretVariable))
+			}
+			p := &core.Preview{Sentence: "User " + name + " would get this password for each mechanism below. The brokers receive only the salted password.",
+				Secret: "Password", Heading: []string{"User", "Mechanism", "Iterations"}, Rows: rows,
+				Commands: c.Commands([]string{"user", "add", name, "--mechanism", info.Mechanism.String(), "--iterations", fmt.Sprint(info.Iterations)},
+					[]string{"kafka-configs.sh", "--alter", "--entity-type", "users", "--entity-name", name, "--add-config", strings.Join(configs, ",")})}
+			if len(existing) > 0 {
 				p.Warnings = warning.ReplacePassword().Texts()
 			}
 			return p, nil
@@ -88,12 +102,12 @@ func DeleteUserAction() core.Action {
 			return []core.Field{core.Fixed("user", "User", in.Get("user")), core.Fixed("mechanism", "Mechanism", in.Get("mechanism"))}, nil
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
-			info, exists, err := readCredential(ctx, c, in)
+			info, existing, err := readCredential(ctx, c, in)
 			if err != nil {
 				return nil, err
 			}
 			name, mechanism := in.Get("user"), info.Mechanism.String()
-			if !exists {
+			if !slices.ContainsFunc(existing, func(has admin.ScramInfo) bool { return has.Mechanism == info.Mechanism }) {
 				return nil, fmt.Errorf("user %s has no %s credential", name, mechanism)
 			}
 			return &core.Preview{Sentence: "The " + mechanism + " credential of " + name + " would be deleted. The user's ACLs and quotas stay.", Type: name,

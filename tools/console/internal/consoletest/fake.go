@@ -151,6 +151,14 @@ func (f *Fake) Users(context.Context, ...string) ([]admin.ScramDescription, erro
 	return f.UserList, nil
 }
 
+func (f *Fake) AlterUser(_ context.Context, name string, set []cluster.NewPassword, remove []admin.ScramMechanism) error {
+	var changes []string
+	for _, one := range set {
+		changes = append(changes, fmt.Sprintf("%v/%d=%s", one.Mechanism, one.Iterations, one.Password))
+	}
+	return f.RecordCall("alter user %s set %v remove %v", name, changes, remove)
+}
+
 func (f *Fake) Read(_ context.Context, _ int32, p plan.Partition, from int64, _ int32) (cluster.Piece, error) {
 	const piece = 7
 	got := cluster.Piece{Next: from}
