@@ -146,16 +146,10 @@ func (c *Core) resumeWorkForReplicas(back []replica) error {
 	if _, err := c.bringAllOnline(); err != nil {
 		return err
 	}
-	brokersOf := map[TopicPartition][]int32{}
 	for _, r := range back {
-		if p := c.cluster.partition(r.TopicPartition); p != nil && p.reassigning {
-			brokersOf[r.TopicPartition] = append(brokersOf[r.TopicPartition], r.broker)
+		if p := c.cluster.partition(r.TopicPartition); p != nil && p.reassigning && slices.Contains(p.assignment.target(), r.broker) {
+			c.cluster.markDue(resumeOrComplete, r.TopicPartition)
 		}
-	}
-	if err := c.resumeReassignmentsWhere(func(tp TopicPartition, p *partition) bool {
-		return slices.ContainsFunc(p.assignment.target(), func(id int32) bool { return slices.Contains(brokersOf[tp], id) })
-	}); err != nil {
-		return err
 	}
 	return c.resumeDeletionOf(topicsOf(back))
 }

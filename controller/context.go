@@ -22,6 +22,9 @@ type broker struct {
 	// reportedDamage is set once the broker has responded to LeaderAndIsr. The first request names
 	// all its replicas, so partition.damaged is complete for it from then on.
 	reportedDamage bool
+	// pendingResponses counts the controller requests without a response. The next batch of
+	// reassignments waits for the first awaitedResponses of them.
+	pendingResponses, awaitedResponses int
 }
 
 // partition is everything the controller knows of one partition.
@@ -105,6 +108,9 @@ type cluster struct {
 	// withDamage has the partitions whose list of damaged replicas is not empty.
 	withDamage map[TopicPartition]bool
 
+	backlog      reassignmentBacklog
+	reassignNode reassignNode
+
 	topicsWithLosses []string // sorted; see losses.go
 
 	mirrored         map[string]*mirroredTopic
@@ -121,6 +127,7 @@ func newCluster(epoch int32) *cluster {
 		topics: map[string]*topic{}, topicNames: map[TopicID]string{}, unreadableTopics: map[string]bool{},
 		fenceRecords: map[int32]*fenceRecord{}, withDamage: map[TopicPartition]bool{},
 		mirrored: map[string]*mirroredTopic{}, mirroredDue: map[string]bool{},
+		backlog: reassignmentBacklog{due: map[TopicPartition]dueStep{}},
 	}
 }
 

@@ -215,7 +215,7 @@ func (c *Core) becomeController(epoch, version int32) error {
 	c.setStatus(StatusChanged{ControllerID: c.cfg.BrokerID, Active: true, Epoch: epoch})
 	c.logf(LogInfo, "Broker %d successfully elected as the controller, with controller epoch %d", c.cfg.BrokerID, epoch)
 	err := c.failover()
-	if err == nil || errors.Is(err, errAbandoned) || errors.Is(err, errSessionGone) || errors.Is(err, zkstate.ErrFenced) {
+	if err == nil || endsControllership(err) {
 		return err
 	}
 	return fmt.Errorf("%w: failover: %w", errIllegalState, err)

@@ -23,7 +23,7 @@ func (c *Core) newUndeletion() *undeletion.Machine {
 		Send: func(id int32, step undelete.Control) {
 			req := c.emptyStopReplica(id)
 			undelete.Attach(&req.UnknownTags, step)
-			c.emit(Send{BrokerID: id, BrokerEpoch: req.BrokerEpoch, Request: &req})
+			c.sendAsIs(id, &req)
 		},
 	}
 	if c.cfg.Undelete && c.cfg.IBP.topicIDs() {

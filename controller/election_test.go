@@ -167,7 +167,7 @@ func TestTheLastReassignmentOfAPartitionInARequestWins(t *testing.T) {
 		{Topic: "a", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{asked(1, 3, 4)}},
 	}})
 	assert.Equal(t, []TopicPartition{{"a", 1}, {"a", 0}}, order)
-	assert.Equal(t, map[TopicPartition][]int32{{"a", 1}: {3, 4}, {"a", 0}: {2}}, wanted)
+	assert.Equal(t, reassignmentPlan{{"a", 1}: {3, 4}, {"a", 0}: {2}}, wanted)
 }
 
 func TestIDsInMessagesAreFormattedLikeScalaCollections(t *testing.T) {

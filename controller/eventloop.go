@@ -50,6 +50,8 @@ type CoreConfig struct {
 	Fencing   bool
 	Probation time.Duration
 	MinISR    func() int
+	// ReassignmentBatch is the most partitions that are reassigned in one event; 0: the default.
+	ReassignmentBatch int
 	// Random yields the bytes of new topic ids.
 	Random io.Reader
 }
@@ -71,6 +73,11 @@ var (
 	// the next one reloads the state from ZooKeeper.
 	errIllegalState = errors.New("controller: illegal state")
 )
+
+// endsControllership reports whether an error means that this broker is no longer the controller.
+func endsControllership(err error) bool {
+	return errors.Is(err, errAbandoned) || errors.Is(err, errSessionGone) || errors.Is(err, zkstate.ErrFenced)
+}
 
 // Core is the controller's state machine, driven by Step; see the package comment.
 type Core struct {
@@ -186,7 +193,7 @@ func (c *Core) enqueue(ev Event) {
 	switch ev := ev.(type) {
 	case Requested:
 		c.openRequests[ev.ID] = ev.Request
-	case NodeChanged, Reconnected, TimerFired, look, stand, compareTopics:
+	case NodeChanged, Reconnected, TimerFired, look, stand, compareTopics, nextReassignments:
 		if c.queuedOnce[ev] {
 			return
 		}
@@ -199,7 +206,7 @@ func (c *Core) dequeue() Event {
 	ev := c.queue[0]
 	c.queue = c.queue[1:]
 	switch ev.(type) {
-	case NodeChanged, Reconnected, TimerFired, look, stand, compareTopics:
+	case NodeChanged, Reconnected, TimerFired, look, stand, compareTopics, nextReassignments:
 		delete(c.queuedOnce, ev)
 	}
 	return ev
@@ -261,10 +268,11 @@ func (c *Core) finishProcedure(p *procedure) {
 		c.logf(LogError, "Controller event %T failed: %v", p.event, err)
 	}
 	if r, ok := p.event.(Requested); ok {
-		if req, pending := c.openRequests[r.ID]; pending {
+		if req, pending := c.openRequests[r.ID]; pending && (c.cluster == nil || !c.cluster.backlog.holdsRequest(r.ID)) {
 			c.respond(r.ID, errorResponse(req, unknownServerError))
 		}
 	}
+	c.scheduleReassignments()
 }
 
 func (c *Core) enqueueFirst(ev Event) { c.queue = append([]Event{ev}, c.queue...) }
@@ -379,6 +387,8 @@ func (c *Core) handle(ev Event) error {
 		return c.handleBrokerResponse(ev)
 	case compareTopics:
 		return c.resyncTopicsAfter(ev.after)
+	case nextReassignments:
+		return c.runReassignmentBatch()
 	case UncleanElectionEnabled:
 		return c.uncleanElectionEnabled(ev.Topic)
 	}
@@ -429,7 +439,9 @@ func (c *Core) nodeChanged(path string) error {
 	case tp.Partition < 0:
 		return c.partitionsChanged(tp.Topic)
 	}
-	return c.reassignedISRChanged(tp)
+	// Where leaders write the ISR themselves, added replicas may have caught up.
+	c.cluster.markDue(completeIfCaughtUp, tp)
+	return nil
 }
 
 func (c *Core) timerFired(id TimerID) error {
@@ -455,6 +467,8 @@ func (c *Core) timerFired(id TimerID) error {
 		return c.advanceUndeletions()
 	case id == TimerFencing:
 		return c.applyFences()
+	case id == timerReassignments:
+		c.cluster.endReassignmentPause()
 	}
 	return nil
 }

@@ -187,6 +187,8 @@ const (
 	timerUndeletion
 	// timerLosses removes the losses that have expired.
 	timerLosses
+	// timerReassignments ends the pause between two batches of reassignments.
+	timerReassignments
 )
 
 // Endpoint is the address of one registration of a broker, which the broker epoch identifies.

@@ -97,6 +97,9 @@ type harness struct {
 	pending               []Event
 	log                   LogLevel
 
+	maxZnodeBytes int          // 0: no limit
+	observe       func(Effect) // sees each effect before it is carried out; may be nil
+
 	disconnected bool
 	races        []race
 	racing       bool
@@ -172,6 +175,9 @@ func (s *harness) step(ev Event) {
 }
 
 func (s *harness) carryOut(e Effect) []Event {
+	if s.observe != nil {
+		s.observe(e)
+	}
 	switch e := e.(type) {
 	case ZKBatch:
 		return []Event{s.runBatch(e)}
@@ -338,7 +344,11 @@ func (s *harness) read(op zkstate.Op) zkstate.Result {
 		}
 		return zkstate.Result{Err: zkstate.ErrNoNode, Path: op.Path}
 	}
-	return zkstate.Result{Data: n.data, Children: s.children(op.Path), Path: op.Path,
+	var children []string
+	if op.Kind == zkstate.OpChildren {
+		children = s.children(op.Path)
+	}
+	return zkstate.Result{Data: n.data, Children: children, Path: op.Path,
 		Stat: zkstate.Stat{Czxid: n.czxid, Mzxid: n.mzxid, Version: n.version, EphemeralOwner: n.owner}}
 }
 
@@ -370,6 +380,8 @@ func (s *harness) write(op zkstate.Op) zkstate.Result {
 		return zkstate.Result{Path: op.Path}
 	case n == nil:
 		return zkstate.Result{Err: zkstate.ErrNoNode}
+	case s.maxZnodeBytes > 0 && len(op.Data) > s.maxZnodeBytes:
+		return zkstate.Result{Err: zkstate.ErrTooLarge}
 	case op.Version >= 0 && op.Version != n.version:
 		return zkstate.Result{Err: zkstate.ErrBadVersion}
 	case op.Kind == zkstate.OpDelete:
@@ -406,6 +418,8 @@ func (s *harness) command(words []string) {
 	switch words[0] {
 	case "ibp":
 		s.boot(arg(1))
+	case "batch": // "batch 2" limits a batch of reassignments to 2 partitions
+		s.core.cfg.ReassignmentBatch = int(s.number(arg(1)))
 	case "show":
 		s.printReads = slices.Contains(words, "reads")
 		if slices.Contains(words, "info") {
@@ -547,12 +561,14 @@ func (s *harness) numbers(text string) []int32 {
 // request builds a controller request from the arguments of the script command "ask".
 func (s *harness) request(words []string) kmsg.Request {
 	var tp TopicPartition
+	var named []TopicPartition
 	value := map[string]string{}
 	for _, w := range words[1:] {
 		if key, v, ok := strings.Cut(w, "="); ok {
 			value[key] = v
 		} else if i := strings.LastIndexByte(w, '-'); i > 0 {
 			tp = TopicPartition{w[:i], s.number(w[i+1:])}
+			named = append(named, tp)
 		}
 	}
 	has := func(key string) int32 {
@@ -606,16 +622,19 @@ func (s *harness) request(words []string) kmsg.Request {
 			req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: tp.Topic, Partitions: []int32{tp.Partition}}}
 		}
 		return req
-	case "reassign": // "reassign t-0 to=2,3" starts a reassignment; without to=, it cancels one
+	case "reassign": // "reassign t-0 t-1 to=2,3" starts reassignments; without to=, it cancels them
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-		p := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: tp.Partition}
-		if to, ok := value["to"]; ok {
-			p.Replicas = s.numbers(to)
-		}
 		if value["factor"] == "fixed" {
 			req.Version, req.AllowReplicationFactorChange = 1, false
 		}
-		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p}}}
+		for _, tp := range named {
+			p := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: tp.Partition}
+			if to, ok := value["to"]; ok {
+				p.Replicas = s.numbers(to)
+			}
+			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: tp.Topic,
+				Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p}})
+		}
 		return req
 	case "list":
 		return kmsg.NewPtrListPartitionReassignmentsRequest()

@@ -52,11 +52,7 @@ func (c *Core) isrChangesNotified() error {
 		if err := c.dropUnassignedFromISR(tps); err != nil {
 			return err
 		}
-		for _, tp := range tps {
-			if err := c.completeIfCaughtUp(tp); err != nil {
-				return err
-			}
-		}
+		c.cluster.markDue(completeIfCaughtUp, tps...)
 	}
 	return c.zk.DeleteChildren(zkstate.ISRChangeNotificationPath, names)
 }
@@ -158,13 +154,7 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 	}
 	resp.Topics = append(unknown, c.responseTopics(req, outcomes)...)
 	c.respond(id, resp)
-	for _, w := range proposals {
-		if outcomes[w.tp].err == nil {
-			if err := c.completeIfCaughtUp(w.tp); err != nil {
-				return err
-			}
-		}
-	}
+	c.cluster.markDue(completeIfCaughtUp, succeeded...)
 	return nil
 }
 
@@ -187,23 +177,21 @@ func (c *Core) reloadChangedStates(tps []TopicPartition) error {
 // reelectLeaders elects the partitions' current leaders again, in a new leader epoch. The new epoch
 // is needed because a broker ignores a LeaderAndIsr request with the epoch that it already has.
 func (c *Core) reelectLeaders(tps []TopicPartition) error {
-	if len(tps) == 0 {
-		return nil
-	}
+	var led reassignmentBatch
 	for _, tp := range tps {
 		p := c.cluster.partition(tp)
-		if replicas := c.cluster.onlineReplicas(tp, p.assignment.replicas); slices.Contains(replicas, p.leadership.leader) {
-			l, err := c.writeNextEpoch(tp)
-			if err = c.logReassignmentError(tp, err); err != nil {
-				return err
-			}
-			if l.isr != nil {
-				p.leadership = &l
-			}
-			c.outbox.leaderAndISR(c, replicas, tp, false)
+		if slices.Contains(c.cluster.onlineReplicas(tp, p.assignment.replicas), p.leadership.leader) {
+			led = append(led, newReassignment(tp, p, p.assignment))
 		} else {
 			c.outbox.updateAllBrokers(tp)
 		}
+	}
+	if err := c.storeNextEpochs(led); err != nil {
+		return err
+	}
+	c.logFailures(led)
+	for _, r := range led {
+		c.outbox.leaderAndISR(c, c.cluster.onlineReplicas(r.tp, r.p.assignment.replicas), r.tp, false)
 	}
 	c.outbox.flush(c)
 	return nil

@@ -205,11 +205,7 @@ func (c *Core) resumeElections(due, confirmed []TopicPartition) error {
 			return err
 		}
 	}
-	for _, tp := range confirmed {
-		if err := c.completeIfCaughtUp(tp); err != nil {
-			return err
-		}
-	}
+	c.cluster.markDue(completeIfCaughtUp, confirmed...)
 	return nil
 }
 

@@ -283,7 +283,14 @@ func (o *outbox) stopTopics(c *Core, id int32, want func(deleteIt bool) bool) []
 // send queues a request for a registered broker.
 func (c *Core) send(id int32, req kmsg.Request) {
 	c.cluster.deleted.AttachControl(id, req)
-	c.emit(Send{BrokerID: id, BrokerEpoch: c.cluster.brokers[id].epoch, Request: req})
+	c.sendAsIs(id, req)
+}
+
+// sendAsIs is send for a request that has its step of an undelete already.
+func (c *Core) sendAsIs(id int32, req kmsg.Request) {
+	b := c.cluster.brokers[id]
+	b.pendingResponses++
+	c.emit(Send{BrokerID: id, BrokerEpoch: b.epoch, Request: req})
 }
 
 // endpointOf returns a broker's endpoint for controller requests.

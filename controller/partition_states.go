@@ -219,7 +219,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 			outcomes[tp] = nil
 			if p.reassigning && lists.Subset(p.assignment.target(), v.isr) {
 				// No ISR change may follow that would complete the reassignment.
-				c.enqueue(look{zkstate.PartitionStatePath(tp.Topic, tp.Partition)})
+				c.cluster.markDue(completeIfCaughtUp, tp)
 			}
 			if v.Compared {
 				c.outbox.compared.add(tp, v.Loss == extension.LossCompared)

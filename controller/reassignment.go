@@ -25,6 +25,10 @@ import (
 // stopped with a higher leader epoch, so that brokers do not reject the StopReplica as stale. The
 // new reassignment is rejected if only those replicas are in sync: an added replica may have become
 // the leader, and dropping it would lose committed records.
+//
+// Each step is taken for a whole batch of partitions before the next, so that they share the writes
+// and the requests. A partition goes through the same steps as it would alone, and leaves the batch
+// at the step that fails for it. reassignment_backlog.go decides which batch runs when.
 
 // errReassignment means that a reassignment could not start or complete. The controller stays
 // active.
@@ -36,205 +40,252 @@ var errWouldLose = fmt.Errorf("%w: it would lose records", errReassignment)
 // errLeaderless means that no target replica is eligible as leader.
 var errLeaderless = fmt.Errorf("%w: no target replica is eligible as leader", errReassignment)
 
-// reassign starts, supersedes, continues or completes the reassignment of one partition.
-func (c *Core) reassign(tp TopicPartition, to assignment) error {
-	if p := c.cluster.partition(tp); p.leadership == nil {
-		if p.state != newPartition {
-			return fmt.Errorf("%w: the state of partition %s is not known", errReassignment, tp)
-		}
-		return c.assignDirectly(tp, to)
-	}
-	c.haltDeletion([]string{tp.Topic}, "a reassignment is in progress")
-	if err := c.applyReassignment(tp, to); err != nil {
+// reassign starts, supersedes, continues or completes reassignments. Like all its steps, it records
+// a partition's failure in the batch, and returns only an error that ends the procedure.
+func (c *Core) reassign(b reassignmentBatch) error {
+	led, neverLed := b.split(func(r *reassignment) bool { return r.p.leadership != nil })
+	if err := c.assignDirectly(neverLed); err != nil {
 		return err
 	}
-	complete, err := c.reassignmentComplete(tp, to)
+	c.haltDeletion(led.topics(), "a reassignment is in progress")
+	if err := c.applyReassignments(led); err != nil {
+		return err
+	}
+	caughtUp, behind, err := c.splitCaughtUp(led)
 	if err != nil {
 		return err
 	}
-	if complete {
-		return c.completeReassignment(tp, to)
-	}
-	if err := c.bumpLeaderEpoch(tp, to); err != nil {
+	if err := c.bumpLeaderEpochs(behind); err != nil {
 		return err
 	}
-	var starting []replica
-	for _, id := range to.adding {
-		if s := c.cluster.partition(tp).replicas[id]; s == nonExistentReplica {
-			starting = append(starting, replica{tp, id})
-		}
+	starting := behind.replicas(func(r *reassignment) []int32 {
+		return lists.Filter(r.to.adding, func(id int32) bool { return r.p.replicas[id] == nonExistentReplica })
+	})
+	if err := c.transitionReplicas(starting, newReplica); err != nil {
+		return err
 	}
-	return c.transitionReplicas(starting, newReplica)
+	return c.completeReassignments(caughtUp)
 }
 
-// assignDirectly gives a partition that never had a leader its target replicas at once: there is
+// assignDirectly gives partitions that never had a leader their target replicas at once: there is
 // nothing to move.
-func (c *Core) assignDirectly(tp TopicPartition, to assignment) error {
-	p := c.cluster.partition(tp)
-	before := p.assignment
-	p.assignment = assignment{replicas: to.target()}
-	if !before.equal(p.assignment) {
-		if err := c.writeAssignment(c.cluster.topics[tp.Topic]); err != nil {
-			p.assignment = before
-			return err
+func (c *Core) assignDirectly(b reassignmentBatch) error {
+	for r := range b.active() {
+		r.to = assignment{replicas: r.to.target()}
+		if r.p.state != newPartition {
+			r.err = fmt.Errorf("%w: the state of partition %s is not known", errReassignment, r.tp)
 		}
 	}
-	p.replicas = map[int32]replicaState{}
-	for _, id := range p.assignment.replicas {
-		p.replicas[id] = newReplica
-	}
-	p.reassigning = false
-	if err := c.removeFromReassignNode(func(asked TopicPartition, target []int32) bool {
-		return asked == tp && slices.Equal(target, p.assignment.replicas)
-	}); err != nil {
+	if err := c.storeAssignments(b.where((*reassignment).changesAssignment)); err != nil {
 		return err
 	}
-	if _, err := c.bringOnline([]TopicPartition{tp}, forOffline); err != nil {
+	for r := range b.active() {
+		r.p.replicas = map[int32]replicaState{}
+		for _, id := range r.to.replicas {
+			r.p.replicas[id] = newReplica
+		}
+	}
+	if err := c.endReassignments(b); err != nil {
 		return err
 	}
-	return c.transitionReplicas(c.cluster.replicasOf([]TopicPartition{tp}), onlineReplica)
+	if _, err := c.bringOnline(b.partitions(), forOffline); err != nil {
+		return err
+	}
+	return c.transitionReplicas(c.cluster.replicasOf(b.partitions()), onlineReplica)
 }
 
-// checkDropKeepsISR returns an error if dropping these replicas would leave none in the ISR, or only
-// damaged ones.
-func (c *Core) checkDropKeepsISR(tp TopicPartition, ids []int32) error {
-	outcomes := map[TopicPartition]error{}
-	states, err := c.readStates([]TopicPartition{tp}, outcomes)
+// applyReassignments marks the partitions as reassigning. Where the assignment differs from the
+// current one, it writes it to ZooKeeper and then drops the replicas that are no longer needed.
+func (c *Core) applyReassignments(b reassignmentBatch) error {
+	changed := b.where((*reassignment).changesAssignment)
+	dropping := changed.where(func(r *reassignment) bool { return len(r.unneeded()) > 0 })
+	if err := c.checkDropKeepsISR(dropping); err != nil {
+		return err
+	}
+	if err := c.storeAssignments(changed); err != nil {
+		return err
+	}
+	for r := range changed.active() {
+		// Keep the added replicas from winning an unclean election until they have acknowledged the
+		// next leader epoch, which is higher than that of any request for an earlier assignment.
+		r.p.check.Await(lists.Without(r.to.adding, r.from.adding), r.p.leadership.leaderEpoch+1)
+		c.logf(LogInfo, "Reassigning partition %s from replicas %s to %s (adding %s, removing %s)", r.tp,
+			lists.Join(r.from.origin()), lists.Join(r.to.target()), lists.Join(r.to.adding), lists.Join(r.to.removing))
+	}
+	if err := c.dropUnneededReplicas(dropping); err != nil {
+		return err
+	}
+	for r := range b.active() {
+		r.p.reassigning = true
+	}
+	return c.watchISRs(b)
+}
+
+// checkDropKeepsISR rejects the reassignments whose unneeded replicas would leave none in the ISR,
+// or only damaged ones.
+func (c *Core) checkDropKeepsISR(b reassignmentBatch) error {
+	failed := map[TopicPartition]error{}
+	states, err := c.readStates(b.partitions(), failed)
 	if err != nil {
 		return err
 	}
-	l, ok := states[tp]
-	if !ok {
-		return fmt.Errorf("%w: partition %s: %w", errReassignment, tp, outcomes[tp])
+	b.fail(failed)
+	for r := range b.active() {
+		r.err = r.checkDrop(states[r.tp])
 	}
-	if confirmed := lists.Without(l.isr, c.cluster.partition(tp).check.Unconfirmed()); lists.Subset(confirmed, ids) && len(lists.Without(l.isr, ids)) < len(l.isr) {
-		return wouldEmptyISRError(tp, l)
-	}
-	if kept := lists.Without(l.isr, ids); len(kept) < len(l.isr) && lists.Subset(kept, c.cluster.partition(tp).damaged) {
-		return fmt.Errorf("%w of partition %s: it would keep only damaged replicas (%s) of the ISR; wait for their repair", errWouldLose, tp, lists.Join(kept))
-	}
-	if c.cfg.IBP.alterPartition() || !slices.Contains(ids, l.leader) {
+	if c.cfg.IBP.alterPartition() {
 		return nil
 	}
 	// Before inter-broker protocol 2.7-IV2 the leader writes the ISR to ZooKeeper itself, and could
 	// remove the other members at any moment. Bump the leader epoch without telling the leader, so
 	// that its writes fail and the ISR stays as it is checked here.
-	if l, err = c.writeNextEpoch(tp); err != nil {
+	droppingLeader := b.where(func(r *reassignment) bool { return slices.Contains(r.unneeded(), states[r.tp].leader) })
+	if err := c.storeNextEpochs(droppingLeader); err != nil {
 		return err
 	}
-	p := c.cluster.partition(tp)
-	p.leadership = &l
-	if !lists.Subset(l.isr, ids) {
+	tooLate := droppingLeader.where(func(r *reassignment) bool { return lists.Subset(r.p.leadership.isr, r.unneeded()) })
+	if err := c.bumpLeaderEpochs(tooLate); err != nil {
+		return err
+	}
+	for r := range tooLate.active() {
+		r.err = wouldEmptyISRError(r.tp, *r.p.leadership)
+	}
+	return nil
+}
+
+// checkDrop is the rule of checkDropKeepsISR for a partition in state l.
+func (r *reassignment) checkDrop(l leadership) error {
+	kept := lists.Without(l.isr, r.unneeded())
+	switch {
+	case len(kept) == len(l.isr):
 		return nil
+	case lists.Subset(kept, r.p.check.Unconfirmed()):
+		return wouldEmptyISRError(r.tp, l)
+	case lists.Subset(kept, r.p.damaged):
+		return fmt.Errorf("%w of partition %s: it would keep only damaged replicas (%s) of the ISR; wait for their repair", errWouldLose, r.tp, lists.Join(kept))
 	}
-	if err := c.bumpLeaderEpoch(tp, p.assignment); err != nil {
-		return err
-	}
-	return wouldEmptyISRError(tp, l)
+	return nil
 }
 
 func wouldEmptyISRError(tp TopicPartition, l leadership) error {
 	return fmt.Errorf("%w of partition %s: it would remove every replica in the ISR (%s)", errWouldLose, tp, lists.Join(l.isr))
 }
 
-// applyReassignment marks the partition as reassigning. If the assignment differs from the current
-// one, it writes it to ZooKeeper and then drops the replicas that are no longer needed.
-func (c *Core) applyReassignment(tp TopicPartition, to assignment) error {
-	p := c.cluster.partition(tp)
-	if before := p.assignment; !before.equal(to) {
-		unneeded := lists.Without(before.replicas, to.replicas)
-		if len(unneeded) > 0 {
-			if err := c.checkDropKeepsISR(tp, unneeded); err != nil {
-				return err
+// storeAssignments makes the new assignments the current ones, in ZooKeeper and in memory. If a
+// topic's znode cannot hold them all, it rejects the later half until the others fit.
+func (c *Core) storeAssignments(b reassignmentBatch) error {
+	for len(b.partitions()) > 0 {
+		for r := range b.active() {
+			r.p.assignment = r.to
+		}
+		failed, err := c.writeAssignments(b.topics())
+		var unwritten reassignmentBatch
+		for r := range b.active() {
+			r.stored = err == nil && failed[r.tp.Topic] == nil
+			if !r.stored {
+				r.p.assignment = r.from
+				unwritten = append(unwritten, r)
 			}
 		}
-		p.assignment = to
-		if err := c.writeAssignment(c.cluster.topics[tp.Topic]); err != nil {
-			p.assignment = before
+		if err != nil {
 			return err
 		}
-		// Keep the added replicas from winning an unclean election until they have acknowledged the
-		// next leader epoch, which is higher than that of any request for an earlier assignment.
-		p.check.Await(lists.Without(to.adding, before.adding), p.leadership.leaderEpoch+1)
-		c.logf(LogInfo, "Reassigning partition %s from replicas %s to %s (adding %s, removing %s)", tp,
-			lists.Join(lists.Without(before.replicas, before.adding)), lists.Join(lists.Without(to.replicas, to.removing)),
-			lists.Join(to.adding), lists.Join(to.removing))
-		if slices.Contains(unneeded, p.leadership.leader) {
-			// The leader is among the replicas to drop, so elect a new one now. No later event
-			// would trigger that election.
-			if _, err := c.bringOnline([]TopicPartition{tp}, forOffline); err != nil {
-				return err
+		for i, r := range unwritten {
+			cause := failed[r.tp.Topic]
+			if i >= len(unwritten)/2 || !errors.Is(cause, zkstate.ErrTooLarge) {
+				r.fail(cause)
 			}
 		}
-		if len(unneeded) > 0 {
-			// Bump the leader epoch in two cases. First, if no dropped replica is in the ISR: only
-			// a removal from the ISR bumps the epoch by itself, so the replicas would get a
-			// StopReplica with the epoch that they already have, which brokers before 3.5 reject as
-			// stale. Second, if leaders write the ISR to ZooKeeper themselves: the controller then
-			// does not know the current ISR, and only a new epoch keeps a leader from adding a
-			// replica back while it is being deleted.
-			if !c.cfg.IBP.alterPartition() || len(lists.Without(unneeded, p.leadership.isr)) == len(unneeded) {
-				if err := c.bumpLeaderEpoch(tp, to); err != nil {
-					return err
-				}
-			}
-			if err := c.dropReplicas(tp, unneeded); err != nil {
-				return err
-			}
-		}
-	}
-	p.reassigning = true
-	if !c.cfg.IBP.alterPartition() {
-		// Without AlterPartition, leaders write the ISR to ZooKeeper themselves. Watch the
-		// partition's state znode to learn when the new replicas have caught up.
-		_, err := c.zk.Read(zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition)).Watched())
-		return err
+		b = unwritten
 	}
 	return nil
 }
 
-// reassignmentComplete reports whether every target replica is in the ISR in ZooKeeper. It returns
-// false while one of them may have lost records in a restart (see package logcheck), or none is
-// known to be without damage.
-func (c *Core) reassignmentComplete(tp TopicPartition, a assignment) (bool, error) {
-	if !a.reassigning() {
-		return true, nil
-	}
-	outcomes := map[TopicPartition]error{}
-	states, err := c.readStates([]TopicPartition{tp}, outcomes)
-	if err != nil {
-		return false, err
-	}
-	l, ok := states[tp]
-	return ok && lists.Subset(a.target(), lists.Without(l.isr, c.cluster.partition(tp).check.Unconfirmed())) && c.keepsWholeReplica(tp, a), nil
-}
-
-// bumpLeaderEpoch bumps the leader epoch and sends the assignment to the replicas. The original
-// replicas must already have the partition; the added ones may create it.
-func (c *Core) bumpLeaderEpoch(tp TopicPartition, a assignment) error {
-	l, err := c.writeNextEpoch(tp)
-	if err != nil {
+// dropUnneededReplicas deletes the replicas that only a superseded reassignment needed.
+func (c *Core) dropUnneededReplicas(b reassignmentBatch) error {
+	// Where the leader is among them, elect a new one now. No later event would trigger that election.
+	droppingLeader := b.where(func(r *reassignment) bool { return slices.Contains(r.unneeded(), r.p.leadership.leader) })
+	if _, err := c.bringOnline(droppingLeader.partitions(), forOffline); err != nil {
 		return err
 	}
-	c.cluster.partition(tp).leadership = &l
-	c.outbox.leaderAndISR(c, a.origin(), tp, false)
-	c.outbox.leaderAndISR(c, a.adding, tp, true)
+	// Bump the leader epoch in two cases. First, if no dropped replica is in the ISR: only a removal
+	// from the ISR bumps the epoch by itself, so the replicas would get a StopReplica with the epoch
+	// that they already have, which brokers before 3.5 reject as stale. Second, if leaders write the
+	// ISR to ZooKeeper themselves: the controller then does not know the current ISR, and only a new
+	// epoch keeps a leader from adding a replica back while it is being deleted.
+	needEpoch := b.where(func(r *reassignment) bool {
+		inISR := func(id int32) bool { return slices.Contains(r.p.leadership.isr, id) }
+		return !c.cfg.IBP.alterPartition() || !slices.ContainsFunc(r.unneeded(), inISR)
+	})
+	if err := c.bumpLeaderEpochs(needEpoch); err != nil {
+		return err
+	}
+	return c.dropReplicas(b.replicas((*reassignment).unneeded))
+}
+
+// watchISRs watches the partitions' state znodes, to learn when the new replicas have caught up.
+// That is needed only without AlterPartition, where leaders write the ISR to ZooKeeper themselves.
+func (c *Core) watchISRs(b reassignmentBatch) error {
+	if c.cfg.IBP.alterPartition() {
+		return nil
+	}
+	var ops []zkstate.Op
+	for r := range b.active() {
+		ops = append(ops, zkstate.Exists(zkstate.PartitionStatePath(r.tp.Topic, r.tp.Partition)).Watched())
+	}
+	_, err := c.zk.Read(ops...)
+	return err
+}
+
+// splitCaughtUp returns the reassignments whose target replicas are all in the ISR in ZooKeeper,
+// and the others. A target has not caught up while one of its replicas may have lost records in a
+// restart (see package logcheck), or none is known to be without damage.
+func (c *Core) splitCaughtUp(b reassignmentBatch) (caughtUp, behind reassignmentBatch, err error) {
+	waiting := b.where(func(r *reassignment) bool { return r.to.reassigning() })
+	states, err := c.readStates(waiting.partitions(), map[TopicPartition]error{})
+	if err != nil {
+		return nil, nil, err
+	}
+	caughtUp, behind = b.split(func(r *reassignment) bool {
+		if !r.to.reassigning() {
+			return true
+		}
+		l, readable := states[r.tp]
+		return readable && lists.Subset(r.to.target(), lists.Without(l.isr, r.p.check.Unconfirmed())) && c.keepsWholeReplica(r.tp, r.to)
+	})
+	return caughtUp, behind, nil
+}
+
+// bumpLeaderEpochs bumps the leader epochs and sends the current assignments to the replicas. The
+// original replicas must already have the partition; the added ones may create it.
+func (c *Core) bumpLeaderEpochs(b reassignmentBatch) error {
+	if err := c.storeNextEpochs(b); err != nil {
+		return err
+	}
+	for r := range b.active() {
+		c.outbox.leaderAndISR(c, r.p.assignment.origin(), r.tp, false)
+		c.outbox.leaderAndISR(c, r.p.assignment.adding, r.tp, true)
+	}
 	c.outbox.flush(c)
 	return nil
 }
 
-// writeNextEpoch writes the partition's state znode with the same leader and ISR and the next
-// leader epoch. It sends no request to the brokers.
-func (c *Core) writeNextEpoch(tp TopicPartition) (leadership, error) {
+// storeNextEpochs bumps the leader epochs, in ZooKeeper and in memory. It sends no request.
+func (c *Core) storeNextEpochs(b reassignmentBatch) error {
 	failed := map[TopicPartition]error{}
-	written, err := c.writeNextEpochs([]TopicPartition{tp}, failed)
-	if err == nil && failed[tp] != nil {
-		err = fmt.Errorf("%w: partition %s: %w", errReassignment, tp, failed[tp])
+	written, err := c.writeNextEpochs(b.partitions(), failed)
+	if err != nil {
+		return err
 	}
-	return written[tp], err
+	b.fail(failed)
+	for r := range b.active() {
+		r.p.leadership = new(written[r.tp])
+	}
+	return nil
 }
 
-// writeNextEpochs is writeNextEpoch for many partitions. It records their errors in failed.
+// writeNextEpochs writes the partitions' state znodes with the same leader and ISR and the next
+// leader epoch. It records their errors in failed.
 func (c *Core) writeNextEpochs(tps []TopicPartition, failed map[TopicPartition]error) (map[TopicPartition]leadership, error) {
 	return c.updateStates(tps, failed, func(tp TopicPartition, l leadership) (leadership, bool) {
 		l, _ = electSameLeader(candidate{current: l})
@@ -245,80 +296,114 @@ func (c *Core) writeNextEpochs(tps []TopicPartition, failed map[TopicPartition]e
 	})
 }
 
-// completeReassignment finishes a reassignment whose target replicas are all in the ISR: it moves
+// completeReassignments finishes reassignments whose target replicas are all in the ISR: it moves
 // the leadership if needed, deletes the old replicas and writes the final assignment. This is phase
 // B in the comment at the top of this file.
-func (c *Core) completeReassignment(tp TopicPartition, a assignment) error {
-	p := c.cluster.partition(tp)
-	var added []replica
-	for _, id := range a.adding {
-		added = append(added, replica{tp, id})
-	}
+func (c *Core) completeReassignments(b reassignmentBatch) error {
+	added := b.replicas(func(r *reassignment) []int32 { return r.to.adding })
 	if err := c.transitionReplicas(added, onlineReplica); err != nil {
 		return err
 	}
-	done := assignment{replicas: a.target()}
-	p.assignment = done
-	// Before replicas are dropped, one of the remaining replicas must be the leader. A cancelled
-	// reassignment completes even without a leader: the partition gets one when its broker returns.
-	switch err := c.moveLeaderIfRequired(tp, done); {
-	case errors.Is(err, errLeaderless) && !a.reassigning():
-		c.logf(LogWarn, "Partition %s stays offline: none of replicas %s is eligible as leader", tp, lists.Join(done.replicas))
-	case err != nil:
-		p.assignment = a
+	for _, r := range b {
+		r.p.assignment = assignment{replicas: r.to.target()}
+	}
+	err := c.moveLeadersIfRequired(b)
+	// A leader that writes the ISR itself may have removed a target replica meanwhile, so that the
+	// old replicas are still needed.
+	shrunk, done := b.split(func(r *reassignment) bool {
+		return len(r.to.removing) > 0 && !lists.Subset(r.to.target(), r.p.leadership.isr)
+	})
+	// The topic's znode is written from memory, so an unfinished partition needs its assignment back
+	// before the write for the others.
+	for _, r := range b {
+		if err != nil || r.err != nil {
+			r.p.assignment = r.to
+		}
+	}
+	for _, r := range shrunk {
+		r.p.assignment = r.to
+	}
+	if err != nil {
 		return err
 	}
-	if len(a.removing) > 0 && !lists.Subset(done.replicas, p.leadership.isr) {
-		// A leader that writes the ISR itself has removed a target replica meanwhile, so the old
-		// replicas are still needed.
-		p.assignment = a
-		return c.bumpLeaderEpoch(tp, a)
-	}
-	if err := c.dropReplicas(tp, a.removing); err != nil {
+	if err := c.bumpLeaderEpochs(shrunk); err != nil {
 		return err
 	}
-	p.assignment = done
-	if err := c.writeAssignment(c.cluster.topics[tp.Topic]); err != nil {
+	if err := c.dropReplicas(done.replicas(func(r *reassignment) []int32 { return r.to.removing })); err != nil {
 		return err
 	}
-	p.reassigning = false
-	if err := c.removeFromReassignNode(func(asked TopicPartition, to []int32) bool {
-		return asked == tp && slices.Equal(to, done.replicas)
-	}); err != nil {
+	if err := c.writeFinalAssignments(done); err != nil {
 		return err
 	}
-	c.broadcastMetadata(tp)
-	c.logf(LogInfo, "Reassignment of partition %s completed; replicas: %s", tp, lists.Join(done.replicas))
-	return c.resumeDeletionOf([]string{tp.Topic})
+	if err := c.endReassignments(done); err != nil {
+		return err
+	}
+	for r := range done.active() {
+		c.outbox.updateAllBrokers(r.tp)
+		c.logf(LogInfo, "Reassignment of partition %s completed; replicas: %s", r.tp, lists.Join(r.p.assignment.replicas))
+	}
+	c.outbox.flush(c)
+	return c.resumeDeletionOf(done.topics())
 }
 
-// moveLeaderIfRequired elects a leader among the target replicas. If the current leader can stay,
-// it is sent the final assignment instead.
-func (c *Core) moveLeaderIfRequired(tp TopicPartition, done assignment) error {
-	p := c.cluster.partition(tp)
-	if p.leadership == nil {
-		return fmt.Errorf("%w: partition %s has never had a leader", errReassignment, tp)
-	}
-	leader := p.leadership.leader
-	if slices.Contains(done.replicas, leader) && c.cluster.online(leader, tp) {
-		return c.bumpLeaderEpoch(tp, done)
-	}
-	if _, err := c.bringOnline([]TopicPartition{tp}, forReassigned); err != nil {
+// moveLeadersIfRequired elects leaders among the target replicas, since one of those must lead
+// before the others are dropped. A leader that can stay is sent the final assignment instead.
+func (c *Core) moveLeadersIfRequired(b reassignmentBatch) error {
+	ledByTarget := func(r *reassignment) bool { return slices.Contains(r.to.target(), r.p.leadership.leader) }
+	staying, electing := b.split(func(r *reassignment) bool { return ledByTarget(r) && c.cluster.online(r.p.leadership.leader, r.tp) })
+	if err := c.bumpLeaderEpochs(staying); err != nil {
 		return err
 	}
-	if !slices.Contains(done.replicas, p.leadership.leader) {
-		return fmt.Errorf("%w: partition %s, replicas %s", errLeaderless, tp, lists.Join(done.replicas))
+	if _, err := c.bringOnline(electing.partitions(), forReassigned); err != nil {
+		return err
+	}
+	for _, r := range electing {
+		switch {
+		case ledByTarget(r):
+		case r.to.reassigning():
+			r.err = fmt.Errorf("%w: partition %s, replicas %s", errLeaderless, r.tp, lists.Join(r.to.target()))
+		default:
+			// A cancellation completes even without a leader: the partition gets one when its broker
+			// returns.
+			c.logf(LogWarn, "Partition %s stays offline: none of replicas %s is eligible as leader", r.tp, lists.Join(r.to.replicas))
+		}
 	}
 	return nil
 }
 
+// writeFinalAssignments writes the topics of completed reassignments. A cancellation or a change of
+// the replicas' order has stored its final assignment already.
+func (c *Core) writeFinalAssignments(b reassignmentBatch) error {
+	unwritten := b.where(func(r *reassignment) bool { return r.to.reassigning() || !r.stored })
+	failed, err := c.writeAssignments(unwritten.topics())
+	if err != nil {
+		return err
+	}
+	for _, r := range unwritten {
+		if cause := failed[r.tp.Topic]; cause != nil {
+			r.fail(cause)
+		}
+	}
+	return nil
+}
+
+// endReassignments marks the partitions as no longer reassigning, and removes the entries of
+// /admin/reassign_partitions that they fulfil.
+func (c *Core) endReassignments(b reassignmentBatch) error {
+	reached := reassignmentPlan{}
+	for r := range b.active() {
+		r.p.reassigning = false
+		reached[r.tp] = r.to.target()
+	}
+	if len(reached) == 0 {
+		return nil
+	}
+	return c.removeFromReassignNode(reached.has)
+}
+
 // dropReplicas removes replicas from the ISR and deletes them, without waiting for the responses.
 // An offline broker finds out on its return that it is no longer a replica.
-func (c *Core) dropReplicas(tp TopicPartition, ids []int32) error {
-	var gone []replica
-	for _, id := range ids {
-		gone = append(gone, replica{tp, id})
-	}
+func (c *Core) dropReplicas(gone []replica) error {
 	for _, to := range []replicaState{offlineReplica, deletionStarted, deletionSuccessful, nonExistentReplica} {
 		if err := c.transitionReplicas(gone, to); err != nil {
 			return err
@@ -332,6 +417,9 @@ func (c *Core) dropReplicas(tp TopicPartition, ids []int32) error {
 // that writes the ISR itself had a stale assignment. Their logs are kept: a manual edit of the
 // topic's znode looks the same, and then the assigned replicas may have no records yet.
 func (c *Core) dropUnassignedFromISR(tps []TopicPartition) error {
+	var affected reassignmentBatch
+	var ledByStray []TopicPartition
+	var stopped []replica
 	for _, tp := range tps {
 		p := c.cluster.partition(tp)
 		if p == nil || p.leadership == nil {
@@ -342,76 +430,37 @@ func (c *Core) dropUnassignedFromISR(tps []TopicPartition) error {
 			continue
 		}
 		c.logf(LogWarn, "The ISR of partition %s contains brokers that are not its replicas: %s", tp, lists.Join(strays))
-		var stopped []replica
+		affected = append(affected, newReassignment(tp, p, p.assignment))
 		for _, id := range strays {
 			stopped = append(stopped, replica{tp, id})
 			p.replicas[id] = onlineReplica
 		}
 		if slices.Contains(strays, p.leadership.leader) {
-			if _, err := c.bringOnline([]TopicPartition{tp}, forOffline); err != nil {
-				return err
-			}
+			ledByStray = append(ledByStray, tp)
 		}
-		// The leader may have a stale assignment and would add the removed replicas back to the
-		// ISR.
-		if err := c.logReassignmentError(tp, c.bumpLeaderEpoch(tp, p.assignment)); err != nil {
-			return err
-		}
-		if err := c.transitionReplicas(stopped, offlineReplica); err != nil {
-			return err
-		}
-		for _, r := range stopped {
-			c.transitionReplica(r, nonExistentReplica)
-		}
+	}
+	if _, err := c.bringOnline(ledByStray, forOffline); err != nil {
+		return err
+	}
+	// The leader may have a stale assignment and would add the removed replicas back to the ISR.
+	if err := c.bumpLeaderEpochs(affected); err != nil {
+		return err
+	}
+	c.logFailures(affected)
+	if err := c.transitionReplicas(stopped, offlineReplica); err != nil {
+		return err
+	}
+	for _, r := range stopped {
+		c.transitionReplica(r, nonExistentReplica)
 	}
 	return nil
 }
 
-// resumeReassignmentsWhere resumes the ongoing reassignments that ok selects.
-func (c *Core) resumeReassignmentsWhere(ok func(TopicPartition, *partition) bool) error {
-	running := c.cluster.partitionsWhere(func(tp TopicPartition, _ *topic, p *partition) bool { return p.reassigning && ok(tp, p) })
-	for _, tp := range running {
-		if p := c.cluster.partition(tp); p != nil {
-			if err := c.logReassignmentError(tp, c.reassign(tp, p.assignment)); err != nil {
-				return err
-			}
+// logFailures logs the failures of a batch that no request waits for.
+func (c *Core) logFailures(b reassignmentBatch) {
+	for _, r := range b {
+		if r.err != nil {
+			c.logf(LogError, "Cannot continue the reassignment of partition %s: %v", r.tp, r.err)
 		}
 	}
-	return nil
-}
-
-// logReassignmentError logs and drops an errReassignment. It returns any other error.
-func (c *Core) logReassignmentError(tp TopicPartition, err error) error {
-	if errors.Is(err, errReassignment) {
-		c.logf(LogError, "Cannot continue the reassignment of partition %s: %v", tp, err)
-		return nil
-	}
-	return err
-}
-
-// reassignedISRChanged handles the watch on a partition's state znode. Where leaders write the ISR
-// themselves, it signals that added replicas may have caught up. It also runs after an election
-// that leaves all target replicas in the ISR.
-func (c *Core) reassignedISRChanged(tp TopicPartition) error {
-	p := c.cluster.partition(tp)
-	if p == nil || !p.reassigning {
-		return nil
-	}
-	if _, err := c.zk.Read(zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition)).Watched()); err != nil {
-		return err
-	}
-	return c.completeIfCaughtUp(tp)
-}
-
-// completeIfCaughtUp completes a reassignment whose target has joined the ISR.
-func (c *Core) completeIfCaughtUp(tp TopicPartition) error {
-	p := c.cluster.partition(tp)
-	if p == nil || !p.reassigning {
-		return nil
-	}
-	complete, err := c.reassignmentComplete(tp, p.assignment)
-	if err != nil || !complete {
-		return err
-	}
-	return c.logReassignmentError(tp, c.reassign(tp, p.assignment))
 }

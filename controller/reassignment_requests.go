@@ -11,178 +11,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/controller/internal/lists"
-	"barnabas/controller/internal/zkio"
-	"barnabas/zkstate"
 )
 
-// Reassignments are requested in two ways: through the znode /admin/reassign_partitions
-// (kafka-reassign-partitions with --zookeeper), and through the APIs AlterPartitionReassignments
-// and ListPartitionReassignments (KIP-455).
+// This file has the APIs AlterPartitionReassignments and ListPartitionReassignments (KIP-455), and
+// the checks that they share with /admin/reassign_partitions (reassignment_znode.go).
 
-// resumeReassignments starts the reassignments in the znode and continues those of the previous
-// controller.
-func (c *Core) resumeReassignments() error {
-	if err := c.dropUnassignedFromISR(c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, _ *partition) bool { return !t.beingDeleted })); err != nil {
-		return err
-	}
-	taken, err := c.processReassignNode()
-	if err != nil {
-		return err
-	}
-	return c.resumeReassignmentsWhere(func(tp TopicPartition, _ *partition) bool { return !taken[tp] })
+// reassignmentPlan holds the target replicas of partitions.
+type reassignmentPlan map[TopicPartition][]int32
+
+func (p reassignmentPlan) has(tp TopicPartition, target []int32) bool {
+	planned, ok := p[tp]
+	return ok && slices.Equal(planned, target)
 }
 
-func (c *Core) reassignmentNodeChanged() error {
-	_, err := c.processReassignNode()
-	return err
-}
-
-// processReassignNode starts the reassignments in /admin/reassign_partitions and sets a watch on
-// it. Invalid entries are logged and removed. It returns the partitions that it started.
-func (c *Core) processReassignNode() (map[TopicPartition]bool, error) {
-	taken := map[TopicPartition]bool{}
-	wanted, stat, err := c.readReassignNode(true)
-	if err != nil || stat == nil {
-		return taken, err
-	}
-	if err := c.discoverPartitions(sortedPartitions(wanted)); err != nil {
-		return taken, err
-	}
-	refused := map[TopicPartition]bool{}
-	for _, tp := range sortedPartitions(wanted) {
-		target := wanted[tp]
-		failed := c.checkTargetReplicas(tp, target, false)
-		if failed == nil {
-			p := c.cluster.partition(tp)
-			to := p.assignment.reassignTo(target)
-			if p.reassigning && p.assignment.equal(to) {
-				// This reassignment is already running. The znode changed only because another
-				// entry was removed.
-				continue
-			}
-			if failed, err = c.tryReassign(tp, to); err != nil {
-				return taken, err
-			}
-		}
-		if failed != nil {
-			c.logf(LogWarn, "Rejected the reassignment of partition %s to replicas %s in %s: %s", tp, lists.Join(target),
-				zkstate.ReassignPartitionsPath, failed.text)
-			refused[tp] = true
-			continue
-		}
-		taken[tp] = true
-	}
-	if len(refused) == 0 && len(wanted) > 0 {
-		return taken, nil
-	}
-	return taken, c.removeFromReassignNode(func(tp TopicPartition, target []int32) bool {
-		return refused[tp] && slices.Equal(target, wanted[tp])
-	})
-}
-
-// discoverPartitions reloads the topics of unknown partitions, so that a reassignment is not
-// rejected for a partition that was just created. After a reconnect, watches do not fire in the
-// order of the changes.
-func (c *Core) discoverPartitions(tps []TopicPartition) error {
-	if slices.ContainsFunc(tps, func(tp TopicPartition) bool { return c.cluster.topics[tp.Topic] == nil }) {
-		if err := c.topicsChanged(); err != nil {
-			return err
-		}
-	}
-	read := map[string]bool{}
-	for _, tp := range tps {
-		if c.cluster.topics[tp.Topic] == nil || c.cluster.partition(tp) != nil || read[tp.Topic] {
-			continue
-		}
-		read[tp.Topic] = true
-		if err := c.partitionsChanged(tp.Topic); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// readReassignNode returns the target replicas in /admin/reassign_partitions. stat is nil if the
-// znode does not exist. An invalid znode counts as empty.
-func (c *Core) readReassignNode(watch bool) (wanted map[TopicPartition][]int32, stat *zkstate.Stat, err error) {
-	if watch {
-		if _, err := c.zk.Read(zkstate.Exists(zkstate.ReassignPartitionsPath).Watched()); err != nil {
-			return nil, nil, err
-		}
-	}
-	results, err := c.zk.Read(zkstate.Get(zkstate.ReassignPartitionsPath))
+// refusalOf returns the error with which to report a requested reassignment, or nil if it succeeded.
+func (c *Core) refusalOf(r *reassignment) *partitionError {
 	switch {
-	case err != nil:
-		return nil, nil, err
-	case errors.Is(results[0].Err, zkstate.ErrNoNode):
-		return nil, nil, nil
-	case results[0].Err != nil:
-		return nil, nil, results[0].Err
-	}
-	wanted = map[TopicPartition][]int32{}
-	asked, err := zkstate.DecodeReassignments(results[0].Data)
-	if err != nil {
-		c.logf(LogError, "Removing %s, which is invalid: %v", zkstate.ReassignPartitionsPath, err)
-		return wanted, &results[0].Stat, nil
-	}
-	for _, r := range asked {
-		wanted[TopicPartition(r.TopicPartition)] = r.Replicas
-	}
-	return wanted, &results[0].Stat, nil
-}
-
-// removeFromReassignNode takes entries out of /admin/reassign_partitions, and the node itself when
-// nothing remains. It writes at the version that it read, so a plan written meanwhile is not lost.
-func (c *Core) removeFromReassignNode(remove func(TopicPartition, []int32) bool) error {
-	const path = zkstate.ReassignPartitionsPath
-	for {
-		wanted, stat, err := c.readReassignNode(false)
-		if err != nil || stat == nil {
-			return err
-		}
-		var kept []zkstate.Reassignment
-		for _, tp := range sortedPartitions(wanted) {
-			if !remove(tp, wanted[tp]) {
-				kept = append(kept, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition(tp), Replicas: wanted[tp]})
-			}
-		}
-		op := zkstate.Delete(path, stat.Version)
-		if len(kept) > 0 {
-			if len(kept) == len(wanted) {
-				return nil
-			}
-			op = zkstate.Set(path, zkstate.EncodeReassignments(kept), stat.Version)
-		}
-		results, err := c.zk.WriteOnce(op)
-		switch {
-		case err != nil:
-			return err
-		case zkio.NeedsReread(results[0].Err):
-			continue
-		case results[0].Err != nil:
-			c.logf(LogError, "Cannot update %s: %v", path, results[0].Err)
-		case len(kept) == 0:
-			// A tool may already have written the next reassignment, so read the znode again and
-			// set a watch.
-			c.enqueue(look{path})
-		}
+	case r.err == nil:
 		return nil
+	case errors.Is(r.err, errWouldLose):
+		return &partitionError{kerr.InvalidReplicaAssignment.Code, r.err.Error()}
 	}
-}
-
-// tryReassign calls reassign and sorts out its errors. The first result is set if only this
-// partition's reassignment failed. The second is set for a failure that affects the whole
-// controller.
-func (c *Core) tryReassign(tp TopicPartition, to assignment) (*partitionError, error) {
-	err := c.reassign(tp, to)
-	switch {
-	case errors.Is(err, errWouldLose):
-		return &partitionError{kerr.InvalidReplicaAssignment.Code, err.Error()}, nil
-	case errors.Is(err, errReassignment):
-		c.logf(LogError, "Cannot reassign partition %s: %v", tp, err)
-		return partitionErrorOf(kerr.UnknownServerError), nil
-	}
-	return nil, err
+	c.logf(LogError, "Cannot reassign partition %s: %v", r.tp, r.err)
+	return partitionErrorOf(kerr.UnknownServerError)
 }
 
 // checkTargetReplicas returns the reason why a partition cannot be reassigned to the target
@@ -236,8 +87,8 @@ func joinedIDs(ids []int32) string {
 
 // wantedAssignments returns the partitions of a request in order, and their target replicas. If a
 // partition occurs more than once, the last entry counts. Topics without partitions are omitted.
-func wantedAssignments(req *kmsg.AlterPartitionAssignmentsRequest) (order []TopicPartition, wanted map[TopicPartition][]int32) {
-	wanted = map[TopicPartition][]int32{}
+func wantedAssignments(req *kmsg.AlterPartitionAssignmentsRequest) (order []TopicPartition, wanted reassignmentPlan) {
+	wanted = reassignmentPlan{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			tp := TopicPartition{t.Topic, p.Partition}
@@ -250,60 +101,93 @@ func wantedAssignments(req *kmsg.AlterPartitionAssignmentsRequest) (order []Topi
 	return order, wanted
 }
 
+// alterReassignmentsCall is an AlterPartitionReassignments request that has no response yet.
+type alterReassignmentsCall struct {
+	id      uint64
+	req     *kmsg.AlterPartitionAssignmentsRequest
+	order   []TopicPartition
+	wanted  reassignmentPlan
+	refused map[TopicPartition]*partitionError
+}
+
 // alterReassignments handles AlterPartitionReassignments (api 45). It starts or supersedes
-// reassignments; a null replica list cancels one.
+// reassignments; a null replica list cancels one. The response follows the last batch, when all
+// assignments are in ZooKeeper.
 func (c *Core) alterReassignments(id uint64, req *kmsg.AlterPartitionAssignmentsRequest) error {
-	type change struct {
-		tp TopicPartition
-		to assignment
-	}
-	var changes []change
-	partitionErrors := map[TopicPartition]*partitionError{}
 	order, wanted := wantedAssignments(req)
-	for _, tp := range order {
-		target := wanted[tp]
-		if target == nil {
-			known := c.cluster.partition(tp)
-			if known == nil || !known.assignment.reassigning() {
-				partitionErrors[tp] = partitionErrorOf(kerr.NoReassignmentInProgress)
-				continue
-			}
-			target = known.assignment.origin()
-		} else if refused := c.checkTargetReplicas(tp, target, true); refused != nil {
-			partitionErrors[tp] = refused
-			continue
-		} else if factor := len(c.cluster.partition(tp).assignment.target()); req.Version >= 1 && !req.AllowReplicationFactorChange && factor != len(target) {
-			partitionErrors[tp] = &partitionError{kerr.InvalidReplicationFactor.Code,
-				fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(target))}
+	call := &alterReassignmentsCall{id: id, req: req, order: order, wanted: wanted, refused: map[TopicPartition]*partitionError{}}
+	return c.queueReassignmentRequest(&reassignmentRequest{remaining: order, api: call})
+}
+
+// startFromAPI starts one batch of a request. It checks the partitions only now, since brokers and
+// topics may have changed between the batches.
+func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []TopicPartition) error {
+	var b reassignmentBatch
+	overridden := map[TopicPartition]bool{}
+	for _, tp := range tps {
+		target, refused := c.requestedTarget(call, tp)
+		if refused != nil {
+			call.refused[tp] = refused
 			continue
 		}
-		changes = append(changes, change{tp, c.cluster.partition(tp).assignment.reassignTo(target)})
+		overridden[tp] = true
+		if c.cluster.queuedForDeletion(tp.Topic) {
+			call.refused[tp] = noPartition
+			continue
+		}
+		p := c.cluster.partition(tp)
+		b = append(b, newReassignment(tp, p, p.assignment.reassignTo(target)))
 	}
 	// An API request overrides an earlier request in /admin/reassign_partitions, so remove these
 	// partitions from that znode.
-	if err := c.removeFromReassignNode(func(tp TopicPartition, _ []int32) bool {
-		_, asked := wanted[tp]
-		return asked && partitionErrors[tp] == nil
-	}); err != nil {
+	if err := c.removeFromReassignNode(func(tp TopicPartition, _ []int32) bool { return overridden[tp] }); err != nil {
 		return err
 	}
-	for _, ch := range changes {
-		if c.cluster.partition(ch.tp) == nil || c.cluster.queuedForDeletion(ch.tp.Topic) {
-			partitionErrors[ch.tp] = noPartition
-			continue
-		}
-		failed, err := c.tryReassign(ch.tp, ch.to)
-		if err != nil {
-			return err
-		}
-		if failed != nil {
-			partitionErrors[ch.tp] = failed
-		}
+	if err := c.startReassignments(b); err != nil {
+		return err
 	}
-	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
-	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
+	for _, r := range b {
+		call.refused[r.tp] = c.refusalOf(r)
+	}
+	return nil
+}
+
+// requestedTarget returns the replicas that a request wants for a partition, or why it cannot have
+// them.
+func (c *Core) requestedTarget(call *alterReassignmentsCall, tp TopicPartition) ([]int32, *partitionError) {
+	p, target := c.cluster.partition(tp), call.wanted[tp]
+	if target == nil {
+		if p == nil || !p.assignment.reassigning() {
+			return nil, partitionErrorOf(kerr.NoReassignmentInProgress)
+		}
+		return p.assignment.origin(), nil
+	}
+	if refused := c.checkTargetReplicas(tp, target, true); refused != nil {
+		return nil, refused
+	}
+	factorIsFixed := call.req.Version >= 1 && !call.req.AllowReplicationFactorChange
+	if factor := len(p.assignment.target()); factorIsFixed && factor != len(target) {
+		return nil, &partitionError{kerr.InvalidReplicationFactor.Code, fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(target))}
+	}
+	return target, nil
+}
+
+// endAlterReassignments responds to a request after its last batch, or after one that ended with an
+// error. A controller that has lost its role responds when it resigns.
+func (c *Core) endAlterReassignments(call *alterReassignmentsCall, err error) {
+	switch {
+	case err == nil:
+		c.respond(call.id, call.response())
+	case !endsControllership(err):
+		c.respond(call.id, errorResponse(call.req, unknownServerError))
+	}
+}
+
+func (call *alterReassignmentsCall) response() kmsg.Response {
+	resp := call.req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
+	resp.AllowReplicationFactorChange = call.req.AllowReplicationFactorChange
 	rows := map[string]int{}
-	for _, tp := range order {
+	for _, tp := range call.order {
 		at, there := rows[tp.Topic]
 		if !there {
 			at = len(resp.Topics)
@@ -311,13 +195,12 @@ func (c *Core) alterReassignments(id uint64, req *kmsg.AlterPartitionAssignments
 			resp.Topics = append(resp.Topics, kmsg.AlterPartitionAssignmentsResponseTopic{Topic: tp.Topic})
 		}
 		part := kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: tp.Partition}
-		if failed := partitionErrors[tp]; failed != nil {
+		if failed := call.refused[tp]; failed != nil {
 			part.ErrorCode, part.ErrorMessage = failed.code, &failed.text
 		}
 		resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, part)
 	}
-	c.respond(id, resp)
-	return nil
+	return resp
 }
 
 // listReassignments handles ListPartitionReassignments (api 46), for the named partitions or for

@@ -103,9 +103,11 @@ func errorMessagePtr(e *kerr.Error) *string {
 
 // handleBrokerResponse handles a broker's response to a controller request.
 func (c *Core) handleBrokerResponse(ev BrokerAnswered) error {
-	if b := c.cluster.brokers[ev.BrokerID]; b == nil || b.epoch != ev.BrokerEpoch {
+	b := c.cluster.brokers[ev.BrokerID]
+	if b == nil || b.epoch != ev.BrokerEpoch {
 		return nil
 	}
+	b.noteResponse()
 	switch resp := ev.Response.(type) {
 	case *kmsg.LeaderAndISRResponse:
 		return c.handleLeaderAndISRResponse(ev.BrokerID, ev.Request.(*kmsg.LeaderAndISRRequest), resp)

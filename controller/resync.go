@@ -49,10 +49,7 @@ func (c *Core) resync() {
 		c.enqueue(look{mirrors.TopicPath(name)})
 	}
 	if !c.cfg.IBP.alterPartition() {
-		reassigning := func(_ TopicPartition, _ *topic, p *partition) bool { return p.reassigning }
-		for _, tp := range c.cluster.partitionsWhere(reassigning) {
-			c.enqueue(look{zkstate.PartitionStatePath(tp.Topic, tp.Partition)})
-		}
+		c.cluster.markDue(completeIfCaughtUp, c.cluster.reassigningPartitions()...)
 	}
 	c.enqueue(compareTopics{})
 }

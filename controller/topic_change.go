@@ -257,57 +257,95 @@ func (c *Core) partitionsChanged(name string) error {
 	return c.createPartitions(tps)
 }
 
-// writeAssignment writes the assignment of all partitions of a topic as the controller knows it.
-// Partitions that were added since the znode was read are kept: its watch will report them.
+// writeAssignment is writeAssignments for one topic.
 func (c *Core) writeAssignment(t *topic) error {
-	path, node, version := zkstate.TopicPath(t.name), topicNode(t), t.version
-	for {
-		results, err := c.zk.Write(zkstate.Set(path, node.Encode(), version))
-		if err != nil {
-			return err
-		}
-		switch r := results[0]; {
-		case r.Err == nil:
-			if len(node.Partitions) == len(t.partitions) {
-				t.version = r.Stat.Version
-			}
-			return nil
-		case errors.Is(r.Err, zkstate.ErrTooLarge):
-			// The assignment is too large for a znode. Fail only the reassignment instead of
-			// resigning, since the next controller could not write it either.
-			return fmt.Errorf("%w: %w", errReassignment, r.Err)
-		case !errors.Is(r.Err, zkstate.ErrBadVersion):
-			return fmt.Errorf("writing the assignment of topic %s: %w", t.name, r.Err)
-		}
-		if node, version, err = c.withAddedPartitions(t); err != nil {
-			return err
-		}
+	failed, err := c.writeAssignments([]string{t.name})
+	if err != nil {
+		return err
 	}
+	return failed[t.name]
 }
 
-// withAddedPartitions returns the controller's assignment of a topic plus the partitions that only
-// the znode has, and the znode's version.
-func (c *Core) withAddedPartitions(t *topic) (zkstate.TopicAssignment, int32, error) {
-	node := topicNode(t)
-	results, err := c.zk.Read(zkstate.Get(zkstate.TopicPath(t.name)))
-	if err != nil {
-		return node, 0, err
+// topicWrite is a topic's znode as it is to be written, and the version that it replaces.
+type topicWrite struct {
+	topic   *topic
+	node    zkstate.TopicAssignment
+	version int32
+}
+
+// writeAssignments writes the assignment of all partitions of the topics as the controller knows
+// it, and returns the errors of single topics in failed. Partitions that were added since a znode
+// was read are kept: its watch will report them.
+func (c *Core) writeAssignments(names []string) (failed map[string]error, err error) {
+	failed = map[string]error{}
+	var writes []topicWrite
+	for _, name := range names {
+		t := c.cluster.topics[name]
+		writes = append(writes, topicWrite{t, topicNode(t), t.version})
 	}
-	r := results[0]
-	if r.Err == nil && r.Stat.Czxid != t.zxidsAtLastRead.czxid {
-		r.Err = zkstate.ErrNoNode // the znode belongs to another topic of the same name
-	}
-	if r.Err != nil {
-		return node, 0, fmt.Errorf("writing the assignment of topic %s: %w", t.name, r.Err)
-	}
-	stored, err := zkstate.DecodeTopicAssignment(r.Data)
-	if err != nil || checkTopicNode(stored) != nil || t.queuedForDeletion {
-		return node, r.Stat.Version, nil
-	}
-	for _, id := range lists.SortedKeys(stored.Partitions) {
-		if t.partitions[id] == nil {
-			node.Partitions[id] = stored.Partitions[id]
+	for len(writes) > 0 {
+		ops := make([]zkstate.Op, len(writes))
+		for i, w := range writes {
+			ops[i] = zkstate.Set(zkstate.TopicPath(w.topic.name), w.node.Encode(), w.version)
+		}
+		results, err := c.zk.Write(ops...)
+		if err != nil {
+			return nil, err
+		}
+		var outdated []*topic
+		for i, w := range writes {
+			switch r := results[i]; {
+			case errors.Is(r.Err, zkstate.ErrBadVersion):
+				outdated = append(outdated, w.topic)
+			case r.Err != nil:
+				failed[w.topic.name] = assignmentWriteError(w.topic, r.Err)
+			case len(w.node.Partitions) == len(w.topic.partitions):
+				w.topic.version = r.Stat.Version
+			}
+		}
+		writes, err = c.withAddedPartitions(outdated, failed)
+		if err != nil {
+			return nil, err
 		}
 	}
-	return node, r.Stat.Version, nil
+	return failed, nil
+}
+
+func assignmentWriteError(t *topic, cause error) error {
+	return fmt.Errorf("writing the assignment of topic %s: %w", t.name, cause)
+}
+
+// withAddedPartitions reads the topics' znodes, and returns writes of the controller's assignments
+// plus the partitions that only the znodes have. It records the topics that are gone in failed.
+func (c *Core) withAddedPartitions(topics []*topic, failed map[string]error) ([]topicWrite, error) {
+	ops := make([]zkstate.Op, len(topics))
+	for i, t := range topics {
+		ops[i] = zkstate.Get(zkstate.TopicPath(t.name))
+	}
+	results, err := c.zk.Read(ops...)
+	if err != nil {
+		return nil, err
+	}
+	var writes []topicWrite
+	for i, t := range topics {
+		r := results[i]
+		if r.Err == nil && r.Stat.Czxid != t.zxidsAtLastRead.czxid {
+			r.Err = zkstate.ErrNoNode // the znode belongs to another topic of the same name
+		}
+		if r.Err != nil {
+			failed[t.name] = assignmentWriteError(t, r.Err)
+			continue
+		}
+		node := topicNode(t)
+		stored, err := zkstate.DecodeTopicAssignment(r.Data)
+		if err == nil && checkTopicNode(stored) == nil && !t.queuedForDeletion {
+			for _, id := range lists.SortedKeys(stored.Partitions) {
+				if t.partitions[id] == nil {
+					node.Partitions[id] = stored.Partitions[id]
+				}
+			}
+		}
+		writes = append(writes, topicWrite{t, node, r.Stat.Version})
+	}
+	return writes, nil
 }
