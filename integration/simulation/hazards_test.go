@@ -106,6 +106,11 @@ func TestH38_AReassignmentCompletesOrIsCancelled(t *testing.T) {
 	requireDetected(t, 40, scenarios["H38"], "members of the ISR that move away are left out")
 }
 
+// The same for plans of several partitions, within their batches and between them.
+func TestH38_APlanCompletesOrIsCancelled(t *testing.T) {
+	requirePasses(t, 10, "H38-plans", func(d Tally) int { return d.Plans })
+}
+
 // Disks fill up and get free space again, and the brokers continue without a restart.
 func TestH46_ADiskThatWasFullIsUsedAgain(t *testing.T) {
 	requirePasses(t, 12, "H46", func(d Tally) int { return min(2*d.Reopened, d.ResignedFull) })

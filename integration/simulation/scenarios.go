@@ -51,6 +51,7 @@ type scenario struct {
 
 	undeletes bool // deleted topics are kept, undeleted and purged; see undelete.go
 	queues    bool // a share group consumes; see share_group.go
+	plans     bool // a request may reassign several partitions, in small batches; see reassignment_plans.go
 	untiers   bool // tiered topics stop their uploads, turn tiering off, and turn it on again
 }
 
@@ -129,6 +130,9 @@ var scenarios = map[string]scenario{
 		prepare: func(s *Sim) { s.bugInjector.useTopicIDs(s) }},
 	"H38": {kinds: []faultKind{crash, powerCut, deposeController, cutLink},
 		adminOps: []func(*Sim){createTopic, reassignByAPI, reassignByAPI, reassignAwayAndBack, cancelReassignment, reassignByZnode}, closesOldSession: true},
+	"H38-plans": {kinds: []faultKind{crash, powerCut, deposeController, deposeController, cutLink, breakConnection},
+		adminOps:         []func(*Sim){createTopic, addPartitions, deleteTopic, reassignByAPI, reassignByAPI, cancelReassignment, reassignByZnode},
+		closesOldSession: true, plans: true},
 	"H46": {kinds: []faultKind{fillDisk, fillDisk, crash, pause, cutLink, deposeController},
 		adminOps: []func(*Sim){createTopic, deleteTopic, flipLeader, reassignByAPI}},
 	"H48": {kinds: []faultKind{crash, powerCut, isolate, pause, breakDisk}, adminOps: []func(*Sim){flipLeader, reassignByAPI}, compacted: true,

@@ -27,6 +27,7 @@ type savedSeed struct {
 	Containers bool `json:"containers,omitempty"`
 	Eligible   bool `json:"eligible,omitempty"`
 	Queues     bool `json:"queues,omitempty"`
+	Plans      bool `json:"plans,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -50,6 +51,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.containers = only.containers || k.Containers
 	only.eligible = only.eligible || k.Eligible
 	only.queues = only.queues || k.Queues
+	only.plans = only.plans || k.Plans
 	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)
 }

@@ -80,7 +80,7 @@ type Tally struct {
 	ContainersKilled int // starts that found only the copy of the log ends
 
 	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated               int
-	TopicsCreated, TopicsDeleted, Reassignments, ISRChanges                                       int
+	TopicsCreated, TopicsDeleted, Reassignments, Plans, ISRChanges                                int
 	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                            int
 	Losses, TimedElections, EligibleElections, LimitsRemoved                                      int
 	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                            int
@@ -313,6 +313,7 @@ func (s *Sim) coreConfig(n *node) controller.CoreConfig {
 		AutoRebalance:   true, RebalanceInterval: 5 * time.Second, RebalancePercent: 0, Random: randReader{s.w.rand}, ElectionWait: s.electionWait,
 		Undelete: s.undeletes != nil, DeletedTopicRetention: deletedRetention,
 		Fencing: s.only.fencing, Probation: probation, MinISR: func() int { return int(s.logConfig.MinInsync) },
+		ReassignmentBatch: s.reassignmentBatch(),
 	}
 }
 

@@ -51,13 +51,14 @@ func TestMain(m *testing.M) {
 
 // seedFromFlags returns the run of a seed. Half of the seeds of the general scenario have failure
 // detection, or all with the default configs, over two fifths have tiered topics, two fifths
-// compacted ones, a third run in containers, and in a seventh ZooKeeper is restored.
+// compacted ones, a third run in containers, and in a seventh ZooKeeper is restored. Nearly half
+// reassign several partitions at once.
 func seedFromFlags(seed uint64) savedSeed {
 	general := *which == "" && *plant == ""
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && (seed%3 == 0 || seed%13 < 2), Hangs: general, Compacted: general && seed%5 < 2,
 		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6,
-		Containers: general && seed%17 < 6, Eligible: *plant == "", Queues: *queues && *which != mirrorScenario}
+		Containers: general && seed%17 < 6, Plans: general && seed%19 < 9, Eligible: *plant == "", Queues: *queues && *which != mirrorScenario}
 }
 
 func TestSeeds(t *testing.T) {
@@ -119,6 +120,7 @@ func TestSeeds(t *testing.T) {
 		assert.Greater(t, sum.Elections, 2**seeds, "the storm must make elections")
 		assert.Greater(t, sum.Crashes+sum.Pauses+sum.Cuts+sum.Expiries, 3**seeds, "there must be faults")
 		assert.Greater(t, sum.TopicsDeleted+sum.Reassignments, 2**seeds, "there must be work")
+		assert.Greater(t, sum.Plans, *seeds/4, "several partitions must be reassigned at once")
 		assert.Greater(t, sum.ServedThroughCuts, *seeds/2, "writes must be checked while links are broken")
 		assert.Greater(t, sum.Late, *seeds, "there must be late requests")
 		assert.Greater(t, sum.RefusedAsLate, *seeds/2, "late requests must be refused")
@@ -259,6 +261,7 @@ func (t *Tally) add(o Tally) {
 	t.TopicsCreated += o.TopicsCreated
 	t.TopicsDeleted += o.TopicsDeleted
 	t.Reassignments += o.Reassignments
+	t.Plans += o.Plans
 	t.ISRChanges += o.ISRChanges
 	t.Joins += o.Joins
 	t.HungReads += o.HungReads

@@ -182,19 +182,26 @@ func (s *Sim) sendAdminRequest(req kmsg.Request, done func(kmsg.Response)) {
 	}
 }
 
-func (s *Sim) alterReassignment(tp controller.TopicPartition, target []int32) {
+// mayReassign reports whether a target has a replica without unnoticed damage, or is a cancellation.
+func (s *Sim) mayReassign(tp controller.TopicPartition, target []int32) bool {
 	if len(target) > 0 && !slices.ContainsFunc(target, func(id int32) bool { return !s.nodes[id-1].hasUnnoticedDamage(tp) }) {
 		s.avoid(scrubBeforeReassignment)
-		return
+		return false
 	}
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	p := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: tp.Partition, Replicas: target}
-	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p}}}
-	s.w.tracef("partition %s is to be reassigned to %v", tp, target)
-	s.sendAdminRequest(req, func(kmsg.Response) { s.Done.Reassignments++ })
+	return true
+}
+
+func (s *Sim) alterReassignment(tp controller.TopicPartition, target []int32) {
+	if s.mayReassign(tp, target) {
+		s.sendPlan([]zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition(tp), Replicas: target}})
+	}
 }
 
 func reassignByAPI(s *Sim) {
+	if s.choosesPlan() {
+		s.sendPlan(s.somePlan())
+		return
+	}
 	if tp, ok := s.somePartition(); ok {
 		s.alterReassignment(tp, s.replicasFor(tp.Topic))
 	}
@@ -249,20 +256,25 @@ func reassignAwayAndCrash(s *Sim) {
 }
 
 func cancelReassignment(s *Sim) {
+	if s.choosesPlan() {
+		s.sendPlan(s.cancellationOfAll())
+		return
+	}
 	if tp, ok := s.somePartition(); ok {
 		s.alterReassignment(tp, nil)
 	}
 }
 
 func reassignByZnode(s *Sim) {
+	if s.choosesPlan() {
+		s.writePlan(s.somePlan())
+		return
+	}
 	tp, ok := s.somePartition()
 	if !ok {
 		return
 	}
-	data := zkstate.EncodeReassignments([]zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition(tp), Replicas: s.replicasFor(tp.Topic)}})
-	if _, err := s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(zkstate.ReassignPartitionsPath, data)}); err == nil {
-		s.w.tracef("reassignment by node: %s", data)
-	}
+	s.writePlan([]zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition(tp), Replicas: s.replicasFor(tp.Topic)}})
 }
 
 func electByZnode(s *Sim) {
