@@ -106,6 +106,7 @@ func whole(m *kmsg.MetadataResponse) bool {
 // topics it is empty at once.)
 func reassign() {
 	adm := kadm.NewClient(client())
+	adm.SetTimeoutMillis(int32(dur.Milliseconds())) // a retry would repeat the controller's work
 	var q kadm.AlterPartitionAssignmentsReq
 	want := replicas()
 	for i := 0; i < *parts; i++ {
@@ -115,7 +116,9 @@ func reassign() {
 	p, err := adm.AlterPartitionAssignments(context.Background(), q)
 	check(err)
 	check(p.Error())
-	for end := t0.Add(*dur); ; time.Sleep(20 * time.Millisecond) {
+	// A response costs the broker time for each partition, so a large topic is polled less often.
+	pause := max(20*time.Millisecond, time.Duration(*parts)*50*time.Microsecond)
+	for end := t0.Add(*dur); ; time.Sleep(pause) {
 		m, err := metadata(*addr, *topic)
 		check(err)
 		done := 0
@@ -132,6 +135,16 @@ func reassign() {
 		}
 	}
 	out(map[string]any{"seconds": time.Since(t0).Seconds()})
+}
+
+// awaitLeader waits until the bootstrap broker acknowledges a record for the topic's first partition.
+func awaitLeader() {
+	for end := time.Now().Add(*dur); !acknowledges(*addr, 0, 1); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			die("%s does not lead %s-0 after %v", *addr, *topic, *dur)
+		}
+	}
+	out(map[string]any{})
 }
 
 // throttle names all replicas of the topic as throttled, as a reassignment of it does. No rate is
