@@ -84,7 +84,10 @@ func (m *Manager) updateFlushRecords(changed []*Partition) {
 	recordedAll := v.doubts.allFlushed
 	v.mu.Unlock()
 	if all && !recordedAll { // the previous process may have had another policy
-		all = !slices.ContainsFunc(m.logs.All(), func(l *commitlog.Log) bool { return !flushed(l) })
+		logs := m.logs.All()
+		// In a fixed order, so that a simulated disk fault hits the same log at each replay.
+		slices.SortFunc(logs, func(a, b *commitlog.Log) int { return a.TP().Compare(b.TP()) })
+		all = !slices.ContainsFunc(logs, func(l *commitlog.Log) bool { return !flushed(l) })
 	}
 	epochs := make([]int32, len(changed))
 	for i, p := range changed {
