@@ -84,6 +84,9 @@ type Snapshot struct {
 
 	hasShareGroups bool
 
+	// propagating has the partitions whose leader differs only because of a recent change.
+	propagating map[plan.Partition]bool
+
 	// unreadBeforeThoroughChecks is the length that Unread had before the checks of a thorough
 	// snapshot began.
 	unreadBeforeThoroughChecks int
@@ -109,15 +112,8 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	if err := c.readMetadata(ctx, s); err != nil {
 		return nil, err
 	}
-	if len(s.Disagreements()) > 0 { // a metadata change may still be propagating
-		select {
-		case <-time.After(settleTime):
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		if err := c.readMetadata(ctx, s); err != nil {
-			return nil, err
-		}
+	if err := c.awaitPropagation(ctx, s); err != nil {
+		return nil, err
 	}
 	c.readLiveness(ctx, s)
 	c.replaceOutdatedMetadata(ctx, s)
@@ -288,19 +284,9 @@ func (s *Snapshot) Disagreements() []Disagreement {
 		return fmt.Sprint(ids)
 	})
 	all := plan.Assignment{}
-	ids := s.Answering()
-	for i := 1; i < len(ids); i++ {
-		first, v := s.Views[ids[0]].Leaders, s.Views[ids[i]]
-		// Only partitions that differ are sorted and formatted: there may be 100,000.
-		if maps.Equal(first, v.Leaders) {
-			continue
-		}
-		for _, pair := range [][2]map[plan.Partition]Leadership{{first, v.Leaders}, {v.Leaders, first}} {
-			for p, one := range pair[0] {
-				if other, known := pair[1][p]; !known || one != other {
-					all[p] = nil
-				}
-			}
+	for p := range s.disputedLeaders() {
+		if !s.propagating[p] {
+			all[p] = nil
 		}
 	}
 	for _, p := range all.Partitions() {
