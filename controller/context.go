@@ -58,6 +58,8 @@ type topic struct {
 	// version is the latest version of the topic's znode from which the controller has loaded all
 	// partitions.
 	version int32
+	// writtenAt is the mzxid of the controller's last write of the znode that had no unknown partitions.
+	writtenAt int64
 	// minISR caches the topic's min.insync.replicas until minISRCachedUntil; see readMinISRs.
 	minISR            int
 	minISRCachedUntil time.Time

@@ -467,8 +467,10 @@ func (c *Core) timerFired(id TimerID) error {
 		return c.advanceUndeletions()
 	case id == TimerFencing:
 		return c.applyFences()
-	case id == timerReassignments:
-		c.cluster.endReassignmentPause()
+	case id == timerBrokerWait:
+		c.cluster.endBrokerWait()
+	case id == timerGatherWait:
+		c.cluster.backlog.gathering = false
 	}
 	return nil
 }

@@ -187,8 +187,10 @@ const (
 	timerUndeletion
 	// timerLosses removes the losses that have expired.
 	timerLosses
-	// timerReassignments ends the pause between two batches of reassignments.
-	timerReassignments
+	// timerBrokerWait ends the time for which a batch of reassignments waits for brokers' responses.
+	timerBrokerWait
+	// timerGatherWait ends the time for which the steps of reassignments wait to fill a batch.
+	timerGatherWait
 )
 
 // Endpoint is the address of one registration of a broker, which the broker epoch identifies.

@@ -17,8 +17,9 @@ const (
 	// defaultReassignmentBatch is the most partitions in a batch. A larger one delays elections for
 	// longer, and a smaller one rewrites a large topic's znode more often.
 	defaultReassignmentBatch = 1000
-	// reassignmentPause is the longest that the next batch waits; see paceReassignments.
-	reassignmentPause = time.Second
+	// brokerWait and gatherWait are the longest that a batch waits for responses and for more steps.
+	brokerWait = 5 * time.Second
+	gatherWait = time.Second
 )
 
 // nextReassignments is the event that runs one batch.
@@ -41,7 +42,7 @@ type reassignmentBacklog struct {
 	// They go before the due steps, since a client or a tool waits for them.
 	requests []*reassignmentRequest
 	due      map[TopicPartition]dueStep
-	// gathering holds the due steps back until they fill a batch; see paceReassignments.
+	// gathering holds the due steps back until they fill a batch; see takeDueSteps.
 	gathering bool
 }
 
@@ -106,7 +107,10 @@ func (c *Core) reassignmentBatchIsReady() bool {
 	if len(backlog.requests) == 0 && !enoughDue {
 		return false
 	}
-	return !slices.ContainsFunc(c.cluster.registered(), func(id int32) bool { return c.cluster.brokers[id].awaitedResponses > 0 })
+	// Slow brokers must not make a client time out: its retry would repeat all the work.
+	urgent := func(r *reassignmentRequest) bool { return r.api != nil && !c.now.Before(r.api.urgentAt) }
+	awaited := func(id int32) bool { return c.cluster.brokers[id].awaitedResponses > 0 }
+	return slices.ContainsFunc(backlog.requests, urgent) || !slices.ContainsFunc(c.cluster.registered(), awaited)
 }
 
 // runReassignmentBatch runs the next batch, unless it has to wait.
@@ -141,15 +145,6 @@ func (c *Core) startRequested() error {
 	return err
 }
 
-// startReassignments runs a batch that was requested.
-func (c *Core) startReassignments(b reassignmentBatch) error {
-	if err := c.runBatch(b); err != nil {
-		return err
-	}
-	c.paceReassignments(len(b), false)
-	return nil
-}
-
 // takeDueSteps resumes or completes the next running reassignments. It takes them in sorted order,
 // so that a batch has few topics.
 func (c *Core) takeDueSteps() error {
@@ -181,7 +176,12 @@ func (c *Core) takeDueSteps() error {
 		return err
 	}
 	c.logFailures(b)
-	c.paceReassignments(len(b), rewritten >= c.reassignmentBatchSize())
+	// Replicas that catch up one by one would have a large znode rewritten for each. So after such a
+	// write, the next steps wait until they fill a batch.
+	if rewritten >= c.reassignmentBatchSize() {
+		c.cluster.backlog.gathering = true
+		c.emit(SetTimer{ID: timerGatherWait, After: gatherWait})
+	}
 	return nil
 }
 
@@ -193,6 +193,7 @@ func (c *Core) runBatch(b reassignmentBatch) error {
 	for r := range b.active() {
 		delete(c.cluster.backlog.due, r.tp)
 	}
+	c.paceReassignments(b)
 	return nil
 }
 
@@ -208,30 +209,21 @@ func (c *cluster) entriesRewrittenBy(b reassignmentBatch) int {
 	return entries
 }
 
-// paceReassignments makes the next batch wait, for reassignmentPause at most, in two cases.
-//
-// After a full batch, it waits for the brokers' responses. A broker handles the controller's requests
-// in order, so an election would otherwise reach it only after the whole plan.
-//
-// With gather, due steps wait until they fill a batch. Replicas that catch up one by one would
-// otherwise have a large znode rewritten for each.
-func (c *Core) paceReassignments(batchSize int, gather bool) {
-	c.cluster.backlog.gathering = gather
-	full := batchSize == c.reassignmentBatchSize()
-	if full {
-		for _, id := range c.cluster.registered() {
-			b := c.cluster.brokers[id]
-			b.awaitedResponses = b.pendingResponses
-		}
+// paceReassignments makes the next batch wait after a full one, until the brokers have responded. A
+// broker handles the controller's requests in order, so an election would otherwise reach it only
+// after the whole plan.
+func (c *Core) paceReassignments(b reassignmentBatch) {
+	if len(b) < c.reassignmentBatchSize() {
+		return
 	}
-	if full || gather {
-		c.emit(SetTimer{ID: timerReassignments, After: reassignmentPause})
+	for _, id := range c.cluster.registered() {
+		c.cluster.brokers[id].awaitedResponses = c.cluster.brokers[id].pendingResponses
 	}
+	c.emit(SetTimer{ID: timerBrokerWait, After: brokerWait})
 }
 
-// endReassignmentPause lets the next batch run, so that a silent broker does not hold up the plan.
-func (c *cluster) endReassignmentPause() {
-	c.backlog.gathering = false
+// endBrokerWait lets the next batch run, so that a silent broker does not hold up the plan.
+func (c *cluster) endBrokerWait() {
 	for _, id := range c.registered() {
 		c.brokers[id].awaitedResponses = 0
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -74,7 +75,7 @@ func (s *planTest) startByZnode() {
 
 func (s *planTest) failOver() { s.partitionAfter("expire; delete /controller; session") }
 
-func (s *planTest) endPause() { s.step(TimerFired{ID: timerReassignments}) }
+func (s *planTest) endPause() { s.step(TimerFired{ID: timerGatherWait}) }
 
 // catchUp makes the leader add broker 2 to the ISRs, all at once.
 func (s *planTest) catchUp(tps ...TopicPartition) {
@@ -188,6 +189,19 @@ func TestALeaderIsReplacedBetweenBatches(t *testing.T) {
 			assert.Equal(t, 4, strings.Count(after, "zk: set /brokers/topics/t "))
 		})
 	}
+}
+
+func TestARequestIsAnsweredWithinItsTimeoutThoughABrokerIsSilent(t *testing.T) {
+	s := newPlanTest(t, "3.9", 20, 2)
+	s.partitionAfter("silent 2")
+	began := s.now
+	s.startByAPI()
+	for len(s.core.openRequests) > 0 {
+		s.now = s.now.Add(brokerWait)
+		s.step(TimerFired{ID: timerBrokerWait})
+	}
+	assert.Equal(t, 15*time.Second, s.now.Sub(began))
+	s.requireAllOn(2, 1)
 }
 
 // The controller is deposed before each of a plan's writes in turn, also within a batch.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -108,6 +109,20 @@ type alterReassignmentsCall struct {
 	order   []TopicPartition
 	wanted  reassignmentPlan
 	refused map[TopicPartition]*partitionError
+	// urgentAt is when the request's batches stop waiting for the brokers.
+	urgentAt time.Time
+}
+
+// usualRequestTimeout is the default request.timeout.ms of Java's admin client.
+const usualRequestTimeout = 30 * time.Second
+
+// patienceOf returns how long a request may wait for slow brokers. That is half of its timeout, which
+// leaves time for the last wait and the remaining batches.
+func patienceOf(req *kmsg.AlterPartitionAssignmentsRequest) time.Duration {
+	if req.TimeoutMillis <= 0 {
+		return usualRequestTimeout / 2
+	}
+	return min(time.Duration(req.TimeoutMillis)*time.Millisecond, usualRequestTimeout) / 2
 }
 
 // alterReassignments handles AlterPartitionReassignments (api 45). It starts or supersedes
@@ -115,7 +130,8 @@ type alterReassignmentsCall struct {
 // assignments are in ZooKeeper.
 func (c *Core) alterReassignments(id uint64, req *kmsg.AlterPartitionAssignmentsRequest) error {
 	order, wanted := wantedAssignments(req)
-	call := &alterReassignmentsCall{id: id, req: req, order: order, wanted: wanted, refused: map[TopicPartition]*partitionError{}}
+	call := &alterReassignmentsCall{id: id, req: req, order: order, wanted: wanted, refused: map[TopicPartition]*partitionError{},
+		urgentAt: c.now.Add(patienceOf(req))}
 	return c.queueReassignmentRequest(&reassignmentRequest{remaining: order, api: call})
 }
 
@@ -143,7 +159,7 @@ func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []TopicPartition) 
 	if err := c.removeFromReassignNode(func(tp TopicPartition, _ []int32) bool { return overridden[tp] }); err != nil {
 		return err
 	}
-	if err := c.startReassignments(b); err != nil {
+	if err := c.runBatch(b); err != nil {
 		return err
 	}
 	for _, r := range b {

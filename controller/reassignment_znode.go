@@ -76,7 +76,7 @@ func (c *Core) startFromNode(tps []TopicPartition) error {
 		p := c.cluster.partition(tp)
 		b = append(b, newReassignment(tp, p, p.assignment.reassignTo(target)))
 	}
-	if err := c.startReassignments(b); err != nil {
+	if err := c.runBatch(b); err != nil {
 		return err
 	}
 	for _, r := range b {

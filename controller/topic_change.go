@@ -211,6 +211,9 @@ func (c *Core) partitionsChanged(name string) error {
 		return c.topicsChanged()
 	}
 	t.zxidsAtLastRead.mzxid = results[0].Stat.Mzxid
+	if results[0].Stat.Mzxid == t.writtenAt {
+		return nil // the watch reports the controller's own write, and a large znode is slow to decode
+	}
 	node, err := zkstate.DecodeTopicAssignment(results[0].Data)
 	if err == nil {
 		err = checkTopicNode(node)
@@ -301,6 +304,7 @@ func (c *Core) writeAssignments(names []string) (failed map[string]error, err er
 				failed[w.topic.name] = assignmentWriteError(w.topic, r.Err)
 			case len(w.node.Partitions) == len(w.topic.partitions):
 				w.topic.version = r.Stat.Version
+				w.topic.writtenAt = r.Stat.Mzxid
 			}
 		}
 		writes, err = c.withAddedPartitions(outdated, failed)
