@@ -322,7 +322,7 @@ func (l *Left) setObstacles(p Partition, alive []Broker) {
 // Look polls the cluster. It returns the remaining work by partition, and the total bytes and copy
 // rate. Bytes are unknown while a broker does not respond.
 func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pace, err error) {
-	active, err := p.cluster.Moves(ctx)
+	active, err := p.cluster.RunningMoves(ctx)
 	if err != nil {
 		return nil, 0, nil, err
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,6 +37,15 @@ func (m Moves) of(topic string, partition int32) (Move, bool) {
 
 // Moves lists the partition reassignments in progress (KIP-455).
 func (c *Cluster) Moves(ctx context.Context) (Moves, error) { return listReassignments(ctx, c.client) }
+
+// RunningMoves is Moves with an error that names the controller, since only that broker can respond.
+func (c *Cluster) RunningMoves(ctx context.Context) (Moves, error) {
+	moves, err := c.Moves(ctx)
+	if err != nil && !isDenied(err) {
+		return nil, fmt.Errorf("the controller did not list the running reassignments: %w", err)
+	}
+	return moves, err
+}
 
 func listReassignments(ctx context.Context, via kmsg.Requestor) (Moves, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()

@@ -88,10 +88,11 @@ func (w *World) SetBrokers() {
 
 // metadataAndMoves reads all topics, and the reassignments whose replicas they may list.
 func (c *Cluster) metadataAndMoves(ctx context.Context) (*kmsg.MetadataResponse, Moves, error) {
+	// Without brokers, the error is not that of a missing controller.
 	if _, err := c.runningBrokers(ctx); err != nil {
 		return nil, nil, err
 	}
-	before, err := c.movesForPlanning(ctx)
+	before, err := c.RunningMoves(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -99,19 +100,11 @@ func (c *Cluster) metadataAndMoves(ctx context.Context) (*kmsg.MetadataResponse,
 	if err != nil {
 		return nil, nil, err
 	}
-	after, err := c.movesForPlanning(ctx)
+	after, err := c.RunningMoves(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	return resp, movesDuring(topicsOf(resp), before, after), nil
-}
-
-func (c *Cluster) movesForPlanning(ctx context.Context) (Moves, error) {
-	moves, err := c.Moves(ctx)
-	if err != nil && !isDenied(err) && !IsUnreachable(err) {
-		return nil, fmt.Errorf("the controller did not list the running reassignments: %w", err)
-	}
-	return moves, err
 }
 
 // movesDuring combines the reassignments from before and after topics were read. One that ended in

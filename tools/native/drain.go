@@ -239,7 +239,7 @@ func (c *call) stepDown(w *cluster.World, leaving []int32, to plan.Assignment) e
 	const timeout = 30 * time.Second
 	deadline := time.Now().Add(timeout)
 	for {
-		active, err := c.cluster.Moves(c.ctx)
+		active, err := c.cluster.RunningMoves(c.ctx)
 		if err != nil {
 			return err
 		}

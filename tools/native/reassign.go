@@ -139,7 +139,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if (c.NArg() == 1) == c.Bool("all") {
 				return nil, wrongUsage("either FILE or --all is required")
 			}
-			active, err := c.cluster.Moves(c.ctx)
+			active, err := c.cluster.RunningMoves(c.ctx)
 			if err != nil {
 				return nil, err
 			}

@@ -76,7 +76,7 @@ func (c *call) forgetThrottles() error {
 
 // noteOtherThrottles names the brokers that have a throttle though nothing is being reassigned.
 func (c *call) noteOtherThrottles() {
-	if active, err := c.cluster.Moves(c.ctx); err != nil || len(active) > 0 {
+	if active, err := c.cluster.RunningMoves(c.ctx); err != nil || len(active) > 0 {
 		return
 	}
 	if rates, _ := c.cluster.Throttles(c.ctx); len(rates) > 0 { // only a hint
@@ -98,7 +98,7 @@ func (c *call) startReassignments(targets plan.Assignment, rate int64) (unreacha
 	if rate < 0 {
 		return nil, start()
 	}
-	active, err := c.cluster.Moves(c.ctx)
+	active, err := c.cluster.RunningMoves(c.ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err != nil {
 				return nil, err
 			}
-			active, err := c.cluster.Moves(c.ctx)
+			active, err := c.cluster.RunningMoves(c.ctx)
 			if err != nil {
 				return nil, err
 			}

@@ -65,7 +65,7 @@ Fields: complete, partitions (topic, partition, wanted_replicas, replicas, state
 			if err != nil {
 				return nil, err
 			}
-			active, err := c.cluster.Moves(c.ctx)
+			active, err := c.cluster.RunningMoves(c.ctx)
 			if err != nil {
 				return nil, err
 			}

@@ -1,7 +1,9 @@
 package native
 
 import (
+	"bufio"
 	"encoding/json"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,9 +35,22 @@ func TestARepeatedDrainEndsOnlyWhenTheBrokerIsEmpty(t *testing.T) {
 	assert.Contains(t, m.mustRun("broker drain 2").stderr, "do not stop it yet")
 	assert.Equal(t, 1, m.run("broker drain 2 --wait --timeout 2s").code)
 
+	// A topic that is created after the command has made its plan is drained too.
+	waiting := exec.CommandContext(t.Context(), cluster.Binary(t), "broker", "drain", "2", "--wait", "--bootstrap-server", m.server)
+	pipe, err := waiting.StderrPipe()
+	require.NoError(t, err)
+	require.NoError(t, waiting.Start())
+	stderr := bufio.NewReader(pipe)
+	first, err := stderr.ReadString('\n')
+	require.NoError(t, err)
+	require.Contains(t, first, "Already being reassigned")
 	m.mustRun("kafka-topics --create --topic late --replica-assignment 2 --bootstrap-server " + m.server)
 	m.c.WaitWhole(t, "late", 1, 1)
-	assert.Contains(t, m.mustRun("broker drain 2 --throttle 100MB/s").stderr, "Broker 2 has no replicas left")
+	m.mustRun("reassign throttle 100MB/s")
+	rest, err := io.ReadAll(stderr)
+	require.NoError(t, err)
+	require.NoError(t, waiting.Wait(), "%s", rest)
+	assert.Regexp(t, `(?s)1 partition were added meanwhile.*Broker 2 has no replicas left`, string(rest))
 	assert.Regexp(t, `(?m)^2 +\S+ +- +\S+ +0 +0 +0 .*; drained$`, m.mustRun("broker list").stdout)
 	assert.Zero(t, m.throttleConfigCount())
 	m.mustRun("broker drain 2 --wait" + rollback)
