@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os/exec"
 	"regexp"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -78,24 +79,28 @@ func TestTheConsoleFilesOfAReleaseOpen(t *testing.T) {
 // consoleProcess is `barnabas console` on one data directory.
 type consoleProcess struct {
 	addr, dir, bootstrap string
-	kill                 func()
+	cmd                  *exec.Cmd // nil unless it runs
 }
 
 // start starts the given version of the console, after killing any previous process.
 func (p *consoleProcess) start(t *testing.T, version tree) {
-	if p.kill != nil {
-		p.kill()
-	}
+	p.stop(syscall.SIGKILL)
 	cmd := exec.Command(version.binary, "console", "--listen", p.addr, "--data-dir", p.dir, "--name", "test",
 		"--bootstrap-server", p.bootstrap, "--history-interval", "1s")
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	lane.Bind(cmd)
 	require.NoError(t, cmd.Start())
-	p.kill = func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+	p.cmd = cmd
+	t.Cleanup(func() { p.stop(syscall.SIGKILL) })
+}
+
+func (p *consoleProcess) stop(signal syscall.Signal) {
+	if p.cmd == nil {
+		return
 	}
-	t.Cleanup(p.kill)
+	_ = p.cmd.Process.Signal(signal)
+	_ = p.cmd.Wait()
+	p.cmd = nil
 }
 
 // await returns a page once it contains a text.

@@ -47,7 +47,8 @@ const (
 
 func TestThePinnedFormatsAreDescribed(t *testing.T) {
 	for page, examples := range map[string][]string{
-		"zkstate":                    {stampV1, lossesV1, recoveringV1},
+		"zkstate":                    {stampV1, lossesV1, recoveringV1, drillV1},
+		"internal/sharestate":        {shareSnapshotKeyV1, shareSnapshotV1},
 		"internal/diagnose/recovery": {reportV1},
 		"internal/engine/tiering":    {deletionsV1, markV1, snapshotV1},
 	} {
@@ -90,10 +91,7 @@ func (p *pinned) put(path, data string) {
 	require.NoError(p.t, err)
 }
 
-func (p *pinned) get(path string) string {
-	r, _ := p.zk.One(p.t.Context(), zkstate.Get(path))
-	return string(r.Data)
-}
+func (p *pinned) get(path string) string { return znode(p.t, p.zk, path) }
 
 func (p *pinned) start() {
 	p.Start(p.t)

@@ -14,8 +14,9 @@ import (
 	"barnabas/integration/cluster"
 )
 
-// Docker kills the brokers of a release after 10 s, when only the leader has the last record. The same
-// logs are critical after this tree has lost its copy of the log ends, which takes a power cut.
+// Docker kills the brokers of a release after 10 s, when only the leader has the last record. Since
+// 1.2.0 a release leaves a copy of its log ends, so its brokers are trusted. The same logs are
+// critical after this tree has lost its copy, which takes a power cut.
 func TestAnUpgradeAfterAKillDuringWritesGivesOnlyAWarning(t *testing.T) {
 	sampledReleasesWith(t, []string{"barnabas-replica-state"}, func(t *testing.T, old *release, current tree) {
 		programs := []cluster.Program{old.brokerCommand, old.brokerCommand}
@@ -37,9 +38,10 @@ func TestAnUpgradeAfterAKillDuringWritesGivesOnlyAWarning(t *testing.T) {
 					assert.Contains(try, string(checkpoint), topic+" 0 4")
 				}
 			}, "the checkpoints")
-			killWithoutLogEnds(t, follower)
+			powerCut := rule == "possible_data_loss"
+			killWithoutLogEnds(t, follower, powerCut)
 			cluster.Produce(t, producer, &kgo.Record{Topic: topic, Value: []byte(valueAt(4))})
-			killWithoutLogEnds(t, leader)
+			killWithoutLogEnds(t, leader, powerCut)
 
 			for _, b := range c.Brokers {
 				b.Become(current.brokerCommand)
@@ -47,19 +49,30 @@ func TestAnUpgradeAfterAKillDuringWritesGivesOnlyAWarning(t *testing.T) {
 			}
 			c.WaitTogether(t)
 			c.WaitWhole(t, topic, 1, 2)
-			c.verifyRecords(t, topic, 5)
+			compared := powerCut || old.isBefore("1.2.0")
+			end := 4 // as in Kafka, the follower leads if it is back first
+			if compared {
+				end = 5
+			}
+			c.verifyRecords(t, topic, end)
 			cluster.Eventually(t, patience, func(try *assert.CollectT) {
 				health := current.run(t, nil, "", "health", "--bootstrap-server", leader.Addr)
-				assert.Regexp(try, rule+": .*"+topic, health.stdout)
-				assert.Equal(try, rule == "replicas_compared", health.code == 0, health)
+				if compared {
+					assert.Regexp(try, rule+": .*"+topic, health.stdout)
+				}
+				assert.Equal(try, powerCut, health.code != 0, health)
 			}, "the finding "+rule)
 		}
 	})
 }
 
-// killWithoutLogEnds kills a broker, and deletes its table of log ends and the table's copy.
-func killWithoutLogEnds(t *testing.T, b *cluster.Broker) {
-	files := []string{filepath.Join(b.Dir, ".barnabas-log-ends")}
+// killWithoutLogEnds kills a broker, and deletes its table of log ends. A power cut also voids the
+// table's copy.
+func killWithoutLogEnds(t *testing.T, b *cluster.Broker, powerCut bool) {
+	var files []string
+	if powerCut {
+		files = append(files, filepath.Join(b.Dir, ".barnabas-log-ends"))
+	}
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.PID()))
 	for _, fd := range descriptors {
 		if file, _ := os.Readlink(fd); strings.HasPrefix(file, "/dev/shm/barnabas-log-ends-") {

@@ -3,8 +3,10 @@ package compat
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -15,6 +17,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/zkstate"
 )
 
 // mixedCluster is brokers whose versions change, and the means to use and observe them.
@@ -33,12 +36,34 @@ func startAs(t *testing.T, b *cluster.Broker, version tree) {
 	b.WaitReady(t)
 }
 
+// stopWith stops a broker cleanly, or kills it.
+func stopWith(t *testing.T, b *cluster.Broker, signal syscall.Signal) {
+	if signal == syscall.SIGKILL {
+		b.Kill(t)
+		return
+	}
+	b.Stop(t)
+}
+
 // startSmallCluster starts brokers that a test swaps with restartAs.
 func startSmallCluster(t *testing.T, version tree, brokers int) mixedCluster {
-	return newMixedCluster(t, cluster.StartProgram(t, version.brokerCommand, startZooKeeper(t, version, 1).connectString(), brokers, map[string]string{
+	return startSmallClusterWith(t, version, brokers, nil)
+}
+
+func startSmallClusterWith(t *testing.T, version tree, brokers int, configs map[string]string) mixedCluster {
+	all := map[string]string{
 		"zookeeper.session.timeout.ms": "60000", "offsets.topic.num.partitions": "1", "auto.create.topics.enable": "false",
 		"barnabas.deleted.topic.min.free.percent": "0", // however full the test's disk is
-	}, func(int) map[string]string { return nil }))
+	}
+	maps.Copy(all, configs)
+	zk := startZooKeeper(t, version, 1).connectString()
+	return newMixedCluster(t, cluster.StartProgram(t, version.brokerCommand, zk, brokers, all, func(int) map[string]string { return nil }))
+}
+
+// znode returns a node's data, or "" if it cannot be read.
+func znode(t *testing.T, zk *zkstate.Client, path string) string {
+	r, _ := zk.One(t.Context(), zkstate.Get(path))
+	return string(r.Data)
 }
 
 // restartAs gives one broker another version, and waits until it is back in every ISR.

@@ -7,7 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -67,22 +69,51 @@ func (r *release) String() string { return r.name }
 
 func (r *release) isNewest() bool { return r == releases[len(releases)-1] }
 
-// eachRelease runs a test for every release, in parallel with the other tests.
+// isBefore reports whether the release is older than the one with a name.
+func (r *release) isBefore(name string) bool { return slices.Index(releases, r) < indexOf(name) }
+
+func indexOf(name string) int {
+	i := slices.IndexFunc(releases, func(r *release) bool { return r.name == name })
+	if i < 0 {
+		panic("releases.txt lacks " + name)
+	}
+	return i
+}
+
+// newestAndOne returns the newest n of some releases, and one of the others, or all of them with
+// BARNABAS_ALL=1. So a new release adds no cost. A commit ranks the releases alike for all tests,
+// which therefore share their builds.
+func newestAndOne(t *testing.T, of []*release, n int) []*release {
+	older := max(0, len(of)-n)
+	return append(lane.Sample(t, of[:older], 1), of[older:]...)
+}
+
+// eachRelease runs a test for the last two releases and one of the others, in parallel with the
+// other tests.
 func eachRelease(t *testing.T, test func(t *testing.T, old *release, current tree)) {
 	eachReleaseWith(t, nil, test)
 }
 
-// eachReleaseWith runs a test for the releases that have some features. A feature is given by a
+// eachReleaseWith is eachRelease for the releases that have some features. A feature is given by a
 // config key or a stored name in its source, since packages move and these names do not change.
 func eachReleaseWith(t *testing.T, features []string, test func(t *testing.T, old *release, current tree)) {
-	runReleases(t, releases, features, test)
+	runReleases(t, newestAndOne(t, releases, 2), features, test)
 }
 
 // sampledReleasesWith is eachReleaseWith for an expensive test. It takes the newest release and one
-// of the others, so that a new release adds no cost.
+// of the others.
 func sampledReleasesWith(t *testing.T, features []string, test func(t *testing.T, old *release, current tree)) {
-	newest := len(releases) - 1
-	runReleases(t, append(lane.Sample(t, releases[:newest], 1), releases[newest]), features, test)
+	runReleases(t, newestAndOne(t, releases, 1), features, test)
+}
+
+// stopsSince runs a test for the newest release and one other from the first one on, once with clean
+// stops and once with kills.
+func stopsSince(t *testing.T, first string, test func(t *testing.T, old *release, current tree, signal syscall.Signal)) {
+	runReleases(t, newestAndOne(t, releases[indexOf(first):], 1), nil, func(t *testing.T, old *release, current tree) {
+		for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+			t.Run(signal.String(), func(t *testing.T) { test(t, old, current, signal) })
+		}
+	})
 }
 
 func runReleases(t *testing.T, chosen []*release, features []string, test func(t *testing.T, old *release, current tree)) {

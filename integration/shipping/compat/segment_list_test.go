@@ -19,20 +19,24 @@ import (
 func TestNoFalseAlarmAfterAReleaseHasChangedTheSegments(t *testing.T) {
 	t.Parallel()
 	type run struct {
-		release int
+		release string
 		killed  bool
 	}
 	var runs []run
-	for i, r := range releases {
+	for _, r := range newestAndOne(t, releases, 2) {
 		if r.rollback {
-			runs = append(runs, run{i, false}, run{i, true})
+			runs = append(runs, run{r.name, false}, run{r.name, true})
 		}
 	}
 	for _, r := range lane.Sample(t, runs, 1) {
-		old := releases[r.release]
+		old := releases[indexOf(r.release)]
 		t.Run(fmt.Sprintf("%s killed=%t", old.name, r.killed), func(t *testing.T) {
 			require.NoError(t, old.Build())
-			handover.Run(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9", Killed: r.killed, Marker: ".ledger.tmp"})
+			other := handover.Case{Program: old.brokerCommand, Protocol: "3.9", Killed: r.killed}
+			if old.isBefore("1.2.0") { // later releases maintain the ledger
+				other.Marker = ".ledger.tmp"
+			}
+			handover.Run(t, other)
 		})
 	}
 }

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +14,7 @@ import (
 
 // 1.1.0 is the last release without share groups.
 func TestShareGroupsWaitForTheUpgradeAndSurviveARollback(t *testing.T) {
-	at := slices.IndexFunc(releases, func(r *release) bool { return r.name == "1.1.0" })
+	at := indexOf("1.1.0")
 	runReleases(t, releases[at:at+1], nil, func(t *testing.T, old *release, current tree) {
 		const protocols = "group.coordinator.rebalance.protocols"
 		c := cluster.StartProgram(t, old.brokerCommand, startZooKeeper(t, old.tree, 1).connectString(), 2, map[string]string{
