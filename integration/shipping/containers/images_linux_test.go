@@ -57,7 +57,7 @@ func (e *engine) testConsoleInMinimalImage(t *testing.T) {
 	e.run(t, "docker", "run", "-d", "--name", "console", "--network", "none", "barnabas", "console", "--name", "east")
 	root := "/proc/" + strings.TrimSpace(e.run(t, "docker", "inspect", "-f", "{{.State.Pid}}", "console")) + "/root"
 	assert.Equal(t, "1777\n", e.run(t, "stat", "-c", "%a", root+"/tmp"))
-	e.await(t, "history.db", "ls", root+"/var/lib/barnabas/.local/state/barnabas/console/east")
+	e.await(t, "history.db", "ls", root+"/var/lib/barnabas/.local/state/barnabas/console/east/history")
 }
 
 func (e *engine) testConfluent(t *testing.T) {
