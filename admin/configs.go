@@ -224,6 +224,10 @@ func (a *Admin) alterResourceConfig(ctx context.Context, r Resource, change func
 		return missing
 	}
 	if r.Type == ResourceTopic {
+		configs, err = a.guardCopy(ctx, name, stored, configs)
+		if err != nil {
+			return err
+		}
 		if err := withResourceInError(r, a.checkTopicConfigs(configs, added)); err != nil {
 			return err
 		}

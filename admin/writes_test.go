@@ -32,6 +32,7 @@ var behaviours = []struct {
 }{
 	{"ATopicIsWrittenAsKafkaWritesIt", aTopicIsWrittenAsKafkaWritesIt},
 	{"ExactlyOneConcurrentCreationSucceeds", exactlyOneConcurrentCreationSucceeds},
+	{"ACopyKeepsItsRetention", aCopyKeepsItsRetention},
 	{"ValidatingWritesNothing", validatingWritesNothing},
 	{"PermitGetsThePartitionCountBeforeTheWrite", permitGetsThePartitionCountBeforeTheWrite},
 	{"ATopicMarkedForDeletionIsLeftAlone", aTopicMarkedForDeletionIsLeftAlone},

@@ -1,0 +1,60 @@
+package admin_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	. "barnabas/admin"
+	"barnabas/internal/mirrors"
+	"barnabas/zkstate"
+)
+
+func aCopyKeepsItsRetention(t *testing.T, a *Admin, zk *zkstate.Client) {
+	ctx, topic := t.Context(), Resource{Type: ResourceTopic, Name: "copy"}
+	run := func(op zkstate.Op) {
+		_, err := zk.One(ctx, op)
+		require.NoError(t, err)
+	}
+	assignment := zkstate.TopicAssignment{Version: 3, ID: zkstate.TopicID{1}, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{1}}}}
+	for _, parent := range []string{"/brokers", zkstate.TopicsPath, "/cluster", mirrors.TopicsRoot} {
+		if _, err := zk.One(ctx, zkstate.Create(parent, nil)); err != nil {
+			require.ErrorIs(t, err, zkstate.ErrNodeExists)
+		}
+	}
+	run(zkstate.Create(zkstate.TopicPath("copy"), assignment.Encode()))
+	run(zkstate.Create(mirrors.TopicPath("copy"), nil))
+	overrides := func() zkstate.EntityConfig {
+		stored, _, err := zk.EntityConfig(ctx, zkstate.TopicEntity, "copy")
+		require.NoError(t, err)
+		return stored
+	}
+	needed := zkstate.EntityConfig{"retention.ms": "2592000000"}
+	for name, c := range map[string]struct {
+		znode   mirrors.Topic
+		guarded bool
+	}{
+		"following":           {mirrors.Topic{ID: assignment.ID.String(), State: mirrors.Following}, true},
+		"in a drill":          {mirrors.Topic{ID: assignment.ID.String(), State: mirrors.Promoting, Drill: &mirrors.Drill{}}, true},
+		"promoting":           {mirrors.Topic{ID: assignment.ID.String(), State: mirrors.Promoting}, false},
+		"of an earlier topic": {mirrors.Topic{ID: "another", State: mirrors.Following}, false},
+	} {
+		c.znode.Version = mirrors.TopicVersion
+		run(zkstate.Set(mirrors.TopicPath("copy"), c.znode.Encode(), zkstate.AnyVersion))
+		require.NoError(t, zk.SetEntityConfig(ctx, zkstate.TopicEntity, "copy", needed))
+		incremental := func(op ConfigOp) error {
+			return a.IncrementalAlterConfigs(ctx, []IncrementalSpec{{Resource: topic, Ops: []ConfigOp{op}}}, false)[0].Err
+		}
+		require.NoError(t, a.AlterConfigs(ctx, []AlterSpec{{Resource: topic}}, false)[0].Err, name)
+		require.NoError(t, incremental(ConfigOp{Name: "retention.ms", Op: OpDelete}), name)
+		err := incremental(ConfigOp{Name: "retention.ms", Op: OpSet, Value: new("1000")})
+		if c.guarded {
+			require.ErrorIs(t, err, kerr.PolicyViolation, name)
+			require.Equal(t, needed, overrides(), name)
+		} else {
+			require.NoError(t, err, name)
+			require.Equal(t, zkstate.EntityConfig{"retention.ms": "1000"}, overrides(), name)
+		}
+	}
+}
