@@ -25,7 +25,7 @@ import (
 // BackupCommand returns `barnabas backup`.
 func BackupCommand(writer backups.Writer) *cli.Command {
 	return parent("backup", "back up a cluster to S3 or a directory, and restore it to a point in time",
-		backupRun(writer), backupList(), backupStatus(), backupVerify(), backupRestore(), backupErase(writer))
+		backupRun(writer), backupList(), backupStatus(), backupVerify(), backupRestore(), backupErase(writer), backupUndelete())
 }
 
 // onPlace completes a command whose argument is the place of a backup.

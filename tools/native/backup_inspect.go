@@ -336,7 +336,7 @@ Fields: objects, bytes, batches, points, problems and broken_points (name, reaso
 		progress := c.stepProgress()
 		v, err := place.Verify(c.ctx, func(done, total, bytes int64) { progress("Read "+size(&bytes)+"; objects", int(done), int(total)) })
 		if err != nil {
-			return nil, place.Failure(err)
+			return nil, place.Explain(c.ctx, err)
 		}
 		d := &verifiedBackup{documents.Version, v.Objects, v.Bytes, v.Batches, v.Points, []backupProblem{}, []backupProblem{}, documents.List(v.Leftovers)}
 		for _, p := range v.Problems {

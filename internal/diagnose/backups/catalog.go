@@ -24,7 +24,18 @@ type Catalog struct {
 // Catalog fails if the place has no backup.
 func (p *Place) Catalog(ctx context.Context) (*Catalog, error) {
 	c, err := p.readCatalog(ctx)
-	return c, p.Failure(err)
+	return c, p.Explain(ctx, err)
+}
+
+// Explain is Failure, and also says if the backup that a place seems to lack is only hidden.
+func (p *Place) Explain(ctx context.Context, err error) error {
+	if !errors.Is(err, backupstore.ErrEmpty) {
+		return p.Failure(err)
+	}
+	if count, _ := p.HiddenPoints(ctx); count > 0 {
+		return fmt.Errorf("%w; delete markers hide %d restore points there, which 'barnabas backup undelete' brings back", p.Failure(err), count)
+	}
+	return p.Failure(err)
 }
 
 func (p *Place) readCatalog(ctx context.Context) (*Catalog, error) {

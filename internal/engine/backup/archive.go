@@ -47,6 +47,11 @@ func (a *archive) load(ctx context.Context) error {
 	if lost != nil && !backupstore.IsLost(lost) {
 		return lost
 	}
+	if len(points) == 0 && errors.Is(lost, backupstore.ErrNotFound) {
+		if err := a.checkHidden(ctx); err != nil {
+			return err
+		}
+	}
 	generation := int64(0)
 	if state != nil {
 		generation = state.Generation
@@ -66,6 +71,20 @@ func (a *archive) load(ctx context.Context) error {
 	// The last writer's next state may still be on its way.
 	state.Generation, state.Writer = generation+1, a.writer
 	a.state = *state
+	return nil
+}
+
+// checkHidden is called before a backup begins in a place that looks empty. A second backup there would
+// take the first one's objects for leftovers, once they are visible again.
+func (a *archive) checkHidden(ctx context.Context) error {
+	count, locked := a.store.HiddenPoints(ctx)
+	if locked {
+		return permanent(fmt.Errorf("delete markers hide a locked backup with %d restore points in %s; bring it back with "+
+			"'barnabas backup undelete', or use a new place", count, a.store))
+	}
+	if count > 0 { // without a lock, the place may have been emptied on purpose
+		a.logf("Beginning a new backup in %s, where delete markers hide %d restore points of an earlier one", a.store, count)
+	}
 	return nil
 }
 

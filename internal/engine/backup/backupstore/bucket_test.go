@@ -78,3 +78,32 @@ func TestVersionsAreFoundOrUnknown(t *testing.T) {
 		assert.Equal(t, []bool{c.keeps, c.unknown}, []bool{keeps, err != nil}, c)
 	}
 }
+
+// Like Amazon's, this bucket accepts every DELETE without a version id.
+func TestALockedPointIsNotHiddenByADeleteMarker(t *testing.T) {
+	in := func(d time.Duration) string { return time.Now().Add(d).UTC().Format(time.RFC3339) }
+	for name, c := range map[string]struct {
+		key, until, hold string
+		refused          bool
+	}{
+		"a locked point":    {key: PointsFolder + "p", until: in(time.Hour), refused: true},
+		"data on hold":      {key: DataFolder + "d", hold: "ON", refused: true},
+		"the lock is over":  {key: DataFolder + "d", until: in(-time.Hour), hold: "OFF"},
+		"no lock":           {key: DataFolder + "d"},
+		"a lease, outdated": {key: WritersFolder + "w", until: in(time.Hour)},
+	} {
+		var hidden atomic.Bool
+		s := mockBucket(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodDelete {
+				hidden.Store(true)
+				w.WriteHeader(http.StatusNoContent)
+				return
+			}
+			w.Header().Set("X-Amz-Object-Lock-Retain-Until-Date", c.until)
+			w.Header().Set("X-Amz-Object-Lock-Legal-Hold", c.hold)
+			http.ServeContent(w, r, "", time.Now(), bytes.NewReader(nil))
+		})
+		assert.Equal(t, c.refused, IsRefusal(s.Delete(t.Context(), Entry{Key: c.key})), name)
+		assert.Equal(t, !c.refused, hidden.Load(), name)
+	}
+}

@@ -126,13 +126,18 @@ func (s *Store) Size(ctx context.Context, key string) (size int64, err error) {
 	return size, err
 }
 
-// Delete removes an object, or an unfinished upload. A missing one is no error.
+// Delete removes an object, or an unfinished upload. A missing one is no error, and a locked one that a
+// restore may read is a refusal.
 func (s *Store) Delete(ctx context.Context, e Entry) error {
-	remove := s.Objects.Delete
-	if e.Unfinished {
-		remove = s.Objects.Abort
-	}
-	return s.retry(ctx, e.Key, func() error { return remove(ctx, s.prefix+e.Key) })
+	return s.retry(ctx, e.Key, func() error {
+		if e.Unfinished {
+			return s.Objects.Abort(ctx, s.prefix+e.Key)
+		}
+		if err := s.checkLock(ctx, e.Key); err != nil {
+			return err
+		}
+		return s.Objects.Delete(ctx, s.prefix+e.Key)
+	})
 }
 
 // Put stores a document, as compressed JSON.

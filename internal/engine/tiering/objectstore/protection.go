@@ -18,7 +18,7 @@ import (
 func IsRefusal(err error) bool {
 	response, ok := errors.AsType[minio.ErrorResponse](err)
 	switch {
-	case errors.Is(err, ErrDenied):
+	case errors.Is(err, ErrDenied), errors.Is(err, ErrLocked):
 		return true
 	case !ok:
 		_, opens := errors.AsType[*fs.PathError](err)
