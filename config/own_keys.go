@@ -108,7 +108,8 @@ var ownKeys = []Key{
 	{Name: "barnabas.quarantine.max.bytes", Type: Long, Default: new("-1"), Valid: atLeast(-1),
 		Importance: Low, Update: ClusterWide, Acted: true,
 		Doc: "How much each log directory keeps of damaged segments and truncated committed records; -1 is 5 % of its volume. " +
-			"Repaired segments are deleted first. A file with offsets that are not repaired yet stays."},
+			"Repaired segments are deleted first. A file with offsets that are not repaired yet stays. So do truncated records " +
+			"that are under 7 days old, that a finding reports, or that a mirror has set aside."},
 	{Name: "barnabas.replica.fetch.coalesce.ms", Type: Long, Default: new("2"), Valid: between(0, 100), Importance: Low, Acted: true,
 		Doc: "How long a leader may hold a response to a follower, to replicate more records per round and use less CPU. " +
 			"It does so only while it replicates 8 MB/s or more (2 MB/s with barnabas.flush.policy=always) from " +

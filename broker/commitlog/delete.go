@@ -12,6 +12,36 @@ import (
 // are deleted after file.delete.delay.ms.
 func (m *Manager) Delete(tp TopicPartition) error { return m.remove(tp, fileformat.DeletedDir, false) }
 
+// DeleteMoved is Delete for a replica that was reassigned. The records in its quarantine were not
+// copied, so those that an operator may need stay as a stray log.
+func (m *Manager) DeleteMoved(tp TopicPartition) error {
+	l := m.Get(tp)
+	if l == nil {
+		return nil
+	}
+	return m.remove(tp, m.spareLastCopies(l), false)
+}
+
+// spareLastCopies moves the quarantine of a log that is about to be deleted into a stray directory, if
+// it must outlast the log. It returns what becomes of the log: if that move fails, all of it is kept.
+func (m *Manager) spareLastCopies(l *Log) fileformat.DirState {
+	if l.parent.Err() != nil || !l.quarantine.OutlastsLog() {
+		return fileformat.DeletedDir
+	}
+	entry := m.log.WithField("partition", l.tp.String())
+	name, err := fileformat.DirName(l.tp.Topic, l.tp.Partition, fileformat.StrayDir)
+	dir := filepath.Join(l.parent.Path, name)
+	if err == nil {
+		err = l.quarantine.MoveInto(dir)
+	}
+	if err != nil {
+		entry.WithError(err).Warn("Cannot move the quarantine out of the log, so the whole log is kept as stray")
+		return fileformat.StrayDir
+	}
+	entry.Warnf("Keeping %s, whose records may exist nowhere else; remove it with 'barnabas unreferenced delete'", filepath.Join(dir, QuarantineDir))
+	return fileformat.DeletedDir
+}
+
 // DeleteFuture deletes the partition's future log.
 func (m *Manager) DeleteFuture(tp TopicPartition) error {
 	return m.remove(tp, fileformat.DeletedDir, true)

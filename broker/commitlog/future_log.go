@@ -164,6 +164,7 @@ func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
 	if err := logdir.ReplaceFile(m.cfg.FS, next.Dir(), moveCountFile, fmt.Appendf(nil, "%d\n", moves+1)); err != nil {
 		return nil, next.parent.Fail(err)
 	}
+	oldState := m.spareLastCopies(old) // first, since a start after a crash deletes a replaced log
 	if _, err := next.rename(tp.String(), false); err != nil {
 		return nil, err
 	}
@@ -176,7 +177,7 @@ func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
 	next.queueForAllTasks()
 	old.parent.logs--
 	m.mu.Unlock()
-	if err := m.closeAndRename(old, fileformat.DeletedDir); err != nil {
+	if err := m.closeAndRename(old, oldState); err != nil {
 		// The old log's directory has failed. It may be reopened later with the old log still in
 		// it.
 		m.log.WithField("partition", tp.String()).Warnf("Moved the log to %s, but cannot delete the old one: %v", next.Dir(), err)

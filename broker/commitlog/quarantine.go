@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/quarantine"
 	"barnabas/broker/commitlog/internal/segment"
+	"barnabas/internal/base/freeze"
 )
 
 // The log's side of its quarantine: what a truncation keeps, and when files are deleted.
@@ -34,8 +35,7 @@ func (s dirSet) sweepQuarantines(now time.Time) {
 }
 
 // trimQuarantine frees needBytes in a log directory by deleting quarantined files, and returns how
-// much it freed. Possible last copies go last, and only if that is enough. A file with offsets that
-// its log still lacks stays. The caller may hold a log's locks.
+// much it freed. eviction.ForSpace chooses the files. The caller may hold a log's locks.
 func (m *Manager) trimQuarantine(d *logDir, needBytes int64) int64 {
 	return d.quarantines.Trim(eviction.ForSpace, needBytes)
 }
@@ -51,7 +51,7 @@ func (v logView) UnlessBusy(do func()) {
 
 func (v logView) Retention() eviction.Log {
 	c := v.Config()
-	state := eviction.Log{Start: v.StartOffset(), Cleaned: v.cleanerCheckpoint.Load(), MaxAgeMs: never}
+	state := eviction.Log{Start: v.StartOffset(), Cleaned: v.cleanerCheckpoint.Load(), MaxAgeMs: never, ReportedUntil: freeze.ReportedUntil(v.Log)}
 	if c.CleanupCompact {
 		state.MaxAgeMs = c.MaxCompactionLagMs
 	}
@@ -66,19 +66,32 @@ func (v logView) Retention() eviction.Log {
 // there is no disk space for them, it truncates nothing at first; after a minute of retries it saves
 // only what needs no space.
 func (l *Log) TruncateAndKeep(offset int64) (kept string, err error) {
-	return l.truncateAndKeep(offset, l.PresumedHighWatermark())
+	return l.truncateAndKeep(offset, l.PresumedHighWatermark(), eviction.Truncated)
 }
 
 // TruncateAndKeepAll is like TruncateAndKeep, but saves the records wherever the high watermark is.
 func (l *Log) TruncateAndKeepAll(offset int64) (kept string, err error) {
-	return l.truncateAndKeep(offset, l.EndOffset())
+	return l.truncateAndKeep(offset, l.EndOffset(), eviction.Truncated)
 }
 
-func (l *Log) truncateAndKeep(offset, keepBelow int64) (kept string, err error) {
+// SetAside is like TruncateAndKeepAll, for the records that a mirror gives up. It truncates nothing
+// unless it can save them all, and neither a size limit nor a full disk deletes them later.
+func (l *Log) SetAside(offset int64) (kept string, err error) {
+	return l.truncateAndKeep(offset, l.EndOffset(), eviction.Mirror)
+}
+
+// LastCopies returns the directories in the quarantine whose records may exist nowhere else, with
+// their sizes.
+func (l *Log) LastCopies() map[string]int64 { return l.quarantine.LastCopies() }
+
+// DeleteLastCopies deletes one of those directories.
+func (l *Log) DeleteLastCopies(dir string) error { return l.quarantine.DeleteLastCopies(dir) }
+
+func (l *Log) truncateAndKeep(offset, keepBelow int64, cause eviction.Cause) (kept string, err error) {
 	if offset > 0 && offset < l.EndOffset() {
 		offset = max(l.endBefore(offset), min(offset, l.StartOffset()))
 	}
-	if kept, err = l.truncateTo(offset, keepBelow); err != nil {
+	if kept, err = l.truncateTo(offset, keepBelow, cause); err != nil {
 		return kept, err
 	}
 	return kept, l.checkpointAboveGaps()
@@ -111,7 +124,7 @@ func (l *Log) endBefore(offset int64) int64 {
 
 // keepTruncated copies the truncated part of the new last segment to the quarantine. The
 // truncation itself moves the later segments there.
-func (rw *rewriter) keepTruncated(offset int64) (string, error) {
+func (rw *rewriter) keepTruncated(offset int64, cause eviction.Cause) (string, error) {
 	l := rw.l
 	list := l.segmentList()
 	s := list[segment.Floor(list, offset)]
@@ -129,10 +142,11 @@ func (rw *rewriter) keepTruncated(offset int64) (string, error) {
 		}
 	}
 	// Without the truncation the replica never rejoins the ISR, and a full disk may even need it.
-	lastTry := rw.noSpace.lasted(l.env.now(), truncationPatience)
+	// A mirror can wait instead.
+	lastTry := cause != eviction.Mirror && rw.noSpace.lasted(l.env.now(), truncationPatience)
 	dir, err := "", rw.requireSpaceToKeep(s.Size.Load()-pos, lastTry)
 	if err == nil {
-		dir, err = rw.l.quarantine.NewDir(eviction.Truncated, "")
+		dir, err = rw.l.quarantine.NewDir(cause, "")
 	}
 	if err == nil {
 		// A read error fails the truncation, until it ends or the whole file is in the quarantine.
@@ -153,7 +167,7 @@ func (rw *rewriter) keepTruncated(offset int64) (string, error) {
 		dir = ""
 		lost := l.EndOffset()
 		if s != l.active() { // later segments are moved, which takes no space
-			if made, err := rw.l.quarantine.NewDir(eviction.Truncated, ""); err == nil {
+			if made, err := rw.l.quarantine.NewDir(cause, ""); err == nil {
 				dir, lost = made, list[segment.Floor(list, offset)+1].Base
 			}
 		}

@@ -14,12 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/damagelist"
+	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/inspect"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/quarantine"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/freeze"
 )
 
 // quarantineTest is a log without background work, on a disk with read errors and little space.
@@ -329,7 +331,9 @@ func TestAnOlderCopyOfASegmentRepairsNothing(t *testing.T) {
 }
 
 func TestTheQuarantineIsBoundedAndFollowsTheLogStartOffset(t *testing.T) {
-	q := newQuarantineTest(t, smallConfig()).fill()
+	c := smallConfig()
+	c.RetentionMs = -1
+	q := newQuarantineTest(t, c).fill()
 	segment := int64(len(q.content(q.path(0))))
 	for i := range int64(10) {
 		q.repairWith(q.flip(0, 200+1000*i))
@@ -353,6 +357,8 @@ func TestTheQuarantineIsBoundedAndFollowsTheLogStartOffset(t *testing.T) {
 	q.usable = 1 << 20
 	require.Equal(t, truncated, q.usage().Bytes)
 
+	freeze.SetReportedUntil(q.log(), time.Time{})
+	q.clock.advance(eviction.Grace)
 	q.fill().log().SetHighWatermark(230)
 	for _, c := range [][2]int64{{119, truncated}, {120, 0}} {
 		_, err = q.log().AdvanceStartOffset(c[0], "test")
@@ -395,6 +401,8 @@ func TestAFullDiskDelaysATruncationButDoesNotBlockIt(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, offset, l.EndOffset())
 	require.Equal(t, []int64{last}, quarantined(t, l), "a whole segment needs no space")
+	require.Zero(t, q.trimQuarantine(l.parent, 1), "a finding may be open")
+	freeze.SetReportedUntil(l, time.Time{})
 	require.Equal(t, last, q.trimQuarantine(l.parent, 1))
 }
 

@@ -109,7 +109,12 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	if err != nil {
 		return expiry{}, l.readError(err)
 	}
-	n, reason := countDeletable(facts, &c, l.StartOffset(), l.HighWatermark(), nowMs)
+	limit := l.HighWatermark()
+	if freeze.FollowsSource(l) && !c.Tiered {
+		// Retention only frees what the source has deleted. Local retention deletes no record.
+		limit = min(limit, l.StartOffset())
+	}
+	n, reason := countDeletable(facts, &c, l.StartOffset(), limit, nowMs)
 	if c.Tiered {
 		return expiry{}, l.tier.expireLocalLocked(n, deletable, strings.Replace(reason, "retention.", "local.retention.", 1))
 	}

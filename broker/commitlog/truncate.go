@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/damagelist"
+	"barnabas/broker/commitlog/internal/eviction"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
@@ -26,7 +27,7 @@ import (
 // TruncateTo removes every batch that holds an offset at or above offset. If offset is below the
 // local segments of a tiered log, the log restarts empty at its log start offset.
 func (l *Log) TruncateTo(offset int64) error {
-	if _, err := l.truncateTo(offset, 0); err != nil {
+	if _, err := l.truncateTo(offset, 0, eviction.Truncated); err != nil {
 		return err
 	}
 	return l.checkpointAboveGaps()
@@ -34,7 +35,7 @@ func (l *Log) TruncateTo(offset int64) error {
 
 // truncateTo truncates the log at offset. If it removes records below keepBelow, it saves all
 // removed records in a quarantine directory and returns that path.
-func (l *Log) truncateTo(offset int64, keepBelow int64) (kept string, err error) {
+func (l *Log) truncateTo(offset int64, keepBelow int64, cause eviction.Cause) (kept string, err error) {
 	if err := l.Err(); err != nil {
 		return "", err
 	}
@@ -55,7 +56,7 @@ func (l *Log) truncateTo(offset int64, keepBelow int64) (kept string, err error)
 			return "", l.fail(err)
 		}
 		if max(base, l.StartOffset()) < keepBelow {
-			if kept, err = l.rewriter.keepTruncated(base); err != nil {
+			if kept, err = l.rewriter.keepTruncated(base, cause); err != nil {
 				return "", err
 			}
 		}

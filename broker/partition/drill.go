@@ -42,13 +42,19 @@ func (p *Partition) discardFrom(log *commitlog.Log, o *LeaderAndISRPartition, of
 	p.follow(o)
 	p.role.truncating.Lock()
 	defer p.role.truncating.Unlock()
+	truncate := log.TruncateTo
 	if log.CleanedOffset() > offset { // by a release that does not know drills
+		// Copied records go too, and the source may be lost before they are copied again.
 		offset = beforeCompaction(log, offset)
+		truncate = func(offset int64) error {
+			_, err := log.SetAside(offset)
+			return err
+		}
 	}
 	if offset < log.EndOffset() {
 		p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("Truncating to offset %d, where the drill began", offset)
 	}
-	err := log.TruncateTo(offset)
+	err := truncate(offset)
 	p.role.logEnd.Set(log.EndOffset())
 	return err
 }

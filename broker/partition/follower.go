@@ -241,7 +241,12 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 // TruncateFully empties a follower's log and restarts it at offset, the leader's log start offset.
 // The leader no longer has any of the follower's records.
 func (p *Partition) TruncateFully(epoch int32, offset int64) (FollowerState, error) {
-	return p.truncate(epoch, func(log *commitlog.Log) error { return log.TruncateFullyAndStartAt(offset, None) })
+	return p.truncate(epoch, func(log *commitlog.Log) error {
+		if err := p.setAsideBeforeRestart(log); err != nil {
+			return err
+		}
+		return log.TruncateFullyAndStartAt(offset, None)
+	})
 }
 
 func (p *Partition) truncate(epoch int32, do func(*commitlog.Log) error) (FollowerState, error) {

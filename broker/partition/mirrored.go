@@ -114,7 +114,7 @@ func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error 
 		from = beforeCompaction(log, to)
 	}
 	local := max(from, log.LocalStartOffset())
-	kept, err := log.TruncateAndKeepAll(from)
+	kept, err := log.SetAside(from)
 	if kept != "" && local < end {
 		entry.Warnf("Keeping offsets %d to %d, which the source may not have, in %s; read them with 'barnabas log dump --records'", local, end-1, kept)
 	}
@@ -131,6 +131,29 @@ func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error 
 	}
 	entry.Warnf("The copy ended at offset %d, and starts anew at %d: the source has deleted the records before that", end, to)
 	return log.TruncateFullyAndStartAt(to, None)
+}
+
+// setAsideBeforeRestart keeps a follower's records if its leader has kept its own before it skipped
+// deleted ones. Otherwise the last copy would have no replica. The caller holds truncating.
+func (p *Partition) setAsideBeforeRestart(log *commitlog.Log) error {
+	start, end := log.StartOffset(), log.EndOffset()
+	if p.role.mirror == nil || start == end || log.Err() != nil {
+		return nil
+	}
+	if !slices.ContainsFunc(p.role.mirror.Realignments, func(r mirrors.Realignment) bool {
+		return r.Partition == p.tp.Partition && !r.Discard && end <= r.End && r.End < r.To
+	}) {
+		return nil
+	}
+	kept, err := log.SetAside(start)
+	if kept != "" {
+		p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
+			"Keeping offsets %d to %d, which the source has deleted, in %s; read them with 'barnabas log dump --records'", start, end-1, kept)
+	}
+	if commitlog.IsDamage(err) {
+		return nil // no replica is left to repair from, so a retry would never end
+	}
+	return err
 }
 
 // missedRealignment reports whether a follower is truncated to offset because its leader gave up records.

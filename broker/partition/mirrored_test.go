@@ -2,11 +2,13 @@ package partition
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/freeze"
 	"barnabas/internal/mirrors"
 )
 
@@ -55,4 +57,43 @@ func TestACopyIsNotTruncatedBelowAStartOffsetInsideABatch(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 1, state.Start)
 	require.EqualValues(t, 1, state.End)
+}
+
+func TestAFollowerKeepsItsRecordsIfItsLeaderDid(t *testing.T) {
+	for _, discard := range []bool{false, true} {
+		w := newWorld(t)
+		b := w.copyUnder(2)
+		p := w.m.Partition("a", 0)
+		_, err := p.AppendFetched(Fetched{LeaderEpoch: w.epoch, Records: b, HighWatermark: 3})
+		require.NoError(t, err)
+		p.role.mirror.Realignments = []mirrors.Realignment{{End: 3, Epoch: 4, To: 9, Discard: discard}}
+		state, err := p.TruncateFully(w.epoch, 9)
+		require.NoError(t, err)
+		require.EqualValues(t, 9, state.Start)
+		require.Equal(t, discard, len(p.Log().LastCopies()) == 0)
+	}
+}
+
+func TestALogIsProtectedByItsTopicsState(t *testing.T) {
+	gap := []mirrors.Gap{{Partition: 0, Time: 5}}
+	for name, c := range map[string]struct {
+		state         LeaderAndISRPartition
+		followsSource bool
+		reportedUntil time.Time
+	}{
+		"ordinary":        {},
+		"a recorded loss": {state: LeaderAndISRPartition{topicHasLosses: true}, reportedUntil: freeze.Forever},
+		"a copy with a gap": {state: LeaderAndISRPartition{Mirror: &mirrors.Topic{State: mirrors.Following, Gaps: gap}},
+			followsSource: true, reportedUntil: time.UnixMilli(5).Add(mirrors.GapLifetime)},
+		"a drill":  {state: LeaderAndISRPartition{Mirror: &mirrors.Topic{State: mirrors.Promoting, Drill: &mirrors.Drill{}}}, followsSource: true},
+		"promoted": {state: LeaderAndISRPartition{Mirror: &mirrors.Topic{State: mirrors.Promoting}}},
+	} {
+		w := newWorld(t)
+		w.copyUnder(2)
+		log := w.logs.Get(topicA)
+		require.True(t, freeze.FollowsSource(log))
+		protect(log, &c.state)
+		require.Equal(t, c.followsSource, freeze.FollowsSource(log), name)
+		require.Equal(t, c.reportedUntil, freeze.ReportedUntil(log), name)
+	}
 }

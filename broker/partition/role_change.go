@@ -33,6 +33,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if err := p.truncateToReportedEnd(log, o); err != nil {
 		return actions{}, err
 	}
+	protect(log, o)
 	if err := p.applyDrills(log, o); err != nil {
 		return actions{}, err
 	}
@@ -121,6 +122,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	if err := p.m.refuseIncompleteLog(p.role.log, o); err != nil {
 		return err
 	}
+	protect(p.role.log, o)
 	if err := p.applyDrills(p.role.log, o); err != nil {
 		return err
 	}

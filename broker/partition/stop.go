@@ -56,7 +56,7 @@ func (m *Manager) stopReplicas(req StopReplicas) []PartitionError {
 		tp, del := each[i].TP, req.Partitions[i].Delete
 		if del {
 			hosted := m.logs.Get(tp) != nil
-			each[i].Err = m.removeReplica(tp, m.disposal(tp, req.Keep[tp.Topic]))
+			each[i].Err = m.removeReplica(tp, m.disposal(tp, req.Partitions[i].LeaderEpoch == EpochDuringDelete, req.Keep[tp.Topic]))
 			if hosted && each[i].Err == nil {
 				deleted = append(deleted, tp.String())
 			}

@@ -13,7 +13,10 @@ import (
 // A broker's part in undeleting a topic. The controller decides; see controller/internal/undeletion.
 
 // disposal returns what a StopReplica request does with the log of a replica that it deletes.
-func (m *Manager) disposal(tp commitlog.TopicPartition, keep undelete.Keep) func(commitlog.TopicPartition) error {
+func (m *Manager) disposal(tp commitlog.TopicPartition, topicDeleted bool, keep undelete.Keep) func(commitlog.TopicPartition) error {
+	if !topicDeleted && keep.ForMs <= 0 {
+		return m.logs.DeleteMoved
+	}
 	if log := m.logs.Get(tp); keep.ForMs <= 0 || log == nil || log.TopicID() != commitlog.TopicID(keep.TopicID) {
 		return m.logs.Delete
 	}

@@ -336,6 +336,11 @@ func (s sourceClient) Starts(partitions map[string]int) (map[string][]int64, err
 	return s.listOffsets(partitions, partition.TimeEarliest)
 }
 
+// FirstSince implements mirror.Source.
+func (s sourceClient) FirstSince(partitions map[string]int, timestampMs int64) (map[string][]int64, error) {
+	return s.listOffsets(partitions, timestampMs)
+}
+
 func (s sourceClient) listOffsets(partitions map[string]int, at int64) (map[string][]int64, error) {
 	resp, err := s.metadata()
 	if err != nil {

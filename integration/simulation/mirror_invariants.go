@@ -279,6 +279,7 @@ func (m *mirroring) noteLeader(l *partition.MirroredLeader) {
 	var kept []byte
 	root := path.Join(log.Dir(), commitlog.QuarantineDir)
 	m.pair.alterQuarantine(m.b.n.disk, root)
+	m.checkStaysAside(log)
 	dirs, _ := m.b.n.disk.ReadDir(root)
 	for _, dir := range dirs {
 		for _, name := range filesOf(m.b.n.disk, path.Join(root, dir.Name()), ".log") {
@@ -292,6 +293,19 @@ func (m *mirroring) noteLeader(l *partition.MirroredLeader) {
 			m.check(bytes.Contains(kept, []byte(e.value)), "I29: node %d gives up %s offset %d, and it is in no quarantine", m.b.n.id, in.tp, e.offset)
 		}
 	}
+}
+
+// checkStaysAside checks that what a copy has just set aside outlasts the next sweeps of the quarantine (I29).
+func (m *mirroring) checkStaysAside(log *commitlog.Log) {
+	b, before := m.b, log.LastCopies()
+	m.w.schedule(3*time.Second, func() {
+		if n := b.n; !n.up || n.broker != b || n.filesWereDamaged || log.Err() != nil || b.logs.Get(log.TP()) != log {
+			return
+		}
+		for _, dir := range sortedKeys(before) {
+			m.check(len(filesOf(b.n.disk, dir, ".log")) > 0, "I29: node %d deletes %s, and no operator has asked for it", b.n.id, dir)
+		}
+	})
 }
 
 // mayBeCompacted reports whether a record may be aborted, or its key has a later one.

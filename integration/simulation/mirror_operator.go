@@ -197,6 +197,8 @@ func (o *operator) hasStopWithCause(s *site, topic string) (found bool) {
 		case stop.Cause == mirrors.SourceTruncated && source.lossy:
 			found, o.done[acceptedTruncation] = true, true
 		case stop.Cause == mirrors.SourceDeletedRecords && l.Topic.FailbackEpoch > max(stop.Realignment.Epoch, 0):
+			found = true
+		case stop.Cause == mirrors.SourceDeletedRecords && max(log.LocalStartOffset(), log.RemoteEnd()) > log.StartOffset():
 			found = true // the mirror skips other deleted records by itself
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/freeze"
 	"barnabas/internal/engine/tiering/remoteread"
 	"barnabas/internal/engine/tiering/tier"
 )
@@ -84,7 +85,8 @@ func (k *tierTask) facts() (commitlog.TierFacts, tier.Log, error) {
 	}
 	f, c := k.log.TierFacts(), k.log.Config()
 	l := tier.Log{History: historyOf(k.log), LocalStart: f.LocalStart, Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable,
-		LeaderEpoch: k.epoch, RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, CopyDisabled: c.CopyDisabled}
+		LeaderEpoch: k.epoch, RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, CopyDisabled: c.CopyDisabled,
+		FollowsSource: freeze.FollowsSource(k.log)}
 	for _, s := range f.Sealed {
 		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp})
 	}

@@ -27,6 +27,11 @@ type Topic struct {
 	Partitions []Range
 	// Configs has effective values, or is nil if they are unknown. A key that one side lacks is not compared.
 	Configs map[string]string
+	// FirstRetained has, for each partition of an original, the offset of the first record that its
+	// retention may not delete yet. It is -1 or absent if there is none, or that is unknown.
+	FirstRetained []int64
+	// FailedBack says that a copy had applications of its own, which may have deleted what they had read.
+	FailedBack bool
 }
 
 // Range has a partition's start and end offsets. One that is unknown is -1.
@@ -119,6 +124,13 @@ func (c *comparer) add(d Difference, effect Effect, format string, args ...any) 
 	c.found = append(c.found, d)
 }
 
+// note adds a verdict, unless it says that both sides agree.
+func (c *comparer) note(d Difference, v verdict) {
+	if v != agree {
+		c.add(d, v.effect, "%s", v.text)
+	}
+}
+
 func (c *comparer) compareTopic(old, name string, groups []string) {
 	was, d := c.original.Topics[old], Difference{Kind: EndOffset, Topic: name}
 	is, exists := c.copied.Topics[name]
@@ -136,11 +148,20 @@ func (c *comparer) compareTopic(old, name string, groups []string) {
 	}
 	expires := c.Live && deletesAlike(was.Configs, is.Configs)
 	for i := range int32(min(len(was.Partitions), len(is.Partitions))) {
-		p := partition{topicref.TopicPartition{Topic: old, Partition: i}, topicref.TopicPartition{Topic: name, Partition: i},
-			was.Partitions[i], is.Partitions[i], expires}
-		c.compareRange(p)
+		p := partition{
+			old: topicref.TopicPartition{Topic: old, Partition: i}, name: topicref.TopicPartition{Topic: name, Partition: i},
+			was: was.Partitions[i], is: is.Partitions[i], firstRetained: -1, expires: expires, following: c.Following,
+		}
+		if int(i) < len(was.FirstRetained) {
+			p.firstRetained = was.FirstRetained[i]
+		}
+		p.purged = is.FailedBack && slices.ContainsFunc(groups, func(group string) bool {
+			return c.copied.Groups[group].Offsets[p.name] >= p.is.Start
+		})
+		c.note(p.difference(EndOffset, ""), p.judgeEnd())
+		c.note(p.difference(StartOffset, ""), p.judgeStart())
 		for _, group := range groups {
-			c.compareOffset(p, group)
+			c.note(p.difference(GroupOffset, group), p.judgeOffset(c.position(p, group)))
 		}
 	}
 	c.compareConfigs(name, was.Configs, is.Configs)
@@ -153,72 +174,13 @@ func deletesAlike(a, b map[string]string) bool {
 		!slices.ContainsFunc([]string{"cleanup.policy", "retention.ms", "retention.bytes"}, func(key string) bool { return a[key] != b[key] })
 }
 
-// partition is one partition on both sides.
-type partition struct {
-	old, name topicref.TopicPartition
-	was, is   Range
-	expires   bool // the original is about to delete what the copy has deleted
-}
-
-func (p partition) String() string { return fmt.Sprint(p.name.Topic, "-", p.name.Partition) }
-
-func (p partition) difference(kind Kind, group string) Difference {
-	return Difference{Kind: kind, Topic: p.name.Topic, Partition: &p.name.Partition, Group: group}
-}
-
-func (c *comparer) compareRange(p partition) {
-	switch d := p.difference(EndOffset, ""); {
-	case p.was.End < 0 || p.is.End < 0:
-		c.add(d, Unknown, "the end offset of %s could not be compared", p)
-		return
-	case p.is.End == p.was.End, c.Following:
-	case p.is.End < p.was.End:
-		c.add(d, Skips, "%s ends at offset %d instead of %d", p, p.is.End, p.was.End)
-	default:
-		c.add(d, Harmless, "%s ends at offset %d instead of %d", p, p.is.End, p.was.End)
-	}
-	// Retention runs at different times on each side. compareOffset finds the groups that this harms.
-	switch d := p.difference(StartOffset, ""); {
-	case p.was.Start < 0 || p.is.Start < 0:
-		c.add(d, Unknown, "the start offset of %s could not be compared", p)
-	case p.is.Start > p.was.Start, p.is.Start < p.was.Start && !c.Following:
-		c.add(d, Harmless, "%s starts at offset %d instead of %d", p, p.is.Start, p.was.Start)
-	}
-}
-
-func (c *comparer) compareOffset(p partition, group string) {
-	g, d := c.copied.Groups[group], p.difference(GroupOffset, group)
-	was, had := c.original.Groups[group].Offsets[p.old]
-	is, has := g.Offsets[p.name]
-	// A group resumes correctly at any offset from first to last, since no record lies between them.
-	first, last := was, max(was, p.was.Start)
-	if p.was.Start < 0 || p.expires || c.Following {
-		last = max(last, p.is.Start)
-	}
-	if c.Following {
-		p.is.End = max(p.is.End, p.was.End)
-	}
-	for _, end := range []int64{p.was.End, p.is.End} {
-		if end >= 0 {
-			first = min(first, end)
-		}
-	}
-	switch {
-	case !has && (!had || c.Following || g.Err != nil || c.copied.GroupsErr != nil):
-	case !has:
-		c.add(d, Resets, "group %s has no offset instead of %d for %s", group, was, p)
-	case p.is.End >= 0 && is > p.is.End && !g.Resumed && (!had || is != was || was <= p.was.End):
-		c.add(d, Skips, "group %s has offset %d for %s, which ends at %d", group, is, p, p.is.End)
-	case !had:
-	case is > last && g.Resumed:
-		c.add(d, Harmless, "group %s has consumed %s from offset %d to %d here", group, p, was, is)
-	case p.is.Start > last && is <= p.is.Start:
-		c.add(d, Skips, "group %s has yet to read offsets %d to %d of %s, which are deleted here", group, last, p.is.Start-1, p)
-	case is > last:
-		c.add(d, Skips, "group %s has offset %d instead of %d for %s", group, is, was, p)
-	case max(is, p.is.Start) < first && !c.Following:
-		c.add(d, Repeats, "group %s has offset %d instead of %d for %s", group, is, was, p)
-	}
+// position returns what both sides know of a group in a partition.
+func (c *comparer) position(p partition, group string) position {
+	copied := c.copied.Groups[group]
+	g := position{group: group, resumed: copied.Resumed, incomplete: copied.Err != nil || c.copied.GroupsErr != nil}
+	g.was, g.had = c.original.Groups[group].Offsets[p.old]
+	g.is, g.has = copied.Offsets[p.name]
+	return g
 }
 
 // brokersConfigs describe one cluster's brokers, and mean nothing to applications.

@@ -80,3 +80,29 @@ func TestRetentionThatRunsEarlierInTheCopyIsHarmless(t *testing.T) {
 	is.Topics["t"].Configs["retention.ms"] = "1"
 	assert.Len(t, Compare(was, is, Options{Live: true}).Harmful(), 1)
 }
+
+func TestACopyThatLacksUnexpiredRecordsIsNotEqual(t *testing.T) {
+	for name, c := range map[string]struct {
+		firstRetained int64
+		group         int64
+		failedBack    bool
+		following     bool
+		want          Effect
+	}{
+		"not expired, no group":        {firstRetained: 0, group: -1, want: Skips},
+		"not expired, all read":        {firstRetained: 5, group: 9, want: Skips},
+		"expired":                      {firstRetained: 6, group: -1, want: Harmless},
+		"none is retained, or unknown": {firstRetained: -1, group: -1, want: Harmless},
+		"purged before a failback":     {firstRetained: 0, group: 6, failedBack: true, want: Harmless},
+		"unread after a failback":      {firstRetained: 0, group: -1, failedBack: true, want: Skips},
+		"still following":              {firstRetained: 0, group: -1, following: true, want: Harmless},
+	} {
+		was, is := side("t", 0, 9, c.group), side("t", 6, 9, c.group)
+		original, copied := was.Topics["t"], is.Topics["t"]
+		original.FirstRetained = []int64{c.firstRetained}
+		copied.FailedBack = c.failedBack
+		was.Topics["t"] = original
+		is.Topics["t"] = copied
+		assert.Equal(t, []Effect{c.want}, effects(Compare(was, is, Options{Live: true, Following: c.following})), name)
+	}
+}

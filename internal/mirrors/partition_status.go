@@ -24,6 +24,9 @@ type PartitionStatus struct {
 	Resolving bool `json:"resolving,omitempty"`
 	// NoSpaceToKeep is set with SourceRecreated if this broker could not keep the log after a deletion.
 	NoSpaceToKeep bool `json:"no_space_to_keep,omitempty"`
+	// KeepsCopy is set with SourceDeletedRecords if a realignment would put all the copy's records into
+	// the quarantine, and they would stay there.
+	KeepsCopy bool `json:"keeps_copy,omitempty"`
 	// Absent is set if the source has responded that it has no topic of this name.
 	Absent bool `json:"absent,omitempty"`
 	// Missed is what the partition has stopped for, or has lately skipped without a stop.

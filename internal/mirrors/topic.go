@@ -77,6 +77,9 @@ type Topic struct {
 	Gaps     []Gap   `json:"gaps,omitempty"`
 	// Replaced is set when the mirror deletes the copy, because the source has another topic of its name.
 	Replaced bool `json:"replaced,omitempty"`
+	// ResolvesStops is set when the topic is created, or once all its partitions are seen to copy. Until
+	// then, a stop may be one that Barnabas 1.1.0 has left for the operator, with all its records.
+	ResolvesStops bool `json:"resolves_stops,omitempty"`
 }
 
 // ReplacedRetention is how long a replaced copy can be undeleted. It may have the only records of a topic

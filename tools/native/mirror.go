@@ -227,7 +227,7 @@ func mirrorResume() *cli.Command {
 		alters: true, risky: true, timeout: mirrorTimeout,
 		help: `Ends a pause. A partition that has stopped goes on only with --accept-loss, which shows what it gives up and asks first.
 
-If the source has truncated its log, the copy's later records go to the quarantine. To keep the copy as it is, use failover instead. If the source has deleted records that were not copied, the partition goes on by itself, and --accept-loss ends the report of that gap.
+If the source has truncated its log, the copy's later records go to the quarantine. To keep the copy as it is, use failover instead. If the source has deleted records that were not copied, the partition goes on by itself, its earlier records go to the quarantine, and --accept-loss ends the report of that gap. A copy with remote segments waits for --accept-loss, which deletes those.
 
 ` + changeFields + `
 
@@ -330,7 +330,7 @@ func mirrorChangesOf(command mirrors.Command, r *mirrors.Result) *changes {
 			if to.To > to.End {
 				one.Action, one.What = "restart", fmt.Sprintf("offsets %d to %d are never copied", to.End, to.To-1)
 				if p.Start < to.End {
-					one.What += fmt.Sprintf(", and the copy of %d to %d is deleted", p.Start, to.End-1)
+					one.What += fmt.Sprintf(", and the copy of %d to %d goes to the quarantine, except for what is only in remote storage", p.Start, to.End-1)
 				}
 			}
 			_ = d.result(one, nil)

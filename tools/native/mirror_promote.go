@@ -29,7 +29,7 @@ func mirrorPromote() *cli.Command {
 		alters: true, risky: true, timeout: mirrorTimeout,
 		help: `For a planned move. Stop the producers and the consumers at the source first. It waits until the source's end offsets and group offsets have not changed for --quiet-time, no transaction is open, no selected group has members there, and all selected topics, their records and group offsets are copied. It also waits for a group whose members here keep it from getting its offsets. Then the topics become writable, and it lists how their offsets, group offsets, configs and read access differ from the source's. A topic that the source has deleted is taken as it is, unless --topic names it. It prints what it waits for, and may be interrupted and repeated. It needs Alter on the cluster.
 
-Exits with 1 at the timeout, at once if waiting would not help, if a group would skip or repeat records, or if the source has records that the copy lacks, as from a producer that wrote at the last moment. Exits with 6 if that is unknown, as for a topic that was failed over before. --dry-run checks once, without the quiet time, and exits with 5 if it would have to wait.
+Exits with 1 at the timeout, at once if waiting would not help, if a group would skip or repeat records, or if the source has records that the copy lacks, as from a producer that wrote at the last moment or a shorter retention here. Exits with 6 if that is unknown, as for a topic that was failed over before. --dry-run checks once, without the quiet time, and exits with 5 if it would have to wait.
 
 ` + promotionFields + `
 

@@ -25,7 +25,7 @@ func unreferencedCommand() *cli.Command {
 	}
 	return parent("unreferenced", "list and delete the data that no topic refers to", command{
 		name: "list", usage: "list the directories and remote objects that no topic refers to", longRunning: true,
-		help: `Brokers delete data only if someone has asked for it. This lists what they keep although nothing refers to it: log directories that they have set aside, and objects in the store of tiered storage. It needs Describe on the cluster.
+		help: `Brokers delete data only if someone has asked for it. This lists what they keep although nothing refers to it: log directories that they have set aside, truncated records in quarantines, and objects in the store of tiered storage. It needs Describe on the cluster.
 
 Exits with 6 if a broker could not be asked, or the store could not be listed.
 
@@ -47,7 +47,7 @@ Fields: items (kind, broker (null for remote), name, topic, topic_id, partition,
 		name: "delete", usage: "delete unreferenced data", arguments: "[NAME...]", maxArgs: -1, alters: true, risky: true, longRunning: true,
 		help: `Deletes what 'barnabas unreferenced list' shows: the items with the given names, those of --topic, or --all. A broker refuses an item that has changed or is in use again. It needs Alter and Describe on the cluster.
 
-If ZooKeeper's data was lost or restored, this may be the only copy of the records: recover the cluster first. Items in doubt, which an existing topic or another cluster may need, are deleted only with --force. So are, with --all, the logs of topics that no longer exist, since no replica has their records. Exits with 3 if a name is not listed.
+If ZooKeeper's data was lost or restored, this may be the only copy of the records: recover the cluster first. Items in doubt, such as quarantined records, which an existing topic or another cluster may need, are deleted only with --force. So are, with --all, the logs of topics that no longer exist, since no replica has their records. Exits with 3 if a name is not listed.
 
 ` + changeFields + `
 

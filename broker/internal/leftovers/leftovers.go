@@ -1,5 +1,6 @@
-// Package leftovers lists and deletes the local data of `barnabas unreferenced`: stray logs, and
-// logs that ZooKeeper does not assign to this broker. See docs/design/deletion.md.
+// Package leftovers lists and deletes the local data of `barnabas unreferenced`: stray logs, logs
+// that ZooKeeper does not assign to this broker, and last copies in quarantines. See
+// docs/design/deletion.md.
 package leftovers
 
 import (
@@ -37,6 +38,8 @@ type candidate struct {
 	tp   commitlog.TopicPartition
 	id   commitlog.TopicID
 	log  *commitlog.Log // nil for a stray log, which is not loaded
+	// hasQuarantine means that it may have records that the partition's replicas never got.
+	hasQuarantine bool
 }
 
 // Unreferenced implements unreferenced.Source.
@@ -51,11 +54,19 @@ func (s Source) Unreferenced(ctx context.Context) (items []extension.Unreference
 			items = append(items, item)
 		}
 	}
+	for _, q := range s.lastCopies() {
+		items = append(items, q.item)
+	}
 	return items, failed
 }
 
 // DeleteUnreferenced implements unreferenced.Source. Only a listed path is deleted.
 func (s Source) DeleteUnreferenced(ctx context.Context, name string, approve func(extension.UnreferencedItem) error) error {
+	for _, q := range s.lastCopies() {
+		if q.item.Name == name {
+			return q.delete(approve)
+		}
+	}
 	candidates, _ := s.candidates()
 	i := slices.IndexFunc(candidates, func(c candidate) bool { return c.path == name })
 	if i < 0 {
@@ -85,7 +96,7 @@ func (s Source) DeleteUnreferenced(ctx context.Context, name string, approve fun
 func (s Source) candidates() (found []candidate, failed error) {
 	for _, l := range slices.Concat(s.Logs.All(), s.Logs.AllFuture()) {
 		if !s.Replicas.Hosts(l.TP()) {
-			found = append(found, candidate{l.Dir(), l.TP(), l.TopicID(), l})
+			found = append(found, candidate{l.Dir(), l.TP(), l.TopicID(), l, len(l.LastCopies()) > 0})
 		}
 	}
 	for _, dir := range s.Logs.Dirs() {
@@ -94,7 +105,8 @@ func (s Source) candidates() (found []candidate, failed error) {
 		for _, e := range entries {
 			path := filepath.Join(dir.Path, e.Name())
 			if tp, id, ok := commitlog.StrayLog(s.FS, path); ok {
-				found = append(found, candidate{path: path, tp: tp, id: id})
+				_, err := s.FS.Stat(filepath.Join(path, commitlog.QuarantineDir))
+				found = append(found, candidate{path: path, tp: tp, id: id, hasQuarantine: err == nil})
 			}
 		}
 	}
@@ -157,6 +169,8 @@ func judge(self int32, c candidate, topic *zkstate.TopicAssignment, state *zksta
 		return "the topic with this name has another id, " + id.String(), false
 	case !exists:
 		return "the topic has no such partition", true
+	case c.hasQuarantine:
+		return "its quarantine has records that the partition's replicas may lack", true
 	case assigned:
 		return "it was set aside, and the partition has another log on this broker", true
 	case state == nil || state.Leader < 0 || slices.Contains(state.ISR, self):

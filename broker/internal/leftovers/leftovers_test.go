@@ -29,6 +29,7 @@ func TestALogIsInDoubtWhileItsPartitionMayNeedIt(t *testing.T) {
 		"reassigned, but no leader":   {loaded, on(1, 2), &zkstate.PartitionState{Leader: -1, ISR: []int32{2}}, true, true},
 		"unassigned by hand":          {loaded, on(1, 2), &zkstate.PartitionState{Leader: 1, ISR: []int32{1}}, true, true},
 		"set aside, of the same id":   {stray, on(1, 1), led, true, true},
+		"a quarantine that was left":  {candidate{hasQuarantine: true}, on(1, 2), led, true, true},
 		"the topic lacks a partition": {loaded, &zkstate.TopicAssignment{}, nil, true, true},
 	} {
 		reason, inDoubt := judge(1, c.candidate, c.topic, c.state)

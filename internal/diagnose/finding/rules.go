@@ -120,7 +120,8 @@ var Table = []Section{
 		rule("failed_log_dirs", Critical, Contained, "A log directory is offline.",
 			"free space if the disk is full; otherwise repair or replace it and restart the broker, which then copies the replicas again", replicaEffects),
 		rule("disk_full", Critical, Now, "A log directory refuses produce requests, or has less than 1 MiB free.",
-			"grow the disk, delete other files or a topic, reassign partitions, or lower a retention; writes resume without a restart", replicaEffects),
+			"grow the disk, delete other files, a topic or what 'barnabas unreferenced list' shows, reassign partitions, or lower a retention; "+
+				"writes resume without a restart", replicaEffects),
 		rule("disk_filling", Critical, Soon, "A disk has kept growing, and is estimated to be full soon. It is a warning while more time is left.",
 			"lower the retention of the largest topics, slow their producers with a quota, reassign partitions, or grow the disk", "disk_nearly_full"),
 		rule("disk_nearly_full", Warning, Soon, "Less than 15 % of a disk is free.",
@@ -172,8 +173,9 @@ var Table = []Section{
 			"run 'barnabas log scrub', which names what cannot be checked, and check the broker's log and disk"),
 		rule("scrub_disabled", Note, Standing, "Damage is found only when a record is read.", "enable the scrubber, or run 'barnabas log scrub' regularly"),
 		rule("quarantine_not_empty", Note, Standing, "Damaged segments or truncated records are kept.",
-			"nothing is required: barnabas.quarantine.max.bytes and the topic's retention limit the quarantine. To free the space now, save what you need "+
-				"with 'barnabas log dump --records DIR' on the broker's host, and delete the quarantine directories of partitions that have no damaged range"),
+			"truncated records may exist nowhere else, and stay for at least 7 days. 'barnabas unreferenced list' shows them. Save what you need "+
+				"with 'barnabas log dump --records DIR' on the broker's host, and free the space with 'barnabas unreferenced delete DIR --force'. "+
+				"Damaged segments need nothing"),
 	}},
 	{"Tiered storage", []Rule{
 		rule("remote_store_wrong", Critical, Now, "The store does not have this cluster's id.",
@@ -268,7 +270,8 @@ var Table = []Section{
 		rule("backup_too_old", Critical, Soon, "`barnabas backup status` finds no complete restore point within `--max-age`.",
 			"start 'barnabas backup run', or read its log. A first copy has no restore point until it has caught up"),
 		rule("backup_damaged", Critical, Contained, "The newest restore point of a backup, or its writer's state, is missing or damaged.",
-			"run 'barnabas backup verify', and find out what changes the store. A writer that starts without a state copies everything again"),
+			"run 'barnabas backup verify', and find out what changes the store. In a versioned bucket, 'barnabas backup undelete' brings deleted objects back. "+
+				"A writer that starts without a state copies everything again"),
 		rule("backup_gap", Warning, Contained, "The cluster deleted records before the backup had copied them.",
 			"keep the backup running, and raise its --throttle or the topics' retention. The finding ends when the restore points from before the gap expire"),
 		rule("backup_incomplete", Warning, Soon, "The newest restore point of a backup lacks partitions, topics, group offsets, ACLs or quotas.",

@@ -26,7 +26,8 @@ var mirrorRules = []Rule{
 	rule("mirror_missed_tombstones", Warning, Contained, "The source has compacted records, and may have removed tombstones, before they were copied.",
 		"delete the topic here while the source is up, so that it is copied anew, and raise delete.retention.ms at the source"),
 	rule("mirror_gap", Warning, Contained, "Within the last 7 days, the source deleted unread records before they were copied. New records are copied.",
-		"check what the topic's consumers have missed, and raise the source's retention. Then accept the loss"),
+		"check what the topic's consumers have missed, and raise the source's retention. The copy's earlier records are in the quarantine, "+
+			"which 'barnabas unreferenced list' shows. Then accept the loss"),
 	rule("mirror_source_deleted", Note, Standing, "The source no longer has a mirrored topic. Its copy stays, and its retention applies.",
 		"nothing is required. If the topic is not needed, delete it here with 'barnabas topic delete'"),
 	rule("mirror_long_drill", Warning, Contained, "A drill began more than an hour ago, and its topics are not copied meanwhile.",

@@ -53,6 +53,8 @@ type Source interface {
 	Ends(partitions map[string]int) (map[string][]int64, error)
 	// Starts is like Ends for the log start offsets.
 	Starts(partitions map[string]int) (map[string][]int64, error)
+	// FirstSince is like Ends for the first records with at least a timestamp. It is -1 without one.
+	FirstSince(partitions map[string]int, timestampMs int64) (map[string][]int64, error)
 	ACLs() ([]acl.Binding, error)
 	// Origins is mirrors.Overview.Origins. It is empty for a cluster that does not know mirrors.
 	Origins() (map[string]mirrors.Origin, error)

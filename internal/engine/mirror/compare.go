@@ -9,6 +9,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -44,7 +47,7 @@ func (p *pass) localSide(topics []*copied) comparison.Side {
 		defaults = p.cfg.TopicDefaults()
 	}
 	for n, t := range topics {
-		to := comparison.Topic{Partitions: slices.Repeat([]comparison.Range{{Start: -1, End: -1}}, t.partitions())}
+		to := comparison.Topic{Partitions: slices.Repeat([]comparison.Range{{Start: -1, End: -1}}, t.partitions()), FailedBack: t.FailbackEpoch > 0}
 		for i := range to.Partitions {
 			if status, known := p.status(t, int32(i)); known {
 				to.Partitions[i] = comparison.Range{Start: status.Start, End: status.End}
@@ -124,6 +127,60 @@ func (p *pass) sourceSide(topics []*copied, groups []SourceGroup, groupsErr erro
 	return s
 }
 
+// addFirstRetained asks the source whether it keeps the records that copies have deleted.
+func (p *pass) addFirstRetained(s *sides) {
+	counts := map[int64]map[string]int{} // by timestamp, so that topics with one retention share a request
+	now := p.Now()
+	for _, name := range sortedKeys(s.source.Topics) {
+		source := s.source.Topics[name]
+		since, known := retainedSince(source.Configs, now)
+		if !known || !startsLater(s.here.Topics[name], source) {
+			continue
+		}
+		if counts[since] == nil {
+			counts[since] = map[string]int{}
+		}
+		counts[since][name] = len(source.Partitions)
+	}
+	for _, since := range sortedKeys(counts) {
+		offsets, _ := p.source.FirstSince(counts[since], since) // the start offsets are listed in any case
+		for _, name := range sortedKeys(counts[since]) {
+			source := s.source.Topics[name]
+			source.FirstRetained = offsets[name]
+			s.source.Topics[name] = source
+		}
+	}
+}
+
+func startsLater(here, source comparison.Topic) bool {
+	for i := range min(len(here.Partitions), len(source.Partitions)) {
+		if here.Partitions[i].Start > source.Partitions[i].Start {
+			return true
+		}
+	}
+	return false
+}
+
+// clockMargin is how far the clocks of the brokers here may differ.
+const clockMargin = time.Minute
+
+// retainedSince returns the timestamp from which a topic's configs delete no record.
+func retainedSince(configs map[string]string, now time.Time) (timestampMs int64, known bool) {
+	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
+	size, noSize := strconv.ParseInt(configs["retention.bytes"], 10, 64)
+	switch {
+	case err != nil:
+		return 0, false
+	case !strings.Contains(configs["cleanup.policy"], "delete"):
+		return 0, true
+	case noSize == nil && size >= 0:
+		return 0, false // a record of any age may be over the size
+	case ms < 0:
+		return 0, true
+	}
+	return max(0, now.Add(clockMargin).UnixMilli()-ms), true
+}
+
 func offsetAt(offsets []int64, partition int) int64 {
 	if partition < len(offsets) {
 		return offsets[partition]
@@ -140,6 +197,7 @@ func (p *pass) askAfterFailover(topics []*copied, s *sides) {
 	if s.err == nil {
 		groups, err := p.source.Groups(p.filter.Group, false)
 		s.source = p.sourceSide(topics, groups, err)
+		p.addFirstRetained(s)
 	}
 }
 

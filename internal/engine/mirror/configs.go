@@ -82,9 +82,34 @@ func (p *pass) configOps(t *copied, source SourceConfigs, stored zkstate.Result)
 	if err != nil || maps.Equal(configs, old) {
 		return nil, err
 	}
+	return setConfigs(t, configs, stored), nil
+}
+
+// setConfigs returns the writes that replace a topic's overrides, and notify the brokers.
+func setConfigs(t *copied, configs zkstate.EntityConfig, stored zkstate.Result) []zkstate.Op {
 	notification := zkstate.ConfigChange{Type: zkstate.TopicEntity, Name: t.name}
 	return []zkstate.Op{put(configPath(t), configs.Encode(), stored),
-		zkstate.CreateSequential(zkstate.ConfigChangesPath+"/config_change_", notification.Encode())}, nil
+		zkstate.CreateSequential(zkstate.ConfigChangesPath+"/config_change_", notification.Encode())}
+}
+
+// recordOverrides returns the stored overrides of mirrors.RecordConfigs, or nil if they are malformed.
+func recordOverrides(stored zkstate.Result) map[string]string {
+	overrides := effective(nil, stored)
+	maps.DeleteFunc(overrides, func(name, _ string) bool { return !CopiesDefault(name) })
+	return overrides
+}
+
+// restoreOps returns the writes that put back the overrides that a drill has saved, if they have changed.
+// The next sync would do that too, but the source may be lost.
+func restoreOps(t *copied, stored zkstate.Result) []zkstate.Op {
+	if t.Drill.Configs == nil || maps.Equal(t.Drill.Configs, recordOverrides(stored)) {
+		return nil
+	}
+	configs := zkstate.EntityConfig{}
+	maps.Copy(configs, effective(nil, stored))
+	maps.DeleteFunc(configs, func(name, _ string) bool { return CopiesDefault(name) })
+	maps.Copy(configs, t.Drill.Configs)
+	return setConfigs(t, configs, stored)
 }
 
 func (p *pass) configChanges(described map[string]SourceConfigs) (changes []change) {

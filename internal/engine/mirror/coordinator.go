@@ -184,6 +184,16 @@ func (p *pass) status(t *copied, partition int32) (mirrors.PartitionStatus, bool
 	return s, found && s.State == t.State && s.LeaderEpoch >= t.Discarded.To
 }
 
+// reports returns the statuses of a topic's partitions, as far as they are known.
+func (p *pass) reports(t *copied) (reports []mirrors.PartitionStatus) {
+	for i := range int32(t.partitions()) {
+		if s, known := p.status(t, i); known {
+			reports = append(reports, s)
+		}
+	}
+	return reports
+}
+
 func namesOf(topics []*copied) (names []string) {
 	for _, t := range topics {
 		names = append(names, t.name)

@@ -35,7 +35,7 @@ func (s *fakeSource) add(name string) {
 func TestNewTopicsPartitionsAndEpochsFollow(t *testing.T) {
 	c := following(t)
 	assert.Equal(t, &mirrors.Topic{Version: 1, Mirror: "dr", ID: c.assignment("orders").ID.String(), SourceCluster: "east", SourceID: "id-of-orders",
-		State: mirrors.Following, MinEpoch: 1007, HeadEnds: []int64{100, 100}}, c.topic("orders"))
+		State: mirrors.Following, MinEpoch: 1007, HeadEnds: []int64{100, 100}, ResolvesStops: true}, c.topic("orders"))
 	assert.Len(t, c.assignment("orders").Partitions[1].Replicas, 2, "the source has 3, and this cluster 2 brokers")
 
 	idle := maps.Clone(c.znodes)
@@ -381,6 +381,7 @@ func (c *fakeCluster) stopPartition0(cause mirrors.StopCause, r mirrors.Realignm
 			s.End, s.HighWatermark, s.Stop = r.End, r.End, &mirrors.Stop{Cause: cause, Realignment: &r}
 			if r.To > r.End {
 				s.Missed = &mirrors.Missed{From: r.End, To: r.To}
+				s.KeepsCopy = true
 			}
 		}
 	}

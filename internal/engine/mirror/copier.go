@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/freeze"
 	"barnabas/internal/mirrors"
 )
 
@@ -179,15 +180,21 @@ func (c *Copier) advanceStarts() {
 func (c *Copier) followStart(r *replica, wake bool) {
 	log := r.leader.Log
 	start := min(r.sourceStart, log.EndOffset())
-	if start <= log.StartOffset() || errors.Is(r.leader.AdvanceStart(start), partition.ErrStale) || start <= log.StartOffset() {
+	if start <= log.StartOffset() {
+		return
+	}
+	err := r.leader.AdvanceStart(start)
+	if errors.Is(err, partition.ErrStale) || start <= log.StartOffset() {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.replicas[r.tp] == r {
-		if c.lateStart[r.tp] = r; len(c.lateStart) == 1 && wake {
-			c.cfg.Wake()
-		}
+	if c.replicas[r.tp] != r {
+		return
+	}
+	c.lateStart[r.tp] = r
+	if len(c.lateStart) == 1 && wake {
+		c.cfg.Wake()
 	}
 }
 
@@ -226,7 +233,9 @@ func (c *Copier) noteLookupLocked(r *replica, m metadata) {
 	if absent && !r.absent {
 		c.log().WithField("partition", r.tp.String()).Info("The source no longer has the topic. The copy is kept")
 	}
-	if r.absent = absent; absent {
+	r.absent = absent
+	freeze.SetSourceDeleted(r.leader.Log, absent)
+	if absent {
 		r.stoppedLookups = 0
 	} else if r.stop != nil {
 		r.stoppedLookups++

@@ -82,15 +82,19 @@ func (p *pass) startDrills(command mirrors.Command, w waiting) error {
 // maxDrillBytes is below ZooKeeper's default limit for a request.
 const maxDrillBytes = 900 << 10
 
-// writeDrills saves the groups' offsets, and lets the leaders accept writes.
+// writeDrills saves the groups' offsets and the configs, and lets the leaders accept writes.
 func (p *pass) writeDrills(topics []*copied) error {
 	epochs, err := highestEpochs(p, topics)
 	if err != nil {
 		return err
 	}
-	for _, t := range topics {
+	stored, err := readEach(p, topics, configPath)
+	if err != nil {
+		return err
+	}
+	for i, t := range topics {
 		t.State, t.MinEpoch = mirrors.Promoting, max(epochs[t.name], t.MinEpoch)+mirrors.PromotionMargin
-		t.Drill = &mirrors.Drill{Offsets: map[string][]mirrors.SavedOffset{}}
+		t.Drill = &mirrors.Drill{Offsets: map[string][]mirrors.SavedOffset{}, Configs: recordOverrides(stored[i])}
 		t.Report = &mirrors.Report{Time: p.Now().UnixMilli(), SourceEnds: p.ends[t.ID]}
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(p.local), groupPartition.compare) {
@@ -116,12 +120,18 @@ func (p *pass) endDrills(command mirrors.Command, w waiting) error {
 	if err != nil {
 		return err
 	}
+	stored, err := readEach(p, running, configPath)
+	if err != nil {
+		return err
+	}
 	var changes []change
-	for _, t := range running {
+	for i, t := range running {
 		// The margin covers the elections until the controller has read the znode.
 		t.Discarded = mirrors.Epochs{From: cmp.Or(t.Discarded.From, t.MinEpoch), To: max(epochs[t.name], t.MinEpoch) + mirrors.EpochMargin}
 		t.State, t.MinEpoch, t.Report = mirrors.Following, t.Discarded.To, nil
-		changes = append(changes, rewrite(t, "the drill ends; its records are discarded"))
+		c := rewrite(t, "the drill ends; its records are discarded")
+		c.ops = append(c.ops, restoreOps(t, stored[i])...)
+		changes = append(changes, c)
 	}
 	p.write(changes)
 	if err := p.readTopics(); err != nil {

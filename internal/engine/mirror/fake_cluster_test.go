@@ -57,6 +57,8 @@ type fakeSource struct {
 	acls    []acl.Binding
 	types   map[string]string // by group
 	origins map[string]mirrors.Origin
+	// firstTimestamp is that of offset 0.
+	firstTimestamp int64
 	// onConfigs runs before configs are read.
 	onConfigs func()
 }
@@ -318,6 +320,19 @@ func (s *fakeSource) Starts(partitions map[string]int) (map[string][]int64, erro
 		starts[name] = make([]int64, count)
 	}
 	return starts, nil
+}
+
+// FirstSince gives each record its offset as its timestamp, after firstTimestamp.
+func (s *fakeSource) FirstSince(partitions map[string]int, timestampMs int64) (map[string][]int64, error) {
+	offsets := map[string][]int64{}
+	for name, count := range partitions {
+		first := max(0, timestampMs-s.firstTimestamp)
+		if first >= s.ends[name] {
+			first = -1
+		}
+		offsets[name] = slices.Repeat([]int64{first}, count)
+	}
+	return offsets, nil
 }
 
 func (s *fakeSource) Ends(partitions map[string]int) (map[string][]int64, error) {

@@ -45,8 +45,6 @@ type partitionID struct {
 	partition int32
 }
 
-func skips(stop *mirrors.Stop) bool { return stop != nil && stop.Cause == mirrors.SourceDeletedRecords }
-
 // judgeMissed sets p.losses. It reads the groups again: Kafka Streams deletes records right after its
 // commit, so offsets from before the leaders' reports would make that a gap.
 func (p *pass) judgeMissed(following []*copied) {
@@ -74,20 +72,17 @@ func (p *pass) judgeMissed(following []*copied) {
 			if e.Partition, e.HeadEnd = i, 0; int(i) < len(t.HeadEnds) {
 				e.HeadEnd = t.HeadEnds[i]
 			}
-			if m := p.unjudged(t, i); m != nil {
-				if loss := m.Loss(e); loss == "" || !p.mayHaveOwnRecords(t, i) {
-					p.losses[partitionID{t.ID, i}] = loss
-				}
+			missed := p.unjudged(t, i)
+			if missed == nil {
+				continue
+			}
+			loss := missed.Loss(e)
+			// A partition that waits for an operator has no gap yet.
+			if s, _ := p.status(t, i); !skips(s.Stop) || decideSkip(&t.Topic, s, loss != "") != awaitOperator {
+				p.losses[partitionID{t.ID, i}] = loss
 			}
 		}
 	}
-}
-
-// mayHaveOwnRecords reports whether a stopped partition has records from before a failback, which the
-// source may never have had. If that is a loss, an operator decides.
-func (p *pass) mayHaveOwnRecords(t *copied, partition int32) bool {
-	s, _ := p.status(t, partition)
-	return skips(s.Stop) && s.Start < s.End && t.FailbackEpoch > 0 && s.Stop.Realignment.Epoch < t.FailbackEpoch
 }
 
 // updateGap records a partition's loss in t, or removes an accepted one. It returns what it has changed.
@@ -121,7 +116,7 @@ func (p *pass) realignment(t *copied, s mirrors.PartitionStatus, accepted bool) 
 	}
 	r := *s.Stop.Realignment
 	if loss, judged := p.losses[partitionID{t.ID, s.Partition}]; judged && skips(s.Stop) {
-		r.Discard = loss == ""
+		r.Discard = decideSkip(&t.Topic, s, loss != "") == discard
 	} else if !accepted && !isFailbackTruncation(&t.Topic, s.Stop) {
 		return nil
 	}

@@ -27,6 +27,7 @@ type quietEnd struct {
 func (p *pass) awaitGroups(topics []*copied, groups []SourceGroup, w waiting) *sides {
 	topics = slices.DeleteFunc(topics, p.deletedAtSource)
 	s := &sides{here: p.localSide(topics), source: p.sourceSide(topics, groups, nil)}
+	p.addFirstRetained(s)
 	for _, d := range s.compare(false).Harmful() {
 		if p.result.Skips(d.Group) || p.dry && p.last.Skips(d.Group) {
 			w.add(p.topic(d.Topic), "%s", membersHere(d.Group))

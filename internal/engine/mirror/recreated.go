@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
@@ -32,19 +31,11 @@ func (p *pass) replaceRecreated(following []*copied) (others []*copied) {
 	return others
 }
 
-// isReplaceable reports whether the coordinator and every leader have seen another topic id, and the
-// old records would be kept. A copy that an operator has undeleted is not replaced again.
+// isReplaceable reports whether this cluster would keep the old copy, the mirror would copy the new
+// topic, and mayReplace agrees.
 func (p *pass) isReplaceable(t *copied) bool {
-	if p.cfg.ReplaceAfter == 0 || p.metadata == nil || p.mirror.Finished || !p.filter.Topic(t.name) || t.Replaced {
+	if p.cfg.ReplaceAfter == 0 || p.metadata == nil || p.mirror.Finished || !p.filter.Topic(t.name) {
 		return false
 	}
-	if s := p.metadata.Topics[t.name]; s.Err != nil || s.ID == "" || t.SourceID == "" || s.ID == t.SourceID {
-		return false
-	}
-	for i := range int32(t.partitions()) {
-		if s, known := p.status(t, i); !known || s.Stop == nil || s.Stop.Cause != mirrors.SourceRecreated || s.NoSpaceToKeep {
-			return false
-		}
-	}
-	return true
+	return mayReplace(&t.Topic, p.metadata.Topics[t.name], p.reports(t), t.partitions())
 }

@@ -106,6 +106,7 @@ func (c *Copier) Status(l *partition.MirroredLeader, now time.Time) mirrors.Part
 			(skips(r.stop) || r.stop.Cause == mirrors.SourceRecreated && l.Topic.SourceID != "" || isFailbackTruncation(l.Topic, r.stop))
 		if skips(r.stop) {
 			s.Missed = r.missedBelow(r.stop.Realignment.To, now)
+			s.KeepsCopy = max(l.Log.LocalStartOffset(), l.Log.RemoteEnd()) <= s.Start
 		} else if r.skipped != nil && now.Sub(time.UnixMilli(r.skipped.Time)) < skipReported {
 			s.Missed = r.skipped
 		}

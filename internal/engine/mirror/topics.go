@@ -33,7 +33,7 @@ func (p *pass) findCandidates() (candidates []*copied, err error) {
 		default:
 			candidates = append(candidates, &copied{name: name, path: mirrors.TopicPath(name), Topic: mirrors.Topic{
 				Version: mirrors.TopicVersion, Mirror: p.cfg.Name, SourceCluster: p.metadata.ClusterID, SourceID: s.ID,
-				State: mirrors.Following, MinEpoch: max(s.Epoch, 0) + mirrors.EpochMargin,
+				State: mirrors.Following, MinEpoch: max(s.Epoch, 0) + mirrors.EpochMargin, ResolvesStops: true,
 			}})
 		}
 	}
@@ -272,12 +272,6 @@ func (p *pass) growth(t *copied, brokers targetBrokers) (change, error) {
 	return change{t.name, ops, fmt.Sprintf("it has %d partitions now%s", count, warning)}, nil
 }
 
-// isFailbackTruncation reports whether a partition has stopped for records that this cluster wrote beyond
-// a failover. They go into the quarantine, so that needs no consent.
-func isFailbackTruncation(t *mirrors.Topic, stop *mirrors.Stop) bool {
-	return stop.Cause == mirrors.SourceTruncated && t.FailbackEpoch > 0 && stop.Realignment.Epoch < t.FailbackEpoch
-}
-
 // isFailingBack reports whether a partition that was taken over has yet to fetch from a source that is up.
 func (p *pass) isFailingBack() bool {
 	return p.metadata != nil && slices.ContainsFunc(p.in(mirrors.Following), func(t *copied) bool {
@@ -294,6 +288,10 @@ func (p *pass) updateTopics(following []*copied, accepted bool) {
 		if s, same := p.atSource(t); same && s.Epoch <= maxSourceEpoch && s.Epoch+mirrors.EpochMargin/2 > t.MinEpoch {
 			t.MinEpoch = s.Epoch + mirrors.EpochMargin
 			what = append(what, fmt.Sprintf("its leader epochs rise to %d, above the source's", t.MinEpoch))
+		}
+		if !t.ResolvesStops && allCopy(p.reports(t), t.partitions()) {
+			t.ResolvesStops = true
+			what = append(what, "no partition is stopped, so it follows the source's deletions from now on")
 		}
 		var added []mirrors.Realignment
 		for i := range int32(t.partitions()) {

@@ -310,6 +310,11 @@ func (c *Client) Starts(partitions map[string]int) (map[string][]int64, error) {
 	return c.listOffsets(partitions, -2, 0)
 }
 
+// FirstSince is like Ends for the first records with at least a timestamp.
+func (c *Client) FirstSince(partitions map[string]int, timestampMs int64) (map[string][]int64, error) {
+	return c.listOffsets(partitions, timestampMs, 0)
+}
+
 func (c *Client) listOffsets(partitions map[string]int, timestamp int64, isolation int8) (map[string][]int64, error) {
 	if len(partitions) == 0 {
 		return nil, nil

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/freeze"
 	"barnabas/internal/engine/tiering/tier"
 )
 
@@ -102,7 +103,8 @@ func (t *task) facts() (commitlog.TierFacts, tier.Log) {
 	f, c := t.log.TierFacts(), t.log.Config()
 	l := tier.Log{History: tier.History{Start: f.Start, End: f.End, Epochs: epochsOf(f.Epochs)}, LocalStart: f.LocalStart,
 		Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable, LeaderEpoch: t.epoch, RetentionMs: -1, RetentionBytes: -1,
-		CopyDisabled: c.CopyDisabled}
+		FollowsSource: freeze.FollowsSource(t.log),
+		CopyDisabled:  c.CopyDisabled}
 	if c.CleanupDelete {
 		l.RetentionMs, l.RetentionBytes = c.RetentionMs, c.RetentionBytes
 	}

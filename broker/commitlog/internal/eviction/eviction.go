@@ -17,6 +17,9 @@ const (
 	Truncated Cause = "truncated" // committed records that a follower truncated
 	Recovery  Cause = "recovery"  // the end of a log that a start truncated
 	Foreign   Cause = "foreign"   // a segment that appeared under the running broker
+	// Mirror is for the records that a copy gave up to follow its source. Releases before 1.3.0 do
+	// not know this name, so they never delete these files.
+	Mirror Cause = "mirror"
 )
 
 const timeLayout = "20060102T150405Z"
@@ -31,7 +34,7 @@ func ParseDirName(name string) (at time.Time, cause Cause, ok bool) {
 	stamp, rest, _ := strings.Cut(name, "-")
 	word, number, _ := strings.Cut(rest, "-")
 	at, err := time.Parse(timeLayout, stamp)
-	known := slices.Contains([]Cause{Damaged, Truncated, Recovery, Foreign}, Cause(word))
+	known := slices.Contains([]Cause{Damaged, Truncated, Recovery, Foreign, Mirror}, Cause(word))
 	return at, Cause(word), err == nil && known && strings.Trim(number, "0123456789") == ""
 }
 
@@ -44,6 +47,8 @@ type File struct {
 	Base  int64 // the offset in its name
 	End   int64 // the offset after its last good batch; 0 or less if unknown
 	Held  bool  // its log still lacks offsets that the file may have
+	// Protection is the result of ProtectionOf.
+	Protection Protection
 }
 
 func (f *File) evictable() bool { return f.Cause != "" && !f.Held }
@@ -56,20 +61,52 @@ type Log struct {
 	Start    int64 // the log start offset
 	Cleaned  int64 // the log is compacted below this offset
 	MaxAgeMs int64 // the age at which retention or compaction must remove a record
+	// ReportedUntil is when the findings about a loss of the log's records end.
+	ReportedUntil time.Time
 }
 
-// foreignGrace is the time for an operator to take back a segment that was put into a running log.
-// Such a segment is often below the log start offset.
-const foreignGrace = time.Hour
+// Protection is why a last copy outlasts the usual rules.
+type Protection int
+
+// The protections, from weak to strong.
+const (
+	Unprotected Protection = iota
+	Recent                 // only a full disk deletes it
+	Reported               // only an operator deletes it
+)
+
+// Grace is the time for an operator to notice and read a last copy, however short the retention is.
+const Grace = 7 * 24 * time.Hour
+
+// ProtectionOf returns the protection of a file of log l.
+func ProtectionOf(f *File, l Log, now time.Time) Protection {
+	switch {
+	case !f.LastCopy():
+		return Unprotected
+	case now.Before(l.ReportedUntil):
+		// The finding sends the operator to the quarantine.
+		return Reported
+	case now.Sub(f.Since) < Grace:
+		// Some truncations have no finding, and a loss may be recorded after its truncation.
+		return Recent
+	}
+	return Unprotected
+}
+
+// Outlasts reports whether a file must stay when its log is moved or its disk is full. What a mirror
+// gives up can be a whole topic, and nobody has asked this cluster to delete it.
+func (f *File) Outlasts() bool { return f.Protection == Reported || f.Cause == Mirror }
 
 // Obsolete returns why file f, one of the files of log l, is no longer kept, or "" if it is.
 func Obsolete(f *File, files []*File, l Log, now time.Time) string {
-	age := now.Sub(f.Since)
 	newer := func(g *File) bool { return g.Cause == Damaged && g.Base == f.Base && oldestFirst(f, g) < 0 }
 	switch {
-	case !f.evictable() || f.Cause == Foreign && age < foreignGrace:
-	case age.Milliseconds() > l.MaxAgeMs:
+	case !f.evictable(), f.Protection != Unprotected:
+	case now.Sub(f.Since).Milliseconds() > l.MaxAgeMs:
 		return "it is older than the topic keeps records"
+	case f.Cause == Mirror:
+		// A copy that skips deleted records starts above these at once, so that is no request to
+		// delete them.
 	case f.LastCopy():
 		// The whole file must be below the start, as for a segment. Compaction says nothing about
 		// it, since the log does not have its records.
@@ -91,9 +128,11 @@ func oldestFirst(a, b *File) int {
 }
 
 // OverLimit returns the files to evict so that those of a log directory fit into limit bytes. Last
-// copies go only if they alone exceed the limit, and so never in favour of files that must stay.
+// copies go only if the unprotected ones alone exceed the limit, and so never in favour of files that
+// must stay.
 func OverLimit(files []*File, limit int64) []*File {
 	repaired, lastCopies := candidates(files)
+	lastCopies = slices.DeleteFunc(lastCopies, func(f *File) bool { return f.Protection != Unprotected })
 	return append(oldest(repaired, Bytes(files)-limit), oldest(lastCopies, Bytes(lastCopies)-limit)...)
 }
 
@@ -117,7 +156,7 @@ func ForSpace(files []*File, need int64) []*File {
 func candidates(files []*File) (repaired, lastCopies []*File) {
 	for _, f := range files {
 		switch {
-		case !f.evictable():
+		case !f.evictable(), f.Outlasts():
 		case f.LastCopy():
 			lastCopies = append(lastCopies, f)
 		default:

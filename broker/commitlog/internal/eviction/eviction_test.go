@@ -40,11 +40,48 @@ func TestObsolete(t *testing.T) {
 		"truncated, end unknown": {File{Cause: Recovery, End: -1}, 0, false},
 		"truncated, same base":   {File{Cause: Truncated, Base: 300}, time.Second, false},
 		"past retention":         {File{Cause: Truncated, Base: 500}, 2 * day, true},
-		"foreign, new":           {File{Cause: Foreign, End: 5}, time.Minute, false},
-		"foreign, old":           {File{Cause: Foreign, End: 5}, 2 * time.Hour, true},
+		"foreign":                {File{Cause: Foreign, End: 5}, 2 * time.Hour, true},
+		"recent":                 {File{Cause: Truncated, End: 5, Protection: Recent}, 2 * day, false},
+		"reported":               {File{Cause: Truncated, End: 5, Protection: Reported}, 20 * day, false},
+		"a mirror's, skipped":    {File{Cause: Mirror, End: 5}, time.Hour, false},
+		"a mirror's, expired":    {File{Cause: Mirror, End: 5}, 2 * day, true},
 	} {
 		c.f.Since = now.Add(-c.age)
 		assert.Equal(t, c.gone, Obsolete(&c.f, []*File{&c.f, later}, log, now) != "", name)
+	}
+}
+
+func TestALastCopyOutlastsItsFindingAndTheGracePeriod(t *testing.T) {
+	for name, c := range map[string]struct {
+		cause       Cause
+		age         time.Duration
+		reportedFor time.Duration
+		want        Protection
+	}{
+		"new":                 {cause: Truncated, want: Recent},
+		"a new foreign file":  {cause: Foreign, age: Grace - time.Second, want: Recent},
+		"old":                 {cause: Recovery, age: Grace, want: Unprotected},
+		"old, still reported": {cause: Truncated, age: 9 * Grace, reportedFor: time.Second, want: Reported},
+		"a repaired segment":  {cause: Damaged, reportedFor: time.Hour, want: Unprotected},
+	} {
+		f := &File{Cause: c.cause, Since: now.Add(-c.age)}
+		assert.Equal(t, c.want, ProtectionOf(f, Log{ReportedUntil: now.Add(c.reportedFor)}, now), name)
+	}
+}
+
+func TestWhichLastCopiesGoForSpace(t *testing.T) {
+	for name, c := range map[string]struct {
+		file                File
+		overLimit, fullDisk bool
+	}{
+		"unprotected": {file: File{Cause: Truncated}, overLimit: true, fullDisk: true},
+		"recent":      {file: File{Cause: Truncated, Protection: Recent}, fullDisk: true},
+		"reported":    {file: File{Cause: Truncated, Protection: Reported}},
+		"a mirror's":  {file: File{Cause: Mirror}},
+	} {
+		c.file.Bytes = 10
+		assert.Equal(t, c.overLimit, len(OverLimit([]*File{&c.file}, 0)) > 0, name)
+		assert.Equal(t, c.fullDisk, len(ForSpace([]*File{&c.file}, 10)) > 0, name)
 	}
 }
 

@@ -82,6 +82,7 @@ func (dq *Set) withFiles(evict func(logs []*Dir, files quarantineFiles)) {
 			q.refresh()
 		}
 		q.markHeld()
+		q.markProtected()
 		for _, f := range q.files {
 			files[f] = q
 		}
@@ -228,6 +229,13 @@ func (q *Dir) markHeld() {
 				f.Held = f.Held || q.l.SegmentBase(r.From) <= f.Base && f.Base < r.To
 			}
 		}
+	}
+}
+
+func (q *Dir) markProtected() {
+	state, now := q.l.Retention(), q.l.Now()
+	for _, f := range q.files {
+		f.Protection = eviction.ProtectionOf(f, state, now)
 	}
 }
 

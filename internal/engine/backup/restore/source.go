@@ -132,6 +132,9 @@ func (s *Source) Starts(partitions map[string]int) (map[string][]int64, error) {
 	return starts, nil
 }
 
+// FirstSince knows no offset. The command that restores a backup compares it with the point.
+func (*Source) FirstSince(map[string]int, int64) (map[string][]int64, error) { return nil, nil }
+
 func (*Source) ACLs() ([]acl.Binding, error) {
 	return nil, errors.New("the command that restores a backup creates its ACLs")
 }

@@ -27,6 +27,7 @@ type Log struct {
 	LeaderEpoch    int32
 	RetentionMs    int64 // retention.ms; negative for unlimited
 	RetentionBytes int64 // retention.bytes; negative for unlimited
+	FollowsSource  bool  // it is a mirror's copy, which keeps what its source has
 	CopyDisabled   bool  // remote.log.copy.disable
 }
 
@@ -100,6 +101,9 @@ func (l Log) segmentOf(local Local) Segment {
 func (s *Segments) NextStart(l Log, now int64) int64 {
 	h := l.History
 	h.Start = s.afterDeletions(l)
+	if l.FollowsSource {
+		return h.Start
+	}
 	excess, next := l.ActiveBytes-l.RetentionBytes, h.Start
 	if l.RetentionBytes >= 0 {
 		for p := range s.Pieces(h, h.Start) {

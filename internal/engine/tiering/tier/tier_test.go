@@ -92,6 +92,8 @@ func TestRetention(t *testing.T) {
 		l := logOf(0, 20, 50, first, 30, 40)
 		l.RetentionMs, l.RetentionBytes, l.Stable = c.ms, c.bytes, c.stable
 		assert.Equal(t, c.want, s.NextStart(l, 100), "%+v", c)
+		l.FollowsSource = true
+		assert.Zero(t, s.NextStart(l, 100), "a copy: %+v", c)
 	}
 	assert.Equal(t, []int{1, 2}, cleaned(s, logOf(20, 20, 50, first), 100))
 }
