@@ -13,18 +13,9 @@ import (
 
 func aCopyKeepsItsRetention(t *testing.T, a *Admin, zk *zkstate.Client) {
 	ctx, topic := t.Context(), Resource{Type: ResourceTopic, Name: "copy"}
-	run := func(op zkstate.Op) {
-		_, err := zk.One(ctx, op)
-		require.NoError(t, err)
-	}
 	assignment := zkstate.TopicAssignment{Version: 3, ID: zkstate.TopicID{1}, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{1}}}}
-	for _, parent := range []string{"/brokers", zkstate.TopicsPath, "/cluster", mirrors.TopicsRoot} {
-		if _, err := zk.One(ctx, zkstate.Create(parent, nil)); err != nil {
-			require.ErrorIs(t, err, zkstate.ErrNodeExists)
-		}
-	}
-	run(zkstate.Create(zkstate.TopicPath("copy"), assignment.Encode()))
-	run(zkstate.Create(mirrors.TopicPath("copy"), nil))
+	require.NoError(t, zk.CreateRecursive(ctx, zkstate.TopicPath("copy"), assignment.Encode()))
+	require.NoError(t, zk.CreateRecursive(ctx, mirrors.TopicPath("copy"), nil))
 	overrides := func() zkstate.EntityConfig {
 		stored, _, err := zk.EntityConfig(ctx, zkstate.TopicEntity, "copy")
 		require.NoError(t, err)
@@ -41,14 +32,15 @@ func aCopyKeepsItsRetention(t *testing.T, a *Admin, zk *zkstate.Client) {
 		"of an earlier topic": {mirrors.Topic{ID: "another", State: mirrors.Following}, false},
 	} {
 		c.znode.Version = mirrors.TopicVersion
-		run(zkstate.Set(mirrors.TopicPath("copy"), c.znode.Encode(), zkstate.AnyVersion))
+		_, err := zk.One(ctx, zkstate.Set(mirrors.TopicPath("copy"), c.znode.Encode(), zkstate.AnyVersion))
+		require.NoError(t, err)
 		require.NoError(t, zk.SetEntityConfig(ctx, zkstate.TopicEntity, "copy", needed))
 		incremental := func(op ConfigOp) error {
 			return a.IncrementalAlterConfigs(ctx, []IncrementalSpec{{Resource: topic, Ops: []ConfigOp{op}}}, false)[0].Err
 		}
 		require.NoError(t, a.AlterConfigs(ctx, []AlterSpec{{Resource: topic}}, false)[0].Err, name)
 		require.NoError(t, incremental(ConfigOp{Name: "retention.ms", Op: OpDelete}), name)
-		err := incremental(ConfigOp{Name: "retention.ms", Op: OpSet, Value: new("1000")})
+		err = incremental(ConfigOp{Name: "retention.ms", Op: OpSet, Value: new("1000")})
 		if c.guarded {
 			require.ErrorIs(t, err, kerr.PolicyViolation, name)
 			require.Equal(t, needed, overrides(), name)

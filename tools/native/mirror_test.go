@@ -143,5 +143,5 @@ func TestAcceptingALossShowsWhatIsGivenUp(t *testing.T) {
 	topic := mirrors.TopicResult{TopicStatus: mirrors.TopicStatus{Topic: "t", Partitions: []mirrors.PartitionStatus{stopped(0, 4), stopped(1, 20)}}}
 	text := textOf(mirrorChangesOf(mirrors.Command{Verb: mirrors.Resume, AcceptLoss: true, DryRun: true}, &mirrors.Result{Topics: []mirrors.TopicResult{topic}}))
 	assert.Contains(t, text, "t-0 truncate offsets 4 to 8 go to the quarantine 9 4 would be done")
-	assert.Contains(t, text, "t-1 restart offsets 9 to 19 are never copied, and the copy of 2 to 8 is deleted")
+	assert.Contains(t, text, "t-1 restart offsets 9 to 19 are never copied, and the copy of 2 to 8 goes to the quarantine")
 }

@@ -30,7 +30,7 @@ func TestAMirrorThatAReleaseHasStoppedKeepsItsRecordsAfterAnUpgrade(t *testing.T
 		for _, topic := range topics {
 			source.createOn(t, topic, []string{override}, source.Brokers...)
 			source.produce(t, topic, 0, copied)
-			source.commit(t, topic, 1)
+			source.commit(t, topic, copied-1)
 		}
 		file := filepath.Join(t.TempDir(), "mirror.yaml")
 		text := fmt.Appendf(nil, "name: east\nsource: {bootstrap-server: '%s'}\ntopics: [read, unread]\n", source.Bootstrap())
