@@ -235,7 +235,9 @@ func (d doctor) lowerMinISRCommand(t cluster.Topic) string {
 // each other.
 func (d doctor) addReplicasCommand(t cluster.Topic) string {
 	const usual = 3
-	factor := min(max(usual, t.MinISR+1), len(d.s.Brokers))
+	staying := slices.DeleteFunc(slices.Clone(d.s.Brokers), func(b cluster.Broker) bool { return d.s.Records[b.ID].Drained })
+	// A drained broker counts only if the topic needs it for min.insync.replicas, or for a second copy.
+	factor := min(max(usual, t.MinISR+1), max(len(staying), min(max(2, t.MinISR), len(d.s.Brokers))))
 	for _, p := range t.Partitions {
 		if !d.reassignable(p, plan.Partition{Topic: t.Name, ID: p.ID}) {
 			return ""

@@ -171,3 +171,13 @@ func TestAGroupThatFallsBehindIsReported(t *testing.T) {
 	require.Equal(t, []string{"warning group_lag_growing"}, rules(found))
 	assert.Equal(t, "the lag of group g is 800 and growing, 40 records/s produced and 10 consumed", found[0].Summary)
 }
+
+func TestTheAdvisedFactorLeavesOutDrainedBrokers(t *testing.T) {
+	s := healthyCluster()
+	s.Topics[1] = cluster.Topic{Name: "t", ReplicationFactor: 1, MinISR: 1,
+		Partitions: []cluster.Partition{{Leader: 1, LeaderAlive: true, Replicas: []int32{1}, ISR: []int32{1}}}}
+	s.Groups = nil
+	assert.Contains(t, commands(s), "barnabas topic alter --bootstrap-server h:1 --replication-factor 3 t")
+	s.Records = map[int32]cluster.BrokerRecord{3: {Drained: true}}
+	assert.Contains(t, commands(s), "barnabas topic alter --bootstrap-server h:1 --replication-factor 2 t")
+}

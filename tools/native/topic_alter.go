@@ -137,6 +137,7 @@ func (a *alteration) partitions(n int32) error {
 	err := a.cluster.Enlarge(a.ctx, []cluster.Enlargement{{Topic: a.topic.Name, Count: n}}, a.changes.DryRun)
 	if a.changes.DryRun {
 		a.warnings = append(a.warnings, warning.AddPartitions(a.topic.Name)...)
+		a.warnings = append(a.warnings, warning.NewPartitions(a.ctx, a.cluster, a.topic.ReplicationFactor)...)
 	} else if err == nil {
 		a.partitionCount = int(n)
 	}

@@ -37,6 +37,8 @@ var (
 		"The brokers do not list the config %s. They store a misspelt name and ignore it."}
 
 	// Topics.
+	drainedNeeded = rule{"drained_broker_needed", advisory,
+		"Drained brokers get replicas, because the replication factor is %d and only %d other brokers are running."}
 	shortRetention = rule{"short_retention", Note,
 		"Records older than %s are deleted, whether or not they were consumed."}
 	unreplicated = rule{"unreplicated_topic", Note,
