@@ -30,8 +30,12 @@ type ListedGroup struct {
 // Groups lists the consumer groups of all brokers, by name. It fails if a broker does not respond,
 // since a partial list would look complete.
 func (c *Cluster) Groups(ctx context.Context) ([]ListedGroup, error) {
+	shards, err := c.requestAllBrokers(ctx, kmsg.NewPtrListGroupsRequest())
+	if err != nil {
+		return nil, err
+	}
 	var list []ListedGroup
-	for _, shard := range c.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+	for _, shard := range shards {
 		if shard.Err != nil {
 			return nil, shard.Err
 		}

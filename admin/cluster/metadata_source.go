@@ -98,6 +98,21 @@ func (c *Cluster) requestMetadata(ctx context.Context, topics []kmsg.MetadataReq
 	}
 }
 
+// requestAllBrokers sends a request that kgo repeats for each broker, such as ListGroups. If kgo learns
+// of no broker, it asks only the bootstrap server, whose response would pass for the whole cluster's.
+func (c *Cluster) requestAllBrokers(ctx context.Context, req kmsg.Request) ([]kgo.ResponseShard, error) {
+	shards := c.client.RequestSharded(ctx, req)
+	fromBootstrap := len(shards) == 1 && shards[0].Err == nil && shards[0].Meta.NodeID < 0
+	if !fromBootstrap {
+		return shards, nil
+	}
+	_, _, err := c.Brokers(ctx) // tries the other bootstrap servers
+	if err != nil {
+		return nil, err
+	}
+	return c.client.RequestSharded(ctx, req), nil
+}
+
 // metadataOfAny asks the brokers at the same time, and returns the first response, if any.
 func (c *Cluster) metadataOfAny(ctx context.Context, brokers []Broker, topics []kmsg.MetadataRequestTopic) metadataResult {
 	responses := make(chan metadataResult, len(brokers))

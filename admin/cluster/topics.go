@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -357,7 +358,25 @@ func (c *Cluster) DeleteEachTopic(ctx context.Context, names []string) (failed m
 			failed[*t.Topic] = err
 		}
 	}
+	c.explainDeletionTimeouts(ctx, failed)
 	return failed, nil
+}
+
+// ErrDeletionAwaitsReassignment is the timeout of a deletion that the controller has put off.
+var ErrDeletionAwaitsReassignment error = &ResponseError{Code: kerr.RequestTimedOut,
+	Message: "The topic is marked for deletion, and will be deleted when it is no longer being reassigned."}
+
+func (c *Cluster) explainDeletionTimeouts(ctx context.Context, failed map[string]error) {
+	timedOut := func(err error) bool { return errors.Is(err, kerr.RequestTimedOut) }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(failed)), timedOut) {
+		return
+	}
+	moves, _ := c.Moves(ctx) // without them, the timeout is reported as it is
+	for p := range moves {
+		if timedOut(failed[p.Topic]) {
+			failed[p.Topic] = ErrDeletionAwaitsReassignment
+		}
+	}
 }
 
 // NotFoundError is the error for a resource, such as a topic, that does not exist.

@@ -63,8 +63,12 @@ func (c *Cluster) Transactions(ctx context.Context, producers []int64, longerTha
 		return nil, err
 	}
 	req.ProducerIDFilters, req.DurationFilterMillis = producers, longerThan
+	shards, err := c.requestAllBrokers(ctx, req)
+	if err != nil {
+		return nil, err
+	}
 	var list []Transaction
-	for _, shard := range c.client.RequestSharded(ctx, req) {
+	for _, shard := range shards {
 		if shard.Err != nil {
 			return nil, shard.Err
 		}

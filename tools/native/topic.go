@@ -286,7 +286,8 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 					spec.Name = name
 					err := c.cluster.CreateTopic(c.ctx, spec, d.DryRun)
 					if err == nil && d.DryRun && c.warnings == nil {
-						c.warnings = warning.CreateTopic(c.ctx, c.cluster, spec, c.controllerID)
+						c.warnings = append(warning.CreateTopic(c.ctx, c.cluster, spec, c.controllerID),
+							warning.NewPartitions(c.ctx, c.cluster, int(spec.ReplicationFactor))...)
 					}
 					one := change{Kind: "topic", Name: name, Action: "create", What: layout(spec)}
 					if errors.Is(err, kerr.TopicAlreadyExists) && c.Bool("if-not-exists") {
@@ -381,7 +382,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 
 // notYetDeleted explains a timeout: the controller has accepted the deletion but not completed it.
 func notYetDeleted(err error) error {
-	if errors.Is(err, kerr.RequestTimedOut) {
+	if errors.Is(err, kerr.RequestTimedOut) && !errors.Is(err, cluster.ErrDeletionAwaitsReassignment) {
 		return fmt.Errorf("the topic is marked for deletion and will be deleted when all brokers with its replicas are up: %w", err)
 	}
 	return err

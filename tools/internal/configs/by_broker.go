@@ -134,6 +134,11 @@ func (s *byBroker) describeConfigs(entityType, name string, all bool) ([]kmsg.De
 		if entityType == groupsType && name != "" && r.ErrorCode == kerr.InvalidRequest.Code {
 			return nil, &cli.ArgumentError{Reason: "The broker does not support group configs: they need consumer in group.coordinator.rebalance.protocols"}
 		}
+		if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			if err := connect.RequireMetadata(context.Background(), s.client); err != nil {
+				return nil, err
+			}
+		}
 		if err := cli.CheckResponse(r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/internal/groupconfig"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/connect"
 )
 
 // groupKeyList lists the names of all group configs, for the help text.
@@ -26,6 +27,9 @@ func groupKeyList() string {
 // allGroups names the existing groups, and the other groups with configs if the broker can list
 // them, which takes Kafka 4.1's ListConfigResources.
 func (s *byBroker) allGroups() ([]string, error) {
+	if err := connect.RequireMetadata(context.Background(), s.client); err != nil {
+		return nil, err
+	}
 	listed, err := kadm.NewClient(s.client).ListGroups(context.Background())
 	if err != nil {
 		return nil, err

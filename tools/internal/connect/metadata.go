@@ -9,12 +9,17 @@ import (
 	"barnabas/admin/cluster"
 )
 
+// RequireMetadata fails if no bootstrap server knows the cluster. Otherwise the client has the brokers
+// that are registered afterwards.
+func RequireMetadata(ctx context.Context, client *kgo.Client) error {
+	_, _, err := cluster.New(client).Brokers(ctx)
+	return err
+}
+
 // Metadata sends a Metadata request. It fails rather than return the empty cluster of a broker that no
 // controller has reached.
 func Metadata(ctx context.Context, client *kgo.Client, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
-	// Brokers tries every bootstrap server, and leaves the client with the brokers that are registered.
-	_, _, err := cluster.New(client).Brokers(ctx)
-	if err != nil {
+	if err := RequireMetadata(ctx, client); err != nil {
 		return nil, err
 	}
 	resp, err := req.RequestWith(ctx, client)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/connect"
 	"barnabas/tools/options"
 )
 
@@ -108,6 +109,9 @@ func (s shareTool) run() error {
 
 // states returns the state of each share group.
 func (s shareTool) states() (map[string]string, error) {
+	if err := connect.RequireMetadata(s.ctx, s.client); err != nil {
+		return nil, err
+	}
 	resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(s.ctx, s.client)
 	if err != nil {
 		return nil, err
