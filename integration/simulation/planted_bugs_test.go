@@ -114,7 +114,7 @@ var firstSeedFor = map[string]uint64{
 	// Many seeds detect the next bugs, but each seed that misses one runs for a long time.
 	"a late EndTxn is applied":                   6,
 	"a late marker is written":                   9,
-	"a new leader trusts its old connections":    327,
+	"a new leader trusts its old connections":    2000,
 	"epochs of remote segments are not compared": 10,
 	"orphaned objects are not looked for":        5,
 }
