@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -114,6 +115,14 @@ func (c *Cluster) readMirrors(ctx context.Context, s *Snapshot) {
 // ChangeMirror sends a command to the controller, and again while that changes or does not respond.
 // A refusal is an error, and comes with its result.
 func (c *Cluster) ChangeMirror(ctx context.Context, command mirrors.Command) (*mirrors.Result, error) {
+	return c.ChangeMirrorWithProgress(ctx, command, func(string) {})
+}
+
+// electionTime is how long a wait for a controller needs no explanation.
+const electionTime = 5 * time.Second
+
+// ChangeMirrorWithProgress is ChangeMirror, and says once that it waits if there is no controller.
+func (c *Cluster) ChangeMirrorWithProgress(ctx context.Context, command mirrors.Command, progress func(string)) (*mirrors.Result, error) {
 	if err := command.Validate(); err != nil {
 		return nil, err
 	}
@@ -121,10 +130,15 @@ func (c *Cluster) ChangeMirror(ctx context.Context, command mirrors.Command) (*m
 	if err != nil {
 		return nil, err
 	}
+	began := time.Now()
+	explain := sync.OnceFunc(func() { progress("Waiting for a controller: none is active, or it does not respond.") })
 	for {
 		r, err := c.sendMirrorCommand(ctx, controller, command)
 		if !IsUnreachable(err) && !errors.Is(err, kerr.NotController) && !errors.Is(err, kerr.RequestTimedOut) {
 			return r, err
+		}
+		if time.Since(began) > electionTime && !errors.Is(err, kerr.RequestTimedOut) && ctx.Err() == nil {
+			explain()
 		}
 		if sleep(ctx, 500*time.Millisecond) != nil {
 			return nil, fmt.Errorf("the controller has not completed the command, which may still take effect, and may be repeated: %s", Explain(err))

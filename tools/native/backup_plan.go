@@ -329,7 +329,7 @@ func (d *restoration) defineCommand(dryRun bool) mirrors.Command {
 
 // checkRestore asks the brokers whether they can read the store, and whether the names are free.
 func (c *call) checkRestore(d *restoration, place *backups.Place, mirrored map[string]*mirrors.Status) error {
-	r, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(true))
+	r, err := c.sendToMirror(d.defineCommand(true))
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return fmt.Errorf("a restore needs Alter on the cluster: %w", err)
 	} else if r == nil || err != nil && !errors.Is(err, kerr.InvalidRequest) {

@@ -145,7 +145,7 @@ func (c *call) restore(d *restoration) error {
 	}
 	c.restoreShareConfigs(d)
 	if d.createsTopics() {
-		if _, err := c.cluster.ChangeMirror(c.ctx, d.defineCommand(false)); err != nil {
+		if _, err := c.sendToMirror(d.defineCommand(false)); err != nil {
 			return err
 		} else if err := c.awaitRestore(d); err != nil {
 			return err
@@ -167,7 +167,7 @@ func (c *call) restore(d *restoration) error {
 	if !d.createsTopics() {
 		return nil
 	}
-	_, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Delete, Name: d.Mirror})
+	_, err := c.sendToMirror(mirrors.Command{Verb: mirrors.Delete, Name: d.Mirror})
 	if errors.As(err, new(*cluster.NotFoundError)) { // a request may have been repeated
 		return nil
 	}
@@ -196,7 +196,7 @@ func (c *call) awaitRestore(d *restoration) error {
 	var pace cluster.Pace
 	printed, healthy, patience := time.Now(), time.Now(), staleErrorPatience
 	for began := time.Now(); ; {
-		r, err := c.cluster.ChangeMirror(c.ctx, mirrors.Command{Verb: mirrors.Promote, Name: d.Mirror})
+		r, err := c.sendToMirror(mirrors.Command{Verb: mirrors.Promote, Name: d.Mirror})
 		if r == nil || err != nil && !errors.Is(err, kerr.InvalidRequest) {
 			return err
 		} else if r.Done {

@@ -175,7 +175,7 @@ func (c *call) defineMirror(verb mirrors.Verb, failback bool) (document, error) 
 	var effects takeOverEffects
 	send := func(dryRun bool) (document, error) {
 		command := mirrors.Command{Verb: verb, Name: definition.Name, Definition: definition, DryRun: dryRun}
-		r, err := c.cluster.ChangeMirror(c.ctx, command)
+		r, err := c.sendToMirror(command)
 		if r != nil && len(r.Problems) > 0 {
 			return definedMirrorOf(command, r), Failed
 		} else if err != nil {
@@ -303,7 +303,7 @@ func mirrorDelete() *cli.Command {
 // changeMirror sends a command for the mirror that the argument names.
 func (c *call) changeMirror(command mirrors.Command, dryRun bool) (document, error) {
 	command.Name, command.DryRun = c.Args().First(), dryRun
-	r, err := c.cluster.ChangeMirror(c.ctx, command)
+	r, err := c.sendToMirror(command)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ func (c *call) awaitMirror(command mirrors.Command, unfinished string, done func
 	var printed time.Time
 	var reason string
 	for c.ctx.Err() == nil {
-		r, err := c.cluster.ChangeMirror(c.ctx, command)
+		r, err := c.sendToMirror(command)
 		if err != nil && last != nil && c.ctx.Err() != nil {
 			break
 		} else if err != nil {
@@ -50,4 +50,14 @@ func waitingOf(r *mirrors.Result) (reasons []string) {
 		}
 	}
 	return reasons
+}
+
+// sendToMirror sends a mirror's command to the controller. Its note stays out of the standard error of a
+// script that reads documents there.
+func (c *call) sendToMirror(command mirrors.Command) (*mirrors.Result, error) {
+	return c.cluster.ChangeMirrorWithProgress(c.ctx, command, func(text string) {
+		if c.String("output") == "table" {
+			c.note("%s", text)
+		}
+	})
 }

@@ -193,6 +193,7 @@ func (p *pass) check(isNew bool, r *mirrors.Result) error {
 	p.checkTopics(slices.Concat(p.topics, candidates), r)
 	p.addDivergence(r.Topics)
 	r.Warnings = append(r.Warnings, p.notCopied()...)
+	r.Warnings = append(r.Warnings, missingRacks(brokers)...)
 	groups, err := p.source.Groups(p.filter.Group, false)
 	if err != nil {
 		outage(fmt.Errorf("cannot read the source's group offsets: %w", err))
@@ -219,6 +220,21 @@ func (p *pass) check(isNew bool, r *mirrors.Result) error {
 	p.warnOfGroupTypes(groups, selected, r)
 	p.readACLs()
 	return nil
+}
+
+// missingRacks warns of the mix of brokers that fails automatic placement. It is no reason to refuse a
+// mirror, since a rolling restart that adds racks ends it.
+func missingRacks(live []admin.BrokerRack) (warnings []string) {
+	var lacking []int32
+	for _, b := range live {
+		if b.Rack == nil {
+			lacking = append(lacking, b.ID)
+		}
+	}
+	if len(lacking) == 0 || len(lacking) == len(live) {
+		return nil
+	}
+	return []string{extension.Clip(fmt.Sprintf("no topic or partition can be added while broker.rack is missing on only some brokers: %v", lacking))}
 }
 
 // countBrokers counts the live brokers, and those that are down and have replicas of the mirror's topics.
