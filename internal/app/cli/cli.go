@@ -42,6 +42,9 @@ func newApp(version string) *cli.App {
 	}
 }
 
+// Table returns the table of all commands, for tests that must cover each one.
+func Table() []*cli.Command { return newApp("").Commands }
+
 // Run runs the command in args, which start with the program name, and returns the exit code.
 // release is the version that was set at link time.
 func Run(release string, args []string) int {
