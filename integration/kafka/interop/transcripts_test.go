@@ -21,6 +21,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/brokerstate"
 	"barnabas/internal/engine/liveness"
 	"barnabas/internal/undelete"
 	"barnabas/internal/zkstamp"
@@ -345,7 +346,9 @@ func dumpZnodes(t *testing.T, addr string) string {
 		sort.Strings(listed.Children)
 		for _, child := range listed.Children {
 			// Skip Barnabas's own znodes, which Kafka ignores.
-			at, own := path.Join(node, child), []string{path.Dir(zkstate.LogDirGenerationPath(0)), liveness.Dir, zkstate.ACLRangesPath, zkstamp.Dir, undelete.Root}
+			at := path.Join(node, child)
+			own := []string{path.Dir(zkstate.LogDirGenerationPath(0)), liveness.Dir, zkstate.ACLRangesPath, zkstamp.Dir, undelete.Root,
+				brokerstate.RacksRoot, brokerstate.DrainedRoot}
 			if child != "zookeeper" && !slices.Contains(own, at) {
 				walk(at)
 			}
