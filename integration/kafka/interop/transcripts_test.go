@@ -49,6 +49,7 @@ type replay struct {
 	live    *exec.Cmd // a consumer of the group, while it runs
 	// raisesEpochs is set once a follower has restarted below protocol version 3.5.
 	raisesEpochs bool
+	reassigned   bool // set once the scenario has reassigned partitions
 }
 
 func newReplay(t *testing.T, version string) *replay {
@@ -132,6 +133,8 @@ func (s *replay) prepareStep(step string) {
 			out, _, _ := s.run(nil, "kafka-consumer-groups", "--bootstrap-server", s.c.Brokers[0].Addr, "--describe", "--group", "g1", "--state")
 			return strings.Contains(out, "Empty")
 		}, settle, 100*time.Millisecond)
+	case "reassign-execute":
+		s.reassigned = true
 	case "topics-describe-broker-down":
 		s.c.Brokers[1].Stop(s.t)
 	case "topics-describe-before-preferred":
@@ -215,9 +218,15 @@ func (s *replay) step(name, step, file string) bool {
 	recorded, err := os.ReadFile(file)
 	require.NoError(s.t, err)
 	if strings.Contains(step, "znodes") {
-		mask := maskKnownZnodeDiffs
-		if s.raisesEpochs {
-			mask = func(text string) string { return maskRaisedEpochs(maskKnownZnodeDiffs(text)) }
+		mask := func(text string) string {
+			text = maskKnownZnodeDiffs(text)
+			if s.raisesEpochs {
+				text = maskRaisedEpochs(text)
+			}
+			if s.reassigned {
+				text = reassignedTopicVersion.ReplaceAllString(text, "${1}N")
+			}
+			return text
 		}
 		s.assertSettles(name, func() []string { return treeDifferences(step, mask(string(recorded)), mask(dumpZnodes(s.t, s.zk))) })
 		return true

@@ -193,6 +193,10 @@ func maskKnownZnodeDiffs(text string) string {
 	return strings.Join(lines, "\n")
 }
 
+// reassignedTopicVersion is the version of the reassigned topic's znode. Barnabas writes that znode
+// once for a batch of partitions, and Kafka once for each partition.
+var reassignedTopicVersion = regexp.MustCompile(`(?m)^(/brokers/topics/orders\t\w+\tv)\d+`)
+
 var stateEpochs = regexp.MustCompile(`(/state\t\w+\tv)(\d+)(\t.*"leader_epoch":)(\d+)`)
 
 // maskRaisedEpochs allows for the leader epochs that Barnabas adds when a follower starts (see
