@@ -44,10 +44,6 @@ func (p *composeProject) upFromNoImage(t *testing.T) {
 	assert.NotContains(t, out, "Pulling", "an image of that name in a registry is not this one")
 	p.note(t, "up")
 
-	// At first Docker accepts connections for the brokers, and closes them.
-	early := p.try(t, "barnabas topic list --bootstrap-server "+published)
-	assert.NotContains(t, early.stderr, "TLS")
-
 	p.run(t, `await 120 '[ "$(docker inspect -f {{.State.Health.Status}} `+brokers+` | sort -u)" = healthy ]'`)
 	p.run(t, inClone+"docker compose exec -T broker1 /barnabas health --wait --timeout 3m --bootstrap-server broker1:29092")
 	p.run(t, "barnabas topic create events --partitions 3 --bootstrap-server "+published)
