@@ -21,7 +21,9 @@ func TestDaysBesideKafka(t *testing.T) {
 	if *daysFlag == 0 {
 		t.Skip("the campaign runs only with -days")
 	}
-	images, names := newRegistry(t), append([]string{*onFlag}, strings.Split(*besideFlag, ",")...)
+	images := newRegistry(t)
+	beside := cmp.Or(*besideFlag, apacheKafka+","+images.last())
+	names := append([]string{*onFlag}, strings.Split(beside, ",")...)
 	origins := []string{apacheKafka}
 	for _, r := range images {
 		origins = append(origins, r.Version)
@@ -38,8 +40,10 @@ func TestDaysBesideKafka(t *testing.T) {
 			for i, d := range days {
 				t.Run(filepath.Base(names[i]), d.run)
 			}
-			t.Log("the longest unavailability of a partition, in seconds, with 3 and with 2 replicas:\n" + table(names, days))
+			t.Log("the longest unavailability of a partition, in seconds, with 3 and with 2 replicas; and the records lost with acks=1:\n" +
+				table(names, days))
 			assert.Empty(t, compare(days[0].outcomes, days[1].outcomes))
+			assert.Empty(t, compareLosses(days[0].outcomes, days[len(days)-1].outcomes))
 		})
 	}
 }
@@ -67,6 +71,18 @@ func compare(own, reference []outcome) (faults []string) {
 	return faults
 }
 
+// compareLosses returns a line for each planned chore that has lost more records with acks=1 than
+// the reference's. Chance decides whether a partition's newest record is replicated when its leader
+// changes, so one more for each is allowed.
+func compareLosses(own, reference []outcome) (faults []string) {
+	for i, o := range own[:min(len(own), len(reference))] {
+		if !slices.Contains(unplanned, o.chore) && o.lost > reference[i].lost+partitions {
+			faults = append(faults, fmt.Sprintf("%s: %d records were lost with acks=1, and %d on the reference", o.chore, o.lost, reference[i].lost))
+		}
+	}
+	return faults
+}
+
 func table(names []string, days []*day) string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
@@ -79,7 +95,7 @@ func table(names []string, days []*day) string {
 				continue
 			}
 			times := d.outcomes[i].unavailable
-			fmt.Fprintf(w, "\t%.1f, %.1f", slices.Max(times[threeReplicas]).Seconds(), slices.Max(times[twoReplicas]).Seconds())
+			fmt.Fprintf(w, "\t%.1f, %.1f; %d", slices.Max(times[threeReplicas]).Seconds(), slices.Max(times[twoReplicas]).Seconds(), d.outcomes[i].lost)
 		}
 		fmt.Fprintln(w)
 	}
@@ -89,11 +105,18 @@ func table(names []string, days []*day) string {
 
 func TestTheComparisonReportsOutagesAlarmsAndMissingFigures(t *testing.T) {
 	reboot := func(alarm error, times ...time.Duration) []outcome {
-		return []outcome{{"reboot", map[string][]time.Duration{"t": times}, alarm}}
+		return []outcome{{chore: "reboot", unavailable: map[string][]time.Duration{"t": times}, alarm: alarm}}
 	}
 	kafka := reboot(nil, 2*time.Second, 0)
 	assert.Empty(t, compare(reboot(nil, 0, 10*time.Second), kafka))
 	assert.Equal(t, []string{"reboot: t-1 was unavailable for 11s; the limit is 10s"}, compare(reboot(nil, 0, 11*time.Second), kafka))
 	assert.Len(t, compare(reboot(assert.AnError, 0, 0), kafka), 1)
 	assert.Len(t, compare(reboot(nil, 0, 0), nil), 1)
+}
+
+func TestTheComparisonReportsLossesOfPlannedChores(t *testing.T) {
+	losing := func(n int) []outcome { return []outcome{{chore: "reboot", lost: n}, {chore: "kill-all", lost: n}} }
+	assert.Empty(t, compareLosses(losing(4), losing(1)))
+	assert.Equal(t, []string{"reboot: 5 records were lost with acks=1, and 1 on the reference"}, compareLosses(losing(5), losing(1)))
+	assert.Empty(t, compareLosses(losing(5), nil))
 }

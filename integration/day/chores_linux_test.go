@@ -39,7 +39,13 @@ var chores = map[string]func(*day){
 	"cold-snapshots":    restoreColdSnapshots,
 	"live-snapshots":    restoreLiveSnapshots,
 	"move-zookeeper":    moveZooKeeper,
+	"two-restarts":      restartBrokerAndZooKeeper,
+	"hosts-in-turn":     shutDownHostsInTurn,
 }
+
+// unplanned are the chores that kill brokers. Kafka's rules then allow any loss of records that
+// only a leader has acknowledged.
+var unplanned = []string{"kill-broker", "kill-controller", "kill-all", "one-returns-late", "live-snapshots"}
 
 // schedule returns every chore once. The new image is first, so that all others run on it.
 func schedule(seed uint64) []string {
@@ -54,7 +60,19 @@ func schedule(seed uint64) []string {
 }
 
 func newImage(d *day) {
+	if d.copied && d.copies.westIsOld {
+		d.copies.upgradeBothSites(d)
+		return
+	}
+	d.upgrade()
+}
+
+func (d *day) upgrade() {
 	d.down()
+	d.upOnNextImage()
+}
+
+func (d *day) upOnNextImage() {
 	for _, b := range d.brokers {
 		b.image = d.nextImage
 	}
@@ -81,8 +99,7 @@ func reboot(d *day) {
 
 // killController leaves the broker down until the others have taken over.
 func killController(d *day) {
-	id := fmt.Sprint(d.awaitFullISRs())
-	b := d.brokers[slices.IndexFunc(d.brokers, func(b *container) bool { return brokerID(b) == id })]
+	b := d.broker(d.awaitFullISRs())
 	kill(b)
 	d.await("writes without the controller", d.probes.writable(threeReplicas))
 	start(b)

@@ -77,6 +77,20 @@ func (p *project) newBroker() *container {
 
 func brokerID(b *container) string { return b.env["KAFKA_BROKER_ID"] }
 
+func numericID(b *container) int32 {
+	id, err := strconv.ParseInt(brokerID(b), 10, 32)
+	require.NoError(b.t, err)
+	return int32(id)
+}
+
+func (p *project) broker(id int32) *container {
+	return p.brokers[slices.IndexFunc(p.brokers, func(b *container) bool { return numericID(b) == id })]
+}
+
+func (p *project) brokersBut(b *container) []*container {
+	return slices.DeleteFunc(slices.Clone(p.brokers), func(other *container) bool { return other == b })
+}
+
 var hostAndPort = regexp.MustCompile(`[\w.]*:\d+`)
 
 // environment returns the variables of a service, for the container with the given name.

@@ -17,9 +17,13 @@ import (
 	"barnabas/integration/lane"
 )
 
-// gracePeriod is Docker's default time between SIGTERM and SIGKILL. The compose file asks for more,
-// but most users' files do not.
-const gracePeriod = 10 * time.Second
+const (
+	// gracePeriod is Docker's default time between SIGTERM and SIGKILL. The compose file asks for
+	// more, but most users' files do not.
+	gracePeriod = 10 * time.Second
+	// longGracePeriod is the compose file's.
+	longGracePeriod = time.Minute
+)
 
 // machine is the host of a day's containers.
 type machine struct {
@@ -186,16 +190,24 @@ func (m *machine) takeExits() (exits []error) {
 	return exits
 }
 
+func (c *container) forgetExits() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.exits = nil
+}
+
 // stop is `docker stop` for all the containers at once.
-func stop(containers ...*container) {
+func stop(containers ...*container) { stopWithin(gracePeriod, containers...) }
+
+func stopWithin(grace time.Duration, containers ...*container) {
 	var stopping sync.WaitGroup
 	for _, c := range containers {
 		c.signal(syscall.SIGTERM)
 		stopping.Go(func() {
 			select {
 			case <-c.gone:
-			case <-time.After(gracePeriod):
-				c.t.Logf("%s is killed, %s after SIGTERM", c.name, gracePeriod)
+			case <-time.After(grace):
+				c.t.Logf("%s is killed, %s after SIGTERM", c.name, grace)
 				kill(c)
 			}
 		})

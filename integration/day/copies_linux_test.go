@@ -28,6 +28,7 @@ const (
 // the writer of east's backup. Both use the link, and have their default configs.
 type copies struct {
 	east, west *project
+	westIsOld  bool // it still runs the day's first image
 	writer     *container
 	folder     string // has the mirrors' files and the backup
 	turn       int    // the number of chores so far
@@ -56,14 +57,21 @@ func stallLink(_ *day, c *copies) { c.east.link.stalled.Store(true) }
 func startCopies(d *day) *copies {
 	d.createTopic(shortLived, -1, map[string]*string{"retention.ms": new("10000"), "segment.ms": new("5000")})
 	d.write(shortLived, someClicks)
-	c := &copies{east: d.project, west: newProject(newMachine(d.t), "west-", d.nextImage), backupOK: time.Now()}
+	c := &copies{east: d.project, westIsOld: d.sharesFirst, backupOK: time.Now()}
+	westImage := d.nextImage
+	if c.westIsOld {
+		westImage = d.firstImage
+	}
+	c.west = newProject(newMachine(d.t), "west-", westImage)
 	c.folder = c.west.newVolume()
 	c.west.enableShareGroups()
 	c.west.up()
 	d.at(c.west).awaitFullISRs()
 	c.follow(d, "set_up")
 	c.writer = c.west.create("backup", func(*container) []string {
-		return []string{cluster.Binary(d.t), "backup", "run", c.store(), "--bootstrap-server", c.east.linkBootstrap()}
+		// Two topics lose records on purpose, which a backup would rightly report for days.
+		return []string{cluster.Binary(d.t), "backup", "run", c.store(), "--bootstrap-server", c.east.linkBootstrap(),
+			"--exclude-topic", truncatedTopic, "--exclude-topic", emptiedTopic}
 	}, nil)
 	start(c.writer)
 	return c
@@ -131,9 +139,7 @@ func (c *copies) afterChore(d *day) {
 	}
 	// A writer that cannot reach the cluster at its start exits, and the restart policy starts it again.
 	if c.writerIsNew {
-		c.writer.mu.Lock()
-		c.writer.exits = nil
-		c.writer.mu.Unlock()
+		c.writer.forgetExits()
 	}
 	d.expect(errors.Join(c.west.takeExits()...))
 }

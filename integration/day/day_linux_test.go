@@ -33,9 +33,10 @@ const (
 
 func TestAnOrdinaryDay(t *testing.T) {
 	images := newRegistry(t)
-	from := cmp.Or(*fromFlag, images[len(images)-1].Version)
+	from := cmp.Or(*fromFlag, images.last())
 	d := &day{seed: *seedFlag, firstImage: images.pull(t, from), nextImage: images.pull(t, *onFlag), copied: *onFlag == thisTree}
-	d.sharesFirst, d.sharesNext = from == thisTree && *onFlag == thisTree, *onFlag == thisTree
+	d.sharesNext = images.hasQueues(*onFlag)
+	d.sharesFirst = d.sharesNext && images.hasQueues(from)
 	d.run(t)
 }
 
@@ -60,6 +61,7 @@ type day struct {
 	random    *rand.Rand
 	probes    probes
 	workloads []workload
+	acksOne   *acksOne
 	clients   *clients
 	copies    *copies
 	queue     *queue // nil until share groups are enabled
@@ -72,6 +74,7 @@ type outcome struct {
 	chore       string
 	unavailable map[string][]time.Duration // by probe topic and partition
 	alarm       error                      // of the first run of health after all had recovered
+	lost        int                        // records that were acknowledged with acks=1
 }
 
 func (d *day) run(t *testing.T) {
@@ -88,6 +91,7 @@ func (d *day) run(t *testing.T) {
 	d.probes = startProbes(d)
 	shop := startShop(d)
 	counters := startCounters(d)
+	d.acksOne = startAcksOne(d, &shop.saramaAcks)
 	d.workloads = []workload{d.probes, shop, counters}
 	d.awaitRecovery()
 	d.startQueue()
@@ -135,7 +139,8 @@ func (d *day) doChore() {
 	chores[d.chore](d)
 	d.awaitRecovery()
 	d.startQueue()
-	o := outcome{d.chore, d.probes.takeUnavailability(), d.barnabas("health")}
+	o := outcome{chore: d.chore, unavailable: d.probes.takeUnavailability(), alarm: d.barnabas("health")}
+	o.lost = d.acksOne.takeLosses(d)
 	if o.alarm != nil {
 		d.t.Logf("%s: at first, %v", d.chore, o.alarm)
 		d.expect(poll(patience, func() error { return d.barnabas("health") }))
@@ -145,7 +150,8 @@ func (d *day) doChore() {
 	}
 	d.expect(errors.Join(d.takeExits()...))
 	d.outcomes = append(d.outcomes, o)
-	d.t.Logf("%-17s at %s took %3.0f s; unavailable: %v", d.chore, began.Format(time.TimeOnly), time.Since(began).Seconds(), o.unavailable)
+	d.t.Logf("%-17s at %s took %3.0f s; unavailable: %v; lost with acks=1: %d",
+		d.chore, began.Format(time.TimeOnly), time.Since(began).Seconds(), o.unavailable, o.lost)
 }
 
 // at returns a view of the current chore whose commands and checks go to another cluster.
@@ -268,6 +274,43 @@ func (d *day) awaitFullISRs() (controller int32) {
 		})
 	})
 	return controller
+}
+
+// ask sends a request to one broker, whatever its metadata says of the others.
+func (d *day) ask(b *container, req kmsg.Request) (kmsg.Response, error) {
+	// The client sets the acks of a Produce request.
+	client, err := kgo.NewClient(kgo.SeedBrokers(d.address(b.name, "9092")), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	require.NoError(d.t, err)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(d.t.Context(), gracePeriod)
+	defer cancel()
+	return client.SeedBrokers()[0].Request(ctx, req)
+}
+
+// awaitPartitions waits until a broker's metadata has a controller, and each partition of a topic
+// passes a check. It returns those partitions.
+func (d *day) awaitPartitions(what string, b *container, topic string, ok func(kmsg.MetadataResponseTopicPartition) bool) (all []kmsg.MetadataResponseTopicPartition) {
+	d.t.Helper()
+	d.await(what, func() error {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+		resp, err := d.ask(b, req)
+		if err != nil {
+			return err
+		}
+		m := resp.(*kmsg.MetadataResponse)
+		all = m.Topics[0].Partitions
+		if m.ControllerID < 0 || len(all) != partitions {
+			return fmt.Errorf("the controller is %d, and %s has %d partitions", m.ControllerID, topic, len(all))
+		}
+		for _, p := range all {
+			if !ok(p) {
+				return fmt.Errorf("%s-%d has leader %d and ISR %v", topic, p.Partition, p.Leader, p.ISR)
+			}
+		}
+		return nil
+	})
+	return all
 }
 
 // partitions is the number of partitions of each topic.

@@ -4,15 +4,19 @@
 // each chore every ISR must become full, every client must catch up, no record may be lost, and
 // `barnabas health` must return to 0, all without help.
 //
-// Once the brokers run this tree, franz-go and librdkafka also work on a queue, as a share group.
+// Two chores overlap the stops and starts of brokers with those of ZooKeeper. Records that were
+// acknowledged with acks=1 and are lost are counted. Once the brokers serve share groups, franz-go
+// and librdkafka also work on a queue.
 //
 // TestAnOrdinaryDay runs one day and asserts no duration. Its cluster has a standby and a backup,
-// which must raise no lasting alarm either. At the end the applications move between these copies
-// by the manual's commands, which are in testdata/runbook.sh.
+// which must raise no lasting alarm either. The upgrade of both sites meets an open finding and a
+// stopped mirror. At the end the applications move between these copies by the manual's commands,
+// which are in testdata/runbook.sh.
 //
 // TestDaysBesideKafka is the campaign. Its days have no copies, and begin with an upgrade from
-// Kafka or a release. It runs each on Kafka and on Barnabas 1.0.0 too, and compares how long
-// partitions were unavailable. Both tests need Linux, root, a JDK, Kafka's jars and confluent-kafka.
+// Kafka or a release. It runs each on Kafka and on the last release too, and compares how long
+// partitions were unavailable, and how many records were lost with acks=1. Both tests need Linux,
+// root, a JDK, Kafka's jars and confluent-kafka.
 //
 //	BARNABAS_LONG=1 go test ./integration/day -v -timeout 1h -seed 7
 //	BARNABAS_LONG=1 go test ./integration/day -v -timeout 0 -duration 2h -rest 2m -pace 5s

@@ -33,6 +33,18 @@ func newRegistry(t *testing.T) registry {
 	return slices.DeleteFunc(releases, func(r released.Release) bool { return r.Version == "dev" })
 }
 
+func (r registry) last() string { return r[len(r)-1].Version }
+
+func (r registry) index(version string) int {
+	return slices.IndexFunc(r, func(r released.Release) bool { return r.Version == version })
+}
+
+// hasQueues reports whether an image is known to serve share groups. Those images also have mirrors
+// that go on after the purging of Kafka Streams.
+func (r registry) hasQueues(name string) bool {
+	return name == thisTree || r.index(name) >= r.index("1.2.0")
+}
+
 func (r registry) pull(t *testing.T, name string) image {
 	switch {
 	case name == apacheKafka:
@@ -43,7 +55,7 @@ func (r registry) pull(t *testing.T, name string) image {
 		require.FileExists(t, name)
 		return barnabasImage(name)
 	}
-	i := slices.IndexFunc(r, func(r released.Release) bool { return r.Version == name })
+	i := r.index(name)
 	require.NotEqual(t, -1, i, "the image %q is not tree, kafka, a release's version or an absolute path", name)
 	require.NoError(t, r[i].Build())
 	return barnabasImage(r[i].Binary)

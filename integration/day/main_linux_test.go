@@ -19,7 +19,7 @@ var (
 	choresFlag = flag.String("chores", "", "the `names` of the chores to do, with commas, in place of the seed's")
 	onFlag     = flag.String("on", thisTree, "the `image` under test: tree, kafka, a release's version, or a binary's absolute path")
 	fromFlag   = flag.String("from", "", "the `image` that the day begins on (default: the last release; in a campaign, kafka and the releases in turn)")
-	besideFlag = flag.String("beside", "kafka,1.0.0", "the `images` that a campaign also runs; the first sets the limit")
+	besideFlag = flag.String("beside", "", "the `images` that a campaign also runs; the first limits unavailability, the last lost records (default: kafka and the last release)")
 	daysFlag   = flag.Uint64("days", 0, "the number of days in the campaign")
 	logsFlag   = flag.String("logs", "", "a `folder` that keeps the containers' logs")
 

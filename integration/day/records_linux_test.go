@@ -163,6 +163,12 @@ func (l topicLog) numbers() map[uint64]bool {
 	return numbers
 }
 
+// lacks returns the records that the log has at no offset.
+func (l topicLog) lacks(records []history.Ack) []history.Ack {
+	numbers := l.numbers()
+	return slices.DeleteFunc(slices.Clone(records), func(r history.Ack) bool { return numbers[r.Number] })
+}
+
 // consumed checks that a consumer has read every record of the log.
 func (l topicLog) consumed(reads []history.Ack) error {
 	read := map[history.Ack]bool{}

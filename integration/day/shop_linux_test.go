@@ -115,7 +115,8 @@ func (s *shop) check(d *day) {
 	d.await("librdkafka's producer", grows(s.librdkafkaAcks))
 	d.await("sarama's producer", grows(s.saramaAcks.all))
 	orders := d.readIntact("orders", append(s.librdkafkaAcks(), s.saramaReads.all()...))
-	// sarama's default is acks=1, so a payment is promised to stay only once it has been read.
+	// sarama's default is acks=1, so a payment is promised to stay only once it has been read. The
+	// others are counted by acksOne.
 	payments := d.readIntact("payments", s.librdkafkaReads())
 	d.await("sarama's consumer", func() error { return orders.consumed(s.saramaReads.all()) })
 	d.await("librdkafka's consumer", func() error { return payments.consumed(s.librdkafkaReads()) })

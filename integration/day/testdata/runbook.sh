@@ -25,6 +25,10 @@ set_up)
 	barnabas mirror create east.yaml --bootstrap-server "$WEST" --dry-run
 	barnabas mirror create east.yaml --bootstrap-server "$WEST"
 	;;
+accept_losses)
+	barnabas log clear-loss --topic invoices --bootstrap-server "$EAST" --yes
+	barnabas mirror resume east --accept-loss --topic invoices --topic receipts --bootstrap-server "$WEST" --yes
+	;;
 begin_drill)
 	barnabas mirror drill start east --bootstrap-server "$WEST" --yes
 	;;
