@@ -1,6 +1,7 @@
 package day
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -122,8 +123,12 @@ func addBroker(d *day) {
 	d.awaitFullISRs()
 	d.must(d.barnabas("plan", "fill", brokerID(b), "--save", plan))
 	d.must(d.barnabas("reassign", "run", plan, "--yes"))
-	replicas, _ := filepath.Glob(filepath.Join(b.volume, "logs", "*", "*.log"))
-	require.NotEmpty(d.t, replicas, "the new broker has replicas")
+	d.await("replicas on "+b.name, func() error {
+		if replicas, _ := filepath.Glob(filepath.Join(b.volume, "logs", "*", "*.log")); len(replicas) == 0 {
+			return errors.New("it has none")
+		}
+		return nil
+	})
 }
 
 // drainBroker removes the added broker or the other one in its rack.
