@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
+	"barnabas/internal/losses"
 	"barnabas/zkstate"
 )
 
@@ -40,6 +41,8 @@ type candidate struct {
 	log  *commitlog.Log // nil for a stray log, which is not loaded
 	// hasQuarantine means that it may have records that the partition's replicas never got.
 	hasQuarantine bool
+	// afterLoss means that an election may have lost records of the partition. describe sets it.
+	afterLoss bool
 }
 
 // Unreferenced implements unreferenced.Source.
@@ -96,7 +99,7 @@ func (s Source) DeleteUnreferenced(ctx context.Context, name string, approve fun
 func (s Source) candidates() (found []candidate, failed error) {
 	for _, l := range slices.Concat(s.Logs.All(), s.Logs.AllFuture()) {
 		if !s.Replicas.Hosts(l.TP()) {
-			found = append(found, candidate{l.Dir(), l.TP(), l.TopicID(), l, len(l.LastCopies()) > 0})
+			found = append(found, candidate{path: l.Dir(), tp: l.TP(), id: l.TopicID(), log: l, hasQuarantine: len(l.LastCopies()) > 0})
 		}
 	}
 	for _, dir := range s.Logs.Dirs() {
@@ -116,6 +119,9 @@ func (s Source) candidates() (found []candidate, failed error) {
 func (s Source) describe(ctx context.Context, c candidate) (item extension.UnreferencedItem, unused bool, _ error) {
 	topic, state, err := s.read(ctx, c.tp)
 	if err != nil {
+		return item, false, fmt.Errorf("%s: %w", c.tp, err)
+	}
+	if c.afterLoss, err = s.hasLoss(ctx, c.tp); err != nil {
 		return item, false, fmt.Errorf("%s: %w", c.tp, err)
 	}
 	item = extension.UnreferencedItem{Name: c.path, Topic: c.tp.Topic, Partition: c.tp.Partition}
@@ -154,6 +160,22 @@ func (s Source) read(ctx context.Context, tp commitlog.TopicPartition) (topic *z
 	return &assignment, &decoded, err
 }
 
+// hasLoss reports whether a finding says that the partition has lost records, or may have.
+func (s Source) hasLoss(ctx context.Context, tp commitlog.TopicPartition) (bool, error) {
+	r, err := s.ZK.One(ctx, zkstate.Get(losses.Path(tp.Topic)))
+	if errors.Is(err, zkstate.ErrNoNode) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	return includesPartition(losses.Decode(tp.Topic, r.Data), tp.Partition), nil
+}
+
+// includesPartition counts a loss without details as one of every partition.
+func includesPartition(t extension.TopicLosses, partition int32) bool {
+	return t.More > 0 || slices.ContainsFunc(t.Losses, func(l extension.Loss) bool { return l.Partition == partition && !l.Agreed() })
+}
+
 // judge says why a directory is unreferenced, and whether its partition may still need it. The
 // reason is empty for a log that is only waiting for its role.
 func judge(self int32, c candidate, topic *zkstate.TopicAssignment, state *zkstate.PartitionState) (reason string, inDoubt bool) {
@@ -175,6 +197,9 @@ func judge(self int32, c candidate, topic *zkstate.TopicAssignment, state *zksta
 		return "it was set aside, and the partition has another log on this broker", true
 	case state == nil || state.Leader < 0 || slices.Contains(state.ISR, self):
 		return "the partition is assigned to other brokers, which may not have its records", true
+	case c.afterLoss:
+		// A replica that was reassigned while its broker was down never truncates, so it has no quarantine.
+		return "it may have records that the partition has lost; 'barnabas log dump --records' reads them", true
 	}
 	return "the replica was reassigned to other brokers", false
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
 
@@ -27,6 +28,7 @@ func TestALogIsInDoubtWhileItsPartitionMayNeedIt(t *testing.T) {
 		"an earlier topic":            {stray, on(2, 1), led, true, false},
 		"reassigned":                  {loaded, on(1, 2), led, true, false},
 		"reassigned, but no leader":   {loaded, on(1, 2), &zkstate.PartitionState{Leader: -1, ISR: []int32{2}}, true, true},
+		"reassigned, after a loss":    {candidate{afterLoss: true}, on(1, 2), led, true, true},
 		"unassigned by hand":          {loaded, on(1, 2), &zkstate.PartitionState{Leader: 1, ISR: []int32{1}}, true, true},
 		"set aside, of the same id":   {stray, on(1, 1), led, true, true},
 		"a quarantine that was left":  {candidate{hasQuarantine: true}, on(1, 2), led, true, true},
@@ -35,4 +37,12 @@ func TestALogIsInDoubtWhileItsPartitionMayNeedIt(t *testing.T) {
 		reason, inDoubt := judge(1, c.candidate, c.topic, c.state)
 		assert.Equal(t, [2]bool{c.listed, c.inDoubt}, [2]bool{reason != "", inDoubt}, name)
 	}
+}
+
+func TestOnlyALossOfItsOwnPartitionPutsALogInDoubt(t *testing.T) {
+	found := extension.TopicLosses{Losses: []extension.Loss{{Partition: 1}, {Partition: 2, Expires: 1}}}
+	assert.False(t, includesPartition(found, 0))
+	assert.True(t, includesPartition(found, 1))
+	assert.False(t, includesPartition(found, 2), "all replicas agreed")
+	assert.True(t, includesPartition(extension.TopicLosses{More: 1}, 0), "the partition is not recorded")
 }
