@@ -135,6 +135,7 @@ func (h *splitFinding) symptomFindings(s *cluster.Snapshot) []Finding {
 func (d doctor) addReplaceBrokersCommand(f *Finding) {
 	down, obstacle := map[int32]bool{}, ""
 	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
+		factor := len(p.Replicas) - len(d.s.Moves[name].Removing)
 		for _, id := range p.Replicas {
 			if registered(d.s, id) {
 				continue
@@ -143,12 +144,10 @@ func (d doctor) addReplaceBrokersCommand(f *Finding) {
 			case obstacle != "":
 			case d.s.Moves == nil:
 				obstacle = "the running reassignments could not be listed"
-			case len(d.s.Moves) > 0:
-				obstacle = "other reassignments have to end first"
 			case p.Unavailable():
 				obstacle = fmt.Sprintf("%v has no leader to copy from", name)
-			case len(p.Replicas) > len(d.s.Brokers):
-				obstacle = fmt.Sprintf("%v has %d replicas, and the cluster has %s", name, len(p.Replicas), countWithNoun(len(d.s.Brokers), "live broker"))
+			case factor > len(d.s.Brokers):
+				obstacle = fmt.Sprintf("%v has %d replicas, and the cluster has %s", name, factor, countWithNoun(len(d.s.Brokers), "live broker"))
 			case slices.ContainsFunc(p.Offline, func(id int32) bool { return registered(d.s, id) }):
 				obstacle = fmt.Sprintf("%v has a replica in an offline log directory", name)
 			}
@@ -161,6 +160,12 @@ func (d doctor) addReplaceBrokersCommand(f *Finding) {
 	var ids []string
 	for _, id := range slices.Sorted(maps.Keys(down)) {
 		ids = append(ids, strconv.Itoa(int(id)))
+	}
+	if len(d.s.Moves) > 0 {
+		// A running reassignment may wait for these very brokers, and would then never end.
+		f.Advice = "start the broker, or a new one with the same broker.id. If it is lost, run 'barnabas broker drain " +
+			strings.Join(ids, " ") + " --wait', which also replaces the reassignments that wait for it"
+		return
 	}
 	f.Commands = []string{d.planAndRunCommand("drain", ids...)}
 }

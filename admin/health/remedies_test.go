@@ -181,3 +181,11 @@ func TestTheAdvisedFactorLeavesOutDrainedBrokers(t *testing.T) {
 	s.Records = map[int32]cluster.BrokerRecord{3: {Drained: true}}
 	assert.Contains(t, commands(s), "barnabas topic alter --bootstrap-server h:1 --replication-factor 2 t")
 }
+
+func TestALostBrokerCanBeDrainedWhileAReassignmentWaitsForIt(t *testing.T) {
+	s := snapshotWithDeadBroker(1, []int32{3, 2, 1}, []int32{1, 2})
+	s.Moves = cluster.Moves{{Topic: "t"}: {Replicas: []int32{3, 2, 1}, Adding: []int32{2}, Removing: []int32{1}}}
+	found, _ := Doctor(s, "h:1")
+	i := slices.IndexFunc(found, func(f Finding) bool { return f.Rule == "broker_missing" })
+	assert.Contains(t, found[i].Advice, "'barnabas broker drain 3 --wait'")
+}
