@@ -2,8 +2,10 @@ package documents
 
 import (
 	"fmt"
+	"slices"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/placement"
 )
 
 // Brokers is the document of `broker list`.
@@ -14,6 +16,7 @@ type Brokers struct {
 	Partitions int                    `json:"partitions"`
 	Offline    int                    `json:"offline_partitions"` // with the brokers' leaders, these add up to Partitions
 	ZooKeeper  cluster.ZooKeeperState `json:"zookeeper"`
+	Notes      []string               `json:"notes,omitempty"` // what Brokers does not show
 }
 
 // Broker is a row of Brokers.
@@ -47,7 +50,7 @@ type Broker struct {
 
 // BrokersOf lists the brokers of a snapshot, including those that are down.
 func BrokersOf(s *cluster.Snapshot) *Brokers {
-	d := &Brokers{Version: Version, Brokers: []Broker{}, ZooKeeper: zooKeeperState(s)}
+	d := &Brokers{Version: Version, Brokers: []Broker{}, ZooKeeper: zooKeeperState(s), Notes: brokerNotes(s)}
 	if !s.ControllerInactive {
 		d.Controller = Known(int64(s.Controller))
 	}
@@ -106,4 +109,23 @@ func (b *Broker) addDirs(dirs []cluster.Dir) {
 	if bytes > 0 || failed == 0 {
 		b.Size = &bytes
 	}
+}
+
+// brokerNotes names what the rows leave out: the replicas of hidden topics, and drained brokers that
+// have no row because they are empty and stopped.
+func brokerNotes(s *cluster.Snapshot) (notes []string) {
+	if slices.Contains(s.Unread, placement.HiddenTopics) {
+		notes = append(notes, placement.HiddenTopics)
+	}
+	listed := s.BrokerStatuses()
+	var stopped []int32
+	for id, record := range s.Records {
+		if record.Drained && !slices.ContainsFunc(listed, func(b cluster.BrokerStatus) bool { return b.ID == id }) {
+			stopped = append(stopped, id)
+		}
+	}
+	if len(stopped) > 0 {
+		notes = append(notes, "drained and not running: "+placement.BrokerList(stopped)+". Run 'barnabas broker undrain' before you use such an id again")
+	}
+	return notes
 }

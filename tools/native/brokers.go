@@ -46,6 +46,9 @@ func (d *brokersDocument) show(w io.Writer) {
 	if d.ZooKeeper == cluster.ZooKeeperUnavailable {
 		fmt.Fprintln(w, "\nZooKeeper is unavailable: this list may be stale.")
 	}
+	for _, note := range d.Notes {
+		fmt.Fprintf(w, "\nNote: %s.\n", note)
+	}
 }
 
 // BrokerCommands returns the native subcommands of `barnabas broker`.
@@ -58,7 +61,7 @@ func brokerList() *cli.Command {
 		name: "list", usage: "list brokers with their leader and replica counts", watchable: true,
 		help: `Lists the registered brokers, and those that have replicas and are not registered. The state is up, unresponsive (registered, but does not respond) or down. The metadata has no address for a broker that is down; its rack is the last one. A drained broker gets no new replicas until 'barnabas broker undrain'. DISK-FULL is when the first of its disks will be full at the recent rate. Apache Kafka reports no version, uptime, forecast, last rack or drained mark.
 
-Fields: controller, brokers (id, host, port, rack, controller, state, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, failed_log_dirs, error, drained, barnabas_version, uptime_seconds, disk_forecast (filling, not_filling, measuring, not_available or unknown), disk_full_in_seconds, disk_forecast_log_dir), partitions, offline_partitions, zookeeper.`,
+Fields: controller, brokers (id, host, port, rack, controller, state, answering, leaders, preferred_leaders, replicas, replicas_out_of_sync, size_bytes, failed_log_dirs, error, drained, barnabas_version, uptime_seconds, disk_forecast (filling, not_filling, measuring, not_available or unknown), disk_full_in_seconds, disk_forecast_log_dir), partitions, offline_partitions, zookeeper, notes (if there are any).`,
 		run: func(c *call) (document, error) {
 			s, err := c.brokersSnapshot()
 			if err != nil {
