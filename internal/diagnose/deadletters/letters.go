@@ -108,7 +108,7 @@ func Open(ctx context.Context, src Source, topics []cluster.Topic, group, name s
 		}
 	}
 	if partitions == nil {
-		return nil, &cluster.NotFoundError{Kind: "dead-letter topic", Name: t.Name}
+		return nil, fmt.Errorf("%w, or this user may not describe it", &cluster.NotFoundError{Kind: "dead-letter topic", Name: t.Name})
 	}
 	t.handled, t.handledErr = src.Committed(ctx, t.ProgressGroup())
 	if t.starts, err = t.offsets(ctx, partitions, cluster.Earliest); err == nil {

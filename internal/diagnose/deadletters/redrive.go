@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/admin/cluster"
@@ -174,7 +175,7 @@ func (r *redrive) flush() error {
 		if err := failures[records[i]]; errors.Is(err, kgo.ErrClientClosed) {
 			return fmt.Errorf("writing to %v timed out; the next redrive may repeat %d records", l.Origin, len(records)-i)
 		} else if err != nil {
-			return fmt.Errorf("writing the letter at offset %d of %v to %v: %w", l.Stored.Offset, r.partition, l.Origin, err)
+			return fmt.Errorf("writing the letter at offset %d of %v to %v: %w", l.Stored.Offset, r.partition, l.Origin, explainDenial(err, l.Origin.Topic))
 		}
 		r.finish(l, true)
 	}
@@ -197,4 +198,13 @@ func (r *redrive) save() error {
 	}
 	r.handled[r.partition] = r.next
 	return nil
+}
+
+// explainDenial names the missing ACL. A principal without Write on any topic gets no producer id,
+// and that error names the cluster.
+func explainDenial(err error, topic string) error {
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("redrive needs Write on topic %s: %w", topic, err)
+	}
+	return err
 }
