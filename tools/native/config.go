@@ -243,10 +243,15 @@ func (c *call) alter(kind, name string, set []cluster.Setting, remove []string) 
 		for _, s := range set {
 			_ = d.result(change{Kind: kind, Name: name, Action: "set", What: s.Name, From: own[s.Name], To: &s.Value}, err)
 		}
-		for _, key := range remove {
-			_ = d.result(change{Kind: kind, Name: name, Action: "remove", What: key, From: own[key]}, err)
+		var kept map[string]error
+		if err == nil && !d.DryRun && kind == "topic" {
+			kept = c.keptByMirror(name, remove)
 		}
-		return exitOfFirst([]error{err})
+		failures := []error{err}
+		for _, key := range remove {
+			failures = append(failures, d.result(change{Kind: kind, Name: name, Action: "remove", What: key, From: own[key]}, cmp.Or(err, kept[key])))
+		}
+		return exitOfFirst(failures)
 	})
 }
 

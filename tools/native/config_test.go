@@ -47,3 +47,10 @@ func TestOnlyElectionsThatChangeTheLeaderAreRun(t *testing.T) {
 	_, err = electable(topics, []string{"a-9"}, cluster.ElectPreferred)
 	assert.Equal(t, NotFound, exitOf(err))
 }
+
+func TestAnOverrideThatACopyKeepsIsNotReportedAsRemoved(t *testing.T) {
+	after := cluster.Topic{Name: "a", Overrides: []cluster.Setting{{Name: "retention.ms", Value: "700"}, {Name: "segment.ms", Value: "1"}}}
+	kept := keptOverrides(after, []string{"retention.ms", "flush.ms"})
+	require.Len(t, kept, 1)
+	assert.ErrorContains(t, kept["retention.ms"], "keeps retention.ms=700")
+}

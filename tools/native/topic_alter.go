@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -127,10 +128,42 @@ func (a *alteration) configs(set []cluster.Setting, remove []string, factor int)
 		}
 		_ = a.result("set", s.Name, own[s.Name], &s.Value, err)
 	}
-	for _, name := range remove {
-		_ = a.result("remove", name, own[name], nil, err)
+	var kept map[string]error
+	if err == nil && !a.changes.DryRun {
+		kept = a.keptByMirror(a.topic.Name, remove)
 	}
-	return err
+	first := err
+	for _, name := range remove {
+		first = cmp.Or(first, a.result("remove", name, own[name], nil, cmp.Or(err, kept[name])))
+	}
+	return first
+}
+
+// keptByMirror returns an error for each removed override that a mirror's copy still has. The
+// brokers keep those that guard its records, and report success for the sake of tools like Terraform.
+func (c *call) keptByMirror(topic string, removed []string) map[string]error {
+	if len(removed) == 0 {
+		return nil
+	}
+	topics, err := c.cluster.Topics(c.ctx, []string{topic})
+	if err != nil || len(topics) != 1 {
+		return nil
+	}
+	mirrored, err := c.cluster.MirrorsOf(c.ctx, topics)
+	if err != nil || mirrored[topic] == nil {
+		return nil
+	}
+	return keptOverrides(topics[0], removed)
+}
+
+func keptOverrides(t cluster.Topic, removed []string) map[string]error {
+	kept := map[string]error{}
+	for _, s := range t.Overrides {
+		if slices.Contains(removed, s.Name) {
+			kept[s.Name] = fmt.Errorf("topic %s is a mirror's copy and keeps %s=%s; change the config at the source", t.Name, s.Name, s.Value)
+		}
+	}
+	return kept
 }
 
 func (a *alteration) partitions(n int32) error {
