@@ -29,7 +29,7 @@ func repeatWhilePending(ctx context.Context, request func(context.Context) (pend
 // Unreferenced asks a broker for one kind of the data that nothing refers to. With an error, it
 // returns the items that the broker could find.
 func (c *Cluster) Unreferenced(ctx context.Context, broker int32, kind string) (items []extension.UnreferencedItem, err error) {
-	q := extension.LogDirsQuery{Unreferenced: &extension.UnreferencedQuery{ID: rand.Text(), Kind: kind}}
+	q := extension.LogDirsQuery{Unreferenced: &extension.UnreferencedQuery{ID: rand.Text(), Kind: kind, Quarantines: true}}
 	err = repeatWhilePending(ctx, func(ctx context.Context) (bool, error) {
 		list, err := callLogDirs(ctx, retryOnceRequestor{c.client.Broker(int(broker))}, extension.UnreferencedSubject, q)
 		if list == nil {

@@ -16,6 +16,8 @@ const MaxUnreferenced = 10000
 type UnreferencedQuery struct {
 	ID   string `json:"id"`
 	Kind string `json:"kind"`
+	// Quarantines adds the items with InQuarantine. Tools before 1.3.0 would delete them with all others.
+	Quarantines bool `json:"quarantines,omitempty"`
 }
 
 // Unreferenced is the response to an UnreferencedQuery.
@@ -37,6 +39,8 @@ type UnreferencedItem struct {
 	Reason    string `json:"reason"`
 	// InDoubt means that a topic or another cluster may still need the data.
 	InDoubt bool `json:"in_doubt,omitempty"`
+	// InQuarantine means that the item has truncated records of a replica that is in use.
+	InQuarantine bool `json:"in_quarantine,omitempty"`
 }
 
 // DeleteUnreferenced deletes an item, if it is still unreferenced and has the size that was listed.

@@ -29,7 +29,7 @@ func unreferencedCommand() *cli.Command {
 
 Exits with 6 if a broker could not be asked, or the store could not be listed.
 
-Fields: items (kind, broker (null for remote), name, topic, topic_id, partition, bytes, reason, in_doubt), bytes, errors.
+Fields: items (kind, broker (null for remote), name, topic, topic_id, partition, bytes, reason, in_doubt, in_quarantine), bytes, errors.
 
     barnabas unreferenced list
     barnabas unreferenced list --topic orders --kind remote -o json`,
@@ -47,13 +47,14 @@ Fields: items (kind, broker (null for remote), name, topic, topic_id, partition,
 		name: "delete", usage: "delete unreferenced data", arguments: "[NAME...]", maxArgs: -1, alters: true, risky: true, longRunning: true,
 		help: `Deletes what 'barnabas unreferenced list' shows: the items with the given names, those of --topic, or --all. A broker refuses an item that has changed or is in use again. It needs Alter and Describe on the cluster.
 
-If ZooKeeper's data was lost or restored, this may be the only copy of the records: recover the cluster first. Items in doubt, such as quarantined records, which an existing topic or another cluster may need, are deleted only with --force. So are, with --all, the logs of topics that no longer exist, since no replica has their records. Exits with 3 if a name is not listed.
+If ZooKeeper's data was lost or restored, this may be the only copy of the records: recover the cluster first. Items in doubt, which an existing topic or another cluster may need, are deleted only with --force. So are, with --all, the logs of topics that no longer exist, since no replica has their records. Truncated records in a replica's quarantine are in doubt too, and --topic and --all leave them out unless you add --quarantines. Exits with 3 if a name is not listed.
 
 ` + changeFields + `
 
     barnabas unreferenced delete --topic orders --dry-run
     barnabas unreferenced delete --all --kind local`,
 		flags: append(filters(), &cli.BoolFlag{Name: "all", Usage: "delete the data of all topics"},
+			&cli.BoolFlag{Name: "quarantines", Usage: "with --topic or --all: also the truncated records in quarantines"},
 			&cli.BoolFlag{Name: "force", Usage: "also delete the items in doubt, and with --all the only copies"}),
 		run: deleteUnreferenced,
 	}.build())
@@ -76,6 +77,8 @@ type unreferencedRow struct {
 	Bytes     int64  `json:"bytes"`
 	Reason    string `json:"reason"`
 	InDoubt   bool   `json:"in_doubt"`
+
+	InQuarantine bool `json:"in_quarantine"`
 
 	via int32 // the broker that has listed it
 }
@@ -128,7 +131,7 @@ func findUnreferenced(c *call) (*unreferencedDocument, error) {
 		}
 		for _, i := range found {
 			if topic == "" || i.Topic == topic {
-				d.Items = append(d.Items, unreferencedRow{kind, owner, i.Name, i.Topic, i.TopicID, i.Partition, i.Bytes, i.Reason, i.InDoubt, id})
+				d.Items = append(d.Items, unreferencedRow{kind, owner, i.Name, i.Topic, i.TopicID, i.Partition, i.Bytes, i.Reason, i.InDoubt, i.InQuarantine, id})
 				d.Bytes += i.Bytes
 			}
 		}
@@ -179,6 +182,14 @@ func deleteUnreferenced(c *call) (document, error) {
 		}
 	}
 	items := slices.DeleteFunc(found.Items, func(r unreferencedRow) bool { return len(names) > 0 && !slices.Contains(names, r.Name) })
+	if len(names) == 0 && !c.Bool("quarantines") {
+		// They belong to topics in use, which a job that cleans up leftovers does not mean.
+		listed := len(items)
+		items = slices.DeleteFunc(items, func(r unreferencedRow) bool { return r.InQuarantine })
+		if len(items) < listed && c.String("output") == "table" {
+			c.note("Keeping %s in quarantines; --quarantines includes those.", count(listed-len(items), "item"))
+		}
+	}
 	var existing []cluster.Topic
 	sparesOnlyCopies := c.Bool("all") && !c.Bool("force")
 	if sparesOnlyCopies {

@@ -22,8 +22,8 @@ func (s Source) lastCopies() (found []lastCopy) {
 		}
 		sizes := l.LastCopies()
 		for _, dir := range slices.Sorted(maps.Keys(sizes)) {
-			item := extension.UnreferencedItem{Name: dir, Topic: l.TP().Topic, Partition: l.TP().Partition, Bytes: sizes[dir], InDoubt: true,
-				Reason: "truncated records that may exist nowhere else; 'barnabas log dump --records' reads them"}
+			item := extension.UnreferencedItem{Name: dir, Topic: l.TP().Topic, Partition: l.TP().Partition, Bytes: sizes[dir],
+				InDoubt: true, InQuarantine: true, Reason: "truncated records that may exist nowhere else; 'barnabas log dump --records' reads them"}
 			if id := l.TopicID(); !id.IsZero() {
 				item.TopicID = id.String()
 			}

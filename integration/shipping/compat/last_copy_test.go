@@ -95,9 +95,12 @@ func TestAMirrorThatAReleaseHasStoppedKeepsItsRecordsAfterAnUpgrade(t *testing.T
 			requireAllKept()
 		}
 
-		require.NotZero(t, run(current, "unreferenced", "delete", "--all", "--yes").code)
+		for _, tool := range []tree{old.tree, current} { // as in a script for an earlier release
+			target.must(t, tool, "unreferenced", "delete", "--all", "--force", "--yes")
+		}
+		require.NotZero(t, run(current, "unreferenced", "delete", "--all", "--quarantines", "--yes").code)
 		requireAllKept()
-		target.must(t, current, "unreferenced", "delete", "--all", "--force", "--yes")
+		target.must(t, current, "unreferenced", "delete", "--all", "--quarantines", "--force", "--yes")
 		for _, item := range kept.Items {
 			left, _ := os.ReadDir(item.Name)
 			require.Empty(t, left)

@@ -71,6 +71,7 @@ func (s *Service) List(q extension.UnreferencedQuery) *extension.Unreferenced {
 	}
 	j := s.run(extension.DeleteUnreferenced{UnreferencedQuery: q}, func(j *job) {
 		j.items, j.err = source.Unreferenced(s.ctx)
+		j.items = slices.DeleteFunc(j.items, func(i extension.UnreferencedItem) bool { return i.InQuarantine && !q.Quarantines })
 		slices.SortFunc(j.items, func(a, b extension.UnreferencedItem) int { return cmp.Compare(a.Name, b.Name) })
 	})
 	if list.Pending = j == nil; list.Pending {

@@ -51,3 +51,14 @@ func TestOnlyWhatWasPreviewedIsDeletedAndARepeatedRequestStartsNoSecondJob(t *te
 		assert.Equal(t, 1, source.deleted)
 	})
 }
+
+func TestQuarantinesAreListedOnlyOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(t.Context(), map[string]Source{extension.LocalData: &slow{item: extension.UnreferencedItem{InQuarantine: true}}})
+		for asked, want := range map[bool]int{false: 0, true: 1} {
+			q := extension.UnreferencedQuery{ID: "a", Kind: extension.LocalData, Quarantines: asked}
+			assert.True(t, s.List(q).Pending)
+			assert.Len(t, s.List(q).Items, want)
+		}
+	})
+}
