@@ -31,6 +31,7 @@ type scenario struct {
 	restores               bool // ZooKeeper falls back to an older state; see older_zookeeper.go
 	containers             bool // a kill takes the shared memory, and leaves the copy of the log ends
 	aims                   bool // all damage is bit flips that no CRC shows; see aimed_flips.go
+	unmountsOften          bool // more brokers start without the remote store; see tiered_damage.go
 	// overlaps lets damage meet other damage, reassignments, disk faults and crashes; see
 	// overlapping_damage.go. Only older saved seeds and planted bugs run without it.
 	overlaps bool
@@ -82,7 +83,7 @@ var scenarios = map[string]scenario{
 		s.only.adminOps, s.logConfig.MinInsync = []func(*Sim){loseJobs, electByAPI}, 1
 		s.faults.every, s.faults.lose, s.faults.delay = 4*time.Second, s.faults.lose/10, s.faults.delay/10
 	}},
-	"H60-objects": {tiered: true, kinds: []faultKind{crash}, adminOps: []func(*Sim){createTopic, flipLeader}},
+	"H60-objects": {tiered: true, kinds: []faultKind{crash}, adminOps: []func(*Sim){createTopic, flipLeader}, unmountsOften: true},
 	"H60":         {late: true, tiered: true},
 	"H60-off": {late: true, tiered: true, untiers: true, groups: &groupKinds{},
 		adminOps: []func(*Sim){createTopic, createTopic, flipLeader, electByAPI, reassignByAPI}},

@@ -36,6 +36,9 @@ func (t *tiers) drawStoreFaults(seed uint64) {
 		return
 	}
 	t.unmounts = 0.2
+	if t.s.only.unmountsOften {
+		t.unmounts = 0.4
+	}
 	for range 12 {
 		t.s.w.schedule(w.between(time.Second, faultPhase), t.damageObject)
 	}
