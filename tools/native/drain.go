@@ -183,6 +183,25 @@ func (c *call) markDrained(leaving []int32) {
 	}
 }
 
+// noteStillDrained says that cancelling a drain's reassignments has not removed its mark.
+func (c *call) noteStillDrained(cancelled cluster.Moves) {
+	if len(cancelled) == 0 || c.String("output") != "table" {
+		return
+	}
+	records, _ := c.cluster.BrokerStates(c.ctx) // only a hint
+	var drained []int32
+	for _, m := range cancelled {
+		for _, id := range m.Removing {
+			if records[id].Drained {
+				drained = append(drained, id)
+			}
+		}
+	}
+	if len(drained) > 0 {
+		c.note("Still marked as drained: %s. 'barnabas broker undrain' removes the mark.", placement.BrokerList(drained))
+	}
+}
+
 func brokerUndrain() *cli.Command {
 	return command{
 		name: "undrain", usage: "let drained brokers get replicas again", arguments: "BROKER...", minArgs: 1, maxArgs: -1, alters: true,

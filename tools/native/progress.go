@@ -196,7 +196,7 @@ func (c *call) follow(only []plan.Partition, interval time.Duration, report func
 	var printed time.Time
 	var awaited []string // as of the last poll
 	interrupted := func() error {
-		const remains = "the reassignment and its throttle remain active; repeat the command, or let 'barnabas reassign watch' wait and remove the throttle"
+		const remains = "the reassignment remains active, with any throttle; repeat the command, or let 'barnabas reassign watch' wait and remove the throttle"
 		return &errInterrupted{strings.Join(append(awaited, remains), "; ")}
 	}
 	seen = cluster.Moves{}

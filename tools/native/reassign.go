@@ -188,6 +188,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 					return d, err
 				}
 				c.noteOtherThrottles()
+				c.noteStillDrained(active)
 			}
 			if refused != nil {
 				return d, exitOf(refused)

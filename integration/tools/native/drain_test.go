@@ -67,6 +67,13 @@ func TestARepeatedDrainEndsOnlyWhenTheBrokerIsEmpty(t *testing.T) {
 	assert.Contains(t, m.mustRun("reassign list").stdout, "No reassignment is running")
 }
 
+func TestACancelledDrainNamesItsMark(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	m := newReassigner(t, cluster.Barnabas, 2)
+	m.startThrottled("broker drain 2 --throttle 1kB/s")
+	assert.Contains(t, m.mustRun("reassign cancel --all").stderr, "Still marked as drained: broker 2.")
+}
+
 func TestLostBrokersAreDrainedTogether(t *testing.T) {
 	settings := map[string]string{"zookeeper.session.timeout.ms": "30000"}
 	c := cluster.StartProgram(t, cluster.Barnabas, zktest.Embedded(t).Addr(), 5, settings, func(id int) map[string]string {

@@ -63,7 +63,8 @@ const (
 		"and the controller must reach every broker at its advertised.listeners"
 	checkUpdates = "a broker gets no UpdateMetadata from the controller: check both logs and its advertised.listeners, then restart it"
 	unfenced     = ". A fenced broker gets its leaderships back by itself"
-	restoreLost  = "start the brokers that were absent: they keep the records that the leader lacks in the partition's quarantine directory. " +
+	restoreLost  = "start the brokers that were absent: they keep the records that the leader lacks in the partition's quarantine directory, " +
+		"or in a log that 'barnabas unreferenced list' shows. " +
 		"Restore what you need with 'barnabas log dump --records', or from the producers, and then clear the finding"
 	renewCertificate = "put a new certificate for the same names in the listener's key store. The broker reads it at a restart, or when its location is set again"
 	handBack         = "nothing, unless you go back to Apache Kafka: then run 'barnabas group prepare-handback' first"
