@@ -364,6 +364,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, stalledTimeout)
 		defer cancel()
 		b.stoppedWithoutZooKeeper = true
+		b.deletedNotes.ZooKeeperUnreachable()
 	}
 	b.detector.WithdrawReport(ctx)
 	b.mirrors.Close()

@@ -20,6 +20,9 @@ const (
 	maxNoteBytes = 256 << 10
 	// lastWriteTimeout is how long an unreachable ZooKeeper may delay a shutdown that has notes to write.
 	lastWriteTimeout = 5 * time.Second
+	// lastTryTimeout replaces it if the shutdown has already waited for ZooKeeper in vain. Both waits
+	// together must leave time to close the logs within Docker's 10 s.
+	lastTryTimeout = time.Second
 	// maxSaveWait is how long a group coordinator waits for a note, and so delays its other requests.
 	maxSaveWait = 250 * time.Millisecond
 )
@@ -31,6 +34,7 @@ type Notes struct {
 	added, urgent chan struct{}
 	deletions     deletions
 	slow          atomic.Bool // a wait has timed out, and the notes have not been written since
+	unreachable   atomic.Bool // see ZooKeeperUnreachable
 
 	mu      sync.Mutex
 	pending map[string]undelete.Note // by topic id
@@ -76,6 +80,16 @@ func signal(c chan struct{}) {
 	}
 }
 
+// ZooKeeperUnreachable shortens Run's last attempt. It is called before Run's context ends.
+func (n *Notes) ZooKeeperUnreachable() { n.unreachable.Store(true) }
+
+func (n *Notes) shutdownTimeout() time.Duration {
+	if n.unreachable.Load() {
+		return lastTryTimeout
+	}
+	return lastWriteTimeout
+}
+
 // Run writes the notes until ctx ends, and then those that are left. The coordinators have already
 // removed these offsets, so they must be closed first.
 func (n *Notes) Run(ctx context.Context) {
@@ -93,7 +107,7 @@ func (n *Notes) Run(ctx context.Context) {
 			delay = retryDelay
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWriteTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), n.shutdownTimeout())
 	defer cancel()
 	for left := n.writePending(ctx); left > 0; left = n.writePending(ctx) {
 		select {

@@ -67,6 +67,13 @@ func TestAShutdownWritesTheNotesThatAreLeft(t *testing.T) {
 	assert.Equal(t, producers, len(outcomes))
 }
 
+func TestAShutdownDoesNotWaitTwiceForZooKeeper(t *testing.T) {
+	n := NewNotes(nil, nil)
+	assert.Equal(t, 5*time.Second, n.shutdownTimeout())
+	n.ZooKeeperUnreachable()
+	assert.Equal(t, time.Second, n.shutdownTimeout())
+}
+
 func markerOf(producer int64, commit bool) *txn.Marker {
 	return &txn.Marker{Producer: txn.Producer{ID: producer}, Commit: commit, Partitions: []txn.TopicPartition{{Topic: "orders"}, {Topic: "other"}}}
 }
