@@ -127,13 +127,14 @@ func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition
 // online replica leads, and all online replicas form the ISR. It returns the partitions that
 // already have a state znode; they need a normal election.
 func (c *Core) initializeLeaderAndISR(tps []TopicPartition, outcomes map[TopicPartition]error) (alreadyLed []TopicPartition, err error) {
-	var ready []TopicPartition
+	var ready, offline []TopicPartition
 	var parents, nodes, states []zkstate.Op
 	var first []leadership
 	for _, tp := range tps {
 		online := c.cluster.onlineReplicas(tp, c.cluster.partition(tp).assignment.replicas)
 		if len(online) == 0 {
 			outcomes[tp] = fmt.Errorf("%w: replicas %s are all offline", errNoLeader, lists.Join(c.cluster.partition(tp).assignment.replicas))
+			offline = append(offline, tp)
 			continue
 		}
 		l := leadership{leader: online[0], leaderEpoch: initialLeaderEpoch, isr: online, controllerEpoch: c.cluster.epoch}
@@ -144,6 +145,9 @@ func (c *Core) initializeLeaderAndISR(tps []TopicPartition, outcomes map[TopicPa
 		nodes = append(nodes, zkstate.Create(zkstate.TopicPartitionPath(tp.Topic, tp.Partition), nil))
 		states = append(states, zkstate.Create(zkstate.PartitionStatePath(tp.Topic, tp.Partition), encodeState(l)))
 		ready = append(ready, tp)
+	}
+	if err := c.loadExistingStates(offline); err != nil {
+		return nil, err
 	}
 	for _, ops := range [][]zkstate.Op{parents, nodes} {
 		if _, err := c.zk.Write(ops...); err != nil {
@@ -170,6 +174,22 @@ func (c *Core) initializeLeaderAndISR(tps []TopicPartition, outcomes map[TopicPa
 		}
 	}
 	return alreadyLed, nil
+}
+
+// loadExistingStates makes those of the new partitions offline that have a state znode, as the ones of
+// an undeleted topic do. They have records, which a reassignment of a new partition would not copy.
+func (c *Core) loadExistingStates(tps []TopicPartition) error {
+	states, err := c.readStates(tps, map[TopicPartition]error{})
+	if err != nil {
+		return err
+	}
+	for _, tp := range sortedPartitions(states) {
+		p := c.cluster.partition(tp)
+		p.leadership = new(states[tp])
+		p.state = offlinePartition
+		c.outbox.updateAllBrokers(tp)
+	}
+	return nil
 }
 
 // elect runs one round of leader elections, based on the current state znodes. It returns the
