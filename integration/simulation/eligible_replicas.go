@@ -27,7 +27,12 @@ func (s *Sim) noteCommitLimit(in incarnation, before, now zkstate.PartitionState
 	if h.limit != nil && limit == nil && now.Leader == before.Leader && slices.Equal(now.ISR, before.ISR) {
 		s.Done.LimitsRemoved++
 	}
+	if h.limitPassed {
+		s.check(limit == nil || limit.Offset > h.limit.Offset, "H22: %s keeps a commit limit below an acknowledged record", in.tp)
+		s.check(!eligible, "H22: %s elects an eligible replica by a commit limit below an acknowledged record", in.tp)
+	}
 	h.limit = limit
+	h.limitPassed = false
 	if _, exists := s.exists(in); exists && limit != nil && !h.lossy && s.site == nil {
 		s.check(h.end <= limit.Offset, "H22: %s has the commit limit %d, and committed is all up to %d", in.tp, limit.Offset, h.end)
 	}
@@ -37,9 +42,16 @@ func (s *Sim) noteCommitLimit(in incarnation, before, now zkstate.PartitionState
 // checkAcknowledgedBelowLimit is called when the current leader acknowledges an acks=1 write. Without
 // eligible replicas, a partition would keep the record by waiting for its last ISR member.
 func (s *Sim) checkAcknowledgedBelowLimit(n *node, in incarnation, offset int64) {
-	if limit := s.history(in).limit; limit != nil {
-		s.check(offset < limit.Offset, "H22: node %d acknowledges %s offset %d beyond the commit limit %d", n.id, in.tp, offset, limit.Offset)
+	h := s.history(in)
+	if h.limit == nil || offset < h.limit.Offset {
+		return
 	}
+	// A new controller drops the limit of a restarted leader without a write (controller.mayIgnoreLimit).
+	// noteCommitLimit checks that its next write does not have it.
+	h.limitPassed = true
+	current, _ := zkstate.DecodeControllerEpoch(s.zk.leader.nodes[zkstate.ControllerEpochPath].data)
+	writer := s.facts.states[s.statePath(in.tp.Topic, in.tp.Partition)].ControllerEpoch
+	s.check(writer < current, "H22: node %d acknowledges %s offset %d beyond the commit limit %d", n.id, in.tp, offset, h.limit.Offset)
 }
 
 // changeMinISR changes min.insync.replicas, which each broker learns at another time. s.logConfig has

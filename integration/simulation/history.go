@@ -47,7 +47,8 @@ type history struct {
 	realigning  bool
 	realignedIn int32
 
-	limit *elr.Limit // the commit limit in the partition's state
+	limit       *elr.Limit // the commit limit in the partition's state
+	limitPassed bool       // an acks=1 write beyond it was acknowledged, so no controller may keep it
 
 	// The rest is for losses.go.
 	recorded        *recordedElection
