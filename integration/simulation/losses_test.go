@@ -17,7 +17,7 @@ import (
 
 // A broker loses power, and others shut down or are fenced before the controller has noticed.
 func TestH20_APowerCutThatOverlapsOtherFailuresLosesNothingThatAReplicaHas(t *testing.T) {
-	requirePasses(t, 60, "H20-overlap", func(d Tally) int { return 6 * d.Outsiders })
+	requirePasses(t, 120, "H20-overlap", func(d Tally) int { return 6 * d.Outsiders })
 }
 
 // newStoppedCluster has a partition on brokers 1, 2 and 3 with 10 committed records, of which only
