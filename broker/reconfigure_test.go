@@ -63,5 +63,5 @@ func TestTheCleanerGetsTheBufferThatFitsTheMemoryLimit(t *testing.T) {
 	defaults, err := config.New(nil)
 	require.NoError(t, err)
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(200 << 20))
-	assert.EqualValues(t, 50<<20, cleanerConfig(defaults).DedupeBytes)
+	assert.EqualValues(t, 20<<20, cleanerConfig(defaults).DedupeBytes)
 }

@@ -3,17 +3,16 @@ package budget
 
 import (
 	"barnabas/config"
-	"barnabas/internal/base/memlimit"
+	"barnabas/internal/base/memory"
 )
 
 // QueuedMaxBytes bounds the memory of requests in progress. Kafka's default is unlimited; this
 // default fits a small machine without slowing a busy one. A single larger request is still read.
 func QueuedMaxBytes(v *config.Values) int64 {
-	const sane = 256 << 20
 	if n := v.Int("queued.max.request.bytes"); n > 0 {
 		return n
 	}
-	return memlimit.Fit(max(sane, 2*v.Int("socket.request.max.bytes")))
+	return max(memory.Requests.Bound(), min(2*v.Int("socket.request.max.bytes"), memory.Requests.Share()))
 }
 
 // DedupeBytes returns log.cleaner.dedupe.buffer.size. Under a small memory limit the default is
@@ -23,7 +22,7 @@ func DedupeBytes(v *config.Values) int64 {
 	if _, set := v.Lookup(key); set {
 		return v.Int(key)
 	}
-	return memlimit.Fit(v.Int(key))
+	return min(v.Int(key), memory.Cleaner.Bound())
 }
 
 // MaxDecompressedBytes bounds the decompressed size of one batch: well above the largest batch, and

@@ -22,8 +22,8 @@ func TestDefaultBudgetsFitTheMemoryLimit(t *testing.T) {
 	assert.EqualValues(t, 128<<20, DedupeBytes(defaults))
 
 	debug.SetMemoryLimit(200 << 20)
-	assert.EqualValues(t, 50<<20, QueuedMaxBytes(defaults))
-	assert.EqualValues(t, 50<<20, DedupeBytes(defaults))
+	assert.EqualValues(t, 40<<20, QueuedMaxBytes(defaults))
+	assert.EqualValues(t, 20<<20, DedupeBytes(defaults))
 	assert.EqualValues(t, 200<<20, QueuedMaxBytes(explicit))
 	assert.EqualValues(t, 128<<20, DedupeBytes(explicit))
 }

@@ -105,5 +105,5 @@ func TestABrokerLogsItsMemoryLimit(t *testing.T) {
 
 	log := logWith("200MiB")
 	require.Contains(t, log, "Soft memory limit is 200MiB, from GOMEMLIMIT")
-	require.Contains(t, log, "queued.max.request.bytes=52428800, log.cleaner.dedupe.buffer.size=52428800")
+	require.Contains(t, log, "queued.max.request.bytes=41943040, log.cleaner.dedupe.buffer.size=20971520")
 }

@@ -1,5 +1,5 @@
 // Package memlimit keeps Go's soft memory limit below the cgroup's, so that a server collects
-// garbage before the kernel kills it, and fits default buffer sizes to that limit. It also returns
+// garbage before the kernel kills it, and resizes the account of memory with it. It also returns
 // garbage to the system when the server is quiet.
 package memlimit
 
@@ -12,6 +12,8 @@ import (
 
 	cgroup "github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/sirupsen/logrus"
+
+	"barnabas/internal/base/memory"
 )
 
 const (
@@ -45,7 +47,12 @@ func AtMost(bytes int64) {
 	if limit, err := cgroup.FromCgroup(); err == nil && limit > 0 {
 		bytes = min(bytes, int64(min(limit, noLimit))/10*9)
 	}
+	setSoftLimit(bytes)
+}
+
+func setSoftLimit(bytes int64) {
 	debug.SetMemoryLimit(bytes)
+	memory.Refit()
 }
 
 type follower struct {
@@ -71,16 +78,11 @@ func (f *follower) refresh() {
 	}
 	f.limit = limit
 	if limit == noLimit {
-		debug.SetMemoryLimit(noLimit)
+		setSoftLimit(noLimit)
 		f.log.Info("No soft memory limit: the cgroup has no limit and GOMEMLIMIT is not set")
 		return
 	}
 	soft := limit / 10 * 9 // the rest is for socket buffers, the binary and some page cache
-	debug.SetMemoryLimit(soft)
+	setSoftLimit(soft)
 	f.log.Infof("Soft memory limit is %d MiB, 90%% of the cgroup's %d MiB", soft>>20, limit>>20)
-}
-
-// Fit lowers the default size of a buffer to a quarter of the soft limit.
-func Fit(bytes int64) int64 {
-	return min(bytes, max(debug.SetMemoryLimit(-1)/4, 1<<20))
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/require"
+
+	"barnabas/internal/base/memory"
 )
 
 func TestTheSoftLimitFollowsTheCgroup(t *testing.T) {
@@ -22,10 +24,10 @@ func TestTheSoftLimitFollowsTheCgroup(t *testing.T) {
 		soft, fit int64
 		logged    string
 	}{
-		{limit: 1000 << 20, soft: 900 << 20, fit: 225 << 20, logged: "Soft memory limit is 900 MiB, 90% of the cgroup's 1000 MiB"},
-		{limit: 1000 << 20, soft: 900 << 20, fit: 225 << 20},
-		{err: unreadable, soft: 900 << 20, fit: 225 << 20, logged: "Cannot read the cgroup's memory limit"},
-		{err: unreadable, soft: 900 << 20, fit: 225 << 20},
+		{limit: 1000 << 20, soft: 900 << 20, fit: 180 << 20, logged: "Soft memory limit is 900 MiB, 90% of the cgroup's 1000 MiB"},
+		{limit: 1000 << 20, soft: 900 << 20, fit: 180 << 20},
+		{err: unreadable, soft: 900 << 20, fit: 180 << 20, logged: "Cannot read the cgroup's memory limit"},
+		{err: unreadable, soft: 900 << 20, fit: 180 << 20},
 		{limit: 2000 << 20, soft: 1800 << 20, fit: 256 << 20, logged: "1800 MiB"},
 		{err: cgroup.ErrNoLimit, soft: noLimit, fit: 256 << 20, logged: "No soft memory limit"},
 		{err: cgroup.ErrNoCgroup, soft: noLimit, fit: 256 << 20},
@@ -34,7 +36,7 @@ func TestTheSoftLimitFollowsTheCgroup(t *testing.T) {
 		f.read = func() (uint64, error) { return step.limit, step.err }
 		f.refresh()
 		require.Equal(t, step.soft, debug.SetMemoryLimit(-1), "%+v", step)
-		require.Equal(t, step.fit, Fit(256<<20), "%+v", step)
+		require.Equal(t, step.fit, memory.Requests.Pool().Bound(), "%+v", step)
 		if step.logged == "" {
 			require.Empty(t, lines.Entries, "%+v", step)
 		} else {

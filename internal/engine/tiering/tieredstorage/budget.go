@@ -2,10 +2,9 @@ package tieredstorage
 
 import (
 	"cmp"
-	"math"
 
 	"barnabas/config"
-	"barnabas/internal/base/memlimit"
+	"barnabas/internal/base/memory"
 	"barnabas/internal/engine/tiering/remotesegment"
 )
 
@@ -19,7 +18,7 @@ type tieringBudget struct {
 // cache gets a quarter of the budget, and may need another one and a quarter times its size for
 // stalled responses and indexes. Uploads get a quarter, and downloads an eighth.
 func fitTiering(v *config.Values, c *remotesegment.Config) tieringBudget {
-	total := memlimit.Fit(math.MaxInt64)
+	total := memory.Tiering.Bound()
 	workers := func(n int, each, bytes int64, keys ...string) int {
 		for _, key := range keys {
 			if _, set := v.Lookup(key); set {
