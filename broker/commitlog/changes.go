@@ -155,7 +155,15 @@ func (s dirSet) runTask(t task, nowMs int64, visit func(*Log) (dueMs int64)) {
 	}
 }
 
-func (l *Log) setSegments(list []*segment.Segment) {
+// setSegments replaces the list. The spare capacity of a part of an earlier list is dropped, since
+// readers of that list still use it.
+func (l *Log) setSegments(list []*segment.Segment) { l.storeSegments(slices.Clip(list)) }
+
+// addSegmentLocked appends to the list without copying it. Readers use only the length that they loaded.
+func (l *Log) addSegmentLocked(s *segment.Segment) { l.storeSegments(append(*l.segments.Load(), s)) }
+
+func (l *Log) storeSegments(list []*segment.Segment) {
 	l.segments.Store(&list)
+	l.files.Aborted.Forget()
 	l.queueForAllTasks()
 }

@@ -60,7 +60,7 @@ func (rw *rewriter) deriveProducers(from int64) error {
 		if err != nil {
 			return err
 		}
-		s.Aborted.Store(&aborted)
+		s.SetAborted(aborted)
 		p.Committed(l.HighWatermark())
 	}
 	if err := l.env.fs.SyncDir(l.Dir()); err != nil {
@@ -166,7 +166,7 @@ func (in inspector) rebuildIndexes(s *segment.Segment) error {
 
 func (in inspector) checkSnapshotLocked(offset int64) error {
 	l := in.l
-	if !slices.Contains(l.mu.snapshots, offset) {
+	if !l.hasSnapshotLocked(offset) {
 		return nil
 	}
 	_, err := segment.ReadSnapshot(l.env.fs, l.Dir(), offset)

@@ -75,14 +75,18 @@ func (f *flusher) work(wait bool) {
 		l.parent.rolledSegmentFlushed.Store(true)
 		if !unlisted {
 			_ = l.listSegments()
-		} else if more, _ := l.surveySegments(surveyStep); more {
+		} else if more, _ := l.surveySegments(surveyStep(l.Segments())); more {
 			f.addUnlisted(l)
 		}
 	}
 }
 
-// surveyStep is how many unlisted segments are read before the next flush.
-const surveyStep = 16
+// surveyStep returns how many unlisted segments are read before the next flush. Each step walks the
+// whole log, so the number of steps is limited.
+func surveyStep(segments int) int {
+	const leastSegments, mostSteps = 16, 64
+	return max(leastSegments, segments/mostSteps)
+}
 
 func (m *Manager) flushSoon(l *Log) {
 	for _, d := range m.dirs {

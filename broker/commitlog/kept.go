@@ -69,6 +69,19 @@ func (s *keptLogs) add(k *KeptLog) {
 	s.list = append(s.list, k)
 }
 
+// addFound adds the logs that a scan has found. They replace those that were listed at the same paths
+// before a Reopen.
+func (s *keptLogs) addFound(found []*KeptLog) {
+	paths := make(map[string]bool, len(found))
+	for _, k := range found {
+		paths[k.path()] = true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = slices.DeleteFunc(s.list, func(old *KeptLog) bool { return paths[old.path()] })
+	s.list = append(s.list, found...)
+}
+
 // take removes the logs that match. It visits the oldest first, in a fixed order.
 func (s *keptLogs) take(match func(*KeptLog) bool) (taken []*KeptLog) {
 	s.mu.Lock()
@@ -154,19 +167,31 @@ func (m *Manager) writeKept(dir string, k *KeptLog) error {
 	return errors.Join(err, f.Append(data), f.Close())
 }
 
-// foundDeleted handles a deleted log that a scan of its log directory has found.
-func (m *Manager) foundDeleted(d *logDir, name string) {
-	k, path := &KeptLog{Dir: d.Path, parent: d}, filepath.Join(d.Path, name)
-	files, _ := m.cfg.FS.ReadDir(path)
-	if slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() == keptFile }) {
-		data, err := logdir.ReadFile(m.cfg.FS, filepath.Join(path, keptFile), maxKeptFileBytes)
-		if err == nil && json.Unmarshal(data, k) == nil && k.Version == keptVersion && k.Name == name {
-			m.kept.take(func(old *KeptLog) bool { return old.parent != d && old.path() == path }) // before a Reopen
-			m.kept.add(m.measured(k))
-			return
+// foundDeleted handles the deleted logs that a scan of their log directory has found.
+func (m *Manager) foundDeleted(d *logDir, names []string) {
+	var kept []*KeptLog
+	for _, name := range names {
+		if k := m.readKept(d, name); k != nil {
+			kept = append(kept, m.measured(k))
+		} else {
+			m.removeLater(d, m.cfg.Default.FileDeleteDelayMs, []string{filepath.Join(d.Path, name)})
 		}
 	}
-	m.removeLater(d, m.cfg.Default.FileDeleteDelayMs, []string{path})
+	m.kept.addFound(kept)
+}
+
+// readKept returns the description of a deleted log, or nil if it has no valid one.
+func (m *Manager) readKept(d *logDir, name string) *KeptLog {
+	k, path := &KeptLog{Dir: d.Path, parent: d}, filepath.Join(d.Path, name)
+	files, _ := m.cfg.FS.ReadDir(path)
+	if !slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() == keptFile }) {
+		return nil
+	}
+	data, err := logdir.ReadFile(m.cfg.FS, filepath.Join(path, keptFile), maxKeptFileBytes)
+	if err != nil || json.Unmarshal(data, k) != nil || k.Version != keptVersion || k.Name != name {
+		return nil
+	}
+	return k
 }
 
 // Purge deletes the kept logs of a topic id now.

@@ -114,6 +114,8 @@ func (m *Manager) scanLogDir(d *managedDir, instance *logDir) (foundDir, error) 
 	if err != nil {
 		return found, err
 	}
+	var deleted []string
+	defer func() { m.foundDeleted(instance, deleted) }()
 	for _, e := range entries {
 		name := e.Name()
 		dangling := e.Type() == fs.ModeSymlink
@@ -125,7 +127,7 @@ func (m *Manager) scanLogDir(d *managedDir, instance *logDir) (foundDir, error) 
 		case !ok:
 			m.log.WithField("dir", d.path).Warnf("Ignoring %s, which is not a partition directory", name)
 		case state == fileformat.DeletedDir:
-			m.foundDeleted(instance, name)
+			deleted = append(deleted, name)
 		case state == fileformat.StrayDir:
 			m.log.WithField("dir", d.path).Warnf("Keeping the stray log %s; if its records are not needed, remove it with 'barnabas unreferenced delete'", name)
 		case dangling: // a dangling symlink: the volume may be unmounted, so create no empty log

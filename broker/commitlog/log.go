@@ -49,8 +49,8 @@ type Log struct {
 	// A bit for each periodic task that has the log in its queue (changes.go).
 	queuedTasks atomic.Uint32
 
-	// The segments in offset order; the last one is active. The slice is never empty, and is
-	// replaced rather than modified.
+	// The segments in offset order; the last one is active. The slice is never empty, and its
+	// elements never change.
 	segments         atomic.Pointer[[]*segment.Segment]
 	start            atomic.Int64
 	end              atomic.Pointer[Position]

@@ -322,7 +322,7 @@ func (r ReadResult) end(upTo int64) int64 {
 // abortedIn returns up to most aborted transactions that have records in [from, upTo).
 func (l *Log) abortedIn(list []*segment.Segment, from, upTo int64, most int) ([]AbortedTxn, error) {
 	var found []AbortedTxn
-	for _, s := range list[segment.Floor(list, from):] {
+	for s := range l.files.Aborted.From(list, segment.Floor(list, from)) {
 		entries, err := l.abortedOf(s)
 		if err != nil {
 			return nil, l.readError(err)

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"barnabas/broker/commitlog/internal/fileformat"
@@ -54,12 +55,18 @@ func countDeletable(segments []segmentRetentionInfo, c *Config, start, high, now
 	return n, reason
 }
 
-// retentionFactsLocked returns the arguments of countDeletable for a log's segments.
-func retentionFactsLocked(l *Log, list []*segment.Segment, nowMs int64) ([]segmentRetentionInfo, Config, error) {
+// retentionConfig returns the config by which the log's local segments expire.
+func (l *Log) retentionConfig() Config {
 	c := l.Config().localRetention()
 	if l.IsFuture() || freeze.Has(l) {
 		c.CleanupDelete = false // a future log follows the start offset of the current log
 	}
+	return c
+}
+
+// retentionFactsLocked returns the arguments of countDeletable for a log's segments.
+func retentionFactsLocked(l *Log, list []*segment.Segment, nowMs int64) ([]segmentRetentionInfo, Config, error) {
+	c := l.retentionConfig()
 	facts := make([]segmentRetentionInfo, len(list))
 	for i, s := range list {
 		facts[i] = segmentRetentionInfo{next: l.EndOffset(), size: s.Size.Load(), last: i == len(list)-1}
@@ -99,6 +106,9 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	}
 	l.flushMu.Lock() // keeps the cleaner from replacing segments meanwhile
 	defer l.flushMu.Unlock()
+	if err := l.loadExpiryTimes(nowMs); err != nil {
+		return expiry{}, err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.Err(); err != nil {
@@ -144,6 +154,25 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	return expiry{below, reason}, gap
 }
 
+// loadExpiryTimes loads the timestamps of the expired sealed segments, so that appends do not wait
+// for those reads. The caller holds flushMu.
+func (l *Log) loadExpiryTimes(nowMs int64) error {
+	c, list := l.retentionConfig(), l.segmentList()
+	if l.Err() != nil || !c.CleanupDelete || c.RetentionMs < 0 {
+		return nil
+	}
+	for i := range len(list) - 1 {
+		t, err := l.tier.expiryTime(list, i, nowMs)
+		if err != nil {
+			return l.readError(err)
+		}
+		if nowMs-t <= c.RetentionMs {
+			break
+		}
+	}
+	return nil
+}
+
 // retentionDue returns when the oldest segment exceeds retention.ms. No other segment can be
 // deleted before it.
 func (l *Log) retentionDue() int64 {
@@ -178,23 +207,41 @@ func (l *Log) retentionTime(list []*segment.Segment, i int) (int64, error) {
 // deleteExpired carries out an expiry, once the log start offset is checkpointed. It also does so if
 // the disk was too full for that checkpoint, since nothing else would free it.
 func (l *Log) deleteExpired(e expiry) error {
+	first, deleted := l.segmentList()[0].Base, 0
+	for {
+		n, err := l.deleteOldest(e.below)
+		deleted += n
+		if n == segmentsPerDeletion && err == nil {
+			continue
+		}
+		if deleted > 0 {
+			l.env.log.WithField("partition", l.tp.String()).Infof(
+				"Deleting segments with offsets %d to %d (%s); segments deleted: %d", first, l.segmentList()[0].Base-1, e.reason, deleted)
+		}
+		return err
+	}
+}
+
+// segmentsPerDeletion is how many segments are discarded before appends get the log's lock again.
+const segmentsPerDeletion = 16
+
+// deleteOldest deletes up to segmentsPerDeletion segments below an offset, and returns their number.
+func (l *Log) deleteOldest(below int64) (int, error) {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.Err(); err != nil && (!l.parent.Full() || l.closed.Load()) {
-		return err
+		return 0, err
 	}
 	list := l.segmentList()
-	n := segment.Floor(list, min(e.below, l.StartOffset())) // the log may have been truncated meanwhile
+	n := segment.Floor(list, min(below, l.StartOffset())) // the log may have been truncated meanwhile
+	n = min(n, segmentsPerDeletion)
 	if n == 0 {
-		return nil
+		return 0, nil
 	}
-	gone, rest := list[:n:n], list[n:len(list):len(list)]
-	l.setSegments(rest)
-	l.env.log.WithField("partition", l.tp.String()).
-		Infof("Deleting segments with offsets %d to %d (%s); segments deleted: %d", gone[0].Base, rest[0].Base-1, e.reason, n)
-	return l.parent.Fail(l.discardLocked(gone))
+	l.setSegments(list[n:])
+	return n, l.parent.Fail(l.discardLocked(list[:n]))
 }
 
 // discardLocked renames the files and snapshots of segments that were removed from the log, and
@@ -221,20 +268,26 @@ func (l *Log) discardLocked(gone []*segment.Segment) error {
 				return err
 			}
 		}
-		for i, o := range l.mu.snapshots {
-			if o == s.Base {
-				if err := rename(fileformat.FileName(o, fileformat.SnapshotSuffix)); err != nil {
-					return err
-				}
-				l.mu.snapshots = append(l.mu.snapshots[:i:i], l.mu.snapshots[i+1:]...)
-				break
+		if i, found := slices.BinarySearch(l.mu.snapshots, s.Base); found {
+			if err := rename(fileformat.FileName(s.Base, fileformat.SnapshotSuffix)); err != nil {
+				return err
 			}
+			l.mu.snapshots = withoutIndex(l.mu.snapshots, i)
 		}
 		s.CloseWhenIdle()
 	}
 	l.dirNeedsSync.Store(true)
 	l.env.removeLater(l, l.Config().FileDeleteDelayMs, names)
 	return nil
+}
+
+// withoutIndex removes an element and leaves the given slice unchanged. It copies nothing for the first
+// and the last one, which are those that retention and truncation remove.
+func withoutIndex(offsets []int64, i int) []int64 {
+	if i == 0 {
+		return offsets[1:]
+	}
+	return append(offsets[:i:i], offsets[i+1:]...)
 }
 
 // flushDue returns when flush.ms requires the next flush.

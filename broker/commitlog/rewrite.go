@@ -75,7 +75,7 @@ func (rw *rewriter) segmentStateAt(offset int64) segment.State {
 func (rw *rewriter) segmentChanged(s segment.State) bool {
 	rw.l.mu.Lock()
 	defer rw.l.mu.Unlock()
-	return rw.l.Err() != nil || rw.l.truncations.Load() != s.Truncations || !slices.Contains(rw.l.segmentList(), s.Segment)
+	return rw.l.Err() != nil || rw.l.truncations.Load() != s.Truncations || !rw.l.hasSegment(s.Segment)
 }
 
 func (rw *rewriter) stopIfClosed(int) error {

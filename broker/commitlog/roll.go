@@ -126,8 +126,7 @@ func (l *Log) rollLocked(base int64) error {
 		return l.parent.Fail(err)
 	}
 	old.End.CompareAndSwap(noOffset, max(old.Base, l.EndOffset()))
-	list := append(l.segmentList()[:len(l.segmentList()):len(l.segmentList())], s)
-	l.setSegments(list)
+	l.addSegmentLocked(s)
 	if base > l.EndOffset() {
 		l.unflushedGaps.Store(true)
 	}

@@ -72,6 +72,11 @@ func (l *Log) hasSegment(s *segment.Segment) bool {
 	return list[segment.Floor(list, s.Base)] == s
 }
 
+func (l *Log) hasSnapshotLocked(offset int64) bool {
+	_, found := slices.BinarySearch(l.mu.snapshots, offset)
+	return found
+}
+
 // scrubTarget is a segment that is opened for scrubbing, with a snapshot of its state and its index
 // files.
 type scrubTarget struct {
@@ -214,7 +219,7 @@ func (in inspector) removeStraySegmentsLocked() error {
 	for _, name := range names {
 		base, suffix, _ := fileformat.ParseFileName(name)
 		foreign := slices.Contains(fileformat.SegmentSuffixes[:], suffix) && list[segment.Floor(list, base)].Base != base ||
-			suffix == fileformat.SnapshotSuffix && !slices.Contains(l.mu.snapshots, base)
+			suffix == fileformat.SnapshotSuffix && !l.hasSnapshotLocked(base)
 		if !foreign {
 			continue
 		}

@@ -34,7 +34,8 @@ func (l *Log) listSegments() error {
 	}
 	var added ledger.Segments
 	list, kept, start := l.segmentList(), l.ledger.Segments(), l.StartOffset()
-	for i, s := range list[:len(list)-1] {
+	for i := l.firstToList(list, kept, start); i < len(list)-1; i++ {
+		s := list[i]
 		e := ledger.Segment{Base: s.Base, End: s.End.Load(), Next: list[i+1].Base, Size: s.Size.Load()}
 		old, listed := kept.At(s.Base)
 		// A changed size stays listed as it was, until the segment has been examined.
@@ -52,6 +53,22 @@ func (l *Log) listSegments() error {
 		return nil // the next update lists the segments
 	}
 	return l.fail(err)
+}
+
+// firstToList returns the index of the first segment that the ledger may lack. After a roll it lacks
+// only the newest, which shows in that it has as many entries as there are segments before those.
+func (l *Log) firstToList(list []*segment.Segment, kept ledger.Segments, start int64) int {
+	first := segment.Floor(list, start)
+	kept = kept.From(start)
+	next := first + len(kept)
+	// The entry of a lost segment could make up for a segment without an entry.
+	if len(kept) == 0 || next >= len(list) || !l.damage.List().Empty() {
+		return first
+	}
+	if last := kept[len(kept)-1]; last.Base != list[next-1].Base || last.Next != list[next].Base {
+		return first
+	}
+	return next
 }
 
 // checkLedgerAgainstDirectory panics if the next start would find a listed segment missing or

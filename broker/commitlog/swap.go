@@ -80,8 +80,8 @@ func (rw *rewriter) stillHasSegments(old []*segment.Segment, truncations int64) 
 
 // indexOfRun returns the index at which list contains the consecutive segments run, or -1.
 func indexOfRun(list, run []*segment.Segment) int {
-	i := slices.Index(list, run[0])
-	if i < 0 || len(list)-i < len(run) || !slices.Equal(list[i:i+len(run)], run) {
+	i := segment.Floor(list, run[0].Base)
+	if len(list)-i < len(run) || !slices.Equal(list[i:i+len(run)], run) {
 		return -1
 	}
 	return i

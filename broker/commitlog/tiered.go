@@ -368,7 +368,14 @@ func (lt *localTier) expireLocalLocked(n int, deletable int64, reason string) er
 	l.damage.Clip(l.LocalStartOffset(), l.EndOffset())
 	l.env.log.WithField("partition", l.tp.String()).Infof(
 		"Deleting segments with offsets %d to %d from the local log (%s); segments deleted: %d", list[0].Base, next-1, reason, n)
-	return l.parent.Fail(l.discardLocked(list[:n]))
+	for gone := range slices.Chunk(list[:n], segmentsPerDeletion) {
+		if err := l.discardLocked(gone); err != nil {
+			return l.parent.Fail(err)
+		}
+		l.mu.Unlock() // lets waiting appends pass
+		l.mu.Lock()
+	}
+	return nil
 }
 
 // saveStateAt makes durable what the log needs once its first segment is the one at base. The

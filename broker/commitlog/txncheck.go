@@ -188,7 +188,7 @@ func (tc *txnCheck) ensureCommittedNotIndexed(list []*segment.Segment, scan *txn
 		markers[t.ProducerID] = append(markers[t.ProducerID], t.Last)
 	}
 	from, to := committed[0].Last, committed[len(committed)-1].Last
-	for _, s := range list[segment.Floor(list, from):] {
+	for s := range tc.l.files.Aborted.From(list, segment.Floor(list, from)) {
 		entries, err := tc.l.abortedOf(s)
 		if err != nil {
 			return err

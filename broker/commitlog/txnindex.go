@@ -79,7 +79,7 @@ func (tc *txnCheck) deriveAbortedLocked(s *segment.Segment, mayLack bool) (err e
 	if err := s.ReplaceAborted(aborted); err != nil {
 		return err
 	}
-	s.Aborted.Store(&aborted)
+	s.SetAborted(aborted)
 	s.AbortedRebuilt.Store(true)
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sort"
 	"sync/atomic"
 
 	"barnabas/broker/commitlog/internal/filecache"
@@ -42,7 +41,7 @@ var empty State
 // Open takes the content that the file has. State stays empty until Resume.
 func (l *Ledger) Open(c Content, marked bool) {
 	l.written.Store(c.State)
-	l.segments, l.bytes, l.outdated, l.marked = c.Segments, int32(c.Bytes), c.Damaged, marked
+	l.segments, l.bytes, l.outdated, l.marked = slices.Clip(c.Segments), int32(c.Bytes), c.Damaged, marked
 }
 
 // Resume sets the state of a loaded log, whose leader-epoch-checkpoint has the epochs checkpointed.
@@ -105,7 +104,7 @@ func (l *Ledger) Write() error {
 func (l *Ledger) writeLocked(added Segments) (err error) {
 	s, lines := l.current.Load(), added.Encode()
 	if len(added) > 0 {
-		l.segments = l.segments.With(added)
+		l.segments = l.segments.extended(added)
 	}
 	changed := s != nil && s != l.written.Load()
 	if changed {
@@ -194,11 +193,9 @@ func (l *Ledger) Add(added Segments, first int64) error {
 		return nil
 	}
 	for _, e := range added {
-		if n := len(l.segments); n > 0 && l.segments[n-1].Next > e.Base {
-			l.dropLocked(e.Base, e.Next)
-		}
+		l.dropLocked(e.Base, e.Next)
 	}
-	deleted := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].Next > first })
+	deleted := len(l.segments) - len(l.segments.From(first))
 	if l.outdated || 2*deleted > len(l.segments)+maxDeletedSegments {
 		l.segments, l.outdated = l.segments[deleted:], true
 	}
@@ -206,8 +203,9 @@ func (l *Ledger) Add(added Segments, first int64) error {
 }
 
 func (l *Ledger) dropLocked(from, to int64) {
-	if left := l.segments.Without(from, to); len(left) < len(l.segments) {
-		l.segments, l.outdated = left, true
+	if l.segments.overlaps(from, to) {
+		l.segments = l.segments.Without(from, to)
+		l.outdated = true
 	}
 }
 

@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"slices"
+	"sort"
 
 	"barnabas/broker/commitlog/internal/damagelist"
 )
@@ -32,6 +33,29 @@ func (l Segments) With(more Segments) Segments {
 	return slices.SortedFunc(slices.Values(slices.Concat(l, more)), func(a, b Segment) int { return cmp.Compare(a.Base, b.Base) })
 }
 
+// extended is like With, but appends in place if the entries follow the list, as they do after a roll.
+// Those who were given the list before read only up to their own length.
+func (l Segments) extended(more Segments) Segments {
+	for i, e := range more {
+		if len(l) > 0 && e.Base <= l[len(l)-1].Base {
+			return l.With(more[i:])
+		}
+		l = append(l, e)
+	}
+	return l
+}
+
+// From returns the entries that have an offset at or after the given one.
+func (l Segments) From(offset int64) Segments {
+	return l[sort.Search(len(l), func(i int) bool { return l[i].Next > offset }):]
+}
+
+// overlaps reports whether an entry has an offset in [from, to).
+func (l Segments) overlaps(from, to int64) bool {
+	rest := l.From(from)
+	return len(rest) > 0 && rest[0].Base < to
+}
+
 // Without returns a copy of the list without the entries that have an offset in [from, to).
 func (l Segments) Without(from, to int64) Segments {
 	return slices.DeleteFunc(slices.Clone(l), func(e Segment) bool { return e.Next > from && e.Base < to })
@@ -46,7 +70,7 @@ type Loss struct {
 // Surrounds reports whether an offset is within a listed segment, after its base. A .deleted file
 // with such a name was left by a truncation or a merge, and is no sign of retention.
 func (l Segments) Surrounds(offset int64) bool {
-	return slices.ContainsFunc(l, func(e Segment) bool { return e.Base < offset && offset < e.Next })
+	return l.overlaps(offset, offset)
 }
 
 // Missing returns the listed segments from offset start on that are not among have, the sorted base

@@ -65,3 +65,20 @@ func TestARestoredLedgerCountsOnlyWhereItFits(t *testing.T) {
 	require.Equal(t, Content{Damaged: true}, c.For([16]byte([]byte("ABCDEFGHIJKLMNOP")), -1))
 	require.Equal(t, example[2:], c.For(id, 20).Segments, "compacted since")
 }
+
+func TestExtendingTheListDoesNotCopyItForEachEntry(t *testing.T) {
+	var list Segments
+	allocations := testing.AllocsPerRun(1, func() {
+		list = nil
+		for base := int64(10); base < 1010; base++ {
+			list = list.extended(Segments{{Base: base, End: base + 1, Next: base + 1}})
+		}
+	})
+	require.Less(t, allocations, 50.0)
+
+	before := list
+	list = list.extended(Segments{{Base: 0, End: 5, Next: 5}, {Base: 2000, End: 2001, Next: 2001}})
+	require.Equal(t, []int64{0, 10, 2000}, []int64{list[0].Base, list[1].Base, list[1001].Base})
+	require.EqualValues(t, 10, before[0].Base)
+	require.Equal(t, []bool{false, true, false, false}, []bool{list.Surrounds(0), list.Surrounds(4), list.Surrounds(5), list.Surrounds(3000)})
+}

@@ -33,6 +33,7 @@ type Files struct {
 	filecache.Dir
 	Renaming atomic.Bool // set while Path may be outdated
 	Damage   *damage.Tracker
+	Aborted  AbortedIndex
 	Log      segmentOwner
 }
 
