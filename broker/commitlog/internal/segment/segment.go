@@ -224,7 +224,7 @@ func (s *Segment) addTimeLocked(newest segmentindex.TimeOffset) {
 }
 
 func (s *Segment) writeIndexesIfManyPending() error {
-	if len(s.Offsets.View.Load().Tail) < segmentindex.SpillBytes && len(s.Times.View.Load().Tail) < segmentindex.SpillBytes {
+	if !s.Offsets.SpillDue() && !s.Times.SpillDue() {
 		return nil
 	}
 	return s.WritePendingIndexEntries()

@@ -27,9 +27,8 @@ var ErrMismatch = errors.New("the index does not match its segment")
 
 // Sizes in bytes.
 const (
-	OffsetEntryBytes = 8        // an entry of the offset index: relative offset, position
-	TimeEntryBytes   = 12       // an entry of the time index: timestamp, relative offset
-	SpillBytes       = 32 << 10 // entries in memory are written to the file once they reach this size
+	OffsetEntryBytes = 8  // an entry of the offset index: relative offset, position
+	TimeEntryBytes   = 12 // an entry of the time index: timestamp, relative offset
 )
 
 // Index is the offset index or the time index of a segment.
@@ -38,6 +37,8 @@ type Index struct {
 	Suffix     string
 	EntryBytes int
 	View       atomic.Pointer[View] // nil until the file has been loaded
+
+	counted atomic.Pointer[atomic.Int64] // the bytes of View.Tail in the account of memory
 }
 
 // View is a snapshot of an index: the first OnDisk entries are in the file, and the rest in
@@ -157,7 +158,7 @@ func TimeEntry(buf []byte, base int64) (ts, offset int64) {
 // Append appends an entry in memory. The caller excludes other writers.
 func (x *Index) Append(entry []byte) {
 	v := x.View.Load()
-	x.View.Store(&View{OnDisk: v.OnDisk, Tail: append(v.Tail, entry...)})
+	x.publish(&View{OnDisk: v.OnDisk, Tail: append(v.Tail, entry...)})
 }
 
 // Truncate keeps the first n entries.
@@ -165,10 +166,10 @@ func (x *Index) Truncate(n int) {
 	v := x.View.Load()
 	if n >= v.OnDisk {
 		keep := (n - v.OnDisk) * x.EntryBytes
-		x.View.Store(&View{OnDisk: v.OnDisk, Tail: v.Tail[:keep:keep]})
+		x.publish(&View{OnDisk: v.OnDisk, Tail: v.Tail[:keep:keep]})
 		return
 	}
-	x.View.Store(&View{OnDisk: n})
+	x.publish(&View{OnDisk: n})
 }
 
 // Spill writes the pending entries to the file, and truncates whatever else the file holds.
@@ -193,7 +194,7 @@ func (x *Index) Spill(p *filecache.Dir, base int64) error {
 	if err := f.Append(v.Tail); err != nil {
 		return err
 	}
-	x.View.Store(&View{OnDisk: v.Entries(x.EntryBytes)})
+	x.publish(&View{OnDisk: v.Entries(x.EntryBytes)})
 	return nil
 }
 
