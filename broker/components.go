@@ -169,6 +169,7 @@ func (b *Broker) dialLeader(leader partition.Endpoint, _ int) fetcher.Transport 
 		Timeout:       b.values.Millis("replica.socket.timeout.ms"),
 		ReceiveBuffer: sockbuf.Receive(int(b.values.Int("replica.socket.receive.buffer.bytes"))),
 		Security:      b.security.InterBroker(),
+		BoundFetches:  true,
 		Log:           logging.Part(b.log, "fetcher"),
 	})
 }

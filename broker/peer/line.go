@@ -26,6 +26,8 @@ type Line struct {
 	backoff     backoff
 	ctx         context.Context // ends with Close
 	stop        context.CancelFunc
+	memory      *fetchMemory // nil without cfg.BoundFetches
+	catchingUp  bool         // the last fetch got at least half of what it asked for
 
 	mu struct {
 		sync.Mutex
@@ -46,24 +48,45 @@ func NewLine(cfg Config) *Line {
 		backoff: backoff{minWait: cfg.BackoffMin, maxWait: cfg.BackoffMax},
 	}
 	l.ctx, l.stop = context.WithCancel(context.Background())
+	if cfg.BoundFetches {
+		l.join(&sharedFetchMemory)
+	}
 	return l
+}
+
+// join gives the line a part of m until it is closed.
+func (l *Line) join(m *fetchMemory) {
+	l.memory = m
+	m.lines.Add(1)
+	context.AfterFunc(l.ctx, func() { m.lines.Add(-1) })
 }
 
 // Do sends a request at the version that its caller has set and waits for the response, for ctx, or
 // for the time-out. A request that was sent and lost is not sent again: its caller knows whether it
 // may be repeated. Errors wrap ErrNotSent when no byte of it went out, and ErrClosed after Close.
 func (l *Line) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return l.roundTrip(ctx, req, func(size int32) []byte { return make([]byte, size) })
+	return l.roundTrip(ctx, req, func(size int32) ([]byte, error) { return make([]byte, size), nil })
 }
 
 // Fetch is like Do, but for a fetch whose response may be big: the records in the response alias a
 // pooled buffer, which is reused after release is called. If err is nil, the caller must call
 // release once.
 func (l *Line) Fetch(ctx context.Context, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, release func(), err error) {
+	if l.memory != nil {
+		return l.boundedFetch(ctx, req)
+	}
+	return l.fetch(ctx, req, func(int32) error { return nil })
+}
+
+// fetch calls admit with the size of the response, before it reads that.
+func (l *Line) fetch(ctx context.Context, req *kmsg.FetchRequest, admit func(size int32) error) (*kmsg.FetchResponse, func(), error) {
 	var body []byte
-	response, err := l.roundTrip(ctx, req, func(size int32) []byte {
+	response, err := l.roundTrip(ctx, req, func(size int32) ([]byte, error) {
+		if err := admit(size); err != nil {
+			return nil, err
+		}
 		body = wire.GetBuffer(int(size))[:size]
-		return body
+		return body, nil
 	})
 	if err != nil {
 		return nil, nil, err
@@ -71,8 +94,35 @@ func (l *Line) Fetch(ctx context.Context, req *kmsg.FetchRequest) (resp *kmsg.Fe
 	return response.(*kmsg.FetchResponse), func() { wire.PutBuffer(body) }, nil
 }
 
+// boundedFetch lowers req.MaxBytes to the line's part of the memory, and counts the response.
+func (l *Line) boundedFetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.FetchResponse, func(), error) {
+	grant := l.memory.grant(int64(req.MaxBytes), l.catchingUp)
+	// With less than MinBytes, every fetch would wait for its timeout.
+	req.MaxBytes = max(int32(grant.bytes), min(req.MinBytes, req.MaxBytes))
+	uncount := func() {}
+	resp, free, err := l.fetch(ctx, req, func(size int32) error {
+		l.catchingUp = int64(size) >= grant.bytes/2
+		release, ok := l.memory.hold(grant, int64(size), l.ctx.Done())
+		if !ok {
+			return ErrClosed
+		}
+		uncount = release
+		return nil
+	})
+	if err != nil {
+		uncount()
+		l.memory.end(grant)
+		return nil, nil, err
+	}
+	return resp, func() {
+		free()
+		uncount()
+		l.memory.end(grant)
+	}, nil
+}
+
 // roundTrip sends one request and reads the response body into the slice that buffer returns.
-func (l *Line) roundTrip(ctx context.Context, req kmsg.Request, buffer func(size int32) []byte) (kmsg.Response, error) {
+func (l *Line) roundTrip(ctx context.Context, req kmsg.Request, buffer func(size int32) ([]byte, error)) (kmsg.Response, error) {
 	deadline := time.Now().Add(l.cfg.Timeout)
 	socket, fresh, err := l.ensureConnected(ctx, deadline)
 	if err != nil {
@@ -101,7 +151,7 @@ func (l *Line) roundTrip(ctx context.Context, req kmsg.Request, buffer func(size
 	return resp, nil
 }
 
-func (l *Line) exchange(socket net.Conn, req kmsg.Request, buffer func(size int32) []byte) (kmsg.Response, error) {
+func (l *Line) exchange(socket net.Conn, req kmsg.Request, buffer func(size int32) ([]byte, error)) (kmsg.Response, error) {
 	l.correlation++
 	frame := l.format.AppendRequest(wire.GetBuffer(0), req, l.correlation)
 	_, err := socket.Write(frame)
@@ -116,7 +166,11 @@ func (l *Line) exchange(socket net.Conn, req kmsg.Request, buffer func(size int3
 	if correlation != l.correlation {
 		return nil, unexpectedCorrelation(correlation)
 	}
-	return readBody(l.in, req, buffer(size))
+	body, err := buffer(size)
+	if err != nil {
+		return nil, err
+	}
+	return readBody(l.in, req, body)
 }
 
 // closedOrContextError returns ErrClosed or the error of ctx if either caused err, and otherwise

@@ -39,7 +39,10 @@ type Config struct {
 	// VerifyID refuses a connection on which another broker than ID responds, as after a change of
 	// addresses that DNS has yet to follow. Kafka and Barnabas 1.0.0 do not give their id.
 	VerifyID bool
-	Log      *logrus.Entry
+	// BoundFetches makes a Line ask for fewer bytes than a fetch names, if all such lines together
+	// would otherwise exceed their share of the memory limit.
+	BoundFetches bool
+	Log          *logrus.Entry
 }
 
 var (

@@ -159,6 +159,7 @@ func (r *run) fromCluster() (drive func()) {
 		Wake: func() { signal(wake) },
 		OnLine: func(l *mirror.Line) {
 			r.lines.Go(sourceclient.Driver(r.ctx, l, peer.Config{ClientID: r.s.clientID(r.name), Security: *r.security.Load(), Log: r.s.cfg.Log,
+				BoundFetches:  true,
 				ReceiveBuffer: sockbuf.Receive(int(r.s.cfg.Values.Int("replica.socket.receive.buffer.bytes")))}, r))
 		},
 	})
