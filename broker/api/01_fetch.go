@@ -262,12 +262,8 @@ func (op *fetchCall) done(results []partition.FetchResult) {
 		return
 	}
 	if op.version < batchesSince {
-		read := recordBytes(results)
-		op.downgrade(results)
-		if pause := op.responseDelay(read, results); pause > 0 {
-			time.AfterFunc(pause, func() { op.send(results) })
-			return
-		}
+		go op.sendDowngraded(results)
+		return
 	}
 	op.send(results)
 }

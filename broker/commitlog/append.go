@@ -107,13 +107,17 @@ func (l *Log) AppendAsLeader(records []byte, leaderEpoch int32, o AppendOptions)
 	var res record.Result
 	b, err := ap.parseSingleBatch(records)
 	if err == nil {
-		b, res, err = ap.validate(b)
+		res, err = record.Validate(b, ap.validationRules(ap.limits()))
 	}
 	if err != nil {
 		err = info.reject(err)
 		return info, err
 	}
-	err = ap.appendOne(b, res, &info)
+	if ap.needsRecompression(b) {
+		err = ap.appendRecompressed(b, res, &info)
+	} else {
+		err = ap.appendOne(b, res, &info)
+	}
 	return info, err
 }
 
@@ -143,7 +147,12 @@ func (ap *leaderAppend) appendOne(b record.Batch, res record.Result, info *Appen
 // reject adds to info the record errors and the error message that Kafka sends with err, and
 // returns err.
 func (info *AppendInfo) reject(err error) error {
-	if inv := (*record.Invalid)(nil); errors.As(err, &inv) && len(inv.Records) > 0 {
+	inv, ok := errors.AsType[*record.Invalid](err)
+	switch {
+	case !ok:
+	case inv.Err == kerr.MessageTooLarge: // Kafka has no such limit, so the code alone would mislead
+		info.ErrorMessage = inv.Message + ". Send smaller batches, or raise max.message.bytes"
+	case len(inv.Records) > 0:
 		info.ErrorMessage = inv.Message
 		for _, r := range inv.Records {
 			info.RecordErrors = append(info.RecordErrors, RecordError{r.Index, r.Message})
@@ -179,25 +188,7 @@ func invalidRecord(message string) error {
 	return &record.Invalid{Err: kerr.InvalidRecord, Message: message}
 }
 
-// validate validates the records and returns the batch to write. That is a new batch if the topic
-// requires another compression codec.
-func (ap *leaderAppend) validate(b record.Batch) (record.Batch, record.Result, error) {
-	res, err := record.Validate(b, ap.validationRules())
-	if err != nil {
-		return nil, res, err
-	}
-	if ap.c.Compression.Producer || b.Codec() == ap.c.Compression.Codec || b.IsControl() {
-		return b, res, nil
-	}
-	b, err = b.Recompress(ap.c.Compression.Codec, ap.c.Compression.Level, ap.l.env.limits)
-	if err != nil {
-		return nil, res, err
-	}
-	return b, res, ap.checkConvertedSize(b.Size())
-}
-
-// checkConvertedSize checks max.message.bytes for a batch or message that the broker has converted
-// or recompressed.
+// checkConvertedSize checks max.message.bytes for a batch or message that the broker has converted.
 func (ap *leaderAppend) checkConvertedSize(size int) error {
 	if size > int(ap.c.MaxMessageBytes) {
 		return fmt.Errorf("%w: message batch size is %d bytes in append to partition %s which exceeds the maximum configured size of %d",
@@ -206,12 +197,12 @@ func (ap *leaderAppend) checkConvertedSize(size int) error {
 	return nil
 }
 
-func (ap *leaderAppend) validationRules() record.Rules {
+func (ap *leaderAppend) validationRules(limits record.Limits) record.Rules {
 	return record.Rules{
 		Partition:    filepath.Base(ap.l.Dir()), // the same as tp.String, without an allocation
 		AllowControl: ap.Origin != Client, RequireKey: ap.c.CleanupCompact,
 		CheckTimestamps: !ap.c.LogAppendTime, Now: ap.l.env.nowMs(), BeforeMax: ap.c.TimestampBefore, AfterMax: ap.c.TimestampAfter,
-		Limits: ap.l.env.limits,
+		Limits: limits,
 	}
 }
 

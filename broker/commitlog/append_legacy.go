@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
+	"barnabas/internal/base/memory"
 )
 
 // Appends that involve the legacy message formats v0 and v1. Either the client sends them (Produce
@@ -41,16 +42,23 @@ func (ap *leaderAppend) appendLegacy(records []byte, info *AppendInfo) error {
 		return info.reject(err)
 	case len(set) == 0:
 		return nil // an empty record set is valid before Produce version 3
-	case ap.c.Format == FormatV2:
-		return ap.appendUpgraded(set, info)
 	}
-	var list recordList
-	res, err := record.ValidateMessages(set, ap.validationRules(), list.add)
-	if err != nil {
-		return info.reject(err)
-	}
-	return ap.appendRecordsAsLegacy(list, res, ap.c.targetCodec(set[0].Codec()), info)
+	target := ap.c.targetCodec(set[0].Codec())
+	return ap.convert(len(records), legacyGrowth*len(records), target, func(limits record.Limits, lease *memory.Lease) error {
+		if ap.c.Format == FormatV2 {
+			return ap.appendUpgraded(set, target, limits, lease, info)
+		}
+		var list recordList
+		res, err := record.ValidateMessages(set, ap.validationRules(limits), list.add)
+		if err != nil {
+			return info.reject(err)
+		}
+		return ap.appendRecordsAsLegacy(list, res, target, lease, info)
+	})
 }
+
+// legacyGrowth is about how many copies of the records a conversion holds.
+const legacyGrowth = 3
 
 // parseLegacyMessages parses a legacy message set and checks sizes and checksums. As in Kafka, an
 // incomplete message ends the set and is ignored.
@@ -87,12 +95,11 @@ func (c *Config) targetCodec(codec record.Codec) Compression {
 var upgradeBuffers = sync.Pool{New: func() any { return new(record.Room) }}
 
 // appendUpgraded up-converts messages to one batch and appends it.
-func (ap *leaderAppend) appendUpgraded(set []record.Message, info *AppendInfo) error {
-	target := ap.c.targetCodec(set[0].Codec())
+func (ap *leaderAppend) appendUpgraded(set []record.Message, target Compression, limits record.Limits, lease *memory.Lease, info *AppendInfo) error {
 	room := upgradeBuffers.Get().(*record.Room)
 	defer upgradeBuffers.Put(room)
 	build := record.NewBuilder(record.BuilderOptions{Codec: target.Codec, Level: target.Level, Room: room})
-	res, err := record.ValidateMessages(set, ap.validationRules(), func(r *record.Record) {
+	res, err := record.ValidateMessages(set, ap.validationRules(limits), func(r *record.Record) {
 		build.Append(r.Timestamp, r.Key, r.Value)
 	})
 	if err != nil {
@@ -105,7 +112,7 @@ func (ap *leaderAppend) appendUpgraded(set []record.Message, info *AppendInfo) e
 	if err != nil {
 		return info.reject(err)
 	}
-	return ap.appendOne(b, res, info)
+	return ap.appendConverted(b, res, lease, info)
 }
 
 // appendDowngraded down-converts a batch to messages and appends them.
@@ -118,23 +125,30 @@ func (ap *leaderAppend) appendDowngraded(records []byte, info *AppendInfo) error
 		return fmt.Errorf("%w: idempotent and transactional records cannot be used with magic version %d",
 			kerr.UnsupportedForMessageFormat, ap.c.Format.Magic())
 	}
-	res, err := record.Validate(b, ap.validationRules())
+	res, err := record.Validate(b, ap.validationRules(ap.limits()))
 	if err != nil {
 		return info.reject(err)
 	}
-	var list recordList
-	for r, err := range b.Records(ap.l.env.limits) {
-		if err == nil && len(r.Headers) > 0 { // reject the batch rather than drop its headers
-			err = fmt.Errorf("%w: magic version %d does not support record headers",
-				kerr.UnsupportedForMessageFormat, ap.c.Format.Magic())
+	target := ap.c.targetCodec(b.Codec())
+	held := legacyGrowth*res.Uncompressed + listedRecordBytes*res.Count
+	return ap.convert(res.Uncompressed, held, target, func(limits record.Limits, lease *memory.Lease) error {
+		var list recordList
+		for r, err := range b.Records(limits) {
+			if err == nil && len(r.Headers) > 0 { // reject the batch rather than drop its headers
+				err = fmt.Errorf("%w: magic version %d does not support record headers",
+					kerr.UnsupportedForMessageFormat, ap.c.Format.Magic())
+			}
+			if err != nil {
+				return info.reject(err)
+			}
+			list.add(&r)
 		}
-		if err != nil {
-			return info.reject(err)
-		}
-		list.add(&r)
-	}
-	return ap.appendRecordsAsLegacy(list, res, ap.c.targetCodec(b.Codec()), info)
+		return ap.appendRecordsAsLegacy(list, res, target, lease, info)
+	})
 }
+
+// listedRecordBytes is what a record takes in a recordList and as a message, without key and value.
+const listedRecordBytes = 160
 
 // recordList holds copies of records, independent of the buffer that they were read from.
 type recordList []record.Record
@@ -144,7 +158,9 @@ func (l *recordList) add(r *record.Record) {
 }
 
 // appendRecordsAsLegacy writes records to a log of an old format.
-func (ap *leaderAppend) appendRecordsAsLegacy(list recordList, res record.Result, codec Compression, info *AppendInfo) error {
+func (ap *leaderAppend) appendRecordsAsLegacy(list recordList, res record.Result, codec Compression, lease *memory.Lease, info *AppendInfo) error {
+	stop := lease.ReleaseIfStalled()
+	defer stop()
 	if codec.Codec >= record.Zstd {
 		return info.reject(&record.Invalid{Err: kerr.UnsupportedCompressionType,
 			Message: fmt.Sprintf("%s compression is not supported for magic %d", codec.Codec, ap.c.Format.Magic())})

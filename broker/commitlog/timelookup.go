@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/commitlog/internal/segmentindex"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/memory"
 )
 
 // Looking up offsets by time. The time index leads to a batch, the records of the batch
@@ -178,20 +179,34 @@ func (q timeSearch) searchSegment(s *segment.Segment, end Position, bound, start
 // searchBatch is like searchSegment, but for one batch.
 func (q timeSearch) searchBatch(sc *segment.Scanner, e fileformat.Entry, pos, start, ts int64) (timeHit, error) {
 	var hit timeHit
-	whole, err := sc.EntryBytes(pos, e.Size)
-	if err != nil {
-		return hit, err
-	}
-	err = fileformat.EachRecord(whole, q.l.env.storedLimits, func(r record.Record) bool {
+	err := eachRecordAt(sc, pos, e.Size, q.l.env.storedLimits, func(r record.Record) bool {
 		if r.Offset >= start && r.Timestamp >= ts {
 			hit = timeHit{r.Offset, r.Timestamp, true}
 		}
 		return !hit.found
 	})
 	if err != nil {
-		return timeHit{}, fileformat.CorruptAt(sc.Name, pos, "%v", err)
+		return timeHit{}, err
 	}
 	return hit, nil
+}
+
+// eachRecordAt goes over the records of the entry at pos. It waits for the memory, since any number of
+// clients may search at once, and may then pass the first records to yield a second time.
+func eachRecordAt(sc *segment.Scanner, pos, size int64, limits record.Limits, yield func(record.Record) bool) error {
+	work := record.Expansion{Pool: memory.Recompression.Pool(), InputBytes: int(size), HeldBytes: int(size)}
+	return limits.Expand(work, func(limits record.Limits, lease *memory.Lease) error {
+		stop := lease.ReleaseIfStalled()
+		whole, err := sc.EntryBytes(pos, size)
+		stop()
+		if err != nil {
+			return err
+		}
+		if err := fileformat.EachRecord(whole, limits, yield); err != nil {
+			return fileformat.CorruptAt(sc.Name, pos, "%v", err)
+		}
+		return nil
+	})
 }
 
 func (q timeSearch) searchMax() (timeHit, error) {
@@ -271,18 +286,14 @@ func findMaxTimestampFrom(f vfs.File, s *segment.Segment, start, limit int64, li
 		if e.Last < start || best.found && e.MaxTime <= best.timestamp {
 			continue
 		}
-		whole, err := sc.EntryBytes(at, e.Size)
-		if err != nil {
-			return err
-		}
-		err = fileformat.EachRecord(whole, limits, func(r record.Record) bool {
+		err = eachRecordAt(sc.Scanner, at, e.Size, limits, func(r record.Record) bool {
 			if r.Offset >= start && r.Timestamp >= 0 && (!best.found || r.Timestamp > best.timestamp) {
 				*best = timeHit{r.Offset, r.Timestamp, true}
 			}
 			return true
 		})
 		if err != nil {
-			return fileformat.CorruptAt(sc.Name, at, "%v", err)
+			return err
 		}
 	}
 }

@@ -51,7 +51,8 @@ func bufferIfReusable(p []byte) []byte {
 // Builder builds one batch of format v2. The first usage error is returned by Build.
 type Builder struct {
 	o        BuilderOptions
-	buf      []byte // room for the header, then the records
+	buf      []byte  // room for the header, then the records
+	packer   encoder // has the records that no longer are in buf
 	count    int32
 	last     int64 // offset of the last record, unless SetLastOffset has raised it
 	baseTime int64
@@ -97,6 +98,18 @@ func (b *Builder) AppendRecord(r Record) {
 	b.last = r.Offset
 	b.maxTime = max(b.maxTime, r.Timestamp)
 	b.buf = appendRecord(b.buf, r.Timestamp-b.baseTime, delta, &r)
+	if b.o.Codec != None && len(b.buf) > maxPendingBytes {
+		b.encoder().write(b.buf[HeaderSize:])
+		b.buf = b.buf[:HeaderSize]
+	}
+}
+
+// encoder returns the encoder of a compressed batch, whose output begins with room for the header.
+func (b *Builder) encoder() *encoder {
+	if !b.packer.begun {
+		b.packer = encoder{codec: b.o.Codec, level: b.o.Level, out: b.compressBuffer()[:HeaderSize]}
+	}
+	return &b.packer
 }
 
 func appendRecord(dst []byte, timestampDelta, offsetDelta int64, r *Record) []byte {
@@ -154,12 +167,8 @@ func (b *Builder) Build() (Batch, error) {
 	}
 	out := b.buf
 	if b.o.Codec != None {
-		level := b.o.Level
-		if level == 0 {
-			level = DefaultLevel
-		}
 		var err error
-		if out, err = Compress(b.o.Codec, level, b.compressBuffer()[:HeaderSize], b.buf[HeaderSize:]); err != nil {
+		if out, err = b.encoder().finish(b.buf[HeaderSize:]); err != nil {
 			return nil, err
 		}
 		if b.o.Room != nil {

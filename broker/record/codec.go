@@ -39,6 +39,10 @@ type Limits struct {
 	// MaxDecompressed is the most bytes that one batch may decompress to; 0 means
 	// DefaultMaxDecompressed.
 	MaxDecompressed int
+	// MaxRecompressed is the size of the largest batch that Recompress returns; 0 means any.
+	MaxRecompressed int
+
+	allowance *allowance // set within Expand
 }
 
 // DefaultMaxDecompressed is far larger than any batch that a client would send.

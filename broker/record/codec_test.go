@@ -312,7 +312,7 @@ func TestNamesOfCodecs(t *testing.T) {
 func Decompress(c Codec, src []byte, l Limits) ([]byte, error) {
 	if c == None {
 		if len(src) > l.max() {
-			return nil, decompressError(c, errTooLarge)
+			return nil, errDecompressedTooLarge(c, l)
 		}
 		return bytes.Clone(src), nil
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math/bits"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -24,7 +25,25 @@ func (d *decoder) Close() error {
 	return nil
 }
 
-var gzipDecoders, lz4Decoders, zstdDecoders, snappyDecoders sync.Pool
+// These decoders are small enough to keep one for each core.
+var gzipDecoders, lz4Decoders, snappyDecoders sync.Pool
+
+// decoderStateBytes is the most that a decoder takes beside its window or block.
+const decoderStateBytes = 512 << 10
+
+// decoderBytes returns the memory that the streaming decoder takes for src, which its headers decide.
+func decoderBytes(c Codec, src []byte) int {
+	switch c {
+	case Snappy:
+		return decoderStateBytes + largestSnappyBlock(src)
+	case LZ4:
+		f, _ := openLZ4(src) // the decoder reports any error
+		return decoderStateBytes + 2*f.maxBlockSize
+	case Zstd:
+		return decoderStateBytes + int(min(zstdWindow(src), maxZstdWindow))
+	}
+	return decoderStateBytes
+}
 
 func newDecoder(c Codec, src []byte) (io.ReadCloser, error) {
 	switch c {
@@ -86,7 +105,10 @@ func newZstd(src []byte) (io.ReadCloser, error) {
 	if zstdWindow(src) > maxPooledZstdWindow {
 		return newLargeZstd(src)
 	}
-	d, _ := zstdDecoders.Get().(*decoder)
+	// A decoder keeps the largest window that it has had, so it is reused only for similar ones.
+	window := 1 << bits.Len(uint(max(zstdWindow(src), 1<<20)-1))
+	kind := stateKind{role: streamDecoderRole, codec: Zstd, variant: window}
+	d, _ := idle.take(kind).(*decoder)
 	if d == nil {
 		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxWindow(maxPooledZstdWindow))
@@ -94,7 +116,7 @@ func newZstd(src []byte) (io.ReadCloser, error) {
 			return nil, err
 		}
 		d = &decoder{Reader: z}
-		d.release = func() { zstdDecoders.Put(d) }
+		d.release = func() { idle.put(kind, d, decoderStateBytes+window) }
 	}
 	d.in.Reset(src)
 	if err := d.Reader.(*zstd.Decoder).Reset(&d.in); err != nil {

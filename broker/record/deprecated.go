@@ -4,3 +4,8 @@ package record
 //
 // Deprecated: Use TakeBuffer.
 func (d *Downgrade) TakeRoom(from *Downgrade) { d.TakeBuffer(from) }
+
+// TakeBuffer does nothing.
+//
+// Deprecated: All conversions share their buffers.
+func (d *Downgrade) TakeBuffer(from *Downgrade) {}

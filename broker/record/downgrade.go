@@ -7,8 +7,7 @@ import (
 )
 
 // Downgrade down-converts log entries for a consumer that knows only an older message format, as
-// Kafka does for Fetch below version 4. It holds one batch or message in memory at a time, and
-// reuses its buffers.
+// Kafka does for Fetch below version 4. It works on one batch or message at a time.
 //
 //   - Entries whose format is not newer than To are unchanged.
 //   - Control batches are left out: the old formats have no transactions, and such readers see
@@ -22,12 +21,7 @@ type Downgrade struct {
 	To     int8  // the target message format: 0 or 1
 	From   int64 // the fetch offset
 	Limits Limits
-
-	scratch []byte
 }
-
-// TakeBuffer takes over the scratch buffer of another Downgrade.
-func (d *Downgrade) TakeBuffer(from *Downgrade) { d.scratch, from.scratch = from.scratch, nil }
 
 // minRecordSize is the smallest size of a record in a batch, with null key and null value. As a
 // legacy message that record takes minMessageSize bytes in format 0, and 8 more in format 1.
@@ -81,7 +75,7 @@ func (d *Downgrade) convertBatch(dst []byte, b Batch) ([]byte, error) {
 		at := b.MaxTimestamp()
 		o.AppendTime = &at
 	}
-	build := NewMessageBuilder(dst, d.scratch, o)
+	build := NewMessageBuilder(dst, takeScratch(c), o)
 	for r, err := range b.Records(d.Limits) {
 		if err != nil {
 			return dst, err
@@ -98,7 +92,7 @@ func (d *Downgrade) convertBatch(dst []byte, b Batch) ([]byte, error) {
 
 // convertMessage turns a message of format 1 into one of format 0.
 func (d *Downgrade) convertMessage(dst []byte, m Message) ([]byte, error) {
-	build := NewMessageBuilder(dst, d.scratch, MessageOptions{Magic: d.To, Codec: m.Codec()})
+	build := NewMessageBuilder(dst, takeScratch(m.Codec()), MessageOptions{Magic: d.To, Codec: m.Codec()})
 	for r, err := range m.Messages(d.Limits) {
 		if err != nil {
 			return dst, err
@@ -110,9 +104,20 @@ func (d *Downgrade) convertMessage(dst []byte, m Message) ([]byte, error) {
 	return d.finishMessageSet(dst, build)
 }
 
+// takeScratch returns a buffer for the content of a wrapper, or nil.
+func takeScratch(c Codec) []byte {
+	if c == None {
+		return nil
+	}
+	scratch, _ := idle.take(stateKind{role: scratchRole}).([]byte)
+	return scratch
+}
+
 func (d *Downgrade) finishMessageSet(dst []byte, build *MessageBuilder) ([]byte, error) {
 	out, err := build.Build()
-	d.scratch = bufferIfReusable(build.Scratch())
+	if scratch := build.Scratch(); cap(scratch) > 0 && cap(scratch) <= 2*maxPendingBytes {
+		idle.put(stateKind{role: scratchRole}, scratch, cap(scratch))
+	}
 	if err != nil { // this happens if the records' offsets do not increase
 		return dst, invalid(err.Error())
 	}

@@ -50,20 +50,19 @@ func invalidf(format string, a ...any) error {
 	return invalid(fmt.Sprintf(format, a...))
 }
 
-// errTooLarge stops a decompression that exceeds Limits.
-var errTooLarge = errors.New("decompresses to more than the limit")
+// errDecompressedTooLarge has the code that lets a producer split the batch.
+func errDecompressedTooLarge(c Codec, l Limits) error {
+	return &Invalid{Err: kerr.MessageTooLarge,
+		Message: fmt.Sprintf("The %s batch decompresses to more than the limit of %d bytes", c, l.max())}
+}
 
 // decompressError maps a decompression failure to the batch's error. Apache Kafka returns
 // UNKNOWN_SERVER_ERROR for bytes that do not decompress; they are the client's fault, and no retry
-// fixes them, so the code here is INVALID_RECORD. A batch that is only too large gets the code that
-// lets a producer split it.
+// fixes them, so the code here is INVALID_RECORD.
 func decompressError(c Codec, err error) error {
 	var inv *Invalid
-	switch {
-	case errors.As(err, &inv):
+	if errors.As(err, &inv) {
 		return err
-	case errors.Is(err, errTooLarge):
-		return &Invalid{Err: kerr.MessageTooLarge, Message: fmt.Sprintf("%s: %s", c, err)}
 	}
 	return invalidf("Failed to decompress record stream: %s: %s", c, err)
 }

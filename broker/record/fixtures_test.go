@@ -174,3 +174,9 @@ func TestABatchWithoutRecordsIsItsHeader(t *testing.T) {
 		[]any{e.BaseOffset(), e.LastOffset(), e.ProducerID(), e.ProducerEpoch(), e.BaseSequence(), e.LastSequence(), e.MaxTimestamp(), e.BaseTimestamp(), e.Codec(), e.IsTransactional()})
 	require.Equal(t, int32(4), b.Count(), "the original is left alone")
 }
+
+func compressLZ4Fast(dst, src []byte) []byte {
+	return appendLZ4End(appendLZ4Blocks(appendLZ4Header(dst), src))
+}
+
+func appendXerial(dst, src []byte) []byte { return appendXerialChunks(appendXerialHeader(dst), src) }

@@ -42,14 +42,20 @@ type lz4Encoder struct {
 
 var lz4FastEncoders = sync.Pool{New: func() any { return new(lz4Encoder) }}
 
-// compressLZ4Fast appends src as one frame of independent blocks of 64 KiB, without checksum of the
-// content.
-func compressLZ4Fast(dst, src []byte) []byte {
-	e := lz4FastEncoders.Get().(*lz4Encoder)
-	defer lz4FastEncoders.Put(e)
+// appendLZ4Header begins a frame of independent blocks of 64 KiB, without checksum of the content.
+func appendLZ4Header(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, lz4Magic)
 	descriptor := [2]byte{lz4DefaultFlags, lz4MinBlockSizeCode << 4}
-	dst = append(dst, descriptor[0], descriptor[1], byte(xxh32(descriptor[:])>>8))
+	return append(dst, descriptor[0], descriptor[1], byte(xxh32(descriptor[:])>>8))
+}
+
+// appendLZ4End ends a frame.
+func appendLZ4End(dst []byte) []byte { return append(dst, 0, 0, 0, 0) }
+
+// appendLZ4Blocks appends src as blocks of a frame.
+func appendLZ4Blocks(dst, src []byte) []byte {
+	e := lz4FastEncoders.Get().(*lz4Encoder)
+	defer lz4FastEncoders.Put(e)
 	for len(src) > 0 {
 		block := src[:min(len(src), lz4BlockSize)]
 		src = src[len(block):]
@@ -59,7 +65,7 @@ func compressLZ4Fast(dst, src []byte) []byte {
 			dst = append(binary.LittleEndian.AppendUint32(dst, uint32(len(block))|lz4Stored), block...)
 		}
 	}
-	return append(dst, 0, 0, 0, 0)
+	return dst
 }
 
 // compress returns the compressed block, which is valid until the next call. The input must not be

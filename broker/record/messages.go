@@ -20,12 +20,13 @@ type MessageOptions struct {
 // MessageBuilder builds legacy message sets (formats v0 and v1), as Builder builds batches. The
 // first usage error is returned by Build.
 type MessageBuilder struct {
-	o     MessageOptions
-	dst   []byte // the bytes that the caller passed in, followed by the messages
-	set   []byte // the messages of a wrapper, not compressed yet
-	count int
-	first int64 // inner offsets of a v1 wrapper are relative to this offset
-	last  int64
+	o      MessageOptions
+	dst    []byte  // the bytes that the caller passed in, followed by the messages
+	set    []byte  // the messages of a wrapper, not compressed yet
+	packer encoder // appends the wrapper to dst
+	count  int
+	first  int64 // inner offsets of a v1 wrapper are relative to this offset
+	last   int64
 	// maxTime is the largest timestamp of the messages.
 	maxTime int64
 	err     error
@@ -72,6 +73,23 @@ func (b *MessageBuilder) Append(r *Record) {
 		offset -= b.first // inner offsets are relative (KIP-31)
 	}
 	b.set = AppendMessage(b.set, b.o.Magic, None, b.o.AppendTime != nil, offset, ts, r.Key, r.Value)
+	if len(b.set) > maxPendingBytes {
+		b.encoder().write(b.set)
+		b.set = b.set[:0]
+	}
+}
+
+// encoder returns the encoder of the wrapper's value. Its output begins with room for the header.
+func (b *MessageBuilder) encoder() *encoder {
+	if !b.packer.begun {
+		b.packer = encoder{codec: b.o.Codec, level: b.o.Level, out: b.appendWrapperHeader(b.dst)}
+	}
+	return &b.packer
+}
+
+// appendWrapperHeader appends a wrapper without key and with an empty value.
+func (b *MessageBuilder) appendWrapperHeader(dst []byte) []byte {
+	return AppendMessage(dst, b.o.Magic, b.o.Codec, b.o.AppendTime != nil, b.last, b.maxTime, nil, []byte{})
 }
 
 // Scratch returns the buffer for a wrapper's content, for reuse with the next set.
@@ -82,19 +100,14 @@ func (b *MessageBuilder) Build() ([]byte, error) {
 	if b.err != nil || b.o.Codec == None || b.count == 0 {
 		return b.dst, b.err
 	}
-	level := b.o.Level
-	if level == 0 {
-		level = DefaultLevel
-	}
-	// The wrapper is a message without key whose value is the set: its header is written first with
-	// an empty value, and patched once the value is appended.
-	start := len(b.dst)
-	out := AppendMessage(b.dst, b.o.Magic, b.o.Codec, b.o.AppendTime != nil, b.last, b.maxTime, nil, []byte{})
-	head := len(out)
-	out, err := Compress(b.o.Codec, level, out, b.set)
+	out, err := b.encoder().finish(b.set)
 	if err != nil {
 		return b.dst, err
 	}
+	// The header is written again in its place, now that the last offset and the largest timestamp
+	// are known. Then its sizes and checksum are patched to cover the value.
+	start := len(b.dst)
+	head := len(b.appendWrapperHeader(out[:start]))
 	if b.o.Codec == LZ4 && b.o.Magic == 0 {
 		breakLZ4HeaderChecksum(out[head:])
 	}

@@ -30,8 +30,8 @@ const recordsPerCallback = 64
 type Retainer struct {
 	Limits Limits
 	run    []Keyed
-	keep   []bool
-	kept   []byte
+	keep   []bool // for each record of the batch
+	kept   []byte // kept records that are not compressed yet
 	out    []byte
 }
 
@@ -90,16 +90,23 @@ type Retained struct {
 func (t *Retainer) Retain(b Batch, choose func(run []Keyed, keep []bool)) (Batch, Retained, error) {
 	var r Retained
 	t.kept = t.kept[:0]
+	t.keep = t.keep[:0]
+	// A large batch is read a second time rather than held, and only if it has to be rewritten.
+	large := false
 	baseTime, maxTime := b.BaseTimestamp(), NoTimestamp
 	err := t.Runs(b, func(run []Keyed) bool {
-		t.keep = append(t.keep[:0], make([]bool, len(run))...)
-		choose(run, t.keep)
+		t.keep = append(t.keep, make([]bool, len(run))...)
+		keep := t.keep[r.Read:]
+		choose(run, keep)
+		large = b.Codec() != None && len(t.kept) > maxPendingBytes
 		for i := range run {
-			if k := &run[i]; t.keep[i] {
+			if k := &run[i]; keep[i] {
 				r.Kept++
 				r.Tombstones = r.Tombstones || k.Tombstone
 				maxTime = max(maxTime, baseTime+k.timestampDelta)
-				t.kept = append(t.kept, k.raw...)
+				if !large {
+					t.kept = append(t.kept, k.raw...)
+				}
 			}
 		}
 		r.Read += len(run)
@@ -113,10 +120,14 @@ func (t *Retainer) Retain(b Batch, choose func(run []Keyed, keep []bool)) (Batch
 	case r.Kept == r.Read:
 		return b, r, nil
 	}
-	out := append(t.out[:0], b[:HeaderSize]...)
-	if b.Codec() == None {
-		out = append(out, t.kept...)
-	} else if out, err = Compress(b.Codec(), DefaultLevel, out, t.kept); err != nil {
+	e := encoder{codec: b.Codec(), out: append(t.out[:0], b[:HeaderSize]...)}
+	if large {
+		if err := t.writeKept(b, &e); err != nil {
+			return nil, r, err
+		}
+	}
+	out, err := e.finish(t.kept)
+	if err != nil {
 		return nil, r, err
 	}
 	t.out = out
@@ -127,6 +138,25 @@ func (t *Retainer) Retain(b Batch, choose func(run []Keyed, keep []bool)) (Batch
 	binary.BigEndian.PutUint32(out[offCount:], uint32(r.Kept))
 	Batch(out).setCRC()
 	return out, r, nil
+}
+
+// writeKept passes the records that t.keep selects to e, except for the last, which stay in t.kept.
+func (t *Retainer) writeKept(b Batch, e *encoder) error {
+	t.kept = t.kept[:0]
+	keep := t.keep
+	return t.Runs(b, func(run []Keyed) bool {
+		for i := range run {
+			if keep[i] {
+				t.kept = append(t.kept, run[i].raw...)
+			}
+		}
+		keep = keep[len(run):]
+		if len(t.kept) > maxPendingBytes {
+			e.write(t.kept)
+			t.kept = t.kept[:0]
+		}
+		return true
+	})
 }
 
 // WithDeleteHorizon returns b with the time (ms) from which its tombstones or its marker may be

@@ -37,7 +37,7 @@ type snappyDecoder struct {
 
 // maxPooledSnappyBlock is the largest block buffer that a decoder keeps when it returns to its
 // pool.
-const maxPooledSnappyBlock = 1 << 20
+const maxPooledSnappyBlock = 2 * xerialBlock
 
 func newSnappy(src []byte) (io.ReadCloser, error) {
 	d, _ := snappyDecoders.Get().(*snappyDecoder)
@@ -84,6 +84,23 @@ func (d *snappyDecoder) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// largestSnappyBlock returns the decompressed size of the largest block that Read would decode.
+func largestSnappyBlock(src []byte) int {
+	d := snappyDecoder{src: src, raw: !isXerial(src)}
+	largest := 0
+	for {
+		chunk, err := d.next()
+		if err != nil {
+			return largest
+		}
+		n, err := snappy.DecodedLen(chunk)
+		if err != nil || n/snappyMaxRatio > len(chunk) {
+			return largest
+		}
+		largest = max(largest, n)
+	}
+}
+
 // snappyMaxRatio bounds a block's expansion: its densest element encodes a copy of 64 bytes in 3.
 const snappyMaxRatio = 22
 
@@ -115,11 +132,15 @@ func (d *snappyDecoder) next() ([]byte, error) {
 	return chunk, nil
 }
 
-// appendXerial compresses src in the framing that every Kafka client reads.
-func appendXerial(dst, src []byte) []byte {
+// appendXerialHeader begins the framing that every Kafka client reads.
+func appendXerialHeader(dst []byte) []byte {
 	dst = append(dst, xerialMagic...)
-	dst = binary.BigEndian.AppendUint32(dst, 1) // the framing's version
-	dst = binary.BigEndian.AppendUint32(dst, 1) // the oldest reader version that is compatible
+	dst = binary.BigEndian.AppendUint32(dst, 1)  // the framing's version
+	return binary.BigEndian.AppendUint32(dst, 1) // the oldest reader version that is compatible
+}
+
+// appendXerialChunks compresses src into chunks of that framing.
+func appendXerialChunks(dst, src []byte) []byte {
 	for len(src) > 0 {
 		n := min(len(src), xerialBlock)
 		at := len(dst)

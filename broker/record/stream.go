@@ -17,9 +17,10 @@ type stream struct {
 	src          io.ReadCloser
 	buf          []byte
 	r, w         int // buf[r:w] is decompressed and not yet read
-	bytesAllowed int // bytes that may still be decompressed
+	decompressed int // bytes that the decoder has returned
+	limits       Limits
 	pooled       *[]byte
-	whole        bool // the buffer in pooled belongs to wholeBuffers
+	whole        bool // the buffer in pooled is from takeWholeBuffer
 }
 
 // windowSize is the size of the pooled buffers into which a stream decompresses.
@@ -32,27 +33,39 @@ func (s *stream) open(c Codec, payload []byte, l Limits) error {
 		*s = stream{buf: payload, w: len(payload)}
 		return nil
 	}
-	if s.openWhole(c, payload, l) {
+	if s.openSmall(c, payload, l) || s.openWhole(c, payload, l, maxOneShotBytes) {
 		return nil
 	}
+	if err := l.allowance.admitDecoder(decoderBytes(c, payload)); err != nil {
+		return err
+	}
+	return s.openDecoder(c, payload, l)
+}
+
+func (s *stream) openDecoder(c Codec, payload []byte, l Limits) error {
 	src, err := newDecoder(c, payload)
 	if err != nil {
 		return decompressError(c, err)
 	}
 	w := windows.Get().(*[]byte)
-	*s = stream{codec: c, src: src, buf: *w, pooled: w, bytesAllowed: l.max()}
+	*s = stream{codec: c, src: src, buf: *w, pooled: w, limits: l}
 	return nil
 }
 
-// openWhole decompresses everything at once, if it fits.
-func (s *stream) openWhole(c Codec, payload []byte, l Limits) bool {
-	if len(payload) > maxOneShotBytes {
+// openSmall is openWhole for a small payload and buffer.
+func (s *stream) openSmall(c Codec, payload []byte, l Limits) bool {
+	return len(payload) <= maxSmallPayload && s.openWhole(c, payload, l, smallBufferBytes)
+}
+
+// openWhole decompresses everything at once, if it fits into a buffer of the given size.
+func (s *stream) openWhole(c Codec, payload []byte, l Limits, size int) bool {
+	if len(payload) > size {
 		return false
 	}
-	w := wholeBuffers.Get().(*[]byte)
+	w := takeWholeBuffer(size)
 	out, ok := decompressWhole(c, (*w)[:0], payload)
 	if !ok || len(out) > l.max() {
-		wholeBuffers.Put(w)
+		putWholeBuffer(w)
 		return false
 	}
 	*s = stream{codec: c, buf: out, w: len(out), pooled: w, whole: true}
@@ -64,7 +77,7 @@ func (s *stream) close() {
 	switch {
 	case s.pooled == nil:
 	case s.whole:
-		wholeBuffers.Put(s.pooled)
+		putWholeBuffer(s.pooled)
 	default:
 		windows.Put(s.pooled)
 	}
@@ -86,13 +99,15 @@ func (s *stream) fill(n int) error {
 			s.r = 0
 		}
 		if s.w == len(s.buf) {
-			s.buf = append(s.buf, make([]byte, len(s.buf))...)
+			if err := s.growWindow(); err != nil {
+				return err
+			}
 		}
 		k, err := s.src.Read(s.buf[s.w:])
 		s.w += k
-		s.bytesAllowed -= k
-		if s.bytesAllowed < 0 {
-			return decompressError(s.codec, errTooLarge)
+		s.decompressed += k
+		if s.decompressed > s.limits.max() {
+			return errDecompressedTooLarge(s.codec, s.limits)
 		}
 		if err == io.EOF {
 			s.closeDecoder()
@@ -101,6 +116,25 @@ func (s *stream) fill(n int) error {
 		}
 	}
 	return nil
+}
+
+// growWindow doubles the window, but not beyond the byte that would exceed the limit.
+func (s *stream) growWindow() error {
+	size := len(s.buf) + min(len(s.buf)-1, s.limits.max()-s.decompressed) + 1
+	if err := s.limits.allowance.admitWindow(size); err != nil {
+		return err
+	}
+	larger := make([]byte, size)
+	copy(larger, s.buf)
+	s.buf = larger
+	return nil
+}
+
+// takeBuffered reads the bytes that are in the window. They are valid until the next call of fill.
+func (s *stream) takeBuffered() []byte {
+	p := s.buf[s.r:s.w]
+	s.r = s.w
+	return p
 }
 
 // readRemaining decompresses and returns all remaining bytes. They are valid until the stream is

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/memory"
 )
 
 // Rules are the checks that a leader applies to a batch before it appends it.
@@ -48,7 +50,7 @@ type Result struct {
 // Validate checks a batch before it is appended. It makes all checks of Kafka 3.9's LogValidator,
 // with the same error messages, except for the CRC (see Batch.CheckCRC). It walks the records once.
 // It allocates nothing for a valid uncompressed batch, and keeps at most one decompression window
-// of a compressed batch in memory. The error is an *Invalid.
+// of a compressed batch in memory, for which it may wait. The error is an *Invalid.
 //
 // Validate is stricter than Kafka in one point: it rejects records whose offset deltas are not 0,
 // 1, 2, ... Kafka accepts them in an uncompressed batch (and then serves wrong offsets), and
@@ -187,18 +189,46 @@ func (v *validation) validTimeRange() (low, high int64) {
 // are read.
 const maxBufferedRecord = windowSize
 
+// checkCompressed tries the ways to decompress from the cheapest on, and waits for the memory of each
+// (expand.go).
 func (v *validation) checkCompressed(p []byte, count int32) error {
+	var src stream
+	if src.openSmall(v.batch.Codec(), p, v.rules.Limits) {
+		defer src.close()
+		return v.checkUncompressed(src.takeBuffered(), count)
+	}
+	if fits, err := v.checkWhole(p, count); fits {
+		return err
+	}
+	return v.checkStream(p, count)
+}
+
+func (v *validation) checkWhole(p []byte, count int32) (fits bool, err error) {
+	if len(p) > maxOneShotBytes {
+		return false, nil
+	}
+	acquireForWhole()
+	defer memory.Codecs.Pool().Release(wholeBytes)
+	var src stream
+	if !src.openWhole(v.batch.Codec(), p, v.rules.Limits, maxOneShotBytes) {
+		return false, nil
+	}
+	defer src.close()
+	return true, v.checkUncompressed(src.takeBuffered(), count)
+}
+
+func (v *validation) checkStream(p []byte, count int32) error {
+	bytes := int64(decoderBytes(v.batch.Codec(), p))
+	memory.Recompression.Pool().Acquire(bytes, nil)
+	defer memory.Recompression.Pool().Release(bytes)
 	var (
 		src stream
 		s   scannedRecord
 	)
-	if err := src.open(v.batch.Codec(), p, v.rules.Limits); err != nil {
+	if err := src.openDecoder(v.batch.Codec(), p, v.rules.Limits); err != nil {
 		return err
 	}
 	defer src.close()
-	if src.src == nil {
-		return v.checkUncompressed(src.buf[src.r:src.w], count)
-	}
 	for i := range count {
 		size, err := src.peekRecordSize()
 		if err != nil {

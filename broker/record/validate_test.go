@@ -226,6 +226,7 @@ func batchOfRaw(tb testing.TB, c Codec, count int32, raw []byte) Batch {
 func TestLargeRecordsAreValidatedWithEveryCodec(t *testing.T) {
 	for _, codec := range codecs {
 		w := NewBuilder(BuilderOptions{Codec: codec})
+		plain := NewBuilder(BuilderOptions{})
 		for i := range 9 {
 			value := make([]byte, (i%3)*70_000)
 			for k := range value {
@@ -233,12 +234,13 @@ func TestLargeRecordsAreValidatedWithEveryCodec(t *testing.T) {
 			}
 			headers := []Header{{Key: "h", Value: value}, {Key: string(value[:len(value)/2])}}
 			w.Append(int64(i), value[:len(value)/3], value, headers[:i%3]...)
+			plain.Append(int64(i), value[:len(value)/3], value, headers[:i%3]...)
 		}
 		b, err := w.Build()
 		require.NoError(t, err)
 		res, err := Validate(b, Rules{})
 		require.NoError(t, err, codec)
-		require.Equal(t, Result{Count: 9, MaxTimestamp: 8, OffsetDeltaOfMax: 8, Uncompressed: len(w.buf) - HeaderSize}, res)
+		require.Equal(t, Result{Count: 9, MaxTimestamp: 8, OffsetDeltaOfMax: 8, Uncompressed: len(plain.buf) - HeaderSize}, res)
 		require.Len(t, collectRecords(t, b), 9)
 	}
 }

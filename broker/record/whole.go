@@ -13,7 +13,36 @@ import (
 // no window copy, and no decoder has to be reset.
 const maxOneShotBytes = 1 << 20
 
-var wholeBuffers = sync.Pool{New: func() any { b := make([]byte, 0, maxOneShotBytes); return &b }}
+// wholeBytes is the memory for decompressing a batch in one call.
+const wholeBytes = maxOneShotBytes + decoderStateBytes
+
+// A small payload is first tried in a small buffer. That takes microseconds and little memory, so it
+// waits for nothing and takes no lock.
+const (
+	maxSmallPayload  = 8 << 10
+	smallBufferBytes = 128 << 10
+)
+
+var smallBuffers = sync.Pool{New: func() any { return new(make([]byte, 0, smallBufferBytes)) }}
+
+// takeWholeBuffer returns an empty buffer of smallBufferBytes or maxOneShotBytes.
+func takeWholeBuffer(size int) *[]byte {
+	if size == smallBufferBytes {
+		return smallBuffers.Get().(*[]byte)
+	}
+	if b, ok := idle.take(stateKind{role: wholeBufferRole}).(*[]byte); ok {
+		return b
+	}
+	return new(make([]byte, 0, maxOneShotBytes))
+}
+
+func putWholeBuffer(b *[]byte) {
+	if cap(*b) == smallBufferBytes {
+		smallBuffers.Put(b)
+		return
+	}
+	idle.put(stateKind{role: wholeBufferRole}, b, cap(*b))
+}
 
 // decompressWhole decompresses all of src into the capacity of dst, which must be empty. It returns
 // false for data that is too large, unusual or broken. The caller then uses a stream, which reads
@@ -50,18 +79,34 @@ func decompressSnappyWhole(dst, src []byte) ([]byte, bool) {
 	}
 }
 
-var zstdWholeDecoders = sync.Pool{New: func() any {
+// smallZstdDecoders decode only into small buffers, which keeps their own buffers small.
+var smallZstdDecoders = sync.Pool{New: func() any { return newZstdWholeDecoder() }}
+
+func newZstdWholeDecoder() *zstd.Decoder {
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxWindow(maxZstdWindow), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
 		panic(err) // cannot happen: the options are valid constants
 	}
 	return d
-}}
+}
 
 func decompressZstdWhole(dst, src []byte) ([]byte, bool) {
-	d := zstdWholeDecoders.Get().(*zstd.Decoder)
-	defer zstdWholeDecoders.Put(d)
+	if cap(dst) <= smallBufferBytes {
+		d := smallZstdDecoders.Get().(*zstd.Decoder)
+		defer smallZstdDecoders.Put(d)
+		return decodeAllZstd(d, dst, src)
+	}
+	kind := stateKind{role: wholeDecoderRole, codec: Zstd}
+	d, _ := idle.take(kind).(*zstd.Decoder)
+	if d == nil {
+		d = newZstdWholeDecoder()
+	}
+	defer idle.put(kind, d, decoderStateBytes)
+	return decodeAllZstd(d, dst, src)
+}
+
+func decodeAllZstd(d *zstd.Decoder, dst, src []byte) ([]byte, bool) {
 	out, err := d.DecodeAll(src, dst)
 	if err != nil {
 		return dst, false

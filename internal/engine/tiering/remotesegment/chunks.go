@@ -4,6 +4,7 @@ import (
 	"crypto/cipher"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -46,6 +47,10 @@ func (c codec) decrypt(b []byte) ([]byte, error) {
 	return b, nil
 }
 
+// maxZstdDecoders is the default of remote.log.reader.threads. The library uses its decoders in turn,
+// so one for each core would all hold their buffers.
+const maxZstdDecoders = 10
+
 // The constructors fail only for invalid options.
 var (
 	zstdEncoder = sync.OnceValue(func() *zstd.Encoder {
@@ -55,7 +60,7 @@ var (
 	})
 	zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
 		d, _ := zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true),
-			zstd.WithDecoderMaxWindow(maxChunkSize+1), zstd.WithDecoderConcurrency(0))
+			zstd.WithDecoderMaxWindow(maxChunkSize+1), zstd.WithDecoderConcurrency(min(runtime.GOMAXPROCS(0), maxZstdDecoders)))
 		return d
 	})
 )
