@@ -11,7 +11,7 @@ import (
 type Fault struct {
 	// API is a name of Kafka's protocol, such as "Produce", "Fetch" or "OffsetCommit".
 	API string
-	// Topic, if set, chooses only the requests that name this topic.
+	// Topic, if set, chooses only the requests that name this topic, or whose share session has it.
 	Topic string
 	// Broker, if set, chooses only the requests to the broker with this id.
 	Broker int
@@ -23,7 +23,8 @@ type Fault struct {
 	Delay time.Duration
 	// Error fails the request without applying it. It is the name of an error code, such as
 	// "NOT_ENOUGH_REPLICAS", or its number. With a Topic, the request's other topics are handled
-	// as usual, except in OffsetFetch, OffsetDelete and AddPartitionsToTxn.
+	// as usual, except in OffsetFetch, OffsetDelete, AddPartitionsToTxn and DescribeShareGroupOffsets,
+	// and for an error about a share group or its session.
 	Error string
 	// LoseResponse applies the request, and closes the connection in place of the response.
 	LoseResponse bool

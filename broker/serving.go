@@ -12,19 +12,17 @@ import (
 	"barnabas/broker/internal/ordering"
 	"barnabas/broker/internal/process"
 	"barnabas/broker/internal/shutdown"
-	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/internal/undeleting"
 	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/brokerstate"
 	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/hosting"
-	"barnabas/internal/engine/tiering/tier"
 	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
 	"barnabas/internal/losses"
-	"barnabas/internal/sharestate"
 	"barnabas/zkstate"
 )
 
@@ -199,22 +197,15 @@ func (b *Broker) followZooKeeper(controller Controller) {
 // auto-created topic.
 func (b *Broker) autoCreateTopicDefaults(name string) api.AutoTopic {
 	v := b.configs.Values()
-	switch name {
-	case statetopic.Offsets:
-		return api.AutoTopic{Partitions: int32(v.Int("offsets.topic.num.partitions")),
-			ReplicationFactor: int16(v.Int("offsets.topic.replication.factor")), Configs: map[string]string{
-				"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": v.String("offsets.topic.segment.bytes")}}
-	case statetopic.Transactions:
-		return api.AutoTopic{Partitions: int32(v.Int("transaction.state.log.num.partitions")),
-			ReplicationFactor: int16(v.Int("transaction.state.log.replication.factor")), Configs: map[string]string{
-				"cleanup.policy": "compact", "compression.type": "uncompressed", "segment.bytes": v.String("transaction.state.log.segment.bytes"),
-				"min.insync.replicas": v.String("transaction.state.log.min.isr"), "unclean.leader.election.enable": "false"}}
-	case sharestate.Topic:
-		return b.shareStateTopic()
-	case tier.MetadataTopic:
-		if v.Tiering() {
-			return b.remoteMetadataTopic()
+	switch internal := topicref.Lookup(name); {
+	case internal.Owner == topicref.Coordinator:
+		layout := internal.Layout(v)
+		if name == topicref.ShareState {
+			layout.Partitions, _ = b.internalPartitions.ShareState()
 		}
+		return api.AutoTopic(layout)
+	case internal.Owner == topicref.Tiering && v.Tiering():
+		return b.remoteMetadataTopic()
 	}
 	return api.AutoTopic{Partitions: int32(v.Int("num.partitions")), ReplicationFactor: int16(v.Int("default.replication.factor"))}
 }

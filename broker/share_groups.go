@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"barnabas/broker/api"
 	"barnabas/broker/internal/budget"
 	"barnabas/broker/internal/consumergroup"
 	"barnabas/broker/internal/registrations"
@@ -88,10 +87,4 @@ func (b *Broker) shareEnvironment() *consumergroup.Environment {
 		Metadata: func() consumergroup.Metadata { return topicMetadata{b.cluster.Load()} },
 		MayWrite: func() error { return b.shares.guard.MayWrite(b.cluster.Load()) },
 	}
-}
-
-func (b *Broker) shareStateTopic() api.AutoTopic {
-	_, factor, configs := sharestate.TopicSpec(b.values)
-	partitions, _ := b.internalPartitions.ShareState()
-	return api.AutoTopic{Partitions: partitions, ReplicationFactor: factor, Configs: configs}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/queues"
 )
 
@@ -74,7 +73,7 @@ func (c *Cluster) PlanRecordDeletion(ctx context.Context, scope string, before R
 
 func (c *Cluster) deletablePartitions(ctx context.Context, scope string) ([]plan.Partition, error) {
 	topic, _, _ := strings.Cut(scope, ":")
-	if topic == GroupOffsetsTopic || topic == "__transaction_state" || topic == topicref.ShareState {
+	if IsInternal(topic) {
 		return nil, fmt.Errorf("brokers do not delete records of the internal topic %s", topic)
 	}
 	all, err := c.Scope(ctx, []string{topic})

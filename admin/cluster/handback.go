@@ -15,10 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 )
 
 // GroupOffsetsTopic holds the groups and their committed offsets.
-const GroupOffsetsTopic = "__consumer_offsets"
+const GroupOffsetsTopic = topicref.Offsets
 
 // IsConsumerProtocolKey reports whether a record key in __consumer_offsets belongs to a KIP-848
 // group or a share group. Kafka in ZooKeeper mode writes only the key types 0 and 1 (offsets) and 2

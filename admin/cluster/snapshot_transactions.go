@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 )
 
 const (
@@ -138,7 +139,7 @@ func (c *Cluster) confirmedHanging(ctx context.Context, s *Snapshot, partitions 
 		return nil, err
 	}
 	if slices.ContainsFunc(s.Topics, func(t Topic) bool {
-		return t.Name == "__transaction_state" && slices.ContainsFunc(t.Partitions, Partition.Unavailable)
+		return t.Name == topicref.Transactions && slices.ContainsFunc(t.Partitions, Partition.Unavailable)
 	}) {
 		return nil, errors.New("a transaction coordinator is offline")
 	}

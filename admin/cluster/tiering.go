@@ -18,7 +18,7 @@ import (
 
 // RemoteMetadataTopic records the remote segments of tiered topics. Brokers do not mark it as
 // internal.
-const RemoteMetadataTopic = "__remote_log_metadata"
+const RemoteMetadataTopic = topicref.RemoteMetadata
 
 const tieredConfig = "remote.storage.enable"
 

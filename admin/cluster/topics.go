@@ -78,7 +78,7 @@ func (p Partition) Preferred() int32 {
 
 // IsInternal reports whether a topic is __consumer_offsets, __transaction_state or __share_group_state.
 func IsInternal(name string) bool {
-	return name == "__consumer_offsets" || name == "__transaction_state" || name == topicref.ShareState
+	return topicref.OfCoordinator(name)
 }
 
 // TopicNames returns the names of all topics, sorted.

@@ -115,7 +115,7 @@ func hangingTransactions(s *cluster.Snapshot) []Finding {
 func (d doctor) internalTopicsNotCompacted() []Finding {
 	return d.suggestTopicOverride(Finding{Rule: "internal_topic_not_compacted",
 		Summary: "internal topics whose cleanup.policy is not compact: retention deletes offsets and transaction state that are in use"}, func(t cluster.Topic) bool {
-		return cluster.IsInternal(t.Name) && t.Name != topicref.ShareState && t.Settings != nil && t.Settings["cleanup.policy"] != "compact"
+		return topicref.Lookup(t.Name).Compacted() && t.Settings != nil && t.Settings["cleanup.policy"] != "compact"
 	}, "cleanup.policy=compact")
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
@@ -199,7 +200,7 @@ func (d doctor) topicToShorten(dir cluster.Dir) (largest cluster.Topic, partitio
 }
 
 func hasRetention(t cluster.Topic) bool {
-	return !t.Internal && t.Name != cluster.RemoteMetadataTopic && t.Settings["cleanup.policy"] == "delete"
+	return !t.Internal && !topicref.OfBrokers(t.Name) && t.Settings["cleanup.policy"] == "delete"
 }
 
 func replicasOnFullDisks(s *cluster.Snapshot) map[cluster.Replica]bool {

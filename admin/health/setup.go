@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/extension"
@@ -127,12 +128,12 @@ func coordinatorFindings(s *cluster.Snapshot, wanted bool) (found []Finding) {
 		if t.Wanted != wanted || !wanted && !forGroups || len(s.Brokers) == 0 || t.Factor <= expectedBrokers(s) {
 			continue
 		}
-		what, key := "consumer group", "offsets.topic.replication.factor"
-		if !forGroups {
-			what, key = "transaction", "transaction.state.log.replication.factor"
+		internal := topicref.Lookup(name)
+		if internal.Owner != topicref.Coordinator { // a later release's topic
+			continue
 		}
 		f := aboutCluster("coordinator_cannot_start", fmt.Sprintf("no %s can start (COORDINATOR_NOT_AVAILABLE): %s cannot be created with %s=%d and %s",
-			what, name, key, t.Factor, countWithNoun(len(s.Brokers), "broker")))
+			internal.User, name, internal.FactorConfig, t.Factor, countWithNoun(len(s.Brokers), "broker")))
 		if !wanted || !forGroups {
 			f.Severity = Warning
 		}

@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/txn"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/topicref"
 )
 
 // Produce, key 0, versions 0 to 11. Changes by version:
@@ -182,7 +183,7 @@ func (op *produceCall) check() error {
 			p.Err = kerr.UnknownTopicOrPartition
 		default:
 			p.Err = seen.checkForVersion(op.version)
-			if p.Err == nil && isInternal(p.Topic) && !internalAllowed {
+			if p.Err == nil && topicref.OfCoordinator(p.Topic) && !internalAllowed {
 				p.Err = kerr.InvalidTopicException
 			}
 		}

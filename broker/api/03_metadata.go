@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/extension/elr"
 )
 
@@ -283,7 +284,7 @@ func (q *metadataQuery) creatable(missing []string) []string {
 		if q.d.mayTopic(q.call, kmsg.ACLOperationCreate, name) {
 			names = append(names, name)
 		} else {
-			q.addUnauthorized(&name, metadata.TopicID{}, isInternal(name))
+			q.addUnauthorized(&name, metadata.TopicID{}, topicref.OfCoordinator(name))
 		}
 	}
 	return names
@@ -310,14 +311,14 @@ func (q *metadataQuery) fail(name string, err error) {
 	code, message := errorCodeAndMessage(err)
 	q.call.countMissingTopic(name, code, stringOrEmpty(message))
 	t.ErrorCode = code
-	t.IsInternal = isInternal(name)
+	t.IsInternal = topicref.OfCoordinator(name)
 	q.setAuthorizedOperations(&t)
 	q.topics = append(q.topics, t)
 }
 
 func (q *metadataQuery) add(from *metadata.Topic) {
 	t := kmsg.NewMetadataResponseTopic()
-	t.Topic, t.TopicID, t.IsInternal = &from.Name, from.ID, isInternal(from.Name)
+	t.Topic, t.TopicID, t.IsInternal = &from.Name, from.ID, topicref.OfCoordinator(from.Name)
 	q.setAuthorizedOperations(&t)
 	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(from.Partitions))
 	for i, p := range from.Partitions {

@@ -30,6 +30,10 @@ func (d *Dispatcher) stopReplica(c *call, req *kmsg.StopReplicaRequest) {
 	if !d.mayCluster(c, kmsg.ACLOperationClusterAction) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		for _, p := range command.Partitions {
+			// The response repeats the name for each partition, so an impossibly long one would multiply.
+			if len(p.Topic) > maxTopicName {
+				continue
+			}
 			tp := commitlog.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 			resp.Partitions = append(resp.Partitions, stopReplicaResponse(tp, kerr.ClusterAuthorizationFailed))
 		}

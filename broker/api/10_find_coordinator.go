@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/sharestate"
 )
 
@@ -181,17 +182,12 @@ func (h *createFailureLog) logFailure(d *Dispatcher, topic string, err error) {
 	if quiet {
 		return
 	}
-	setting, waiting := "offsets.topic.replication.factor", "consumer groups"
-	switch topic {
-	case transactionsTopic:
-		setting, waiting = "transaction.state.log.replication.factor", "transactions"
-	case sharestate.Topic:
-		setting, waiting = "share.coordinator.state.topic.replication.factor", "share groups"
-	}
+	internal := topicref.Lookup(topic)
+	waiting := internal.User + "s"
 	alive := len(d.deps.Metadata.Load().Brokers)
 	if errors.Is(err, kerr.InvalidReplicationFactor) {
 		d.log.Warnf("%s needs %d brokers and %d are alive, so it cannot be created and %s have to wait: start more brokers, or set %s=%d",
-			topic, d.autoSpec(topic).ReplicationFactor, alive, waiting, setting, max(alive, 1))
+			topic, d.autoSpec(topic).ReplicationFactor, alive, waiting, internal.FactorConfig, max(alive, 1))
 		return
 	}
 	d.log.WithError(err).Warnf("%s cannot be created; %s have to wait", topic, waiting)

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 	"barnabas/internal/extension"
 )
 
@@ -29,20 +30,14 @@ func (d *Dispatcher) apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 		c.Conn.SetClientSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 		c.client.Runs(req.ClientSoftwareName, req.ClientSoftwareVersion)
 	}
-	resp := wire.APIVersions(req.Version)
-	negotiates := negotiatesPerConnection(req.ClientSoftwareName, req.ClientSoftwareVersion)
-	for i := range resp.ApiKeys {
-		if version, ok := kafka39Versions[kmsg.Key(resp.ApiKeys[i].ApiKey)]; ok && !negotiates {
-			resp.ApiKeys[i].MaxVersion = version
-		}
-		if version, ok := wire.ConsumerProtocolVersion(resp.ApiKeys[i].ApiKey); ok && d.deps.ConsumerGroups != nil {
-			resp.ApiKeys[i].MaxVersion = version
-		}
+	features := d.features()
+	if !negotiatesPerConnection(req.ClientSoftwareName, req.ClientSoftwareVersion) {
+		features &^= apis.Kafka4Tools
 	}
-	if d.deps.Sharing != nil {
-		for _, api := range wire.ShareAPIs {
-			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: api.Key, MinVersion: api.Min, MaxVersion: api.Max})
-		}
+	resp := kmsg.NewPtrApiVersionsResponse()
+	resp.Version = req.Version
+	for _, api := range apis.Served(features) {
+		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: api.Key, MinVersion: api.Min, MaxVersion: api.Max})
 	}
 	if d.cfg.FeaturesEpoch != nil {
 		resp.FinalizedFeaturesEpoch = d.cfg.FeaturesEpoch()

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/topicref"
 )
 
 // CreateTopics, key 19, versions 0 to 7, to the controller. Changes by version:
@@ -55,9 +56,6 @@ type createCall struct {
 	mutations
 }
 
-// metadataTopic is KRaft's metadata topic. Its name is reserved in ZooKeeper mode too.
-const metadataTopic = "__cluster_metadata"
-
 // specs validates the requested topics as far as possible without reading ZooKeeper, and returns
 // the valid ones.
 func (op *createCall) specs(snapshot *metadata.Snapshot) []admin.TopicSpec {
@@ -72,13 +70,14 @@ func (op *createCall) specs(snapshot *metadata.Snapshot) []admin.TopicSpec {
 		row := kmsg.NewCreateTopicsResponseTopic()
 		row.Topic = request.Topic
 		row.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
-		if request.Topic != metadataTopic && !op.d.mayQuietly(op.call, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, request.Topic) {
+		prohibited := topicref.Lookup(request.Topic).Owner == topicref.KRaft
+		if !prohibited && !op.d.mayQuietly(op.call, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, request.Topic) {
 			// the topic is created, but its configs are not returned
 			row.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		}
 		switch {
-		case request.Topic == metadataTopic:
-			op.fail(&row, kerr.InvalidRequest, "Creation of internal topic "+metadataTopic+" is prohibited.")
+		case prohibited:
+			op.fail(&row, kerr.InvalidRequest, "Creation of internal topic "+request.Topic+" is prohibited.")
 		case named[request.Topic] > 1:
 			op.fail(&row, kerr.InvalidRequest, "Found multiple entries for this topic.")
 		case !mayAll && !op.d.mayTopic(op.call, kmsg.ACLOperationCreate, request.Topic):

@@ -6,6 +6,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 )
 
 // DeleteRecords, key 21, versions 0 to 2. Changes by version:
@@ -29,7 +30,7 @@ func (d *Dispatcher) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 				refused[tp] = partition.DeleteRecordsResult{LowWatermark: -1, Err: kerr.TopicAuthorizationFailed}
 			case snapshot.Partition(t.Topic, p.Partition) == nil:
 				refused[tp] = partition.DeleteRecordsResult{LowWatermark: -1, Err: kerr.UnknownTopicOrPartition}
-			case isInternal(t.Topic):
+			case topicref.OfCoordinator(t.Topic):
 				refused[tp] = partition.DeleteRecordsResult{LowWatermark: -1, Err: kerr.InvalidTopicException}
 			default:
 				offsets[tp] = p.Offset

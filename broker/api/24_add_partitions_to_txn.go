@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 )
 
 // AddPartitionsToTxn, key 24, versions 0 to 5. Changes by version:
@@ -81,7 +82,7 @@ func (d *Dispatcher) addPartitionsOfClient(c *call, req *kmsg.AddPartitionsToTxn
 	errs := make([]error, len(request.Partitions))
 	permissions := d.topicPermissions(c, kmsg.ACLOperationWrite)
 	for i, tp := range request.Partitions {
-		if d.deps.Authorizer != nil && isInternal(tp.Topic) || !permissions.allow(tp.Topic) {
+		if d.deps.Authorizer != nil && topicref.OfCoordinator(tp.Topic) || !permissions.allow(tp.Topic) {
 			errs[i] = kerr.TopicAuthorizationFailed
 		}
 	}

@@ -11,10 +11,6 @@ import (
 
 // ShareGroupDescribe, key 77, version 1 (KIP-932).
 func (d *Dispatcher) shareGroupDescribe(c *call, req *kmsg.ShareGroupDescribeRequest) {
-	if exceedsMaxRepeats(req.GroupIDs, identity) {
-		c.Close(errRepeats)
-		return
-	}
 	d.deps.Sharing.Go(func(context.Context) {
 		resp := kmsg.NewPtrShareGroupDescribeResponse()
 		for _, name := range req.GroupIDs {

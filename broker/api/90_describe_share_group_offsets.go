@@ -25,20 +25,6 @@ const shareOffsetsRetry = time.Second
 //
 // A state that cannot be read gives an error. Kafka reports it as a partition without an offset.
 func (d *Dispatcher) describeShareGroupOffsets(c *call, req *kmsg.DescribeShareGroupOffsetsRequest) {
-	var named []string
-	for _, g := range req.Groups {
-		named = append(named, g.GroupID)
-		for _, t := range g.Topics {
-			if named = append(named, g.GroupID+"\x00"+t.Topic); exceedsMaxRepeats(t.Partitions, identity) {
-				c.Close(errRepeats)
-				return
-			}
-		}
-	}
-	if exceedsMaxRepeats(named, identity) {
-		c.Close(errRepeats)
-		return
-	}
 	d.deps.Sharing.Go(func(ctx context.Context) {
 		resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 		var reads shareOffsetReads

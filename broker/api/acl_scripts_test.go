@@ -7,6 +7,7 @@ import (
 	"barnabas/broker/acl"
 	"barnabas/broker/record"
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 )
 
 // Scripts that send the same requests under several sets of ACLs. Depending on the API, a denial is
@@ -456,7 +457,7 @@ func (p *aclRun) sendConfigRequests() {
 func (p *aclRun) sendTopicRequests(cluster bool) {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.ValidateOnly, create.TimeoutMillis = true, 1000
-	for _, topic := range []string{"made", "pre-made", "one", metadataTopic} {
+	for _, topic := range []string{"made", "pre-made", "one", topicref.ClusterMetadata} {
 		create.Topics = append(create.Topics, createTopic(topic, 1, 1, nil))
 	}
 	p.request("alice", 7, create)

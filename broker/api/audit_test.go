@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/internal/sharing"
 	"barnabas/broker/wire"
 	"barnabas/internal/audit"
+	"barnabas/internal/base/apis"
 	"barnabas/internal/extension"
 	"barnabas/internal/sharestate"
 	"barnabas/internal/undelete"
@@ -196,8 +197,7 @@ func (w *aclWorld) auditLines(who string, c auditCase) string {
 	} else {
 		require.NoError(w.t, json.Unmarshal([]byte(c.request), req), c.request)
 	}
-	served, _ := wire.Lookup(req.Key())
-	req.SetVersion(served.Max)
+	req.SetVersion(apis.Lookup(req.Key()).MaxWith(apis.Enabled(false, true)))
 	before := w.d.deps.Audit.Read(extension.AuditQuery{})
 	require.NotNil(w.t, w.requestAs(who, req), c.request)
 	var lines []string

@@ -20,6 +20,7 @@ import (
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
 	"barnabas/internal/audit"
+	"barnabas/internal/base/apis"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/senders"
@@ -43,7 +44,7 @@ type Config struct {
 	FetchSessionSlots int   // max.incremental.fetch.session.cache.slots; 0 switches sessions off
 
 	// AutoTopic returns the layout of an auto-created topic: num.partitions and
-	// default.replication.factor, or the configs of the two internal topics.
+	// default.replication.factor, or the configs of an internal topic.
 	AutoTopic func(name string) AutoTopic
 
 	OffsetMetadataMaxBytes int // offset.metadata.max.bytes
@@ -282,7 +283,7 @@ var decodedFromCopy = map[int16]bool{
 	51: true, // AlterUserScramCredentials: salts and salted passwords
 }
 
-// handlers maps API keys to handlers. wire.APIs has the supported versions; a test compares the two
+// handlers maps API keys to handlers. apis.Table has the supported versions; a test compares the two
 // tables.
 var handlers = map[int16]handler{
 	0:  handle((*Dispatcher).produce),
@@ -376,10 +377,16 @@ func (d *Dispatcher) Disconnected(c *wire.Conn) {
 	d.committedGroups.Delete(c)
 }
 
+// features selects the APIs and versions that this broker serves.
+func (d *Dispatcher) features() apis.Features {
+	return apis.Enabled(d.deps.ConsumerGroups != nil, d.deps.Sharing != nil)
+}
+
 // Handle handles one request. A malformed request closes the connection, as does an unsupported API
 // or version, except for ApiVersions.
 func (d *Dispatcher) Handle(r *wire.Request) {
-	h, body, err := r.Conn.ParseHeader(r.Frame)
+	decoder := wire.Decoder{Features: d.features()}
+	h, body, err := decoder.ParseHeader(r.Conn, r.Frame)
 	r.Conn.SetBrief((h.Key == fetchKey || h.Key == produceKey) && len(r.Frame) <= briefFrameBytes)
 	c := &call{Request: r, header: h, meter: d.deps.Meter, quotas: d.deps.Quotas}
 	if c.beginStages() {
@@ -393,19 +400,14 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 		c.apiVersionsUnsupported()
 		return
 	}
-	var req kmsg.Request
-	switch {
-	case d.deps.ConsumerGroups != nil && wire.IsConsumerProtocol(h), d.deps.Sharing != nil && wire.IsShare(h):
-		frame := r.Frame
-		if decodedFromCopy[h.Key] {
-			frame = bytes.Clone(frame)
-		}
-		req, err = wire.DecodeConsumerProtocol(&c.header, frame)
-	case err == nil && decodedFromCopy[h.Key]:
-		req, err = wire.DecodeRequest(h, bytes.Clone(body))
-	case err == nil:
-		req, err = wire.DecodeRequest(h, body)
+	if err != nil {
+		r.Close(err)
+		return
 	}
+	if decodedFromCopy[h.Key] {
+		body = bytes.Clone(body)
+	}
+	req, err := decoder.DecodeRequest(h, body)
 	if err != nil {
 		r.Close(err)
 		return

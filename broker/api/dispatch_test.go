@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,19 +17,9 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/metadata"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 	"barnabas/internal/extension"
 )
-
-func TestEveryAPIServedHasAHandlerAndNoOtherHasOne(t *testing.T) {
-	served := make(map[int16]bool)
-	for _, api := range slices.Concat(wire.APIs, wire.ShareAPIs) {
-		served[api.Key] = true
-		require.Contains(t, handlers, api.Key, api.Name)
-	}
-	for key := range handlers {
-		require.True(t, served[key], "%s has a handler and is not advertised", kmsg.NameForKey(key))
-	}
-}
 
 // A frame is freed, and may be reused by another connection, before the handler runs; only Produce
 // keeps its frame. SaslAuthenticate's bytes are read by package auth.
@@ -51,7 +40,7 @@ func TestRequestsThatCarryBytesAreDecodedFromACopy(t *testing.T) {
 		}
 		return false
 	}
-	for _, api := range wire.APIs {
+	for _, api := range apis.Table {
 		if api.Key != produceKey && api.Key != wire.KeySaslAuthenticate {
 			require.Equal(t, carries(reflect.TypeOf(kmsg.RequestForKey(api.Key))), decodedFromCopy[api.Key], api.Name)
 		}

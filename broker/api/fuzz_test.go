@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 )
 
 // fakeReplicas responds at once, with errors or empty results.
@@ -150,7 +152,7 @@ func newFakeWorld(t testing.TB) *world {
 type arbitraryAuthorizer struct{}
 
 func (arbitraryAuthorizer) Allows(_ acl.Subject, op kmsg.ACLOperation, _ kmsg.ACLResourceType, name string) bool {
-	return (len(name)+int(op))%2 == 0
+	return name == sampleName || (len(name)+int(op))%2 == 0
 }
 
 func (arbitraryAuthorizer) AllowsAny(_ acl.Subject, op kmsg.ACLOperation, _ kmsg.ACLResourceType) bool {
@@ -172,6 +174,12 @@ func (arbitraryAuthorizer) Delete(_ context.Context, filters []acl.Filter) [][]a
 // FuzzHandle sends frames of arbitrary bytes. The broker must not panic, and any response must be
 // decodable at the request's version.
 func FuzzHandle(f *testing.F) {
+	// The inter-broker APIs come last, since they replace the world's topics.
+	for _, api := range slices.Backward(apis.Table) {
+		for _, version := range api.Versions() {
+			f.Add(sampleFrame(sampleRequest(api.Key, version)))
+		}
+	}
 	for _, file := range goldenFiles {
 		seen := map[string]bool{}
 		for _, e := range readGolden(f, file) {
@@ -187,7 +195,7 @@ func FuzzHandle(f *testing.F) {
 			f.Add(frame(req))
 		}
 	}
-	w := newFakeWorld(f)
+	w := newFullWorld(f)
 	w.d.deps.Authorizer = arbitraryAuthorizer{}
 	f.Fuzz(func(t *testing.T, request []byte) {
 		if len(request) >= 8 {
@@ -197,7 +205,7 @@ func FuzzHandle(f *testing.F) {
 		case o := <-w.start("PLAINTEXT", request):
 			if o.response != nil {
 				key, version := int16(binary.BigEndian.Uint16(request)), int16(binary.BigEndian.Uint16(request[2:]))
-				if api, _ := wire.Lookup(key); !api.Serves(version) {
+				if !apis.Lookup(key).Serves(apis.All, version) {
 					version = 0
 				}
 				decodeResponse(t, key, version, o.response)

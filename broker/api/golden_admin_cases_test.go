@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 // Golden cases of the admin, controller and log directory APIs.
@@ -44,7 +46,7 @@ func createTopicsCases(r *recorder) {
 	request("existing", "PLAINTEXT", 0, 7, 1000, false, createTopic("one", 1, 99, nil))
 	request("existing, validate", "PLAINTEXT", 1, 7, 1000, true, createTopic("one", 1, 1, nil))
 	request("named twice", "PLAINTEXT", 1, 7, 1000, true, createTopic("new", 1, 1, nil), createTopic("new", 2, 1, nil), createTopic("newer", 1, 1, nil))
-	request("cluster metadata", "PLAINTEXT", 1, 7, 1000, true, createTopic(metadataTopic, 1, 1, nil))
+	request("cluster metadata", "PLAINTEXT", 1, 7, 1000, true, createTopic(topicref.ClusterMetadata, 1, 1, nil))
 	request("valid, validate", "PLAINTEXT", 1, 7, 1000, true, createTopic("new", 3, 2, nil, "retention.ms", "1000"))
 	request("defaults, validate", "PLAINTEXT", 4, 7, 1000, true, createTopic("new", -1, -1, nil))
 	wrong := map[string]kmsg.CreateTopicsRequestTopic{

@@ -13,7 +13,7 @@ import (
 	"barnabas/broker/wire"
 )
 
-func oneBatch(t *testing.T, values ...string) []byte {
+func oneBatch(t testing.TB, values ...string) []byte {
 	b := record.NewBuilder(record.BuilderOptions{})
 	for i, v := range values {
 		b.Append(goldenTime+int64(i), nil, []byte(v))

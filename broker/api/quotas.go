@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 )
 
 // quotaClient returns the user and client id whose quotas apply to the request.
@@ -72,10 +73,6 @@ func (s *busyTimeSpan) took(now time.Time) time.Duration {
 // hasRequestQuota reports whether any request quota is set.
 func (c *call) hasRequestQuota() bool { return c.quotas != nil && c.quotas.Any(quota.Request) }
 
-// exemptFromRequestQuota lists the inter-broker APIs, which are never throttled unless
-// authorization fails.
-var exemptFromRequestQuota = map[int16]bool{4: true, 5: true, 6: true, 7: true, 27: true, 56: true, 85: true}
-
 // isProbe reports whether another broker asks for nothing but the list of brokers, or for the API
 // versions before that. A throttled probe would make this broker seem silent. As for a follower's
 // fetch, the exemption takes the ClusterAction permission.
@@ -102,7 +99,7 @@ func (c *call) chargeRequestTime(now time.Time) throttle {
 		return throttle{}
 	}
 	took := c.handling.took(now) + c.working.took(now)
-	if c.follower || c.probe || exemptFromRequestQuota[c.header.Key] && !c.deniedInterBroker {
+	if c.follower || c.probe || apis.Lookup(c.header.Key).Unthrottled && !c.deniedInterBroker {
 		c.quotas.Exempt(took, now)
 		return throttle{}
 	}

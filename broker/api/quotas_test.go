@@ -12,7 +12,7 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/acl"
 	"barnabas/broker/quota"
-	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 )
 
 // newWorldWithQuota returns a test broker with a default quota of the given kind.
@@ -135,13 +135,16 @@ func TestAutoCreatedTopicsCountTowardsTheMutationQuotaButAreNotRejected(t *testi
 // Every response except those between brokers has a throttle time once the client exceeds its
 // request quota.
 func TestEveryResponseHasTheRequestQuotasThrottleTime(t *testing.T) {
-	for _, api := range wire.APIs {
+	for _, api := range apis.Served(apis.All) {
 		// Produce is tested below; package auth handles the SASL APIs
 		if api.Key == 0 || api.Key == 17 || api.Key == 36 {
 			continue
 		}
 		t.Run(api.Name, func(t *testing.T) {
 			w, q := newWorldWithQuota(t, quota.Request, 1)
+			if !apis.Lookup(api.Key).Serves(apis.Default, api.Max) {
+				w.enableGroupProtocols(t)
+			}
 			q.Record(quota.Request, quota.Client{User: "ANONYMOUS"}, int64(time.Minute), time.Now())
 			req := kmsg.RequestForKey(api.Key)
 			if api.Key == 29 { // DescribeAcls needs a valid filter
@@ -153,7 +156,7 @@ func TestEveryResponseHasTheRequestQuotasThrottleTime(t *testing.T) {
 			case o := <-w.start("PLAINTEXT", frame(req)):
 				require.NoError(t, o.closed)
 				resp := decodeResponse(t, api.Key, api.Max, o.response)
-				if exemptFromRequestQuota[api.Key] {
+				if api.Unthrottled {
 					assert.Zero(t, w.mutedUntil())
 					assert.Positive(t, q.ExemptRate(time.Now()))
 					return

@@ -24,6 +24,11 @@ func repeatsTooOften(req kmsg.Request) bool {
 		return exceedsMaxRepeats(req.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group })
 	case *kmsg.DescribeGroupsRequest:
 		return exceedsMaxRepeats(req.Groups, identity)
+	case *kmsg.ShareGroupDescribeRequest:
+		return exceedsMaxRepeats(req.GroupIDs, identity)
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		return exceedsMaxRepeats(req.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID }) ||
+			slices.ContainsFunc(req.Groups, repeatsShareOffsets)
 	case *kmsg.DescribeConfigsRequest:
 		return exceedsMaxRepeats(req.Resources, normalizedResource)
 	case *kmsg.DescribeTransactionsRequest:
@@ -33,10 +38,23 @@ func repeatsTooOften(req kmsg.Request) bool {
 		for _, t := range req.Topics {
 			requested[t.Topic] = append(requested[t.Topic], t.Partitions...)
 		}
-		for _, partitions := range requested {
-			if exceedsMaxRepeats(partitions, identity) {
-				return true
-			}
+		return repeatsPartitions(requested)
+	}
+	return false
+}
+
+func repeatsShareOffsets(group kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
+	requested := map[string][]int32{}
+	for _, t := range group.Topics {
+		requested[t.Topic] = append(requested[t.Topic], t.Partitions...)
+	}
+	return repeatsPartitions(requested)
+}
+
+func repeatsPartitions(byTopic map[string][]int32) bool {
+	for _, partitions := range byTopic {
+		if exceedsMaxRepeats(partitions, identity) {
+			return true
 		}
 	}
 	return false

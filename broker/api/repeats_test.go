@@ -21,6 +21,11 @@ func TestTooManyDuplicateEntriesCloseTheConnection(t *testing.T) {
 			configs,
 			&kmsg.OffsetFetchRequest{Version: 8, Groups: slices.Repeat([]kmsg.OffsetFetchRequestGroup{{Group: "g"}}, n)},
 			&kmsg.DescribeGroupsRequest{Groups: slices.Repeat([]string{"g", "h"}, n)},
+			&kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: slices.Repeat([]string{"g"}, n)},
+			&kmsg.DescribeShareGroupOffsetsRequest{Groups: slices.Repeat([]kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "g"}}, n)},
+			&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
+				Topics: slices.Repeat([]kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}}, n),
+			}}},
 			&kmsg.DescribeTransactionsRequest{TransactionalIDs: slices.Repeat([]string{"x"}, n)},
 			&kmsg.DescribeProducersRequest{Topics: slices.Repeat([]kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0, 1}}}, n)},
 		}
@@ -28,7 +33,8 @@ func TestTooManyDuplicateEntriesCloseTheConnection(t *testing.T) {
 	for _, req := range requests(maxRepeats) {
 		assert.False(t, repeatsTooOften(req), "%T", req)
 	}
-	w := newWorld(t, 1, readCluster(t))
+	w := newFullWorld(t)
+	w.t = t
 	for _, req := range requests(maxRepeats + 1) {
 		assert.ErrorIs(t, w.handle("PLAINTEXT", frame(req)).closed, errRepeats, "%T", req)
 	}

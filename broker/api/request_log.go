@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -56,7 +57,7 @@ func (c *call) beginRequestLog(log *logrus.Entry, req kmsg.Request) {
 	l.Client.Name, l.Client.Version = c.Conn.ClientSoftwareName, c.Conn.ClientSoftwareVersion
 
 	body := reflect.ValueOf(req).Elem()
-	l.Group = textOf(body.FieldByName("Group"))
+	l.Group = cmp.Or(textOf(body.FieldByName("Group")), textOf(body.FieldByName("GroupID")))
 	for _, field := range []string{"Topics", "TopicNames"} {
 		topics := body.FieldByName(field)
 		for i := 0; topics.Kind() == reflect.Slice && i < min(topics.Len(), maxLoggedTopics); i++ {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/extension"
 )
 
@@ -28,7 +29,11 @@ func (d *Dispatcher) noteTopicID(tp commitlog.TopicPartition, result error) {
 func (d *Dispatcher) addSetupFaults(c *call, setup *extension.Setup) {
 	snapshot := d.deps.Metadata.Load()
 	setup.Listener = c.Conn.Listener
-	for _, topic := range []string{offsetsTopic, transactionsTopic} {
+	for _, internal := range topicref.CoordinatorTopics() {
+		topic := internal.Name
+		if topic == topicref.ShareState && d.deps.Sharing == nil {
+			continue
+		}
 		factor := int(d.autoSpec(topic).ReplicationFactor)
 		if d.hasClusterState(snapshot) && snapshot.Topic(topic) == nil && factor > len(snapshot.Brokers) {
 			setup.Uncreatable = append(setup.Uncreatable, extension.InternalTopic{

@@ -1,19 +1,9 @@
 package api
 
-import (
-	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-)
-
-// kafka39Versions has the highest version in Kafka 3.9 of each API that has a later one here, for
-// the tools of Kafka 4.
-var kafka39Versions = map[kmsg.Key]int16{
-	kmsg.ListOffsets: 9, kmsg.AlterPartitionAssignments: 0, kmsg.DescribeCluster: 1, kmsg.ListTransactions: 1,
-}
+import "fmt"
 
 // negotiatesPerConnection reports whether a client is known to send ApiVersions on each connection.
-// Only those are offered the later versions. franz-go before 1.21, under any software name, keeps a
+// Only those are offered apis.Kafka4Tools. franz-go before 1.21, under any software name, keeps a
 // broker's versions across connections. After a rollback to Kafka 3.9 it would go on sending
 // ListOffsets 10, and Kafka would close each of its connections.
 func negotiatesPerConnection(software, version string) bool {

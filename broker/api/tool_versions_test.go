@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/broker/txn"
+	"barnabas/internal/base/apis"
 	"barnabas/internal/extension"
 )
 
@@ -25,7 +26,7 @@ func TestOnlyClientsThatNegotiatePerConnectionAreOfferedKafka4Versions(t *testin
 		var got []int16
 		req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: client[0], ClientSoftwareVersion: client[1]}
 		for _, row := range w.request(req).(*kmsg.ApiVersionsResponse).ApiKeys {
-			if _, raised := kafka39Versions[kmsg.Key(row.ApiKey)]; raised {
+			if apis.Lookup(row.ApiKey).Later.Needs == apis.Kafka4Tools {
 				got = append(got, row.MaxVersion)
 			}
 		}

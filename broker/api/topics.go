@@ -4,17 +4,10 @@ import (
 	"barnabas/internal/base/topicref"
 )
 
-// The topics that the coordinators keep their state in. Clients cannot write to
-// them.
 const (
-	offsetsTopic      = "__consumer_offsets"
-	transactionsTopic = "__transaction_state"
+	offsetsTopic      = topicref.Offsets
+	transactionsTopic = topicref.Transactions
 )
-
-// isInternal reports whether a coordinator keeps its state in a topic.
-func isInternal(topic string) bool {
-	return topic == offsetsTopic || topic == transactionsTopic || topic == topicref.ShareState
-}
 
 const maxTopicName = 249
 

@@ -47,7 +47,7 @@ func (m *Manager) DeleteRecords(
 
 // deleteOne moves the leader's log start.
 func (m *Manager) deleteOne(tp commitlog.TopicPartition, offset int64) (p *Partition, wanted, low int64, err error) {
-	if topicref.OfBrokers(tp.Topic) && tp.Topic != topicref.ShareState { // the share coordinator prunes its topic
+	if topicref.OfBrokers(tp.Topic) && !topicref.Lookup(tp.Topic).Pruned {
 		return nil, None, None, fmt.Errorf("cannot delete records of internal topic %s: %w", tp.Topic, kerr.InvalidTopicException)
 	}
 	if p, err = m.hostedPartition(tp); err != nil {

@@ -56,7 +56,7 @@ func TestTheTableServesTheRangesOfKafka(t *testing.T) {
 }
 
 func TestFlexibleVersionsAreThoseOfKmsg(t *testing.T) {
-	for _, api := range APIs {
+	for _, api := range allAPIs {
 		req := kmsg.RequestForKey(api.Key)
 		for version := api.Min; version <= api.Max; version++ {
 			req.SetVersion(version)

@@ -1,26 +1,19 @@
 package wire
 
 import (
-	"fmt"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/apis"
 )
 
 // ConsumerProtocolVersion returns the extra version, above its Max, that an API supports on a
 // broker with the consumer protocol (KIP-848) enabled. All these versions are flexible.
-//
-// TxnOffsetCommit stays at 4, because clients take version 5 or later to mean that the broker
-// supports transaction version 2.
 func ConsumerProtocolVersion(key int16) (version int16, ok bool) {
-	switch kmsg.Key(key) {
-	case kmsg.OffsetCommit, kmsg.OffsetFetch:
-		return 10, true
-	case kmsg.DescribeGroups:
-		return 6, true
-	case kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe:
-		return 1, true
+	api := apis.Lookup(key)
+	if api == nil || api.Later.Needs != apis.ConsumerProtocol {
+		return 0, false
 	}
-	return 0, false
+	return api.Later.Max, true
 }
 
 // IsConsumerProtocol reports whether a request has its API's ConsumerProtocolVersion.
@@ -33,20 +26,11 @@ func IsConsumerProtocol(h Header) bool {
 // ShareAPIs. For such a frame, ParseHeader returns a partial header h and an *UnsupportedError.
 // DecodeConsumerProtocol fills in the rest of h.
 func DecodeConsumerProtocol(h *Header, frame []byte) (req kmsg.Request, err error) {
-	var body []byte
-	if h.ClientID, body, err = readClientID(frame[8:], h.ClientID); err != nil {
-		return nil, err
-	}
-	if body, err = skipTags(body, maxHeaderTags); err != nil {
-		return nil, err
-	}
-	req = kmsg.RequestForKey(h.Key)
-	req.SetVersion(h.Version)
-	if body, err = inspect(parsedLayouts[h.Key], h.Version, true, body); err == nil {
-		err = req.ReadFrom(body)
-	}
+	decoder := Decoder{apis.All}
+	parsed, body, err := decoder.parseHeader(frame, h.ClientID)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s version %d: %w", ErrMalformed, kmsg.NameForKey(h.Key), h.Version, err)
+		return nil, err
 	}
-	return req, nil
+	h.ClientID = parsed.ClientID
+	return decoder.DecodeRequest(*h, body)
 }

@@ -5,7 +5,21 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/apis"
 )
+
+// Decoder reads the requests that a broker with certain features serves. The functions ParseHeader
+// and DecodeRequest read only those of APIs.
+type Decoder struct{ Features apis.Features }
+
+func (d Decoder) served(h Header) (*apis.API, error) {
+	api := apis.Lookup(h.Key)
+	if api == nil || !api.Serves(d.Features, h.Version) {
+		return nil, &UnsupportedError{Key: h.Key, Version: h.Version}
+	}
+	return api, nil
+}
 
 // DecodeRequest decodes the body of a request that ParseHeader accepted. Like Kafka, it ignores
 // trailing bytes: kafka-go ends DescribeACLs with an extra byte. Byte fields alias body; strings and
@@ -13,11 +27,16 @@ import (
 // then at most 16 times the body's size plus 64 KiB. Errors wrap ErrMalformed or are an
 // *UnsupportedError.
 func DecodeRequest(h Header, body []byte) (kmsg.Request, error) {
-	api, served := Lookup(h.Key)
-	if !served || !api.Serves(h.Version) {
-		return nil, &UnsupportedError{Key: h.Key, Version: h.Version}
+	return Decoder{apis.Default}.DecodeRequest(h, body)
+}
+
+// DecodeRequest is like the function DecodeRequest.
+func (d Decoder) DecodeRequest(h Header, body []byte) (kmsg.Request, error) {
+	api, err := d.served(h)
+	if err != nil {
+		return nil, err
 	}
-	body, err := inspect(parsedLayouts[h.Key], h.Version, api.Flexible(h.Version), body)
+	body, err = inspect(parsedLayouts[h.Key], h.Version, h.Version >= api.FirstFlexible(), body)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s version %d: %w", ErrMalformed, api.Name, h.Version, err)
 	}

@@ -14,12 +14,12 @@ import (
 
 func TestEveryRequestOfEveryVersionDecodesToWhatWasEncoded(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
-	for _, api := range APIs {
+	for _, api := range allAPIs {
 		for version := api.Min; version <= api.Max; version++ {
 			for range 200 {
 				h := Header{Key: api.Key, Version: version}
 				body := asKafkaWrites(h, randomRequest(rnd, api.Key, version).AppendTo(nil))
-				req, err := DecodeRequest(h, body)
+				req, err := everything.DecodeRequest(h, body)
 				require.NoError(t, err, "%s version %d", api.Name, version)
 				require.Equal(t, body, asKafkaWrites(h, req.AppendTo(nil)), "%s version %d", api.Name, version)
 			}
@@ -43,7 +43,7 @@ func asKafkaWrites(h Header, body []byte) []byte {
 // controller id 7 and controller epoch 2.
 func TestStopReplicaIsReadAsKafkaWritesIt(t *testing.T) {
 	body := []byte{0, 0, 0, 7, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 9, 1, 0}
-	req, err := DecodeRequest(Header{Key: keyStopReplica, Version: 4}, body)
+	req, err := everything.DecodeRequest(Header{Key: keyStopReplica, Version: 4}, body)
 	require.NoError(t, err)
 	got := req.(*kmsg.StopReplicaRequest)
 	require.Equal(t, []any{int32(7), int32(2), false, int64(9)}, []any{got.ControllerID, got.ControllerEpoch, got.IsKRaftController, got.BrokerEpoch})
@@ -51,17 +51,17 @@ func TestStopReplicaIsReadAsKafkaWritesIt(t *testing.T) {
 
 func TestTruncatedBodiesAreRefusedAndTrailingBytesIgnored(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(2, 1))
-	for _, api := range APIs {
+	for _, api := range allAPIs {
 		for version := api.Min; version <= api.Max; version++ {
 			h := Header{Key: api.Key, Version: version}
 			body := randomRequest(rnd, api.Key, version).AppendTo(nil)
 			for cut := range body {
-				_, err := DecodeRequest(h, body[:cut])
+				_, err := everything.DecodeRequest(h, body[:cut])
 				require.ErrorIs(t, err, ErrMalformed, "%s version %d, %d of %d bytes", api.Name, version, cut, len(body))
 			}
-			whole, err := DecodeRequest(h, asKafkaWrites(h, body))
+			whole, err := everything.DecodeRequest(h, asKafkaWrites(h, body))
 			require.NoError(t, err, "%s version %d", api.Name, version)
-			longer, err := DecodeRequest(h, append(asKafkaWrites(h, body), 0))
+			longer, err := everything.DecodeRequest(h, append(asKafkaWrites(h, body), 0))
 			require.NoError(t, err, "%s version %d, a byte more", api.Name, version)
 			require.Equal(t, whole, longer, "%s version %d, a byte more", api.Name, version)
 		}
@@ -86,7 +86,7 @@ func TestEveryLayoutIsThatOfKmsg(t *testing.T) {
 
 func TestVersionsThatAreNotServedAreRefused(t *testing.T) {
 	for _, h := range []Header{{Key: 0, Version: 12}, {Key: 1, Version: 18}, {Key: 3, Version: -1}, {Key: 999}, {Key: -1}} {
-		_, err := DecodeRequest(h, make([]byte, 100))
+		_, err := everything.DecodeRequest(h, make([]byte, 100))
 		var unsupported *UnsupportedError
 		require.ErrorAs(t, err, &unsupported)
 		require.Equal(t, UnsupportedError{Key: h.Key, Version: h.Version}, *unsupported)
@@ -98,7 +98,7 @@ func TestVersionsThatAreNotServedAreRefused(t *testing.T) {
 func TestHugeArrayCountsAllocateLittle(t *testing.T) {
 	const size = 64 << 10
 	for _, fillByte := range []byte{0x00, 0x01, 0x02, 0x7f} {
-		for _, api := range APIs {
+		for _, api := range allAPIs {
 			for version := api.Min; version <= api.Max; version++ {
 				for _, start := range prefixesEndingInArrays(api.Key, version) {
 					body := make([]byte, size)
@@ -108,7 +108,7 @@ func TestHugeArrayCountsAllocateLittle(t *testing.T) {
 					copy(body, start)
 					name := fmt.Sprintf("%s version %d filled with %#x", api.Name, version, fillByte)
 					var err error
-					took := allocated(func() { _, err = DecodeRequest(Header{Key: api.Key, Version: version}, body) })
+					took := allocated(func() { _, err = everything.DecodeRequest(Header{Key: api.Key, Version: version}, body) })
 					if err != nil {
 						require.Less(t, took, int64(baseAllocationLimit), name)
 					} else {
@@ -170,7 +170,7 @@ func TestTooManyTinyElementsAreRefused(t *testing.T) {
 		body = append(body, 1, 1, 0) // a topic with an empty name and no partitions
 	}
 	body = append(body, 0)
-	_, err := DecodeRequest(Header{Key: 0, Version: 9}, body)
+	_, err := everything.DecodeRequest(Header{Key: 0, Version: 9}, body)
 	require.ErrorIs(t, err, ErrMalformed)
 	require.ErrorContains(t, err, "would become")
 }
@@ -184,34 +184,34 @@ func TestArraysOfShortNamesAreAccepted(t *testing.T) {
 	}
 	for version := range int16(10) {
 		req.Version = version
-		_, err := DecodeRequest(Header{Key: 3, Version: version}, req.AppendTo(nil))
+		_, err := everything.DecodeRequest(Header{Key: 3, Version: version}, req.AppendTo(nil))
 		require.NoError(t, err, "version %d", version)
 	}
 }
 
 func FuzzDecodeRequest(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(4, 1))
-	for _, api := range APIs {
+	for _, api := range allAPIs {
 		for version := api.Min; version <= api.Max; version++ {
 			f.Add(api.Key, version, asKafkaWrites(Header{Key: api.Key, Version: version}, randomRequest(rnd, api.Key, version).AppendTo(nil)))
 		}
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		h := Header{Key: key, Version: version}
-		req, err := DecodeRequest(h, body)
+		req, err := everything.DecodeRequest(h, body)
 		if err != nil {
 			var unsupported *UnsupportedError
 			if !errors.Is(err, ErrMalformed) && !errors.As(err, &unsupported) {
 				t.Fatalf("an error of no kind: %v", err)
 			}
-			if api, ok := Lookup(key); ok && api.Serves(version) {
-				if _, unfit := inspect(parsedLayouts[key], version, api.Flexible(version), body); unfit == nil {
+			if api, unserved := everything.served(h); unserved == nil {
+				if _, unfit := inspect(parsedLayouts[key], version, version >= api.FirstFlexible(), body); unfit == nil {
 					t.Fatalf("kmsg refuses what was found well-formed: %v", err)
 				}
 			}
 			return
 		}
-		again, err := DecodeRequest(h, asKafkaWrites(h, req.AppendTo(nil)))
+		again, err := everything.DecodeRequest(h, asKafkaWrites(h, req.AppendTo(nil)))
 		if err != nil {
 			t.Fatalf("cannot decode its own encoding: %v", err)
 		}
@@ -223,7 +223,7 @@ func FuzzDecodeRequest(f *testing.F) {
 
 // Private tagged fields carry commands, and handlers read them after the frame is back in its pool.
 func TestUnknownTaggedFieldsDoNotAliasTheBody(t *testing.T) {
-	for _, api := range APIs {
+	for _, api := range allAPIs {
 		if !api.Flexible(api.Max) {
 			continue
 		}
@@ -234,7 +234,7 @@ func TestUnknownTaggedFieldsDoNotAliasTheBody(t *testing.T) {
 		}
 		tagsOf(sent).Set(10_000, []byte("keep"))
 		body := asKafkaWrites(h, sent.AppendTo(nil))
-		got, err := DecodeRequest(h, body)
+		got, err := everything.DecodeRequest(h, body)
 		require.NoError(t, err, api.Name)
 		clear(body)
 		require.Equal(t, tagsOf(sent), tagsOf(got), api.Name)

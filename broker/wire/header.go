@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/apis"
 )
 
 // Header precedes the body of a request: header version 0 for ControlledShutdown 0,
@@ -21,13 +23,21 @@ const maxHeaderTags = 16
 // ParseHeader splits a frame (without its length) into header and body; body aliases frame. For an
 // unsupported API or version, it returns an *UnsupportedError and a header that is filled in up to
 // the correlation id, which a response needs. Other errors wrap ErrMalformed.
-func ParseHeader(frame []byte) (h Header, body []byte, err error) { return parseHeader(frame, nil) }
+func ParseHeader(frame []byte) (h Header, body []byte, err error) {
+	return Decoder{apis.Default}.parseHeader(frame, nil)
+}
 
 // ParseHeader is like the function ParseHeader, but consecutive requests of this connection with
 // the same client id share one copy of the id. It must be called from Handle.
 func (c *Conn) ParseHeader(frame []byte) (h Header, body []byte, err error) {
+	return Decoder{apis.Default}.ParseHeader(c, frame)
+}
+
+// ParseHeader is like Conn.ParseHeader.
+func (d Decoder) ParseHeader(c *Conn, frame []byte) (h Header, body []byte, err error) {
 	last := c.clientID.Load()
-	if h, body, err = parseHeader(frame, last); h.ClientID != last {
+	h, body, err = d.parseHeader(frame, last)
+	if h.ClientID != last {
 		c.clientID.Store(h.ClientID)
 	}
 	return h, body, err
@@ -41,7 +51,7 @@ func (c *Conn) ClientID() string {
 	return ""
 }
 
-func parseHeader(frame []byte, knownClientID *string) (h Header, body []byte, err error) {
+func (d Decoder) parseHeader(frame []byte, knownClientID *string) (h Header, body []byte, err error) {
 	if len(frame) < 8 {
 		return h, nil, fmt.Errorf("%w: %d bytes are too few for a header", ErrMalformed, len(frame))
 	}
@@ -52,14 +62,14 @@ func parseHeader(frame []byte, knownClientID *string) (h Header, body []byte, er
 	if h.Key == keyControlledShutdown && h.Version == 0 {
 		return h, body, nil
 	}
-	api, served := Lookup(h.Key)
-	if !served || !api.Serves(h.Version) {
-		return h, nil, &UnsupportedError{Key: h.Key, Version: h.Version}
+	api, err := d.served(h)
+	if err != nil {
+		return h, nil, err
 	}
 	if h.ClientID, body, err = readClientID(body, knownClientID); err != nil {
 		return h, nil, err
 	}
-	if api.Flexible(h.Version) {
+	if h.Version >= api.FirstFlexible() {
 		body, err = skipTags(body, maxHeaderTags)
 	}
 	return h, body, err

@@ -32,7 +32,7 @@ func TestHeadersOfEveryVersionAreReadAsTheClientWritesThem(t *testing.T) {
 		if client != nil {
 			format = kmsg.NewRequestFormatter(kmsg.FormatterClientID(*client))
 		}
-		for _, api := range APIs {
+		for _, api := range allAPIs {
 			for version := api.Min; version <= api.Max; version++ {
 				req := kmsg.RequestForKey(api.Key)
 				req.SetVersion(version)
@@ -41,7 +41,7 @@ func TestHeadersOfEveryVersionAreReadAsTheClientWritesThem(t *testing.T) {
 					// kmsg's formatter omits the body of ControlledShutdown v0, so append it here.
 					frame = req.AppendTo(frame[:8:8])
 				}
-				h, body, err := ParseHeader(frame)
+				h, body, err := everything.ParseHeader(new(Conn), frame)
 				require.NoError(t, err)
 				require.Equal(t, string(req.AppendTo(nil)), string(body), "%s version %d", api.Name, version)
 				require.Equal(t, []int32{int32(api.Key), int32(version), 42}, []int32{int32(h.Key), int32(h.Version), h.CorrelationID})
@@ -74,7 +74,7 @@ func TestBrokenHeadersAreRefused(t *testing.T) {
 }
 
 func TestResponsesBeginWithTheirLengthAndCorrelation(t *testing.T) {
-	for _, api := range APIs {
+	for _, api := range allAPIs {
 		for version := api.Min; version <= api.Max; version++ {
 			resp := kmsg.ResponseForKey(api.Key)
 			frame := AppendResponse([]byte("before"), Header{Key: api.Key, Version: version, CorrelationID: 77}, resp)[6:]
@@ -92,21 +92,21 @@ func TestResponsesBeginWithTheirLengthAndCorrelation(t *testing.T) {
 }
 
 func FuzzParseHeader(f *testing.F) {
-	for _, api := range APIs {
+	for _, api := range allAPIs {
 		for version := api.Min; version <= api.Max; version++ {
 			f.Add(appendHeader(nil, api.Key, version, 5, kmsg.StringPtr("client"), api.Flexible(version)))
 		}
 	}
 	f.Add(appendHeader(nil, 18, 99, 5, nil, true))
 	f.Fuzz(func(t *testing.T, frame []byte) {
-		h, body, err := ParseHeader(frame)
+		h, body, err := everything.ParseHeader(new(Conn), frame)
 		var unsupported *UnsupportedError
 		switch {
 		case err == nil:
 			if len(body) > len(frame)-8 {
 				t.Fatal("a body longer than its frame")
 			}
-			_, _ = DecodeRequest(h, body)
+			_, _ = everything.DecodeRequest(h, body)
 		case errors.As(err, &unsupported):
 			if h.Key != unsupported.Key || h.Version != unsupported.Version {
 				t.Fatal("the error is about another API")

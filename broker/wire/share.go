@@ -7,23 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/apis"
 )
 
 // ShareAPIs are served beside APIs by a broker with share groups (KIP-932). All are flexible.
-var ShareAPIs = []API{
-	{Key: 76, Name: "ShareGroupHeartbeat", Min: 1, Max: 1},
-	{Key: 77, Name: "ShareGroupDescribe", Min: 1, Max: 1},
-	{Key: 78, Name: "ShareFetch", Min: 1, Max: 2},
-	{Key: 79, Name: "ShareAcknowledge", Min: 1, Max: 2},
-	{Key: 85, Name: "WriteShareGroupState", Min: 0, Max: 1},
-	{Key: 90, Name: "DescribeShareGroupOffsets", Min: 0, Max: 1},
-	{Key: 91, Name: "AlterShareGroupOffsets", Min: 0, Max: 0},
-	{Key: 92, Name: "DeleteShareGroupOffsets", Min: 0, Max: 0},
-}
+var ShareAPIs = viewOf(slices.DeleteFunc(apis.Served(apis.ShareGroups), func(a apis.API) bool { return a.Needs != apis.ShareGroups }))
 
 // IsShare reports whether a request has an API and a version of ShareAPIs.
 func IsShare(h Header) bool {
-	return h.Key >= ShareAPIs[0].Key && slices.ContainsFunc(ShareAPIs, func(a API) bool { return a.Key == h.Key && a.Serves(h.Version) })
+	api := apis.Lookup(h.Key)
+	return api != nil && api.Needs == apis.ShareGroups && api.Serves(apis.ShareGroups, h.Version)
 }
 
 // EncodeShareFetch is like EncodeFetch. records has a range for each partition of resp, in order.

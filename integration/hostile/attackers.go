@@ -8,20 +8,32 @@ import (
 	"hash/crc32"
 	"math"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/apis"
 )
 
 // harmless are APIs that do not change the cluster if a mutated request happens to be valid.
-var harmless = []int16{0, 1, 2, 3, 18, 23, 32, 35, 46, 60}
+var harmless = []int16{0, 1, 2, 3, 18, 23, 32, 35, 46, 60, 77, 90}
 
-// administrative lists the APIs that change the cluster. They are sent only in forms that cannot be
-// decoded.
-var administrative = []int16{4, 5, 6, 7, 19, 20, 21, 22, 33, 37, 43, 44, 45, 56}
+// administrative lists the other APIs, which may change the cluster. They are sent only in forms that
+// cannot be decoded.
+var administrative = otherAPIs(harmless)
+
+func otherAPIs(keys []int16) (others []int16) {
+	for _, api := range apis.Table {
+		if !slices.Contains(keys, api.Key) {
+			others = append(others, api.Key)
+		}
+	}
+	return others
+}
 
 // illegalTopic is an illegal topic name, so that no request creates the topic.
 const illegalTopic = "no/such topic!"

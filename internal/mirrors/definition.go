@@ -216,13 +216,10 @@ func matches(patterns []*regexp.Regexp, name string) bool {
 	})
 }
 
-// internalTopics hold the state of one cluster, so a copy would corrupt another's.
-var internalTopics = []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", topicref.RemoteMetadata}
-
 // Topic reports whether a topic is selected. Kafka's internal topics never are, and other names that
 // begin with two underscores only if Include has the name itself.
 func (f *Filter) Topic(name string) bool {
-	if slices.Contains(internalTopics, name) || strings.HasPrefix(name, "__") && !slices.Contains(f.named, name) {
+	if topicref.Reserved(name) || strings.HasPrefix(name, "__") && !slices.Contains(f.named, name) {
 		return false
 	}
 	return matches(f.topics, name) && !matches(f.notTopics, name)

@@ -25,10 +25,13 @@ type InternalRecord struct {
 
 // IsInternalTopic reports whether DecodeInternalKey and DecodeInternalValue know a topic.
 func IsInternalTopic(topic string) bool {
-	return topic == offsetsTopic || topic == transactionsTopic || topic == topicref.ShareState
+	return topicref.OfCoordinator(topic)
 }
 
-const offsetsTopic, transactionsTopic = "__consumer_offsets", "__transaction_state"
+const (
+	offsetsTopic      = topicref.Offsets
+	transactionsTopic = topicref.Transactions
+)
 
 // internalType is a record type. Its key is a series of strings, except for topicId and partition.
 type internalType struct {

@@ -21,11 +21,11 @@ import (
 func brokerOKToStop() *cli.Command {
 	return command{
 		name: "ok-to-stop", usage: "show what stopping brokers or a rack would do now", arguments: "[BROKER...]", maxArgs: -1, watchable: true,
-		help: `Forecasts, from the current ISRs, which partitions would go offline, or be below min.insync.replicas until the brokers return, which consumer groups would be affected, and which brokers would take over the leaderships. It changes nothing, and works with Apache Kafka's brokers too. It needs Describe on the cluster, and Describe and DescribeConfigs on every topic. It does not check ZooKeeper's quorum.
+		help: `Forecasts, from the current ISRs, which partitions would go offline, or be below min.insync.replicas until the brokers return, which consumer and share groups would be affected, and which brokers would take over the leaderships. It changes nothing, and works with Apache Kafka's brokers too. It needs Describe on the cluster, and Describe and DescribeConfigs on every topic. It does not check ZooKeeper's quorum.
 
 The exit code is 0 if no partition would be harmed, 5 if one would, and 6 if that is unknown, as when another broker does not respond. A partition with a single replica, or with as many as min.insync.replicas, is harmed however long you wait; --allow-unavoidable lets a rolling restart go on in spite of these.
 
-Fields: ok (null if unknown), brokers, controller, partitions (topic, partition, effect (offline, unclean_election or below_min_isr), isr, isr_after, unavoidable), leaders (broker, inherits, leaders_after), groups (group, effect (no_coordinator, cannot_fetch, cannot_commit or new_coordinator)), unknown, groups_incomplete.
+Fields: ok (null if unknown), brokers, controller, partitions (topic, partition, effect (offline, unclean_election or below_min_isr), isr, isr_after, unavoidable), leaders (broker, inherits, leaders_after), groups (group, effect (no_coordinator, cannot_fetch, cannot_acknowledge, cannot_commit or new_coordinator)), unknown, groups_incomplete.
 
     barnabas broker ok-to-stop 3
     barnabas broker ok-to-stop --rack eu-west-1a`,
@@ -94,8 +94,7 @@ func (c *call) addAffectedGroups(s *cluster.Snapshot, stop *impact.Stop) error {
 	for _, g := range listed {
 		groups[g.Name] = nil
 	}
-	// What the groups read matters only if a partition goes offline.
-	if len(listed) > 0 && slices.ContainsFunc(stop.Partitions, func(p impact.HarmedPartition) bool { return p.Effect == impact.Offline }) {
+	if len(listed) > 0 && stop.NeedsGroupPartitions() {
 		missing = cmp.Or(missing, c.readGroupPartitions(ctx, listed, groups))
 	}
 	stop.AddGroups(groups)

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/documents"
 )
@@ -98,7 +99,7 @@ Fields: for_seconds, unused and unknown (topic, last_write, last_read (milliseco
 				use := v.Use(t.Name, t.ReplicaBrokers())
 				state, reason := use.State(period)
 				switch line := (unusedTopic{t.Name, lastUseOf(v, use), reason, use}); {
-				case t.Internal, t.Name == cluster.RemoteMetadataTopic, mirrored[t.Name] != nil:
+				case t.Internal, topicref.OfBrokers(t.Name), mirrored[t.Name] != nil:
 				case state == clients.Unused:
 					d.Unused = append(d.Unused, line)
 				case state == clients.UseUnknown:

@@ -4,14 +4,13 @@ import (
 	"bufio"
 	"os"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"barnabas/broker/metrics"
-	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 )
 
 // meters holds the measurements that a broker takes only when metrics are enabled.
@@ -29,7 +28,13 @@ func (c *Collector) EnableTimers() {
 	if c.requests != nil {
 		return
 	}
-	c.requests, c.meters = metrics.NewRequests(c.measuredAPIs()), new(meters)
+	// Every API has MBeans, so those of share groups are left out while they are disabled.
+	features := apis.All
+	if c.src.Sharing == nil {
+		features &^= apis.ShareGroups
+	}
+	c.requests = metrics.NewRequests(measuredAPIs(features))
+	c.meters = new(meters)
 	c.src.ZK.OnRequest(c.meters.zkLatency.Add)
 	c.src.Logs.OnFlush(c.meters.flushTime.Add)
 	// Take a baseline reading for the first scrape.
@@ -79,18 +84,10 @@ func measureDiskBytes(s *metrics.Scrape) {
 }
 
 // measuredAPIs lists the APIs for the request metrics, with their names spelled as in Kafka.
-func (c *Collector) measuredAPIs() []metrics.API {
+func measuredAPIs(features apis.Features) (measured []metrics.API) {
 	kafkas := strings.NewReplacer("ISR", "Isr", "SASL", "Sasl", "SCRAM", "Scram", "ACL", "Acl", "ID", "Id")
-	served := wire.APIs
-	if c.src.Sharing != nil {
-		served = slices.Concat(served, wire.ShareAPIs)
+	for _, a := range apis.Served(features) {
+		measured = append(measured, metrics.API{Key: a.Key, MaxVersion: a.Max, Name: kafkas.Replace(a.Name)})
 	}
-	apis := make([]metrics.API, len(served))
-	for i, a := range served {
-		apis[i] = metrics.API{Key: a.Key, MaxVersion: a.Max, Name: kafkas.Replace(a.Name)}
-		if version, ok := wire.ConsumerProtocolVersion(a.Key); ok {
-			apis[i].MaxVersion = version
-		}
-	}
-	return apis
+	return measured
 }

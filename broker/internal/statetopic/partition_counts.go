@@ -12,8 +12,8 @@ import (
 
 // The internal topics in which the coordinators keep their state.
 const (
-	Offsets      = "__consumer_offsets"
-	Transactions = "__transaction_state"
+	Offsets      = topicref.Offsets
+	Transactions = topicref.Transactions
 )
 
 // PartitionCounts knows how many partitions the internal topics have.
@@ -29,7 +29,8 @@ type PartitionCounts struct {
 // than the others, it would map groups to partitions that do not hold their offsets.
 func ReadPartitionCounts(ctx context.Context, zk *zkstate.Client, v *config.Values, cluster *metadata.Cache) (*PartitionCounts, error) {
 	c := &PartitionCounts{values: v, cluster: cluster, atStart: map[string]int32{}}
-	for _, topic := range []string{Offsets, Transactions, topicref.ShareState} {
+	for _, internal := range topicref.CoordinatorTopics() {
+		topic := internal.Name
 		r, err := zk.One(ctx, zkstate.Get(zkstate.TopicPath(topic)))
 		if errors.Is(err, zkstate.ErrNoNode) {
 			continue
@@ -47,31 +48,27 @@ func ReadPartitionCounts(ctx context.Context, zk *zkstate.Client, v *config.Valu
 
 // Offsets returns the partition count of the offsets topic, and whether the topic exists.
 func (c *PartitionCounts) Offsets() (count int32, exists bool) {
-	return c.of(Offsets, "offsets.topic.num.partitions")
+	return c.of(Offsets)
 }
 
 // Transactions returns the partition count of the transaction topic, and whether the topic exists.
 func (c *PartitionCounts) Transactions() (count int32, exists bool) {
-	return c.of(Transactions, "transaction.state.log.num.partitions")
+	return c.of(Transactions)
 }
 
 // ShareState returns the partition count of the share groups' topic, and whether the topic exists.
 func (c *PartitionCounts) ShareState() (count int32, exists bool) {
-	key := "share.coordinator.state.topic.num.partitions"
-	if _, set := c.values.Lookup(key); !set {
-		key = "offsets.topic.num.partitions"
-	}
-	return c.of(topicref.ShareState, key)
+	return c.of(topicref.ShareState)
 }
 
 // of returns the partition count of an internal topic. If the topic does not
-// exist yet, it returns the value of the given config.
-func (c *PartitionCounts) of(topic, configKey string) (count int32, exists bool) {
+// exist yet, it returns the count that it would be created with.
+func (c *PartitionCounts) of(topic string) (count int32, exists bool) {
 	if count := c.atStart[topic]; count > 0 {
 		return count, true
 	}
 	if t := c.cluster.Load().Topic(topic); t != nil && len(t.Partitions) > 0 {
 		return int32(len(t.Partitions)), true
 	}
-	return int32(c.values.Int(configKey)), false
+	return topicref.Lookup(topic).Layout(c.values).Partitions, false
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 )
 
 // fill gives each list of a request one entry, and sets its names and topic ids.
@@ -41,40 +43,60 @@ func fill(v reflect.Value) {
 	}
 }
 
-func TestEveryVersionOfEveryAPIGetsItsError(t *testing.T) {
-	for _, key := range canFail {
-		api, _ := wire.Lookup(key.Int16())
-		extra, _ := wire.ConsumerProtocolVersion(api.Key)
-		for version := api.Min; version <= max(api.Max, extra); version++ {
-			name := fmt.Sprint(api.Name, " v", version)
-			sent, req := key.Request(), key.Request()
-			fill(reflect.ValueOf(sent).Elem())
-			sent.SetVersion(version)
-			req.SetVersion(version)
-			require.NoError(t, req.ReadFrom(sent.AppendTo(nil)), name)
-			var topic topicFilter
-			if slices.Contains(failByTopic, key) || slices.Contains(failWithTopic, key) {
-				topic = topicFilter{"orders", [16]byte{1}}
-				assert.False(t, topicFilter{name: "other"}.isIn(req), name)
-			}
-			assert.True(t, topic.isIn(req), name)
+// missingErrors says in which versions of an API a fault's error does not reach the client.
+func missingErrors(t *testing.T, api apis.API) (missing []string) {
+	key := kmsg.Key(api.Key)
+	for _, version := range api.Versions() {
+		name := fmt.Sprint(api.Name, " v", version)
+		sent, req := key.Request(), key.Request()
+		fill(reflect.ValueOf(sent).Elem())
+		sent.SetVersion(version)
+		req.SetVersion(version)
+		require.NoError(t, req.ReadFrom(sent.AppendTo(nil)), name)
+		var topic topicFilter
+		if slices.Contains(failByTopic, key) || slices.Contains(failWithTopic, key) {
+			topic = topicFilter{"orders", [16]byte{1}}
+			assert.False(t, topicFilter{name: "other"}.isIn(req), name)
+		}
+		assert.True(t, topic.isIn(req), name)
 
-			amend, hasRest := splitOff(req, topic, 29)
-			built, resp := req.ResponseKind(), req.ResponseKind()
-			m, isMetadata := built.(*kmsg.MetadataResponse)
-			if assert.Equal(t, isMetadata, hasRest, name); isMetadata {
-				m.Topics = []kmsg.MetadataResponseTopic{{Topic: new("orders")}}
-			}
-			amend(built)
-			require.NoError(t, resp.ReadFrom(built.AppendTo(nil)), name)
-			text := fmt.Sprintf("%+v", resp)
-			assert.Contains(t, text, "ErrorCode:29", name)
-			assert.NotContains(t, text, "Partition:0", name)
-			if topic.name != "" {
-				assert.True(t, topic.isBelow(reflect.ValueOf(resp).Elem()), "%s: %s", name, text)
-			}
+		amend, hasRest := splitOff(req, topic, 29)
+		assert.Equal(t, key == kmsg.Metadata || key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge, hasRest, name)
+		built, resp := req.ResponseKind(), req.ResponseKind()
+		if m, isMetadata := built.(*kmsg.MetadataResponse); isMetadata {
+			m.Topics = []kmsg.MetadataResponseTopic{{Topic: new("orders")}}
+		}
+		amend(built)
+		require.NoError(t, resp.ReadFrom(built.AppendTo(nil)), name)
+		text := fmt.Sprintf("%+v", resp)
+		if !strings.Contains(text, "ErrorCode:29") || strings.Contains(text, "Partition:0") {
+			missing = append(missing, name+" cannot get an injected error: add the lists of its response to requestLists")
+		}
+		if topic.name != "" {
+			assert.True(t, topic.isBelow(reflect.ValueOf(resp).Elem()), "%s: %s", name, text)
 		}
 	}
+	return missing
+}
+
+func TestEveryVersionOfEveryAPIGetsItsError(t *testing.T) {
+	for _, api := range apis.Table {
+		_, err := NewSet(1).Add(Rule{API: api.Name, Error: "29"})
+		if api.Sender != apis.Client {
+			assert.Error(t, err, api.Name)
+			continue
+		}
+		assert.NoError(t, err, api.Name)
+		assert.Empty(t, missingErrors(t, api))
+	}
+}
+
+func TestAMadeUpAPIIsToldThatItCannotFail(t *testing.T) {
+	lists := requestLists["Groups"]
+	t.Cleanup(func() { requestLists["Groups"] = lists })
+	delete(requestLists, "Groups") // as if its list had a new name
+	madeUp := apis.API{Key: kmsg.DeleteGroups.Int16(), Name: "MadeUp"}
+	assert.Equal(t, []string{"MadeUp v0 cannot get an injected error: add the lists of its response to requestLists"}, missingErrors(t, madeUp))
 }
 
 // appender acknowledges each topic of a produce request.
@@ -143,7 +165,6 @@ func TestARuleThatCannotWorkIsRefused(t *testing.T) {
 		"cannot be negative":        {API: "Fetch", Count: -1, Delay: 1},
 		"needs a delay":             {API: "Fetch"},
 		"not both":                  {API: "Fetch", Error: "1", LoseResponse: true},
-		"cannot get an error":       {API: "ElectLeaders", Error: "1"},
 		"unknown error":             {API: "Fetch", Error: "0"},
 	} {
 		_, err := NewSet(3).Add(rule)

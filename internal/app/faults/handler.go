@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 )
 
 // ErrInjected closes a connection with a reset, as a failed network or process does.
@@ -27,6 +28,8 @@ type Handler struct {
 	Cluster  *metadata.Cache
 	Stopping <-chan struct{} // once it is closed, delayed requests are dropped
 	Log      *logrus.Entry
+
+	shareSessions shareSessions
 }
 
 // request is a decoded request. Its body does not alias the frame.
@@ -39,7 +42,11 @@ type request struct {
 // Handle implements wire.Handler.
 func (h *Handler) Handle(raw *wire.Request) {
 	r, candidates := h.decode(raw)
-	if len(candidates) == 0 {
+	restores := false
+	if fetch, ok := r.body.(*kmsg.ShareFetchRequest); ok {
+		restores = h.shareSessions.complete(raw.Conn, fetch, len(candidates) > 0)
+	}
+	if len(candidates) == 0 && !restores {
 		h.Handler.Handle(raw)
 		return
 	}
@@ -64,27 +71,31 @@ func (h *Handler) Handle(raw *wire.Request) {
 	h.forward(r, r.ReplyLast)
 }
 
+// Disconnected implements wire.Handler.
+func (h *Handler) Disconnected(conn *wire.Conn) {
+	h.shareSessions.end(conn)
+	h.Handler.Disconnected(conn)
+}
+
 // decode returns the faults for a request's API. A malformed request has none: the broker refuses it.
-func (h *Handler) decode(raw *wire.Request) (r request, candidates []*Fault) {
+// The body is decoded only if there are faults, or to follow a share session.
+func (h *Handler) decode(raw *wire.Request) (request, []*Fault) {
 	if raw.Conn.Listener == h.Spared {
-		return r, nil
+		return request{}, nil
 	}
-	header, body, err := wire.ParseHeader(raw.Frame)
-	candidates = slices.DeleteFunc(h.Faults.List(), func(f *Fault) bool {
+	decoder := wire.Decoder{Features: apis.All}
+	header, body, err := decoder.ParseHeader(raw.Conn, raw.Frame)
+	candidates := slices.DeleteFunc(h.Faults.List(), func(f *Fault) bool {
 		return f.key.Int16() != header.Key || cmp.Or(f.Rule.Broker, h.Broker) != h.Broker
 	})
-	r = request{Request: raw, header: header}
-	switch {
-	case len(candidates) == 0:
-	case wire.IsConsumerProtocol(header), wire.IsShare(header):
-		r.body, err = wire.DecodeConsumerProtocol(&r.header, bytes.Clone(raw.Frame))
-	case err == nil:
-		r.body, err = wire.DecodeRequest(header, bytes.Clone(body))
+	if err != nil || len(candidates) == 0 && header.Key != kmsg.ShareFetch.Int16() {
+		return request{}, nil
 	}
+	decoded, err := decoder.DecodeRequest(header, bytes.Clone(body))
 	if err != nil {
-		return r, nil
+		return request{}, nil
 	}
-	return r, candidates
+	return request{raw, header, decoded}, candidates
 }
 
 func (h *Handler) apply(f *Fault, topic topicFilter, r request) {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/base/apis"
 )
 
 // Rule says which requests are hit, and what happens to them.
@@ -28,22 +28,15 @@ type Rule struct {
 	LoseResponse bool          // the request is applied, and its connection closed
 }
 
-// unreachable are the APIs of the SASL exchange, which precedes the faults, and those that only
-// brokers send.
-var unreachable = []kmsg.Key{
-	kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.LeaderAndISR, kmsg.StopReplica, kmsg.UpdateMetadata,
-	kmsg.ControlledShutdown, kmsg.AlterPartition, kmsg.AllocateProducerIDs, kmsg.WriteShareGroupState,
-}
-
 // parse validates a rule, and returns its API and error code.
 func (r Rule) parse(brokers int) (key kmsg.Key, code int16, err error) {
-	apis := slices.Concat(wire.APIs, wire.ShareAPIs)
-	at := slices.IndexFunc(apis, func(api wire.API) bool { return strings.EqualFold(api.Name, r.API) })
+	at := slices.IndexFunc(apis.Table, func(api apis.API) bool { return strings.EqualFold(api.Name, r.API) })
 	if at < 0 {
 		return 0, 0, fmt.Errorf("unknown API %.100q; use a name of Kafka's protocol, such as Produce, Fetch or OffsetCommit", r.API)
 	}
-	switch key = kmsg.Key(apis[at].Key); {
-	case slices.Contains(unreachable, key):
+	key = kmsg.Key(apis.Table[at].Key)
+	switch {
+	case apis.Table[at].Sender != apis.Client: // the SASL exchange precedes the faults
 		err = fmt.Errorf("%s cannot have a fault: only the requests of authenticated clients can", r.API)
 	case r.Topic != "" && !slices.Contains(failByTopic, key) && !slices.Contains(failWithTopic, key):
 		err = fmt.Errorf("%s requests cannot be chosen by topic; leave the topic out", r.API)
@@ -55,8 +48,6 @@ func (r Rule) parse(brokers int) (key kmsg.Key, code int16, err error) {
 		err = errors.New("a fault needs a delay, an error or a lost response")
 	case r.Error != "" && r.LoseResponse:
 		err = errors.New("a fault can have an error or a lost response, not both")
-	case r.Error != "" && !slices.Contains(canFail, key):
-		err = fmt.Errorf("%s requests can be delayed or lose their response, but cannot get an error", r.API)
 	case r.Error != "":
 		code, err = parseError(r.Error)
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 // CreateTopic creates a topic.
@@ -57,18 +59,19 @@ func (c *Cluster) createFirstTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	kinds := []struct{ topic, factor string }{
-		{offsetsTopic, "offsets.topic.replication.factor"}, {"__transaction_state", "transaction.state.log.replication.factor"},
-	}
 	return c.await(ctx, func(ctx context.Context) (missing error) {
-		for coordinatorType, kind := range kinds {
-			// A test may want a coordinator that cannot start.
-			if controller.Cluster.Load().Topic(kind.topic) != nil || controller.values.Int(kind.factor) > int64(len(c.brokers)) {
+		for _, internal := range topicref.CoordinatorTopics() {
+			// The first share group creates its topic without an error to the client.
+			if internal.Name == topicref.ShareState {
 				continue
 			}
-			req := kmsg.FindCoordinatorRequest{CoordinatorType: int8(coordinatorType), CoordinatorKeys: []string{"barnabas"}}
+			// A test may want a coordinator that cannot start.
+			if controller.Cluster.Load().Topic(internal.Name) != nil || controller.values.Int(internal.FactorConfig) > int64(len(c.brokers)) {
+				continue
+			}
+			req := kmsg.FindCoordinatorRequest{CoordinatorType: internal.KeyType, CoordinatorKeys: []string{"barnabas"}}
 			_, err := req.RequestWith(ctx, controller)
-			missing = errors.Join(err, fmt.Errorf("topic %s does not exist", kind.topic))
+			missing = errors.Join(err, fmt.Errorf("topic %s does not exist", internal.Name))
 		}
 		return missing
 	})

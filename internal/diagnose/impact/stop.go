@@ -1,6 +1,7 @@
 package impact
 
 import (
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,7 +10,9 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/placement"
+	"barnabas/internal/sharestate"
 )
 
 // Effect is what a stop does to a partition or a group.
@@ -21,20 +24,22 @@ const (
 	UncleanElection Effect = "unclean_election"
 	BelowMinISR     Effect = "below_min_isr"
 
-	NoCoordinator  Effect = "no_coordinator"
-	CannotFetch    Effect = "cannot_fetch"
-	CannotCommit   Effect = "cannot_commit"
-	NewCoordinator Effect = "new_coordinator"
+	NoCoordinator     Effect = "no_coordinator"
+	CannotFetch       Effect = "cannot_fetch"
+	CannotCommit      Effect = "cannot_commit"
+	CannotAcknowledge Effect = "cannot_acknowledge"
+	NewCoordinator    Effect = "new_coordinator"
 )
 
 var effectTexts = map[Effect]string{
-	Offline:         "would have no leader",
-	UncleanElection: "would elect a leader outside the ISR and may lose records",
-	BelowMinISR:     "would refuse acks=all",
-	NoCoordinator:   "would have no coordinator",
-	CannotFetch:     "would wait for an offline partition",
-	CannotCommit:    "could not commit offsets",
-	NewCoordinator:  "would get another coordinator",
+	Offline:           "would have no leader",
+	UncleanElection:   "would elect a leader outside the ISR and may lose records",
+	BelowMinISR:       "would refuse acks=all",
+	NoCoordinator:     "would have no coordinator",
+	CannotFetch:       "would wait for an offline partition",
+	CannotCommit:      "could not commit offsets",
+	CannotAcknowledge: "could not acknowledge records",
+	NewCoordinator:    "would get another coordinator",
 }
 
 // Text completes a sentence that begins with the partition or group.
@@ -49,7 +54,8 @@ type Stop struct {
 	Groups     []AffectedGroup   `json:"groups"`  // nil until AddGroups
 	Unknown    *string           `json:"unknown"` // why more partitions may be harmed
 
-	coordinators []Effect // by partition of __consumer_offsets: the effect on its groups, or ""
+	coordinators map[string][]Effect // by internal topic and partition: the effect on its keys, or ""
+	topicIDs     map[string]string
 }
 
 // HarmedPartition is a partition that would lose its leader, or ISR members that acks=all needs.
@@ -85,20 +91,23 @@ func OfStop(s *cluster.Snapshot, brokers []int32) *Stop {
 	if why := doubt(s, brokers); why != "" {
 		stop.Unknown = &why
 	}
+	stop.coordinators = map[string][]Effect{}
+	stop.topicIDs = map[string]string{}
 	stays := map[int32]bool{}
 	for _, b := range s.Brokers {
 		stays[b.ID] = !slices.Contains(brokers, b.ID)
 	}
 	leads, inherits := map[int32]int{}, map[int32]int{}
 	for _, t := range s.Topics {
+		stop.topicIDs[t.Name] = t.ID
 		for _, p := range t.Partitions {
 			leader, effect := stop.addPartition(t, p, stays)
 			leads[leader]++
 			if leader != p.Leader && leader >= 0 {
 				inherits[leader]++
 			}
-			if t.Name == cluster.GroupOffsetsTopic {
-				stop.coordinators = append(stop.coordinators, coordinatorEffect(effect, leader != p.Leader))
+			if topicref.OfCoordinator(t.Name) {
+				stop.coordinators[t.Name] = append(stop.coordinators[t.Name], coordinatorEffect(effect, leader != p.Leader))
 			}
 		}
 	}
@@ -197,9 +206,10 @@ func (stop *Stop) AddGroups(groups map[string][]cluster.GroupPartition) {
 	}
 	stop.Groups = []AffectedGroup{}
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		var effect Effect
-		if n := len(stop.coordinators); n > 0 {
-			effect = stop.coordinators[offsetsPartition(name, n)]
+		effect := stop.effectOnKey(topicref.Offsets, name)
+		// A share group commits no offsets, so its state matters more than writes of its coordinator.
+		if effect != NoCoordinator && stop.blocksAcknowledgements(name, groups[name]) {
+			effect = CannotAcknowledge
 		}
 		if effect != NoCoordinator && slices.ContainsFunc(groups[name], func(p cluster.GroupPartition) bool { return offline[p.Partition] }) {
 			effect = CannotFetch
@@ -210,13 +220,42 @@ func (stop *Stop) AddGroups(groups map[string][]cluster.GroupPartition) {
 	}
 }
 
+// effectOnKey returns the effect on the coordinator of a key in an internal topic.
+func (stop *Stop) effectOnKey(topic, key string) Effect {
+	effects := stop.coordinators[topic]
+	if len(effects) == 0 {
+		return ""
+	}
+	return effects[partitionOfKey(key, len(effects))]
+}
+
+// blocksAcknowledgements reports whether the state of one of a share group's partitions could not be
+// written. Each of them has its own coordinator.
+func (stop *Stop) blocksAcknowledgements(group string, partitions []cluster.GroupPartition) bool {
+	return slices.ContainsFunc(partitions, func(p cluster.GroupPartition) bool {
+		if p.Queue == nil {
+			return false
+		}
+		key := sharestate.Key{Group: group, Partition: p.Partition.ID}
+		id, _ := base64.RawURLEncoding.DecodeString(stop.topicIDs[p.Partition.Topic])
+		copy(key.TopicID[:], id)
+		effect := stop.effectOnKey(topicref.ShareState, key.String())
+		return effect == NoCoordinator || effect == CannotCommit
+	})
+}
+
+// NeedsGroupPartitions reports whether the effects on groups depend on the partitions that they read.
+func (stop *Stop) NeedsGroupPartitions() bool {
+	return slices.ContainsFunc(stop.Partitions, func(p HarmedPartition) bool { return p.Effect == Offline || p.Topic == topicref.ShareState })
+}
+
 // GroupsKnown reports whether AddGroups was called.
 func (stop *Stop) GroupsKnown() bool { return stop.Groups != nil }
 
-// offsetsPartition maps a group to its partition of __consumer_offsets, by Java's String.hashCode.
-func offsetsPartition(group string, partitions int) int {
+// partitionOfKey maps a key to its partition of a coordinator's topic, by Java's String.hashCode.
+func partitionOfKey(key string, partitions int) int {
 	var hash int32
-	for _, unit := range utf16.Encode([]rune(group)) {
+	for _, unit := range utf16.Encode([]rune(key)) {
 		hash = 31*hash + int32(unit)
 	}
 	return int(max(hash, -hash, 0)) % partitions
@@ -263,7 +302,7 @@ func (stop *Stop) Consequences() []Consequence {
 	for _, g := range stop.Groups {
 		names[g.Effect] = append(names[g.Effect], g.Group)
 	}
-	return append(stop.forPartitions(), consequences("group", names, NoCoordinator, CannotFetch, CannotCommit, NewCoordinator)...)
+	return append(stop.forPartitions(), consequences("group", names, NoCoordinator, CannotFetch, CannotAcknowledge, CannotCommit, NewCoordinator)...)
 }
 
 // Harm counts the harmed partitions in words. It is "" if there are none.

@@ -2,12 +2,15 @@ package impact
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/diagnose/queues"
 )
 
 func topic(name string, minISR int, replicas []int32, isr ...int32) cluster.Topic {
@@ -62,4 +65,51 @@ func TestTheOnlyReplicaThatIsCatchingUpMayNotStop(t *testing.T) {
 	assert.Equal(t, []HarmedPartition{{"waiting", 0, BelowMinISR, []int32{1}, []int32{1}, false}}, OfStop(s, []int32{2}).Partitions)
 	assert.Empty(t, OfStop(s, []int32{3}).Partitions)
 	assert.Empty(t, OfStop(s, []int32{down}).Partitions)
+}
+
+// withoutGroups has the coordinators' topics that no group depends on.
+var withoutGroups = map[string]string{topicref.Transactions: "its keys are transactional ids"}
+
+// ignoredTopics returns the coordinators' topics whose loss affects no group in the forecast.
+func ignoredTopics(table []topicref.Internal) (ignored []string) {
+	groups := map[string][]cluster.GroupPartition{
+		"consumers": {{Partition: plan.Partition{Topic: "jobs"}}},
+		"workers":   {{Partition: plan.Partition{Topic: "jobs"}, Queue: &queues.Partition{}}},
+	}
+	for _, internal := range table {
+		stop := OfStop(snapshot(topic(internal.Name, 1, []int32{1}, 1), topic("jobs", 1, []int32{2}, 2)), []int32{1})
+		stop.AddGroups(groups)
+		if len(stop.Groups) == 0 && withoutGroups[internal.Name] == "" {
+			ignored = append(ignored, internal.Name+" affects no group in ok-to-stop: extend AddGroups, or add it to withoutGroups")
+		}
+	}
+	return ignored
+}
+
+func TestTheForecastCoversEveryCoordinatorsTopic(t *testing.T) {
+	assert.Empty(t, ignoredTopics(topicref.CoordinatorTopics()))
+	assert.Equal(t, []string{"__made_up affects no group in ok-to-stop: extend AddGroups, or add it to withoutGroups"},
+		ignoredTopics([]topicref.Internal{{Name: "__made_up"}}))
+}
+
+func TestAShareGroupDependsOnTheStateOfEachOfItsPartitions(t *testing.T) {
+	state := cluster.Topic{Name: topicref.ShareState, MinISR: 2}
+	for id, isr := range [][]int32{{2, 3}, {1}, {2, 1}, {1, 2, 3}} {
+		state.Partitions = append(state.Partitions, cluster.Partition{ID: int32(id), Leader: isr[0], LeaderAlive: true, Replicas: isr, ISR: isr})
+	}
+	jobs := topic("jobs", 1, []int32{2}, 2)
+	jobs.ID = topicref.TopicID{7}.String()
+	stop := OfStop(snapshot(state, jobs), []int32{1})
+	assert.True(t, stop.NeedsGroupPartitions())
+	for partition := range int32(4) {
+		read := cluster.GroupPartition{Partition: plan.Partition{Topic: "jobs", ID: partition}}
+		shared := read
+		shared.Queue = &queues.Partition{}
+		stop.AddGroups(map[string][]cluster.GroupPartition{"consumers": {read}, "workers": {shared}})
+		want := []AffectedGroup{}
+		if at := partitionOfKey(fmt.Sprintf("workers:%s:%d", jobs.ID, partition), 4); at == 1 || at == 2 {
+			want = []AffectedGroup{{"workers", CannotAcknowledge}}
+		}
+		assert.Equal(t, want, stop.Groups, "partition %d", partition)
+	}
 }

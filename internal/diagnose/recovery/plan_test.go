@@ -17,6 +17,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/losses"
 	"barnabas/internal/mirrors"
 	"barnabas/internal/zkstamp"
@@ -279,8 +280,8 @@ func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
 		{"these partitions of topic t: 1", func(in *input) { in.reports[0].Replicas = append(in.reports[0].Replicas, replica(2, 0, 0)) },
 			func(in *input) { in.AllowEmpty = true }},
 		{"these partitions of topic __consumer_offsets: 1", func(in *input) {
-			in.Lost, in.reports[0].Replicas[0].Topic = []int32{3}, offsetsTopic
-			in.reports[0].Configs.InternalTopics = map[string]InternalTopic{offsetsTopic: {Partitions: 2}}
+			in.Lost, in.reports[0].Replicas[0].Topic = []int32{3}, topicref.Offsets
+			in.reports[0].Configs.InternalTopics = map[string]InternalTopic{topicref.Offsets: {Partitions: 2}}
 		}, func(in *input) { in.AllowEmpty = true }},
 		{"empty log directories: /mnt/b", func(in *input) { in.reports[0].EmptyDirs = []string{"/mnt/b"} }, func(in *input) { in.AllowEmpty = true }},
 		{"without super.users", func(in *input) { in.reports[0].Configs = BrokerConfigs{Authorizer: true, AllowEveryone: true} },

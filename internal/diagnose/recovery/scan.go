@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -22,16 +23,15 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/vfs"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/mirrors"
-	"barnabas/internal/sharestate"
 	"barnabas/internal/zkstamp"
 	"barnabas/tools/logdir"
 )
 
 const (
-	offsetsTopic        = "__consumer_offsets"
-	transactionsTopic   = "__transaction_state"
-	remoteMetadataTopic = "__remote_log_metadata"
+	transactionsTopic   = topicref.Transactions
+	remoteMetadataTopic = topicref.RemoteMetadata
 
 	// reportedEpochs is how many leader epochs a report has for each log. Logs diverge near their ends.
 	reportedEpochs = 32
@@ -68,7 +68,7 @@ func Scan(ctx context.Context, v *config.Values, tiering Tiering, progress Progr
 			progress("Loading logs", min(int(loaded.Add(1)), files.logs), files.logs)
 			c := commitlog.DefaultConfig()
 			c.Tiered = files.tiered[topic]
-			c.CleanupCompact = !c.Tiered && (files.compacted[topic] || topic == offsetsTopic || topic == transactionsTopic)
+			c.CleanupCompact = !c.Tiered && (files.compacted[topic] || topicref.Lookup(topic).Compacted())
 			return c
 		},
 	}
@@ -280,20 +280,16 @@ func brokerConfigs(v *config.Values) BrokerConfigs {
 	}
 	policy, _ := v.TopicDefault("cleanup.policy")
 	remote, _ := v.RemoteMetadataTopic() // an invalid config stops the broker's start, not the scan
-	sharePartitions, _, shareConfigs := sharestate.TopicSpec(v)
 	c := BrokerConfigs{
 		SecureZnodes: v.Bool("zookeeper.set.acl"), Authorizer: lookup("authorizer.class.name") != "", SuperUsers: lookup("super.users") != "",
 		AllowEveryone: strings.EqualFold(lookup("allow.everyone.if.no.acl.found"), "true"), Compacts: strings.Contains(policy, "compact"),
 		InternalTopics: map[string]InternalTopic{
-			offsetsTopic: {int32(v.Int("offsets.topic.num.partitions")), map[string]string{
-				"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": v.String("offsets.topic.segment.bytes")}},
-			transactionsTopic: {int32(v.Int("transaction.state.log.num.partitions")), map[string]string{
-				"cleanup.policy": "compact", "compression.type": "uncompressed", "segment.bytes": v.String("transaction.state.log.segment.bytes"),
-				"min.insync.replicas": strconv.FormatInt(v.Int("transaction.state.log.min.isr"), 10)}},
-			sharestate.Topic: {sharePartitions, shareConfigs},
-			remoteMetadataTopic: {remote.Partitions, map[string]string{
-				"cleanup.policy": "delete", "remote.storage.enable": "false", "retention.ms": "-1", "retention.bytes": "-1"}},
+			remoteMetadataTopic: {remote.Partitions, maps.Clone(topicref.Lookup(remoteMetadataTopic).Overrides)},
 		},
+	}
+	for _, internal := range topicref.CoordinatorTopics() {
+		layout := internal.Layout(v)
+		c.InternalTopics[internal.Name] = InternalTopic{layout.Partitions, layout.Configs}
 	}
 	if connect := lookup("zookeeper.connect"); connect != "" {
 		c.Chroot = ChrootOf(connect)

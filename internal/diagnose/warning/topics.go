@@ -10,15 +10,6 @@ import (
 	"barnabas/internal/base/topicref"
 )
 
-// internalTopics says what the brokers assign to the partitions of their own topics, and what happens
-// when they do not find its records.
-var internalTopics = map[string]struct{ keys, loss string }{
-	cluster.GroupOffsetsTopic:   {"Groups", "groups lose their committed offsets"},
-	"__transaction_state":       {"Transactional ids", "transactional ids lose their state, and open transactions hang"},
-	topicref.ShareState:         {"Share partitions", "share groups lose their start offsets and acknowledgements"},
-	cluster.RemoteMetadataTopic: {"Tiered partitions", "the remote records of tiered topics become unreadable"},
-}
-
 // CreateTopic checks a new topic. controller returns the broker that has the default replication
 // factor, or -1.
 func CreateTopic(ctx context.Context, src Source, spec cluster.TopicSpec, controller func(context.Context) int32) List {
@@ -48,16 +39,17 @@ func CreateTopic(ctx context.Context, src Source, spec cluster.TopicSpec, contro
 
 // AddPartitions checks adding partitions to a topic.
 func AddPartitions(topic string) List {
-	if internal, is := internalTopics[topic]; is {
-		return List{internalGrowth.with(internal.keys, topic, internal.loss)}
+	if topicref.OfBrokers(topic) {
+		internal := topicref.Lookup(topic)
+		return List{internalGrowth.with(internal.Keys, topic, internal.Loss)}
 	}
 	return List{keysMove.with()}
 }
 
 // DeleteTopic checks the deletion of a topic.
 func DeleteTopic(topic string) List {
-	if internal, is := internalTopics[topic]; is {
-		return List{internalDeletion.with(topic, internal.loss)}
+	if topicref.OfBrokers(topic) {
+		return List{internalDeletion.with(topic, topicref.Lookup(topic).Loss)}
 	}
 	return nil
 }

@@ -22,10 +22,10 @@ const (
 
 // ClassOf returns the class of an append to a topic. ordinary is its class in a user's topic.
 func ClassOf(topic string, ordinary Class) Class {
-	switch topic {
-	case "__consumer_offsets", "__transaction_state", topicref.ShareState:
+	switch topicref.Lookup(topic).Owner {
+	case topicref.Coordinator:
 		return Coordination
-	case "__remote_log_metadata":
+	case topicref.Tiering:
 		return RemoteMetadata
 	}
 	return ordinary

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
@@ -61,8 +62,7 @@ type TopicDefaults struct {
 	Configs           map[string]string
 }
 
-// MetadataTopic describes a new __remote_log_metadata. Unlike Kafka, it overrides the broker's
-// defaults of retention.bytes and unclean elections, since either would lose metadata.
+// MetadataTopic describes a new __remote_log_metadata.
 func MetadataTopic(v *config.Values, liveBrokers int, replicas []*partition.Partition) TopicDefaults {
 	c, _ := v.RemoteMetadataTopic() // validated at startup
 	if c.ReplicationFactor == 0 {
@@ -75,7 +75,7 @@ func MetadataTopic(v *config.Values, liveBrokers int, replicas []*partition.Part
 		}
 		c.ReplicationFactor = int16(min(3, factor))
 	}
-	return TopicDefaults{Partitions: c.Partitions, ReplicationFactor: c.ReplicationFactor, Configs: map[string]string{
-		"cleanup.policy": "delete", "remote.storage.enable": "false", "retention.ms": strconv.FormatInt(c.RetentionMs, 10),
-		"retention.bytes": "-1", "unclean.leader.election.enable": "false"}}
+	configs := maps.Clone(topicref.Lookup(topicref.RemoteMetadata).Overrides)
+	configs["retention.ms"] = strconv.FormatInt(c.RetentionMs, 10)
+	return TopicDefaults{Partitions: c.Partitions, ReplicationFactor: c.ReplicationFactor, Configs: configs}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/mirrors"
@@ -253,7 +254,7 @@ func unusedTopics(ctx context.Context, c *core.Console, req core.Request) (any, 
 	for i, row := range TopicRows(s) {
 		use := v.Use(row.Name, s.Topics[i].ReplicaBrokers())
 		switch state, reason := use.State(unusedPeriods[at]); {
-		case row.Internal, row.Name == cluster.RemoteMetadataTopic, mirrored[row.Name] != nil:
+		case row.Internal, topicref.OfBrokers(row.Name), mirrored[row.Name] != nil:
 		case state == clients.Unused:
 			unused = append(unused, unusedRow{row, use, ""})
 		case state == clients.UseUnknown:
