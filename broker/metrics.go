@@ -49,7 +49,12 @@ func (b *Broker) newCollector() *measure.Collector {
 		Rebalances:            &b.rebalances,
 		MaxTransactionTimeout: b.values.Millis("transaction.max.timeout.ms"),
 		ConsumerLag:           b.values.Bool("barnabas.metrics.consumer.lag.enable"),
-		LagPeers:              b.lagPeers,
-		Log:                   b.log,
+		LagLimits: measure.LagLimits{
+			Include:   b.values.String("barnabas.metrics.consumer.lag.groups.include"),
+			Exclude:   b.values.String("barnabas.metrics.consumer.lag.groups.exclude"),
+			MaxSeries: int(b.values.Int("barnabas.metrics.consumer.lag.max.series")),
+		},
+		LagPeers: b.lagPeers,
+		Log:      b.log,
 	})
 }

@@ -93,6 +93,14 @@ var ownKeys = []Key{
 	{Name: "barnabas.metrics.consumer.lag.enable", Type: Boolean, Default: new("true"), Importance: Low, Acted: true,
 		Doc: "Whether /metrics has the lag of the consumer groups that this broker coordinates, with kafka_exporter's " +
 			"names. Turn it off if kafka_exporter runs too."},
+	{Name: "barnabas.metrics.consumer.lag.groups.exclude", Type: String, Default: new(""), Valid: regularExpression, Importance: Low, Acted: true,
+		Doc: "Regular expression for the whole ids of the consumer and share groups that have no series in /metrics, such as " +
+			"console-consumer-.*. It overrides barnabas.metrics.consumer.lag.groups.include."},
+	{Name: "barnabas.metrics.consumer.lag.groups.include", Type: String, Default: new(""), Valid: regularExpression, Importance: Low, Acted: true,
+		Doc: "Regular expression for the whole ids of the consumer and share groups that have series in /metrics. If empty, all have."},
+	{Name: "barnabas.metrics.consumer.lag.max.series", Type: Int, Default: new("100000"), Valid: atLeast(1), Importance: Low, Acted: true,
+		Doc: "The most series of consumer and share groups in one scrape. Those of idle groups are omitted first, and those that " +
+			"alerts need last. barnabas_lag_omitted_groups counts the groups that lack series."},
 	{Name: "barnabas.metrics.listener", Type: String, Default: new(""), Valid: hostAndPort, Importance: Medium, Acted: true,
 		Doc: "Address (host:port) that serves /metrics for Prometheus over HTTP, without authentication. " +
 			"If empty, the address of the JMX exporter's -javaagent option is used, if there is one."},

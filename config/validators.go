@@ -63,6 +63,13 @@ func atLeastOrMinusOne(low float64) Validator {
 	}
 }
 
+func regularExpression(v Value) string {
+	if _, err := regexp.Compile(v.text); err != nil {
+		return "Value must be a regular expression in RE2 syntax: " + strings.TrimPrefix(err.Error(), "error parsing regexp: ")
+	}
+	return ""
+}
+
 // hostAndPort accepts host:port or an empty value.
 func hostAndPort(v Value) string {
 	if v.text == "" {

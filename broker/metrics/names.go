@@ -489,6 +489,11 @@ var (
 	GroupOffsetSum = gauge("kafka_consumergroup_current_offset_sum", "Sum of a group's committed offsets on a topic.")
 	GroupMembers   = gauge("kafka_consumergroup_members", "Members of a group.")
 
+	LagSeries      = gauge("barnabas_lag_series", "Series of consumer and share groups in this scrape. One with very long labels counts as several.")
+	LagSeriesLimit = gauge("barnabas_lag_series_limit", "barnabas.metrics.consumer.lag.max.series.")
+	LagOmitted     = gauge("barnabas_lag_omitted_groups",
+		"Groups that lack some series because of that limit or of the scrape's time, with the label activity: active or idle.")
+
 	GroupStatus = gauge("barnabas_consumergroup_status",
 		"1 for the verdict on a group, with the labels status and attention (true or false).")
 	GroupPartitionStatus = gauge("barnabas_consumergroup_partition_status",

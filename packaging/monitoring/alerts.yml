@@ -196,6 +196,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.consumergroup }} consumes less than is produced."
+      - alert: BarnabasLagSeriesOmitted
+        expr: max without (activity) (barnabas_lag_omitted_groups{activity="active"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} omits lag series of active groups. Raise barnabas.metrics.consumer.lag.max.series, or exclude some groups."
       - alert: BarnabasRemoteStorageFailing
         expr: barnabas_remote_storage_failing_seconds > 120
         labels: {severity: critical}

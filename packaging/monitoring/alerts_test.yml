@@ -472,6 +472,20 @@ tests:
         exp_alerts:
           - exp_labels: {job: "kafka", consumergroup: "billing", severity: "warning"}
             exp_annotations: {summary: "Group billing consumes less than is produced."}
+  - name: BarnabasLagSeriesOmitted
+    interval: 1m
+    input_series:
+      - series: 'barnabas_lag_omitted_groups{job="kafka",instance="b1",activity="active"}'
+        values: 0x20 3x30
+      - series: 'barnabas_lag_omitted_groups{job="kafka",instance="b1",activity="idle"}'
+        values: 9000x50
+    alert_rule_test:
+      - {eval_time: 22m, alertname: BarnabasLagSeriesOmitted}
+      - eval_time: 40m
+        alertname: BarnabasLagSeriesOmitted
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 omits lag series of active groups. Raise barnabas.metrics.consumer.lag.max.series, or exclude some groups."}
   - name: BarnabasRemoteStorageFailing
     interval: 1m
     input_series:

@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/netserver"
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
 	"barnabas/internal/extension"
@@ -53,7 +54,8 @@ type Sources struct {
 	Rebalances            *Rebalances
 	MaxTransactionTimeout time.Duration
 
-	ConsumerLag bool             // barnabas.metrics.consumer.lag.enable
+	ConsumerLag bool // barnabas.metrics.consumer.lag.enable
+	LagLimits   LagLimits
 	LagPeers    *peerclient.Pool // sends the requests that measure consumer lag
 	Log         *logrus.Entry
 }
@@ -62,6 +64,8 @@ type Sources struct {
 type Collector struct {
 	src             Sources
 	lag             *lagCollector
+	hasSeries       func(group string) bool
+	omissions       omissionLog
 	readingReplicas atomic.Bool // set while a scrape reads the replicas; see readReplicasWithTimeout
 
 	requests *metrics.Requests // nil until EnableTimers
@@ -70,10 +74,13 @@ type Collector struct {
 
 // New returns a Collector. It can measure once the broker serves.
 func New(src Sources) *Collector {
-	c := &Collector{src: src}
+	c := &Collector{src: src, hasSeries: src.LagLimits.filter()}
 	c.lag = &lagCollector{
 		brokerID: src.BrokerID, cluster: src.Cluster, groups: src.Groups, replicas: src.Replicas,
-		readingReplicas: &c.readingReplicas, peers: src.LagPeers, log: src.Log,
+		readingReplicas: &c.readingReplicas, peers: src.LagPeers, log: src.Log, now: time.Now,
+		localEndOffsets: func(partitions []topicref.TopicPartition) map[topicref.TopicPartition]int64 {
+			return localEndOffsets(src.Replicas, partitions)
+		},
 	}
 	return c
 }

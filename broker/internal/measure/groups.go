@@ -2,6 +2,7 @@ package measure
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -67,10 +68,22 @@ func (c *Collector) measureGroups(ctx context.Context, s *metrics.Scrape) {
 		s.Set(&metrics.GroupsStable, float64(n[group.Stable]))
 		s.Set(&metrics.GroupsDead, float64(n[group.Dead]))
 		measureGroupTypes(s, all)
-		c.measureShareGroups(ctx, s, all)
+		c.countShareGroups(s, all)
 		if !s.ForMBeans() && c.src.ConsumerLag {
-			c.lag.measure(ctx, s, all)
+			c.measureLag(ctx, s, all)
 		}
 	case <-late.C:
 	}
+}
+
+// measureLag adds the series of single groups, within the LagLimits.
+func (c *Collector) measureLag(ctx context.Context, s *metrics.Scrape, all []group.Listed) {
+	all = slices.DeleteFunc(all, func(g group.Listed) bool { return !c.hasSeries(g.Group) })
+	selected := newSelection(c.src.LagLimits.MaxSeries)
+	if c.src.Sharing != nil {
+		c.measureShareLag(ctx, selected, all)
+	}
+	c.lag.measure(ctx, selected, all)
+	selected.addTo(s)
+	c.omissions.report(c.src.Log, selected, time.Now())
 }

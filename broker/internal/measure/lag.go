@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -14,7 +13,6 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
-	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/verdict"
@@ -25,101 +23,191 @@ import (
 // offsets.
 const lagScrapeTimeout = 2 * time.Second
 
+// lagScrapeTime is when a scrape begins no further batch of groups. Prometheus waits 10 s by default.
+const lagScrapeTime = 6 * time.Second
+
 const lagListOffsetsVersion = 5
+
+// A scrape holds one batch of groups at a time. It reads groupsPerRead groups until the batch has
+// partitionsPerBatch partitions.
+const (
+	groupsPerRead      = 32
+	partitionsPerBatch = 8000
+)
+
+// groupHistories is the part of *group.Coordinator that a lagCollector needs.
+type groupHistories interface {
+	History(name string, reply func(group.History))
+	PartitionFor(name string) int32
+}
+
+// leaderLogs is the part of *partition.Manager that a lagCollector needs, besides the end offsets.
+type leaderLogs interface {
+	Backlog(topic string, partition int32, offset int64, read bool) *verdict.Backlog
+}
 
 // lagCollector measures the lag and the verdicts of the groups that this broker coordinates.
 type lagCollector struct {
 	brokerID        int32
 	cluster         *metadata.Cache
-	groups          *group.Coordinator
-	replicas        *partition.Manager
+	groups          groupHistories
+	replicas        leaderLogs
+	localEndOffsets func([]topicref.TopicPartition) map[topicref.TopicPartition]int64
 	readingReplicas *atomic.Bool // the Collector's
 	peers           *peerclient.Pool
 	log             *logrus.Entry
+	now             func() time.Time
 
 	unhealthyGroups lastUnhealthyVerdicts
 }
 
+// lagScrape is the state of one scrape between its batches.
+type lagScrape struct {
+	*lagCollector
+	selection *selection
+	snapshot  *metadata.Snapshot
+	began     time.Time
+
+	// What has not responded in time is not asked again, or each batch would wait for it.
+	silentShards   map[int32]bool // partitions of __consumer_offsets
+	silentLeaders  map[int32]bool
+	silentBacklogs map[int32]bool // leaders
+}
+
 // groupOffsets holds a group's committed offsets and description, as its coordinator reports them.
 type groupOffsets struct {
-	name    string
+	id      string
+	name    string // the id as a label value
 	members int
 	offsets []group.FetchedOffset
 
 	description group.Description
 	report      *verdict.Report
+	facts       verdict.Group
 }
 
-// measure adds kafka_exporter's series of the groups that this broker coordinates. The end
-// offsets are read after the commits, so a commit in between cannot hide lag.
-func (l *lagCollector) measure(ctx context.Context, s *metrics.Scrape, listed []group.Listed) {
-	groups := l.committedOffsets(ctx, listed)
-	snapshot, facts := l.cluster.Load(), make([]verdict.Group, len(groups))
-	for i, g := range groups {
-		facts[i] = g.verdictInput(snapshot)
+// measure offers kafka_exporter's series of some groups that this broker coordinates. Idle groups come
+// last, since there may be too many for the limit or the time, and among them the longest idle.
+func (l *lagCollector) measure(ctx context.Context, to *selection, listed []group.Listed) {
+	s := &lagScrape{
+		lagCollector: l, selection: to, snapshot: l.cluster.Load(), began: l.now(),
+		silentShards: map[int32]bool{}, silentLeaders: map[int32]bool{}, silentBacklogs: map[int32]bool{},
 	}
-	ends := l.endOffsets(ctx, snapshot, facts)
-	for _, g := range groups {
-		setGroupLag(s, g, ends)
+	l.unhealthyGroups.forgetOld(s.began)
+	withMembers, empty := splitByMembers(listed)
+	var idle []string
+	lastCommit := map[string]int64{}
+	unread := s.measureInBatches(ctx, slices.Concat(withMembers, empty), alerting, func(g groupOffsets) bool {
+		if g.facts.Idle() {
+			idle = append(idle, g.id)
+			lastCommit[g.id] = g.lastCommitHour(l.now())
+		}
+		return !g.facts.Idle()
+	})
+	for i, id := range unread {
+		if i < len(unread)-len(empty) {
+			to.omit(activeSummary, id)
+		} else {
+			to.omit(idleSummary, id)
+		}
 	}
-	l.measureVerdicts(ctx, s, snapshot, groups, facts, ends)
+	slices.SortStableFunc(idle, func(a, b string) int { return cmp.Compare(lastCommit[b], lastCommit[a]) })
+	for _, id := range s.measureInBatches(ctx, idle, idleSummary, func(groupOffsets) bool { return true }) {
+		to.omit(idleSummary, id)
+	}
 }
 
-// setGroupLag reports a group's lag. If a partition's end offset is unknown, it omits that
-// partition's lag and its topic's total.
-func setGroupLag(s *metrics.Scrape, g groupOffsets, ends map[topicref.TopicPartition]int64) {
-	type sums struct {
-		offsets, lag int64
-		incomplete   bool
-	}
-	name := metrics.Label{Name: "consumergroup", Value: g.name}
-	s.With(name).Set(&metrics.GroupMembers, float64(g.members))
-	topics := map[string]sums{}
-	for _, o := range g.offsets {
-		if o.Err != nil || o.Offset < 0 {
+// splitByMembers returns the ids of the consumer groups with and without members.
+func splitByMembers(listed []group.Listed) (withMembers, empty []string) {
+	// Group ids that differ only in invalid UTF-8 bytes get the same label value, so only the first
+	// of them is reported.
+	seen := map[string]bool{}
+	for _, g := range listed {
+		name := strings.ToValidUTF8(g.Group, "?")
+		if g.Share || seen[name] {
 			continue
 		}
-		at := s.With(name, metrics.Label{Name: "topic", Value: o.Topic}, metrics.Label{Name: "partition", Value: strconv.Itoa(int(o.Partition))})
-		at.Set(&metrics.GroupOffset, float64(o.Offset))
-		sum := topics[o.Topic]
-		sum.offsets += o.Offset
-		if end, known := ends[topicref.TopicPartition(o.TopicPartition)]; known {
-			at.Set(&metrics.GroupLag, float64(max(0, end-o.Offset)))
-			sum.lag += max(0, end-o.Offset)
+		seen[name] = true
+		if g.State == group.Empty {
+			empty = append(empty, g.Group)
 		} else {
-			sum.incomplete = true
+			withMembers = append(withMembers, g.Group)
 		}
-		topics[o.Topic] = sum
 	}
-	for topic, sum := range topics {
-		at := s.With(name, metrics.Label{Name: "topic", Value: topic})
-		at.Set(&metrics.GroupOffsetSum, float64(sum.offsets))
-		if !sum.incomplete {
-			at.Set(&metrics.GroupLagSum, float64(sum.lag))
+	return withMembers, empty
+}
+
+// lastCommitHour returns the hour since 1970 of the group's last commit, or 0. A finer time would vary
+// with the delay of the coordinator's response, and so each scrape would keep other groups.
+func (g groupOffsets) lastCommitHour(now time.Time) (hour int64) {
+	for _, c := range g.report.Partitions {
+		hour = max(hour, (now.UnixMilli()-c.LastMs)/time.Hour.Milliseconds())
+	}
+	return hour
+}
+
+// measureInBatches measures the wanted ones among some groups, whose series have at best a given
+// priority. It returns the groups that it had no time or space for.
+func (s *lagScrape) measureInBatches(ctx context.Context, ids []string, best priority, wanted func(groupOffsets) bool) (unread []string) {
+	for len(ids) > 0 && s.selection.takes(best) && s.hasTime() {
+		var batch []groupOffsets
+		for size := 0; len(ids) > 0 && size < partitionsPerBatch && s.hasTime(); {
+			n := min(len(ids), groupsPerRead)
+			for _, g := range s.committedOffsets(ctx, ids[:n]) {
+				if wanted(g) {
+					batch = append(batch, g)
+					size += 1 + len(g.facts.Partitions)
+				}
+			}
+			ids = ids[n:]
 		}
+		s.measureBatch(ctx, batch)
+	}
+	return ids
+}
+
+func (s *lagScrape) hasTime() bool { return s.now().Sub(s.began) < lagScrapeTime }
+
+// measureBatch reads the end offsets after the commits, so a commit in between cannot hide lag.
+func (s *lagScrape) measureBatch(ctx context.Context, groups []groupOffsets) {
+	if len(groups) == 0 {
+		return
+	}
+	ends := s.endOffsets(ctx, groups)
+	verdicts := s.judge(ctx, groups, ends)
+	for _, g := range groups {
+		offerGroup(s.selection, g, ends, verdicts[g.name])
 	}
 }
 
 // committedOffsets returns the groups' committed offsets. It omits groups that have moved to
 // another coordinator, or whose coordinator does not respond in time.
-func (l *lagCollector) committedOffsets(ctx context.Context, listed []group.Listed) []groupOffsets {
-	histories := make([]chan group.History, len(listed))
-	for i, g := range listed {
+func (s *lagScrape) committedOffsets(ctx context.Context, ids []string) []groupOffsets {
+	if len(s.silentShards) > 0 {
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return s.silentShards[s.groups.PartitionFor(id)] })
+	}
+	histories := make([]chan group.History, len(ids))
+	for i, id := range ids {
 		histories[i] = make(chan group.History, 1)
-		l.groups.History(g.Group, func(h group.History) { histories[i] <- h })
+		s.groups.History(id, func(h group.History) { histories[i] <- h })
 	}
 	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
 	defer cancel()
 	var groups []groupOffsets
-	// Group ids that differ only in invalid UTF-8 bytes get the same label value, so only the first
-	// of them is reported.
-	seen := map[string]bool{}
-	for i, g := range listed {
-		h, _ := receive(ctx, histories[i])
-		if name := strings.ToValidUTF8(g.Group, "?"); h.Report != nil && !seen[name] {
-			seen[name] = true
-			groups = append(groups, groupOffsets{name, len(h.Description.Members), h.Offsets, h.Description, h.Report})
+	for i, id := range ids {
+		h, responded := receive(ctx, histories[i])
+		if !responded {
+			s.silentShards[s.groups.PartitionFor(id)] = true
 		}
+		if h.Report == nil {
+			continue
+		}
+		g := groupOffsets{
+			id: id, name: strings.ToValidUTF8(id, "?"), members: len(h.Description.Members), offsets: h.Offsets,
+			description: h.Description, report: h.Report,
+		}
+		g.facts = g.verdictInput(s.snapshot)
+		groups = append(groups, g)
 	}
 	return groups
 }
@@ -141,36 +229,39 @@ func receive[T any](ctx context.Context, from <-chan T) (value T, ok bool) {
 }
 
 // endOffsets gets the high watermarks of the groups' partitions, with one request to each leader.
-func (l *lagCollector) endOffsets(ctx context.Context, snapshot *metadata.Snapshot, groups []verdict.Group) map[topicref.TopicPartition]int64 {
+func (s *lagScrape) endOffsets(ctx context.Context, groups []groupOffsets) map[topicref.TopicPartition]int64 {
 	ends, requested := map[topicref.TopicPartition]int64{}, map[topicref.TopicPartition]bool{}
 	byLeader := map[int32][]peerclient.Target{}
 	var local []topicref.TopicPartition
 	for _, g := range groups {
-		for _, of := range g.Partitions {
+		for _, of := range g.facts.Partitions {
 			o := topicref.TopicPartition{Topic: of.Topic, Partition: of.ID}
-			p := snapshot.Partition(o.Topic, o.Partition)
-			if p == nil || p.Leader == metadata.NoLeader || requested[o] {
+			p := s.snapshot.Partition(o.Topic, o.Partition)
+			if p == nil || p.Leader == metadata.NoLeader || requested[o] || s.silentLeaders[p.Leader] {
 				continue
 			}
 			requested[o] = true
-			if p.Leader == l.brokerID {
+			if p.Leader == s.brokerID {
 				local = append(local, o)
 				continue
 			}
 			byLeader[p.Leader] = append(byLeader[p.Leader], peerclient.Target{TopicPartition: o, LeaderEpoch: peerclient.AnyEpoch})
 		}
 	}
-	if own, ok := readReplicasWithTimeout(l.readingReplicas, func() map[topicref.TopicPartition]int64 { return l.localEndOffsets(local) }); ok {
+	if own, ok := readReplicasWithTimeout(s.readingReplicas, func() map[topicref.TopicPartition]int64 { return s.localEndOffsets(local) }); ok {
 		ends = own
 	}
 	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
 	defer cancel()
-	responses := make(chan []kmsg.ListOffsetsResponseTopic, len(byLeader))
+	responses := map[int32]chan []kmsg.ListOffsetsResponseTopic{}
 	for leader, targets := range byLeader {
-		go func() { responses <- l.listEndOffsets(ctx, leader, targets) }()
+		response := make(chan []kmsg.ListOffsetsResponseTopic, 1)
+		responses[leader] = response
+		go func() { response <- s.listEndOffsets(ctx, leader, targets) }()
 	}
-	for range byLeader {
-		topics, _ := receive(ctx, responses)
+	for leader, response := range responses {
+		topics, _ := receive(ctx, response)
+		s.silentLeaders[leader] = topics == nil
 		for _, t := range topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.Offset >= 0 {
@@ -182,10 +273,10 @@ func (l *lagCollector) endOffsets(ctx context.Context, snapshot *metadata.Snapsh
 	return ends
 }
 
-func (l *lagCollector) localEndOffsets(partitions []topicref.TopicPartition) map[topicref.TopicPartition]int64 {
+func localEndOffsets(replicas *partition.Manager, partitions []topicref.TopicPartition) map[topicref.TopicPartition]int64 {
 	ends := map[topicref.TopicPartition]int64{}
 	for _, p := range partitions {
-		if _, end, _, err := l.replicas.ListOffset(p.Topic, p.Partition, -1, false, partition.None, partition.None, lagListOffsetsVersion); err == nil && end >= 0 {
+		if _, end, _, err := replicas.ListOffset(p.Topic, p.Partition, -1, false, partition.None, partition.None, lagListOffsetsVersion); err == nil && end >= 0 {
 			ends[p] = end
 		}
 	}

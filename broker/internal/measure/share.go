@@ -32,31 +32,70 @@ func (c *Collector) measureSharing(s *metrics.Scrape) {
 	s.Set(&metrics.ShareRebalances, float64(c.src.Rebalances.Share.Load()))
 }
 
-func (c *Collector) measureShareGroups(ctx context.Context, s *metrics.Scrape, all []group.Listed) {
+func (c *Collector) countShareGroups(s *metrics.Scrape, all []group.Listed) {
 	if c.src.Sharing == nil {
 		return
 	}
-	var names []string
+	total := 0
 	byState := map[group.State]int{}
 	for _, g := range all {
 		if g.Share {
-			names = append(names, g.Group)
+			total++
 			byState[g.State]++
 		}
 	}
-	s.With(metrics.Label{Name: "protocol", Value: "share"}).Set(&metrics.GroupsByProtocol, float64(len(names)))
+	s.With(metrics.Label{Name: "protocol", Value: "share"}).Set(&metrics.GroupsByProtocol, float64(total))
 	for _, state := range []group.State{group.Empty, group.Stable, group.Dead} {
 		s.With(metrics.Label{Name: "state", Value: state.String()}).Set(&metrics.ShareGroups, float64(byState[state]))
 	}
-	if !s.ForMBeans() && c.src.ConsumerLag {
-		c.measureShareLag(ctx, s, slices.DeleteFunc(names, func(name string) bool { return !utf8.ValidString(name) }))
+}
+
+// shareGroupsPerBatch limits the delivery state that a scrape holds at a time.
+const shareGroupsPerBatch = 200
+
+// measureShareLag offers the series of the share groups, first of those with members.
+func (c *Collector) measureShareLag(ctx context.Context, to *selection, all []group.Listed) {
+	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
+	defer cancel()
+	var withMembers, empty []string
+	hasMembers := map[string]bool{}
+	for _, g := range all {
+		switch {
+		case !g.Share || !utf8.ValidString(g.Group):
+		case g.State == group.Empty:
+			empty = append(empty, g.Group)
+		default:
+			withMembers = append(withMembers, g.Group)
+			hasMembers[g.Group] = true
+		}
+	}
+	for names := range slices.Chunk(slices.Concat(withMembers, empty), shareGroupsPerBatch) {
+		if ctx.Err() == nil {
+			c.offerShareGroups(ctx, to, names, hasMembers)
+			continue
+		}
+		for _, name := range names {
+			to.omit(sharePriority(hasMembers[name], false), name)
+		}
 	}
 }
 
-// measureShareLag omits the partitions whose state or leader does not respond.
-func (c *Collector) measureShareLag(ctx context.Context, s *metrics.Scrape, names []string) {
-	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
-	defer cancel()
+// sharePriority is that of a share group's partition. Such a group has no summary, and its records wait
+// or die also while it has no members.
+func sharePriority(hasMembers, hasWaitingOrDead bool) priority {
+	switch {
+	case hasMembers && hasWaitingOrDead:
+		return activeSummary
+	case hasWaitingOrDead:
+		return laggingPartitions
+	case hasMembers:
+		return activePartitions
+	}
+	return idleSummary
+}
+
+// offerShareGroups omits the partitions whose state or leader does not respond.
+func (c *Collector) offerShareGroups(ctx context.Context, to *selection, names []string, hasMembers map[string]bool) {
 	snapshot := c.src.Cluster.Load()
 	var ops []sharestate.Operation
 	for _, name := range names {
@@ -77,10 +116,12 @@ func (c *Collector) measureShareLag(ctx context.Context, s *metrics.Scrape, name
 		if state == nil || state.Start == sharestate.None || status == nil {
 			continue
 		}
+		s := &seriesSet{group: key.Group}
 		at := s.With(metrics.Label{Name: "group", Value: key.Group}, metrics.Label{Name: "topic", Value: snapshot.TopicByID(key.TopicID).Name},
 			metrics.Label{Name: "partition", Value: strconv.Itoa(int(key.Partition))})
 		at.Set(&metrics.ShareLag, float64(state.Lag(status.End)))
 		at.Set(&metrics.ShareInFlight, float64(status.InFlight))
 		at.Set(&metrics.ShareDead, float64(state.Dead))
+		to.offer(sharePriority(hasMembers[key.Group], state.Lag(status.End) > 0 || state.Dead > 0), s)
 	}
 }

@@ -2,8 +2,8 @@ package measure
 
 import (
 	"context"
+	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -11,7 +11,6 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
-	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/verdict"
@@ -35,32 +34,29 @@ func SampleEndOffsets(ctx context.Context, replicas *partition.Manager) {
 	}
 }
 
-// measureVerdicts adds each consumer group's health status (its verdict) to the scrape. The
-// command-line tools show the same status.
-func (l *lagCollector) measureVerdicts(ctx context.Context, s *metrics.Scrape, snapshot *metadata.Snapshot, groups []groupOffsets,
-	groupFacts []verdict.Group, ends map[topicref.TopicPartition]int64,
-) {
+// judge returns each consumer group's health status (its verdict), by name. The command-line tools
+// show the same status.
+func (s *lagScrape) judge(ctx context.Context, groups []groupOffsets, ends map[topicref.TopicPartition]int64) map[string]verdict.Verdict {
 	byLeader := map[int32][]*verdict.Partition{}
-	for i := range groupFacts {
-		for j, p := range groupFacts[i].Partitions {
+	for _, g := range groups {
+		for i, p := range g.facts.Partitions {
 			if end, known := ends[topicref.TopicPartition{Topic: p.Topic, Partition: p.ID}]; known {
-				groupFacts[i].Partitions[j].End = end
+				g.facts.Partitions[i].End = end
 			}
 		}
-		for _, p := range groupFacts[i].Lagging() {
-			leader := snapshot.Partition(p.Topic, p.ID).Leader
-			byLeader[leader] = append(byLeader[leader], p)
+		for _, p := range g.facts.Lagging() {
+			if leader := s.snapshot.Partition(p.Topic, p.ID).Leader; !s.silentBacklogs[leader] {
+				byLeader[leader] = append(byLeader[leader], p)
+			}
 		}
 	}
-	l.addBacklogs(ctx, byLeader)
-	verdicts := make(map[string]verdict.Verdict, len(groupFacts))
-	for i, g := range groupFacts {
-		verdicts[groups[i].name] = groupVerdict(g)
-	}
-	l.unhealthyGroups.keepUnhealthy(verdicts, time.Now())
+	s.addBacklogs(ctx, byLeader)
+	verdicts := make(map[string]verdict.Verdict, len(groups))
 	for _, g := range groups {
-		setGroupVerdict(s, g.name, verdicts[g.name])
+		verdicts[g.name] = groupVerdict(g.facts)
 	}
+	s.unhealthyGroups.keepUnhealthy(verdicts, s.now())
+	return verdicts
 }
 
 // lastUnhealthyVerdicts remembers each group's last unhealthy verdict. Without it, one late
@@ -75,21 +71,33 @@ type datedVerdict struct {
 	at time.Time
 }
 
-// keepUnhealthy replaces a group's unknown verdict with its last unhealthy one, if that is less
-// than a minute old.
+const unhealthyVerdictAge = time.Minute
+
+// keepUnhealthy replaces a group's unknown verdict with its last unhealthy one, if that is younger
+// than unhealthyVerdictAge.
 func (t *lastUnhealthyVerdicts) keepUnhealthy(verdicts map[string]verdict.Verdict, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	next := map[string]datedVerdict{}
+	if t.last == nil {
+		t.last = map[string]datedVerdict{}
+	}
 	for name, v := range verdicts {
 		switch was, found := t.last[name]; {
 		case v.Status != verdict.Unknown && v.Bad:
-			next[name] = datedVerdict{v, now}
-		case v.Status == verdict.Unknown && found && now.Sub(was.at) < time.Minute:
-			next[name], verdicts[name] = was, was.Verdict
+			t.last[name] = datedVerdict{v, now}
+		case v.Status == verdict.Unknown && found && now.Sub(was.at) < unhealthyVerdictAge:
+			verdicts[name] = was.Verdict
+		default:
+			delete(t.last, name)
 		}
 	}
-	t.last = next
+}
+
+// forgetOld forgets the groups that are no longer measured.
+func (t *lastUnhealthyVerdicts) forgetOld(now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.last, func(_ string, was datedVerdict) bool { return now.Sub(was.at) >= unhealthyVerdictAge })
 }
 
 // verdictInput returns the data from which a group's health is judged. It omits partitions that do
@@ -98,7 +106,8 @@ func (g groupOffsets) verdictInput(snapshot *metadata.Snapshot) verdict.Group {
 	state := g.description.State
 	facts := verdict.Group{Empty: state == group.Empty.String(), History: verdict.History{Report: g.report}}
 	facts.Rebalancing = state == group.PreparingRebalance.String() || state == group.CompletingRebalance.String()
-	index := map[verdict.Key]int{}
+	facts.Partitions = make([]verdict.Partition, 0, len(g.offsets))
+	index := make(map[verdict.Key]int, len(g.offsets))
 	at := func(topic string, id int32) *verdict.Partition {
 		k := verdict.Key{Topic: topic, ID: id}
 		if _, known := index[k]; !known {
@@ -130,7 +139,7 @@ func (g groupOffsets) verdictInput(snapshot *metadata.Snapshot) verdict.Group {
 
 // addBacklogs requests each partition's backlog from its leader. It skips leaders that are Apache
 // Kafka or do not respond in time.
-func (l *lagCollector) addBacklogs(ctx context.Context, byLeader map[int32][]*verdict.Partition) {
+func (s *lagScrape) addBacklogs(ctx context.Context, byLeader map[int32][]*verdict.Partition) {
 	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
 	defer cancel()
 	type response struct {
@@ -143,29 +152,32 @@ func (l *lagCollector) addBacklogs(ctx context.Context, byLeader map[int32][]*ve
 		for i, p := range partitions {
 			positions[i] = extension.PositionOf(p)
 		}
-		go func() { responses <- response{leader, l.backlogs(ctx, leader, positions)} }()
+		s.silentBacklogs[leader] = true
+		go func() { responses <- response{leader, s.backlogs(ctx, leader, positions)} }()
 	}
 	for range byLeader {
 		r, _ := receive(ctx, responses)
+		if len(r.backlogs) > 0 {
+			delete(s.silentBacklogs, r.leader)
+		}
 		for i, backlog := range r.backlogs {
 			byLeader[r.leader][i].Backlog = backlog
 		}
 	}
 }
 
-func (l *lagCollector) backlogs(ctx context.Context, leader int32, positions []extension.Position) (all []*verdict.Backlog) {
-	if leader == l.brokerID {
-		all, _ = readReplicasWithTimeout(l.readingReplicas, func() (own []*verdict.Backlog) {
-			began := time.Now()
+func (s *lagScrape) backlogs(ctx context.Context, leader int32, positions []extension.Position) (all []*verdict.Backlog) {
+	if leader == s.brokerID {
+		all, _ = readReplicasWithTimeout(s.readingReplicas, func() (own []*verdict.Backlog) {
 			for _, p := range positions {
-				own = append(own, l.replicas.Backlog(p.Topic, p.ID, p.Offset, p.Scan && time.Since(began) < replicasScrapeTimeout/2))
+				own = append(own, s.replicas.Backlog(p.Topic, p.ID, p.Offset, p.Scan && s.now().Sub(s.began) < replicasScrapeTimeout/2))
 			}
 			return own
 		})
 		return all
 	}
 	via := extension.RequestorFunc(func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		return l.peers.Request(ctx, leader, req, extension.ListOffsets.MinVersion)
+		return s.peers.Request(ctx, leader, req, extension.ListOffsets.MinVersion)
 	})
 	for some := range slices.Chunk(positions, extension.MaxPositions) {
 		found, _, _ := extension.BacklogsSubject.Call(ctx, via, extension.BacklogsQuery{Positions: some})
@@ -185,14 +197,4 @@ func groupVerdict(g verdict.Group) verdict.Verdict {
 		v.Status = verdict.Unknown
 	}
 	return v
-}
-
-func setGroupVerdict(s *metrics.Scrape, name string, v verdict.Verdict) {
-	label := metrics.Label{Name: "consumergroup", Value: name}
-	status := metrics.Label{Name: "status", Value: string(v.Status)}
-	s.With(label, status, metrics.Label{Name: "attention", Value: strconv.FormatBool(v.Bad)}).Set(&metrics.GroupStatus, 1)
-	for _, k := range v.Partitions {
-		s.With(label, metrics.Label{Name: "topic", Value: k.Topic}, metrics.Label{Name: "partition", Value: strconv.Itoa(int(k.ID))}, status).
-			Set(&metrics.GroupPartitionStatus, 1)
-	}
 }

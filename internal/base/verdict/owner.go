@@ -70,6 +70,12 @@ func (g *Group) newOwner(id string, partitions []*Partition) owner {
 // again.
 func (g *Group) standalone() bool { return g.Empty && g.History.Rounds > learnedGaps }
 
+// Idle tells that nothing consumes in the group's name: it has no members, none that keep coming and
+// going, and no consumers that call assign().
+func (g *Group) Idle() bool {
+	return g.Empty && !g.standalone() && g.History.Rebalances.Count == 0
+}
+
 // owners leaves out the partitions that the group no longer consumes, and counts those with
 // records.
 func (g *Group) owners() (owners []owner, abandoned int) {
