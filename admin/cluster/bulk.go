@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
@@ -85,24 +84,34 @@ func (offsetFetchByTopicName) MaxVersion() int16 { return 9 }
 
 const groupsAtOnce = 100
 
-// committedOffsetsOfGroups is like Committed, but for many groups. Groups whose offsets could not
-// be fetched are left out of the result.
-func (c *Cluster) committedOffsetsOfGroups(ctx context.Context, described kadm.DescribedGroups) map[string]map[plan.Partition]int64 {
+// mergedPartitionsOfGroups returns the partitions of many groups with their committed offsets. Groups
+// whose offsets could not be fetched are left out of the result.
+func (c *Cluster) mergedPartitionsOfGroups(ctx context.Context, all Descriptions) map[string][]GroupPartition {
 	byCoordinator := map[int32][]string{}
-	for _, d := range described {
+	for _, d := range all.Groups {
 		if d.Err == nil && !Gone(d) && d.Coordinator.Host != "" {
 			byCoordinator[d.Coordinator.NodeID] = append(byCoordinator[d.Coordinator.NodeID], d.Group)
 		}
 	}
-	committed := make(map[string]map[plan.Partition]int64, len(described))
+	merged := make(map[string][]GroupPartition, len(all.Groups))
 	for id, groups := range byCoordinator {
-		fetchCommitted(ctx, c.client.Broker(int(id)), groups, committed)
+		for some := range slices.Chunk(groups, groupsAtOnce) { // so that only one batch is held twice
+			committed := map[string]map[plan.Partition]int64{}
+			responded := fetchCommitted(ctx, c.client.Broker(int(id)), some, committed)
+			for name, offsets := range committed {
+				merged[name] = all.mergeOffsetsAndAssignments(name, offsets)
+			}
+			if !responded {
+				break
+			}
+		}
 	}
-	return committed
+	return merged
 }
 
-// fetchCommitted adds the offsets of one coordinator's groups to committed.
-func fetchCommitted(ctx context.Context, coordinator kmsg.Requestor, groups []string, committed map[string]map[plan.Partition]int64) {
+// fetchCommitted adds the offsets of one coordinator's groups to committed. It stops at the first
+// request that fails.
+func fetchCommitted(ctx context.Context, coordinator kmsg.Requestor, groups []string, committed map[string]map[plan.Partition]int64) (responded bool) {
 	for batch := groupsAtOnce; len(groups) > 0; groups = groups[batch:] {
 		batch = min(batch, len(groups))
 		req := kmsg.NewPtrOffsetFetchRequest()
@@ -114,7 +123,7 @@ func fetchCommitted(ctx context.Context, coordinator kmsg.Requestor, groups []st
 		}
 		untyped, err := coordinator.Request(ctx, offsetFetchByTopicName{req})
 		if err != nil || untyped.GetVersion() < 2 { // versions 0 and 1 cannot request all topics
-			return
+			return false
 		}
 		resp := untyped.(*kmsg.OffsetFetchResponse)
 		if resp.Version < 8 { // one group per request
@@ -126,6 +135,7 @@ func fetchCommitted(ctx context.Context, coordinator kmsg.Requestor, groups []st
 			}
 		}
 	}
+	return true
 }
 
 // toPerGroupResponse converts an OffsetFetch response below version 8 to the per-group form of

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,9 +16,33 @@ import (
 	"barnabas/internal/extension"
 )
 
-// historyAndBacklogTimeout limits each round of requests in addHistoryAndBacklog. Data that has not
-// arrived by then is estimated from this client's earlier readings of the groups.
+// historyAndBacklogTimeout limits each request in addHistoryAndBacklog, and the probes of a leader. Data
+// that has not arrived by then is estimated from this client's earlier readings of the groups.
 const historyAndBacklogTimeout = 2 * time.Second
+
+// forRound limits a round of such requests, of which a large cluster needs hundreds. An estimate is
+// better than a command that times out, so a round leaves most of the caller's time.
+func forRound(ctx context.Context) (context.Context, context.CancelFunc) {
+	const longest = 10 * time.Second
+	limit := longest
+	if deadline, limited := ctx.Deadline(); limited {
+		limit = min(limit, time.Until(deadline)/5)
+	}
+	return context.WithTimeout(ctx, max(limit, historyAndBacklogTimeout))
+}
+
+// emptyGroupsLast returns the groups' names in the order in which a round that ends early should ask.
+func emptyGroupsLast(groups map[string][]GroupPartition, described kadm.DescribedGroups) []string {
+	var active, empty []string
+	for name := range groups {
+		if described[name].State == "Empty" {
+			empty = append(empty, name)
+		} else {
+			active = append(active, name)
+		}
+	}
+	return append(active, empty...)
+}
 
 // addHistoryAndBacklog adds the commit history and the backlog (the records left to consume) to
 // partitions whose committed and log end offsets are already set. Barnabas brokers report both. For
@@ -30,9 +55,10 @@ func (c *Cluster) addHistoryAndBacklog(ctx context.Context, groups map[string][]
 	if c.StallTime != DefaultStallTime {
 		stallTime = cmp.Or(stallTime, c.StallTime)
 	}
-	c.groupReadings.observe(groups, described, c.groupReports(ctx, groups, described), time.Now(), stallTime)
+	c.observeGroups(ctx, groups, described, stallTime)
 	byLeader := map[int32][]*GroupPartition{}
-	for _, list := range groups {
+	for _, name := range emptyGroupsLast(groups, described) {
+		list := groups[name]
 		if !slices.ContainsFunc(list, func(g GroupPartition) bool { return g.End >= 0 && !g.Drained() }) {
 			continue
 		}
@@ -42,66 +68,107 @@ func (c *Cluster) addHistoryAndBacklog(ctx context.Context, groups map[string][]
 			}
 		}
 	}
-	requestEachBroker(ctx, slices.Collect(maps.Keys(byLeader)), func(ctx context.Context, id int32) (none struct{}, _ error) {
-		ctx, cancel := context.WithTimeout(ctx, historyAndBacklogTimeout)
-		defer cancel()
-		c.probeBacklogs(ctx, id, c.requestBacklogs(ctx, id, byLeader[id]))
-		return none, nil
-	})
+	round, cancel := forRound(ctx)
+	defer cancel()
+	var requests sync.WaitGroup
+	for id, partitions := range byLeader {
+		requests.Go(func() { c.addBacklogs(round, id, partitions) })
+	}
+	requests.Wait()
 	c.findBlockingTransactions(ctx, groups)
 	for name, list := range groups {
 		setProgress(described[name].State, list)
 	}
 }
 
-// groupReports fetches each group's commit and rebalance history from its coordinator. Apache
-// Kafka's coordinators keep none.
-func (c *Cluster) groupReports(ctx context.Context, groups map[string][]GroupPartition, described kadm.DescribedGroups,
-) map[string]*verdict.Report {
+// observeGroups records a reading of the groups, with the commit and rebalance history from their
+// coordinators. Apache Kafka's coordinators keep none. It holds one response of each at a time.
+func (c *Cluster) observeGroups(ctx context.Context, groups map[string][]GroupPartition, described kadm.DescribedGroups, stallTime time.Duration) {
+	const noCoordinator = -1
 	byCoordinator := map[int32][]string{}
-	for name, list := range groups {
-		if d := described[name]; d.Coordinator.Host != "" && len(list) > 0 {
-			byCoordinator[d.Coordinator.NodeID] = append(byCoordinator[d.Coordinator.NodeID], name)
+	for _, name := range emptyGroupsLast(groups, described) {
+		id := int32(noCoordinator)
+		if d := described[name]; d.Coordinator.Host != "" && len(groups[name]) > 0 {
+			id = d.Coordinator.NodeID
 		}
+		byCoordinator[id] = append(byCoordinator[id], name)
 	}
+	ctx, cancel := forRound(ctx)
+	defer cancel()
+	var coordinators sync.WaitGroup
+	for id, names := range byCoordinator {
+		coordinators.Go(func() {
+			reports := id != noCoordinator
+			for some := range slices.Chunk(names, extension.MaxGroups) {
+				var found map[string]*verdict.Report
+				if reports {
+					found = c.groupReports(ctx, id, some)
+					reports = found != nil
+				}
+				batch := make(map[string][]GroupPartition, len(some))
+				for _, name := range some {
+					batch[name] = groups[name]
+				}
+				c.groupReadings.observe(batch, described, found, time.Now(), stallTime)
+			}
+		})
+	}
+	coordinators.Wait()
+	c.groupReadings.forgetOld(time.Now())
+}
+
+// groupReports returns nil if the coordinator does not report in time.
+func (c *Cluster) groupReports(ctx context.Context, coordinator int32, names []string) map[string]*verdict.Report {
 	ctx, cancel := context.WithTimeout(ctx, historyAndBacklogTimeout)
 	defer cancel()
-	all, _ := requestEachBroker(ctx, slices.Collect(maps.Keys(byCoordinator)), func(ctx context.Context, id int32) (list []*verdict.Report, _ error) {
-		for some := range slices.Chunk(byCoordinator[id], extension.MaxGroups) {
-			found, _, _ := extension.GroupsSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(id))}, extension.GroupsQuery{Groups: some})
-			if found == nil {
-				break
-			}
-			list = append(list, found.Reports...)
-		}
-		return list, nil
-	})
-	reports := map[string]*verdict.Report{}
-	for id, list := range all {
-		for i, r := range list {
-			reports[byCoordinator[id][i]] = r
-		}
+	found, _, _ := extension.GroupsSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(coordinator))}, extension.GroupsQuery{Groups: names})
+	if found == nil {
+		return nil
+	}
+	reports := make(map[string]*verdict.Report, len(names))
+	for i, r := range found.Reports {
+		reports[names[i]] = r
 	}
 	return reports
 }
 
-// requestBacklogs asks a leader for the backlog (the records left to consume) of each partition and
-// stores it. It returns the partitions for which the leader reported none.
-func (c *Cluster) requestBacklogs(ctx context.Context, leader int32, partitions []*GroupPartition) (rest []*GroupPartition) {
+// addBacklogs asks a leader for the backlog (the records left to consume) of each partition, and probes
+// those for which it reports none.
+func (c *Cluster) addBacklogs(ctx context.Context, leader int32, partitions []*GroupPartition) {
+	probing, cancel := context.WithTimeout(ctx, historyAndBacklogTimeout)
+	defer cancel()
 	for some := range slices.Chunk(partitions, extension.MaxPositions) {
-		var q extension.BacklogsQuery
-		for _, g := range some {
-			q.Positions = append(q.Positions, extension.PositionOf(new(g.statusInput())))
-		}
-		found, _, _ := extension.BacklogsSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(leader))}, q)
-		if found == nil {
+		if !c.requestBacklogs(ctx, leader, some) {
 			break
 		}
-		for i, g := range some {
-			g.facts.backlog = found.Backlogs[i]
-		}
 	}
-	return slices.DeleteFunc(partitions, func(g *GroupPartition) bool { return g.facts.backlog != nil })
+	c.probeBacklogs(probing, leader, slices.DeleteFunc(partitions, func(g *GroupPartition) bool { return g.facts.backlog != nil }))
+}
+
+// requestBacklogs stores the backlogs of one response. Groups at the same offset of a partition share one.
+func (c *Cluster) requestBacklogs(ctx context.Context, leader int32, partitions []*GroupPartition) (reported bool) {
+	var q extension.BacklogsQuery
+	index := map[extension.Position]int{}
+	indexes := make([]int, len(partitions))
+	for i, g := range partitions {
+		input := g.statusInput()
+		position := extension.PositionOf(&input)
+		if _, asked := index[position]; !asked {
+			index[position] = len(q.Positions)
+			q.Positions = append(q.Positions, position)
+		}
+		indexes[i] = index[position]
+	}
+	ctx, cancel := context.WithTimeout(ctx, historyAndBacklogTimeout)
+	defer cancel()
+	found, _, _ := extension.BacklogsSubject.Call(ctx, retryOnceRequestor{c.client.Broker(int(leader))}, q)
+	if found == nil {
+		return false
+	}
+	for i, g := range partitions {
+		g.facts.backlog = found.Backlogs[indexes[i]]
+	}
+	return true
 }
 
 // findBlockingTransactions finds out which open transaction keeps each group from consuming
@@ -130,7 +197,7 @@ func (c *Cluster) findBlockingTransactions(ctx context.Context, groups map[strin
 				// The blocking transaction usually starts at the last stable offset. It starts
 				// earlier if its first records are below the log start offset.
 				if a.CurrentTxnStartOffset >= 0 && a.CurrentTxnStartOffset <= f.backlog.Stable {
-					f.transaction = fmt.Sprint("an open transaction of producer id ", a.ProducerID)
+					f.transaction = new(fmt.Sprint("an open transaction of producer id ", a.ProducerID))
 					holders[a.ProducerID] = append(holders[a.ProducerID], f)
 				}
 			}
@@ -142,7 +209,7 @@ func (c *Cluster) findBlockingTransactions(ctx context.Context, groups map[strin
 	listed, _ := c.Transactions(ctx, slices.Sorted(maps.Keys(holders)), -1)
 	for _, t := range listed {
 		for _, f := range holders[t.Producer] {
-			f.transaction = fmt.Sprintf("an open transaction of transactional id %q", t.ID)
+			f.transaction = new(fmt.Sprintf("an open transaction of transactional id %q", t.ID))
 		}
 	}
 }

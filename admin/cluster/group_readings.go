@@ -31,12 +31,17 @@ type groupReadingHistory struct {
 
 type observedGroup struct {
 	last     time.Time
-	windows  map[plan.Partition]*offsetRateWindow
+	windows  []partitionWindow
 	activity verdict.Activity
 
 	described   bool
 	members     map[string]string // each member's client, by member id
 	rebalancing bool
+}
+
+type partitionWindow struct {
+	partition plan.Partition
+	offsetRateWindow
 }
 
 type observedPartition struct {
@@ -74,7 +79,7 @@ func (r *groupReadingHistory) partition(p plan.Partition) *observedPartition {
 	return r.partitions[p]
 }
 
-// observe records one reading of the groups. It updates each partition's window of earlier offsets,
+// observe records one reading of some groups. It updates each partition's window of earlier offsets,
 // from which rates are computed, and sets its historyAndBacklog except for the backlog.
 func (r *groupReadingHistory) observe(groups map[string][]GroupPartition, described kadm.DescribedGroups, reports map[string]*verdict.Report,
 	now time.Time, stallTime time.Duration,
@@ -87,19 +92,23 @@ func (r *groupReadingHistory) observe(groups map[string][]GroupPartition, descri
 			seen = &observedGroup{}
 			r.groups[name] = seen
 		}
-		seen.advanceWindows(list, now)
+		seen.last = now
+		seen.advanceWindows(list, now.Sub(r.began))
 		history := &verdict.History{Report: reports[name], StallMs: stallTime.Milliseconds(), Estimated: reports[name] == nil}
 		if history.Estimated {
 			history.Report = seen.estimateCommitHistory(r.elapsedMs(now), list, described[name])
 		} else {
 			seen.activity, seen.described = verdict.Activity{}, false
 		}
-		commits := make(map[verdict.Key]verdict.Commits, len(list))
+		commits := make(map[verdict.Key]commitTimes, len(list))
 		for _, c := range history.Partitions {
-			commits[c.Key] = c
+			commits[c.Key] = commitTimesOf(c)
 		}
+		history.Partitions = nil // each partition gets its own
+		facts := make([]historyAndBacklog, len(list))
 		for i, g := range list {
-			list[i].facts = &historyAndBacklog{history: history, commits: commits[keyOf(g.Partition)]}
+			facts[i] = historyAndBacklog{history: history, commits: commits[keyOf(g.Partition)]}
+			list[i].facts = &facts[i]
 			// The log end offset is unknown, as when the partition is offline. Forget when its
 			// records arrived, so that the outage does not count as a stall of the consumer.
 			if g.End < 0 {
@@ -111,27 +120,42 @@ func (r *groupReadingHistory) observe(groups map[string][]GroupPartition, descri
 			p.arrivals.Observe(r.elapsedMs(now), g.End, g.End)
 		}
 	}
+}
+
+// forgetOld forgets the groups and partitions that have not been read for readingRetention.
+func (r *groupReadingHistory) forgetOld(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	maps.DeleteFunc(r.groups, func(_ string, g *observedGroup) bool { return now.Sub(g.last) > readingRetention })
 	maps.DeleteFunc(r.partitions, func(_ plan.Partition, p *observedPartition) bool { return now.Sub(p.last) > readingRetention })
 }
 
-func (s *observedGroup) advanceWindows(list []GroupPartition, now time.Time) {
-	before := s.windows
-	s.last, s.windows = now, make(map[plan.Partition]*offsetRateWindow, len(list))
+func (s *observedGroup) advanceWindows(list []GroupPartition, now time.Duration) {
+	if !slices.EqualFunc(s.windows, list, func(w partitionWindow, g GroupPartition) bool { return w.partition == g.Partition }) {
+		s.alignWindows(list)
+	}
 	for i, g := range list {
-		w := before[g.Partition]
-		if w == nil || g.End < 0 {
-			w = &offsetRateWindow{}
-		}
-		s.windows[g.Partition] = w
-		if g.End >= 0 {
-			w.advance(&list[i], now)
+		if g.End < 0 {
+			s.windows[i].offsetRateWindow = offsetRateWindow{}
+		} else {
+			s.windows[i].advance(&list[i], now)
 		}
 	}
+}
+
+// alignWindows gives the windows the order of a list, and forgets the partitions that it lacks.
+func (s *observedGroup) alignWindows(list []GroupPartition) {
+	before := make(map[plan.Partition]offsetRateWindow, len(s.windows))
+	for _, w := range s.windows {
+		before[w.partition] = w.offsetRateWindow
+	}
+	s.windows = make([]partitionWindow, len(list))
+	for i, g := range list {
+		s.windows[i] = partitionWindow{g.Partition, before[g.Partition]}
+		delete(before, g.Partition)
+	}
 	for p := range before {
-		if s.windows[p] == nil {
-			s.activity.Forget(keyOf(p))
-		}
+		s.activity.Forget(keyOf(p))
 	}
 }
 

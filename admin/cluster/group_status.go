@@ -11,10 +11,26 @@ import (
 // offsets: the commit history and the records left to consume. MeasureLag fills it in.
 type historyAndBacklog struct {
 	history     *verdict.History // the commit and rebalance history of the whole group
-	commits     verdict.Commits
+	commits     commitTimes
 	backlog     *verdict.Backlog
 	recent      bool
-	transaction string
+	transaction *string // nil: unknown
+}
+
+// commitTimes is a verdict.Commits without its key. A client holds one for each committed offset of
+// the cluster, so it is small.
+type commitTimes struct {
+	gapMs, lastMs, changedMs int64
+	gaps                     int32
+	seen                     bool
+}
+
+func commitTimesOf(c verdict.Commits) commitTimes {
+	return commitTimes{gapMs: c.GapMs, lastMs: c.LastMs, changedMs: c.ChangedMs, gaps: int32(c.Gaps), seen: c.Seen}
+}
+
+func (c commitTimes) of(k verdict.Key) verdict.Commits {
+	return verdict.Commits{Key: k, Rhythm: verdict.Rhythm{GapMs: c.gapMs, Gaps: int(c.gaps)}, Seen: c.seen, LastMs: c.lastMs, ChangedMs: c.changedMs}
 }
 
 func keyOf(p plan.Partition) verdict.Key { return verdict.Key{Topic: p.Topic, ID: p.ID} }
@@ -26,6 +42,7 @@ func JudgeGroup(state string, partitions []GroupPartition, err error) verdict.Ve
 		return judgeShareGroup(state == "Empty", partitions)
 	}
 	g := verdict.Group{Empty: state == "Empty", Rebalancing: Rebalancing(state), Err: err}
+	g.Partitions = make([]verdict.Partition, 0, len(partitions))
 	for _, p := range partitions {
 		if p.Unknown() == "no_such_partition" {
 			continue
@@ -49,7 +66,12 @@ func (g GroupPartition) statusInput() verdict.Partition {
 		}
 	}
 	if f := g.facts; f != nil {
-		p.Commits, p.Backlog, p.Recent, p.Transaction = f.commits, f.backlog, f.recent, f.transaction
+		p.Commits = f.commits.of(p.Key)
+		p.Backlog = f.backlog
+		p.Recent = f.recent
+		if f.transaction != nil {
+			p.Transaction = *f.transaction
+		}
 	}
 	if g.Empty {
 		p.Backlog = &verdict.Backlog{End: g.End, Stable: g.End, First: g.End, Scanned: true}
@@ -93,7 +115,7 @@ func setProgress(state string, list []GroupPartition) {
 	for i, g := range list {
 		f := g.facts
 		if f.backlog != nil && f.backlog.First < g.End {
-			list[i].Idle = time.Duration(min(f.backlog.WaitedMs, f.commits.ChangedMs)) * time.Millisecond
+			list[i].Idle = time.Duration(min(f.backlog.WaitedMs, f.commits.changedMs)) * time.Millisecond
 		}
 		switch {
 		case g.End < 0:

@@ -339,7 +339,7 @@ func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.Described
 // PartitionsOfGroups is like GroupsPartitions, but supports both classic and KIP-848 groups.
 func (c *Cluster) PartitionsOfGroups(ctx context.Context, all Descriptions) (map[string][]GroupPartition, map[string]error, error) {
 	of, failures := map[string][]GroupPartition{}, map[string]error{}
-	fetched := c.committedOffsetsOfGroups(ctx, all.Groups)
+	fetched := c.mergedPartitionsOfGroups(ctx, all)
 	for _, d := range all.Groups.Sorted() {
 		if Gone(d) {
 			failures[d.Group] = &NotFoundError{"group", d.Group}
@@ -348,11 +348,11 @@ func (c *Cluster) PartitionsOfGroups(ctx context.Context, all Descriptions) (map
 		if all.Share[d.Group] != nil {
 			continue
 		}
-		var err error
-		committed, have := fetched[d.Group]
-		if !have {
-			committed, err = c.Committed(ctx, d.Group)
+		if list, have := fetched[d.Group]; have {
+			of[d.Group] = list
+			continue
 		}
+		committed, err := c.Committed(ctx, d.Group)
 		if err = cmp.Or(d.Err, err); err != nil {
 			failures[d.Group] = err
 			continue
@@ -373,11 +373,8 @@ func (c *Cluster) MeasureLag(ctx context.Context, groups map[string][]GroupParti
 }
 
 func (c *Cluster) measureLag(ctx context.Context, groups map[string][]GroupPartition, described kadm.DescribedGroups) error {
-	total := 0
-	for _, list := range groups {
-		total += len(list)
-	}
-	seen, requested := make(map[plan.Partition]struct{}, total), make([]plan.Partition, 0, total)
+	seen := map[plan.Partition]struct{}{}
+	var requested []plan.Partition
 	for _, list := range groups {
 		for _, p := range list {
 			seen[p.Partition] = struct{}{}
@@ -404,7 +401,7 @@ func (c *Cluster) measureLag(ctx context.Context, groups map[string][]GroupParti
 // mergeOffsetsAndAssignments merges a group's committed offsets with its members' assignments.
 func (d Descriptions) mergeOffsetsAndAssignments(group string, committed map[plan.Partition]int64) []GroupPartition {
 	members := d.Groups[group].Members
-	owners, all := map[plan.Partition]*kadm.DescribedGroupMember{}, plan.Assignment{}
+	owners, all := map[plan.Partition]*kadm.DescribedGroupMember{}, make(plan.Assignment, len(committed))
 	for i := range members {
 		for _, p := range d.Assigned(group, members[i]) {
 			owners[p], all[p] = &members[i], nil
@@ -413,7 +410,7 @@ func (d Descriptions) mergeOffsetsAndAssignments(group string, committed map[pla
 	for p := range committed {
 		all[p] = nil
 	}
-	var list []GroupPartition
+	list := slices.Grow([]GroupPartition(nil), len(all))
 	for _, p := range all.Partitions() {
 		g := GroupPartition{Partition: p, Current: -1, End: -1, Member: owners[p]}
 		if at, there := committed[p]; there {

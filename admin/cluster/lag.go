@@ -161,11 +161,14 @@ const (
 
 // offsetRateWindow holds two earlier readings of a partition's offsets. Rates are measured from the
 // older one.
-type offsetRateWindow struct{ older, newer offsetsAt }
+type offsetRateWindow struct {
+	older, newer offsetsAt
+	begun        bool
+}
 
 type offsetsAt struct {
 	current, end int64
-	at           time.Time
+	at           time.Duration // since the client's first reading
 }
 
 const (
@@ -177,14 +180,14 @@ const (
 
 // advance adds the partition's current offsets to the window, and copies the older reading into g.
 // The window starts over after an offset reset, a log truncation, or maxWindow without a reading.
-func (w *offsetRateWindow) advance(g *GroupPartition, at time.Time) {
+func (w *offsetRateWindow) advance(g *GroupPartition, at time.Duration) {
 	switch now, was := (offsetsAt{g.Current, g.End, at}), w.newer; {
-	case was.current < 0 || now.current < was.current || now.end < was.end || at.Sub(was.at) > maxWindow:
-		w.older, w.newer = now, now
-	case at.Sub(was.at) >= windowStep:
+	case !w.begun || was.current < 0 || now.current < was.current || now.end < was.end || at-was.at > maxWindow:
+		*w = offsetRateWindow{older: now, newer: now, begun: true}
+	case at-was.at >= windowStep:
 		w.older, w.newer = was, now
 	}
-	if span := at.Sub(w.older.at); span > 0 {
+	if span := at - w.older.at; span > 0 {
 		g.Window, g.CurrentBefore, g.EndBefore = span, w.older.current, w.older.end
 	}
 }

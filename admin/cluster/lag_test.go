@@ -15,7 +15,7 @@ func TestTheRateWindowSlidesAndRestartsAfterAnOffsetReset(t *testing.T) {
 		{3000, 7, 0, 0}, // no readings for a long time
 	} {
 		list := []GroupPartition{{Current: step.current, End: 1000}}
-		w.advance(&list[0], time.Unix(1_800_000_000+step.at, 0))
+		w.advance(&list[0], time.Duration(step.at)*time.Second)
 		assert.Equal(t, time.Duration(step.window)*time.Second, list[0].Window, step)
 		assert.Equal(t, step.before, list[0].CurrentBefore, step)
 	}

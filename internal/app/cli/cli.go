@@ -55,7 +55,9 @@ func Run(release string, args []string) int {
 	app.CommandNotFound = func(c *cli.Context, word string) {
 		unknownHelpTopic = native.Refuse(c, native.UnknownCommand([]string{word}, c.Command.Subcommands), true)
 	}
-	err := app.Run(native.Arrange(byLinkName(args, app.Commands), app.Commands))
+	args = native.Arrange(byLinkName(args, app.Commands), app.Commands)
+	defer limitGarbage(args)()
+	err := app.Run(args)
 	err = cmp.Or(err, unknownHelpTopic)
 	var code cli.ExitCoder
 	switch {

@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/admin/plan"
+	"barnabas/internal/base/verdict"
+)
+
+func liveHeapBytes() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+func TestAReadingKeepsLittleOfEachCommittedOffset(t *testing.T) {
+	const partitions = 30
+	for _, count := range []int{300, 3000} {
+		before := liveHeapBytes()
+		r, groups, reports := newReadings(), map[string][]GroupPartition{}, map[string]*verdict.Report{}
+		for i := range count {
+			list, report := make([]GroupPartition, partitions), &verdict.Report{}
+			for p := range list {
+				list[p] = GroupPartition{Partition: plan.Partition{Topic: "t", ID: int32(p)}, Current: 1, End: 2}
+				report.Partitions = append(report.Partitions, verdict.Commits{Key: keyOf(list[p].Partition), LastMs: 7})
+			}
+			groups[fmt.Sprint(i)] = list
+			reports[fmt.Sprint(i)] = report
+		}
+		r.observe(groups, nil, reports, time.Now(), 0)
+		assert.Less(t, (liveHeapBytes()-before)/int64(count*partitions), int64(340), "bytes for each offset of %d groups", count)
+		assert.EqualValues(t, 7, groups["0"][1].statusInput().Commits.LastMs)
+		runtime.KeepAlive(r)
+	}
+}
+
+func TestARateWindowFollowsItsPartition(t *testing.T) {
+	at := func(id int32, offset int64) GroupPartition {
+		return GroupPartition{Partition: plan.Partition{Topic: "t", ID: id}, Current: offset, End: 100}
+	}
+	var g observedGroup
+	g.advanceWindows([]GroupPartition{at(1, 10), at(2, 20)}, 0)
+	list := []GroupPartition{at(0, 5), at(1, 11), at(2, 21)}
+	g.advanceWindows(list, time.Minute)
+	assert.Zero(t, list[0].Window)
+	assert.Equal(t, []int64{10, 20}, []int64{list[1].CurrentBefore, list[2].CurrentBefore})
+}
