@@ -279,6 +279,9 @@ func (a *ACLs) updateLocked(ctx context.Context, p acl.Pattern, change func([]ac
 		switch {
 		case err == nil:
 			return a.stageLocked(p, wanted, written)
+		case errors.Is(err, zkstate.ErrTooLarge):
+			// Without a code, the client would get UNKNOWN_SERVER_ERROR and no cause.
+			return newError(kerr.InvalidRequest, "%d ACLs on one resource do not fit in its ZooKeeper node (%v).", len(wanted), err)
 		case !isConflict(err):
 			return asRetriableError(err)
 		}

@@ -234,3 +234,18 @@ func rangesAreRefusedWhileABrokerWouldIgnoreThem(t *testing.T, _ *Admin, zk *zks
 	start()
 	assert.ErrorContains(t, create("10.2.0.0/16"), "brokers [70] would ignore", "it was rolled back")
 }
+
+func TestTooManyACLsOnOneResourceAreRefusedWithTheCause(t *testing.T) {
+	_, zk := newAdmin(t, zktest.Embedded(t).Addr(), nil)
+	lists := loadedACLs(t, zk)
+	var bindings []acl.Binding
+	for i := range 60_000 {
+		bindings = append(bindings, readACL(fmt.Sprint("user-", i), kmsg.ACLResourcePatternTypeLiteral, "orders"))
+	}
+	require.NoError(t, lists.Create(timeoutContext(t), bindings[:10_000])[0])
+	err := lists.Create(timeoutContext(t), bindings[10_000:])[0]
+	assert.ErrorIs(t, err, kerr.InvalidRequest)
+	assert.ErrorContains(t, err, "60000 ACLs on one resource")
+	assert.ErrorContains(t, err, "jute.maxbuffer")
+	assert.Len(t, lists.Find(everyACL), 10_000)
+}
