@@ -18,18 +18,49 @@ import (
 
 // This file has the phases of an undelete, in their order.
 
-// A step restores at most so many logs, since other controller requests wait behind it.
-const logsPerStep = 50
+// A step restores at most so many logs or offsets, since other controller requests wait behind it.
+const (
+	logsPerStep    = 50
+	offsetsPerStep = 5000
+)
 
-func (m *Machine) restoreLogs(u *run) error {
-	_, notes, err := m.zk.ReadChildren(undelete.Path(u.TopicID))
+// readNewNotes adds the notes that the coordinators have written since the last call.
+func (m *Machine) readNewNotes(u *run) error {
+	path, first := undelete.Path(u.TopicID), u.notes.names == nil
+	listed, err := m.zk.Read(zkstate.Children(path))
 	if err != nil {
 		return err
 	}
-	u.notes = mergeNotes(notes, u.record.OffsetsPartitions)
-	if u.notes.unsaved > 0 && m.cfg.Now().Sub(time.UnixMilli(u.record.DeletedMs)).Abs() < coordinatorPatience {
-		return nil
+	if first {
+		u.notes.names = map[string]bool{}
+		u.notes.newestAt = time.UnixMilli(u.record.DeletedMs)
 	}
+	var reads []zkstate.Op
+	for _, name := range slices.Sorted(slices.Values(listed[0].Children)) {
+		if !u.notes.names[name] {
+			u.notes.names[name] = true
+			reads = append(reads, zkstate.Get(path+"/"+name))
+		}
+	}
+	notes, err := m.zk.Read(reads...)
+	if err != nil {
+		return err
+	}
+	u.notes.merge(notes, u.record.OffsetsPartitions)
+	// The first notes may have been there for long, unless the deletion is recent.
+	now := m.cfg.Now()
+	if len(notes) > 0 && (!first || now.Sub(u.notes.newestAt).Abs() < brokerPatience) {
+		u.notes.newestAt = now
+		u.progressAt = now
+	}
+	return nil
+}
+
+func (m *Machine) restoreLogs(u *run) error {
+	if err := m.readNewNotes(u); err != nil || u.notes.moreMayCome(m.cfg.Now()) {
+		return err
+	}
+	u.progressAt = m.cfg.Now() // the brokers have not been asked yet
 	u.phase = phaseLogs
 	all := m.cluster.Partitions(u.Name())
 	for _, id := range lists.SortedKeys(u.brokers) {
@@ -133,8 +164,10 @@ func (m *Machine) restoreOffsets(u *run) {
 	if first {
 		u.result.Groups = len(u.groups)
 	}
-	for _, id := range lists.SortedKeys(u.brokers) {
-		m.sendStep(u, id, undelete.Step{Offsets: offsets})
+	for _, some := range inSteps(offsets) {
+		for _, id := range lists.SortedKeys(u.brokers) {
+			m.sendStep(u, id, undelete.Step{Offsets: some})
+		}
 	}
 }
 

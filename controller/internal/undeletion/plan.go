@@ -1,9 +1,11 @@
 package undeletion
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"barnabas/broker/record"
 	"barnabas/controller/internal/lists"
@@ -120,15 +122,24 @@ type savedNotes struct {
 	undelete.Note
 	unsaved    int // the partitions of __consumer_offsets that no note has completely
 	unreadable int // notes
+
+	names    map[string]bool // of the znodes that were read
+	seen     map[groupPartition]bool
+	complete map[int32]bool
+	newestAt time.Time // when a coordinator last showed that it is saving offsets
 }
 
-// mergeNotes joins the notes of a record, of which the earliest has a group's offset.
-func mergeNotes(notes []zkstate.Result, offsetsPartitions int) (all savedNotes) {
-	type key struct {
-		group     string
-		partition int32
+type groupPartition struct {
+	group     string
+	partition int32
+}
+
+// merge adds later notes of a record. The earliest note that has a group's offset counts.
+func (all *savedNotes) merge(notes []zkstate.Result, offsetsPartitions int) {
+	if all.seen == nil {
+		all.seen = map[groupPartition]bool{}
+		all.complete = map[int32]bool{}
 	}
-	seen, complete := map[key]bool{}, map[int32]bool{}
 	for _, r := range notes {
 		var n undelete.Note
 		if r.Err != nil || json.Unmarshal(r.Data, &n) != nil || n.Version != undelete.Version {
@@ -136,17 +147,40 @@ func mergeNotes(notes []zkstate.Result, offsetsPartitions int) (all savedNotes) 
 			continue
 		}
 		for _, o := range n.Offsets {
-			if k := (key{string(o.Group), o.Partition}); !seen[k] {
-				seen[k], all.Offsets = true, append(all.Offsets, o)
+			if k := (groupPartition{string(o.Group), o.Partition}); !all.seen[k] {
+				all.seen[k] = true
+				all.Offsets = append(all.Offsets, o)
 			}
 		}
 		for _, p := range n.Complete {
-			complete[p] = true
+			all.complete[p] = true
 		}
 		all.Outcomes = append(all.Outcomes, n.Outcomes...)
 	}
-	all.unsaved = max(offsetsPartitions-len(complete), 0)
-	return all
+	all.unsaved = max(offsetsPartitions-len(all.complete), 0)
+}
+
+// moreMayCome reports whether to wait for further notes. Some coordinators never write one, as on
+// Apache Kafka, so the wait ends when none has come for a while. That is longer if there are many
+// offsets, which keep the coordinators busy.
+func (n savedNotes) moreMayCome(now time.Time) bool {
+	const perOffset = 100 * time.Microsecond
+	patience := min(coordinatorPatience+time.Duration(len(n.Offsets))*perOffset, brokerPatience/2)
+	return n.unsaved > 0 && now.Sub(n.newestAt).Abs() < patience
+}
+
+// inSteps splits offsets into at least one step, each with about offsetsPerStep. A group stays in one
+// step, since a broker reports only which groups it has restored.
+func inSteps(offsets []undelete.Offset) (steps [][]undelete.Offset) {
+	slices.SortStableFunc(offsets, func(a, b undelete.Offset) int { return bytes.Compare(a.Group, b.Group) })
+	from := 0
+	for i := range offsets {
+		if i-from >= offsetsPerStep && !bytes.Equal(offsets[i].Group, offsets[i-1].Group) {
+			steps = append(steps, offsets[from:i])
+			from = i
+		}
+	}
+	return append(steps, offsets[from:])
 }
 
 // gaps says why groups may lack their offsets. An unreadable note may be the first part of one that

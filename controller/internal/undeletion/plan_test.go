@@ -1,10 +1,16 @@
 package undeletion
 
 import (
+	"fmt"
+	"path"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"barnabas/controller/internal/zkio"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
@@ -53,4 +59,64 @@ func TestAnUnreadableNoteIsReportedAndHidesNoOther(t *testing.T) {
 		assert.Equal(t, []undelete.Outcome{{ProducerID: 5, Commit: true}}, all.Outcomes)
 		assert.Equal(t, []string{"groups may lack their offsets: 1 of the znodes below /cluster/barnabas_deleted/id could not be read"}, all.gaps("id", 1))
 	}
+}
+
+func mergeNotes(notes []zkstate.Result, offsetsPartitions int) (all savedNotes) {
+	all.merge(notes, offsetsPartitions)
+	return all
+}
+
+func TestAnUndeleteWaitsWhileCoordinatorsSaveOffsets(t *testing.T) {
+	deleted := time.Unix(1_700_000_000, 0)
+	now, reads := deleted, 0
+	var notes []string // the i'th is about partition i of __consumer_offsets
+	zk := &zkio.Conn{Run: func(ops []zkstate.Op, _ bool, _ int32) (results []zkstate.Result, _ error) {
+		for _, op := range ops {
+			partition, err := strconv.Atoi(path.Base(op.Path))
+			if err != nil {
+				results = append(results, zkstate.Result{Children: notes})
+				continue
+			}
+			reads++
+			note := undelete.Note{Version: undelete.Version, Complete: []int32{int32(partition)}, Offsets: []undelete.Offset{{Group: []byte(op.Path)}}}
+			results = append(results, zkstate.Result{Data: undelete.Encode(note)})
+		}
+		return results, nil
+	}}
+	m := New(Config{Now: func() time.Time { return now }}, nil, zk)
+	u := &run{Command: undelete.Command{TopicID: "id"}, record: &deletedTopic{Record: &undelete.Record{DeletedMs: deleted.UnixMilli(), OffsetsPartitions: 50}}}
+	waits := func() bool {
+		require.NoError(t, m.readNewNotes(u))
+		return u.notes.moreMayCome(now)
+	}
+	for i := range 49 {
+		now = now.Add(4 * time.Second)
+		require.True(t, waits(), "before note %d", i)
+		notes = append(notes, strconv.Itoa(i))
+		require.True(t, waits(), "after note %d", i)
+	}
+	assert.Equal(t, 49, reads, "each note is read once")
+	assert.Len(t, u.notes.Offsets, 49)
+
+	now = now.Add(6 * time.Second)
+	assert.False(t, waits(), "the last coordinator may never write one")
+	u.notes = savedNotes{}
+	assert.False(t, waits(), "a later undelete does not wait at all")
+}
+
+func TestOffsetsAreRestoredInStepsOfWholeGroups(t *testing.T) {
+	var offsets []undelete.Offset
+	for p := range int32(30) {
+		for g := range 1000 {
+			offsets = append(offsets, undelete.Offset{Group: fmt.Append(nil, g), Partition: p})
+		}
+	}
+	total := 0
+	for _, step := range inSteps(offsets) {
+		assert.Less(t, len(step), offsetsPerStep+30)
+		assert.Zero(t, len(step)%30)
+		total += len(step)
+	}
+	assert.Equal(t, len(offsets), total)
+	assert.Len(t, inSteps(nil), 1)
 }

@@ -21,7 +21,7 @@ const (
 	Tick = 200 * time.Millisecond
 	// An undelete is given up if no broker has responded for this long.
 	brokerPatience = time.Minute
-	// The coordinators get this long to save offsets after a deletion, and to load their groups.
+	// The coordinators get this long to save or to take further offsets.
 	coordinatorPatience = 5 * time.Second
 )
 
@@ -48,7 +48,7 @@ type run struct {
 	detaches bool
 
 	phase      phase
-	phaseSince time.Time
+	phaseSince time.Time // or, in phaseOffsets, when a group last got its offsets
 	progressAt time.Time
 	brokers    map[int32]int64 // the live brokers and their epochs when the attempt began
 	awaited    map[int64]int32 // the brokers that have not responded, by the serial of the step
@@ -95,6 +95,7 @@ func (m *Machine) writeRecord(u *run, r *undelete.Record, with ...zkstate.Op) (r
 
 func (m *Machine) beginAttempt(u *run, phase phase) {
 	u.brokers, u.awaited, u.logs = m.cluster.BrokerEpochs(), map[int64]int32{}, map[int32]map[int32]undelete.Log{}
+	u.notes = savedNotes{}
 	u.phase, u.phaseSince, u.progressAt, u.disturbed, u.failure, u.result = phase, m.cfg.Now(), m.cfg.Now(), false, "", undelete.Result{}
 }
 
@@ -129,7 +130,10 @@ func (m *Machine) StepAnswered(id int32, req *kmsg.StopReplicaRequest, resp *kms
 		u.logs[l.Partition][id] = l
 	}
 	for _, group := range report.Groups {
-		delete(u.groups, string(group))
+		if u.groups[string(group)] {
+			delete(u.groups, string(group))
+			u.phaseSince = m.cfg.Now()
+		}
 	}
 	return len(u.awaited) == 0 && (u.phase != phaseOffsets || len(u.groups) == 0)
 }
