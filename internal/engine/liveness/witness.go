@@ -1,6 +1,7 @@
 package liveness
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -34,6 +35,8 @@ type Witness struct {
 	limited      bool
 	reports      Reports
 	peers        map[int32]*peer
+	inOrder      []*peer // the peers by id
+	mostStalled  bool    // according to reports
 	disks        disks
 }
 
@@ -71,6 +74,9 @@ func (w *Witness) SetReports(reports Reports) {
 			p.listed, p.unlisted = false, false
 		}
 	}
+	// Reports rarely change, so what follows from them is not computed in each tick.
+	w.inOrder = slices.SortedFunc(maps.Values(w.peers), func(a, b *peer) int { return cmp.Compare(a.ID, b.ID) })
+	w.mostStalled = reports.mostStalled(reports.ids())
 }
 
 // Tick lets time pass, and returns the peers to probe now. Each probe is to end in Responded or
@@ -83,7 +89,7 @@ func (w *Witness) Tick(now time.Time, writes []Writes, addressed func(int32) boo
 		w.unsteady = w.timeout
 	}
 	w.lastTick = now
-	for _, p := range w.inOrder() {
+	for _, p := range w.inOrder {
 		p.accusing += passed
 		if !w.reports.reportsSilent(p.ID, w.self) {
 			p.accusing = 0
@@ -108,7 +114,7 @@ func (w *Witness) Tick(now time.Time, writes []Writes, addressed func(int32) boo
 			probe = append(probe, p.Peer)
 		}
 	}
-	w.disks.observe(writes, passed, w.timeout, w.reports.mostStalled(w.reports.ids()))
+	w.disks.observe(writes, passed, w.timeout, w.mostStalled)
 	return probe
 }
 
@@ -144,7 +150,7 @@ func (w *Witness) SetLimitsConnections(limited bool) { w.limited = limited }
 // Report is what the broker should publish now.
 func (w *Witness) Report() Report {
 	r := Report{FencedLately: w.fencedLately > 0, Empty: w.empty, ReadsStates: true}
-	for _, p := range w.inOrder() {
+	for _, p := range w.inOrder {
 		if p.quiet >= w.patience(p)-w.timeout/noticesPerTimeout {
 			r.Quiet = append(r.Quiet, p.Peer)
 		}
@@ -198,7 +204,7 @@ func (w *Witness) SteadyFor() time.Duration {
 // which still responds says otherwise.
 func (w *Witness) Unlisted() bool {
 	gone := false
-	for _, p := range w.inOrder() {
+	for _, p := range w.inOrder {
 		if p.listed && !p.unlisted && !w.silent(p) {
 			return false
 		}
@@ -210,18 +216,10 @@ func (w *Witness) Unlisted() bool {
 // Isolated tells that most peers with replicas, and at least two, are silent.
 func (w *Witness) Isolated() bool {
 	peers, silent := 0, 0
-	for _, p := range w.inOrder() {
+	for _, p := range w.inOrder {
 		if !w.reports[p.ID].Empty {
 			peers, silent = peers+1, silent+oneIf(w.silent(p))
 		}
 	}
 	return silent >= 2 && 2*silent > peers
-}
-
-func (w *Witness) inOrder() []*peer {
-	peers := make([]*peer, 0, len(w.peers))
-	for _, id := range slices.Sorted(maps.Keys(w.peers)) {
-		peers = append(peers, w.peers[id])
-	}
-	return peers
 }
