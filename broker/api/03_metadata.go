@@ -42,6 +42,9 @@ func (d *Dispatcher) metadata(c *call, req *kmsg.MetadataRequest) {
 		c.Close(errOutdated)
 		return
 	}
+	if !c.awaitMemory(expectedMetadataMemory(req, d.deps.Metadata.Load())) {
+		return
+	}
 	needed, limit := d.hasClusterState, maxListingWait
 	if len(req.Topics) > 0 {
 		limit = math.MaxInt64

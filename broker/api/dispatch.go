@@ -172,6 +172,8 @@ type Dispatcher struct {
 		sync.Mutex
 		snapshot *metadata.Snapshot // the last metadata applied to the per-client statistics
 	}
+
+	responseSizes responseSizes
 }
 
 var _ wire.Handler = (*Dispatcher)(nil)
@@ -235,8 +237,9 @@ type call struct {
 	header   wire.Header
 	subject  *acl.Subject // principal and host; nil without an authorizer
 	meter    Meter        // nil: metrics are disabled
-	follower bool         // the request is a follower's fetch
-	probe    bool         // the request is another broker's probe; set only while a request quota exists
+	sizes    *responseSizes
+	follower bool // the request is a follower's fetch
+	probe    bool // the request is another broker's probe; set only while a request quota exists
 	// refusedAsLate is set if the request was refused because it arrived late on a client's older
 	// connection. The connection is closed after the response.
 	refusedAsLate atomic.Bool
@@ -388,7 +391,10 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 	decoder := wire.Decoder{Features: d.features()}
 	h, body, err := decoder.ParseHeader(r.Conn, r.Frame)
 	r.Conn.SetBrief((h.Key == fetchKey || h.Key == produceKey) && len(r.Frame) <= briefFrameBytes)
-	c := &call{Request: r, header: h, meter: d.deps.Meter, quotas: d.deps.Quotas}
+	c := &call{Request: r, header: h, meter: d.deps.Meter, quotas: d.deps.Quotas, sizes: &d.responseSizes}
+	if !c.awaitMemory(d.responseSizes.expectedMemory(h.Key, len(r.Frame))) {
+		return
+	}
 	if c.beginStages() {
 		defer c.stages.Handled()
 	}

@@ -26,5 +26,7 @@ func (c *call) respondThrottled(resp kmsg.Response, pending throttle) {
 		c.audited.write()
 	}
 	c.countErrors(resp)
-	c.Reply(wire.Encode(c.header, resp))
+	encoded := wire.Encode(c.header, resp)
+	c.sizes.record(c.header.Key, encoded.Size())
+	c.Reply(encoded)
 }

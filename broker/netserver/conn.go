@@ -15,6 +15,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/broker/internal/sockqueue"
 	"barnabas/broker/wire"
 )
 
@@ -58,6 +59,7 @@ type conn struct {
 	from       netip.Addr
 	in         frameReader
 	out        sender
+	queues     *sockqueue.Socket
 	killed     chan struct{} // closed by kill
 	// pipelinedFor is how many more requests count as pipelined. Only the connection's goroutine
 	// uses it.
@@ -68,6 +70,9 @@ type conn struct {
 	// inputEnded is set once the client has closed the connection, or only its sending side. The
 	// two look the same until a response is written.
 	inputEnded atomic.Bool
+	// waitsForMemory is set while the connection's goroutine waits for a pool.
+	waitsForMemory atomic.Bool
+	largeResponses atomic.Int32 // responses that are charged, and not sent yet
 
 	mu struct {
 		sync.Mutex
@@ -90,7 +95,8 @@ type conn struct {
 type exchange struct {
 	wire.Request
 	conn      *conn
-	claim     memoryClaim
+	claim     claim // for the frame
+	reserved  claim // for the response, until there is one
 	frameSize int64
 	freed     atomic.Bool // the frame is back in its pool
 	next      *exchange
@@ -105,15 +111,18 @@ func newConn(s *Server, socket net.Conn, from netip.Addr, acceptedBy Listener) *
 	c := &conn{
 		server: s, raw: socket, socket: socket, acceptedBy: acceptedBy, from: from, killed: make(chan struct{}),
 	}
+	c.queues = s.queues.Open(socket)
 	if reader := (&socketReader{conn: c}); acceptedBy.TLS != nil {
 		secure := newTLSConn(socket, reader, acceptedBy.TLS)
+		secure.queues = c.queues
 		c.socket, c.in.from = secure, secure
-		c.out = &tlsSender{copySender: copySender{socket: secure, touch: c.touch}, conn: secure}
+		c.out = &tlsSender{copySender: copySender{socket: secure, touch: c.touch, queues: c.queues}, conn: secure}
 	} else {
-		c.in.from, c.out = reader, newSender(socket, c.touch)
+		c.in.from, c.out = reader, newSender(socket, c.touch, c.queues)
 	}
 	c.wire.Listener, c.wire.SecurityProtocol = acceptedBy.Name, acceptedBy.Protocol
 	c.wire.Remote, c.wire.Local = socket.RemoteAddr(), socket.LocalAddr()
+	c.wire.Memory = c
 	c.mu.change.L = &c.mu
 	c.in.conn, c.in.buf = c, make([]byte, smallestBuffer)
 	c.wire.Accepted = time.Now()
@@ -123,6 +132,7 @@ func newConn(s *Server, socket net.Conn, from netip.Addr, acceptedBy Listener) *
 
 // run is the connection's goroutine.
 func (c *conn) run() {
+	c.server.connectionMemory.Add(c.countedBytes())
 	err := c.handshakeTLS()
 	c.countHandshake(err)
 	if err == nil {
@@ -140,6 +150,8 @@ func (c *conn) run() {
 	}
 	c.kill(err)
 	c.finish()
+	c.queues.Close()
+	c.server.connectionMemory.Add(-c.countedBytes())
 	c.server.unregister(c)
 	c.server.limiter.release(c.acceptedBy.Name, c.from)
 }
@@ -176,8 +188,9 @@ func (c *conn) handle(x *exchange) {
 	received := x.Received
 	if !c.callWithRecover(func() { c.server.handler.Handle(&x.Request) }) {
 		// Another goroutine may still hold the request and read its frame until it responds. So the
-		// frame is left to the garbage collector, and only its share of the budget is released.
-		c.server.memory.release(&x.claim)
+		// frame is left to the garbage collector, and only its claims are released.
+		x.claim.release()
+		x.reserved.release()
 	}
 	c.slowness.record(time.Since(received))
 	c.mu.Lock()
@@ -335,7 +348,7 @@ func (c *conn) finish() {
 		x.next = nil
 		// No lock is needed: on a broken connection, no other goroutine sets responded.
 		if x.responded {
-			x.response.Sent()
+			x.releaseResponse()
 		}
 		x = next
 	}
@@ -361,6 +374,10 @@ func (c *conn) logEnd(reason error) {
 		}
 		if errors.Is(reason, wire.ErrLate) {
 			log.Infof("Closed the connection after a request that may be late: %v", wire.ErrLate)
+			return
+		}
+		if errors.Is(reason, errStalled) {
+			log.Infof("Closed the connection: %v", errStalled)
 			return
 		}
 		log.WithError(reason).Info("Closed the connection after an invalid or unsupported request")

@@ -14,24 +14,6 @@ import (
 )
 
 const (
-	// A frame's buffer starts at initialFrameBuffer bytes and grows by growthFactor whenever it is
-	// full. So beyond 4 KiB, a new client makes the server allocate at most 16 bytes per byte sent.
-	// To avoid repeated copying, a connection that has sent a complete frame gets a buffer of that
-	// size at once, up to maxTrustedSize.
-	initialFrameBuffer = 4 << 10
-	growthFactor       = 16
-	maxTrustedSize     = 4 << 20
-
-	// While other clients wait for memory, a frame that takes longer than stallAfter must arrive at
-	// stallRate or faster.
-	stallAfter = 10 * time.Second
-	stallRate  = 64 << 10 // bytes per second
-	// The rate measurement restarts after this many bytes, so that a fast start cannot hide a later
-	// stall.
-	stallResetBytes = 640 << 10
-)
-
-const (
 	smallestBuffer = 512
 	largestBuffer  = 8 << 10
 )
@@ -45,16 +27,17 @@ type frameReader struct {
 	from        io.Reader // the TLS connection, or else a socketReader
 	buf         []byte
 	start, end  int           // buf[start:end] is read but not yet consumed
-	trustedSize int           // size of the largest complete frame so far, at most maxTrustedSize
 	lastKind    ordering.Kind // of the last frame
+	trustedSize int           // frames up to this size are expected to arrive quickly
+	waited      time.Duration // how long the last large frame has waited for memory
 
-	// Progress of the frame being read, for stall detection: when the measurement began (Unix ns; 0
-	// if there is no frame or it waits for memory), and the bytes received since.
-	stallWindowStart atomic.Int64
-	stallWindowBytes atomic.Int64
+	// progressAt is when the frame that is being read began, or last gained stallBytes (Unix ns). It is
+	// 0 if there is no frame, or it waits for memory. progressBytes have arrived since.
+	progressAt    atomic.Int64
+	progressBytes int
 }
 
-// next reads one frame and charges it to the memory budget.
+// next reads one frame and charges it to the memory of requests.
 func (r *frameReader) next() (*exchange, error) {
 	if err := r.conn.waitUntilUnmuted(); err != nil {
 		return nil, err
@@ -79,13 +62,12 @@ func (r *frameReader) next() (*exchange, error) {
 	}
 	x := &exchange{conn: r.conn}
 	frame, err := r.readBody(&x.claim, int(size))
-	r.stallWindowStart.Store(0)
+	r.endProgress()
 	if err != nil {
 		wire.PutBuffer(frame)
-		r.conn.server.memory.release(&x.claim)
+		x.claim.release()
 		return nil, err
 	}
-	r.trustedSize = max(r.trustedSize, min(int(size), maxTrustedSize))
 	r.resizeBuffer(int(size) + 4)
 	now := time.Now()
 	r.conn.wire.Touch(now)
@@ -107,85 +89,6 @@ func guessWrongProtocol(start []byte) string {
 	default:
 		return ""
 	}
-}
-
-// readBody reads the size bytes of a frame. It returns its buffer after an error too.
-func (r *frameReader) readBody(c *memoryClaim, size int) ([]byte, error) {
-	room := size
-	if size > r.trustedSize {
-		// The first buffer is copied into the next, so it is no larger than the growth requires.
-		room = min(r.trustedSize, (size+growthFactor-1)/growthFactor)
-	}
-	// The buffer must at least hold the bytes that have already arrived.
-	room = min(size, max(initialFrameBuffer, room, r.end-r.start))
-	if err := r.reserveMemory(c, room, size); err != nil {
-		return nil, err
-	}
-	frame := wire.GetBuffer(room)
-	taken := min(size, r.end-r.start)
-	frame = append(frame, r.buf[r.start:r.start+taken]...)
-	r.start += taken
-	if len(frame) == size {
-		return frame, nil
-	}
-	r.stallWindowBytes.Store(int64(taken))
-	r.stallWindowStart.Store(time.Now().UnixNano())
-	for len(frame) < size {
-		if len(frame) == room {
-			more := min(size, room*growthFactor)
-			if err := r.reserveMemory(c, more-room, size); err != nil {
-				return frame, err
-			}
-			grown := append(wire.GetBuffer(more), frame...)
-			wire.PutBuffer(frame)
-			frame, room = grown, more
-		}
-		n, err := r.read(frame[len(frame):room])
-		frame = frame[:len(frame)+n]
-		if r.stallWindowBytes.Add(int64(n)) >= stallResetBytes {
-			r.stallWindowStart.Store(time.Now().UnixNano())
-			r.stallWindowBytes.Store(0)
-		}
-		if err != nil {
-			return frame, err
-		}
-		if len(frame) < size {
-			r.conn.touch()
-		}
-	}
-	return frame, nil
-}
-
-// reserveMemory reserves n more bytes of the memory budget for a frame of the given size. If it
-// has to wait for them, it first sends the responses that are ready.
-func (r *frameReader) reserveMemory(c *memoryClaim, n, size int) error {
-	memory := r.conn.server.memory
-	if memory.take(c, int64(n)) || r.mayExceedBudget(size) {
-		return nil
-	}
-	r.conn.flush()
-	began := r.stallWindowStart.Swap(0)
-	waited := time.Now()
-	if err := memory.wait(c, int64(n), r.conn.killed); err != nil {
-		return err
-	}
-	if began != 0 {
-		r.stallWindowStart.Store(began + int64(time.Since(waited)))
-	}
-	return nil
-}
-
-// mayExceedBudget reports whether a frame is read although the memory budget is used up. Each
-// connection of an inter-broker listener may hold one small frame, so that probes and the
-// authentication before them never wait for producers. That costs no more than its read buffer may.
-func (r *frameReader) mayExceedBudget(size int) bool {
-	c := r.conn
-	if size > largestBuffer || !c.server.limiter.interBroker[c.acceptedBy.Name] {
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.requestBytes == 0
 }
 
 // fillTo reads until the small buffer holds n bytes.
@@ -230,6 +133,7 @@ func (r *frameReader) resizeBuffer(size int) {
 func (r *frameReader) read(p []byte) (int, error) {
 	n, err := r.from.Read(p)
 	if n > 0 {
+		r.conn.queues.Received(n)
 		return n, nil
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -259,15 +163,4 @@ func (r *socketReader) Read(p []byte) (int, error) {
 func (r *frameReader) holdsFrame() bool {
 	n := r.end - r.start
 	return n >= 4 && int64(n-4) >= int64(binary.BigEndian.Uint32(r.buf[r.start:]))
-}
-
-// stalled reports whether the current frame arrives too slowly to keep its memory while others
-// wait.
-func (r *frameReader) stalled(now time.Time) bool {
-	began := r.stallWindowStart.Load()
-	if began == 0 {
-		return false
-	}
-	took := now.Sub(time.Unix(0, began))
-	return took > stallAfter && float64(r.stallWindowBytes.Load()) < stallRate*took.Seconds()
 }

@@ -17,10 +17,14 @@ type scriptedConn struct {
 	bytes  []byte
 	pieces []byte // the sizes of successive reads, repeated in a cycle
 	turn   int
+	atEnd  func() // if set, it is called when a read finds no more bytes
 }
 
 func (s *scriptedConn) Read(p []byte) (int, error) {
 	if len(s.bytes) == 0 {
+		if s.atEnd != nil {
+			s.atEnd()
+		}
 		return 0, io.EOF
 	}
 	n := len(p)
@@ -64,28 +68,42 @@ func TestInvalidLengthErrorNamesTLSOrHTTP(t *testing.T) {
 	for start, want := range map[string]string{
 		"\x16\x03\x01\x02\x00\x01": "uses TLS", "GET / HTTP/1.1\r\n\r\n": "sent an HTTP request", "\xff\xff\xff\xff": "request of -1 bytes",
 	} {
-		s := &Server{cfg: Config{MaxRequestBytes: 1000}, memory: newBudget(0)}
+		s := unstarted(Config{MaxRequestBytes: 1000})
 		c := newConn(s, &scriptedConn{bytes: []byte(start)}, netip.Addr{}, Listener{})
 		_, err := c.in.next()
 		require.ErrorContains(t, err, want)
 	}
 }
 
+// unstarted returns a server with enough state to read frames.
+func unstarted(cfg Config) *Server {
+	return &Server{cfg: cfg, memory: newRequestMemory(cfg.QueuedMaxBytes), queues: newSocketQueues(cfg)}
+}
+
 func TestMemoryForAFrameThatHasPartlyArrived(t *testing.T) {
 	for name, row := range map[string]struct{ trusted, size, arrived, want int }{
-		"new connection":        {size: 1 << 20, want: initialFrameBuffer},
-		"trusted size":          {trusted: 1 << 20, size: 1 << 20, want: 1 << 20},
-		"larger":                {trusted: maxTrustedSize, size: 6 << 20, want: 384 << 10},
-		"larger, after a copy":  {trusted: maxTrustedSize, size: 6<<20 + 1, arrived: 384<<10 + 1, want: 6<<20 + 1},
-		"far above the trusted": {trusted: 8 << 10, size: 6 << 20, want: 8 << 10},
+		"only announced":       {size: 100 << 20},
+		"one byte":             {size: 1 << 20, arrived: 1, want: smallestPiece},
+		"a tenth":              {size: 1 << 20, arrived: 100 << 10, want: 128 << 10},
+		"a half":               {size: 6 << 20, arrived: 3<<20 + 1, want: 3<<20 + largestPiece},
+		"from a quick sender":  {trusted: 1 << 20, size: 1 << 20, want: 1 << 20},
+		"larger than it shows": {trusted: 1 << 20, size: 6 << 20, arrived: 1, want: smallestPiece},
 	} {
-		s := &Server{memory: newBudget(1 << 30)}
-		c := newConn(s, &scriptedConn{bytes: make([]byte, row.arrived)}, netip.Addr{}, Listener{})
+		s := unstarted(Config{QueuedMaxBytes: 1 << 30})
+		held := int64(-1)
+		socket := &scriptedConn{bytes: make([]byte, row.arrived), atEnd: func() { held = s.memory.held() }}
+		c := newConn(s, socket, netip.Addr{}, Listener{})
 		c.in.trustedSize = row.trusted
-		_, err := c.in.readBody(new(memoryClaim), row.size)
+		_, err := c.in.readBody(new(claim), row.size)
 		require.ErrorIs(t, err, io.EOF, name)
-		require.EqualValues(t, row.want, s.memory.held(), name)
+		require.EqualValues(t, row.want, held, name)
 	}
+}
+
+func TestWhichSendersAreQuick(t *testing.T) {
+	require.True(t, arrivedQuickly(16<<10, 100*time.Millisecond), "one round trip between regions")
+	require.True(t, arrivedQuickly(16<<20, time.Second))
+	require.False(t, arrivedQuickly(1<<20, time.Second))
 }
 
 func FuzzFrames(f *testing.F) {
@@ -97,7 +115,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add(append(long[:4:4], make([]byte, 100)...), []byte{50})
 	const limit = 20_000
 	f.Fuzz(func(t *testing.T, stream, pieces []byte) {
-		s := &Server{cfg: Config{MaxRequestBytes: limit}, memory: newBudget(1 << 20)}
+		s := unstarted(Config{MaxRequestBytes: limit, QueuedMaxBytes: 1 << 20})
 		c := newConn(s, &scriptedConn{bytes: stream, pieces: pieces}, netip.Addr{}, Listener{})
 		want, broken := splitFrames(stream, limit)
 		for i := 0; ; i++ {
@@ -111,7 +129,7 @@ func FuzzFrames(f *testing.F) {
 			}
 			require.Less(t, i, len(want))
 			require.Equal(t, string(want[i]), string(x.Frame))
-			s.memory.release(&x.claim)
+			x.claim.release()
 		}
 	})
 }

@@ -28,8 +28,8 @@ func TestFramesOfEverySizeArriveWhole(t *testing.T) {
 	s := start(t, testConfig(), handler{})
 	c := dial(t, s)
 	for _, size := range []int{
-		0, 1, 3, 4, 1019, 1020, 1021, 1024, 1025, 4096, initialFrameBuffer - 1, initialFrameBuffer, initialFrameBuffer + 1,
-		1 << 20, initialFrameBuffer * growthFactor, initialFrameBuffer*growthFactor + 1, len(content), 1 << 20, 5 << 20,
+		0, 1, 3, 4, 1019, 1020, 1021, 1024, 1025, 4096, smallestPiece - 1, smallestPiece, smallestPiece + 1,
+		1 << 20, largestPiece, largestPiece + 1, largestBuffer, largestBuffer + 1, len(content), 1 << 20, 5 << 20,
 	} {
 		body := content[len(content)-size:]
 		go c.send(body)
@@ -88,17 +88,9 @@ func TestADeclaredFrameSizeUsesNoMemoryUntilTheBytesArrive(t *testing.T) {
 		_, err := c.Write([]byte{0x06, 0, 0, 0, 'x'}) // announces a frame of 96 MiB
 		require.NoError(t, err)
 	}
-	eventually(t, "all are being read", func() bool {
-		n := 0
-		for _, c := range s.openConns() {
-			if c.in.stallWindowBytes.Load() == 1 {
-				n++
-			}
-		}
-		return n == 100
-	})
+	eventually(t, "all are being read", func() bool { return s.memory.held() == 100*smallestPiece })
 	runtime.ReadMemStats(&after)
-	require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(100*(initialFrameBuffer+8<<10)))
+	require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(100*(smallestPiece+8<<10)))
 }
 
 func TestIdleConnectionsAreClosedAndWaitingOnesAreNot(t *testing.T) {

@@ -43,7 +43,7 @@ func TestAFrameThatWasBeingReadDoesNotHoldMemoryThroughAMute(t *testing.T) {
 		s.conns.Lock()
 		defer s.conns.Unlock()
 		for c := range s.conns.open {
-			return c.in.stallWindowStart.Load() != 0
+			return c.in.progressAt.Load() != 0
 		}
 		return false
 	})

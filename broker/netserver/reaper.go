@@ -7,7 +7,15 @@ import (
 
 var (
 	errIdle    = errors.New("idle for longer than connections.max.idle.ms")
-	errStalled = &protocolError{errors.New("the request arrived too slowly while other requests waited for memory")}
+	errStalled = &protocolError{errors.New("the client stopped sending its request or reading its response, while others waited for that memory")}
+)
+
+// While others wait for memory, a connection that holds some is closed if its request gains less than
+// stallBytes in stallAfter, or if none of its response is read in that time. Clients give up on a request
+// after as long (request.timeout.ms), and no working link is that slow.
+const (
+	stallAfter = 30 * time.Second
+	stallBytes = 8 << 10
 )
 
 // memoryCheckInterval is the interval between checks for memory pressure.
@@ -22,7 +30,8 @@ func (s *Server) reapLoop() {
 	}
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
-	var idleSeen time.Time
+	var idleSeen, memorySeen time.Time
+	var cpu cpuMeter
 	for {
 		select {
 		case <-s.stopped:
@@ -30,8 +39,11 @@ func (s *Server) reapLoop() {
 		case <-tick.C:
 		}
 		now := time.Now()
-		if s.memory.hasWaiters() {
+		if now.Sub(memorySeen) >= memoryCheckInterval-pause/2 {
+			memorySeen = now
 			s.closeStalled(now)
+			s.queues.Review()
+			s.watchShortages(now, &cpu)
 		}
 		if s.cfg.IdleTimeout > 0 && now.Sub(idleSeen) >= s.cfg.IdleTimeout/8 {
 			idleSeen = now
@@ -43,16 +55,21 @@ func (s *Server) reapLoop() {
 // closeIdle closes the connections that had no traffic for connections.max.idle.ms.
 func (s *Server) closeIdle(now time.Time) {
 	for _, c := range s.openConns() {
-		if now.Sub(c.wire.LastUse()) > s.cfg.IdleTimeout && !c.waitsForHandler() {
+		if now.Sub(c.wire.LastUse()) > s.cfg.IdleTimeout && !c.waitsForHandler() && !c.waitsForMemory.Load() {
 			c.kill(errIdle)
 		}
 	}
 }
 
-// closeStalled closes the connections whose incomplete request holds memory that others wait for.
+// closeStalled closes the stalled connections that hold memory which others wait for.
 func (s *Server) closeStalled(now time.Time) {
+	requestsWait := s.memory.hasWaiters()
+	responsesWait := s.responses.HasWaiters()
+	if !requestsWait && !responsesWait {
+		return
+	}
 	for _, c := range s.openConns() {
-		if c.in.stalled(now) {
+		if requestsWait && c.in.stalled(now) || responsesWait && c.stoppedReading(now) {
 			c.kill(errStalled)
 		}
 	}

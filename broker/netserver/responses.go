@@ -14,6 +14,7 @@ func (x *exchange) Answered(r *wire.Request, response wire.Response, failure err
 	c.mu.Lock()
 	c.mu.requestBytes -= frame
 	if c.mu.broken != nil {
+		x.reserved.release()
 		c.mu.Unlock()
 		response.Sent()
 		return
@@ -27,6 +28,7 @@ func (x *exchange) Answered(r *wire.Request, response wire.Response, failure err
 		c.mu.failure = x.failure
 	}
 	x.size = bytesInMemory(response)
+	x.chargeResponseLocked()
 	c.mu.unsent += x.size
 	start := x != c.mu.current && c.headReadyLocked()
 	if start {
@@ -53,14 +55,14 @@ func (x *exchange) Freed(*wire.Request) {
 	c.mu.change.Broadcast()
 }
 
-// freeFrame releases the frame and its share of the memory budget, once, and returns its size.
+// freeFrame releases the frame and its claim, once, and returns its size.
 func (x *exchange) freeFrame() int64 {
 	if x.freed.Swap(true) {
 		return 0
 	}
 	wire.PutBuffer(x.Frame)
 	x.Frame = nil
-	x.conn.server.memory.release(&x.claim)
+	x.claim.release()
 	return x.frameSize
 }
 
@@ -110,9 +112,15 @@ func (c *conn) write() { c.writeFrom(c.popReady()) }
 
 // writeFrom is like write, but the first responses have already been dequeued.
 func (c *conn) writeFrom(ready *exchange, end error) {
-	for ready != nil && c.releaseSentResponses(ready, end, c.out.send(ready)) {
+	for ready != nil && c.releaseSentResponses(ready, end, c.send(ready)) {
 		ready, end = c.popReady()
 	}
+}
+
+func (c *conn) send(list *exchange) error {
+	bytes, ofFiles := responseSizes(list)
+	c.queues.WillSend(bytes + ofFiles)
+	return c.out.send(list)
 }
 
 // releaseSentResponses releases a list of responses whose send ended with err. It returns false if
@@ -120,7 +128,7 @@ func (c *conn) writeFrom(ready *exchange, end error) {
 // written then.
 func (c *conn) releaseSentResponses(list *exchange, end, err error) bool {
 	for x := list; x != nil; x = x.next {
-		x.response.Sent()
+		x.releaseResponse()
 	}
 	if err == nil && end == nil {
 		return true

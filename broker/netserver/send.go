@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 
+	"barnabas/broker/internal/sockqueue"
 	"barnabas/broker/vfs"
 	"barnabas/broker/wire"
 )
@@ -24,6 +25,15 @@ const maxCopiedRangeBytes = 64 << 10
 // maxScratch bounds the memory in which one send gathers small pieces of files.
 const maxScratch = 64 << 10
 
+// scratchBytes returns how much a send may gather now. A slow client keeps that memory for long, so it
+// gets little unless its socket has a grant.
+func scratchBytes(queues *sockqueue.Socket) int {
+	if queues.Roomy() {
+		return maxScratch
+	}
+	return sockqueue.SendAllowance
+}
+
 // responseSizes returns how many bytes of the responses are in memory, and how many are in files.
 func responseSizes(list *exchange) (bytes, ofFiles int64) {
 	for x := list; x != nil; x = x.next {
@@ -40,11 +50,12 @@ func responseSizes(list *exchange) (bytes, ofFiles int64) {
 type copySender struct {
 	socket   net.Conn
 	touch    func()
+	queues   *sockqueue.Socket
 	gathered []byte // a pooled buffer with the bytes collected during one send
 }
 
 func (s *copySender) send(list *exchange) error {
-	s.gathered = wire.GetBuffer(maxScratch)
+	s.gathered = wire.GetBuffer(scratchBytes(s.queues))
 	err := s.gather(list)
 	if err == nil {
 		err = s.flushGathered()
@@ -108,6 +119,10 @@ func (s *copySender) flushGathered() error {
 	}
 	err := s.write(s.gathered)
 	s.gathered = s.gathered[:0]
+	if size := scratchBytes(s.queues); cap(s.gathered) >= 2*size {
+		wire.PutBuffer(s.gathered)
+		s.gathered = wire.GetBuffer(size)
+	}
 	return err
 }
 

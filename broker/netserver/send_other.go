@@ -5,10 +5,12 @@ package netserver
 import (
 	"io"
 	"net"
+
+	"barnabas/broker/internal/sockqueue"
 )
 
-func newSender(socket net.Conn, touch func()) sender {
-	return &copySender{socket: socket, touch: touch}
+func newSender(socket net.Conn, touch func(), queues *sockqueue.Socket) sender {
+	return &copySender{socket: socket, touch: touch, queues: queues}
 }
 
 func newRawReader(socket net.Conn) io.Reader { return socket }

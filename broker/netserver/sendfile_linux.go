@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"barnabas/broker/internal/sockqueue"
 	"barnabas/broker/vfs"
 	"barnabas/broker/wire"
 	"barnabas/internal/base/syscalls"
@@ -27,19 +28,19 @@ const pageSize = 4096
 // maxPieces is the most buffers that the kernel accepts in one sendmsg call (UIO_MAXIOV).
 const maxPieces = 1024
 
-func newSender(socket net.Conn, touch func()) sender {
+func newSender(socket net.Conn, touch func(), queues *sockqueue.Socket) sender {
 	if tcp, ok := socket.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			return newSocketSender(raw, touch)
+			return newSocketSender(raw, touch, queues)
 		}
 	}
-	return &copySender{socket: socket, touch: touch}
+	return &copySender{socket: socket, touch: touch, queues: queues}
 }
 
 // newNonBlockingWrite returns a function that writes as much as the socket takes at once, or nil if
 // the socket cannot do that.
 func newNonBlockingWrite(socket net.Conn) func([]byte) (int, error) {
-	s, ok := newSender(socket, func() {}).(*socketSender)
+	s, ok := newSender(socket, func() {}, nil).(*socketSender)
 	if !ok {
 		return nil
 	}
@@ -64,8 +65,9 @@ func newNonBlockingWrite(socket net.Conn) func([]byte) (int, error) {
 // The bytes before a file range are sent with MSG_MORE, so that they share a packet with the range
 // in spite of TCP_NODELAY.
 type socketSender struct {
-	raw   syscall.RawConn
-	touch func()
+	raw    syscall.RawConn
+	touch  func()
+	queues *sockqueue.Socket
 
 	// The arguments and result of the next system call. The methods are bound to func values once,
 	// to avoid allocating a closure per write.
@@ -81,8 +83,8 @@ type socketSender struct {
 	scratch  []byte // a pooled buffer for the small file ranges that are copied into gathered
 }
 
-func newSocketSender(raw syscall.RawConn, touch func()) *socketSender {
-	s := &socketSender{raw: raw, touch: touch}
+func newSocketSender(raw syscall.RawConn, touch func(), queues *sockqueue.Socket) *socketSender {
+	s := &socketSender{raw: raw, touch: touch, queues: queues}
 	s.sendmsgStep, s.sendfileStep = s.sendmsg, s.sendfile
 	s.offerStep = func(fd uintptr) bool { s.sendmsg(fd); return true }
 	return s
@@ -190,7 +192,7 @@ func (s *socketSender) addRange(r vfs.FileRange) error {
 func (s *socketSender) addCopy(r vfs.FileRange) error {
 	for r.Length > 0 {
 		if s.scratch == nil {
-			s.scratch = wire.GetBuffer(int(min(max(r.Length, pageSize), maxScratch)))
+			s.scratch = wire.GetBuffer(int(min(max(r.Length, pageSize), int64(scratchBytes(s.queues)))))
 		}
 		free := s.scratch[len(s.scratch):cap(s.scratch)]
 		if len(free) == 0 {

@@ -11,13 +11,16 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/internal/ordering"
+	"barnabas/broker/internal/sockqueue"
 	"barnabas/broker/quota"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/memory"
 )
 
 // Listener is one address to listen on.
@@ -67,10 +70,15 @@ type Server struct {
 	cfg      Config
 	handler  wire.Handler
 	rules    ordering.Rules // nil: all requests of a connection may be in progress together
-	memory   *memoryBudget
 	limiter  *connLimiter
 	rejected *delayedCloser
 	stopped  chan struct{} // closed when Close begins
+
+	memory           *requestMemory
+	responses        *memory.Pool
+	queues           *sockqueue.Account
+	connectionMemory atomic.Int64
+	shortages        memory.Shortages
 
 	clientLogLimit logLimiter // limits log lines about clients
 
@@ -107,11 +115,13 @@ func Listen(cfg Config) (*Server, error) {
 	}
 	descriptors := descriptorLimit()
 	s := &Server{
-		cfg:      cfg,
-		memory:   newBudget(cfg.QueuedMaxBytes),
-		limiter:  newConnLimiter(cfg, descriptors),
-		rejected: newDelayedCloser(descriptors),
-		stopped:  make(chan struct{}),
+		cfg:       cfg,
+		memory:    newRequestMemory(cfg.QueuedMaxBytes),
+		responses: memory.NewPool(memory.Responses.Bound()),
+		queues:    newSocketQueues(cfg),
+		limiter:   newConnLimiter(cfg, descriptors),
+		rejected:  newDelayedCloser(descriptors),
+		stopped:   make(chan struct{}),
 	}
 	s.conns.open = make(map[*conn]struct{})
 	for _, l := range cfg.Listeners {
@@ -121,6 +131,13 @@ func Listen(cfg Config) (*Server, error) {
 		}
 	}
 	return s, nil
+}
+
+func newSocketQueues(cfg Config) *sockqueue.Account {
+	if cfg.ReceiveBuffer > 0 { // the operator has fixed the size
+		return sockqueue.New(memory.SendQueues.Pool(), nil)
+	}
+	return sockqueue.New(memory.SendQueues.Pool(), memory.ReceiveQueues.Pool())
 }
 
 // Open binds another listener. If the server is serving, the listener accepts connections at once.

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"io"
 	"net"
-	"slices"
 	"sync"
 
+	"barnabas/broker/internal/sockqueue"
 	"barnabas/broker/wire"
 )
 
@@ -26,6 +26,7 @@ var errUnreadKeyUpdates = errors.New("the client requests TLS key updates and do
 type tlsConn struct {
 	*tls.Conn
 	underlying corkedConn
+	queues     *sockqueue.Socket
 }
 
 func newTLSConn(socket net.Conn, reader io.Reader, cfg *tls.Config) *tlsConn {
@@ -45,7 +46,8 @@ func (c *tlsConn) Handshake() error {
 
 // Write encrypts and sends p. It must not be called concurrently.
 func (c *tlsConn) Write(p []byte) (n int, err error) {
-	for piece := range slices.Chunk(p, maxScratch) {
+	for n < len(p) {
+		piece := p[n:min(len(p), n+scratchBytes(c.queues))]
 		whole, err := c.offer(piece)
 		if !whole && err == nil {
 			err = c.underlying.flush()

@@ -16,7 +16,7 @@ const (
 )
 
 // awaitTurn returns when the next frame, whose length has been consumed, may be handled. It waits
-// before the frame is charged to the memory budget: an earlier acks=all produce may need that memory
+// before the frame is charged: an earlier acks=all produce may need that memory
 // for the followers' fetches.
 func (r *frameReader) awaitTurn(size int) error {
 	c, rules := r.conn, r.conn.server.rules

@@ -50,12 +50,22 @@ type Conn struct {
 	// created.
 	Counts *ListenerCounts
 
+	// Memory is nil for a Conn that no server created.
+	Memory ResponseMemory
+
 	software   atomic.Pointer[ClientSoftware]
 	lastUse    atomic.Int64
 	mutedUntil atomic.Int64
 
 	lastRequestWasBrief atomic.Bool
 	clientID            atomic.Pointer[string] // client id of the last request
+}
+
+// ResponseMemory bounds the memory of large responses, over all connections of a server.
+type ResponseMemory interface {
+	// ReserveForResponse waits until the request that is being handled may use that many bytes for its
+	// response. It returns false if the connection ends first. Only Handle may call it, once a request.
+	ReserveForResponse(bytes int64) bool
 }
 
 // Brief reports whether the next request is expected to take only microseconds. The server then

@@ -22,6 +22,8 @@ type Rules interface {
 	EndsFetchWait(next Kind) bool
 	// MayLackResponse reports whether a client may send such a request and close its connection.
 	MayLackResponse(Kind) bool
+	// BetweenBrokers reports whether replication depends on such requests. They have memory of their own.
+	BetweenBrokers(Kind) bool
 }
 
 // Kafka adds the Rules of Kafka's protocol to a handler.
@@ -46,5 +48,16 @@ func (Kafka) EndsFetchWait(next Kind) bool {
 
 // MayLackResponse selects Produce, which has no response with acks=0.
 func (Kafka) MayLackResponse(k Kind) bool { return produces(k) }
+
+// BetweenBrokers selects the controller's requests, and those that a waiting produce request or
+// transaction needs. Consumers' fetches are among them, since the header does not tell them apart.
+func (Kafka) BetweenBrokers(k Kind) bool {
+	switch kmsg.Key(k.Key) {
+	case kmsg.Fetch, kmsg.OffsetForLeaderEpoch, kmsg.LeaderAndISR, kmsg.StopReplica, kmsg.UpdateMetadata,
+		kmsg.AlterPartition, kmsg.AddPartitionsToTxn, kmsg.WriteTxnMarkers, kmsg.WriteShareGroupState:
+		return true
+	}
+	return false
+}
 
 func produces(k Kind) bool { return k.Key == kmsg.Produce.Int16() }

@@ -1,0 +1,72 @@
+package sockqueue
+
+import (
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+type linuxSocket struct{ raw syscall.RawConn }
+
+func kernelSocketOf(conn net.Conn) kernelSocket {
+	tcp, ok := conn.(*net.TCPConn)
+	if !ok {
+		return nil
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return nil
+	}
+	return linuxSocket{raw}
+}
+
+// control does nothing if the socket is closed.
+func (s linuxSocket) control(call func(fd int)) {
+	_ = s.raw.Control(func(fd uintptr) { call(int(fd)) })
+}
+
+// limitUnsent leaves the autotuning of the bytes in flight on, which SO_SNDBUF would turn off.
+func (s linuxSocket) limitUnsent(bytes int64) {
+	s.control(func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, int(bytes)) })
+}
+
+func (s linuxSocket) sendState() (unsent, delivered int64) {
+	s.control(func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			unsent = int64(info.Notsent_bytes)
+			delivered = int64(info.Bytes_acked)
+		}
+	})
+	return unsent, delivered
+}
+
+func (s linuxSocket) receiveSize() (bytes int64) {
+	s.control(func(fd int) {
+		if size, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF); err == nil {
+			bytes = int64(size)
+		}
+	})
+	return bytes
+}
+
+// setReceiveSize passes half the size, since the kernel doubles it. net.core.rmem_max may lower it.
+func (s linuxSocket) setReceiveSize(bytes int64) {
+	s.control(func(fd int) { _ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, int(bytes/2)) })
+}
+
+// lockReceiveSize needs Linux 5.14.
+func (s linuxSocket) lockReceiveSize(locked bool) (supported bool) {
+	s.control(func(fd int) {
+		locks, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
+		if err != nil {
+			return
+		}
+		locks &^= unix.SOCK_RCVBUF_LOCK
+		if locked {
+			locks |= unix.SOCK_RCVBUF_LOCK
+		}
+		supported = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK, locks) == nil
+	})
+	return supported
+}

@@ -1,0 +1,74 @@
+package netserver
+
+import (
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/wire"
+	"barnabas/internal/base/memory"
+)
+
+// startWithLargeResponses serves "large" with more bytes than the pool of responses and the sockets hold.
+func startWithLargeResponses(t *testing.T, size int) (s *Server, built *atomic.Int32) {
+	built = new(atomic.Int32)
+	s = start(t, testConfig(), handler{handle: func(r *wire.Request) {
+		switch {
+		case string(r.Frame) != "large":
+			echo(r)
+		case r.Conn.Memory.ReserveForResponse(int64(size)):
+			built.Add(1)
+			r.Reply(framed(make([]byte, size)))
+		default:
+			r.NoReply()
+		}
+	}})
+	s.responses.SetBound(1 << 20)
+	return s, built
+}
+
+func askForLarge(t *testing.T, s *Server) *client {
+	c := dial(t, s)
+	require.NoError(t, c.Conn.(*net.TCPConn).SetReadBuffer(256<<10))
+	c.send([]byte("large"))
+	return c
+}
+
+func TestLargeResponsesAreBuiltOnlyWhenThereIsMemory(t *testing.T) {
+	const size = 16 << 20
+	s, built := startWithLargeResponses(t, size)
+	first := askForLarge(t, s)
+	eventually(t, "the first is built", func() bool { return built.Load() == 1 })
+	second := askForLarge(t, s)
+	eventually(t, "the second waits", s.responses.HasWaiters)
+
+	light := dial(t, s)
+	light.send([]byte("small"))
+	require.Equal(t, "small", string(light.receive()))
+	require.EqualValues(t, 1, built.Load())
+
+	require.Len(t, first.receive(), size)
+	require.Len(t, second.receive(), size)
+	eventually(t, "all is given back", func() bool { return s.ReadMemory(memory.Responses).Used == 0 })
+}
+
+func TestAClientThatStopsReadingIsClosedWhenOthersWaitForItsMemory(t *testing.T) {
+	const size = 16 << 20
+	s, built := startWithLargeResponses(t, size)
+	askForLarge(t, s)
+	eventually(t, "the first is built", func() bool { return built.Load() == 1 })
+	later := time.Now().Add(2 * stallAfter)
+	eventually(t, "it is being written", func() bool { return s.openConns()[0].stoppedReading(later) })
+	s.closeStalled(later)
+	require.NotZero(t, s.responses.Used(), "nobody waits yet")
+
+	second := askForLarge(t, s)
+	eventually(t, "the second waits", s.responses.HasWaiters)
+	s.closeStalled(time.Now().Add(2 * stallAfter))
+	require.Len(t, second.receive(), size)
+	eventually(t, "all is given back", func() bool { return s.responses.Used() == 0 && s.Connections() == 1 })
+	require.EqualValues(t, connectionBytes, s.ReadMemory(memory.Connections).Used)
+}

@@ -1,0 +1,321 @@
+package netserver
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/internal/ordering"
+	"barnabas/broker/wire"
+)
+
+func (m *requestMemory) held() int64 { return m.read().Used }
+func (m *requestMemory) queued() int { return m.read().Waiting }
+
+// frameOfKind returns a request of the given size that begins with an API key.
+func frameOfKind(key kmsg.Key, size int) []byte {
+	frame := make([]byte, size)
+	binary.BigEndian.PutUint16(frame, uint16(key))
+	return frame
+}
+
+func acknowledge(r *wire.Request) { r.Reply(framed(nil)) }
+
+// beginFrame sends the start of a produce request.
+func (c *client) beginFrame(size, sent int) {
+	_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(size)), make([]byte, sent)...))
+	require.NoError(c.t, err)
+}
+
+// exhaustBySlowSenders starts frames until one has to wait, and returns their clients.
+func exhaustBySlowSenders(t *testing.T, s *Server, size, sent int) (slow []*client) {
+	for range 12 {
+		c := dial(t, s)
+		c.beginFrame(size, sent)
+		slow = append(slow, c)
+	}
+	eventually(t, "slow senders wait", s.memory.hasWaiters)
+	return slow
+}
+
+func TestOnlySlowSendersWaitBehindSlowSenders(t *testing.T) {
+	const size, sent = 500_000, 60_000
+	cfg := testConfig()
+	cfg.QueuedMaxBytes = 1 << 20
+	s := start(t, cfg, ordering.Kafka{Handler: handler{handle: acknowledge}})
+	slow := exhaustBySlowSenders(t, s, size, sent)
+
+	for name, frame := range map[string][]byte{
+		"a heartbeat":               frameOfKind(kmsg.Heartbeat, 50),
+		"a small produce request":   frameOfKind(kmsg.Produce, maxSmallFrame),
+		"a follower's full fetch":   frameOfKind(kmsg.Fetch, 300_000),
+		"the controller's metadata": frameOfKind(kmsg.UpdateMetadata, 3<<20),
+	} {
+		c := dial(t, s)
+		c.send(frame)
+		require.Empty(t, c.receive(), name)
+	}
+	require.True(t, s.memory.hasWaiters())
+
+	var senders sync.WaitGroup
+	for _, c := range slow {
+		senders.Go(func() { _, _ = c.Write(make([]byte, size-sent)) })
+	}
+	for _, c := range slow {
+		require.Empty(t, c.receive())
+	}
+	senders.Wait()
+	eventually(t, "all is given back", func() bool { return s.memory.held() == 0 })
+}
+
+func TestLanes(t *testing.T) {
+	m := newRequestMemory(64 << 20)
+	require.Equal(t, replicationLane, m.laneOf(50<<20, true, false))
+	require.Equal(t, smallLane, m.laneOf(maxSmallFrame, false, false))
+	require.Equal(t, quickLane, m.laneOf(1<<20, false, true))
+	require.Equal(t, slowLane, m.laneOf(1<<20, false, false))
+	require.Equal(t, slowLane, m.laneOf(50<<20, false, true), "it would take the reserve many times over")
+}
+
+func TestAConnectionsOnlyTinyRequestWaitsForNoMemory(t *testing.T) {
+	cfg := testConfig()
+	cfg.QueuedMaxBytes = 1
+	held := make(chan *wire.Request, 10)
+	s := start(t, cfg, handler{handle: func(r *wire.Request) { held <- r }})
+	var large []*wire.Request
+	for range 2 { // one gets the common pool, and one the reserve
+		dial(t, s).send(make([]byte, 2*largestBuffer))
+		large = append(large, <-held)
+	}
+	dial(t, s).send(make([]byte, largestBuffer+1))
+	eventually(t, "a third waits", func() bool { return s.memory.queued() == 1 })
+
+	prober := dial(t, s)
+	for _, size := range []int{20, largestBuffer, 20} {
+		prober.send(make([]byte, size))
+		echo(<-held)
+		require.Len(t, prober.receive(), size)
+	}
+	prober.send([]byte("first"))
+	prober.send([]byte("second"))
+	first := <-held
+	eventually(t, "a connection's second request waits", func() bool { return s.memory.queued() == 2 })
+
+	for _, r := range append(large, first) {
+		echo(r)
+	}
+	echo(<-held)
+	echo(<-held)
+	eventually(t, "all is given back", func() bool { return s.memory.held() == 0 })
+}
+
+func TestOnlySendersThatHaveStoppedAreClosedWhenMemoryIsShort(t *testing.T) {
+	cfg := testConfig()
+	cfg.QueuedMaxBytes = 1
+	cfg.IdleTimeout = time.Hour
+	s := start(t, cfg, handler{handle: acknowledge})
+	stopped := dial(t, s)
+	stopped.beginFrame(1<<20, 1)
+	eventually(t, "it has the memory", func() bool { return s.memory.held() == 1<<20 })
+	waiting := dial(t, s)
+	waiting.send(make([]byte, maxSmallFrame+1))
+	eventually(t, "another waits", s.memory.hasWaiters)
+
+	s.closeStalled(time.Now().Add(stallAfter / 2))
+	require.Equal(t, 2, s.Connections(), "not yet")
+	eventually(t, "the sender counts as stalled", func() bool {
+		for _, c := range s.openConns() {
+			if c.in.stalled(time.Now().Add(2 * stallAfter)) {
+				return true
+			}
+		}
+		return false
+	})
+	s.closeStalled(time.Now().Add(2 * stallAfter))
+	stopped.requireClosed()
+	require.Empty(t, waiting.receive())
+}
+
+func TestAWaitForMemoryIsNotIdleTime(t *testing.T) {
+	cfg := testConfig()
+	cfg.QueuedMaxBytes = 1
+	cfg.IdleTimeout = time.Hour
+	s := start(t, cfg, handler{handle: acknowledge})
+	s.memory.common.Add(1)
+	waiting := dial(t, s)
+	waiting.send(make([]byte, maxSmallFrame+1))
+	eventually(t, "it waits", s.memory.hasWaiters)
+	s.closeIdle(time.Now().Add(2 * cfg.IdleTimeout))
+	s.memory.common.Release(1)
+	require.Empty(t, waiting.receive())
+}
+
+func TestManyHalfReadFramesDoNotBlockEachOther(t *testing.T) {
+	cfg := testConfig()
+	cfg.QueuedMaxBytes = 300_000
+	s := start(t, cfg, handler{handle: func(r *wire.Request) { r.Reply(framed(nil)) }})
+	const each = 1_000_000 // each request is larger than the whole budget
+	var clients []*client
+	for range 6 {
+		c := dial(t, s)
+		_, err := c.Write(binary.BigEndian.AppendUint32(nil, each))
+		require.NoError(t, err)
+		clients = append(clients, c)
+	}
+	for _, c := range clients {
+		go func() { _, _ = c.Write(make([]byte, each)) }()
+	}
+	for _, c := range clients {
+		require.Empty(t, c.receive())
+	}
+	eventually(t, "all is given back", func() bool { return s.memory.held() == 0 })
+}
+
+func TestAFrameThatStallsAfterAFastStartIsKeptWhileNobodyWaits(t *testing.T) {
+	const size = 32 << 20
+	cfg := testConfig()
+	cfg.MaxRequestBytes = size
+	s := start(t, cfg, handler{})
+	c := dial(t, s)
+	_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size-1)...))
+	require.NoError(t, err)
+	eventually(t, "it counts as stalled", func() bool {
+		return len(s.openConns()) == 1 && s.openConns()[0].in.stalled(time.Now().Add(stallAfter+time.Second))
+	})
+	s.closeStalled(time.Now().Add(stallAfter + time.Second))
+	_, err = c.Write([]byte{0})
+	require.NoError(t, err)
+	require.Len(t, c.receive(), size, "nobody waited for its memory")
+}
+
+// A waiting request must be able to free its frame. Otherwise Produce requests that wait for
+// followers could hold all memory and block the followers' fetches.
+func TestARequestThatWaitsCanGiveItsMemoryBack(t *testing.T) {
+	cfg := testConfig()
+	cfg.QueuedMaxBytes = 10_000
+	parked := make(chan *wire.Request, 10)
+	s := start(t, cfg, handler{handle: func(r *wire.Request) {
+		if len(r.Frame) < 100 {
+			echo(r)
+			return
+		}
+		r.FreeFrame()
+		r.FreeFrame()
+		parked <- r
+	}})
+	producer, follower := dial(t, s), dial(t, s)
+	for range cap(parked) {
+		producer.send(make([]byte, 9_000))
+	}
+	eventually(t, "all are handled", func() bool { return len(parked) == cap(parked) })
+	require.Zero(t, s.memory.held())
+	follower.send([]byte("fetch"))
+	require.Equal(t, "fetch", string(follower.receive()))
+	for range cap(parked) {
+		r := <-parked
+		r.Reply(framed([]byte("acked")))
+		r.FreeFrame()
+		require.Equal(t, "acked", string(producer.receive()))
+	}
+	require.Zero(t, s.memory.held())
+}
+
+// pacedSender is a client in virtual time.
+type pacedSender struct {
+	key    kmsg.Key
+	sizes  []int
+	rate   int  // bytes per second
+	gaveUp bool // it disconnects within its last frame
+}
+
+func randomSender(random *rand.Rand, limit int) pacedSender {
+	p := pacedSender{
+		key:    []kmsg.Key{kmsg.Produce, kmsg.Produce, kmsg.JoinGroup, kmsg.Fetch}[random.IntN(4)],
+		rate:   []int{2_000, 100_000, 1 << 30}[random.IntN(3)],
+		gaveUp: random.IntN(6) == 0,
+	}
+	for range 1 + random.IntN(4) {
+		most := []int{largestBuffer, maxSmallFrame, limit / 8, 2 * limit}[random.IntN(4)]
+		p.sizes = append(p.sizes, kindBytes+random.IntN(most))
+	}
+	return p
+}
+
+func (p pacedSender) send(to net.Conn) {
+	defer to.Close()
+	for i, size := range p.sizes {
+		stream := append(binary.BigEndian.AppendUint32(nil, uint32(size)), frameOfKind(p.key, size)...)
+		if p.gaveUp && i == len(p.sizes)-1 {
+			stream = stream[:len(stream)/2]
+		}
+		for len(stream) > 0 {
+			n := min(len(stream), 16<<10)
+			time.Sleep(time.Duration(n) * time.Second / time.Duration(p.rate))
+			_, _ = to.Write(stream[:n]) // the reader's count of frames shows a failure
+			stream = stream[n:]
+		}
+	}
+}
+
+// Senders of every size and speed share far too little memory. synctest fails the test if all of them
+// are blocked. A produce request keeps its frame until a follower's fetch was read, as one that waits
+// for the verification of its transaction does.
+func TestWaitingForRequestMemoryCannotDeadlock(t *testing.T) {
+	for seed := range uint64(60) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { runSenders(t, rand.New(rand.NewPCG(seed, 0))) })
+		})
+	}
+}
+
+func runSenders(t *testing.T, random *rand.Rand) {
+	limit := 64 << 10 << random.IntN(4)
+	largest := max(2*limit, maxSmallFrame) + kindBytes
+	s := unstarted(Config{MaxRequestBytes: 1 << 30, QueuedMaxBytes: int64(limit)})
+	s.rules = ordering.Kafka{}
+	// Each of the four pools that frames wait for may be exceeded by one frame.
+	most := int64(limit + 4*largest)
+
+	var serve func(p pacedSender)
+	serve = func(p pacedSender) {
+		near, far := net.Pipe()
+		defer near.Close()
+		go p.send(far)
+		c := newConn(s, near, netip.Addr{}, Listener{})
+		for i, size := range p.sizes {
+			x, err := c.in.next()
+			if p.gaveUp && i == len(p.sizes)-1 {
+				assert.ErrorIs(t, err, io.EOF)
+				return
+			}
+			if !assert.NoError(t, err) {
+				return
+			}
+			assert.Len(t, x.Frame, size)
+			assert.LessOrEqual(t, s.memory.held(), most)
+			if p.key == kmsg.Produce {
+				serve(pacedSender{key: kmsg.Fetch, sizes: []int{2 * largestBuffer}, rate: 1 << 30})
+			}
+			x.freeFrame()
+		}
+	}
+	var senders sync.WaitGroup
+	for range 5 + random.IntN(25) {
+		p := randomSender(random, limit)
+		senders.Go(func() { serve(p) })
+	}
+	senders.Wait()
+	require.Zero(t, s.memory.held())
+	require.False(t, s.memory.hasWaiters())
+}
