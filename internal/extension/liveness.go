@@ -29,6 +29,8 @@ type Liveness struct {
 	ShuttingDown bool `json:"shutting_down,omitempty"`
 
 	Setup Setup `json:"setup,omitzero"`
+
+	Memory []MemoryShortage `json:"memory_short,omitempty"`
 }
 
 // RestartTime is how long a broker may take from its shutdown until it is back in the ISRs, before

@@ -121,6 +121,7 @@ func (c *Collector) Measure(ctx context.Context, s *metrics.Scrape) {
 	measureFreeSpace(s, view.Process.Disks)
 	c.measureLiveness(s, view)
 	measureCertificates(s, view.Setup.Certificates)
+	c.measureMemory(s, view.Memory)
 	c.measureGroups(ctx, s)
 	c.measureQuotas(s)
 }

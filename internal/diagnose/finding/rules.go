@@ -110,6 +110,9 @@ var Table = []Section{
 		rule("metadata_outdated", Critical, Now, "A broker is out of contact with the controller, and sends clients to other brokers for metadata.",
 			"fix the broker's disk, or its network to the controller and ZooKeeper; it then serves metadata again by itself. "+
 				"List several brokers in bootstrap.servers and --bootstrap-server", "check_skipped"),
+		rule("memory_short", Warning, Now, "In at least five seconds of the last minute, requests had waited half a second for memory, while the broker had CPU time to spare.",
+			"raise the broker's memory limit, and queued.max.request.bytes if it is set or the limit is above 1.4 GiB; or spread the heavy clients over more brokers. "+
+				"Small requests and replication do not wait"),
 		rule("protocol_version_mismatch", Critical, Now, "A broker's `inter.broker.protocol.version` is too high for an older broker.",
 			"set it to the oldest broker's release, and restart the broker", replicaEffects),
 	}},
