@@ -1,4 +1,5 @@
-"""The memory of a broker under produce load. Kafka's is mostly its heap, so it runs with several."""
+"""A broker's memory: under produce load, where Kafka runs with several heaps, and under heavy clients in 512 MiB."""
+import json
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -8,6 +9,9 @@ from types import ModuleType
 Rows = Iterator[tuple[str, dict]]
 HEAPS_MB = (1024, 512, 384, 256)  # the default of its scripts first
 GIVE_UP_BELOW = 0.7  # of the throughput with the default heap
+SOFT_LIMIT = "460MiB"  # what a broker sets in a cgroup of 512 MiB
+LOADS = ("slow-producers", "fast-producers", "recompression", "codecs", "busy-partitions", "slow-consumers", "down-conversion", "catch-up",
+         "metadata", "commits", "connections")
 
 
 def under_load(bench: ModuleType, target: str, heap_mb: int) -> dict:
@@ -41,5 +45,29 @@ def memory(bench: ModuleType, target: str, _brokers: int) -> Rows:
             return
 
 
+def under_heavy_clients(bench: ModuleType, target: str, load: str, cores: int) -> dict:
+    """The load on the first of two new brokers. Kafka has its default heap, and the machine's cores."""
+    program = bench.DIR + "/heavyclients"
+    subprocess.run(["go", "build", "-o", program, "./integration/internal/heavyclients/run"], cwd=bench.HERE + "/..", check=True)
+    cluster = bench.Cluster(target, 2, "num.replica.fetchers=30")
+    cluster.environment = {0: {"GOMEMLIMIT": SOFT_LIMIT, "GOMAXPROCS": str(cores)}}
+    cluster.up()
+    try:
+        command = [program, "-b", f"127.0.0.1:{cluster.base}", "-pid", str(cluster.procs[0].pid), "-dur", bench.seconds(15), load]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=900)
+        if done.returncode:
+            raise RuntimeError(f"{load}: {done.stderr.strip()[-400:]}")
+        return json.loads(done.stdout)
+    finally:
+        cluster.down()
+
+
+def memory_limit(bench: ModuleType, load: str, target: str, _brokers: int) -> Rows:
+    yield "", under_heavy_clients(bench, target, load, cores=2)
+    if target in bench.COMMANDS:
+        yield "64-cores", under_heavy_clients(bench, target, load, cores=64)
+
+
 def workloads(bench: ModuleType) -> dict[str, Callable[[str, int], Rows]]:
-    return {"memory": partial(memory, bench)}
+    return {"memory": partial(memory, bench), "memory-limit": partial(memory_limit, bench, "together"),
+            **{"memory-" + load: partial(memory_limit, bench, load) for load in LOADS}}
