@@ -35,6 +35,7 @@ func TestSetupFindings(t *testing.T) {
 		"no group yet":           {missing("__consumer_offsets", false), []string{"warning coordinator_cannot_start"}},
 		"during a restart":       {missing("__consumer_offsets", true, 4), nil},
 		"a transaction waits":    {missing("__transaction_state", true), []string{"warning coordinator_cannot_start"}},
+		"a share group waits":    {missing("__share_group_state", true), []string{"warning coordinator_cannot_start"}},
 		"no use of transactions": {missing("__transaction_state", false), nil},
 	} {
 		s := healthyCluster()
