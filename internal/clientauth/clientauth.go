@@ -92,6 +92,10 @@ func login(props map[string]string, javaOptions string) (sasl.Mechanism, error) 
 	if err != nil {
 		return nil, err
 	}
+	if len(modules) == 0 && props["sasl.username"] != "" {
+		return nil, &InvalidError{Reason: "sasl.username and sasl.password are configs of kcat and librdkafka, which only the tools read, with sasl.mechanisms; " +
+			`set sasl.mechanism, and sasl.jaas.config=` + config.ScramLoginModule + ` required username="..." password="...";`}
+	}
 	switch name {
 	case mskIAM:
 		return mskLogin(modules)

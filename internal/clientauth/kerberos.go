@@ -16,6 +16,10 @@ func kerberosLogin(props map[string]string, modules []config.LoginModule, javaOp
 	if err != nil {
 		return nil, &InvalidError{Reason: err.Error()}
 	}
+	if !found && props["sasl.mechanism"] == "" {
+		return nil, &InvalidError{Reason: "sasl.mechanism is not set: set it to SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER. " +
+			"Its default, GSSAPI, needs a Krb5LoginModule entry in sasl.jaas.config, or in the KafkaClient section of the JAAS file in KAFKA_OPTS"}
+	}
 	if !found {
 		return nil, &InvalidError{Reason: "GSSAPI needs a Krb5LoginModule entry in sasl.jaas.config, " +
 			"or in the KafkaClient section of the JAAS file in KAFKA_OPTS"}

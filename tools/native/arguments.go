@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/pasted"
 	"barnabas/internal/base/units"
 )
 
@@ -14,11 +15,14 @@ const watchPace = 2 * time.Second
 
 // Arrange moves a command's flags before its other arguments, so that `topic describe orders -o
 // json` works: urfave/cli stops parsing flags at the first argument. It also gives --watch its
-// default interval. Commands that parse their own arguments get them unchanged. args begin with the
-// program's name.
+// default interval, and repairs pasted names of commands and flags. Commands that parse their own
+// arguments get them unchanged. args begin with the program's name.
 func Arrange(args []string, commands []*cli.Command) []string {
 	at, current, level := 1, (*cli.Command)(nil), commands
 	for at < len(args) {
+		args = pasted.Command(args, at, func(name string) bool {
+			return slices.ContainsFunc(level, func(c *cli.Command) bool { return c.HasName(name) })
+		})
 		next := slices.IndexFunc(level, func(c *cli.Command) bool { return c.HasName(args[at]) })
 		if next < 0 {
 			break
@@ -31,6 +35,7 @@ func Arrange(args []string, commands []*cli.Command) []string {
 	}
 	var options, rest []string
 	for i := at; i < len(args); i++ {
+		args = pasted.Option(args, i, func(name string) bool { return name == "help" || slices.Contains(flagNames(current), name) })
 		arg := args[i]
 		if arg == "--" {
 			rest = append(rest, args[i+1:]...)

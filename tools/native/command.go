@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/pasted"
 	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
@@ -252,6 +253,7 @@ func (d command) perform(ctx *cli.Context, format string) error {
 			c.restartTimeout()
 		}
 		result, err := d.run(c)
+		err = c.withNearestTopic(err)
 		if result != nil {
 			if err := render(ctx.App.Writer, format, result, interval > 0); err != nil {
 				return err
@@ -345,6 +347,9 @@ func (d command) end(ctx *cli.Context, format string, err error) error {
 	var usage *usageError
 	switch {
 	case errors.As(err, &exit):
+		if notes := pasted.Notes(givenArguments(ctx)); notes != "" && exit == Failed && format == "table" {
+			fmt.Fprintln(ctx.App.ErrWriter, strings.TrimPrefix(notes, "\n"))
+		}
 	case errors.As(err, &usage) && format == "table":
 		return refuse(ctx, err, true)
 	case format == "table":
@@ -356,10 +361,11 @@ func (d command) end(ctx *cli.Context, format string, err error) error {
 }
 
 func (d command) errorText(ctx *cli.Context, err error, code Exit) string {
+	notes := pasted.Notes(givenArguments(ctx), ctx.String("command-config"))
 	if code == Unreachable {
-		return d.backend.noResponse(ctx, err)
+		return d.backend.noResponse(ctx, err) + notes
 	}
-	return textfile.Screenful(err.Error())
+	return textfile.Screenful(err.Error()) + notes
 }
 
 // failure is the document of an error.

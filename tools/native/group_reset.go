@@ -126,7 +126,7 @@ func resetGroup(c *call) (document, error) {
 			return nil, err
 		}
 		if partitions, err = c.cluster.Scope(c.ctx, scope); err != nil {
-			return nil, err
+			return nil, c.nameMissingTopic(scope, err)
 		}
 	}
 	to, clamped, err := c.cluster.NewOffsets(c.ctx, reset, partitions, committed)

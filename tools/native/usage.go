@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/pasted"
 	"barnabas/tools/spelling"
 )
 
@@ -20,9 +21,21 @@ func refuse(ctx *cli.Context, err error, _ bool) error {
 	if flag, unknown := strings.CutPrefix(message, "flag provided but not defined: -"); unknown {
 		message = fmt.Sprintf("%.200s%s", message, flagHint(ctx.Command, flag))
 	}
+	message += pasted.Notes(givenArguments(ctx))
 	name := strings.TrimSpace(ctx.App.Name + " " + strings.TrimPrefix(strings.TrimPrefix(ctx.Command.HelpName, ctx.App.Name), " "))
 	fmt.Fprintf(ctx.App.ErrWriter, "%s: %s\nRun '%[1]s --help' for usage.\n", name, message)
 	return WrongUsage
+}
+
+// givenArguments returns the words after the program's name, from the context above a command's. That
+// of the command has no arguments if its flags could not be parsed.
+func givenArguments(ctx *cli.Context) []string {
+	for _, c := range slices.Backward(ctx.Lineage()[1:]) {
+		if c.App != nil {
+			return c.Args().Slice()
+		}
+	}
+	return nil
 }
 
 func flagHint(c *cli.Command, flag string) string {

@@ -3,6 +3,8 @@
 //   - --name value, --name=value and, with one dash, -name value are the same;
 //   - names are not abbreviated; what is not an option is ignored, except for the argument of an option that needs one, which is taken whatever it looks like;
 //   - an option that takes one value fails when it is given twice, but only if it is read.
+//
+// Unlike Kafka's tools, which ignore it, it takes a known option with a long dash for that option.
 package options
 
 import (
@@ -13,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/base/pasted"
 	"barnabas/tools/spelling"
 )
 
@@ -73,6 +76,7 @@ func Parse(options []Option, args []string) (*Set, error) {
 	}
 	set := &Set{values: map[string][]string{}}
 	for i := 0; i < len(args); i++ {
+		args = pasted.Option(args, i, func(name string) bool { return known[name].Name != "" })
 		word := args[i]
 		if word == "--" {
 			break

@@ -83,3 +83,11 @@ func TestRequiredOptionsAreMarked(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, s.Lacking(known))
 }
+
+func TestAPastedOptionIsTakenButAValueIsKept(t *testing.T) {
+	set, err := Parse(some, []string{"–topic", "–list", "\u00a0—config\u00a0a=b–c", "–other"})
+	require.NoError(t, err)
+	assert.Equal(t, []string{"topic", "config"}, set.Order())
+	assert.Equal(t, []string{"–list"}, set.Values("topic"))
+	assert.Equal(t, []string{"a=b–c"}, set.Values("config"))
+}

@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/base/pasted"
 	"barnabas/tools/spelling"
 )
 
@@ -139,6 +140,7 @@ func (c Command) Parse(args []string) (*Call, error) {
 // precedence.
 func (c Command) parse(program string, call *Call, args []string) error {
 	for i := 0; i < len(args); i++ {
+		args = pasted.Option(args, i, func(name string) bool { return c.isOption("--"+name) && name != "" })
 		word := args[i]
 		if len(c.Commands) > 0 && !strings.HasPrefix(word, "-") {
 			if err := c.parseCommand(program, word, call, args[i+1:]); err != nil {

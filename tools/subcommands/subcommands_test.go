@@ -149,3 +149,9 @@ func TestAlternativeArgumentsAreGrouped(t *testing.T) {
 	assert.True(t, tool.IsCommand("add"))
 	assert.False(t, tool.IsCommand("--add"))
 }
+
+func TestAPastedOptionIsTakenButAValueIsKept(t *testing.T) {
+	call, err := Command{Name: "tool", Arguments: []Argument{{Name: "topic", Value: "TOPIC"}}}.Parse([]string{"–topic", "–topic"})
+	require.NoError(t, err)
+	assert.Equal(t, "–topic", call.Value("topic"))
+}

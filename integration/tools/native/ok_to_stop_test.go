@@ -159,7 +159,7 @@ func TestPlanShowWarnsAndNamesAnUnknownTopic(t *testing.T) {
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		assert.Regexp(t, `(?s)refused while any replica is down.*One replica remains`, show("orders").stderr)
 	}, settle, pace)
-	assert.Equal(t, toolResult{3, "", "barnabas: topic order does not exist\n"}, show("order"))
+	assert.Equal(t, toolResult{3, "", "barnabas: topic order does not exist (did you mean orders?)\n"}, show("order"))
 	assert.Contains(t, s.mustRun("topic rf orders 1 --dry-run -o json").stderr, `{"version":1,"warnings":[{"rule":"replicas_below_min_isr","level":"warning"`)
 }
 

@@ -16,6 +16,7 @@ import (
 	"barnabas/internal/app/node"
 	"barnabas/internal/app/remoterecovery"
 	"barnabas/internal/app/watchdog"
+	"barnabas/internal/base/pasted"
 	"barnabas/tools/native"
 )
 
@@ -66,7 +67,7 @@ func Run(release string, args []string) int {
 	case errors.As(err, &code):
 		return code.ExitCode()
 	default:
-		fmt.Fprintln(os.Stderr, "barnabas:", err)
+		fmt.Fprintf(os.Stderr, "barnabas: %v%s\n", err, pasted.Notes(args[1:]))
 		return 1
 	}
 }

@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/pasted"
 	"barnabas/tools"
 	"barnabas/tools/dumplog"
 	"barnabas/tools/zkshell"
@@ -85,6 +88,9 @@ func kafkaCommands() []*cli.Command {
 			Name: c.name, Usage: c.usage, Category: kafkaCategory, SkipFlagParsing: true, HideHelp: true,
 			Action: func(ctx *cli.Context) error {
 				if code := c.run(ctx.Args().Slice(), os.Stdin, os.Stdout, os.Stderr); code != 0 {
+					if notes := pasted.Notes(ctx.Args().Slice()); notes != "" {
+						fmt.Fprintln(os.Stderr, strings.TrimPrefix(notes, "\n"))
+					}
 					return exitCode(code)
 				}
 				return nil

@@ -13,6 +13,7 @@ import (
 	"unicode"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/pasted"
 	"barnabas/textfile"
 	"barnabas/tools/options"
 )
@@ -41,6 +42,7 @@ func ParseJSON(data []byte) (JSONValue, error) {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return JSONValue{}, &AdminOperationError{"The input string is not a valid JSON: it is empty"}
 	}
+	data = pasted.JSON(data)
 	if err := textfile.CheckDepth(data); err != nil {
 		return JSONValue{}, &AdminOperationError{"The input string is not a valid JSON: " + err.Error()}
 	}
@@ -56,6 +58,9 @@ func ParseJSON(data []byte) (JSONValue, error) {
 
 // syntaxError formats a syntax error. An unrecognized token gets Kafka's message.
 func syntaxError(data []byte, err error) error {
+	if fault := pasted.JSONFault(data); fault != "" {
+		return &AdminOperationError{"The input string is not a valid JSON: " + fault}
+	}
 	var syntax *json.SyntaxError
 	if !errors.As(err, &syntax) || endsEarly(data, syntax) {
 		return &AdminOperationError{"The input string is not a valid JSON: it ends too early"}

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/config"
+	"barnabas/internal/base/pasted"
 	"barnabas/tools/internal/cli"
 	"barnabas/tools/subcommands"
 )
@@ -130,5 +132,23 @@ func ReadClientConfig(file string, given []string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return config.Resolve(set)
+	set, err = config.Resolve(withoutPastedBlanks(set))
+	if err != nil {
+		return nil, err
+	}
+	adoptLibrdkafkaLogin(set)
+	return set, nil
+}
+
+// withoutPastedBlanks removes no-break spaces around names, with which a config would be ignored. Its
+// value then loses them too. Any other value keeps them, as does a password that has always had one.
+func withoutPastedBlanks(set map[string]string) map[string]string {
+	for _, pastedName := range slices.Sorted(maps.Keys(set)) {
+		name := strings.TrimFunc(pastedName, pasted.IsBlank)
+		if _, alsoPlain := set[name]; !alsoPlain && name != "" {
+			set[name] = strings.TrimFunc(set[pastedName], pasted.IsBlank)
+			delete(set, pastedName)
+		}
+	}
+	return set
 }

@@ -8,11 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/textfile"
 	"barnabas/tools/internal/cli"
 	"barnabas/tools/options"
+	"barnabas/zkstate"
 )
 
 // reassigner runs the actions of kafka-reassign-partitions on either service.
@@ -132,6 +135,7 @@ func (r reassigner) admissible(requested reassignmentFile, additional bool) (clu
 			missing = append(missing, p)
 		}
 	}
+	r.noteMissingTopics(failed)
 	switch {
 	case r.byZooKeeper() && len(missing) > 0:
 		return nil, nil, &cli.AdminCommandError{Reason: fmt.Sprintf("The proposed assignment contains non-existent partitions: List(%s)",
@@ -146,6 +150,27 @@ func (r reassigner) admissible(requested reassignmentFile, additional bool) (clu
 		return nil, nil, &cli.AdminCommandError{Reason: "Unable to find partition: " + textfile.List(missing, ", ")}
 	}
 	return active, now, nil
+}
+
+// noteMissingTopics adds what Kafka's error lacks: the nearest existing name, and in its 2.8 form by
+// brokers also the missing one.
+func (r reassigner) noteMissingTopics(failed map[string]error) {
+	const maxNotes = 10
+	missing := slices.DeleteFunc(cli.SortedKeys(failed), func(topic string) bool {
+		err := failed[topic]
+		return !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.InvalidTopicException) && !errors.Is(err, zkstate.ErrNoNode)
+	})
+	if len(missing) == 0 {
+		return
+	}
+	existing, _ := r.svc.topicNames() // without them, there is no suggestion
+	for _, topic := range missing[:min(len(missing), maxNotes)] {
+		if nearest := cli.NearestTopic(topic, existing); nearest != "" {
+			fmt.Fprintf(r.cmd.Stderr, "Topic %.300q does not exist. Did you mean %s?\n", topic, nearest)
+		} else if !r.byZooKeeper() && !cli.Compat39() {
+			fmt.Fprintf(r.cmd.Stderr, "Topic %.300q does not exist.\n", topic)
+		}
+	}
 }
 
 // topicError is the error of the first topic that has one.

@@ -33,6 +33,10 @@ func (d *byBroker) brokers() ([]plan.Broker, error) {
 	return list, err
 }
 
+func (d *byBroker) topicNames() ([]string, error) {
+	return cluster.New(d.client).TopicNames(context.Background())
+}
+
 func (d *byBroker) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
 	return cluster.New(d.client).Replicas(context.Background(), topics)
 }

@@ -89,6 +89,11 @@ func (d *ByZooKeeper) assignments(topics []string, withoutRemoving bool) (plan.A
 	return found, failed, nil
 }
 
+func (d *ByZooKeeper) topicNames() ([]string, error) {
+	r, err := d.ZK.One(context.Background(), zkstate.Children(zkstate.TopicsPath))
+	return r.Children, err
+}
+
 func (d *ByZooKeeper) survey(ctx context.Context) (survey, error) {
 	r, err := d.ZK.One(ctx, zkstate.Children(zkstate.TopicsPath))
 	if err != nil {

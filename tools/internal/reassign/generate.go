@@ -39,6 +39,7 @@ func (r reassigner) generate(set *options.Set) error {
 	if err != nil {
 		return err
 	}
+	r.noteMissingTopics(failed)
 	if len(failed) > 0 && !r.byZooKeeper() {
 		return topicError(failed)
 	}

@@ -165,6 +165,8 @@ type fakeCluster struct {
 
 func (c *fakeCluster) close()                          {}
 func (c *fakeCluster) brokers() ([]plan.Broker, error) { return c.alive, nil }
+func (*fakeCluster) topicNames() ([]string, error)     { return nil, nil }
+
 func (c *fakeCluster) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
 	return c.at, nil, nil
 }

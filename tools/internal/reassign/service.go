@@ -11,6 +11,7 @@ import (
 type service interface {
 	// brokers lists the brokers that are alive, by id.
 	brokers() ([]plan.Broker, error)
+	topicNames() ([]string, error)
 	// Replicas returns the current assignment of some topics, and the errors of topics that cannot
 	// be described.
 	Replicas(topics []string) (plan.Assignment, map[string]error, error)

@@ -276,7 +276,7 @@ func topics(cmd cli.Command, set *options.Set) error {
 	if a.topicID != "" {
 		return describeTopics(cmd, service, a, nil)
 	}
-	names, err := matching(service, a)
+	names, err := matching(cmd, service, a)
 	if err != nil {
 		return err
 	}
@@ -345,7 +345,7 @@ func knownConfigs(overrides []string) error {
 
 // matching lists the topics that --topic names, which is a regular expression; a name that fits
 // none is an error unless --if-exists was given.
-func matching(service topicService, a topicArgs) ([]string, error) {
+func matching(cmd cli.Command, service topicService, a topicArgs) ([]string, error) {
 	all, _, err := service.list()
 	if err != nil {
 		return nil, err
@@ -357,13 +357,16 @@ func matching(service topicService, a topicArgs) ([]string, error) {
 			return nil, &cli.ArgumentError{Reason: a.topic + " is an invalid regex."}
 		}
 	}
-	names := slices.DeleteFunc(all, func(name string) bool {
+	names := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
 		return pattern != nil && !pattern.MatchString(name) || a.excludeInternal && cluster.IsInternal(name)
 	})
-	switch {
-	case len(names) > 0, !a.named, a.ifExists, cli.Compat39() && a.topic == "":
+	if len(names) > 0 || !a.named || a.ifExists || cli.Compat39() && a.topic == "" {
 		return names, nil
-	case cli.Compat39():
+	}
+	if nearest := cli.NearestTopic(a.topic, all); nearest != "" {
+		fmt.Fprintf(cmd.Stderr, "Topic %.300q does not exist. Did you mean %s?\n", a.topic, nearest)
+	}
+	if cli.Compat39() {
 		return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Topic 'Optional[%s]' does not exist as expected", a.topic)}
 	}
 	return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Topic '%s' does not exist as expected", a.topic)}
@@ -377,7 +380,7 @@ func listTopics(cmd cli.Command, service topicService, a topicArgs) error {
 	sort.Strings(names)
 	a.ifExists = true
 	if a.named {
-		if names, err = matching(service, a); err != nil {
+		if names, err = matching(cmd, service, a); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/pasted"
 	"barnabas/internal/diagnose/placement"
 	"barnabas/textfile"
 	"barnabas/tools/console/internal/core"
@@ -212,7 +213,11 @@ func solveJSON(_ *cluster.World, in url.Values) (plan.Assignment, error) {
 			Partition *int32 `json:"partition"`
 		}
 	}
-	if err := json.Unmarshal([]byte(strings.TrimPrefix(in.Get("json"), "\ufeff")), &file); err != nil {
+	text := pasted.JSON([]byte(strings.TrimPrefix(in.Get("json"), "\ufeff")))
+	if err := json.Unmarshal(text, &file); err != nil {
+		if fault := pasted.JSONFault(text); fault != "" {
+			return nil, errors.New("the plan is not valid JSON: " + fault)
+		}
 		var mismatch *json.UnmarshalTypeError
 		if errors.As(err, &mismatch) {
 			return nil, fmt.Errorf("the plan has an unexpected %s before byte %d", textfile.Excerpt(mismatch.Value), mismatch.Offset)

@@ -80,3 +80,11 @@ func TestEditedReplicasArePreviewedWithTheirRisks(t *testing.T) {
 	assert.JSONEq(t, `{"version":1,"partitions":[{"topic":"orders","partition":1,"replicas":[1,2],"log_dirs":["any","any"]}]}`, s.Page(a.Header.Get("Location")+"&download=rollback"))
 	assert.ErrorContains(t, planRegistryOf(s.Console).add(&runner.Plan{}), "requires a data directory")
 }
+
+func TestAPlanWithCurlyQuotesIsRead(t *testing.T) {
+	to, err := solveJSON(nil, url.Values{"json": {"{“partitions”:\u00a0[{“topic”:“orders”,“partition”:0,“replicas”:[1]}]}"}})
+	assert.NoError(t, err)
+	assert.Equal(t, plan.Assignment{{Topic: "orders"}: {1}}, to)
+	_, err = solveJSON(nil, url.Values{"json": {"{‘partitions’:[]}"}})
+	assert.ErrorContains(t, err, "line 1, which has a curly quote (‘, U+2018) at column 2")
+}
