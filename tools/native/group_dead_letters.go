@@ -1,6 +1,7 @@
 package native
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -141,6 +142,12 @@ func (d *redriveDocument) show(w io.Writer) {
 	for _, why := range slices.Sorted(maps.Keys(d.Doubtful)) {
 		fmt.Fprintf(w, "Doubtful, because %s: %d.\n", why, d.Doubtful[why])
 	}
+	for _, r := range d.Refused {
+		safeLine(w, "Topic %s refused the letter %s: %s", r.Topic, r.Place.String(), r.Error)
+	}
+	if len(d.Refused) > 0 {
+		safeLine(w, "Refused letters stay in %s. Once their topic accepts them, send each with --letter, such as --letter %s.", d.Topic, d.Refused[0].Place.String())
+	}
 }
 
 func groupRedrive() *cli.Command {
@@ -149,17 +156,24 @@ func groupRedrive() *cli.Command {
 		alters: true, risky: true, longRunning: true, shareGroups: true,
 		help: `Appends the record of each new dead letter to the partition that it came from, with its key, value and headers, a new timestamp, and the header ` + deadletters.RedriveHeader + `. Every group of that topic gets it again. If the original is deleted, the letter's copy is sent, which has no headers. At a terminal the group's name must be typed to confirm; otherwise --yes is required.
 
-A letter is doubtful if its record died again after a redrive, was aborted, is newer than the letter, is deleted without a copy, or is in no topic of the group. Then nothing is sent unless --doubtful is given. The last two kinds are skipped with either value.
+A letter is doubtful if its record died again after a redrive, was aborted, is newer than the letter, may undo a newer value or a tombstone in a compacted topic, is deleted without a copy, or is in no topic of the group. Then nothing is sent unless --doubtful is given. The last two kinds are skipped with either value. The check for compaction needs DescribeConfigs on the topic, and reads it from the oldest letter's record to its end.
+
+A record that is too large is tried again with the best compression. If its topic still refuses it, the redrive stops there. With --skip-refused or --doubtful skip it lists the letter, and goes on. --letter sends such a letter later.
 
 With an authorizer a letter may be forged, so it is also doubtful if its original is gone, or if a principal may write to the dead-letter topic but not to the letter's topic. If both apply, it is skipped with either value. Finding such principals needs Describe on the cluster.
 
 The next run continues where this one ends. That position is in the share group GROUP` + queues.RedriveSuffix + `, which needs Read and is not listed; reset it to repeat or skip letters. A killed run, or two at once, may send records twice.
 
-Fields: group, dead_letter_topic, dry_run, sent (by topic), without_headers, skipped, doubtful (by reason).
+Fields: group, dead_letter_topic, dry_run, sent (by topic), without_headers, skipped, doubtful (by reason), refused (letter_partition, letter_offset, topic, error).
 
     barnabas group redrive workers --dry-run`,
-		flags: []cli.Flag{&cli.StringFlag{Name: "doubtful", Usage: "what to do with doubtful letters: send or skip"}, deadLetterTopicFlag()},
-		run:   redrive,
+		flags: []cli.Flag{
+			&cli.StringFlag{Name: "doubtful", Usage: "what to do with doubtful letters: send or skip"},
+			&cli.BoolFlag{Name: "skip-refused", Usage: "go on after a letter whose record its topic refuses"},
+			many("letter", "send only the handled letter at `PARTITION:OFFSET` of the dead-letter topic; may be repeated"),
+			deadLetterTopicFlag(),
+		},
+		run: redrive,
 	}.build()
 }
 
@@ -168,6 +182,14 @@ func redrive(c *call) (document, error) {
 	if c.IsSet("doubtful") && choice != deadletters.Send && choice != deadletters.Skip {
 		return nil, wrongUsage("--doubtful %s is neither send nor skip", choice)
 	}
+	var only []deadletters.Place
+	for _, text := range c.values("letter") {
+		place, err := deadletters.ParsePlace(text)
+		if err != nil {
+			return nil, wrongUsage("--letter: %v", err)
+		}
+		only = append(only, place)
+	}
 	if err := c.confirmable(what, irreversible); err != nil {
 		return nil, err
 	}
@@ -175,6 +197,7 @@ func redrive(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	t.Only(only)
 	d := &redriveDocument{Version: documents.Version, Group: t.Group, Topic: t.Name, DryRun: true}
 	if d.Tally, err = t.Preview(c.ctx, choice); err != nil {
 		return nil, err
@@ -186,6 +209,8 @@ func redrive(c *call) (document, error) {
 	readers, missing := c.cluster.KnownReaders(c.ctx, s)
 	for _, topic := range slices.Sorted(maps.Keys(d.Sent)) {
 		c.warnings = append(c.warnings, warning.Redrive(t.Group, topic, readers[topic], missing))
+		compacted, unknown := t.Compacted(c.ctx, topic)
+		c.warnings = append(c.warnings, warning.RedriveCompaction(topic, compacted, unknown)...)
 	}
 	c.showWarnings(c.warnings)
 	pending := len(d.Sent)+d.Skipped > 0
@@ -195,7 +220,10 @@ func redrive(c *call) (document, error) {
 		}
 	}
 	if d.DryRun = c.Bool("dry-run"); pending && !d.DryRun {
-		d.Tally, err = t.Redrive(c.ctx, c.client, choice)
+		d.Tally, err = t.Redrive(c.ctx, c.client, choice, c.Bool("skip-refused") || choice == deadletters.Skip)
+	}
+	if errors.Is(err, deadletters.ErrRefused) {
+		err = fmt.Errorf("%w Change the topic's config, such as max.message.bytes, or add --skip-refused to send the other letters", err)
 	}
 	return d, err
 }

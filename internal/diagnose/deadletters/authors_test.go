@@ -40,6 +40,10 @@ func (site) Aborted(context.Context, int32, plan.Partition, []int64) (map[int64]
 	return nil, nil
 }
 
+func (site) TopicConfig(context.Context, string) ([]cluster.DescribedSetting, error) {
+	return []cluster.DescribedSetting{{Name: "cleanup.policy", Value: new("delete")}}, nil
+}
+
 func (s site) ACLs(context.Context, acl.Filter) ([]acl.Binding, error) { return s.acls, s.aclErr }
 
 func (s site) ACLPolicy(context.Context) (cluster.ACLPolicy, error) {
@@ -50,7 +54,7 @@ func (s site) open() *Topic {
 	jobs, letters := plan.Partition{Topic: "jobs"}, plan.Partition{Topic: "dlq.jobs"}
 	return &Topic{Name: letters.Topic, Group: "workers", src: s, leaders: map[plan.Partition]int32{jobs: 1, letters: 1},
 		consumed: map[string]bool{jobs.Topic: true}, ends: map[plan.Partition]int64{letters: 1},
-		fetched: map[plan.Partition]fetched{}, authors: map[string]authors{}}
+		fetched: map[plan.Partition]fetched{}, authors: map[string]authors{}, policies: map[string]policy{}, keys: map[plan.Partition]*keyIndex{}}
 }
 
 func letterFor(offset string, value []byte) *kgo.Record {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -27,6 +28,7 @@ type Source interface {
 	Offsets(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, map[plan.Partition]error, error)
 	Read(ctx context.Context, leader int32, p plan.Partition, from int64, maxBytes int32) (cluster.Piece, error)
 	Aborted(ctx context.Context, leader int32, p plan.Partition, offsets []int64) (map[int64]bool, error)
+	TopicConfig(ctx context.Context, topic string) ([]cluster.DescribedSetting, error)
 	ACLs(ctx context.Context, f acl.Filter) ([]acl.Binding, error)
 	ACLPolicy(ctx context.Context) (cluster.ACLPolicy, error)
 }
@@ -71,6 +73,9 @@ type Topic struct {
 	handledErr   error
 	fetched      map[plan.Partition]fetched
 	authors      map[string]authors // by the topic that the letters name
+	policies     map[string]policy
+	keys         map[plan.Partition]*keyIndex
+	only         []Place // if set, a redrive has just these letters
 }
 
 // ErrNoTopic is the error for a group that keeps no dead letters.
@@ -91,7 +96,8 @@ func Open(ctx context.Context, src Source, topics []cluster.Topic, group, name s
 		return nil, err
 	}
 	t := &Topic{Name: cmp.Or(name, g.DeadLetterTopic), Group: group, src: src,
-		leaders: map[plan.Partition]int32{}, consumed: map[string]bool{}, fetched: map[plan.Partition]fetched{}, authors: map[string]authors{}}
+		leaders: map[plan.Partition]int32{}, consumed: map[string]bool{}, fetched: map[plan.Partition]fetched{}, authors: map[string]authors{},
+		policies: map[string]policy{}, keys: map[plan.Partition]*keyIndex{}}
 	if t.Name == "" {
 		return nil, cmp.Or(g.ConfigErr, ErrNoTopic)
 	}
@@ -194,10 +200,28 @@ func (t *Topic) Newest(ctx context.Context, most int) (letters []*Letter, more b
 		}
 		more = more || to > t.starts[p]
 	}
-	for _, l := range slices.Backward(letters) {
+	t.examineAll(ctx, letters)
+	return letters, more, nil
+}
+
+// listSearchTime bounds the search of compacted partitions for a list, which must not take as long
+// as a redrive may.
+const listSearchTime = 5 * time.Second
+
+// examineAll makes an error the doubt of the letters that it concerns.
+func (t *Topic) examineAll(ctx context.Context, newestFirst []*Letter) {
+	var searchErr error
+	for _, l := range slices.Backward(newestFirst) {
+		searchErr = cmp.Or(searchErr, t.watchKey(ctx, l))
+	}
+	bounded, cancel := context.WithTimeout(ctx, listSearchTime)
+	defer cancel()
+	searchErr = cmp.Or(searchErr, t.searchKeys(bounded))
+	for _, l := range slices.Backward(newestFirst) {
 		if err := t.examine(ctx, l); err != nil {
 			l.Doubt = err.Error()
+		} else if l.Doubt == "" && searchErr != nil && t.isCompacted(ctx, l.Origin.Topic) {
+			l.Doubt = "its topic is compacted, and the search for newer records of its key did not finish"
 		}
 	}
-	return letters, more, nil
 }

@@ -2,6 +2,7 @@ package deadletters
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,12 +41,13 @@ func (t *Topic) examine(ctx context.Context, l *Letter) error {
 	if err := t.findOriginal(ctx, l); err != nil || l.Record == nil {
 		return err
 	}
+	l.Doubt = cmp.Or(t.compactionDoubt(ctx, l), l.Doubt)
 	authors, err := t.authorsFor(ctx, l.Origin.Topic)
 	if err != nil {
 		return fmt.Errorf("reading the ACLs of topics %s and %s: %w", t.Name, l.Origin.Topic, err)
 	}
 	if why, barred := authors.doubt(l.Original); why != "" {
-		l.Doubt = why
+		l.Doubt = joinDoubts(why, t.compactionDoubt(ctx, l))
 		l.barred = barred
 	}
 	return nil
@@ -68,7 +70,7 @@ func (t *Topic) findOriginal(ctx context.Context, l *Letter) error {
 		l.Doubt = "the record at its offset is newer than the letter"
 	case t.fetched[l.Origin].aborted[l.Offset]:
 		l.Doubt = "its transaction was aborted"
-	case slices.ContainsFunc(r.Headers, t.isRedriveHeader):
+	case slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return isRedriveHeader(h, t.Group) }):
 		l.Doubt = "it died again after a redrive"
 	}
 	l.Record, l.Original = r, true
@@ -81,8 +83,8 @@ func (t *Topic) mayWrite(l *Letter) bool {
 	return exists && t.consumed[l.Origin.Topic]
 }
 
-func (t *Topic) isRedriveHeader(h kgo.RecordHeader) bool {
-	return h.Key == RedriveHeader && string(h.Value) == t.Group
+func isRedriveHeader(h kgo.RecordHeader, group string) bool {
+	return h.Key == RedriveHeader && string(h.Value) == group
 }
 
 // original returns nil if the log no longer has the offset.
@@ -97,13 +99,7 @@ func (t *Topic) original(ctx context.Context, p plan.Partition, offset int64) (*
 			return nil, err
 		}
 		f = fetched{from: offset, next: piece.Next, records: slices.DeleteFunc(piece.Records, func(r *kgo.Record) bool { return r.Attrs.IsControl() })}
-		var transactional []int64
-		for _, r := range f.records {
-			if r.Attrs.IsTransactional() {
-				transactional = append(transactional, r.Offset)
-			}
-		}
-		if f.aborted, err = t.src.Aborted(ctx, t.leaders[p], p, transactional); err != nil {
+		if f.aborted, err = t.aborted(ctx, p, f.records); err != nil {
 			return nil, err
 		}
 		if len(t.fetched) >= cachedPartitions {
@@ -115,4 +111,23 @@ func (t *Topic) original(ctx context.Context, p plan.Partition, offset int64) (*
 		return f.records[at], nil
 	}
 	return nil, nil
+}
+
+// aborted returns, by offset, whether the records belong to aborted transactions.
+func (t *Topic) aborted(ctx context.Context, p plan.Partition, records []*kgo.Record) (map[int64]bool, error) {
+	var transactional []int64
+	for _, r := range records {
+		if r.Attrs.IsTransactional() {
+			transactional = append(transactional, r.Offset)
+		}
+	}
+	return t.src.Aborted(ctx, t.leaders[p], p, transactional)
+}
+
+// joinDoubts names both, so that the decision about one does not hide the other. second may be empty.
+func joinDoubts(first, second string) string {
+	if second == "" {
+		return first
+	}
+	return first + ", and " + second
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -30,9 +31,19 @@ type Tally struct {
 	WithoutHeaders int            `json:"without_headers"`
 	Skipped        int            `json:"skipped"`
 	Doubtful       map[string]int `json:"doubtful"` // by reason
+	Refused        []Refused      `json:"refused"`  // of Skipped
 }
 
-func newTally() Tally { return Tally{Sent: map[string]int{}, Doubtful: map[string]int{}} }
+// Refused is a letter that was skipped because its topic does not accept the record.
+type Refused struct {
+	Place
+	Topic string `json:"topic"`
+	Error string `json:"error"`
+}
+
+func newTally() Tally {
+	return Tally{Sent: map[string]int{}, Doubtful: map[string]int{}, Refused: []Refused{}}
+}
 
 func (n *Tally) add(l *Letter, sent bool) {
 	if l.Doubt != "" {
@@ -45,34 +56,53 @@ func (n *Tally) add(l *Letter, sent bool) {
 	}
 }
 
-// pending visits the letters of a partition that no redrive has handled.
-func (t *Topic) pending(ctx context.Context, p plan.Partition, choice Choice, visit func(l *Letter, send bool) error) error {
-	if t.handledErr != nil {
-		return fmt.Errorf("reading the offsets of group %s: %w", t.ProgressGroup(), t.handledErr)
-	}
+// scanPending visits the letters of a partition that no redrive has handled.
+func (t *Topic) scanPending(ctx context.Context, p plan.Partition, visit func(*Letter) error) error {
 	if t.handled[p] > t.ends[p] {
 		return fmt.Errorf("%v was truncated below the offset of group %s; reset that group", p, t.ProgressGroup())
 	}
-	return t.scan(ctx, p, max(t.starts[p], t.handled[p]), t.ends[p], func(l *Letter) error {
-		if err := t.examine(ctx, l); err != nil {
-			return err
-		}
-		return visit(l, l.Doubt == "" || choice == Send && l.Record != nil && !l.barred)
-	})
+	return t.scan(ctx, p, max(t.starts[p], t.handled[p]), t.ends[p], visit)
 }
 
-// Preview counts what Redrive would do.
+// scanAll visits the letters that a redrive is about.
+func (t *Topic) scanAll(ctx context.Context, visit func(*Letter) error) error {
+	if t.handledErr != nil {
+		return fmt.Errorf("reading the offsets of group %s: %w", t.ProgressGroup(), t.handledErr)
+	}
+	if t.only != nil {
+		return t.scanOnly(ctx, visit)
+	}
+	for _, p := range cluster.PartitionsOf(t.ends) {
+		if err := t.scanPending(ctx, p, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c Choice) sends(l *Letter) bool {
+	return l.Doubt == "" || c == Send && l.Record != nil && !l.barred
+}
+
+// Preview counts what Redrive would do. It must precede Redrive.
 func (t *Topic) Preview(ctx context.Context, choice Choice) (Tally, error) {
 	n := newTally()
-	for _, p := range cluster.PartitionsOf(t.ends) {
-		if err := t.pending(ctx, p, choice, func(l *Letter, send bool) error {
-			n.add(l, send)
-			return nil
-		}); err != nil {
+	if slices.ContainsFunc(slices.Sorted(maps.Keys(t.consumed)), func(topic string) bool { return t.isCompacted(ctx, topic) }) {
+		if err := t.scanAll(ctx, func(l *Letter) error { return t.watchKey(ctx, l) }); err != nil {
+			return n, err
+		}
+		if err := t.searchKeys(ctx); err != nil {
 			return n, err
 		}
 	}
-	return n, nil
+	err := t.scanAll(ctx, func(l *Letter) error {
+		if err := t.examine(ctx, l); err != nil {
+			return err
+		}
+		n.add(l, choice.sends(l))
+		return nil
+	})
+	return n, err
 }
 
 const (
@@ -84,9 +114,11 @@ const (
 // redrive sends letters in their order, so that one offset per partition says which were sent.
 type redrive struct {
 	*Topic
-	tally    Tally
-	producer *kgo.Client
-	admin    *cluster.Cluster
+	choice      Choice
+	skipRefused bool
+	tally       Tally
+	sender      *sender
+	admin       *cluster.Cluster
 
 	partition plan.Partition
 	next      int64     // the first offset that is not handled
@@ -94,53 +126,84 @@ type redrive struct {
 	bytes     int
 }
 
+// ErrRefused is the error for a letter whose record its topic does not accept.
+var ErrRefused = errors.New("the topic refuses the record")
+
 // Redrive appends the records of the pending letters to their partitions. It stores its progress
-// after they are written, so a killed process may repeat records, and loses none.
-func (t *Topic) Redrive(ctx context.Context, client *kgo.Client, choice Choice) (Tally, error) {
-	r := &redrive{Topic: t, tally: newTally(), admin: cluster.New(client)}
-	var err error
-	if r.producer, err = kgo.NewClient(append(slices.Clone(client.Opts()), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerBatchMaxBytes(64<<20))...); err != nil {
+// after they are written, so a killed process may repeat records, and loses none. It stops with
+// ErrRefused, unless skipRefused lets it list such letters and go on.
+func (t *Topic) Redrive(ctx context.Context, client *kgo.Client, choice Choice, skipRefused bool) (Tally, error) {
+	r := &redrive{Topic: t, choice: choice, skipRefused: skipRefused, tally: newTally(), admin: cluster.New(client),
+		sender: &sender{group: t.Group, options: client.Opts(), producers: map[compression]*kgo.Client{}}}
+	defer r.sender.close()
+	// A confirmation may have taken minutes since the preview.
+	if err := t.searchKeys(ctx); err != nil {
 		return r.tally, err
 	}
-	defer r.producer.Close()
+	if t.only != nil {
+		err := t.scanOnly(ctx, func(l *Letter) error { return r.handle(ctx, l) })
+		if err == nil {
+			err = r.flush()
+		}
+		return r.tally, err
+	}
 	for _, p := range cluster.PartitionsOf(t.ends) {
-		if r.partition, r.next = p, max(t.starts[p], t.handled[p]); r.next < t.ends[p] && err == nil {
-			err = r.sendPartition(ctx, choice)
+		if err := r.sendPartition(ctx, p); err != nil {
+			return r.tally, err
 		}
 	}
-	return r.tally, err
+	return r.tally, nil
 }
 
-func (r *redrive) sendPartition(ctx context.Context, choice Choice) error {
+func (r *redrive) sendPartition(ctx context.Context, p plan.Partition) error {
+	r.partition = p
+	r.next = max(r.starts[p], r.handled[p])
+	if r.next >= r.ends[p] {
+		return nil
+	}
 	if err := r.save(); err != nil { // nothing is sent unless progress can be stored
 		return err
 	}
-	err := r.pending(ctx, r.partition, choice, func(l *Letter, send bool) error {
-		if l.Doubt != "" && choice == "" {
-			return fmt.Errorf("the letter at offset %d of %v has become doubtful: %s", l.Stored.Offset, r.partition, l.Doubt)
+	err := r.scanPending(ctx, p, func(l *Letter) error {
+		if err := r.handle(ctx, l); err != nil || r.next-r.handled[p] < saveEvery {
+			return err
 		}
-		if !send || len(r.batch) > 0 && (l.Origin != r.batch[0].Origin || r.bytes+sizeOf(l) > batchBytes) {
-			if err := cmp.Or(r.flush(), ctx.Err()); err != nil {
-				return err
-			}
-		}
-		if send {
-			r.batch, r.bytes = append(r.batch, l), r.bytes+sizeOf(l)
-		} else {
-			r.finish(l, false)
-		}
-		if r.next-r.handled[r.partition] >= saveEvery {
-			return r.save()
-		}
-		return nil
+		return r.save()
 	})
 	if err == nil {
-		if err = r.flush(); err == nil {
-			r.next = r.ends[r.partition]
-		}
+		err = r.flush()
+	}
+	if err == nil {
+		r.next = r.ends[p]
 	}
 	return errors.Join(err, r.save())
+}
+
+// handle skips a letter, or adds it to the batch.
+func (r *redrive) handle(ctx context.Context, l *Letter) error {
+	if err := r.examine(ctx, l); err != nil {
+		return err
+	}
+	if l.Doubt != "" && r.choice == "" {
+		return fmt.Errorf("%s has become doubtful: %s", r.nameOf(l), l.Doubt)
+	}
+	send := r.choice.sends(l)
+	if !send || len(r.batch) > 0 && (l.Origin != r.batch[0].Origin || r.bytes+sizeOf(l) > batchBytes) {
+		if err := cmp.Or(r.flush(), ctx.Err()); err != nil {
+			return err
+		}
+	}
+	if !send {
+		r.finish(l, false)
+		return nil
+	}
+	r.batch = append(r.batch, l)
+	r.bytes += sizeOf(l)
+	return nil
+}
+
+func (t *Topic) nameOf(l *Letter) string {
+	return fmt.Sprintf("the letter at offset %d of %s-%d", l.Stored.Offset, t.Name, l.Stored.Partition)
 }
 
 func sizeOf(l *Letter) int {
@@ -157,27 +220,27 @@ func (r *redrive) finish(l *Letter, sent bool) {
 	r.next = l.Stored.Offset + 1
 }
 
-// flush is not interrupted by a signal, which would leave unknown what was written.
 func (r *redrive) flush() error {
-	// kgo does not cancel a Produce request in flight.
-	defer time.AfterFunc(writeTimeout, r.producer.Close).Stop()
-	var records []*kgo.Record
-	for _, l := range r.batch {
-		headers := slices.DeleteFunc(slices.Clone(l.Record.Headers), r.isRedriveHeader)
-		records = append(records, &kgo.Record{Topic: l.Origin.Topic, Partition: l.Origin.ID, Key: l.Record.Key, Value: l.Record.Value,
-			Headers: append(headers, kgo.RecordHeader{Key: RedriveHeader, Value: []byte(r.Group)})})
+	if len(r.batch) == 0 {
+		return nil
 	}
-	failures := map[*kgo.Record]error{}
-	for _, result := range r.producer.ProduceSync(context.Background(), records...) {
-		failures[result.Record] = result.Err
-	}
+	outcomes := r.sender.send(usual, r.batch...)
 	for i, l := range r.batch {
-		if err := failures[records[i]]; errors.Is(err, kgo.ErrClientClosed) {
-			return fmt.Errorf("writing to %v timed out; the next redrive may repeat %d records", l.Origin, len(records)-i)
-		} else if err != nil {
-			return fmt.Errorf("writing the letter at offset %d of %v to %v: %w", l.Stored.Offset, r.partition, l.Origin, explainDenial(err, l.Origin.Topic))
+		err := outcomes[i]
+		if isRefusal(err) {
+			err = r.sender.sendAlone(l)
 		}
-		r.finish(l, true)
+		switch {
+		case errors.Is(err, kgo.ErrClientClosed):
+			return fmt.Errorf("writing to %v timed out; the next redrive may repeat %d records", l.Origin, len(r.batch)-i)
+		case isRefusal(err) && r.skipRefused:
+			r.tally.Refused = append(r.tally.Refused, Refused{Place{l.Stored.Partition, l.Stored.Offset}, l.Origin.Topic, err.Error()})
+		case isRefusal(err):
+			return fmt.Errorf("writing %s to %v: %w: %w", r.nameOf(l), l.Origin, ErrRefused, err)
+		case err != nil:
+			return fmt.Errorf("writing %s to %v: %w", r.nameOf(l), l.Origin, explainDenial(err, l.Origin.Topic))
+		}
+		r.finish(l, err == nil)
 	}
 	r.batch, r.bytes = nil, 0
 	return nil

@@ -72,6 +72,18 @@ func Redrive(group, topic string, readers []string, missing error) Warning {
 	return redriveReaders.with(topic, group, others)
 }
 
+// RedriveCompaction warns of sending dead letters back to a topic that is compacted, or may be so
+// because of unknown.
+func RedriveCompaction(topic string, compacted bool, unknown error) List {
+	switch {
+	case unknown != nil:
+		return List{redrivePolicyUnknown.with(topic, unknown)}
+	case compacted:
+		return List{redriveCompacted.with(topic)}
+	}
+	return nil
+}
+
 // DeadLetterTopic warns of a dead-letter topic that will not accept a group's letters.
 func DeadLetterTopic(ctx context.Context, src *cluster.Cluster, group, topic string) List {
 	ctx, cancel := Bounded(ctx)

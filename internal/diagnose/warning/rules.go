@@ -91,6 +91,11 @@ var (
 		"Records of group %s will die without dead letters: topic %s %s."}
 	redriveReaders = rule{"redrive_readers", Harmful,
 		"Every consumer of topic %s gets these records again, not only group %s. Its other groups: %s."}
+	redriveCompacted = rule{"redrive_compacted", Harmful,
+		"Topic %s is compacted: each record that is sent back becomes the latest value of its key. " +
+			"That undoes the newer values and tombstones of doubtful letters, and any that are written during the redrive."}
+	redrivePolicyUnknown = rule{"redrive_policy_unknown", Harmful,
+		"The cleanup.policy of topic %s could not be read (%v). If it is compacted, these records undo newer values and tombstones of their keys."}
 	unconsumedRecords = rule{"unconsumed_records", Harmful, "%s"}
 
 	// Access.
