@@ -47,10 +47,12 @@ func (j *jobs) await(condition func() bool) {
 	}
 }
 
-func (j *jobs) reset() {
+func (j *jobs) reset() { j.resetTo(0) }
+
+func (j *jobs) resetTo(offset int64) {
 	topic := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: "jobs"}
 	for p := range j.partitions {
-		topic.Partitions = append(topic.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p})
+		topic.Partitions = append(topic.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p, StartOffset: offset})
 	}
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
 	j.await(func() bool {

@@ -55,6 +55,8 @@ func TestAQueueReadsRemoteSegments(t *testing.T) {
 	require.Equal(t, "0-1×1", w.fetch())
 	require.Empty(t, w.finish(acknowledge(0, 1, delivery.Accept, delivery.Reject)))
 	assert.Equal(t, []string{"1 jobs 0 1 workers 1 " + sharestate.CauseRejected}, j.deadLetters(1))
+	_, status := j.describe()
+	assert.Zero(t, status.Losses.Expired, "remote records are not deleted")
 	assert.Equal(t, values[2:], j.drain(len(values)-2))
 }
 
@@ -91,8 +93,48 @@ func TestAQueueSkipsWhatCompactionAndDeleteRecordsRemoved(t *testing.T) {
 	w.MaxRecords = 1
 	assert.Equal(t, "7-7×1", w.fetch())
 	assert.Equal(t, "8-8×1", w.fetch(acknowledge(7, 7, delivery.Accept)))
-	lag, _ := j.describe()
+	lag, status := j.describe()
 	assert.EqualValues(t, 2, lag)
+	assert.EqualValues(t, 1, status.Losses.Expired, "what compaction removes has a newer record")
+}
+
+func TestLossesSurviveALeaderChangeAndARestart(t *testing.T) {
+	j := startJobs(t, 1, barnabastest.WithBrokers(3))
+	j.MoveLeader("jobs", 0, 1)
+	j.produce(0, "0", "1", "2", "3")
+	deleted, err := kadm.NewClient(j.client).DeleteRecords(t.Context(), kadm.Offsets{"jobs": {0: {Topic: "jobs", At: 3}}})
+	require.NoError(t, cmp.Or(err, deleted.Error()))
+	w := j.member("a", 1)
+	require.Equal(t, "3-3×1", w.fetch())
+	require.Empty(t, w.finish(acknowledge(3, 3, delivery.Reject)))
+	for id := 1; id <= 3; id++ {
+		j.CrashBroker(id)
+		j.RestartBroker(id)
+	}
+	_, status := j.describe()
+	assert.EqualValues(t, 3, status.Losses.Expired)
+	assert.EqualValues(t, 1, status.Losses.Dropped)
+	assert.Less(t, status.Losses.ExpiredAgoMs, time.Hour.Milliseconds())
+
+	j.reset()
+	_, status = j.describe()
+	assert.Zero(t, status.Losses.Expired, "offsets 0 to 2 were deleted before this reset")
+}
+
+func TestAStateAboveMessageMaxBytesIsStored(t *testing.T) {
+	j := startJobs(t, 1, barnabastest.WithConfig("message.max.bytes=8000"))
+	records, types := make([]*kgo.Record, 500), make([]int8, 500)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: "jobs"}
+		types[i] = []int8{delivery.Release, delivery.Accept}[i%2]
+	}
+	require.NoError(t, j.client.ProduceSync(t.Context(), records...).FirstErr())
+	w := j.member("a", 1)
+	require.Equal(t, "0-499×1", w.fetch())
+	require.Empty(t, w.finish(acknowledge(0, 499, types...)))
+	j.CrashBroker(1)
+	j.RestartBroker(1)
+	assert.Contains(t, j.member("b", 1).fetch(), "0-0×2")
 }
 
 func TestTheStateTopicIsPruned(t *testing.T) {

@@ -35,3 +35,22 @@ func TestAQueueThatHasReadNothingNoticesAnUncleanElection(t *testing.T) {
 	j.produce(0, "0", "1", "2")
 	require.Equal(t, "0-2×1", j.member("b", behind).fetch())
 }
+
+// No member fetches between the reset and the election.
+func TestAResetQueueNoticesAnUncleanElection(t *testing.T) {
+	j := startJobs(t, 1, barnabastest.WithBrokers(3), barnabastest.WithConfig("default.replication.factor=2", "min.insync.replicas=1",
+		"unclean.leader.election.enable=true", "share.coordinator.state.topic.replication.factor=3", "share.coordinator.state.topic.min.isr=1"))
+	topics, err := kadm.NewClient(j.client).ListTopics(t.Context(), "jobs")
+	require.NoError(t, err)
+	replicas := topics["jobs"].Partitions[0].Replicas
+	ahead, behind := int(replicas[0]), int(replicas[1])
+	j.StopBroker(behind)
+	j.produce(0, "lost", "lost")
+	j.resetTo(2)
+
+	j.StopBroker(ahead)
+	j.RestartBroker(behind)
+	j.client = j.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	j.produce(0, "0", "1", "2")
+	require.Equal(t, "0-2×1", j.member("b", behind).fetch())
+}

@@ -55,8 +55,10 @@ func (b *Broker) connectShareGroups() {
 		SyncGroups:  b.groupConfigs.Sync,
 		MaxSessions: int(v.Int("group.share.max.share.sessions")),
 		Limits:      limits,
-		DeadLetters: &sharing.DeadLetterTopics{ZK: b.zk, Admin: b.newAdmin(), Cluster: b.cluster, Peers: s.deadLetterPeers, Values: b.configs.Values},
-		Log:         log,
+		DeadLetters: &sharing.DeadLetterTopics{
+			ZK: b.zk, Admin: b.newAdmin(), Cluster: b.cluster, Peers: s.deadLetterPeers, Values: b.configs.Values, Named: b.groupConfigs.DeadLetterTopics,
+		},
+		Log: log,
 	})
 }
 

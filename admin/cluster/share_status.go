@@ -8,6 +8,7 @@ import (
 
 	"barnabas/internal/base/verdict"
 	"barnabas/internal/diagnose/queues"
+	"barnabas/internal/sharestate"
 )
 
 // sharePrecedence orders the statuses of a share group's partitions. The group has the last.
@@ -32,6 +33,37 @@ func judgeShareGroup(empty bool, partitions []GroupPartition) verdict.Verdict {
 			v.Partitions = append(v.Partitions, keyOf(p.Partition))
 		}
 	}
+	return withLosses(v, partitions)
+}
+
+// withLosses keeps a group from looking well because the records that it lagged by are gone. A status
+// that has a cause of its own stays, and its reason names the losses.
+func withLosses(v verdict.Verdict, partitions []GroupPartition) verdict.Verdict {
+	var all queues.Losses
+	var recent []verdict.Key
+	for _, p := range partitions {
+		losses := p.Queue.Losses()
+		all = all.Plus(losses)
+		if losses.Recent() {
+			recent = append(recent, keyOf(p.Partition))
+		}
+	}
+	if all.String() == "" {
+		return v
+	}
+	if v.Status == verdict.CaughtUp {
+		v.Reason = "no record waits"
+	}
+	if recent == nil {
+		v.Reason += "; earlier, " + all.String()
+		return v
+	}
+	v.Reason += "; lost records: " + all.String()
+	if !v.Bad && v.Status != verdict.NoMembers {
+		v.Status = verdict.LostRecords
+		v.Partitions = recent
+	}
+	v.Bad = true
 	return v
 }
 
@@ -39,8 +71,8 @@ func (g GroupPartition) shareStatus(empty bool) (verdict.Status, string) {
 	q, in := g.Queue, g.statusInput()
 	b, limitMs := cmp.Or(in.Backlog, &verdict.Backlog{Stable: -1}), cmp.Or(q.StallMs, verdict.UnlearnedLimitMs)
 	held := q.Group.ReadCommitted && b.First == b.Stable
-	switch cause, why := q.Stuck(); {
-	case cause != queues.NotStuck:
+	switch cause, why := q.Stuck(g.Partition); {
+	case cause != sharestate.NotStuck:
 		return verdict.Stalled, fmt.Sprintf("stuck on %v: %s", g.Partition, why)
 	case g.Drained():
 		return verdict.CaughtUp, ""

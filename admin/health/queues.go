@@ -9,6 +9,7 @@ import (
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/groupconfig"
+	"barnabas/internal/sharestate"
 )
 
 func isShareGroup(list []cluster.GroupPartition) bool { return len(list) > 0 && list[0].Queue != nil }
@@ -18,27 +19,27 @@ func (d doctor) queueFindings() (found []Finding) {
 	for _, name := range d.groupNames() {
 		if list := d.s.Groups[name]; isShareGroup(list) {
 			found = slices.Concat(found, d.stuckQueue(name, list), d.unreadableQueue(name, list),
-				d.deadLetterTopic(list[0].Queue.Group), d.unsentDeadLetters(name, list))
+				d.deadLetterTopic(list[0].Queue.Group), d.lostRecords(name, list))
 		}
 	}
 	return found
 }
 
-var stuckRemedies = map[queues.Cause]string{
-	queues.StateMissing: "stop the group's members, and choose where delivery starts again with 'barnabas group reset'; --to-earliest skips nothing",
-	queues.Failing:      "fix what the error names, such as an offline partition, too few replicas in the ISR or damaged records; the leader keeps retrying",
-	queues.WindowFull: "check that member's log and threads, and restart it, which releases its records; " +
+var stuckRemedies = map[sharestate.Stall]string{
+	sharestate.StateMissing: "stop the group's members, and choose where delivery starts again with 'barnabas group reset'; --to-earliest skips nothing",
+	sharestate.Failing:      "fix what the error names, such as an offline partition, too few replicas in the ISR or damaged records; the leader keeps retrying",
+	sharestate.WindowFull: "check that member's log and threads, and restart it, which releases its records; " +
 		"if a record may take that long, raise the group's share.partition.max.record.locks",
-	queues.LocksExpire: "give the members share.acquire.mode=record_limit and a lower max.poll.records, " +
+	sharestate.LocksExpire: "give the members share.acquire.mode=record_limit and a lower max.poll.records, " +
 		"raise the group's share.record.lock.duration.ms, or renew the locks",
-	queues.NotFetched: "the members heartbeat but do not poll: check their logs and threads, and restart them",
+	sharestate.NotFetched: "the members heartbeat but do not poll: check their logs and threads, and restart them",
 }
 
 // stuckQueue returns one finding for each cause.
 func (d doctor) stuckQueue(name string, list []cluster.GroupPartition) (found []Finding) {
 	for _, p := range list {
-		cause, why := p.Queue.Stuck()
-		if cause == queues.NotStuck {
+		cause, why := p.Queue.Stuck(p.Partition)
+		if cause == sharestate.NotStuck {
 			continue
 		}
 		at := slices.IndexFunc(found, func(f Finding) bool { return f.Advice == stuckRemedies[cause] })
@@ -88,14 +89,36 @@ func (d doctor) deadLetterTopic(g *queues.Group) []Finding {
 	return []Finding{f}
 }
 
-func (d doctor) unsentDeadLetters(name string, list []cluster.GroupPartition) []Finding {
-	f, unsent := Finding{Rule: "dead_letters_refused", Inspect: d.describeGroup(name)}, 0
-	for _, p := range list {
-		if s := p.Queue.Status; s != nil && s.Unsent > 0 {
-			unsent += int(s.Unsent)
-			f.Add(name+" "+p.Partition.String(), finding.Group(name))
+// queueLosses are the kinds of loss. A summary has the group and the number of its nouns.
+var queueLosses = []struct {
+	rule, summary, noun string
+	of                  func(queues.Losses) queues.Loss
+}{
+	{"queue_records_expired", "retention or DeleteRecords has removed %[2]s that share group %[1]s had not finished", "record",
+		func(l queues.Losses) queues.Loss { return l.Expired }},
+	{"dead_without_letter", "share group %s has dropped %s after a rejection or at the delivery limit, while it had no dead-letter topic", "record",
+		func(l queues.Losses) queues.Loss { return l.Dropped }},
+	{"dead_letters_refused", "the dead-letter topic of share group %s has refused %s", "dead letter",
+		func(l queues.Losses) queues.Loss { return l.Refused }},
+}
+
+// lostRecords returns one finding for each kind of loss. An old loss is only a note.
+func (d doctor) lostRecords(name string, list []cluster.GroupPartition) (found []Finding) {
+	for _, kind := range queueLosses {
+		f := Finding{Rule: kind.rule, Inspect: d.describeGroup(name)}
+		var total queues.Loss
+		for _, p := range list {
+			loss := kind.of(p.Queue.Losses())
+			if loss.Records > 0 {
+				total = total.Plus(loss)
+				f.Add(name+" "+p.Partition.String(), finding.Group(name))
+			}
 		}
+		f.Summary = fmt.Sprintf(kind.summary, name, countWithNoun(int(total.Records), kind.noun))
+		if !total.Recent() {
+			f.Severity = Note
+		}
+		found = append(found, findingIfAffected(f)...)
 	}
-	f.Summary = fmt.Sprintf("the dead-letter topic of share group %s has refused %s", name, countWithNoun(unsent, "dead letter"))
-	return findingIfAffected(f)
+	return found
 }

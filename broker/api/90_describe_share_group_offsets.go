@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/internal/consumergroup"
 	"barnabas/internal/base/refusal"
 	"barnabas/internal/sharestate"
 )
@@ -35,6 +36,7 @@ func (d *Dispatcher) describeShareGroupOffsets(c *call, req *kmsg.DescribeShareG
 		for i, row := range reads.rows {
 			if status := fillShareOffset(row, results[2*i], results[2*i+1]); status != nil && sharestate.WantsStatus(req) {
 				status.Missing = reads.initialized[i] && results[2*i].State == nil
+				status.AssignedMs = reads.assignedMs[i]
 				sharestate.PutStatus(row, status)
 			}
 		}
@@ -46,6 +48,7 @@ func (d *Dispatcher) describeShareGroupOffsets(c *call, req *kmsg.DescribeShareG
 type shareOffsetReads struct {
 	rows        []*shareOffset
 	initialized []bool
+	assignedMs  []int64
 	ops         []sharestate.Operation
 }
 
@@ -67,6 +70,7 @@ func (d *Dispatcher) listShareOffsets(
 			req.Topics = append(req.Topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: live.Name, Partitions: t.Partitions()})
 		}
 	}
+	assignedMs := g.AssignedMs(time.Now().UnixMilli())
 	for _, t := range req.Topics {
 		topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: t.Topic, Partitions: make([]shareOffset, len(t.Partitions))}
 		var code int16
@@ -80,6 +84,7 @@ func (d *Dispatcher) listShareOffsets(
 			key := sharestate.Key{Group: req.GroupID, TopicID: topic.TopicID, Partition: index}
 			if initialized, found := stored[key]; found {
 				reads.rows, reads.initialized = append(reads.rows, &topic.Partitions[i]), append(reads.initialized, initialized)
+				reads.assignedMs = append(reads.assignedMs, assignedMs[consumergroup.Partition{Topic: topic.TopicID, Index: index}])
 				reads.ops = append(reads.ops, sharestate.Operation{Action: sharestate.Read, Key: key}, sharestate.Operation{Action: sharestate.Inspect, Key: key})
 			}
 		}
@@ -100,6 +105,6 @@ func fillShareOffset(row *shareOffset, read, inspected sharestate.Result) *share
 		return nil
 	}
 	row.Lag = s.Lag(status.End)
-	status.Retried, status.Archiving, status.Dead, status.Unsent = s.Count(sharestate.Available), s.Count(sharestate.Archiving), s.Dead, s.Unsent
+	status.AddState(s, time.Now().UnixMilli())
 	return status
 }

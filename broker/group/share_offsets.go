@@ -93,7 +93,9 @@ func (c *Core) resetShareOffsets(nowMs int64, g *group, topics []sharestate.Star
 			for _, t := range topics {
 				for _, index := range slices.Sorted(maps.Keys(t.Offsets)) {
 					key := sharestate.Key{Group: g.name, TopicID: t.TopicID, Partition: index}
-					ops = append(ops, sharestate.Operation{Action: sharestate.Reset, Key: key, State: sharestate.State{Start: t.Offsets[index]}})
+					// Without a leader epoch, the shell asks the partition's leader for the log's.
+					state := sharestate.State{Start: t.Offsets[index], LeaderEpoch: sharestate.None, LogEpoch: sharestate.None}
+					ops = append(ops, sharestate.Operation{Action: sharestate.Reset, Key: key, State: state})
 				}
 			}
 			return ops

@@ -477,6 +477,17 @@ var (
 	ShareLag               = gauge("barnabas_share_group_lag", "Unfinished records, by group, topic and partition, from the group's coordinator. Absent if unknown.")
 	ShareInFlight          = gauge("barnabas_share_group_in_flight_records", "Records that members have locked, with the same labels.")
 	ShareDead              = counter("barnabas_share_group_dead_records_total", "Records that were rejected or reached the delivery limit, with the same labels.")
+
+	ShareGroupExpired = counter("barnabas_share_group_expired_records_total",
+		"Offsets that retention or DeleteRecords removed before the group had finished them, with the same labels.")
+	ShareGroupUnlettered = counter("barnabas_share_group_dead_without_letter_total",
+		"Dead records that got no dead letter, because the group has no topic for them or that refused them, with the same labels.")
+	ShareGroupStalled = gauge("barnabas_share_group_stalled",
+		"1 for each partition that is stuck, with the same labels and cause: state_missing, failing, window_full, not_fetched or locks_expire.")
+	ShareGroupMembers   = gauge("barnabas_share_group_members", "Members, by group.")
+	ShareExpiredRecords = counter("barnabas_share_expired_records_total",
+		"Offsets of the partitions that the broker leads that were deleted unfinished. They are counted at the group's next fetch.")
+	ShareDroppedRecords = counter("barnabas_share_dropped_records_total", "Records that died in a group without a dead-letter topic.")
 )
 
 // Consumer group lag. The names are kafka_exporter's. A group's coordinator reports it, with the

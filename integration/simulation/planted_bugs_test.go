@@ -100,6 +100,8 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H63", plantedSingleDeadLetter},
 	{"H63", plantedPrunedSnapshots},
 	{"H63", plantedShortRenewal},
+	{"H63", plantedResetWithoutEpoch},
+	{"H63", plantedUncountedExpiry},
 }
 
 // quickHazards lists the hazards whose planted bugs are tested in a quick run. The first few seeds
@@ -136,6 +138,8 @@ var scenarioFor = map[string]scenario{
 	plantedSingleDeadLetter:  scenarios["H63"],
 	plantedPrunedSnapshots:   scenarios["H63"],
 	plantedShortRenewal:      scenarios["H63"],
+	plantedResetWithoutEpoch: scenarios["H63-unclean"],
+	plantedUncountedExpiry:   scenarios["H63"],
 }
 
 // Each planted bug must be detected, which shows that the simulation can find bugs. Without a

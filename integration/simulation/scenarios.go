@@ -52,6 +52,7 @@ type scenario struct {
 
 	undeletes bool // deleted topics are kept, undeleted and purged; see undelete.go
 	queues    bool // a share group consumes; see share_group.go
+	lateReset bool // the reset of one of its partitions waits for loseJobs
 	plans     bool // a request may reassign several partitions, in small batches; see reassignment_plans.go
 	untiers   bool // tiered topics stop their uploads, turn tiering off, and turn it on again
 }
@@ -80,6 +81,7 @@ var scenarios = map[string]scenario{
 		}},
 	"H63-unclean": {queues: true, kinds: []faultKind{}, warmUp: 2 * time.Second, prepare: func(s *Sim) {
 		s.electUncleanly()
+		s.only.lateReset = true
 		s.only.adminOps, s.logConfig.MinInsync = []func(*Sim){loseJobs, electByAPI}, 1
 		s.faults.every, s.faults.lose, s.faults.delay = 4*time.Second, s.faults.lose/10, s.faults.delay/10
 	}},

@@ -1,9 +1,12 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/controller"
 	"barnabas/internal/engine/delivery"
@@ -67,7 +70,16 @@ func (g *shareGroup) consume(tp controller.TopicPartition) {
 	p := &sharePartition{shareGroup: g, tp: tp, key: sharestate.Key{Group: "workers", Partition: tp.Partition}, jobs: map[int64][]*job{}}
 	copy(p.key.TopicID[:], tp.Topic)
 	g.partitions = append(g.partitions, p)
-	g.s.w.schedule(pick(g.s.w, []time.Duration{0, 0, g.s.w.between(0, faultPhase/2)}), p.planCreation)
+	p.resets = tp.Topic == jobsTopic && tp.Partition == 0 && !g.latest
+	after := pick(g.s.w, []time.Duration{0, 0, g.s.w.between(0, faultPhase/2)})
+	switch {
+	case p.resets && g.s.only.lateReset:
+		g.s.w.schedule(after+faultPhase/2, p.planReset)
+	case p.resets:
+		g.s.w.schedule(after, p.planReset)
+	default:
+		g.s.w.schedule(after, p.planCreation)
+	}
 	for i := range 3 {
 		m := &shareMember{sharePartition: p, demand: delivery.Request{
 			Member: fmt.Sprint("worker", i), MaxRecords: pick(g.s.w, []int64{2, 7, 500}), BatchSize: pick(g.s.w, []int64{1, 500}), Strict: g.s.w.chance(0.5),
@@ -91,7 +103,8 @@ func (g *shareGroup) planJob() {
 
 // loseJobs lets a leader of jobsTopic commit alone, and kills it.
 func loseJobs(s *Sim) {
-	tp := pick(s.w, s.shares.partitions[:durablePartitions]).tp
+	p := pick(s.w, s.shares.partitions[:durablePartitions])
+	tp := p.tp
 	n := s.leaderFor(tp)
 	if n == nil || !s.w.chance(0.4) {
 		return
@@ -99,7 +112,12 @@ func loseJobs(s *Sim) {
 	for _, id := range n.broker.metadata[tp].Replicas {
 		s.cutLink(n, s.nodes[id-1], 3*lagMax, 3*lagMax)
 	}
-	s.duringFaults(s.w.between(2*lagMax, 3*lagMax), func() {
+	crashAfter := s.w.between(2*lagMax, 3*lagMax)
+	if p.resets {
+		// The reset reads an end that only this leader has.
+		s.w.schedule(crashAfter-time.Millisecond, p.planReset)
+	}
+	s.duringFaults(crashAfter, func() {
 		if s.inject(crash, n); n.previousSession != nil && !n.previousSession.expired {
 			s.zk.expire(n.previousSession)
 		}
@@ -118,18 +136,60 @@ func replaceQueueLeader(s *Sim) {
 
 // planCreation creates the state, as the group coordinator does, or an operator after its loss.
 func (p *sharePartition) planCreation() {
+	p.createBy(sharestate.Create, sharestate.State{Start: sharestate.None})
+}
+
+// createBy repeats an operation until the partition has a state.
+func (p *sharePartition) createBy(action sharestate.Action, state sharestate.State) {
 	p.s.w.schedule(200*time.Millisecond, func() {
 		if p.created {
 			return
 		}
+		p.pollsFrom = p.s.w.now + 3*lagMax
 		n := pick(p.s.w, p.s.nodes)
 		n.later(0, func() {
-			n.broker.callShareCoordinator(p, sharestate.Create, sharestate.State{Start: sharestate.None}, func(r sharestate.Result) {
-				p.created = p.created || r.Err == nil
+			n.broker.callShareCoordinator(p, action, state, func(r sharestate.Result) {
+				// A reset is fenced if an earlier attempt has succeeded without a response.
+				p.created = p.created || r.Err == nil || errors.Is(r.Err, kerr.FencedStateEpoch)
 			})
 		})
-		p.planCreation()
+		p.createBy(action, state)
 	})
+}
+
+// planReset creates the state by a reset, as soon as the partition has a leader.
+func (p *sharePartition) planReset() {
+	if p.resetBegun {
+		return
+	}
+	state, ok := p.resetToEnd()
+	if !ok {
+		p.s.w.schedule(200*time.Millisecond, p.planReset)
+		return
+	}
+	p.resetBegun = true
+	p.createBy(sharestate.Reset, state)
+}
+
+// resetToEnd returns the state of `group reset --to-latest`, with the epoch that the leader reports.
+// Its state epoch is 0, so it replaces no state.
+func (p *sharePartition) resetToEnd() (state sharestate.State, ok bool) {
+	n := p.s.leaderFor(p.tp)
+	if n == nil || !n.up || n.paused || n.broker.logs == nil || n.broker.failed {
+		return state, false
+	}
+	replica := n.broker.replicas.Partition(p.tp.Topic, p.tp.Partition)
+	if replica == nil || !replica.Leading() || replica.Log() == nil {
+		return state, false
+	}
+	end, epoch := replica.Log().HighWatermark(), replica.Status().LeaderEpoch
+	state = sharestate.State{Start: end, LeaderEpoch: sharestate.None, LogEpoch: delivery.EpochBefore(end, replica.Log(), epoch)}
+	if p.s.hasPlantedBug(plantedResetWithoutEpoch) {
+		state.LogEpoch = sharestate.None
+	}
+	p.latestEnds = append(p.latestEnds, loadedEnd{end, epoch})
+	p.began = max(p.began, end)
+	return state, true
 }
 
 // shareMember is one member's work on one partition.
@@ -172,7 +232,7 @@ func (m *shareMember) request() {
 	}
 	if m.session == nil {
 		n := s.leaderFor(m.tp)
-		if n == nil || !m.created {
+		if n == nil || !m.created || m.resets && m.s.w.now < m.pollsFrom {
 			m.planRequest()
 			return
 		}

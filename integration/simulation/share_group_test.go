@@ -8,7 +8,7 @@ import (
 
 func TestH63_AQueueSkipsNoRecordAndRepeatsNoConfirmedOne(t *testing.T) {
 	requirePasses(t, 10, "H63", func(d Tally) int {
-		return min(d.Confirmed/50, d.DeadLetters, d.LocksExpired, d.Prunes, d.QueuesKept, 10*d.QueuesFenced)
+		return min(d.Confirmed/50, d.DeadLetters, d.LocksExpired, d.Prunes, d.QueuesKept, d.JobsExpired, 10*d.QueuesFenced)
 	})
 	requirePasses(t, 15, "H63-unclean", func(d Tally) int { return 15 * d.QueuesReset })
 }

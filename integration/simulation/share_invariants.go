@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"barnabas/broker/commitlog"
 	"barnabas/controller"
@@ -22,6 +23,8 @@ const (
 	plantedSingleDeadLetter  = "dead letters are sent once"
 	plantedPrunedSnapshots   = "pruning deletes the newest snapshots"
 	plantedShortRenewal      = "a renewed lock expires early"
+	plantedResetWithoutEpoch = "a reset stores no leader epoch"
+	plantedUncountedExpiry   = "deleted records are passed without being counted"
 )
 
 // sharePartition is the history of one partition in the share group.
@@ -30,6 +33,10 @@ type sharePartition struct {
 	tp                 controller.TopicPartition
 	key                sharestate.Key
 	created, delivered bool
+	resets             bool // an operator creates the state, by a reset to the end
+	resetBegun         bool
+	pollsFrom          time.Duration    // when members begin after that reset
+	began              int64            // the highest offset at which delivery may have begun
 	jobs               map[int64][]*job // an offset has several only after a loss of records
 	// latestEnds are the log ends at which leaders have applied share.auto.offset.reset=latest.
 	latestEnds []loadedEnd
@@ -103,6 +110,7 @@ func (p *sharePartition) checkFinished(e entry) {
 // checkUpdate checks the records that the start offset passes, before they are deleted or compacted.
 // It leaves the offsets that may have had several records to converged.
 func (q *queue) checkUpdate(u *sharestate.State) {
+	q.checkLosses(u)
 	for h, m := q.history(), q.s.modelOf(q.tp); q.checked < u.Start && !h.lossy; q.checked++ {
 		if m != nil && q.checked < m.end() {
 			q.checkFinished(m.records[q.checked].entry)
@@ -112,6 +120,31 @@ func (q *queue) checkUpdate(u *sharestate.State) {
 			q.checkFinished(entry{offset: q.checked})
 		}
 	}
+}
+
+// checkLosses checks the counts of an update. A deleted record that was never delivered must count
+// as expired. One that was delivered may have been accepted instead.
+func (q *queue) checkLosses(u *sharestate.State) {
+	h := q.history()
+	dropped := u.Dead
+	if q.rules.DeadLetters {
+		dropped = 0
+	}
+	q.s.check(u.Dropped == dropped, "I31: %s: %d of %d dead records count as without a dead-letter topic", q, u.Dropped, u.Dead)
+	if h.lossy || q.mayHaveLostState() {
+		return // offsets may have been passed twice, or counts lost
+	}
+	if q.tp.Topic != jobsTopic {
+		return // compaction and aborts finish offsets too, and the log start offset may move by itself
+	}
+	var undelivered int64
+	for offset := q.began; offset < u.Start; offset++ {
+		if !slices.ContainsFunc(q.jobs[offset], func(j *job) bool { return j.deliveries > 0 }) {
+			undelivered++
+		}
+	}
+	q.s.check(undelivered <= u.Expired && u.Expired <= h.deleted,
+		"I31: %s: %d offsets count as expired, but %d were passed undelivered, and %d deleted", q, u.Expired, undelivered, h.deleted)
 }
 
 func (q *queue) noteLatest(end int64) {

@@ -160,6 +160,9 @@ func (q *queue) load(state *sharestate.State) error {
 		}
 		q.noteLatest(initial)
 	}
+	if state.Start == sharestate.None {
+		q.began = max(q.began, initial)
+	}
 	q.claimed, q.log, q.core = *state, q.replica.Log(), delivery.Load(state, initial, q.rules)
 	return nil
 }
@@ -196,6 +199,9 @@ func (q *queue) startWrite() {
 	}
 	u.StateEpoch, u.CreateMs, u.LeaderEpoch = q.claimed.StateEpoch, q.claimed.CreateMs, q.fencingEpoch()
 	delivery.CoverEnd(&u, q.log)
+	if q.s.hasPlantedBug(plantedUncountedExpiry) {
+		u.Expired = 0
+	}
 	q.checkUpdate(&u)
 	q.call(sharestate.Write, u, func(r sharestate.Result) {
 		q.core.Written(r.Err == nil || q.s.hasPlantedBug(plantedSingleWrite))
@@ -295,7 +301,7 @@ func (q *queue) read(first, last int64, committed bool) (batches []delivery.Batc
 		q.followRole(status.IsLeader, status.LeaderEpoch)
 	case errors.Is(out.Err, kerr.OffsetOutOfRange):
 		if start, err := q.listOffset(partition.TimeEarliest); err == nil && first < start {
-			q.core.SetLogStart(start)
+			q.s.Done.JobsExpired += int(q.core.SetLogStart(start).Records)
 			through = start - 1
 		}
 	case out.Err == nil:

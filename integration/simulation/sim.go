@@ -79,22 +79,22 @@ type Sim struct {
 type Tally struct {
 	ContainersKilled int // starts that found only the copy of the log ends
 
-	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated               int
-	TopicsCreated, TopicsDeleted, Reassignments, Plans, ISRChanges                                int
-	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                            int
-	Losses, TimedElections, EligibleElections, LimitsRemoved                                      int
-	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                            int
-	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired int
-	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read           int
-	Restores, RefusedZooKeeper                                                                    int
-	LowOnSpace, ResignedFull                                                                      int
-	Undeletes, Renames, RefusedUndeletes, Purges, RecordsRemoved                                  int
-	UntieredDeletions                                                                             int
-	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                    int
-	ObjectsDamaged, ObjectsReplaced, WrongStores                                                  int
-	Cleanings, Interrupted, Expired, KeysCompared                                                 int
-	ReadErrors, StoppedDamaged, EndedAtLimit, DamagedTwice, DamagedInReassignment                 int
-	Confirmed, DeadLetters, LocksExpired, Prunes, QueuesKept, QueuesFenced, QueuesReset           int
+	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated                  int
+	TopicsCreated, TopicsDeleted, Reassignments, Plans, ISRChanges                                   int
+	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                               int
+	Losses, TimedElections, EligibleElections, LimitsRemoved                                         int
+	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                               int
+	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired    int
+	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read              int
+	Restores, RefusedZooKeeper                                                                       int
+	LowOnSpace, ResignedFull                                                                         int
+	Undeletes, Renames, RefusedUndeletes, Purges, RecordsRemoved                                     int
+	UntieredDeletions                                                                                int
+	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                       int
+	ObjectsDamaged, ObjectsReplaced, WrongStores                                                     int
+	Cleanings, Interrupted, Expired, KeysCompared                                                    int
+	ReadErrors, StoppedDamaged, EndedAtLimit, DamagedTwice, DamagedInReassignment                    int
+	Confirmed, DeadLetters, LocksExpired, Prunes, QueuesKept, QueuesFenced, QueuesReset, JobsExpired int
 }
 
 const (

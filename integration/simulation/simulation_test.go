@@ -238,6 +238,7 @@ func (t *Tally) add(o Tally) {
 	t.QueuesKept += o.QueuesKept
 	t.QueuesFenced += o.QueuesFenced
 	t.QueuesReset += o.QueuesReset
+	t.JobsExpired += o.JobsExpired
 	t.Losses += o.Losses
 	t.ContainersKilled += o.ContainersKilled
 	t.Undeletes += o.Undeletes

@@ -18,11 +18,11 @@ type Action int8
 const (
 	Read    Action = iota
 	Create         // stores Start, unless the key has a state
-	Reset          // replaces the state by Start, if StateEpoch is higher than the stored one; a leader adds its epochs
+	Reset          // replaces the state by Start, if StateEpoch is higher than the stored one; see FORMAT.md for the epochs
 	Delete         // deletes the state, if it still has CreateMs
 	Claim          // reads the state for the leader in LeaderEpoch, and fences earlier leaders
 	Write          // merges an update from that leader
-	Inspect        // asks the partition's leader for a Status
+	Inspect        // asks the partition's leader for a Status; with a Start, also for its StartEpoch
 )
 
 // Operation is a request about one share partition.

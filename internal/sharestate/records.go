@@ -25,6 +25,7 @@ const (
 const (
 	finishedTag = 0
 	privateTag  = 0x4251
+	lossesTag   = 0x4252
 )
 
 // EncodeKey returns the key of a record.
@@ -63,10 +64,21 @@ func EncodeValue(t RecordType, s *State, finished int64) []byte {
 		b = append(kbin.AppendInt64(kbin.AppendInt64(b, r.First), r.Last), byte(r.State))
 		b = append(kbin.AppendInt16(b, r.Count), 0)
 	}
-	const tags, finishedBytes, privateBytes = 2, 4, 20
+	const finishedBytes, privateBytes, lossesBytes = 4, 20, 40
+	tags, hasLosses := byte(2), s.Losses != Losses{}
+	if hasLosses {
+		tags++
+	}
 	b = kbin.AppendInt32(append(b, tags, finishedTag, finishedBytes), int32(min(finished, math.MaxInt32)))
 	b = append(kbin.AppendUvarint(b, privateTag), privateBytes)
-	return kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt32(b, s.LogEpoch), s.Dead), s.Unsent)
+	b = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt32(b, s.LogEpoch), s.Dead), s.Unsent)
+	if hasLosses {
+		b = append(kbin.AppendUvarint(b, lossesTag), lossesBytes)
+		for _, n := range [...]int64{s.Expired, s.ExpiredMs, s.Dropped, s.DroppedMs, s.Floor} {
+			b = kbin.AppendInt64(b, n)
+		}
+	}
+	return b
 }
 
 // DecodeValue reads the value of a record. finished is None if the record does not have it.
@@ -98,6 +110,8 @@ func DecodeValue(t RecordType, b []byte) (s State, finished int64, err error) {
 			finished = int64(field.Int32())
 		case privateTag:
 			s.LogEpoch, s.Dead, s.Unsent = field.Int32(), field.Int64(), field.Int64()
+		case lossesTag:
+			s.Losses = Losses{field.Int64(), field.Int64(), field.Int64(), field.Int64(), field.Int64()}
 		}
 	})
 	return s, finished, r.Complete()

@@ -23,6 +23,10 @@ const (
 	BrokersPath = "/cluster/barnabas_share_groups"
 )
 
+// RedriveSuffix names the group whose start offsets say how far a group's dead letters were sent
+// back. It is a share group too, since their offsets do not expire.
+const RedriveSuffix = ".barnabas-redrive"
+
 // None stands for an offset or an epoch that is not set.
 const None = -1
 
@@ -100,6 +104,7 @@ type State struct {
 	LogEpoch int32 // the leader epoch of the newest batch that was read, or None
 	Dead     int64 // records that were rejected or reached the delivery limit since the last reset
 	Unsent   int64 // those of them that the group's dead-letter topic did not accept
+	Losses
 }
 
 // End is the offset after the last one that has a state.
@@ -135,6 +140,7 @@ func (s *State) Lag(end int64) int64 {
 func (s *State) Apply(u *State) {
 	s.LeaderEpoch, s.Start, s.LogEpoch = max(s.LeaderEpoch, u.LeaderEpoch), max(s.Start, u.Start), max(s.LogEpoch, u.LogEpoch)
 	s.Dead, s.Unsent = max(s.Dead, u.Dead), max(s.Unsent, u.Unsent)
+	s.Losses.apply(u.Losses)
 	s.Ranges = merge(s.Start, s.Ranges, u.Ranges)
 }
 

@@ -21,6 +21,14 @@ type Status struct {
 	LateMs     int64  `json:"late_ms,omitempty"`     // how long every acknowledgement has come after its lock expired
 	Problem    string `json:"problem,omitempty"`     // why state, records or dead letters cannot be read or written
 	ProblemMs  int64  `json:"problem_ms,omitempty"`  // how long that has lasted
+	IdleMs     int64  `json:"idle_ms,omitempty"`     // at least how long no member has fetched or acknowledged
+
+	// Also from the leader, for other brokers.
+	InMemory   *InMemory `json:"in_memory,omitempty"`
+	StartEpoch *int32    `json:"start_epoch,omitempty"` // the LogEpoch for the Start of an Inspect
+
+	// From the group coordinator.
+	AssignedMs int64 `json:"assigned_ms,omitempty"` // at least how long a member has had the partition
 
 	// From the stored state.
 	Missing   bool  `json:"missing,omitempty"` // the group has initialized the partition, but its state is gone
@@ -28,6 +36,34 @@ type Status struct {
 	Archiving int64 `json:"archiving"`
 	Dead      int64 `json:"dead"`
 	Unsent    int64 `json:"unsent"`
+
+	Losses *LossReport `json:"losses,omitempty"` // nil: unknown, as with Barnabas 1.2
+}
+
+// InMemory is what the leader has counted in a loaded state.
+type InMemory struct {
+	StateEpoch int32 `json:"state_epoch"`
+	Expired    int64 `json:"expired"`
+}
+
+// AddState completes a leader's status with the stored state.
+func (s *Status) AddState(state *State, nowMs int64) {
+	s.Retried = state.Count(Available)
+	s.Archiving = state.Count(Archiving)
+	s.Dead = state.Dead
+	s.Unsent = state.Unsent
+
+	// The stored state trails a loaded one, and has no locks. It would count the records that a member
+	// has just finished, or still holds. A loaded state of another epoch is from before a reset.
+	expired := state.ExpiredBelow(s.LogStart)
+	if m := s.InMemory; m != nil && m.StateEpoch == state.StateEpoch {
+		expired = max(m.Expired, state.Expired)
+	}
+	s.InMemory = nil
+	s.Losses = &LossReport{Expired: expired, Dropped: state.Dropped, DroppedAgoMs: max(0, nowMs-state.DroppedMs)}
+	if expired == state.Expired {
+		s.Losses.ExpiredAgoMs = max(0, nowMs-state.ExpiredMs)
+	}
 }
 
 func (s *Status) encode() []byte {

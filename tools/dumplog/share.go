@@ -2,7 +2,11 @@ package dumplog
 
 // The records of share groups (KIP-932). Their fields have the names and the order of Kafka 4.4.
 
-const privateStateTag = 0x4251 // see internal/sharestate/FORMAT.md
+// See internal/sharestate/FORMAT.md.
+const (
+	privateStateTag = 0x4251
+	lossesTag       = 0x4252
+)
 
 // shareGroupTypes are in __consumer_offsets.
 var shareGroupTypes = []internalType{
@@ -64,6 +68,13 @@ func shareStateValue(snapshot bool) func(*internalReader, *object) {
 			0: func(f *internalReader) { o.number("deliveryCompleteCount", int64(f.Int32())) },
 			privateStateTag: func(f *internalReader) {
 				rest.raw("barnabas", new(object).number("logEpoch", int64(f.Int32())).number("dead", f.Int64()).number("unsent", f.Int64()).end())
+			},
+			lossesTag: func(f *internalReader) {
+				losses := new(object)
+				for _, name := range []string{"expired", "expiredTimestamp", "dropped", "droppedTimestamp", "floor"} {
+					losses.number(name, f.Int64())
+				}
+				rest.raw("barnabasLosses", losses.end())
 			},
 		})
 		o.merge(rest.end())

@@ -85,7 +85,7 @@ func groupList() *cli.Command {
 
 The command fails when a broker does not respond, since its groups would be missing. When partitions of __consumer_offsets are offline it lists the other groups and exits with 6.
 
-The status is the console's verdict: caught_up, steady, catching_up, growing, stalled, blocked, wrong_offset, no_members, rebalancing or unknown. The lag counts offsets, the status only records that can be consumed. Barnabas's brokers report each group's past; with Apache Kafka's, progress takes --observe or --watch. With --zookeeper, groups with offsets in ZooKeeper are listed too, with the type zookeeper; if ZooKeeper is unavailable, the exit code is 6.
+The status is the console's verdict: caught_up, steady, catching_up, growing, stalled, blocked, wrong_offset, lost_records, no_members, rebalancing or unknown. The lag counts offsets, the status only records that can be consumed. Barnabas's brokers report each group's past; with Apache Kafka's, progress takes --observe or --watch. With --zookeeper, groups with offsets in ZooKeeper are listed too, with the type zookeeper; if ZooKeeper is unavailable, the exit code is 6.
 
 Fields: groups (group, state, type, members, topics, lag, lag_unknown_partitions, status, reason, needs_attention, catch_up_seconds, error), incomplete. A share group also has waiting, in_flight, retried and dead, as in group describe.
 
@@ -252,7 +252,7 @@ The status is as in group list. Unless a group keeps up, doctor's findings about
 
 Only groups of type consumer (KIP-848) have epochs, member types, assignment and target_assignment; otherwise these are null, except for the assignment in a share group.
 
-In a share group, current_offset is the start offset, the lag counts unfinished offsets, and lag_unknown may be state_unavailable or not_reported. The group and its partitions also have waiting, in_flight, retried (those of both that have failed before) and dead (since the last reset), which are null with Apache Kafka. The group has dead_letter_topic if that is set.
+In a share group, current_offset is the start offset, the lag counts unfinished offsets, and lag_unknown may be state_unavailable or not_reported. The group and its partitions also have waiting, in_flight, retried (those of both that have failed before), and since the last reset dead, dead_without_letter and expired (deleted before they were finished). These are null with Apache Kafka. The group has dead_letter_topic if that is set.
 
 Fields of a group: group, state, assignment_strategy, coordinator (id, host, port), offset_storage, type, group_epoch, target_assignment_epoch, lag, lag_unknown_partitions, lag_seconds, status, reason, needs_attention, catch_up_seconds, members, partitions, error, ` + subjectFindingsFields + `.
 Fields of a member: member_id, group_instance_id, client_id, host, partitions, type, member_epoch, assignment and target_assignment (partitions by topic).
@@ -296,7 +296,7 @@ func describeGroups(c *call) (document, error) {
 			}
 		}
 		d.Groups, failed = append(d.Groups, one), append(failed, all.Failures[g.Name])
-		if keepsUp := []lag.Status{lag.CaughtUp, lag.Steady, lag.CatchingUp}; one.Coordinator != nil && !slices.Contains(keepsUp, one.Status) || one.losesLetters {
+		if keepsUp := []lag.Status{lag.CaughtUp, lag.Steady, lag.CatchingUp}; one.Coordinator != nil && !slices.Contains(keepsUp, one.Status) || one.losesRecords {
 			troubled[g.Name], states[g.Name] = partitions[g.Name], one.State
 		}
 	}

@@ -14,7 +14,7 @@ type shareFields struct {
 	*queues.Counts
 	DeadLetterTopic string `json:"dead_letter_topic,omitempty"`
 
-	losesLetters bool
+	losesRecords bool
 }
 
 func (d *describedGroup) setShare(g *queues.Group, partitions []cluster.GroupPartition) {
@@ -25,17 +25,20 @@ func (d *describedGroup) setShare(g *queues.Group, partitions []cluster.GroupPar
 	}
 	for i, p := range partitions {
 		d.Partitions[i].Counts = new(p.Queue.Counts())
-		d.losesLetters = d.losesLetters || p.Queue.Status != nil && p.Queue.Status.Unsent > 0
+		d.losesRecords = d.losesRecords || p.Queue.Losses().String() != ""
 	}
 }
 
-var countHeadings = []string{"WAITING", "IN-FLIGHT", "RETRIED", "DEAD"}
+var countHeadings = []string{"WAITING", "IN-FLIGHT", "RETRIED", "DEAD", "NO-LETTER", "EXPIRED"}
 
 func countCells(c *queues.Counts) []string {
 	if c == nil {
 		c = &queues.Counts{}
 	}
-	return []string{numberOrDash(c.Waiting), numberOrDash(c.InFlight), numberOrDash(c.Retried), numberOrDash(c.Dead)}
+	return []string{
+		numberOrDash(c.Waiting), numberOrDash(c.InFlight), numberOrDash(c.Retried),
+		numberOrDash(c.Dead), numberOrDash(c.WithoutLetter), numberOrDash(c.Expired),
+	}
 }
 
 func (d *describedGroup) showSharePartitions(w io.Writer) {

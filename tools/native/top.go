@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/documents"
 )
 
@@ -43,6 +44,8 @@ type topLine struct {
 	Status *lag.Status `json:"status"` // a group's verdict
 	Reason *string     `json:"reason"`
 	Bad    *bool       `json:"needs_attention"`
+
+	*queues.Counts // only of a share group
 
 	Unknown     int  `json:"unknown_partitions"` // which the rates and the lag leave out
 	SizePartial bool `json:"size_partial"`       // Size leaves out replicas
@@ -76,6 +79,9 @@ func (d *topDocument) show(w io.Writer) {
 		"broker": {"BROKER", "MESSAGES/S", "IN", out, "SIZE"},
 		"group":  {"GROUP", "READS/S", out, "LAG", "LAG/S", "CATCH-UP", "STATUS"},
 	}[d.By]
+	if slices.ContainsFunc(d.Rows, func(l topLine) bool { return l.Counts != nil }) {
+		head = slices.Insert(head, len(head)-1, "DEAD", "EXPIRED")
+	}
 	if slices.ContainsFunc(d.Rows, func(l topLine) bool { return l.note() != "" }) {
 		head = append(head, "NOTE")
 	}
@@ -86,6 +92,9 @@ func (d *topDocument) show(w io.Writer) {
 			out: perSecond(l.BytesOut), "SIZE": atLeast(l.SizePartial, size(l.Size)), "LAG": atLeast(l.Unknown > 0, numberOrDash(l.Lag)),
 			"LAG/S": decimal(l.LagRate, "%+.1f"), "CATCH-UP": seconds(l.Clears),
 			"STATUS": textOrDash(l.Reason), "NOTE": orDash(l.note())}
+		counts := cmp.Or(l.Counts, &queues.Counts{})
+		cells["DEAD"] = numberOrDash(counts.Dead)
+		cells["EXPIRED"] = numberOrDash(counts.Expired)
 		var row []string
 		for _, name := range head {
 			row = append(row, cells[name])
@@ -178,7 +187,7 @@ func topCommand() *cli.Command {
 		name: "top", usage: "show throughput by topic, broker, group, partition or client, highest first", watchable: true,
 		help: `Samples offsets, log sizes and committed offsets twice; with --watch each sample is compared with the previous one. Message rates come from offsets, so they include compacted records and transaction markers. Bytes in is log growth, which for a broker includes its follower replicas. Bytes out is what the brokers have counted; a partition gets a share of its topic's. For groups, with Apache Kafka's brokers and without Describe on the cluster, it is estimated from committed offsets and the record size on disk, and is unknown if no commit falls between the samples.
 
-A group's rates span up to 3 minutes and its status is as in group list. Its lag per second is 0 while the lag only rises and falls between commits. With Apache Kafka's brokers the rates are unknown until --watch has seen two commits at least 10s apart.
+A group's rates span up to 3 minutes and its status is as in group list. Its lag per second is 0 while the lag only rises and falls between commits. With Apache Kafka's brokers the rates are unknown until --watch has seen two commits at least 10s apart. A share group has no rates, and has the counts of group describe, such as dead and expired.
 
 Topics and brokers are sorted by bytes in, groups by lag.
 
@@ -239,6 +248,7 @@ Fields: by, over_seconds, bytes_out_estimated, rows (broker, topic, group, messa
 				if err != nil {
 					return nil, err
 				}
+				d.addShareGroups(groups)
 				d.setVerdicts(groups, after.Reading)
 			}
 			if order == "rate" {

@@ -1,19 +1,42 @@
 package native
 
 import (
+	"cmp"
+	"slices"
+
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/lag"
+	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/documents"
 )
 
 // groupsTop reads the groups for top --by group. Their rates come from the verdicts: two samples of
 // committed offsets only show whether a commit happened to fall between them.
 func (c *call) groupsTop() (all groupsRead, err error) {
-	listed, err := c.cluster.Groups(c.ctx)
+	// The samples leave share groups out: their start offsets say little about what they read.
+	with := *c
+	with.cluster = c.cluster.WithShareGroups()
+	listed, err := with.cluster.Groups(c.ctx)
 	if err != nil {
 		return all, err
 	}
-	return c.readGroupsOnce(listed, &zkTree{})
+	return with.readGroupsOnce(listed, &zkTree{})
+}
+
+// addShareGroups adds their rows, and keeps the rows sorted by name.
+func (d *topDocument) addShareGroups(all groupsRead) {
+	for _, g := range all.Listed {
+		if g.Type != queues.Type {
+			continue
+		}
+		partitions := all.Partitions[g.Name]
+		line := topLine{Group: newText("%s", g.Name), Counts: documents.QueueCounts(partitions), Unknown: cluster.UnknownLags(partitions)}
+		if all.Failures[g.Name] == nil {
+			line.Lag = documents.LagSumOf(partitions).Lag
+		}
+		d.Rows = append(d.Rows, line)
+	}
+	slices.SortStableFunc(d.Rows, func(a, b topLine) int { return cmp.Compare(*a.Group, *b.Group) })
 }
 
 // setVerdicts replaces the sampled rates of a document's groups.

@@ -184,11 +184,12 @@ type Description struct {
 	Epoch, TargetEpoch int32
 	Members            []Member
 	Shared             []SharedTopic
+	TargetMs           int64 // when the target assignment was computed
 }
 
 // Describe returns a description that later changes do not affect.
 func (g *Group) Describe() Description {
-	d := Description{State: g.State(), Assignor: g.assignor(), Epoch: g.epoch, TargetEpoch: g.targetEpoch, Shared: g.SharedTopics()}
+	d := Description{State: g.State(), Assignor: g.assignor(), Epoch: g.epoch, TargetEpoch: g.targetEpoch, Shared: g.SharedTopics(), TargetMs: g.targetMs}
 	for _, m := range g.order {
 		shown := m.Member
 		if len(m.revoking) > 0 { // it owns them until it confirms their revocation

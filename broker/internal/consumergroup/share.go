@@ -42,6 +42,17 @@ func (g *Group) SharedTopics() (list []SharedTopic) {
 	return list
 }
 
+// AssignedMs returns, for each partition that a member has, at least how long that has been so.
+func (d Description) AssignedMs(nowMs int64) map[Partition]int64 {
+	assigned := map[Partition]int64{}
+	for _, m := range d.Members {
+		for _, p := range m.Assigned {
+			assigned[p] = max(0, nowMs-d.TargetMs)
+		}
+	}
+	return assigned
+}
+
 // SetInitialized moves partitions to one of the lists of their topic.
 func (g *Group) SetInitialized(id [16]byte, name string, partitions []int32, initialized bool) {
 	if g.shared == nil {

@@ -45,6 +45,17 @@ func (g *Groups) Of(group string) *groupconfig.Values {
 	return cmp.Or((*g.byGroup.Load())[group], g.defaults)
 }
 
+// DeadLetterTopics returns the dead-letter topics of all groups, each once.
+func (g *Groups) DeadLetterTopics() (names []string) {
+	for _, v := range *g.byGroup.Load() {
+		if v.DeadLetterTopic != "" {
+			names = append(names, v.DeadLetterTopic)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // Timeouts returns a consumer group's session timeout and heartbeat interval.
 func (g *Groups) Timeouts(group string) (sessionMs, heartbeatMs int32) {
 	t := g.Of(group).Consumer

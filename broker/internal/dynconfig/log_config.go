@@ -2,6 +2,7 @@ package dynconfig
 
 import (
 	"maps"
+	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -69,6 +70,11 @@ func logConfig(broker *config.Values, name string, topic map[string]string) comm
 		c.LocalRetentionMs, c.LocalRetentionBytes = -2, -2 // the total retention, as in Kafka
 	}
 	protectInternal(&c, broker, name)
+	if name == topicref.ShareState {
+		// A state is one record, and a share partition delivers nothing while that is refused. Only
+		// the coordinator writes here, and delivery bounds the size.
+		c.MaxMessageBytes = math.MaxInt32
+	}
 	// Remote segments are never compacted, so the local ones must not be either.
 	c.CleanupCompact = c.CleanupCompact && !c.Tiered
 	if c.Tiered && !broker.Tiering() || checkCleanupOverrides(topic) != nil {

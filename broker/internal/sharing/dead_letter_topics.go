@@ -28,8 +28,11 @@ type DeadLetterTopics struct {
 	Cluster *metadata.Cache
 	Peers   *peerclient.Pool
 	Values  func() *config.Values
+	Named   func() []string // the dead-letter topics in the configs of all groups
 
 	accepted sync.Map // by topic id: when the topic's config was last seen to allow dead letters
+	soonOnce sync.Once
+	soon     chan struct{}
 }
 
 // refusedError is a failure that a retry would not end.
@@ -43,7 +46,7 @@ const (
 )
 
 // check asks ZooKeeper, since a topic that is missing from the metadata may still exist.
-func (d *DeadLetterTopics) check(ctx context.Context, name string) error {
+func (d *DeadLetterTopics) check(ctx context.Context, name string, mayCreate bool) error {
 	v := d.Values()
 	if prefix := v.String("errors.deadletterqueue.topic.name.prefix"); !strings.HasPrefix(name, prefix) {
 		return refusedError{fmt.Errorf("the dead-letter topic %q does not begin with errors.deadletterqueue.topic.name.prefix=%s", name, prefix)}
@@ -55,7 +58,7 @@ func (d *DeadLetterTopics) check(ctx context.Context, name string) error {
 	defer cancel()
 	node, err := d.ZK.One(ctx, zkstate.Get(zkstate.EntityPath(zkstate.TopicEntity, name)))
 	switch {
-	case errors.Is(err, zkstate.ErrNoNode) && v.Bool("errors.deadletterqueue.auto.create.topics.enable"):
+	case errors.Is(err, zkstate.ErrNoNode) && mayCreate && v.Bool("errors.deadletterqueue.auto.create.topics.enable"):
 		return d.Admin.CreateTopics(ctx, []admin.TopicSpec{{Name: name, Partitions: -1, ReplicationFactor: -1, Configs: []admin.ConfigEntry{
 			{Name: groupconfig.AcceptsDeadLetters, Value: new("true")}, {Name: "message.timestamp.type", Value: new("CreateTime")},
 		}}}, false)[0].Err
@@ -75,19 +78,81 @@ func (d *DeadLetterTopics) check(ctx context.Context, name string) error {
 func (d *DeadLetterTopics) find(ctx context.Context, name string) (*metadata.Topic, error) {
 	t := d.Cluster.Load().Topic(name)
 	if t == nil || len(t.Partitions) == 0 {
-		return nil, cmp.Or[error](d.check(ctx, name), kerr.LeaderNotAvailable)
+		return nil, cmp.Or[error](d.check(ctx, name, true), kerr.LeaderNotAvailable)
 	}
 	at, known := d.accepted.Load(t.ID)
 	if known && time.Since(at.(time.Time)) < recheckAfter {
 		return t, nil
 	}
-	err := d.check(ctx, name)
+	err := d.check(ctx, name, true)
 	if _, refused := errors.AsType[refusedError](err); refused || err != nil && !known {
 		d.accepted.Delete(t.ID)
 		return nil, err
 	}
 	d.accepted.Store(t.ID, time.Now())
 	return t, nil
+}
+
+// The intervals of checkAhead.
+const (
+	lookForTopicsEvery = time.Second // reads only memory
+	recheckRefused     = 10 * time.Second
+	recheckAccepted    = 10 * time.Minute
+)
+
+// checkAhead checks the groups' dead-letter topics before they are used, until ctx ends. Otherwise a
+// broker's first dead letter would wait for ZooKeeper, and the queue would stop at its lock limit.
+func (d *DeadLetterTopics) checkAhead(ctx context.Context) {
+	ticker := time.NewTicker(lookForTopicsEvery)
+	defer ticker.Stop()
+	due := map[metadata.TopicID]time.Time{}
+	for {
+		next := map[metadata.TopicID]time.Time{}
+		for _, name := range d.Named() {
+			t := d.Cluster.Load().Topic(name)
+			if t == nil {
+				continue
+			}
+			next[t.ID] = due[t.ID]
+			if time.Now().After(due[t.ID]) {
+				next[t.ID] = time.Now().Add(d.checkOnce(ctx, t))
+			}
+		}
+		due = next
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-d.wakeups():
+		}
+	}
+}
+
+// checkOnce returns the time until the topic's next check.
+func (d *DeadLetterTopics) checkOnce(ctx context.Context, t *metadata.Topic) time.Duration {
+	err := d.check(ctx, t.Name, false)
+	if err == nil {
+		// The zero time makes the first dead letter check again, if ZooKeeper responds then.
+		d.accepted.LoadOrStore(t.ID, time.Time{})
+		return recheckAccepted
+	}
+	if _, refused := errors.AsType[refusedError](err); refused {
+		d.accepted.Delete(t.ID)
+	}
+	return recheckRefused
+}
+
+func (d *DeadLetterTopics) wakeups() chan struct{} {
+	d.soonOnce.Do(func() { d.soon = make(chan struct{}, 1) })
+	return d.soon
+}
+
+// checkSoon makes checkAhead look for new topics now.
+func (d *DeadLetterTopics) checkSoon() {
+	select {
+	case d.wakeups() <- struct{}{}:
+	default:
+	}
 }
 
 // produce writes a batch to the partition that belongs to a source partition.

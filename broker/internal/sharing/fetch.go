@@ -73,7 +73,11 @@ func (f *fetch) run() {
 		f.session.acquiredMs.Store(f.nowMs())
 		f.rotate(f.session, f.delivered())
 	}
+	endMs := f.nowMs()
 	for _, s := range f.sources {
+		if s.queue != nil {
+			s.queue.usedMs.Store(endMs)
+		}
 		if s.inLine {
 			s.queue.leave(f)
 		}

@@ -28,6 +28,10 @@ type link struct {
 
 const maxInFlight = 4
 
+// maxRanges ends a request at about 1 MB, far below socket.request.max.bytes. A request above that
+// limit would fail, and be repeated with the same operations.
+const maxRanges = 50_000
+
 func (l *link) add(op *sharestate.Operation, done func(sharestate.Result)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,7 +45,10 @@ func (l *link) add(op *sharestate.Operation, done func(sharestate.Result)) {
 func (l *link) take() (ops []sharestate.Operation, done []func(sharestate.Result)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := min(len(l.ops), sharestate.MaxOperations)
+	n := 0
+	for ranges := 0; n < min(len(l.ops), sharestate.MaxOperations) && ranges < maxRanges; n++ {
+		ranges += len(l.ops[n].State.Ranges)
+	}
 	if n == 0 {
 		l.inFlight--
 	}

@@ -28,6 +28,7 @@ type queue struct {
 	fail    context.CancelCauseFunc
 	epoch   atomic.Int32          // the leader epoch
 	first   atomic.Pointer[fetch] // line[0]
+	usedMs  atomic.Int64          // when a member last fetched or acknowledged
 	reader  reader                // belongs to the first fetch
 
 	mu      sync.Mutex
@@ -42,6 +43,7 @@ type queue struct {
 	expiry                         *time.Timer
 	expiryMs                       int64 // when the timer fires; 0 if it is not set
 	backingOff, sendingDeadLetters bool
+	reportingDropped               bool
 	oldest                         struct{ offset, sinceMs int64 } // the unfinished record at the start offset
 	late                           struct{ firstMs, lastMs int64 } // the refused acknowledgements since the last valid one
 	problems                       [deadLetterProblem + 1]problem
@@ -51,6 +53,7 @@ func (s *Service) newQueue(key sharestate.Key, replica *partition.Partition, epo
 	q := &queue{Service: s, key: key, replica: replica, members: map[string]bool{member: true}}
 	q.ctx, q.fail = context.WithCancelCause(context.Background())
 	q.epoch.Store(epoch)
+	q.usedMs.Store(s.nowMs())
 	q.expiry = time.AfterFunc(forever, q.expire)
 	q.oldest.offset = sharestate.None
 
@@ -61,6 +64,7 @@ func (s *Service) newQueue(key sharestate.Key, replica *partition.Partition, epo
 		s.mu.Lock()
 		if s.queues[key] == q {
 			delete(s.queues, key)
+			s.idleness.unloaded(replica.TP(), key.Group, q.usedMs.Load())
 		}
 		s.mu.Unlock()
 		q.mu.Lock()
@@ -149,6 +153,10 @@ func (q *queue) act() {
 			q.sendingDeadLetters = true
 			q.Go(func(context.Context) { q.sendDeadLetters() })
 		}
+		if !q.reportingDropped && q.core.HasDropped() {
+			q.reportingDropped = true
+			q.Go(func(context.Context) { q.reportDropped() })
+		}
 		if atMs, ok := q.core.NextExpiry(); ok && (q.expiryMs == 0 || atMs < q.expiryMs) {
 			q.expiryMs = atMs
 			q.expiry.Reset(time.Duration(atMs-q.nowMs()) * time.Millisecond)
@@ -166,6 +174,7 @@ func (q *queue) act() {
 
 // acknowledge returns the version whose storage confirms the acknowledgements.
 func (q *queue) acknowledge(member string, acks []delivery.Acknowledgement) (v delivery.Version, err error) {
+	q.usedMs.Store(q.nowMs())
 	q.update(func() {
 		if q.core == nil {
 			err = refusal.New(kerr.InvalidRecordState, "the records were acquired from an earlier leader")

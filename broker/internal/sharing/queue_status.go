@@ -55,6 +55,13 @@ func (q *queue) describe(s *sharestate.Status) {
 		}
 	}
 	s.Fetches = len(q.line)
+	s.IdleMs = 0
+	if s.Fetches == 0 {
+		s.IdleMs = q.nowMs() - q.usedMs.Load()
+	}
+	if q.core != nil {
+		s.InMemory = &sharestate.InMemory{StateEpoch: q.claimed.StateEpoch, Expired: q.core.Expired(s.LogStart)}
+	}
 	if s.Loaded = q.core != nil; s.Loaded && q.core.Pending() > 0 {
 		s.LateMs = q.late.lastMs - q.late.firstMs
 		s.InFlight, s.Holder = q.core.InFlight()

@@ -49,7 +49,7 @@ func (q *queue) read(offset, maxBytes int64, readCommitted bool) partition.Fetch
 	case errors.Is(out.Err, kerr.OffsetOutOfRange):
 		var start int64
 		if start, out.Err = q.listOffset(q.replica, partition.TimeEarliest); out.Err == nil && offset < start {
-			q.update(func() { q.core.SetLogStart(start) })
+			q.passDeleted(start)
 			out.Err = errLogStartMoved
 		}
 	}

@@ -60,6 +60,7 @@ type Service struct {
 	sessions     map[sessionKey]*session
 	byConnection map[uint64][]*session
 	queues       map[sharestate.Key]*queue
+	idleness     idleness
 }
 
 // Counts are the totals since the broker's start.
@@ -67,6 +68,8 @@ type Counts struct {
 	Acknowledged                   [delivery.Renew + 1]atomic.Int64 // records, by acknowledgement type
 	Expired                        atomic.Int64                     // records whose lock expired
 	DeadLetters, UnsentDeadLetters atomic.Int64
+	Deleted                        atomic.Int64 // offsets that were deleted before they were finished
+	Dropped                        atomic.Int64 // records that died without a dead-letter topic
 	Evictions                      atomic.Int64 // sessions that ended with their connection
 }
 
@@ -75,15 +78,22 @@ func New(cfg Config) *Service {
 	s := &Service{
 		cfg: cfg, started: time.Now(), fetches: purgatory.New(math.MaxInt), watches: purgatory.New(math.MaxInt),
 		sessions: map[sessionKey]*session{}, byConnection: map[uint64][]*session{}, queues: map[sharestate.Key]*queue{},
+		idleness: idleness{},
 	}
 	s.idle = make(chan func(context.Context))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	cfg.Store.inspect = s.inspect
+	if cfg.DeadLetters != nil {
+		s.running.Go(func() { cfg.DeadLetters.checkAhead(s.ctx) })
+	}
 	return s
 }
 
 // Store returns the access to the stored state.
 func (s *Service) Store() *Store { return s.cfg.Store }
+
+// Configs returns a group's effective configs.
+func (s *Service) Configs(group string) *groupconfig.Values { return s.cfg.Groups(group) }
 
 // Go runs f on a goroutine that Close waits for. After Close, f runs with an ended context.
 func (s *Service) Go(f func(context.Context)) {
@@ -162,6 +172,11 @@ func (s *Service) RolesChanged(roles []partition.Role) {
 			s.cfg.Store.shell.Resign(r.TP.Partition)
 		}
 	}
+	s.mu.Lock()
+	for _, r := range roles {
+		s.idleness.setRole(r.TP, r.Leader, s.nowMs())
+	}
+	s.mu.Unlock()
 	for _, q := range s.allQueues() {
 		if r, found := changed[q.replica.TP()]; found {
 			q.followRole(r.Leader, r.LeaderEpoch)
@@ -182,7 +197,8 @@ func (s *Service) leader(key sharestate.Key) (*partition.Partition, error) {
 	return replica, nil
 }
 
-func (s *Service) inspect(key sharestate.Key) sharestate.Result {
+func (s *Service) inspect(op *sharestate.Operation) sharestate.Result {
+	key := op.Key
 	replica, err := s.leader(key)
 	if err != nil {
 		return sharestate.Result{Err: err}
@@ -195,8 +211,12 @@ func (s *Service) inspect(key sharestate.Key) sharestate.Result {
 	if status.End, err = s.listOffset(replica, partition.TimeLatest); err != nil {
 		return sharestate.Result{Err: err}
 	}
+	if op.State.Start > 0 {
+		status.StartEpoch = new(delivery.EpochBefore(op.State.Start, log, replica.Status().LeaderEpoch))
+	}
 	s.mu.Lock()
 	q := s.queues[key]
+	status.IdleMs = s.idleness.idleMs(replica.TP(), key.Group, s.nowMs())
 	s.mu.Unlock()
 	if q != nil {
 		q.describe(status)

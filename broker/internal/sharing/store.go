@@ -40,7 +40,7 @@ type StoreConfig struct {
 type Store struct {
 	cfg     StoreConfig
 	shell   *coordinator.Shell[*sharestore.Core]
-	inspect func(sharestate.Key) sharestate.Result
+	inspect func(*sharestate.Operation) sharestate.Result
 	links   sync.Map // *link by broker id
 }
 
@@ -126,7 +126,7 @@ func (s *Store) serve(op *sharestate.Operation, done func(sharestate.Result)) {
 	do := s.shell.DoAsConfirmedLeader
 	switch op.Action {
 	case sharestate.Inspect:
-		done(s.inspect(op.Key))
+		done(s.inspect(op))
 		return
 	case sharestate.Write:
 		do = s.shell.Do
@@ -196,5 +196,43 @@ func (s *Store) Administer(ctx context.Context, ops []sharestate.Operation) []sh
 	if len(ops) > 0 && s.cfg.Cluster.Load().Topic(sharestate.Topic) == nil {
 		s.cfg.CreateTopic()
 	}
-	return s.Do(ctx, ops, 5*time.Second)
+	return s.Do(ctx, s.withLogPositions(ctx, ops), 5*time.Second)
+}
+
+// inspectTimeout is how long a leader that does not respond delays a reset.
+const inspectTimeout = 2 * time.Second
+
+// withLogPositions completes the resets that ask for it with what the partitions' leaders know: the
+// epoch at the new start offset, without which a truncation would go unnoticed, and the log start offset.
+// A partition without a leader can still be reset. Its next leader adds the epoch at the first fetch.
+func (s *Store) withLogPositions(ctx context.Context, ops []sharestate.Operation) []sharestate.Operation {
+	var inspections []sharestate.Operation
+	var resets []*sharestate.State
+	ops = slices.Clone(ops)
+	for i, op := range ops {
+		if op.Action == sharestate.Reset && op.State.LeaderEpoch == sharestate.None && op.State.Start != sharestate.None {
+			inspections = append(inspections, sharestate.Operation{Action: sharestate.Inspect, Key: op.Key, State: op.State})
+			resets = append(resets, &ops[i].State)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	// Each waits for itself, so that one silent leader does not cost the others their epochs.
+	var waiting sync.WaitGroup
+	for i, reset := range resets {
+		waiting.Go(func() {
+			status := s.attempt(ctx, inspections[i:i+1])[0].Status
+			if status == nil {
+				return
+			}
+			if status.StartEpoch != nil {
+				reset.LogEpoch = *status.StartEpoch
+			}
+			if status.LogStart > reset.Start {
+				reset.Floor = status.LogStart
+			}
+		})
+	}
+	waiting.Wait()
+	return ops
 }

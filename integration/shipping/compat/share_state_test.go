@@ -32,6 +32,10 @@ const (
 		"00000000000300000004000000000000000a05000000000000000a000000000000000b00000200000000000000000c000000000000000c02" +
 		"000100000000000000000d000000000000000d03000500000000000000000e000000000000000f0400010002000400000003d18401140000" +
 		"000200000000000000050000000000000001"
+	// Since 1.3.0, an update may have the tag of losses.
+	shareUpdateWithLosses = "" +
+		"00000000000000000000000000000000000a0103000400000000d18401140000000000000000000000000000000000000000d28401280000" +
+		"0000000000010000000000000002000000000000000300000000000000040000000000000005"
 	groupConfigsV1 = `{"version":1,"config":{"errors.deadletterqueue.topic.name":"dlq.jobs","share.delivery.count.limit":"10"}}`
 )
 
@@ -70,10 +74,34 @@ func TestVersion1OfTheShareStateIsWrittenAndRead(t *testing.T) {
 	}
 }
 
+func TestTheLossesOfAShareStateAreWrittenAndRead(t *testing.T) {
+	update := sharestate.State{Start: 10, Losses: sharestate.Losses{Expired: 1, ExpiredMs: 2, Dropped: 3, DroppedMs: 4, Floor: 5}}
+	assert.Equal(t, shareUpdateWithLosses, hex.EncodeToString(sharestate.EncodeValue(sharestate.Update, &update, 0)))
+	read, _, err := sharestate.DecodeValue(sharestate.Update, unhex(t, shareUpdateWithLosses))
+	require.NoError(t, err)
+	assert.Equal(t, update, read)
+}
+
 func unhex(t *testing.T, text string) []byte {
 	data, err := hex.DecodeString(text)
 	require.NoError(t, err)
 	return data
+}
+
+// The release skips the counts of losses, and reads the rest of a state that has them.
+func TestAQueueThatHasLostRecordsGoesOnInTheRelease(t *testing.T) {
+	stopsSince(t, "1.2.0", func(t *testing.T, old *release, current tree, signal syscall.Signal) {
+		q := startQueue(t, current)
+		q.produce(t, "jobs", 0, 2)
+		q.end = 2
+		q.must(t, current, "topic", "delete-records", "jobs", "--before-offset", "2", "--yes")
+		q.work(current)
+		described := current.run(t, []string{"BARNABAS_BOOTSTRAP=" + q.Bootstrap()}, "", "group", "describe", "workers")
+		require.Contains(t, described.stdout, "2 expired")
+		stopWith(t, q.broker, signal)
+		startAs(t, q.broker, old.tree)
+		q.work(old.tree)
+	})
 }
 
 // Each version in turn finds the queue as the previous one has left it, and adds three jobs: one is

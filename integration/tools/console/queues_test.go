@@ -34,7 +34,7 @@ func TestPagesShowAShareGroupAndItsDeadLetters(t *testing.T) {
 		"/":                                `workers`,
 		"/groups":                          `2 waiting, 0 in flight, \d retried, 1 dead`,
 		"/topic/groups?name=jobs":          `workers</a> <span[^>]*>share`,
-		"/group?name=workers":              `(?s)"Waiting">2<.*"Dead">1<.*/group/dead-letters\?name=workers`,
+		"/group?name=workers":              `(?s)"Waiting">2<.*"Dead">1<.*"Without a letter">0<.*"Expired">0<.*/group/dead-letters\?name=workers`,
 		"/group/dead-letters?name=workers": `(?s)jobs-0@0.*rejected by client.*&lt;poison&gt;.*pending.*group redrive workers`,
 		"/do/delete-offsets?group=workers": `>jobs</option>`,
 		"/api/v1/groups":                   `"dead": ?1`,

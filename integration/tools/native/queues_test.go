@@ -21,11 +21,11 @@ type queue struct {
 	client *kgo.Client
 }
 
-func newQueue(t *testing.T) queue {
-	q := queue{fixture: newFixture(t, cluster.Barnabas, "group.coordinator.rebalance.protocols=classic,consumer,share",
+func newQueue(t *testing.T, more ...string) queue {
+	q := queue{fixture: newFixture(t, cluster.Barnabas, append(more, "group.coordinator.rebalance.protocols=classic,consumer,share",
 		"share.coordinator.state.topic.num.partitions=1", "group.share.record.lock.duration.ms=600000", "group.share.max.record.lock.duration.ms=600000",
 		"group.share.session.timeout.ms=600000", "group.share.max.session.timeout.ms=600000",
-		"transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1")}
+		"transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1")...)}
 	q.client = q.connect()
 	q.must(0, "topic create jobs")
 	q.must(0, "group reset workers --share --topic jobs --to-earliest")
@@ -99,14 +99,14 @@ func (q queue) join() (id [16]byte) {
 func TestAShareGroupIsListedResetAndDeleted(t *testing.T) {
 	q := newQueue(t)
 	q.produce(5)
-	assert.Contains(t, q.must(0, "group list"), "workers Empty share 0 1 5 5 0 0 0 no members")
+	assert.Contains(t, q.must(0, "group list"), "workers Empty share 0 1 5 5 0 0 0 0 0 no members")
 	assert.Contains(t, q.must(0, "topic delete jobs --dry-run"), "workers")
 	assert.Contains(t, q.must(0, "topic delete __share_group_state --dry-run"), "share groups lose")
 	assert.Contains(t, q.must(0, "topic delete-records jobs --before-offset 2 --dry-run"), "Share group workers has not finished up to 2")
 	assert.Empty(t, q.must(0, "kafka-consumer-groups --list --bootstrap-server "+q.server))
 	q.finish(5, kgo.AckReject)
-	assert.Contains(t, q.must(0, "group describe workers -o json"), `"waiting": 0, "in_flight": 0, "retried": 0, "dead": 5`)
-	assert.Empty(t, q.findings("--stall-time", "1s"))
+	assert.Contains(t, q.must(0, "group describe workers -o json"), `"waiting": 0, "in_flight": 0, "retried": 0, "dead": 5, "dead_without_letter": 5, "expired": 0`)
+	assert.Equal(t, []string{"dead_without_letter"}, q.findings("--stall-time", "1s"))
 	assert.Contains(t, q.must(1, "group dead-letters workers"), "no dead-letter topic")
 
 	assert.Contains(t, q.must(0, "group reset workers --all-topics --shift-by -2"), "jobs 0 5 3 -2")
@@ -215,5 +215,7 @@ func TestDoctorNamesTheTransactionThatBlocksAQueue(t *testing.T) {
 	require.NoError(t, producer.ProduceSync(lane.Patience(t), kgo.StringRecord("v")).FirstErr())
 	q.await("doctor --stall-time 1s", `group_blocked.*transactional id "slow"`)
 	q.must(0, "config unset group workers share.isolation.level")
-	assert.Empty(t, q.findings("--stall-time", "1s"))
+	q.await("doctor --stall-time 1s", `queue_stuck.*no member has fetched.*\(member m\)`)
+	assert.Equal(t, []string{"queue_stuck"}, q.findings("--stall-time", "1s"))
+	assert.Empty(t, q.findings(), "five minutes have not passed")
 }

@@ -18,6 +18,7 @@ const (
 	Stalled     Status = "stalled"
 	Blocked     Status = "blocked"
 	WrongOffset Status = "wrong_offset"
+	LostRecords Status = "lost_records" // only of a share group
 	NoMembers   Status = "no_members"
 	Rebalancing Status = "rebalancing"
 	Unknown     Status = "unknown"

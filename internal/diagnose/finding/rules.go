@@ -225,12 +225,18 @@ var Table = []Section{
 			"look in the consumer's log for the record: it is this one, or a later one if the consumer commits in batches. "+
 				"Fix the consumer, or save the record, stop the group's consumers and skip it", "group_stalled group_rebalancing group_without_members"),
 		rule("queue_stuck", Warning, Now, "A share group's state is missing, its leader has failed to read or write for a minute, "+
-			"its members always acknowledge too late, "+
+			"its members always acknowledge too late or have not fetched waiting records for five minutes, "+
 			"or records wait behind one that is unfinished for twice the lock duration times the delivery limit.",
 			"reset the group, fix the leader's error, or restart the member, as the finding says"),
 		rule("dead_letter_topic_unusable", Warning, Soon, "A share group's dead-letter topic is missing, not enabled, compacted, or lacks the required prefix.",
 			"create or enable the topic, or correct the group's errors.deadletterqueue.topic.name", "dead_letters_refused"),
-		rule("dead_letters_refused", Note, Contained, "Records of a share group died without a dead letter, since its last reset.",
+		rule("queue_records_expired", Warning, Contained, "Records were deleted before a share group had finished them. A note after 24 hours, until the group's next reset.",
+			"produce these jobs again; the log of the partition's leader gives their offsets at the group's next fetch. "+
+				"Raise the topic's retention, or add members", "offsets_before_start"),
+		rule("dead_without_letter", Warning, Contained, "Records died in a share group that had no dead-letter topic. A note after 24 hours, until the group's next reset.",
+			"set the group's errors.deadletterqueue.topic.name, or let the members accept the records that may be discarded. "+
+				"Search the log of the partition's leader for \"without dead letters\", which gives the offsets; their topic keeps the records until its retention ends"),
+		rule("dead_letters_refused", Warning, Contained, "A share group's dead-letter topic has refused letters. A note after 24 hours, until the group's next reset.",
 			"search the log of the partition's leader for \"without dead letters\", which gives the offsets and the reason; their topic keeps the records until its retention ends"),
 		rule("group_blocked", Warning, Now, "A group waits behind an open transaction.",
 			"make that producer commit or abort, or wait for its transaction.timeout.ms; restarting the consumer does not help"),

@@ -23,6 +23,7 @@ const (
 	Stalled     = verdict.Stalled
 	Blocked     = verdict.Blocked
 	WrongOffset = verdict.WrongOffset
+	LostRecords = verdict.LostRecords
 	NoMembers   = verdict.NoMembers
 	Rebalancing = verdict.Rebalancing
 	Unknown     = verdict.Unknown

@@ -4,6 +4,8 @@ package queues
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"barnabas/admin/plan"
@@ -14,9 +16,8 @@ import (
 // Type is the group type and the protocol type of a share group.
 const Type = "share"
 
-// RedriveSuffix names the group whose start offsets say how far a group's dead letters were sent
-// back. It is a share group too, since their offsets do not expire.
-const RedriveSuffix = ".barnabas-redrive"
+// RedriveSuffix names the group that has the position of a group's redrive.
+const RedriveSuffix = sharestate.RedriveSuffix
 
 // Group is a share group.
 type Group struct {
@@ -49,12 +50,19 @@ type Counts struct {
 	InFlight *int64 `json:"in_flight"`
 	Retried  *int64 `json:"retried"` // those of the two above that have failed before
 	Dead     *int64 `json:"dead"`
+
+	WithoutLetter *int64 `json:"dead_without_letter"` // of Dead
+	Expired       *int64 `json:"expired"`             // deleted before they were finished
 }
 
 // Counts leaves nil what is unknown.
 func (p *Partition) Counts() (c Counts) {
 	if s := p.Status; s != nil && !s.Missing {
-		c = Counts{nil, &s.InFlight, &s.Retried, &s.Dead}
+		c = Counts{InFlight: &s.InFlight, Retried: &s.Retried, Dead: &s.Dead}
+		if s.Losses != nil {
+			c.WithoutLetter = new(s.Losses.Dropped + s.Unsent)
+			c.Expired = &s.Losses.Expired
+		}
 		if p.Lag >= 0 {
 			c.Waiting = new(max(0, p.Lag-s.InFlight-s.Archiving))
 		}
@@ -70,47 +78,50 @@ func (c Counts) Plus(d Counts) Counts {
 		}
 		return new(*a + *b)
 	}
-	return Counts{add(c.Waiting, d.Waiting), add(c.InFlight, d.InFlight), add(c.Retried, d.Retried), add(c.Dead, d.Dead)}
+	return Counts{
+		add(c.Waiting, d.Waiting), add(c.InFlight, d.InFlight), add(c.Retried, d.Retried), add(c.Dead, d.Dead),
+		add(c.WithoutLetter, d.WithoutLetter), add(c.Expired, d.Expired),
+	}
 }
 
-// Cause is why a partition is stuck.
-type Cause int8
-
-// The causes.
-const (
-	NotStuck Cause = iota
-	StateMissing
-	Failing    // the leader cannot read or write state, records or dead letters
-	WindowFull // behind a record that a member does not finish
-	NotFetched
-	LocksExpire // members acknowledge, but always too late
-)
-
-const (
-	failingAfterMs   = 60_000  // outlasts a failover
-	lateAfterMs      = 30_000  // more than one round of locks
-	longestRetriesMs = 600_000 // within the brokers' default bounds
-)
-
 // Stuck says why the partition makes no progress.
-func (p *Partition) Stuck() (Cause, string) {
+func (p *Partition) Stuck(at plan.Partition) (sharestate.Stall, string) {
 	s, g := p.Status, p.Group
-	span := func(ms int64) string { return verdict.FormatDuration(time.Duration(ms) * time.Millisecond) }
-	switch waiting := p.Counts().Waiting; {
-	case s == nil:
-	case s.Missing:
-		return StateMissing, "its delivery state is missing from " + sharestate.Topic
-	case s.Problem != "" && s.ProblemMs >= cmp.Or(p.StallMs, failingAfterMs):
-		return Failing, fmt.Sprintf("for %s the group %s", span(s.ProblemMs), s.Problem)
-	case s.LateMs >= cmp.Or(p.StallMs, lateAfterMs) && len(g.Clients) > 0:
-		return LocksExpire, fmt.Sprintf("for %s every acknowledgement has come after its lock expired, so the same records are repeated", span(s.LateMs))
-	case s.Problem != "", len(g.Clients) == 0, waiting == nil, *waiting == 0:
-	case s.StalledMs < cmp.Or(p.StallMs, max(failingAfterMs, 2*cmp.Or(g.RetriesMs, longestRetriesMs))):
-	case s.WindowFull && s.Holder != "":
-		return WindowFull, fmt.Sprintf("%s holds the oldest record, unfinished for %s, and share.partition.max.record.locks is reached",
-			cmp.Or(g.Clients[s.Holder], "member "+s.Holder), span(s.StalledMs))
-	case s.InFlight == 0 && s.Archiving == 0:
-		return NotFetched, "no member fetches the oldest record, unfinished for " + span(s.StalledMs)
+	if s == nil {
+		return sharestate.NotStuck, ""
 	}
-	return NotStuck, ""
+	cause, forMs := s.Stuck(sharestate.Expectation{
+		Lag: p.Lag, HasMembers: len(g.Clients) > 0, ReadCommitted: g.ReadCommitted, RetriesMs: g.RetriesMs, StallMs: p.StallMs,
+	})
+	span := verdict.FormatDuration(time.Duration(forMs) * time.Millisecond)
+	switch cause {
+	case sharestate.StateMissing:
+		return cause, "its delivery state is missing from " + sharestate.Topic
+	case sharestate.Failing:
+		return cause, fmt.Sprintf("for %s the group %s", span, s.Problem)
+	case sharestate.LocksExpire:
+		return cause, fmt.Sprintf("for %s every acknowledgement has come after its lock expired, so the same records are repeated", span)
+	case sharestate.WindowFull:
+		return cause, fmt.Sprintf("%s holds the oldest record, unfinished for %s, and share.partition.max.record.locks is reached",
+			cmp.Or(g.Clients[s.Holder], "member "+s.Holder), span)
+	case sharestate.NotFetched:
+		return cause, fmt.Sprintf("no member has fetched its waiting records for %s; it is assigned to %s", span, g.assignees(at))
+	}
+	return cause, ""
+}
+
+// assignees names the first members that have a partition.
+func (g *Group) assignees(p plan.Partition) string {
+	const shown = 3
+	var clients []string
+	for id, partitions := range g.Assigned {
+		if slices.Contains(partitions, p) {
+			clients = append(clients, g.Clients[id])
+		}
+	}
+	slices.Sort(clients)
+	if len(clients) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(clients[:shown], ", "), len(clients)-shown)
+	}
+	return cmp.Or(strings.Join(clients, ", "), "no member")
 }

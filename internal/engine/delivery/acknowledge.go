@@ -115,12 +115,7 @@ func (p *Partition) apply(nowMs int64, s *span, kind int8, rules Rules) {
 	case kind == Release && s.Count < rules.DeliveryLimit:
 		p.change(s, sharestate.Available)
 	default:
-		to := sharestate.Archived
-		if rules.DeadLetters {
-			to = sharestate.Archiving
-		}
-		p.dead, s.rejected = p.dead+s.Len(), kind == Reject
-		p.change(s, to)
+		p.kill(s, kind == Reject, rules)
 	}
 }
 

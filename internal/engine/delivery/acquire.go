@@ -94,9 +94,14 @@ func (a *acquisition) step(first, last int64) int64 {
 	return last
 }
 
+// maxOverrun limits how far an acquisition exceeds its demand to reach the end of a batch. Each
+// delivered offset may become a range of the stored state, and a batch can have millions of records.
+const maxOverrun = 20_000
+
 // deliver acquires undelivered offsets, in units that end where batches end.
 func (a *acquisition) deliver(first, last int64) {
 	end := min(last, first+a.left-1)
+	last = end + min(last-end, maxOverrun)
 	for _, b := range a.batches {
 		if b.First > end {
 			break

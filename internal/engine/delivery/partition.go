@@ -6,6 +6,7 @@
 //   - a record is acquired by at most one member, and a finished record is never acquired
 //   - the start offset passes only finished records
 //   - a released record is acquired again, and a dead letter written, only once that state is stored
+//   - a record that is deleted unfinished, or dies, is counted in the update that finishes it
 //   - a change is never undone: a failed write is repeated, and nothing is acquired meanwhile
 package delivery
 
@@ -35,6 +36,8 @@ type Partition struct {
 	logStart     int64
 	logEpoch     int32
 	dead, unsent int64
+	losses       sharestate.Losses
+	dropped      Loss  // since the last TakeDropped
 	nextExpiryMs int64 // no lock expires before this
 
 	version, writing, stored Version // writing is 0 unless a write is in flight
@@ -46,10 +49,12 @@ const never = math.MaxInt64
 // Load continues from a claimed state. If that has no start offset, delivery begins at initial,
 // once that is stored: the next leader would otherwise choose a later offset.
 func Load(s *sharestate.State, initial int64, rules Rules) *Partition {
-	p := &Partition{window: window{start: s.Start}, logEpoch: s.LogEpoch, dead: s.Dead, unsent: s.Unsent, nextExpiryMs: never}
+	p := &Partition{window: window{start: s.Start}, logEpoch: s.LogEpoch, dead: s.Dead, unsent: s.Unsent, losses: s.Losses, nextExpiryMs: never}
 	if s.Start == sharestate.None {
 		p.start, p.paused = initial, true
 		p.version++
+	} else if s.Start > 0 && s.LogEpoch == sharestate.None {
+		p.version++ // a reset has not learned the epoch, which CoverEnd adds to this write
 	}
 	for _, r := range s.Ranges {
 		p.extend(r.First - 1)
@@ -70,10 +75,16 @@ func Truncated(s *sharestate.State, logStart, epochEnd int64) (restart int64, tr
 // CoverEnd raises an update's LogEpoch to that of its last offset, so that Truncated also holds for
 // offsets that were passed without a read: by share.auto.offset.reset or by the log start offset.
 func CoverEnd(u *sharestate.State, log *commitlog.Log) {
-	epoch, known := log.EpochAt(max(u.End()-1, log.StartOffset()))
-	if known && epoch <= u.LeaderEpoch && u.End() <= log.HighWatermark() { // a reset may point beyond the log
-		u.LogEpoch = max(u.LogEpoch, epoch)
+	u.LogEpoch = max(u.LogEpoch, EpochBefore(u.End(), log, u.LeaderEpoch))
+}
+
+// EpochBefore returns the LogEpoch of a state that ends at end, or None if the leader cannot tell.
+func EpochBefore(end int64, log *commitlog.Log, leaderEpoch int32) int32 {
+	epoch, known := log.EpochAt(max(end-1, log.StartOffset()))
+	if !known || epoch > leaderEpoch || end > log.HighWatermark() { // a reset may point beyond the log
+		return sharestate.None
 	}
+	return epoch
 }
 
 // Start is the offset below which all records are finished.
@@ -95,7 +106,7 @@ func (p *Partition) NextWrite() (u sharestate.State, ok bool) {
 		return u, false
 	}
 	p.writing = p.version
-	u = sharestate.State{Start: p.start, LogEpoch: p.logEpoch, Dead: p.dead, Unsent: p.unsent}
+	u = sharestate.State{Start: p.start, LogEpoch: p.logEpoch, Dead: p.dead, Unsent: p.unsent, Losses: p.losses}
 	for i := range p.spans {
 		if s := &p.spans[i]; s.changed > p.stored {
 			u.Ranges = sharestate.AppendRange(u.Ranges, s.Range)
@@ -124,13 +135,6 @@ func (p *Partition) archive(first, last int64, states ...sharestate.RecordState)
 			p.change(s, sharestate.Archived)
 		}
 	}
-}
-
-// SetLogStart finishes the records that retention or DeleteRecords has removed.
-func (p *Partition) SetLogStart(offset int64) {
-	p.logStart = max(p.logStart, offset)
-	p.archive(p.start, offset-1, sharestate.Available, sharestate.Acquired)
-	p.advance()
 }
 
 // DeadLetters is a range of records that wait for the dead-letter topic.

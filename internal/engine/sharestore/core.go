@@ -132,14 +132,7 @@ func (c *Core) decide(nowMs int64, e *entry, op *sharestate.Operation) (*sharest
 			return nil, kerr.FencedLeaderEpoch
 		}
 		if s == nil || op.Action == sharestate.Reset && arg.StateEpoch > s.StateEpoch {
-			s = &sharestate.State{
-				StateEpoch: arg.StateEpoch, Start: max(arg.Start, sharestate.None), CreateMs: nowMs,
-				LeaderEpoch: sharestate.None, LogEpoch: sharestate.None,
-			}
-			if byLeader {
-				s.LeaderEpoch, s.LogEpoch = arg.LeaderEpoch, arg.LogEpoch
-			}
-			return s, nil
+			return resetState(nowMs, s, arg), nil
 		}
 		if op.Action == sharestate.Reset && (arg.StateEpoch != s.StateEpoch || arg.Start != s.Start) {
 			return nil, kerr.FencedStateEpoch
@@ -167,6 +160,7 @@ func (c *Core) decide(nowMs int64, e *entry, op *sharestate.Operation) (*sharest
 			return nil, kerr.FencedLeaderEpoch
 		}
 		s.Apply(arg)
+		s.DateLosses(e.state, nowMs)
 		e.claimed = true
 	default:
 		return nil, kerr.InvalidRequest
@@ -174,11 +168,34 @@ func (c *Core) decide(nowMs int64, e *entry, op *sharestate.Operation) (*sharest
 	return s, nil
 }
 
+// resetState returns the state that a Create or a Reset puts in the place of old, which may be nil.
+func resetState(nowMs int64, old, arg *sharestate.State) *sharestate.State {
+	s := &sharestate.State{
+		StateEpoch: arg.StateEpoch, Start: max(arg.Start, sharestate.None), CreateMs: nowMs,
+		LeaderEpoch: sharestate.None, LogEpoch: sharestate.None,
+	}
+	switch {
+	case arg.LeaderEpoch == sharestate.None: // Barnabas 1.2 sends zeros, which are no epochs
+		s.LogEpoch = arg.LogEpoch
+		s.Floor = arg.Floor
+	case arg.LeaderEpoch > 0:
+		s.LeaderEpoch = arg.LeaderEpoch
+		s.LogEpoch = arg.LogEpoch
+		if old != nil { // no operator has seen the counts and chosen to start again
+			s.Dead = old.Dead
+			s.Unsent = old.Unsent
+			s.Losses = old.Losses
+		}
+	}
+	return s
+}
+
 func (c *Core) write(nowMs int64, key sharestate.Key, e *entry, r request, next *sharestate.State) {
 	kind, value := sharestate.Snapshot, []byte(nil)
 	if r.is(sharestate.Write) && !e.uncertain && e.updates < c.cfg.UpdatesPerSnapshot {
 		update := r.op.State
 		update.SnapshotEpoch = next.SnapshotEpoch
+		update.Losses = next.Losses
 		kind, value = sharestate.Update, sharestate.EncodeValue(sharestate.Update, &update, next.Finished())
 		e.updates++
 	} else if next != nil {

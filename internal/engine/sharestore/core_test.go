@@ -124,3 +124,31 @@ func TestStaleOperationsAreFenced(t *testing.T) {
 	assert.Error(t, f.do("g", sharestate.Claim, state{LeaderEpoch: 0}).Err)
 	assert.EqualValues(t, 6, f.do("g", sharestate.Claim, state{LeaderEpoch: 1}).State.Start)
 }
+
+func TestLossesAreDatedAndOutlastAllButAnOperatorsReset(t *testing.T) {
+	type state = sharestate.State
+	f := newFixture()
+	f.do("g", sharestate.Create, state{})
+	for nowMs, update := range []state{{}, {Losses: sharestate.Losses{Expired: 9}}, {Unsent: 1}, {Unsent: 1, Losses: sharestate.Losses{Expired: 9}}} {
+		f.nowMs = int64(nowMs)
+		require.NoError(t, f.do("g", sharestate.Write, update).Err)
+	}
+	f.reload()
+	want := sharestate.Losses{Expired: 9, ExpiredMs: 1, DroppedMs: 2}
+	assert.Equal(t, want, f.read("g").Losses)
+	require.NoError(t, f.do("g", sharestate.Reset, state{StateEpoch: 1, LeaderEpoch: 5}).Err)
+	assert.Equal(t, want, f.read("g").Losses, "after a truncation")
+	require.NoError(t, f.do("g", sharestate.Reset, state{StateEpoch: 2}).Err)
+	assert.Zero(t, f.read("g").Losses)
+}
+
+func TestAResetStoresOnlyAnEpochThatItsSenderKnows(t *testing.T) {
+	type state = sharestate.State
+	f := newFixture()
+	f.do("g", sharestate.Reset, state{StateEpoch: 1, Start: 9}) // as Barnabas 1.2 sends it
+	assert.EqualValues(t, sharestate.None, f.read("g").LogEpoch)
+	f.do("g", sharestate.Reset, state{StateEpoch: 2, Start: 9, LeaderEpoch: sharestate.None, Losses: sharestate.Losses{Floor: 12}})
+	f.reload()
+	assert.EqualValues(t, 0, f.read("g").LogEpoch)
+	assert.EqualValues(t, 12, f.read("g").Floor)
+}

@@ -21,7 +21,7 @@ var groupEventKinds = []struct {
 }{
 	{lag.Stalled, "stalled: "}, {lag.Blocked, "blocked by an open transaction: "}, {lag.Rebalancing, "keeps rebalancing: "},
 	{lag.WrongOffset, "committed beyond the log end offset: "}, {lag.Growing, "lag is growing: "},
-	{lag.NoMembers, "lag and no members: "}, {lag.Steady, "recovered: "},
+	{lag.LostRecords, "lost records: "}, {lag.NoMembers, "lag and no members: "}, {lag.Steady, "recovered: "},
 }
 
 // groupEvents reports groups that come to need attention, and their recovery. The first sample
