@@ -25,7 +25,7 @@ func (s *Server) ReadMemory(kind memory.Kind) memory.Reading {
 	case memory.Responses:
 		return s.responses.Read()
 	case memory.Connections:
-		return memory.Reading{Bound: kind.Bound(), Used: s.connectionMemory.Load()}
+		return memory.Reading{Bound: kind.Pool().Bound(), Used: s.connectionMemory.Load()}
 	}
 	return kind.Pool().Read()
 }

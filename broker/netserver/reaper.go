@@ -31,7 +31,8 @@ func (s *Server) reapLoop() {
 	tick := time.NewTicker(pause)
 	defer tick.Stop()
 	var idleSeen, memorySeen time.Time
-	var cpu cpuMeter
+	watch := memoryWatch{server: s}
+	defer watch.reportSockets(0)
 	for {
 		select {
 		case <-s.stopped:
@@ -42,8 +43,7 @@ func (s *Server) reapLoop() {
 		if now.Sub(memorySeen) >= memoryCheckInterval-pause/2 {
 			memorySeen = now
 			s.closeStalled(now)
-			s.queues.Review()
-			s.watchShortages(now, &cpu)
+			watch.tick(now)
 		}
 		if s.cfg.IdleTimeout > 0 && now.Sub(idleSeen) >= s.cfg.IdleTimeout/8 {
 			idleSeen = now

@@ -1,6 +1,9 @@
 package netserver
 
-import "barnabas/broker/wire"
+import (
+	"barnabas/broker/internal/sockqueue"
+	"barnabas/broker/wire"
+)
 
 // maxResponsesPerWrite limits the responses that one system call takes.
 const maxResponsesPerWrite = 64
@@ -119,7 +122,12 @@ func (c *conn) writeFrom(ready *exchange, end error) {
 
 func (c *conn) send(list *exchange) error {
 	bytes, ofFiles := responseSizes(list)
+	if bytes+ofFiles <= sockqueue.SendAllowance {
+		return c.out.send(list)
+	}
 	c.queues.WillSend(bytes + ofFiles)
+	c.server.largeWrites.Add(1)
+	defer c.server.largeWrites.Add(-1)
 	return c.out.send(list)
 }
 

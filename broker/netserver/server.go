@@ -78,6 +78,7 @@ type Server struct {
 	responses        *memory.Pool
 	queues           *sockqueue.Account
 	connectionMemory atomic.Int64
+	largeWrites      atomic.Int64 // writes in progress that may fill their socket
 	shortages        memory.Shortages
 
 	clientLogLimit logLimiter // limits log lines about clients

@@ -207,6 +207,16 @@ func (a *Account) list(holders map[*Socket]struct{}) []*Socket {
 	return slices.Collect(maps.Keys(holders))
 }
 
+// Estimate returns what the kernel holds at most for the pools' holders, and for the given numbers of
+// sockets that are not being read and that are being written.
+func (a *Account) Estimate(unread, writing int) int64 {
+	bytes := a.send.Used() + int64(unread)*receiveAllowance + int64(writing)*(SendAllowance+leastGrant)
+	if a.receive != nil {
+		bytes += a.receive.Used()
+	}
+	return bytes
+}
+
 // Review takes back what idle and slow sockets hold. It is called about once a second.
 func (a *Account) Review() {
 	for _, s := range a.list(a.mu.sending) {

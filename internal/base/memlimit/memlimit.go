@@ -12,8 +12,6 @@ import (
 
 	cgroup "github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/sirupsen/logrus"
-
-	"barnabas/internal/base/memory"
 )
 
 const (
@@ -28,6 +26,7 @@ const (
 func Follow(log *logrus.Entry) {
 	if value := os.Getenv("GOMEMLIMIT"); value != "" {
 		log.Infof("Soft memory limit is %s, from GOMEMLIMIT", value)
+		setSoftLimit(debug.SetMemoryLimit(-1))
 		return
 	}
 	f := follower{read: cgroup.FromCgroup, log: log}
@@ -48,11 +47,6 @@ func AtMost(bytes int64) {
 		bytes = min(bytes, int64(min(limit, noLimit))/10*9)
 	}
 	setSoftLimit(bytes)
-}
-
-func setSoftLimit(bytes int64) {
-	debug.SetMemoryLimit(bytes)
-	memory.Refit()
 }
 
 type follower struct {
