@@ -12,24 +12,35 @@ import (
 
 const lightTopic = "light"
 
-// lightClient sends a Metadata request and a produce request of 1 kB in turn, 50 a second. A latency
-// counts from when the request was due, so that a stall counts for each request that it delays.
+// lightClient sends a Metadata request and a produce request of 1 kB in turn, 50 a second, without
+// waiting for their responses. So a stall counts for each request that it delays.
 func (r *run) lightClient(over *atomic.Bool) (latencies []time.Duration) {
-	const interval = 20 * time.Millisecond
-	frame := produceFrame(lightTopic, 0, 1, batchOf(kilobytes(1), false))
+	const interval, mostInFlight = 20 * time.Millisecond, 10_000
+	metadata := metadataOf(lightTopic)
+	frames := [][]byte{encode(metadata), produceFrame(lightTopic, 0, 1, batchOf(kilobytes(1), false))}
 	r.clients("light client", 1, func(_ int, c *conn) error {
-		for due := time.Now(); !over.Load() || len(latencies) == 0; due = due.Add(interval) {
-			time.Sleep(time.Until(due))
+		sent := make(chan time.Time, mostInFlight)
+		go func() {
+			defer close(sent)
+			for i := 0; i == 0 || !over.Load(); i++ {
+				sent <- time.Now()
+				if err := c.write(frames[i%2]); err != nil {
+					return // the read of this response fails too
+				}
+				time.Sleep(interval)
+			}
+		}()
+		for at := range sent {
 			var err error
 			if len(latencies)%2 == 0 {
-				_, err = call[*kmsg.MetadataResponse](c, metadataOf(lightTopic))
+				err = c.read(metadata.ResponseKind())
 			} else {
-				err = c.produce(frame)
+				err = c.produced()
 			}
 			if err != nil {
 				return err
 			}
-			latencies = append(latencies, time.Since(due))
+			latencies = append(latencies, time.Since(at))
 		}
 		return nil
 	})
