@@ -54,6 +54,7 @@ type Socket struct {
 		closed    bool
 		sendHeld  int64 // the grant, or what is still unsent after the grant has ended
 		delivered int64 // at the last review
+		newGrant  bool  // it was raised since the last review
 		growth    int64 // of the receive buffer, beyond its allowance
 		locked    bool
 	}
@@ -103,19 +104,24 @@ func (s *Socket) WillSend(responses int64) {
 	}
 	s.holdSendLocked(max(grant, s.mu.sendHeld))
 	s.grant.Store(grant)
+	s.mu.newGrant = true
 	s.kernel.limitUnsent(grant)
 }
 
-// reviewSend ends the grant of a client that has not read as much since the last review: it is idle or
-// slow, and gains nothing from it. What is queued already stays charged until it is sent.
+// reviewSend ends the grant of a client that is idle or slow, and so gains nothing from it. What is
+// queued already stays charged until it is sent.
 func (s *Socket) reviewSend() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	unsent, delivered := s.kernel.sendState()
 	progress := delivered - s.mu.delivered
 	s.mu.delivered = delivered
+	if s.mu.newGrant { // the client has not had a whole period yet
+		s.mu.newGrant = false
+		return
+	}
 	if grant := s.grant.Load(); grant > 0 {
-		if progress >= grant {
+		if progress >= min(grant, briskProgress) {
 			return
 		}
 		s.grant.Store(0)

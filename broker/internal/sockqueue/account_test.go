@@ -61,6 +61,8 @@ func TestSlowConsumersShareTheSendPool(t *testing.T) {
 
 	held := pool.Used()
 	a.Review()
+	require.True(t, sockets[0].Roomy(), "the review may have come right after the grant")
+	a.Review()
 	require.False(t, sockets[0].Roomy(), "it has read nothing")
 	require.Greater(t, pool.Used(), held*9/10, "what is queued stays charged")
 

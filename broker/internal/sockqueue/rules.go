@@ -9,6 +9,8 @@ const (
 	SendAllowance = 16 << 10
 	leastGrant    = 64 << 10
 	largestGrant  = 4 << 20
+	// A client keeps its grant if it reads as much between two reviews, or at least briskProgress.
+	briskProgress = 1 << 20
 
 	// receiveAllowance is the size with which Linux starts a receive buffer.
 	receiveAllowance = 128 << 10
