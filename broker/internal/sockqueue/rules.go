@@ -4,8 +4,8 @@ import "math/bits"
 
 const (
 	// SendAllowance is how many unsent bytes every socket may hold. The kernel may add one packet of up
-	// to 64 KiB. Bytes in flight do not count, so this limits no connection's rate; a larger queue only
-	// saves wake-ups.
+	// to 64 KiB. Bytes in flight do not count, so the window is not limited. A larger queue saves
+	// wake-ups, and keeps the link busy while the broker's cores are.
 	SendAllowance = 16 << 10
 	leastGrant    = 64 << 10
 	largestGrant  = 4 << 20

@@ -14,9 +14,10 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-// Half the clients of the benchmark memory-limit, in half its container: 256 MiB, of which Go gets 90 %.
+// Half the clients of the benchmark memory-limit, with half its soft limit. What a container of 512 MiB
+// has above that limit is for the binary's pages, which are no fewer here.
 func TestHeavyClientsTogetherStayWithinTheMemoryLimit(t *testing.T) {
-	const containerMiB = 256
+	const containerMiB = 230 + 52
 	limited := func(t testing.TB, properties string) *exec.Cmd {
 		cmd := cluster.Barnabas(t, properties)
 		cmd.Env = append(os.Environ(), "GOMEMLIMIT=230MiB", "GOMAXPROCS=64")
