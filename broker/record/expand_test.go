@@ -207,3 +207,22 @@ func TestExpandReservesWhatABatchTurnsOutToNeed(t *testing.T) {
 		require.Zero(t, pool.Used())
 	}
 }
+
+// Down-conversion drops output that it has no memory for, and relies on getting the same again.
+func TestTheOutputOfAReusedEncoderDoesNotDependOnItsEarlierInput(t *testing.T) {
+	for _, c := range []Codec{Gzip, Snappy, LZ4} {
+		for _, count := range []int{1, 30, 300} {
+			src := logLineBatch(t, None, count, 1000).Payload()
+			dropIdleStates()
+			want, err := Compress(c, DefaultLevel, nil, src)
+			require.NoError(t, err)
+			for _, earlier := range [][]byte{src, src[len(src)/3:], sample(70_000), nil} {
+				_, err := Compress(c, DefaultLevel, nil, earlier)
+				require.NoError(t, err)
+				got, err := Compress(c, DefaultLevel, nil, src)
+				require.NoError(t, err)
+				require.True(t, bytes.Equal(want, got), "%s, %d records", c, count)
+			}
+		}
+	}
+}
