@@ -64,7 +64,7 @@ var logKeys = []Key{
 		Doc: "Maximum time that a record stays unflushed. Defaults to log.flush.scheduler.interval.ms."},
 	{Name: "log.flush.offset.checkpoint.interval.ms", Type: Int, Default: new("60000"), Valid: atLeast(0),
 		Importance: High, Acted: true,
-		Doc: "Interval between checkpoints of the recovery points."},
+		Doc: "Interval between checkpoints of the recovery points. A log with 256 KiB of new records is flushed after half of it, to shorten its recovery."},
 	{Name: "log.flush.scheduler.interval.ms", Type: Long, Default: new("9223372036854775807"), Importance: High, Acted: true,
 		Doc: "Interval between checks for logs to flush."},
 	{Name: "log.flush.start.offset.checkpoint.interval.ms", Type: Int, Default: new("60000"), Valid: atLeast(0),

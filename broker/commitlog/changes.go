@@ -27,6 +27,7 @@ const (
 	epochTask
 	indexWriteTask
 	flushTask
+	resumeTask
 	producerTask
 	retentionTask
 	cleanerTask

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
+	"barnabas/internal/base/logrecovery"
 	"barnabas/internal/base/volume"
 )
 
@@ -157,6 +158,13 @@ type ManagerConfig struct {
 	HighWatermarkInterval         time.Duration // replica.high.watermark.checkpoint.interval.ms
 	ProducerIDExpiration          time.Duration // producer.id.expiration.ms
 	ProducerIDCheck               time.Duration // producer.id.expiration.check.interval.ms
+
+	// A log gets a resume point when it has had ResumeBytes after the last one for ResumeDelay. The
+	// defaults are 256 KiB and half of CheckpointInterval.
+	ResumeBytes int64
+	ResumeDelay time.Duration
+	// Progress, if set, shows what is left to load while Open runs.
+	Progress *logrecovery.Progress
 
 	// transaction.max.timeout.ms. The broker sets it, but this package does not read it.
 	MaxTransactionTimeout time.Duration

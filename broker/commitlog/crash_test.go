@@ -57,6 +57,7 @@ type crashScript struct {
 	next             map[int64]int32 // the next sequence number, by producer id
 	now              crashState
 	states           []crashState
+	resumed          int  // how many recoveries began at a resume point
 	capHighWatermark bool // if set, the script keeps the high watermark at or below the flushed offset
 }
 
@@ -337,6 +338,9 @@ func (c *crashCase) recoverAndCheck(disk *vfs.CrashFS, clk *clock) (*Manager, *L
 		require.NotEqual(t, vfs.Everything, c.adversary, "%s: %v", c, err)
 		require.Greater(t, max(before.maxCheckpointedHW, after.maxCheckpointedHW), flushed, "%s: %v", c, err)
 		return m, nil
+	}
+	if l.recovered.Ran && l.resumePoint.Load() != nil {
+		c.script.resumed++
 	}
 	start, end := l.StartOffset(), l.EndOffset()
 	require.GreaterOrEqual(t, end, flushed, "flushed records are gone: %s", c)

@@ -45,6 +45,7 @@ func (rw *rewriter) deriveProducers(from int64) error {
 		}
 		l.mu.snapshots = l.mu.snapshots[:n-1]
 	}
+	l.dropResumePointAbove(list[0].Base)
 	current := l.mu.producers
 	l.mu.producers = producerstate.State{}
 	p, err := l.producersBefore(list[0].Base)
@@ -175,6 +176,9 @@ func (in inspector) checkSnapshotLocked(offset int64) error {
 	}
 	l.damage.ReportRebuilt("producer state from the log when it is needed", err)
 	l.mu.snapshots = slices.DeleteFunc(slices.Clone(l.mu.snapshots), func(o int64) bool { return o == offset })
+	if p := l.resumePoint.Load(); p != nil && p.Offset == offset {
+		l.dropResumePointAbove(0)
+	}
 	l.tier.snapshotSeen.CompareAndSwap(offset, 0) // LacksFirstSnapshot must notice the removal
 	l.dirNeedsSync.Store(true)
 	return logdir.RemoveIfExists(l.env.fs, l.segmentPath(offset, fileformat.SnapshotSuffix))

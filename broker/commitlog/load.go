@@ -10,11 +10,12 @@ import (
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/commitlog/internal/recovery"
+	"barnabas/internal/base/logrecovery"
 )
 
 // Loading a log. After a clean shutdown, only the last few batches of the last segment are read.
-// After a crash, recover.go checks everything that is not known to be synced. load_files.go selects
-// the files, and load_ledger.go the leader epochs and the log start offset.
+// After a crash, recover.go checks the batches after the resume point (recover_resume.go).
+// load_files.go selects the files, and load_ledger.go the leader epochs and the log start offset.
 
 // checkpoints is what the log directory's checkpoint files contain for one partition.
 type checkpoints struct {
@@ -49,6 +50,9 @@ func (c checkpoints) committed() int64 {
 type loader struct {
 	l *Log
 	c checkpoints
+
+	progress      *logrecovery.Thread // may be nil
+	wholeSegments bool                // recovery does not begin at a resume point
 
 	stored        ledger.Content
 	state         ledger.State
@@ -117,6 +121,7 @@ func (ld *loader) load() error {
 	if err := ld.alignToEnd(foundProducers); err != nil {
 		return err
 	}
+	ld.noteCleanResumePoint()
 	if err := l.ledger.Forget(l.active().Base, never); err != nil { // the log may have become shorter
 		return err
 	}
@@ -301,12 +306,15 @@ func (ld *loader) alignProducers(clean bool) error {
 	}
 	builtByRecovery := l.mu.producers.End == end && end > l.active().Base && len(keep) == len(l.mu.snapshots)
 	l.mu.snapshots = keep
+	if builtByRecovery && l.resumePoint.Load() != nil {
+		return nil // the recent batches were restored at the resume point
+	}
 	if !builtByRecovery {
 		if err := l.loadProducersLocked(end); err != nil {
 			return err
 		}
 	}
-	if err := ld.restoreRecentBatches(); !l.damage.ScheduleScan(err) {
+	if err := restoreRecentBatches(&l.mu.producers, l.active(), l.active().Size.Load()); !l.damage.ScheduleScan(err) {
 		return err
 	}
 	return nil

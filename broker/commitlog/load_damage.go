@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/recovery"
 	"barnabas/broker/commitlog/internal/segment"
+	"barnabas/internal/base/logrecovery"
 )
 
 // Damage that startup can detect without reading old segments.
@@ -125,11 +126,11 @@ func (ld *loader) markLostSegmentsDamaged(plan *recovery.FilePlan, epochs leader
 
 // loadOrSalvage loads a log. If a damaged segment stops the load, it isolates the damage and loads
 // again.
-func loadOrSalvage(fresh func() *Log, c checkpoints) (*Log, error) {
+func loadOrSalvage(fresh func() *Log, c checkpoints, progress *logrecovery.Thread) (*Log, error) {
 	salvaged, dropped := map[string]bool{}, int64(0)
 	for {
 		l := fresh()
-		err := (&loader{l: l, c: c}).load()
+		err := (&loader{l: l, c: c, progress: progress, wholeSegments: len(salvaged) > 0}).load()
 		file, damaged := l.damage.FileOf(err)
 		if !damaged || salvaged[file] {
 			if l.recovered.Ran {

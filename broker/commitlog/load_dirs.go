@@ -11,10 +11,12 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/internal/base/logrecovery"
 )
 
 // loadAll loads the logs of all log directories in parallel.
 func (m *Manager) loadAll() error {
+	defer m.cfg.Progress.End()
 	return inParallel(len(m.dirs), len(m.dirs), func(i int) error {
 		d := m.dirs[i]
 		if d.err() != nil {
@@ -34,9 +36,17 @@ func (m *Manager) loadDir(d *managedDir) error {
 		return nil
 	}
 	d.recordStateAtStart(&found)
-	err = m.forEachFoundLog(instance, found, func(f foundLog) error {
-		if l := m.loadLog(instance, f, &found); l != nil {
-			return m.adopt(l)
+	saver := progressSaver{m: m, d: d, savedAt: m.env.now()}
+	err = m.forEachFoundLog(instance, found, m.cfg.Progress, func(f foundLog) error {
+		l := m.loadLog(instance, f, &found)
+		if l == nil {
+			return nil
+		}
+		if err := m.adopt(l); err != nil {
+			return err
+		}
+		if !m.cfg.driven { // tools that only simulate a start have no progress to keep
+			saver.recovered(l)
 		}
 		return nil
 	})
@@ -52,17 +62,27 @@ func (m *Manager) loadDir(d *managedDir) error {
 }
 
 // forEachFoundLog calls load for each log of a directory, several in parallel.
-func (m *Manager) forEachFoundLog(d *logDir, found foundDir, load func(foundLog) error) error {
+func (m *Manager) forEachFoundLog(d *logDir, found foundDir, all *logrecovery.Progress, load func(foundLog) error) error {
 	workers := m.cfg.RecoveryThreadsPerDir
 	if found.clean && !m.cfg.driven {
 		// After a clean shutdown, loading a log mostly waits for a few small reads, so use more
 		// workers than recovery would.
 		workers = max(workers, min(runtime.GOMAXPROCS(0)*2, 8))
 	}
+	progress := all.Begin(d.Path, len(found.logs), workers)
 	if n := len(found.logs); n > 0 && !found.clean {
 		m.log.WithField("dir", d.Path).Infof("Recovering from an unclean shutdown; logs to recover: %d", n)
+		if !m.cfg.driven {
+			defer m.logProgress(d, progress)()
+		}
 	}
-	return inParallel(workers, len(found.logs), func(i int) error { return load(found.logs[i]) })
+	return inParallel(workers, len(found.logs), func(i int) error {
+		return progress.Load(func(t *logrecovery.Thread) error {
+			f := found.logs[i]
+			f.progress = t
+			return load(f)
+		})
+	})
 }
 
 // foundDir is what a log directory holds.
@@ -76,9 +96,10 @@ type foundDir struct {
 }
 
 type foundLog struct {
-	tp     TopicPartition
-	name   string
-	future bool
+	tp       TopicPartition
+	name     string
+	future   bool
+	progress *logrecovery.Thread // of the thread that loads it; may be nil
 }
 
 // scanLogDir removes the clean shutdown marker, reads the checkpoints and lists the logs. It
@@ -133,7 +154,7 @@ func (m *Manager) scanLogDir(d *managedDir, instance *logDir) (foundDir, error) 
 		case dangling: // a dangling symlink: the volume may be unmounted, so create no empty log
 			return found, fmt.Errorf("%s is a broken symbolic link", filepath.Join(d.path, name))
 		default:
-			found.logs = append(found.logs, foundLog{tp, name, state == fileformat.FutureDir})
+			found.logs = append(found.logs, foundLog{tp: tp, name: name, future: state == fileformat.FutureDir})
 		}
 	}
 	return found, nil
@@ -162,7 +183,7 @@ func (m *Manager) loadLog(d *logDir, f foundLog, found *foundDir) *Log {
 		cleaned: cleaned,
 	}
 	_, c.startListed = found.starts[f.tp]
-	l, err := loadOrSalvage(fresh, c)
+	l, err := loadOrSalvage(fresh, c, f.progress)
 	if err == nil {
 		err = (&loader{l: l, c: c}).checkpointAboveLoadedGaps()
 	}

@@ -181,6 +181,8 @@ func (ld *loader) openSegments(plan recovery.FilePlan) error {
 	list[len(list)-1].Reserved = c.Preallocate
 	l.segments.Store(&list)
 	stray := recovery.StraySnapshots(plan.Snapshots, plan.Segments)
+	resume := ld.resumeOffset(plan.Snapshots, plan.Segments, plan.Ledger != "")
+	stray = slices.DeleteFunc(stray, func(o int64) bool { return o == resume && resume > 0 })
 	for _, o := range plan.Snapshots {
 		if o < list[0].Base && l.tiered() {
 			continue // the file stays for ReportMissing, in case its segment was lost

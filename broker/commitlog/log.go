@@ -74,6 +74,7 @@ type Log struct {
 
 	recovered      Recovery
 	recoveredPoint int64 // the checkpointed recovery point from which recovery ran
+	recoveredBytes int64 // how many bytes of batches it checked
 	loadedEnd      int64 // the log end offset when the log was opened
 	// The checkpoints do not describe the log, so it is unknown whether it was ever compacted.
 	lacksCheckpoints bool
@@ -84,7 +85,9 @@ type Log struct {
 	committedBeforeLoss atomic.Int64
 	presumedHigh        atomic.Int64 // see PresumedHighWatermark; 0 once a leader has set the real one
 	recoveryPoint       atomic.Int64
-	lastFlush           atomic.Int64 // time of the last flush, in ms
+	lastFlush           atomic.Int64             // time of the last flush, in ms
+	resumePoint         atomic.Pointer[Position] // nil if there is none; see resume_point.go
+	resumeWait          resumeWait
 	// Counts truncations, so that a concurrent flush or cleaning notices one.
 	truncations atomic.Int64
 	// The cleaner's checkpoint: the log is compacted below this offset. It is noOffset if the log

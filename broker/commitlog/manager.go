@@ -18,13 +18,14 @@ import (
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/record"
+	"barnabas/internal/base/logrecovery"
 )
 
 // Manager owns the log directories of one broker and every log in them. Its methods may be called
 // from any goroutine.
 //
-// It runs a scheduler (scheduler.go) and a flusher (flusher.go) for each log directory, and
-// the cleaner threads (cleaner.go). Close stops them and waits for them.
+// It runs a scheduler (scheduler.go), a flusher (flusher.go) and the rounds of resume_point.go for
+// each log directory, and the cleaner threads (cleaner.go). Close stops them and waits for them.
 type Manager struct {
 	cfg    ManagerConfig
 	env    *environment
@@ -81,6 +82,13 @@ func (cfg *ManagerConfig) setDefaults() {
 	pick(&cfg.HighWatermarkInterval, 5*time.Second)
 	pick(&cfg.ProducerIDExpiration, 24*time.Hour)
 	pick(&cfg.ProducerIDCheck, 10*time.Minute)
+	pick(&cfg.ResumeDelay, cfg.CheckpointInterval/2)
+	if cfg.ResumeBytes <= 0 {
+		cfg.ResumeBytes = defaultResumeBytes
+	}
+	if cfg.Progress == nil {
+		cfg.Progress = new(logrecovery.Progress)
+	}
 	if cfg.RecoveryThreadsPerDir <= 0 {
 		cfg.RecoveryThreadsPerDir = 1
 	}

@@ -51,6 +51,7 @@ type model struct {
 	// leader epochs before it.
 	legacyFormats   bool
 	epochsClearedAt int64
+	resumes         bool // each flush also makes a resume point
 	counts          map[string]int
 	trace           []string
 }
@@ -66,6 +67,7 @@ func newModel(t *testing.T, seed uint64) *model {
 	m.config.DeleteRetentionMs, m.config.MinCleanableDirtyRatio = 2000, 0
 	m.config.LogAppendTime = m.rng.IntN(5) == 0
 	m.legacyFormats = seed%2 == 0
+	m.resumes = seed%3 == 0
 	if m.legacyFormats {
 		// Tombstones in legacy messages expire by the modification times of segment files, which a
 		// restart forgets in this test. Use a short delete.retention.ms, so that they can expire
@@ -411,6 +413,9 @@ func (m *model) step() {
 		require.NoError(m.t, roll(m.log))
 	case n < 81:
 		m.note("flush")
+		if m.resumes {
+			makeResumePoint(m.t, m.m.Manager, m.log)
+		}
 		require.NoError(m.t, m.log.Flush())
 		m.synced = m.plain.end
 	case n < 83:

@@ -175,6 +175,9 @@ func (l *Log) recoveryPointToCheckpoint() int64 {
 	if point == l.recoveredPoint && point < l.recovered.EndOffset && l.truncations.Load() == 0 {
 		return point // it was checkpointed as it is, and must not fall with each restart
 	}
+	if p := l.resumePoint.Load(); p != nil && p.Offset == point {
+		return point // the indexes are synced as a roll at this offset would leave them
+	}
 	list := l.segmentList()
 	s := list[segment.Floor(list, point-1)]
 	// An empty segment has no indexes. If it stands in for a lost one, a recovery point inside it

@@ -176,16 +176,14 @@ func (l *Log) replaySegment(s *segment.Segment, p *producerstate.State, end int6
 	}
 }
 
-// recentBatchBytes is how much of the log's end restoreRecentBatches reads.
+// recentBatchBytes is how much of a segment restoreRecentBatches reads.
 const recentBatchBytes = 64 << 10
 
-// restoreRecentBatches restores the producers' recent batches from the end of the log. A snapshot
-// has only the last batch of each producer, but after a broker restart a client may retry up to
-// five (BR-004).
-func (ld *loader) restoreRecentBatches() error {
-	s := ld.l.active()
-	size := s.Size.Load()
-	if len(ld.l.mu.producers.ByID) == 0 || size == 0 {
+// restoreRecentBatches restores the recent batches of a producer state that ends at byte size of s.
+// A snapshot has only the last batch of each producer, but after a broker restart a client may retry
+// up to five (BR-004).
+func restoreRecentBatches(state *producerstate.State, s *segment.Segment, size int64) error {
+	if len(state.ByID) == 0 || size == 0 {
 		return nil
 	}
 	f, err := s.Open()
@@ -210,7 +208,7 @@ func (ld *loader) restoreRecentBatches() error {
 		if e.Header != nil && e.Header.IsProducerReset() {
 			clear(seen)
 		}
-		if e.Header == nil || e.Header.IsControl() || ld.l.mu.producers.ByID[e.Header.ProducerID()] == nil {
+		if e.Header == nil || e.Header.IsControl() || state.ByID[e.Header.ProducerID()] == nil {
 			continue
 		}
 		p := seen[e.Header.ProducerID()]
@@ -223,7 +221,7 @@ func (ld *loader) restoreRecentBatches() error {
 		p.Add(producerstate.BatchOf(e.Header))
 	}
 	for id, found := range seen {
-		known := ld.l.mu.producers.ByID[id]
+		known := state.ByID[id]
 		have, _ := known.Last()
 		last, _ := found.Last()
 		if known.Epoch == found.Epoch && known.Count < found.Count && have.LastOffset == last.LastOffset {

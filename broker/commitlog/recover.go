@@ -26,29 +26,34 @@ func (ld *loader) recover(first int) error {
 	list := l.segmentList()
 	committed := max(ld.c.recoveryPoint, ld.c.highWatermark)
 	l.recovered = Recovery{Ran: true, KnownCommitted: committed}
-	l.txnCheck.below.Store(list[first].Base)
 	if err := ld.dropTornSnapshots(ld.c.recoveryPoint); err != nil {
 		return err
 	}
-	p, err := l.producersBefore(list[first].Base)
-	if err != nil {
-		return err
-	}
-	l.damage.MarkStaleIfBatchesMissing(&p, never)
+	var p producerstate.State
+	var from int64 // the offset from which batches are checked
 	for i := first; i < len(list); i++ {
 		s := list[i]
+		ld.progress.SetRemainingSegments(len(list) - i)
 		known := ld.c.knownEndOffset()
 		if i+1 < len(list) {
 			known = list[i+1].Base
 		}
 		w := segmentWalk{
-			order: inspect.BatchOrder{Base: s.Base, Next: s.Base}, known: known, committed: ld.c.committed(),
+			from: s.Base, order: inspect.BatchOrder{Base: s.Base, Next: s.Base}, known: known, committed: ld.c.committed(),
 			producers: p, ld: ld, endsLog: i == len(list)-1, knownDamage: l.damage.List(),
 			density: inspect.Density{Compact: l.Config().CleanupCompact, Sparse: l.damage.List().Lacks(s.Base, never)},
 			index:   segmentindex.NewBuilder(s.Base, int64(l.Config().IndexInterval), 0),
 		}
-		if err := ld.walkSegment(s, &w); err != nil {
+		walk := ld.walkSegment
+		if i == first {
+			walk = ld.walkFirstSegment
+		}
+		if err := walk(s, &w); err != nil {
 			return err
+		}
+		if i == first {
+			from = w.from
+			l.txnCheck.below.Store(from)
 		}
 		if w.bad == nil && i+1 < len(list) && w.order.Next < list[i+1].Base && s.End.Load() == noOffset {
 			torn, err := ld.isGapFromPowerFailure(list[i+1].Base)
@@ -83,6 +88,13 @@ func (ld *loader) recover(first int) error {
 		if err := s.InstallIndexes(&w.index, w.aborted); err != nil {
 			return err
 		}
+		// A snapshot inside the scanned part becomes a resume point when the recovery point reaches
+		// it, whichever flush moves that. So the indexes below it must be synced now.
+		if ld.hasSnapshotIn(w.from, min(w.order.Next, boundOfSegment(list, i, offsetOnly(never))-1)) {
+			if err := s.SyncAll(); err != nil {
+				return err
+			}
+		}
 		if w.bad == nil {
 			l.inspector.markStaleIfGapFollows(s, &w.producers, never)
 		}
@@ -91,8 +103,7 @@ func (ld *loader) recover(first int) error {
 			l.end.Store(&Position{w.order.Next, s.Base, s.Size.Load()})
 			// Keep the producer state if alignProducers would replay the same batches. A newer
 			// snapshot takes precedence: it also covers batches that were compacted or lost.
-			newer := slices.ContainsFunc(l.mu.snapshots, func(o int64) bool { return o > list[first].Base })
-			if w.bad == nil && !newer {
+			if w.bad == nil && !ld.hasSnapshotIn(from, never) {
 				l.mu.producers = p
 			}
 			break
@@ -159,6 +170,25 @@ func (l *Log) producersBefore(base int64) (producerstate.State, error) {
 	l.mu.producers = producerstate.State{}
 	l.mu.snapshots = append(l.mu.snapshots, later...)
 	return p, err
+}
+
+// walkFirstSegment is walkSegment for the segment at which recovery begins. It finds the producer
+// state to start with: that of the resume point, or else that at the segment's base.
+func (ld *loader) walkFirstSegment(s *segment.Segment, w *segmentWalk) (err error) {
+	whole := *w
+	if ld.resume(s, w) {
+		if err := ld.walkSegment(s, w); err != errNeedsWholeSegment {
+			return err
+		}
+		*w = whole
+		ld.runs = nil
+		ld.l.resumePoint.Store(nil)
+	}
+	if w.producers, err = ld.l.producersBefore(s.Base); err != nil {
+		return err
+	}
+	ld.l.damage.MarkStaleIfBatchesMissing(&w.producers, never)
+	return ld.walkSegment(s, w)
 }
 
 func (ld *loader) walkSegment(s *segment.Segment, w *segmentWalk) error {
@@ -258,6 +288,7 @@ func (l *Log) Recovery() Recovery { return l.recovered }
 // segmentWalk scans one segment during recovery. It checks every batch, and rebuilds the derived
 // state on the way.
 type segmentWalk struct {
+	from        int64 // the offset at which the scan begins: the segment's base, or its resume point
 	order       inspect.BatchOrder
 	density     inspect.Density
 	ld          *loader
@@ -283,7 +314,7 @@ func (w *segmentWalk) committedIn(e fileformat.Entry) bool {
 
 // run scans the segment up to its end or the first damage.
 func (w *segmentWalk) run(f vfs.File, base, size int64) error {
-	sc := segment.NewScanner(f, 0, size, segment.WalkWindow)
+	sc := segment.NewScanner(f, w.pos, size, segment.WalkWindow)
 	for {
 		e, pos, err := sc.Next()
 		if err == io.EOF {
@@ -294,6 +325,8 @@ func (w *segmentWalk) run(f vfs.File, base, size int64) error {
 		}
 		if err == nil {
 			w.pos = pos + e.Size
+			w.ld.l.recoveredBytes += e.Size
+			w.ld.progress.AddChecked(e.Size)
 			continue
 		}
 		bad, ok := err.(*CorruptionError)
@@ -308,9 +341,9 @@ func (w *segmentWalk) run(f vfs.File, base, size int64) error {
 }
 
 func (w *segmentWalk) checkBatch(sc *segment.Scanner, e fileformat.Entry, pos, base int64) error {
-	// The whole segment is checked, even the synced part below the recovery point: it has to be
-	// read for the indexes anyway, and otherwise a consumer would find the damage. The CRC does not
-	// cover the base offset, so a torn one is detected by the order of offsets.
+	// Synced batches below the recovery point are checked too: they have to be read for the indexes
+	// anyway. The CRC does not cover the base offset, so a torn one is detected by the order of
+	// offsets.
 	whole, err := sc.EntryBytes(pos, e.Size)
 	if err != nil {
 		return err
@@ -331,9 +364,13 @@ func (w *segmentWalk) checkBatch(sc *segment.Scanner, e fileformat.Entry, pos, b
 	if (err == nil || errors.Is(err, inspect.ErrOverflow)) && e.Base > w.order.Next {
 		// The gap before this batch may come from a damaged base offset. If so, the next batch
 		// overlaps this one.
+		unconfirmed := sc.Pos == sc.Limit && e.Header != nil && e.Last >= w.known
+		if unconfirmed && w.from > base && !w.density.Sparse {
+			return errNeedsWholeSegment // an earlier gap in the segment would explain this one
+		}
 		if following, ok := sc.Peek(); ok && following.FirstInOrder() <= e.Last && following.Base >= w.order.Next {
 			err = fmt.Errorf("offsets %d to %d are followed by offset %d", e.Base, e.Last, following.Base)
-		} else if sc.Pos == sc.Limit && e.Header != nil && e.Last >= w.known && (w.density.RulesOutGap() || w.committedIn(e)) {
+		} else if unconfirmed && (w.density.RulesOutGap() || w.committedIn(e)) {
 			err = errors.New(inspect.LastBatchGapCause(e, w.order.Next))
 		}
 		w.density.Sparse = true

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
+	"barnabas/internal/base/logrecovery"
 )
 
 // Bringing a log directory back online after a write has failed for lack of disk space (H46). Kafka
@@ -165,7 +166,7 @@ func (m *Manager) loadAgain(d *managedDir, instance *logDir) ([]*Log, error) {
 	}
 	var mu sync.Mutex
 	var logs []*Log
-	err = m.forEachFoundLog(instance, found, func(f foundLog) error {
+	err = m.forEachFoundLog(instance, found, new(logrecovery.Progress), func(f foundLog) error {
 		l := m.loadLog(instance, f, &found)
 		if l == nil {
 			return nil

@@ -161,11 +161,13 @@ func (l *Log) takeSnapshotLocked() error {
 	if base := l.segmentList()[0].Base; p.End == base && base > l.StartOffset() && l.Config().Tiered {
 		return nil // it would hide that this snapshot is lost: see LacksFirstSnapshot
 	}
-	f, err := l.env.fs.OpenFile(l.segmentPath(p.End, fileformat.SnapshotSuffix), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	path := l.segmentPath(p.End, fileformat.SnapshotSuffix)
+	f, err := l.env.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(f.Append(producerstate.EncodeSnapshot(p.Sorted())), f.Close()); err != nil {
+		_ = l.env.fs.Remove(path) // or a start would report the incomplete file as damage
 		return err
 	}
 	l.dirNeedsSync.Store(true)
@@ -190,6 +192,11 @@ func (l *Log) flushSealed() error {
 func (l *Log) flushTo(bound func() int64, active func(*segment.Segment) error) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
+	return l.flushLocked(bound, active)
+}
+
+// flushLocked is flushTo for a caller that holds flushMu.
+func (l *Log) flushLocked(bound func() int64, active func(*segment.Segment) error) error {
 	if err := l.Err(); err != nil {
 		return err
 	}

@@ -160,6 +160,7 @@ func (m *Manager) start() {
 	now := time.Now()
 	for _, d := range m.dirs {
 		m.running.Go(d.flusher.run)
+		m.running.Go(func() { m.runResumeRounds(d) })
 		m.running.Go(func() { m.runScheduler(dirSet{m, []*managedDir{d}}.jobs(now)) })
 	}
 	m.running.Go(func() { m.runScheduler(m.sharedJobs(now)) })
@@ -349,7 +350,11 @@ func OpenDriven(cfg ManagerConfig, now time.Time) (*Driven, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Driven{Manager: m, jobs: append(m.sharedJobs(now), m.jobs(now)...)}, nil
+	jobs := append(m.sharedJobs(now), m.jobs(now)...)
+	for _, d := range m.dirs {
+		jobs = append(jobs, &job{every: resumeRoundInterval, next: now.Add(resumeRoundInterval), run: func(time.Time) { m.resumeRound(d) }})
+	}
+	return &Driven{Manager: m, jobs: jobs}, nil
 }
 
 // Work does the background work that is due, in a fixed order: it flushes sealed segments, then

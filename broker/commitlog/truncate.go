@@ -112,6 +112,7 @@ func (l *Log) lowerRecoveryPoint(offset int64) error {
 	l.offsetsMu.Lock()
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), offset))
 	l.offsetsMu.Unlock()
+	l.dropResumePointAbove(offset)
 	l.queueForAllTasks()
 	return l.env.checkpointLowered(l)
 }
@@ -326,6 +327,7 @@ func (l *Log) truncateFullyLocked(offset, start int64) error {
 	l.setEpochs(nil, true)
 	l.mu.producers = producerstate.State{End: offset}
 	l.mu.snapshots, l.mu.unsynced = nil, nil
+	l.resumePoint.Store(nil)
 	if !l.damage.List().Empty() {
 		l.damage.Change(func(d *damagelist.List) { *d = damagelist.List{} })
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -102,13 +103,18 @@ func newBroker(n *node) *broker {
 	if s.tiers != nil {
 		retentionCheck = tierInterval
 	}
+	resumeBytes := int64(math.MaxInt64)
+	if s.only.resumes {
+		resumeBytes = 1
+	}
 	b.loadStamp()
 	b.space = b.newSpaceGuard()
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
 		Dirs: []string{dataDir}, FS: &brokerFS{FS: s.bugInjector.wrapDisk(n.disk), b: b}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
 		// With a shorter expiration, a clock jump of a year would expire all producers.
 		ProducerIDExpiration: 10 * 365 * 24 * time.Hour,
-		CheckpointInterval:   10 * time.Second, Now: n.clock, Log: s.logger(n), OnDirFailure: b.dirFailed, DiskSpace: b.space,
+		ResumeBytes:          resumeBytes, ResumeDelay: time.Second,
+		CheckpointInterval: 10 * time.Second, Now: n.clock, Log: s.logger(n), OnDirFailure: b.dirFailed, DiskSpace: b.space,
 	}, s.wallClock())
 	if err != nil {
 		s.check(false, "I17: node %d does not recover: %v", n.id, err)

@@ -25,9 +25,11 @@ type savedSeed struct {
 	Restores   bool `json:"restores,omitempty"`
 	Undeletes  bool `json:"undeletes,omitempty"`
 	Containers bool `json:"containers,omitempty"`
-	Eligible   bool `json:"eligible,omitempty"`
-	Queues     bool `json:"queues,omitempty"`
-	Plans      bool `json:"plans,omitempty"`
+	// Logs get resume points inside their active segments.
+	Resumes  bool `json:"resumes,omitempty"`
+	Eligible bool `json:"eligible,omitempty"`
+	Queues   bool `json:"queues,omitempty"`
+	Plans    bool `json:"plans,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -49,6 +51,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.undeletes = only.undeletes || k.Undeletes
 	only.restores = only.restores || k.Restores
 	only.containers = only.containers || k.Containers
+	only.resumes = only.resumes || k.Resumes
 	only.eligible = only.eligible || k.Eligible
 	only.queues = only.queues || k.Queues
 	only.plans = only.plans || k.Plans

@@ -9,6 +9,16 @@ import (
 	"barnabas/integration/lane"
 )
 
+func TestKafkaOpensALogWithAResumePoint(t *testing.T) {
+	t.Parallel()
+	for _, version := range lane.Sample(t, []string{"2.8.2", "3.9.1"}, 1) {
+		t.Run(version, func(t *testing.T) {
+			lane.KafkaJars(t, version)
+			handover.RunAfterKill(t, handover.Case{Program: cluster.Kafka(version), Protocol: version[:3]})
+		})
+	}
+}
+
 func TestNoFalseAlarmAfterKafkaHasChangedTheSegments(t *testing.T) {
 	t.Parallel()
 	type run struct {

@@ -41,6 +41,18 @@ func TestNoFalseAlarmAfterAReleaseHasChangedTheSegments(t *testing.T) {
 	}
 }
 
+func TestAReleaseOpensALogWithAResumePoint(t *testing.T) {
+	t.Parallel()
+	for _, old := range newestAndOne(t, releases, 2) {
+		if old.rollback {
+			t.Run(old.name, func(t *testing.T) {
+				require.NoError(t, old.Build())
+				handover.RunAfterKill(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9"})
+			})
+		}
+	}
+}
+
 // segmentListV1 is a file "segments" of format version 1, which every later release must read. A
 // line has the version, the base offset, the end offset, the next base offset, the size and a CRC-32C.
 const segmentListV1 = "" +

@@ -24,6 +24,20 @@ func FirstToCheck(segments []int64, clean bool, recoveryPoint int64) int {
 	return max(0, sort.Search(len(segments), func(i int) bool { return segments[i] > recoveryPoint })-1)
 }
 
+// ResumeOffset returns the offset inside that first segment from which its batches have to be
+// checked, or 0 for all of them. It is that of the newest producer snapshot that the recovery point
+// has reached. The indexes may be unsynced below a later one, or half truncated.
+func ResumeOffset(snapshots, segments []int64, recoveryPoint int64) int64 {
+	reached := sort.Search(len(snapshots), func(i int) bool { return snapshots[i] > recoveryPoint })
+	if reached == 0 || len(segments) == 0 {
+		return 0
+	}
+	if offset := snapshots[reached-1]; offset > segments[FirstToCheck(segments, false, recoveryPoint)] {
+		return offset
+	}
+	return 0
+}
+
 // BadBatch describes the first position in a log that has no valid batch.
 type BadBatch struct {
 	Offset  int64 // the lowest offset that a valid batch at this position could have

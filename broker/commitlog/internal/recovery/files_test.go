@@ -24,3 +24,21 @@ func TestNamesOfFilesAreThoseOfKafka(t *testing.T) {
 		"00000000000000000009.log.deleted", "x.tmp"}, plan.Remove)
 	require.Equal(t, []int64{3, 9}, StraySnapshots([]int64{3, 5, 9, 12}, []int64{0, 5, 10}))
 }
+
+func TestResumeOffset(t *testing.T) {
+	segments := []int64{0, 100, 200}
+	for name, c := range map[string]struct {
+		snapshots           []int64
+		recoveryPoint, want int64
+	}{
+		"no snapshot":                         {nil, 250, 0},
+		"at the recovery point":               {[]int64{200, 250}, 250, 250},
+		"below the recovery point":            {[]int64{200, 250}, 270, 250},
+		"not reached by the recovery point":   {[]int64{200, 250}, 249, 0},
+		"the old one while a new one is made": {[]int64{200, 220, 250}, 220, 220},
+		"in a segment that was rolled since":  {[]int64{100, 150, 200}, 150, 150},
+		"in a segment that needs no recovery": {[]int64{100, 150}, 200, 0},
+	} {
+		require.Equal(t, c.want, ResumeOffset(c.snapshots, segments, c.recoveryPoint), name)
+	}
+}

@@ -268,14 +268,14 @@ const DefaultIndexInterval = 4096
 func (s *Segment) installIndexesLocked(b *segmentindex.Builder) error {
 	b.AddTime()
 	s.mu.lastOffset = s.Base - 1
-	if len(b.Offsets) > 0 {
+	if b.KeptOffsets+len(b.Offsets) > 0 {
 		s.mu.lastOffset = b.LastOffset
 	}
-	s.mu.lastTime, s.mu.timesChecked = b.LastTime, true
+	s.mu.lastTime, s.mu.timesChecked = b.LastTime, b.KeptTimes == 0
 	newest := b.Newest
 	s.maxTimestamp.Store(&newest)
-	s.Offsets.View.Store(&segmentindex.View{Tail: b.Offsets})
-	s.Times.View.Store(&segmentindex.View{Tail: b.Times})
+	s.Offsets.View.Store(&segmentindex.View{OnDisk: b.KeptOffsets, Tail: b.Offsets})
+	s.Times.View.Store(&segmentindex.View{OnDisk: b.KeptTimes, Tail: b.Times})
 	return errors.Join(s.Offsets.Spill(&s.Files.Dir, s.Base), s.Times.Spill(&s.Files.Dir, s.Base))
 }
 

@@ -243,12 +243,7 @@ func (s *Segment) Seal() error {
 	if err := s.releasePreallocated(); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	if newest := s.maxTimestamp.Load(); newest != nil && s.Times.View.Load() != nil {
-		s.addTimeLocked(*newest)
-	}
-	s.mu.Unlock()
-	return s.WritePendingIndexEntries()
+	return s.CompleteIndexes()
 }
 
 // PreallocateDiskSpace preallocates disk space for the whole segment. Unlike in Kafka, the file's

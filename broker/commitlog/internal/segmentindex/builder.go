@@ -17,9 +17,24 @@ type Builder struct {
 	LastOffset     int64
 	LastTime       int64
 
+	// The entries of the files that precede Offsets and Times; see Continue.
+	KeptOffsets, KeptTimes int
+
 	// Batches next to offset gaps get extra entries until the offset index has this size (gaps.go).
 	gapBytes      int64
 	next, lastPos int64 // the offset after the last batch, and that batch's position
+}
+
+// Continue makes a new builder add to indexes that have these numbers of entries, and these last ones.
+func (b *Builder) Continue(offsets int, lastOffset []byte, times int, lastTime []byte) {
+	b.KeptOffsets, b.KeptTimes = offsets, times
+	if offsets > 0 {
+		b.LastOffset, b.indexed = OffsetEntry(lastOffset, b.base)
+	}
+	if times > 0 {
+		b.Newest.Timestamp, b.Newest.Offset = TimeEntry(lastTime, b.base)
+		b.LastTime = b.Newest.Timestamp
+	}
 }
 
 // Add takes the next batch, which starts at byte pos.
@@ -34,7 +49,7 @@ func (b *Builder) Add(e fileformat.Entry, pos int64) {
 		// No index entry is due yet, or the entry's relative offset would overflow 32 bits.
 		return
 	}
-	if len(b.Offsets) == 0 || e.Last > b.LastOffset {
+	if b.KeptOffsets+len(b.Offsets) == 0 || e.Last > b.LastOffset {
 		b.Offsets = binary.BigEndian.AppendUint32(b.Offsets, uint32(e.Last-b.base))
 		b.Offsets = binary.BigEndian.AppendUint32(b.Offsets, uint32(pos))
 		b.LastOffset = e.Last

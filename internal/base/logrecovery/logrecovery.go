@@ -1,0 +1,95 @@
+// Package logrecovery counts what is left to do while a broker loads its logs. The metrics listener
+// reads it before the broker exists.
+package logrecovery
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// Progress is the log directories that are being loaded. The zero value has none.
+type Progress struct {
+	mu   sync.Mutex
+	dirs []*Dir
+}
+
+// Begin adds a directory with that many logs, which that many threads load.
+func (p *Progress) Begin(path string, logs, threads int) *Dir {
+	d := &Dir{Path: path, Threads: make([]Thread, threads), logs: logs, idle: make(chan *Thread, threads)}
+	for i := range d.Threads {
+		d.Threads[i].dir = d
+		d.idle <- &d.Threads[i]
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dirs = append(p.dirs, d)
+	return d
+}
+
+// End removes all directories.
+func (p *Progress) End() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dirs = nil
+}
+
+// Dirs returns the directories. One that is done stays until End.
+func (p *Progress) Dirs() []*Dir {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.dirs)
+}
+
+// Dir is the progress of one log directory.
+type Dir struct {
+	Path    string
+	Threads []Thread
+
+	logs   int
+	loaded atomic.Int64
+	bytes  atomic.Int64
+	idle   chan *Thread
+}
+
+// Load calls load, which loads one log, with an idle thread.
+func (d *Dir) Load(load func(*Thread) error) error {
+	t := <-d.idle
+	err := load(t)
+	t.SetRemainingSegments(0)
+	d.loaded.Add(1)
+	d.idle <- t
+	return err
+}
+
+// RemainingLogs returns how many logs are not loaded yet.
+func (d *Dir) RemainingLogs() int { return d.logs - int(d.loaded.Load()) }
+
+// String describes the progress for the broker's log.
+func (d *Dir) String() string {
+	return fmt.Sprintf("%d of %d logs loaded, %.1f MiB of segments checked", d.loaded.Load(), d.logs, float64(d.bytes.Load())/(1<<20))
+}
+
+// Thread is the progress in the log that one thread loads. A nil Thread counts nothing.
+type Thread struct {
+	dir      *Dir
+	segments atomic.Int64
+}
+
+// SetRemainingSegments sets how many segments of the log are left to recover.
+func (t *Thread) SetRemainingSegments(n int) {
+	if t != nil {
+		t.segments.Store(int64(n))
+	}
+}
+
+// RemainingSegments returns how many segments of the log are left to recover.
+func (t *Thread) RemainingSegments() int { return int(t.segments.Load()) }
+
+// AddChecked counts bytes of batches that were checked.
+func (t *Thread) AddChecked(bytes int64) {
+	if t != nil {
+		t.dir.bytes.Add(bytes)
+	}
+}
