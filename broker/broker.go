@@ -42,6 +42,7 @@ import (
 	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/logrecovery"
 	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/engine/hosting"
 	"barnabas/internal/engine/logends"
@@ -159,6 +160,11 @@ type Broker struct {
 // Open determines the broker's identity, opens its logs, and binds its listeners once no previous
 // process is registered. Nothing is served before Serve.
 func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry) (*Broker, error) {
+	return OpenWithProgress(ctx, v, zk, log, nil)
+}
+
+// OpenWithProgress is like Open, and shows in progress what is left of loading the logs.
+func OpenWithProgress(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry, progress *logrecovery.Progress) (*Broker, error) {
 	if err := startcheck.RefuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
 	}
@@ -211,7 +217,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	if b.authorizer, err = security.NewAuthorizer(ctx, zk, v, logging.Part(b.log, "authorizer")); err != nil {
 		return nil, err
 	}
-	if err := b.openLogs(ctx); err != nil {
+	if err := b.openLogs(ctx, progress); err != nil {
 		return nil, err
 	}
 	if b.security.UsesSCRAM() {

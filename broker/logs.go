@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/logrecovery"
 	"barnabas/internal/base/volume"
 	"barnabas/internal/engine/hosting"
 	"barnabas/internal/engine/logends"
@@ -53,7 +54,7 @@ func (r *reopener) Reopen(dir string) error {
 	return r.Manager.Reopen(dir)
 }
 
-func (b *Broker) openLogs(ctx context.Context) error {
+func (b *Broker) openLogs(ctx context.Context, progress *logrecovery.Progress) error {
 	v := b.values
 	if err := logdirs.Prepare(v.LogDirs()); err != nil {
 		return err
@@ -79,6 +80,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		Default:                       b.configs.DefaultLogConfig(),
 		TopicConfig:                   b.configs.LogConfig,
 		RecoveryThreadsPerDir:         int(b.configs.Values().Int("num.recovery.threads.per.data.dir")),
+		Progress:                      progress,
 		RetentionCheck:                v.Millis("log.retention.check.interval.ms"),
 		FlushCheck:                    v.Millis("log.flush.scheduler.interval.ms"),
 		CheckpointInterval:            v.Millis("log.flush.offset.checkpoint.interval.ms"),

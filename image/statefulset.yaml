@@ -45,7 +45,7 @@ spec:
             - {name: KAFKA_DEFAULT_REPLICATION_FACTOR, value: "3"}
             - {name: KAFKA_MIN_INSYNC_REPLICAS, value: "2"}
             - {name: KAFKA_BARNABAS_METRICS_LISTENER, value: "0.0.0.0:9404"}
-          startupProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 5, failureThreshold: 720} # an hour for log recovery
+          startupProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 5, failureThreshold: 720} # passes before log recovery begins
           livenessProbe: {httpGet: {path: /healthz, port: metrics}, timeoutSeconds: 5, failureThreshold: 6}
           readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
           resources: {requests: {cpu: 500m, memory: 1Gi}}

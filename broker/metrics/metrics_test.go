@@ -132,6 +132,7 @@ func TestNamesAreThoseThatTheJMXExporterGivesKafkas(t *testing.T) {
 	// has no rule for connections and exempt request time. The recorded Kafka broker had no quotas.
 	ours := []string{RequestTimeSum.Name, Connections.Name, ExemptRequestTime.Name, AcceptRate.Name, BrokerAcceptRate.Name, AcceptThrottle.Name, AcceptThrottleOfIP.Name,
 		QuotaByteRate.Name, QuotaRequestTime.Name, QuotaMutationRate.Name, QuotaTokens.Name, QuotaThrottleTime.Name,
+		RemainingLogsToRecover.Name, RemainingSegmentsToRecover.Name, // Kafka has them only while it starts
 		FetcherLag.Name} // the recorded Kafka broker had no follower replicas
 	// The exporter's kafka-2_0_0.yml has no rule for Kafka 4's group-coordinator-metrics either.
 	ours = append(ours, GroupsByProtocol.Name, ClassicGroups.Name, ConsumerGroups.Name, ClassicRebalances.Name, ConsumerRebalances.Name)

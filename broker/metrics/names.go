@@ -165,6 +165,12 @@ var (
 	DirectoryOffline = gauge("kafka_log_logmanager_logdirectoryoffline",
 		"1 if the log directory is offline.").
 		intGauge("kafka.log:type=LogManager,name=LogDirectoryOffline")
+	RemainingLogsToRecover = gauge("kafka_log_logmanager_remaininglogstorecover",
+		"Logs of a log directory (label dir) that are not loaded yet. Exists only while a start loads the logs.").
+		intGauge("kafka.log:type=LogManager,name=remainingLogsToRecover")
+	RemainingSegmentsToRecover = gauge("kafka_log_logmanager_remainingsegmentstorecover",
+		"Segments left to recover in the log that a thread (labels dir and threadNum) is loading. Exists only while a start loads the logs.").
+		intGauge("kafka.log:type=LogManager,name=remainingSegmentsToRecover")
 	DirectoryFull = gauge("barnabas_log_directory_full",
 		"1 if the log directory refuses produce requests for lack of disk space.")
 	DirectoryTotalBytes = gauge("barnabas_log_directory_total_bytes",
@@ -342,7 +348,7 @@ var (
 // Broker, ZooKeeper session and consumer groups.
 var (
 	BrokerState = gauge("kafka_server_kafkaserver_brokerstate",
-		"Broker state: 1 starting, 3 running, 6 in controlled shutdown.").
+		"Broker state: 1 starting, 2 loading or recovering logs, 3 running, 6 in controlled shutdown.").
 		byteGauge("kafka.server:type=KafkaServer,name=BrokerState")
 	ClusterID      = mbeanOnlyFamily("The cluster id.").textGauge("kafka.server:type=KafkaServer,name=ClusterId")
 	Version        = mbeanOnlyFamily("The version of Barnabas.").attribute("kafka.server:type=app-info", "version")

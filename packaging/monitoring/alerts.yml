@@ -3,11 +3,11 @@ groups:
   - name: barnabas
     rules:
       - alert: KafkaBrokerDown
-        expr: up == 0 and on (job, instance) last_over_time(kafka_server_kafkaserver_brokerstate[1d])
+        expr: (up == 0 and on (job, instance) last_over_time(kafka_server_kafkaserver_brokerstate[1d])) or (up and on (job, instance) kafka_server_kafkaserver_brokerstate < 3)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Broker {{ $labels.instance }} cannot be scraped."
+          summary: "Broker {{ $labels.instance }} cannot be scraped, or is still starting."
       - alert: KafkaControllerCount
         expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
         for: 1m

@@ -11,13 +11,19 @@ tests:
         values: 3x29 stale
       - series: 'up{job="kafka",instance="not-a-broker"}'
         values: 0x29 0x40
+      - series: 'up{job="kafka",instance="recovering"}'
+        values: 1x70
+      - series: 'kafka_server_kafkaserver_brokerstate{job="kafka",instance="recovering"}'
+        values: 3x29 2x40
     alert_rule_test:
       - {eval_time: 31m, alertname: KafkaBrokerDown}
       - eval_time: 50m
         alertname: KafkaBrokerDown
         exp_alerts:
           - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
-            exp_annotations: {summary: "Broker b1 cannot be scraped."}
+            exp_annotations: {summary: "Broker b1 cannot be scraped, or is still starting."}
+          - exp_labels: {job: "kafka", instance: "recovering", severity: "critical"}
+            exp_annotations: {summary: "Broker recovering cannot be scraped, or is still starting."}
   - name: KafkaControllerCount
     interval: 1m
     input_series:

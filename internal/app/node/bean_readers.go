@@ -7,6 +7,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/broker"
 	"barnabas/broker/metrics"
 	"barnabas/config"
 	"barnabas/internal/app/cruisecontrol"
@@ -33,37 +34,46 @@ type beanReaders struct {
 	reporter *cruisecontrol.Reporter
 
 	view      *metrics.BeanView
-	started   chan struct{} // closed when view is set
+	viewed    chan struct{} // closed when view is set
 	cancel    context.CancelFunc
 	reporting sync.WaitGroup
 }
 
-// openBeanReaders binds the ports, so that only an open JMX port is announced. Requests wait for
-// start.
-func (n *Node) openBeanReaders(v *config.Values) *beanReaders {
+// openBeanReaders serves the registry's MBeans. It is called before the broker exists.
+func (n *Node) openBeanReaders(v *config.Values, registry *metrics.Registry) *beanReaders {
 	if n.opts.Host != nil {
 		return nil // their ports and figures are those of a whole process
 	}
-	r := &beanReaders{log: logging.Part(n.log, "metrics"), started: make(chan struct{})}
+	r := &beanReaders{log: logging.Part(n.log, "metrics"), viewed: make(chan struct{})}
 	if err := r.serveJMX(); err != nil {
 		r.log.Errorf(noJMX, err)
-	} else if r.jmx != nil {
-		n.broker.AnnounceJMX(r.jmx.Port())
 	}
 	if err := r.serveJolokia(); err != nil {
 		r.log.Errorf(noJolokia, err)
 	}
-	if err := r.connectReporter(v, n.broker.ID()); err != nil {
-		r.log.Errorf(noReporter, err)
-	}
-	if r.jmx == nil && r.jolokia == nil && r.reporter == nil {
+	if r.jmx == nil && r.jolokia == nil && !v.ReportsToCruiseControl() {
 		return nil
 	}
+	r.view = metrics.NewBeanView(registry)
+	close(r.viewed)
 	return r
 }
 
+// attach does what needs the broker: it announces an open JMX port, and connects the reporter.
+func (r *beanReaders) attach(v *config.Values, b *broker.Broker) {
+	if r == nil {
+		return
+	}
+	if r.jmx != nil {
+		b.AnnounceJMX(r.jmx.Port())
+	}
+	if err := r.connectReporter(v, b.ID()); err != nil {
+		r.log.Errorf(noReporter, err)
+	}
+}
+
 func (r *beanReaders) table() *mbean.Table {
-	<-r.started
+	<-r.viewed
 	return r.view.Table()
 }
 
@@ -101,7 +111,7 @@ func (r *beanReaders) serveJolokia() error {
 	return nil
 }
 
-func (r *beanReaders) connectReporter(v *config.Values, broker int32) error {
+func (r *beanReaders) connectReporter(v *config.Values, brokerID int32) error {
 	if !v.ReportsToCruiseControl() {
 		return nil
 	}
@@ -116,18 +126,13 @@ func (r *beanReaders) connectReporter(v *config.Values, broker int32) error {
 	if err != nil {
 		return err
 	}
-	r.reporter = &cruisecontrol.Reporter{Settings: settings, Broker: broker, Kafka: client, Beans: r.table, Log: r.log}
+	r.reporter = &cruisecontrol.Reporter{Settings: settings, Broker: brokerID, Kafka: client, Beans: r.table, Log: r.log}
 	return nil
 }
 
-// start is called when the broker can be measured.
-func (r *beanReaders) start(registry *metrics.Registry) {
-	if r == nil {
-		return
-	}
-	r.view = metrics.NewBeanView(registry)
-	close(r.started)
-	if r.reporter != nil {
+// startReporting is called when the broker can be measured.
+func (r *beanReaders) startReporting() {
+	if r != nil && r.reporter != nil {
 		r.log.Infof("Starting Cruise Control metrics reporter with reporting interval of %d ms, to topic %s",
 			r.reporter.Interval.Milliseconds(), r.reporter.Topic)
 		var ctx context.Context

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,28 +12,42 @@ import (
 // serveMetrics serves the broker's and the controller's metrics, unless the endpoint has no
 // address.
 func (n *Node) serveMetrics(endpoint metricsEndpoint, r *metrics.Registry) error {
-	address := endpoint.address
-	if address == "" {
+	err := n.listenForMetrics(endpoint, r)
+	if err == nil {
 		return nil
 	}
+	if endpoint.origin != metricsListenerKey { // brokers that share one environment inherit the option
+		n.log.Errorf("Metrics are not served at %s %s: %v", endpoint.origin, endpoint.address, err)
+		return nil
+	}
+	return fmt.Errorf("%s %s: %w", endpoint.origin, endpoint.address, err)
+}
+
+// listenForMetrics opens the metrics listener, if there is one to open.
+func (n *Node) listenForMetrics(endpoint metricsEndpoint, r *metrics.Registry) (err error) {
+	if endpoint.address == "" || n.metrics != nil {
+		return nil
+	}
+	if n.metrics, err = metrics.Serve(endpoint.address, r, logging.Part(n.log, "metrics")); err != nil {
+		return err
+	}
+	n.serveProbes()
 	if endpoint.spelling != metrics.JMXExporter {
 		n.log.Infof("Metric names have the spelling %s", endpoint.spelling)
 	}
-	var err error
-	if n.metrics, err = metrics.Serve(address, r, logging.Part(n.log, "metrics")); err != nil {
-		if endpoint.origin != metricsListenerKey { // brokers that share one environment inherit the option
-			n.log.Errorf("Metrics are not served at %s %s: %v", endpoint.origin, address, err)
-			return nil
-		}
-		return fmt.Errorf("%s %s: %w", endpoint.origin, address, err)
-	}
-	n.serveProbes()
 	n.log.Infof("Serving metrics at http://%s/metrics", n.metrics.Addr())
 	return nil
 }
 
+func (n *Node) closeMonitoring() error {
+	err := n.readers.close()
+	if n.metrics != nil {
+		err = errors.Join(err, n.metrics.Close())
+	}
+	return err
+}
+
 func (n *Node) addSources(r *metrics.Registry) {
-	r.Add(n.broker.Measure)
 	r.Add(n.collectControllerMetrics)
 	elections := new(metrics.Timer)
 	n.controller.OnBrokerChange(elections.Add)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -17,6 +18,7 @@ import (
 	"barnabas/controller"
 	"barnabas/internal/app/webconsole"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/logrecovery"
 	"barnabas/internal/engine/hosting"
 	"barnabas/tools/console"
 	"barnabas/zkstate"
@@ -55,6 +57,9 @@ type Node struct {
 	readers    *beanReaders       // nil without JMX, Jolokia and Cruise Control
 	console    *webconsole.Server // nil without barnabas.console.listener
 	ballast    []byte
+
+	recovery logrecovery.Progress
+	serving  atomic.Bool // set once scrapes and probes may use the broker
 
 	cancel   context.CancelFunc
 	events   *zkstate.Subscription
@@ -96,11 +101,20 @@ func (n *Node) start(v *config.Values, access console.Config) error {
 	events := n.zk.Subscribe()
 	_, generation := n.zk.Session()
 
+	// Metrics and probes are served before the logs are loaded: that can take long after a crash.
+	endpoint := findMetricsEndpoint(v, hosting.JavaOptions(n.opts.Host), n.log)
+	registry := metrics.NewSpelled(endpoint.spelling)
+	registry.Add(n.measureBroker)
+	n.readers = n.openBeanReaders(v, registry)
+	// A failure is reported by the second try below. If this broker is running already, the lock of
+	// its log directory says so more clearly than a port in use.
+	_ = n.listenForMetrics(endpoint, registry)
+
 	var err error
-	if n.broker, err = broker.Open(hosting.With(ctx, n.opts.Host), v, n.zk, n.log); err != nil {
+	if n.broker, err = broker.OpenWithProgress(hosting.With(ctx, n.opts.Host), v, n.zk, n.log, &n.recovery); err != nil {
 		cancel()
 		events.Close()
-		return err
+		return errors.Join(err, n.closeMonitoring())
 	}
 	n.sender = newControllerSender(n.broker.ID(), v.Millis("controller.socket.timeout.ms"), n.broker.ControlPlane(), logging.Part(n.log, "controller"))
 	var fencing interface{ DefaultMinISR() int }
@@ -129,15 +143,15 @@ func (n *Node) start(v *config.Values, access console.Config) error {
 	}, n.zk, n.sender)
 	if err == nil {
 		n.controller.Start()
-		endpoint := findMetricsEndpoint(v, hosting.JavaOptions(n.opts.Host), n.log)
-		registry := metrics.NewSpelled(endpoint.spelling)
-		if n.readers = n.openBeanReaders(v); endpoint.address != "" || n.readers != nil {
+		n.readers.attach(v, n.broker)
+		if endpoint.address != "" || n.readers != nil {
 			n.broker.EnableMetrics()
 			n.addSources(registry)
 		}
 		n.broker.SetVersion(n.opts.Version)
 		n.broker.Serve(n.controller)
-		n.readers.start(registry)
+		n.serving.Store(true)
+		n.readers.startReporting()
 		err = n.serveMetrics(endpoint, registry)
 	}
 	if err == nil {
@@ -213,10 +227,9 @@ func (n *Node) stopComponents(timeout time.Duration) error {
 		err = n.console.Close()
 	}
 	n.readers.stopReporting()
-	err = errors.Join(err, n.broker.Stop(ctx), n.readers.close())
-	if n.metrics != nil { // closed after the broker, so that it shows the progress of the shutdown
-		err = errors.Join(err, n.metrics.Close())
-	}
+	err = errors.Join(err, n.broker.Stop(ctx))
+	// Closed after the broker, so that it shows the progress of the shutdown.
+	err = errors.Join(err, n.closeMonitoring())
 	if n.controller != nil {
 		n.controller.Stop()
 		n.sender.close()

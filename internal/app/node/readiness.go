@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"barnabas/internal/base/logrecovery"
 	"barnabas/zkstate"
 )
 
@@ -48,5 +50,22 @@ func (n *Node) ZooKeeper() *zkstate.Client { return n.zk }
 // its outage would restart every broker.
 func (n *Node) serveProbes() {
 	n.metrics.Check("/healthz", func() error { return nil })
-	n.metrics.Check("/readyz", func() error { return n.Ready(true) })
+	n.metrics.Check("/readyz", func() error {
+		if n.serving.Load() {
+			return n.Ready(true)
+		}
+		return startupReason(n.recovery.Dirs())
+	})
+}
+
+// startupReason says why a broker that does not serve yet is not ready.
+func startupReason(loading []*logrecovery.Dir) error {
+	if len(loading) == 0 {
+		return errors.New("the broker is starting")
+	}
+	remaining := 0
+	for _, d := range loading {
+		remaining += d.RemainingLogs()
+	}
+	return fmt.Errorf("the broker is loading its logs; logs left to recover: %d", remaining)
 }
