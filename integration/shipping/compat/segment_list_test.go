@@ -43,14 +43,9 @@ func TestNoFalseAlarmAfterAReleaseHasChangedTheSegments(t *testing.T) {
 
 func TestAReleaseOpensALogWithAResumePoint(t *testing.T) {
 	t.Parallel()
-	for _, old := range newestAndOne(t, releases, 2) {
-		if old.rollback {
-			t.Run(old.name, func(t *testing.T) {
-				require.NoError(t, old.Build())
-				handover.RunAfterKill(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9"})
-			})
-		}
-	}
+	old := releases[indexOf("1.2.0")] // it keeps the ledger, and knows no resume points
+	require.NoError(t, old.Build())
+	handover.RunAfterKill(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9"})
 }
 
 // segmentListV1 is a file "segments" of format version 1, which every later release must read. A
