@@ -37,7 +37,7 @@ var optional = anyOf(
 	// These name the client's version and its retries. The tests of broker/api check their text.
 	` Audit: `,
 	// Logged on a slow machine.
-	`Disconnected from ZooKeeper`, `Reconnected to ZooKeeper`,
+	`Disconnected from ZooKeeper`, `Reconnected to ZooKeeper`, `Log recovery in progress`,
 )
 
 // retried matches the lines of requests that may be sent again. Duplicates of such a line are
@@ -57,7 +57,7 @@ var variable = []struct {
 	{regexp.MustCompile(`cluster [\w-]{22}`), "cluster ID"},
 	{regexp.MustCompile(`kgo-[0-9a-f-]{36}`), "MEMBER"},
 	{regexp.MustCompile(`(broker epoch|partition epoch|as broker \d, epoch) \d+`), "$1 N"},
-	{regexp.MustCompile(`(loaded .* in) [\d.a-zµ]+`), "$1 DURATION"},
+	{regexp.MustCompile(`(loaded,? .* in) [\d.a-zµ]+`), "$1 DURATION"},
 }
 
 var logLine = regexp.MustCompile(`^time="[^"]+" level=(\w+) msg=("(?:[^"\\]|\\.)*"|\S+)(.*)$`)
