@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/base/topicref"
 )
 
@@ -183,16 +184,13 @@ func (c *comparer) position(p partition, group string) position {
 	return g
 }
 
-// brokersConfigs describe one cluster's brokers, and mean nothing to applications.
-var brokersConfigs = []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "message.format.version"}
-
 func (c *comparer) compareConfigs(topic string, was, is map[string]string) {
 	d := Difference{Kind: Config, Topic: topic}
 	if was == nil || is == nil {
 		c.add(d, Unknown, "the configs of topic %s could not be compared", topic)
 	}
 	for _, key := range sortedKeys(was) {
-		if value, known := is[key]; known && value != was[key] && !slices.Contains(brokersConfigs, key) {
+		if value, known := is[key]; known && value != was[key] && !topiccopy.Of(key).NotCompared {
 			c.add(d, Harmless, "topic %s has %s=%s instead of %s", topic, key, value, was[key])
 		}
 	}

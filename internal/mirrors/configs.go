@@ -8,19 +8,6 @@ import (
 	"strings"
 )
 
-var (
-	compactionConfigs = []string{"delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms"}
-	// RecordConfigs decide which records a topic accepts and keeps. A copy needs the source's values even
-	// if they are defaults there, or it would delete by this cluster's defaults what the source keeps.
-	RecordConfigs = append([]string{"cleanup.policy", "retention.ms", "retention.bytes", "max.message.bytes", "message.timestamp.type"},
-		compactionConfigs...)
-)
-
-// DefaultMatters reports whether a config's default affects the records of a topic with a cleanup policy.
-func DefaultMatters(name, policy string) bool {
-	return slices.Contains(RecordConfigs, name) && (strings.Contains(policy, "compact") || !slices.Contains(compactionConfigs, name))
-}
-
 // centuryMs stands for no limit in a duration that the log cleaner adds to a timestamp.
 const centuryMs = 100 * 365 * 24 * 3600 * 1000
 
@@ -45,7 +32,7 @@ func LocalValue(name, value string) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// Defaults has the defaults of RecordConfigs. It lacks those that are unknown.
+// Defaults has the defaults of topiccopy.WithDefaults. It lacks those that are unknown.
 type Defaults map[string]string
 
 // CommonDefaults returns the defaults on which all brokers agree.

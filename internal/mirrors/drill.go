@@ -5,7 +5,7 @@ package mirrors
 type Drill struct {
 	// Offsets has what each group had committed before. Replicas do not get it.
 	Offsets map[string][]SavedOffset `json:"offsets,omitempty"`
-	// Configs has the topic's overrides of RecordConfigs from before. It is nil if 1.2.0 began the drill.
+	// Configs has the topic's overrides of topiccopy.WithDefaults from before. It is nil if 1.2.0 began the drill.
 	Configs map[string]string `json:"configs,omitzero"`
 }
 

@@ -9,7 +9,7 @@ type PeerRequest struct {
 	// Probe makes it decrypt a stored source, and connect to each of that cluster's brokers.
 	Probe   *Source        `json:"probe,omitempty"`
 	Commits []GroupOffsets `json:"commits,omitempty"`
-	// Defaults asks for the broker's defaults of RecordConfigs.
+	// Defaults asks for the broker's defaults of topiccopy.WithDefaults.
 	Defaults bool `json:"defaults,omitempty"`
 }
 

@@ -8,10 +8,9 @@ import (
 	"math"
 	"strconv"
 	"strings"
-)
 
-// retentionConfigs can make a topic delete more. max.compaction.lag.ms only hastens what they allow.
-var retentionConfigs = []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms"}
+	"barnabas/internal/base/topiccopy"
+)
 
 // GuardRetention returns the overrides that a copy gets if requested are to replace stored. A request
 // that leaves out a needed override succeeds, and the override stays: tools that manage a topic remove
@@ -19,7 +18,7 @@ var retentionConfigs = []string{"cleanup.policy", "retention.ms", "retention.byt
 func GuardRetention(stored, requested map[string]string, defaults Defaults) (overrides map[string]string, kept []string, _ error) {
 	overrides = map[string]string{}
 	maps.Copy(overrides, requested)
-	for _, name := range retentionConfigs {
+	for _, name := range topiccopy.Deleting {
 		before, wasSet := stored[name]
 		if !wasSet {
 			before = defaults[name]

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/config"
+	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/diagnose/backups"
 	"barnabas/internal/engine/backup/backupstore"
 	"barnabas/internal/mirrors"
@@ -35,7 +36,7 @@ func (c *call) topicDefaults(brokers []cluster.Broker) mirrors.Defaults {
 	all := map[int32]mirrors.Defaults{}
 	for _, id := range ids {
 		all[id] = mirrors.Defaults{}
-		for _, name := range mirrors.RecordConfigs {
+		for _, name := range topiccopy.WithDefaults {
 			for _, synonym := range slices.Backward(config.Topic.Lookup(name).Synonyms) {
 				if i := slices.IndexFunc(described[id], func(s cluster.DescribedSetting) bool { return s.Name == synonym.Name && s.Value != nil }); i >= 0 {
 					all[id][name] = synonym.Convert(*described[id][i].Value)

@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/config"
+	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/base/topicref"
 )
 
@@ -119,7 +120,7 @@ func (c *logConfigCache) of(broker *config.Values, name string, topic map[string
 // invalid. Falling back to the broker's default is not safe for these: it might delete records that
 // were meant to stay.
 func checkCleanupOverrides(topic map[string]string) error {
-	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms"} {
+	for _, name := range topiccopy.Deleting {
 		if value, ok := topic[name]; ok {
 			if err := config.Topic.Lookup(name).Check(value); err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/mirrors"
 )
 
@@ -12,7 +13,7 @@ const defaultsMaxAge = 4 * time.Second
 
 func (s *Service) topicDefaults() mirrors.Defaults {
 	v, defaults := s.cfg.Effective(), mirrors.Defaults{}
-	for _, name := range mirrors.RecordConfigs {
+	for _, name := range topiccopy.WithDefaults {
 		defaults[name], _ = v.TopicDefault(name)
 	}
 	return defaults

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/mirrors"
 )
 
@@ -14,7 +14,8 @@ import (
 func (t PlannedTopic) Overrides(here mirrors.Defaults) map[string]string {
 	overrides := map[string]string{}
 	for name, value := range t.Defaults {
-		if value = mirrors.LocalValue(name, value); mirrors.DefaultMatters(name, t.Config("cleanup.policy")) && !here.Has(name, value) {
+		value = mirrors.LocalValue(name, value)
+		if topiccopy.Of(name).DefaultMatters(t.Config("cleanup.policy")) && !here.Has(name, value) {
 			overrides[name] = value
 		}
 	}
@@ -24,8 +25,7 @@ func (t PlannedTopic) Overrides(here mirrors.Defaults) map[string]string {
 	return overrides
 }
 
-// ConfigChanges returns what gives an existing topic the point's configs. Throttles belong to this
-// cluster's reassignments, and turning tiering on or off could delete records, so those configs stay.
+// ConfigChanges returns what gives an existing topic the point's configs.
 func (t PlannedTopic) ConfigChanges(existing cluster.Topic, here mirrors.Defaults) (set []cluster.Setting, remove []string) {
 	wanted, has := t.Overrides(here), map[string]bool{}
 	if n, _ := strconv.Atoi(wanted["min.insync.replicas"]); n > existing.ReplicationFactor {
@@ -37,7 +37,7 @@ func (t PlannedTopic) ConfigChanges(existing cluster.Topic, here mirrors.Default
 	for _, name := range slices.Sorted(maps.Keys(existing.Settings)) {
 		_, own := t.Configs[name]
 		switch value, needed := wanted[name]; {
-		case strings.HasSuffix(name, ".throttled.replicas"), strings.HasPrefix(name, "remote."), name == "message.format.version":
+		case topiccopy.Of(name).StaysInPlace:
 		case needed && (existing.Settings[name] != value || own && !has[name]):
 			set = append(set, cluster.Setting{Name: name, Value: value})
 		case !needed && has[name]:

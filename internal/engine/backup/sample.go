@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/engine/backup/backupstore"
 	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
@@ -105,7 +106,7 @@ func (p *sample) readTopics(m metadata) {
 			for key, value := range c.Values {
 				if c.Overrides[key] {
 					t.Configs[key] = value
-				} else if mirror.CopiesDefault(key) {
+				} else if topiccopy.Of(key).CopiesDefault() {
 					t.Defaults[key] = value
 				}
 			}

@@ -6,20 +6,10 @@ import (
 	"slices"
 	"strconv"
 
+	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
-
-var (
-	// ownConfigs are about one cluster's brokers or store.
-	ownConfigs = []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "min.insync.replicas",
-		"unclean.leader.election.enable", "message.format.version", "remote.log.copy.disable", "remote.log.delete.on.disable"}
-	// tieringConfigs are only added: a change could delete remote segments, and either side may be tiered alone.
-	tieringConfigs = []string{"remote.storage.enable", "local.retention.ms", "local.retention.bytes"}
-)
-
-// CopiesDefault reports whether a copy may need the source's value of a config that is not an override there.
-func CopiesDefault(name string) bool { return slices.Contains(mirrors.RecordConfigs, name) }
 
 func configPath(t *copied) string { return zkstate.EntityPath(zkstate.TopicEntity, t.name) }
 
@@ -38,12 +28,14 @@ func (c *CoordinatorConfig) copyConfigs(source SourceConfigs, stored zkstate.Ent
 	configs, defaults := zkstate.EntityConfig{}, c.Defaults()
 	maps.Copy(configs, stored)
 	for _, name := range sortedKeys(source.Values) {
-		value, effective := mirrors.LocalValue(name, source.Values[name]), mirrors.DefaultMatters(name, source.Values["cleanup.policy"])
+		rule := topiccopy.Of(name)
+		value := mirrors.LocalValue(name, source.Values[name])
+		effective := rule.DefaultMatters(source.Values["cleanup.policy"])
 		_, known := c.Configs.TopicKey(name)
 		_, set := stored[name]
 		switch {
-		case !known, slices.Contains(ownConfigs, name):
-		case slices.Contains(tieringConfigs, name) && (set || !c.Tiering):
+		case !known, !rule.Mirrored():
+		case rule.Mode == topiccopy.AddOnly && (set || !c.Tiering):
 		case failback && !set && defaults.Has(name, value):
 		case !source.Overrides[name] && (!effective || defaults.Has(name, value)):
 			delete(configs, name)
@@ -92,10 +84,10 @@ func setConfigs(t *copied, configs zkstate.EntityConfig, stored zkstate.Result) 
 		zkstate.CreateSequential(zkstate.ConfigChangesPath+"/config_change_", notification.Encode())}
 }
 
-// recordOverrides returns the stored overrides of mirrors.RecordConfigs, or nil if they are malformed.
+// recordOverrides returns the stored overrides of topiccopy.WithDefaults, or nil if they are malformed.
 func recordOverrides(stored zkstate.Result) map[string]string {
 	overrides := effective(nil, stored)
-	maps.DeleteFunc(overrides, func(name, _ string) bool { return !CopiesDefault(name) })
+	maps.DeleteFunc(overrides, func(name, _ string) bool { return !topiccopy.Of(name).CopiesDefault() })
 	return overrides
 }
 
@@ -107,7 +99,7 @@ func restoreOps(t *copied, stored zkstate.Result) []zkstate.Op {
 	}
 	configs := zkstate.EntityConfig{}
 	maps.Copy(configs, effective(nil, stored))
-	maps.DeleteFunc(configs, func(name, _ string) bool { return CopiesDefault(name) })
+	maps.DeleteFunc(configs, func(name, _ string) bool { return topiccopy.Of(name).CopiesDefault() })
 	maps.Copy(configs, t.Drill.Configs)
 	return setConfigs(t, configs, stored)
 }

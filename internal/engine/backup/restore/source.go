@@ -9,6 +9,7 @@ import (
 	"maps"
 
 	"barnabas/broker/acl"
+	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/engine/backup/backupstore"
 	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
@@ -74,8 +75,7 @@ func (s *Source) Configs(topics []string) (map[string]mirror.SourceConfigs, erro
 		maps.Copy(c.Values, t.Defaults)
 		for key, value := range t.Configs {
 			c.Values[key], c.Overrides[key] = value, true
-			// A mirror leaves these to each cluster, but a restored topic takes the place of the original.
-			if key == "min.insync.replicas" || key == "unclean.leader.election.enable" {
+			if topiccopy.Of(key).Mode == topiccopy.RestoreOnly {
 				c.Initial[key] = value
 			}
 		}
