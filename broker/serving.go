@@ -176,6 +176,11 @@ func (b *Broker) followZooKeeper(controller Controller) {
 	})
 	follow(b.features.Follow)
 	follow(b.mirrors.Follow)
+	follow(func(ctx context.Context, events <-chan zkstate.Event) {
+		brokerstate.Store{ZK: b.zk}.KeepDrainedFile(ctx, events, b.values.LogDirs(), func(err error) {
+			b.log.WithError(err).Warn("Cannot save the ids of the drained brokers, which 'barnabas recover' needs")
+		})
+	})
 	if b.groupConfigs != nil {
 		follow(b.groupConfigs.Follow)
 	}

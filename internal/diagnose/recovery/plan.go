@@ -93,6 +93,7 @@ func NewPlan(reports []Report, tree Tree, choices Choices) (*Plan, error) {
 	p.planCounters(unfinished)
 	p.planTopics()
 	p.noteMirrors()
+	p.planDrained()
 	p.planACLs()
 	if len(p.refusals) > 0 {
 		return nil, p.refused()

@@ -33,8 +33,9 @@ type Report struct {
 
 	Configs   BrokerConfigs `json:"configs"`
 	Replicas  []Replica     `json:"replicas"`
-	Strays    []string      `json:"strays"`     // the paths of stray logs
-	EmptyDirs []string      `json:"empty_dirs"` // log directories without logs and meta.properties
+	Strays    []string      `json:"strays"`           // the paths of stray logs
+	EmptyDirs []string      `json:"empty_dirs"`       // log directories without logs and meta.properties
+	Drained   []int32       `json:"drained,omitzero"` // see brokerstate.DrainedFile; nil without that file
 
 	// Checksum covers the values and not their layout. A changed offset could elect the wrong leader.
 	Checksum string `json:"checksum"`

@@ -24,6 +24,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/brokerstate"
 	"barnabas/internal/mirrors"
 	"barnabas/internal/zkstamp"
 	"barnabas/tools/logdir"
@@ -59,6 +60,7 @@ func Scan(ctx context.Context, v *config.Values, tiering Tiering, progress Progr
 		if err := files.read(dir); err != nil {
 			return r, err
 		}
+		r.Drained = files.drained
 	}
 	var loaded atomic.Int64
 	cfg := commitlog.ManagerConfig{
@@ -189,6 +191,7 @@ type logFiles struct {
 	mirrored          map[string]bool  // by topic
 	highWatermarks    map[string]int64 // by the path of the log
 	strays, emptyDirs []string
+	drained           []int32 // see Report.Drained
 }
 
 func (f *logFiles) read(dir string) error {
@@ -205,6 +208,12 @@ func (f *logFiles) read(dir string) error {
 	}
 	for topic := range strings.FieldsSeq(string(copies)) {
 		f.mirrored[topic] = true
+	}
+	marks, err := os.ReadFile(filepath.Join(dir, brokerstate.DrainedFile))
+	if err == nil {
+		f.drained = append([]int32{}, brokerstate.IDs(strings.Fields(string(marks)))...)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	before := f.logs
 	for _, e := range entries {

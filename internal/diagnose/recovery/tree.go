@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"barnabas/internal/brokerstate"
 	"barnabas/internal/losses"
 	"barnabas/internal/mirrors"
 	"barnabas/internal/zkstamp"
@@ -71,7 +72,7 @@ func ReadTree(ctx context.Context, zk *zkstate.Client, reports []Report, progres
 		return nil, err
 	}
 	if err := read("Listing topics", zkstate.Children, []string{zkstate.BrokerIDsPath, zkstate.TopicsPath, zkstate.DeleteTopicsPath, zkstamp.Dir,
-		mirrors.TopicsRoot, mirrors.PromotedRoot}); err != nil {
+		mirrors.TopicsRoot, mirrors.PromotedRoot, brokerstate.DrainedRoot}); err != nil {
 		return nil, err
 	}
 	var stamps []string
