@@ -25,7 +25,7 @@ const (
 // a warning: this cluster is needed most then.
 func mirrorFindings(s *cluster.Snapshot) (found []Finding) {
 	for _, m := range s.Mirrors {
-		for _, f := range slices.Concat(wholeMirrorFindings(m), copyFindings(s, m), []Finding{drillFinding(s, m)}) {
+		for _, f := range slices.Concat(wholeMirrorFindings(m), copyFindings(s, m), missingFindings(m), []Finding{drillFinding(s, m)}) {
 			if len(f.Subjects) > 0 {
 				f.Cause = []finding.Subject{finding.Mirror(m.Name)}
 				found = append(found, f)
@@ -151,6 +151,9 @@ func (d doctor) mirrorRemedy(f *Finding) {
 	name := f.Cause[0].Mirror
 	f.Inspect = []string{d.command("mirror status", name)}
 	switch f.Rule {
+	case "mirror_not_ready", "mirror_access_unknown":
+		i := slices.IndexFunc(d.s.Mirrors, func(m mirrors.Status) bool { return m.Name == name })
+		f.Commands = d.missingRemedy(f.Rule, d.s.Mirrors[i])
 	case "mirror_paused":
 		f.Commands = []string{d.command("mirror resume", name)}
 	case "mirror_stopped", "mirror_gap":

@@ -370,6 +370,9 @@ func (s sourceClient) listOffsets(partitions map[string]int, at int64) (map[stri
 // ACLs implements mirror.Source.
 func (s sourceClient) ACLs() ([]acl.Binding, error) { return nil, nil }
 
+// Users implements mirror.Source.
+func (s sourceClient) Users() (map[string][]string, error) { return nil, nil }
+
 // Origins implements mirror.Source.
 func (s sourceClient) Origins() (map[string]mirrors.Origin, error) {
 	return askSource(s.c, nil, func(m *mirroring) (map[string]mirrors.Origin, error) {

@@ -112,6 +112,16 @@ func login(props map[string]string, javaOptions string) (sasl.Mechanism, error) 
 	return auth.Client(name, account.User, account.Password, account.ByToken), nil
 }
 
+// Principal returns the principal of a client that logs in with a password, and otherwise "".
+func Principal(props map[string]string) string {
+	module, err := config.ParseJAASConfig(props["sasl.jaas.config"])
+	account, found := config.Login([]config.LoginModule{module}, props["sasl.mechanism"])
+	if err != nil || !found || account.ByToken {
+		return ""
+	}
+	return "User:" + account.User
+}
+
 func loginModules(jaas string, java config.Java) ([]config.LoginModule, error) {
 	if jaas != "" {
 		m, err := config.ParseJAASConfig(jaas)

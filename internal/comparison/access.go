@@ -2,6 +2,7 @@ package comparison
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,13 +10,14 @@ import (
 	"barnabas/broker/acl"
 )
 
-// Access says which principals may read. Super users are left out, since no cluster lists them.
+// Access says which principals may read and write.
 type Access struct {
 	Err          error // why it is unknown
 	NoAuthorizer bool
 	ACLs         []acl.Binding
 	// AllowUnlisted is allow.everyone.if.no.acl.found, or nil if that is unknown.
 	AllowUnlisted *bool
+	SuperUsers    map[acl.Principal]bool // only brokers know them, and only their own
 }
 
 // authorizer decides as one side's does.
@@ -34,25 +36,25 @@ func newAuthorizer(a Access) authorizer {
 	return authorizer{a, table}
 }
 
-// addSubjects notes the principals and hosts that the ACLs of a resource name.
-func (a authorizer) addSubjects(resource kmsg.ACLResourceType, name string, principals, hosts map[string]bool) {
-	add := func(name string, kind kmsg.ACLResourcePatternType) {
-		for _, e := range a.table.Entries(acl.Pattern{Resource: resource, Name: name, Type: kind}) {
-			principals[e.Principal], hosts[e.Host] = true, true
-		}
-	}
-	add(name, kmsg.ACLResourcePatternTypeLiteral)
-	add(acl.Wildcard, kmsg.ACLResourcePatternTypeLiteral)
+// entries returns the ACLs that apply to a resource.
+func (a authorizer) entries(resource kmsg.ACLResourceType, name string) []acl.Entry {
+	all := slices.Concat(a.table.Entries(literal(resource, name)), a.table.Entries(literal(resource, acl.Wildcard)))
 	for n := range len(name) {
-		add(name[:n+1], kmsg.ACLResourcePatternTypePrefixed)
+		all = append(all, a.table.Entries(acl.Pattern{Resource: resource, Name: name[:n+1], Type: kmsg.ACLResourcePatternTypePrefixed})...)
 	}
+	return all
+}
+
+func (a authorizer) decide(s acl.Subject, op kmsg.ACLOperation, p acl.Pattern) acl.Decision {
+	policy := acl.Policy{SuperUsers: a.SuperUsers, AllowUnlisted: a.AllowUnlisted != nil && *a.AllowUnlisted}
+	return policy.Decide(a.table, s, op, p.Resource, probeName(p))
 }
 
 func (a authorizer) mayRead(s acl.Subject, resource kmsg.ACLResourceType, name string) (allowed, known bool) {
 	if a.NoAuthorizer {
 		return true, true
 	}
-	d := acl.Policy{AllowUnlisted: a.AllowUnlisted != nil && *a.AllowUnlisted}.Decide(a.table, s, kmsg.ACLOperationRead, resource, name)
+	d := a.decide(s, kmsg.ACLOperationRead, literal(resource, name))
 	return d.Allowed, d.Reason != acl.Unlisted || a.AllowUnlisted != nil
 }
 
@@ -60,14 +62,18 @@ type accessComparer struct {
 	*comparer
 	was, is authorizer
 	groups  map[string]bool // those that were compared
+	copiers map[string]bool // see copiersOf
 }
 
 func (c *comparer) newAccessComparer() accessComparer {
-	a := accessComparer{c, newAuthorizer(c.original.Access), newAuthorizer(c.copied.Access), map[string]bool{}}
+	return accessComparer{c, newAuthorizer(c.original.Access), newAuthorizer(c.copied.Access), map[string]bool{},
+		copiersOf(c.original.Access.ACLs, c.Source.Account)}
+}
+
+func (a accessComparer) addUnknownACLs() {
 	if err := cmp.Or(a.was.Err, a.is.Err); err != nil {
-		c.add(Difference{Kind: ReadAccess}, Unknown, "the ACLs could not be compared: %v", err)
+		a.add(Difference{Kind: ReadAccess, Fix: a.Source.fixOf(err)}, Unknown, "the ACLs could not be compared: %v", err)
 	}
-	return a
 }
 
 func (a accessComparer) compareTopic(old, name string, groups []string) {
@@ -86,10 +92,14 @@ func (a accessComparer) compareTopic(old, name string, groups []string) {
 // anyone stands for the principals that no ACL names.
 const anyone = "User:" + acl.Wildcard
 
+var anyPrincipal = acl.Principal{Type: "User", Name: acl.Wildcard}
+
 func (a accessComparer) compare(d Difference, resource kmsg.ACLResourceType, old, name string) {
 	principals, hosts := map[string]bool{anyone: true}, map[string]bool{acl.Wildcard: true}
-	a.was.addSubjects(resource, old, principals, hosts)
-	a.is.addSubjects(resource, name, principals, hosts)
+	for _, e := range slices.Concat(a.was.entries(resource, old), a.is.entries(resource, name)) {
+		principals[e.Principal] = true
+		hosts[e.Host] = true
+	}
 	what := strings.ToLower(resource.String()) + " " + name
 	for _, text := range sortedKeys(principals) {
 		principal, _ := acl.ParsePrincipal(text) // the tables have parsed it
@@ -120,10 +130,12 @@ func (a accessComparer) change(s acl.Subject, resource kmsg.ACLResourceType, old
 	switch {
 	case known != knownBefore:
 		return Unknown
-	case may == could:
+	case may == could, a.is.SuperUsers[s.Principal]:
 		return Harmless
 	case may:
 		return Opens
+	case a.was.decide(s, kmsg.ACLOperationRead, literal(resource, old)).Reason == acl.ByEntry:
+		return Harmless // addMissing judges what an ACL allowed
 	}
 	return Closes
 }

@@ -20,6 +20,8 @@ type Side struct {
 	// GroupsErr says why Groups may lack some groups or offsets.
 	GroupsErr error
 	Access    Access
+	Users     Users
+	Queues    []Queue // only of the copy
 }
 
 // Topic is one topic of a Side.
@@ -76,6 +78,7 @@ type Options struct {
 	Live bool
 	// Following says that the copy still follows the original, so that being behind is no difference.
 	Following bool
+	Source    Source
 }
 
 // Compare lists how the copies of the original's topics differ from them, the most harmful first.
@@ -83,6 +86,7 @@ func Compare(original, copied Side, o Options) Differences {
 	c := &comparer{Options: o, original: original, copied: copied, found: Differences{}}
 	before, after := original.groupsByTopic(), copied.groupsByTopic()
 	access := c.newAccessComparer()
+	access.addUnknownACLs()
 	if err := cmp.Or(original.GroupsErr, copied.GroupsErr); err != nil {
 		c.add(Difference{Kind: GroupOffset}, Unknown, "not all group offsets could be read: %v", err)
 	}
@@ -96,6 +100,7 @@ func Compare(original, copied Side, o Options) Differences {
 		c.compareTopic(old, name, slices.Compact(slices.Sorted(slices.Values(slices.Concat(before[old], after[name])))))
 		access.compareTopic(old, name, before[old])
 	}
+	access.addMissing(before)
 	return c.found.Sorted()
 }
 

@@ -69,7 +69,7 @@ func TestANewNameChangesAccessAndConfigs(t *testing.T) {
 	for _, d := range Compare(was, is, Options{Renames: map[string]string{"old": "new"}}) {
 		texts = append(texts, d.Text)
 	}
-	assert.Equal(t, []string{"User:audit may read topic new, and could not before", "User:shop may not read topic new, and could before",
+	assert.Equal(t, []string{"User:audit may read topic new, and could not before", "User:shop lacks Read on topic new; it has no group, so it may be a backup or a mirror",
 		"topic new has retention.ms=-1 instead of 5"}, texts)
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"barnabas/internal/comparison"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/mirrors"
 )
@@ -36,6 +37,8 @@ type Mirror struct {
 	SkippedGroups []mirrors.Skipped `json:"skipped_groups"`
 	Conflicts     []mirrors.Skipped `json:"conflicts"`
 	Topics        []MirroredTopic   `json:"topics"`
+	// Missing is what the source's applications would lack here, or null if that is unknown.
+	Missing comparison.Differences `json:"missing"`
 }
 
 // HasGap reports whether a partition that follows the source has a gap.
@@ -138,6 +141,7 @@ func MirrorsOf(list []mirrors.Status) *Mirrors {
 		if sync := s.Sync; sync != nil {
 			m.LastSync, m.SyncErrors, m.Groups = Known(cmp.Or(sync.Succeeded, -1)), List(sync.Errors), &sync.Groups
 			m.SkippedGroups, m.Conflicts = List(sync.SkippedGroups), List(sync.Conflicts)
+			m.Missing = sync.Missing
 		}
 		for _, t := range s.Copies {
 			topic := MirroredTopicOf(t, s.State == mirrors.Paused)

@@ -105,6 +105,8 @@ type Result struct {
 	Stuck []string `json:"stuck,omitempty"`
 	// Differences is set by CheckFailback, and by the dry run of a Promote that would not wait.
 	Differences comparison.Differences `json:"differences,omitzero"`
+	// Missing is set by Create, Update and StartDrill, as in Sync.
+	Missing comparison.Differences `json:"missing,omitzero"`
 }
 
 // WaitsForOthers is in TopicResult.Waiting if a topic has no reason of its own.

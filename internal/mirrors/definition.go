@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/sharestate"
 )
 
 // MaxPropertyBytes limits the client properties of a mirror, which may include PEM.
@@ -225,7 +226,14 @@ func (f *Filter) Topic(name string) bool {
 	return matches(f.topics, name) && !matches(f.notTopics, name)
 }
 
-// Group reports whether a group is selected.
+// Group reports whether a group is selected. A queue's redrive position goes with the queue, unless it
+// is excluded by name: without it, a redrive would repeat the jobs that have been finished.
 func (f *Filter) Group(name string) bool {
-	return (len(f.groups) == 0 || matches(f.groups, name)) && !matches(f.notGroups, name)
+	if matches(f.notGroups, name) {
+		return false
+	}
+	if queue, isPosition := strings.CutSuffix(name, sharestate.RedriveSuffix); isPosition && f.Group(queue) {
+		return true
+	}
+	return len(f.groups) == 0 || matches(f.groups, name)
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/comparison"
 )
 
 // nameHider replaces the names of the topics and groups that a client may not describe. Their status
@@ -58,7 +60,7 @@ func (h nameHider) overview(o *Overview) {
 			t := &m.Copies[j]
 			t.Topic = h.name(topic, t.Topic)
 			if t.Report != nil {
-				h.report(t.Report)
+				h.differences(t.Report.Differences)
 			}
 			for k := range t.Partitions {
 				p := &t.Partitions[k]
@@ -81,11 +83,12 @@ func (h nameHider) overview(o *Overview) {
 	}
 }
 
-func (h nameHider) report(r *Report) {
-	for i := range r.Differences {
-		d := &r.Differences[i]
+func (h nameHider) differences(all comparison.Differences) {
+	for i := range all {
+		d := &all[i]
 		if topic, group := h.name(kmsg.ACLResourceTypeTopic, d.Topic), h.name(kmsg.ACLResourceTypeGroup, d.Group); topic != d.Topic || group != d.Group {
 			d.Topic, d.Group, d.Text = topic, group, "a topic or group that you may not describe differs"
+			d.Fix = nil
 		}
 	}
 }
@@ -110,6 +113,8 @@ func (h nameHider) sync(s Sync) *Sync {
 		return hidden
 	}
 	s.Conflicts, s.SkippedGroups = skipped(kmsg.ACLResourceTypeTopic, s.Conflicts), skipped(kmsg.ACLResourceTypeGroup, s.SkippedGroups)
+	s.Missing = slices.Clone(s.Missing)
+	h.differences(s.Missing)
 	s.Errors = slices.Clone(s.Errors)
 	for i, text := range s.Errors {
 		s.Errors[i] = h.text(text)

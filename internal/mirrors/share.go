@@ -5,16 +5,21 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/comparison"
 	"barnabas/internal/groupconfig"
+	"barnabas/internal/sharestate"
 )
 
 // Share is what a share group has besides its start offsets.
 type Share struct {
 	Configs map[string]string `json:"configs,omitzero"` // the overrides; nil if they are unknown
+	// RedriveDenied means that the source does not let the account describe the group's redrive position.
+	RedriveDenied bool `json:"redrive_denied,omitempty"`
 }
 
 // encodedGroup leaves a share group's Offsets empty. Barnabas 1.1.0 would commit them, and so give
@@ -64,19 +69,34 @@ func StartOffsets(g kmsg.DescribeShareGroupOffsetsResponseGroup) (all []Offset, 
 // WithoutShareGroups precedes the names of the share groups that a cluster cannot serve.
 const WithoutShareGroups = "these share groups are left out, since they need group.coordinator.rebalance.protocols=classic,consumer,share on every broker here"
 
-// ShareWarnings says what the copy of a share group would lack. exists reports whether its cluster
-// has a topic, or gets it.
-func (g GroupOffsets) ShareWarnings(exists func(topic string) bool) (all []string) {
-	if i := slices.IndexFunc(g.Offsets, func(o Offset) bool { return o.Offset < 0 }); i >= 0 {
-		all = append(all, fmt.Sprintf("share group %q has partitions without a stored start offset at the source, such as %s-%d; "+
-			"unless you set them, it may skip or repeat their records", g.Group, g.Offsets[i].Topic, g.Offsets[i].Partition))
+// Queue describes a share group as its source has told it.
+func (g GroupOffsets) Queue() comparison.Queue {
+	return comparison.Queue{Group: g.Group, ConfigsDenied: g.Share.Configs == nil, RedriveDenied: g.Share.RedriveDenied,
+		DeadLetterTopic: strings.TrimSpace(g.Share.Configs[groupconfig.DeadLetterTopic])}
+}
+
+// StartWarnings warns of a share group's partitions that have no start offset to copy.
+func (g GroupOffsets) StartWarnings() []string {
+	i := slices.IndexFunc(g.Offsets, func(o Offset) bool { return o.Offset < 0 })
+	if i < 0 || strings.HasSuffix(g.Group, sharestate.RedriveSuffix) { // a redrive stores none for an empty partition
+		return nil
 	}
-	if g.Share.Configs == nil {
-		all = append(all, fmt.Sprintf("the configs of share group %q, such as share.isolation.level, could not be read; "+
-			"the source's account needs DescribeConfigs on the group", g.Group))
+	return []string{fmt.Sprintf("share group %q has partitions without a stored start offset at the source, such as %s-%d; "+
+		"unless you set them, it may skip or repeat their records", g.Group, g.Offsets[i].Topic, g.Offsets[i].Partition)}
+}
+
+// ShareWarnings says what a restored share group would lack. exists reports whether its cluster has a
+// topic, or gets it.
+func (g GroupOffsets) ShareWarnings(exists func(topic string) bool) []string {
+	all, q := g.StartWarnings(), g.Queue()
+	if strings.HasSuffix(g.Group, sharestate.RedriveSuffix) {
+		return all
 	}
-	if topic := g.Share.Configs[groupconfig.DeadLetterTopic]; topic != "" && !exists(topic) {
-		all = append(all, fmt.Sprintf("the dead-letter topic of share group %q, %s, does not exist here", g.Group, topic))
+	for _, d := range q.Denied(comparison.Source{}) {
+		all = append(all, d.Text)
+	}
+	if q.DeadLetterTopic != "" && !exists(q.DeadLetterTopic) {
+		all = append(all, fmt.Sprintf("the dead-letter topic of share group %q, %s, does not exist here", g.Group, q.DeadLetterTopic))
 	}
 	return all
 }

@@ -73,6 +73,8 @@ type Sync struct {
 	// Groups counts the groups whose offsets are copied. SkippedGroups have members here.
 	Groups        int       `json:"synced_groups"`
 	SkippedGroups []Skipped `json:"skipped_groups,omitempty"`
+	// Missing is what the source's applications would lack here. It is nil until that was checked.
+	Missing comparison.Differences `json:"missing,omitzero"`
 }
 
 // Skips reports whether a group is among SkippedGroups. s may be nil.

@@ -101,6 +101,8 @@ The backup remembers --retention, --interval and the selection of topics, groups
 			Interval: c.Duration("interval"), Retention: c.Duration("retention"), Lease: c.Duration("lease"), MetricsAddress: c.String("metrics-address"),
 			Security: func() (clientauth.Security, error) { return connect.SecurityOfFile(c.String("command-config")) },
 		}
+		props, _ := connect.ReadClientConfig(c.String("command-config"), nil) // the connection reports a failure
+		job.Account = clientauth.Principal(props)
 		if len(job.Topics.Include) == 0 {
 			job.Topics.Include = []string{".*"}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/admin/cluster"
+	"barnabas/admin/health"
 	"barnabas/broker/acl"
 	"barnabas/internal/comparison"
 	"barnabas/internal/diagnose/backups"
@@ -51,6 +52,7 @@ type restoration struct {
 	Revoked     []aclLine              `json:"revoked_acls"`
 	Differences comparison.Differences `json:"differences"`
 
+	connection    health.Connection
 	request       backups.Request
 	plan          *backups.Plan
 	point, newest *backupstore.Point

@@ -27,7 +27,7 @@ func backupRestore() *cli.Command {
 
 The brokers read the store themselves, through a mirror that the command promotes and deletes. The same command goes on after an interruption, and later only sets the group offsets that are missing. To cancel, pause that mirror, and delete its topics and then the mirror. It needs Alter and Describe on the cluster.
 
-It waits for groups that have members, unless it makes a copy beside the topic that they read. At the end it compares offsets, configs and read access with the point. Exits with 1 if the plan has a problem or a group would skip or repeat records, and with 6 if the account may not read the offsets.
+It waits for groups that have members, unless it makes a copy beside the topic that they read. At the end it compares offsets, configs, ACLs and users with the point. Exits with 1 if the plan has a problem or a group would skip or repeat records, and with 6 if the account may not read the offsets.
 
 Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirror, topics (` + backupTopicFields + `, restored_as, source_replication_factor), groups, skipped_groups, acls, quotas, faults, notes, problems, warnings, aborted_transactions, unchecked_groups, retention_commands, changes (kind, name, action, what, from, to, done, error), revoked_acls (as in acl list), ` + differenceFields + `. ` + pointFields + `
 
@@ -113,7 +113,7 @@ func (d *restoration) show(w io.Writer) {
 	}
 	d.showRevoked(w)
 	if d.request.Wants(backups.Topics) || len(d.Differences) > 0 { // otherwise only some parts were compared
-		showDifferences(w, "the restore point", d.Differences)
+		showDifferences(w, d.connection, "the restore point", d.Differences)
 	}
 	showEach(w, "Aborted the open transaction", d.Aborted)
 	showEach(w, "Not checked, since this account may not read its offsets", d.Unchecked)

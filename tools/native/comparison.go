@@ -12,12 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/cluster"
+	"barnabas/admin/health"
 	"barnabas/admin/plan"
 	"barnabas/broker/acl"
 	"barnabas/internal/comparison"
 )
 
-const differenceFields = "differences (kind, effect, topic, partition, group, text)"
+const differenceFields = "differences (kind, effect, topic, partition, group, text, may_be_intended, fix (name, flags, operands, source))"
 
 // readSide reads some topics, the offsets of some groups, and the ACLs. What it cannot read is unknown.
 func (c *call) readSide(topics, groups []string, shares map[string]bool) comparison.Side {
@@ -94,30 +95,73 @@ func (c *call) readAccess() (a comparison.Access) {
 	return a
 }
 
+func (c *call) readUsers() comparison.Users {
+	described, err := c.cluster.Users(c.ctx)
+	users := comparison.Users{Err: err, Mechanisms: map[string][]string{}}
+	for _, u := range described {
+		for _, credential := range u.Credentials {
+			users.Mechanisms[u.User] = append(users.Mechanisms[u.User], credential.Mechanism.String())
+		}
+	}
+	return users
+}
+
 var effectLabels = map[comparison.Effect]string{
 	comparison.Skips: "Skips records", comparison.Resets: "Skips or repeats records", comparison.Repeats: "Repeats records",
-	comparison.Opens: "More access", comparison.Closes: "Less access", comparison.Unknown: "Unknown", comparison.Harmless: "Differs",
+	comparison.DropsLetters: "Drops dead records",
+	comparison.Opens:        "More access", comparison.Closes: "Less access", comparison.Unknown: "Unknown", comparison.Harmless: "Differs",
 }
 
 // shownDifferences limits the lines for each effect.
 const shownDifferences = 10
 
 // showDifferences prints a comparison with original, such as "the source", if there was one.
-func showDifferences(w io.Writer, original string, all comparison.Differences) {
+func showDifferences(w io.Writer, here health.Connection, original string, all comparison.Differences) {
 	if all == nil {
 		return
 	} else if len(all) == 0 {
-		fmt.Fprintf(w, "Compared with %s: offsets, group offsets, configs and read access agree.\n", original)
+		fmt.Fprintf(w, "Compared with %s: offsets, group offsets, configs and access agree.\n", original)
 		return
 	}
 	fmt.Fprintf(w, "Compared with %s:\n", original)
+	listDifferences(w, here, all)
+}
+
+// showMissing prints what the source's applications would lack here, if there is anything.
+func showMissing(w io.Writer, here health.Connection, all comparison.Differences) {
+	if len(all) > 0 {
+		fmt.Fprintln(w, "Missing here for the source's applications:")
+		listDifferences(w, here, all)
+	}
+}
+
+// fixLine returns the command of a fix, for this cluster or for the source.
+func fixLine(here health.Connection, f *comparison.Fix) string {
+	if f.Source != "" {
+		here = health.Connection{Bootstrap: f.Source}
+	}
+	return here.Command(f.Name, f.Flags, f.Operands...)
+}
+
+func listDifferences(w io.Writer, here health.Connection, all comparison.Differences) {
 	seen := map[comparison.Effect]int{}
 	for _, d := range all {
 		if seen[d.Effect]++; seen[d.Effect] <= shownDifferences {
-			safeLine(w, "  %s: %s", effectLabels[d.Effect], d.Text)
+			showDifference(w, here, d)
 		} else if seen[d.Effect] == shownDifferences+1 {
 			fmt.Fprintf(w, "  %s: %d more, which -o json lists\n", effectLabels[d.Effect], len(all.With(d.Effect))-shownDifferences)
 		}
+	}
+}
+
+func showDifference(w io.Writer, here health.Connection, d comparison.Difference) {
+	label := effectLabels[d.Effect]
+	if d.MayBeIntended {
+		label = "Note"
+	}
+	safeLine(w, "  %s: %s", label, d.Text)
+	if d.Fix != nil {
+		safeLine(w, "      %s", fixLine(here, d.Fix))
 	}
 }
 

@@ -94,7 +94,18 @@ func (c *call) compareRestore(d *restoration) {
 	if d.point.ACLs == nil && !here.Access.NoAuthorizer {
 		original.Access.Err = errors.New("the restore point has no record of them")
 	}
-	d.Differences = comparison.Compare(original, here, comparison.Options{Renames: d.plan.Mirror.Source.Backup.Renames})
+	if len(d.point.Users) > 0 {
+		original.Users.Mechanisms = d.point.Users
+		here.Users = c.readUsers()
+	}
+	for _, g := range d.plan.Groups {
+		if g.Share != nil { // the plan has warned of what its queues lack
+			here.Queues = append(here.Queues, comparison.Queue{Group: g.Group, DeadLetterTopic: g.Queue().DeadLetterTopic})
+		}
+	}
+	d.connection = c.connection()
+	d.Differences = comparison.Compare(original, here,
+		comparison.Options{Renames: d.plan.Mirror.Source.Backup.Renames, Source: comparison.Source{Account: d.point.Account}})
 	if !d.request.Wants(backups.Topics) {
 		parts := map[comparison.Kind]string{comparison.Config: backups.Configs, comparison.GroupOffset: backups.Groups, comparison.ReadAccess: backups.ACLs}
 		d.Differences = slices.DeleteFunc(d.Differences, func(one comparison.Difference) bool { return !d.request.Wants(parts[one.Kind]) })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/admin/health"
 	"barnabas/internal/comparison"
 	"barnabas/internal/documents"
 	"barnabas/internal/mirrors"
@@ -26,14 +27,14 @@ func mirrorCommand() *cli.Command {
 }
 
 const definitionFields = "Fields: dry_run, mirror, done, source_cluster_id, topics (topic, partitions, action (create, take_over or keep), set_aside_offsets), " +
-	"groups, conflicts (name, reason), problems, warnings, and from failback " + differenceFields + "."
+	"groups, conflicts (name, reason), problems, warnings, missing (as differences), and from failback " + differenceFields + "."
 
 func mirrorCreate() *cli.Command {
 	return command{
 		name: "create", usage: "start copying topics and group offsets from another cluster", arguments: "FILE", minArgs: 1, maxArgs: 1, alters: true,
 		help: `Creates the mirror that a YAML file describes. The brokers of this cluster then copy the selected topics with their offsets, configs and group offsets. The copies are read-only until they are promoted. It needs Alter on the cluster.
 
-It first checks that every broker reaches the source, that the account may read there, and that no selected topic exists here. With a problem it creates nothing and exits with 1. docs/mirroring.md describes the file:
+It first checks that every broker reaches the source, that the account may read there, and that no selected topic exists here. With a problem it creates nothing and exits with 1. It also lists the users, ACLs and parts of queues that the source's applications would lack here. docs/mirroring.md describes the file:
 
     name: east
     source:
@@ -88,8 +89,10 @@ type definedMirror struct {
 	Problems      []string               `json:"problems"`
 	Warnings      []string               `json:"warnings"`
 	Differences   comparison.Differences `json:"differences"`
+	Missing       comparison.Differences `json:"missing"`
 
-	verb mirrors.Verb
+	verb       mirrors.Verb
+	connection health.Connection
 }
 
 type selectedTopic struct {
@@ -101,9 +104,9 @@ type selectedTopic struct {
 
 const takeOver = "take_over"
 
-func definedMirrorOf(command mirrors.Command, r *mirrors.Result) *definedMirror {
+func (c *call) definedMirrorOf(command mirrors.Command, r *mirrors.Result) *definedMirror {
 	d := &definedMirror{documents.Version, command.DryRun, command.Name, r.Code == 0 && !command.DryRun, documents.UnlessEmpty(r.SourceCluster), []selectedTopic{},
-		documents.List(r.Groups), documents.List(r.Conflicts), documents.List(r.Problems), documents.List(r.Warnings), nil, command.Verb}
+		documents.List(r.Groups), documents.List(r.Conflicts), documents.List(r.Problems), documents.List(r.Warnings), nil, r.Missing, command.Verb, c.connection()}
 	for _, t := range r.Topics {
 		action := "create"
 		if t.Failback {
@@ -146,7 +149,10 @@ func (d *definedMirror) show(w io.Writer) {
 	}
 	showEach(w, "Warning", d.Warnings)
 	showEach(w, "Problem", d.Problems)
-	showDifferences(w, "the source", d.Differences)
+	if d.Differences == nil { // a comparison includes it
+		showMissing(w, d.connection, d.Missing)
+	}
+	showDifferences(w, d.connection, "the source", d.Differences)
 	if d.Done {
 		safeLine(w, "Mirror %s was %sd.", d.Mirror, string(d.verb))
 	} else {
@@ -177,14 +183,14 @@ func (c *call) defineMirror(verb mirrors.Verb, failback bool) (document, error) 
 		command := mirrors.Command{Verb: verb, Name: definition.Name, Definition: definition, DryRun: dryRun}
 		r, err := c.sendToMirror(command)
 		if r != nil && len(r.Problems) > 0 {
-			return definedMirrorOf(command, r), Failed
+			return c.definedMirrorOf(command, r), Failed
 		} else if err != nil {
 			return nil, err
 		}
 		if dryRun && definition.Failback {
 			effects = c.forecastTakeOver(r)
 		}
-		return definedMirrorOf(command, r).with(effects), nil
+		return c.definedMirrorOf(command, r).with(effects), nil
 	}
 	if definition.Failback && !c.Bool("dry-run") {
 		preview, err := send(true)

@@ -7,11 +7,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/admin/health"
+	"barnabas/internal/comparison"
 	"barnabas/internal/documents"
 	"barnabas/internal/mirrors"
 )
 
-const drillFields = "Fields: dry_run, mirror, done, waiting, warnings, topics (topic, state (drill or following), partitions, written_offsets)."
+const drillFields = "Fields: dry_run, mirror, done, waiting, warnings, missing (as in status), topics (topic, state (drill or following), partitions, written_offsets)."
 
 func mirrorDrill() *cli.Command {
 	topics := func() []cli.Flag { return []cli.Flag{many("topic", "only this `TOPIC` (repeatable)"), matchFlag()} }
@@ -66,9 +68,11 @@ type drill struct {
 	Waiting []string       `json:"waiting"`
 	Topics  []drilledTopic `json:"topics"`
 
-	Warnings []string `json:"warnings"`
+	Warnings []string               `json:"warnings"`
+	Missing  comparison.Differences `json:"missing"`
 
-	verb mirrors.Verb
+	verb       mirrors.Verb
+	connection health.Connection
 }
 
 type drilledTopic struct {
@@ -89,7 +93,8 @@ func (c *call) drill(verb mirrors.Verb, dryRun bool, before []drilledTopic) (doc
 	if r == nil {
 		return nil, err
 	}
-	d := &drill{documents.Version, dryRun, c.Args().First(), r.Done, documents.List(waitingOf(r)), []drilledTopic{}, documents.List(r.Warnings), verb}
+	d := &drill{documents.Version, dryRun, c.Args().First(), r.Done, documents.List(waitingOf(r)), []drilledTopic{}, documents.List(r.Warnings),
+		r.Missing, verb, c.connection()}
 	discarded := map[string]*int64{}
 	for _, t := range before {
 		discarded[t.Topic] = t.Written
@@ -126,6 +131,7 @@ func (d *drill) show(w io.Writer) {
 	fmt.Fprintln(w)
 	showEach(w, "Warning", d.Warnings)
 	showEach(w, "Waiting", d.Waiting)
+	showMissing(w, d.connection, d.Missing)
 	switch {
 	case d.DryRun:
 		fmt.Fprintln(w, "Nothing was changed.")

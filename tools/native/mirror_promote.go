@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/admin/health"
 	"barnabas/internal/comparison"
 	"barnabas/internal/documents"
 	"barnabas/internal/mirrors"
@@ -27,7 +28,7 @@ func mirrorPromote() *cli.Command {
 	return command{
 		name: "promote", usage: "make mirrored topics writable once nothing is missing", arguments: "MIRROR", minArgs: 1, maxArgs: 1,
 		alters: true, risky: true, timeout: mirrorTimeout,
-		help: `For a planned move. Stop the producers and the consumers at the source first. It waits until the source's end offsets and group offsets have not changed for --quiet-time, no transaction is open, no selected group has members there, and all selected topics, their records and group offsets are copied. It also waits for a group whose members here keep it from getting its offsets. Then the topics become writable, and it lists how their offsets, group offsets, configs and read access differ from the source's. A topic that the source has deleted is taken as it is, unless --topic names it. It prints what it waits for, and may be interrupted and repeated. It needs Alter on the cluster.
+		help: `For a planned move. Stop the producers and the consumers at the source first. It waits until the source's end offsets and group offsets have not changed for --quiet-time, no transaction is open, no selected group has members there, and all selected topics, their records and group offsets are copied. It also waits for a group whose members here keep it from getting its offsets. Then the topics become writable, and it lists how their offsets, group offsets, configs, ACLs and users differ from the source's. Missing ACLs and users do not change the exit code. --topic includes the dead-letter topics of a topic's queues. A topic that the source has deleted is taken as it is, unless --topic names it. It prints what it waits for, and may be interrupted and repeated. It needs Alter on the cluster.
 
 Exits with 1 at the timeout, at once if waiting would not help, if a group would skip or repeat records, or if the source has records that the copy lacks, as from a producer that wrote at the last moment or a shorter retention here. Exits with 6 if that is unknown, as for a topic that was failed over before. --dry-run checks once, without the quiet time, and exits with 5 if it would have to wait.
 
@@ -62,7 +63,7 @@ func mirrorFailover() *cli.Command {
 	return command{
 		name: "failover", usage: "make mirrored topics writable at once, without the source", arguments: "MIRROR", minArgs: 1, maxArgs: 1,
 		alters: true, risky: true, timeout: mirrorTimeout,
-		help: `For a source that is lost. Records that were not copied are missing here, and transactions that are open in the copy are aborted. It reports for each partition where the copy ends, the source's last known end, and the aborted transactions. If the source responds, it compares the two as promote does. For a test, use drill instead. It may be interrupted and repeated, and then prints the same report. It needs Alter on the cluster.
+		help: `For a source that is lost. Records that were not copied are missing here, and transactions that are open in the copy are aborted. It reports for each partition where the copy ends, the source's last known end, and the aborted transactions. If the source responds, it compares the two as promote does. Otherwise it lists the users and ACLs that were last known to be missing. For a test, use drill instead. It may be interrupted and repeated, and then prints the same report. It needs Alter on the cluster.
 
 Exits with 1 at the timeout, as while a partition has no leader; the other partitions are writable then. Missing records and other differences do not change the exit code.
 
@@ -100,6 +101,7 @@ func (c *call) promote(command mirrors.Command) (d *promotion, _ error) {
 	command.Name, command.Topics = c.Args().First(), topics
 	r, err := c.awaitMirror(command, "not all topics are promoted", func(r *mirrors.Result) bool {
 		d = promotionOf(command, r).after(d)
+		d.connection = c.connection()
 		return d.Done || d.DryRun
 	})
 	if r == nil {
@@ -127,10 +129,11 @@ type promotion struct {
 
 	verb          mirrors.Verb
 	sourceDeleted []string
+	connection    health.Connection
 }
 
 func promotionOf(command mirrors.Command, r *mirrors.Result) *promotion {
-	d := &promotion{documents.Version, command.DryRun, command.Name, r.Done, documents.List(r.Warnings), []documents.MirroredTopic{}, r.Differences, command.Verb, nil}
+	d := &promotion{documents.Version, command.DryRun, command.Name, r.Done, documents.List(r.Warnings), []documents.MirroredTopic{}, r.Differences, command.Verb, nil, health.Connection{}}
 	for _, t := range r.Topics {
 		topic := documents.MirroredTopicOf(t.TopicStatus, false)
 		topic.Waiting = t.Waiting
@@ -217,7 +220,7 @@ func (d *promotion) show(w io.Writer) {
 	showEach(w, "Aborted", aborted)
 	showEach(w, "Waiting", d.waiting())
 	showEach(w, "Warning", d.Warnings)
-	showDifferences(w, "the source", d.Differences)
+	showDifferences(w, d.connection, "the source", d.Differences)
 	if d.verb == mirrors.Failover {
 		fmt.Fprintln(w, "SOURCE-END is the last known end. What the source has accepted since is missing too.")
 	}

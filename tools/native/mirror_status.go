@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/admin/health"
 	"barnabas/internal/documents"
 	"barnabas/internal/mirrors"
 )
@@ -58,6 +59,7 @@ Fields: as in status.
 type mirrorStatusDocument struct {
 	*documents.Mirrors
 	allPartitions bool
+	connection    health.Connection
 }
 
 func (d *mirrorStatusDocument) show(w io.Writer) {
@@ -69,6 +71,7 @@ func (d *mirrorStatusDocument) show(w io.Writer) {
 			fmt.Fprintln(w)
 		}
 		showMirrorHead(w, m)
+		showReadiness(w, d.connection, m)
 		topics := [][]string{{"TOPIC", "STATE", "PARTITIONS", "LAG", "BEHIND", "STOPPED"}}
 		partitions := [][]string{{"PARTITION", "STATE", "END", "SOURCE-END", "LAG", "BEHIND", "NOTE"}}
 		for _, t := range m.Topics {
@@ -112,6 +115,17 @@ func showMirrorHead(w io.Writer, m documents.Mirror) {
 	}
 }
 
+func showReadiness(w io.Writer, here health.Connection, m documents.Mirror) {
+	switch {
+	case m.Missing == nil && m.Following > 0:
+		fmt.Fprintln(w, "Missing here for the source's applications: unknown")
+	case m.Missing != nil && len(m.Missing) == 0:
+		fmt.Fprintln(w, "Missing here for the source's applications: no user, ACL or part of a queue")
+	default:
+		showMissing(w, here, m.Missing)
+	}
+}
+
 func numberOrUnknown(n *int64) string {
 	if n == nil {
 		return "unknown"
@@ -122,11 +136,11 @@ func numberOrUnknown(n *int64) string {
 func mirrorStatus() *cli.Command {
 	return command{
 		name: "status", usage: "show the lag and the problems of mirrored topics", arguments: "[MIRROR]", maxArgs: 1, watchable: true,
-		help: `Shows the topics of one mirror or of all, and the partitions that need attention. LAG is in offsets. BEHIND is how long ago the source had no more than the copy has now. While the source does not respond, the lag is unknown and BEHIND grows. It needs Describe on the cluster. 'barnabas doctor' has the remedies.
+		help: `Shows the topics of one mirror or of all, the partitions that need attention, and the users, ACLs and parts of queues that the source's applications would lack here. LAG is in offsets. BEHIND is how long ago the source had no more than the copy has now. While the source does not respond, the lag is unknown and BEHIND grows. It needs Describe on the cluster. 'barnabas doctor' has the remedies.
 
 Exits with 5 if a partition has stopped or has a gap, or a mirror cannot be read, and otherwise with 6 if a lag is unknown, as during a pause.
 
-Fields of a mirror: name, state (active, paused, finished or unreadable), error, source, source_cluster_id, topic_patterns and group_patterns (include, exclude), acls, max_bytes_per_second, ` + mirrorLagFields + `, last_sync, sync_errors, synced_groups, skipped_groups and conflicts (name, reason), topics.
+Fields of a mirror: name, state (active, paused, finished or unreadable), error, source, source_cluster_id, topic_patterns and group_patterns (include, exclude), acls, max_bytes_per_second, ` + mirrorLagFields + `, last_sync, sync_errors, synced_groups, skipped_groups and conflicts (name, reason), missing (as the differences of promote; null if unknown), topics.
 ` + mirrorTopicFields + `
 
     barnabas mirror status east --watch
@@ -137,7 +151,7 @@ Fields of a mirror: name, state (active, paused, finished or unreadable), error,
 			if err != nil {
 				return nil, err
 			}
-			d := &mirrorStatusDocument{documents.MirrorsOf(list), c.Bool("partitions")}
+			d := &mirrorStatusDocument{documents.MirrorsOf(list), c.Bool("partitions"), c.connection()}
 			return d, d.exit()
 		},
 	}.build()

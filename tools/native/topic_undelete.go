@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/admin/health"
 	"barnabas/broker/acl"
 	"barnabas/internal/comparison"
 	"barnabas/internal/documents"
@@ -120,6 +121,8 @@ type undeletedTopic struct {
 
 	ACLs        []aclLine              `json:"created_acls"`
 	Differences comparison.Differences `json:"differences"`
+
+	connection health.Connection
 }
 
 func (d *undeletedTopic) show(w io.Writer) {
@@ -135,7 +138,7 @@ func (d *undeletedTopic) show(w io.Writer) {
 	for _, a := range d.ACLs {
 		safeLine(w, "Copied an ACL of the old name: %s", a.sentence())
 	}
-	showDifferences(w, "the deleted topic", d.Differences)
+	showDifferences(w, d.connection, "the deleted topic", d.Differences)
 	for _, text := range d.Incomplete {
 		safeLine(w, "Incomplete: %s.\n", text)
 	}
@@ -226,7 +229,7 @@ func (c *call) undelete(command undelete.Command, acls []acl.Binding) (document,
 		return nil, err
 	}
 	d := &undeletedTopic{documents.Version, command.Name(), command.TopicID, documents.List(r.Partitions), r.Groups, documents.List(r.Incomplete), r.Detached,
-		aclsOf(acls).ACLs, c.compareUndelete(command, r)}
+		aclsOf(acls).ACLs, c.compareUndelete(command, r), c.connection()}
 	if len(r.Incomplete) > 0 {
 		return d, Incomplete
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin"
+	"barnabas/broker/acl"
 	"barnabas/config"
 	"barnabas/internal/engine/mirror"
 	"barnabas/internal/extension"
@@ -64,12 +65,15 @@ func (s *Service) coordinate(name string, w *coordinating) {
 	v, log := s.cfg.Values, s.cfg.Log.WithField("mirror", name)
 	world := &cluster{s: s, name: name}
 	defer world.disconnect()
+	superUsers, _ := acl.ParseSuperUsers(v.String("super.users")) // an authorizer has checked them
 	c := mirror.NewCoordinator(mirror.CoordinatorConfig{
 		Name: name, BrokerID: s.cfg.BrokerID, ClusterID: s.cfg.ClusterID, Tiering: v.Tiering(), Configs: admin.NewConfigTable(v), Secrets: s.secrets,
 		TopicIDs: v.ProtocolVersion("inter.broker.protocol.version") >= config.V2_8IV0, Logf: log.Infof, ReplaceAfter: s.replaceAfter(),
 		TopicDefaults: s.allTopicDefaults, AllowUnlisted: v.Bool("allow.everyone.if.no.acl.found"),
 		ConsumerProtocol: v.ConsumerProtocol(), MinISR: func() int64 { return s.cfg.Effective().Int("min.insync.replicas") },
 		Defaults: world.defaultsReader(), CheckGroupConfigs: s.groupConfigCheck(),
+		SuperUsers: superUsers, Users: world.users, Account: s.accountReader(),
+		CreatesDeadLetterTopics: v.Bool("errors.deadletterqueue.auto.create.topics.enable"),
 	}, world)
 	var due time.Time
 	for {

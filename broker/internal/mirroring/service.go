@@ -47,6 +47,7 @@ type Config struct {
 	Groups             *group.Coordinator
 	Shares             *sharing.Store // nil without share groups
 	ProducerIDs        *producerids.Allocator
+	Admin              *admin.Admin
 	ACLs               *admin.ACLs // nil without an authorizer
 	NewPool            func() *peerclient.Pool
 	CreateOffsetsTopic func(context.Context) error

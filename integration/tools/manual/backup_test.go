@@ -29,7 +29,7 @@ func backupSites(t *testing.T, ofWest map[string]string) (s twoSites, east *clus
 		}, func(int) map[string]string { return own })
 	}
 	east = start(map[string]string{"authorizer.class.name": authorizer, "super.users": "User:ANONYMOUS"})
-	s = twoSites{t, t.TempDir(), strings.NewReplacer("east1:9092", east.Bootstrap(), "west1:9092", start(ofWest).Bootstrap())}
+	s = twoSites{t: t, dir: t.TempDir(), addresses: strings.NewReplacer("east1:9092", east.Bootstrap(), "west1:9092", start(ofWest).Bootstrap())}
 	require.NoError(t, os.Symlink(cluster.Binary(t), filepath.Join(s.dir, "barnabas")))
 	s.expect("mkdir store; east topic create orders --partitions 1; east topic create ledger --partitions 1 --config retention.ms=-1", 0, "done")
 	east.WaitWhole(t, "orders", 1, 1)

@@ -25,13 +25,14 @@ type twoSites struct {
 	t         *testing.T
 	dir       string
 	addresses *strings.Replacer
+	env       []string
 }
 
 // run returns the output and the exit code of a script. east and west are barnabas with that address.
 func (s twoSites) run(script string) (string, int) {
 	const functions = `east() { barnabas "$@" --bootstrap-server east1:9092; }; west() { barnabas "$@" --bootstrap-server west1:9092; }` + "\n"
 	cmd := exec.CommandContext(lane.Patience(s.t), "sh", "-ec", s.addresses.Replace(functions+script))
-	cmd.Dir, cmd.Env = s.dir, []string{"PATH=" + s.dir + ":" + os.Getenv("PATH"), "MIRROR_PASSWORD=mirror-secret"}
+	cmd.Dir, cmd.Env = s.dir, append([]string{"PATH=" + s.dir + ":" + os.Getenv("PATH"), "MIRROR_PASSWORD=mirror-secret"}, s.env...)
 	out, err := cmd.CombinedOutput()
 	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
 		require.NoError(s.t, err)
@@ -83,7 +84,7 @@ func TestTheMirroringPageRunsAsWritten(t *testing.T) {
 		"authorizer.class.name":                               "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
 	})
 	west := start(map[string]string{"barnabas.metrics.listener": metrics})
-	s := twoSites{t, t.TempDir(), strings.NewReplacer("east1:9092", east.Bootstrap(), "west1:9092", west.Bootstrap(), "kafka.example.com:9093", hosted)}
+	s := twoSites{t: t, dir: t.TempDir(), addresses: strings.NewReplacer("east1:9092", east.Bootstrap(), "west1:9092", west.Bootstrap(), "kafka.example.com:9093", hosted)}
 	require.NoError(t, os.Symlink(cluster.Binary(t), filepath.Join(s.dir, "barnabas")))
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "hosted.properties"), []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nacks=all\n"+
 		"sasl.jaas.config="+login+`username="mirror" password="${env:MIRROR_PASSWORD}";`), 0o600))

@@ -34,6 +34,7 @@ var adviceSites = map[string]string{
 	"minISRAboveReplicas: minISRCommand":               "min_isr_above_replicas",
 	"minISRToleratesNoFailure: lowerMinISRCommand":     "min_isr_leaves_no_room",
 	"mirrorRemedy: mirror resume":                      "mirror_paused mirror_gap",
+	"missingRemedy: commandWithOperands":               "mirror_not_ready mirror_access_unknown",
 	"offsetsOutOfRange: group reset":                   "offsets_before_start offsets_beyond_end",
 	"preferredElectionRemedy: elect":                   "leaders_not_preferred",
 	"preferredElectionRemedy: kafka-leader-election":   "leaders_not_preferred",
@@ -70,6 +71,8 @@ var runElsewhere = map[string]string{
 	"disk_full":                "tools/console/incidents_test.go",
 	"remote_segments_no_copy":  "tools/console/incidents_test.go",
 	"disk_filling":             "faults/fulldisk/filling_linux_test.go",
+	"mirror_not_ready":         "tools/manual/secure_standby_test.go",
+	"mirror_access_unknown":    "tools/manual/secure_standby_test.go",
 	"hanging_transactions":     "faults/failures/risks_test.go",
 }
 

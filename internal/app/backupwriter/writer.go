@@ -39,6 +39,7 @@ func (Writer) Run(ctx context.Context, job backups.Job) error {
 	runner, err := backup.NewRunner(backup.Config{
 		Store: job.Store, BootstrapServers: job.BootstrapServers, Topics: job.Topics, Groups: job.Groups, NoACLs: job.NoACLs, NoQuotas: job.NoQuotas,
 		Rate: job.Rate, Interval: job.Interval, Retention: job.Retention, Lease: job.Lease, Once: job.Once, Log: log, Remembered: job.Remembered,
+		Account: job.Account,
 		Security: func() (peer.Security, error) {
 			security, err := job.Security()
 			return peer.Security(security), err

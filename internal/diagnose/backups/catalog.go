@@ -179,6 +179,9 @@ func (c *Catalog) Notes(newest *backupstore.Point) (notes []string) {
 	if newest != nil && !newest.Quiet {
 		notes = append(notes, c.Inconsistency(newest))
 	}
+	if newest != nil {
+		notes = append(notes, missingNotes(newest)...)
+	}
 	if c.State.Refusal != "" {
 		notes = append(notes, "The store refuses deletions, so what has expired stays until its lock or policy allows them: "+c.State.Refusal)
 	}
@@ -222,6 +225,10 @@ func (c *Catalog) Findings(newest *backupstore.Point, writer *backupstore.Writer
 	} else if newest != nil && len(newest.Topics) == 0 { // brokers hide topics without an error
 		report("backup_incomplete", []string{newest.Name().String()},
 			"the newest restore point has no topic: the cluster has none, none is selected, or the account may not describe them")
+	}
+	if texts, commands := lackingQueueParts(newest); len(texts) > 0 {
+		report("backup_lacks_queue_parts", texts, "after a restore, queues would not work as they do now")
+		found[len(found)-1].Commands = commands
 	}
 	if writer != nil && writer.Problem != "" {
 		report("backup_writer_failing", []string{fmt.Sprintf("process %d on %s", writer.PID, writer.Host)}, "%s", writer.Problem)

@@ -46,7 +46,7 @@ func TestOptionsAreFoundInAnOldOrDamagedBackup(t *testing.T) {
 }
 
 func TestAnInconsistentPointNamesAConsistentOne(t *testing.T) {
-	c, points := &Catalog{}, []*backupstore.Point{{Quiet: true}, {Number: 1, Time: 60000}, {Number: 2, Time: 120000}}
+	c, points := &Catalog{}, []*backupstore.Point{{Quiet: true, Users: map[string][]string{}}, {Number: 1, Time: 60000}, {Number: 2, Time: 120000}}
 	assert.Contains(t, c.Notes(points[2])[0], "No earlier point is known")
 	for _, p := range points {
 		c.Points, c.State.Consistency = append(c.Points, p.Name()), c.State.Consistency.With(p)

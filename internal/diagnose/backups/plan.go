@@ -133,7 +133,7 @@ func (r Request) Plan(c *Catalog, name backupstore.PointName, point *backupstore
 	if !point.Quiet {
 		p.note("%s", c.Inconsistency(point))
 	}
-	p.note("A backup has no users, delegation tokens or broker configs, such as the default of min.insync.replicas.")
+	p.note("A backup has no passwords, delegation tokens or broker configs, such as the default of min.insync.replicas.")
 	return p, nil
 }
 

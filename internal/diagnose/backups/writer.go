@@ -23,6 +23,7 @@ type Job struct {
 	Store                      *backupstore.Store
 	BootstrapServers           []string
 	Security                   func() (clientauth.Security, error)
+	Account                    string // the principal of Security, or "" if that is unknown
 	Topics, Groups             mirrors.Selection
 	NoACLs, NoQuotas, Once     bool
 	Rate                       int64

@@ -286,6 +286,8 @@ var Table = []Section{
 			"keep the backup running, and raise its --throttle or the topics' retention. The finding ends when the restore points from before the gap expire"),
 		rule("backup_incomplete", Warning, Soon, "The newest restore point of a backup lacks partitions, topics, group offsets, ACLs or quotas.",
 			"check the cluster with 'barnabas doctor', and the rights of the backup's account"),
+		rule("backup_lacks_queue_parts", Warning, Standing, "The newest restore point has a share group, but not its configs, redrive position or dead-letter topic.",
+			"give the backup's account the right that is named, or select the topic"),
 		rule("backup_writer_failing", Warning, Soon, "`barnabas backup run` cannot do all its work.", "read its log. It retries by itself"),
 	}},
 	{"Topic configs", []Rule{

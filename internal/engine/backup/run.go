@@ -29,6 +29,8 @@ type Config struct {
 	BootstrapServers []string
 	// Security is called again after a failure, so that renewed key stores are read.
 	Security func() (peer.Security, error)
+	// Account is the principal of Security, or "" if that is unknown.
+	Account string
 	// Topics must have a pattern. Groups selects all unless it has one.
 	Topics, Groups   mirrors.Selection
 	NoACLs, NoQuotas bool

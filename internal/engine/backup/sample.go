@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,9 +29,12 @@ type sample struct {
 func (s *session) beginPoint(ctx context.Context, src *source, before metadata, refresh func() (metadata, bool, error)) error {
 	began := time.Now()
 	p := &sample{src: src, partitions: map[string]int{}}
+	p.Bootstrap = strings.Join(s.cfg.BootstrapServers, ",")
+	p.Account = s.cfg.Account
 	p.readTopics(before)
 	if !s.cfg.NoACLs {
 		p.fault(backupstore.OfACLs, "", p.readACLs())
+		p.Users, _ = src.Users() // no restore needs them, so without them the point is complete
 	}
 	if !s.cfg.NoQuotas {
 		p.fault(backupstore.OfQuotas, "", p.readQuotas())

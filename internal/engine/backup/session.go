@@ -303,6 +303,11 @@ func (s *session) stored(p *backupstore.Point) {
 	} else if len(p.Faults) == 0 && (first || len(before) > 0) {
 		s.cfg.Log.Infof("Stored restore point %s with %d topics and %d groups", p.Name(), len(p.Topics), len(p.Groups))
 	}
+	if first { // afterwards 'backup status' shows them
+		for _, d := range p.Missing() {
+			s.cfg.Log.Warnf("Restore point %s: %s", p.Name(), d.Text)
+		}
+	}
 	signal(s.tidyWake)
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"barnabas/admin"
 	"barnabas/broker/acl"
+	"barnabas/internal/comparison"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
@@ -56,6 +57,8 @@ type Source interface {
 	// FirstSince is like Ends for the first records with at least a timestamp. It is -1 without one.
 	FirstSince(partitions map[string]int, timestampMs int64) (map[string][]int64, error)
 	ACLs() ([]acl.Binding, error)
+	// Users returns the mechanisms of each SCRAM user.
+	Users() (map[string][]string, error)
 	// Origins is mirrors.Overview.Origins. It is empty for a cluster that does not know mirrors.
 	Origins() (map[string]mirrors.Origin, error)
 }
@@ -113,6 +116,13 @@ type CoordinatorConfig struct {
 	// TopicDefaults returns this broker's default of each topic config, for comparisons. It may be nil.
 	TopicDefaults func() map[string]string
 	AllowUnlisted bool // allow.everyone.if.no.acl.found
+	SuperUsers    map[acl.Principal]bool
+	// CreatesDeadLetterTopics is errors.deadletterqueue.auto.create.topics.enable.
+	CreatesDeadLetterTopics bool
+	// Users describes at least these SCRAM users, whose names are sorted. It may be nil.
+	Users func(names []string) comparison.Users
+	// Account returns the principal with which the mirror logs in, or "" if that is unknown. It may be nil.
+	Account func(stored mirrors.Source) string
 	// Defaults returns the topic defaults that all brokers here have.
 	Defaults func() mirrors.Defaults
 	// Logf gets each change that the Coordinator makes, except for group offsets.

@@ -51,10 +51,8 @@ func (c *Coordinator) do(command mirrors.Command, r *mirrors.Result) error {
 		return p.define(*command.Definition, command.Verb == mirrors.Create, r)
 	case mirrors.Delete:
 		return p.delete()
-	case mirrors.Promote, mirrors.Failover:
-		return p.promote(command, r)
-	case mirrors.StartDrill, mirrors.EndDrill:
-		return p.drill(command, r)
+	case mirrors.Promote, mirrors.Failover, mirrors.StartDrill, mirrors.EndDrill:
+		return p.changeTopics(command, r)
 	case mirrors.CheckFailback:
 		return p.checkFailback(r)
 	case mirrors.Resume:
@@ -71,6 +69,22 @@ func (c *Coordinator) do(command mirrors.Command, r *mirrors.Result) error {
 		return p.acceptLoss(command.Topics, r)
 	}
 	return nil
+}
+
+// changeTopics is one attempt of a command that makes topics writable, or ends their drill.
+func (p *pass) changeTopics(command mirrors.Command, r *mirrors.Result) error {
+	topics, included, err := p.withDeadLetterTopics(command)
+	if err != nil {
+		return err
+	}
+	command.Topics = topics
+	if command.Verb == mirrors.StartDrill || command.Verb == mirrors.EndDrill {
+		err = p.drill(command, r)
+	} else {
+		err = p.promote(command, r)
+	}
+	r.Warnings = append(r.Warnings, included...)
+	return err
 }
 
 // notCopied warns of the selected topics that no Create, Update or Resume makes the mirror copy again.
@@ -129,6 +143,7 @@ func (p *pass) define(d mirrors.Definition, create bool, r *mirrors.Result) (err
 		return refusal(kerr.InvalidRequest, "nothing was stored; the first of %d problems: %s", len(p.failures), r.Problems[0])
 	case exists:
 		p.configsAt = p.Now().AddDate(-1, 0, 0)
+		p.missingAt = p.configsAt
 		return p.save()
 	case p.dry:
 		return nil
@@ -219,6 +234,7 @@ func (p *pass) check(isNew bool, r *mirrors.Result) error {
 	p.warnOfShareGroups(groups, selected, r)
 	p.warnOfGroupTypes(groups, selected, r)
 	p.readACLs()
+	p.addMissing(candidates, groups, r)
 	return nil
 }
 

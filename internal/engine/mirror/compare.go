@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"barnabas/internal/comparison"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -23,19 +21,21 @@ import (
 // sides is the input of a comparison.
 type sides struct {
 	source, here comparison.Side
-	err          error // why the source was not asked
+	reader       comparison.Source
+	err          error                  // why the source was not asked
+	lastKnown    comparison.Differences // what was missing when it was
 }
 
 func (s *sides) compare(following bool) comparison.Differences {
 	if s.err != nil {
-		return notCompared(s.err)
+		return append(notCompared(s.err), s.lastKnown...)
 	}
-	return comparison.Compare(s.source, s.here, comparison.Options{Live: true, Following: following})
+	return comparison.Compare(s.source, s.here, comparison.Options{Live: true, Following: following, Source: s.reader})
 }
 
 func notCompared(reason error) comparison.Differences {
 	return comparison.Differences{{Kind: comparison.EndOffset, Effect: comparison.Unknown,
-		Text: "offsets, group offsets, configs and read access were not compared: " + reason.Error()}}
+		Text: "offsets, group offsets, configs and access were not compared: " + reason.Error()}}
 }
 
 // localSide describes the copies as p.ask has found them.
@@ -65,11 +65,6 @@ func (p *pass) localSide(topics []*copied) comparison.Side {
 			s.Groups[key.group] = comparison.Group{Offsets: s.Groups[key.group].Offsets, Resumed: true}
 		}
 	}
-	if acls := p.Cluster.ACLs(); acls != nil {
-		s.Access = comparison.Access{ACLs: acls.List(), AllowUnlisted: &p.cfg.AllowUnlisted}
-	} else {
-		s.Access.NoAuthorizer = true
-	}
 	return s
 }
 
@@ -83,6 +78,13 @@ func effective(defaults map[string]string, stored zkstate.Result) map[string]str
 	maps.Copy(configs, defaults)
 	maps.Copy(configs, overrides)
 	return configs
+}
+
+// addSource completes sides that have the copies.
+func (p *pass) addSource(s *sides, topics []*copied, groups []SourceGroup, groupsErr error) {
+	s.source = p.sourceSide(topics, groups, groupsErr)
+	p.readAccess()
+	p.addClients(s, topics, groups)
 }
 
 // sourceSide reads the source's topics. What fails stays unknown.
@@ -111,20 +113,16 @@ func (p *pass) sourceSide(topics []*copied, groups []SourceGroup, groupsErr erro
 		}
 		s.Topics[name] = to
 	}
+	p.addOffsets(&s, groups)
+	return s
+}
+
+func (p *pass) addOffsets(s *comparison.Side, groups []SourceGroup) {
 	for _, g := range p.servedHere(groups) {
 		for _, o := range g.Offsets {
 			s.SetOffset(g.Group, o.Topic, o.Partition, o.Offset)
 		}
 	}
-	switch acls, err := p.source.ACLs(); {
-	case errors.Is(err, kerr.SecurityDisabled):
-		s.Access.NoAuthorizer = true
-	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		s.Access.Err = errors.New("the source's account lacks Describe on the cluster")
-	default:
-		s.Access.ACLs, s.Access.Err = acls, err
-	}
-	return s
 }
 
 // addFirstRetained asks the source whether it keeps the records that copies have deleted.
@@ -196,8 +194,10 @@ func (p *pass) askAfterFailover(topics []*copied, s *sides) {
 	}
 	if s.err == nil {
 		groups, err := p.source.Groups(p.filter.Group, false)
-		s.source = p.sourceSide(topics, groups, err)
+		p.addSource(s, topics, groups, err)
 		p.addFirstRetained(s)
+	} else {
+		s.lastKnown = p.lastKnownMissing(topics)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/comparison"
 	"barnabas/internal/extension"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -20,13 +21,18 @@ type Coordinator struct {
 	Cluster
 	cfg CoordinatorConfig
 
-	fence       int32 // the version of the controller epoch's znode, to which the fields below belong
-	last        *mirrors.Sync
-	configsAt   time.Time
-	offsets     map[groupPartition]*sourceOffset
-	shareGroups []SourceGroup       // the source's, for the warnings of a failover
-	ends        map[string][]int64  // by topic id: the source's last known high watermarks
-	quiet       map[string]quietEnd // by topic id
+	fence     int32 // the version of the controller epoch's znode, to which the fields below belong
+	last      *mirrors.Sync
+	configsAt time.Time
+	offsets   map[groupPartition]*sourceOffset
+	ends      map[string][]int64  // by topic id: the source's last known high watermarks
+	quiet     map[string]quietEnd // by topic id
+
+	groups       []SourceGroup // the source's last complete list, if groupsListed
+	groupsListed bool
+	access       *sourceAccess // nil until the source has told it
+	missing      comparison.Differences
+	missingAt    time.Time
 
 	unreachable      error               // why the last attempt did not reach the source
 	compared         map[string]*sides   // by topic id, while it is being promoted
@@ -232,6 +238,7 @@ func (c *Coordinator) Sync() time.Duration {
 	}
 	if !p.mirror.Paused && (!p.mirror.Finished || len(p.in(mirrors.Following)) > 0) {
 		p.sync(false)
+		p.checkMissing()
 		p.record(started)
 	} else {
 		c.last = nil
@@ -248,6 +255,7 @@ func (c *Coordinator) LastSync() *mirrors.Sync { return c.last }
 
 func (p *pass) record(started time.Time) {
 	s := p.result
+	s.Missing = p.missing
 	s.Attempted, s.Succeeded = started.UnixMilli(), started.UnixMilli()
 	if len(p.failures) > 0 {
 		if s.Succeeded = 0; p.last != nil {
@@ -274,6 +282,10 @@ func (p *pass) sync(final bool) []SourceGroup {
 	found, err := p.readSource(final)
 	if p.fail("", err); err == nil {
 		p.rememberOffsets(found.groups, found.allGroups)
+		if found.allGroups {
+			p.groups = found.groups
+			p.groupsListed = true
+		}
 		p.write(p.configChanges(found.configs))
 		p.syncShareConfigs(found)
 		p.syncACLs(found.acls)

@@ -43,7 +43,9 @@ func (p *pass) drill(command mirrors.Command, r *mirrors.Result) error {
 		return err
 	}
 	if command.Verb == mirrors.StartDrill {
-		p.warnOfShareGroups(p.shareGroups, setOf(namesOf(p.where(command, (*copied).isUnpromoted))), r)
+		topics := p.where(command, (*copied).isUnpromoted)
+		p.warnOfShareGroups(p.groups, setOf(namesOf(topics)), r)
+		r.Missing = p.findMissing(topics, p.groups, false)
 	}
 	r.Done = len(w) == 0 && !p.dry
 	for _, t := range p.where(command, (*copied).isUnpromoted) {

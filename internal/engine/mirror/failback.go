@@ -44,7 +44,8 @@ func (p *pass) checkFailback(r *mirrors.Result) error {
 	if err := p.firstFailure(); err != nil && len(w) == 0 {
 		return err
 	} else if len(w) == 0 {
-		s := sides{here: p.localSide(topics), source: p.sourceSide(topics, found.groups, nil)}
+		s := &sides{here: p.localSide(topics)}
+		p.addSource(s, topics, found.groups, nil)
 		r.Differences = listed(s.compare(true))
 		for _, d := range r.Differences.Harmful() {
 			if p.last.Skips(d.Group) {

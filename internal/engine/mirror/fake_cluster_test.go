@@ -16,6 +16,7 @@ import (
 	"barnabas/admin"
 	"barnabas/broker/acl"
 	"barnabas/config"
+	"barnabas/internal/comparison"
 	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -42,21 +43,25 @@ type fakeCluster struct {
 	// coordinated has the partitions of the offsets topic that have a coordinator.
 	coordinated []int32
 	oldBroker   bool
+	users       map[string][]string
 	// onAsk runs after the brokers have responded.
 	onAsk func()
 }
 
 type fakeSource struct {
-	down    bool
-	cluster string
-	topics  map[string]mirror.SourceTopic
-	ends    map[string]int64
-	configs mirror.SourceConfigs
-	offsets map[string]int64 // by group, of orders-0
-	members map[string]bool
-	acls    []acl.Binding
-	types   map[string]string // by group
-	origins map[string]mirrors.Origin
+	down        bool
+	cluster     string
+	topics      map[string]mirror.SourceTopic
+	ends        map[string]int64
+	configs     mirror.SourceConfigs
+	offsets     map[string]int64 // by group, of orders-0
+	members     map[string]bool
+	acls        []acl.Binding
+	aclsErr     error
+	aclRequests int
+	users       map[string][]string
+	types       map[string]string // by group
+	origins     map[string]mirrors.Origin
 	// firstTimestamp is that of offset 0.
 	firstTimestamp int64
 	// onConfigs runs before configs are read.
@@ -85,7 +90,9 @@ func (c *fakeCluster) elect(broker int32) {
 	require.NoError(c.t, err)
 	c.coordinator = mirror.NewCoordinator(mirror.CoordinatorConfig{Name: "dr", BrokerID: broker, ClusterID: "west", TopicIDs: true,
 		Configs: admin.NewConfigTable(values), MinISR: func() int64 { return 1 },
-		Defaults: func() mirrors.Defaults { return c.defaults }, ReplaceAfter: time.Second, Logf: c.t.Logf}, c)
+		Defaults: func() mirrors.Defaults { return c.defaults }, ReplaceAfter: time.Second,
+		Users:   func([]string) comparison.Users { return comparison.Users{Mechanisms: c.users} },
+		Account: func(mirrors.Source) string { return "User:mirror" }, Logf: c.t.Logf}, c)
 }
 
 func definitionOfAll() *mirrors.Definition {
@@ -343,5 +350,11 @@ func (s *fakeSource) Ends(partitions map[string]int) (map[string][]int64, error)
 	return ends, nil
 }
 
-func (s *fakeSource) ACLs() ([]acl.Binding, error)                { return s.acls, nil }
+func (s *fakeSource) ACLs() ([]acl.Binding, error) {
+	s.aclRequests++
+	return s.acls, s.aclsErr
+}
+
 func (s *fakeSource) Origins() (map[string]mirrors.Origin, error) { return s.origins, nil }
+
+func (s *fakeSource) Users() (map[string][]string, error) { return s.users, nil }

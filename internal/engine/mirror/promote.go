@@ -69,9 +69,12 @@ func (p *pass) promote(command mirrors.Command, r *mirrors.Result) error {
 		p.syncOffsets(following)
 		p.rewindOffsets(following, w)
 		compared.here = p.localSide(following)
+		if p.dry {
+			r.Differences = p.lastKnownMissing(following)
+		}
 	}
 	r.Warnings, r.Stuck = p.fenceWarnings(), listed(p.stuck)
-	p.warnOfShareGroups(p.shareGroups, setOf(namesOf(among(p.in(mirrors.Following)))), r)
+	p.warnOfShareGroups(p.groups, setOf(namesOf(among(p.in(mirrors.Following)))), r)
 	for _, f := range listed(p.failures) {
 		r.Warnings = append(r.Warnings, f.String())
 	}

@@ -26,7 +26,8 @@ type quietEnd struct {
 // records until their members here have left.
 func (p *pass) awaitGroups(topics []*copied, groups []SourceGroup, w waiting) *sides {
 	topics = slices.DeleteFunc(topics, p.deletedAtSource)
-	s := &sides{here: p.localSide(topics), source: p.sourceSide(topics, groups, nil)}
+	s := &sides{here: p.localSide(topics)}
+	p.addSource(s, topics, groups, nil)
 	p.addFirstRetained(s)
 	for _, d := range s.compare(false).Harmful() {
 		if p.result.Skips(d.Group) || p.dry && p.last.Skips(d.Group) {

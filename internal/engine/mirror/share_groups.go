@@ -42,16 +42,15 @@ func (p *pass) validConfigs(g SourceGroup) (valid zkstate.EntityConfig, refused 
 	return valid, refused
 }
 
+func groupConfigPath(group string) string {
+	return zkstate.EntityPath(zkstate.GroupEntity, zkstate.GroupEntityName(group))
+}
+
 // syncShareConfigs sets the overrides that share groups have at the source, and removes none.
 func (p *pass) syncShareConfigs(found sourceState) {
 	groups := shareGroupsOf(found.groups, setOf(namesOf(p.in(mirrors.Following))))
-	if found.allGroups {
-		p.shareGroups = shareGroupsOf(found.groups, setOf(namesOf(p.topics)))
-	}
 	groups = slices.DeleteFunc(groups, func(g SourceGroup) bool { return p.withoutShares || len(g.Share.Configs) == 0 })
-	path := func(g SourceGroup) string {
-		return zkstate.EntityPath(zkstate.GroupEntity, zkstate.GroupEntityName(g.Group))
-	}
+	path := func(g SourceGroup) string { return groupConfigPath(g.Group) }
 	stored, err := readEach(p, groups, path)
 	for i := 0; i < len(groups) && err == nil; i++ {
 		g, configs := groups[i], zkstate.EntityConfig{}
@@ -74,17 +73,13 @@ func (p *pass) warnOfShareGroups(groups []SourceGroup, topics map[string]bool, r
 	if p.mirror.Source.Backup != nil { // the plan of a restore has these
 		return
 	}
-	exists := func(topic string) bool {
-		found, err := read(p, zkstate.Get(zkstate.TopicPath(topic)))
-		return topics[topic] || err != nil || found[0].Err == nil
-	}
 	var unserved []string
 	for _, g := range listed(shareGroupsOf(groups, topics)) {
 		if p.withoutShares {
 			unserved = append(unserved, g.Group)
 			continue
 		}
-		for _, text := range g.ShareWarnings(exists) {
+		for _, text := range g.StartWarnings() {
 			r.Warnings = append(r.Warnings, extension.Clip(text))
 		}
 		_, refused := p.validConfigs(g)

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"barnabas/admin"
 	"barnabas/broker/acl"
 	"barnabas/broker/peer"
 	"barnabas/internal/base/ibp"
@@ -48,6 +49,7 @@ type Client struct {
 	offsetsOffline bool
 	groups         map[string]bool         // those that had offsets at the last call of Groups
 	shares         map[string]shareConfigs // the same for share groups
+	redrives       map[string]redriveAccess
 }
 
 // New returns a Client, and connects to nothing yet. previous may be an earlier Client of the same cluster.
@@ -69,6 +71,7 @@ func New(ctx context.Context, servers []string, clientID string, security peer.S
 	}
 	if c = (&Client{Context: ctx}); previous != nil {
 		c.groups, c.shares = previous.groups, previous.shares
+		c.redrives = previous.redrives
 	}
 	c.client, err = kgo.NewClient(opts...)
 	return c, err
@@ -353,6 +356,30 @@ func (c *Client) ACLs() (all []acl.Binding, err error) {
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 	return all, err
+}
+
+// Users returns the mechanisms of each SCRAM user.
+func (c *Client) Users() (map[string][]string, error) {
+	served, err := c.serves(kmsg.DescribeUserSCRAMCredentials)
+	if err != nil {
+		return nil, err
+	} else if !served {
+		return nil, errors.New("the source does not list them, which needs Kafka 2.7 or later")
+	}
+	users := map[string][]string{}
+	err = send(c, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), func(resp *kmsg.DescribeUserSCRAMCredentialsResponse) error {
+		for _, r := range resp.Results {
+			for _, info := range r.CredentialInfos {
+				users[r.User] = append(users[r.User], admin.ScramMechanism(info.Mechanism).String())
+			}
+			slices.Sort(users[r.User])
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return users, nil
 }
 
 func (c *Client) serves(key kmsg.Key) (served bool, err error) {

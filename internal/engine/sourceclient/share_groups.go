@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,7 @@ import (
 
 	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
+	"barnabas/internal/sharestate"
 )
 
 // shareConfigs are kept for a while, since a backup may read the offsets hundreds of times for one
@@ -28,14 +30,22 @@ func (c *Client) readShareGroups(states map[string]string, final bool) (all []mi
 	previous := c.shares
 	c.shares = map[string]shareConfigs{}
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(states)), namesPerCall) {
+		for _, name := range names {
+			c.shares[name] = previous[name]
+		}
+		err = cmp.Or(err, c.readShareConfigs(names, final))
+	}
+	c.probeRedrives(final)
+	maps.DeleteFunc(c.shares, func(name string, _ shareConfigs) bool { return c.redrives[name].denied })
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(c.shares)), namesPerCall) {
 		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 		for _, name := range names {
-			c.shares[name], req.Groups = previous[name], append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
+			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 		}
-		err = cmp.Or(err, c.readShareConfigs(names, final), send(c, req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) (err error) {
+		err = cmp.Or(err, send(c, req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) (err error) {
 			for _, g := range resp.Groups {
 				offsets, failure := mirrors.StartOffsets(g)
-				share := &mirrors.Share{Configs: c.shares[g.GroupID].overrides}
+				share := &mirrors.Share{Configs: c.shares[g.GroupID].overrides, RedriveDenied: c.redrives[g.GroupID+sharestate.RedriveSuffix].denied}
 				all = append(all, mirror.SourceGroup{GroupOffsets: mirrors.GroupOffsets{Group: g.GroupID, Offsets: offsets, Share: share},
 					Type: "share", HasMembers: final && states[g.GroupID] != "Empty"})
 				if failure != nil {
@@ -60,7 +70,9 @@ func (c *Client) readShareGroups(states map[string]string, final bool) (all []mi
 func (c *Client) readShareConfigs(names []string, final bool) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
-		if final || time.Now().After(c.shares[name].until) {
+		if strings.HasSuffix(name, sharestate.RedriveSuffix) { // it has no members, and so needs no configs
+			c.shares[name] = shareConfigs{overrides: map[string]string{}}
+		} else if final || time.Now().After(c.shares[name].until) {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name})
 		}
 	}

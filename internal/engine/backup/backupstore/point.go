@@ -30,6 +30,11 @@ type Point struct {
 	// ACLs and Quotas are nil if they were not backed up.
 	ACLs   []ACL   `json:"acls,omitzero"`
 	Quotas []Quota `json:"quotas,omitzero"`
+	// Users has the mechanisms of each SCRAM user, and no passwords. It is nil if they were not read.
+	Users map[string][]string `json:"users,omitzero"`
+	// Bootstrap and Account say how the writer has reached the cluster. The principal may be unknown.
+	Bootstrap string `json:"bootstrap_servers,omitempty"`
+	Account   string `json:"account,omitempty"`
 	// Faults say where the point differs from what the source had.
 	Faults []Fault `json:"faults,omitempty"`
 

@@ -139,4 +139,7 @@ func (*Source) ACLs() ([]acl.Binding, error) {
 	return nil, errors.New("the command that restores a backup creates its ACLs")
 }
 
+// Users lists none. The command that restores a backup compares them.
+func (*Source) Users() (map[string][]string, error) { return nil, nil }
+
 func (*Source) Origins() (map[string]mirrors.Origin, error) { return nil, nil }

@@ -1,0 +1,29 @@
+package health
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/internal/comparison"
+)
+
+func TestWhatAStandbyLacksIsAWarningOnlyIfItBlocksApplications(t *testing.T) {
+	s := mirroredCluster()
+	s.Mirrors[0].Sync.Missing = comparison.Differences{
+		{Kind: comparison.Login, Effect: comparison.Closes, Text: "no user", Fix: comparison.AddUser("a b", nil)},
+		{Kind: comparison.ReadAccess, Effect: comparison.Closes, Text: "read-only", MayBeIntended: true, Fix: &comparison.Fix{Name: "acl add"}},
+		{Kind: comparison.ReadAccess, Effect: comparison.Unknown, Text: "denied", Fix: &comparison.Fix{Name: "acl add", Source: "east:9092"}},
+	}
+	d := doctor{s, Connection{Bootstrap: "west:9092"}}
+	got := map[string][]string{}
+	for _, f := range mirrorFindings(s) {
+		d.mirrorRemedy(&f)
+		got[f.Rule] = append(f.Subjects, f.Commands...)
+	}
+	assert.Equal(t, map[string][]string{
+		"mirror_not_ready":      {"no user", "barnabas user add --bootstrap-server west:9092 'a b'"},
+		"mirror_access_differs": {"read-only"},
+		"mirror_access_unknown": {"denied", "barnabas acl add --bootstrap-server east:9092"},
+	}, got)
+}

@@ -1,0 +1,178 @@
+package mirror
+
+// This file reads what comparison.Missing needs: the ACLs, users and queues of both clusters.
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/comparison"
+	"barnabas/internal/mirrors"
+	"barnabas/internal/sharestate"
+	"barnabas/zkstate"
+)
+
+// sourceAccess is the source's ACLs and users. It is kept, so that a failover can still name what is missing.
+type sourceAccess struct {
+	access comparison.Access
+	users  comparison.Users
+	reader comparison.Source
+	readAt time.Time
+}
+
+const (
+	missingInterval = 4 * time.Second
+	missingPerItem  = 10 * time.Millisecond // for each topic, group, ACL and user
+	// deniedInterval is long, since the source logs and reports each denial. A command asks at once.
+	deniedInterval = time.Hour
+)
+
+func (p *pass) askForAccess() *sourceAccess {
+	a := &sourceAccess{readAt: p.Now(), reader: comparison.Source{Bootstrap: strings.Join(p.mirror.Source.BootstrapServers, ",")}}
+	if p.cfg.Account != nil {
+		a.reader.Account = p.cfg.Account(p.mirror.Source)
+	}
+	a.access.ACLs, a.access.Err = p.source.ACLs()
+	if errors.Is(a.access.Err, kerr.SecurityDisabled) {
+		a.access = comparison.Access{NoAuthorizer: true}
+	}
+	if errors.Is(a.access.Err, kerr.ClusterAuthorizationFailed) { // the users need the same right
+		a.access.Err = comparison.ErrNoDescribe
+		a.users.Err = comparison.ErrNoDescribe
+		return a
+	}
+	a.users.Mechanisms, a.users.Err = p.source.Users()
+	return a
+}
+
+// readAccess updates p.access. A failure other than a denial leaves what the source has told before.
+func (p *pass) readAccess() {
+	old := p.access
+	p.access = p.askForAccess()
+	if old == nil || p.access.denied() {
+		return
+	}
+	if p.access.access.Err != nil && old.access.Err == nil {
+		p.access.access = old.access
+	}
+	if p.access.users.Err != nil && old.users.Err == nil {
+		p.access.users = old.users
+	}
+}
+
+func (a *sourceAccess) denied() bool {
+	return a != nil && errors.Is(a.access.Err, comparison.ErrNoDescribe)
+}
+
+// checkMissing updates p.missing in a sync. Without the source it uses what that told last.
+func (p *pass) checkMissing() {
+	topics := p.where(mirrors.Command{}, (*copied).isUnpromoted)
+	if len(topics) == 0 || p.mirror.Source.Backup != nil {
+		p.missing = nil
+		return
+	}
+	items := len(topics) + len(p.groups)
+	if p.access != nil {
+		items += len(p.access.access.ACLs) + len(p.access.users.Mechanisms)
+	}
+	if !p.groupsListed || p.Now().Sub(p.missingAt) < missingInterval+time.Duration(items)*missingPerItem {
+		return
+	}
+	p.missingAt = p.Now()
+	deniedLately := p.access.denied() && !p.mirror.ACLs && p.Now().Sub(p.access.readAt) < deniedInterval
+	if p.metadata != nil && !deniedLately {
+		p.readAccess()
+	}
+	p.missing = p.findMissing(topics, p.groups, p.metadata != nil)
+}
+
+// addMissing checks a definition that may never be stored, so a dry run leaves p.access as it was.
+func (p *pass) addMissing(candidates []*copied, groups []SourceGroup, r *mirrors.Result) {
+	stored := p.access
+	p.access = p.askForAccess()
+	r.Missing = p.findMissing(slices.Concat(p.where(mirrors.Command{}, (*copied).isUnpromoted), candidates), groups, true)
+	if p.dry {
+		p.access = stored
+	}
+}
+
+// findMissing returns nil if the source has told this controller nothing. With syncs, the ACLs that
+// the mirror is about to copy count as copied.
+func (p *pass) findMissing(topics []*copied, groups []SourceGroup, syncs bool) comparison.Differences {
+	if p.access == nil {
+		return nil
+	}
+	names := slices.Sorted(slices.Values(namesOf(topics)))
+	s := sides{source: comparison.Side{Topics: map[string]comparison.Topic{}}}
+	for _, name := range names {
+		s.source.Topics[name] = comparison.Topic{}
+	}
+	p.addOffsets(&s.source, groups)
+	p.addClients(&s, topics, groups)
+	if syncs && p.mirror.ACLs {
+		s.here.Access.ACLs = slices.Clone(s.here.Access.ACLs)
+		for _, b := range s.source.Access.ACLs {
+			if p.concerns(b, names) {
+				s.here.Access.ACLs = append(s.here.Access.ACLs, b)
+			}
+		}
+	}
+	return listed(comparison.Missing(s.source, s.here, comparison.Options{Source: s.reader}))
+}
+
+// lastKnownMissing is for a failover, which does not wait for the source. It is nil if it lists nothing,
+// since nothing else was compared.
+func (p *pass) lastKnownMissing(topics []*copied) comparison.Differences {
+	if missing := p.findMissing(topics, p.groups, false); len(missing) > 0 {
+		return missing
+	}
+	return nil
+}
+
+// addClients gives both sides their ACLs, users and queues. p.access must be set.
+func (p *pass) addClients(s *sides, topics []*copied, groups []SourceGroup) {
+	s.reader = p.access.reader
+	s.source.Access = p.access.access
+	s.source.Users = p.access.users
+	s.here.Access = comparison.Access{NoAuthorizer: true}
+	if acls := p.Cluster.ACLs(); acls != nil {
+		s.here.Access = comparison.Access{ACLs: acls.List(), AllowUnlisted: &p.cfg.AllowUnlisted, SuperUsers: p.cfg.SuperUsers}
+	}
+	if p.cfg.Users != nil {
+		s.here.Users = p.cfg.Users(sortedKeys(s.source.Users.Mechanisms))
+	}
+	selected := setOf(namesOf(topics))
+	for _, g := range shareGroupsOf(groups, selected) {
+		if strings.HasSuffix(g.Group, sharestate.RedriveSuffix) {
+			continue // it is a part of its queue
+		}
+		q := g.Queue()
+		q.Unserved = p.withoutShares
+		q.DeadLetters = p.locateDeadLetters(q.DeadLetterTopic, selected)
+		s.here.Queues = append(s.here.Queues, q)
+	}
+}
+
+// locateDeadLetters finds a dead-letter topic for the groups of some copies.
+func (p *pass) locateDeadLetters(topic string, copies map[string]bool) comparison.DeadLetters {
+	own := p.topic(topic)
+	if topic == "" || copies[topic] || own != nil && !own.follows() {
+		return comparison.LettersCopied
+	}
+	found, err := read(p, zkstate.Get(mirrors.TopicPath(topic)), zkstate.Get(zkstate.TopicPath(topic)))
+	switch {
+	case err != nil:
+		return comparison.LettersUnknown
+	case found[0].Err == nil:
+		return comparison.LettersReadOnly
+	case found[1].Err == nil:
+		return comparison.LettersOwn
+	case p.cfg.CreatesDeadLetterTopics && p.metadata != nil && p.metadata.Topics[topic].Partitions == 0:
+		return comparison.LettersCopied // the first letter creates it, in either cluster
+	}
+	return comparison.LettersAbsent
+}

@@ -1,0 +1,76 @@
+package mirror_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/acl"
+	"barnabas/internal/comparison"
+	"barnabas/internal/mirrors"
+)
+
+const lacksWrite, lacksUser = "User:app lacks Write on topic orders", "user app has no password for SCRAM-SHA-512"
+
+// withApplication returns a cluster whose source has a user that may write.
+func withApplication(t *testing.T) *fakeCluster {
+	c := newFakeCluster(t)
+	c.source.users = map[string][]string{"app": {"SCRAM-SHA-512"}}
+	c.source.acls = []acl.Binding{{Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeTopic, Name: "orders", Type: kmsg.ACLResourcePatternTypeLiteral},
+		Entry: acl.Entry{Principal: "User:app", Host: "*", Operation: kmsg.ACLOperationWrite, Permission: kmsg.ACLPermissionTypeAllow}}}
+	return c
+}
+
+func textsOf(all comparison.Differences) (texts []string) {
+	for _, d := range all {
+		texts = append(texts, d.Text)
+	}
+	return texts
+}
+
+func TestAStandbySaysWhatIsMissingUntilItIsAdded(t *testing.T) {
+	c := withApplication(t)
+	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()}).Missing))
+	assert.Nil(t, c.sync().Missing, "the groups are not read yet")
+	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.sync().Missing))
+	c.acls.all = c.source.acls
+	c.users = c.source.users
+	assert.Equal(t, comparison.Differences{}, c.sync().Missing)
+}
+
+func TestACLsThatTheMirrorWillCopyAreNotMissing(t *testing.T) {
+	definition := definitionOfAll()
+	definition.ACLs = true
+	r := withApplication(t).must(mirrors.Command{Verb: mirrors.Create, Definition: definition, DryRun: true})
+	assert.Equal(t, []string{lacksUser}, textsOf(r.Missing))
+}
+
+func TestAPromotionListsWhatIsMissingAndGoesOn(t *testing.T) {
+	for _, verb := range []mirrors.Verb{mirrors.Promote, mirrors.Failover} {
+		c := withApplication(t)
+		c.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()})
+		c.sync()
+		c.sync()
+		c.source.down = verb == mirrors.Failover
+		r := c.must(mirrors.Command{Verb: verb})
+		require.True(t, r.Done, verb)
+		assert.Subset(t, textsOf(r.Topics[0].Report.Differences), []string{lacksWrite, lacksUser}, verb)
+	}
+}
+
+func TestADeniedAccountIsUnknownAndDoesNotAskAtEverySync(t *testing.T) {
+	c := withApplication(t)
+	c.source.aclsErr = kerr.ClusterAuthorizationFailed
+	c.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()})
+	c.sync()
+	assert.Len(t, c.sync().Missing.With(comparison.Unknown), 2)
+	assert.Equal(t, 1, c.source.aclRequests)
+	c.source.aclsErr = nil
+	c.must(mirrors.Command{Verb: mirrors.Update, Definition: definitionOfAll()})
+	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.sync().Missing))
+	c.source.aclsErr = assert.AnError
+	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.sync().Missing), "a failed request changes nothing")
+}
