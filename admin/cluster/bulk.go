@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/queues"
 )
 
 // The requests in this file cover a whole cluster, so they bypass kgo's routing and go straight to
@@ -107,6 +109,66 @@ func (c *Cluster) mergedPartitionsOfGroups(ctx context.Context, all Descriptions
 		}
 	}
 	return merged
+}
+
+// groupCommits is the result of Committed.
+type groupCommits struct {
+	offsets map[plan.Partition]int64
+	err     error
+}
+
+// eachCommitted yields the result of Committed for each group, in order. Many groups are fetched in
+// batches; Committed, which retries and tells the cause, reads those that a batch lacks.
+func (c *Cluster) eachCommitted(ctx context.Context, groups []ListedGroup) iter.Seq2[ListedGroup, groupCommits] {
+	const leastBatch, largestBatch = 20, 10 * groupsAtOnce
+	return func(yield func(ListedGroup, groupCommits) bool) {
+		for some := range slices.Chunk(groups, largestBatch) {
+			var fetched map[string]map[plan.Partition]int64
+			if len(some) >= leastBatch {
+				fetched = c.fetchAtCoordinators(ctx, some)
+			}
+			for _, g := range some {
+				offsets, have := fetched[g.Name]
+				var err error
+				if !have {
+					offsets, err = c.Committed(ctx, g.Name)
+				}
+				if !yield(g, groupCommits{offsets, err}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// fetchAtCoordinators leaves out share groups, and the groups that cannot be read.
+func (c *Cluster) fetchAtCoordinators(ctx context.Context, groups []ListedGroup) map[string]map[plan.Partition]int64 {
+	var names []string
+	for _, g := range groups {
+		if g.Type != queues.Type {
+			names = append(names, g.Name)
+		}
+	}
+	byCoordinator := map[int32][]string{}
+	for name, found := range c.admin.FindGroupCoordinators(ctx, names...) {
+		if found.Err == nil {
+			byCoordinator[found.NodeID] = append(byCoordinator[found.NodeID], name)
+		}
+	}
+	committed := map[string]map[plan.Partition]int64{}
+	for id, some := range byCoordinator {
+		fetchCommitted(ctx, c.client.Broker(int(id)), some, committed)
+	}
+	return committed
+}
+
+// addReader lists a group, which must be new, under each topic that it has offsets for.
+func addReader(readers map[string][]string, group string, offsets map[plan.Partition]int64) {
+	for p := range offsets {
+		if list := readers[p.Topic]; len(list) == 0 || list[len(list)-1] != group {
+			readers[p.Topic] = append(list, group)
+		}
+	}
 }
 
 // fetchCommitted adds the offsets of one coordinator's groups to committed. It stops at the first

@@ -75,3 +75,10 @@ func TestAnOffsetOfAnUnresolvedTopicIsAnError(t *testing.T) {
 	_, err = committedOffsets(fetched)
 	require.ErrorIs(t, err, kerr.UnknownTopicID)
 }
+
+func TestAGroupIsListedOnceUnderEachOfItsTopics(t *testing.T) {
+	readers := map[string][]string{}
+	addReader(readers, "a", map[plan.Partition]int64{{Topic: "t"}: 1, {Topic: "t", ID: 1}: 1, {Topic: "u"}: 1})
+	addReader(readers, "b", map[plan.Partition]int64{{Topic: "t"}: 1, {Topic: "t", ID: 1}: 1})
+	assert.Equal(t, map[string][]string{"t": {"a", "b"}, "u": {"a"}}, readers)
+}

@@ -231,6 +231,7 @@ func (c *Cluster) KnownReaders(ctx context.Context, s *Snapshot) (readers map[st
 	}
 	var mu sync.Mutex
 	readers = map[string][]string{}
+	added := map[string]bool{}
 	_, failures := requestEachBroker(ctx, ids, func(ctx context.Context, id int32) (none struct{}, err error) {
 		coordinator := retryOnceRequestor{c.client.Broker(int(id))}
 		resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, coordinator)
@@ -262,10 +263,9 @@ func (c *Cluster) KnownReaders(ctx context.Context, s *Snapshot) (readers map[st
 				offsets, err = c.Committed(ctx, name)
 			}
 			mu.Lock()
-			for p := range offsets {
-				if !slices.Contains(readers[p.Topic], name) {
-					readers[p.Topic] = append(readers[p.Topic], name)
-				}
+			if len(offsets) > 0 && !added[name] { // two brokers list a group while its coordinator changes
+				added[name] = true
+				addReader(readers, name, offsets)
 			}
 			mu.Unlock()
 		}

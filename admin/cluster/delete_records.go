@@ -110,14 +110,13 @@ func (c *Cluster) DeletionWarnings(ctx context.Context, deletions []RecordDeleti
 	if offline, err := c.OfflineCoordinators(ctx); err != nil || offline > 0 {
 		warnings = append(warnings, "Not all consumer groups could be checked: "+cmp.Or(err, ErrGroupsMissing).Error()+".")
 	}
-	for _, g := range groups {
-		committed, err := c.Committed(ctx, g.Name)
-		if err != nil {
-			warnings = append(warnings, fmt.Sprintf("Could not read the offsets of group %s: %v.", g.Name, err))
+	for g, committed := range c.eachCommitted(ctx, groups) {
+		if committed.err != nil {
+			warnings = append(warnings, fmt.Sprintf("Could not read the offsets of group %s: %v.", g.Name, committed.err))
 		}
 		var unread int64
 		for _, d := range deletions {
-			if at, ok := committed[d.Partition]; ok {
+			if at, ok := committed.offsets[d.Partition]; ok {
 				unread += max(0, d.Before-max(at, d.Start))
 			}
 		}

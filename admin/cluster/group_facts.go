@@ -26,7 +26,7 @@ func forRound(ctx context.Context) (context.Context, context.CancelFunc) {
 	const longest = 10 * time.Second
 	limit := longest
 	if deadline, limited := ctx.Deadline(); limited {
-		limit = min(limit, time.Until(deadline)/5)
+		limit = min(limit, time.Until(deadline)/8)
 	}
 	return context.WithTimeout(ctx, max(limit, historyAndBacklogTimeout))
 }

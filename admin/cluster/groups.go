@@ -459,16 +459,11 @@ func (c *Cluster) Readers(ctx context.Context) (map[string][]string, error) {
 		return nil, err
 	}
 	readers := map[string][]string{}
-	for _, g := range groups {
-		committed, err := c.Committed(ctx, g.Name)
-		if err != nil {
-			return nil, err
+	for g, committed := range c.eachCommitted(ctx, groups) {
+		if committed.err != nil {
+			return nil, committed.err
 		}
-		for _, p := range PartitionsOf(committed) {
-			if !slices.Contains(readers[p.Topic], g.Name) {
-				readers[p.Topic] = append(readers[p.Topic], g.Name)
-			}
-		}
+		addReader(readers, g.Name, committed.offsets)
 	}
 	return readers, nil
 }

@@ -108,18 +108,21 @@ func (c *Cluster) readCommits(ctx context.Context, r *Reading) error {
 	if err != nil || len(groups) == 0 {
 		return err
 	}
-	for _, g := range groups {
-		r.Committed[g.Name], err = c.Committed(ctx, g.Name)
-		if IsUnreachable(err) {
-			return err
+	for g, committed := range c.eachCommitted(ctx, groups) {
+		if IsUnreachable(committed.err) {
+			return committed.err
 		}
+		r.Committed[g.Name] = committed.offsets
 	}
 	described, err := c.Describe(ctx, groups)
 	if IsUnreachable(err) {
 		return err
 	}
 	r.Uncommitted = map[string][]plan.Partition{}
-	for name := range described.Groups {
+	for name, d := range described.Groups {
+		if len(d.Members) == 0 {
+			continue
+		}
 		for _, g := range described.mergeOffsetsAndAssignments(name, r.Committed[name]) {
 			if g.Current < 0 {
 				r.Uncommitted[name] = append(r.Uncommitted[name], g.Partition)
