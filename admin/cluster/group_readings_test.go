@@ -52,3 +52,9 @@ func TestARateWindowFollowsItsPartition(t *testing.T) {
 	assert.Zero(t, list[0].Window)
 	assert.Equal(t, []int64{10, 20}, []int64{list[1].CurrentBefore, list[2].CurrentBefore})
 }
+
+func TestManyGroupsGetMoreTimeWithinTheCallers(t *testing.T) {
+	assert.Equal(t, groupsTimeout, timeForGroups(100, time.Hour))
+	assert.Equal(t, 30*time.Second, timeForGroups(10_000, time.Hour))
+	assert.Equal(t, 20*time.Second, timeForGroups(10_000, 30*time.Second))
+}

@@ -207,6 +207,12 @@ func (c *Cluster) readThrottles(ctx context.Context, s *Snapshot, optional bool)
 // rest of a snapshot from being reported.
 const groupsTimeout = 3 * brokerTimeout
 
+// timeForGroups extends groupsTimeout for thousands of groups, but leaves a third of the caller's time.
+func timeForGroups(groups int, left time.Duration) time.Duration {
+	const perGroup = 3 * time.Millisecond
+	return max(groupsTimeout, min(time.Duration(groups)*perGroup, left/3*2))
+}
+
 func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	const what = "consumer groups"
 	c = c.WithShareGroups()
@@ -217,13 +223,19 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	if s.OfflineCoordinators() > 0 {
 		s.recordFetchFailure(what, ErrGroupsMissing)
 	}
-	ctx, cancel := context.WithTimeout(ctx, groupsTimeout)
+	began, left := time.Now(), time.Hour
+	if deadline, limited := ctx.Deadline(); limited {
+		left = deadline.Sub(began)
+	}
+	listing, cancel := context.WithTimeout(ctx, groupsTimeout)
 	defer cancel()
-	listed, err := c.Groups(ctx)
+	listed, err := c.Groups(listing)
 	if err != nil || len(listed) == 0 {
 		s.recordFetchFailure(what, err)
 		return
 	}
+	ctx, cancel = context.WithDeadline(ctx, began.Add(timeForGroups(len(listed), left)))
+	defer cancel()
 	for _, g := range listed {
 		s.hasShareGroups = s.hasShareGroups || g.Type == queues.Type
 		if g.Type == ConsumerType {
