@@ -138,8 +138,9 @@ func (d *DeadLetterTopics) checkOnce(ctx context.Context, t *metadata.Topic) tim
 	}
 	if _, refused := errors.AsType[refusedError](err); refused {
 		d.accepted.Delete(t.ID)
+		return recheckRefused
 	}
-	return recheckRefused
+	return 0 // ZooKeeper has not responded, and may do so only briefly
 }
 
 func (d *DeadLetterTopics) wakeups() chan struct{} {
