@@ -56,5 +56,8 @@ func (b *Broker) newCollector() *measure.Collector {
 		},
 		LagPeers: b.lagPeers,
 		Log:      b.log,
+
+		DescribeMirrors:        b.mirrors.Describe,
+		ExpiringInternalTopics: b.configs.ExpiringInternalTopics,
 	})
 }

@@ -154,6 +154,8 @@ func (b *Broker) livenessWithProcess() *extension.Liveness {
 	view.Process = b.process.Report(b.version)
 	view.ShuttingDown = b.state.Load() == stateControlledShutdown
 	view.Setup = extension.Setup{Certificates: b.security.Certificates(), Advertised: b.advertisedAddresses()}
+	cluster := b.cluster.Load()
+	view.Setup.Lacking = append(b.consumerGuard.Lacking(cluster), b.shares.guard.Lacking(cluster)...)
 	for _, short := range b.listeners.Server.MemoryShortages() {
 		view.Memory = append(view.Memory, extension.MemoryShortage{
 			Kind: short.Kind.String(), Bound: short.Bound, Seconds: short.Seconds, Waiting: short.Waiting, LongestMs: short.Longest.Milliseconds(),

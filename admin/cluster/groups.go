@@ -202,7 +202,7 @@ func committedOffsets(fetched kadm.OffsetResponses) (map[plan.Partition]int64, e
 func (c *Cluster) Commit(ctx context.Context, group string, offsets map[plan.Partition]int64) error {
 	if share, _, err := c.shareGroup(ctx, group); err != nil {
 		return err
-	} else if share != nil {
+	} else if share != nil || c.TypeOfNewGroup(ctx, group) == queues.Type {
 		return c.SetStartOffsets(ctx, group, offsets)
 	}
 	var list kadm.Offsets

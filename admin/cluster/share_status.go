@@ -12,7 +12,8 @@ import (
 )
 
 // sharePrecedence orders the statuses of a share group's partitions. The group has the last.
-var sharePrecedence = []verdict.Status{verdict.CaughtUp, verdict.Unknown, verdict.Steady, verdict.NoMembers, verdict.Blocked, verdict.Stalled}
+var sharePrecedence = []verdict.Status{verdict.CaughtUp, verdict.Unknown, verdict.Steady, verdict.NoMembers, verdict.Blocked, verdict.Stalled,
+	verdict.WrongOffset}
 
 // judgeShareGroup does not go by the start offsets' progress: one slow record holds them back while
 // the others are consumed.
@@ -27,11 +28,15 @@ func judgeShareGroup(empty bool, partitions []GroupPartition) verdict.Verdict {
 		}
 		status, reason := p.shareStatus(empty)
 		if slices.Index(sharePrecedence, status) > slices.Index(sharePrecedence, v.Status) {
-			v = verdict.Verdict{Status: status, Reason: reason, Bad: status == verdict.Stalled || status == verdict.Blocked, CatchUp: -1, Consumed: -1}
+			bad := status == verdict.Stalled || status == verdict.Blocked || status == verdict.WrongOffset
+			v = verdict.Verdict{Status: status, Reason: reason, Bad: bad, CatchUp: -1, Consumed: -1}
 		}
 		if v.Bad && status == v.Status {
 			v.Partitions = append(v.Partitions, keyOf(p.Partition))
 		}
+	}
+	if v.Status == verdict.Steady {
+		v = withShareTrend(v, partitions)
 	}
 	return withLosses(v, partitions)
 }
@@ -72,6 +77,8 @@ func (g GroupPartition) shareStatus(empty bool) (verdict.Status, string) {
 	b, limitMs := cmp.Or(in.Backlog, &verdict.Backlog{Stable: -1}), cmp.Or(q.StallMs, verdict.UnlearnedLimitMs)
 	held := q.Group.ReadCommitted && b.First == b.Stable
 	switch cause, why := q.Stuck(g.Partition); {
+	case g.End >= 0 && g.Current > g.End:
+		return verdict.WrongOffset, fmt.Sprintf("wrong offset, the start offset is beyond the log end offset on %v", g.Partition)
 	case cause != sharestate.NotStuck:
 		return verdict.Stalled, fmt.Sprintf("stuck on %v: %s", g.Partition, why)
 	case g.Drained():

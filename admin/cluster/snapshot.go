@@ -13,6 +13,7 @@ import (
 
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/clients"
+	"barnabas/internal/diagnose/drift"
 	"barnabas/internal/extension"
 	"barnabas/internal/mirrors"
 )
@@ -74,6 +75,7 @@ type Snapshot struct {
 	Starts  map[plan.Partition]int64 // log start offsets of the partitions in Groups
 	Clients *clients.View
 
+	ComparedConfigs        drift.Configs
 	Protocols              map[int32]Protocol
 	GroupStates            map[string]string
 	ConsumerProtocolGroups []string // the KIP-848 groups; nil for a KRaft cluster
@@ -137,6 +139,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	}
 	if thorough {
 		s.Clients = c.Clients(ctx, s, clients.Query{})
+		c.readComparedConfigs(ctx, s)
 		c.readGroups(ctx, s)
 		c.readConsumerRecords(ctx, s, static.kraft)
 		c.readHangingTransactions(ctx, s, static.longestTxn)

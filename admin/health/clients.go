@@ -42,11 +42,13 @@ func (d doctor) clientFindings() (found []Finding) {
 		cause   extension.Cause
 		name    string
 		expired bool // a broker's certificate
+		own     bool // of Barnabas's tools, which are kept apart from the applications
 	}
 	var order []fault
 	byFault, perRule := map[fault][]clientProblem{}, map[clients.Rule]int{}
 	for _, p := range all {
 		key := fault{rule: p.Rule, expired: p.Rule == clients.FailedLogins && d.expiredCertificatesOf(p.Client) != nil}
+		key.own = p.ReportsItself(p.Rule)
 		if r := p.Refusal; r != nil {
 			key.cause, key.name = r.Cause, r.Name
 		}
@@ -64,6 +66,9 @@ func (d doctor) clientFindings() (found []Finding) {
 func (d doctor) clientFinding(hits []clientProblem) Finding {
 	worst := hits[0]
 	f := Finding{Rule: string(worst.Rule), Summary: "client " + worst.Name() + " " + worst.Text, Advice: cmp.Or(worst.Advice, remedyOf(string(worst.Rule)))}
+	if worst.ReportsItself(worst.Rule) {
+		f.Severity = Note
+	}
 	if len(hits) > 1 {
 		f.Summary += fmt.Sprintf("; also %s", countWithNoun(len(hits)-1, "other client"))
 	}

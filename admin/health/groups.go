@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -33,6 +34,8 @@ func (d doctor) groupStatus(name string) lag.Verdict {
 func (d doctor) groupStatuses() (found []Finding) {
 	pending := Finding{Rule: "group_progress_unknown", Summary: "groups with records to consume whose progress is not known yet",
 		Inspect: []string{d.command("group list")}}
+	uncommitted := Finding{Rule: "group_never_commits", Inspect: pending.Inspect,
+		Summary: "groups that have had members for over a minute and no commit: after a restart they begin at auto.offset.reset, and repeat or skip records"}
 	waits := obstaclesOf(d.s)
 	for _, name := range d.groupNames() {
 		v := d.groupStatus(name)
@@ -64,13 +67,15 @@ func (d doctor) groupStatuses() (found []Finding) {
 		case v.Status == lag.Growing:
 			total, _ := cluster.TotalLag(d.s.Groups[name])
 			f.Rule, f.Summary = "group_lag_growing", fmt.Sprintf("the lag of group %s is %s and %s", name, lagText(total, d.s.Groups[name]), v.Reason)
-			if !waits.unreadable(&f, d.s.Groups[name]) {
-				waits.quota(&f, name)
+			if !waits.unreadable(&f, d.s.Groups[name]) && !waits.quota(&f, name) {
+				blameOnePartition(&f, d.s.Groups[name])
 			}
 		case v.Undecided() || v.Status == lag.NoMembers: // a consumer may exit when its fetch fails
 			f.Rule, f.Summary = "group_waiting", "group "+name+" is held back"
 			if !waits.unreadable(&f, d.s.Groups[name]) && !(v.Pending && waits.beforeFirstCommit(&f, name, d.s.Groups[name])) {
-				if v.Pending {
+				if v.NeverCommits {
+					uncommitted.Add(name, finding.Group(name))
+				} else if v.Pending {
 					pending.Add(name, finding.Group(name))
 				}
 				continue
@@ -80,7 +85,44 @@ func (d doctor) groupStatuses() (found []Finding) {
 		}
 		found = append(found, f)
 	}
-	return append(found, findingIfAffected(pending)...)
+	d.sortByLag(found)
+	return slices.Concat(found, findingIfAffected(uncommitted), findingIfAffected(pending))
+}
+
+// blameOnePartition corrects the advice on a growing lag that is nearly all in one of a topic's partitions.
+// The members of a share group do divide one partition.
+func blameOnePartition(f *Finding, list []cluster.GroupPartition) {
+	total, _ := cluster.TotalLag(list)
+	for _, p := range list {
+		sibling := func(o cluster.GroupPartition) bool {
+			return o.Partition.Topic == p.Partition.Topic && o.Partition != p.Partition
+		}
+		if n, known := p.Lag(); known && p.Queue == nil && 100*n >= hotPercent*total && slices.ContainsFunc(list, sibling) {
+			f.Summary += fmt.Sprintf(". Nearly all of it is in %v", p.Partition)
+			f.Advice = "more consumers do not help: check that the producer's key is not constant, or make that partition's consumer faster"
+			return
+		}
+	}
+}
+
+// sortByLag orders the findings of each rule among themselves, the group with the largest lag first.
+func (d doctor) sortByLag(found []Finding) {
+	type lagging struct {
+		Finding
+		lag int64
+	}
+	byRule := map[string][]lagging{}
+	for _, f := range found {
+		total, _ := cluster.TotalLag(d.s.Groups[f.About[0].Group])
+		byRule[f.Rule] = append(byRule[f.Rule], lagging{f, total})
+	}
+	for _, rule := range slices.Sorted(maps.Keys(byRule)) {
+		slices.SortStableFunc(byRule[rule], func(a, b lagging) int { return cmp.Compare(b.lag, a.lag) })
+	}
+	for i, f := range found {
+		found[i] = byRule[f.Rule][0].Finding
+		byRule[f.Rule] = byRule[f.Rule][1:]
+	}
 }
 
 // partitionsInVerdict returns those of a group's partitions that v names, such as the stalled ones.

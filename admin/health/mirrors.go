@@ -56,7 +56,7 @@ func wholeMirrorFindings(m mirrors.Status) (found []Finding) {
 		}
 		found = append(found, conflicts)
 	}
-	if slices.ContainsFunc(m.Copies, func(t mirrors.TopicStatus) bool { return t.State != mirrors.Promoted }) || m.State == mirrors.Active {
+	if m.Unfinished() {
 		unaware := Finding{Rule: "mirror_unaware_brokers"}
 		for _, id := range m.UnawareBrokers {
 			unaware.Add(brokerText(id), finding.Broker(id))

@@ -22,21 +22,27 @@ func TestSetupFindings(t *testing.T) {
 	missing := func(topic string, wanted bool, restarting ...int32) extension.Liveness {
 		return extension.Liveness{Restarting: restarting, Setup: extension.Setup{Uncreatable: []extension.InternalTopic{{Topic: topic, Factor: 4, Wanted: wanted}}}}
 	}
+	lacking := func(wanted bool) extension.Liveness {
+		return extension.Liveness{Setup: extension.Setup{Lacking: []extension.LackingProtocol{{Protocol: "share", Brokers: []int32{2}, Wanted: wanted}}}}
+	}
 	for name, c := range map[string]struct {
 		report extension.Liveness
 		want   []string
 	}{
-		"renewed automatically":  {certificate(60*days, 30*days), nil},
-		"three weeks left":       {certificate(300*days, 21*days), []string{"warning certificate_expiring"}},
-		"short-lived":            {certificate(16*hours, 8*hours), nil},
-		"short-lived and late":   {certificate(22*hours, 2*hours), []string{"warning certificate_expiring"}},
-		"expired":                {certificate(days, -1), []string{"critical certificate_expired"}},
-		"a group waits":          {missing("__consumer_offsets", true), []string{"critical coordinator_cannot_start"}},
-		"no group yet":           {missing("__consumer_offsets", false), []string{"warning coordinator_cannot_start"}},
-		"during a restart":       {missing("__consumer_offsets", true, 4), nil},
-		"a transaction waits":    {missing("__transaction_state", true), []string{"warning coordinator_cannot_start"}},
-		"a share group waits":    {missing("__share_group_state", true), []string{"warning coordinator_cannot_start"}},
-		"no use of transactions": {missing("__transaction_state", false), nil},
+		"renewed automatically":        {certificate(60*days, 30*days), nil},
+		"three weeks left":             {certificate(300*days, 21*days), []string{"warning certificate_expiring"}},
+		"short-lived":                  {certificate(16*hours, 8*hours), nil},
+		"short-lived and late":         {certificate(22*hours, 2*hours), []string{"warning certificate_expiring"}},
+		"expired":                      {certificate(days, -1), []string{"critical certificate_expired"}},
+		"a group waits":                {missing("__consumer_offsets", true), []string{"critical coordinator_cannot_start"}},
+		"no group yet":                 {missing("__consumer_offsets", false), []string{"warning coordinator_cannot_start"}},
+		"during a restart":             {missing("__consumer_offsets", true, 4), nil},
+		"a transaction waits":          {missing("__transaction_state", true), []string{"warning coordinator_cannot_start"}},
+		"a share group waits":          {missing("__share_group_state", true), []string{"warning coordinator_cannot_start"}},
+		"no use of share groups":       {missing("__share_group_state", false), nil},
+		"a rolling restart adds share": {lacking(false), nil},
+		"a share member is refused":    {lacking(true), []string{"warning group_protocol_missing"}},
+		"no use of transactions":       {missing("__transaction_state", false), nil},
 	} {
 		s := healthyCluster()
 		s.Taken, s.Topics, s.Liveness = time.UnixMilli(0), s.Topics[1:], map[int32]*extension.Liveness{1: &c.report}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/internal/consumergroup"
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
 	"barnabas/internal/extension"
@@ -47,8 +48,10 @@ func (c *call) countRefusal(resp kmsg.Response) {
 		}
 		count(req.Group, req.SessionTimeoutMillis, strings.Join(assignors, ","))
 	case *kmsg.ConsumerGroupHeartbeatRequest:
+		cause = c.heartbeatCause(req.MemberEpoch)
 		count(req.Group, 0, stringOrEmpty(req.ServerAssignor))
 	case *kmsg.ShareGroupHeartbeatRequest:
+		cause = c.heartbeatCause(req.MemberEpoch)
 		count(req.GroupID, 0, "")
 	case *kmsg.HeartbeatRequest:
 		count(req.Group, 0, "")
@@ -74,6 +77,15 @@ func (c *call) countRefusal(resp kmsg.Response) {
 			}
 		}
 	}
+}
+
+// heartbeatCause returns the cause of a failed ConsumerGroupHeartbeat or ShareGroupHeartbeat. A member
+// that joins creates its group, so that is not found only if a group of another type has the name.
+func (c *call) heartbeatCause(epoch int32) extension.Cause {
+	if epoch == consumergroup.JoinEpoch && c.errorCode == kerr.GroupIDNotFound.Code {
+		return extension.GroupType
+	}
+	return coordinatorCauses[c.errorCode]
 }
 
 // countMissingTopic counts a topic that does not exist, or could not be created.

@@ -27,28 +27,43 @@ func (d *Dispatcher) noteTopicID(tp commitlog.TopicPartition, result error) {
 
 // addSetupFaults adds what the handlers know to a broker's report.
 func (d *Dispatcher) addSetupFaults(c *call, setup *extension.Setup) {
-	snapshot := d.deps.Metadata.Load()
 	setup.Listener = c.Conn.Listener
-	for _, internal := range topicref.CoordinatorTopics() {
-		topic := internal.Name
-		if topic == topicref.ShareState && d.deps.Sharing == nil {
-			continue
-		}
-		factor := int(d.autoSpec(topic).ReplicationFactor)
-		if d.hasClusterState(snapshot) && snapshot.Topic(topic) == nil && factor > len(snapshot.Brokers) {
-			setup.Uncreatable = append(setup.Uncreatable, extension.InternalTopic{
-				Topic: topic, Factor: factor, Wanted: time.Since(d.createFailureLog.lastOf(topic)) < extension.EpisodeGap,
-			})
+	setup.Uncreatable = d.UncreatableTopics()
+	for _, m := range d.WrongTopicIDs() {
+		if len(setup.WrongIDs) < maxReportedWrongIDs && d.mayQuietly(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, m.Topic) {
+			setup.WrongIDs = append(setup.WrongIDs, m)
 		}
 	}
+}
+
+// UncreatableTopics returns the coordinators' topics that do not exist, and need more brokers than are alive.
+func (d *Dispatcher) UncreatableTopics() (list []extension.InternalTopic) {
+	snapshot := d.deps.Metadata.Load()
+	for _, internal := range topicref.CoordinatorTopics() {
+		topic := internal.Name
+		unused := topic == topicref.ShareState && d.deps.Sharing == nil
+		if unused || !d.hasClusterState(snapshot) || snapshot.Topic(topic) != nil {
+			continue
+		}
+		if factor := int(d.autoSpec(topic).ReplicationFactor); factor > len(snapshot.Brokers) {
+			wanted := time.Since(d.createFailureLog.lastOf(topic)) < extension.EpisodeGap
+			list = append(list, extension.InternalTopic{Topic: topic, Factor: factor, Wanted: wanted})
+		}
+	}
+	return list
+}
+
+// WrongTopicIDs returns the replicas that refuse the controller's topic id, by directory.
+func (d *Dispatcher) WrongTopicIDs() (list []extension.TopicIDMismatch) {
+	snapshot := d.deps.Metadata.Load()
 	for _, value := range d.wrongIDs.Range {
 		m := value.(*extension.TopicIDMismatch)
 		// The topic may have been deleted or reassigned since.
 		p := snapshot.Partition(m.Topic, m.Partition)
-		current := p != nil && slices.Contains(p.Replicas, d.cfg.BrokerID) && commitlog.TopicID(snapshot.Topic(m.Topic).ID).String() == m.InZooKeeper
-		if current && len(setup.WrongIDs) < maxReportedWrongIDs && d.mayQuietly(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, m.Topic) {
-			setup.WrongIDs = append(setup.WrongIDs, *m)
+		if p != nil && slices.Contains(p.Replicas, d.cfg.BrokerID) && commitlog.TopicID(snapshot.Topic(m.Topic).ID).String() == m.InZooKeeper {
+			list = append(list, *m)
 		}
 	}
-	slices.SortFunc(setup.WrongIDs, func(a, b extension.TopicIDMismatch) int { return strings.Compare(a.Dir, b.Dir) })
+	slices.SortFunc(list, func(a, b extension.TopicIDMismatch) int { return strings.Compare(a.Dir, b.Dir) })
+	return list
 }

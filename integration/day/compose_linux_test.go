@@ -13,6 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"barnabas/integration/cluster"
+	"barnabas/integration/internal/alerting"
 	entrypoint "barnabas/internal/app/container"
 )
 
@@ -33,7 +34,8 @@ type project struct {
 	addresses map[string]string // by SERVICE:PORT
 	zooKeeper *container
 	brokers   []*container
-	lastID    int // the highest broker id so far
+	lastID    int              // the highest broker id so far
+	scraped   alerting.Samples // after the last chore
 }
 
 func newProject(m *machine, prefix string, brokerImage image) *project {
@@ -97,6 +99,7 @@ var hostAndPort = regexp.MustCompile(`[\w.]*:\d+`)
 func (p *project) environment(serviceName, name string) map[string]string {
 	// The entry point chooses this directory by the image's files, which these containers lack.
 	s, env := p.services[serviceName], map[string]string{"KAFKA_LOG_DIRS": volumePath + "/logs"}
+	env["KAFKA_BARNABAS_METRICS_LISTENER"] = p.address(name, "metrics")
 	for variable, value := range s.Environment {
 		env[variable] = hostAndPort.ReplaceAllStringFunc(value, func(address string) string {
 			switch host, port, _ := strings.Cut(address, ":"); host {

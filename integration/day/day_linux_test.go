@@ -147,6 +147,8 @@ func (d *day) doChore() {
 	}
 	if d.copied {
 		d.copies.afterChore(d)
+		d.awaitNoAlerts()
+		d.at(d.copies.west).awaitNoAlerts()
 	}
 	d.expect(errors.Join(d.takeExits()...))
 	d.outcomes = append(d.outcomes, o)

@@ -16,7 +16,7 @@
 // TestDaysBesideKafka is the campaign. Its days have no copies, and begin with an upgrade from
 // Kafka or a release. It runs each on Kafka and on the last release too, and compares how long
 // partitions were unavailable, and how many records were lost with acks=1. Both tests need Linux,
-// root, a JDK, Kafka's jars and confluent-kafka.
+// root, a JDK, Kafka's jars and confluent-kafka; the first also needs promtool.
 //
 //	BARNABAS_LONG=1 go test ./integration/day -v -timeout 1h -seed 7
 //	BARNABAS_LONG=1 go test ./integration/day -v -timeout 0 -duration 2h -rest 2m -pace 5s

@@ -19,6 +19,7 @@ const (
 	OutOfRange        Cause = "out_of_range"
 
 	GroupProtocol  Cause = "group_protocol"
+	GroupType      Cause = "group_type"      // a group of another type has the name
 	SessionTimeout Cause = "session_timeout" // Value is the timeout
 	GroupFull      Cause = "group_full"
 	InstanceFenced Cause = "instance_fenced"
@@ -32,7 +33,7 @@ const (
 // Resource is the type of what a Refusal with this cause names.
 func (c Cause) Resource() kmsg.ACLResourceType {
 	switch c {
-	case GroupProtocol, SessionTimeout, GroupFull, InstanceFenced, NotAMember, PollTimeout:
+	case GroupProtocol, GroupType, SessionTimeout, GroupFull, InstanceFenced, NotAMember, PollTimeout:
 		return kmsg.ACLResourceTypeGroup
 	case ProducerFenced, TransactionTimeout:
 		return kmsg.ACLResourceTypeTransactionalId

@@ -13,6 +13,7 @@ type Setup struct {
 	Certificates []Certificate     `json:"certificates,omitempty"`
 	Uncreatable  []InternalTopic   `json:"uncreatable,omitempty"`
 	WrongIDs     []TopicIDMismatch `json:"wrong_topic_ids,omitempty"`
+	Lacking      []LackingProtocol `json:"lacking_protocols,omitempty"`
 
 	// OnlyAt is set by a tool that has reached the broker there, but not at its advertised address.
 	OnlyAt string `json:"-"`
@@ -42,6 +43,13 @@ type InternalTopic struct {
 	Topic  string `json:"topic"`
 	Factor int    `json:"replication_factor"`
 	Wanted bool   `json:"wanted,omitempty"` // a client has asked for a coordinator within EpisodeGap
+}
+
+// LackingProtocol is a group protocol that this broker has, and others lack.
+type LackingProtocol struct {
+	Protocol string  `json:"protocol"` // consumer or share
+	Brokers  []int32 `json:"brokers"`
+	Wanted   bool    `json:"wanted,omitempty"` // a change of a group was refused for it within EpisodeGap
 }
 
 // TopicIDMismatch is a replica whose log has another topic id than the controller sends.

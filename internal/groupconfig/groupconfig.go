@@ -67,6 +67,11 @@ func Known(name string) bool {
 	return slices.ContainsFunc(allKeys, func(k Key) bool { return k.Name == name })
 }
 
+// OnlyForShareGroups reports whether a group has overrides, and none of them applies to a consumer group.
+func OnlyForShareGroups(overrides []string) bool {
+	return len(overrides) > 0 && !slices.ContainsFunc(consumerKeys, func(k Key) bool { return slices.Contains(overrides, k.Name) })
+}
+
 func unless(ok bool, problem string) string {
 	if ok {
 		return ""

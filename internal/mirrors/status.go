@@ -62,6 +62,11 @@ type Status struct {
 	Copies         []TopicStatus `json:"copies"` // by name
 }
 
+// Unfinished reports whether the mirror has or may get read-only copies, which every broker must know of.
+func (s Status) Unfinished() bool {
+	return s.State == Active || slices.ContainsFunc(s.Copies, func(t TopicStatus) bool { return t.State != Promoted })
+}
+
 // Sync describes the last attempt to copy topics, configs, group offsets and ACLs. Times are
 // milliseconds since 1970. Each list has at most MaxListed entries.
 type Sync struct {

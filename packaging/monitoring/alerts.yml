@@ -31,6 +31,79 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Broker {{ $labels.instance }} has an offline log directory."
+      # This and the next rule fire until `barnabas log clear-loss`.
+      - alert: BarnabasDataLoss
+        expr: max by (job) (barnabas_data_loss_partitions{certainty="known"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.job }} has lost committed records. `barnabas doctor` has the partitions and offsets."
+      # The doubt may end when the absent replicas return.
+      - alert: BarnabasPossibleDataLoss
+        expr: max by (job) (barnabas_data_loss_partitions{certainty="possible"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.job }} may have lost committed records. `barnabas doctor` has the partitions."
+      - alert: BarnabasZooKeeperDisconnected
+        expr: barnabas_zookeeper_connected == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} is not connected to ZooKeeper; run barnabas doctor."
+      - alert: BarnabasMetadataOutdated
+        expr: barnabas_metadata_outdated > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} is out of contact with the controller; run barnabas doctor."
+      # Brokers are scraped at different times, so a broker whose metadata keeps changing does not count.
+      - alert: BarnabasMetadataDiffers
+        expr: |
+          (
+            barnabas_metadata_checksum != on (job) group_left ()
+              max by (job) (barnabas_metadata_checksum and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1)
+          ) and changes(barnabas_metadata_checksum[3m]) == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has other leaders or brokers in its metadata than the controller; run barnabas doctor."
+      - alert: BarnabasWritesStuck
+        expr: barnabas_stuck_partitions > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} leads partitions whose high watermark does not advance, so acks=all waits; run barnabas doctor."
+      - alert: BarnabasTopicIDMismatch
+        expr: barnabas_topic_id_mismatch_replicas > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} does not serve replicas whose topic id differs from ZooKeeper's; run barnabas doctor."
+      - alert: BarnabasDuplicateReplicas
+        expr: max by (job) (barnabas_duplicate_replica_partitions) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.job }} has partitions whose assignment names a broker twice; run barnabas doctor."
+      - alert: BarnabasInternalTopicExpires
+        expr: max by (job, topic) (barnabas_internal_topic_expires) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Retention can delete records of {{ $labels.topic }} that are in use; run barnabas doctor."
+      # One request keeps the metric at 1 for 5 minutes.
+      - alert: BarnabasCoordinatorCannotStart
+        expr: max by (job, topic) (barnabas_internal_topic_awaited) > 0
+        for: 6m
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients wait for {{ $labels.topic }}, which needs more brokers than cluster {{ $labels.job }} has; run barnabas doctor."
+      - alert: BarnabasGroupProtocolMissing
+        expr: max by (job, protocol) (barnabas_group_protocol_refused) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cluster {{ $labels.job }} refuses {{ $labels.protocol }} groups, because some brokers lack that protocol; run barnabas doctor."
       - alert: BarnabasDiskFull
         expr: barnabas_log_directory_full > 0
         labels: {severity: critical}
@@ -222,6 +295,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Mirror {{ $labels.mirror }} has stopped copying {{ $labels.topic }}, since it would give up records. `barnabas doctor` has the remedy."
+      - alert: BarnabasMirrorUnreadable
+        expr: max without (instance) (barnabas_mirror_unreadable) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} copies nothing, since its znode cannot be read. `barnabas doctor` has the error."
+      - alert: BarnabasMirrorUnawareBrokers
+        expr: max without (instance) (barnabas_mirror_unaware_brokers) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is unknown to some brokers, which accept writes to its copies. `barnabas doctor` names them."
+      - alert: BarnabasMirrorPromotionStuck
+        expr: max without (instance) (barnabas_mirror_promoting_topics) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "A promotion or failover of mirror {{ $labels.mirror }} has not ended, so writes may fail. `barnabas doctor` has the remedy."
       - alert: BarnabasMirrorGap
         expr: sum without (instance) (barnabas_mirror_gap_partitions) > 0
         for: 1m

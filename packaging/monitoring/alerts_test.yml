@@ -62,6 +62,194 @@ tests:
         exp_alerts:
           - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
             exp_annotations: {summary: "Broker b1 leads partitions that reject acks=all."}
+  - name: BarnabasDataLoss
+    interval: 1m
+    input_series:
+      - series: 'barnabas_data_loss_partitions{job="kafka",instance="b1",certainty="known"}'
+        values: 0x29 1x40
+    alert_rule_test:
+      - {eval_time: 29m, alertname: BarnabasDataLoss}
+      - eval_time: 50m
+        alertname: BarnabasDataLoss
+        exp_alerts:
+          - exp_labels: {job: "kafka", severity: "critical"}
+            exp_annotations: {summary: "Cluster kafka has lost committed records. `barnabas doctor` has the partitions and offsets."}
+  - name: BarnabasPossibleDataLoss
+    interval: 1m
+    input_series:
+      - series: 'barnabas_data_loss_partitions{job="kafka",instance="b1",certainty="possible"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasPossibleDataLoss}
+      - {eval_time: 29m, alertname: BarnabasPossibleDataLoss}
+      - eval_time: 50m
+        alertname: BarnabasPossibleDataLoss
+        exp_alerts:
+          - exp_labels: {job: "kafka", severity: "critical"}
+            exp_annotations: {summary: "Cluster kafka may have lost committed records. `barnabas doctor` has the partitions."}
+  - name: BarnabasZooKeeperDisconnected
+    interval: 1m
+    input_series:
+      - series: 'barnabas_zookeeper_connected{job="kafka",instance="b1"}'
+        values: 1x9 0 1x18 0x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasZooKeeperDisconnected}
+      - {eval_time: 29m, alertname: BarnabasZooKeeperDisconnected}
+      - eval_time: 50m
+        alertname: BarnabasZooKeeperDisconnected
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 is not connected to ZooKeeper; run barnabas doctor."}
+  - name: BarnabasMetadataOutdated
+    interval: 1m
+    input_series:
+      - series: 'barnabas_metadata_outdated{job="kafka",instance="b1"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasMetadataOutdated}
+      - {eval_time: 29m, alertname: BarnabasMetadataOutdated}
+      - eval_time: 50m
+        alertname: BarnabasMetadataOutdated
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 is out of contact with the controller; run barnabas doctor."}
+  - name: BarnabasMetadataDiffers
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="kafka",instance="b2"}'
+        values: 1x70
+      - series: 'barnabas_metadata_checksum{job="kafka",instance="b2"}'
+        values: 0+10x70
+      # b3 is always scraped after a further change, and b1 stops getting the changes.
+      - series: 'barnabas_metadata_checksum{job="kafka",instance="b3"}'
+        values: 1+10x70
+      - series: 'barnabas_metadata_checksum{job="kafka",instance="b1"}'
+        values: 0+10x29 290x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasMetadataDiffers}
+      - {eval_time: 29m, alertname: BarnabasMetadataDiffers}
+      - eval_time: 50m
+        alertname: BarnabasMetadataDiffers
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 has other leaders or brokers in its metadata than the controller; run barnabas doctor."}
+  - name: BarnabasWritesStuck
+    interval: 1m
+    input_series:
+      - series: 'barnabas_stuck_partitions{job="kafka",instance="b1"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasWritesStuck}
+      - {eval_time: 29m, alertname: BarnabasWritesStuck}
+      - eval_time: 50m
+        alertname: BarnabasWritesStuck
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 leads partitions whose high watermark does not advance, so acks=all waits; run barnabas doctor."}
+  - name: BarnabasTopicIDMismatch
+    interval: 1m
+    input_series:
+      - series: 'barnabas_topic_id_mismatch_replicas{job="kafka",instance="b1"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasTopicIDMismatch}
+      - {eval_time: 29m, alertname: BarnabasTopicIDMismatch}
+      - eval_time: 50m
+        alertname: BarnabasTopicIDMismatch
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", severity: "critical"}
+            exp_annotations: {summary: "Broker b1 does not serve replicas whose topic id differs from ZooKeeper's; run barnabas doctor."}
+  - name: BarnabasDuplicateReplicas
+    interval: 1m
+    input_series:
+      - series: 'barnabas_duplicate_replica_partitions{job="kafka",instance="b1"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasDuplicateReplicas}
+      - {eval_time: 29m, alertname: BarnabasDuplicateReplicas}
+      - eval_time: 50m
+        alertname: BarnabasDuplicateReplicas
+        exp_alerts:
+          - exp_labels: {job: "kafka", severity: "critical"}
+            exp_annotations: {summary: "Cluster kafka has partitions whose assignment names a broker twice; run barnabas doctor."}
+  - name: BarnabasInternalTopicExpires
+    interval: 1m
+    input_series:
+      - series: 'barnabas_internal_topic_expires{job="kafka",instance="b1",topic="__consumer_offsets"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasInternalTopicExpires}
+      - {eval_time: 29m, alertname: BarnabasInternalTopicExpires}
+      - eval_time: 50m
+        alertname: BarnabasInternalTopicExpires
+        exp_alerts:
+          - exp_labels: {job: "kafka", topic: "__consumer_offsets", severity: "critical"}
+            exp_annotations: {summary: "Retention can delete records of __consumer_offsets that are in use; run barnabas doctor."}
+  - name: BarnabasCoordinatorCannotStart
+    interval: 1m
+    input_series:
+      - series: 'barnabas_internal_topic_awaited{job="kafka",instance="b1",topic="__consumer_offsets"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasCoordinatorCannotStart}
+      - {eval_time: 29m, alertname: BarnabasCoordinatorCannotStart}
+      - eval_time: 50m
+        alertname: BarnabasCoordinatorCannotStart
+        exp_alerts:
+          - exp_labels: {job: "kafka", topic: "__consumer_offsets", severity: "critical"}
+            exp_annotations: {summary: "Clients wait for __consumer_offsets, which needs more brokers than cluster kafka has; run barnabas doctor."}
+  - name: BarnabasGroupProtocolMissing
+    interval: 1m
+    input_series:
+      - series: 'barnabas_group_protocol_refused{job="kafka",instance="b1",protocol="share"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasGroupProtocolMissing}
+      - {eval_time: 29m, alertname: BarnabasGroupProtocolMissing}
+      - eval_time: 50m
+        alertname: BarnabasGroupProtocolMissing
+        exp_alerts:
+          - exp_labels: {job: "kafka", protocol: "share", severity: "warning"}
+            exp_annotations: {summary: "Cluster kafka refuses share groups, because some brokers lack that protocol; run barnabas doctor."}
+  - name: BarnabasMirrorUnreadable
+    interval: 1m
+    input_series:
+      - series: 'barnabas_mirror_unreadable{job="kafka",instance="b1",mirror="east"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasMirrorUnreadable}
+      - {eval_time: 29m, alertname: BarnabasMirrorUnreadable}
+      - eval_time: 50m
+        alertname: BarnabasMirrorUnreadable
+        exp_alerts:
+          - exp_labels: {job: "kafka", mirror: "east", severity: "critical"}
+            exp_annotations: {summary: "Mirror east copies nothing, since its znode cannot be read. `barnabas doctor` has the error."}
+  - name: BarnabasMirrorUnawareBrokers
+    interval: 1m
+    input_series:
+      - series: 'barnabas_mirror_unaware_brokers{job="kafka",instance="b1",mirror="east"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasMirrorUnawareBrokers}
+      - {eval_time: 29m, alertname: BarnabasMirrorUnawareBrokers}
+      - eval_time: 50m
+        alertname: BarnabasMirrorUnawareBrokers
+        exp_alerts:
+          - exp_labels: {job: "kafka", mirror: "east", severity: "critical"}
+            exp_annotations: {summary: "Mirror east is unknown to some brokers, which accept writes to its copies. `barnabas doctor` names them."}
+  - name: BarnabasMirrorPromotionStuck
+    interval: 1m
+    input_series:
+      - series: 'barnabas_mirror_promoting_topics{job="kafka",instance="b1",mirror="east"}'
+        values: 0x9 1 0x18 1x40
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasMirrorPromotionStuck}
+      - {eval_time: 29m, alertname: BarnabasMirrorPromotionStuck}
+      - eval_time: 50m
+        alertname: BarnabasMirrorPromotionStuck
+        exp_alerts:
+          - exp_labels: {job: "kafka", mirror: "east", severity: "critical"}
+            exp_annotations: {summary: "A promotion or failover of mirror east has not ended, so writes may fail. `barnabas doctor` has the remedy."}
   - name: BarnabasDiskFull
     interval: 1m
     input_series:

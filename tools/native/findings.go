@@ -23,7 +23,7 @@ import (
 // showFindings prints one entry for each fault. An effect has its advice only with a command, since
 // the remedy of its cause ends it.
 func showFindings(w io.Writer, list []finding.Finding) {
-	for _, f := range finding.Roots(list) {
+	for _, f := range finding.Fold(finding.Roots(list)) {
 		safeLine(w, "\n[%s] %s: %s\n    %s", string(f.Severity), f.Rule, f.Summary, firstFew(f.Subjects))
 		if len(f.Partitions) > 0 {
 			safeLine(w, "    partitions: %s", firstFew(f.Partitions))

@@ -59,7 +59,7 @@ var resetModes = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "
 func groupReset() *cli.Command {
 	return command{
 		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", minArgs: 1, maxArgs: 1, alters: true, warns: true, shareGroups: true,
-		help: `Resets a group's committed offsets, and shows the old and new offsets and their difference. --topic, --match or --all-topics selects the partitions, and one of the other flags the new offsets. An offset out of range becomes the log start or log end offset. A group with active members is refused, and its members are listed. Except with --all-topics, a group that does not exist is created. It warns of that, and of records that the group skips.
+		help: `Resets a group's committed offsets, and shows the old and new offsets and their difference. --topic, --match or --all-topics selects the partitions, and one of the other flags the new offsets. An offset out of range becomes the log start or log end offset. A group with active members is refused, and its members are listed. Except with --all-topics, a group that does not exist is created: as a share group with --share or if it has only configs of share groups, and otherwise as a consumer group. It warns of that, and of records that the group skips.
 
 In a share group it sets the start offsets, and forgets which later records were acknowledged or dead, so they are delivered again.
 
@@ -133,7 +133,11 @@ func resetGroup(c *call) (document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.warn(warning.ResetOffsets(c.ctx, c.cluster, name, committed, to), name); err != nil {
+	warnings := warning.ResetOffsets(c.ctx, c.cluster, name, committed, to)
+	if cluster.Gone(described[name]) && !c.Bool("share") {
+		warnings = append(warnings, warning.NewGroupType(name, c.cluster.TypeOfNewGroup(c.ctx, name))...)
+	}
+	if err := c.warn(warnings, name); err != nil {
 		return nil, err
 	}
 	if !c.Bool("dry-run") && len(to) > 0 {

@@ -49,6 +49,9 @@ type Sources struct {
 	Mirrors  func() []mirrors.Local
 	Liveness func() *extension.Liveness
 
+	DescribeMirrors        func(mirrors.Query, func(*mirrors.Overview))
+	ExpiringInternalTopics func() map[string]bool
+
 	Groups                *group.Coordinator
 	Sharing               *sharing.Service // nil: share groups are disabled
 	Rebalances            *Rebalances
@@ -67,6 +70,10 @@ type Collector struct {
 	hasSeries       func(group string) bool
 	omissions       omissionLog
 	readingReplicas atomic.Bool // set while a scrape reads the replicas; see readReplicasWithTimeout
+
+	losses     slowReading[lossCounts]
+	overview   slowReading[[]mirrors.Status]
+	watermarks watermarks
 
 	requests *metrics.Requests // nil until EnableTimers
 	meters   *meters           // nil if requests is nil
@@ -122,6 +129,9 @@ func (c *Collector) Measure(ctx context.Context, s *metrics.Scrape) {
 	c.measureLiveness(s, view)
 	measureCertificates(s, view.Setup.Certificates)
 	c.measureMemory(s, view.Memory)
+	if !s.ForMBeans() {
+		c.measureFaults(ctx, s, view.Setup.Lacking)
+	}
 	c.measureGroups(ctx, s)
 	c.measureQuotas(s)
 }

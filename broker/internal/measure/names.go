@@ -22,6 +22,33 @@ var (
 		"Partitions in a drill, or in a promotion that has not ended. They are not copied.")
 )
 
+// Faults of mirrors. Only the controller reports these, with the label mirror.
+var (
+	mirrorUnreadable = gauge("barnabas_mirror_unreadable", "1 if the mirror's znode is malformed, or of a later release.")
+	mirrorUnaware    = gauge("barnabas_mirror_unaware_brokers", "Registered brokers that do not know mirrors, until all topics are promoted.")
+	mirrorPromotions = gauge("barnabas_mirror_promoting_topics", "Topics whose promotion or failover has not ended. Drills do not count.")
+)
+
+// Faults of the cluster. Each has a [finding](findings.md) and an alert.
+var (
+	lossPartitions = gauge("barnabas_data_loss_partitions",
+		"Partitions of the whole cluster that have lost committed records, until `barnabas log clear-loss`. The label certainty is known or possible. "+
+			"Absent until ZooKeeper was read, and up to a minute old while it can be read.")
+	zooKeeperConnected = gauge("barnabas_zookeeper_connected", "1 while this broker is connected to ZooKeeper.")
+	metadataChecksum   = gauge("barnabas_metadata_checksum",
+		"A checksum of the controller, the live brokers and the partition leaders in this broker's metadata. Brokers that agree have the same.")
+	stuckPartitions = gauge("barnabas_stuck_partitions",
+		"Partitions led by this broker with records above a high watermark that has not advanced since a scrape at least 5 s ago.")
+	wrongTopicIDs     = gauge("barnabas_topic_id_mismatch_replicas", "Replicas of this broker whose log has another topic id than ZooKeeper.")
+	duplicateReplicas = gauge("barnabas_duplicate_replica_partitions", "Partitions of the whole cluster whose assignment names a broker twice.")
+	uncreatableTopic  = gauge("barnabas_internal_topic_awaited",
+		"1 if a client has waited for it in the last 5 minutes. Present for each coordinator's topic that needs more brokers than are alive, with the label topic.")
+	expiringTopic = gauge("barnabas_internal_topic_expires",
+		"1 if retention may delete the group offsets, transactions or remote segment metadata in an internal topic, with the label topic.")
+	protocolRefused = gauge("barnabas_group_protocol_refused",
+		"1 if a group was refused for it in the last 5 minutes. Present for each group protocol that other brokers lack, with the label protocol.")
+)
+
 // TLS listeners. Apache Kafka has none of these.
 var (
 	certificateExpiry = gauge("barnabas_certificate_expiry_timestamp_seconds",

@@ -48,20 +48,27 @@ func (c *Collector) measureReplicas(s *metrics.Scrape) {
 // partitionStates holds the values that a metrics scrape reads under the partitions' locks.
 type partitionStates struct {
 	logs     []*commitlog.Log
-	statuses []partition.Status // statuses[i] belongs to logs[i]
-	late     int                // number of partitions with a transaction open past its timeout
+	statuses []partition.Status                     // statuses[i] belongs to logs[i]
+	waiting  map[commitlog.TopicPartition]watermark // the partitions with records that are not committed
+	late     int                                    // number of partitions with a transaction open past its timeout
 	lags     []fetcher.Lag
 }
 
 func (c *Collector) partitionStates() partitionStates {
-	read := partitionStates{lags: c.src.Fetchers.Lags()}
+	read := partitionStates{lags: c.src.Fetchers.Lags(), waiting: map[commitlog.TopicPartition]watermark{}}
 	lateBefore := time.Now().Add(-c.src.MaxTransactionTimeout - lateTransactionPadding)
 	for _, p := range c.src.Replicas.All() {
 		log := p.Log()
 		if log == nil {
 			continue // the replica is being created or deleted
 		}
-		read.logs, read.statuses = append(read.logs, log), append(read.statuses, p.Status())
+		end := log.EndOffset() // before the high watermark, so that only older records count as waiting
+		status := p.Status()
+		read.logs = append(read.logs, log)
+		read.statuses = append(read.statuses, status)
+		if awaitsFollowers(status, end) {
+			read.waiting[log.TP()] = watermark{status.LeaderEpoch, status.HighWatermark}
+		}
 		// The source's coordinator ends the transactions of a mirrored partition.
 		if hasLateTransaction(p, lateBefore) && c.src.Replicas.MirroredLeader(log.TP()) == nil {
 			read.late++
@@ -79,6 +86,7 @@ func (c *Collector) measurePartitions(s *metrics.Scrape) {
 		measurePartition(s, log, read.statuses[i])
 	}
 	s.Set(&metrics.LateTransactions, float64(read.late))
+	s.Set(&stuckPartitions, float64(c.watermarks.stuck(read.waiting, time.Now())))
 	for _, lag := range read.lags {
 		s.With(
 			metrics.Label{Name: "clientId", Value: "ReplicaFetcherThread-" + strconv.Itoa(lag.Fetcher) + "-" + strconv.Itoa(int(lag.Leader))},

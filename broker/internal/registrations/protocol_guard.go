@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,17 +13,18 @@ import (
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/metadata"
 	"barnabas/internal/base/refusal"
+	"barnabas/internal/extension"
 	"barnabas/internal/sharestate"
 	"barnabas/zkstate"
 )
 
 // Protocol is a group protocol that has its own records in __consumer_offsets.
-type Protocol struct{ name, protocols, feature, path string }
+type Protocol struct{ groupType, name, protocols, feature, path string }
 
 // The protocols that need a guard.
 var (
-	ConsumerProtocol = Protocol{"the consumer protocol", "classic,consumer", zkstate.ConsumerProtocolFeature, zkstate.ConsumerProtocolPath}
-	ShareProtocol    = Protocol{"the share protocol", "classic,consumer,share", sharestate.Feature, sharestate.BrokersPath}
+	ConsumerProtocol = Protocol{"consumer", "the consumer protocol", "classic,consumer", zkstate.ConsumerProtocolFeature, zkstate.ConsumerProtocolPath}
+	ShareProtocol    = Protocol{"share", "the share protocol", "classic,consumer,share", sharestate.Feature, sharestate.BrokersPath}
 )
 
 // ProtocolGuard keeps the records of a group protocol away from brokers that
@@ -34,6 +36,8 @@ type ProtocolGuard struct {
 	zk    *zkstate.Client
 	log   *logrus.Entry
 	known atomic.Pointer[protocolSupport] // nil until the registrations have been read
+
+	refused atomic.Pointer[time.Time] // when MayWrite last failed for a broker without the protocol
 }
 
 // NewProtocolGuard returns a guard, which allows no write before a Watcher has refreshed it.
@@ -58,6 +62,7 @@ func (g *ProtocolGuard) MayWrite(cluster *metadata.Snapshot) error {
 	case known == nil:
 		return refusal.New(kerr.CoordinatorNotAvailable, "the broker registrations could not be read from ZooKeeper")
 	case len(known.lacking) > 0:
+		g.refused.Store(new(time.Now()))
 		return refusal.New(kerr.InvalidRequest, needs+", and brokers %v do not have it", g.name, g.protocols, known.lacking)
 	case topic == nil:
 		return refusal.New(kerr.CoordinatorNotAvailable, "the replicas of %s are not known yet", statetopic.Offsets)
@@ -69,21 +74,48 @@ func (g *ProtocolGuard) MayWrite(cluster *metadata.Snapshot) error {
 			return refusal.New(kerr.CoordinatorNotAvailable, "the registration of broker %d is not known yet", id)
 		}
 	}
-	var unknown []int32
-	for _, p := range topic.Partitions {
-		for _, id := range p.Replicas {
-			if _, capable := slices.BinarySearch(known.capable, id); !capable && !slices.Contains(unknown, id) {
-				unknown = append(unknown, id)
-			}
-		}
-	}
+	unknown := known.incapableReplicas(topic)
 	if len(unknown) == 0 {
 		return nil
 	}
-	slices.Sort(unknown)
+	g.refused.Store(new(time.Now()))
 	return refusal.New(kerr.InvalidRequest,
 		needs+"; brokers %v are down, have replicas of %s, and are not known to have it: start them with it, or "+
 			"reassign those replicas", g.name, g.protocols, unknown, statetopic.Offsets)
+}
+
+// incapableReplicas returns the brokers with a replica of the topic that are not known to have the protocol.
+func (s *protocolSupport) incapableReplicas(topic *metadata.Topic) (ids []int32) {
+	for _, p := range topic.Partitions {
+		for _, id := range p.Replicas {
+			if _, capable := slices.BinarySearch(s.capable, id); !capable && !slices.Contains(ids, id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// Lacking reports the brokers for which MayWrite fails, if any. The guard may be nil.
+func (g *ProtocolGuard) Lacking(cluster *metadata.Snapshot) []extension.LackingProtocol {
+	if g == nil {
+		return nil
+	}
+	known := g.known.Load()
+	if known == nil {
+		return nil
+	}
+	ids := known.lacking
+	if topic := cluster.Topic(statetopic.Offsets); len(ids) == 0 && topic != nil {
+		ids = known.incapableReplicas(topic)
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	refused := g.refused.Load()
+	wanted := refused != nil && time.Since(*refused) < extension.EpisodeGap
+	return []extension.LackingProtocol{{Protocol: g.groupType, Brokers: ids, Wanted: wanted}}
 }
 
 // refresh reads the broker registrations, updates the protocol's znode from

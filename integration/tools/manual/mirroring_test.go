@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -174,17 +175,21 @@ func TestTheMirroringPageRunsAsWritten(t *testing.T) {
 }
 
 func checkMirrorMetrics(t *testing.T, address string) {
-	resp, err := http.Get("http://" + address + "/metrics")
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	series := string(body)
 	names := regexp.MustCompile(`barnabas_mirror_\w+`).FindAllString(read(t, filepath.Join(root, "packaging/monitoring/alerts.yml")), -1)
 	require.NotEmpty(t, names)
-	for _, name := range names {
-		assert.Contains(t, series, "\n"+name+"{", "an alert rule uses it")
-	}
+	var series string
+	// A scrape does not wait long for the series that come from ZooKeeper.
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		resp, err := http.Get("http://" + address + "/metrics")
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		series = string(body)
+		for _, name := range names {
+			assert.Contains(t, series, "\n"+name+"{", "an alert rule uses it")
+		}
+	}, 2*time.Minute, 200*time.Millisecond)
 	assert.Contains(t, series, `barnabas_mirror_lag_records{mirror="east",topic="orders"} 0`)
 	assert.Regexp(t, `barnabas_mirror_bytes_total\{mirror="east"\} [1-9]`, series)
 }

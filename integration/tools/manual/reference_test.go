@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/config"
+	"barnabas/integration/internal/alerting"
 	"barnabas/internal/diagnose/finding"
 )
 
@@ -101,11 +102,12 @@ func TestTheConfigurationReferenceIsCurrent(t *testing.T) {
 
 const findingsIntro = `These are the rules of health, doctor, the describe commands, the console and migrate check.
 [Troubleshooting](../troubleshooting.md) says how to read them. A finding may have another severity
-than its rule, or a more exact remedy. *Effects* are the findings that can appear beneath it.
+than its rule, or a more exact remedy. *Effects* are the findings that can appear beneath it. Each critical
+rule names its [alerts](../monitoring.md#dashboard-and-alerts) with their [metrics](metrics.md), or why it has none.
 `
 
 func TestTheFindingsReferenceIsCurrent(t *testing.T) {
-	page := findingsIntro
+	page, alerts := findingsIntro, alerting.Shipped(t)
 	for _, section := range finding.Table {
 		page += "\n## " + section.Title + "\n"
 		if section.Rules[0].Remedy == "" {
@@ -118,12 +120,27 @@ func TestTheFindingsReferenceIsCurrent(t *testing.T) {
 		for _, r := range section.Rules {
 			remedy := strings.ReplaceAll(regexp.MustCompile(`'(barnabas [^']+)'`).ReplaceAllString(r.Remedy, "`$1`"), "*", `\*`)
 			page += fmt.Sprintf("\n### %s\n\n*%s.* %s\n\nWhat to do: %s.\n", r.Name, r.Severity, r.Meaning, remedy)
+			page += alertsOf(r, alerts)
 			if len(r.Explains) > 0 {
 				page += "\nEffects: `" + strings.Join(r.Explains, "`, `") + "`.\n"
 			}
 		}
 	}
 	checkReference(t, "findings.md", "Findings reference", page)
+}
+
+func alertsOf(r finding.Rule, shipped map[string]alerting.Alert) string {
+	if r.NoAlert != "" {
+		return "\nNo alert: " + regexp.MustCompile(`'(barnabas [^']+)'`).ReplaceAllString(r.NoAlert, "`$1`") + ".\n"
+	}
+	var list []string
+	for _, name := range r.Alerts {
+		list = append(list, fmt.Sprintf("`%s` (`%s`)", name, strings.Join(shipped[name].Metrics(), "`, `")))
+	}
+	if list == nil {
+		return ""
+	}
+	return "\nAlerts: " + strings.Join(list, ", ") + ".\n"
 }
 
 func defaultOf(k config.Key) string {

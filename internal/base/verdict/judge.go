@@ -11,7 +11,9 @@ const (
 	stormEpisodes = 6
 	// growingAfterMs is how old the backlog has to be before its growth needs attention.
 	growingAfterMs = minute
-	margin         = 1.1 // by which the two rates have to differ
+	// firstCommitMs is a little more than the longest default commit interval, Kafka Connect's.
+	firstCommitMs = 65 * second
+	margin        = 1.1 // by which the two rates have to differ
 )
 
 // survey is what a group's partitions show.
@@ -126,7 +128,7 @@ func Judge(g Group) Verdict {
 // being deployed: its offset had long been the same when the group last rebalanced.
 func (g *Group) findStuck(s *survey, v *Verdict) {
 	const restartEpisodes = 3
-	if v.Status != Stalled && v.Status != Rebalancing && v.Status != NoMembers {
+	if v.Status != Stalled && v.Status != Rebalancing && v.Status != NoMembers || g.worksInRuns(s) {
 		return
 	}
 	r, limitMs, candidates := g.History.Rebalances, cmp.Or(g.History.StallMs, (stormEpisodes-2)*episodeMs), s.stalled
@@ -152,6 +154,22 @@ func (g *Group) findStuck(s *survey, v *Verdict) {
 	}
 }
 
+// worksInRuns recognizes a periodic job, which joins an empty group, consumes all records and leaves.
+// Each run is a rebalance or two, but they hold nobody up. A consumer that crashes differs in that
+// its records wait for longer than a run.
+func (g *Group) worksInRuns(s *survey) bool {
+	const leastEpisodes, episodesPerRun = 3, 3 // a join, a leave, and one to spare
+	h, r := g.History, g.History.Rebalances
+	if r.Episodes < leastEpisodes || !s.committed {
+		return false
+	}
+	runMs := episodesPerRun * (r.FirstMs - r.LastMs) / int64(r.Episodes-1)
+	emptiedLately := h.JoinedMs >= 0 && h.JoinedMs < r.FirstMs && h.JoinedMs <= r.LastMs+runMs
+	// A record from before the first run shows that no run has consumed it.
+	keepsUp := !slices.ContainsFunc(g.Partitions, func(p Partition) bool { return p.waitedMs() > min(r.LastMs+runMs, r.FirstMs) })
+	return emptiedLately && keepsUp
+}
+
 func (v *Verdict) set(s Status, format string, args ...any) {
 	v.Status, v.Reason = s, fmt.Sprintf(format, args...)
 }
@@ -166,7 +184,7 @@ func (g *Group) trouble(s *survey, v *Verdict) bool {
 	case len(s.beyond) > 0:
 		v.Partitions = keysOf(s.beyond)
 		v.set(WrongOffset, "wrong offset, committed beyond the log end offset on %s", names(v.Partitions))
-	case r.Episodes >= stormEpisodes:
+	case r.Episodes >= stormEpisodes && !g.worksInRuns(s):
 		v.set(Rebalancing, "rebalancing, %d times in %s: %s", r.Count, formatMs(r.FirstMs), r.Cause)
 	case g.Empty && s.deserted:
 		if v.set(NoMembers, "no members"); g.standalone() {
@@ -205,6 +223,7 @@ func (g *Group) progress(s *survey, v *Verdict) {
 		v.set(NoMembers, "no members")
 	case s.uncommitted > 0:
 		pending("no committed offset for %s with records", count(s.uncommitted, "partition"))
+		v.NeverCommits = !s.committed && g.History.JoinedMs >= firstCommitMs
 	case !s.committed:
 		v.set(Unknown, "no committed offsets")
 	case s.starting:

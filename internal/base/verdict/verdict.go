@@ -32,6 +32,9 @@ type Verdict struct {
 	Pending    bool   // Unknown, and observing the group for longer may decide it
 	Partitions []Key  // those that are stalled, blocked or at a wrong offset
 
+	// NeverCommits is set with Pending if the members should have made their first commit by now.
+	NeverCommits bool
+
 	// Stuck has the next record of each partition on which the group has stopped. With Restarts,
 	// members have kept joining or leaving since.
 	Stuck    map[Key]int64

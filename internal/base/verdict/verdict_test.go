@@ -291,3 +291,18 @@ func TestAGroupThatWasStoppedAfterADeploymentIsNotStuck(t *testing.T) {
 		require.Equal(t, stuck, v.Stuck[Key{}] == 6, "offset 5 is a transaction marker")
 	}
 }
+
+func TestAPeriodicJobIsNoRebalanceStorm(t *testing.T) {
+	// Ten runs, one every 30 s, of which the last began 2 s ago.
+	judge := func(joinedMs, waitedMs int64) Verdict {
+		report := &Report{JoinedMs: joinedMs, Rebalances: Rebalances{Count: 19, Episodes: 10, FirstMs: 272 * second, LastMs: 2 * second}}
+		commits := Commits{Seen: true, LastMs: waitedMs, ChangedMs: waitedMs}
+		backlog := &Backlog{First: 5, End: 9, Stable: 9, WaitedMs: waitedMs, Exact: true}
+		return Judge(Group{Rebalancing: true, History: History{Report: report}, Partitions: []Partition{{Committed: 5, End: 9, Commits: commits, Backlog: backlog}}})
+	}
+	job := judge(2*second, 29*second)
+	assert.False(t, job.Bad, job.Reason)
+	assert.Empty(t, job.Stuck)
+	assert.True(t, judge(272*second, 29*second).Bad, "another member has stayed all along")
+	assert.True(t, judge(2*second, 200*second).Restarts, "no run gets past a record")
+}

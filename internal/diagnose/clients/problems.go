@@ -85,6 +85,15 @@ func (c *Client) Has(rule Rule) bool {
 // isTool recognizes Barnabas's commands and console, which poll by design.
 func (c *Client) isTool() bool { return c.ID == "barnabas" || c.ID == extension.ConsoleClientID }
 
+// ReportsItself tells whether the client is a part of Barnabas that has shown this problem to its own
+// user: a command or the console, or a mirror or a backup that was denied.
+func (c *Client) ReportsItself(rule Rule) bool {
+	return c.isTool() || rule == Denied && c.IsPartOfBarnabas()
+}
+
+// IsPartOfBarnabas recognizes Barnabas's commands, console, mirrors and backups.
+func (c *Client) IsPartOfBarnabas() bool { return strings.HasPrefix(c.ID, "barnabas") }
+
 // unexpectedDenials leaves out the optional checks of Barnabas's tools, which tell their user what
 // they could not read.
 func (c *Client) unexpectedDenials() *extension.Episode {
@@ -97,7 +106,7 @@ func (c *Client) unexpectedDenials() *extension.Episode {
 // stoppedByDenial reports whether the last denial kept an application from producing or consuming.
 // Clients do not retry that, so there may be no second one. Other denials can be optional checks.
 func (c *Client) stoppedByDenial() bool {
-	if strings.HasPrefix(c.ID, "barnabas") { // its tools, mirrors and backups report their own errors
+	if c.IsPartOfBarnabas() { // these report their own errors
 		return false
 	}
 	operation, resource, _ := strings.Cut(c.Denials.Detail, " on ")

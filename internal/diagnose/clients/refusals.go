@@ -49,6 +49,8 @@ var causes = map[extension.Cause]struct {
 	extension.GroupProtocol: {CannotJoin, atOnce,
 		"cannot join group {name}, which has another protocol or none of its assignors [{detail}] (INCONSISTENT_GROUP_PROTOCOL)",
 		"give all members a common partition.assignment.strategy, or give each application its own group.id"},
+	extension.GroupType: {CannotJoin, atOnce, "cannot join group {name}, which is a group of another type (GROUP_ID_NOT_FOUND)",
+		"use another group.id. If the existing group is not needed, as after a reset before a share group's first member, remove it with 'barnabas group delete'"},
 	extension.SessionTimeout: {CannotJoin, atOnce, "cannot join group {name} with session.timeout.ms={value} (INVALID_SESSION_TIMEOUT)",
 		"set session.timeout.ms between the brokers' group.min.session.timeout.ms and group.max.session.timeout.ms, by default 6000 and 1800000"},
 	extension.GroupFull: {CannotJoin, repeated, "cannot join group {name}, which is full (GROUP_MAX_SIZE_REACHED)",
@@ -93,7 +95,7 @@ func findRefusals(family []*Client) {
 		first = max(first, c.First)
 		for _, r := range c.Refusals {
 			// Barnabas's tools, mirrors and backups report their own errors.
-			if _, known := causes[r.Cause]; known && !strings.HasPrefix(c.ID, "barnabas") {
+			if _, known := causes[r.Cause]; known && !c.IsPartOfBarnabas() {
 				rows = append(rows, row{r, c})
 			}
 		}

@@ -83,3 +83,16 @@ func TestAFaultIsAsUrgentAsItsWorstEffect(t *testing.T) {
 }
 
 func TestJoiningDoesNoIO(t *testing.T) { purecore.Check(t, ".") }
+
+func TestRepeatedFindingsAreFolded(t *testing.T) {
+	repeat := func(n int, f Finding) []Finding { return slices.Repeat([]Finding{f}, n) }
+	stalled := Finding{Rule: "group_stalled", Severity: Warning, Subjects: []string{"g"}}
+	assert.Len(t, Fold(repeat(4, stalled)), 4, "an entry for one more saves nothing")
+	assert.Len(t, Fold(repeat(9, Finding{Rule: "broker_missing", Severity: Critical})), 9)
+
+	folded := Fold(append(repeat(40, stalled), Finding{Rule: "single_replica", Severity: Warning}))
+	require.Len(t, folded, 5)
+	assert.Contains(t, folded[3].Summary, "37 more")
+	assert.Len(t, folded[3].Subjects, 37)
+	assert.Equal(t, "single_replica", folded[4].Rule)
+}

@@ -24,6 +24,21 @@ type Rule struct {
 	Meaning  string // for the reference page
 	Remedy   string
 	Explains []string // the rules whose findings can be effects of this one's
+
+	// Alerts are those of packaging/monitoring/alerts.yml that fire for this fault. A critical rule
+	// has at least one, or else NoAlert says why no broker can know of the fault.
+	Alerts  []string
+	NoAlert string
+}
+
+func (r Rule) alerts(names ...string) Rule {
+	r.Alerts = names
+	return r
+}
+
+func (r Rule) noAlert(reason string) Rule {
+	r.NoAlert = reason
+	return r
 }
 
 // Section is the rules under one heading of the reference page.
@@ -46,7 +61,7 @@ var byName = func() map[string]Rule {
 func RuleOf(name string) Rule { return byName[name] }
 
 func rule(name string, severity Severity, urgency Urgency, meaning, remedy string, explains ...string) Rule {
-	return Rule{name, severity, urgency, meaning, remedy, strings.Fields(strings.Join(explains, " "))}
+	return Rule{Name: name, Severity: severity, Urgency: urgency, Meaning: meaning, Remedy: remedy, Explains: strings.Fields(strings.Join(explains, " "))}
 }
 
 // Sets of effects.
@@ -75,88 +90,119 @@ var Table = []Section{
 	{"ZooKeeper and the controller", []Rule{
 		rule("zookeeper_unavailable", Critical, Now, "ZooKeeper is down, does not respond, or has no quorum. Leaders may still serve, and the partition counts may be stale.",
 			"start or restart the ZooKeeper servers until a majority runs, and check their logs, their disks and the network from the brokers; "+
-				"the brokers reconnect by themselves", "check_skipped controller_missing metadata_outdated", staleMetadata),
+				"the brokers reconnect by themselves", "check_skipped controller_missing metadata_outdated", staleMetadata).
+			alerts("BarnabasZooKeeperDisconnected"),
 		rule("zookeeper_disconnected", Critical, Now, "ZooKeeper serves other clients, but a broker cannot read from it.",
-			"check the broker's log, its zookeeper.connect and its network path to ZooKeeper", brokerEffects, "broker_missing metadata_outdated"),
+			"check the broker's log, its zookeeper.connect and its network path to ZooKeeper", brokerEffects, "broker_missing metadata_outdated").
+			alerts("BarnabasZooKeeperDisconnected"),
 		rule("zookeeper_servers_down", Warning, Soon, "Some servers are down, out of the quorum, or not reachable from this machine.",
 			"start these servers or check their logs; do not stop another one meanwhile"),
-		rule("controller_missing", Critical, Now, "No broker is the active controller.", checkController, "check_skipped"),
+		rule("controller_missing", Critical, Now, "No broker is the active controller.", checkController, "check_skipped").
+			alerts("KafkaControllerCount"),
 		rule("controller_disagreement", Critical, Now, "Brokers name different controllers for more than a second.", checkController,
-			"brokers_disagreement metadata_disagreement"),
-		rule("brokers_disagreement", Critical, Now, "Brokers list different live brokers for more than a second.", checkUpdates, "metadata_disagreement"),
-		rule("metadata_disagreement", Critical, Now, "Brokers name different leaders for more than a second.", checkUpdates),
+			"brokers_disagreement metadata_disagreement").
+			alerts("KafkaControllerCount", "BarnabasMetadataDiffers"),
+		rule("brokers_disagreement", Critical, Now, "Brokers list different live brokers for more than a second.", checkUpdates, "metadata_disagreement").
+			alerts("BarnabasMetadataDiffers"),
+		rule("metadata_disagreement", Critical, Now, "Brokers name different leaders for more than a second.", checkUpdates).
+			alerts("BarnabasMetadataDiffers"),
 		rule("check_skipped", Unknown, Contained, "Something could not be fetched. Counts that depend on it are `null`.",
 			"fix the other findings first; if authorization failed, use a principal with Describe and DescribeConfigs on the cluster and all topics "+
 				"(doctor also needs Describe on groups and Read on topics)"),
 	}},
 	{"Brokers and the network", []Rule{
 		rule("broker_missing", Critical, Contained, "A broker with replicas is not registered. For 5 minutes after a controlled shutdown it is a warning.",
-			"start the broker. Only if it is gone for good, reassign its replicas to the live brokers", brokerEffects),
+			"start the broker. Only if it is gone for good, reassign its replicas to the live brokers", brokerEffects).
+			alerts("KafkaBrokerDown", "BarnabasZooKeeperDisconnected"),
 		rule("broker_silent", Critical, Now, "A registered broker does not respond to the named brokers in time.",
 			"check the broker's host, its process and its network. If it does not recover, kill it: its remaining partitions move "+
-				"when its ZooKeeper session ends"+unfenced, brokerEffects, "broker_not_answering"),
+				"when its ZooKeeper session ends"+unfenced, brokerEffects, "broker_not_answering").
+			alerts("BarnabasBrokerFenced", "BarnabasSilentPeers"),
 		rule("broker_not_answering", Critical, Now, "A registered broker hangs, has just died, or advertises an address that this machine cannot reach.",
 			"check that the broker runs and that its advertised.listeners resolves and is reachable from here; "+
-				"if it hangs, stop it: its leaders move when its ZooKeeper session expires", brokerEffects),
+				"if it hangs, stop it: its leaders move when its ZooKeeper session expires", brokerEffects).
+			alerts("KafkaBrokerDown", "BarnabasSilentPeers"),
 		rule("advertised_address_wrong", Critical, Now, "A broker runs, but its advertised address accepts no connection from this machine, or leads to another broker.",
 			"set the broker's advertised.listeners to an address of its own that clients and brokers can reach, and restart it; "+
 				"clients in another network, such as outside Docker, need a second listener. If the address is right, check DNS, firewalls and port mappings",
-			brokerEffects, "broker_not_answering link_broken metadata_outdated"),
-		rule("certificate_expired", Critical, Now, "A certificate that a TLS listener serves has expired.", renewCertificate, "client_failed_logins"),
-		rule("certificate_expiring", Warning, Soon, "Such a certificate expires within 28 days or, if it is valid for at most a week, within a fifth of its life.", renewCertificate),
+			brokerEffects, "broker_not_answering link_broken metadata_outdated").
+			noAlert("whether an address leads to a broker depends on the client's network. Run 'barnabas health' from there"),
+		rule("certificate_expired", Critical, Now, "A certificate that a TLS listener serves has expired.", renewCertificate, "client_failed_logins").
+			alerts("BarnabasCertificateExpired"),
+		rule("certificate_expiring", Warning, Soon, "Such a certificate expires within 28 days or, if it is valid for at most a week, within a fifth of its life.", renewCertificate).
+			alerts("BarnabasCertificateExpiring"),
 		rule("link_broken", Critical, Now, "A broker runs, but requests between it and the named brokers get no response.",
 			"check routes and firewalls between these hosts, and the address and the TLS and SASL configs of the inter-broker listener. "+
-				"If writes wait and the link stays broken, stop the broker at one end"+unfenced, brokerEffects, "metadata_outdated"),
+				"If writes wait and the link stays broken, stop the broker at one end"+unfenced, brokerEffects, "metadata_outdated").
+			alerts("BarnabasBrokerFenced", "BarnabasSilentPeers"),
 		rule("metadata_outdated", Critical, Now, "A broker is out of contact with the controller, and sends clients to other brokers for metadata.",
 			"fix the broker's disk, or its network to the controller and ZooKeeper; it then serves metadata again by itself. "+
-				"List several brokers in bootstrap.servers and --bootstrap-server", "check_skipped"),
+				"List several brokers in bootstrap.servers and --bootstrap-server", "check_skipped").
+			alerts("BarnabasMetadataOutdated"),
+		rule("broker_configs_differ", Warning, Soon, "Brokers have different values of a config whose effect then depends on the broker that a client meets. "+
+			"A note for the defaults of new topics.",
+			"give all brokers the same value, in their config files or with 'barnabas config set broker default'; ignore this during a rolling restart"),
 		rule("memory_short", Warning, Now, "In at least five seconds of the last minute, requests had waited half a second for memory, while the broker had CPU time to spare.",
 			"raise the broker's memory limit, and queued.max.request.bytes if it is set or the limit is above 1.4 GiB; or spread the heavy clients over more brokers. "+
 				"Small requests and replication do not wait"),
 		rule("protocol_version_mismatch", Critical, Now, "A broker's `inter.broker.protocol.version` is too high for an older broker.",
-			"set it to the oldest broker's release, and restart the broker", replicaEffects),
+			"set it to the oldest broker's release, and restart the broker", replicaEffects).
+			alerts("KafkaUnderReplicatedPartitions"),
 	}},
 	{"Disks", []Rule{
 		rule("disk_stalled", Critical, Now, "Reads or writes in a log directory hang or take seconds.",
 			"check the disk, its mount and the kernel log on that host, and the shared storage if several brokers are named. "+
 				"If it does not recover, kill the broker, so that its partitions move to the other ISR members"+unfenced,
-			brokerEffects, "broker_not_answering metadata_outdated"),
+			brokerEffects, "broker_not_answering metadata_outdated").
+			alerts("BarnabasDiskStalled"),
 		rule("failed_log_dirs", Critical, Contained, "A log directory is offline.",
-			"free space if the disk is full; otherwise repair or replace it and restart the broker, which then copies the replicas again", replicaEffects),
+			"free space if the disk is full; otherwise repair or replace it and restart the broker, which then copies the replicas again", replicaEffects).
+			alerts("KafkaOfflineLogDirectory"),
 		rule("disk_full", Critical, Now, "A log directory refuses produce requests, or has less than 1 MiB free.",
 			"grow the disk, delete other files, a topic or what 'barnabas unreferenced list' shows, reassign partitions, or lower a retention; "+
-				"writes resume without a restart", replicaEffects),
+				"writes resume without a restart", replicaEffects).
+			alerts("BarnabasDiskFull"),
 		rule("disk_filling", Critical, Soon, "A disk has kept growing, and is estimated to be full soon. It is a warning while more time is left.",
-			"lower the retention of the largest topics, slow their producers with a quota, reassign partitions, or grow the disk", "disk_nearly_full"),
+			"lower the retention of the largest topics, slow their producers with a quota, reassign partitions, or grow the disk", "disk_nearly_full").
+			alerts("BarnabasDiskFullSoon", "BarnabasDiskFilling"),
 		rule("disk_nearly_full", Warning, Soon, "Less than 15 % of a disk is free.",
 			"lower the retention of the largest topics, reassign partitions, or grow the disk"),
 	}},
 	{"Partitions", []Rule{
 		rule("offline_partitions", Critical, Now, "Partitions have no leader.",
 			"start the brokers in the ISR. Only if their data is lost, run an unclean election: it loses the records that the new leader does not have",
-			"lag_unknown check_skipped election_waits_for_replicas reassignment_stalled under_min_isr_partitions under_replicated_partitions leaders_not_preferred"),
+			"lag_unknown check_skipped election_waits_for_replicas reassignment_stalled under_min_isr_partitions under_replicated_partitions leaders_not_preferred").
+			alerts("KafkaOfflinePartitions"),
 		rule("election_waits_for_replicas", Critical, Now, "The online ISR members may have lost records, and the controller needs the logs of the named brokers.",
 			"start these brokers, or repair their log directories; the most complete log is then elected. With a majority of the replicas online, "+
-				"that also happens after barnabas.election.wait.ms. Only if they are gone for good, run the unclean election of offline_partitions"),
+				"that also happens after barnabas.election.wait.ms. Only if they are gone for good, run the unclean election of offline_partitions").
+			alerts("KafkaOfflinePartitions"),
 		rule("writes_stuck", Critical, Now, "A leader has records above the high watermark, which has not advanced for 5 s.",
 			"check the logs and disks of these brokers, and the network between them. The leader removes a follower from the ISR after "+
-				"replica.lag.time.max.ms, if it can reach the controller; otherwise stop the broker at fault"),
+				"replica.lag.time.max.ms, if it can reach the controller; otherwise stop the broker at fault").
+			alerts("BarnabasWritesStuck"),
 		rule("under_min_isr_partitions", Critical, Now, "The ISR is smaller than `min.insync.replicas`; `acks=all` fails with `NOT_ENOUGH_REPLICAS`.",
 			"bring the missing replicas back into the ISR; lowering min.insync.replicas lets producers continue, at the risk of losing records",
-			"under_replicated_partitions leaders_not_preferred"),
+			"under_replicated_partitions leaders_not_preferred").
+			alerts("KafkaUnderMinISR"),
 		rule("under_replicated_partitions", Critical, Standing, "A replica is not in the ISR. For 5 minutes after its broker's controlled shutdown it is a warning.",
-			"start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles", "leaders_not_preferred"),
+			"start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles", "leaders_not_preferred").
+			alerts("KafkaUnderReplicatedPartitions"),
 		rule("topic_id_mismatch", Critical, Now, "An in-sync replica's log has another topic id than ZooKeeper, and the broker does not serve it.",
 			"if it is the same topic, as after a tool from before Kafka 2.8 has rewritten its znode, stop all brokers, set topic_id in /brokers/topics/TOPIC "+
 				"to the id in the logs with 'barnabas zookeeper-shell', and start them. Keep partition.metadata: remote segments are found by that id. "+
-				"If it is another topic, stop these brokers and move the directories out of log.dirs", "writes_stuck"),
-		rule("data_loss", Critical, Contained, "An election lost committed records.", restoreLost),
-		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records.", restoreLost),
+				"If it is another topic, stop these brokers and move the directories out of log.dirs", "writes_stuck").
+			alerts("BarnabasTopicIDMismatch"),
+		rule("data_loss", Critical, Contained, "An election lost committed records.", restoreLost).
+			alerts("BarnabasDataLoss"),
+		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records.", restoreLost).
+			alerts("BarnabasPossibleDataLoss"),
 		rule("replicas_compared", Warning, Contained, "No replica could prove that it had all committed records, but they all agree. They may all have lost the same records.",
 			"if all these brokers lost power at once or were restored from snapshots, check with the producers which records are missing; "+
 				"otherwise nothing. This ends after an hour"),
 		rule("duplicate_replicas", Critical, Standing, "An assignment names a broker twice.",
-			"reassign them to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate"),
+			"reassign them to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate").
+			alerts("BarnabasDuplicateReplicas"),
 		rule("leaders_not_preferred", Warning, Contained, "Another replica leads, usually after a restart.", "run a preferred leader election"),
 		rule("uneven_leaders", Warning, Standing, "A broker is the preferred leader of far more, or fewer, partitions than the average.",
 			"reorder the replicas; no data is copied"),
@@ -167,9 +213,11 @@ var Table = []Section{
 	}},
 	{"Damaged logs", []Rule{
 		rule("damaged_records_no_copy", Critical, Contained, "A replica cannot read a range of offsets, and no other replica has it.",
-			"skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk", "reassignment_stalled leaders_not_preferred", groupEffects),
+			"skip the offsets, so that consumers can continue after them; their records are lost. Then check the disk", "reassignment_stalled leaders_not_preferred", groupEffects).
+			alerts("BarnabasDamagedRecords"),
 		rule("damaged_records", Critical, Contained, "A replica cannot read a range of offsets, and is being repaired from the others.",
-			"wait for the repair, and start the partition's brokers that are down: they may have the only good copy", "reassignment_stalled leaders_not_preferred", groupEffects),
+			"wait for the repair, and start the partition's brokers that are down: they may have the only good copy", "reassignment_stalled leaders_not_preferred", groupEffects).
+			alerts("BarnabasDamagedRecords"),
 		rule("damage_repaired", Warning, Contained, "A broker has had damaged files since it started.",
 			"check the disks and the kernel log of these brokers, and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"),
 		rule("scrub_rate_too_low", Warning, Standing, "A log directory is too large for the scrubber's rate and period.", "raise the rate, or the period"),
@@ -184,26 +232,33 @@ var Table = []Section{
 	{"Tiered storage", []Rule{
 		rule("remote_store_wrong", Critical, Now, "The store does not have this cluster's id.",
 			"check the mount, the bucket and rsm.config.key.prefix of these brokers. If the store is the right one and has lost "+
-				"its objects, add the cluster id as a line to its object barnabas-cluster-id", "upload_lagging", groupEffects),
+				"its objects, add the cluster id as a line to its object barnabas-cluster-id", "upload_lagging", groupEffects).
+			alerts("BarnabasRemoteStorageFailing"),
 		rule("remote_store_failing", Critical, Soon, "Requests to the store fail. A warning for the first 30 s.",
 			"check the store, the brokers' network path to it, and their credentials in rsm.config.*; they retry by themselves. "+
-				"If it lasts, watch the free disk space", "upload_lagging", groupEffects),
+				"If it lasts, watch the free disk space", "upload_lagging", groupEffects).
+			alerts("BarnabasRemoteStorageFailing"),
 		rule("remote_metadata_failing", Critical, Soon, "`__remote_log_metadata` cannot be read or written. A warning for the first 30 s.",
 			"bring the topic's partitions back online with enough replicas in the ISR, and check that ACLs let the brokers read and write it",
-			"upload_lagging", groupEffects),
+			"upload_lagging", groupEffects).
+			alerts("BarnabasRemoteStorageFailing"),
 		rule("remote_metadata_loading", Unknown, Contained, "A broker does not know its remote segments yet.",
 			"wait; a broker loads it after its start and when it gets a tiered replica"),
 		rule("tiered_storage_off", Critical, Contained, "A broker without tiered storage has replicas of tiered topics.",
-			"give these brokers the tiered storage configs of the others and restart them, or reassign the replicas", replicaEffects),
+			"give these brokers the tiered storage configs of the others and restart them, or reassign the replicas", replicaEffects).
+			alerts("KafkaUnderReplicatedPartitions", "KafkaOfflinePartitions"),
 		rule("upload_lagging", Warning, Soon, "Uploads are 10 minutes behind. Critical from one minute on if a replica's disk is nearly full, or full within 6 hours.",
 			"fix the cause that is named; otherwise check the store's speed, remote.log.manager.copy.max.bytes.per.second "+
-				"and remote.log.manager.copier.thread.pool.size. A topic that was tiered recently needs time for its old segments"),
+				"and remote.log.manager.copier.thread.pool.size. A topic that was tiered recently needs time for its old segments").
+			alerts("KafkaRemoteCopyLagGrowing", "BarnabasDiskFullSoon"),
 		rule("upload_lag_not_reported", Note, Standing, "Apache Kafka leads tiered partitions.", "watch RemoteCopyLagBytes on Kafka's brokers"),
 		rule("remote_segments_no_copy", Critical, Contained, "Objects are missing, changed or archived, and no running replica has their offsets.",
 			"restore the objects from a backup, an older version or the archive, and run 'barnabas log scrub'. "+
-				"Otherwise skip the offsets, so that consumers can continue; the records that cannot be read are then lost", groupEffects),
+				"Otherwise skip the offsets, so that consumers can continue; the records that cannot be read are then lost", groupEffects).
+			alerts("BarnabasDamagedRecords"),
 		rule("remote_segments_damaged", Critical, Contained, "Objects are missing, changed or archived, and a replica uploads them again.",
-			"wait for the upload, and start the partition's brokers that are down: they may have the only good copy", groupEffects),
+			"wait for the upload, and start the partition's brokers that are down: they may have the only good copy", groupEffects).
+			alerts("BarnabasDamagedRecords"),
 		rule("remote_segments_replaced", Warning, Contained, "A broker has replaced or skipped damaged remote segments since it started.",
 			"check the bucket's lifecycle rules and who can write to it, and run 'barnabas log scrub' for the other segments; the finding stays until the broker restarts"),
 		rule("remote_history_hidden", Warning, Contained, "A log has begun anew at offsets that remote segments already have.",
@@ -211,16 +266,24 @@ var Table = []Section{
 				"otherwise they expire with the topic's retention"),
 		rule("remote_objects_unreferenced", Warning, Standing, "No topic or no metadata refers to some objects.",
 			"if ZooKeeper's data or the remote metadata was lost, run 'barnabas recover'; otherwise remove them with 'barnabas unreferenced delete'"),
-		rule("remote_metadata_expires", Critical, Standing, "`__remote_log_metadata` has a limited retention.", "remove the limits"),
+		rule("remote_metadata_expires", Critical, Standing, "`__remote_log_metadata` has a limited retention.", "remove the limits").
+			alerts("BarnabasInternalTopicExpires"),
 		rule("remote_metadata_few_replicas", Warning, Standing, "`__remote_log_metadata` has fewer replicas than a tiered topic.", "raise its replication factor"),
 		rule("internal_topic_tiered", Warning, Standing, "An internal topic has `remote.storage.enable=true`.", "upgrade all brokers, then turn it off"),
 		rule("local_retention_not_set", Note, Standing, "A tiered topic keeps every segment on the brokers too.", "set local.retention.ms or local.retention.bytes"),
 	}},
 	{"Mirrors", mirrorRules},
 	{"Consumer groups and transactions", []Rule{
-		rule("hanging_transactions", Critical, Contained, "No coordinator will end a transaction, and `read_committed` consumers stop at it.", "abort them", "group_blocked"),
+		rule("hanging_transactions", Critical, Contained, "No coordinator will end a transaction, and `read_committed` consumers stop at it.", "abort them", "group_blocked").
+			alerts("KafkaHangingTransaction"),
 		rule("coordinator_cannot_start", Critical, Now, "An internal topic needs more brokers than the cluster has. It is critical only while a consumer group waits for it.",
-			"start more brokers, or lower that config to the number of brokers in each broker's config file and restart them"),
+			"start more brokers, or lower that config to the number of brokers in each broker's config file and restart them", "lag_unknown").
+			alerts("BarnabasCoordinatorCannotStart"),
+		rule("group_protocol_missing", Warning, Now, "Some brokers lack the share or the consumer protocol, so no member can join or leave such a group. "+
+			"A note if share groups were used, and none is known to be affected.",
+			"give these brokers the group.coordinator.rebalance.protocols of the others and restart them. Apache Kafka on ZooKeeper serves neither protocol",
+			"queue_stuck").
+			alerts("BarnabasGroupProtocolMissing"),
 		rule("group_stuck_at_offset", Warning, Now, "A group's consumers keep restarting, and its committed offset stays the same.",
 			"look in the consumer's log for the record: it is this one, or a later one if the consumer commits in batches. "+
 				"Fix the consumer, or save the record, stop the group's consumers and skip it", "group_stalled group_rebalancing group_without_members"),
@@ -257,6 +320,8 @@ var Table = []Section{
 		rule("offsets_of_missing_topics", Note, Standing, "A group has offsets of a deleted topic.", "nothing: the offsets expire"),
 		rule("group_without_members", Note, Contained, "A group has records to consume, no members, and no consumer that commits.",
 			"start the consumers, or delete the group if it is no longer used"),
+		rule("group_never_commits", Note, Now, "A group has had members and records for over a minute, and no commit.",
+			"set enable.auto.commit=true, or commit after processing; ignore this if the application stores its offsets elsewhere"),
 		rule("group_progress_unknown", Note, Contained, "A group has not committed yet, or its brokers keep no history.",
 			"run doctor again later; if the brokers are Apache Kafka, observe for longer than the groups' commit interval, as with --stall-time 2m --timeout 3m"),
 		rule("consumer_protocol_groups", Note, Standing, "Groups use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve.", handBack),
@@ -278,10 +343,12 @@ var Table = []Section{
 	{"Applications", applicationRules},
 	{"Backups", []Rule{
 		rule("backup_too_old", Critical, Soon, "`barnabas backup status` finds no complete restore point within `--max-age`.",
-			"start 'barnabas backup run', or read its log. A first copy has no restore point until it has caught up"),
+			"start 'barnabas backup run', or read its log. A first copy has no restore point until it has caught up").
+			alerts("BarnabasBackupTooOld"),
 		rule("backup_damaged", Critical, Contained, "The newest restore point of a backup, or its writer's state, is missing or damaged.",
 			"run 'barnabas backup verify', and find out what changes the store. In a versioned bucket, 'barnabas backup undelete' brings deleted objects back. "+
-				"A writer that starts without a state copies everything again"),
+				"A writer that starts without a state copies everything again").
+			noAlert("no broker reads the backup's store, and the writer does not read its restore points again. Run 'barnabas backup status' regularly"),
 		rule("backup_gap", Warning, Contained, "The cluster deleted records before the backup had copied them.",
 			"keep the backup running, and raise its --throttle or the topics' retention. The finding ends when the restore points from before the gap expire"),
 		rule("backup_incomplete", Warning, Soon, "The newest restore point of a backup lacks partitions, topics, group offsets, ACLs or quotas.",
@@ -291,7 +358,8 @@ var Table = []Section{
 		rule("backup_writer_failing", Warning, Soon, "`barnabas backup run` cannot do all its work.", "read its log. It retries by itself"),
 	}},
 	{"Topic configs", []Rule{
-		rule("internal_topic_not_compacted", Critical, Standing, "Retention deletes committed offsets or transaction state.", "set cleanup.policy=compact"),
+		rule("internal_topic_not_compacted", Critical, Standing, "Retention deletes committed offsets or transaction state.", "set cleanup.policy=compact").
+			alerts("BarnabasInternalTopicExpires"),
 		rule("retention_paused", Warning, Soon, "A topic still has the overrides with which `barnabas recover` or `barnabas backup restore` pauses retention and compaction.",
 			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery or the restore printed. "+
 				"For a topic that should keep all records, delete its override of unclean.leader.election.enable"),

@@ -20,6 +20,13 @@ var applicationRules = []Rule{
 	rule("client_removed_from_group", Warning, Now, "A consumer has exceeded `max.poll.interval.ms`, or its commits keep failing with `UNKNOWN_MEMBER_ID`.",
 		"raise max.poll.interval.ms, or process fewer records between polls; if the whole process pauses, raise session.timeout.ms. "+
 			"A consumer that assigns its partitions itself needs a group.id of its own", "group_rebalancing group_stuck_at_offset"),
+	rule("topic_maybe_misspelt", Note, Now, "A topic has only producers or only consumers, and one with nearly the same name has the others.",
+		"if the name is a typo, correct it in the client, and delete the topic once its records are dealt with. "+
+			"With auto.create.topics.enable=false a typo is an error"),
+	rule("records_skipped", Note, Now, "In the last 5 minutes a consumer's offset was outside the log, and it went on from `auto.offset.reset`.",
+		"if retention deleted records before they were consumed, raise it or make the consumer faster; ignore this if the topic was re-created or its records deleted on purpose"),
+	rule("partition_hot", Note, Soon, "One partition has nearly all the records of a topic that is being written, so one consumer does all the work.",
+		"check that the producer's key is not constant, and that it sets no fixed partition; ignore this if partitions were added lately"),
 	rule("client_transactions_fail", Warning, Now, "A transactional producer keeps being fenced, or its timeout is too long.",
 		"give each running producer its own transactional.id; if there is only one, its transactions take longer than transaction.timeout.ms"),
 }

@@ -3,15 +3,20 @@ package finding
 var mirrorRules = []Rule{
 	rule("mirror_stopped", Critical, Soon, "The source has truncated a log, or the mirror could not skip deleted records. The copy stays as it is.",
 		"if the source has lost records that you need, read them from the copy, or keep it with 'barnabas mirror failover MIRROR --topic TOPIC'. "+
-			"Otherwise accept the loss; the command shows what it gives up, and asks first"),
+			"Otherwise accept the loss; the command shows what it gives up, and asks first").
+		alerts("BarnabasMirrorStopped"),
 	rule("mirror_source_recreated", Critical, Soon, "The source has deleted a topic and created another of that name. The mirror cannot replace the copy safely.",
-		"keep the old topic with 'barnabas mirror failover MIRROR --topic TOPIC', or delete it here; the mirror then copies the new one"),
+		"keep the old topic with 'barnabas mirror failover MIRROR --topic TOPIC', or delete it here; the mirror then copies the new one").
+		alerts("BarnabasMirrorStopped"),
 	rule("mirror_unaware_brokers", Critical, Soon, "A broker is Apache Kafka, or Barnabas before 1.1.0, while the cluster has a mirror.",
-		"upgrade or stop these brokers. To keep them, promote the mirrored topics and delete the mirror"),
+		"upgrade or stop these brokers. To keep them, promote the mirrored topics and delete the mirror").
+		alerts("BarnabasMirrorUnawareBrokers"),
 	rule("mirror_unreadable", Critical, Soon, "A mirror's znode is malformed, or of a later release.",
-		"run the release that wrote the znode, or restore it from a backup"),
+		"run the release that wrote the znode, or restore it from a backup").
+		alerts("BarnabasMirrorUnreadable"),
 	rule("mirror_promotion_stuck", Critical, Now, "A promotion or failover began more than a minute ago, and has not ended.",
-		"bring the partitions' leaders and ISRs back; it then ends by itself. Repeat 'barnabas mirror failover' for these topics to see what it waits for"),
+		"bring the partitions' leaders and ISRs back; it then ends by itself. Repeat 'barnabas mirror failover' for these topics to see what it waits for").
+		alerts("BarnabasMirrorPromotionStuck"),
 	rule("mirror_source_failing", Warning, Soon, "A partition has not been current for 30 s, and its fetches from the source fail or get no response.",
 		"check the source, the brokers' network path to it, and the account; the brokers retry by themselves. "+
 			"Change credentials with 'barnabas mirror update'. If the source is lost, run 'barnabas mirror failover'", "mirror_sync_failing"),

@@ -63,6 +63,17 @@ func withoutOffsets(ctx context.Context, src Source, group string) List {
 	return List{newGroup.with(group, hint)}
 }
 
+// NewGroupType says which type of group a reset creates, given the result of Cluster.TypeOfNewGroup.
+func NewGroupType(group, groupType string) List {
+	switch groupType {
+	case queues.Type:
+		return List{newShareGroup.with(group)}
+	case cluster.ConsumerType:
+		return List{newConsumerGroup.with(group)}
+	}
+	return nil
+}
+
 // Redrive warns of sending a group's dead letters back to a topic. missing is why readers may lack groups.
 func Redrive(group, topic string, readers []string, missing error) Warning {
 	others := textfile.List(slices.DeleteFunc(slices.Clone(readers), func(name string) bool { return name == group }), ", ")

@@ -85,6 +85,10 @@ var (
 	// Groups.
 	newGroup = rule{"new_group", advisory,
 		"Group %s does not exist, and is created.%s"}
+	newShareGroup = rule{"new_share_group", advisory,
+		"Group %s has the configs of a share group, and is created as one."}
+	newConsumerGroup = rule{"new_consumer_group", advisory,
+		"Group %s is created as a consumer group, which share consumers cannot join. For a queue, use 'barnabas group reset --share'."}
 	skippedRecords = rule{"skipped_records", Harmful,
 		"Group %s skips %s that it has not consumed, in %s."}
 	noDeadLetters = rule{"no_dead_letters", Harmful,

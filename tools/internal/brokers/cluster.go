@@ -82,7 +82,7 @@ func Cluster(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "Please specify --bootstrap-server.")
 		return 1
 	}
-	client, err := connect.NewClient(props)
+	client, err := connect.NewAdminClient(props)
 	if err != nil {
 		fmt.Fprintln(stderr, err)
 		return 1

@@ -76,7 +76,15 @@ func (o Options) Connect(given arguments) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return NewClient(props)
+	return NewAdminClient(props)
+}
+
+// NewAdminClient is NewClient with the client.id of Barnabas's commands as the default. By that id
+// doctor tells a mistyped command from an application that fails.
+func NewAdminClient(props map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
+	props = maps.Clone(props)
+	DefaultClientID(props, "barnabas")
+	return NewClient(props, more...)
 }
 
 const dialTimeout = 10 * time.Second

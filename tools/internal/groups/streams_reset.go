@@ -113,7 +113,7 @@ func streamsReset(cmd cli.Command, set *options.Set) (complete bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	client, err := connect.NewClient(props)
+	client, err := connect.NewAdminClient(props)
 	if err != nil {
 		return false, err
 	}

@@ -89,7 +89,7 @@ func transactions(out io.Writer, call *subcommands.Call) error {
 	if err != nil {
 		return transactionsFailed("Failed to load admin client properties", err)
 	}
-	client, err := connect.NewClient(props)
+	client, err := connect.NewAdminClient(props)
 	if err != nil {
 		return err
 	}

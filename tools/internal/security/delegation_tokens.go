@@ -121,11 +121,11 @@ func connectForTokens(set *options.Set) (*kgo.Client, error) {
 		return nil, err
 	}
 	if !set.Has("create") || !set.Has("owner-principal") {
-		return connect.NewClient(props)
+		return connect.NewAdminClient(props)
 	}
 	var least kversion.Versions
 	least.SetMaxKeyVersion(kmsg.CreateDelegationToken.Int16(), createForOthers)
-	return connect.NewClient(props, kgo.MinVersions(&least))
+	return connect.NewAdminClient(props, kgo.MinVersions(&least))
 }
 
 // createForOthers is the version of CreateDelegationToken from which on a request can name another

@@ -95,6 +95,11 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 		fmt.Fprintf(&settle, "%s,%d,%d\n", at.Topic, at.ID, to[at])
 	}
 	p.Warnings = warning.ResetOffsets(ctx, c.Cluster, name, committed, to).Texts()
+	newType := c.Cluster.TypeOfNewGroup(ctx, name)
+	p.Warnings = append(p.Warnings, warning.NewGroupType(name, newType).Texts()...)
+	if newType == queues.Type {
+		p.Commands = p.Commands[:1] // kafka-consumer-groups would create a consumer group
+	}
 	for _, one := range clamped {
 		p.Warnings = append(p.Warnings, one.String()+".")
 	}

@@ -36,6 +36,7 @@ type Client interface {
 	DeleteRecords(ctx context.Context, before map[plan.Partition]int64) (map[plan.Partition]int64, map[plan.Partition]error, error)
 	OffsetsToDelete(ctx context.Context, group, scope string) (map[plan.Partition]int64, error)
 	ForgetOffsets(ctx context.Context, group string, partitions []plan.Partition) (map[plan.Partition]error, error)
+	TypeOfNewGroup(ctx context.Context, name string) string
 	QuotasOf(ctx context.Context, entity admin.QuotaEntity) (map[string]float64, error)
 	AlterQuotas(ctx context.Context, entity admin.QuotaEntity, ops []admin.QuotaOp, validateOnly bool) error
 	AlterUser(ctx context.Context, name string, set []cluster.NewPassword, remove []admin.ScramMechanism) error
@@ -74,6 +75,9 @@ func clientOf(c Cluster) Client {
 
 // Basic makes a Client of another program's Cluster.
 type Basic struct{ Cluster }
+
+// TypeOfNewGroup has no choice to report: such a Cluster does not cover share groups.
+func (Basic) TypeOfNewGroup(context.Context, string) string { return "" }
 
 // LogEndOffsets leaves out the offsets that are unknown.
 func (b Basic) LogEndOffsets(ctx context.Context, s *cluster.Snapshot) map[plan.Partition]int64 {

@@ -1,0 +1,119 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/admin/cluster"
+	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/drift"
+	"barnabas/internal/extension"
+)
+
+func TestNamesThatAreNearlyTheSame(t *testing.T) {
+	for pair, want := range map[string]bool{
+		"orders ordres": true, "orders order": true, "orders Orders": true, "shop.orders shop_orders": true, "shop.orders shop.orderz": true,
+		"userevents user-events": true, "orders orders": false, "orders-v1 orders-v2": false, "orders1 orders2": false, "orders orders2": false,
+		"orders-eu orders-us": false, "orders-a orders-b": false, "orders offers": false, "orders orders.dlq": false,
+	} {
+		a, b, _ := strings.Cut(pair, " ")
+		assert.Equal(t, want, nearlySame(a, b), pair)
+	}
+}
+
+func TestMistakesWithoutAnError(t *testing.T) {
+	writes := func(id, topic string) extension.Client {
+		return extension.Client{ClientKey: extension.ClientKey{ID: id}, Topics: []extension.ClientTopic{{Topic: topic, Read: extension.Never}}}
+	}
+	reads := func(id, topic string) extension.Client {
+		return extension.Client{ClientKey: extension.ClientKey{ID: id}, Topics: []extension.ClientTopic{{Topic: topic, Written: extension.Never}}}
+	}
+	outOfRange := func(id string) extension.Client {
+		once := extension.Refusal{Cause: extension.OutOfRange, Name: "orders", Seconds: 1, Episode: extension.Episode{Count: 1}}
+		return extension.Client{ClientKey: extension.ClientKey{ID: id}, Refusals: []extension.Refusal{once}}
+	}
+	for name, c := range map[string]struct {
+		clients []extension.Client
+		sizes   []int64 // of the partitions of orders
+		want    string
+	}{
+		"a producer's typo":            {[]extension.Client{writes("shop", "ordres")}, nil, "topic_maybe_misspelt: client shop"},
+		"an operator has looked at it": {[]extension.Client{writes("shop", "ordres"), reads("barnabas", "ordres")}, nil, "topic_maybe_misspelt: client shop"},
+		"a consumer's typo":            {[]extension.Client{writes("shop", "orders"), reads("mail", "ordres")}, nil, "topic_maybe_misspelt: client mail"},
+		"both topics are in use":       {[]extension.Client{writes("shop", "ordres"), reads("mail", "ordres")}, nil, ""},
+		"a constant key":               {[]extension.Client{writes("shop", "orders")}, []int64{0, 1 << 20, 100}, "partition_hot: one partition"},
+		"one sticky batch":             {[]extension.Client{writes("shop", "orders")}, []int64{0, 16 << 10, 0}, ""},
+		"uneven keys":                  {[]extension.Client{writes("shop", "orders")}, []int64{1 << 20, 4 << 20, 1 << 20}, ""},
+		"a size is unknown":            {[]extension.Client{writes("shop", "orders")}, []int64{0, 1 << 20}, ""},
+		"no longer written":            {nil, []int64{0, 1 << 20, 0}, ""},
+		"records expired unread":       {[]extension.Client{outOfRange("mail")}, nil, "records_skipped: consumers"},
+		"a mirror skips ahead":         {[]extension.Client{outOfRange("barnabas-mirror")}, nil, ""},
+	} {
+		s := healthyCluster()
+		typo := s.Topics[1]
+		typo.Name = "ordres"
+		s.Topics = append(s.Topics, typo)
+		s.Clients = viewOf(c.clients...)
+		for _, p := range typo.Partitions {
+			s.Dirs[1][0].Replicas = append(s.Dirs[1][0].Replicas, cluster.DirReplica{Partition: plan.Partition{Topic: typo.Name, ID: p.ID}})
+		}
+		for id, size := range c.sizes {
+			s.Dirs[1][0].Replicas = append(s.Dirs[1][0].Replicas, cluster.DirReplica{Partition: plan.Partition{Topic: "orders", ID: int32(id)}, Size: size})
+		}
+		found, _ := Doctor(s, "h:1")
+		if c.want == "" {
+			assert.Empty(t, found, name)
+		} else if assert.Len(t, found, 1, name) {
+			assert.Contains(t, string(found[0].Severity)+" "+found[0].Rule+": "+found[0].Summary, "note "+c.want, name)
+		}
+	}
+}
+
+func TestBrokersWithDifferentConfigs(t *testing.T) {
+	// A value in brackets is a default.
+	configs := func(text string) map[string]drift.Value {
+		values := map[string]drift.Value{}
+		for pair := range strings.FieldsSeq(text) {
+			name, value, _ := strings.Cut(pair, "=")
+			values[name] = drift.Value{Text: strings.Trim(value, "[]"), Default: strings.HasPrefix(value, "[")}
+		}
+		return values
+	}
+	for _, c := range []struct{ most, third, want string }{
+		{"message.max.bytes=9000000", "message.max.bytes=[1048588]", "warning brokers differ in message.max.bytes (1048588 on broker 3; 9000000 on brokers 1, 2)"},
+		{"log.retention.hours=[168]", "log.retention.minutes=1 log.retention.hours=[168]", "warning brokers differ in log.retention.ms (60000 on broker 3;"},
+		{"authorizer.class.name=a.B", "authorizer.class.name=[]", "warning brokers differ in authorizer.class.name (none on broker 3;"},
+		{"num.partitions=3 auto.create.topics.enable=true", "num.partitions=1 auto.create.topics.enable=false", "note brokers differ in auto.create.topics.enable"},
+		{"log.retention.hours=[168]", "log.retention.ms=604800000 log.retention.hours=[168]", ""},
+		{"log.cleanup.policy=compact,delete", "log.cleanup.policy=delete,compact", ""},
+		{"message.max.bytes=[1048588]", "message.max.bytes=[1000012]", ""},
+		{"message.max.bytes=9000000", "", ""},
+	} {
+		s := healthyCluster()
+		s.ComparedConfigs = drift.Configs{1: configs(c.most), 2: configs(c.most), 3: configs(c.third)}
+		found, _ := Doctor(s, "h:1")
+		if c.want == "" {
+			assert.Empty(t, found, c.third)
+		} else if assert.Len(t, found, 1, c.third) {
+			assert.Contains(t, string(found[0].Severity)+" "+found[0].Summary, c.want)
+			assert.Equal(t, []int32{3}, found[0].BrokerIDs())
+		}
+	}
+}
+
+func TestMoreConsumersAreNotAdvisedForOnePartition(t *testing.T) {
+	advice := func(lags ...int64) string {
+		var f Finding
+		var list []cluster.GroupPartition
+		for id, n := range lags {
+			list = append(list, cluster.GroupPartition{Partition: plan.Partition{Topic: "orders", ID: int32(id)}, End: n})
+		}
+		blameOnePartition(&f, list)
+		return f.Advice
+	}
+	assert.Contains(t, advice(0, 4000, 3), "key is not constant")
+	assert.Empty(t, advice(2000, 4000, 3000))
+	assert.Empty(t, advice(4000))
+}
