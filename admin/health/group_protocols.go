@@ -52,3 +52,13 @@ func (d doctor) groupsOfProtocol(protocol string) []string {
 	}
 	return slices.DeleteFunc(d.groupNames(), func(name string) bool { return !isShareGroup(d.s.Groups[name]) })
 }
+
+// expiringShareState is internalTopicsNotCompacted for share groups, whose topic is not compacted.
+func (d doctor) expiringShareState() []Finding {
+	t, exists := topicNamed(d.s, topicref.ShareState)
+	if !exists || max(numericTopicConfig(t, "retention.ms"), numericTopicConfig(t, "retention.bytes")) < 0 {
+		return nil
+	}
+	return []Finding{{Rule: "share_state_expires", Subjects: []string{t.Name}, About: []finding.Subject{finding.Topic(t.Name)},
+		Summary: t.Name + " has a limited retention: share groups can lose their start offsets and acknowledgements"}}
+}

@@ -77,3 +77,13 @@ func TestMinISRAboveTheFactorFailsOnlyBeforeKafka37(t *testing.T) {
 		assert.Equal(t, []string{want}, rules(found))
 	}
 }
+
+func TestTheShareStateTopicMustNotExpire(t *testing.T) {
+	for retention, want := range map[string][]string{"-1": nil, "604800000": {"critical share_state_expires"}} {
+		s := healthyCluster()
+		s.Topics[0].Name = "__share_group_state"
+		s.Topics[0].Settings = map[string]string{"cleanup.policy": "delete", "retention.ms": retention, "retention.bytes": "-1"}
+		found, _ := Doctor(s, "h:1")
+		assert.Equal(t, want, rules(found))
+	}
+}

@@ -1,16 +1,16 @@
 package dynconfig
 
 import (
-	"barnabas/broker/internal/statetopic"
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
 )
 
-// ExpiringInternalTopics tells, for each internal topic that has to keep its old records, whether its
-// configs let retention delete them. It leaves out the topics whose configs this broker has not read.
+// ExpiringInternalTopics tells, for each internal topic, whether its configs let retention delete records
+// that are in use. It leaves out the topics whose configs this broker has not read.
 func (m *Manager) ExpiringInternalTopics() map[string]bool {
 	values, expiring := m.Values(), map[string]bool{}
-	for _, topic := range []string{statetopic.Offsets, statetopic.Transactions, topicref.RemoteMetadata} {
+	for _, internal := range topicref.InternalTopics {
+		topic := internal.Name
 		m.mu.Lock()
 		overrides, known := m.mu.topics[topic]
 		m.mu.Unlock()
@@ -25,8 +25,8 @@ func (m *Manager) ExpiringInternalTopics() map[string]bool {
 // another release may apply them.
 func expires(broker *config.Values, topic string, overrides map[string]string) bool {
 	stored := logConfig(broker, "", overrides)
-	if topic == topicref.RemoteMetadata {
-		return stored.RetentionMs >= 0 || stored.RetentionBytes >= 0
+	if topicref.Lookup(topic).Compacted() {
+		return stored.CleanupDelete
 	}
-	return stored.CleanupDelete
+	return stored.RetentionMs >= 0 || stored.RetentionBytes >= 0
 }

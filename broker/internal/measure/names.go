@@ -44,7 +44,7 @@ var (
 	uncreatableTopic  = gauge("barnabas_internal_topic_awaited",
 		"1 if a client has waited for it in the last 5 minutes. Present for each coordinator's topic that needs more brokers than are alive, with the label topic.")
 	expiringTopic = gauge("barnabas_internal_topic_expires",
-		"1 if retention may delete the group offsets, transactions or remote segment metadata in an internal topic, with the label topic.")
+		"1 if retention may delete records of an internal topic that are in use, with the label topic.")
 	protocolRefused = gauge("barnabas_group_protocol_refused",
 		"1 if a group was refused for it in the last 5 minutes. Present for each group protocol that other brokers lack, with the label protocol.")
 )

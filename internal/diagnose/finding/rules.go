@@ -360,6 +360,9 @@ var Table = []Section{
 	{"Topic configs", []Rule{
 		rule("internal_topic_not_compacted", Critical, Standing, "Retention deletes committed offsets or transaction state.", "set cleanup.policy=compact").
 			alerts("BarnabasInternalTopicExpires"),
+		rule("share_state_expires", Critical, Standing, "`__share_group_state` has a limited retention, which deletes the start offsets of quiet share groups.",
+			"set its retention.ms and retention.bytes to -1; the brokers remove outdated records themselves").
+			alerts("BarnabasInternalTopicExpires"),
 		rule("retention_paused", Warning, Soon, "A topic still has the overrides with which `barnabas recover` or `barnabas backup restore` pauses retention and compaction.",
 			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery or the restore printed. "+
 				"For a topic that should keep all records, delete its override of unclean.leader.election.enable"),
