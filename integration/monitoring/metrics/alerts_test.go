@@ -68,7 +68,7 @@ func (m *monitored) await(before alerting.Samples, watched []string, want ...str
 			addresses = append(addresses, address)
 		}
 	}
-	for deadline := time.Now().Add(3 * patience); ; time.Sleep(time.Second) {
+	for deadline := time.Now().Add(3 * patience); ; time.Sleep(2 * time.Second) {
 		var err error
 		samples, err = alerting.Scrape(addresses...)
 		if err == nil {
@@ -235,9 +235,9 @@ func TestABrokerWithoutTheShareProtocolAlerts(t *testing.T) {
 }
 
 // cutOff starts a cluster whose second broker gets its requests through a proxy.
-func cutOff(t *testing.T, configs ...string) (*monitored, *cluster.Proxy) {
+func cutOff(t *testing.T, n int, configs ...string) (*monitored, *cluster.Proxy) {
 	lane.Program(t, "promtool")
-	m := prepareMonitored(t, 2, configs...)
+	m := prepareMonitored(t, n, configs...)
 	advertised := cluster.FreeAddr(t)
 	m.Brokers[1].Set("advertised.listeners", "PLAINTEXT://"+advertised)
 	proxy := cluster.StartProxy(t, advertised, m.Brokers[1].Addr, func(c *cluster.ProxyConn) { c.Forward(nil, nil) })
@@ -246,7 +246,7 @@ func cutOff(t *testing.T, configs ...string) (*monitored, *cluster.Proxy) {
 
 func TestStaleMetadataAlerts(t *testing.T) {
 	t.Parallel()
-	m, proxy := cutOff(t)
+	m, proxy := cutOff(t, 3)
 	m.awaitQuiet()
 	proxy.Stop()
 	m.write(zkstate.TopicPath("orders"), `{"version":1,"partitions":{"0":[1]}}`)
@@ -256,12 +256,13 @@ func TestStaleMetadataAlerts(t *testing.T) {
 
 	m.zooKeeper.Stop()
 	m.Brokers[0].Kill(t)
+	m.Brokers[2].Kill(t)
 	m.awaitFiring("BarnabasMetadataOutdated")
 }
 
 func TestStuckWritesAlert(t *testing.T) {
 	t.Parallel()
-	m, proxy := cutOff(t, "barnabas.broker.failure.timeout.ms=0", "replica.lag.time.max.ms=600000")
+	m, proxy := cutOff(t, 2, "barnabas.broker.failure.timeout.ms=0", "replica.lag.time.max.ms=600000")
 	m.create("orders", 2, 1)
 	m.produce("orders", 1)
 	m.awaitQuiet()
@@ -283,24 +284,21 @@ func dialTo(address string) func(context.Context, string, string) (net.Conn, err
 func TestFaultsOfMirrorsAlert(t *testing.T) {
 	lane.Program(t, "promtool")
 	t.Parallel()
-	source, m := prepareMonitored(t, 2).up(), prepareMonitored(t, 2, "min.insync.replicas=2").up()
-	source.create("orders", 1, 2)
+	source, m := prepareMonitored(t, 1).up(), prepareMonitored(t, 2).up()
+	cluster.CreateTopic(t, dial(t, source.Cluster), "orders", 2, 1) // each broker gets one partition of the copy
 	source.produce("orders", 1)
 	file := filepath.Join(t.TempDir(), "east.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("name: east\nsource: {bootstrap-server: '"+source.Bootstrap()+"'}\ntopics: [orders]\n"), 0o600))
 	m.must("mirror create " + file)
-	m.WaitWhole(t, "orders", 1, 2)
+	m.WaitWhole(t, "orders", 2, 1)
 	m.awaitQuiet()
 
 	// The declaration of another registration is what an older release leaves behind.
 	m.write("/cluster/barnabas_mirroring/2", `{"version":1,"broker_epoch":1}`)
 	m.awaitFiring("BarnabasMirrorUnawareBrokers")
-	m.Brokers[1].Stop(t)
-	m.Brokers[1].Start(t)
-	m.WaitWhole(t, "orders", 1, 2)
-	m.awaitQuiet()
 
 	m.Brokers[1].Stop(t)
+	m.await(nil, []string{"BarnabasMirrorUnawareBrokers"})
 	failover := exec.CommandContext(t.Context(), cluster.Binary(t), "mirror", "failover", "east", "--yes", "--bootstrap-server", m.Brokers[0].Addr)
 	require.NoError(t, failover.Start())
 	t.Cleanup(func() { _ = failover.Wait() }) // the test's context has killed it
