@@ -358,6 +358,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Backup {{ $labels.instance }} lacks records that the cluster deleted before they were copied. `barnabas backup status` lists them."
+      - alert: BarnabasQueueStalled
+        expr: max without (instance) (barnabas_share_group_stalled) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} is stuck on {{ $labels.topic }}-{{ $labels.partition }} ({{ $labels.cause }}). `barnabas doctor` has the remedy."
+      # These counters move with the group's coordinator, and increase() would miss a rise during the move.
+      - alert: BarnabasQueueRecordsExpired
+        expr: |
+          max without (instance) (barnabas_share_group_expired_records_total) - min without (instance) (min_over_time(barnabas_share_group_expired_records_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }}-{{ $labels.partition }} were deleted before share group {{ $labels.group }} had finished them. `barnabas doctor` has their number."
+      - alert: BarnabasQueueDeadWithoutLetter
+        expr: |
+          max without (instance) (barnabas_share_group_dead_without_letter_total) - min without (instance) (min_over_time(barnabas_share_group_dead_without_letter_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }}-{{ $labels.partition }} died in share group {{ $labels.group }} without dead letters. `barnabas doctor` has the cause."
       - alert: BarnabasQueueLocksExpire
         expr: rate(barnabas_share_expired_locks_total[5m]) > 0
         for: 15m

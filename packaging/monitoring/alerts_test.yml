@@ -250,6 +250,44 @@ tests:
         exp_alerts:
           - exp_labels: {job: "kafka", mirror: "east", severity: "critical"}
             exp_annotations: {summary: "A promotion or failover of mirror east has not ended, so writes may fail. `barnabas doctor` has the remedy."}
+  - name: BarnabasQueueStalled
+    interval: 1m
+    input_series:
+      - series: 'barnabas_share_group_stalled{job="kafka",instance="b1",group="workers",topic="jobs",partition="0",cause="not_fetched"}'
+        values: _x30 1x40
+    alert_rule_test:
+      - {eval_time: 29m, alertname: BarnabasQueueStalled}
+      - eval_time: 50m
+        alertname: BarnabasQueueStalled
+        exp_alerts:
+          - exp_labels: {job: "kafka", group: "workers", topic: "jobs", partition: "0", cause: "not_fetched", severity: "warning"}
+            exp_annotations: {summary: "Share group workers is stuck on jobs-0 (not_fetched). `barnabas doctor` has the remedy."}
+  - name: BarnabasQueueRecordsExpired
+    interval: 1m
+    input_series:
+      - series: 'barnabas_share_group_expired_records_total{job="kafka",instance="b1",group="workers",topic="jobs",partition="0"}'
+        values: 7x29 997x80
+    alert_rule_test:
+      - {eval_time: 29m, alertname: BarnabasQueueRecordsExpired}
+      - eval_time: 50m
+        alertname: BarnabasQueueRecordsExpired
+        exp_alerts:
+          - exp_labels: {job: "kafka", group: "workers", topic: "jobs", partition: "0", severity: "warning"}
+            exp_annotations: {summary: "Records of jobs-0 were deleted before share group workers had finished them. `barnabas doctor` has their number."}
+      - {eval_time: 100m, alertname: BarnabasQueueRecordsExpired}
+  - name: BarnabasQueueDeadWithoutLetter
+    interval: 1m
+    input_series:
+      - series: 'barnabas_share_group_dead_without_letter_total{job="kafka",instance="b1",group="workers",topic="jobs",partition="0"}'
+        values: 7x29 8x80
+    alert_rule_test:
+      - {eval_time: 29m, alertname: BarnabasQueueDeadWithoutLetter}
+      - eval_time: 50m
+        alertname: BarnabasQueueDeadWithoutLetter
+        exp_alerts:
+          - exp_labels: {job: "kafka", group: "workers", topic: "jobs", partition: "0", severity: "warning"}
+            exp_annotations: {summary: "Records of jobs-0 died in share group workers without dead letters. `barnabas doctor` has the cause."}
+      - {eval_time: 100m, alertname: BarnabasQueueDeadWithoutLetter}
   - name: BarnabasDiskFull
     interval: 1m
     input_series:

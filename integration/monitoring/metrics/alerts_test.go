@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -306,4 +307,34 @@ func TestFaultsOfMirrorsAlert(t *testing.T) {
 
 	m.write(mirrors.Path("east"), "{")
 	m.awaitFiring("BarnabasMirrorUnreadable")
+}
+
+func TestLossesOfAQueueAlert(t *testing.T) {
+	lane.Program(t, "promtool")
+	t.Parallel()
+	m := prepareMonitored(t, 1, protocolsConfig+"=classic,consumer,share", "share.coordinator.state.topic.num.partitions=1").up()
+	m.create("jobs", 1)
+	m.produce("jobs", 1)
+	m.must("group reset workers --share --topic jobs --to-earliest")
+	var before alerting.Samples
+	cluster.Eventually(t, patience, func() bool {
+		before = m.awaitQuiet()
+		return strings.Contains(fmt.Sprint(before), "barnabas_share_group_expired_records_total{")
+	})
+
+	const dead, expired = "BarnabasQueueDeadWithoutLetter", "BarnabasQueueRecordsExpired"
+	m.FinishShared(t, "workers", "jobs", 1, kgo.AckReject)
+	m.await(before, []string{dead, expired}, dead)
+	m.produce("jobs", 10)
+	m.must("topic delete-records jobs --all --yes")
+	m.await(before, []string{dead, expired}, dead, expired)
+
+	m.must("group reset other --share --topic jobs --to-latest")
+	m.must("topic delete __share_group_state --purge --yes")
+	m.awaitOutput("doctor", "state of share group workers cannot be read")
+	m.must("group delete other --yes") // creates the topic again, without the state of workers
+	scraped := fmt.Sprint(before, m.await(nil, []string{"BarnabasQueueStalled"}, "BarnabasQueueStalled"))
+	for _, name := range regexp.MustCompile(`barnabas_share_\w+`).FindAllString(read(t, monitoring+"dashboard.json"), -1) {
+		require.True(t, strings.Contains(scraped, name+"{"), "the dashboard shows %s", name)
+	}
 }

@@ -126,6 +126,10 @@ func queriesWithData(t *testing.T) (queries []string) {
 				// Only a disk that fills has a forecast; integration/faults/fulldisk checks the series.
 				expr += " or vector(0)"
 			}
+			if strings.Contains(expr, "barnabas_share_group_") {
+				// These brokers have no share groups; TestLossesOfAQueueAlert checks the series.
+				expr += " or vector(0)"
+			}
 			queries = append(queries, expr)
 		}
 	}

@@ -290,17 +290,21 @@ var Table = []Section{
 		rule("queue_stuck", Warning, Now, "A share group's state is missing, its leader has failed to read or write for a minute, "+
 			"its members always acknowledge too late or have not fetched waiting records for five minutes, "+
 			"or records wait behind one that is unfinished for twice the lock duration times the delivery limit.",
-			"reset the group, fix the leader's error, or restart the member, as the finding says"),
+			"reset the group, fix the leader's error, or restart the member, as the finding says").
+			alerts("BarnabasQueueStalled"),
 		rule("dead_letter_topic_unusable", Warning, Soon, "A share group's dead-letter topic is missing, not enabled, compacted, or lacks the required prefix.",
 			"create or enable the topic, or correct the group's errors.deadletterqueue.topic.name", "dead_letters_refused"),
 		rule("queue_records_expired", Warning, Contained, "Records were deleted before a share group had finished them. A note after 24 hours, until the group's next reset.",
 			"produce these jobs again; the log of the partition's leader gives their offsets at the group's next fetch. "+
-				"Raise the topic's retention, or add members", "offsets_before_start"),
+				"Raise the topic's retention, or add members", "offsets_before_start").
+			alerts("BarnabasQueueRecordsExpired"),
 		rule("dead_without_letter", Warning, Contained, "Records died in a share group that had no dead-letter topic. A note after 24 hours, until the group's next reset.",
 			"set the group's errors.deadletterqueue.topic.name, or let the members accept the records that may be discarded. "+
-				"Search the log of the partition's leader for \"without dead letters\", which gives the offsets; their topic keeps the records until its retention ends"),
+				"Search the log of the partition's leader for \"without dead letters\", which gives the offsets; their topic keeps the records until its retention ends").
+			alerts("BarnabasQueueDeadWithoutLetter"),
 		rule("dead_letters_refused", Warning, Contained, "A share group's dead-letter topic has refused letters. A note after 24 hours, until the group's next reset.",
-			"search the log of the partition's leader for \"without dead letters\", which gives the offsets and the reason; their topic keeps the records until its retention ends"),
+			"search the log of the partition's leader for \"without dead letters\", which gives the offsets and the reason; their topic keeps the records until its retention ends").
+			alerts("BarnabasQueueDeadWithoutLetter"),
 		rule("group_blocked", Warning, Now, "A group waits behind an open transaction.",
 			"make that producer commit or abort, or wait for its transaction.timeout.ms; restarting the consumer does not help"),
 		rule("group_stalled", Warning, Now, "A group has records to consume, and has not moved for longer than its commit interval explains.",
