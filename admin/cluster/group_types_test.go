@@ -91,6 +91,8 @@ func (s *subject) behind(waitedMs int64) {
 func (s *subject) stall() {
 	s.behind(60 * minutes)
 	s.commits.ChangedMs, s.commits.LastMs, s.status.StalledMs = 60*minutes, 60*minutes, 60*minutes
+	s.status.WindowFull = true
+	s.status.Holder = "m"
 }
 
 func (s *subject) empty() {

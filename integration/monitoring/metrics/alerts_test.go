@@ -248,6 +248,7 @@ func cutOff(t *testing.T, n int, configs ...string) (*monitored, *cluster.Proxy)
 func TestStaleMetadataAlerts(t *testing.T) {
 	t.Parallel()
 	m, proxy := cutOff(t, 3)
+	m.create("events", 1, 2, 3) // a broker misses only peers with replicas
 	m.awaitQuiet()
 	proxy.Stop()
 	m.write(zkstate.TopicPath("orders"), `{"version":1,"partitions":{"0":[1]}}`)
