@@ -167,6 +167,8 @@ func (s *subject) results() (names []string) {
 		if p.Member != nil {
 			g.Clients = map[string]string{"m": "client"}
 		}
+		s.status.End = p.End
+		s.status.LastStable = s.backlog.Stable
 		p.Queue = &queues.Partition{Group: g, Lag: max(0, p.End-p.Current), Status: &s.status}
 	}
 	s.snapshot.Groups = map[string][]cluster.GroupPartition{"g": {p}}
