@@ -186,6 +186,10 @@ func (s *Service) Follow(ctx context.Context, events <-chan zkstate.Event) {
 		if definitions && err == nil {
 			err = s.readDefinitions(ctx)
 		}
+		// Also without mirrors: the first one, or a restore, may be needed while this broker is down.
+		if err == nil {
+			err = s.declare(ctx)
+		}
 		if err != nil && ctx.Err() == nil {
 			if retry = time.After(time.Second); err.Error() != logged && !errors.Is(err, zkstate.ErrSessionExpired) {
 				logged = err.Error()
@@ -243,7 +247,7 @@ func (s *Service) readDefinitions(ctx context.Context) error {
 	}
 	controller, err := zkstate.DecodeController(results[0].Data)
 	s.apply(defined, err == nil && controller.BrokerID == s.cfg.BrokerID)
-	return s.declare(ctx)
+	return nil
 }
 
 func (s *Service) apply(defined map[string]*mirrors.Mirror, active bool) {

@@ -93,13 +93,13 @@ var rows = []row{
 	{line: "user remove $N --yes", prepare: steps(writePassword, runs("user add $N < lines")), result: znodeLacks(userConfig, "SCRAM"), stoppedBy: noController | interrupted},
 
 	{line: "mirror create mirror.yaml", prepare: writeMirror, alone: true, result: soon(endOffset("$N-copy", 2)),
-		stoppedBy: brokerDown | noController | interrupted, limitedBy: rackMissing},
+		stoppedBy: noController | interrupted, limitedBy: rackMissing},
 	{line: "mirror update mirror.yaml", prepare: steps(createMirror, limitMirror), alone: true, result: znodeHas(mirrorZnode, "5000000"), stoppedBy: noController},
 	{line: "mirror pause $N", prepare: createMirror, alone: true, result: znodeHas(mirrorZnode, `"paused":true`), stoppedBy: noController},
 	{line: "mirror resume $N", prepare: steps(createMirror, runs("mirror pause $N")), alone: true, result: znodeLacks(mirrorZnode, "paused"), stoppedBy: noController},
 	{line: "mirror promote $N --quiet-time 100ms --yes", prepare: createMirror, alone: true, result: znodeHas(promoted, ""), stoppedBy: noController},
 	{line: "mirror failover $N --yes", prepare: createMirror, alone: true, result: znodeHas(promoted, ""), stoppedBy: noController},
-	{line: "mirror failback mirror.yaml --yes", prepare: failOver, alone: true, result: znodeHas("/cluster/barnabas_mirrored/$N", "following"), stoppedBy: brokerDown | noController},
+	{line: "mirror failback mirror.yaml --yes", prepare: failOver, alone: true, result: znodeHas("/cluster/barnabas_mirrored/$N", "following"), stoppedBy: noController},
 	{line: "mirror delete $N --yes", prepare: steps(createMirror, runs("mirror failover $N --yes")), alone: true, result: znodeLacks(mirrorZnode, ""),
 		stoppedBy: noController | interrupted},
 	{line: "mirror drill start $N --yes", prepare: createMirror, alone: true, result: znodeHas(copyZnode, `"promoting"`), stoppedBy: noController},
@@ -107,7 +107,7 @@ var rows = []row{
 		stoppedBy: noController},
 	{line: "backup run $PWD --topic $N --once", alone: true, result: prints("barnabas backup verify $PWD", `(?s)20.1 kB of records.*Nothing is missing`)},
 	{line: "backup restore $PWD --topic $N --as $N-copy --yes", prepare: runs("backup run $PWD --topic $N --once"), alone: true,
-		result: all(endOffset("$N-copy", seededRecords), znodeLacks(copyZnode, "")), stoppedBy: brokerDown | rackMissing | noController},
+		result: all(endOffset("$N-copy", seededRecords), znodeLacks(copyZnode, "")), stoppedBy: rackMissing | noController},
 
 	{line: "log scrub --topic $N", result: printed(`(?m)^3 +[34] +[\d.]+ kB +0 `), stoppedBy: brokerDown},
 	{line: "log skip --topic $N:0 --offsets 4-4 --yes", prepare: damageAllReplicas, alone: true, result: soon(prints("barnabas consume $N:0 --from 4 --max 1 -f %o", "^5")),
@@ -267,9 +267,12 @@ func openTransaction(s *scene) {
 	require.NoError(s, producer.ProduceSync(s.Context(), &kgo.Record{Topic: s.name}).FirstErr())
 }
 
-func recordLoss(s *scene) {
-	const loss = `{"version":1,"elections":[{"partition":0,"time":1796000000000,"cause":"timed","leader":2,"leader_epoch":7,"end":20,"committed":25}]}`
-	require.NoError(s, s.zk.CreateRecursive(s.Context(), s.expand("/cluster/barnabas_losses/$N"), []byte(loss)))
+func recordLoss(s *scene) { s.recordElection(25) }
+
+// recordElection records that a log which ends at 20 was elected, while this offset was known as committed.
+func (s *scene) recordElection(committed int) {
+	const loss = `{"version":1,"elections":[{"partition":0,"time":1796000000000,"cause":"timed","leader":2,"leader_epoch":7,"end":20,"committed":%d}]}`
+	require.NoError(s, s.zk.CreateRecursive(s.Context(), s.expand("/cluster/barnabas_losses/$N"), fmt.Appendf(nil, loss, committed)))
 }
 
 // damageAllReplicas changes a byte of offset 4, and lets a scrub find it.
