@@ -30,11 +30,11 @@ var adviceSites = map[string]string{
 	"internalTopicsNotCompacted: suggestTopicOverride": "internal_topic_not_compacted",
 	"leftoverThrottles: alterTopic":                    "leftover_throttles",
 	"leftoverThrottles: kafka-configs":                 "leftover_throttles",
-	"lossRemedy: log clear-loss":                       "data_loss",
+	"lossRemedy: log clear-loss":                       "data_loss possible_data_loss",
 	"minISRAboveReplicas: minISRCommand":               "min_isr_above_replicas",
 	"minISRToleratesNoFailure: lowerMinISRCommand":     "min_isr_leaves_no_room",
-	"mirrorRemedy: mirror resume":                      "mirror_paused mirror_gap",
 	"missingRemedy: commandWithOperands":               "mirror_not_ready mirror_access_unknown",
+	"mirrorRemedy: mirror resume":                      "mirror_paused mirror_gap mirror_stopped",
 	"offsetsOutOfRange: group reset":                   "offsets_before_start offsets_beyond_end",
 	"preferredElectionRemedy: elect":                   "leaders_not_preferred",
 	"preferredElectionRemedy: kafka-leader-election":   "leaders_not_preferred",
@@ -109,9 +109,9 @@ func changingSite(node ast.Node, readers map[string]bool) (name string, descend 
 	return name, false
 }
 
-func changingSites(t *testing.T) (sites []string) {
-	readers := map[string]bool{"consume": true} // without --group
-	eachCommand("", program.Table(), func(name string, c *cli.Command) { readers[name] = readers[name] || !changes(c) })
+// eachDeclaration visits the functions, variables and constants of admin/health. A group has the name
+// of its first member.
+func eachDeclaration(t *testing.T, visit func(name string, declaration ast.Decl)) {
 	files, err := filepath.Glob("../../../admin/health/*.go")
 	require.NoError(t, err)
 	for _, path := range files {
@@ -121,19 +121,33 @@ func changingSites(t *testing.T) (sites []string) {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
 		require.NoError(t, err)
 		for _, declaration := range file.Decls {
-			function, ok := declaration.(*ast.FuncDecl)
-			if !ok || isBuilder(function.Name.Name) {
-				continue
-			}
-			ast.Inspect(function.Body, func(node ast.Node) bool {
-				name, descend := changingSite(node, readers)
-				if name != "" {
-					sites = append(sites, function.Name.Name+": "+name)
+			switch d := declaration.(type) {
+			case *ast.FuncDecl:
+				visit(d.Name.Name, d)
+			case *ast.GenDecl:
+				if values, ok := d.Specs[0].(*ast.ValueSpec); ok {
+					visit(values.Names[0].Name, d)
 				}
-				return descend
-			})
+			}
 		}
 	}
+}
+
+func changingSites(t *testing.T) (sites []string) {
+	readers := map[string]bool{"consume": true} // without --group
+	eachCommand("", program.Table(), func(name string, c *cli.Command) { readers[name] = readers[name] || !changes(c) })
+	eachDeclaration(t, func(function string, declaration ast.Decl) {
+		if isBuilder(function) {
+			return
+		}
+		ast.Inspect(declaration, func(node ast.Node) bool {
+			name, descend := changingSite(node, readers)
+			if name != "" {
+				sites = append(sites, function+": "+name)
+			}
+			return descend
+		})
+	})
 	slices.Sort(sites)
 	return slices.Compact(sites)
 }

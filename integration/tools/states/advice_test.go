@@ -32,7 +32,10 @@ type advice struct {
 	brokers  []string // their configs; $STORE is a directory
 	stage    func(*scene)
 	inAdvice bool // the command is quoted in the advice, since only the operator can decide on it
-	partly   bool // a part of the finding stays, without a command
+	// typed is what the operator makes of a command that the advice names without its arguments. It is
+	// run in place of the finding's commands.
+	typed  string
+	partly bool // a part of the finding stays, without a command
 	// copies holds back new replicas until the writes have been tried, so that the test sees the time
 	// during the reassignment.
 	copies bool
@@ -61,18 +64,31 @@ var advised = []advice{
 	{rule: "leaders_not_preferred", stage: moveLeader},
 	{rule: "leaders_not_preferred", variant: "with a broker down", replicas: "1:2:3,4:2:3,3:1:2", stage: steps(moveLeader, crashes(3)), partly: true},
 	{rule: "broker_missing", stage: crashes(3), copies: true},
+	{rule: "broker_missing", variant: "during a reassignment", replicas: "1:2:3", stage: steps(holdPlan, crashes(4)), copies: true,
+		typed: "broker drain 4 --wait"},
 	{rule: "offline_partitions", replicas: "2:3", topic: []string{"min.insync.replicas=1"}, stage: loseISR},
 	{rule: "reassignment_stalled", variant: "by a throttle", stage: steps(enlargeLog, holdPlan)},
+	{rule: "reassignment_stalled", variant: "with a higher throttle", stage: steps(enlargeLog, holdPlan), typed: "reassign throttle 100MB/s"},
 	{rule: "reassignment_stalled", variant: "by a broker", replicas: "1:2:3", stage: steps(holdPlan, crashes(4))},
 	{rule: "offsets_beyond_end", stage: func(s *scene) { s.commit(1000) }},
 	{rule: "offsets_before_start", stage: steps(commit, runs("topic delete-records $N:0 --before-offset 9 --yes"))},
 	{rule: "data_loss", stage: recordLoss},
+	{rule: "possible_data_loss", stage: func(s *scene) { s.recordElection(15) }},
 	{rule: "damaged_records_no_copy", stage: damageAllReplicas},
 	{rule: "scrub_disabled", brokers: []string{"barnabas.scrub.enable=false"}},
 	{rule: "scrub_rate_too_low", brokers: []string{"barnabas.scrub.period.ms=10000", "barnabas.scrub.max.bytes.per.second=1024"}},
 	{rule: "client_unknown_topic", inAdvice: true, stage: askForMissingTopic},
 	{rule: "mirror_paused", stage: steps(createMirror, runs("mirror pause $N"))},
 	{rule: "mirror_gap", stage: skipRecordsOfMirror},
+	{rule: "mirror_stopped", variant: "accepting the loss", stage: truncateSource},
+	{rule: "mirror_stopped", variant: "keeping the copy", stage: truncateSource, typed: "mirror failover $N --topic $N-copy"},
+	{rule: "mirror_source_deleted", stage: deleteSource, typed: "topic delete $N-copy"},
+	{rule: "mirror_source_recreated", brokers: []string{"barnabas.deleted.topic.retention.ms=0"}, stage: recreateSource,
+		typed: "mirror failover $N --topic $N-copy"},
+	{rule: "mirror_source_failing", variant: "with the source lost", stage: loseSource, typed: "mirror failover $N"},
+	{rule: "mirror_source_failing", variant: "with the source moved", stage: moveSource, typed: "mirror update mirror.yaml"},
+	{rule: "mirror_conflicts", stage: createConflict, typed: "mirror update mirror.yaml"},
+	{rule: "mirror_long_drill", stage: forgetDrill, typed: "mirror drill end $N"},
 	{rule: "dead_letter_topic_unusable", variant: "missing", inAdvice: true, stage: steps(rejectRecord, runs("topic delete dlq.$N --yes"))},
 	{rule: "dead_letter_topic_unusable", variant: "not enabled", inAdvice: true,
 		stage: steps(rejectRecord, runs("config unset topic dlq.$N errors.deadletterqueue.group.enable --yes"))},
@@ -114,14 +130,6 @@ func askForMissingTopic(s *scene) {
 	producer.Produce(s.Context(), &kgo.Record{Topic: "invoices"}, nil)
 }
 
-func skipRecordsOfMirror(s *scene) {
-	createMirror(s)
-	s.must("barnabas mirror pause $N")
-	s.onOther("produce $N-copy < lines")
-	s.onOther("topic delete-records $N-copy:0 --before-offset 3 --yes")
-	s.must("barnabas mirror resume $N")
-}
-
 func (s *scene) doctor() []finding.Finding {
 	p := s.begin("exec barnabas doctor -o json")
 	s.exitCode(p)
@@ -132,6 +140,8 @@ func (s *scene) doctor() []finding.Finding {
 
 var quotedCommand = regexp.MustCompile("`(barnabas [^`]+)`")
 
+func (a advice) types(command string) bool { return strings.HasPrefix(a.typed+" ", command+" ") }
+
 // commands returns what doctor advises for the rule now.
 func (a advice) commands(s *scene) (commands []string, found bool) {
 	for _, f := range s.doctor() {
@@ -139,6 +149,12 @@ func (a advice) commands(s *scene) (commands []string, found bool) {
 			continue
 		}
 		found = true
+		if a.typed != "" {
+			if slices.ContainsFunc(changingCommandsIn(f.Advice), a.types) {
+				commands = append(commands, "barnabas "+a.typed)
+			}
+			continue
+		}
 		commands = append(commands, f.Commands...)
 		for _, quoted := range quotedCommand.FindAllStringSubmatch(f.Advice, -1) {
 			if a.inAdvice {

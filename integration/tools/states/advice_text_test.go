@@ -1,0 +1,107 @@
+package states
+
+import (
+	"go/ast"
+	"go/token"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/urfave/cli/v2"
+
+	program "barnabas/internal/app/cli"
+	"barnabas/internal/diagnose/finding"
+)
+
+// adviceTexts has the rule of each declaration in admin/health whose text names a changing command.
+var adviceTexts = map[string]string{
+	"addReplaceBrokersCommand": "broker_missing",
+	"damageRemedy":             "damaged_records_no_copy",
+	"fullDiskRemedy":           "disk_full",
+	"stalledReassignments":     "reassignment_stalled",
+	"stuckRemedies":            "queue_stuck",
+}
+
+// evidence is a test file, from the module's root, and a text by which it is seen to do what a command does.
+type evidence struct{ file, text string }
+
+// typedElsewhere has the commands in advice texts, as "RULE: COMMAND", whose states are staged by other
+// tests. None of them touches the replicas or min.insync.replicas of a topic that takes writes.
+var typedElsewhere = map[string]evidence{
+	"backup_damaged: backup undelete":                   {"integration/kafka/backup/locked_test.go", `"undelete"`},
+	"backup_too_old: backup run":                        {"integration/tools/manual/backup_test.go", "backup run"},
+	"client_timestamps_wrong: topic delete-records":     {"integration/tools/applications/applications_test.go", "topic delete-records"},
+	"consumer_protocol_groups: group prepare-handback":  {"integration/kafka/consumergroups/handback_test.go", "prepare-handback"},
+	"consumer_protocol_records: group prepare-handback": {"integration/kafka/consumergroups/operations_test.go", "prepare-handback"},
+	"damaged_records_no_copy: recover remote-metadata":  {"integration/tools/manual/disasters_test.go", "recover remote-metadata"},
+	"disk_full: topic delete-records":                   {"integration/faults/fulldisk/fulldisk_linux_test.go", "DeleteRecordsRequest"},
+	"mirror_promotion_stuck: mirror failover":           {"integration/tools/states/rows_test.go", "mirror failover"},
+	"quarantine_not_empty: unreferenced delete":         {"integration/shipping/compat/last_copy_test.go", `"unreferenced", "delete"`},
+	"queue_stuck: group reset":                          {"integration/tools/native/queues_test.go", "group reset"},
+	"remote_history_hidden: recover attach":             {"internal/app/remoterecovery/attach_test.go", "--set-aside"},
+	"remote_objects_unreferenced: unreferenced delete":  {"internal/engine/tiering/deleted_test.go", "Unreferenced"},
+	"retention_paused: topic alter":                     {"integration/tools/manual/backup_test.go", "barnabas topic alter"},
+	"topic_id_mismatch: zookeeper-shell":                {"integration/tools/applications/applications_test.go", "zookeeper-shell"},
+}
+
+// changingCommandsIn returns the commands that a text names, and that do more than read or check.
+func changingCommandsIn(text string) (names []string) {
+	eachCommand("", program.Table(), func(name string, c *cli.Command) {
+		named := regexp.MustCompile("['`]barnabas "+name+"( [^'`]*)?(['`]|$)").FindAllString(text, -1)
+		onlyShows := !slices.ContainsFunc(named, func(line string) bool { return !strings.Contains(line, "--dry-run") })
+		if changes(c) && !onlyShows && name != "log scrub" {
+			names = append(names, name)
+		}
+	})
+	return names
+}
+
+// commandsInTexts returns "RULE: COMMAND" for the remedies in the table of rules, and for the texts of admin/health.
+func commandsInTexts(t *testing.T) (found []string) {
+	add := func(rule, text string) {
+		for _, name := range changingCommandsIn(text) {
+			found = append(found, rule+": "+name)
+		}
+	}
+	for _, section := range finding.Table {
+		for _, rule := range section.Rules {
+			add(rule.Name, rule.Remedy)
+		}
+	}
+	eachDeclaration(t, func(name string, declaration ast.Decl) {
+		ast.Inspect(declaration, func(node ast.Node) bool {
+			literal, ok := node.(*ast.BasicLit)
+			if !ok || literal.Kind != token.STRING || !strings.Contains(literal.Value, "barnabas ") {
+				return true
+			}
+			text, err := strconv.Unquote(literal.Value)
+			require.NoError(t, err)
+			if len(changingCommandsIn(text)) > 0 && assert.Contains(t, adviceTexts, name, "its text advises a command: name its rule in adviceTexts") {
+				add(adviceTexts[name], text)
+			}
+			return true
+		})
+	})
+	return found
+}
+
+func TestEveryCommandInAnAdviceTextIsRunByATest(t *testing.T) {
+	found := commandsInTexts(t)
+	for _, pair := range found {
+		rule, command, _ := strings.Cut(pair, ": ")
+		if slices.ContainsFunc(advised, func(a advice) bool { return a.rule == rule && a.types(command) }) {
+			continue
+		}
+		e := typedElsewhere[pair]
+		source, err := os.ReadFile("../../../" + e.file)
+		assert.True(t, err == nil && strings.Contains(string(source), e.text), "no test runs %q: stage it in advised, with typed", pair)
+	}
+	for pair := range typedElsewhere {
+		assert.Contains(t, found, pair, "this entry of typedElsewhere is out of date")
+	}
+}
