@@ -166,7 +166,7 @@ func (w *testCluster) failWrites(b *cluster.Broker, name string) fault {
 	return fault{"failing writes", name, func(t testing.TB) {
 		tracer = exec.Command("strace", "-f", "-qq", "-o", "/dev/null", "-p", strconv.Itoa(b.PID()), "-e",
 			"trace=pwrite64,pwritev,fsync,fdatasync", "-e", "inject=pwrite64,pwritev:error=EIO")
-		tracer.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		lane.Bind(tracer)
 		require.NoError(t, tracer.Start())
 	}, func(t testing.TB) {
 		// strace detaches on SIGINT, but may hang if the traced process has just exited.

@@ -218,7 +218,7 @@ func noteVerifiableConsumerLine(s *groupFixture, line string) {
 // these programs commit and leave the group.
 func startMemberProcess(t *testing.T, s *groupFixture, line func(*groupFixture, string), name string, args ...string) func() {
 	cmd := exec.Command(name, args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	lane.Bind(cmd)
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	var complaints strings.Builder
