@@ -57,8 +57,8 @@ func (c *call) ask(prompt string, accept func(string) bool) error {
 // maxAnswerTime limits a prompt of a command that has no timeout.
 const maxAnswerTime = 5 * time.Minute
 
-// awaitAnswer prints a prompt, and waits for read until the command's timeout: nobody types at the
-// terminal of a job under `ssh -tt` or `docker run -t`. remedy says how such a job avoids the prompt.
+// awaitAnswer prints a prompt, and waits for read until the command's timeout: the terminal of a
+// job under `ssh -tt` or `docker run -t` gets no input. remedy says how such a job avoids the prompt.
 func (c *call) awaitAnswer(prompt, remedy string, read func() (string, error)) (string, error) {
 	ctx := c.ctx
 	if c.Duration("timeout") <= 0 || c.restartTimeout == nil && !c.IsSet("timeout") {

@@ -13,7 +13,7 @@ import (
 	"barnabas/internal/diagnose/warning"
 )
 
-// runUnattended runs a command at a terminal at which nobody types, and returns what prompt returned.
+// runUnattended runs a command at a terminal that gets no input, and returns what prompt returned.
 func runUnattended(t *testing.T, change command, flags string, prompt func(*call) error) (err error) {
 	terminal := terminalWith(t, "")
 	_, err = terminal.Read(make([]byte, 1))

@@ -94,7 +94,7 @@ func ProtectionOf(f *File, l Log, now time.Time) Protection {
 }
 
 // Outlasts reports whether a file must stay when its log is moved or its disk is full. What a mirror
-// gives up can be a whole topic, and nobody has asked this cluster to delete it.
+// gives up can be a whole topic, and this cluster has had no request to delete it.
 func (f *File) Outlasts() bool { return f.Protection == Reported || f.Cause == Mirror }
 
 // Obsolete returns why file f, one of the files of log l, is no longer kept, or "" if it is.
