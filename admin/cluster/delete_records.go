@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -174,5 +175,27 @@ func (c *Cluster) DeleteRecords(
 			}
 		}
 	}
+	c.explainTimeouts(ctx, failed)
 	return marks, failed, nil
+}
+
+// explainTimeouts says what a leader's timeout means. It deletes first, and then waits until every live
+// replica has fetched its new log start offset.
+func (c *Cluster) explainTimeouts(ctx context.Context, failed map[plan.Partition]error) {
+	moves := sync.OnceValue(func() Moves {
+		moves, _ := c.Moves(ctx) // only a hint
+		return moves
+	})
+	for p, err := range failed {
+		refusal, ok := errors.AsType[*ResponseError](err)
+		if !ok || refusal.Code != kerr.RequestTimedOut {
+			continue
+		}
+		cause := "a follower is behind"
+		if _, moving := moves()[p]; moving {
+			cause = "the partition is being reassigned"
+		}
+		refusal.Message = fmt.Sprintf("%s The leader has deleted the records, but %s: a replica may keep them until it catches up.",
+			refusal.Code.Description, cause)
+	}
 }

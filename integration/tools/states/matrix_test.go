@@ -52,7 +52,7 @@ var states = []state{
 		obstacle: `(?i)brokers? (id )?\[?3\b|did not respond.*: 3\b|is under-replicated|must be in sync`},
 	{is: moveRunning, name: "a move running", obstacle: `(?i)being reassigned|reassignments? (is|are) (running|in progress)|existing (partition )?assignment|--additional|stalled|moving`,
 		enter: startMoves},
-	{is: interrupted, name: "interrupted and repeated", obstacle: `(?i)already|does not exist|not found|no such|could not find|no deleted topic|existing partition assignment`},
+	{is: interrupted, name: "interrupted and repeated", obstacle: `(?i)already|does not exist|UnknownTopicOrPartition|not found|no such|could not find|no deleted topic|existing partition assignment`},
 	{is: topicsHidden, name: "topics hidden", obstacle: `(?i)may not describe|hidden|ACLs`, enter: hideTopic},
 	{is: rackMissing, name: "a broker without a rack", obstacle: `broker.rack is missing|Not all brokers have rack information`, enter: removeRack},
 	{is: noController, name: "no controller", obstacle: `(?i)controller`, enter: func(s *scene, _ []*scene) { s.blockController() }},
