@@ -1,0 +1,97 @@
+package controlplane
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/cluster"
+	"barnabas/integration/lane"
+	"barnabas/zkstate"
+)
+
+// The plan is larger than a batch. Its topics are small, since Kafka rewrites a topic's znode for
+// each partition.
+const planTopics, planPartitions = 24, 50
+
+func TestKafkasControllerCompletesALargePlanThatBarnabasBegan(t *testing.T) {
+	type moment struct {
+		name    string
+		reached func(zkstate.ReplicaAssignment) bool
+	}
+	for _, at := range lane.Sample(t, []moment{
+		{"at the first start", func(a zkstate.ReplicaAssignment) bool { return slices.Contains(a.Replicas, 3) }},
+		{"at the first completion", func(a zkstate.ReplicaAssignment) bool { return !slices.Contains(a.Replicas, 2) }},
+	}, 1) {
+		t.Run(at.name, func(t *testing.T) {
+			m := startMixed(t, "3.9", "3.9.1", "3.9.1")
+			require.Equal(t, int32(1), m.controller())
+			topics := m.startLargePlan()
+
+			// Eventually polls too seldom to stop the controller between two batches.
+			for deadline := time.Now().Add(timeout); !m.anyAssignment(topics, at.reached); {
+				require.True(t, time.Now().Before(deadline), "the plan does not advance")
+			}
+			m.c.Brokers[0].Kill(t)
+			unfinished := func(a zkstate.ReplicaAssignment) bool { return !slices.Equal(a.Replicas, []int32{3}) }
+			require.True(t, m.anyAssignment(topics, unfinished), "nothing was left for Kafka's controller")
+
+			cluster.Eventually(t, 2*timeout, func() error {
+				_, err := m.zk.One(lane.Patience(t), zkstate.Exists(zkstate.ReassignPartitionsPath))
+				if !errors.Is(err, zkstate.ErrNoNode) || m.anyAssignment(topics, unfinished) {
+					return errors.New("the plan still runs")
+				}
+				return nil
+			})
+			for _, topic := range topics {
+				m.waitISR(topic, 0, 3)
+				require.Equal(t, int64(2), m.endOffset(topic, 0), topic)
+				cluster.Eventually(t, timeout, func() error {
+					if left := m.partitionDirs(2, topic); len(left) > 0 {
+						return fmt.Errorf("broker 2 still has %v", left)
+					}
+					return nil
+				})
+			}
+		})
+	}
+}
+
+// startLargePlan creates topics on broker 2, and requests their reassignment to broker 3 by the znode,
+// which outlasts a controller.
+func (m *mixedCluster) startLargePlan() (topics []string) {
+	var plan []zkstate.Reassignment
+	for i := range planTopics {
+		topic := fmt.Sprintf("wide%02d", i)
+		topics = append(topics, topic)
+		cluster.CreateTopicOn(m.t, m.recordClient, topic, slices.Repeat([][]int32{{2}}, planPartitions))
+		for p := range int32(planPartitions) {
+			plan = append(plan, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition{Topic: topic, Partition: p}, Replicas: []int32{3}})
+		}
+	}
+	for _, topic := range topics {
+		m.write(topic, 0, 2)
+	}
+	_, err := m.zk.One(lane.Patience(m.t), zkstate.Create(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments(plan)))
+	require.NoError(m.t, err)
+	return topics
+}
+
+func (m *mixedCluster) anyAssignment(topics []string, matches func(zkstate.ReplicaAssignment) bool) bool {
+	for _, topic := range topics {
+		r, err := m.zk.One(lane.Patience(m.t), zkstate.Get(zkstate.TopicPath(topic)))
+		require.NoError(m.t, err)
+		assignment, err := zkstate.DecodeTopicAssignment(r.Data)
+		require.NoError(m.t, err)
+		for _, a := range assignment.Partitions {
+			if matches(a) {
+				return true
+			}
+		}
+	}
+	return false
+}
