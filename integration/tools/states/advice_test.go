@@ -77,6 +77,7 @@ var advised = []advice{
 	{rule: "damaged_records_no_copy", stage: damageAllReplicas},
 	{rule: "scrub_disabled", brokers: []string{"barnabas.scrub.enable=false"}},
 	{rule: "scrub_rate_too_low", brokers: []string{"barnabas.scrub.period.ms=10000", "barnabas.scrub.max.bytes.per.second=1024"}},
+	{rule: "broker_configs_differ", brokers: []string{"message.max.bytes=$ID000000"}, typed: "config set broker default message.max.bytes=4000000"},
 	{rule: "client_unknown_topic", inAdvice: true, stage: askForMissingTopic},
 	{rule: "mirror_paused", stage: steps(createMirror, runs("mirror pause $N"))},
 	{rule: "mirror_gap", stage: skipRecordsOfMirror},

@@ -40,6 +40,7 @@ var typedElsewhere = map[string]evidence{
 	"consumer_protocol_records: group prepare-handback": {"integration/kafka/consumergroups/operations_test.go", "prepare-handback"},
 	"damaged_records_no_copy: recover remote-metadata":  {"integration/tools/manual/disasters_test.go", "recover remote-metadata"},
 	"disk_full: topic delete-records":                   {"integration/faults/fulldisk/fulldisk_linux_test.go", "DeleteRecordsRequest"},
+	"mirror_access_unknown: mirror update":              {"integration/tools/manual/secure_standby_test.go", "mirror update"},
 	"mirror_promotion_stuck: mirror failover":           {"integration/tools/states/rows_test.go", "mirror failover"},
 	"quarantine_not_empty: unreferenced delete":         {"integration/shipping/compat/last_copy_test.go", `"unreferenced", "delete"`},
 	"queue_stuck: group reset":                          {"integration/tools/native/queues_test.go", "group reset"},

@@ -74,7 +74,7 @@ func operatorACL(permission kmsg.ACLPermissionType, resource kmsg.ACLResourceTyp
 	}
 }
 
-// newSite starts four brokers. overrides are of the form KEY=VALUE.
+// newSite starts four brokers. overrides are of the form KEY=VALUE, where $ID is the broker's.
 func newSite(t *testing.T, overrides ...string) *site {
 	s := &site{dir: t.TempDir()}
 	security := localcluster.Security{Users: map[string]string{"admin": "secret", "operator": "secret"}}
@@ -93,7 +93,7 @@ func newSite(t *testing.T, overrides ...string) *site {
 			}
 			for _, override := range overrides {
 				key, value, _ := strings.Cut(override, "=")
-				configs[key] = value
+				configs[key] = strings.ReplaceAll(value, "$ID", strconv.Itoa(id))
 			}
 			return configs
 		}})
