@@ -95,7 +95,7 @@ func (d doctor) misspeltTopics() (found []Finding) {
 		}
 		f := Finding{Rule: "topic_maybe_misspelt", Inspect: []string{d.command("topic list")}}
 		if unread {
-			f.Summary = fmt.Sprintf("client %s writes to topic %s, which nobody reads, while topic %s has consumers", u.writer.Name(), name, names[at])
+			f.Summary = fmt.Sprintf("client %s writes to topic %s, which has no consumers, while topic %s has consumers", u.writer.Name(), name, names[at])
 		} else {
 			f.Summary = fmt.Sprintf("client %s reads topic %s, which has no records, while topic %s has producers", u.reader.Name(), name, names[at])
 		}

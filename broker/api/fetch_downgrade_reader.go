@@ -23,7 +23,7 @@ import (
 //
 // A conversion waits for its memory. Its output then waits for the consumer, which may be slow, so
 // outputs get only a part of the pool. What does not fit is dropped, and converted again when the
-// consumer gets to it. So slow consumers cost time, and nobody waits for them.
+// consumer gets to it. So slow consumers cost time, and delay no other client.
 type downgradeReader struct {
 	from   vfs.FileRange // the part of the log that begins with chunk
 	to     record.Downgrade

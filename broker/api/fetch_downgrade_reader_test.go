@@ -66,7 +66,7 @@ func TestTheFirstEntriesOfManyPartitionsAreNotAllHeld(t *testing.T) {
 	require.Zero(t, m.pool.Used())
 }
 
-func TestStalledOldConsumersHoldLittleAndStopNobody(t *testing.T) {
+func TestStalledOldConsumersHoldLittleAndStopNoOtherClient(t *testing.T) {
 	const bound = 2 << 20
 	for _, c := range oldCodecs {
 		data := largeBatches(t, c)

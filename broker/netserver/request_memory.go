@@ -26,8 +26,8 @@ const maxSmallFrame = 64 << 10
 // waited for. Once it is complete, or arriving is used up, or at once if its sender is quick, it waits
 // for its whole size in common or in the reserve of its lane.
 //
-// That cannot deadlock: a frame waits once, and holds nothing of the pools that it waits for. Whoever
-// holds those needs only its own client to finish. And no lane waits for another, since no other lane
+// That cannot deadlock: a frame waits once, and holds nothing of the pools that it waits for. A frame
+// that holds those needs only its own client to finish. And no lane waits for another, since no other lane
 // uses its reserve.
 type requestMemory struct {
 	arriving *memory.Pool

@@ -182,7 +182,7 @@ func TestManyHalfReadFramesDoNotBlockEachOther(t *testing.T) {
 	eventually(t, "all is given back", func() bool { return s.memory.held() == 0 })
 }
 
-func TestAFrameThatStallsAfterAFastStartIsKeptWhileNobodyWaits(t *testing.T) {
+func TestAFrameThatStallsAfterAFastStartIsKeptWhileNoOtherWaits(t *testing.T) {
 	const size = 32 << 20
 	cfg := testConfig()
 	cfg.MaxRequestBytes = size

@@ -44,7 +44,7 @@ type Difference struct {
 	Partition *int32 `json:"partition,omitempty"`
 	Group     string `json:"group,omitempty"`
 	Text      string `json:"text"`
-	// MayBeIntended means that an operator may want it so, as on a standby that nobody may write to.
+	// MayBeIntended means that an operator may want it so, as on a read-only standby.
 	MayBeIntended bool `json:"may_be_intended,omitempty"`
 	Fix           *Fix `json:"fix,omitempty"`
 }

@@ -69,7 +69,7 @@ func literal(resource kmsg.ACLResourceType, name string) acl.Pattern {
 	return acl.Pattern{Resource: resource, Name: name, Type: kmsg.ACLResourcePatternTypeLiteral}
 }
 
-// copiersOf returns the accounts of mirrors and backups, which nobody needs in the copy's cluster. Besides
+// copiersOf returns the accounts of mirrors and backups, which the copy's cluster does not need. Besides
 // the source's own account, those are the principals with just such rights: they read topic configs and
 // describe groups, but neither write nor join a group.
 func copiersOf(acls []acl.Binding, account string) map[string]bool {

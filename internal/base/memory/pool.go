@@ -13,7 +13,7 @@ import (
 // size. So a large waiter neither starves nor holds up the others, and the pool exceeds its bound by
 // less than one admission.
 //
-// While nobody waits, no lock is taken. A waiter raises waiters and then reads used, and a release
+// Without waiters, no lock is taken. A waiter raises waiters and then reads used, and a release
 // lowers used and then reads waiters, so at least one of them sees the other.
 type Pool struct {
 	bound   atomic.Int64
@@ -52,10 +52,10 @@ func (p *Pool) SetBound(bytes int64) {
 // Used returns the bytes that are held.
 func (p *Pool) Used() int64 { return p.used.Load() }
 
-// HasWaiters reports whether anybody waits for the pool.
+// HasWaiters reports whether a goroutine waits for the pool.
 func (p *Pool) HasWaiters() bool { return p.waiters.Load() > 0 }
 
-// TryAcquire takes n bytes if they fit within the bound and nobody waits.
+// TryAcquire takes n bytes if they fit within the bound and there is no waiter.
 func (p *Pool) TryAcquire(n int64) bool { return !p.HasWaiters() && p.addUpTo(n, p.Bound()-n) }
 
 // Acquire takes n bytes, and waits while the pool is used up. It returns false, and takes nothing, if

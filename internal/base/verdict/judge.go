@@ -155,7 +155,7 @@ func (g *Group) findStuck(s *survey, v *Verdict) {
 }
 
 // worksInRuns recognizes a periodic job, which joins an empty group, consumes all records and leaves.
-// Each run is a rebalance or two, but they hold nobody up. A consumer that crashes differs in that
+// Each run is a rebalance or two, but they delay no other member. A consumer that crashes differs in that
 // its records wait for longer than a run.
 func (g *Group) worksInRuns(s *survey) bool {
 	const leastEpisodes, episodesPerRun = 3, 3 // a join, a leave, and one to spare

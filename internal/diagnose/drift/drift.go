@@ -77,7 +77,7 @@ type Difference struct {
 }
 
 // Find returns the differences, the most harmful first. Defaults that differ between releases are left
-// out: nobody has chosen them, and they end with the upgrade.
+// out: no operator has chosen them, and they end with the upgrade.
 func Find(configs Configs) (found []Difference) {
 	for _, r := range rules {
 		brokers, chosen := map[string][]int32{}, false

@@ -34,7 +34,7 @@ func (l Segments) With(more Segments) Segments {
 }
 
 // extended is like With, but appends in place if the entries follow the list, as they do after a roll.
-// Those who were given the list before read only up to their own length.
+// Readers of an earlier list use only its length.
 func (l Segments) extended(more Segments) Segments {
 	for i, e := range more {
 		if len(l) > 0 && e.Base <= l[len(l)-1].Base {
