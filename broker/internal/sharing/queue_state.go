@@ -25,7 +25,9 @@ func isFenced(err error) bool {
 // load claims the stored state. Fetches wait meanwhile, since clients do not retry the errors of a
 // coordinator in ShareFetch.
 func (q *queue) load() {
-	q.cfg.DeadLetters.checkSoon()
+	if q.cfg.DeadLetters != nil {
+		q.cfg.DeadLetters.checkSoon()
+	}
 	for {
 		status := q.replica.Status()
 		q.followRole(status.IsLeader, status.LeaderEpoch)
