@@ -11,8 +11,8 @@ import (
 
 // Replication throttles (KIP-73). A topic's config lists throttled replicas, as PARTITION:BROKER or
 // * for all. A broker has one rate for what it sends as the leader of those partitions, and one for
-// what it fetches as their follower. Only lagging replicas are throttled. An ISR member (at the
-// leader) or a replica that has reached the high watermark (at the follower) is never slowed, but
+// what it fetches as their follower. Only lagging replicas are throttled. One that the high
+// watermark waits for (at the leader), or that has reached it (at the follower), is never slowed, but
 // its bytes count against the rate.
 //
 // Kafka measures the rate over eleven seconds. Here it is a token bucket: a balance in bytes grows
@@ -114,7 +114,13 @@ func (p *Partition) isThrottled(log *commitlog.Log, r fetchClient, follower int3
 	}
 	p.state.Lock()
 	defer p.state.Unlock()
-	return !p.state.inMaximalISR(follower)
+	if p.state.inMaximalISR(follower) {
+		return false
+	}
+	// The high watermark waits for a replica that is about to join the ISR. Throttling that one would
+	// stop acks=all for up to replica.lag.time.max.ms.
+	at := findRemote(p.state.remotes, follower)
+	return at < 0 || !p.state.aboutToJoinISR(&p.state.remotes[at], log.EndPosition(), p.m.cfg.Now())
 }
 
 // FollowerThrottled reports whether what this replica fetches counts for

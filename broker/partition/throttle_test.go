@@ -88,6 +88,36 @@ func TestAThrottledFollowerWaitsAndOneInSyncDoesNot(t *testing.T) {
 	require.Positive(t, inSync.Records.Length)
 }
 
+func TestAFollowerThatHoldsTheHighWatermarkIsNotThrottled(t *testing.T) {
+	w := newWorld(t)
+	w.config.LeaderThrottle = "0:1"
+	w.lead([]int32{1, 2, 3}, []int32{1, 3})
+	log := w.m.Partition("a", 0).Log()
+	log.SetConfig(w.config)
+	w.m.LeaderThrottle.SetRate(time.Now(), 1)
+	appendAndReplicate := func() {
+		require.NoError(t, w.produceAndWait(1, batch(10, 100)).Err)
+		w.fetchAsFollower(3, log.EndOffset())
+	}
+	appendAndReplicate()
+	w.fetchAsFollower(2, 0) // all that there is, which uses up the throttle
+	appendAndReplicate()
+	require.NotZero(t, w.m.LeaderThrottle.Wait(time.Now()))
+
+	// Broker 2 has what the log had at its last fetch, but is below the high watermark.
+	fetched := <-w.fetch(func(r *FetchRequest) {
+		r.ReplicaID = 2
+		r.MinBytes = 1
+		r.MaxWait = time.Second
+		r.Partitions[0].FetchOffset = 10
+	})
+	records := fetched[0].Records
+	records.Release()
+	appendAndReplicate()
+	require.EqualValues(t, 20, log.HighWatermark(), "the high watermark waits for broker 2")
+	require.Positive(t, records.Length)
+}
+
 func TestListsOfThrottledReplicasAreReadOnceForEachChange(t *testing.T) {
 	w := newWorld(t)
 	w.lead([]int32{1, 2}, []int32{1, 2})
