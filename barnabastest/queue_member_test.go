@@ -56,7 +56,7 @@ func (j *jobs) resetTo(offset int64) {
 	}
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
 	j.await(func() bool {
-		resp, err := req.RequestWith(j.t.Context(), j.client)
+		resp, err := req.RequestWith(j.t.Context(), j.client.Broker(j.Coordinator("workers")))
 		if err != nil || resp.ErrorCode != 0 {
 			return false
 		}

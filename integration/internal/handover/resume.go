@@ -48,6 +48,7 @@ func RunAfterKill(t *testing.T, c Case) {
 		// A broker that has lost a producer's state refuses its sequence, or leaves its transaction open.
 		s.write(open, []string{resumedTopic}, "open", value)
 		require.NoError(t, open.EndTransaction(lane.Patience(t), kgo.TryCommit))
+		s.producers(0) // a consumer would stop before the transaction until its marker is written
 		s.verify(resumedTopic, false)
 	}
 	s.b.Stop(t)
@@ -76,19 +77,20 @@ var alarm = regexp.MustCompile("Found damage|Rebuilding|Data loss|Recovering all
 // killAndStart requires the same producers after the start, and no alarm.
 func (s *scenario) killAndStart(next cluster.Program) {
 	t := s.t
-	before := s.producers()
+	before := s.producers(1)
 	s.b.Kill(t)
 	cluster.OpenRegistry(t, s.ZooKeeper).AwaitGone(t, s.b)
 	logged := len(s.b.LogTail(1 << 30))
 	s.b.Become(next)
 	s.b.Start(t)
 	s.b.WaitReady(t)
-	require.Equal(t, before, s.producers())
+	require.Equal(t, before, s.producers(1))
 	require.Empty(t, alarm.FindString(s.b.LogTail(1 << 30)[logged:]))
 }
 
-// producers returns the epoch, the last sequence and the open transaction of each producer.
-func (s *scenario) producers() (states []string) {
+// producers returns the epoch, the last sequence and the open transaction of each producer, once so
+// many transactions are open.
+func (s *scenario) producers(transactions int) (states []string) {
 	var partition kadm.TopicsSet
 	partition.Add(resumedTopic, 0)
 	cluster.Eventually(s.t, patience, func(try *assert.CollectT) {
@@ -102,7 +104,7 @@ func (s *scenario) producers() (states []string) {
 				open++
 			}
 		}
-		assert.Equal(try, 1, open, "the markers of the other transactions are written")
+		assert.Equal(try, transactions, open, "the markers of the other transactions are written")
 	}, "the producers are described")
 	return states
 }

@@ -3,10 +3,12 @@ package controlplane
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
@@ -33,16 +35,18 @@ func TestKafkasControllerCompletesALargePlanThatBarnabasBegan(t *testing.T) {
 			topics := m.startLargePlan()
 
 			// Eventually polls too seldom to stop the controller between two batches.
-			for deadline := time.Now().Add(timeout); !m.anyAssignment(topics, at.reached); {
+			for deadline := time.Now().Add(timeout); len(m.partitionsWith(topics, at.reached)) == 0; {
 				require.True(t, time.Now().Before(deadline), "the plan does not advance")
 			}
 			m.c.Brokers[0].Kill(t)
 			unfinished := func(a zkstate.ReplicaAssignment) bool { return !slices.Equal(a.Replicas, []int32{3}) }
-			require.True(t, m.anyAssignment(topics, unfinished), "nothing was left for Kafka's controller")
+			cluster.OpenRegistry(t, m.c.ZooKeeper).AwaitGone(t, m.c.Brokers[0]) // its last write has arrived
+			takenOver := m.partitionsWith(topics, unfinished)
+			require.NotEmpty(t, takenOver, "nothing was left for Kafka's controller")
 
 			cluster.Eventually(t, 2*timeout, func() error {
 				_, err := m.zk.One(lane.Patience(t), zkstate.Exists(zkstate.ReassignPartitionsPath))
-				if !errors.Is(err, zkstate.ErrNoNode) || m.anyAssignment(topics, unfinished) {
+				if !errors.Is(err, zkstate.ErrNoNode) || len(m.partitionsWith(topics, unfinished)) > 0 {
 					return errors.New("the plan still runs")
 				}
 				return nil
@@ -50,12 +54,10 @@ func TestKafkasControllerCompletesALargePlanThatBarnabasBegan(t *testing.T) {
 			for _, topic := range topics {
 				m.waitISR(topic, 0, 3)
 				require.Equal(t, int64(2), m.endOffset(topic, 0), topic)
-				cluster.Eventually(t, timeout, func() error {
-					if left := m.partitionDirs(2, topic); len(left) > 0 {
-						return fmt.Errorf("broker 2 still has %v", left)
-					}
-					return nil
-				})
+			}
+			// As with Kafka's, a killed controller may not have sent StopReplica for what it had completed.
+			for _, name := range takenOver {
+				cluster.Eventually(t, timeout, func(try *assert.CollectT) { assert.NoDirExists(try, filepath.Join(m.c.Brokers[1].Dir, name)) })
 			}
 		})
 	}
@@ -81,17 +83,18 @@ func (m *mixedCluster) startLargePlan() (topics []string) {
 	return topics
 }
 
-func (m *mixedCluster) anyAssignment(topics []string, matches func(zkstate.ReplicaAssignment) bool) bool {
+// partitionsWith returns the names of the partitions whose stored assignment matches.
+func (m *mixedCluster) partitionsWith(topics []string, matches func(zkstate.ReplicaAssignment) bool) (names []string) {
 	for _, topic := range topics {
 		r, err := m.zk.One(lane.Patience(m.t), zkstate.Get(zkstate.TopicPath(topic)))
 		require.NoError(m.t, err)
 		assignment, err := zkstate.DecodeTopicAssignment(r.Data)
 		require.NoError(m.t, err)
-		for _, a := range assignment.Partitions {
+		for p, a := range assignment.Partitions {
 			if matches(a) {
-				return true
+				names = append(names, fmt.Sprint(topic, "-", p))
 			}
 		}
 	}
-	return false
+	return names
 }

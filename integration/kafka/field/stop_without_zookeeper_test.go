@@ -52,6 +52,6 @@ func TestBrokersThatStopWithZooKeeperDoNotWaitForEachOther(t *testing.T) {
 	}
 	for _, b := range c.Brokers {
 		assert.Zero(t, b.ExitCode(t, patience))
-		assert.Contains(t, b.LogTail(1000), "Controlled shutdown makes no progress, because ZooKeeper is unreachable")
+		assert.Contains(t, b.LogTail(1<<20), "Controlled shutdown makes no progress, because ZooKeeper is unreachable")
 	}
 }

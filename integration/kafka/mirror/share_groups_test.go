@@ -47,7 +47,7 @@ func TestAShareGroupMovesToAPromotedCopy(t *testing.T) {
 			member.Close()
 			east.produce(&kgo.Record{Topic: "jobs"}, &kgo.Record{Topic: "jobs"})
 
-			assert.Contains(t, run(t, west.barnabas("mirror", "create", file)...), "needs DescribeConfigs on the group")
+			assert.Contains(t, run(t, west.barnabas("mirror", "create", file)...), "lacks DescribeConfigs on the group")
 			_, err = east.admin().CreateACLs(lane.Patience(t),
 				kadm.NewACLs().Groups("*").Operations(kadm.OpDescribeConfigs).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:mirror"))
 			require.NoError(t, err)
