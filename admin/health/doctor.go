@@ -124,7 +124,7 @@ func (d doctor) minISRToleratesNoFailure() []Finding {
 		Summary: "topics whose min.insync.replicas is not below the replication factor: produce with acks=all fails when one broker stops"}, ""), func(t cluster.Topic) bool {
 		// A higher value is min_isr_above_replicas, whose command adds replicas instead.
 		return t.ReplicationFactor > 1 && t.MinISR == t.ReplicationFactor
-	}, d.lowerMinISRCommand)
+	}, d.spareReplicaCommand)
 }
 
 // minISRAboveReplicas leaves out the topics of older Kafka brokers, which are under min ISR.

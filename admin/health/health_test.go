@@ -121,6 +121,13 @@ func TestEachFaultHasItsFinding(t *testing.T) {
 			}
 		}, []string{"warning single_replica"}, "orders", "--replication-factor 3 orders"},
 		"no room": {func(s *cluster.Snapshot) { s.Topics[orders].MinISR = 3 }, []string{"warning min_isr_leaves_no_room"}, "orders", "--config min.insync.replicas=2 orders"},
+		"no room, and a spare broker": {func(s *cluster.Snapshot) {
+			t := &s.Topics[orders]
+			t.ReplicationFactor = 2
+			for i := range t.Partitions {
+				t.Partitions[i].Replicas, t.Partitions[i].ISR = t.Partitions[i].Replicas[:2], t.Partitions[i].ISR[:2]
+			}
+		}, []string{"warning min_isr_leaves_no_room"}, "orders", "--replication-factor 3 orders"},
 		"one rack": {func(s *cluster.Snapshot) {
 			for i := range s.Brokers {
 				s.Brokers[i].Rack = []string{"a", "a", "b"}[i]

@@ -154,6 +154,11 @@ func (d doctor) mirrorRemedy(f *Finding) {
 	case "mirror_not_ready", "mirror_access_unknown":
 		i := slices.IndexFunc(d.s.Mirrors, func(m mirrors.Status) bool { return m.Name == name })
 		f.Commands = d.missingRemedy(f.Rule, d.s.Mirrors[i])
+		if len(f.Commands) > 1 {
+			f.Advice += ". 'barnabas mirror status' lists what is missing, and with -o json all of it"
+		}
+	case "mirror_sync_failing":
+		f.Advice += syncHint(f.Summary)
 	case "mirror_paused":
 		f.Commands = []string{d.command("mirror resume", name)}
 	case "mirror_stopped", "mirror_gap":
@@ -162,6 +167,18 @@ func (d doctor) mirrorRemedy(f *Finding) {
 		}
 		f.Commands = slices.Compact(f.Commands)
 	}
+}
+
+// syncHint returns more advice for the errors of a sync whose cause is known. The controller reports
+// them only as text.
+func syncHint(failure string) string {
+	switch {
+	case strings.Contains(failure, "larger than available brokers"):
+		return ". Start enough brokers for that replication factor"
+	case strings.Contains(failure, "AUTHORIZATION_FAILED"):
+		return ". The mirror's account may lack an ACL at the source"
+	}
+	return ""
 }
 
 // withoutSyncedGroups leaves out the groups that only hold the offsets of a source's consumers. They have

@@ -19,6 +19,20 @@ func missingRule(d comparison.Difference) string {
 	return "mirror_access_differs"
 }
 
+// usersFirst orders the differences for doctor, which prints only the first few. Without its user an
+// application cannot even connect.
+func usersFirst(all comparison.Differences) comparison.Differences {
+	var users, others comparison.Differences
+	for _, d := range all {
+		if d.Kind == comparison.Login {
+			users = append(users, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+	return append(users, others...)
+}
+
 // missingFindings reports what would keep the source's applications from working after a failover.
 func missingFindings(m mirrors.Status) (found []Finding) {
 	if m.Sync == nil {
@@ -29,7 +43,7 @@ func missingFindings(m mirrors.Status) (found []Finding) {
 		{Rule: "mirror_access_unknown", Summary: "it is unknown whether the applications of mirror " + m.Name + " have their users and ACLs here"},
 		{Rule: "mirror_access_differs", Summary: "this cluster allows less than the source of mirror " + m.Name + ", which may be intended"},
 	} {
-		for _, d := range m.Sync.Missing {
+		for _, d := range usersFirst(m.Sync.Missing) {
 			if missingRule(d) == f.Rule {
 				f.Subjects = append(f.Subjects, d.Text)
 			}
@@ -45,7 +59,7 @@ func (d doctor) missingRemedy(rule string, m mirrors.Status) (commands []string)
 	if m.Sync == nil {
 		return nil
 	}
-	for _, one := range m.Sync.Missing {
+	for _, one := range usersFirst(m.Sync.Missing) {
 		if one.Fix == nil || one.MayBeIntended || missingRule(one) != rule {
 			continue
 		}

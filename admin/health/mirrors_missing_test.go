@@ -27,3 +27,29 @@ func TestWhatAStandbyLacksIsAWarningOnlyIfItBlocksApplications(t *testing.T) {
 		"mirror_access_unknown": {"denied", "barnabas acl add --bootstrap-server east:9092"},
 	}, got)
 }
+
+func TestMissingUsersComeFirst(t *testing.T) {
+	s := mirroredCluster()
+	s.Mirrors[0].Sync.Missing = comparison.Differences{
+		{Kind: comparison.ReadAccess, Effect: comparison.Closes, Text: "no ACL", Fix: &comparison.Fix{Name: "acl add"}},
+		{Kind: comparison.Login, Effect: comparison.Closes, Text: "no user", Fix: comparison.AddUser("a", nil)},
+	}
+	f := doctor{s, Connection{Bootstrap: "west:9092"}}.remedy(mirrorFindings(s)[0])[0]
+	assert.Equal(t, []string{"no user", "no ACL"}, f.Subjects)
+	assert.Contains(t, f.Commands[0], "user add")
+	assert.Regexp(t, "mirror status.*-o json", f.Advice)
+}
+
+func TestOnlyADeniedSyncIsBlamedOnAnACL(t *testing.T) {
+	advice := func(failure string) string {
+		s := mirroredCluster()
+		s.Mirrors[0].Sync.Errors = []string{failure}
+		s.Mirrors[0].Sync.Succeeded = 0
+		return doctor{s: s}.remedy(mirrorFindings(s)[0])[0].Advice
+	}
+	tooFew := advice("creating __consumer_offsets: Replication factor: 3 larger than available brokers: 2")
+	assert.NotContains(t, tooFew, "ACL")
+	assert.Contains(t, tooFew, "Start enough brokers")
+	assert.NotContains(t, advice("connection refused"), "ACL")
+	assert.Contains(t, advice("GROUP_AUTHORIZATION_FAILED"), "ACL")
+}

@@ -225,6 +225,18 @@ func (d doctor) minISRCommand(t cluster.Topic) string {
 	return d.lowerMinISRCommand(t)
 }
 
+// spareReplicaCommand returns the command that lets one replica of a topic fail. It prefers another
+// replica, since a lower min.insync.replicas makes acknowledged records less safe.
+func (d doctor) spareReplicaCommand(t cluster.Topic) string {
+	staying := slices.DeleteFunc(slices.Clone(d.s.Brokers), func(b cluster.Broker) bool { return d.s.Records[b.ID].Drained })
+	// A partition with fewer replicas than min.insync.replicas would refuse writes while it gets more.
+	stopsWrites := slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.Replicas) < t.MinISR })
+	if len(staying) <= t.MinISR || stopsWrites {
+		return d.lowerMinISRCommand(t)
+	}
+	return d.addReplicasCommand(t)
+}
+
 // lowerMinISRCommand returns the command that lowers a topic's min.insync.replicas so that one
 // replica may fail.
 func (d doctor) lowerMinISRCommand(t cluster.Topic) string {

@@ -365,15 +365,25 @@ groups:
         annotations:
           summary: "Share group {{ $labels.group }} is stuck on {{ $labels.topic }}-{{ $labels.partition }} ({{ $labels.cause }}). `barnabas doctor` has the remedy."
       # These counters move with the group's coordinator, and increase() would miss a rise during the move.
+      # The second part is a new queue that has losses in its first sample. Its broker must have been scraped
+      # before, or else the losses may be old.
       - alert: BarnabasQueueRecordsExpired
         expr: |
           max without (instance) (barnabas_share_group_expired_records_total) - min without (instance) (min_over_time(barnabas_share_group_expired_records_total[1h])) > 0
+          or max_over_time((
+            max without (instance) (barnabas_share_group_expired_records_total > 0 and on (job, instance) last_over_time(kafka_server_sharesessioncache_sharesessionscount[1h] offset 5m))
+            unless max without (instance) (last_over_time(barnabas_share_group_expired_records_total[6h] offset 1m))
+          )[1h:1m])
         labels: {severity: warning}
         annotations:
           summary: "Records of {{ $labels.topic }}-{{ $labels.partition }} were deleted before share group {{ $labels.group }} had finished them. `barnabas doctor` has their number."
       - alert: BarnabasQueueDeadWithoutLetter
         expr: |
           max without (instance) (barnabas_share_group_dead_without_letter_total) - min without (instance) (min_over_time(barnabas_share_group_dead_without_letter_total[1h])) > 0
+          or max_over_time((
+            max without (instance) (barnabas_share_group_dead_without_letter_total > 0 and on (job, instance) last_over_time(kafka_server_sharesessioncache_sharesessionscount[1h] offset 5m))
+            unless max without (instance) (last_over_time(barnabas_share_group_dead_without_letter_total[6h] offset 1m))
+          )[1h:1m])
         labels: {severity: warning}
         annotations:
           summary: "Records of {{ $labels.topic }}-{{ $labels.partition }} died in share group {{ $labels.group }} without dead letters. `barnabas doctor` has the cause."

@@ -288,6 +288,108 @@ tests:
           - exp_labels: {job: "kafka", group: "workers", topic: "jobs", partition: "0", severity: "warning"}
             exp_annotations: {summary: "Records of jobs-0 died in share group workers without dead letters. `barnabas doctor` has the cause."}
       - {eval_time: 100m, alertname: BarnabasQueueDeadWithoutLetter}
+  - name: BarnabasQueueRecordsExpired for a new queue
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b1"}'
+        values: 0x110
+      - series: 'barnabas_share_group_expired_records_total{job="kafka",instance="b1",group="new",topic="jobs",partition="0"}'
+        values: _x30 3x80
+    alert_rule_test:
+      - {eval_time: 29m, alertname: BarnabasQueueRecordsExpired}
+      - eval_time: 31m
+        alertname: BarnabasQueueRecordsExpired
+        exp_alerts:
+          - exp_labels: {job: "kafka", group: "new", topic: "jobs", partition: "0", severity: "warning"}
+            exp_annotations: {summary: "Records of jobs-0 were deleted before share group new had finished them. `barnabas doctor` has their number."}
+      - eval_time: 80m
+        alertname: BarnabasQueueRecordsExpired
+        exp_alerts:
+          - exp_labels: {job: "kafka", group: "new", topic: "jobs", partition: "0", severity: "warning"}
+            exp_annotations: {summary: "Records of jobs-0 were deleted before share group new had finished them. `barnabas doctor` has their number."}
+      - {eval_time: 100m, alertname: BarnabasQueueRecordsExpired}
+  - name: BarnabasQueueRecordsExpired not for old losses
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b1"}'
+        values: 0x140
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b2"}'
+        values: 0x29 stale _x10 0x99
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b3"}'
+        values: _x30 0x110
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b4"}'
+        values: 0x9 _x100 0x30
+      - series: 'barnabas_share_group_expired_records_total{job="kafka",instance="b1",group="moved",topic="jobs",partition="0"}'
+        values: 3x29 stale
+      - series: 'barnabas_share_group_expired_records_total{job="kafka",instance="b2",group="moved",topic="jobs",partition="0"}'
+        values: _x50 3x90
+      - series: 'barnabas_share_group_expired_records_total{job="kafka",instance="b2",group="restarted",topic="jobs",partition="0"}'
+        values: 3x29 stale _x12 3x97
+      - series: 'barnabas_share_group_expired_records_total{job="kafka",instance="b3",group="first-scraped",topic="jobs",partition="0"}'
+        values: _x30 3x110
+      - series: 'barnabas_share_group_expired_records_total{job="kafka",instance="b4",group="prometheus-was-down",topic="jobs",partition="0"}'
+        values: 3x9 _x100 3x30
+    alert_rule_test:
+      - {eval_time: 1m, alertname: BarnabasQueueRecordsExpired}
+      - {eval_time: 10m, alertname: BarnabasQueueRecordsExpired}
+      - {eval_time: 31m, alertname: BarnabasQueueRecordsExpired}
+      - {eval_time: 45m, alertname: BarnabasQueueRecordsExpired}
+      - {eval_time: 55m, alertname: BarnabasQueueRecordsExpired}
+      - {eval_time: 70m, alertname: BarnabasQueueRecordsExpired}
+      - {eval_time: 95m, alertname: BarnabasQueueRecordsExpired}
+      - {eval_time: 112m, alertname: BarnabasQueueRecordsExpired}
+      - {eval_time: 130m, alertname: BarnabasQueueRecordsExpired}
+  - name: BarnabasQueueDeadWithoutLetter for a new queue
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b1"}'
+        values: 0x110
+      - series: 'barnabas_share_group_dead_without_letter_total{job="kafka",instance="b1",group="new",topic="jobs",partition="0"}'
+        values: _x30 3x80
+    alert_rule_test:
+      - {eval_time: 29m, alertname: BarnabasQueueDeadWithoutLetter}
+      - eval_time: 31m
+        alertname: BarnabasQueueDeadWithoutLetter
+        exp_alerts:
+          - exp_labels: {job: "kafka", group: "new", topic: "jobs", partition: "0", severity: "warning"}
+            exp_annotations: {summary: "Records of jobs-0 died in share group new without dead letters. `barnabas doctor` has the cause."}
+      - eval_time: 80m
+        alertname: BarnabasQueueDeadWithoutLetter
+        exp_alerts:
+          - exp_labels: {job: "kafka", group: "new", topic: "jobs", partition: "0", severity: "warning"}
+            exp_annotations: {summary: "Records of jobs-0 died in share group new without dead letters. `barnabas doctor` has the cause."}
+      - {eval_time: 100m, alertname: BarnabasQueueDeadWithoutLetter}
+  - name: BarnabasQueueDeadWithoutLetter not for old losses
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b1"}'
+        values: 0x140
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b2"}'
+        values: 0x29 stale _x10 0x99
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b3"}'
+        values: _x30 0x110
+      - series: 'kafka_server_sharesessioncache_sharesessionscount{job="kafka",instance="b4"}'
+        values: 0x9 _x100 0x30
+      - series: 'barnabas_share_group_dead_without_letter_total{job="kafka",instance="b1",group="moved",topic="jobs",partition="0"}'
+        values: 3x29 stale
+      - series: 'barnabas_share_group_dead_without_letter_total{job="kafka",instance="b2",group="moved",topic="jobs",partition="0"}'
+        values: _x50 3x90
+      - series: 'barnabas_share_group_dead_without_letter_total{job="kafka",instance="b2",group="restarted",topic="jobs",partition="0"}'
+        values: 3x29 stale _x12 3x97
+      - series: 'barnabas_share_group_dead_without_letter_total{job="kafka",instance="b3",group="first-scraped",topic="jobs",partition="0"}'
+        values: _x30 3x110
+      - series: 'barnabas_share_group_dead_without_letter_total{job="kafka",instance="b4",group="prometheus-was-down",topic="jobs",partition="0"}'
+        values: 3x9 _x100 3x30
+    alert_rule_test:
+      - {eval_time: 1m, alertname: BarnabasQueueDeadWithoutLetter}
+      - {eval_time: 10m, alertname: BarnabasQueueDeadWithoutLetter}
+      - {eval_time: 31m, alertname: BarnabasQueueDeadWithoutLetter}
+      - {eval_time: 45m, alertname: BarnabasQueueDeadWithoutLetter}
+      - {eval_time: 55m, alertname: BarnabasQueueDeadWithoutLetter}
+      - {eval_time: 70m, alertname: BarnabasQueueDeadWithoutLetter}
+      - {eval_time: 95m, alertname: BarnabasQueueDeadWithoutLetter}
+      - {eval_time: 112m, alertname: BarnabasQueueDeadWithoutLetter}
+      - {eval_time: 130m, alertname: BarnabasQueueDeadWithoutLetter}
   - name: BarnabasDiskFull
     interval: 1m
     input_series:

@@ -225,11 +225,31 @@ type backupStatusDocument struct {
 	NewestConsistent *pointLine `json:"newest_consistent"`
 	Options          *string    `json:"options"`
 	Notes            []string   `json:"notes"`
+
+	whyNoLag string
+}
+
+// whyLagIsUnknown returns "" if the lease of the running writer, which may be nil, has its lag.
+func whyLagIsUnknown(running *backupstore.Writer) string {
+	switch {
+	case running == nil:
+		return "no writer is running"
+	case running.Problem != "":
+		return "the writer has a problem"
+	case running.Renewals <= 1: // the first lease precedes all fetches
+		renewal := time.Duration(running.LeaseMs) * time.Millisecond / 3
+		return "the writer has just started, and reports it every " + renewal.Round(time.Millisecond).String()
+	}
+	return ""
 }
 
 func (d *backupStatusDocument) show(w io.Writer) {
+	lag := numberOrUnknown(d.Lag)
+	if d.whyNoLag != "" {
+		lag += " (" + d.whyNoLag + ")"
+	}
 	safeLine(w, "Newest restore point: %s\nNewest complete one:  %s\nWriter: %s\nOffsets left to copy: %s", d.Newest.String(), d.NewestComplete.String(),
-		*cmp.Or(d.Writer, new("none is running")), numberOrUnknown(d.Lag))
+		*cmp.Or(d.Writer, new("none is running")), lag)
 	safeLine(w, "Options: %s", *cmp.Or(d.Options, new("unknown")))
 	showEach(w, "Note", d.Notes)
 	showUnlisted(w, d.Unlisted)
@@ -277,7 +297,8 @@ Fields: healthy, newest, newest_complete, newest_consistent, options (that the b
 				running, d.Writer = &w, newText("process %d on %s, last seen at %s", w.PID, w.Host, formatMillis(w.RenewedAt))
 			}
 		}
-		if running != nil && running.Problem == "" && running.Renewals > 1 { // the first lease precedes all fetches
+		d.whyNoLag = whyLagIsUnknown(running)
+		if d.whyNoLag == "" {
 			d.Lag = &running.Lag
 		}
 		d.Findings = documents.List(catalog.Findings(newest, running, maxAge, now))

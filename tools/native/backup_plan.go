@@ -46,22 +46,25 @@ type restoration struct {
 	Aborted           []string `json:"aborted_transactions"`
 	Unchecked         []string `json:"unchecked_groups"`
 	RetentionCommands []string `json:"retention_commands"`
+	ReplicaCommands   []string `json:"replica_commands"`
 
 	// Changes has each ACL, quota, config and offset that the command itself sets.
 	Changes     []change               `json:"changes"`
 	Revoked     []aclLine              `json:"revoked_acls"`
 	Differences comparison.Differences `json:"differences"`
 
-	connection    health.Connection
-	request       backups.Request
-	plan          *backups.Plan
-	point, newest *backupstore.Point
-	here          *cluster.Snapshot // the brokers and topics before the restore
-	defaults      mirrors.Defaults
-	configs       []configChange
-	offsets       []mirrors.GroupOffsets // that are still to be set
-	shares        map[string]bool        // the names of the share groups
-	newShares     []mirrors.GroupOffsets // those that get their configs
+	connection     health.Connection
+	request        backups.Request
+	plan           *backups.Plan
+	point, newest  *backupstore.Point
+	here           *cluster.Snapshot // the brokers and topics before the restore
+	defaults       mirrors.Defaults
+	factor         int      // of --replication-factor, or 0
+	brokerWarnings []string // those of Warnings that depend on which brokers are running
+	configs        []configChange
+	offsets        []mirrors.GroupOffsets // that are still to be set
+	shares         map[string]bool        // the names of the share groups
+	newShares      []mirrors.GroupOffsets // those that get their configs
 	// These are the ACLs and quotas that this cluster lacks.
 	acls, clusterACLs []acl.Binding
 	quotas            []admin.QuotaSpec
@@ -109,6 +112,7 @@ func (d restorePlan) show(w io.Writer) {
 	showEach(w, "Note", d.Notes)
 	showEach(w, "Warning", d.Warnings)
 	showEach(w, "Problem", d.Problems)
+	d.showReplicaCommands(w, 5)
 	if d.DryRun || len(d.Problems) > 0 {
 		fmt.Fprintln(w, "Nothing was changed.")
 	}
@@ -186,8 +190,8 @@ func (c *call) planRestore(place *backups.Place) (*restoration, error) {
 	p.Mirror.Source.Properties, p.Mirror.Rate, p.Mirror.ReplicationFactor = place.Properties, rate, int16(c.Int("replication-factor"))
 	d := &restoration{Version: documents.Version, DryRun: c.Bool("dry-run"), Earlier: noEarlierRun, Point: pointLineOf(catalog, &name), Mirror: p.Mirror.Name,
 		Topics: []restoredTopic{}, Groups: []string{}, SkippedGroups: []string{}, Faults: documents.List(p.Faults), Notes: documents.List(p.Notes), Problems: []string{},
-		Aborted: []string{}, Unchecked: []string{}, RetentionCommands: []string{}, Changes: []change{}, Revoked: []aclLine{}, Warnings: []string{},
-		request: request, plan: p, point: point, newest: newest}
+		Aborted: []string{}, Unchecked: []string{}, RetentionCommands: []string{}, ReplicaCommands: []string{}, Changes: []change{}, Revoked: []aclLine{}, Warnings: []string{},
+		connection: c.connection(), factor: int(p.Mirror.ReplicationFactor), request: request, plan: p, point: point, newest: newest}
 	if slices.ContainsFunc(running, func(m mirrors.Status) bool { return m.Name == d.Mirror }) {
 		d.Earlier = interrupted
 		d.note("This command was interrupted before, and goes on with mirror %s.", d.Mirror)
@@ -204,7 +208,7 @@ func (c *call) planRestore(place *backups.Place) (*restoration, error) {
 		}
 		d.problem("the restore point is incomplete, which --allow-incomplete accepts; %s", other)
 	}
-	for _, step := range []func(*restoration) error{c.readDestination, c.planTopics, c.planConfigs, c.planACLs, c.planQuotas, c.planGroups} {
+	for _, step := range []func(*restoration) error{c.readDestination, c.planTopics, c.planConfigs, c.planACLs, c.planQuotas, c.planGroups, c.planCoordinators} {
 		if err := step(d); err != nil {
 			return nil, err
 		}
@@ -263,7 +267,7 @@ func (c *call) planTopics(d *restoration) error {
 	var lowered, tiered []string
 	for _, t := range d.plan.Topics {
 		line := restoredTopic{backupTopicOf(t.Topic), t.As, t.Replicas}
-		line.Replicas = cmp.Or(int(d.plan.Mirror.ReplicationFactor), min(t.Replicas, len(d.here.Brokers)))
+		line.Replicas = d.plannedReplicas(line)
 		if n, _ := strconv.Atoi(t.Configs["min.insync.replicas"]); n > line.Replicas {
 			lowered = append(lowered, fmt.Sprintf("%s (from %d to %d)", t.As, n, line.Replicas))
 		}
@@ -274,6 +278,7 @@ func (c *call) planTopics(d *restoration) error {
 			d.RetentionCommands = append(d.RetentionCommands, c.retentionCommand(t, d.defaults))
 		}
 	}
+	d.warnOfFewerReplicas()
 	if len(lowered) > 0 {
 		d.note("min.insync.replicas is lowered to the replication factor for %s.", firstFew(lowered))
 	}

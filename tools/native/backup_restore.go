@@ -29,7 +29,7 @@ The brokers read the store themselves, through a mirror that the command promote
 
 It waits for groups that have members, unless it makes a copy beside the topic that they read. At the end it compares offsets, configs, ACLs and users with the point. Exits with 1 if the plan has a problem or a group would skip or repeat records, and with 6 if the account may not read the offsets.
 
-Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirror, topics (` + backupTopicFields + `, restored_as, source_replication_factor), groups, skipped_groups, acls, quotas, faults, notes, problems, warnings, aborted_transactions, unchecked_groups, retention_commands, changes (kind, name, action, what, from, to, done, error), revoked_acls (as in acl list), ` + differenceFields + `. ` + pointFields + `
+Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirror, topics (` + backupTopicFields + `, restored_as, source_replication_factor), groups, skipped_groups, acls, quotas, faults, notes, problems, warnings, aborted_transactions, unchecked_groups, retention_commands, replica_commands, changes (kind, name, action, what, from, to, done, error), revoked_acls (as in acl list), ` + differenceFields + `. ` + pointFields + `
 
     barnabas backup restore s3://backups/east --dry-run
     barnabas backup restore s3://backups/east --at 20m --topic orders --as orders-before
@@ -71,6 +71,7 @@ Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirro
 			return nil, c.resumable(err, "the same command goes on from here")
 		}
 		c.compareRestore(d)
+		c.rereadReplicas(d)
 		// These come last and in one request, since they may take this account's rights away.
 		if err := c.createACLs(d.clusterACLs); err != nil {
 			return nil, c.resumable(err, "the same command creates the cluster's ACLs; all else is restored")
@@ -119,6 +120,7 @@ func (d *restoration) show(w io.Writer) {
 	showEach(w, "Not checked, since this account may not read its offsets", d.Unchecked)
 	showEach(w, "Warning", d.Warnings)
 	showEach(w, "Problem", d.Problems)
+	d.showReplicaCommands(w, len(d.ReplicaCommands))
 	if len(d.RetentionCommands) > 0 {
 		fmt.Fprintln(w, "The restore has turned off retention and unclean leader election. These commands put both back, which deletes the expired records:")
 	}

@@ -129,6 +129,9 @@ func (d *redriveDocument) show(w io.Writer) {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(d.Sent)) {
 		safeLine(w, "%s %s from %s back to %s.", sent, count(d.Sent[topic], "record"), d.Topic, topic)
+		if n := d.Oversized[topic]; n > 0 {
+			safeLine(w, "Topic %s may refuse %s: larger than its max.message.bytes before compression.", topic, count(n, "record"))
+		}
 	}
 	if len(d.Sent) == 0 {
 		safeLine(w, "%s no record from %s.", sent, d.Topic)
@@ -164,7 +167,7 @@ With an authorizer a letter may be forged, so it is also doubtful if its origina
 
 The next run continues where this one ends. That position is in the share group GROUP` + queues.RedriveSuffix + `, which needs Read and is not listed; reset it to repeat or skip letters. A killed run, or two at once, may send records twice.
 
-Fields: group, dead_letter_topic, dry_run, sent (by topic), without_headers, skipped, doubtful (by reason), refused (letter_partition, letter_offset, topic, error).
+Fields: group, dead_letter_topic, dry_run, sent (by topic), without_headers, skipped, doubtful (by reason), refused (letter_partition, letter_offset, topic, error), oversized (by topic; in a dry run, the records that may exceed max.message.bytes).
 
     barnabas group redrive workers --dry-run`,
 		flags: []cli.Flag{

@@ -212,7 +212,7 @@ func TestAStandbyAndABackupNameWhatTheyLackWithTheCommands(t *testing.T) {
 	s.await("west mirror update east.yaml", 0, `(?s)dlq.jobs, the dead-letter topic .* does not exist here.*User:billing lacks Write on transactional-id till-\*`)
 	s.expect("sed -i 's/jobs/jobs, dlq.jobs/' east.yaml; west mirror update east.yaml", 0, "")
 	s.await("west mirror promote east --dry-run", 0, "(?s)Compared with the source:.*User:billing lacks Write on topic orders.*user billing has no password")
-	fix(doctor, `(?s)mirror_not_ready.*User:billing group:workers.*user add`)
+	fix(doctor, `(?s)mirror_not_ready.*user add.*User:billing group:workers`)
 	s.await("west mirror promote east --dry-run", 0, "configs and access agree")
 	s.await("west mirror status east", 0, nothingMissing)
 

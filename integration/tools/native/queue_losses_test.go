@@ -97,6 +97,7 @@ func TestARefusedLetterBlocksNoOtherAndIsSentLater(t *testing.T) {
 	q.finish(4, kgo.AckReject)
 	q.setOnJobs("max.message.bytes=1700")
 
+	assert.Regexp(t, "Would send 4 records.*may refuse 2 records", q.must(0, "group redrive workers --dry-run"))
 	assert.Regexp(t, "Sent 2 records.*offset 2 of dlq.jobs-0.*MESSAGE_TOO_LARGE.*--skip-refused", q.must(1, "group redrive workers --yes"))
 	assert.Contains(t, q.must(1, "group redrive workers --yes --letter 0:2"), "still pending")
 	assert.Regexp(t, "Sent 1 record.*refused the letter 0:2.*--letter 0:2", q.must(0, "group redrive workers --yes --skip-refused"))

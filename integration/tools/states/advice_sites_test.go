@@ -32,7 +32,7 @@ var adviceSites = map[string]string{
 	"leftoverThrottles: kafka-configs":                 "leftover_throttles",
 	"lossRemedy: log clear-loss":                       "data_loss possible_data_loss",
 	"minISRAboveReplicas: minISRCommand":               "min_isr_above_replicas",
-	"minISRToleratesNoFailure: lowerMinISRCommand":     "min_isr_leaves_no_room",
+	"minISRToleratesNoFailure: spareReplicaCommand":    "min_isr_leaves_no_room",
 	"missingRemedy: commandWithOperands":               "mirror_not_ready mirror_access_unknown",
 	"mirrorRemedy: mirror resume":                      "mirror_paused mirror_gap mirror_stopped",
 	"offsetsOutOfRange: group reset":                   "offsets_before_start offsets_beyond_end",

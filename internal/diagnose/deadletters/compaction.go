@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,31 +21,43 @@ import (
 // In a compacted topic a record that is sent back becomes its key's value. That would undo a newer
 // value or a tombstone. This file finds the letters for which that is so.
 
-// policy is what is known of a topic's cleanup.policy.
+// policy is what is known of a topic's cleanup.policy and max.message.bytes.
 type policy struct {
 	compacted bool
+	maxBytes  int // 0 if unknown
 	err       error
 }
 
 // Compacted reports whether a topic of the group is compacted, or why that is unknown. A redrive does
 // not need DescribeConfigs, so it goes on without that check, and the caller warns.
 func (t *Topic) Compacted(ctx context.Context, topic string) (bool, error) {
+	p := t.policyOf(ctx, topic)
+	return p.compacted, p.err
+}
+
+func (t *Topic) policyOf(ctx context.Context, topic string) policy {
 	p, known := t.policies[topic]
 	if !known {
 		p = t.readPolicy(ctx, topic)
 		t.policies[topic] = p
 	}
-	return p.compacted, p.err
+	return p
 }
 
 func (t *Topic) readPolicy(ctx context.Context, topic string) policy {
 	configs, err := t.src.TopicConfig(ctx, topic)
+	p := policy{err: cmp.Or(err, errors.New("the broker does not report cleanup.policy"))}
 	for _, c := range configs {
-		if c.Name == "cleanup.policy" && c.Value != nil {
-			return policy{compacted: strings.Contains(*c.Value, "compact")}
+		switch {
+		case c.Value == nil:
+		case c.Name == "cleanup.policy":
+			p.compacted = strings.Contains(*c.Value, "compact")
+			p.err = nil
+		case c.Name == "max.message.bytes":
+			p.maxBytes, _ = strconv.Atoi(*c.Value)
 		}
 	}
-	return policy{err: cmp.Or(err, errors.New("the broker does not report cleanup.policy"))}
+	return p
 }
 
 func (t *Topic) isCompacted(ctx context.Context, topic string) bool {

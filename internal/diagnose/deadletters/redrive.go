@@ -32,6 +32,8 @@ type Tally struct {
 	Skipped        int            `json:"skipped"`
 	Doubtful       map[string]int `json:"doubtful"` // by reason
 	Refused        []Refused      `json:"refused"`  // of Skipped
+	// Oversized counts, by topic, the records of a preview that exceed max.message.bytes uncompressed.
+	Oversized map[string]int `json:"oversized"`
 }
 
 // Refused is a letter that was skipped because its topic does not accept the record.
@@ -42,7 +44,7 @@ type Refused struct {
 }
 
 func newTally() Tally {
-	return Tally{Sent: map[string]int{}, Doubtful: map[string]int{}, Refused: []Refused{}}
+	return Tally{Sent: map[string]int{}, Doubtful: map[string]int{}, Refused: []Refused{}, Oversized: map[string]int{}}
 }
 
 func (n *Tally) add(l *Letter, sent bool) {
@@ -100,9 +102,18 @@ func (t *Topic) Preview(ctx context.Context, choice Choice) (Tally, error) {
 			return err
 		}
 		n.add(l, choice.sends(l))
+		if choice.sends(l) && t.isOversized(ctx, l) {
+			n.Oversized[l.Origin.Topic]++
+		}
 		return nil
 	})
 	return n, err
+}
+
+// isOversized reports whether a letter's record fits into its topic only if it compresses well enough.
+func (t *Topic) isOversized(ctx context.Context, l *Letter) bool {
+	limit := t.policyOf(ctx, l.Origin.Topic).maxBytes
+	return limit > 0 && sizeOf(l)+len(RedriveHeader)+len(t.Group) > limit
 }
 
 const (

@@ -371,7 +371,7 @@ var Table = []Section{
 			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery or the restore printed. "+
 				"For a topic that should keep all records, delete its override of unclean.leader.election.enable"),
 		rule("single_replica", Warning, Standing, "A topic has replication factor 1 in a cluster of several brokers.", "raise the replication factor"),
-		rule("min_isr_leaves_no_room", Warning, Standing, "`acks=all` fails as soon as one broker stops.", "set min.insync.replicas to one less than the replication factor"),
+		rule("min_isr_leaves_no_room", Warning, Standing, "`acks=all` fails as soon as one broker stops.", "add a replica or, with too few brokers for that, set min.insync.replicas to one less than the replication factor"),
 		rule("min_isr_above_replicas", Warning, Standing, "`min.insync.replicas` is above the replication factor. Barnabas, and Kafka from 3.7 on, then require only all replicas.",
 			"add replicas or, with too few brokers for that, lower min.insync.replicas"),
 		rule("broker_without_rack", Warning, Standing, "Only some brokers have `broker.rack`, so new topics and partitions cannot be placed.",

@@ -21,7 +21,7 @@ var mirrorRules = []Rule{
 		"check the source, the brokers' network path to it, and the account; the brokers retry by themselves. "+
 			"Change credentials with 'barnabas mirror update'. If the source is lost, run 'barnabas mirror failover'", "mirror_sync_failing"),
 	rule("mirror_sync_failing", Warning, Soon, "The attempts to copy new topics, configs, group offsets or ACLs have had errors for 30 s, or from the start.",
-		"fix the cause that is named, such as a missing ACL at the source; the controller retries by itself"),
+		"fix the cause that is named; the controller retries by itself"),
 	rule("mirror_not_ready", Warning, Standing, "A standby lacks a SCRAM user or an ACL that the source's applications have, or a queue's configs, redrive position or dead-letter topic.",
 		"add what is named while the source is up. Give each user its password of the source. With 'acls: true', the mirror copies the ACLs"),
 	rule("mirror_access_unknown", Note, Standing, "The source's ACLs or SCRAM users cannot be read, or it has no authorizer.",
