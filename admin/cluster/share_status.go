@@ -76,7 +76,7 @@ func (g GroupPartition) shareStatus(empty bool) (verdict.Status, string) {
 	q, in := g.Queue, g.statusInput()
 	b, limitMs := cmp.Or(in.Backlog, &verdict.Backlog{Stable: -1}), cmp.Or(q.StallMs, verdict.UnlearnedLimitMs)
 	held := q.Group.ReadCommitted && b.First == b.Stable
-	switch cause, why := q.Stuck(g.Partition); {
+	switch cause, why := q.Stall(g.Partition); {
 	case g.End >= 0 && g.Current > g.End:
 		return verdict.WrongOffset, fmt.Sprintf("wrong offset, the start offset is beyond the log end offset on %v", g.Partition)
 	case cause != sharestate.NotStuck:

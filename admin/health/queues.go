@@ -38,7 +38,7 @@ var stuckRemedies = map[sharestate.Stall]string{
 // stuckQueue returns one finding for each cause.
 func (d doctor) stuckQueue(name string, list []cluster.GroupPartition) (found []Finding) {
 	for _, p := range list {
-		cause, why := p.Queue.Stuck(p.Partition)
+		cause, why := p.Queue.Stall(p.Partition)
 		if cause == sharestate.NotStuck {
 			continue
 		}

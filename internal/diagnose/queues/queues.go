@@ -84,8 +84,8 @@ func (c Counts) Plus(d Counts) Counts {
 	}
 }
 
-// Stuck says why the partition makes no progress.
-func (p *Partition) Stuck(at plan.Partition) (sharestate.Stall, string) {
+// Stall says why the partition makes no progress.
+func (p *Partition) Stall(at plan.Partition) (sharestate.Stall, string) {
 	s, g := p.Status, p.Group
 	if s == nil {
 		return sharestate.NotStuck, ""
@@ -105,12 +105,12 @@ func (p *Partition) Stuck(at plan.Partition) (sharestate.Stall, string) {
 		return cause, fmt.Sprintf("%s holds the oldest record, unfinished for %s, and share.partition.max.record.locks is reached",
 			cmp.Or(g.Clients[s.Holder], "member "+s.Holder), span)
 	case sharestate.NotFetched:
-		return cause, fmt.Sprintf("no member has fetched its waiting records for %s; it is assigned to %s", span, g.assignees(at))
+		return cause, "no member has fetched its waiting records for " + span + g.assignees(at)
 	}
 	return cause, ""
 }
 
-// assignees names the first members that have a partition.
+// assignees returns a clause with the first members that have a partition, or "" if none is known.
 func (g *Group) assignees(p plan.Partition) string {
 	const shown = 3
 	var clients []string
@@ -120,8 +120,11 @@ func (g *Group) assignees(p plan.Partition) string {
 		}
 	}
 	slices.Sort(clients)
-	if len(clients) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(clients[:shown], ", "), len(clients)-shown)
+	switch {
+	case len(clients) == 0:
+		return ""
+	case len(clients) > shown:
+		return fmt.Sprintf("; it is assigned to %s and %d more", strings.Join(clients[:shown], ", "), len(clients)-shown)
 	}
-	return cmp.Or(strings.Join(clients, ", "), "no member")
+	return "; it is assigned to " + strings.Join(clients, ", ")
 }

@@ -15,10 +15,10 @@ func TestOnlyTheMembersOfAnUnfetchedPartitionAreNamed(t *testing.T) {
 		Clients:  map[string]string{"a": "hung", "b": "busy"},
 		Assigned: map[string][]plan.Partition{"a": {jobs}, "b": {{Topic: "jobs", ID: 1}}},
 	}}
-	cause, _ := p.Stuck(jobs)
+	cause, _ := p.Stall(jobs)
 	assert.Equal(t, sharestate.NotStuck, cause, "Kafka reports no status")
 	p.Status = &sharestate.Status{End: 9, IdleMs: 360_000, AssignedMs: 900_000}
-	_, why := p.Stuck(jobs)
+	_, why := p.Stall(jobs)
 	assert.Equal(t, "no member has fetched its waiting records for 6 min; it is assigned to hung", why)
 }
 
