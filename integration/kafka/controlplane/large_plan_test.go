@@ -1,7 +1,6 @@
 package controlplane
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -28,7 +27,7 @@ func TestKafkasControllerCompletesALargePlanThatBarnabasBegan(t *testing.T) {
 	for _, at := range lane.Sample(t, []moment{
 		{"at the first start", func(a zkstate.ReplicaAssignment) bool { return slices.Contains(a.Replicas, 3) }},
 		{"at the first completion", func(a zkstate.ReplicaAssignment) bool { return !slices.Contains(a.Replicas, 2) }},
-	}, 1) {
+	}, 0) { // each takes Kafka's controller minutes
 		t.Run(at.name, func(t *testing.T) {
 			m := startMixed(t, "3.9", "3.9.1", "3.9.1")
 			require.Equal(t, int32(1), m.controller())
@@ -44,12 +43,15 @@ func TestKafkasControllerCompletesALargePlanThatBarnabasBegan(t *testing.T) {
 			takenOver := m.partitionsWith(topics, unfinished)
 			require.NotEmpty(t, takenOver, "nothing was left for Kafka's controller")
 
-			cluster.Eventually(t, 2*timeout, func() error {
+			for left := len(takenOver); left > 0; left = len(m.partitionsWith(topics, unfinished)) {
+				cluster.Eventually(t, timeout, func(try *assert.CollectT) {
+					assert.Less(try, len(m.partitionsWith(topics, unfinished)), left, "the plan advances")
+				})
+				time.Sleep(time.Second) // the reads would slow the controller's writes
+			}
+			cluster.Eventually(t, timeout, func(try *assert.CollectT) {
 				_, err := m.zk.One(lane.Patience(t), zkstate.Exists(zkstate.ReassignPartitionsPath))
-				if !errors.Is(err, zkstate.ErrNoNode) || len(m.partitionsWith(topics, unfinished)) > 0 {
-					return errors.New("the plan still runs")
-				}
-				return nil
+				assert.ErrorIs(try, err, zkstate.ErrNoNode)
 			})
 			for _, topic := range topics {
 				m.waitISR(topic, 0, 3)
