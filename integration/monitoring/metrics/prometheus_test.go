@@ -106,6 +106,9 @@ func queriesWithData(t *testing.T) (queries []string) {
 			if file == monitoring+"alerts.yml" && strings.Contains(name, "_remote") {
 				continue // these brokers have no tiered storage; integration/tools/native checks the series
 			}
+			if file == monitoring+"alerts.yml" && strings.Contains(name, "_sharesessioncache_") {
+				continue // the series exists only with share groups
+			}
 			queries = append(queries, fmt.Sprintf("%s{job=%q}", name, job))
 		}
 	}
