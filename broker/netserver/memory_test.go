@@ -63,7 +63,7 @@ func TestAClientThatStopsReadingIsClosedWhenOthersWaitForItsMemory(t *testing.T)
 	later := time.Now().Add(2 * stallAfter)
 	eventually(t, "it is being written", func() bool { return s.openConns()[0].stoppedReading(later) })
 	s.closeStalled(later)
-	require.NotZero(t, s.responses.Used(), "nobody waits yet")
+	require.NotZero(t, s.responses.Used(), "no request waits yet")
 
 	second := askForLarge(t, s)
 	eventually(t, "the second waits", s.responses.HasWaiters)

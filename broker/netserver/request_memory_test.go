@@ -196,7 +196,7 @@ func TestAFrameThatStallsAfterAFastStartIsKeptWhileNoOtherWaits(t *testing.T) {
 	s.closeStalled(time.Now().Add(stallAfter + time.Second))
 	_, err = c.Write([]byte{0})
 	require.NoError(t, err)
-	require.Len(t, c.receive(), size, "nobody waited for its memory")
+	require.Len(t, c.receive(), size, "no request waited for its memory")
 }
 
 // A waiting request must be able to free its frame. Otherwise Produce requests that wait for

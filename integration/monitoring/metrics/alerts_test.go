@@ -186,7 +186,7 @@ func TestFaultsOfTopicsAlert(t *testing.T) {
 	m := prepareMonitored(t, 1, protocolsConfig+"=classic,consumer,share", "share.coordinator.state.topic.replication.factor=3").up()
 	m.create("orders", 1)
 	m.produce("orders", 1)
-	m.awaitQuiet() // nobody waits for the state topic yet
+	m.awaitQuiet() // no client waits for the state topic yet
 
 	m.joinShareGroup("workers", "orders")
 	m.awaitFiring("BarnabasCoordinatorCannotStart")
