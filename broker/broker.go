@@ -42,9 +42,7 @@ import (
 	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/logrecovery"
 	"barnabas/internal/engine/diskspace"
-	"barnabas/internal/engine/hosting"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
@@ -67,7 +65,7 @@ type Broker struct {
 	values    *config.Values
 	zk        *zkstate.Client
 	log       *logrus.Entry
-	host      hosting.Host // nil if the broker has its own process
+	opts      Options
 
 	zkGuard           *zkguard.Guard
 	suspectsZooKeeper bool // see mayBeAheadOfZooKeeper
@@ -105,7 +103,7 @@ type Broker struct {
 
 	// Storage.
 	disks          *vfs.Bounded
-	files          vfs.FS // disks, as the host wraps it
+	files          vfs.FS // disks, as Options.WrapFiles wraps it
 	logs           *commitlog.Manager
 	dirMonitor     *logdirs.Monitor
 	space          *diskspace.Guard
@@ -160,16 +158,15 @@ type Broker struct {
 // Open determines the broker's identity, opens its logs, and binds its listeners once no previous
 // process is registered. Nothing is served before Serve.
 func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry) (*Broker, error) {
-	return OpenWithProgress(ctx, v, zk, log, nil)
+	return OpenWith(ctx, v, zk, log, Options{JavaOptions: config.ServerJavaOptions()})
 }
 
-// OpenWithProgress is like Open, and shows in progress what is left of loading the logs.
-func OpenWithProgress(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry, progress *logrecovery.Progress) (*Broker, error) {
+// OpenWith is like Open, but takes the JVM options from opts and not from the environment.
+func OpenWith(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry, opts Options) (*Broker, error) {
 	if err := startcheck.RefuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
 	}
-	host := hosting.Of(ctx)
-	zkGuard, err := zkguard.Open(ctx, zk, hosting.Files(host, vfs.OS), v, logging.Part(log, "zookeeper"))
+	zkGuard, err := zkguard.Open(ctx, zk, opts.files(vfs.OS), v, logging.Part(log, "zookeeper"))
 	if err != nil {
 		return nil, err
 	}
@@ -177,13 +174,13 @@ func OpenWithProgress(ctx context.Context, v *config.Values, zk *zkstate.Client,
 	tokens := security.NewTokens(zk, v, logging.Part(log, "security"))
 	var id identity.Identity
 	err = zk.RetryOnSessionLoss(ctx, "determining the broker id and cluster id", func() (err error) {
-		id, err = identity.Establish(ctx, zk, v, hosting.Files(host, vfs.OS))
+		id, err = identity.Establish(ctx, zk, v, opts.files(vfs.OS))
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk, zkGuard: zkGuard, host: host,
+	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk, zkGuard: zkGuard, opts: opts,
 		log: log.WithField("broker", id.BrokerID), cluster: metadata.NewCache(), features: registrations.NewFeatures(zk)}
 	if v.ConsumerProtocol() {
 		b.consumerGuard = registrations.NewProtocolGuard(zk, registrations.ConsumerProtocol, b.log)
@@ -198,14 +195,14 @@ func OpenWithProgress(ctx context.Context, v *config.Values, zk *zkstate.Client,
 	if err := b.openRemoteStorage(ctx); err != nil {
 		return nil, err
 	}
-	if b.security, err = security.New(ctx, b.configs.Values(), credentials, tokens, logging.Part(b.log, "security")); err != nil {
+	if b.security, err = security.New(ctx, b.configs.Values(), opts.JavaOptions, credentials, tokens, logging.Part(b.log, "security")); err != nil {
 		return nil, err
 	}
 	if err := startcheck.RefuseOlderPeers(ctx, zk, v, b.brokerID, b.security.InterBroker(), logging.Part(b.log, "peer")); err != nil {
 		return nil, err
 	}
 	b.tokens = tokens
-	b.sessionFiles = identity.NewSessionFiles(zk, hosting.Files(host, vfs.OS), id, logging.Part(b.log, "zookeeper"))
+	b.sessionFiles = identity.NewSessionFiles(zk, opts.files(vfs.OS), id, logging.Part(b.log, "zookeeper"))
 	b.gate = listeners.NewStartupGate()
 	b.ctx, b.stopBackground = context.WithCancel(context.Background())
 	b.dirGenerations = logdirs.NewGenerations(zk, b.brokerID, b.log)
@@ -217,7 +214,7 @@ func OpenWithProgress(ctx context.Context, v *config.Values, zk *zkstate.Client,
 	if b.authorizer, err = security.NewAuthorizer(ctx, zk, v, logging.Part(b.log, "authorizer")); err != nil {
 		return nil, err
 	}
-	if err := b.openLogs(ctx, progress); err != nil {
+	if err := b.openLogs(ctx); err != nil {
 		return nil, err
 	}
 	if b.security.UsesSCRAM() {

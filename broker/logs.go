@@ -17,9 +17,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/logrecovery"
 	"barnabas/internal/base/volume"
-	"barnabas/internal/engine/hosting"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/scrub"
 )
@@ -54,7 +52,7 @@ func (r *reopener) Reopen(dir string) error {
 	return r.Manager.Reopen(dir)
 }
 
-func (b *Broker) openLogs(ctx context.Context, progress *logrecovery.Progress) error {
+func (b *Broker) openLogs(ctx context.Context) error {
 	v := b.values
 	if err := logdirs.Prepare(v.LogDirs()); err != nil {
 		return err
@@ -62,7 +60,7 @@ func (b *Broker) openLogs(ctx context.Context, progress *logrecovery.Progress) e
 	b.log.Infof("Memory budgets: queued.max.request.bytes=%d, log.cleaner.dedupe.buffer.size=%d",
 		budget.QueuedMaxBytes(v), budget.DedupeBytes(b.configs.Values()))
 	b.disks = b.newDisks()
-	b.files = hosting.Files(b.host, b.disks)
+	b.files = b.opts.files(b.disks)
 	defer b.retryReads()()
 	b.space = b.newSpaceGuard()
 	recorded, err := b.dirGenerations.Recorded(ctx)
@@ -80,7 +78,7 @@ func (b *Broker) openLogs(ctx context.Context, progress *logrecovery.Progress) e
 		Default:                       b.configs.DefaultLogConfig(),
 		TopicConfig:                   b.configs.LogConfig,
 		RecoveryThreadsPerDir:         int(b.configs.Values().Int("num.recovery.threads.per.data.dir")),
-		Progress:                      progress,
+		Progress:                      b.opts.Progress,
 		RetentionCheck:                v.Millis("log.retention.check.interval.ms"),
 		FlushCheck:                    v.Millis("log.flush.scheduler.interval.ms"),
 		CheckpointInterval:            v.Millis("log.flush.offset.checkpoint.interval.ms"),
@@ -126,8 +124,8 @@ func (b *Broker) openLogs(ctx context.Context, progress *logrecovery.Progress) e
 
 // openLogEnds opens the table of log end offsets, and its copy. A broker works without either.
 func (b *Broker) openLogEnds() {
-	if b.host != nil {
-		b.logEnds, b.closeLogEnds = logends.New(b.host.LogEnds()), func(bool) {}
+	if b.opts.LogEnds != nil {
+		b.logEnds, b.closeLogEnds = logends.New(b.opts.LogEnds), func(bool) {}
 		return
 	}
 	dirs := logdirs.Absolute(b.values.LogDirs())
@@ -162,7 +160,7 @@ func (b *Broker) closeLogs() error {
 }
 
 func (b *Broker) logDirFailed(dir string, err error) {
-	if b.host != nil && b.host.Killed() {
+	if b.opts.Killed != nil && b.opts.Killed() {
 		return
 	}
 	b.logEnds.Invalidate()

@@ -24,7 +24,7 @@ func TestDynamicConfigsThatCannotBeAppliedAreRejected(t *testing.T) {
 		"ssl.allow.dn.changes": "true", "ssl.allow.san.changes": "true",
 	})
 	require.NoError(t, err)
-	s, err := security.New(t.Context(), v, nil, nil, brokertest.Log())
+	s, err := security.New(t.Context(), v, "", nil, nil, brokertest.Log())
 	require.NoError(t, err)
 	l := dynconfig.New(nil, v, "1", brokertest.Log())
 	const outsidePassword = "listener.name.outside.ssl.keystore.password"
@@ -49,7 +49,7 @@ func TestCredentialsThatCouldNotBeReadAreReadForTheNextListener(t *testing.T) {
 		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": config.ScramSHA256,
 	})
 	require.NoError(t, err)
-	s, err := security.New(ctx, v, security.NewCredentials(zk, brokertest.Log()), nil, brokertest.Log())
+	s, err := security.New(ctx, v, "", security.NewCredentials(zk, brokertest.Log()), nil, brokertest.Log())
 	require.NoError(t, err)
 	b := &Broker{zk: zk, configs: dynconfig.New(zk, v, "1", brokertest.Log()), security: s}
 	require.ErrorIs(t, b.readCredentials(ctx), zkstate.ErrNoNode)

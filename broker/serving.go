@@ -19,7 +19,6 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/brokerstate"
 	"barnabas/internal/engine/accounting"
-	"barnabas/internal/engine/hosting"
 	"barnabas/internal/engine/unreferenced"
 	"barnabas/internal/extension"
 	"barnabas/internal/losses"
@@ -47,8 +46,8 @@ func (b *Broker) Serve(controller Controller) {
 	b.dispatcher = b.newDispatcher(controller)
 	b.followZooKeeper(controller)
 	var handler wire.Handler = b.dispatcher
-	if b.host != nil {
-		handler = b.host.Intercept(handler, hosting.View{Cluster: b.cluster, GroupPartition: b.groups.PartitionFor})
+	if b.opts.Intercept != nil {
+		handler = b.opts.Intercept(handler, View{Cluster: b.cluster, GroupPartition: b.groups.PartitionFor})
 	}
 	b.gate.Handler = b.security.Authenticate(handler)
 	b.dirMonitor.Start()

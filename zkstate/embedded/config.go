@@ -10,7 +10,6 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/config"
-	"barnabas/internal/base/zkhooks"
 	"barnabas/zkstate/embedded/core"
 )
 
@@ -54,11 +53,10 @@ type Config struct {
 	ListenOnAll bool
 	Warnings    []string // from ParseConfig; Start logs them
 	Log         *logrus.Entry
-
-	noSync bool
+	// UnsafeNoSync commits without syncing. A power loss can then destroy the database, so it is
+	// only for temporary data. No key of a config file sets it.
+	UnsafeNoSync bool
 }
-
-func init() { zkhooks.DisableSync = func(c any) { c.(*Config).noSync = true } }
 
 // ParseOption changes how ParseConfig interprets a file.
 type ParseOption func(*parseRules)

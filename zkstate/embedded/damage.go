@@ -54,7 +54,7 @@ func (s *Server) openDataDir() (core.State, error) {
 }
 
 func (s *Server) openStore(accept bool) (core.State, error) {
-	st, state, err := openStore(s.cfg.DataDir, dbfile.Options{Accept: accept, NoSync: s.cfg.noSync, CheckPause: checkPause, OnRepair: func(d *dbfile.Damage) {
+	st, state, err := openStore(s.cfg.DataDir, dbfile.Options{Accept: accept, NoSync: s.cfg.UnsafeNoSync, CheckPause: checkPause, OnRepair: func(d *dbfile.Damage) {
 		s.logDamage(d).Warn("Embedded ZooKeeper found a damaged file and rewrote it; the store itself is intact")
 	}})
 	if err == nil {

@@ -20,7 +20,7 @@ func TestDynamicListenerChangesAreValidated(t *testing.T) {
 	}
 	const plain, mixed, more = "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT", "INSIDE:PLAINTEXT,OUTSIDE:SSL", "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,MORE:PLAINTEXT,PROVEN:SASL_PLAINTEXT"
 	bound, file := with(inside+","+outside, plain, inside), with("INSIDE://127.0.0.1:9095", plain, "INSIDE://127.0.0.1:9095")
-	s, err := security.New(t.Context(), bound, security.NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
+	s, err := security.New(t.Context(), bound, "", security.NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 	require.NoError(t, err)
 	for _, c := range []struct {
 		then    *config.Values

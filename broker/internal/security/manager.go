@@ -15,7 +15,6 @@ import (
 	"barnabas/broker/peer"
 	"barnabas/broker/wire"
 	"barnabas/config"
-	"barnabas/internal/engine/hosting"
 	"barnabas/kerberos"
 )
 
@@ -50,13 +49,13 @@ type refresher func(context.Context)
 
 // New validates the configs of all listeners and logs in for inter-broker connections. It opens no
 // socket. tokens is nil if delegation tokens are disabled.
-func New(ctx context.Context, v *config.Values, credentials *Credentials, tokens *Tokens, log *logrus.Entry) (*Manager, error) {
+func New(ctx context.Context, v *config.Values, javaOptions string, credentials *Credentials, tokens *Tokens, log *logrus.Entry) (*Manager, error) {
 	s := &Manager{values: v, credentials: credentials, tokens: tokens, log: log, clientTLS: map[string]*atomic.Pointer[clientTLSFunc]{}}
 	listeners, err := v.Listeners()
 	if err != nil {
 		return nil, err
 	}
-	if s.java, err = config.ReadJava(hosting.JavaOptions(hosting.Of(ctx))); err != nil {
+	if s.java, err = config.ReadJava(javaOptions); err != nil {
 		return nil, err
 	}
 	if s.logins, err = s.java.Logins(); err != nil {

@@ -46,7 +46,7 @@ func securedManager(t *testing.T, changes map[string]string) (*Manager, error) {
 	}
 	v, err := config.New(set)
 	require.NoError(t, err)
-	return New(t.Context(), v, NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
+	return New(t.Context(), v, config.ServerJavaOptions(), NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 }
 
 func TestListenersFollowTheirConfigs(t *testing.T) {

@@ -41,7 +41,7 @@ func withOAuth(t *testing.T, log *logrus.Logger, changes map[string]string) (*Ma
 	}
 	v, err := config.New(set)
 	require.NoError(t, err)
-	return New(t.Context(), v, nil, nil, logrus.NewEntry(log))
+	return New(t.Context(), v, config.ServerJavaOptions(), nil, nil, logrus.NewEntry(log))
 }
 
 // authenticateToSelf returns the user that a broker authenticates as on its own listener.

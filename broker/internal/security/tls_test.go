@@ -84,6 +84,6 @@ func TestAnEmptyTrustStoreLocationDoesNotStandForThePublicCAs(t *testing.T) {
 		"ssl.keystore.location": testStores + "broker.jks", "ssl.keystore.password": "sesame1",
 	})
 	require.NoError(t, err)
-	_, err = New(t.Context(), v, NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
+	_, err = New(t.Context(), v, config.ServerJavaOptions(), NewCredentials(nil, brokertest.Log()), nil, brokertest.Log())
 	assert.ErrorContains(t, err, "listener SSL: ssl.truststore.location: is empty")
 }

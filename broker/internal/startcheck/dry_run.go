@@ -56,7 +56,7 @@ func DryRun(ctx context.Context, v *config.Values, zk *zkstate.Client, r *prefli
 	}
 	if _, err := v.Listeners(); err == nil { // an invalid listener is reported by the config check
 		log := r.Log(preflight.Security)
-		secured, err := security.New(ctx, v, security.NewCredentials(zk, log), nil, log)
+		secured, err := security.New(ctx, v, config.ServerJavaOptions(), security.NewCredentials(zk, log), nil, log)
 		r.Refuse(preflight.Security, err)
 		if err == nil && clusterID != "" {
 			checkLogins(ctx, zk, v, secured, r)

@@ -13,7 +13,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/app/container"
 	"barnabas/internal/app/node"
-	"barnabas/internal/app/profiles"
+	"barnabas/internal/app/standalone"
 	"barnabas/internal/app/watchdog"
 	"barnabas/internal/base/pagecache"
 	"barnabas/internal/base/syscalls"
@@ -82,7 +82,7 @@ func runBroker(values *config.Values, version string, hooks brokerHooks) error {
 	dog := watchdog.Start(values, log)
 	defer dog.Stop()
 	exitWithQuickstart(dog, log)
-	n, err := node.Start(values, node.Options{Version: version, Log: log, OnRegistered: dog.SetSession, ServeProfiles: profiles.Serve})
+	n, err := standalone.Start(values, node.Options{Version: version, Log: log, OnRegistered: dog.SetSession})
 	if err != nil {
 		return err
 	}

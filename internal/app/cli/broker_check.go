@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"barnabas/config"
-	"barnabas/internal/app/node"
+	"barnabas/internal/app/standalone"
 	"barnabas/internal/base/preflight"
 	"barnabas/textfile"
 )
@@ -37,7 +37,7 @@ func checkBroker(ctx context.Context, w io.Writer, path string, overrides []stri
 		r.Refuse(preflight.Config, err)
 	}
 	logIgnoredConfigs(values, r.Log(preflight.Config))
-	r.Problems = append(r.Problems, node.Check(ctx, values, nil).Problems...)
+	r.Problems = append(r.Problems, standalone.Check(ctx, values, nil).Problems...)
 	for _, level := range []preflight.Level{preflight.Refused, preflight.Warning, preflight.Info} {
 		for _, p := range r.Problems {
 			if p.Level == level {

@@ -13,8 +13,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/app/backupwriter"
-	"barnabas/internal/app/node"
 	"barnabas/internal/app/remoterecovery"
+	"barnabas/internal/app/standalone"
 	"barnabas/internal/app/watchdog"
 	"barnabas/internal/base/pasted"
 	"barnabas/tools/native"
@@ -25,7 +25,7 @@ func newApp(version string) *cli.App {
 	for _, c := range own {
 		checkUsage(c)
 	}
-	withEngine := []*cli.Command{native.MigrateCommand(node.Check), native.RecoverCommand(remoterecovery.Tiering{}),
+	withEngine := []*cli.Command{native.MigrateCommand(standalone.Check), native.RecoverCommand(remoterecovery.Tiering{}),
 		native.BackupCommand(backupwriter.Writer{})}
 	return &cli.App{
 		Name:                   "barnabas",

@@ -14,7 +14,7 @@ import (
 
 	"barnabas/internal/app/localcluster"
 	"barnabas/internal/app/node"
-	"barnabas/internal/app/profiles"
+	"barnabas/internal/app/standalone"
 )
 
 // The quickstart keeps ZooKeeper's data and the log directories under one directory, so that they
@@ -68,7 +68,7 @@ func (q quickstart) run() error {
 	if q.brokers > 1 {
 		return q.runChildren(zk)
 	}
-	n, err := node.Start(values, node.Options{Version: q.version, Log: q.log, ServeProfiles: profiles.Serve})
+	n, err := standalone.Start(values, node.Options{Version: q.version, Log: q.log})
 	if err != nil {
 		return err
 	}

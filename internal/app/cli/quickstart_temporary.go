@@ -13,6 +13,7 @@ import (
 
 	"barnabas/internal/app/faultcontrol"
 	"barnabas/internal/app/localcluster"
+	"barnabas/internal/app/standalone"
 )
 
 // runTemporary runs all brokers in this process, on data that is removed when it ends.
@@ -30,6 +31,7 @@ func (q quickstart) runTemporary() (err error) {
 	cluster, err := localcluster.Start(stopped, localcluster.Config{
 		Brokers: q.brokers, Port: q.port, ZooKeeperPort: q.zkPort, Configs: q.chosenConfigs, Topics: q.topics, Version: q.version,
 		Log: func(int) io.Writer { return os.Stderr }, LogLevel: temporaryLogLevel(),
+		ServeConsole: standalone.ServeConsole,
 	})
 	if err != nil {
 		if stopped.Err() != nil {

@@ -16,7 +16,6 @@ import (
 
 	"barnabas/internal/app/faults"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/zkhooks"
 	"barnabas/zkstate/embedded"
 )
 
@@ -94,7 +93,7 @@ func (c *Cluster) startServers(ctx context.Context) (err error) {
 	}
 	if c.temporary() {
 		cfg.MaxSessionTimeout = sessionTimeout
-		zkhooks.DisableSync(&cfg)
+		cfg.UnsafeNoSync = true
 	}
 	if c.zk, err = embedded.Start(cfg); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/config"
+	"barnabas/internal/app/node"
 	"barnabas/internal/base/logging"
 )
 
@@ -32,6 +33,8 @@ type Config struct {
 	// Log returns where a broker's lines go, or ZooKeeper's if id is 0. Each line is one write.
 	Log      func(id int) io.Writer
 	LogLevel logrus.Level
+	// ServeConsole is needed for a broker with barnabas.console.listener.
+	ServeConsole func(node.ConsoleSetup) (io.Closer, error)
 }
 
 func (c Config) newLog(out io.Writer) *logrus.Entry {

@@ -10,12 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	server "barnabas/broker"
 	"barnabas/broker/vfs"
 	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/app/faults"
 	"barnabas/internal/app/node"
-	"barnabas/internal/engine/hosting"
 	"barnabas/internal/engine/logends"
 )
 
@@ -28,10 +28,10 @@ type broker struct {
 	running            *process // nil while it is down
 }
 
-// process is one run of a broker. It implements hosting.Host.
+// process is one run of a broker.
 type process struct {
 	*broker
-	hosting.View
+	server.View
 	node     *node.Node
 	client   *kgo.Client
 	log      *logrus.Entry
@@ -47,7 +47,14 @@ func (c *Cluster) startProcess(b *broker) (err error) {
 	if p.client, err = kgo.NewClient(kgo.SeedBrokers(b.internalAddr), kgo.ClientID("barnabas")); err != nil {
 		return err
 	}
-	if p.node, err = node.Start(b.values, node.Options{Version: c.cfg.Version, Log: p.log, Host: p}); err != nil {
+	options := node.Options{
+		Version:      c.cfg.Version,
+		Log:          p.log,
+		ServeConsole: c.cfg.ServeConsole,
+		// It gets no JVM options, since the environment is meant for other code.
+		Broker: server.Options{WrapFiles: p.wrapFiles, LogEnds: &b.logEnds, Intercept: p.intercept, Killed: p.killed.Load},
+	}
+	if p.node, err = node.Start(b.values, options); err != nil {
 		p.client.Close()
 		return fmt.Errorf("cannot start broker %d: %w", b.id, err)
 	}
@@ -86,11 +93,9 @@ func (p *process) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 	return p.client.SeedBrokers()[0].RetriableRequest(ctx, req)
 }
 
-func (p *process) Files(fs vfs.FS) vfs.FS  { return diskFS{fs, &p.disk} }
-func (p *process) LogEnds() logends.Memory { return &p.logEnds }
-func (p *process) Killed() bool            { return p.killed.Load() }
+func (p *process) wrapFiles(fs vfs.FS) vfs.FS { return diskFS{fs, &p.disk} }
 
-func (p *process) Intercept(next wire.Handler, view hosting.View) wire.Handler {
+func (p *process) intercept(next wire.Handler, view server.View) wire.Handler {
 	p.View = view
 	return killSwitch{killed: &p.killed, Handler: &faults.Handler{
 		Handler: next, Faults: p.faults, Broker: p.id, Spared: internalListener, Cluster: view.Cluster, Stopping: p.stopping, Log: p.log,

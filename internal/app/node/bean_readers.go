@@ -1,166 +1,19 @@
 package node
 
 import (
-	"context"
-	"strings"
-	"sync"
-
-	"github.com/sirupsen/logrus"
-
 	"barnabas/broker"
-	"barnabas/broker/metrics"
 	"barnabas/config"
-	"barnabas/internal/app/cruisecontrol"
-	"barnabas/internal/app/jmx"
-	"barnabas/internal/app/jolokia"
-	"barnabas/internal/base/logging"
-	"barnabas/internal/base/mbean"
-	"barnabas/tools"
 )
 
-// What the start and Check say of a part that is left out.
-const (
-	noJMX      = "JMX is not served: %v"
-	noJolokia  = "Jolokia is not served: %v"
-	noReporter = "Cruise Control gets no metrics from this broker: %v"
-)
-
-// beanReaders are the parts that read the broker's MBeans. One that cannot work as configured is
-// left out with an error in the log, and the broker runs without it. A nil value has none.
-type beanReaders struct {
-	log      *logrus.Entry
-	jmx      *jmx.Server
-	jolokia  *metrics.Server
-	reporter *cruisecontrol.Reporter
-
-	view      *metrics.BeanView
-	viewed    chan struct{} // closed when view is set
-	cancel    context.CancelFunc
-	reporting sync.WaitGroup
-}
-
-// openBeanReaders serves the registry's MBeans. It is called before the broker exists.
-func (n *Node) openBeanReaders(v *config.Values, registry *metrics.Registry) *beanReaders {
-	if n.opts.Host != nil {
-		return nil // their ports and figures are those of a whole process
-	}
-	r := &beanReaders{log: logging.Part(n.log, "metrics"), viewed: make(chan struct{})}
-	if err := r.serveJMX(); err != nil {
-		r.log.Errorf(noJMX, err)
-	}
-	if err := r.serveJolokia(); err != nil {
-		r.log.Errorf(noJolokia, err)
-	}
-	if r.jmx == nil && r.jolokia == nil && !v.ReportsToCruiseControl() {
-		return nil
-	}
-	r.view = metrics.NewBeanView(registry)
-	close(r.viewed)
-	return r
-}
-
-// attach does what needs the broker: it announces an open JMX port, and connects the reporter.
-func (r *beanReaders) attach(v *config.Values, b *broker.Broker) {
-	if r == nil {
-		return
-	}
-	if r.jmx != nil {
-		b.AnnounceJMX(r.jmx.Port())
-	}
-	if err := r.connectReporter(v, b.ID()); err != nil {
-		r.log.Errorf(noReporter, err)
-	}
-}
-
-func (r *beanReaders) table() *mbean.Table {
-	<-r.viewed
-	return r.view.Table()
-}
-
-func (r *beanReaders) warn(message string) { r.log.Warn(message) }
-
-func (r *beanReaders) serveJMX() error {
-	settings, err := jmx.FromEnvironment(r.warn)
-	if settings == nil {
-		return err
-	}
-	if r.jmx, err = jmx.Serve(*settings, r.table, r.log); err != nil {
-		return err
-	}
-	r.log.Infof("Serving JMX read-only at service:jmx:rmi:///jndi/rmi://%s/jmxrmi, %s authentication and %s TLS",
-		r.jmx.Addr(), withOrWithout(settings.Authenticate != nil), withOrWithout(settings.ObjectTLS))
-	return nil
-}
-
-func withOrWithout(has bool) string {
-	if has {
-		return "with"
-	}
-	return "without"
-}
-
-func (r *beanReaders) serveJolokia() error {
-	settings, err := jolokia.FromJavaOptions(config.ServerJavaOptions())
-	if settings == nil {
-		return err
-	}
-	if r.jolokia, err = metrics.ServeHandler(settings.Address, jolokia.Handler(*settings, r.table), r.log); err != nil {
-		return err
-	}
-	r.log.Infof("Serving Jolokia read-only at http://%s%s/, %s authentication", r.jolokia.Addr(), settings.Context, withOrWithout(settings.User != ""))
-	return nil
-}
-
-func (r *beanReaders) connectReporter(v *config.Values, brokerID int32) error {
-	if !v.ReportsToCruiseControl() {
-		return nil
-	}
-	if others := v.OtherReporters(); len(others) > 0 {
-		r.log.Warnf("Java classes cannot be loaded; in metric.reporters, %s has no effect", strings.Join(others, ", "))
-	}
-	settings, err := cruisecontrol.ReadSettings(v, r.warn)
-	if err != nil {
-		return err
-	}
-	client, err := tools.ConnectWith(settings.Client, settings.Producer...)
-	if err != nil {
-		return err
-	}
-	r.reporter = &cruisecontrol.Reporter{Settings: settings, Broker: brokerID, Kafka: client, Beans: r.table, Log: r.log}
-	return nil
-}
-
-// startReporting is called when the broker can be measured.
-func (r *beanReaders) startReporting() {
-	if r != nil && r.reporter != nil {
-		r.log.Infof("Starting Cruise Control metrics reporter with reporting interval of %d ms, to topic %s",
-			r.reporter.Interval.Milliseconds(), r.reporter.Topic)
-		var ctx context.Context
-		ctx, r.cancel = context.WithCancel(context.Background())
-		r.reporting.Go(func() { r.reporter.Run(ctx) })
-	}
-}
-
-// stopReporting comes before the broker's shutdown, since the reporter is one of its clients.
-func (r *beanReaders) stopReporting() {
-	if r != nil && r.reporter != nil {
-		r.cancel()
-		r.reporter.Kafka.Close()
-		r.reporting.Wait()
-	}
-}
-
-// close comes after the broker's shutdown, so that its progress can be watched.
-func (r *beanReaders) close() (err error) {
-	if r == nil {
-		return nil
-	}
-	if r.jmx != nil {
-		r.jmx.Close()
-	}
-	if r.jolokia != nil {
-		err = r.jolokia.Close()
-	}
-	r.view.Close()
-	return err
+// BeanReaders are the parts that read a broker's MBeans. The node calls their methods in this order.
+// After a failed start it may leave out all but Close.
+type BeanReaders interface {
+	// Attach is called when the broker exists, before it registers.
+	Attach(*config.Values, *broker.Broker)
+	// StartReporting is called when the broker can be measured.
+	StartReporting()
+	// StopReporting comes before the broker's shutdown, since a reporter is one of its clients.
+	StopReporting()
+	// Close comes after the broker's shutdown, so that its progress can be watched.
+	Close() error
 }

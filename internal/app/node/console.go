@@ -1,145 +1,56 @@
 package node
 
 import (
-	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
-	"path/filepath"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/sirupsen/logrus"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/broker/peer"
 	"barnabas/config"
-	"barnabas/internal/app/webconsole"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/engine/hosting"
-	"barnabas/tools/console"
+	"barnabas/zkstate"
 )
 
-const consoleDialTimeout = 5 * time.Second
+const consoleListenerKey = "barnabas.console.listener"
 
-// consoleAccess reads the console's users and proxy configs, so that a mistake in them stops the
-// start before the broker registers.
-func consoleAccess(v *config.Values) (access console.Config, err error) {
-	if access.Users, err = console.ReadUsers(v.String("barnabas.console.users")); err != nil {
-		return access, fmt.Errorf("barnabas.console.users: %w", err)
-	}
-	err = webconsole.SetProxy(&access, func(flag string) string { return v.String("barnabas.console." + strings.ReplaceAll(flag, "-", ".")) })
-	return access, err
+// ConsoleSetup is what a console needs of its broker.
+type ConsoleSetup struct {
+	Values    *config.Values
+	Version   string
+	Bootstrap string        // the inter-broker listener
+	Security  peer.Security // the broker's credentials for it
+	ZooKeeper zkstate.Config
+	Ready     func() error // returns why the broker is not ready
+	Log       *logrus.Entry
 }
 
-// serveConsole serves the console if barnabas.console.listener is set. Its client connects to the
-// inter-broker listener with the broker's credentials.
-func (n *Node) serveConsole(v *config.Values, access console.Config) error {
-	listener := v.String("barnabas.console.listener")
-	if listener == "" {
+// serveConsole serves the console, if the config has a listener for it.
+func (n *Node) serveConsole(v *config.Values) (err error) {
+	if v.String(consoleListenerKey) == "" {
 		return nil
 	}
-	server, err := n.broker.AdvertisedBetweenBrokers()
-	if err != nil {
+	if n.opts.ServeConsole == nil {
+		return fmt.Errorf("%s is set, but this program has no console", consoleListenerKey)
+	}
+	setup := ConsoleSetup{
+		Values:   v,
+		Version:  n.opts.Version,
+		Security: n.broker.BetweenBrokers(),
+		Ready:    n.checkRegistered,
+		Log:      logging.Part(n.log, "console"),
+	}
+	if setup.Bootstrap, err = n.broker.AdvertisedBetweenBrokers(); err != nil {
 		return err
 	}
-	cfg, err := consoleConfig(v, logging.Part(n.log, "console"))
-	if err != nil {
+	if setup.ZooKeeper, err = zooKeeperConfig(v, n.opts.Broker.JavaOptions, setup.Log); err != nil {
 		return err
 	}
-	cfg.Bootstrap, cfg.Ready, cfg.Version = server, n.ready, n.opts.Version
-	cfg.Users, cfg.PathPrefix, cfg.Proxy = access.Users, access.PathPrefix, access.Proxy
-	zooKeeper, err := zooKeeperConfig(v, hosting.JavaOptions(n.opts.Host), cfg.Log)
-	if err != nil {
-		return err
-	}
-	cfg.ZooKeeper = &zooKeeper
-	client, err := kgo.NewClient(slices.Concat(
-		[]kgo.Opt{kgo.ClientID(webconsole.ClientID), kgo.SeedBrokers(server)},
-		webconsole.ClientOptions(),
-		securityOptions(n.broker.BetweenBrokers()),
-	)...)
-	if err != nil {
-		return err
-	}
-	n.console, err = webconsole.Serve(cfg, client)
-	if err != nil {
-		return fmt.Errorf("barnabas.console.listener %s: %w", listener, err)
-	}
-	return nil
+	n.console, err = n.opts.ServeConsole(setup)
+	return err
 }
 
-// consoleConfig is the part of the console's config that needs no running broker.
-func consoleConfig(v *config.Values, log *logrus.Entry) (cfg console.Config, err error) {
-	cfg = console.Config{Listener: v.String("barnabas.console.listener"), Log: log, Name: v.String("barnabas.console.cluster.name")}
-	cfg.History = console.HistoryConfig{
-		Interval: v.Millis("barnabas.console.history.interval.ms"), Retention: v.Millis("barnabas.console.history.retention.ms"),
-		MaxBytes: v.Int("barnabas.console.history.max.bytes"),
-	}
-	if cfg.DataDir, cfg.DataDirOptional, err = consoleDataDir(v.String("barnabas.console.data.dir"), v.LogDirs()); err != nil {
-		return cfg, err
-	}
-	if cert, key := v.String("barnabas.console.tls.cert"), v.String("barnabas.console.tls.key"); (cert == "") != (key == "") {
-		return cfg, errors.New("set both barnabas.console.tls.cert and barnabas.console.tls.key, or neither")
-	} else if cert != "" {
-		if cfg.TLS, err = webconsole.ServerTLS(cert, key, log); err != nil {
-			return cfg, fmt.Errorf("barnabas.console.tls.cert: %w", err)
-		}
-	}
-	return cfg, nil
-}
-
-// consoleDataDir returns the console's data directory, and whether it is the default. It is never
-// inside a log directory, where Kafka refuses to start on a directory that is not a partition.
-func consoleDataDir(configured string, logDirs []string) (dir string, isDefault bool, err error) {
-	if configured == "" {
-		first, err := filepath.Abs(logDirs[0])
-		return first + "-console", true, err
-	}
-	for _, logDir := range logDirs {
-		if rel, err := filepath.Rel(resolved(logDir), resolved(configured)); err == nil && filepath.IsLocal(rel) {
-			return "", false, fmt.Errorf("barnabas.console.data.dir %s is inside the log directory %s; choose a directory outside it", configured, logDir)
-		}
-	}
-	return configured, false, nil
-}
-
-// resolved makes a path absolute, and follows the symbolic links of the part that exists.
-func resolved(path string) string {
-	if abs, err := filepath.Abs(path); err == nil {
-		path = abs
-	}
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		return target
-	}
-	if parent := filepath.Dir(path); parent != path {
-		return filepath.Join(resolved(parent), filepath.Base(path))
-	}
-	return path
-}
-
-// securityOptions converts inter-broker TLS and SASL configs to client options.
-func securityOptions(s peer.Security) []kgo.Opt {
-	var opts []kgo.Opt
-	if s.TLS != nil {
-		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, consoleDialTimeout)
-			defer cancel()
-			return (&tls.Dialer{Config: s.TLS(addr)}).DialContext(ctx, network, addr)
-		}))
-	} else {
-		opts = append(opts, kgo.DialTimeout(consoleDialTimeout))
-	}
-	if s.SASL != nil {
-		opts = append(opts, kgo.SASL(s.SASL))
-	}
-	return opts
-}
-
-// ready returns the reason why this broker is not ready, or nil.
-func (n *Node) ready() error {
+func (n *Node) checkRegistered() error {
 	if n.broker.BrokerEpoch() < 0 {
 		return errors.New("not registered in ZooKeeper")
 	}

@@ -40,7 +40,10 @@ func (n *Node) listenForMetrics(endpoint metricsEndpoint, r *metrics.Registry) (
 }
 
 func (n *Node) closeMonitoring() error {
-	err := n.readers.close()
+	var err error
+	if n.readers != nil {
+		err = n.readers.Close()
+	}
 	if n.metrics != nil {
 		err = errors.Join(err, n.metrics.Close())
 	}

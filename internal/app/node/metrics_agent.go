@@ -42,7 +42,7 @@ func findMetricsEndpoint(v *config.Values, javaOptions string, log *logrus.Entry
 	names := v.String("barnabas.metrics.names")
 	for _, agent := range config.JavaAgents(javaOptions) {
 		jar, args, _ := strings.Cut(agent, "=")
-		if e.address != "" || !exporterJar.MatchString(filepath.Base(jar)) {
+		if e.address != "" || !IsExporter(jar) {
 			continue
 		}
 		address, rules, err := readExporterOption(args)
@@ -66,6 +66,15 @@ func findMetricsEndpoint(v *config.Values, javaOptions string, log *logrus.Entry
 	}
 	return e
 }
+
+// MetricsEndpoint returns where a node would serve metrics, or "", and in which spelling.
+func MetricsEndpoint(v *config.Values, javaOptions string, log *logrus.Entry) (string, metrics.Spelling) {
+	e := findMetricsEndpoint(v, javaOptions, log)
+	return e.address, e.spelling
+}
+
+// IsExporter reports whether the name of a Java agent's jar is that of the JMX exporter.
+func IsExporter(jar string) bool { return exporterJar.MatchString(filepath.Base(jar)) }
 
 // isExporter1 reports whether a jar is the JMX exporter 1.0 or later: by the version in its name, or
 // else by the client library in it.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,11 +17,8 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/config"
 	"barnabas/controller"
-	"barnabas/internal/app/webconsole"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/logrecovery"
-	"barnabas/internal/engine/hosting"
-	"barnabas/tools/console"
 	"barnabas/zkstate"
 )
 
@@ -37,11 +35,20 @@ type Options struct {
 	Log     *logrus.Entry
 	// OnRegistered, if set, is called with the ZooKeeper session after each registration.
 	OnRegistered func(zkstate.SessionKey)
-	// ServeProfiles serves barnabas.pprof.listener. It is passed in, because a program that imports
-	// net/http/pprof gets its routes on http.DefaultServeMux.
+	// Broker is passed on to the broker. The node sets its Progress.
+	Broker broker.Options
+	// OwnProcess lets the node tune the garbage collector and the heap profile.
+	OwnProcess bool
+
+	// These optional parts are passed in, so that only a program with a use for them links them.
+	// Importing net/http/pprof also adds routes to http.DefaultServeMux.
+
+	// ServeProfiles serves barnabas.pprof.listener.
 	ServeProfiles func(address string, log *logrus.Entry) (*metrics.Server, error)
-	// Host is set if the node shares its process. It then leaves the runtime's settings alone.
-	Host hosting.Host
+	// ServeConsole serves barnabas.console.listener.
+	ServeConsole func(ConsoleSetup) (io.Closer, error)
+	// OpenBeanReaders is called before the broker exists. It returns nil if there is no reader.
+	OpenBeanReaders func(*config.Values, *metrics.Registry, *logrus.Entry) BeanReaders
 }
 
 // Node is a running broker with its controller.
@@ -52,10 +59,10 @@ type Node struct {
 	broker     *broker.Broker
 	controller *controller.Controller
 	sender     *controllerSender
-	metrics    *metrics.Server    // nil without barnabas.metrics.listener
-	pprof      *metrics.Server    // nil without barnabas.pprof.listener
-	readers    *beanReaders       // nil without JMX, Jolokia and Cruise Control
-	console    *webconsole.Server // nil without barnabas.console.listener
+	metrics    *metrics.Server // nil without barnabas.metrics.listener
+	pprof      *metrics.Server // nil without barnabas.pprof.listener
+	readers    BeanReaders     // nil without JMX, Jolokia and Cruise Control
+	console    io.Closer       // nil without barnabas.console.listener
 	ballast    []byte
 
 	recovery logrecovery.Progress
@@ -68,11 +75,7 @@ type Node struct {
 
 // Start starts a broker, and returns when it is registered and serves requests.
 func Start(v *config.Values, opts Options) (*Node, error) {
-	cfg, err := startZooKeeperConfig(v, hosting.JavaOptions(opts.Host), opts.Log)
-	if err != nil {
-		return nil, err
-	}
-	access, err := consoleAccess(v)
+	cfg, err := StartZooKeeperConfig(v, opts.Broker.JavaOptions, opts.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -81,12 +84,12 @@ func Start(v *config.Values, opts Options) (*Node, error) {
 		return nil, fmt.Errorf("cannot connect to ZooKeeper at %s: %w", v.String("zookeeper.connect"), err)
 	}
 	n := &Node{opts: opts, log: opts.Log, zk: zk}
-	if opts.Host == nil {
+	if opts.OwnProcess {
 		n.ballast = make([]byte, ballastBytes)
 	}
 	// Profiles are served first and closed last, so that they also cover log recovery and shutdown.
 	if err = n.servePprof(v); err == nil {
-		err = n.start(v, access)
+		err = n.start(v)
 	}
 	if err != nil {
 		zk.Close()
@@ -95,23 +98,27 @@ func Start(v *config.Values, opts Options) (*Node, error) {
 	return n, nil
 }
 
-func (n *Node) start(v *config.Values, access console.Config) error {
+func (n *Node) start(v *config.Values) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
 	events := n.zk.Subscribe()
 	_, generation := n.zk.Session()
 
 	// Metrics and probes are served before the logs are loaded: that can take long after a crash.
-	endpoint := findMetricsEndpoint(v, hosting.JavaOptions(n.opts.Host), n.log)
+	endpoint := findMetricsEndpoint(v, n.opts.Broker.JavaOptions, n.log)
 	registry := metrics.NewSpelled(endpoint.spelling)
 	registry.Add(n.measureBroker)
-	n.readers = n.openBeanReaders(v, registry)
+	if n.opts.OpenBeanReaders != nil {
+		n.readers = n.opts.OpenBeanReaders(v, registry, logging.Part(n.log, "metrics"))
+	}
 	// A failure is reported by the second try below. If this broker is running already, the lock of
 	// its log directory says so more clearly than a port in use.
 	_ = n.listenForMetrics(endpoint, registry)
 
+	options := n.opts.Broker
+	options.Progress = &n.recovery
 	var err error
-	if n.broker, err = broker.OpenWithProgress(hosting.With(ctx, n.opts.Host), v, n.zk, n.log, &n.recovery); err != nil {
+	if n.broker, err = broker.OpenWith(ctx, v, n.zk, n.log, options); err != nil {
 		cancel()
 		events.Close()
 		return errors.Join(err, n.closeMonitoring())
@@ -143,7 +150,9 @@ func (n *Node) start(v *config.Values, access console.Config) error {
 	}, n.zk, n.sender)
 	if err == nil {
 		n.controller.Start()
-		n.readers.attach(v, n.broker)
+		if n.readers != nil {
+			n.readers.Attach(v, n.broker)
+		}
 		if endpoint.address != "" || n.readers != nil {
 			n.broker.EnableMetrics()
 			n.addSources(registry)
@@ -151,11 +160,13 @@ func (n *Node) start(v *config.Values, access console.Config) error {
 		n.broker.SetVersion(n.opts.Version)
 		n.broker.Serve(n.controller)
 		n.serving.Store(true)
-		n.readers.startReporting()
+		if n.readers != nil {
+			n.readers.StartReporting()
+		}
 		err = n.serveMetrics(endpoint, registry)
 	}
 	if err == nil {
-		err = n.serveConsole(v, access)
+		err = n.serveConsole(v)
 	}
 	if err == nil {
 		err = n.zk.RetryOnSessionLoss(ctx, "Registering the broker", func() error { return n.broker.Register(ctx) })
@@ -205,9 +216,9 @@ func (n *Node) Stop() error {
 	return err
 }
 
-// Kill ends a hosted node as SIGKILL and the session watchdog end a process: no leadership is handed
-// over. cutOffDisks must make all further writes fail. It is called once ZooKeeper can no longer be
-// told of those failures.
+// Kill ends a node that shares its process as SIGKILL and the session watchdog end a process: no
+// leadership is handed over. cutOffDisks must make all further writes fail. It is called once
+// ZooKeeper can no longer be told of those failures.
 func (n *Node) Kill(cutOffDisks func()) {
 	n.cancel()
 	n.watching.Wait()
@@ -226,7 +237,9 @@ func (n *Node) stopComponents(timeout time.Duration) error {
 	if n.console != nil {
 		err = n.console.Close()
 	}
-	n.readers.stopReporting()
+	if n.readers != nil {
+		n.readers.StopReporting()
+	}
 	err = errors.Join(err, n.broker.Stop(ctx))
 	// Closed after the broker, so that it shows the progress of the shutdown.
 	err = errors.Join(err, n.closeMonitoring())

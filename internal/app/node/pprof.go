@@ -23,7 +23,7 @@ var stopHeapSampling = sync.OnceFunc(func() {
 func (n *Node) servePprof(v *config.Values) (err error) {
 	address := v.String(pprofListenerKey)
 	if address == "" {
-		if n.opts.Host == nil {
+		if n.opts.OwnProcess {
 			stopHeapSampling()
 		}
 		return nil

@@ -15,26 +15,20 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/broker"
 	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/integration/lane"
-	"barnabas/internal/engine/hosting"
 	"barnabas/internal/engine/logends"
 )
 
-// pausingHost calls pause when the broker opens a segment.
-type pausingHost struct {
+// pausingFS calls pause when the broker opens a segment.
+type pausingFS struct {
 	vfs.FS
 	pause func()
 }
 
-func (h pausingHost) Files(f vfs.FS) vfs.FS                                  { return pausingHost{f, h.pause} }
-func (pausingHost) LogEnds() logends.Memory                                  { return &logends.Heap{} }
-func (pausingHost) Intercept(next wire.Handler, _ hosting.View) wire.Handler { return next }
-func (pausingHost) Killed() bool                                             { return false }
-
-func (h pausingHost) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+func (h pausingFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	if strings.HasSuffix(name, ".log") {
 		h.pause()
 	}
@@ -59,15 +53,18 @@ func TestProbesAndMetricsAreServedDuringLogRecovery(t *testing.T) {
 		return fmt.Sprintf("%d %s", response.StatusCode, body)
 	}
 	var health, readiness, scrape string
-	host := pausingHost{pause: sync.OnceFunc(func() {
+	pause := sync.OnceFunc(func() {
 		health = get("/healthz")
 		readiness = get("/readyz")
 		scrape = get("/metrics")
-	})}
+	})
 	v, err := config.New(map[string]string{"broker.id": "1", "listeners": "PLAINTEXT://" + r.addr, "log.dirs": r.dir,
 		"zookeeper.connect": r.zk.Addr(), "controlled.shutdown.enable": "false", "barnabas.metrics.listener": address})
 	require.NoError(t, err)
-	r.node, err = Start(v, Options{Log: r.log, Host: host})
+	r.node, err = Start(v, Options{Log: r.log, Broker: broker.Options{
+		WrapFiles: func(files vfs.FS) vfs.FS { return pausingFS{files, pause} },
+		LogEnds:   &logends.Heap{},
+	}})
 	require.NoError(t, err)
 
 	assert.Equal(t, "200 ok\n", health)

@@ -12,9 +12,9 @@ import (
 	"barnabas/zkstate"
 )
 
-// startZooKeeperConfig is ZooKeeperConfig for a broker that starts, which needs a valid
+// StartZooKeeperConfig is ZooKeeperConfig for a broker that starts, which needs a valid
 // zookeeper.connect.
-func startZooKeeperConfig(v *config.Values, javaOptions string, log *logrus.Entry) (zkstate.Config, error) {
+func StartZooKeeperConfig(v *config.Values, javaOptions string, log *logrus.Entry) (zkstate.Config, error) {
 	servers := v.String("zookeeper.connect")
 	if servers == "" {
 		return zkstate.Config{}, errors.New("zookeeper.connect is not set; set it to the HOST:PORT of ZooKeeper")

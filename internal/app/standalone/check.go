@@ -1,4 +1,4 @@
-package node
+package standalone
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/app/jmx"
 	"barnabas/internal/app/jolokia"
+	"barnabas/internal/app/node"
 	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
 )
@@ -38,7 +39,7 @@ func Check(ctx context.Context, v *config.Values, inspect func(*zkstate.Client))
 		r.Refuse(preflight.Config, err)
 	}
 	var zk *zkstate.Client
-	cfg, err := startZooKeeperConfig(v, config.ServerJavaOptions(), r.Log(preflight.ZooKeeper))
+	cfg, err := node.StartZooKeeperConfig(v, config.ServerJavaOptions(), r.Log(preflight.ZooKeeper))
 	r.Refuse(preflight.ZooKeeper, err)
 	if err == nil && inspect != nil {
 		if zk = connectReadOnly(ctx, cfg, r); zk != nil {
@@ -92,8 +93,8 @@ func checkMonitoring(v *config.Values, r *preflight.Report) {
 	} else if settings != nil {
 		info("Jolokia would be served at %s, read-only", settings.Address)
 	}
-	if e := findMetricsEndpoint(v, options, log); e.address != "" {
-		info("Prometheus metrics would be served at %s, with the names of the %s rules", e.address, e.spelling)
+	if address, spelling := node.MetricsEndpoint(v, options, log); address != "" {
+		info("Prometheus metrics would be served at %s, with the names of the %s rules", address, spelling)
 	}
 	readers := beanReaders{log: log}
 	if err := readers.connectReporter(v, -1); err != nil {
@@ -104,7 +105,7 @@ func checkMonitoring(v *config.Values, r *preflight.Report) {
 	}
 	for _, agent := range config.JavaAgents(options) {
 		jar, _, _ := strings.Cut(agent, "=") // the arguments may hold a password
-		if name := filepath.Base(jar); !exporterJar.MatchString(name) && !strings.Contains(strings.ToLower(name), "jolokia") {
+		if name := filepath.Base(jar); !node.IsExporter(name) && !strings.Contains(strings.ToLower(name), "jolokia") {
 			log.Warnf("The Java agent %s is not loaded", jar)
 		}
 	}

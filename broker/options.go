@@ -1,0 +1,43 @@
+package broker
+
+import (
+	"barnabas/broker/metadata"
+	"barnabas/broker/vfs"
+	"barnabas/broker/wire"
+	"barnabas/internal/base/logrecovery"
+	"barnabas/internal/engine/logends"
+)
+
+// Options are what a broker takes from its process, beside its config. All are optional.
+type Options struct {
+	// JavaOptions are JVM options as in KAFKA_OPTS, which can name a JAAS file and a krb5.conf.
+	JavaOptions string
+	// Progress shows what is left of loading the logs.
+	Progress *logrecovery.Progress
+
+	// The other fields are for a broker that shares its process, as in a test. No config, flag or
+	// variable sets them.
+
+	// WrapFiles wraps each file system through which the broker uses its log directories.
+	WrapFiles func(vfs.FS) vfs.FS
+	// LogEnds replaces the shared memory that outlasts a killed process.
+	LogEnds logends.Memory
+	// Intercept wraps the handler of authenticated requests.
+	Intercept func(next wire.Handler, view View) wire.Handler
+	// Killed reports whether the broker counts as dead. Its I/O errors then say nothing of the disk.
+	Killed func() bool
+}
+
+// View is what Options.Intercept can read of its broker.
+type View struct {
+	Cluster *metadata.Cache
+	// GroupPartition returns a group's partition of the offsets topic.
+	GroupPartition func(group string) int32
+}
+
+func (o Options) files(fs vfs.FS) vfs.FS {
+	if o.WrapFiles == nil {
+		return fs
+	}
+	return o.WrapFiles(fs)
+}
