@@ -62,7 +62,7 @@ func (j JSON) Text() (text string, ok bool) {
 	if j[0] != '"' {
 		return "", false
 	}
-	if bytes.IndexByte(j, '\\') < 0 {
+	if bytes.IndexByte(j, '\\') < 0 && utf8.Valid(j) {
 		return string(j[1 : len(j)-1]), true
 	}
 	var decoded string

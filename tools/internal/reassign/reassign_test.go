@@ -101,7 +101,11 @@ func TestInvalidJSONGetsKafkasMessage(t *testing.T) {
 }
 
 func FuzzReassignmentFile(f *testing.F) {
-	for _, seed := range []string{`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,1],"log_dirs":["any","/d"]}]}`, `not json`, `{"a":`, `[]`, ``, "{\"partitions\":[{\"\xff\":1}]}"} {
+	for _, seed := range []string{
+		`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,1],"log_dirs":["any","/d"]}]}`,
+		`not json`, `{"a":`, `[]`, ``, "{\"partitions\":[{\"\xff\":1}]}",
+		"{\"partitions\":[{\"topic\":\"\xc7\",\"partition\":0,\"replicas\":[2,1]}]}",
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
