@@ -196,7 +196,7 @@ func (p pair) decoders(topic, decoder, formatter string, types ...string) {
 	ends, err := kadm.NewClient(p.client).ListEndOffsets(p.ctx, topic)
 	require.NoError(p.t, err)
 	ours := func(line string) string {
-		return regexp.MustCompile(`,"barnabas":{.*?}`).ReplaceAllString(p.run(line).Stdout, "")
+		return regexp.MustCompile(`,"barnabas\w*":{.*?}`).ReplaceAllString(p.run(line).Stdout, "")
 	}
 
 	consume := fmt.Sprintf("kafka-console-consumer --topic %s --partition 0 --offset 0 --max-messages %d --formatter %s",
