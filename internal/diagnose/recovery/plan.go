@@ -56,6 +56,8 @@ type planner struct {
 	reported map[int32]bool
 	refusals []string
 
+	earlierMargins int32
+
 	withLosses, stateTopics, keptLonger []string // topics for the notes
 }
 
@@ -81,6 +83,7 @@ func NewPlan(reports []Report, tree Tree, choices Choices) (*Plan, error) {
 	p := &planner{Choices: choices, writes: writes{tree: tree, created: map[string]bool{}}, reported: map[int32]bool{},
 		reports: slices.SortedFunc(slices.Values(reports), func(a, b Report) int { return cmp.Compare(a.Broker, b.Broker) })}
 	p.Topics, p.Notes = []Topic{}, []string{}
+	p.earlierMargins = earlierMargins(reports)
 	if p.checkReports(); len(p.refusals) > 0 {
 		return nil, p.refused()
 	}

@@ -23,7 +23,11 @@ type Partition struct {
 	chosen brokerLog // the zero value if no report has a log
 }
 
-const epochMargin = logreport.RecoveryEpochMargin
+const (
+	epochMargin = logreport.RecoveryEpochMargin
+	// highestUsableEpoch leaves room for the margin, and for the elections after it.
+	highestUsableEpoch = math.MaxInt32 - 2*epochMargin
+)
 
 func (l brokerLog) lastEpoch() int32 {
 	if len(l.Epochs) == 0 {
@@ -183,11 +187,30 @@ func (p *planner) nextLeaderEpoch(topic string, index int32, logs []brokerLog, u
 			used = max(used, r.CoordinatorEpoch)
 		}
 	}
-	if used > math.MaxInt32-2*epochMargin {
+	if used > highestUsableEpoch {
 		p.refuse("%s-%d has leader epoch %d, which is too high to continue from; check its logs with 'barnabas log verify'", topic, index, used)
 		return used
 	}
+	// An earlier recovery raised every partition's epoch. A log that is empty, or was not written
+	// since, does not show that, and running clients would ignore the metadata of its partition.
+	if p.earlierMargins > max(used, 0) {
+		used = p.earlierMargins + max(used, 0)%epochMargin
+	}
 	return used + epochMargin
+}
+
+// earlierMargins returns how far earlier recoveries may have raised the leader epochs: the highest
+// epoch of any log, rounded down to a multiple of the margin.
+func earlierMargins(reports []Report) int32 {
+	var highest int32
+	for _, report := range reports {
+		for _, r := range report.Replicas {
+			if r.HighestEpoch <= highestUsableEpoch {
+				highest = max(highest, r.HighestEpoch)
+			}
+		}
+	}
+	return highest - highest%epochMargin
 }
 
 // aboveStoredEpoch returns the leader epoch for a partition, given the state in ZooKeeper, and whether
@@ -199,7 +222,7 @@ func (p *planner) aboveStoredEpoch(topic string, part Partition) (epoch int32, w
 	case stored.LeaderEpoch >= part.LeaderEpoch && stored.Leader < 0 && slices.Equal(stored.ISR, part.ISR):
 		return stored.LeaderEpoch, true
 	// After an earlier recovery, an idle partition's epoch is far above those in its logs.
-	case stored.LeaderEpoch > part.LeaderEpoch-epochMargin && stored.LeaderEpoch <= math.MaxInt32-2*epochMargin:
+	case stored.LeaderEpoch > part.LeaderEpoch-epochMargin && stored.LeaderEpoch <= highestUsableEpoch:
 		return stored.LeaderEpoch + epochMargin, false
 	}
 	return part.LeaderEpoch, false

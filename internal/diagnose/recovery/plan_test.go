@@ -330,6 +330,21 @@ func TestCountersContinueAboveAllThatWereUsed(t *testing.T) {
 	assert.EqualValues(t, 12, generation)
 }
 
+// Java's clients ignore metadata with a lower leader epoch than they have seen, until they restart.
+func TestASecondRecoveryRaisesTheEpochsOfIdleAndEmptyLogs(t *testing.T) {
+	written := replica(0, 9, 9, 4, 0, 10_005, 7)
+	idle := replica(1, 9, 9, 4, 0)
+	emptied := replica(2, 9, 9)
+	emptied.Start = 9
+
+	p := restore(t, nil).recover(reportsOf([]Replica{written, idle, emptied}))
+
+	topic := p.Topics[slices.IndexFunc(p.Topics, func(t Topic) bool { return t.Name == "t" })]
+	assert.EqualValues(t, 20_005, topic.Partitions[0].LeaderEpoch)
+	assert.EqualValues(t, 20_004, topic.Partitions[1].LeaderEpoch, "the first recovery gave it 10,004")
+	assert.EqualValues(t, 20_000, topic.Partitions[2].LeaderEpoch)
+}
+
 func TestABackupIsBroughtUpToTheLogs(t *testing.T) {
 	again, compacted, tiered := replica(0, 3, 3, 0, 0), replica(0, 3, 3, 0, 0), replica(0, 3, 3, 0, 0)
 	again.Topic, compacted.Topic, compacted.Compacted, tiered.Topic = "again", "compacted", true, "tiered"
