@@ -130,7 +130,7 @@ def printed(figures: Figures) -> float:
 
 def ratio(ours: Figures, peers: list[Figures], more_is_better: bool) -> str:
     """Compares with the peer whose median is better."""
-    if not all(peers):
+    if not peers or not all(peers):
         return ""
     theirs = (max if more_is_better else min)(peers, key=printed)
     rounds = [ours[i] / theirs[i] for i in ours if theirs.get(i)]
@@ -140,14 +140,16 @@ def ratio(ours: Figures, peers: list[Figures], more_is_better: bool) -> str:
 
 
 def table(runs: Runs) -> Iterator[str]:
-    yield f"| | {' | '.join(TARGETS.values())} | ratio | machine's limit |"
-    yield "|---|--:|--:|--:|--:|--:|"
+    targets = [target for target in TARGETS if any(r["target"] == target for r in runs.runs)]
+    yield f"| | {' | '.join(TARGETS[target] for target in targets)} | ratio | machine's limit |"
+    yield "|---|" + "--:|" * (len(targets) + 2)
     for title, rows in SECTIONS.items():
-        yield f"| **{title}** | | | | | |"
-        for row in rows:
-            ours, *kafkas = figures = [row.figures(runs, target) for target in TARGETS]
-            if ours:
-                yield f"| {' | '.join([row.label, *map(cell, figures), ratio(ours, kafkas, row.key in MORE_IS_BETTER), cell(row.limit(runs))])} |"
+        measured = [row for row in rows if row.figures(runs, "barnabas")]
+        if measured:
+            yield f"| **{title}** |" + " |" * (len(targets) + 2)
+        for row in measured:
+            ours, *kafkas = figures = [row.figures(runs, target) for target in targets]
+            yield f"| {' | '.join([row.label, *map(cell, figures), ratio(ours, kafkas, row.key in MORE_IS_BETTER), cell(row.limit(runs))])} |"
 
 
 def copies(runs: Runs) -> Iterator[str]:
