@@ -7,6 +7,7 @@
 package lane
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -30,11 +31,15 @@ func Long(t testing.TB) {
 	}
 }
 
-// LongSuite is the TestMain of a package that has only long tests.
+// LongSuite is the TestMain of a package that has only long tests. Unless they run, it deselects
+// all of them, so that go test marks the package with "[no tests to run]" instead of a plain "ok".
 func LongSuite(m *testing.M) {
 	if !IsLong() {
 		fmt.Println(longOnly)
-		return
+		flag.Parse() // or a -skip on the command line would replace this one
+		if err := flag.Set("test.skip", "."); err != nil {
+			panic(err)
+		}
 	}
 	m.Run()
 }
