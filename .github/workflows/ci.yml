@@ -1,9 +1,9 @@
-# Runs .ci/run on pushes and pull requests. A release calls it with all cases.
+# Runs the stages of .ci/run as parallel jobs. A release calls it with all cases.
 name: ci
 
 on:
   push:
-    branches: ["**"]
+    branches: [main] # other branches are tested through their pull requests
   pull_request:
   workflow_call:
     inputs:
@@ -14,8 +14,29 @@ on:
 permissions:
   contents: read
 
+# A push to a pull request cancels the run of its previous commit.
+concurrency:
+  group: ci-${{ github.event.pull_request.number || github.run_id }}
+  cancel-in-progress: true
+
 jobs:
   ci:
+    name: ${{ matrix.stages }}
+    strategy:
+      fail-fast: false
+      matrix:
+        stages:
+          - readme
+          - lint vulnerabilities
+          - simulate
+          - suites coordinators # alone, suites would run the coordinators' test too
+          - interop
+          - fuzz
+          - race
+          - partial
+          - host
+        exclude:
+          - stages: ${{ inputs.all && 'none' || 'host' }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ inputs.all && 360 || 90 }}
     container:
@@ -36,9 +57,10 @@ jobs:
         with:
           go-version-file: go.mod
       - uses: mamba-org/setup-micromamba@v2
+        if: contains(matrix.stages, 'suites') || contains(matrix.stages, 'race') # for SeaweedFS
         with:
           init-shell: none
       - name: Test
-        run: .ci/run ${{ inputs.all && '--all' || '' }}
+        run: .ci/run ${{ inputs.all && '--all' || '' }} ${{ matrix.stages }}
         env:
           BARNABAS_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}

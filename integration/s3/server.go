@@ -96,7 +96,7 @@ func seaweedFS(t testing.TB, dir string, first int) *exec.Cmd {
 	t.Helper()
 	weed := filepath.Join(lane.Neighbours(t), "seaweedfs", "bin", "weed")
 	_, err := os.Stat(weed)
-	lane.Need(t, err == nil, "SeaweedFS at "+weed+" (.ci/neighbours installs it with micromamba)")
+	lane.Need(t, err == nil, "SeaweedFS at "+weed+" (.ci/seaweedfs installs it with micromamba)")
 	identities := fmt.Sprintf(`{"identities": [{"name": "test", "credentials": [{"accessKey": %q, "secretKey": %q}],
 		"actions": ["Admin", "Read", "List", "Write"]}]}`, AccessKey, SecretKey)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))
