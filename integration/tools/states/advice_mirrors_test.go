@@ -6,10 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/integration/lane"
 	"barnabas/internal/app/localcluster"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -89,4 +92,46 @@ func forgetDrill(s *scene) {
 	topic.Report.Time -= (2 * time.Hour).Milliseconds()
 	_, err = s.zk.One(s.Context(), zkstate.Set(s.expand(copyZnode), topic.Encode(), zkstate.AnyVersion))
 	require.NoError(s, err)
+}
+
+// The advice is to bring the brokers back. Its command only says what the promotion waits for.
+func TestARepeatedFailoverNamesWhatAStuckPromotionWaitsFor(t *testing.T) {
+	lane.Long(t)
+	t.Parallel()
+	s := newSite(t).scene(t, "orders")
+	s.createTopic(s.name, "1:2:3")
+	writeMirror(s)
+	s.write("mirror.yaml", mirrorFile(s.other().Addrs()[0], "$N-copy")+"replication-factor: 1\n")
+	s.must("barnabas mirror create mirror.yaml")
+	s.eventually(func() error { return endOffset("$N-copy", 2)(s, "") })
+	s.move(s.expand("$N-copy"), []int32{4})
+	s.eventually(func() error {
+		return equal("whether the copy is reassigned", s.moving(s.expand("$N-copy")), false, nil)
+	})
+	require.NoError(t, s.Stop(t.Context(), 4))
+
+	topic, err := mirrors.DecodeTopic(s.znode(copyZnode))
+	require.NoError(t, err)
+	topic.State = mirrors.Promoting
+	topic.MinEpoch += 100
+	topic.Report = &mirrors.Report{Time: time.Now().Add(-2 * time.Minute).UnixMilli()}
+	_, err = s.zk.One(t.Context(), zkstate.Set(s.expand(copyZnode), topic.Encode(), zkstate.AnyVersion))
+	require.NoError(t, err)
+	stuck := advice{rule: "mirror_promotion_stuck", typed: "mirror failover $N --yes --timeout 5s"}
+	var commands []string
+	s.eventually(func() error {
+		commands, _ = stuck.commands(s)
+		return equal("the commands that doctor advises", len(commands), 1, nil)
+	})
+
+	p := s.begin(commands[0])
+	assert.NotZero(t, s.exitCode(p))
+	assert.Regexp(t, "orders-copy-0.*leader", p.output())
+	assert.NoError(t, s.tryWrite())
+
+	require.NoError(t, s.Restart(t.Context(), 4))
+	s.eventually(func() error {
+		_, found := stuck.commands(s)
+		return equal("whether doctor still has the finding", found, false, nil)
+	})
 }

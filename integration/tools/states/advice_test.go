@@ -36,6 +36,8 @@ type advice struct {
 	// run in place of the finding's commands.
 	typed  string
 	partly bool // a part of the finding stays, without a command
+	// lingers is set for a finding about a client, which stays for some minutes after its last request.
+	lingers bool
 	// copies holds back new replicas until the writes have been tried, so that the test sees the time
 	// during the reassignment.
 	copies bool
@@ -76,10 +78,13 @@ var advised = []advice{
 	{rule: "data_loss", stage: recordLoss},
 	{rule: "possible_data_loss", stage: func(s *scene) { s.recordElection(15) }},
 	{rule: "damaged_records_no_copy", stage: damageAllReplicas},
+	{rule: "quarantine_not_empty", replicas: "2:3", topic: []string{"min.insync.replicas=1"}, stage: truncateIntoQuarantine,
+		brokers: []string{"log.retention.check.interval.ms=200"}, typed: "unreferenced delete " + firstUnreferenced + " --force"},
 	{rule: "scrub_disabled", brokers: []string{"barnabas.scrub.enable=false"}},
 	{rule: "scrub_rate_too_low", brokers: []string{"barnabas.scrub.period.ms=10000", "barnabas.scrub.max.bytes.per.second=1024"}},
 	{rule: "broker_configs_differ", brokers: []string{"message.max.bytes=$ID000000"}, typed: "config set broker default message.max.bytes=4000000"},
 	{rule: "client_unknown_topic", inAdvice: true, stage: askForMissingTopic},
+	{rule: "client_timestamps_wrong", stage: produceFromTheFuture, typed: "topic delete-records $N:0 --before-offset 31", lingers: true},
 	{rule: "mirror_paused", stage: steps(createMirror, runs("mirror pause $N"))},
 	{rule: "mirror_gap", stage: skipRecordsOfMirror},
 	{rule: "mirror_stopped", variant: "accepting the loss", stage: truncateSource},
@@ -98,6 +103,8 @@ var advised = []advice{
 		stage: func(s *scene) { s.override("__remote_log_metadata", "retention.ms", "604800000") }},
 	{rule: "remote_metadata_few_replicas", brokers: append([]string{"rlmm.config.remote.log.metadata.topic.replication.factor=1"}, tiering...),
 		topic: []string{"remote.storage.enable=true"}},
+	{rule: "remote_objects_unreferenced", brokers: append([]string{"remote.log.manager.task.interval.ms=100"}, tiering...),
+		stage: forgetTieredTopic, typed: "unreferenced delete --all --kind remote"},
 	{rule: "internal_topic_tiered", brokers: tiering, stage: func(s *scene) { s.override("__transaction_state", "remote.storage.enable", "true") }},
 }
 
@@ -177,11 +184,13 @@ func TestAdvisedCommandsEndTheirFindingAndStopNoWrites(t *testing.T) {
 
 func (a advice) follow(t *testing.T) {
 	t.Parallel()
+	store := t.TempDir()
 	var overrides []string
 	for _, config := range a.brokers {
-		overrides = append(overrides, strings.ReplaceAll(config, "$STORE", t.TempDir()))
+		overrides = append(overrides, strings.ReplaceAll(config, "$STORE", store))
 	}
 	s := newSite(t, overrides...).scene(t, "orders")
+	s.store = store
 	s.createTopic(s.name, cmp.Or(a.replicas, defaultReplicas), a.topic...)
 	if a.stage != nil {
 		a.stage(s)
@@ -217,7 +226,7 @@ func (a advice) follow(t *testing.T) {
 		if a.partly {
 			found = len(commands) > 0
 		}
-		return errors.Join(equal("whether doctor still has the finding", found, false, nil), s.tryWrite())
+		return errors.Join(equal("whether doctor still has the finding", found && !a.lingers, false, nil), s.tryWrite())
 	})
 }
 

@@ -46,6 +46,7 @@ type site struct {
 	client *kgo.Client
 	admin  *kadm.Client
 	dir    string // has the program, and the operator's client config
+	store  string // of tiered storage, if the brokers have it
 
 	other func() *localcluster.Cluster // for mirrors; started at its first use
 }
