@@ -113,3 +113,40 @@ func TestPagesStaySmallWhen20000PartitionsHaveFindings(t *testing.T) {
 		t.Log(path, time.Since(began))
 	}
 }
+
+func TestAGroupsPageHasItsLagOnce(t *testing.T) {
+	member := &kadm.DescribedGroupMember{MemberID: "m", ClientID: "worker", ClientHost: "/10.0.0.7"}
+	for rule, c := range map[string]struct {
+		partition cluster.GroupPartition
+		kept      string
+	}{
+		"group_stalled": {
+			partition: cluster.GroupPartition{Progress: cluster.Stalled, Idle: time.Minute},
+			kept:      "the group is stalled; its members heartbeat: worker at 10.0.0.7",
+		},
+		"group_lag_growing": {
+			partition: cluster.GroupPartition{Progress: cluster.Advancing, Current: 100, EndBefore: 500, Window: cluster.DefaultStallTime},
+			kept:      "lag is growing. Nearly all of it is in orders-0",
+		},
+	} {
+		// The findings are from an earlier reading than the page's verdict.
+		withLag := func(lag int64) []cluster.GroupPartition {
+			p := c.partition
+			p.Partition, p.Member, p.End = plan.Partition{Topic: "orders"}, member, p.Current+lag
+			return []cluster.GroupPartition{p, {Partition: plan.Partition{Topic: "orders", ID: 1}, Member: member, Window: p.Window}}
+		}
+		f := consoletest.NewFake()
+		g := consoletest.Group3()
+		g.State, g.Members = "Stable", []kadm.DescribedGroupMember{*member}
+		f.GroupsByName["billing"], f.GroupOffsets["billing"] = g, withLag(777)
+		f.State.Groups, f.State.GroupStates = map[string][]cluster.GroupPartition{"billing": withLag(666)}, map[string]string{"billing": "Stable"}
+		body := awaitPage(t, consoletest.Serve(t, f, nil), "/group?name=billing", "finding-"+rule)
+		_, body, _ = strings.Cut(body, "<main")
+		aboveCharts, _, _ := strings.Cut(body, `data-testid="charts"`)
+		aboveCharts, _, _ = strings.Cut(aboveCharts, "<h2>Partitions")
+		assert.Contains(t, aboveCharts, c.kept)
+		assert.NotContains(t, aboveCharts, "666", rule)
+		assert.Equal(t, 1, strings.Count(aboveCharts, "777"), rule)
+		assert.LessOrEqual(t, strings.Count(aboveCharts, "records/s"), 1, rule)
+	}
+}

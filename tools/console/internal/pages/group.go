@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -128,6 +129,7 @@ func group(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 		}
 	} else {
 		d.Findings = currentDiagnosis(ctx, c).about(finding.Group(name))
+		leaveLagToVerdict(d.Findings.Rows, name)
 	}
 	if len(topics) > 2 {
 		d.TopicLinks = topicLinks(req, topics)
@@ -135,6 +137,25 @@ func group(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 	d.Charts, err = c.Charts(req, core.GroupSeries(g.Listed[at], req.Get("topic")))
 	return d, err
 }
+
+// lagHeadlines replace the first clause of the findings that begin with a group's lag.
+var lagHeadlines = map[string]string{"group_lag_growing": "the group's lag is growing", "group_stalled": "the group is stalled"}
+
+// leaveLagToVerdict removes the lag and the rates from a group's findings, and keeps their causes and
+// advice. The page's verdict has those figures from a later reading, so the two would disagree.
+func leaveLagToVerdict(rows []findingRow, group string) {
+	for i, row := range rows {
+		leaveLagToVerdict(row.Effects, group)
+		headline, hasLag := lagHeadlines[row.Rule]
+		_, rest, named := strings.Cut(row.Summary, "group "+group+" is ")
+		if !hasLag || !named {
+			continue
+		}
+		rows[i].Summary = headline + laterClauses.FindString(rest)
+	}
+}
+
+var laterClauses = regexp.MustCompile(`(?s)[.;] .*`)
 
 // topicLinks select the topic that the charts show, and keep the period.
 func topicLinks(req core.Request, topics []string) (links []core.RangeLink) {
