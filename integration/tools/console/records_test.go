@@ -74,7 +74,7 @@ func TestFindARecordByKey(t *testing.T) {
 	b.waitText(byTestID("scanned"), "5 records")
 	b.screenshot("records")
 	run(b, chromedp.EmulateViewport(390, 900))
-	b.waitFor(`innerWidth === 390 && document.querySelector('[data-label="Value"]').offsetWidth > 300`)
+	b.waitFor(`innerWidth === 390 && document.querySelector('[data-label="Value"]').offsetWidth > 200`)
 
 	search := func(in, match, text, want string) {
 		b.fill(byTestID("in"), in)
@@ -85,7 +85,7 @@ func TestFindARecordByKey(t *testing.T) {
 		assert.Regexp(t, "^"+want+" · 120.004 read", b.text(byTestID("scanned")))
 	}
 	search("key", "equals", "parcel-7", "1 record")
-	b.clickAndAwaitPage(".records a")
+	b.clickAndAwaitPage(byTestID("record-page"))
 	assert.Contains(t, b.text(byTestID("value")), "  \"to\": {\n    \"city\": \"Lund\"\n  },")
 	assert.Equal(t, 2, strings.Count(b.text(byTestID("headers")), markup))
 	assert.False(t, eval[bool](b, `!!document.getElementById("injected")`))
@@ -94,7 +94,7 @@ func TestFindARecordByKey(t *testing.T) {
 	b.clickAndAwaitPage(byTestID("tab-messages"))
 	search("key", "regex", "^[<=]", "2 records")
 	assert.Equal(t, 2, strings.Count(b.text(".records"), markup))
-	assert.Equal(t, 4, strings.Count(b.text(".records"), formula))
+	assert.Equal(t, 2, strings.Count(b.text(".records"), formula))
 	table, err := csv.NewReader(strings.NewReader(download(b, "download-csv"))).ReadAll()
 	require.NoError(t, err)
 	require.Len(t, table, 3)
@@ -109,7 +109,7 @@ func TestFindARecordByKey(t *testing.T) {
 
 	b.click(byTestID("tail"))
 	require.NoError(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("filtered out", "x"), kgo.KeyStringRecord(markup, "just arrived")).FirstErr())
-	b.waitText(".records tbody tr:first-child", "just arrived")
+	b.waitText(".record:first-child", "just arrived")
 	b.click(byTestID("tail"))
 	assert.Equal(t, "Tail stopped · 1 new record", b.text(byTestID("scanned")))
 	assert.False(t, eval[bool](b, `!!document.getElementById("injected")`))

@@ -3,27 +3,25 @@ package records
 import (
 	"bytes"
 	"cmp"
-	"context"
-	"encoding/binary"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/internal/base/printable"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/internal/decode"
+	"barnabas/tools/internal/schemas"
 )
 
 const (
-	shownText    = 4 << 10 // bytes in a list
-	shownHex     = 128
-	shownHeaders = 50
+	previewText = 300      // bytes on a record's line
+	shownText   = 4 << 10  // bytes of a key, value or header in a list
+	listedText  = 16 << 10 // the same after indenting
+	shownHex    = 128
+	copiedText  = 8 << 20 // what is larger can only be downloaded
 )
 
 // recordDecoder formats the keys and values of one request.
@@ -40,25 +38,6 @@ func newRecordDecoder(c *core.Console, req core.Request) (*recordDecoder, error)
 // Formats is for templates.
 func (*recordDecoder) Formats() []string { return decode.Formats }
 
-// recordRow is a record in a list: truncated, and without control characters.
-type recordRow struct {
-	Partition  int32
-	Offset     int64
-	Time       time.Time
-	Kind       string // of what is not an ordinary record
-	Marker     bool
-	Aborted    bool
-	Key, Value shownBytes
-	Headers    []shownHeader
-	Producer   string
-	Address    string // of the record's own page
-}
-
-type shownHeader struct {
-	Key   string
-	Value shownBytes
-}
-
 // shownBytes is a key or a value formatted for display.
 type shownBytes struct {
 	Null    bool
@@ -69,47 +48,12 @@ type shownBytes struct {
 	Format  string // "" for the bytes as they are
 	Fault   string // why they could not be decoded
 	Warning string // how Text may differ from what was written
+	Syntax  string // of Text: "json", "dump" or ""
+	Copy    string // the exact text for the clipboard; in base64, since pages replace hidden characters
 }
 
 // Size64 is for templates.
 func (s shownBytes) Size64() int64 { return int64(s.Size) }
-
-func (d *recordDecoder) row(ctx context.Context, r *kgo.Record, o outcome) recordRow {
-	row := recordRow{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Marker: r.Attrs.IsControl(), Address: d.address(r.Topic, r.Partition, r.Offset)}
-	if r.ProducerID >= 0 {
-		row.Producer = fmt.Sprintf("producer %d, epoch %d", r.ProducerID, r.ProducerEpoch)
-	}
-	switch {
-	case row.Marker:
-		row.Kind = markerType(r.Key) + " marker"
-		return row
-	case r.Attrs.IsTransactional():
-		row.Kind, row.Aborted = o.String(), o == outcomeAborted
-		if r.Value == nil {
-			row.Kind = "tombstone, " + row.Kind
-		}
-	case r.Value == nil:
-		row.Kind = "tombstone"
-	}
-	row.Key, row.Value = shortForm(d.Key(ctx, r), r.Key), shortForm(d.Value(ctx, r), r.Value)
-	for i, h := range r.Headers {
-		if i == shownHeaders {
-			row.Headers = append(row.Headers, shownHeader{"…", shownBytes{Text: core.Plural(len(r.Headers)-i, "more header"), Size: 1}})
-			break
-		}
-		row.Headers = append(row.Headers, shownHeader{shown([]byte(h.Key)).Text, shortForm(d.Header(ctx, h), h.Value)})
-	}
-	return row
-}
-
-// address is that of a record's page, in the same formats.
-func (d *recordDecoder) address(topic string, partition int32, offset int64) string {
-	values := []any{"name", topic, "partition", partition, "offset", offset}
-	if d.KeyAs != "auto" || d.ValueAs != "auto" {
-		values = append(values, "key_as", d.KeyAs, "value_as", d.ValueAs)
-	}
-	return core.Link("/topic/message", values...)
-}
 
 // shortForm is the decoded form of raw for a list.
 func shortForm(v decode.Result, raw []byte) shownBytes {
@@ -128,25 +72,83 @@ func shortForm(v decode.Result, raw []byte) shownBytes {
 
 // fullForm is all of raw: JSON indented, and binary data as a hex dump.
 func fullForm(v decode.Result, raw []byte) shownBytes {
-	s, text := shortForm(v, raw), raw
-	if v.Format != "" {
-		text = v.Text
-	}
+	s := shortForm(v, raw)
+	s.Cut = false
+	text := textOf(v, raw)
+	compact, isJSON := compactJSON(v, raw)
 	switch {
 	case s.Binary || v.Format == "hex":
-		text = []byte(hex.Dump(raw))
-	case v.Format == "" || v.Numeric != nil:
-		if pretty, ok := indentJSON(text); ok {
-			text, s.Format = pretty, cmp.Or(s.Format, "JSON")
-		}
+		s.Text, s.Syntax = hex.Dump(raw), "dump"
+		text = hex.AppendEncode(nil, raw)
+	case isJSON:
+		s.Text, s.Syntax = string(indentJSON(compact)), "json"
+		s.Format = cmp.Or(s.Format, "JSON")
+	default:
+		s.Text = sanitize(string(text))
 	}
-	s.Text, s.Cut = sanitize(string(text)), false
+	if len(text) <= copiedText {
+		s.Copy = base64.StdEncoding.EncodeToString(text)
+	}
 	return s
 }
 
-// indentJSON indents an object or array. Indentation grows with the square of the nesting depth, so
+// listedForm is the full form if that is small enough for a list, and else its start.
+func listedForm(v decode.Result, raw []byte) shownBytes {
+	short := shortForm(v, raw)
+	if len(textOf(v, raw)) > shownText {
+		return short
+	}
+	full := fullForm(v, raw)
+	if len(full.Text) > listedText {
+		short.Cut = true
+		return short
+	}
+	return full
+}
+
+// previewForm is the start of raw on one line.
+func previewForm(v decode.Result, raw []byte) shownBytes {
+	s := shortForm(v, raw)
+	text := s.Text
+	if compact, isJSON := compactJSON(v, raw); isJSON {
+		text, s.Syntax = string(compact), "json"
+	}
+	if len(text) > previewText {
+		text = strings.ToValidUTF8(text[:previewText], "") + "…"
+	}
+	s.Text = printable.Line(text)
+	return s
+}
+
+// textOf is what was decoded, or else the bytes as they are.
+func textOf(v decode.Result, raw []byte) []byte {
+	if v.Format != "" {
+		return v.Text
+	}
+	return raw
+}
+
+// compactJSON returns an object or array without its white space. Nothing is parsed into values, so
+// numbers, the order of keys and duplicate keys stay as written. Hidden characters can only be in
+// strings, where an escape shows them and means the same.
+func compactJSON(v decode.Result, raw []byte) (compact []byte, isJSON bool) {
+	if v.Format != "" && v.Numeric == nil { // the user chose another format
+		return nil, false
+	}
+	text := bytes.TrimLeft(textOf(v, raw), " \t\r\n")
+	if len(text) == 0 || text[0] != '{' && text[0] != '[' || !utf8.Valid(text) {
+		return nil, false
+	}
+	var out bytes.Buffer
+	if err := json.Compact(&out, text); err != nil {
+		return nil, false
+	}
+	return schemas.EscapeInvisible(out.Bytes()), true
+}
+
+// indentJSON indents valid JSON. Indentation grows with the square of the nesting depth, so
 // deeply nested JSON stays as it is.
-func indentJSON(text []byte) ([]byte, bool) {
+func indentJSON(text []byte) []byte {
 	const maxDepth = 32
 	depth, deepest, quoted := 0, 0, false
 	for i := 0; i < len(text); i++ {
@@ -164,21 +166,10 @@ func indentJSON(text []byte) ([]byte, bool) {
 		}
 	}
 	var out bytes.Buffer
-	ok := deepest > 0 && deepest <= maxDepth && json.Indent(&out, text, "", "  ") == nil
-	return out.Bytes(), ok
-}
-
-// markerType reads a control record's key: its version, then its type (KIP-98).
-func markerType(key []byte) string {
-	if len(key) >= 4 {
-		switch binary.BigEndian.Uint16(key[2:]) {
-		case 0:
-			return "abort"
-		case 1:
-			return "commit"
-		}
+	if deepest > maxDepth || json.Indent(&out, text, "", "  ") != nil {
+		return text
 	}
-	return "control"
+	return out.Bytes()
 }
 
 // shown truncates bytes and shows them as text, or in hexadecimal if they are not text.

@@ -13,7 +13,6 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
-	"barnabas/tools/internal/decode"
 )
 
 func TopicMessagePage() core.Page {
@@ -23,18 +22,10 @@ func TopicMessagePage() core.Page {
 // messageData is one record in full.
 type messageData struct {
 	pages.TopicHead
-	Decoder                    *recordDecoder
-	Row                        recordRow
-	Parts                      []messagePart
-	TimestampType, Compression string
-	JSON                       string // address
-	record                     *kgo.Record
-}
-
-// messagePart is the key or the value.
-type messagePart struct {
-	shownBytes
-	Name, Title, Schema, Download string
+	Decoder *recordDecoder
+	Row     recordRow
+	JSON    string // address
+	record  *kgo.Record
 }
 
 func topicMessage(ctx context.Context, c *core.Console, req core.Request) (any, error) {
@@ -55,24 +46,8 @@ func topicMessage(ctx context.Context, c *core.Console, req core.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	d.record, d.Row = r, d.Decoder.row(ctx, r, readOutcomes(ctx, c, t, []*kgo.Record{r})[r])
-	d.TimestampType = map[int8]string{0: "CreateTime", 1: "LogAppendTime", -1: "no timestamp"}[r.Attrs.TimestampType()]
-	d.Compression = map[uint8]string{0: "none", 1: "gzip", 2: "snappy", 3: "lz4", 4: "zstd"}[r.Attrs.CompressionType()]
-	if d.Row.Marker {
-		return d, nil
-	}
-	part := func(name, title string, raw []byte, v decode.Result) messagePart {
-		p := messagePart{shownBytes: fullForm(v, raw), Name: name, Title: title, Download: req.Address("format", name)}
-		if v.Schema != nil {
-			p.Schema = fullForm(decode.Result{}, []byte(v.Schema.Text)).Text
-		}
-		return p
-	}
-	d.Parts = []messagePart{part("key", "Key", r.Key, d.Decoder.Key(ctx, r)), part("value", "Value", r.Value, d.Decoder.Value(ctx, r))}
-	d.Row.Headers = nil
-	for _, h := range r.Headers {
-		d.Row.Headers = append(d.Row.Headers, shownHeader{sanitize(h.Key), fullForm(d.Decoder.Header(ctx, h), h.Value)})
-	}
+	d.record = r
+	d.Row = d.Decoder.wholeRow(ctx, r, readOutcomes(ctx, c, t, []*kgo.Record{r})[r])
 	return d, nil
 }
 

@@ -111,7 +111,7 @@ func (d *messagesData) link(req core.Request, search *savedSearch) {
 	this.Values.Set("shown", "1") // download the rows of this page, without another step
 	d.JSON, d.CSV = this.Address("format", "json"), this.Address("format", "csv")
 	for _, row := range d.Rows {
-		if row.Key.Format != "" || row.Value.Format != "" || row.Aborted {
+		if row.Key.Preview.Format != "" || row.Value.Preview.Format != "" || row.Aborted {
 			d.Decoded = this.Address("format", "decoded")
 			break
 		}

@@ -42,7 +42,7 @@ func contains(text, in string) filter {
 const ordersMessages = "/topic/messages?name=orders&"
 
 func rowIDs(page string) (ids []string) {
-	for _, m := range regexp.MustCompile(`<tr id="r-([\d-]+)"`).FindAllStringSubmatch(page, -1) {
+	for _, m := range regexp.MustCompile(`<details id="r-([\d-]+)"`).FindAllStringSubmatch(page, -1) {
 		ids = append(ids, m[1])
 	}
 	return ids
@@ -146,7 +146,7 @@ func TestLimitCountsRecordsAndMarkersAreLabelled(t *testing.T) {
 	page := s.Page(ordersMessages + "most=20")
 	assert.Contains(t, page, "<b>20 records</b>")
 	assert.Len(t, rowIDs(page), 40)
-	assert.Equal(t, 20, strings.Count(page, "commit marker"))
+	assert.Equal(t, 20, strings.Count(page, ">commit marker<"))
 	assert.Equal(t, 20, strings.Count(s.Page(linkNamed(t, page, "download-json")), `"marker":"commit"`))
 	assert.Equal(t, 21, strings.Count(s.Page(linkNamed(t, page, "download-csv")), "\n"))
 }

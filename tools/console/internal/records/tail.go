@@ -26,7 +26,7 @@ type tail struct {
 
 // tailEvent is the result of a round.
 type tailEvent struct {
-	HTML    string   `json:"html"`    // table rows, newest first
+	HTML    string   `json:"html"`    // rows of the list, newest first
 	Records int      `json:"records"` // in HTML, without markers
 	Skipped int64    `json:"skipped"` // offsets
 	Faults  []string `json:"faults"`

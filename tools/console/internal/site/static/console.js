@@ -4,6 +4,29 @@
 // barnabas.url("/topics") is an address in the cluster that this page shows.
 window.barnabas = { url: (path) => document.body.dataset.prefix + path };
 
+// barnabas.copy puts text on the clipboard, and says on the button whether that worked.
+barnabas.copy = async (button, text) => {
+  // Browsers offer navigator.clipboard only on localhost and over TLS. The older command works
+  // everywhere, but Safari runs it only if something is selected.
+  function copyByCommand() {
+    const supply = (e) => {
+      e.clipboardData.setData("text/plain", text);
+      e.preventDefault();
+    };
+    getSelection().selectAllChildren(button.parentElement);
+    document.addEventListener("copy", supply);
+    const copied = document.execCommand("copy");
+    document.removeEventListener("copy", supply);
+    getSelection().removeAllRanges();
+    return copied;
+  }
+  const copied = navigator.clipboard ? await navigator.clipboard.writeText(text).then(() => true, copyByCommand) : copyByCommand();
+  button.dataset.caption ??= button.textContent;
+  button.textContent = copied ? "Copied" : "Not copied";
+  setTimeout(() => (button.textContent = button.dataset.caption), 1500);
+  return copied;
+};
+
 // The console also serves pages without its path prefix, since some proxies remove it.
 if (!location.pathname.startsWith(barnabas.url("/"))) {
   const cluster = document.body.dataset.prefix.match(/\/c\/[^/]+$/)?.[0] ?? "";
@@ -166,11 +189,10 @@ if (!location.pathname.startsWith(barnabas.url("/"))) {
     going = e.key === "g" && !going;
   });
 
-  // Browsers offer the clipboard only on localhost and over TLS; elsewhere the command is selected.
   function addCopyButtons(root) {
     for (const command of root.querySelectorAll(":not(.copyable) > pre.command")) {
       const box = Object.assign(document.createElement("div"), { className: "copyable" });
-      const button = Object.assign(document.createElement("button"), { type: "button", textContent: navigator.clipboard ? "Copy" : "Select" });
+      const button = Object.assign(document.createElement("button"), { type: "button", textContent: "Copy" });
       command.replaceWith(box);
       box.append(button, command);
       // Browsers break lines after a hyphen, which would split an option from its dashes.
@@ -182,11 +204,8 @@ if (!location.pathname.startsWith(barnabas.url("/"))) {
   addEventListener("click", async ({ target: button }) => {
     if (!button.matches?.(".copyable > button")) return;
     const command = button.nextElementSibling;
+    await barnabas.copy(button, command.textContent);
     getSelection().selectAllChildren(command);
-    if (!navigator.clipboard) return;
-    await navigator.clipboard.writeText(command.textContent);
-    button.textContent = "Copied";
-    setTimeout(() => (button.textContent = "Copy"), 1500);
   });
 
   const switcher = document.querySelector("details.switcher");

@@ -33,7 +33,11 @@
         const response = await fetch(link.href, { signal: request.signal });
         if (!response.ok) throw new Error("the console responded with HTTP " + response.status);
         const page = new DOMParser().parseFromString(await response.text(), "text/html");
+        const focused = document.activeElement;
+        for (const row of results.querySelectorAll(".record")) page.getElementById(row.id)?.replaceWith(row); // it may be open
         results.replaceChildren(...page.getElementById("results").childNodes);
+        barnabas.colourPreviews(results);
+        focused.focus({ preventScroll: true });
       } catch (error) {
         stop.replaceWith(link);
         if (!request.signal.aborted) showFault("The search was interrupted: " + error.message);
@@ -47,6 +51,8 @@
     if (!button) return;
     const status = find('[role="status"]');
     const url = new URL(button.dataset.url, location.href);
+    const rows = find("#rows");
+    const waiting = document.createElement("div"); // new rows, which would push an open record away
     let stream, records, skipped, laterTails;
 
     // Each tail holds one of the browser's six connections to the console, so the oldest gives way.
@@ -59,7 +65,23 @@
     };
 
     function describe(state) {
-      status.textContent = `${state} · ${records} new record${records === 1 ? "" : "s"}` + (skipped ? ` · ${skipped} offsets skipped to keep up` : "");
+      const parts = [state, `${records} new record${records === 1 ? "" : "s"}`];
+      if (skipped) parts.push(`${skipped} offsets skipped to keep up`);
+      if (waiting.firstChild) parts.push("close the open record to see the newest");
+      status.textContent = parts.join(" · ");
+    }
+
+    function trim(list) {
+      while (list.childElementCount > tailRows) list.lastElementChild.remove();
+    }
+
+    function showWaiting() {
+      if (!waiting.firstChild || rows.querySelector(".record[open]")) return;
+      barnabas.colourPreviews(waiting);
+      rows.prepend(...waiting.childNodes);
+      trim(rows);
+      find(".records").hidden = false;
+      find(".empty")?.remove();
     }
 
     function stop() {
@@ -74,20 +96,26 @@
       const round = JSON.parse(e.data);
       records += round.records;
       skipped += round.skipped;
+      waiting.insertAdjacentHTML("afterbegin", round.html); // from this server's templates, which escape
+      trim(waiting);
+      showWaiting();
       describe("Live");
       showFault((round.faults || []).join("; "));
-      if (!round.html) return;
-      const body = find("tbody");
-      body.insertAdjacentHTML("afterbegin", round.html); // from this server's templates, which escape
-      while (body.rows.length > tailRows) body.deleteRow(-1);
-      find(".wide").hidden = false;
-      find(".empty")?.remove();
     }
+
+    function recordToggled() {
+      if (!waiting.firstChild) return;
+      showWaiting();
+      describe(stream ? "Live" : "Tail stopped");
+    }
+    rows.addEventListener("toggle", recordToggled, { capture: true }); // the event does not bubble
 
     button.hidden = false;
     button.addEventListener("click", () => {
       if (stream) return stop();
-      if (!url.searchParams.has("scan")) find("tbody").replaceChildren(); // no unmarked gap
+      if (!url.searchParams.has("scan")) rows.replaceChildren(); // no unmarked gap
+      waiting.replaceChildren();
+      for (const row of rows.children) row.open = false;
       for (const link of results.querySelectorAll("[data-static]")) link.remove();
       records = skipped = laterTails = 0;
       tails.postMessage("started");
