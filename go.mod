@@ -3,9 +3,9 @@ module barnabas
 go 1.26.0
 
 require (
-	github.com/IBM/sarama v1.61.1
+	github.com/IBM/sarama v1.40.0
 	github.com/KimMachineGun/automemlimit v1.0.2
-	github.com/Shopify/sarama v1.38.1
+	github.com/Shopify/sarama v1.19.0
 	github.com/bufbuild/protocompile v0.14.1
 	github.com/cespare/xxhash/v2 v2.3.0
 	github.com/chromedp/cdproto v0.160.1
@@ -22,7 +22,7 @@ require (
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.72.0
-	github.com/segmentio/kafka-go v0.4.51
+	github.com/segmentio/kafka-go v0.1.0
 	github.com/sirupsen/logrus v1.10.2
 	github.com/stretchr/testify v1.12.1
 	github.com/twmb/franz-go v1.22.3
@@ -84,4 +84,13 @@ require (
 	golang.org/x/mod v0.42.0 // indirect
 	golang.org/x/sync v0.24.0 // indirect
 	golang.org/x/tools/go/packages/packagestest v0.1.1-deprecated // indirect
+)
+
+// Only tests and examples use these Kafka clients, in the versions below; upgrade them here. A
+// module that requires this one ignores the replacements, and so sees only the old versions above.
+// It therefore keeps its own version of each client.
+replace (
+	github.com/IBM/sarama => github.com/IBM/sarama v1.61.1
+	github.com/Shopify/sarama => github.com/Shopify/sarama v1.38.1
+	github.com/segmentio/kafka-go => github.com/segmentio/kafka-go v0.4.51
 )
