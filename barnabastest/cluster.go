@@ -8,17 +8,24 @@
 //
 // Clusters are independent, so tests can run in parallel. They do not work in a testing/synctest
 // bubble, since they use the network.
+//
+// The package does not build for Windows. In a module that does, begin the files that import it with
+// the constraint "go:build !windows".
 package barnabastest
 
 import (
 	"context"
 	"crypto/tls"
+	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/sirupsen/logrus"
 
 	"barnabas/internal/app/localcluster"
+	"barnabas/internal/app/node"
 	"barnabas/internal/base/version"
 )
 
@@ -42,6 +49,10 @@ type Cluster struct {
 	cluster *localcluster.Cluster
 	tls     *tls.Config
 	caFile  string
+	log     *logTail
+
+	closing   sync.Once
+	lastLines string // the log before the noise of the shutdown
 }
 
 // Start starts a cluster, by default of one broker, and returns when clients can use it.
@@ -50,12 +61,15 @@ type Cluster struct {
 // end of the servers' logs is printed.
 func Start(t TB, options ...Option) *Cluster {
 	t.Helper()
-	c, log := &Cluster{t: t}, new(logTail)
-	s := settings{configs: map[string]string{}}
+	c := &Cluster{t: t, log: new(logTail)}
+	s := settings{configs: maps.Clone(promptCleanup)}
 	s.Config = localcluster.Config{
-		Brokers: 1, Version: version.Number, Log: log.writer, LogLevel: logrus.InfoLevel,
+		Brokers: 1, Version: version.Number, Log: c.log.writer, LogLevel: logrus.InfoLevel,
 		Configs:  func(int) map[string]string { return s.configs },
 		Security: localcluster.Security{Users: map[string]string{}},
+		ServeConsole: func(setup node.ConsoleSetup) (io.Closer, error) {
+			return startConsole(setup, serverLog{c.log, "console   "})
+		},
 	}
 	for _, o := range options {
 		if o.apply != nil {
@@ -65,13 +79,9 @@ func Start(t TB, options ...Option) *Cluster {
 	c.must(s.checkACLs())
 	t.Cleanup(func() {
 		t.Helper()
-		lines := log.String() // without the noise of the shutdown
-		var err error
-		if c.cluster != nil {
-			err = c.cluster.Close()
-		}
-		if lines != "" && (t.Failed() || err != nil) {
-			t.Logf("barnabastest: the logs of the cluster:\n%s", lines)
+		err := c.close()
+		if c.lastLines != "" && (t.Failed() || err != nil) {
+			t.Logf("barnabastest: the logs of the cluster:\n%s", c.lastLines)
 		}
 		c.must(err)
 	})
@@ -83,6 +93,23 @@ func Start(t TB, options ...Option) *Cluster {
 		c.must(os.WriteFile(c.caFile, []byte(s.Security.Certificate), 0o644))
 	}
 	return c
+}
+
+// Close stops the cluster and deletes its data without waiting for the end of the test. A second
+// call does nothing. If the test fails later, the logs are still printed.
+func (c *Cluster) Close() {
+	c.t.Helper()
+	c.must(c.close())
+}
+
+func (c *Cluster) close() (err error) {
+	c.closing.Do(func() {
+		c.lastLines = c.log.String()
+		if c.cluster != nil {
+			err = c.cluster.Close()
+		}
+	})
+	return err
 }
 
 func (c *Cluster) must(err error) {
@@ -108,6 +135,14 @@ func (c *Cluster) CreateTopic(name string, partitions int, configs ...string) {
 	topic, err := newTopic(name, partitions, configs)
 	c.must(err)
 	c.must(c.cluster.CreateTopic(context.Background(), topic))
+}
+
+// DeleteTopic deletes a topic with its records and committed offsets. When it returns, the name is
+// free for a new topic. All brokers with a replica must be running. A client that still uses the
+// topic can create it again, unless auto.create.topics.enable is false.
+func (c *Cluster) DeleteTopic(name string) {
+	c.t.Helper()
+	c.must(c.cluster.DeleteTopic(context.Background(), name))
 }
 
 // StopBroker shuts a broker down as SIGTERM does: it hands over its leaderships first.

@@ -194,3 +194,17 @@ func TestABadOptionNamesItsCauseAndLeavesNoFile(t *testing.T) {
 	}
 	assert.NoError(t, os.Remove(dir), "it is not empty")
 }
+
+func TestCloseEndsTheClusterAndKeepsItsLogs(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	r := record(func(owner bt.TB) {
+		c := bt.Start(owner)
+		c.Close()
+		assert.NoError(t, os.Remove(dir), "it is not empty")
+		c.Close()
+		c.CreateTopic("orders", 1)
+	})
+	assert.Equal(t, "barnabastest: the cluster is closed", r.failure)
+	assert.Contains(t, r.output, "Registered broker 1")
+}

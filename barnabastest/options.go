@@ -17,6 +17,15 @@ type settings struct {
 	tls     *tls.Config
 }
 
+// promptCleanup has the broker configs with which a test sees retention and compaction at once.
+var promptCleanup = map[string]string{
+	"log.retention.check.interval.ms": "100",
+	"log.cleaner.backoff.ms":          "100",
+	// With Kafka's seven days, the records of a fixture with old timestamps would vanish at once.
+	// log.retention.minutes and log.retention.ms take precedence over this key.
+	"log.retention.hours": "-1",
+}
+
 // WithBrokers sets the number of brokers. Topics get as many replicas, up to three. From three
 // brokers on, min.insync.replicas is 2.
 func WithBrokers(n int) Option {
@@ -38,6 +47,8 @@ func WithTopic(name string, partitions int, configs ...string) Option {
 
 // WithConfig overrides configs of all brokers. Each has the form "auto.create.topics.enable=false".
 // Unknown keys fail the test, as do those that set ids, listeners or log directories.
+//
+// With barnabas.console.listener, the console runs in a child process, which "go run" builds first.
 func WithConfig(configs ...string) Option {
 	return Option{func(s *settings) error { return parseConfigs(configs, s.configs) }}
 }

@@ -4,13 +4,31 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
 )
+
+// shopConsoleTest shows that go mod tidy keeps what the console is built from.
+const shopConsoleTest = `//go:build !windows
+
+package shop
+
+import (
+	"testing"
+
+	"barnabas/barnabastest"
+)
+
+func TestTheConsoleStarts(t *testing.T) {
+	barnabastest.Start(t, barnabastest.WithConfig("barnabas.console.listener=127.0.0.1:0"))
+}
+`
 
 // With GOFLAGS=-race, the other module's tests run under the race detector.
 func TestTheTestingPageWorksInAnotherModule(t *testing.T) {
@@ -20,23 +38,54 @@ func TestTheTestingPageWorksInAnotherModule(t *testing.T) {
 	}
 	clone, err := filepath.Abs(root)
 	require.NoError(t, err)
-	dir := filepath.Join(t.TempDir(), "shop")
-	require.NoError(t, os.MkdirAll(dir, 0o755))
-	require.NoError(t, os.Symlink(clone, filepath.Join(dir, "../barnabas")))
+	shop, server := t.TempDir(), t.TempDir()
+	// There is no deadline, since this compiles the broker anew.
+	run := func(script string, environment ...string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+		cmd.Dir = shop
+		cmd.Env = slices.Concat(os.Environ(), environment)
+		var stderr strings.Builder
+		cmd.Stderr = &stderr
+		out, err := cmd.Output()
+		require.NoError(t, err, "%s\n%s%s", script, out, &stderr)
+		return strings.TrimSpace(string(out))
+	}
+	run(`git init -q --bare "$GIT_DIR"
+		export GIT_WORK_TREE="$CLONE"
+		cd "$CLONE"
+		git -c core.looseCompression=0 add -A
+		git -c user.name=test -c user.email=test@example.com commit -qm snapshot
+		git tag v1.3.0`, "GIT_DIR="+filepath.Join(server, "barnabas"), "CLONE="+clone, "GIT_CONFIG_GLOBAL="+os.DevNull)
+	require.NoError(t, os.Symlink("barnabas", filepath.Join(server, "barnabas.git")))
+	environment := []string{
+		// The page's URL leads to the snapshot, and git can reach nothing but files.
+		"GIT_CONFIG_COUNT=3",
+		"GIT_CONFIG_KEY_0=url.file://" + server + "/.insteadOf", "GIT_CONFIG_VALUE_0=https://git.example.com/",
+		"GIT_CONFIG_KEY_1=protocol.allow", "GIT_CONFIG_VALUE_1=never",
+		"GIT_CONFIG_KEY_2=protocol.file.allow", "GIT_CONFIG_VALUE_2=always",
+		// The user's module cache would keep an earlier snapshot under the same tag. It serves as a proxy.
+		"GOMODCACHE=" + t.TempDir(),
+		"GOPROXY=file://" + run("go env GOMODCACHE") + "/cache/download," + run("go env GOPROXY"),
+		"GOFLAGS=" + run("go env GOFLAGS") + " -modcacherw -trimpath",
+	}
+
 	_, code, _ := strings.Cut(read(t, filepath.Join(root, "docs/testing.md")), "```go\n")
 	code, _, _ = strings.Cut(code, "```")
+	group := strings.Replace(read(t, filepath.Join(root, "barnabastest/sarama_test.go")), "barnabastest_test", "shop", 1)
 	for name, text := range map[string]string{
-		"go.mod":         "module example.com/shop\n\ngo 1.26.0\n",
-		"go.sum":         read(t, filepath.Join(root, "go.sum")), // spares the checksum database
-		"orders_test.go": code,
-		"sarama_test.go": strings.Replace(read(t, filepath.Join(root, "barnabastest/sarama_test.go")), "barnabastest_test", "shop", 1),
+		"go.mod":          "module example.com/shop\n\ngo 1.23\n\nrequire github.com/IBM/sarama v1.43.3\n",
+		"go.sum":          read(t, filepath.Join(root, "go.sum")), // spares the checksum database
+		"shop.go":         "package shop\n\nimport _ \"github.com/IBM/sarama\"\n",
+		"orders_test.go":  code,
+		"sarama_test.go":  "//go:build !windows\n\n" + group,
+		"console_test.go": shopConsoleTest,
 	} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(shop, name), []byte(text), 0o644))
 	}
-	// There is no deadline, since this compiles the broker anew.
-	cmd := exec.CommandContext(t.Context(), "sh", "-exc", commandsOf(t, "testing.md", "go test", "go test -v -vet=off"))
-	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	assertPrinted(t, string(out), "PASS: TestARetryDuplicates", "PASS: TestALostResponse", "PASS: TestAGroupSurvives")
+	out := run(commandsOf(t, "testing.md", "go test", "go test -v -vet=off"), environment...)
+	assertPrinted(t, out, "PASS: TestARetryDuplicates", "PASS: TestALostResponse", "PASS: TestAGroupSurvives", "PASS: TestTheConsoleStarts")
+	assert.Equal(t, "github.com/IBM/sarama v1.43.3", run("go list -m github.com/IBM/sarama", environment...))
+	assert.NotContains(t, run("go list -test -deps", environment...), "barnabas/tools/console")
+	assert.NotContains(t, run("GOOS=windows go list -test -deps", environment...), "barnabas/")
 }

@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/metadata"
 	"barnabas/internal/base/topicref"
+	"barnabas/zkstate"
 )
 
 // CreateTopic creates a topic.
@@ -42,6 +44,60 @@ func (c *Cluster) createTopic(ctx context.Context, t Topic) error {
 		return fmt.Errorf("cannot create topic %q: %w", t.Name, err)
 	}
 	return nil
+}
+
+// DeleteTopic deletes a topic, and returns when its name is free.
+func (c *Cluster) DeleteTopic(ctx context.Context, name string) error {
+	err := c.change(ctx, func(ctx context.Context) error { return c.deleteTopic(ctx, name) })
+	if err != nil {
+		return fmt.Errorf("cannot delete topic %q: %w", name, err)
+	}
+	return nil
+}
+
+func (c *Cluster) deleteTopic(ctx context.Context, name string) error {
+	controller, err := c.controller()
+	if err != nil {
+		return err
+	}
+	topic := controller.Cluster.Load().Topic(name)
+	if topic == nil {
+		return errors.New("it does not exist")
+	}
+	// The controller would accept the request, and then wait for the broker to return.
+	for _, p := range topic.Partitions {
+		for _, id := range p.Replicas {
+			if _, err := c.process(int(id)); err != nil {
+				return fmt.Errorf("%w, and has a replica of partition %d", err, p.ID)
+			}
+		}
+	}
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.TopicNames = []string{name}
+	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}
+	resp, err := req.RequestWith(ctx, controller)
+	if err == nil {
+		err = responseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+	}
+	if err != nil && !errors.Is(err, kerr.RequestTimedOut) { // the deletion outlasts a timeout
+		return err
+	}
+	return c.await(ctx, func(ctx context.Context) error { return c.checkDeleted(ctx, controller, topic) })
+}
+
+// checkDeleted compares topic ids, since a client may already have created the topic again.
+func (c *Cluster) checkDeleted(ctx context.Context, controller *process, topic *metadata.Topic) error {
+	for _, p := range c.processes() {
+		if known := p.Cluster.Load().Topic(topic.Name); known != nil && known.ID == topic.ID {
+			return fmt.Errorf("broker %d still knows it", p.id)
+		}
+	}
+	// The metadata is removed first. The name is taken until the controller removes this znode.
+	_, err := controller.node.ZooKeeper().One(ctx, zkstate.Get(zkstate.DeleteTopicPath(topic.Name)))
+	if errors.Is(err, zkstate.ErrNoNode) {
+		return nil
+	}
+	return cmp.Or(err, errors.New("the controller is still deleting its replicas"))
 }
 
 // createFirstTopics also creates the coordinators' topics. Otherwise the first group or transaction

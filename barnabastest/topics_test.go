@@ -1,0 +1,119 @@
+package barnabastest_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	bt "barnabas/barnabastest"
+	"barnabas/integration/lane"
+)
+
+func TestADeletedTopicCanBeCreatedAgainAtOnce(t *testing.T) {
+	t.Parallel()
+	c := bt.Start(t, bt.WithBrokers(3))
+	for range 5 {
+		c.CreateTopic("orders", 1)
+		client := connect(t, c)
+		admin := kadm.NewClient(client)
+		committed, err := admin.FetchOffsets(lane.Patience(t), "billing")
+		require.NoError(t, err)
+		assert.Empty(t, committed)
+
+		require.NoError(t, produce(t, client, "orders"))
+		assert.EqualValues(t, 1, endOffset(t, c, "orders"))
+		var offsets kadm.Offsets
+		offsets.AddOffset("orders", 0, 1, -1)
+		require.NoError(t, admin.CommitAllOffsets(lane.Patience(t), "billing", offsets))
+		client.Close()
+		c.DeleteTopic("orders")
+	}
+	topics, err := kadm.NewClient(connect(t, c)).ListTopics(lane.Patience(t))
+	require.NoError(t, err)
+	assert.Empty(t, topics.Names())
+}
+
+func TestADeletionThatCannotFinishNamesItsCause(t *testing.T) {
+	t.Parallel()
+	missing := record(func(t bt.TB) { bt.Start(t).DeleteTopic("orders") })
+	assert.Equal(t, `barnabastest: cannot delete topic "orders": it does not exist`, missing.failure)
+
+	disabled := record(func(t bt.TB) {
+		bt.Start(t, bt.WithTopic("orders", 1), bt.WithConfig("delete.topic.enable=false")).DeleteTopic("orders")
+	})
+	assert.Contains(t, disabled.failure, "TOPIC_DELETION_DISABLED")
+
+	down := record(func(t bt.TB) {
+		c := bt.Start(t, bt.WithBrokers(2), bt.WithTopic("orders", 1))
+		c.CrashBroker(2)
+		c.DeleteTopic("orders")
+	})
+	assert.Equal(t, `barnabastest: cannot delete topic "orders": broker 2 is not running, and has a replica of partition 0`, down.failure)
+}
+
+// brokerConfig returns a config of broker 1. A test of how soon something happens reads the interval,
+// since a deadline would depend on the machine.
+func brokerConfig(t *testing.T, admin *kadm.Client, key string) string {
+	described, err := admin.DescribeBrokerConfigs(lane.Patience(t), 1)
+	require.NoError(t, err)
+	for _, config := range described[0].Configs {
+		if config.Key == key {
+			return config.MaybeValue()
+		}
+	}
+	return ""
+}
+
+func TestRetentionIsPromptButOnlyWhereItIsSet(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		topic, broker []string
+		fixturesStart int64
+	}{
+		"for a topic":     {topic: []string{"retention.ms=1000"}, fixturesStart: 0},
+		"for the brokers": {broker: []string{"log.retention.hours=1"}, fixturesStart: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := bt.Start(t, bt.WithConfig(c.broker...), bt.WithTopic("fixtures", 1), bt.WithTopic("orders", 1, c.topic...))
+			client := connect(t, cluster)
+			admin := kadm.NewClient(client)
+			require.Equal(t, "100", brokerConfig(t, admin, "log.retention.check.interval.ms"))
+			startOffset := func(topic string) int64 {
+				starts, err := admin.ListStartOffsets(lane.Patience(t), topic)
+				assert.NoError(t, err)
+				return starts[topic][0].Offset
+			}
+			for _, topic := range []string{"fixtures", "orders"} {
+				old := &kgo.Record{Topic: topic, Timestamp: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)}
+				require.NoError(t, client.ProduceSync(lane.Patience(t), old).FirstErr())
+			}
+			require.Eventually(t, func() bool { return startOffset("orders") == 1 }, time.Minute, 10*time.Millisecond)
+			require.Eventually(t, func() bool { return startOffset("fixtures") == c.fixturesStart }, time.Minute, 10*time.Millisecond)
+		})
+	}
+}
+
+func TestCompactionIsPrompt(t *testing.T) {
+	t.Parallel()
+	c := bt.Start(t, bt.WithTopic("prices", 1, "cleanup.policy=compact", "max.compaction.lag.ms=1"))
+	client := connect(t, c)
+	require.Equal(t, "100", brokerConfig(t, kadm.NewClient(client), "log.cleaner.backoff.ms"))
+	began := time.Now().Add(-time.Minute)
+	for i, r := range []*kgo.Record{kgo.KeyStringRecord("tea", "old"), kgo.KeyStringRecord("tea", "new"), kgo.KeyStringRecord("later", "")} {
+		r.Topic = "prices"
+		r.Timestamp = began.Add(time.Duration(i) * time.Second)
+		require.NoError(t, client.ProduceSync(lane.Patience(t), r).FirstErr())
+	}
+	require.EventuallyWithT(t, func(collect *assert.CollectT) {
+		consumer := connect(t, c, kgo.ConsumeTopics("prices"))
+		defer consumer.Close()
+		records := consumer.PollRecords(lane.Patience(t), 1).Records()
+		require.Len(collect, records, 1)
+		assert.Equal(collect, "new", string(records[0].Value))
+	}, time.Minute, 20*time.Millisecond)
+}
