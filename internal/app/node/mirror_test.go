@@ -105,7 +105,7 @@ func (s *site) offset(group, topic string) kadm.Offset {
 func TestTopicsAreMirroredPromotedAndFailedBack(t *testing.T) {
 	t.Parallel()
 	ctx := lane.Patience(t)
-	a, b := newSite(t, 1, "mirror", "log.retention.ms=-1"), newSite(t, 2, "", "password.encoder.secret=of both brokers")
+	a, b := newSite(t, 1, "mirror", "log.retention.ms=-1"), newSite(t, 2, "", "log.retention.hours=168", "password.encoder.secret=of both brokers")
 	for _, topic := range []string{"moved", "orders"} {
 		_, err := a.admin.CreateTopic(ctx, 2, 1, nil, topic)
 		require.NoError(t, err)
