@@ -1,5 +1,7 @@
 package comparison
 
+// This file decides which principals gain or lose Read on the copied topics and their groups.
+
 import (
 	"cmp"
 	"slices"
@@ -10,132 +12,110 @@ import (
 	"barnabas/broker/acl"
 )
 
-// Access says which principals may read and write.
-type Access struct {
-	Err          error // why it is unknown
-	NoAuthorizer bool
-	ACLs         []acl.Binding
-	// AllowUnlisted is allow.everyone.if.no.acl.found, or nil if that is unknown.
-	AllowUnlisted *bool
-	SuperUsers    map[acl.Principal]bool // only brokers know them, and only their own
-}
+// aclsErr returns why the ACLs of either side are unknown, or nil if both are known.
+func (c *comparer) aclsErr() error { return cmp.Or(c.originalACLs.Err, c.copiedACLs.Err) }
 
-// authorizer decides as one side's does.
-type authorizer struct {
-	Access
-	table *acl.Table
-}
-
-func newAuthorizer(a Access) authorizer {
-	entries := map[acl.Pattern][]acl.Entry{}
-	for _, b := range a.ACLs {
-		entries[b.Pattern] = append(entries[b.Pattern], b.Entry)
-	}
-	table, err := (*acl.Table)(nil).With(entries)
-	a.Err = cmp.Or(a.Err, err)
-	return authorizer{a, table}
-}
-
-// entries returns the ACLs that apply to a resource.
-func (a authorizer) entries(resource kmsg.ACLResourceType, name string) []acl.Entry {
-	all := slices.Concat(a.table.Entries(literal(resource, name)), a.table.Entries(literal(resource, acl.Wildcard)))
-	for n := range len(name) {
-		all = append(all, a.table.Entries(acl.Pattern{Resource: resource, Name: name[:n+1], Type: kmsg.ACLResourcePatternTypePrefixed})...)
-	}
-	return all
-}
-
-func (a authorizer) decide(s acl.Subject, op kmsg.ACLOperation, p acl.Pattern) acl.Decision {
-	policy := acl.Policy{SuperUsers: a.SuperUsers, AllowUnlisted: a.AllowUnlisted != nil && *a.AllowUnlisted}
-	return policy.Decide(a.table, s, op, p.Resource, probeName(p))
-}
-
-func (a authorizer) mayRead(s acl.Subject, resource kmsg.ACLResourceType, name string) (allowed, known bool) {
-	if a.NoAuthorizer {
-		return true, true
-	}
-	d := a.decide(s, kmsg.ACLOperationRead, literal(resource, name))
-	return d.Allowed, d.Reason != acl.Unlisted || a.AllowUnlisted != nil
-}
-
-type accessComparer struct {
-	*comparer
-	was, is authorizer
-	groups  map[string]bool // those that were compared
-	copiers map[string]bool // see copiersOf
-}
-
-func (c *comparer) newAccessComparer() accessComparer {
-	return accessComparer{c, newAuthorizer(c.original.Access), newAuthorizer(c.copied.Access), map[string]bool{},
-		copiersOf(c.original.Access.ACLs, c.Source.Account)}
-}
-
-func (a accessComparer) addUnknownACLs() {
-	if err := cmp.Or(a.was.Err, a.is.Err); err != nil {
-		a.add(Difference{Kind: ReadAccess, Fix: a.Source.fixOf(err)}, Unknown, "the ACLs could not be compared: %v", err)
+// addUnknownACLs reports that the ACLs could not be compared, if those of either side are unknown.
+func (c *comparer) addUnknownACLs() {
+	if err := c.aclsErr(); err != nil {
+		v := differs(Unknown, "the ACLs could not be compared: %v", err)
+		c.add(Difference{Kind: ReadAccess}, v.withFix(c.Source.fixOf(err)))
 	}
 }
 
-func (a accessComparer) compareTopic(old, name string, groups []string) {
-	if a.was.Err != nil || a.is.Err != nil {
+// compareReadAccess reports the principals that gain or lose Read on a topic's copy, and on the
+// groups that read the topic. A group is compared once, with the first of its topics. Nothing is
+// compared if the ACLs of either side are unknown.
+func (c *comparer) compareReadAccess(originalName string) {
+	if c.aclsErr() != nil {
 		return
 	}
-	a.compare(Difference{Kind: ReadAccess, Topic: name}, kmsg.ACLResourceTypeTopic, old, name)
-	for _, group := range groups {
-		if !a.groups[group] {
-			a.groups[group] = true
-			a.compare(Difference{Kind: ReadAccess, Topic: name, Group: group}, kmsg.ACLResourceTypeGroup, group, group)
+	name := c.nameOfCopy(originalName)
+	original := literal(kmsg.ACLResourceTypeTopic, originalName)
+	copied := literal(kmsg.ACLResourceTypeTopic, name)
+	c.compareReaders(Difference{Kind: ReadAccess, Topic: name}, original, copied)
+
+	for _, group := range c.originalGroups[originalName] {
+		if c.groupsWithAccessCompared[group] {
+			continue
 		}
+		c.groupsWithAccessCompared[group] = true
+		resource := literal(kmsg.ACLResourceTypeGroup, group)
+		c.compareReaders(Difference{Kind: ReadAccess, Topic: name, Group: group}, resource, resource)
 	}
 }
 
-// anyone stands for the principals that no ACL names.
-const anyone = "User:" + acl.Wildcard
-
-var anyPrincipal = acl.Principal{Type: "User", Name: acl.Wildcard}
-
-func (a accessComparer) compare(d Difference, resource kmsg.ACLResourceType, old, name string) {
-	principals, hosts := map[string]bool{anyone: true}, map[string]bool{acl.Wildcard: true}
-	for _, e := range slices.Concat(a.was.entries(resource, old), a.is.entries(resource, name)) {
+// compareReaders reports the principals whose Read on one resource differs between the sides.
+// original and copied name the resource on each side. It tries User:* and each principal that an ACL
+// of the resource names, from any host and from each host that such an ACL names.
+func (c *comparer) compareReaders(subject Difference, original, copied acl.Pattern) {
+	principals := map[string]bool{anyPrincipal.String(): true}
+	hosts := map[string]bool{}
+	for _, e := range slices.Concat(c.originalACLs.entries(original), c.copiedACLs.entries(copied)) {
 		principals[e.Principal] = true
 		hosts[e.Host] = true
 	}
-	what := strings.ToLower(resource.String()) + " " + name
-	for _, text := range sortedKeys(principals) {
-		principal, _ := acl.ParsePrincipal(text) // the tables have parsed it
-		var fromAnyHost Effect
-		for _, host := range sortedKeys(hosts) { // the wildcard is first
-			subject, who := acl.Subject{Principal: principal, Host: host}, text
-			effect := a.change(subject, resource, old, name)
-			if host == acl.Wildcard {
-				fromAnyHost = effect
-			} else if who += " from " + host; effect == fromAnyHost {
-				continue
-			}
-			switch effect {
-			case Opens:
-				a.add(d, effect, "%s may read %s, and could not before", who, what)
-			case Closes:
-				a.add(d, effect, "%s may not read %s, and could before", who, what)
-			case Unknown:
-				a.add(d, effect, "%s has no ACL on one side, where allow.everyone.if.no.acl.found decides who may read it", what)
+	delete(hosts, acl.Wildcard)
+
+	resource := strings.ToLower(copied.Resource.String()) + " " + copied.Name
+	for _, name := range sortedKeys(principals) {
+		principal, _ := acl.ParsePrincipal(name) // the tables have parsed it
+		fromAnyHost := c.readChangeOf(acl.Subject{Principal: principal, Host: acl.Wildcard}, original, copied).effect()
+		c.add(subject, describeReadChange(fromAnyHost, name, resource))
+		for _, host := range sortedKeys(hosts) {
+			fromHost := c.readChangeOf(acl.Subject{Principal: principal, Host: host}, original, copied).effect()
+			if fromHost != fromAnyHost { // otherwise the line for any host covers it
+				c.add(subject, describeReadChange(fromHost, name+" from "+host, resource))
 			}
 		}
 	}
 }
 
-func (a accessComparer) change(s acl.Subject, resource kmsg.ACLResourceType, old, name string) Effect {
-	could, knownBefore := a.was.mayRead(s, resource, old)
-	may, known := a.is.mayRead(s, resource, name)
+// readChange is one subject's permission to read one resource, on both sides.
+type readChange struct {
+	original, copied permission
+	superUserOfCopy  bool
+}
+
+// readChangeOf asks both sides whether a subject may read a resource. original and copied name the
+// resource on each side.
+func (c *comparer) readChangeOf(s acl.Subject, original, copied acl.Pattern) readChange {
+	return readChange{
+		original:        c.originalACLs.permissionOf(s, read, original),
+		copied:          c.copiedACLs.permissionOf(s, read, copied),
+		superUserOfCopy: c.copiedACLs.SuperUsers[s.Principal],
+	}
+}
+
+// effect decides whether the copy gives the subject more access (Opens) or less (Closes), or whether
+// that is Unknown. Harmless means that there is nothing to report.
+func (r readChange) effect() Effect {
 	switch {
-	case known != knownBefore:
+	case r.original.unknown != r.copied.unknown:
+		// If both are unknown, neither side has an ACL, and they count as equal below.
 		return Unknown
-	case may == could, a.is.SuperUsers[s.Principal]:
+	case r.original.allowed == r.copied.allowed:
 		return Harmless
-	case may:
+	case r.superUserOfCopy:
+		return Harmless // it may read everything there, with or without this copy
+	case r.copied.allowed:
 		return Opens
-	case a.was.decide(s, kmsg.ACLOperationRead, literal(resource, old)).Reason == acl.ByEntry:
-		return Harmless // addMissing judges what an ACL allowed
+	case r.original.byACL:
+		return Harmless // addMissingACLs reports a lost ACL, with the command that adds it
 	}
 	return Closes
+}
+
+// describeReadChange returns the verdict, with its text, for an effect on a reader's access to a
+// resource. For Harmless it returns agree.
+func describeReadChange(effect Effect, reader, resource string) verdict {
+	switch effect {
+	case Opens:
+		return differs(Opens, "%s may read %s, and could not before", reader, resource)
+	case Closes:
+		return differs(Closes, "%s may not read %s, and could before", reader, resource)
+	case Unknown:
+		return differs(Unknown, "%s has no ACL on one side, where allow.everyone.if.no.acl.found decides who may read it", resource)
+	}
+	return agree
 }

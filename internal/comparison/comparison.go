@@ -1,74 +1,18 @@
 // Package comparison decides whether applications can resume on a copy of their topics. A promotion,
 // a failback, a restore and an undelete all end with it. It does no I/O.
+//
+// The two sides are the original and the copy; in texts, "here" is the copy's cluster. Functions
+// named judge… hold the rules: they have no side effects, and return a verdict. The methods of
+// comparer gather their inputs and collect the verdicts.
 package comparison
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/base/topicref"
 )
-
-// Side is what applications find in the original, or in the copy.
-type Side struct {
-	Topics map[string]Topic
-	Groups map[string]Group
-	// GroupsErr says why Groups may lack some groups or offsets.
-	GroupsErr error
-	Access    Access
-	Users     Users
-	Queues    []Queue // only of the copy
-}
-
-// Topic is one topic of a Side.
-type Topic struct {
-	Err        error // why nothing is known of it
-	Partitions []Range
-	// Configs has effective values, or is nil if they are unknown. A key that one side lacks is not compared.
-	Configs map[string]string
-	// FirstRetained has, for each partition of an original, the offset of the first record that its
-	// retention may not delete yet. It is -1 or absent if there is none, or that is unknown.
-	FirstRetained []int64
-	// FailedBack says that a copy had applications of its own, which may have deleted what they had read.
-	FailedBack bool
-}
-
-// Range has a partition's start and end offsets. One that is unknown is -1.
-type Range struct{ Start, End int64 }
-
-// Group is one consumer group of a Side.
-type Group struct {
-	Err     error // why Offsets may be incomplete
-	Offsets map[topicref.TopicPartition]int64
-	// Resumed says that the group has consumed from the copy, so that higher offsets are its progress.
-	Resumed bool
-}
-
-// SetOffset notes a committed offset. A negative one is none.
-func (s *Side) SetOffset(group, topic string, partition int32, offset int64) {
-	if offset < 0 {
-		return
-	}
-	if s.Groups == nil {
-		s.Groups = map[string]Group{}
-	}
-	g := s.Groups[group]
-	if g.Offsets == nil {
-		g.Offsets = map[topicref.TopicPartition]int64{}
-	}
-	g.Offsets[topicref.TopicPartition{Topic: topic, Partition: partition}] = offset
-	s.Groups[group] = g
-}
-
-// HasOffset reports whether a group has an offset for a partition.
-func (s *Side) HasOffset(group, topic string, partition int32) bool {
-	_, has := s.Groups[group].Offsets[topicref.TopicPartition{Topic: topic, Partition: partition}]
-	return has
-}
 
 // Options say how the copy was made.
 type Options struct {
@@ -81,122 +25,154 @@ type Options struct {
 	Source    Source
 }
 
-// Compare lists how the copies of the original's topics differ from them, the most harmful first.
+// Compare lists how the copies of the original's topics differ from them, the most harmful first. It
+// covers offsets, groups, configs and read access, and all that Missing lists. The result is empty,
+// and not nil, if the sides agree.
 func Compare(original, copied Side, o Options) Differences {
-	c := &comparer{Options: o, original: original, copied: copied, found: Differences{}}
-	before, after := original.groupsByTopic(), copied.groupsByTopic()
-	access := c.newAccessComparer()
-	access.addUnknownACLs()
-	if err := cmp.Or(original.GroupsErr, copied.GroupsErr); err != nil {
-		c.add(Difference{Kind: GroupOffset}, Unknown, "not all group offsets could be read: %v", err)
+	c := newComparer(original, copied, o)
+	c.addUnknownACLs()
+	c.addUnknownGroups()
+	copiedGroups := copied.groupsByTopic()
+	for _, originalName := range sortedKeys(original.Topics) {
+		name := c.nameOfCopy(originalName)
+		groups := sortedUnion(c.originalGroups[originalName], copiedGroups[name])
+		c.compareTopic(originalName, groups)
+		c.compareReadAccess(originalName)
 	}
-	for _, name := range sortedKeys(original.Groups) {
-		if err := cmp.Or(original.Groups[name].Err, copied.Groups[name].Err); err != nil {
-			c.add(Difference{Kind: GroupOffset, Group: name}, Unknown, "the offsets of group %s could not be read: %v", name, err)
-		}
-	}
-	for _, old := range sortedKeys(original.Topics) {
-		name := cmp.Or(o.Renames[old], old)
-		c.compareTopic(old, name, slices.Compact(slices.Sorted(slices.Values(slices.Concat(before[old], after[name])))))
-		access.compareTopic(old, name, before[old])
-	}
-	access.addMissing(before)
+	c.addMissing()
 	return c.found.Sorted()
 }
 
+// Missing lists what the applications of the original's topics lack in the copy's cluster: ACLs, SCRAM
+// users, and the parts of their queues. It compares no offsets, so it suits a copy that still follows.
+// Compare includes its result.
+func Missing(original, copied Side, o Options) Differences {
+	c := newComparer(original, copied, o)
+	c.addMissing()
+	return c.found.Sorted()
+}
+
+// sortedKeys returns the keys of a map in ascending order, so that results do not vary between runs.
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-func (s *Side) groupsByTopic() map[string][]string {
-	groups := map[string][]string{}
-	for _, name := range sortedKeys(s.Groups) {
-		//purecore:anyorder each topic's list gets the group once
-		for tp := range s.Groups[name].Offsets {
-			if list := groups[tp.Topic]; len(list) == 0 || list[len(list)-1] != name {
-				groups[tp.Topic] = append(list, name)
-			}
-		}
-	}
-	return groups
+// sortedUnion returns the names that are in either list, sorted and each once.
+func sortedUnion(a, b []string) []string {
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
+// comparer is one run of Compare or Missing.
 type comparer struct {
 	Options
-	original, copied Side
-	found            Differences
+	original, copied         Side
+	originalACLs, copiedACLs authorizer
+	originalGroups           map[string][]string // by topic
+	copiers                  map[string]bool     // the principals of mirrors and backups
+
+	groupsWithAccessCompared map[string]bool
+	found                    Differences
 }
 
-func (c *comparer) add(d Difference, effect Effect, format string, args ...any) {
-	d.Effect, d.Text = effect, fmt.Sprintf(format, args...)
-	c.found = append(c.found, d)
+// newComparer prepares a comparison of two sides: it indexes their ACLs and the original's groups.
+func newComparer(original, copied Side, o Options) *comparer {
+	return &comparer{
+		Options:                  o,
+		original:                 original,
+		copied:                   copied,
+		originalACLs:             newAuthorizer(original.Access),
+		copiedACLs:               newAuthorizer(copied.Access),
+		originalGroups:           original.groupsByTopic(),
+		copiers:                  copiersOf(original.Access.ACLs, o.Source.Account),
+		groupsWithAccessCompared: map[string]bool{},
+		found:                    Differences{},
+	}
 }
 
-// note adds a verdict, unless it says that both sides agree.
-func (c *comparer) note(d Difference, v verdict) {
+// nameOfCopy returns the name that a topic of the original has in the copy: the same, unless
+// Renames has another.
+func (c *comparer) nameOfCopy(originalName string) string {
+	return cmp.Or(c.Renames[originalName], originalName)
+}
+
+// add appends a verdict about subject to the result, unless the verdict is that the sides agree.
+func (c *comparer) add(subject Difference, v verdict) {
 	if v != agree {
-		c.add(d, v.effect, "%s", v.text)
+		c.found = append(c.found, v.about(subject))
 	}
 }
 
-func (c *comparer) compareTopic(old, name string, groups []string) {
-	was, d := c.original.Topics[old], Difference{Kind: EndOffset, Topic: name}
-	is, exists := c.copied.Topics[name]
-	switch err := cmp.Or(was.Err, is.Err); {
-	case err != nil:
-		c.add(d, Unknown, "topic %s could not be compared: %v", name, err)
-		return
-	case !exists:
-		c.add(d, Skips, "topic %s does not exist", name)
-		return
-	case len(is.Partitions) < len(was.Partitions) && !c.Following:
-		c.add(d, Skips, "topic %s has %d partitions instead of %d", name, len(is.Partitions), len(was.Partitions))
-	case len(is.Partitions) > len(was.Partitions):
-		c.add(d, Harmless, "topic %s has %d partitions instead of %d", name, len(is.Partitions), len(was.Partitions))
+// addUnknownGroups reports the group offsets that could not be read on either side: once if the list
+// of groups is incomplete, and once for each group of the original that has an error.
+func (c *comparer) addUnknownGroups() {
+	if err := cmp.Or(c.original.GroupsErr, c.copied.GroupsErr); err != nil {
+		c.add(Difference{Kind: GroupOffset}, differs(Unknown, "not all group offsets could be read: %v", err))
 	}
-	expires := c.Live && deletesAlike(was.Configs, is.Configs)
-	for i := range int32(min(len(was.Partitions), len(is.Partitions))) {
-		p := partition{
-			old: topicref.TopicPartition{Topic: old, Partition: i}, name: topicref.TopicPartition{Topic: name, Partition: i},
-			was: was.Partitions[i], is: is.Partitions[i], firstRetained: -1, expires: expires, following: c.Following,
+	for _, name := range sortedKeys(c.original.Groups) {
+		if err := cmp.Or(c.original.Groups[name].Err, c.copied.Groups[name].Err); err != nil {
+			v := differs(Unknown, "the offsets of group %s could not be read: %v", name, err)
+			c.add(Difference{Kind: GroupOffset, Group: name}, v)
 		}
-		if int(i) < len(was.FirstRetained) {
-			p.firstRetained = was.FirstRetained[i]
-		}
-		p.purged = is.FailedBack && slices.ContainsFunc(groups, func(group string) bool {
-			return c.copied.Groups[group].Offsets[p.name] >= p.is.Start
-		})
-		c.note(p.difference(EndOffset, ""), p.judgeEnd())
-		c.note(p.difference(StartOffset, ""), p.judgeStart())
+	}
+}
+
+// compareTopic reports how a topic's copy differs in its partition count, its start and end offsets,
+// the offsets of groups, and its configs. Of a topic that is unknown or absent, it reports only that.
+func (c *comparer) compareTopic(originalName string, groups []string) {
+	name := c.nameOfCopy(originalName)
+	original := c.original.Topics[originalName]
+	copied, exists := c.copied.Topics[name]
+	subject := Difference{Kind: EndOffset, Topic: name}
+	if v := judgePresence(name, exists, cmp.Or(original.Err, copied.Err)); v != agree {
+		c.add(subject, v)
+		return
+	}
+	c.add(subject, judgePartitionCount(name, len(original.Partitions), len(copied.Partitions), c.Following))
+	for index := range int32(min(len(original.Partitions), len(copied.Partitions))) {
+		p := c.partitionOf(originalName, index, groups)
+		c.add(p.subject(EndOffset, ""), p.judgeEnd())
+		c.add(p.subject(StartOffset, ""), p.judgeStart())
 		for _, group := range groups {
-			c.note(p.difference(GroupOffset, group), p.judgeOffset(c.position(p, group)))
+			c.add(p.subject(GroupOffset, group), p.judgeOffset(c.positionOf(group, p)))
 		}
 	}
-	c.compareConfigs(name, was.Configs, is.Configs)
+	for _, v := range judgeConfigs(name, original.Configs, copied.Configs) {
+		c.add(Difference{Kind: Config, Topic: name}, v)
+	}
 }
 
-// deletesAlike reports whether two topics delete old records, and by the same rules.
-func deletesAlike(a, b map[string]string) bool {
-	limited := func(key string) bool { return a[key] != "" && a[key] != "-1" }
-	return (limited("retention.ms") || limited("retention.bytes") || strings.Contains(a["cleanup.policy"], "compact")) &&
-		!slices.ContainsFunc([]string{"cleanup.policy", "retention.ms", "retention.bytes"}, func(key string) bool { return a[key] != b[key] })
+// partitionOf gathers what the rules need to know about a partition that exists on both sides.
+// groups are those that have an offset in its topic.
+func (c *comparer) partitionOf(originalName string, index int32, groups []string) partition {
+	name := c.nameOfCopy(originalName)
+	original := c.original.Topics[originalName]
+	copied := c.copied.Topics[name]
+	p := partition{
+		originalName:  topicref.TopicPartition{Topic: originalName, Partition: index},
+		name:          topicref.TopicPartition{Topic: name, Partition: index},
+		original:      original.Partitions[index],
+		copied:        copied.Partitions[index],
+		firstRetained: original.firstRetained(index),
+		expires:       c.Live && deletesAlike(original.Configs, copied.Configs),
+		following:     c.Following,
+	}
+	hasReadAllDeleted := func(group string) bool {
+		return c.copied.Groups[group].Offsets[p.name] >= p.copied.Start
+	}
+	// Only a copy that has had its own applications can have been purged by one.
+	p.purged = copied.FailedBack && slices.ContainsFunc(groups, hasReadAllDeleted)
+	return p
 }
 
-// position returns what both sides know of a group in a partition.
-func (c *comparer) position(p partition, group string) position {
+// positionOf gathers a group's committed offsets of a partition from both sides.
+func (c *comparer) positionOf(group string, p partition) position {
 	copied := c.copied.Groups[group]
-	g := position{group: group, resumed: copied.Resumed, incomplete: copied.Err != nil || c.copied.GroupsErr != nil}
-	g.was, g.had = c.original.Groups[group].Offsets[p.old]
-	g.is, g.has = copied.Offsets[p.name]
+	g := position{
+		group:      group,
+		resumed:    copied.Resumed,
+		incomplete: copied.Err != nil || c.copied.GroupsErr != nil,
+	}
+	g.original, g.inOriginal = c.original.Groups[group].Offsets[p.originalName]
+	g.copied, g.inCopy = copied.Offsets[p.name]
 	return g
-}
-
-func (c *comparer) compareConfigs(topic string, was, is map[string]string) {
-	d := Difference{Kind: Config, Topic: topic}
-	if was == nil || is == nil {
-		c.add(d, Unknown, "the configs of topic %s could not be compared", topic)
-	}
-	for _, key := range sortedKeys(was) {
-		if value, known := is[key]; known && value != was[key] && !topiccopy.Of(key).NotCompared {
-			c.add(d, Harmless, "topic %s has %s=%s instead of %s", topic, key, value, was[key])
-		}
-	}
 }

@@ -2,6 +2,7 @@ package comparison
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 )
 
@@ -34,6 +35,7 @@ const (
 	Harmless     Effect = "none" // no record is skipped or repeated
 )
 
+// byHarm lists the effects, the most harmful first.
 var byHarm = []Effect{Skips, Resets, Repeats, DropsLetters, Opens, Closes, Unknown, Harmless}
 
 // Difference is one way in which the copy differs, or a part that could not be compared.
@@ -49,10 +51,17 @@ type Difference struct {
 	Fix           *Fix `json:"fix,omitempty"`
 }
 
-// Blocks reports whether a result of Missing would keep an application from working. Unknown ACLs and
-// users may be equal, but what a queue's copy could not read is not there.
+// Blocks reports whether a difference that Missing has found would keep an application from working.
 func (d Difference) Blocks() bool {
-	return !d.MayBeIntended && (d.Effect != Unknown || d.Kind == QueuePart)
+	switch {
+	case d.MayBeIntended:
+		return false
+	case d.Effect == Unknown:
+		// ACLs and users that could not be read may be equal on both sides. A part of a share group
+		// that could not be read has certainly not been copied.
+		return d.Kind == QueuePart
+	}
+	return true
 }
 
 // Differences is the result of a comparison. It is nil if there was none.
@@ -66,25 +75,68 @@ func (all Differences) With(effects ...Effect) Differences {
 // Harmful returns the differences by which records would be skipped or repeated.
 func (all Differences) Harmful() Differences { return all.With(Skips, Resets, Repeats) }
 
-// Sorted returns each difference once, the most harmful first.
+// Sorted returns the differences, the most harmful first. Of those with the same text, it keeps only
+// the first. The receiver is not modified.
 func (all Differences) Sorted() Differences {
 	seen := map[string]bool{}
-	all = slices.DeleteFunc(slices.Clone(all), func(d Difference) bool {
-		repeated := seen[d.Text]
-		seen[d.Text] = true
-		return repeated
-	})
-	slices.SortStableFunc(all, func(a, b Difference) int {
+	unique := slices.Clone(all)[:0] // nil only if all is: JSON tells "not compared" from "equal"
+	for _, d := range all {
+		if !seen[d.Text] {
+			seen[d.Text] = true
+			unique = append(unique, d)
+		}
+	}
+	slices.SortStableFunc(unique, func(a, b Difference) int {
 		return cmp.Compare(a.rank(), b.rank())
 	})
-	return all
+	return unique
 }
 
-// rank is lower for more harm. Within an effect, what may be intended comes last.
+// rank is the sort key of a difference: lower for a more harmful effect. Within an effect, what may
+// be intended comes last.
 func (d Difference) rank() int {
 	rank := 2 * slices.Index(byHarm, d.Effect)
 	if d.MayBeIntended {
 		rank++
 	}
 	return rank
+}
+
+// verdict is the result of one rule: the fields of a Difference that do not say what was compared.
+type verdict struct {
+	effect        Effect
+	text          string
+	mayBeIntended bool
+	fix           *Fix
+}
+
+// agree is the verdict that there is no difference to report.
+var agree verdict
+
+// differs returns the verdict that the sides differ, with an effect and a formatted text.
+func differs(effect Effect, format string, args ...any) verdict {
+	return verdict{effect: effect, text: fmt.Sprintf(format, args...)}
+}
+
+// differsMaybeOnPurpose is like differs, for a difference that an operator may want. Such a
+// difference is reported, but blocks nothing.
+func differsMaybeOnPurpose(effect Effect, format string, args ...any) verdict {
+	v := differs(effect, format, args...)
+	v.mayBeIntended = true
+	return v
+}
+
+// withFix returns the verdict with the command that removes the difference. fix may be nil.
+func (v verdict) withFix(fix *Fix) verdict {
+	v.fix = fix
+	return v
+}
+
+// about turns the verdict into a Difference. subject has its kind, topic, partition and group.
+func (v verdict) about(subject Difference) Difference {
+	subject.Effect = v.effect
+	subject.Text = v.text
+	subject.MayBeIntended = v.mayBeIntended
+	subject.Fix = v.fix
+	return subject
 }

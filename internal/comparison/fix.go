@@ -20,18 +20,27 @@ type Source struct {
 // ErrNoDescribe is why a source's ACLs and users are unknown.
 var ErrNoDescribe = errors.New("the source's account lacks Describe on the cluster")
 
-// allow returns the command that gives the account a right, or nil if its principal is unknown.
+// allow returns the "acl add" command that allows the source's account an operation on resources in
+// the source cluster. It returns nil if the account's principal is unknown.
 func (s Source) allow(operation string, resources ...string) *Fix {
 	if s.Account == "" {
 		return nil
 	}
-	return &Fix{Name: "acl add", Flags: []string{"--op=" + operation}, Operands: append([]string{s.Account}, resources...), Source: s.Bootstrap}
+	return &Fix{
+		Name:     "acl add",
+		Flags:    []string{"--op=" + operation},
+		Operands: append([]string{s.Account}, resources...),
+		Source:   s.Bootstrap,
+	}
 }
 
+// fixOf returns the command that ends a failure to read the source's ACLs or users. Only
+// ErrNoDescribe has one; for any other error it returns nil.
 func (s Source) fixOf(err error) *Fix {
 	if !errors.Is(err, ErrNoDescribe) {
 		return nil
 	}
-	// That right also makes the source list all groups, and a listed group that cannot be read fails each sync.
+	// Describe on the cluster also makes the source list all groups. A listed group that the account
+	// cannot describe would fail each sync, so the command covers the groups too.
 	return s.allow("describe", "cluster", "group:*")
 }

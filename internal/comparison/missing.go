@@ -3,38 +3,39 @@ package comparison
 // This file decides which ACLs the original's applications need, and the copy lacks.
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/acl"
 )
 
-// Missing lists what the applications of the original's topics lack in the copy's cluster: ACLs, SCRAM
-// users, and the parts of their queues. It looks at no offset, so it suits a copy that still follows.
-// Compare includes its result.
-func Missing(original, copied Side, o Options) Differences {
-	c := &comparer{Options: o, original: original, copied: copied, found: Differences{}}
-	c.newAccessComparer().addMissing(original.groupsByTopic())
-	return c.found.Sorted()
+// addMissing reports the ACLs, the SCRAM users and the parts of share groups that the original's
+// applications lack in the copy's cluster.
+func (c *comparer) addMissing() {
+	apps := c.findApplications()
+	c.addMissingACLs(apps)
+	c.addMissingUsers(apps)
+	for _, q := range c.copied.Queues {
+		c.found = append(c.found, q.missing(c.Source)...)
+	}
 }
 
-func (a accessComparer) addMissing(groupsByTopic map[string][]string) {
-	apps := a.applications(groupsByTopic)
+// addMissingACLs reports each grant of the applications that the copy's cluster does not allow, or
+// why that cannot be told.
+func (c *comparer) addMissingACLs(apps applications) {
 	switch {
-	case a.is.NoAuthorizer: // everything is allowed
-	case a.was.Err != nil, a.is.Err != nil:
-		a.addUnknownACLs()
-	case a.was.NoAuthorizer && len(a.original.Topics) > 0:
-		a.add(Difference{Kind: ReadAccess}, Unknown, "the source has no authorizer, so the ACLs that its applications need here are unknown")
+	case c.copiedACLs.NoAuthorizer:
+		// Everything is allowed, so it does not matter whether the original's ACLs are known.
+	case c.aclsErr() != nil:
+		c.addUnknownACLs()
+	case c.originalACLs.NoAuthorizer && len(c.original.Topics) > 0:
+		v := differs(Unknown, "the source has no authorizer, so the ACLs that its applications need here are unknown")
+		c.add(Difference{Kind: ReadAccess}, v)
 	default:
-		a.addMissingACLs(apps)
-	}
-	a.addMissingUsers(apps)
-	for _, q := range a.copied.Queues {
-		a.found = append(a.found, q.missing(a.Source)...)
+		for _, g := range apps.grants {
+			c.add(g.subject(), g.judge(c.copiedACLs, apps))
+		}
 	}
 }
 
@@ -46,176 +47,55 @@ type grant struct {
 	topic    string      // the copy through which it concerns the comparison, if there is just one
 }
 
-// applications is what the original's ACLs tell of the clients of its topics.
-type applications struct {
-	grants           []grant
-	readers, writers map[acl.Principal]bool
-	members          map[acl.Principal]bool // they may read some group
-	// unnamed means that some topic's clients are not named by ACLs, so any user may be one.
-	unnamed bool
-	// readOnly means that the copy's cluster lets some of them read, and none of them write.
-	readOnly bool
-}
-
-// probeName returns a name to which all of a pattern's ACLs apply, and no narrower one.
-func probeName(p acl.Pattern) string {
-	if p.Type == kmsg.ACLResourcePatternTypePrefixed {
-		return p.Name + "\x00"
+// subject returns a Difference that names the grant's topic and group, for a verdict to complete.
+func (g grant) subject() Difference {
+	d := Difference{Kind: ReadAccess, Topic: g.topic}
+	if g.resource.Resource == kmsg.ACLResourceTypeGroup {
+		d.Group = g.resource.Name
 	}
-	return p.Name
+	return d
 }
 
-func literal(resource kmsg.ACLResourceType, name string) acl.Pattern {
-	return acl.Pattern{Resource: resource, Name: name, Type: kmsg.ACLResourcePatternTypeLiteral}
-}
-
-// copiersOf returns the accounts of mirrors and backups, which the copy's cluster does not need. Besides
-// the source's own account, those are the principals with just such rights: they read topic configs and
-// describe groups, but neither write nor join a group.
-func copiersOf(acls []acl.Binding, account string) map[string]bool {
-	readsConfigs, describesGroups, acts := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, b := range acls {
-		onTopic, onGroup := b.Resource == kmsg.ACLResourceTypeTopic, b.Resource == kmsg.ACLResourceTypeGroup
-		switch op := b.Operation; {
-		case b.Permission != kmsg.ACLPermissionTypeAllow:
-		case op == kmsg.ACLOperationAll, op == kmsg.ACLOperationWrite, onGroup && op == kmsg.ACLOperationRead:
-			acts[b.Principal] = true
-		case onTopic && op == kmsg.ACLOperationDescribeConfigs:
-			readsConfigs[b.Principal] = true
-		case onGroup && op == kmsg.ACLOperationDescribe:
-			describesGroups[b.Principal] = true
-		}
+// judge decides whether the copy's cluster, whose ACLs are in copied, lacks the grant. That blocks
+// only if nothing suggests that an operator wants it so.
+func (g grant) judge(copied authorizer, apps applications) verdict {
+	here := copied.permissionOf(g.Subject, g.op, g.resource)
+	lacks := g.describeLack()
+	switch {
+	case here.allowed:
+		return agree
+	case here.unknown:
+		return agree // it may be allowed; compareReaders reports that as unknown
+	case here.byACL:
+		// A DENY is deliberate. There is no fix, since no ALLOW would override it.
+		return differsMaybeOnPurpose(Closes, "%s, since an ACL denies it", lacks)
+	case copied.allowsFromSomeHost(g):
+		// Each site's clients have their own addresses.
+		return differsMaybeOnPurpose(Closes, "%s, but has it from other hosts", lacks).withFix(g.fix())
+	case g.op == write && apps.readOnly:
+		// Some standbys get Write only at a failover.
+		return differsMaybeOnPurpose(Closes, "%s; no application may write here", lacks).withFix(g.fix())
+	case apps.mayBeCopier(g.Principal):
+		return differsMaybeOnPurpose(Closes, "%s; it has no group, so it may be a backup or a mirror", lacks).withFix(g.fix())
 	}
-	copiers := map[string]bool{account: true}
-	for _, principal := range sortedKeys(readsConfigs) {
-		if describesGroups[principal] && !acts[principal] && !acts[anyone] {
-			copiers[principal] = true
-		}
-	}
-	return copiers
+	return differs(Closes, "%s", lacks).withFix(g.fix())
 }
 
-// allowedTo returns the subjects to which the original's own ACLs allow an operation.
-func (a accessComparer) allowedTo(op kmsg.ACLOperation, p acl.Pattern) (subjects []acl.Subject) {
-	for _, e := range a.was.entries(p.Resource, probeName(p)) {
-		principal, _ := acl.ParsePrincipal(e.Principal) // the table has parsed it
-		s := acl.Subject{Principal: principal, Host: e.Host}
-		switch {
-		case e.Permission != kmsg.ACLPermissionTypeAllow, e.Operation != op && e.Operation != kmsg.ACLOperationAll:
-		case a.copiers[e.Principal]:
-		case a.was.decide(s, op, p).Allowed && !slices.Contains(subjects, s):
-			subjects = append(subjects, s)
-		}
-	}
-	return subjects
-}
-
-func (a accessComparer) applications(groupsByTopic map[string][]string) applications {
-	const read, write = kmsg.ACLOperationRead, kmsg.ACLOperationWrite
-	apps := applications{readers: map[acl.Principal]bool{}, writers: map[acl.Principal]bool{}, members: map[acl.Principal]bool{}}
-	if a.was.NoAuthorizer || a.was.Err != nil {
-		apps.unnamed = len(a.original.Topics) > 0
-		return apps
-	}
-	for _, old := range sortedKeys(a.original.Topics) {
-		name := cmp.Or(a.Renames[old], old)
-		was, is := literal(kmsg.ACLResourceTypeTopic, old), literal(kmsg.ACLResourceTypeTopic, name)
-		readers, writers := a.allowedTo(read, was), a.allowedTo(write, was)
-		for _, s := range readers {
-			apps.readers[s.Principal] = true
-			apps.grants = append(apps.grants, grant{s, read, is, name})
-		}
-		for _, s := range writers {
-			apps.writers[s.Principal] = true
-			apps.grants = append(apps.grants, grant{s, write, is, name})
-		}
-		for _, group := range groupsByTopic[old] {
-			p := literal(kmsg.ACLResourceTypeGroup, group)
-			for _, s := range a.allowedTo(read, p) {
-				if a.was.decide(s, read, was).Allowed { // a wildcard ACL also names the members of other groups
-					apps.grants = append(apps.grants, grant{s, read, p, name})
-				}
-			}
-		}
-		// Without any ACL, the clients are super users, or allow.everyone.if.no.acl.found lets them in.
-		// A dead-letter topic needs no client.
-		hasLetters := slices.ContainsFunc(a.copied.Queues, func(q Queue) bool { return q.DeadLetterTopic == name })
-		apps.unnamed = apps.unnamed || len(readers)+len(writers) == 0 && !hasLetters
-	}
-	apps.unnamed = apps.unnamed || apps.readers[anyPrincipal] || apps.writers[anyPrincipal]
-	for _, b := range slices.SortedFunc(slices.Values(a.was.ACLs), acl.Binding.Compare) {
-		principal, _ := acl.ParsePrincipal(b.Principal)
-		s := acl.Subject{Principal: principal, Host: b.Host}
-		// No record names its transactional id, so every id of a topic's writers counts.
-		writes := apps.writers[principal] || apps.writers[anyPrincipal] || principal == anyPrincipal && len(apps.writers) > 0
-		switch {
-		case b.Resource == kmsg.ACLResourceTypeGroup && a.was.decide(s, read, b.Pattern).Allowed:
-			apps.members[principal] = true
-		case b.Resource == kmsg.ACLResourceTypeTransactionalId && writes && slices.Contains(a.allowedTo(write, b.Pattern), s):
-			apps.grants = append(apps.grants, grant{Subject: s, op: write, resource: b.Pattern})
-		}
-	}
-	apps.readOnly = a.keepsAny(apps.grants, read) && !a.keepsAny(apps.grants, write)
-	return apps
-}
-
-// keepsAny reports whether an ACL of the copy's cluster allows some grant of an operation on a topic.
-func (a accessComparer) keepsAny(grants []grant, op kmsg.ACLOperation) bool {
-	return slices.ContainsFunc(grants, func(g grant) bool {
-		d := a.is.decide(g.Subject, op, g.resource)
-		return g.op == op && g.resource.Resource == kmsg.ACLResourceTypeTopic && d.Allowed && d.Reason == acl.ByEntry
-	})
-}
-
-// onlyCopies reports whether a principal may be another tool that copies topics. A consumer that
-// assigns its own partitions has the same rights.
-func (apps applications) onlyCopies(p acl.Principal) bool {
-	return !apps.writers[p] && !apps.members[p] && !apps.members[anyPrincipal]
-}
-
-func (a accessComparer) addMissingACLs(apps applications) {
-	for _, g := range apps.grants {
-		here := a.is.decide(g.Subject, g.op, g.resource)
-		if here.Allowed || here.Reason == acl.Unlisted && a.is.AllowUnlisted == nil {
-			continue // Compare reports the second case as unknown
-		}
-		d := Difference{Kind: ReadAccess, Topic: g.topic, Fix: g.fix(), MayBeIntended: true}
-		if g.resource.Resource == kmsg.ACLResourceTypeGroup {
-			d.Group = g.resource.Name
-		}
-		switch {
-		case here.Reason == acl.ByEntry: // somebody has written this DENY, and no ALLOW would help
-			d.Fix = nil
-			a.add(d, Closes, "%s, since an ACL denies it", g)
-		case a.allowedElsewhere(g): // each site's clients have their own addresses
-			a.add(d, Closes, "%s, but has it from other hosts", g)
-		case g.op == kmsg.ACLOperationWrite && apps.readOnly: // some standbys get Write only at a failover
-			a.add(d, Closes, "%s; no application may write here", g)
-		case apps.onlyCopies(g.Principal):
-			a.add(d, Closes, "%s; it has no group, so it may be a backup or a mirror", g)
-		default:
-			d.MayBeIntended = false
-			a.add(d, Closes, "%s", g)
-		}
-	}
-}
-
-func (a accessComparer) allowedElsewhere(g grant) bool {
-	return slices.ContainsFunc(a.is.entries(g.resource.Resource, probeName(g.resource)), func(e acl.Entry) bool {
-		return a.is.decide(acl.Subject{Principal: g.Principal, Host: e.Host}, g.op, g.resource).Allowed
-	})
-}
-
+// The words of the "acl add" command.
 var (
 	resourceWords = map[kmsg.ACLResourceType]string{
-		kmsg.ACLResourceTypeTopic: "topic", kmsg.ACLResourceTypeGroup: "group", kmsg.ACLResourceTypeTransactionalId: "transactional-id",
+		kmsg.ACLResourceTypeTopic:           "topic",
+		kmsg.ACLResourceTypeGroup:           "group",
+		kmsg.ACLResourceTypeTransactionalId: "transactional-id",
 	}
-	operationWords = map[kmsg.ACLOperation]string{kmsg.ACLOperationRead: "read", kmsg.ACLOperationWrite: "write"}
+	operationWords = map[kmsg.ACLOperation]string{read: "read", write: "write"}
 )
 
-// String says that the copy lacks the grant.
-func (g grant) String() string {
-	text := fmt.Sprintf("%s lacks %s on %s %s", g.Principal, acl.Word(g.op.String()), resourceWords[g.resource.Resource], g.resource.Name)
+// describeLack returns the sentence that the grant is missing, such as "User:app lacks Write on topic
+// orders from 10.0.0.1". A prefix ends with "*", and the wildcard host is omitted.
+func (g grant) describeLack() string {
+	text := fmt.Sprintf("%s lacks %s on %s %s",
+		g.Principal, acl.Word(g.op.String()), resourceWords[g.resource.Resource], g.resource.Name)
 	if g.resource.Type == kmsg.ACLResourcePatternTypePrefixed {
 		text += "*"
 	}
@@ -225,11 +105,14 @@ func (g grant) String() string {
 	return text
 }
 
-// fix names the topic or group itself. The original's wildcard or prefix would also open the other
-// topics of the copy's cluster.
+// fix returns the "acl add" command that creates the grant in the copy's cluster. It names the topic
+// or group itself: the original's wildcard or prefix would also open that cluster's other topics.
 func (g grant) fix() *Fix {
-	f := &Fix{Name: "acl add", Flags: []string{"--op=" + operationWords[g.op]},
-		Operands: []string{g.Principal.String(), resourceWords[g.resource.Resource] + ":" + g.resource.Name}}
+	f := &Fix{
+		Name:     "acl add",
+		Flags:    []string{"--op=" + operationWords[g.op]},
+		Operands: []string{g.Principal.String(), resourceWords[g.resource.Resource] + ":" + g.resource.Name},
+	}
 	if g.resource.Type == kmsg.ACLResourcePatternTypePrefixed {
 		f.Flags = append(f.Flags, "--prefixed")
 	}

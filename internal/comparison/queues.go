@@ -31,47 +31,62 @@ const (
 	LettersOwn                         // the cluster has its own topic of that name
 )
 
-// Denied lists the parts of a queue that the source does not let its account read.
-func (q Queue) Denied(source Source) (found Differences) {
-	add := func(fix *Fix, format string, args ...any) {
-		found = append(found, Difference{Kind: QueuePart, Effect: Unknown, Group: q.Group, Fix: fix, Text: fmt.Sprintf(format, args...)})
-	}
+// Denied lists the parts of a share group that were not copied because the source does not let its
+// account read them, each with the command that allows it.
+func (q Queue) Denied(source Source) Differences {
+	var found Differences
 	if q.ConfigsDenied {
-		add(source.allow("describe-configs", "group:"+q.Group),
-			"the configs of share group %q, such as its dead-letter topic, are not copied: the source's account lacks DescribeConfigs on the group", q.Group)
+		v := differs(Unknown, "the configs of share group %q, such as its dead-letter topic, are not copied: "+
+			"the source's account lacks DescribeConfigs on the group", q.Group)
+		fix := source.allow("describe-configs", "group:"+q.Group)
+		found = append(found, v.withFix(fix).about(q.subject()))
 	}
 	if q.RedriveDenied {
-		progress := q.Group + sharestate.RedriveSuffix
-		add(source.allow("describe", "group:"+progress),
-			"the redrive position of share group %q is not copied, so a redrive would repeat finished jobs: the source's account lacks Describe on group %q",
-			q.Group, progress)
+		redriveGroup := q.Group + sharestate.RedriveSuffix
+		v := differs(Unknown, "the redrive position of share group %q is not copied, so a redrive would repeat finished jobs: "+
+			"the source's account lacks Describe on group %q", q.Group, redriveGroup)
+		fix := source.allow("describe", "group:"+redriveGroup)
+		found = append(found, v.withFix(fix).about(q.subject()))
 	}
 	return found
 }
 
+// subject returns a Difference that names the share group, for a verdict to complete.
+func (q Queue) subject() Difference { return Difference{Kind: QueuePart, Group: q.Group} }
+
+// missing lists all that the copy of a share group lacks: support for share groups, the parts that
+// the source denies, and a usable dead-letter topic.
 func (q Queue) missing(source Source) Differences {
-	d := Difference{Kind: QueuePart, Effect: DropsLetters, Group: q.Group}
-	topic := fmt.Sprintf("%s, the dead-letter topic of share group %q,", q.DeadLetterTopic, q.Group)
-	switch {
-	case q.Unserved: // nothing else matters until it can run
-		d.Effect = Closes
-		d.Text = fmt.Sprintf("share group %q is not copied: every broker here needs group.coordinator.rebalance.protocols=classic,consumer,share", q.Group)
-		return Differences{d}
-	case q.DeadLetters == LettersAbsent:
-		d.Text = topic + " does not exist here; add it to the mirror's topics with 'barnabas mirror update FILE', and let the account read it"
-	case q.DeadLetters == LettersReadOnly: // it works once both are promoted
-		d.MayBeIntended = true
-		d.Text = topic + " stays read-only until it is promoted or failed over too"
-	case q.DeadLetters == LettersUnknown:
-		d.Effect = Unknown
-		d.MayBeIntended = true
-		d.Text = topic + " could not be looked up here"
-	case q.DeadLetters == LettersOwn: // new letters have a place
-		d.Effect = Harmless
-		d.MayBeIntended = true
-		d.Text = topic + " is this cluster's own, so the source's letters are not copied"
-	default:
-		return q.Denied(source)
+	if q.Unserved {
+		// Nothing else matters until the group can run.
+		v := differs(Closes, "share group %q is not copied: "+
+			"every broker here needs group.coordinator.rebalance.protocols=classic,consumer,share", q.Group)
+		return Differences{v.about(q.subject())}
 	}
-	return append(q.Denied(source), d)
+	found := q.Denied(source)
+	if v := q.judgeDeadLetterTopic(); v != agree {
+		found = append(found, v.about(q.subject()))
+	}
+	return found
+}
+
+// judgeDeadLetterTopic decides whether the copy of a share group can write its dead letters.
+func (q Queue) judgeDeadLetterTopic() verdict {
+	topic := fmt.Sprintf("%s, the dead-letter topic of share group %q,", q.DeadLetterTopic, q.Group)
+	switch q.DeadLetters {
+	case LettersAbsent:
+		// Rejected records would be archived without a dead letter.
+		return differs(DropsLetters, "%s does not exist here; "+
+			"add it to the mirror's topics with 'barnabas mirror update FILE', and let the account read it", topic)
+	case LettersReadOnly:
+		// The operator may be about to promote it.
+		return differsMaybeOnPurpose(DropsLetters, "%s stays read-only until it is promoted or failed over too", topic)
+	case LettersUnknown:
+		// A failed lookup does not show that the topic is absent.
+		return differsMaybeOnPurpose(Unknown, "%s could not be looked up here", topic)
+	case LettersOwn:
+		// New dead letters can be written; only the old ones stay at the source.
+		return differsMaybeOnPurpose(Harmless, "%s is this cluster's own, so the source's letters are not copied", topic)
+	}
+	return agree
 }

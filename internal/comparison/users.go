@@ -18,7 +18,7 @@ type Users struct {
 	NoSCRAM    bool                // no listener is known to accept SCRAM
 }
 
-// AddUser returns the command that creates a user with some mechanisms.
+// AddUser returns the "user add" command that gives a user a password for each of the mechanisms.
 func AddUser(name string, mechanisms []string) *Fix {
 	f := &Fix{Name: "user add", Operands: []string{name}}
 	for _, m := range mechanisms {
@@ -27,37 +27,84 @@ func AddUser(name string, mechanisms []string) *Fix {
 	return f
 }
 
-func (a accessComparer) addMissingUsers(apps applications) {
-	was, is := a.original.Users, a.copied.Users
-	if err := cmp.Or(was.Err, is.Err); err != nil {
-		if !is.NoSCRAM { // otherwise no user could log in anyway
-			a.add(Difference{Kind: Login, Fix: a.Source.fixOf(err)}, Unknown, "the SCRAM users could not be compared: %v", err)
+// addMissingUsers reports the original's SCRAM users that applications need and the copy's cluster
+// lacks, or that the users of a side are unknown.
+func (c *comparer) addMissingUsers(apps applications) {
+	original := c.original.Users
+	copied := c.copied.Users
+	if err := cmp.Or(original.Err, copied.Err); err != nil {
+		// Without a SCRAM listener no user could log in, so it does not matter which ones exist.
+		if !copied.NoSCRAM {
+			v := differs(Unknown, "the SCRAM users could not be compared: %v", err)
+			c.add(Difference{Kind: Login}, v.withFix(c.Source.fixOf(err)))
 		}
 		return
 	}
-	for _, name := range sortedKeys(was.Mechanisms) {
+	for _, name := range sortedKeys(original.Mechanisms) {
 		principal := acl.Principal{Type: "User", Name: name}
-		named := apps.readers[principal] || apps.writers[principal]
-		lacking := slices.DeleteFunc(slices.Clone(was.Mechanisms[name]), func(m string) bool { return slices.Contains(is.Mechanisms[name], m) })
-		if len(lacking) == 0 || a.copiers[principal.String()] || !named && !apps.unnamed {
-			continue
+		u := user{
+			name:     name,
+			original: original.Mechanisms[name],
+			copied:   copied.Mechanisms[name],
+			copier:   c.copiers[principal.String()],
+			noSCRAM:  copied.NoSCRAM,
 		}
-		d := Difference{Kind: Login, Fix: AddUser(name, lacking), MayBeIntended: true}
-		text := "user " + name + " has no password for " + strings.Join(lacking, " or ")
-		switch {
-		case is.NoSCRAM: // the applications may log in by another mechanism here
-			a.add(d, Closes, "%s; no listener accepts SCRAM here", text)
-		case len(lacking) < len(was.Mechanisms[name]): // a client uses one mechanism, and no cluster tells which
-			a.add(d, Closes, "%s, but has one for another mechanism", text)
-		case !named:
-			a.add(d, Closes, "%s; no ACL tells whether it uses these topics", text)
-		case apps.readOnly && !apps.readers[principal]:
-			a.add(d, Closes, "%s; it only writes, and no application may write here", text)
-		case apps.onlyCopies(principal):
-			a.add(d, Closes, "%s; it has no group, so it may be a backup or a mirror", text)
-		default:
-			d.MayBeIntended = false
-			a.add(d, Closes, "%s", text)
+		c.add(Difference{Kind: Login}, u.judge(apps))
+	}
+}
+
+// user is a SCRAM user of the original.
+type user struct {
+	name             string
+	original, copied []string // the mechanisms for which it has a password on each side
+	copier           bool     // it is the account of a mirror or a backup
+	noSCRAM          bool     // no listener of the copy's cluster accepts SCRAM
+}
+
+// lackingMechanisms returns the mechanisms for which the user has a password only in the original.
+func (u user) lackingMechanisms() []string {
+	var lacking []string
+	for _, mechanism := range u.original {
+		if !slices.Contains(u.copied, mechanism) {
+			lacking = append(lacking, mechanism)
 		}
 	}
+	return lacking
+}
+
+// judge decides whether the copy's cluster lacks a password of the user. That blocks only if an
+// application of the compared topics certainly needs the password.
+func (u user) judge(apps applications) verdict {
+	principal := acl.Principal{Type: "User", Name: u.name}
+	namedByACL := apps.readers[principal] || apps.writers[principal]
+	lacking := u.lackingMechanisms()
+	switch {
+	case len(lacking) == 0:
+		return agree
+	case u.copier:
+		return agree // it logs in only to the original
+	case !namedByACL && !apps.unnamed:
+		return agree // ACLs name all clients of these topics, so this user belongs to other topics
+	}
+
+	text := "user " + u.name + " has no password for " + strings.Join(lacking, " or ")
+	var v verdict
+	switch {
+	case u.noSCRAM:
+		// The applications may log in by another mechanism here.
+		v = differsMaybeOnPurpose(Closes, "%s; no listener accepts SCRAM here", text)
+	case len(lacking) < len(u.original):
+		// A client uses one mechanism, and no cluster tells which.
+		v = differsMaybeOnPurpose(Closes, "%s, but has one for another mechanism", text)
+	case !namedByACL:
+		v = differsMaybeOnPurpose(Closes, "%s; no ACL tells whether it uses these topics", text)
+	case apps.readOnly && !apps.readers[principal]:
+		// Some standbys get their producers' users only at a failover.
+		v = differsMaybeOnPurpose(Closes, "%s; it only writes, and no application may write here", text)
+	case apps.mayBeCopier(principal):
+		v = differsMaybeOnPurpose(Closes, "%s; it has no group, so it may be a backup or a mirror", text)
+	default:
+		v = differs(Closes, "%s", text)
+	}
+	return v.withFix(AddUser(u.name, lacking))
 }
