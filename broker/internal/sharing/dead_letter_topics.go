@@ -1,11 +1,9 @@
 package sharing
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -35,57 +33,67 @@ type DeadLetterTopics struct {
 	soon     chan struct{}
 }
 
-// refusedError is a failure that a retry would not end.
-type refusedError struct{ error }
-
-func (e refusedError) Unwrap() error { return e.error }
-
 const (
-	recheckAfter   = time.Second
+	recheckAfter   = time.Second // while dead letters are written
+	checkTimeout   = time.Second
 	produceTimeout = 10 * time.Second
 )
 
-// check asks ZooKeeper, since a topic that is missing from the metadata may still exist.
+// check returns nil if a topic accepts dead letters, a refusedError if it does not, and another error
+// if that is unknown. It asks ZooKeeper, since a topic that is missing from the metadata may still
+// exist. With mayCreate, it creates a missing topic if the broker's configs allow that.
 func (d *DeadLetterTopics) check(ctx context.Context, name string, mayCreate bool) error {
 	v := d.Values()
-	if prefix := v.String("errors.deadletterqueue.topic.name.prefix"); !strings.HasPrefix(name, prefix) {
-		return refusedError{fmt.Errorf("the dead-letter topic %q does not begin with errors.deadletterqueue.topic.name.prefix=%s", name, prefix)}
+	if err := checkDeadLetterTopicName(name, v.String("errors.deadletterqueue.topic.name.prefix")); err != nil {
+		return err
 	}
-	if err := admin.ValidateTopicName(name); err != nil {
-		return refusedError{err}
-	}
-	ctx, cancel := context.WithTimeout(ctx, recheckAfter)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	node, err := d.ZK.One(ctx, zkstate.Get(zkstate.EntityPath(zkstate.TopicEntity, name)))
+	missing := errors.Is(err, zkstate.ErrNoNode)
 	switch {
-	case errors.Is(err, zkstate.ErrNoNode) && mayCreate && v.Bool("errors.deadletterqueue.auto.create.topics.enable"):
-		return d.Admin.CreateTopics(ctx, []admin.TopicSpec{{Name: name, Partitions: -1, ReplicationFactor: -1, Configs: []admin.ConfigEntry{
-			{Name: groupconfig.AcceptsDeadLetters, Value: new("true")}, {Name: "message.timestamp.type", Value: new("CreateTime")},
-		}}}, false)[0].Err
-	case errors.Is(err, zkstate.ErrNoNode):
+	case missing && mayCreate && v.Bool("errors.deadletterqueue.auto.create.topics.enable"):
+		return d.create(ctx, name)
+	case missing:
 		return refusedError{fmt.Errorf("the dead-letter topic %s does not exist", name)}
 	case err != nil:
 		return err
 	}
-	configs, err := zkstate.DecodeEntityConfig(node.Data)
-	if err == nil && !strings.EqualFold(config.Trim(configs[groupconfig.AcceptsDeadLetters]), "true") {
-		return refusedError{fmt.Errorf("the dead-letter topic %s does not have %s=true", name, groupconfig.AcceptsDeadLetters)}
-	}
-	return err
+	return checkDeadLetterTopicConfig(name, node.Data)
 }
 
-// find returns a topic that accepts dead letters. Without ZooKeeper, the last check holds.
+// create creates a topic that accepts dead letters, with the broker's default partition count and
+// replication factor.
+func (d *DeadLetterTopics) create(ctx context.Context, name string) error {
+	spec := admin.TopicSpec{
+		Name:              name,
+		Partitions:        -1,
+		ReplicationFactor: -1,
+		Configs: []admin.ConfigEntry{
+			{Name: groupconfig.AcceptsDeadLetters, Value: new("true")},
+			{Name: "message.timestamp.type", Value: new("CreateTime")},
+		},
+	}
+	return d.Admin.CreateTopics(ctx, []admin.TopicSpec{spec}, false)[0].Err
+}
+
+// find returns the metadata of a topic if it accepts dead letters. It checks the topic's config at
+// most every recheckAfter; without ZooKeeper, the last check holds. A missing topic is created if that
+// is allowed, and has a retriable error until it is in the metadata.
 func (d *DeadLetterTopics) find(ctx context.Context, name string) (*metadata.Topic, error) {
 	t := d.Cluster.Load().Topic(name)
 	if t == nil || len(t.Partitions) == 0 {
-		return nil, cmp.Or[error](d.check(ctx, name, true), kerr.LeaderNotAvailable)
+		if err := d.check(ctx, name, true); err != nil {
+			return nil, err
+		}
+		return nil, kerr.LeaderNotAvailable
 	}
-	at, known := d.accepted.Load(t.ID)
-	if known && time.Since(at.(time.Time)) < recheckAfter {
+	acceptedAt, acceptedBefore := d.accepted.Load(t.ID)
+	if acceptedBefore && time.Since(acceptedAt.(time.Time)) < recheckAfter {
 		return t, nil
 	}
 	err := d.check(ctx, name, true)
-	if _, refused := errors.AsType[refusedError](err); refused || err != nil && !known {
+	if !mayWriteLetters(err, acceptedBefore) {
 		d.accepted.Delete(t.ID)
 		return nil, err
 	}
@@ -105,20 +113,9 @@ const (
 func (d *DeadLetterTopics) checkAhead(ctx context.Context) {
 	ticker := time.NewTicker(lookForTopicsEvery)
 	defer ticker.Stop()
-	due := map[metadata.TopicID]time.Time{}
+	var due map[metadata.TopicID]time.Time
 	for {
-		next := map[metadata.TopicID]time.Time{}
-		for _, name := range d.Named() {
-			t := d.Cluster.Load().Topic(name)
-			if t == nil {
-				continue
-			}
-			next[t.ID] = due[t.ID]
-			if time.Now().After(due[t.ID]) {
-				next[t.ID] = time.Now().Add(d.checkOnce(ctx, t))
-			}
-		}
-		due = next
+		due = d.checkDue(ctx, due)
 		select {
 		case <-ctx.Done():
 			return
@@ -128,27 +125,48 @@ func (d *DeadLetterTopics) checkAhead(ctx context.Context) {
 	}
 }
 
-// checkOnce returns the time until the topic's next check.
+// checkDue checks each existing dead-letter topic whose time in due has passed, or that has none. It
+// returns the times of the next checks, which omit the topics that no group names any more.
+func (d *DeadLetterTopics) checkDue(ctx context.Context, due map[metadata.TopicID]time.Time) map[metadata.TopicID]time.Time {
+	next := map[metadata.TopicID]time.Time{}
+	for _, name := range d.Named() {
+		t := d.Cluster.Load().Topic(name)
+		if t == nil {
+			continue
+		}
+		next[t.ID] = due[t.ID]
+		now := time.Now()
+		if now.After(due[t.ID]) {
+			interval := d.checkOnce(ctx, t)
+			next[t.ID] = now.Add(interval)
+		}
+	}
+	return next
+}
+
+// checkOnce checks whether a topic accepts dead letters, remembers the result for find, and returns
+// the time until the topic's next check.
 func (d *DeadLetterTopics) checkOnce(ctx context.Context, t *metadata.Topic) time.Duration {
 	err := d.check(ctx, t.Name, false)
-	if err == nil {
+	switch {
+	case err == nil:
 		// The zero time makes the first dead letter check again, if ZooKeeper responds then.
 		d.accepted.LoadOrStore(t.ID, time.Time{})
 		return recheckAccepted
-	}
-	if _, refused := errors.AsType[refusedError](err); refused {
+	case isRefused(err):
 		d.accepted.Delete(t.ID)
 		return recheckRefused
 	}
 	return 0 // ZooKeeper has not responded, and may do so only briefly
 }
 
+// wakeups returns the channel by which checkSoon wakes checkAhead, and creates it at the first call.
 func (d *DeadLetterTopics) wakeups() chan struct{} {
 	d.soonOnce.Do(func() { d.soon = make(chan struct{}, 1) })
 	return d.soon
 }
 
-// checkSoon makes checkAhead look for new topics now.
+// checkSoon makes checkAhead look for new topics now, and not at its next tick. It never blocks.
 func (d *DeadLetterTopics) checkSoon() {
 	select {
 	case d.wakeups() <- struct{}{}:
@@ -156,21 +174,28 @@ func (d *DeadLetterTopics) checkSoon() {
 	}
 }
 
-// produce writes a batch to the partition that belongs to a source partition.
-func (d *DeadLetterTopics) produce(ctx context.Context, name string, source int32, batch record.Batch) error {
+// produce writes a batch to a dead-letter topic once, with acks=all. The partition is the source
+// partition's index modulo the topic's partition count. It returns a refusedError if a retry would not
+// help.
+func (d *DeadLetterTopics) produce(ctx context.Context, name string, sourcePartition int32, batch record.Batch) error {
 	t, err := d.find(ctx, name)
 	if err != nil {
 		return err
 	}
-	p := t.Partitions[int(source)%len(t.Partitions)]
+	p := t.Partitions[int(sourcePartition)%len(t.Partitions)]
 	if p.Leader == metadata.NoLeader {
 		return kerr.LeaderNotAvailable
 	}
 	const version = 9
-	resp, err := d.Peers.Request(ctx, p.Leader, &kmsg.ProduceRequest{
-		Acks: -1, TimeoutMillis: int32(produceTimeout.Milliseconds()),
-		Topics: []kmsg.ProduceRequestTopic{{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.ID, Records: batch}}}},
-	}, version)
+	req := &kmsg.ProduceRequest{
+		Acks:          -1,
+		TimeoutMillis: int32(produceTimeout.Milliseconds()),
+		Topics: []kmsg.ProduceRequestTopic{{
+			Topic:      name,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.ID, Records: batch}},
+		}},
+	}
+	resp, err := d.Peers.Request(ctx, p.Leader, req, version)
 	if err != nil {
 		return err
 	}
@@ -178,9 +203,5 @@ func (d *DeadLetterTopics) produce(ctx context.Context, name string, source int3
 	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
 		return errors.New("the Produce response has no result for the partition")
 	}
-	err = kerr.ErrorForCode(topics[0].Partitions[0].ErrorCode)
-	if err != nil && !kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownServerError) {
-		return refusedError{fmt.Errorf("the dead-letter topic %s: %w", name, err)}
-	}
-	return err
+	return produceError(name, topics[0].Partitions[0].ErrorCode)
 }

@@ -6,6 +6,7 @@ import "barnabas/broker/commitlog"
 // queues are not in memory. It may understate that time, and never overstates it.
 type idleness map[commitlog.TopicPartition]*lastFetches
 
+// lastFetches has the times at which groups have last fetched one partition.
 type lastFetches struct {
 	byGroup  map[string]int64
 	othersMs int64 // no other group has fetched from this leader since then
@@ -15,6 +16,8 @@ type lastFetches struct {
 // an idle queue counts as stuck.
 const forgetFetchAfterMs = 3_600_000
 
+// setRole starts tracking a partition at nowMs when this broker becomes its leader, and forgets it
+// when the broker no longer leads: groups may then fetch from another broker.
 func (i idleness) setRole(tp commitlog.TopicPartition, leads bool, nowMs int64) {
 	if !leads {
 		delete(i, tp)
@@ -23,7 +26,9 @@ func (i idleness) setRole(tp commitlog.TopicPartition, leads bool, nowMs int64) 
 	}
 }
 
-// unloaded records the last fetch of a queue that leaves the memory.
+// unloaded records a group's last fetch of a partition when its queue leaves the memory. To bound the
+// memory, it merges the entries that are older than forgetFetchAfterMs into othersMs. It ignores a
+// partition that this broker does not lead.
 func (i idleness) unloaded(tp commitlog.TopicPartition, group string, fetchedMs int64) {
 	last := i[tp]
 	if last == nil {
@@ -41,6 +46,8 @@ func (i idleness) unloaded(tp commitlog.TopicPartition, group string, fetchedMs 
 	last.byGroup[group] = fetchedMs
 }
 
+// idleMs returns a lower bound of the time for which a group has not fetched a partition. It is 0 if
+// this broker does not lead the partition.
 func (i idleness) idleMs(tp commitlog.TopicPartition, group string, nowMs int64) int64 {
 	last := i[tp]
 	if last == nil {

@@ -21,9 +21,9 @@ type link struct {
 	broker int32
 
 	mu       sync.Mutex
-	ops      []sharestate.Operation
-	done     []func(sharestate.Result)
-	inFlight int
+	ops      []sharestate.Operation    // not yet sent
+	done     []func(sharestate.Result) // the callback of each
+	inFlight int                       // goroutines in run
 }
 
 const maxInFlight = 4
@@ -32,37 +32,62 @@ const maxInFlight = 4
 // limit would fail, and be repeated with the same operations.
 const maxRanges = 50_000
 
+// add queues an operation for the broker, and starts a goroutine to send it unless maxInFlight are
+// running. One of those goroutines calls done with the result.
 func (l *link) add(op *sharestate.Operation, done func(sharestate.Result)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ops, l.done = append(l.ops, *op), append(l.done, done)
+	l.ops = append(l.ops, *op)
+	l.done = append(l.done, done)
 	if l.inFlight < maxInFlight {
 		l.inFlight++
 		go l.run()
 	}
 }
 
+// take removes and returns the operations for the next request, with their callbacks. If there are
+// none, it counts the calling goroutine as ended, under the same lock by which add starts one.
 func (l *link) take() (ops []sharestate.Operation, done []func(sharestate.Result)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := 0
-	for ranges := 0; n < min(len(l.ops), sharestate.MaxOperations) && ranges < maxRanges; n++ {
-		ranges += len(l.ops[n].State.Ranges)
-	}
+	n := operationsInOneRequest(l.ops)
 	if n == 0 {
 		l.inFlight--
 	}
-	ops, done = l.ops[:n], l.done[:n]
-	l.ops, l.done = l.ops[n:], l.done[n:]
+	ops = l.ops[:n]
+	done = l.done[:n]
+	l.ops = l.ops[n:]
+	l.done = l.done[n:]
 	return ops, done
 }
 
-// run ends when nothing waits. Closing the pool fails its requests.
+// operationsInOneRequest returns how many of the first operations go into one request. The request
+// ends after MaxOperations, or with the operation that brings it to maxRanges.
+func operationsInOneRequest(ops []sharestate.Operation) int {
+	ranges := 0
+	for i := range ops {
+		ranges += len(ops[i].State.Ranges)
+		count := i + 1
+		if count == sharestate.MaxOperations || ranges >= maxRanges {
+			return count
+		}
+	}
+	return len(ops)
+}
+
+// run sends the queued operations, one request at a time, and calls their callbacks. It returns when
+// none is queued. If a request fails, as when the pool is closed, each of its operations gets
+// NETWORK_EXCEPTION.
 func (l *link) run() {
-	for ops, done := l.take(); len(ops) > 0; ops, done = l.take() {
+	for {
+		ops, done := l.take()
+		if len(ops) == 0 {
+			return
+		}
 		results, err := l.request(ops)
 		if err != nil {
-			results = slices.Repeat([]sharestate.Result{{Err: refusal.New(kerr.NetworkException, "%v", err)}}, len(ops))
+			failed := sharestate.Result{Err: refusal.New(kerr.NetworkException, "%v", err)}
+			results = slices.Repeat([]sharestate.Result{failed}, len(ops))
 		}
 		for i, r := range results {
 			done[i](r)
@@ -70,6 +95,9 @@ func (l *link) run() {
 	}
 }
 
+// request sends operations to the broker in the tagged fields of one WriteShareGroupState request,
+// and returns one result for each. A response without those results means that the broker has not
+// authorized the request.
 func (l *link) request(ops []sharestate.Operation) ([]sharestate.Result, error) {
 	req := kmsg.NewPtrWriteShareGroupStateRequest()
 	sharestate.PutOperations(&req.UnknownTags, ops)

@@ -1,13 +1,15 @@
 package sharing
 
 import (
+	"context"
 	"time"
 
 	"barnabas/internal/engine/delivery"
 	"barnabas/internal/groupconfig"
 )
 
-// passDeleted moves the start offset to the log start offset, and logs what the group has lost.
+// passDeleted moves the queue's start offset up to the log start offset. It counts and logs the
+// records that were deleted before the group had finished them.
 func (q *queue) passDeleted(logStart int64) {
 	var lost delivery.Loss
 	q.update(func() { lost = q.core.SetLogStart(logStart) })
@@ -21,7 +23,19 @@ func (q *queue) passDeleted(logStart int64) {
 // reportDroppedEvery keeps a group that rejects many records from filling the log.
 const reportDroppedEvery = 10 * time.Second
 
-// reportDropped runs while records die without a dead-letter topic. It reports the first at once.
+// startReportingDropped starts reportDropped in the background if records have died without a
+// dead-letter topic, unless that already runs. The caller holds mu.
+func (q *queue) startReportingDropped() {
+	if q.reportingDropped || !q.core.HasDropped() {
+		return
+	}
+	q.reportingDropped = true
+	q.Go(func(context.Context) { q.reportDropped() })
+}
+
+// reportDropped counts and logs the records that have died while the group has no dead-letter topic.
+// It reports the first ones at once, and later ones every reportDroppedEvery. It returns when an
+// interval has had none.
 func (q *queue) reportDropped() {
 	for {
 		q.mu.Lock()

@@ -1,5 +1,7 @@
 package sharing
 
+// This file reads the log for a queue.
+
 import (
 	"errors"
 	"fmt"
@@ -22,6 +24,8 @@ const maxReadAhead = 512 << 10
 
 var errLogStartMoved = errors.New("the offset is below the log start offset")
 
+// nextRead returns the first and the last offset that a fetch of maxRecords has to read. ok is false
+// if nothing can be acquired now, as while the state is loading or at the lock limit.
 func (q *queue) nextRead(maxRecords int64) (first, last int64, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -31,92 +35,156 @@ func (q *queue) nextRead(maxRecords int64) (first, last int64, ok bool) {
 	return q.core.NextRead(maxRecords, q.rules())
 }
 
-// read returns errLogStartMoved after it has moved the start offset. Beyond the end of the log,
-// where a reset may point, it finds no records.
+// read reads up to maxBytes of the log at an offset, and brings the queue up to date with what the
+// read shows: a lost leadership, a new leader epoch, or deleted records. The caller releases the
+// result's records.
 func (q *queue) read(offset, maxBytes int64, readCommitted bool) partition.FetchResult {
 	out := q.replica.ReadShared(&partition.FetchPartition{
-		TopicID: q.key.TopicID, FetchOffset: offset, MaxBytes: int32(maxBytes), CurrentLeaderEpoch: q.epoch.Load(), LastFetchedEpoch: partition.None,
+		TopicID:            q.key.TopicID,
+		FetchOffset:        offset,
+		MaxBytes:           int32(maxBytes),
+		CurrentLeaderEpoch: q.epoch.Load(),
+		LastFetchedEpoch:   partition.None,
 	}, readCommitted)
 	switch {
 	case !q.replica.Leading() || errors.Is(out.Err, kerr.InconsistentTopicID):
+		// A follower's log may be truncated, and that of a recreated topic has other records.
 		out.Records.Release()
-		out = partition.FetchResult{Err: kerr.NotLeaderForPartition}
-		q.fail(out.Err)
+		q.close(kerr.NotLeaderForPartition)
+		return partition.FetchResult{Err: kerr.NotLeaderForPartition}
 	case errors.Is(out.Err, kerr.FencedLeaderEpoch):
-		status := q.replica.Status()
-		q.followRole(status.IsLeader, status.LeaderEpoch)
+		// The read has found no records. followRole makes the fetch try again, or closes the queue.
+		q.followReplica()
 		out.Err = nil
 	case errors.Is(out.Err, kerr.OffsetOutOfRange):
-		var start int64
-		if start, out.Err = q.listOffset(q.replica, partition.TimeEarliest); out.Err == nil && offset < start {
-			q.passDeleted(start)
-			out.Err = errLogStartMoved
-		}
+		out.Err = q.handleOutOfRange(offset)
 	}
 	return out
 }
 
-// readableBytes returns how many bytes a fetch would find, or enough if it should not wait for more.
-func (q *queue) readableBytes(enough int64) int64 {
+// handleOutOfRange handles a read at an offset that is outside the log. If the offset was deleted, it
+// moves the queue's start offset to the log's, and returns errLogStartMoved. If the offset is beyond
+// the log's end, where a reset may point, it returns nil: there are no records yet.
+func (q *queue) handleOutOfRange(offset int64) error {
+	logStart, err := q.listOffset(q.replica, partition.TimeEarliest)
+	if err != nil {
+		return err
+	}
+	if offset >= logStart {
+		return nil
+	}
+	q.passDeleted(logStart)
+	return errLogStartMoved
+}
+
+// readableBytes returns how many bytes a fetch would find, for comparison with its minBytes. If
+// waiting would not help, since the read fails or cannot reach the newest records, it returns minBytes.
+func (q *queue) readableBytes(minBytes int64) int64 {
 	first, _, ok := q.nextRead(1)
 	if !ok {
 		return 0
 	}
 	// Twice as much, since a read may omit a batch that crosses its limit.
-	out := q.read(first, min(2*enough, math.MaxInt32), q.cfg.Groups(q.key.Group).ReadCommitted)
+	out := q.read(first, min(2*minBytes, math.MaxInt32), q.cfg.Groups(q.key.Group).ReadCommitted)
 	e, err := scan(&out, first, 0)
 	defer e.release()
-	if n := len(e.batches); err != nil || n > 0 && e.batches[n-1].Last+1 < out.LastStableOffset {
-		return enough // the read has ended at its limit or with its segment
+	if err != nil {
+		return minBytes
+	}
+	if len(e.batches) > 0 && e.end() < out.LastStableOffset {
+		return minBytes // the read has ended at its limit or with its segment
 	}
 	return out.Records.Length
 }
 
 // readBatches returns an extent with the offsets from first to last, as far as one segment and
-// maxBytes allow. It is nil if there are no records. The caller releases it.
-func (q *queue) readBatches(first, last, maxBytes int64) (e *extent, err error) {
-	r := &q.reader
-	defer func() {
-		if failed := err != nil; !errors.Is(err, errLogStartMoved) && (failed || r.failed) {
-			r.failed = failed
-			q.mu.Lock()
-			defer q.mu.Unlock()
-			q.report(readProblem, fmt.Sprintf("cannot read offset %d", first), err)
-		}
-	}()
-	committed := q.cfg.Groups(q.key.Group).ReadCommitted
-	// The log checks all that is read, so the size is estimated from the last read.
-	size, batchBytes := int64(smallBatchBytes), int64(0)
-	if e := r.last; e != nil {
-		batchBytes = e.records.Length / int64(len(e.batches))
-		size += min(last-first+1, maxBytes)*(e.records.Length/max(1, e.end()-e.batches[0].First)+1)*9/8 + 2*batchBytes
-		if log := q.replica.Log(); e.from <= first && e.committed == committed && log != nil && first >= log.StartOffset() && q.replica.Leading() && e.retain() {
-			if last < e.end() {
-				return e, nil
-			}
-			e.release()
-			size += min(8*size, maxReadAhead)
-		}
-		e.stopKeeping()
+// maxBytes allow, or nil if there are no records. The caller releases it. A failure is also recorded
+// for the queue's status.
+func (q *queue) readBatches(first, last, maxBytes int64) (*extent, error) {
+	e, err := q.reuseOrRead(batchRead{
+		first:         first,
+		last:          last,
+		maxBytes:      maxBytes,
+		readCommitted: q.cfg.Groups(q.key.Group).ReadCommitted,
+	})
+	q.reportRead(first, err)
+	return e, err
+}
+
+// reportRead records in the queue's status that a read at an offset has failed or, if err is nil, that
+// reads work again. errLogStartMoved shows neither. While reads succeed, it takes no lock.
+func (q *queue) reportRead(offset int64, err error) {
+	stillWorks := err == nil && !q.reader.failed
+	if stillWorks || errors.Is(err, errLogStartMoved) {
+		return
 	}
-	for previous := int64(0); ; size *= 4 {
-		size = min(size, maxBytes)
-		out := q.read(first, size, committed)
-		e, err := scan(&out, first, batchBytes)
+	q.reader.failed = err != nil
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.report(readProblem, fmt.Sprintf("cannot read offset %d", offset), err)
+}
+
+// reuseOrRead returns the extent of the previous read if that has all the wanted offsets. Otherwise
+// it reads the log, with a size that it estimates from the previous read. The caller releases the
+// result, which is nil if there are no records.
+func (q *queue) reuseOrRead(want batchRead) (*extent, error) {
+	previous := q.reader.last
+	if previous == nil {
+		return q.readGrowing(want, smallBatchBytes, 0)
+	}
+	size := want.estimateBytes(previous)
+	retained := false
+	if want.mayStartIn(previous) && q.stillServes(want.first) {
+		retained = previous.retain()
+	}
+	if retained {
+		if want.last < previous.end() {
+			return previous, nil
+		}
+		// The fetches have used up that read within keepFor, so the queue is busy.
+		previous.release()
+		size += min(8*size, maxReadAhead)
+	}
+	previous.stopKeeping()
+	return q.readGrowing(want, size, previous.averageBatchBytes())
+}
+
+// stillServes reports whether this broker still leads the partition, and its log has not deleted the
+// offset. A new read checks both; a reused one would not.
+func (q *queue) stillServes(offset int64) bool {
+	log := q.replica.Log()
+	return log != nil && offset >= log.StartOffset() && q.replica.Leading()
+}
+
+// readGrowing reads size bytes of the log, and repeats that with four times the size until the read
+// is sufficient. It keeps the resulting extent for the next fetches, and returns it for the caller to
+// release, or nil if there are no records. batchBytes is the expected size of a batch, or 0.
+func (q *queue) readGrowing(want batchRead, size, batchBytes int64) (*extent, error) {
+	var previousBytes int64
+	for {
+		size = min(size, want.maxBytes)
+		out := q.read(want.first, size, want.readCommitted)
+		e, err := scan(&out, want.first, batchBytes)
 		if err != nil || len(e.batches) == 0 {
 			e.release()
 			return nil, err
 		}
-		end := out.HighWatermark
-		if committed {
-			end = out.LastStableOffset
+		outcome := readOutcome{
+			end:            e.end(),
+			highWatermark:  out.HighWatermark,
+			lastStable:     out.LastStableOffset,
+			requestedBytes: size,
+			bytes:          out.Records.Length,
+			previousBytes:  previousBytes,
 		}
-		if e.end() > min(last, end-1) || size == maxBytes || out.Records.Length == previous {
-			e.committed, r.last = committed, e
+		if want.isSufficient(outcome) {
+			e.readCommitted = want.readCommitted
 			e.keep()
+			q.reader.last = e
 			return e, nil
 		}
 		e.release()
-		size, previous = max(size, out.Records.Length), out.Records.Length
+		previousBytes = out.Records.Length
+		size = 4 * max(size, out.Records.Length) // a first batch is returned whole, whatever the size
 	}
 }

@@ -56,40 +56,37 @@ type ResponsePartition struct {
 	Records             vfs.FileRange
 	Acquired            []sharestate.Range
 
+	// The acknowledgements are confirmed once this queue has stored this version.
 	acknowledged *queue
 	version      delivery.Version
 }
 
+// hasAcknowledgements reports whether any partition of the request has an acknowledgement.
 func (r *Request) hasAcknowledgements() bool {
 	return slices.ContainsFunc(r.Partitions, func(p RequestPartition) bool { return len(p.Acknowledgements) > 0 })
 }
 
-// Handle serves a request, and calls reply once. It applies the acknowledgements before it returns,
-// so that they precede the end of the connection.
+// Handle serves a request, and calls reply once. It checks the session and applies the
+// acknowledgements before it returns, so that they precede the end of the connection. Fetching, and
+// waiting for the acknowledgements to be stored, continue in the background.
 func (s *Service) Handle(req *Request, reply func(Response)) {
-	f := &fetch{Service: s, Request: req, wake: make(chan struct{}, 1), results: map[PartitionID]*ResponsePartition{}}
-	if err := s.begin(f); errors.Is(err, kerr.ShareSessionLimitReached) {
-		delay := &waiter{ended: func() { reply(Response{Err: err}) }} // clients retry at once
-		delay.park(s.fetches, req.Fetch.MaxWait, &req.Connection.Fetches)
-		return
-	} else if err != nil {
-		reply(Response{Err: err})
+	f := &fetch{
+		Service: s,
+		Request: req,
+		wake:    make(chan struct{}, 1),
+		results: map[PartitionID]*ResponsePartition{},
+	}
+	if err := s.begin(f); err != nil {
+		s.refuse(req, err, reply)
 		return
 	}
 	deadline := time.Now().Add(confirmTimeout)
-	if acknowledges := req.hasAcknowledgements(); acknowledges || req.Fetch == nil {
-		for _, p := range req.Partitions {
-			r := f.result(p.PartitionID)
-			r.AcknowledgeErr = cmp.Or(r.AcknowledgeErr, f.acknowledge(r, p.Acknowledgements))
-			if !acknowledges && r.AcknowledgeErr == nil {
-				delete(f.results, p.PartitionID) // as in Kafka
-			}
-		}
-	}
+	f.acknowledgeAll()
 	if req.Epoch == closeEpoch {
 		s.end(f.session)
 	}
 	s.Go(func(context.Context) {
+		// A renewal must be confirmed before the locks expire, so it does not wait for records.
 		if req.Fetch != nil && !req.Renews {
 			f.run()
 		}
@@ -97,6 +94,18 @@ func (s *Service) Handle(req *Request, reply func(Response)) {
 	})
 }
 
+// refuse responds to a request with an error of its session. At the session limit it first waits for
+// the request's MaxWait, in the background, since clients retry that error at once.
+func (s *Service) refuse(req *Request, err error, reply func(Response)) {
+	if !errors.Is(err, kerr.ShareSessionLimitReached) {
+		reply(Response{Err: err})
+		return
+	}
+	delay := &waiter{ended: func() { reply(Response{Err: err}) }}
+	delay.park(s.fetches, req.Fetch.MaxWait, &req.Connection.Fetches)
+}
+
+// result returns the response's entry for a partition, and adds an empty one if there is none.
 func (f *fetch) result(id PartitionID) *ResponsePartition {
 	if f.results[id] == nil {
 		f.results[id] = &ResponsePartition{PartitionID: id}
@@ -104,31 +113,60 @@ func (f *fetch) result(id PartitionID) *ResponsePartition {
 	return f.results[id]
 }
 
-func (f *fetch) acknowledge(r *ResponsePartition, acks []delivery.Acknowledgement) error {
-	err := f.Check(r.PartitionID)
-	if !errors.Is(err, kerr.UnknownTopicID) {
-		err = cmp.Or(delivery.Validate(acks, f.Renews), err)
+// acknowledgeAll applies the acknowledgements of each partition of the request, and puts the outcomes
+// into the response. A partition that the request names twice keeps its first error.
+func (f *fetch) acknowledgeAll() {
+	hasAcknowledgements := f.hasAcknowledgements()
+	if !hasAcknowledgements && f.Fetch != nil {
+		return
 	}
-	if err != nil || len(acks) == 0 {
+	for _, p := range f.Partitions {
+		r := f.result(p.PartitionID)
+		err := f.acknowledge(r, p.Acknowledgements)
+		r.AcknowledgeErr = cmp.Or(r.AcknowledgeErr, err)
+		if !hasAcknowledgements && r.AcknowledgeErr == nil {
+			// As in Kafka, the response to an empty ShareAcknowledge has only the failed partitions.
+			delete(f.results, p.PartitionID)
+		}
+	}
+}
+
+// acknowledge checks the acknowledgements of one partition, applies them in memory, and counts them. It
+// notes in r which version of the state has to be stored before they are confirmed.
+func (f *fetch) acknowledge(r *ResponsePartition, acks []delivery.Acknowledgement) error {
+	accessErr := f.Check(r.PartitionID)
+	if err := acknowledgementError(acks, f.Renews, accessErr); err != nil {
 		return err
 	}
-	q, err := f.queueOf(f.session, r.PartitionID, false)
+	if len(acks) == 0 {
+		return nil
+	}
+	q, err := f.queueOf(f.session, r.PartitionID, failIfAbsent)
 	if err != nil {
 		return err
 	}
-	if r.version, err = q.acknowledge(f.Member, acks); err != nil {
+	r.version, err = q.acknowledge(f.Member, acks)
+	if err != nil {
 		return err
 	}
 	r.acknowledged = q
-	for _, a := range acks {
-		for _, kind := range a.Types {
-			f.Counts.Acknowledged[kind].Add((a.Last - a.First + 1) / int64(len(a.Types)))
-		}
-	}
+	f.Counts.addAcknowledged(acks)
 	return nil
 }
 
-// confirm waits until the acknowledgements are stored, and returns the response.
+// addAcknowledged counts the offsets of valid acknowledgements by their type.
+func (c *Counts) addAcknowledged(acks []delivery.Acknowledgement) {
+	for _, a := range acks {
+		// An acknowledgement has one type for all its offsets, or one for each.
+		offsetsPerType := (a.Last - a.First + 1) / int64(len(a.Types))
+		for _, kind := range a.Types {
+			c.Acknowledged[kind].Add(offsetsPerType)
+		}
+	}
+}
+
+// confirm waits until the request's acknowledgements are stored, at most until the deadline, and
+// returns the response. A partition whose acknowledgements are not stored by then gets an error.
 func (f *fetch) confirm(deadline time.Time) Response {
 	resp := Response{LockMs: int32(f.cfg.Groups(f.Group).LockMs)}
 	for _, r := range f.results {
@@ -137,15 +175,25 @@ func (f *fetch) confirm(deadline time.Time) Response {
 		}
 		resp.Partitions = append(resp.Partitions, r)
 	}
-	for _, s := range f.sources {
-		// A later leader may have delivered these records already.
-		if r := f.results[s.PartitionID]; r != nil && r.Acquired != nil && s.queue.ctx.Err() != nil {
-			r.Records.Release()
-			r.Records, r.Acquired, r.Err = vfs.FileRange{}, nil, kerr.NotLeaderForPartition
-		}
-	}
+	f.withdrawRecordsOfClosedQueues()
 	slices.SortFunc(resp.Partitions, func(a, b *ResponsePartition) int {
 		return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
 	})
 	return resp
+}
+
+// withdrawRecordsOfClosedQueues replaces the acquired records of each partition whose queue has been
+// closed since by NOT_LEADER_OR_FOLLOWER. A later leader may have delivered those records already.
+func (f *fetch) withdrawRecordsOfClosedQueues() {
+	for _, s := range f.sources {
+		r := f.results[s.PartitionID]
+		hasRecords := r != nil && r.Acquired != nil
+		if !hasRecords || !s.queue.isClosed() {
+			continue
+		}
+		r.Records.Release()
+		r.Records = vfs.FileRange{}
+		r.Acquired = nil
+		r.Err = kerr.NotLeaderForPartition
+	}
 }

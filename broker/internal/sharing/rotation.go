@@ -13,13 +13,14 @@ import (
 // and a turn may deliver one record or a batch of thousands. It is not modified in place.
 type rotation []place
 
+// place is a partition in a rotation.
 type place struct {
 	*sessionPartition
 	lead int64 // how many records the partition has delivered ahead of its turn
 }
 
-// startedFor returns the first order of a session. It depends on the member id, or members that
-// leave after one fetch would all read the same partition.
+// startedFor returns the first order of a member's session: r, rotated by a hash of the member id.
+// Members that leave after one fetch would otherwise all read the same partition.
 func (r rotation) startedFor(member string) rotation {
 	if len(r) == 0 {
 		return r
@@ -28,20 +29,22 @@ func (r rotation) startedFor(member string) rotation {
 	return slices.Concat(r[first:], r[:first])
 }
 
-// after returns the order that follows a fetch, given the records that each partition has delivered.
+// after returns the order for the next fetch, given the records that each partition has delivered to
+// the last one. Those records are added to the leads, and the partition with the lowest lead comes
+// first. r is not modified.
 func (r rotation) after(delivered map[PartitionID]int64) rotation {
 	// A partition with a lower lead than one that has delivered had no more to give. It gets no
 	// credit for that, or its next backlog would hold up the others for as long as it was idle.
-	var reached int64
+	var highestServedLead int64
 	for _, p := range r {
 		if delivered[p.PartitionID] > 0 {
-			reached = max(reached, p.lead)
+			highestServedLead = max(highestServedLead, p.lead)
 		}
 	}
 	var waiting, served rotation
 	for _, p := range r {
 		records := delivered[p.PartitionID]
-		p.lead = max(0, p.lead+records-reached)
+		p.lead = max(0, p.lead+records-highestServedLead)
 		if records > 0 {
 			served = append(served, p)
 		} else {

@@ -3,7 +3,7 @@
 // packages delivery and sharestore.
 //
 // Each request runs on a goroutine of its own. Locks are taken in the order Service, queue, and none
-// is held during I/O.
+// is held during I/O. The files named *_rules.go have the decisions, as functions without side effects.
 package sharing
 
 import (
@@ -45,16 +45,17 @@ type Config struct {
 
 // Service is a broker's side of the share partitions that it leads.
 type Service struct {
-	cfg              Config
-	started          time.Time
-	fetches, watches *purgatory.Purgatory
-	ctx              context.Context
-	cancel           context.CancelFunc
-	running          sync.WaitGroup
-	idle             chan func(context.Context) // read by goroutines that wait for more work
-	idlers           atomic.Int32
-	stopping         sync.RWMutex // orders Go and Close
-	Counts           Counts
+	cfg         Config
+	started     time.Time
+	fetches     *purgatory.Purgatory // the timeouts of waiting requests
+	watches     *purgatory.Purgatory // tells the queues of new records
+	ctx         context.Context
+	cancel      context.CancelFunc
+	running     sync.WaitGroup
+	tasks       chan func(context.Context) // read by the idle workers
+	idleWorkers atomic.Int32
+	stopping    sync.RWMutex // orders Go and Close
+	Counts      Counts
 
 	mu           sync.Mutex
 	sessions     map[sessionKey]*session
@@ -73,14 +74,20 @@ type Counts struct {
 	Evictions                      atomic.Int64 // sessions that ended with their connection
 }
 
-// New returns a Service, which Close stops.
+// New returns a Service, which Close stops. It lets the store inspect the partitions that this broker
+// leads, and starts checking the groups' dead-letter topics in the background.
 func New(cfg Config) *Service {
 	s := &Service{
-		cfg: cfg, started: time.Now(), fetches: purgatory.New(math.MaxInt), watches: purgatory.New(math.MaxInt),
-		sessions: map[sessionKey]*session{}, byConnection: map[uint64][]*session{}, queues: map[sharestate.Key]*queue{},
-		idleness: idleness{},
+		cfg:          cfg,
+		started:      time.Now(),
+		fetches:      purgatory.New(math.MaxInt),
+		watches:      purgatory.New(math.MaxInt),
+		tasks:        make(chan func(context.Context)),
+		sessions:     map[sessionKey]*session{},
+		byConnection: map[uint64][]*session{},
+		queues:       map[sharestate.Key]*queue{},
+		idleness:     idleness{},
 	}
-	s.idle = make(chan func(context.Context))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	cfg.Store.inspect = s.inspect
 	if cfg.DeadLetters != nil {
@@ -95,12 +102,13 @@ func (s *Service) Store() *Store { return s.cfg.Store }
 // Configs returns a group's effective configs.
 func (s *Service) Configs(group string) *groupconfig.Values { return s.cfg.Groups(group) }
 
-// Go runs f on a goroutine that Close waits for. After Close, f runs with an ended context.
+// Go runs f in the background, on an idle worker or a new one, and Close waits for it. After Close, f
+// still runs, but with an ended context, and nothing waits for it.
 func (s *Service) Go(f func(context.Context)) {
 	select {
-	case s.idle <- f:
+	case s.tasks <- f:
 		return
-	default:
+	default: // no worker is idle
 	}
 	s.stopping.RLock()
 	defer s.stopping.RUnlock()
@@ -111,28 +119,41 @@ func (s *Service) Go(f func(context.Context)) {
 	}
 }
 
-// work keeps some goroutines for later requests, since growing a new stack costs a tenth of a fetch.
-func (s *Service) work(f func(context.Context)) {
-	const maxIdlers = 64
-	for f != nil {
-		f(s.ctx)
-		if f = nil; s.idlers.Add(1) <= maxIdlers {
-			select {
-			case f = <-s.idle:
-			case <-s.ctx.Done():
-			}
-		}
-		s.idlers.Add(-1)
+// work is the goroutine of a worker. It runs task, and then further ones from Go until awaitTask has
+// none. Workers are reused since growing a new stack costs a tenth of a fetch.
+func (s *Service) work(task func(context.Context)) {
+	for task != nil {
+		task(s.ctx)
+		task = s.awaitTask()
 	}
 }
 
-// Close completes the waiting requests, and stops the share coordinator.
+const maxIdleWorkers = 64
+
+// awaitTask waits for the next task from Go. It returns nil, so that the calling worker ends, if
+// maxIdleWorkers already wait or the service is closed.
+func (s *Service) awaitTask() func(context.Context) {
+	idle := s.idleWorkers.Add(1)
+	defer s.idleWorkers.Add(-1)
+	if idle > maxIdleWorkers {
+		return nil
+	}
+	select {
+	case task := <-s.tasks:
+		return task
+	case <-s.ctx.Done():
+		return nil
+	}
+}
+
+// Close closes all queues, completes the waiting requests, stops the share coordinator, and waits for
+// the goroutines that Go has started.
 func (s *Service) Close() {
 	s.stopping.Lock()
 	s.cancel()
 	s.stopping.Unlock()
 	for _, q := range s.allQueues() {
-		q.fail(kerr.NotLeaderForPartition)
+		q.close(kerr.NotLeaderForPartition)
 	}
 	s.fetches.Close()
 	s.watches.Close()
@@ -140,9 +161,12 @@ func (s *Service) Close() {
 	s.running.Wait()
 }
 
-// nowMs is monotonic, so that locks keep their length when the clock is set.
+// nowMs returns the milliseconds since the service's start. It is monotonic, so that locks keep their
+// length when the clock is set.
 func (s *Service) nowMs() int64 { return time.Since(s.started).Milliseconds() }
 
+// allQueues returns a copy of the list of queues in memory, which the caller can use without holding
+// mu.
 func (s *Service) allQueues() []*queue {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,16 +183,19 @@ func (s *Service) Sizes() (sessions, partitions, waiting int) {
 	return len(s.sessions), partitions, s.fetches.Len()
 }
 
-// RolesChanged loads and unloads the share coordinator, and drops the state of former leaderships.
+// RolesChanged applies this broker's new roles in partitions. For those of __share_group_state, it
+// loads or unloads the share coordinator. It tells each queue the new role in its partition, which
+// closes the queues of former leaderships.
 func (s *Service) RolesChanged(roles []partition.Role) {
 	changed := make(map[commitlog.TopicPartition]partition.Role, len(roles))
 	for _, r := range roles {
 		changed[r.TP] = r
-		switch {
-		case r.TP.Topic != sharestate.Topic:
-		case r.Leader:
+		if r.TP.Topic != sharestate.Topic {
+			continue
+		}
+		if r.Leader {
 			s.cfg.Store.shell.Lead(r.TP.Partition, r.LeaderEpoch)
-		default:
+		} else {
 			s.cfg.Store.shell.Resign(r.TP.Partition)
 		}
 	}
@@ -184,7 +211,8 @@ func (s *Service) RolesChanged(roles []partition.Role) {
 	}
 }
 
-// leader returns the local replica of a partition if it leads.
+// leader returns this broker's replica of a key's partition. It returns the error for clients if the
+// topic id is unknown, the broker does not lead the partition, or the service is closed.
 func (s *Service) leader(key sharestate.Key) (*partition.Partition, error) {
 	t := s.cfg.Cluster.Load().TopicByID(key.TopicID)
 	if t == nil {
@@ -197,6 +225,9 @@ func (s *Service) leader(key sharestate.Key) (*partition.Partition, error) {
 	return replica, nil
 }
 
+// inspect serves an Inspect operation on the partition's leader. It returns the log's offsets, the
+// group's idle time, and the status of its queue if that is in memory; it loads none. If the
+// operation has a start offset, the status also has the leader epoch of the record before it.
 func (s *Service) inspect(op *sharestate.Operation) sharestate.Result {
 	key := op.Key
 	replica, err := s.leader(key)
@@ -208,7 +239,8 @@ func (s *Service) inspect(op *sharestate.Operation) sharestate.Result {
 		return sharestate.Result{Err: kerr.NotLeaderForPartition}
 	}
 	status := &sharestate.Status{LogStart: log.StartOffset(), LastStable: log.LastStableOffset()}
-	if status.End, err = s.listOffset(replica, partition.TimeLatest); err != nil {
+	status.End, err = s.listOffset(replica, partition.TimeLatest)
+	if err != nil {
 		return sharestate.Result{Err: err}
 	}
 	if op.State.Start > 0 {
@@ -224,29 +256,41 @@ func (s *Service) inspect(op *sharestate.Operation) sharestate.Result {
 	return sharestate.Result{Status: status}
 }
 
+// listOffset returns the offset that a consumer's ListOffsets request would get for a timestamp, or for
+// TimeEarliest or TimeLatest. It is negative if no record is that new. If the lookup needs remote
+// storage, it waits for that, or until the service is closed.
 func (s *Service) listOffset(replica *partition.Partition, timestamp int64) (int64, error) {
 	const version = 5
+	const readCommitted = false
 	tp := replica.TP()
-	_, offset, _, err := s.cfg.Replicas.ListOffset(tp.Topic, tp.Partition, timestamp, false, partition.ConsumerReplica, partition.None, version)
+	_, offset, _, err := s.cfg.Replicas.ListOffset(tp.Topic, tp.Partition, timestamp, readCommitted, partition.ConsumerReplica, partition.None, version)
 	if lookup, remote := errors.AsType[*partition.RemoteLookup](err); remote {
-		done := make(chan struct{})
-		lookup.Start(func(found partition.FoundOffset, failure error) {
-			offset, err = found.Offset, failure
-			close(done)
-		})
-		select {
-		case <-done:
-		case <-s.ctx.Done():
-			return 0, kerr.NotLeaderForPartition
-		}
+		return s.awaitRemoteLookup(lookup)
 	}
 	return offset, err
+}
+
+// awaitRemoteLookup starts a lookup in remote storage, and waits for the offset that it finds. If the
+// service is closed first, it returns NOT_LEADER_OR_FOLLOWER.
+func (s *Service) awaitRemoteLookup(lookup *partition.RemoteLookup) (int64, error) {
+	type result struct {
+		offset int64
+		err    error
+	}
+	done := make(chan result, 1)
+	lookup.Start(func(found partition.FoundOffset, err error) { done <- result{found.Offset, err} })
+	select {
+	case r := <-done:
+		return r.offset, r.err
+	case <-s.ctx.Done():
+		return 0, kerr.NotLeaderForPartition
+	}
 }
 
 // retryBackoff is the pause after a failed request to another broker.
 const retryBackoff = 100 * time.Millisecond
 
-// pause waits before a retry, and returns false if ctx ends first.
+// pause waits for retryBackoff and returns true, or returns false as soon as ctx ends.
 func pause(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():

@@ -47,19 +47,23 @@ type Store struct {
 // pruneRecords is about 3 MB of updates.
 const pruneRecords = 20_000
 
-// NewStore returns a Store, which stops with its Service.
+// NewStore returns a Store with this broker's share coordinator, which prunes its partitions of
+// __share_group_state every PruneInterval. The Store stops with its Service.
 func NewStore(cfg StoreConfig) *Store {
 	s := &Store{cfg: cfg}
-	core := sharestore.Config{UpdatesPerSnapshot: cfg.UpdatesPerSnapshot, PruneRecords: pruneRecords, LeaderEpoch: func(key sharestate.Key) int32 {
-		if p := s.partitionOf(key); p != nil {
-			return p.LeaderEpoch
-		}
-		return sharestate.None
-	}}
+	core := sharestore.Config{
+		UpdatesPerSnapshot: cfg.UpdatesPerSnapshot,
+		PruneRecords:       pruneRecords,
+		LeaderEpoch:        s.leaderEpochOf,
+	}
 	s.shell = coordinator.New(coordinator.Config[*sharestore.Core]{
-		NewCore:   func(int32) *sharestore.Core { return sharestore.NewCore(core) },
-		NewLoader: func() coordinator.Loader[*sharestore.Core] { return sharestore.NewLoader(cfg.Limits) },
-		Take:      s.take, Reload: true, Partitions: cfg.Partitions, Now: time.Now, Log: cfg.Log,
+		NewCore:    func(int32) *sharestore.Core { return sharestore.NewCore(core) },
+		NewLoader:  func() coordinator.Loader[*sharestore.Core] { return sharestore.NewLoader(cfg.Limits) },
+		Take:       s.takeEffects,
+		Reload:     true,
+		Partitions: cfg.Partitions,
+		Now:        time.Now,
+		Log:        cfg.Log,
 	}, cfg.Topic)
 	s.shell.Every(cfg.PruneInterval, (*sharestore.Core).Prune)
 	return s
@@ -68,27 +72,52 @@ func NewStore(cfg StoreConfig) *Store {
 // Close waits for the appends in flight, which end at once when the replicas are closed.
 func (s *Store) Close() { s.shell.Close() }
 
-func (s *Store) take(shard *coordinator.Shard[*sharestore.Core], core *sharestore.Core) coordinator.Effects {
-	out, below := core.Take()
-	if below > 0 {
+// takeEffects returns what a share coordinator's core wants done since the last call, for the shell to
+// perform. If new snapshots have made older records obsolete, it starts pruning those in the background.
+func (s *Store) takeEffects(shard *coordinator.Shard[*sharestore.Core], core *sharestore.Core) coordinator.Effects {
+	effects, pruneBelow := core.Take()
+	if pruneBelow > 0 {
 		shard.Go(func(ctx context.Context) func(*sharestore.Core, int64) {
-			s.prune(ctx, commitlog.TopicPartition{Topic: sharestate.Topic, Partition: shard.Partition()}, below)
-			return func(*sharestore.Core, int64) {}
+			s.prune(ctx, commitlog.TopicPartition{Topic: sharestate.Topic, Partition: shard.Partition()}, pruneBelow)
+			return func(*sharestore.Core, int64) {} // the core does not need the outcome
 		})
 	}
-	return out
+	return effects
 }
 
-// prune flushes first, or a power cut could lose the new snapshots after the old ones are deleted.
-// After a failure, the next prune deletes the records.
+// prune deletes the records below an offset from a partition of __share_group_state. It flushes the log
+// first, or a power cut could lose the new snapshots after the old ones are deleted. Failures are
+// ignored, since the next prune covers these records too.
 func (s *Store) prune(ctx context.Context, tp commitlog.TopicPartition, below int64) {
-	if replica := s.cfg.Replicas.Partition(tp.Topic, tp.Partition); replica != nil {
-		if log := replica.Log(); log != nil && log.Flush() == nil && ctx.Err() == nil {
-			s.cfg.Replicas.DeleteRecords(map[commitlog.TopicPartition]int64{tp: below}, 0, func(map[commitlog.TopicPartition]partition.DeleteRecordsResult) {})
-		}
+	replica := s.cfg.Replicas.Partition(tp.Topic, tp.Partition)
+	if replica == nil {
+		return
 	}
+	log := replica.Log()
+	if log == nil {
+		return
+	}
+	if err := log.Flush(); err != nil {
+		return
+	}
+	if ctx.Err() != nil {
+		return // the coordinator was unloaded during the flush
+	}
+	ignoreResult := func(map[commitlog.TopicPartition]partition.DeleteRecordsResult) {}
+	s.cfg.Replicas.DeleteRecords(map[commitlog.TopicPartition]int64{tp: below}, 0, ignoreResult)
 }
 
+// leaderEpochOf returns the leader epoch that this broker's metadata has for a key's partition, or
+// None if it does not have the partition.
+func (s *Store) leaderEpochOf(key sharestate.Key) int32 {
+	if p := s.partitionOf(key); p != nil {
+		return p.LeaderEpoch
+	}
+	return sharestate.None
+}
+
+// partitionOf returns the metadata of the partition whose records a key is about, or nil if that is
+// unknown.
 func (s *Store) partitionOf(key sharestate.Key) *metadata.Partition {
 	if t := s.cfg.Cluster.Load().TopicByID(key.TopicID); t != nil {
 		return t.Partition(key.Partition)
@@ -99,63 +128,87 @@ func (s *Store) partitionOf(key sharestate.Key) *metadata.Partition {
 // PartitionFor returns the partition of __share_group_state for a sharestate.Key in its text form.
 func (s *Store) PartitionFor(key string) int32 { return s.shell.PartitionFor(key) }
 
-// Serve runs operations from another broker.
+// Serve runs operations that another broker has sent to this one, and calls reply once with their
+// results, in the same order.
 func (s *Store) Serve(ops []sharestate.Operation, reply func([]sharestate.Result)) {
 	runAll(ops, s.serve, reply)
 }
 
+// runAll starts each operation with run, which may deliver its result later and from any goroutine.
+// Once all have ended, it calls reply with their results, in the order of ops.
 func runAll(ops []sharestate.Operation, run func(*sharestate.Operation, func(sharestate.Result)), reply func([]sharestate.Result)) {
 	results := make([]sharestate.Result, len(ops))
-	var left atomic.Int64
-	left.Store(int64(len(ops)) + 1)
-	ended := func() {
-		if left.Add(-1) == 0 {
+	var unfinished atomic.Int64
+	unfinished.Store(int64(len(ops)) + 1) // the loop counts as one, so that reply is also called without ops
+	finishOne := func() {
+		left := unfinished.Add(-1)
+		if left == 0 {
 			reply(results)
 		}
 	}
 	for i := range ops {
 		run(&ops[i], func(r sharestate.Result) {
 			results[i] = r
-			ended()
+			finishOne()
 		})
 	}
-	ended()
+	finishOne()
 }
 
+// serve runs an operation on this broker, and calls done with its result. An Inspect is served at once,
+// as the partition's leader. All others go to the share coordinator.
 func (s *Store) serve(op *sharestate.Operation, done func(sharestate.Result)) {
-	do := s.shell.DoAsConfirmedLeader
-	switch op.Action {
-	case sharestate.Inspect:
+	if op.Action == sharestate.Inspect {
 		done(s.inspect(op))
 		return
-	case sharestate.Write:
-		do = s.shell.Do
 	}
-	do(op.Key.String(), func(core *sharestore.Core, nowMs int64) { core.Do(nowMs, op, done) }, func(err error) { go done(sharestate.Result{Err: err}) })
+	run := func(core *sharestore.Core, nowMs int64) { core.Do(nowMs, op, done) }
+	// The caller may hold a lock that done takes.
+	refuse := func(err error) { go done(sharestate.Result{Err: err}) }
+	if op.Action == sharestate.Write {
+		// A write succeeds only by an append, which fails on a replaced coordinator.
+		s.shell.Do(op.Key.String(), run, refuse)
+		return
+	}
+	// The others may be served from memory, which is outdated on a replaced coordinator.
+	s.shell.DoAsConfirmedLeader(op.Key.String(), run, refuse)
 }
 
-// send makes one attempt. Except for Inspect, it calls done from another goroutine.
+// send takes an operation to the broker that serves it, which may be this one, and calls done with the
+// result. It does not retry. Except for an Inspect, it calls done from another goroutine, so the caller
+// may hold a lock that done takes.
 func (s *Store) send(op *sharestate.Operation, done func(sharestate.Result)) {
-	var p *metadata.Partition
-	if op.Action == sharestate.Inspect {
-		p = s.partitionOf(op.Key)
-	} else {
-		p = s.cfg.Cluster.Load().Partition(sharestate.Topic, s.PartitionFor(op.Key.String()))
-	}
+	p := s.servingPartition(op)
 	switch {
 	case p == nil || p.Leader == metadata.NoLeader:
 		go done(sharestate.Result{Err: kerr.LeaderNotAvailable})
 	case p.Leader == s.cfg.BrokerID:
 		s.serve(op, done)
 	default:
-		l, found := s.links.Load(p.Leader)
-		if !found {
-			l, _ = s.links.LoadOrStore(p.Leader, &link{peers: s.cfg.Peers, broker: p.Leader})
-		}
-		l.(*link).add(op, done)
+		s.linkTo(p.Leader).add(op, done)
 	}
 }
 
+// servingPartition returns the partition whose leader serves an operation, or nil if it is unknown: for
+// an Inspect the key's own partition, and otherwise the key's partition of __share_group_state.
+func (s *Store) servingPartition(op *sharestate.Operation) *metadata.Partition {
+	if op.Action == sharestate.Inspect {
+		return s.partitionOf(op.Key)
+	}
+	return s.cfg.Cluster.Load().Partition(sharestate.Topic, s.PartitionFor(op.Key.String()))
+}
+
+// linkTo returns the link that sends operations to a broker, and creates it at the first call.
+func (s *Store) linkTo(broker int32) *link {
+	l, found := s.links.Load(broker)
+	if !found {
+		l, _ = s.links.LoadOrStore(broker, &link{peers: s.cfg.Peers, broker: broker})
+	}
+	return l.(*link)
+}
+
+// attempt sends each operation once, and waits for all results. If ctx ends first, every result is
+// REQUEST_TIMED_OUT, although some operations may have been applied.
 func (s *Store) attempt(ctx context.Context, ops []sharestate.Operation) []sharestate.Result {
 	done := make(chan []sharestate.Result, 1)
 	if ctx.Err() == nil {
@@ -169,70 +222,70 @@ func (s *Store) attempt(ctx context.Context, ops []sharestate.Operation) []share
 	}
 }
 
-// Do runs operations, and repeats those that fail until they are fenced or retryFor has passed.
+// Do runs operations, and returns the last result of each. It repeats the failed ones until they
+// succeed, are fenced, or retryFor has passed. It takes at most confirmTimeout in all.
 func (s *Store) Do(ctx context.Context, ops []sharestate.Operation, retryFor time.Duration) []sharestate.Result {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	deadline := time.Now().Add(retryFor)
-	for results := s.attempt(ctx, ops); ; {
+	results := s.attempt(ctx, ops)
+	for {
 		var again []sharestate.Operation
-		var places []int
+		var indexes []int // of again in ops
 		for i, r := range results {
 			if r.Err != nil && !isFenced(r.Err) {
-				again, places = append(again, ops[i]), append(places, i)
+				again = append(again, ops[i])
+				indexes = append(indexes, i)
 			}
 		}
-		if len(again) == 0 || time.Now().After(deadline) || !pause(ctx) {
+		if len(again) == 0 || time.Now().After(deadline) {
+			return results
+		}
+		mayRetry := pause(ctx)
+		if !mayRetry {
 			return results
 		}
 		for i, r := range s.attempt(ctx, again) {
-			results[places[i]] = r
+			results[indexes[i]] = r
 		}
 	}
 }
 
-// Administer is Do for the group coordinator, whose first operation creates the topic.
+// administerRetry is how long the group coordinator's operations are repeated.
+const administerRetry = 5 * time.Second
+
+// Administer runs the group coordinator's operations, such as creations, resets and deletions, like
+// Do. First it starts creating __share_group_state if that does not exist, and completes the resets
+// with their partitions' log positions.
 func (s *Store) Administer(ctx context.Context, ops []sharestate.Operation) []sharestate.Result {
 	if len(ops) > 0 && s.cfg.Cluster.Load().Topic(sharestate.Topic) == nil {
 		s.cfg.CreateTopic()
 	}
-	return s.Do(ctx, s.withLogPositions(ctx, ops), 5*time.Second)
+	return s.Do(ctx, s.withLogPositions(ctx, ops), administerRetry)
 }
 
 // inspectTimeout is how long a leader that does not respond delays a reset.
 const inspectTimeout = 2 * time.Second
 
-// withLogPositions completes the resets that ask for it with what the partitions' leaders know: the
-// epoch at the new start offset, without which a truncation would go unnoticed, and the log start offset.
-// A partition without a leader can still be reset. Its next leader adds the epoch at the first fetch.
+// withLogPositions returns a copy of ops in which each reset that needs it is completed with what its
+// partition's leader knows: the leader epoch at the new start offset, and the log start offset. A reset
+// whose leader does not respond within inspectTimeout stays as it is.
 func (s *Store) withLogPositions(ctx context.Context, ops []sharestate.Operation) []sharestate.Operation {
-	var inspections []sharestate.Operation
-	var resets []*sharestate.State
-	ops = slices.Clone(ops)
-	for i, op := range ops {
-		if op.Action == sharestate.Reset && op.State.LeaderEpoch == sharestate.None && op.State.Start != sharestate.None {
-			inspections = append(inspections, sharestate.Operation{Action: sharestate.Inspect, Key: op.Key, State: op.State})
-			resets = append(resets, &ops[i].State)
-		}
-	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	// Each waits for itself, so that one silent leader does not cost the others their epochs.
-	var waiting sync.WaitGroup
-	for i, reset := range resets {
-		waiting.Go(func() {
-			status := s.attempt(ctx, inspections[i:i+1])[0].Status
-			if status == nil {
-				return
-			}
-			if status.StartEpoch != nil {
-				reset.LogEpoch = *status.StartEpoch
-			}
-			if status.LogStart > reset.Start {
-				reset.Floor = status.LogStart
-			}
+	completed := slices.Clone(ops)
+	// Each has its own attempt, so that one unresponsive leader does not fail those of the others.
+	var inspections sync.WaitGroup
+	for i, op := range ops {
+		if !needsLogPosition(op) {
+			continue
+		}
+		inspections.Go(func() {
+			inspect := sharestate.Operation{Action: sharestate.Inspect, Key: op.Key, State: op.State}
+			result := s.attempt(ctx, []sharestate.Operation{inspect})[0]
+			completed[i].State = withLogPosition(op.State, result.Status)
 		})
 	}
-	waiting.Wait()
-	return ops
+	inspections.Wait()
+	return completed
 }

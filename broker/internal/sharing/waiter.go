@@ -6,7 +6,8 @@ import (
 	"barnabas/broker/purgatory"
 )
 
-const forever = 100 * 365 * 24 * time.Hour
+// noTimeout is a duration that never passes.
+const noTimeout = 100 * 365 * 24 * time.Hour
 
 // waiter turns a purgatory's wake-ups and its timeout into calls, which must not block.
 type waiter struct {
@@ -15,13 +16,18 @@ type waiter struct {
 	own            purgatory.List
 }
 
+// park registers the waiter in a purgatory. From then on, each wake-up of list calls changed. ended
+// is called once: after the timeout, after stop, or when the list or the purgatory ends its waits.
 func (w *waiter) park(in *purgatory.Purgatory, timeout time.Duration, list *purgatory.List) {
 	in.Park(w, &w.wait, timeout, list, &w.own)
 }
 
+// stop ends the wait now, which calls ended, unless it has already ended. It does so by emptying a
+// list that has only this waiter.
 func (w *waiter) stop() { w.own.Trim(0) }
 
-// TryComplete implements purgatory.Operation.
+// TryComplete implements purgatory.Operation. It passes a wake-up on to changed, if that is set, and
+// returns false so that the waiter stays registered.
 func (w *waiter) TryComplete(int) bool {
 	if w.changed != nil {
 		w.changed()
@@ -29,5 +35,5 @@ func (w *waiter) TryComplete(int) bool {
 	return false
 }
 
-// Complete implements purgatory.Operation.
+// Complete implements purgatory.Operation. It calls ended, whatever has ended the wait.
 func (w *waiter) Complete(bool) { w.ended() }
