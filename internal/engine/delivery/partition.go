@@ -14,7 +14,6 @@ import (
 	"math"
 	"slices"
 
-	"barnabas/broker/commitlog"
 	"barnabas/internal/sharestate"
 )
 
@@ -72,14 +71,21 @@ func Truncated(s *sharestate.State, logStart, epochEnd int64) (restart int64, tr
 	return min(s.Start, kept), s.LogEpoch >= 0 && epochEnd >= 0 && kept < s.End()
 }
 
+// Log is what a leader knows of its log without reading it. A *commitlog.Log is one.
+type Log interface {
+	StartOffset() int64
+	HighWatermark() int64
+	EpochAt(offset int64) (epoch int32, known bool)
+}
+
 // CoverEnd raises an update's LogEpoch to that of its last offset, so that Truncated also holds for
 // offsets that were passed without a read: by share.auto.offset.reset or by the log start offset.
-func CoverEnd(u *sharestate.State, log *commitlog.Log) {
+func CoverEnd(u *sharestate.State, log Log) {
 	u.LogEpoch = max(u.LogEpoch, EpochBefore(u.End(), log, u.LeaderEpoch))
 }
 
 // EpochBefore returns the LogEpoch of a state that ends at end, or None if the leader cannot tell.
-func EpochBefore(end int64, log *commitlog.Log, leaderEpoch int32) int32 {
+func EpochBefore(end int64, log Log, leaderEpoch int32) int32 {
 	epoch, known := log.EpochAt(max(end-1, log.StartOffset()))
 	if !known || epoch > leaderEpoch || end > log.HighWatermark() { // a reset may point beyond the log
 		return sharestate.None

@@ -1,183 +1,257 @@
 package delivery
 
 import (
-	"fmt"
-	"math"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/sharestate"
 )
 
-// fixture is a partition with a log, and a store that takes every write at once.
-type fixture struct {
-	*Partition
-	t     *testing.T
-	rules Rules
-	log   []Batch
-	state sharestate.State
-	nowMs int64
-}
-
-// newFixture has 100 batches of ten records.
-func newFixture(t *testing.T, stored ...sharestate.Range) *fixture {
-	f := &fixture{t: t, rules: Rules{LockMs: 100, DeliveryLimit: 5, MaxLocks: 50, MayRenew: true}, state: sharestate.State{Ranges: stored}}
-	for i := range int64(100) {
-		f.log = append(f.log, Batch{First: 10 * i, Last: 10*i + 9})
-	}
-	f.Partition = Load(&f.state, 0, f.rules)
-	return f
-}
-
-func (f *fixture) store() {
-	if u, ok := f.NextWrite(); ok {
-		f.state.Apply(&u)
-		f.Written(true)
-	}
-}
-
-// fetch expects ranges as "first-last×count". A negative limit is strict.
-func (f *fixture) fetch(member string, limit int64, want string) {
-	f.t.Helper()
-	f.store()
-	var got []string
-	req := Request{member, max(limit, -limit), 20, limit < 0}
-	if first, _, ok := f.NextRead(req.MaxRecords, f.rules); ok {
-		from := slices.IndexFunc(f.log, func(b Batch) bool { return b.Last >= first })
-		for _, r := range f.Acquire(f.nowMs, req, f.rules, first, f.log[from:]) {
-			got = append(got, fmt.Sprintf("%d-%d×%d", r.First, r.Last, r.Count))
-		}
-	}
-	require.Equal(f.t, want, strings.Join(got, " "))
-}
-
-func (f *fixture) try(member string, first, last int64, types ...int8) error {
-	return f.Acknowledge(f.nowMs, member, []Acknowledgement{{first, last, types}}, f.rules)
-}
-
-func (f *fixture) ack(member string, first, last int64, types ...int8) {
-	f.t.Helper()
-	require.NoError(f.t, f.try(member, first, last, types...))
-}
-
-func TestAcquireModesAndTheLockLimit(t *testing.T) {
-	f := newFixture(t)
-	f.fetch("a", 25, "0-19×1 20-29×1")
-	f.fetch("b", -3, "30-32×1")
-	f.fetch("c", 1, "33-39×1")
-	f.fetch("c", 500, "40-49×1")
-	f.ack("c", 33, 49, Accept)
-	f.fetch("c", 500, "")
-	f.ack("b", 30, 32, Accept, Release, Reject)
-	f.fetch("c", 500, "31-31×2")
-	f.ack("a", 0, 29, Accept)
-	f.store()
-	assert.EqualValues(t, []int64{31, 18, 1}, []int64{f.state.Start, f.state.Finished(), f.state.Dead})
-}
-
-func TestAcknowledgementsApplyAllOrNone(t *testing.T) {
-	f := newFixture(t)
-	f.fetch("a", 10, "0-9×1")
-	f.fetch("b", 10, "10-19×1")
-	assert.ErrorIs(t, f.try("a", 0, 10, Accept), kerr.InvalidRecordState)
-	assert.ErrorIs(t, f.try("b", 10, math.MaxInt64, Accept), kerr.InvalidRequest)
-	assert.Equal(t, f.Stored(), f.Version())
-}
-
-func TestAPoisonRecordIsIsolatedAndItsDeadLetterSurvivesAFailover(t *testing.T) {
-	f := newFixture(t)
-	f.rules.DeadLetters = true
-	for _, want := range []string{"0-9×1", "0-9×2", "0-9×3", "0-4×4", "0-0×5"} {
-		f.fetch("a", 10, want)
-		f.ReleaseAll("a", f.rules)
-	}
-	assert.Empty(t, f.NextDeadLetters(9), "before the state is stored")
-	f.store()
-	f.Partition = Load(&f.state, 0, f.rules)
-	assert.Equal(t, []DeadLetters{{Range: sharestate.Range{State: sharestate.Archiving, Count: 5}}}, f.NextDeadLetters(9))
-	assert.Zero(t, f.Start())
-	f.EndDeadLetters(0, 0, true)
-	assert.EqualValues(t, 1, f.Start())
-}
-
-func TestALockExpiresUnlessItIsRenewed(t *testing.T) {
-	f := newFixture(t)
-	f.fetch("a", 10, "0-9×1")
-	f.nowMs = 60
-	f.ack("a", 0, 3, Renew)
-	assert.Zero(t, f.Expire(99, f.rules))
-	assert.EqualValues(t, 6, f.Expire(100, f.rules))
-	next, _ := f.NextExpiry()
-	assert.EqualValues(t, 160, next)
-	f.fetch("b", 1, "4-9×2")
-	assert.ErrorIs(t, f.try("a", 4, 4, Accept), kerr.InvalidRecordState)
-}
-
 func TestNothingIsAcquiredBeforeTheStartOffsetIsStored(t *testing.T) {
 	f := newFixture(t)
-	f.Partition = Load(&sharestate.State{Start: sharestate.None}, 15, f.rules)
+	f.state.Start = sharestate.None
+	f.Partition = Load(&f.state, 15, f.rules)
 	for range 2 {
 		_, _, ok := f.NextRead(1, f.rules)
 		assert.False(t, ok)
-		f.NextWrite()
+		f.startWrite()
+		f.acquireFromWholeLog("a", 1, "")
 		f.Written(false)
 	}
-	f.fetch("a", 1, "15-19×1")
+	f.store()
 	assert.EqualValues(t, 15, f.state.Start)
+	f.fetch("a", 1, "15-19×1")
 }
 
-// KAFKA-17351.
-func TestReleasedRecordsThatCompactionRemovedAreFinished(t *testing.T) {
+// A new leader would not know of the release, so the delivery count could fall.
+func TestAReleasedRecordIsNotDeliveredBeforeItsStateIsStored(t *testing.T) {
 	f := newFixture(t)
-	f.fetch("a", 20, "0-19×1")
-	f.ack("a", 0, 19, Release)
-	f.log = []Batch{{First: 1 << 40, Last: 1 << 40}}
-	f.fetch("a", 1, "1099511627776-1099511627776×1")
-	assert.EqualValues(t, 1, f.Pending())
+	f.fetch("a", 10, "0-9×1")
+	f.ack("a", 0, 9, Release)
+	f.fetch("b", 10, "10-19×1")
+	update := f.startWrite()
+	f.fetch("b", 10, "20-29×1")
+	f.acquireFromWholeLog("b", 10, "30-39×1")
+	f.finishWrite(update)
+	f.fetch("b", 10, "0-9×2")
+}
+
+func TestAWriteConfirmsOnlyTheChangesBeforeIt(t *testing.T) {
+	f := newFixture(t)
+	f.fetch("a", 10, "0-9×1")
+	f.ack("a", 0, 4, Release)
+	confirmed := f.Version()
+	update := f.startWrite()
+	f.ack("a", 5, 9, Release)
+	_, due := f.NextWrite()
+	assert.False(t, due, "a write is in flight")
+
+	f.finishWrite(update)
+	assert.Equal(t, confirmed, f.Stored())
+	assert.Greater(t, f.Version(), f.Stored())
+	f.fetch("b", 5, "0-4×2")
+	assert.Equal(t, []sharestate.Range{released(5, 9, 1)}, f.startWrite().Ranges)
+}
+
+func TestAFailedWriteConfirmsNothingAndIsRepeated(t *testing.T) {
+	f := newFixture(t)
+	f.fetch("a", 10, "0-9×1")
+	f.ack("a", 3, 4, Accept)
+	f.startWrite()
+	f.Written(false)
+	assert.Zero(t, f.Stored())
+	f.fetch("b", 10, "")
+	f.acquireFromWholeLog("b", 10, "")
+
+	f.ack("a", 7, 7, Release)
+	update := f.startWrite()
+	assert.Equal(t, []sharestate.Range{accepted(3, 4), released(7, 7, 1)}, update.Ranges)
+	f.finishWrite(update)
+	assert.Equal(t, f.Version(), f.Stored())
+	f.fetch("b", 1, "7-7×2")
+}
+
+func TestAnAcquisitionIsNotStored(t *testing.T) {
+	f := newFixture(t)
+	f.fetch("a", 10, "0-9×1")
+	f.ack("a", 0, 9, Renew)
+	_, due := f.NextWrite()
+	assert.False(t, due)
+}
+
+func TestVerifyCausesAWriteWithoutAChange(t *testing.T) {
+	f := newFixture(t)
+	f.Verify()
+	assert.Equal(t, sharestate.State{}, f.startWrite())
+}
+
+func TestANewLeaderWritesAtOnceOnlyWhatTheStateLacks(t *testing.T) {
+	for name, c := range map[string]struct {
+		state sharestate.State
+		want  bool
+	}{
+		"a start offset":              {state: sharestate.State{Start: sharestate.None, LogEpoch: sharestate.None}, want: true},
+		"the epoch of its offset":     {state: sharestate.State{Start: 1, LogEpoch: sharestate.None}, want: true},
+		"nothing":                     {state: sharestate.State{Start: 9, LogEpoch: 2}},
+		"no record precedes offset 0": {state: sharestate.State{Start: 0, LogEpoch: sharestate.None}},
+	} {
+		_, due := Load(&c.state, 0, Rules{}).NextWrite()
+		assert.Equal(t, c.want, due, name)
+	}
+}
+
+func TestANewLeaderPassesTheFinishedRecordsAtTheStartOffset(t *testing.T) {
+	f := newFixture(t, accepted(0, 4), released(5, 5, 1), accepted(7, 9))
+	assert.Equal(t, "start 5: 5-6 available, 7-9 acknowledged", f.describe())
+	_, hasLocks := f.NextExpiry()
+	assert.False(t, hasLocks)
 }
 
 // KAFKA-18494.
 func TestHolesInALoadedStateAreDelivered(t *testing.T) {
-	f := newFixture(t, sharestate.Range{First: 5, Last: 14, State: sharestate.Acknowledged, Count: 1}, sharestate.Range{First: 18, Last: 19, Count: 2})
+	f := newFixture(t, accepted(5, 14), released(18, 19, 2))
 	f.fetch("a", 11, "0-4×1 15-17×1 18-19×3 20-29×1")
 	f.ack("a", 0, 4, Accept)
 	assert.EqualValues(t, 15, f.Start())
 }
 
-// KAFKA-19476.
-func TestLocksBelowANewLogStartDoNotReturn(t *testing.T) {
+func TestTheStateHasTheHighestEpochThatWasRead(t *testing.T) {
 	f := newFixture(t)
-	f.fetch("a", 20, "0-19×1")
-	f.ack("a", 0, 2, Release)
-	f.NextWrite()
-	f.SetLogStart(15)
-	f.Written(false)
-	f.ack("a", 10, 15, Accept)
-	assert.EqualValues(t, 4, f.Expire(100, f.rules))
-	f.fetch("b", 1, "16-19×2")
-	assert.EqualValues(t, 16, f.state.Start)
-}
-
-func TestAbortedBatchesAreFinishedUndelivered(t *testing.T) {
-	f := newFixture(t)
-	f.log[0].Aborted, f.log[2].Aborted = true, true
-	f.fetch("a", -1, "")
-	f.fetch("a", -25, "10-19×1 30-34×1")
-	f.ack("a", 10, 19, Accept)
-	assert.EqualValues(t, 30, f.Start())
+	f.state.LogEpoch = 2
+	f.failOver()
+	f.log = []Batch{{First: 0, Last: 9, Epoch: 1}, {First: 10, Last: 19, Epoch: 3}, {First: 20, Last: 29, Epoch: 4}}
+	f.fetch("a", 10, "0-9×1")
+	f.ack("a", 0, 9, Accept)
+	update := f.startWrite()
+	assert.EqualValues(t, 2, update.LogEpoch)
+	f.finishWrite(update)
+	f.fetch("a", 20, "10-29×1")
+	f.ack("a", 10, 29, Accept)
+	assert.EqualValues(t, 4, f.startWrite().LogEpoch)
 }
 
 func TestATruncatedLogRestartsDelivery(t *testing.T) {
-	s := &sharestate.State{Start: 10, Ranges: []sharestate.Range{{First: 15, Last: 19, State: sharestate.Acknowledged}}}
-	for epochEnd, want := range map[int64]int64{5: 5, 19: 10, 20: -1, -1: -1} {
-		restart, truncated := Truncated(s, 0, epochEnd)
-		if assert.Equal(t, want >= 0, truncated, epochEnd); truncated {
-			assert.Equal(t, want, restart)
+	// The state starts at 10, and ends at 20.
+	for name, c := range map[string]struct {
+		logEpoch           int32
+		logStart, epochEnd int64
+		wantTruncated      bool
+		wantRestart        int64
+	}{
+		"below the start offset":       {epochEnd: 5, wantTruncated: true, wantRestart: 5},
+		"to an empty log":              {epochEnd: 0, wantTruncated: true, wantRestart: 0},
+		"by the last offset":           {epochEnd: 19, wantTruncated: true, wantRestart: 10},
+		"below the log start offset":   {logStart: 8, epochEnd: 5, wantTruncated: true, wantRestart: 8},
+		"the log has all offsets":      {epochEnd: 20},
+		"all offsets are deleted":      {logStart: 20, epochEnd: 5},
+		"the epoch's end is unknown":   {epochEnd: -1},
+		"the state's epoch is unknown": {logEpoch: sharestate.None, epochEnd: 5},
+	} {
+		state := &sharestate.State{Start: 10, LogEpoch: c.logEpoch, Ranges: []sharestate.Range{accepted(15, 19)}}
+		restart, truncated := Truncated(state, c.logStart, c.epochEnd)
+		assert.Equal(t, c.wantTruncated, truncated, name)
+		if c.wantTruncated {
+			assert.Equal(t, c.wantRestart, restart, name)
 		}
 	}
+}
+
+// twoEpochs is a log with epoch 1 from offset 10 on, and epoch 3 from offset 20 on.
+type twoEpochs struct{ start int64 }
+
+func (l twoEpochs) StartOffset() int64 { return l.start }
+
+func (twoEpochs) HighWatermark() int64 { return 30 }
+
+func (twoEpochs) EpochAt(offset int64) (int32, bool) {
+	switch {
+	case offset >= 20:
+		return 3, true
+	case offset >= 10:
+		return 1, true
+	}
+	return 0, false
+}
+
+func TestTheEpochOfAStateIsThatOfItsLastOffset(t *testing.T) {
+	for name, c := range map[string]struct {
+		end, logStart     int64
+		leaderEpoch, want int32
+	}{
+		"the last offset of an epoch":     {end: 20, leaderEpoch: 3, want: 1},
+		"the first offset of an epoch":    {end: 21, leaderEpoch: 3, want: 3},
+		"at the high watermark":           {end: 30, leaderEpoch: 3, want: 3},
+		"deleted":                         {end: 5, logStart: 10, leaderEpoch: 3, want: 1},
+		"beyond the high watermark":       {end: 31, leaderEpoch: 3, want: sharestate.None},
+		"before the first known epoch":    {end: 5, leaderEpoch: 3, want: sharestate.None},
+		"written by a later leader epoch": {end: 21, leaderEpoch: 2, want: sharestate.None},
+	} {
+		assert.Equal(t, c.want, EpochBefore(c.end, twoEpochs{start: c.logStart}, c.leaderEpoch), name)
+	}
+}
+
+func TestAnUpdateGetsTheEpochOfOffsetsThatWereNeverRead(t *testing.T) {
+	update := sharestate.State{Start: 15, Ranges: []sharestate.Range{accepted(20, 24)}, LogEpoch: 1, LeaderEpoch: 3}
+	CoverEnd(&update, twoEpochs{})
+	assert.EqualValues(t, 3, update.LogEpoch)
+
+	update = sharestate.State{Start: 15, LogEpoch: 2, LeaderEpoch: 3}
+	CoverEnd(&update, twoEpochs{})
+	assert.EqualValues(t, 2, update.LogEpoch, "the epoch never falls")
+}
+
+func waitsForLetter(first, last int64, count int16) sharestate.Range {
+	return sharestate.Range{First: first, Last: last, State: sharestate.Archiving, Count: count}
+}
+
+func TestADeadLetterIsWrittenAfterItsStateIsStoredAndSurvivesAFailover(t *testing.T) {
+	f := newFixture(t, released(0, 0, 4))
+	f.rules.DeadLetters = true
+	f.fetch("a", 1, "0-0×5")
+	f.fetch("a", 1, "1-9×1")
+	f.ack("a", 0, 1, Release, Reject)
+	assert.Empty(t, f.NextDeadLetters(9), "before the state is stored")
+
+	f.store()
+	want := []DeadLetters{{Range: waitsForLetter(0, 0, 5)}, {Range: waitsForLetter(1, 1, 1), Rejected: true}}
+	assert.Equal(t, want, f.NextDeadLetters(9))
+	f.failOver()
+	assert.Equal(t, want, f.NextDeadLetters(9))
+	assert.Zero(t, f.Start())
+	f.EndDeadLetters(0, 0, true)
+	assert.Equal(t, "start 1: 1-1 archiving", f.describe())
+}
+
+func TestDeadLettersComeInOrderUpToALimit(t *testing.T) {
+	f := newFixture(t, waitsForLetter(0, 2, 5), released(3, 4, 1), waitsForLetter(5, 9, 5))
+	assert.Equal(t, []DeadLetters{{Range: waitsForLetter(0, 2, 5)}}, f.NextDeadLetters(3))
+	assert.Equal(t, []DeadLetters{{Range: waitsForLetter(0, 2, 5)}, {Range: waitsForLetter(5, 5, 5)}}, f.NextDeadLetters(4))
+}
+
+func TestOnlyRefusedDeadLettersCountAsUnsent(t *testing.T) {
+	f := newFixture(t, waitsForLetter(0, 9, 5))
+	f.EndDeadLetters(0, 2, true)
+	f.EndDeadLetters(3, 6, false)
+	f.store()
+	assert.EqualValues(t, 4, f.state.Unsent)
+	assert.EqualValues(t, 7, f.state.Start)
+}
+
+func TestTheStatusNamesTheMemberThatHoldsTheStartOffset(t *testing.T) {
+	f := newFixture(t)
+	f.fetch("a", 10, "0-9×1")
+	f.fetch("b", 10, "10-19×1")
+	f.ack("b", 10, 12, Accept)
+	records, holder := f.InFlight()
+	assert.EqualValues(t, 17, records)
+	assert.Equal(t, "a", holder)
+	assert.True(t, f.Holds("a"))
+
+	f.ack("a", 0, 9, Release)
+	records, holder = f.InFlight()
+	assert.EqualValues(t, 7, records)
+	assert.Empty(t, holder)
+	assert.False(t, f.Holds("a"))
+	assert.True(t, f.Holds("b"))
 }
