@@ -77,6 +77,7 @@ func TestRetentionThatRunsEarlierInTheCopyIsHarmless(t *testing.T) {
 	was, is := side("t", 0, 9, 2), side("t", 6, 9, 6)
 	was.Topics["t"].Configs["retention.ms"], is.Topics["t"].Configs["retention.ms"] = "5", "5"
 	assert.Empty(t, Compare(was, is, Options{Live: true}).Harmful())
+	assert.Len(t, Compare(was, is, Options{}).Harmful(), 1, "a backup deletes nothing")
 	is.Topics["t"].Configs["retention.ms"] = "1"
 	assert.Len(t, Compare(was, is, Options{Live: true}).Harmful(), 1)
 }
@@ -105,4 +106,34 @@ func TestACopyThatLacksUnexpiredRecordsIsNotEqual(t *testing.T) {
 		is.Topics["t"] = copied
 		assert.Equal(t, []Effect{c.want}, effects(Compare(was, is, Options{Live: true, Following: c.following})), name)
 	}
+}
+
+func TestOfAnAbsentTopicOnlyThatIsReported(t *testing.T) {
+	assert.Equal(t, []string{"topic t does not exist"}, lines(Compare(side("t", 0, 9, 5), Side{}, Options{})))
+}
+
+func TestAGroupThatCouldNotBeReadIsUnknown(t *testing.T) {
+	copied := side("t", 0, 9, -1)
+	copied.Groups = map[string]Group{"g": {Err: assert.AnError}}
+	assert.Equal(t, []Effect{Unknown}, effects(Compare(side("t", 0, 9, 5), copied, Options{})))
+}
+
+func TestEachGroupIsListedOnceForEachOfItsTopics(t *testing.T) {
+	var s Side
+	s.SetOffset("g", "t", 0, 0)
+	s.SetOffset("g", "t", 1, 5)
+	s.SetOffset("g", "u", 0, 5)
+	s.SetOffset("h", "t", 0, 5)
+	s.SetOffset("h", "u", 0, -1)
+	assert.Equal(t, map[string][]string{"t": {"g", "h"}, "u": {"g"}}, s.groupsByTopic())
+	assert.True(t, s.HasOffset("g", "t", 0))
+}
+
+func TestDifferencesAreSortedByHarmAndListedOnce(t *testing.T) {
+	intended := Difference{Effect: Closes, Text: "intended", MayBeIntended: true}
+	closes := Difference{Effect: Closes, Text: "closes"}
+	skips := Difference{Effect: Skips, Text: "skips"}
+	assert.Equal(t, Differences{skips, closes, intended}, Differences{intended, closes, skips, closes}.Sorted())
+	assert.Nil(t, Differences(nil).Sorted(), "not compared")
+	assert.NotNil(t, Differences{}.Sorted(), "equal")
 }

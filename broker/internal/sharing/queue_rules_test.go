@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/sharestate"
 )
@@ -61,4 +62,11 @@ func TestAResetGetsWhatTheLeaderKnows(t *testing.T) {
 		got := withLogPosition(sharestate.State{Start: 5, LogEpoch: -1}, c.status)
 		assert.Equal(t, sharestate.State{Start: 5, LogEpoch: c.wantEpoch, Losses: sharestate.Losses{Floor: c.wantFloor}}, got, name)
 	}
+}
+
+func TestOnlyALaterLeaderOrAResetFencesAQueue(t *testing.T) {
+	assert.True(t, isFenced(kerr.FencedLeaderEpoch))
+	assert.True(t, isFenced(kerr.FencedStateEpoch))
+	assert.False(t, isFenced(kerr.NotCoordinator))
+	assert.False(t, isFenced(nil))
 }
