@@ -20,6 +20,7 @@ import (
 	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
+	"barnabas/internal/documents/quickstartfile"
 	"barnabas/textfile"
 	"barnabas/tools"
 	"barnabas/tools/internal/throttle"
@@ -121,7 +122,7 @@ func parent(name, usage string, children ...*cli.Command) *cli.Command {
 }
 
 const (
-	defaultServer    = "127.0.0.1:9092"
+	defaultServer    = quickstartfile.DefaultServer
 	defaultZooKeeper = "127.0.0.1:2181"
 )
 
@@ -223,6 +224,9 @@ func (d command) argumentsText() string {
 // code counts.
 func (d command) perform(ctx *cli.Context, format string) error {
 	if err := d.backend.applyContext(ctx); err != nil {
+		return d.end(ctx, format, err)
+	}
+	if err := addQuickstartBrokers(ctx); err != nil {
 		return d.end(ctx, format, err)
 	}
 	c := &call{Context: ctx}

@@ -20,6 +20,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/documents/clusterfile"
+	"barnabas/internal/documents/quickstartfile"
 	"barnabas/internal/groupconfig"
 	"barnabas/tools"
 )
@@ -261,7 +262,7 @@ func fetchNames(ctx context.Context, w completion) []string {
 	if w.names == "" || w.before != "" && !strings.HasPrefix(w.prefix, w.before) && !strings.HasPrefix(w.before, w.prefix) {
 		return nil
 	}
-	server, file := cmp.Or(os.Getenv("BARNABAS_BOOTSTRAP"), defaultServer), os.Getenv("BARNABAS_COMMAND_CONFIG")
+	server, file := cmp.Or(os.Getenv("BARNABAS_BOOTSTRAP"), quickstartfile.DefaultServers()), os.Getenv("BARNABAS_COMMAND_CONFIG")
 	if name := cmp.Or(w.options["context"], os.Getenv("BARNABAS_CONTEXT")); name != "" && w.options["bootstrap-server"] == "" {
 		c, err := clusterfile.Find(cmp.Or(w.options["clusters-file"], os.Getenv("BARNABAS_CLUSTERS_FILE")), name)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/internal/documents"
 	"barnabas/internal/documents/clusterfile"
+	"barnabas/internal/documents/quickstartfile"
 )
 
 func clustersFileFlag() cli.Flag {
@@ -76,6 +77,14 @@ func (a backend) applyContext(ctx *cli.Context) error {
 		return nil
 	}
 	return os.Setenv("KAFKA_OPTS", c.JavaOptions(os.Getenv("KAFKA_OPTS"))) // where the ZooKeeper client looks for its login
+}
+
+// addQuickstartBrokers lets a command without an address reach a quickstart whose first broker is down.
+func addQuickstartBrokers(ctx *cli.Context) error {
+	if ctx.IsSet("bootstrap-server") || ctx.String("bootstrap-server") != defaultServer {
+		return nil
+	}
+	return ctx.Set("bootstrap-server", quickstartfile.DefaultServers())
 }
 
 type contextsDocument struct {

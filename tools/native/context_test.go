@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/cli/v2"
+
+	"barnabas/internal/documents/quickstartfile"
 )
 
 func TestContextPrecedence(t *testing.T) {
@@ -50,5 +52,25 @@ func TestContextPrecedence(t *testing.T) {
 			require.NoError(t, app.Run(append([]string{"barnabas"}, c.args...)))
 			assert.Equal(t, c.want, got, "%v %v", c.env, c.args)
 		})
+	}
+}
+
+func TestOnlyTheDefaultAddressGetsTheQuickstartsBrokers(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	file, err := quickstartfile.Create(t.TempDir(), "")
+	require.NoError(t, err)
+	defer file.Remove()
+	require.NoError(t, file.AddBroker("127.0.0.1:9092"))
+	require.NoError(t, file.AddBroker("127.0.0.1:9093"))
+	for want, args := range map[string][]string{
+		"127.0.0.1:9092,127.0.0.1:9093": {"barnabas"},
+		"127.0.0.1:9092":                {"barnabas", "--bootstrap-server", "127.0.0.1:9092"},
+	} {
+		app := cli.App{Flags: brokers.flags(), Action: func(ctx *cli.Context) error {
+			err := addQuickstartBrokers(ctx)
+			assert.Equal(t, want, ctx.String("bootstrap-server"))
+			return err
+		}}
+		require.NoError(t, app.Run(args))
 	}
 }
