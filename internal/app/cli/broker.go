@@ -50,6 +50,7 @@ func brokerCommand() *cli.Command {
 			if check || c.Bool("check") {
 				return checkBroker(c.Context, c.App.Writer, path, overrides)
 			}
+			logLikeQuickstart()
 			values, err := config.Load(path, overrides)
 			if err == nil {
 				err = runBroker(values, c.App.Version, brokerHooks{})

@@ -15,6 +15,7 @@ import (
 	"barnabas/internal/app/webconsole"
 	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/documents/clusterfile"
+	"barnabas/internal/documents/quickstartfile"
 	"barnabas/tools/console"
 	"barnabas/tools/native"
 )
@@ -26,7 +27,7 @@ func consoleCommand() *cli.Command {
 			"console --bootstrap-server kafka1:9092\n    barnabas console --clusters-file clusters.yaml",
 		Subcommands: []*cli.Command{hashPasswordCommand()},
 		Flags: unitflags.WithUnits([]cli.Flag{
-			&cli.StringFlag{Name: "bootstrap-server", Value: "127.0.0.1:9092",
+			&cli.StringFlag{Name: "bootstrap-server", Value: quickstartfile.DefaultServer,
 				EnvVars: []string{"BARNABAS_BOOTSTRAP"}, Usage: "bootstrap brokers, as `HOST:PORT[,HOST:PORT...]`"},
 			&cli.StringFlag{Name: "command-config", EnvVars: []string{"BARNABAS_COMMAND_CONFIG"},
 				Usage: "properties `FILE` with client configs, such as security.protocol"},
@@ -125,6 +126,10 @@ func consoleClusters(c *cli.Context) ([]clusterfile.Cluster, error) {
 		Name: c.String("name"), Bootstrap: c.String("bootstrap-server"), CommandConfig: c.String("command-config"),
 		ZooKeeper: c.String("zookeeper"), ZooKeeperTLS: c.String("zk-tls-config-file"),
 		SchemaRegistry: clusterfile.SchemaRegistry{URL: c.String("schema-registry")},
+	}
+	if !c.IsSet("bootstrap-server") {
+		one.Name = cmp.Or(one.Name, one.Bootstrap) // the name selects the history, whichever brokers there are
+		one.Bootstrap = quickstartfile.DefaultServers()
 	}
 	if one.ZooKeeper == "" && one.ZooKeeperTLS != "" {
 		return nil, errors.New("--zk-tls-config-file needs --zookeeper")

@@ -1,40 +1,43 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/sirupsen/logrus"
 
 	"barnabas/internal/app/localcluster"
-	"barnabas/internal/app/node"
-	"barnabas/internal/app/standalone"
+	"barnabas/internal/documents/quickstartfile"
 )
 
 // The quickstart keeps ZooKeeper's data and the log directories under one directory, so that they
 // are moved and deleted together.
 //
-//	DATA/zookeeper/     the embedded ZooKeeper
-//	DATA/broker-N/      the log directory of broker N
-//	DATA/broker-N.log   its output, if there are several brokers
-//	DATA/remote/        the remote store of all brokers, with --tiered-storage
+//	DATA/quickstart.json     the brokers, ports and overrides for the next run
+//	DATA/running             the control address and the brokers, while it runs
+//	DATA/zookeeper/          the embedded ZooKeeper
+//	DATA/broker-N/           the log directory of broker N
+//	DATA/broker-N.log        its output
+//	DATA/broker-1-console/   the console's history and plans
+//	DATA/remote/             the remote store of all brokers, with --tiered-storage
 //
 // Ports, directories and configs are checked before anything is written.
 
 const remoteDir = "remote"
 
 type quickstart struct {
-	data, version                      string
-	port, zkPort, consolePort, brokers int // port 0 is a free one, but disables the console
-	tiered, temporary, faults          bool
-	topics                             []localcluster.Topic
-	overrides                          map[string]string
+	data, version             string
+	layout                    layout            // with the flags applied
+	storedOverrides           map[string]string // those of the previous run
+	brokers                   int               // how many of the layout's brokers start
+	tiered, temporary, faults bool
+	topics                    []localcluster.Topic
 
 	log           *logrus.Entry
 	notifySystemd func()
@@ -42,19 +45,25 @@ type quickstart struct {
 	stdinClosed   <-chan struct{} // nil without --stop-with-stdin
 
 	// These are set during the start.
-	addrs           []string // of the brokers
+	addrs           map[int]string // of the brokers that this run has started, by id
 	zkAddr, control string
+	secured         bool // an override has given the brokers' listener TLS or SASL
 }
 
 func (q quickstart) run() error {
+	if _, running := quickstartfile.In(q.data); running && !q.temporary {
+		return fmt.Errorf("a quickstart is already running in %s; for a second cluster, choose another --data and other ports", q.data)
+	}
 	if err := q.choosePorts(); err != nil {
+		return err
+	}
+	if err := q.checkConfigs(); err != nil {
 		return err
 	}
 	if q.temporary {
 		return q.runTemporary()
 	}
-	values, err := q.check()
-	if err != nil {
+	if err := q.checkData(); err != nil {
 		return err
 	}
 	zk, err := startLocalZooKeeper(q.zooKeeperDir(), q.zkAddr, q.log)
@@ -65,24 +74,15 @@ func (q quickstart) run() error {
 	if err := q.makeRemoteStore(); err != nil {
 		return err
 	}
-	if q.brokers > 1 {
-		return q.runChildren(zk)
+	return q.supervise(zk)
+}
+
+// addresses returns the addresses of the brokers that this run has started, in the order of their ids.
+func (q quickstart) addresses() (addresses []string) {
+	for _, id := range slices.Sorted(maps.Keys(q.addrs)) {
+		addresses = append(addresses, q.addrs[id])
 	}
-	n, err := standalone.Start(values, node.Options{Version: q.version, Log: q.log})
-	if err != nil {
-		return err
-	}
-	stopped, restore := stopContext(zk.Done(), n.LogDirsOffline(), n.ZooKeeperBehind(), q.stdinClosed)
-	defer restore()
-	if n.AwaitStarted(stopped) {
-		if err := q.finishStart(stopped, nil); err != nil {
-			return errors.Join(err, n.Stop())
-		}
-	}
-	<-stopped.Done()
-	restore()
-	fmt.Println("Stopping; everything is kept in", q.data)
-	return errors.Join(zk.Err(), n.Stop())
+	return addresses
 }
 
 func (q quickstart) remoteStore() string {
@@ -102,22 +102,26 @@ func (q quickstart) makeRemoteStore() error {
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-func (q quickstart) brokerDir(id int) string {
-	return filepath.Join(q.data, fmt.Sprintf("broker-%d", id))
-}
+func brokerDir(data string, id int) string { return filepath.Join(data, fmt.Sprint("broker-", id)) }
+func brokerLog(data string, id int) string { return brokerDir(data, id) + ".log" }
+
 func (q quickstart) zooKeeperDir() string { return filepath.Join(q.data, "zookeeper") }
+
+// replicationFactor is the default of new topics, which need that many running brokers.
+func (q quickstart) replicationFactor() int { return min(q.layout.ReplicationFactor, q.brokers) }
 
 // brokerConfig returns the config of one broker. Replication factors and min.insync.replicas fit
 // the number of brokers, so that clients work with their defaults.
 func (q quickstart) brokerConfig(id int) map[string]string {
-	factor, minISR := min(q.brokers, 3), 1
-	if q.brokers >= 3 {
+	factor := q.replicationFactor()
+	minISR := 1
+	if factor >= 3 {
 		minISR = 2
 	}
 	configs := map[string]string{
 		"broker.id":                                strconv.Itoa(id),
-		"listeners":                                "PLAINTEXT://" + q.addrs[id-1],
-		"log.dirs":                                 q.brokerDir(id),
+		"listeners":                                "PLAINTEXT://" + q.addrs[id],
+		"log.dirs":                                 brokerDir(q.data, id),
 		"zookeeper.connect":                        q.zkAddr,
 		"zookeeper.session.timeout.ms":             "6000",
 		"num.partitions":                           "1",
@@ -137,19 +141,20 @@ func (q quickstart) brokerConfig(id int) map[string]string {
 // chosenConfigs returns the configs that follow from the flags.
 func (q quickstart) chosenConfigs(id int) map[string]string {
 	configs := map[string]string{}
-	if id == 1 && q.consolePort != 0 {
-		configs["barnabas.console.listener"] = loopback(q.consolePort)
-		configs["barnabas.console.cluster.name"] = "quickstart"
-	}
 	if q.tiered {
 		configs["remote.log.storage.system.enable"] = "true"
 		configs["rsm.config.storage.root"] = q.remoteStore()
-		configs["rlmm.config.remote.log.metadata.topic.replication.factor"] = strconv.Itoa(min(q.brokers, 3))
+		configs["rlmm.config.remote.log.metadata.topic.replication.factor"] = strconv.Itoa(q.replicationFactor())
 		configs["rlmm.config.remote.log.metadata.topic.num.partitions"] = "5"
 		// With Kafka's intervals, a first try would show no effect for five minutes.
 		configs["remote.log.manager.task.interval.ms"] = "1000"
 		configs["log.retention.check.interval.ms"] = "5000"
 	}
-	maps.Copy(configs, q.overrides)
+	maps.Copy(configs, q.layout.Overrides)
+	if id == 1 && q.secured { // only a broker has the credentials that the console then needs
+		maps.Copy(configs, q.consoleConfigs())
+	} else {
+		delete(configs, consoleListener)
+	}
 	return configs
 }

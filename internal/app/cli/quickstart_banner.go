@@ -3,9 +3,13 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
+	"barnabas/internal/app/faultcontrol"
 	"barnabas/internal/documents"
+	"barnabas/internal/documents/quickstartfile"
 )
 
 // readyDocument is the line of --output json.
@@ -17,6 +21,7 @@ type readyDocument struct {
 	Data      string        `json:"data"`
 	Console   string        `json:"console,omitempty"`
 	Control   string        `json:"control,omitempty"`
+	Warning   string        `json:"warning,omitempty"` // why partitions are offline
 }
 
 type readyBroker struct {
@@ -25,42 +30,64 @@ type readyBroker struct {
 	PID     int    `json:"pid,omitempty"` // if the broker has its own process
 }
 
-// announce reports that the cluster is ready.
-func (q quickstart) announce(children []*child) {
+// announce reports that the cluster has started. problem says which partitions are offline, or is "".
+func (q quickstart) announce(children map[int]*child, problem string) {
 	defer q.notifySystemd()
-	if q.readyLine == nil {
-		fmt.Print(q.banner())
-		for _, c := range children {
-			fmt.Printf("  broker %d is process %d\n", c.id, c.cmd.Process.Pid)
+	d := readyDocument{Version: documents.Version, Bootstrap: strings.Join(q.addresses(), ","), ZooKeeper: q.zkAddr,
+		Data: q.data, Console: q.consoleURL(), Control: q.control, Warning: problem}
+	for _, id := range slices.Sorted(maps.Keys(q.addrs)) {
+		b := readyBroker{ID: id, Address: q.addrs[id]}
+		if c := children[id]; c != nil {
+			b.PID = c.cmd.Process.Pid
 		}
+		d.Brokers = append(d.Brokers, b)
+	}
+	if q.readyLine != nil {
+		if problem != "" {
+			q.log.Warnf("The brokers have started, but %s", problem)
+		}
+		_ = json.NewEncoder(q.readyLine).Encode(d) // a server outlives the reader of its output
 		return
 	}
-	d := readyDocument{Version: documents.Version, Bootstrap: strings.Join(q.addrs, ","), ZooKeeper: q.zkAddr, Data: q.data, Control: q.control}
-	for i, address := range q.addrs {
-		d.Brokers = append(d.Brokers, readyBroker{ID: i + 1, Address: address})
+	fmt.Print(q.banner(problem))
+	for _, b := range d.Brokers {
+		if b.PID != 0 {
+			fmt.Printf("  broker %d is process %d\n", b.ID, b.PID)
+		}
 	}
-	for i, c := range children {
-		d.Brokers[i].PID = c.cmd.Process.Pid
-	}
-	if q.consolePort != 0 {
-		d.Console = "http://" + loopback(q.consolePort) + "/"
-	}
-	_ = json.NewEncoder(q.readyLine).Encode(d) // a server outlives the reader of its output
 }
 
-func (q quickstart) banner() string {
+func (q quickstart) consoleURL() string {
+	if q.layout.ConsolePort == 0 {
+		return ""
+	}
+	return "http://" + loopback(q.layout.ConsolePort) + "/"
+}
+
+func (q quickstart) banner(problem string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Barnabas is running.\n\n  ZooKeeper (embedded)  %s\n", q.zkAddr)
+	b.WriteString("Barnabas is running.")
+	if problem != "" {
+		fmt.Fprintf(&b, " However, %s", problem)
+	}
+	fmt.Fprintf(&b, "\n\n  ZooKeeper (embedded)  %s\n", q.zkAddr)
 	fate := "kept"
-	for i, address := range q.addrs {
-		dir := q.brokerDir(i + 1)
+	for _, id := range q.layout.ids() {
+		dir := brokerDir(q.data, id)
 		if q.temporary {
 			dir, fate = q.data, "removed"
 		}
-		fmt.Fprintf(&b, "  broker %-14d %s   data in %s\n", i+1, address, dir)
+		address, started := q.addrs[id]
+		if !started {
+			address = fmt.Sprintf("not started, because of --brokers %d;", q.brokers)
+		}
+		fmt.Fprintf(&b, "  broker %-14d %s   data in %s\n", id, address, dir)
 	}
-	if q.consolePort != 0 {
-		fmt.Fprintf(&b, "  web console           http://%s/\n", loopback(q.consolePort))
+	if url := q.consoleURL(); url != "" {
+		fmt.Fprintf(&b, "  web console           %s\n", url)
+	}
+	if len(q.layout.Overrides) > 0 { // without the values, which may be passwords
+		fmt.Fprintf(&b, "  overrides             %s\n", strings.Join(slices.Sorted(maps.Keys(q.layout.Overrides)), ", "))
 	}
 	if q.tiered {
 		fmt.Fprintf(&b, "  remote store          %s   for topics with remote.storage.enable=true\n", q.remoteStore())
@@ -70,10 +97,26 @@ func (q quickstart) banner() string {
 	}
 	fmt.Fprintf(&b, "\nTopic defaults: replication factor %s, min.insync.replicas %s. Try next:\n\n",
 		q.brokerConfig(1)["default.replication.factor"], q.brokerConfig(1)["min.insync.replicas"])
-	program, server := programInHints(), q.addrs[0]
+	program, server := programInHints(), q.addrs[1]
 	fmt.Fprintf(&b, "  %s kafka-topics --bootstrap-server %s --create --topic hello\n", program, server)
 	fmt.Fprintf(&b, "  echo world | %s kafka-console-producer --bootstrap-server %s --topic hello\n", program, server)
 	fmt.Fprintf(&b, "  %s kafka-console-consumer --bootstrap-server %s --topic hello "+
-		"--partition 0 --offset earliest\n\nCtrl-C stops it; the data is %s.\n", program, server, fate)
+		"--partition 0 --offset earliest\n", program, server)
+	if !q.temporary && q.brokers > 1 {
+		fmt.Fprintf(&b, "  %s\n", q.hint(faultcontrol.CrashBroker, 1))
+	}
+	fmt.Fprintf(&b, "\nCtrl-C stops it; the data is %s.\n", fate)
 	return b.String()
+}
+
+// hint returns the command line of a subcommand for one of this quickstart's brokers.
+func (q quickstart) hint(action string, id int) string {
+	line := fmt.Sprintf("%s quickstart %s %d", programInHints(), action, id)
+	switch {
+	case q.data == quickstartfile.DefaultData:
+		return line
+	case plainShellWord.MatchString(q.data):
+		return line + " --data " + q.data
+	}
+	return line + " --data '" + strings.ReplaceAll(q.data, "'", `'\''`) + "'"
 }

@@ -13,24 +13,26 @@ import (
 	"barnabas/config"
 )
 
-// check validates the flags without writing anything, and returns the first broker's config.
-func (q quickstart) check() (*config.Values, error) {
-	if q.data == "" {
-		return nil, errors.New("--data must name a directory")
-	}
-	values, err := config.New(q.brokerConfig(1))
+// checkConfigs validates the brokers' config, and notes whether their listener is secured.
+func (q *quickstart) checkConfigs() error {
+	values, err := config.New(q.consoleBrokerConfig())
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, key := range values.Unknown() {
-		if _, given := q.overrides[key]; given {
-			return nil, fmt.Errorf("--override: %.100s is not a broker config", key)
+		if _, given := q.layout.Overrides[key]; given {
+			return fmt.Errorf("--override: %.100s is not a broker config", key)
 		}
 	}
-	if dirs := values.LogDirs(); !slices.Equal(dirs, []string{q.brokerDir(1)}) {
-		return nil, fmt.Errorf("--data %q is not valid in log.dirs; choose a path without commas and without leading or trailing spaces", q.data)
+	if dirs := values.LogDirs(); !slices.Equal(dirs, []string{brokerDir(q.data, 1)}) {
+		return fmt.Errorf("--data %q is not valid in log.dirs; choose a path without commas and without leading or trailing spaces", q.data)
 	}
-	return values, q.checkData()
+	listeners, err := values.Listeners()
+	if err != nil {
+		return err
+	}
+	q.secured = listeners[0].Protocol != "PLAINTEXT"
+	return nil
 }
 
 // portUse is a port, the component that listens on it, and the flag that sets it.
@@ -41,16 +43,13 @@ type portUse struct {
 
 // choosePorts checks the given ports, finds free ones for those that are 0, and sets the addresses.
 func (q *quickstart) choosePorts() error {
-	ports := []portUse{{q.zkPort, "ZooKeeper", "--zookeeper-port"}}
-	for id := 1; id <= q.brokers; id++ {
-		port := q.port
-		if port != 0 {
-			port += id - 1
-		}
-		ports = append(ports, portUse{port, fmt.Sprintf("broker %d", id), "--port"})
+	starting := q.layout.Brokers[:q.brokers]
+	ports := []portUse{{q.layout.ZooKeeperPort, "ZooKeeper", "--zookeeper-port"}}
+	for _, m := range starting {
+		ports = append(ports, portUse{m.Port, fmt.Sprintf("broker %d", m.ID), "--port"})
 	}
-	if q.consolePort != 0 {
-		ports = append(ports, portUse{q.consolePort, "the web console", "--console-port"})
+	if q.layout.ConsolePort != 0 {
+		ports = append(ports, portUse{q.layout.ConsolePort, "the web console", "--console-port"})
 	}
 	taken := map[int]portUse{}
 	for _, p := range ports {
@@ -68,8 +67,21 @@ func (q *quickstart) choosePorts() error {
 		defer l.Close() // only at the end, so that the free ports differ
 		addresses = append(addresses, l.Addr().String())
 	}
-	q.zkAddr, q.addrs = addresses[0], addresses[1:1+q.brokers]
+	q.zkAddr = addresses[0]
+	q.addrs = map[int]string{}
+	for i, m := range starting {
+		q.addrs[m.ID] = addresses[1+i]
+	}
 	return nil
+}
+
+// freeAddress checks the port of a broker that starts later, or finds a free one if it is 0.
+func freeAddress(m member) (string, error) {
+	l, err := net.Listen("tcp", loopback(m.Port))
+	if err != nil {
+		return "", fmt.Errorf("cannot listen on port %d for broker %d (%v)", m.Port, m.ID, errors.Unwrap(err))
+	}
+	return l.Addr().String(), l.Close()
 }
 
 func (q quickstart) checkData() error {

@@ -3,30 +3,45 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/sirupsen/logrus"
 
 	"barnabas/internal/app/watchdog"
-	"barnabas/zkstate/embedded"
 )
 
 // child is a broker in its own process, so that users can kill it and watch the failover.
 type child struct {
-	id      int
-	cmd     *exec.Cmd
-	log     string        // path of its output
-	started chan struct{} // closed when the broker has reported its start
-	exited  chan struct{} // closed when the process has exited
+	id        int
+	cmd       *exec.Cmd
+	log       string        // path of its output
+	logStart  int64         // where the output of this process begins
+	started   chan struct{} // closed when the broker has reported its start
+	exited    chan struct{} // closed when the process has exited
+	signalled atomic.Bool   // the quickstart has told it to end
 }
 
-// childVariable tells a broker that its standard input is a pipe from the quickstart.
-const childVariable = "BARNABAS_QUICKSTART_CHILD"
+// childVariable tells a broker that its standard input is a pipe from the quickstart. With the value
+// sharedOutput, its standard output is the quickstart's.
+const (
+	childVariable = "BARNABAS_QUICKSTART_CHILD"
+	sharedOutput  = "shared-output"
+)
+
+// logLikeQuickstart gives a broker that shares the quickstart's output the same log level. Call it
+// before the process makes any log.
+func logLikeQuickstart() {
+	if os.Getenv(childVariable) == sharedOutput {
+		newQuietLog()
+	}
+}
 
 // exitWithQuickstart ends a broker and its watchdog when their quickstart is killed. A clean
 // shutdown would wait for ZooKeeper, which was in that process.
@@ -47,10 +62,10 @@ func (q quickstart) startChild(id int) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(q.brokerDir(id), 0o755); err != nil {
+	if err := os.MkdirAll(brokerDir(q.data, id), 0o755); err != nil {
 		return nil, err
 	}
-	c := &child{id: id, cmd: exec.Command(self, "broker"), log: filepath.Join(q.data, fmt.Sprintf("broker-%d.log", id)),
+	c := &child{id: id, cmd: exec.Command(self, "broker"), log: brokerLog(q.data, id),
 		started: make(chan struct{}), exited: make(chan struct{})}
 	configs := q.brokerConfig(id)
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
@@ -61,9 +76,17 @@ func (q quickstart) startChild(id int) (*child, error) {
 		return nil, err
 	}
 	defer out.Close()
+	if c.logStart, err = out.Seek(0, io.SeekEnd); err != nil {
+		return nil, err
+	}
 	c.cmd.Stdout, c.cmd.Stderr = out, out
 	c.cmd.Env = append(os.Environ(), "LOG_DIR=") // each broker has its own file
-	c.cmd.Env = append(c.cmd.Env, childVariable+"=1")
+	mode := "1"
+	if q.brokers == 1 && id == 1 { // the warnings of a single broker do not bury the banner
+		mode = sharedOutput
+		c.cmd.Stdout = os.Stdout
+	}
+	c.cmd.Env = append(c.cmd.Env, childVariable+"="+mode)
 	if _, err := c.cmd.StdinPipe(); err != nil { // cmd keeps it open
 		return nil, err
 	}
@@ -84,54 +107,50 @@ func (q quickstart) startChild(id int) (*child, error) {
 	return c, nil
 }
 
-// runChildren runs each broker in its own process. A broker that exits is reported, not restarted.
-func (q quickstart) runChildren(zk *embedded.Server) error {
-	stopped, restore := stopContext(zk.Done(), q.stdinClosed) // before the first child, so that a signal leaves none behind
-	defer restore()
-	var children []*child
-	defer func() {
-		for _, c := range children {
-			_ = c.cmd.Process.Signal(syscall.SIGTERM) // it may have exited
-		}
-		for _, c := range children {
-			<-c.exited
-		}
-	}()
-	for id := 1; id <= q.brokers; id++ {
-		c, err := q.startChild(id)
-		if err != nil {
-			return err
-		}
-		children = append(children, c)
+func (c *child) running() bool {
+	select {
+	case <-c.exited:
+		return false
+	default:
+		return true
 	}
-	for _, c := range children {
-		if err := c.awaitStart(stopped); err != nil {
-			return err
-		}
+}
+
+// signal tells the broker to end. It may have exited already, or be suspended.
+func (c *child) signal(sig syscall.Signal) {
+	c.signalled.Store(true)
+	_ = c.cmd.Process.Signal(sig)
+	_ = c.cmd.Process.Signal(syscall.SIGCONT)
+}
+
+// end signals the broker, and waits for its exit.
+func (c *child) end(ctx context.Context, sig syscall.Signal) error {
+	c.signal(sig)
+	select {
+	case <-c.exited:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("broker %d is still shutting down; see %s", c.id, c.log)
 	}
-	if err := q.finishStart(stopped, children); err != nil {
-		return err
+}
+
+// failed reports whether a broker that has exited did so with an error, and not by a signal.
+func (c *child) failed() bool { return c.cmd.ProcessState.ExitCode() > 0 }
+
+// exitError describes the exit of a broker in one line, with the error that it has printed.
+func (c *child) exitError(event string) error {
+	cause := ""
+	if _, printed, ok := strings.Cut("\n"+lastLines(c.log, c.logStart), "\nbarnabas: "); ok {
+		cause = ": " + strings.ReplaceAll(printed, "\n", "; ")
 	}
-	for _, c := range children {
-		go func() {
-			select {
-			case <-c.exited:
-				fmt.Printf("Broker %d exited (%v) and is not restarted\n", c.id, c.cmd.ProcessState)
-			case <-stopped.Done():
-			}
-		}()
-	}
-	<-stopped.Done()
-	restore()
-	fmt.Println("Stopping; everything is kept in", q.data)
-	return zk.Err()
+	return fmt.Errorf("broker %d %s (%v)%s; see %s", c.id, event, c.cmd.ProcessState, cause, c.log)
 }
 
 // awaitStart waits until the broker has started. There is no timeout: log recovery can take long.
 func (c *child) awaitStart(stopped context.Context) error {
 	select {
 	case <-c.exited:
-		return fmt.Errorf("broker %d did not start (%v); see %s", c.id, c.cmd.ProcessState, c.log)
+		return c.exitError("did not start")
 	case <-c.started:
 	case <-stopped.Done():
 	}

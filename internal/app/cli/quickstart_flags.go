@@ -13,6 +13,7 @@ import (
 
 	"barnabas/config"
 	"barnabas/internal/app/localcluster"
+	"barnabas/internal/documents/quickstartfile"
 	"barnabas/tools/native"
 )
 
@@ -21,17 +22,18 @@ func quickstartCommand() *cli.Command {
 		Name:  "quickstart",
 		Usage: "run an embedded ZooKeeper and one or more brokers on this machine",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "data", Value: "barnabas-data", Usage: "data `DIR`, kept between runs"},
-			&cli.IntFlag{Name: "port", Value: 9092, Usage: "`PORT` of the first broker; further brokers use the next ports; 0 picks free ones"},
-			&cli.IntFlag{Name: "zookeeper-port", Value: 2181, Usage: "`PORT` of ZooKeeper; 0 picks a free one"},
-			&cli.IntFlag{Name: "console-port", Value: 8092, Usage: "`PORT` of the web console, served by the first broker; 0 disables it"},
-			&cli.IntFlag{Name: "brokers", Value: 1, Usage: "number of brokers; several run in a process each, except with --temporary"},
+			&cli.StringFlag{Name: "data", Value: quickstartfile.DefaultData, Usage: "data `DIR`, kept between runs with the brokers, ports and overrides of its cluster"},
+			&cli.IntFlag{Name: "port", Value: defaultPort, Usage: "`PORT` of the first broker; further brokers use the next ports; 0 picks free ones"},
+			&cli.IntFlag{Name: "zookeeper-port", Value: defaultZooKeeperPort, Usage: "`PORT` of ZooKeeper; 0 picks a free one"},
+			&cli.IntFlag{Name: "console-port", Value: defaultConsolePort, Usage: "`PORT` of the web console; 0 disables it"},
+			&cli.IntFlag{Name: "brokers", Value: 1, Usage: "number of brokers to start; they run in a process each, except with --temporary"},
 			&cli.BoolFlag{Name: "tiered-storage",
 				Usage: "turn on tiered storage, with a directory in --data as the remote store; it stays on"},
 			&cli.GenericFlag{Name: "topic", Value: &native.Repeated{}, Usage: "create the topic `" + topicForm + "` unless it exists; repeatable"},
 			&cli.GenericFlag{Name: "override", Value: &native.Repeated{}, Usage: "set a config of all brokers with `KEY=VALUE`; repeatable"},
+			&cli.GenericFlag{Name: "forget-override", Value: &native.Repeated{}, Usage: "remove the override of `KEY` that an earlier run has set; repeatable"},
 			&cli.BoolFlag{Name: "temporary", Usage: "for tests: start empty and remove the data at the end; all ports default to 0"},
-			&cli.BoolFlag{Name: "faults", Usage: "accept the subcommands, which break the cluster on purpose; needs --temporary"},
+			&cli.BoolFlag{Name: "faults", Usage: "let a cluster with --temporary accept the subcommands, which break it on purpose"},
 			&cli.BoolFlag{Name: "stop-with-stdin", Usage: "stop when standard input is closed, as it is when the parent process dies"},
 			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Value: "text",
 				Usage: "text, or json: one line on standard output when the cluster is ready, and all else on standard error"},
@@ -57,15 +59,8 @@ func quickstartCommand() *cli.Command {
 }
 
 func readQuickstart(c *cli.Context) (q quickstart, err error) {
-	port := func(flag string) int {
-		if c.Bool("temporary") && !c.IsSet(flag) {
-			return 0
-		}
-		return c.Int(flag)
-	}
 	q = quickstart{
-		data: c.String("data"), brokers: c.Int("brokers"), version: c.App.Version,
-		port: port("port"), zkPort: port("zookeeper-port"), consolePort: port("console-port"),
+		data: c.String("data"), version: c.App.Version,
 		temporary: c.Bool("temporary"), faults: c.Bool("faults"), tiered: c.Bool("tiered-storage"),
 	}
 	switch output := c.String("output"); {
@@ -73,12 +68,19 @@ func readQuickstart(c *cli.Context) (q quickstart, err error) {
 		return q, fmt.Errorf("unexpected argument %.100q: quickstart takes no arguments", c.Args().First())
 	case output != "text" && output != "json":
 		return q, fmt.Errorf("--output %.40q is neither text nor json", output)
-	case q.brokers < 1:
-		return q, fmt.Errorf("--brokers %d: must be at least 1", q.brokers)
+	case c.Int("brokers") < 1:
+		return q, fmt.Errorf("--brokers %d: must be at least 1", c.Int("brokers"))
+	case c.Int("brokers") > maxBrokers:
+		return q, fmt.Errorf("--brokers %d: must be at most %d", c.Int("brokers"), maxBrokers)
+	case q.data == "":
+		return q, errors.New("--data must name a directory")
 	case q.temporary && c.IsSet("data"):
 		return q, errors.New("--temporary cannot be combined with --data; TMPDIR sets the place of temporary data")
 	case q.faults && !q.temporary:
-		return q, errors.New("--faults needs --temporary")
+		return q, errors.New("--faults needs --temporary; stop-broker, crash-broker, restart-broker and add-broker work without it")
+	}
+	if err := q.readLayoutAndFlags(c); err != nil {
+		return q, err
 	}
 	// Brokers with tiered replicas do not start without their store.
 	if _, err := os.Stat(filepath.Join(q.data, remoteDir)); err == nil && !q.temporary {
@@ -89,15 +91,47 @@ func readQuickstart(c *cli.Context) (q quickstart, err error) {
 			return q, fmt.Errorf("--topic %.100q: %w", text, err)
 		}
 	}
-	if q.overrides, err = config.Read("", *c.Generic("override").(*native.Repeated)); err != nil {
-		return q, err
+	return q, nil
+}
+
+// maxBrokers is far more than one machine runs. Higher ids are those that brokers generate.
+const maxBrokers = 1000
+
+// readLayoutAndFlags sets the layout: that of the data directory, changed by the flags that are given.
+func (q *quickstart) readLayoutAndFlags(c *cli.Context) (err error) {
+	given := func(flag string) *int {
+		if !c.IsSet(flag) {
+			return nil
+		}
+		return new(c.Int(flag))
 	}
-	for _, key := range []string{"broker.id", "listeners", "advertised.listeners", "log.dir", "log.dirs", "zookeeper.connect"} {
-		if _, set := q.overrides[key]; set {
-			return q, fmt.Errorf("--override %s: the quickstart chooses ids, addresses and directories; use 'barnabas broker' to set them", key)
+	flags := layoutFlags{
+		brokers: given("brokers"), port: given("port"), zooKeeperPort: given("zookeeper-port"), consolePort: given("console-port"),
+		forget: *c.Generic("forget-override").(*native.Repeated),
+	}
+	if flags.overrides, err = config.Read("", *c.Generic("override").(*native.Repeated)); err != nil {
+		return err
+	}
+	stored := newLayout(0, 0, 0)
+	if !q.temporary {
+		if stored, err = readLayout(q.data); err != nil {
+			return err
 		}
 	}
-	return q, nil
+	if q.layout, err = stored.apply(flags, brokersWithData(q.data)); err != nil {
+		return err
+	}
+	q.storedOverrides = stored.Overrides
+	q.brokers = len(q.layout.Brokers)
+	if flags.brokers != nil {
+		q.brokers = *flags.brokers
+	}
+	for _, key := range []string{"broker.id", "listeners", "advertised.listeners", "log.dir", "log.dirs", "zookeeper.connect"} {
+		if _, set := q.layout.Overrides[key]; set {
+			return fmt.Errorf("--override %s: the quickstart chooses ids, addresses and directories; use 'barnabas broker' to set them", key)
+		}
+	}
+	return nil
 }
 
 const topicForm = "NAME[:PARTITIONS[:REPLICAS]][:KEY=VALUE...]"

@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,33 +22,39 @@ import (
 // clusterWait limits the wait for started brokers to form a cluster: a replica may have much to copy.
 const clusterWait = 30 * time.Second
 
-// finishStart waits for the started brokers, creates the topics and announces the cluster.
-func (q quickstart) finishStart(stopped context.Context, children []*child) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(q.addrs...), kgo.ClientID("barnabas"))
+// electionWait is the time that a replica outside the ISR gets to be elected as an eligible leader.
+// Metadata does not show whether it is eligible, and until then the partition would be reported offline.
+const electionWait = 2 * time.Second
+
+// expectation is the state of the cluster that the quickstart waits for.
+type expectation struct {
+	running, stopped []int // its own brokers; the user may run others
+	topics           []localcluster.Topic
+	// inSync asks for all live replicas in the ISRs. Only then does acks=all work at the first try.
+	inSync bool
+}
+
+// observation is the result of a wait.
+type observation struct {
+	view *kmsg.MetadataResponse // the last one that a broker has sent, or nil
+	late error                  // what did not come true in time
+}
+
+// connect returns a client of some of the brokers.
+func (q quickstart) connect(ids []int) (*kgo.Client, error) {
+	var seeds []string
+	for _, id := range ids {
+		seeds = append(seeds, q.addrs[id])
+	}
+	return kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ClientID("barnabas"))
+}
+
+func (q quickstart) createTopics(ctx context.Context, running []int) error {
+	client, err := q.connect(running)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	var late error
-	if q.brokers > 1 {
-		late = q.awaitCluster(stopped, client, nil)
-	}
-	if err = q.createTopics(stopped, client); err == nil && len(q.topics) > 0 {
-		late = q.awaitCluster(stopped, client, q.topics)
-	}
-	switch {
-	case stopped.Err() != nil:
-		return nil
-	case err != nil:
-		return err
-	case late != nil:
-		q.log.Warnf("The cluster is not ready after %v: %v", clusterWait, late)
-	}
-	q.announce(children)
-	return nil
-}
-
-func (q quickstart) createTopics(ctx context.Context, client *kgo.Client) error {
 	for _, t := range q.topics {
 		configs := map[string]*string{}
 		for key, value := range t.Configs {
@@ -59,48 +68,161 @@ func (q quickstart) createTopics(ctx context.Context, client *kgo.Client) error 
 	return nil
 }
 
-// awaitCluster waits until each broker lists all brokers and has them in the ISRs. Only then does
-// replication factor 3 or acks=all work at the first try.
-func (q quickstart) awaitCluster(stopped context.Context, client *kgo.Client, topics []localcluster.Topic) error {
-	ctx, cancel := context.WithTimeout(stopped, clusterWait)
+// awaitCluster waits until the metadata of each running broker meets an expectation.
+func (q quickstart) awaitCluster(ctx context.Context, want expectation) (seen observation) {
+	switch {
+	case len(want.running) == 0:
+		return observation{late: errors.New("no broker is running")}
+	case q.secured:
+		return observation{late: errors.New("the quickstart cannot connect to a listener with TLS or SASL")}
+	}
+	client, err := q.connect(want.running)
+	if err != nil {
+		return observation{late: err}
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, clusterWait)
 	defer cancel()
+	began := time.Now()
 	for _, broker := range client.SeedBrokers() {
 		for {
-			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+			view, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
 			if err == nil {
-				err = q.checkCluster(resp, topics)
+				seen.view = view
+				err = want.check(view)
+			}
+			if err == nil && time.Since(began) < electionWait && mayElect(view) {
+				err = errors.New("a partition may still get a leader")
 			}
 			if err == nil {
 				break
 			}
-			select {
-			case <-ctx.Done():
-				return err
-			case <-time.After(10 * time.Millisecond):
+			if ctx.Err() != nil {
+				seen.late = cmp.Or(seen.late, err) // the previous try has the reason, and this one the timeout
+				return seen
+			}
+			seen.late = err
+			time.Sleep(10 * time.Millisecond)
+		}
+		seen.late = nil
+	}
+	return seen
+}
+
+// check returns the first way in which a broker's metadata differs from the expectation.
+func (want expectation) check(view *kmsg.MetadataResponse) error {
+	live := liveBrokers(view)
+	for _, id := range want.running {
+		if !live.has(int32(id)) {
+			return fmt.Errorf("broker %d is not known to the controller", id)
+		}
+	}
+	for _, id := range want.stopped {
+		if live.has(int32(id)) {
+			return fmt.Errorf("broker %d is still registered", id)
+		}
+	}
+	if !live.has(view.ControllerID) {
+		return errors.New("there is no controller")
+	}
+	for _, topic := range want.topics {
+		if !slices.ContainsFunc(view.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == topic.Name }) {
+			return fmt.Errorf("topic %s is not known to all brokers", topic.Name)
+		}
+	}
+	for _, topic := range view.Topics {
+		for _, p := range topic.Partitions {
+			switch {
+			case live.has(p.Leader):
+				if want.inSync && slices.ContainsFunc(p.Replicas, func(id int32) bool { return live.has(id) && !slices.Contains(p.ISR, id) }) {
+					return fmt.Errorf("partition %s-%d is under-replicated", *topic.Topic, p.Partition)
+				}
+			case len(live.awaitedBy(p)) == 0:
+				return fmt.Errorf("partition %s-%d has no leader", *topic.Topic, p.Partition)
 			}
 		}
 	}
 	return nil
 }
 
-func (q quickstart) checkCluster(resp *kmsg.MetadataResponse, topics []localcluster.Topic) error {
-	for _, want := range topics {
-		if !slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == want.Name }) {
-			return fmt.Errorf("topic %s is not known to all brokers", want.Name)
-		}
-	}
-	if len(resp.Brokers) < q.brokers {
-		return fmt.Errorf("only %d of %d brokers are known to the controller", len(resp.Brokers), q.brokers)
-	}
-	for _, topic := range resp.Topics {
+// mayElect reports whether an offline partition has a replica on a live broker.
+func mayElect(view *kmsg.MetadataResponse) bool {
+	live := liveBrokers(view)
+	for _, topic := range view.Topics {
 		for _, p := range topic.Partitions {
-			if slices.ContainsFunc(p.Replicas, func(id int32) bool { return int(id) > q.brokers }) {
-				continue // it may wait for a broker of an earlier run
-			}
-			if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
-				return fmt.Errorf("partition %s-%d is offline or under-replicated", *topic.Topic, p.Partition)
+			if !live.has(p.Leader) && slices.ContainsFunc(p.Replicas, live.has) {
+				return true
 			}
 		}
 	}
-	return nil
+	return false
+}
+
+type brokerSet []int32
+
+func liveBrokers(view *kmsg.MetadataResponse) (live brokerSet) {
+	for _, b := range view.Brokers {
+		live = append(live, b.NodeID)
+	}
+	return live
+}
+
+func (s brokerSet) has(id int32) bool { return slices.Contains(s, id) }
+
+// awaitedBy returns the absent brokers that keep a partition without a leader offline. There are
+// none if a member of its ISR is live: an election is then due.
+func (s brokerSet) awaitedBy(p kmsg.MetadataResponseTopicPartition) []int32 {
+	switch {
+	case slices.ContainsFunc(p.ISR, s.has):
+		return nil
+	case len(p.ISR) > 0:
+		return p.ISR
+	}
+	return slices.DeleteFunc(slices.Clone(p.Replicas), s.has)
+}
+
+// problem says which partitions are offline and why, or what else is not as expected. It is "" if
+// all is well. restart returns the command that starts one of the quickstart's stopped brokers.
+func (seen observation) problem(stopped []int, restart func(id int) string) string {
+	if seen.view == nil {
+		return fmt.Sprintf("the state of the partitions is unknown: %v", seen.late)
+	}
+	live := liveBrokers(seen.view)
+	var total, offline int
+	awaited := map[int]bool{}
+	for _, topic := range seen.view.Topics {
+		for _, p := range topic.Partitions {
+			total++
+			if live.has(p.Leader) {
+				continue
+			}
+			offline++
+			for _, id := range live.awaitedBy(p) {
+				awaited[int(id)] = true
+			}
+		}
+	}
+	var parts []string
+	if offline > 0 {
+		parts = append(parts, fmt.Sprintf("%d of %d partitions are offline", offline, total))
+	}
+	ids := slices.Sorted(maps.Keys(awaited))
+	if len(ids) > 0 {
+		parts[0] += ", because their in-sync replicas are on brokers that are not running: " + joinIDs(ids)
+	}
+	if at := slices.IndexFunc(ids, func(id int) bool { return slices.Contains(stopped, id) }); at >= 0 {
+		parts = append(parts, fmt.Sprintf("start broker %d with: %s", ids[at], restart(ids[at])))
+	}
+	if seen.late != nil {
+		parts = append(parts, fmt.Sprintf("after %v, %v; 'barnabas doctor' looks for the cause", clusterWait, seen.late))
+	}
+	return strings.Join(parts, "; ")
+}
+
+func joinIDs(ids []int) string {
+	var words []string
+	for _, id := range ids {
+		words = append(words, strconv.Itoa(id))
+	}
+	return strings.Join(words, ", ")
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,6 @@ import (
 
 	"barnabas/internal/app/faultcontrol"
 	"barnabas/internal/app/localcluster"
-	"barnabas/internal/app/standalone"
 )
 
 // runTemporary runs all brokers in this process, on data that is removed when it ends.
@@ -29,9 +29,9 @@ func (q quickstart) runTemporary() (err error) {
 		return err
 	}
 	cluster, err := localcluster.Start(stopped, localcluster.Config{
-		Brokers: q.brokers, Port: q.port, ZooKeeperPort: q.zkPort, Configs: q.chosenConfigs, Topics: q.topics, Version: q.version,
+		Brokers: q.brokers, Port: q.layout.Brokers[0].Port, ZooKeeperPort: q.layout.ZooKeeperPort,
+		Configs: q.chosenConfigs, Topics: q.topics, Version: q.version,
 		Log: func(int) io.Writer { return os.Stderr }, LogLevel: temporaryLogLevel(),
-		ServeConsole: standalone.ServeConsole,
 	})
 	if err != nil {
 		if stopped.Err() != nil {
@@ -39,13 +39,15 @@ func (q quickstart) runTemporary() (err error) {
 		}
 		return err
 	}
-	q.addrs, q.zkAddr = cluster.Addrs(), cluster.ZooKeeperAddr()
-	if q.faults {
-		if q.control, err = faultcontrol.Serve(stopped, cluster); err != nil {
-			return errors.Join(err, cluster.Close())
-		}
+	q.zkAddr = cluster.ZooKeeperAddr()
+	for i, address := range cluster.Addrs() {
+		q.addrs[i+1] = address
 	}
-	q.announce(nil)
+	access, err := q.openTemporary(stopped, cluster)
+	if err != nil {
+		return errors.Join(err, cluster.Close())
+	}
+	q.announce(nil, "")
 	select {
 	case <-stopped.Done():
 	case <-cluster.Failed():
@@ -54,7 +56,22 @@ func (q quickstart) runTemporary() (err error) {
 	if q.readyLine == nil {
 		fmt.Println("Stopping; the data is removed")
 	}
-	return cluster.Close()
+	return errors.Join(access.close(), cluster.Close())
+}
+
+// openTemporary opens the access points of a temporary cluster. It takes commands only with --faults.
+func (q *quickstart) openTemporary(stopped context.Context, cluster *localcluster.Cluster) (_ *accessPoints, err error) {
+	access := &accessPoints{log: q.log}
+	if q.faults {
+		if q.control, err = faultcontrol.Serve(stopped, faultcontrol.ForCluster(cluster, access.addBroker)); err != nil {
+			return nil, err
+		}
+	}
+	access.publish(q.data, q.control, q.addresses())
+	if err := access.serveConsole(*q); err != nil {
+		return nil, errors.Join(err, access.close())
+	}
+	return access, nil
 }
 
 func temporaryLogLevel() logrus.Level {

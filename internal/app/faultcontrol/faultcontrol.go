@@ -1,4 +1,5 @@
-// Package faultcontrol carries the commands that break a quickstart's cluster on purpose.
+// Package faultcontrol carries the commands that change a running quickstart's cluster, or break it
+// on purpose.
 //
 // A connection has one request and one response, both JSON. The server listens on loopback, and
 // its address ends with a random token that each request must repeat. A web page can send only
@@ -16,11 +17,9 @@ import (
 	"net"
 	"net/netip"
 	"strings"
-	"sync"
 	"time"
 
 	"barnabas/internal/app/faults"
-	"barnabas/internal/app/localcluster"
 )
 
 const (
@@ -36,9 +35,15 @@ const (
 	StopBroker    = "stop-broker"
 	CrashBroker   = "crash-broker"
 	RestartBroker = "restart-broker"
+	AddBroker     = "add-broker"
 	Leader        = "leader"
 	Coordinator   = "coordinator"
 )
+
+// ChangesBrokers reports whether an action is one that a quickstart with a process for each broker has.
+func ChangesBrokers(action string) bool {
+	return action == StopBroker || action == CrashBroker || action == RestartBroker || action == AddBroker
+}
 
 // Request is one command.
 type Request struct {
@@ -48,29 +53,36 @@ type Request struct {
 	Name          string // of a topic or a group
 	Partition     int
 	MoveTo        *int // the new leader or coordinator
+	Port          *int // of a new broker; nil: the next one
 }
 
+// Result is what a command prints.
+type Result struct {
+	Number *int   // an id or a count, for standard output
+	Note   string // for standard error
+}
+
+// Handler runs a request that has the right token. It is called from several goroutines.
+type Handler func(context.Context, Request) (Result, error)
+
 type response struct {
-	Number *int
-	Error  string
+	Result
+	Error string
 }
 
 type server struct {
-	cluster *localcluster.Cluster
-	token   string
-
-	mu    sync.Mutex
-	added []*faults.Fault // the first has id 1
+	handle Handler
+	token  string
 }
 
-// Serve takes commands for a cluster until ctx ends, and returns the address for Send.
-func Serve(ctx context.Context, cluster *localcluster.Cluster) (address string, err error) {
+// Serve takes commands until ctx ends, and returns the address for Send.
+func Serve(ctx context.Context, handle Handler) (address string, err error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
 	}
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
-	s := &server{cluster: cluster, token: rand.Text()}
+	s := &server{handle: handle, token: rand.Text()}
 	go func() {
 		for ctx.Err() == nil {
 			if conn, err := listener.Accept(); err == nil {
@@ -92,76 +104,30 @@ func (s *server) respond(ctx context.Context, conn net.Conn) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	number, err := s.apply(ctx, req)
-	resp := response{Number: number}
+	result, err := s.apply(ctx, req)
+	resp := response{Result: result}
 	if err != nil {
 		resp = response{Error: err.Error()}
 	}
 	_ = json.NewEncoder(conn).Encode(resp) // the client reports a missing response
 }
 
-func (s *server) apply(ctx context.Context, req Request) (*int, error) {
+func (s *server) apply(ctx context.Context, req Request) (Result, error) {
 	if subtle.ConstantTimeCompare([]byte(req.Token), []byte(s.token)) != 1 {
-		return nil, errors.New("the token in the control address is not this quickstart's")
+		return Result{}, errors.New("the token in the control address is not this quickstart's")
 	}
-	number := func(n int, err error) (*int, error) { return &n, err }
-	switch c := s.cluster; req.Action {
-	case AddFault:
-		return number(s.add(req.Rule))
-	case FaultHits:
-		return number(s.hits(req.ID))
-	case ClearFaults:
-		c.Faults().Clear()
-		return nil, nil
-	case StopBroker:
-		return nil, c.Stop(ctx, req.ID)
-	case CrashBroker:
-		return nil, c.Crash(ctx, req.ID)
-	case RestartBroker:
-		return nil, c.Restart(ctx, req.ID)
-	case Leader:
-		if req.MoveTo != nil {
-			return req.MoveTo, c.MoveLeader(ctx, req.Name, req.Partition, *req.MoveTo)
-		}
-		return number(c.Leader(req.Name, req.Partition))
-	case Coordinator:
-		if req.MoveTo != nil {
-			return req.MoveTo, c.MoveCoordinator(ctx, req.Name, *req.MoveTo)
-		}
-		return number(c.Coordinator(req.Name))
-	}
-	return nil, fmt.Errorf("this quickstart has no command %.40q", req.Action)
+	return s.handle(ctx, req)
 }
 
-func (s *server) add(rule faults.Rule) (id int, err error) {
-	fault, err := s.cluster.Faults().Add(rule)
-	if err != nil {
-		return 0, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.added = append(s.added, fault)
-	return len(s.added), nil
-}
-
-func (s *server) hits(id int) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if id < 1 || id > len(s.added) {
-		return 0, fmt.Errorf("there is no fault %d; %s prints a fault's id", id, AddFault)
-	}
-	return s.added[id-1].Hits(), nil
-}
-
-// Send runs a command, and returns its result: an id, a count, or nil.
-func Send(address string, req Request) (*int, error) {
+// Send runs a command.
+func Send(address string, req Request) (Result, error) {
 	address, req.Token, _ = strings.Cut(address, "/")
 	if at, err := netip.ParseAddrPort(address); err != nil || !at.Addr().IsLoopback() || req.Token == "" {
-		return nil, errors.New("--control or BARNABAS_CONTROL must be the 127.0.0.1:PORT/TOKEN that 'barnabas quickstart --temporary --faults' prints")
+		return Result{}, errors.New("--control or BARNABAS_CONTROL must be the 127.0.0.1:PORT/TOKEN that 'barnabas quickstart --temporary --faults' prints")
 	}
 	conn, err := net.DialTimeout("tcp", address, timeout)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach the quickstart: %w", err)
+		return Result{}, fmt.Errorf("cannot reach the quickstart: %w", err)
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(2 * timeout))
@@ -170,10 +136,10 @@ func Send(address string, req Request) (*int, error) {
 		err = json.NewDecoder(io.LimitReader(conn, maxMessageBytes)).Decode(&resp)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("no response from a quickstart at %s: %w", address, err)
+		return Result{}, fmt.Errorf("no response from a quickstart at %s: %w", address, err)
 	}
 	if resp.Error != "" {
-		return nil, errors.New(resp.Error)
+		return Result{}, errors.New(resp.Error)
 	}
-	return resp.Number, nil
+	return resp.Result, nil
 }

@@ -9,10 +9,9 @@ import (
 
 // Set holds the faults of one cluster. A request is hit by the oldest one that matches it.
 type Set struct {
+	mu      sync.Mutex
 	brokers int
-
-	mu     sync.Mutex
-	faults []*Fault // with those that have reached their count, which may still delay requests
+	faults  []*Fault // with those that have reached their count, which may still delay requests
 }
 
 // Fault is a rule in a Set.
@@ -29,15 +28,22 @@ type Fault struct {
 // NewSet returns the empty set of a cluster whose broker ids go from 1 to brokers.
 func NewSet(brokers int) *Set { return &Set{brokers: brokers} }
 
+// AddBroker lets rules name one more broker.
+func (s *Set) AddBroker() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.brokers++
+}
+
 // Add puts a rule in force for the requests that arrive from now on.
 func (s *Set) Add(r Rule) (*Fault, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	key, code, err := r.parse(s.brokers)
 	if err != nil {
 		return nil, err
 	}
 	f := &Fault{Rule: r, set: s, key: key, code: code, removed: make(chan struct{})}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.faults = append(s.faults, f)
 	return f, nil
 }

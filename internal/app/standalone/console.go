@@ -35,6 +35,15 @@ func consoleAccess(v *config.Values) (access console.Config, err error) {
 
 // ServeConsole serves a broker's console at barnabas.console.listener.
 func ServeConsole(setup node.ConsoleSetup) (io.Closer, error) {
+	server, err := OpenConsole(setup)
+	if err != nil {
+		return nil, err
+	}
+	return server, nil
+}
+
+// OpenConsole is ServeConsole for a caller outside the broker. Its Bootstrap may list several brokers.
+func OpenConsole(setup node.ConsoleSetup) (*webconsole.Server, error) {
 	access, err := consoleAccess(setup.Values)
 	if err != nil {
 		return nil, err
@@ -51,7 +60,7 @@ func ServeConsole(setup node.ConsoleSetup) (io.Closer, error) {
 	cfg.PathPrefix = access.PathPrefix
 	cfg.Proxy = access.Proxy
 	client, err := kgo.NewClient(slices.Concat(
-		[]kgo.Opt{kgo.ClientID(webconsole.ClientID), kgo.SeedBrokers(setup.Bootstrap)},
+		[]kgo.Opt{kgo.ClientID(webconsole.ClientID), kgo.SeedBrokers(strings.Split(setup.Bootstrap, ",")...)},
 		webconsole.ClientOptions(),
 		securityOptions(setup.Security),
 	)...)

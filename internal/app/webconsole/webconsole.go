@@ -85,6 +85,17 @@ func (s *Server) serve(configs []console.Config) (_ *Server, err error) {
 	return s, nil
 }
 
+// SetSeeds replaces the bootstrap brokers of a console for one cluster. A client that is rarely used
+// may know no others.
+func (s *Server) SetSeeds(addresses []string) error {
+	for _, client := range s.clients {
+		if err := client.UpdateSeedBrokers(addresses...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *Server) closeClients() {
 	for _, client := range s.clients {
 		client.Close()
