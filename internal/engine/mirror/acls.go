@@ -4,10 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/acl"
 	"barnabas/internal/mirrors"
@@ -16,7 +12,8 @@ import (
 // sourceACLs is a complete list, which may be empty.
 type sourceACLs struct{ all []acl.Binding }
 
-// readACLs returns nil unless the mirror copies ACLs and could read them.
+// readACLs returns the source's ACLs, or nil if the mirror does not copy ACLs. It also returns nil, and
+// notes a failure, if they cannot be read or this cluster has no authorizer.
 func (p *pass) readACLs() *sourceACLs {
 	if !p.mirror.ACLs {
 		return nil
@@ -33,126 +30,61 @@ func (p *pass) readACLs() *sourceACLs {
 	return &sourceACLs{all}
 }
 
-// concerns reports whether the clients of mirrored topics may need an ACL. Rights on the cluster are not
-// copied, except the one that old idempotent producers need.
-func (p *pass) concerns(b acl.Binding, following []string) bool {
-	literal := b.Type == kmsg.ACLResourcePatternTypeLiteral
-	switch {
-	case b.Operation > kmsg.ACLOperationIdempotentWrite: // of later releases; no request here needs them
-		return false
-	case b.Resource == kmsg.ACLResourceTypeTopic:
-		i, found := slices.BinarySearch(following, b.Name)
-		return found || literal && b.Name == acl.Wildcard || !literal && i < len(following) && strings.HasPrefix(following[i], b.Name)
-	case b.Resource == kmsg.ACLResourceTypeGroup:
-		return !literal || b.Name == acl.Wildcard || p.filter.Group(b.Name)
-	case b.Resource == kmsg.ACLResourceTypeCluster:
-		return b.Operation == kmsg.ACLOperationIdempotentWrite
-	}
-	return b.Resource == kmsg.ACLResourceTypeTransactionalId
-}
-
-func aclDigest(b acl.Binding) string {
-	return mirrors.Digest(fmt.Sprintf("%d %d %q %q %q %d %d", b.Resource, b.Type, b.Name, b.Principal, b.Host, b.Operation, b.Permission))
-}
-
-// syncACLs creates the source's ACLs, and deletes those that it has created and the source has revoked.
+// syncACLs carries out planACLs: it creates the source's ACLs here, and deletes those that it has created
+// and the source has revoked. It does nothing if source is nil, or in a dry run.
 func (p *pass) syncACLs(source *sourceACLs) {
-	if source == nil || p.dry {
+	if source == nil || p.dryRun {
 		return
 	}
-	here, following, created := p.Cluster.ACLs(), namesOf(p.in(mirrors.Following)), setOf(p.mirror.CreatedACLs)
-	// Each pair has DENY and then ALLOW.
-	var missing, revoked [2][]acl.Binding
-	add := func(to *[2][]acl.Binding, b acl.Binding) {
-		if b.Permission == kmsg.ACLPermissionTypeDeny {
-			to[0] = append(to[0], b)
-		} else {
-			to[1] = append(to[1], b)
-		}
-	}
-	atSource, local := map[acl.Binding]bool{}, map[acl.Binding]bool{}
-	for _, b := range source.all {
-		atSource[b] = true
-	}
-	var owned []string
-	for _, b := range here.List() {
-		if local[b] = true; created[aclDigest(b)] {
-			if owned = append(owned, aclDigest(b)); !atSource[b] && p.concerns(b, following) {
-				add(&revoked, b)
-			}
-		}
-	}
-	for _, b := range source.all {
-		if !local[b] && p.concerns(b, following) {
-			add(&missing, b)
-			owned = append(owned, aclDigest(b))
-		}
-	}
-	// An ACL is recorded before it is created, and forgotten by the sync after its deletion.
-	fences := p.fencesAfter(slices.Concat(revoked[1], missing[0]), slices.Concat(missing[1], revoked[0]))
-	if slices.Sort(owned); !slices.Equal(owned, p.mirror.CreatedACLs) || !slices.Equal(fences, p.mirror.Fences) {
-		p.mirror.CreatedACLs, p.mirror.Fences = owned, fences
-		if err := p.save(); err != nil {
-			p.fail("", fmt.Errorf("cannot record the copied ACLs: %w", err))
-			return
-		}
+	here := p.Cluster.ACLs()
+	following := namesOf(p.inState(mirrors.Following))
+	concerns := func(b acl.Binding) bool { return aclConcerns(b, following, p.filter.Group) }
+	plan := planACLs(source.all, here.List(), p.mirror.CreatedACLs, concerns)
+	// An ACL is recorded before it is created, or it could never be revoked after a crash.
+	if err := p.recordACLs(plan); err != nil {
+		p.fail("", fmt.Errorf("cannot record the copied ACLs: %w", err))
+		return
 	}
 	// What restricts comes first, so that a failure never leaves more allowed than before or at the source.
-	apply := func(change func([]acl.Binding) error, verb string, bindings []acl.Binding) bool {
-		if len(bindings) == 0 {
-			return true
-		}
-		if err := change(bindings); err != nil {
-			p.fail("", fmt.Errorf("cannot copy the source's ACLs: %w", err))
-			return false
-		}
-		p.cfg.Logf("%s %d ACLs", verb, len(bindings))
+	revoked := p.changeACLs(here.Delete, "Deleted", plan.deleteAllows)
+	denied := p.changeACLs(here.Create, "Created", plan.createDenials)
+	if !revoked || !denied {
+		return
+	}
+	p.changeACLs(here.Create, "Created", plan.createAllows)
+	p.changeACLs(here.Delete, "Deleted", plan.deleteDenials)
+}
+
+// recordACLs stores in the mirror's znode which ACLs it owns under a plan, and its fences. It writes
+// nothing if both are unchanged.
+func (p *pass) recordACLs(plan aclPlan) error {
+	fences := fencesAfter(p.mirror, plan, p.Now())
+	if slices.Equal(plan.owned, p.mirror.CreatedACLs) && slices.Equal(fences, p.mirror.Fences) {
+		return nil
+	}
+	p.mirror.CreatedACLs = plan.owned
+	p.mirror.Fences = fences
+	return p.saveMirror()
+}
+
+// changeACLs calls change, which creates or deletes, for some ACLs, and logs that with a verb. It
+// returns false, and notes a failure, if change fails. Without ACLs it does nothing and returns true.
+func (p *pass) changeACLs(change func([]acl.Binding) error, verb string, bindings []acl.Binding) bool {
+	if len(bindings) == 0 {
 		return true
 	}
-	if revokedAllows := apply(here.Delete, "Deleted", revoked[1]); apply(here.Create, "Created", missing[0]) && revokedAllows {
-		apply(here.Create, "Created", missing[1])
-		apply(here.Delete, "Deleted", revoked[0])
+	if err := change(bindings); err != nil {
+		p.fail("", fmt.Errorf("cannot copy the source's ACLs: %w", err))
+		return false
 	}
+	p.cfg.Logf("%s %d ACLs", verb, len(bindings))
+	return true
 }
 
-// Operators stop the source's producers by ACL before a move. The mirror cannot tell that from a
-// revocation, so it copies the change, and a promotion within fenceAge names it.
-const (
-	fenceAge  = 24 * time.Hour
-	maxFences = 100
-)
-
-func (p *pass) recentFences() []mirrors.Fence {
-	return slices.DeleteFunc(slices.Clone(p.mirror.Fences), func(f mirrors.Fence) bool { return p.Now().Sub(time.UnixMilli(f.Time)) > fenceAge })
-}
-
-// fencesAfter returns the mirror's fences after the changes of one sync.
-func (p *pass) fencesAfter(restricting, allowing []acl.Binding) []mirrors.Fence {
-	fences := p.recentFences()
-	is := func(b acl.Binding) func(mirrors.Fence) bool {
-		digest := aclDigest(b)
-		return func(f mirrors.Fence) bool { return f.ACL == digest }
-	}
-	for _, b := range allowing {
-		fences = slices.DeleteFunc(fences, is(b))
-	}
-	for _, b := range restricting {
-		writes := b.Operation == kmsg.ACLOperationWrite || b.Operation == kmsg.ACLOperationAll && b.Resource != kmsg.ACLResourceTypeGroup
-		if first := len(p.mirror.CreatedACLs) == 0; first || !writes || slices.ContainsFunc(fences, is(b)) {
-			continue
-		}
-		change := "removed the ACL that allows"
-		if b.Permission == kmsg.ACLPermissionTypeDeny {
-			change = "added an ACL that denies"
-		}
-		text := fmt.Sprintf("%s %.200s Write on %s %.249s", change, b.Principal, strings.ToLower(b.Type.String()+" "+b.Resource.String()), b.Name)
-		fences = append(fences, mirrors.Fence{ACL: aclDigest(b), Text: text, Time: p.Now().UnixMilli()})
-	}
-	return fences[max(0, len(fences)-maxFences):]
-}
-
+// fenceWarnings returns a warning for each recent ACL change that took Write away at the source and was
+// copied, since it would stop the same producer here after a promotion.
 func (p *pass) fenceWarnings() (warnings []string) {
-	for _, f := range p.recentFences() {
+	for _, f := range recentFences(p.mirror, p.Now()) {
 		warnings = append(warnings, "the source has "+f.Text+", and the mirror has copied that; if it was only to stop a producer there, undo it here with 'barnabas acl'")
 	}
 	return warnings

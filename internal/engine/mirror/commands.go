@@ -16,20 +16,33 @@ import (
 	"barnabas/zkstate"
 )
 
-// Do carries out a command for the Coordinator's mirror. Call Sync soon afterwards.
+// Do carries out a command for the Coordinator's mirror. A failure is in the result's Code and Message.
+// Call Sync soon afterwards.
 func (c *Coordinator) Do(command mirrors.Command) *mirrors.Result {
 	r := &mirrors.Result{Verb: command.Verb}
-	if err := c.do(command, r); err != nil {
-		// What has no code is a failure of ZooKeeper, or a concurrent change there.
-		code, _ := errors.AsType[*kerr.Error](err)
-		if code == nil && (errors.Is(err, zkstate.ErrTooLarge) || errors.Is(err, zkstate.ErrNoAuth)) {
-			code = kerr.InvalidRequest
-		}
-		r.Code, r.Message, r.Done = cmp.Or(code, kerr.RequestTimedOut).Code, extension.Clip(err.Error()), false
+	err := c.do(command, r)
+	if err != nil {
+		r.Code = errorCode(err).Code
+		r.Message = extension.Clip(err.Error())
+		r.Done = false
 	}
 	return r
 }
 
+// errorCode returns the Kafka error with which a failed command responds. An error without one comes
+// from ZooKeeper. It counts as a timeout, after which clients retry, unless a retry cannot help.
+func errorCode(err error) *kerr.Error {
+	if code, found := errors.AsType[*kerr.Error](err); found {
+		return code
+	}
+	if errors.Is(err, zkstate.ErrTooLarge) || errors.Is(err, zkstate.ErrNoAuth) {
+		return kerr.InvalidRequest
+	}
+	return kerr.RequestTimedOut
+}
+
+// do checks that a command is valid and that its mirror and topics exist, and then runs its verb, which
+// fills r. CheckFailback always runs as a dry run.
 func (c *Coordinator) do(command mirrors.Command, r *mirrors.Result) error {
 	if err := command.Validate(); err != nil {
 		return refusal(kerr.InvalidRequest, "%v", err)
@@ -50,20 +63,27 @@ func (c *Coordinator) do(command mirrors.Command, r *mirrors.Result) error {
 	case mirrors.Create, mirrors.Update:
 		return p.define(*command.Definition, command.Verb == mirrors.Create, r)
 	case mirrors.Delete:
-		return p.delete()
+		return p.deleteMirror()
 	case mirrors.Promote, mirrors.Failover, mirrors.StartDrill, mirrors.EndDrill:
 		return p.changeTopics(command, r)
 	case mirrors.CheckFailback:
 		return p.checkFailback(r)
 	case mirrors.Resume:
-		r.Warnings = p.notCopied()
+		r.Warnings = p.notCopiedWarnings()
 	}
-	if paused := command.Verb == mirrors.Pause; p.mirror.Paused != paused {
+	return p.pauseOrResume(command, r)
+}
+
+// pauseOrResume stores whether the mirror is paused, if that changes. Only a Resume of a mirror that was
+// running accepts a loss: the leaders of a paused one report no stopped partitions.
+func (p *pass) pauseOrResume(command mirrors.Command, r *mirrors.Result) error {
+	paused := command.Verb == mirrors.Pause
+	if p.mirror.Paused != paused {
 		if command.AcceptLoss {
 			r.Warnings = append(r.Warnings, "the mirror was paused, so its leaders have yet to find the stopped partitions; repeat the command")
 		}
 		p.mirror.Paused = paused
-		return p.save()
+		return p.saveMirror()
 	}
 	if command.AcceptLoss {
 		return p.acceptLoss(command.Topics, r)
@@ -71,7 +91,8 @@ func (c *Coordinator) do(command mirrors.Command, r *mirrors.Result) error {
 	return nil
 }
 
-// changeTopics is one attempt of a command that makes topics writable, or ends their drill.
+// changeTopics is one attempt of a command that makes topics writable, or ends their drill. It first
+// adds the dead-letter topics that go with the named ones, and says so in r's warnings.
 func (p *pass) changeTopics(command mirrors.Command, r *mirrors.Result) error {
 	topics, included, err := p.withDeadLetterTopics(command)
 	if err != nil {
@@ -87,11 +108,13 @@ func (p *pass) changeTopics(command mirrors.Command, r *mirrors.Result) error {
 	return err
 }
 
-// notCopied warns of the selected topics that no Create, Update or Resume makes the mirror copy again.
-func (p *pass) notCopied() (warnings []string) {
+// notCopiedWarnings returns warnings about the selected topics that no Create, Update or Resume makes
+// the mirror copy again: those that were promoted or failed over, and those in a drill.
+func (p *pass) notCopiedWarnings() (warnings []string) {
 	const advice = "; 'barnabas mirror drill' is a failover that can be undone"
 	switch n := len(p.mirror.Promoted); {
-	case p.mirror.Source.Backup != nil:
+	case p.restoresBackup():
+		// A restore always ends with a promotion.
 	case p.mirror.Finished:
 		warnings = append(warnings, fmt.Sprintf("mirror %s was promoted or failed over, and copies nothing. To copy again, delete it and its topics here, "+
 			"and create it anew%s", p.cfg.Name, advice))
@@ -105,26 +128,25 @@ func (p *pass) notCopied() (warnings []string) {
 			}
 		}
 	}
-	if drills := p.where(mirrors.Command{}, (*copied).InDrill); len(drills) > 0 {
+	if drills := p.selectTopics(nil, (*topicCopy).InDrill); len(drills) > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d topics are in a drill, and are not copied until 'barnabas mirror drill end %s'", len(drills), p.cfg.Name))
 	}
-	return listed(warnings)
+	return capList(warnings)
 }
 
-// define checks a definition, and stores it.
+// define carries out Create or Update: it checks a definition against both clusters, and stores it with
+// its secrets encrypted. It stores nothing if r gets a problem, or in a dry run. A Create of a mirror
+// that exists succeeds only with the same definition, so that it can be repeated.
 func (p *pass) define(d mirrors.Definition, create bool, r *mirrors.Result) (err error) {
 	exists := p.mirror != nil
-	if create && exists {
-		stored := mirrors.Mirror{Definition: p.mirror.Definition}
-		stored.Source, err = p.cfg.Secrets.Decrypt(stored.Source)
-		if err != nil || !slices.Equal(stored.Encode(), (&mirrors.Mirror{Definition: d}).Encode()) {
-			return refusal(kerr.InvalidRequest, "mirror %s exists with another definition; update it instead", d.Name)
-		}
+	if create && exists && !p.hasDefinition(d) {
+		return refusal(kerr.InvalidRequest, "mirror %s exists with another definition; update it instead", d.Name)
 	}
 	if !exists {
 		p.mirror = &mirrors.Mirror{Version: mirrors.MirrorVersion}
 	}
-	if d.Source, err = p.cfg.Secrets.Encrypt(d.Source); err != nil {
+	d.Source, err = p.cfg.Secrets.Encrypt(d.Source)
+	if err != nil {
 		return refusal(kerr.InvalidRequest, "%v", err)
 	}
 	if exists && !reflect.DeepEqual(p.mirror.Source.Backup, d.Source.Backup) {
@@ -132,32 +154,56 @@ func (p *pass) define(d mirrors.Definition, create bool, r *mirrors.Result) (err
 	}
 	p.mirror.Definition = d
 	p.filter, _ = d.Filter() // validated
-	if err := p.check(!exists, r); err != nil {
+	if err := p.checkDefinition(!exists, r); err != nil {
 		return err
 	}
-	for _, f := range listed(p.failures) {
+	for _, f := range capList(p.failures) {
 		r.Problems = append(r.Problems, f.String())
 	}
 	switch {
 	case len(r.Problems) > 0:
 		return refusal(kerr.InvalidRequest, "nothing was stored; the first of %d problems: %s", len(p.failures), r.Problems[0])
 	case exists:
-		p.configsAt = p.Now().AddDate(-1, 0, 0)
-		p.missingAt = p.configsAt
-		return p.save()
-	case p.dry:
+		// The next sync reads the configs and checks what is missing, however recently that was done.
+		longAgo := p.Now().AddDate(-1, 0, 0)
+		p.configsAt = longAgo
+		p.missingAt = longAgo
+		return p.saveMirror()
+	case p.dryRun:
 		return nil
 	}
+	return p.createMirror()
+}
+
+// hasDefinition reports whether the stored mirror has the definition d, whose secrets are not
+// encrypted. It is false if the stored secrets cannot be decrypted.
+func (p *pass) hasDefinition(d mirrors.Definition) bool {
+	source, err := p.cfg.Secrets.Decrypt(p.mirror.Source)
+	if err != nil {
+		return false
+	}
+	stored := mirrors.Mirror{Definition: p.mirror.Definition}
+	stored.Source = source
+	given := mirrors.Mirror{Definition: d}
+	return slices.Equal(stored.Encode(), given.Encode())
+}
+
+// createMirror creates the znode of p.mirror if this broker is still the controller. It first creates
+// the parent znodes that all mirrors share, if they are missing.
+func (p *pass) createMirror() error {
 	for _, root := range []string{mirrors.TopicsRoot, mirrors.PromotedRoot, mirrors.Root} {
-		if err := p.Multi(zkstate.Create(root, nil)); err != nil && !errors.Is(err, zkstate.ErrNodeExists) {
+		err := p.Multi(zkstate.Create(root, nil))
+		if err != nil && !errors.Is(err, zkstate.ErrNodeExists) {
 			return err
 		}
 	}
-	return p.Multi(zkstate.Check(zkstate.ControllerEpochPath, p.fence), zkstate.Create(mirrors.Path(d.Name), p.mirror.Encode()))
+	return p.Multi(p.checkEpochOp(), zkstate.Create(mirrors.Path(p.mirror.Name), p.mirror.Encode()))
 }
 
-// check notes as failures what would keep p.mirror from working. Its error is ZooKeeper's.
-func (p *pass) check(isNew bool, r *mirrors.Result) error {
+// checkDefinition notes as failures what would keep p.mirror from working, in either cluster. It sets
+// the mirror's source cluster id and number of brokers, and lists its topics, groups, conflicts and
+// warnings in r. A conflict is a failure only if the mirror is new. Its error is ZooKeeper's.
+func (p *pass) checkDefinition(isNew bool, r *mirrors.Result) error {
 	if !p.cfg.TopicIDs {
 		p.fail("", errors.New("a mirror needs topic ids, so inter.broker.protocol.version must be 2.8 or later"))
 	}
@@ -165,34 +211,15 @@ func (p *pass) check(isNew bool, r *mirrors.Result) error {
 		p.fail("", err)
 		return nil
 	}
-	r.SourceCluster, p.mirror.SourceCluster = p.metadata.ClusterID, p.metadata.ClusterID
+	r.SourceCluster = p.metadata.ClusterID
+	p.mirror.SourceCluster = p.metadata.ClusterID
 	brokers, err := liveBrokers(p)
 	if err != nil {
 		return err
 	}
-	// An outage on either side must not keep an update from changing a password.
-	outage := func(err error) {
-		if isNew {
-			p.fail("", err)
-		} else if err != nil {
-			r.Warnings = append(r.Warnings, extension.Clip(err.Error()))
-		}
-	}
 	p.mirror.Brokers = p.countBrokers(brokers)
-	probes := p.Ask(mirrors.PeerRequest{Probe: &p.mirror.Source})
-	for _, b := range brokers {
-		if probe := probes[b.ID]; probe.Error != "" || probe.SourceCluster == "" {
-			err := fmt.Errorf("broker %d cannot use the source: %s", b.ID, cmp.Or(probe.Error, "it has only just registered"))
-			if probe.Silent() || probe.Error == "" || probe.SourceCluster == r.SourceCluster {
-				outage(err)
-			} else {
-				p.fail("", err)
-			}
-		} else if probe.SourceCluster != r.SourceCluster {
-			p.fail("", fmt.Errorf("broker %d finds cluster %s at the source's address, not %s", b.ID, probe.SourceCluster, r.SourceCluster))
-		}
-	}
-	outage(p.checkBrokers()) // a probe makes a broker declare that it knows mirrors
+	p.probeSource(brokers, isNew, r)
+	p.noteOutage(p.checkBrokers(), isNew, r) // a probe makes a broker declare that it knows mirrors
 	if rf := int(p.mirror.ReplicationFactor); rf > p.mirror.Brokers {
 		p.fail("", fmt.Errorf("the replication factor is %d, and %d brokers are registered", rf, len(brokers)))
 	}
@@ -200,46 +227,84 @@ func (p *pass) check(isNew bool, r *mirrors.Result) error {
 	if err != nil {
 		return err
 	}
-	if r.Conflicts = listed(p.result.Conflicts); isNew {
+	r.Conflicts = capList(p.result.Conflicts)
+	if isNew {
 		for _, c := range r.Conflicts {
 			p.fail(c.Name, fmt.Errorf("%s; exclude it", c.Reason))
 		}
 	}
 	p.checkTopics(slices.Concat(p.topics, candidates), r)
 	p.addDivergence(r.Topics)
-	r.Warnings = append(r.Warnings, p.notCopied()...)
+	r.Warnings = append(r.Warnings, p.notCopiedWarnings()...)
 	r.Warnings = append(r.Warnings, missingRacks(brokers)...)
 	groups, err := p.source.Groups(p.filter.Group, false)
 	if err != nil {
-		outage(fmt.Errorf("cannot read the source's group offsets: %w", err))
+		p.noteOutage(fmt.Errorf("cannot read the source's group offsets: %w", err), isNew, r)
 	}
 	selected := setOf(namesOf(slices.Concat(p.topics, candidates)))
-	for _, g := range p.servedHere(groups) {
-		if slices.ContainsFunc(g.Offsets, func(o mirrors.Offset) bool { return selected[o.Topic] }) {
-			r.Groups = append(r.Groups, g.Group)
-		}
-	}
-	slices.Sort(r.Groups)
-	r.Groups = listed(r.Groups)
-	if p.mirror.Source.Backup != nil {
+	r.Groups = capList(groupsWithOffsets(p.servedHere(groups), selected))
+	if p.restoresBackup() { // the plan of a restore has its own warnings
 		return nil
 	}
-	refused := len(r.Conflicts) > 0 || slices.ContainsFunc(p.failures, func(f failure) bool { return f.topic != "" })
-	if len(r.Topics) == 0 && !refused {
-		r.Warnings = append(r.Warnings, "no topic is selected yet; the source hides those for which the account lacks Describe")
-	} else if len(r.Topics) > 0 && len(r.Groups) == 0 {
-		r.Warnings = append(r.Warnings, "no selected group has offsets yet; the source hides those for which the account lacks Describe")
-	}
+	p.warnOfEmptySelection(r)
 	p.warnOfUnmatched(groups, r)
 	p.warnOfShareGroups(groups, selected, r)
 	p.warnOfGroupTypes(groups, selected, r)
-	p.readACLs()
+	p.readACLs() // only for its failures
 	p.addMissing(candidates, groups, r)
 	return nil
 }
 
-// missingRacks warns of the mix of brokers that fails automatic placement. It is no reason to refuse a
-// mirror, since a rolling restart that adds racks ends it.
+// noteOutage notes an error that an outage of either cluster can cause. It is a failure for a new
+// mirror, and otherwise only a warning in r, so that an update can still change a password. A nil
+// error is ignored.
+func (p *pass) noteOutage(err error, isNew bool, r *mirrors.Result) {
+	switch {
+	case err == nil:
+	case isNew:
+		p.fail("", err)
+	default:
+		r.Warnings = append(r.Warnings, extension.Clip(err.Error()))
+	}
+}
+
+// probeSource has every live broker connect to the source with the mirror's definition. It notes each
+// that cannot, or that finds another cluster there than the coordinator has.
+func (p *pass) probeSource(brokers []admin.BrokerRack, isNew bool, r *mirrors.Result) {
+	probes := p.Ask(mirrors.PeerRequest{Probe: &p.mirror.Source})
+	for _, b := range brokers {
+		probe := probes[b.ID]
+		if probe.Error == "" && probe.SourceCluster != "" {
+			if probe.SourceCluster != r.SourceCluster {
+				p.fail("", fmt.Errorf("broker %d finds cluster %s at the source's address, not %s", b.ID, probe.SourceCluster, r.SourceCluster))
+			}
+			continue
+		}
+		err := fmt.Errorf("broker %d cannot use the source: %s", b.ID, cmp.Or(probe.Error, "it has only just registered"))
+		notProbed := probe.Silent() || probe.Error == ""
+		reachedPartly := probe.SourceCluster == r.SourceCluster // only some of the source's brokers have failed
+		if notProbed || reachedPartly {
+			p.noteOutage(err, isNew, r)
+		} else {
+			p.fail("", err)
+		}
+	}
+}
+
+// groupsWithOffsets returns the sorted names of the groups that have an offset for one of some topics.
+func groupsWithOffsets(groups []SourceGroup, topics map[string]bool) (names []string) {
+	for _, g := range groups {
+		if slices.ContainsFunc(g.Offsets, func(o mirrors.Offset) bool { return topics[o.Topic] }) {
+			names = append(names, g.Group)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// missingRacks returns a warning if some live brokers have a rack and others have none, which fails the
+// placement of new partitions. It is no reason to refuse a mirror, since a rolling restart that adds
+// racks ends it.
 func missingRacks(live []admin.BrokerRack) (warnings []string) {
 	var lacking []int32
 	for _, b := range live {
@@ -269,20 +334,27 @@ func (p *pass) countBrokers(live []admin.BrokerRack) int {
 	return len(ids)
 }
 
-// checkTopics lists topics in r, and checks the rights and configs of those that the source has.
-func (p *pass) checkTopics(topics []*copied, r *mirrors.Result) {
+// checkTopics lists the mirror's topics and the candidates in r, by name. For those that follow a topic
+// which the source has, it notes as failures a lack of the right to read, and configs that cannot be copied.
+func (p *pass) checkTopics(topics []*topicCopy, r *mirrors.Result) {
+	slices.SortFunc(topics, func(a, b *topicCopy) int { return cmp.Compare(a.name, b.name) })
 	var names []string
-	slices.SortFunc(topics, func(a, b *copied) int { return cmp.Compare(a.name, b.name) })
 	for _, t := range topics {
 		s, same := p.atSource(t)
-		row := mirrors.TopicResult{TopicStatus: mirrors.TopicStatus{Topic: t.name}, PartitionCount: int32(s.Partitions), Failback: t.FailbackEpoch > 0}
-		if p.topic(t.name) == t {
-			row.State, row.PartitionCount, row.Failback = t.State, int32(t.partitions()), false
+		row := mirrors.TopicResult{TopicStatus: mirrors.TopicStatus{Topic: t.name}}
+		if isCandidate := p.topic(t.name) != t; isCandidate {
+			row.PartitionCount = int32(s.Partitions)
+			row.Failback = t.FailbackEpoch > 0
+		} else {
+			row.State = t.State
+			row.PartitionCount = int32(t.partitions())
 		}
-		if r.Topics = append(r.Topics, row); !same || t.State != mirrors.Following {
+		r.Topics = append(r.Topics, row)
+		if !same || !t.follows() {
 			continue
 		}
-		if names = append(names, t.name); s.Unreadable {
+		names = append(names, t.name)
+		if s.Unreadable {
 			p.fail(t.name, errors.New("the source's account lacks Read on it"))
 		}
 	}
@@ -300,12 +372,15 @@ func (p *pass) checkTopics(topics []*copied, r *mirrors.Result) {
 	}
 }
 
-func (p *pass) delete() error {
-	if left := namesOf(slices.DeleteFunc(slices.Clone(p.topics), func(t *copied) bool { return t.State == mirrors.Promoted })); len(left) > 0 {
+// deleteMirror deletes the mirror's znode, and no topic. It is refused while a topic is not promoted,
+// since that would stay read-only for ever.
+func (p *pass) deleteMirror() error {
+	left := namesOf(filter(p.topics, func(t *topicCopy) bool { return t.State != mirrors.Promoted }))
+	if len(left) > 0 {
 		return refusal(kerr.InvalidRequest, "mirror %s has %d topics that are not promoted, such as %s; promote them, fail over, "+
 			"or pause the mirror and delete them", p.cfg.Name, len(left), strings.Join(left[:min(len(left), 3)], ", "))
 	}
-	if p.dry {
+	if p.dryRun {
 		return nil
 	}
 	// A later mirror of this name would take the promoted topics for its own, and never fail back to them.
@@ -314,21 +389,22 @@ func (p *pass) delete() error {
 		t.Mirror = ""
 		changes = append(changes, rewrite(t, "it no longer belongs to the mirror"))
 	}
-	if p.write(changes); len(p.failures) > 0 {
-		return p.firstFailure()
+	p.write(changes)
+	if err := p.firstFailure(); err != nil {
+		return err
 	}
-	return p.Multi(zkstate.Check(zkstate.ControllerEpochPath, p.fence), zkstate.Delete(mirrors.Path(p.cfg.Name), p.version))
+	return p.Multi(p.checkEpochOp(), zkstate.Delete(mirrors.Path(p.cfg.Name), p.version))
 }
 
-// acceptLoss writes the realignments that the stopped partitions of some topics ask for, and
-// removes their gaps.
+// acceptLoss carries out an operator's consent for the named topics, of which there is at least one: it
+// writes the realignments that their stopped partitions ask for, and removes their gaps. r lists those
+// partitions. It is refused if the source has recreated one of the topics, which no realignment can fix.
 func (p *pass) acceptLoss(names []string, r *mirrors.Result) error {
-	named := setOf(names)
-	topics := slices.DeleteFunc(p.in(mirrors.Following), func(t *copied) bool { return !named[t.name] })
-	p.ask(topics)
+	topics := p.followingAmong(names)
+	p.collectReports(topics)
 	for _, t := range topics {
-		row := p.row(t)
-		row.Partitions = slices.DeleteFunc(row.Partitions, func(s mirrors.PartitionStatus) bool { return s.Stop == nil && s.Gap == nil })
+		row := p.topicResult(t)
+		row.Partitions = filter(row.Partitions, func(s mirrors.PartitionStatus) bool { return s.Stop != nil || s.Gap != nil })
 		if slices.ContainsFunc(row.Partitions, func(s mirrors.PartitionStatus) bool { return s.Stop != nil && s.Stop.Realignment == nil }) {
 			return refusal(kerr.InvalidRequest, "topic %s was recreated at the source; delete it here to copy the new one, or fail over to keep the old", t.name)
 		}
@@ -341,7 +417,8 @@ func (p *pass) acceptLoss(names []string, r *mirrors.Result) error {
 	return p.firstFailure()
 }
 
-// firstFailure returns an error after which a command may be repeated, or nil.
+// firstFailure returns the first failure that the pass has noted, or nil. The error has no Kafka code,
+// so the client may repeat the command.
 func (p *pass) firstFailure() error {
 	if len(p.failures) == 0 {
 		return nil
@@ -349,6 +426,7 @@ func (p *pass) firstFailure() error {
 	return errors.New(p.failures[0].String())
 }
 
-func (p *pass) row(t *copied) mirrors.TopicResult {
+// topicResult describes a topic for a command's result, with the leaders' last reports.
+func (p *pass) topicResult(t *topicCopy) mirrors.TopicResult {
 	return mirrors.TopicResult{TopicStatus: topicStatus(t, p.statuses), PartitionCount: int32(t.partitions())}
 }

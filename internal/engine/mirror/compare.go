@@ -4,7 +4,6 @@ package mirror
 // only before a promotion can no application have changed the copy.
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -26,6 +25,9 @@ type sides struct {
 	lastKnown    comparison.Differences // what was missing when it was
 }
 
+// compare lists how this cluster's side differs from the source's. following says that the copies
+// still follow, so that being behind is no difference. If the source could not be asked, it says so
+// instead, with what was last known to be missing.
 func (s *sides) compare(following bool) comparison.Differences {
 	if s.err != nil {
 		return append(notCompared(s.err), s.lastKnown...)
@@ -33,43 +35,52 @@ func (s *sides) compare(following bool) comparison.Differences {
 	return comparison.Compare(s.source, s.here, comparison.Options{Live: true, Following: following, Source: s.reader})
 }
 
+// notCompared returns the one difference, of unknown effect, that says why there was no comparison.
 func notCompared(reason error) comparison.Differences {
 	return comparison.Differences{{Kind: comparison.EndOffset, Effect: comparison.Unknown,
 		Text: "offsets, group offsets, configs and access were not compared: " + reason.Error()}}
 }
 
-// localSide describes the copies as p.ask has found them.
-func (p *pass) localSide(topics []*copied) comparison.Side {
-	s := comparison.Side{Topics: map[string]comparison.Topic{}, GroupsErr: cmp.Or(p.partial, p.checkAllGroupsSeen())}
-	stored, err := readEach(p, topics, configPath)
+// localSide describes some copies for a comparison: their offsets and the groups' as p.collectReports
+// has found them, and their configs from ZooKeeper. What is not known is marked so.
+func (p *pass) localSide(topics []*topicCopy) comparison.Side {
+	s := comparison.Side{Topics: map[string]comparison.Topic{}, GroupsErr: p.checkAllGroupsSeen()}
+	stored, configsErr := readEach(p, topics, configPath)
 	var defaults map[string]string
 	if p.cfg.TopicDefaults != nil {
 		defaults = p.cfg.TopicDefaults()
 	}
-	for n, t := range topics {
-		to := comparison.Topic{Partitions: slices.Repeat([]comparison.Range{{Start: -1, End: -1}}, t.partitions()), FailedBack: t.FailbackEpoch > 0}
-		for i := range to.Partitions {
-			if status, known := p.status(t, int32(i)); known {
-				to.Partitions[i] = comparison.Range{Start: status.Start, End: status.End}
-			}
+	for i, t := range topics {
+		described := comparison.Topic{Partitions: p.localRanges(t), FailedBack: t.FailbackEpoch > 0}
+		if configsErr == nil {
+			described.Configs = effectiveConfigs(defaults, stored[i])
 		}
-		if err == nil {
-			to.Configs = effective(defaults, stored[n])
-		}
-		s.Topics[t.name] = to
+		s.Topics[t.name] = described
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(p.local), groupPartition.compare) {
-		offset := p.local[key].Offset
+	for _, key := range sortedGroupPartitions(p.localOffsets) {
+		offset := p.localOffsets[key].Offset
 		s.SetOffset(key.group, key.topic, key.partition, offset)
-		if o := p.offsets[key]; o != nil && o.settled && offset > o.offset {
+		// A group that has passed its settled offset of the source has consumed from the copy.
+		if o := p.sourceOffsets[key]; o != nil && o.settled && offset > o.offset {
 			s.Groups[key.group] = comparison.Group{Offsets: s.Groups[key.group].Offsets, Resumed: true}
 		}
 	}
 	return s
 }
 
-// effective returns nil if a topic's overrides are malformed.
-func effective(defaults map[string]string, stored zkstate.Result) map[string]string {
+// localRanges returns the start and end offsets of each partition of a copy. Both are -1 if its
+// leader has not reported.
+func (p *pass) localRanges(t *topicCopy) []comparison.Range {
+	ranges := slices.Repeat([]comparison.Range{{Start: -1, End: -1}}, t.partitions())
+	for _, s := range p.reports(t) {
+		ranges[s.Partition] = comparison.Range{Start: s.Start, End: s.End}
+	}
+	return ranges
+}
+
+// effectiveConfigs returns the defaults with a topic's stored overrides applied. A missing znode has no
+// overrides. It returns nil if the znode is malformed.
+func effectiveConfigs(defaults map[string]string, stored zkstate.Result) map[string]string {
 	overrides, err := zkstate.DecodeEntityConfig(stored.Data)
 	if err != nil && stored.Err == nil {
 		return nil
@@ -80,16 +91,19 @@ func effective(defaults map[string]string, stored zkstate.Result) map[string]str
 	return configs
 }
 
-// addSource completes sides that have the copies.
-func (p *pass) addSource(s *sides, topics []*copied, groups []SourceGroup, groupsErr error) {
+// addSource reads the source's side of some topics into s, and gives both sides their ACLs, users and
+// queues. s must have this cluster's side already. groupsErr says why groups may be incomplete.
+func (p *pass) addSource(s *sides, topics []*topicCopy, groups []SourceGroup, groupsErr error) {
 	s.source = p.sourceSide(topics, groups, groupsErr)
 	p.readAccess()
 	p.addClients(s, topics, groups)
 }
 
-// sourceSide reads the source's topics. What fails stays unknown.
-func (p *pass) sourceSide(topics []*copied, groups []SourceGroup, groupsErr error) comparison.Side {
-	s, counts := comparison.Side{Topics: map[string]comparison.Topic{}, GroupsErr: groupsErr}, map[string]int{}
+// sourceSide describes the source for a comparison: it reads the start offsets, end offsets and configs
+// of some topics, and adds the offsets of groups. What cannot be read stays unknown.
+func (p *pass) sourceSide(topics []*topicCopy, groups []SourceGroup, groupsErr error) comparison.Side {
+	s := comparison.Side{Topics: map[string]comparison.Topic{}, GroupsErr: groupsErr}
+	counts := map[string]int{}
 	for _, t := range topics {
 		if at, same := p.atSource(t); same {
 			counts[t.name] = at.Partitions
@@ -117,6 +131,7 @@ func (p *pass) sourceSide(topics []*copied, groups []SourceGroup, groupsErr erro
 	return s
 }
 
+// addOffsets adds to a side the offsets of those groups that can run in this cluster.
 func (p *pass) addOffsets(s *comparison.Side, groups []SourceGroup) {
 	for _, g := range p.servedHere(groups) {
 		for _, o := range g.Offsets {
@@ -125,7 +140,9 @@ func (p *pass) addOffsets(s *comparison.Side, groups []SourceGroup) {
 	}
 }
 
-// addFirstRetained asks the source whether it keeps the records that copies have deleted.
+// addFirstRetained sets FirstRetained on the source's side for the topics whose copy starts later than
+// the source's log. It asks the source for its first record that has not expired, which shows whether
+// the copy has deleted records too early.
 func (p *pass) addFirstRetained(s *sides) {
 	counts := map[int64]map[string]int{} // by timestamp, so that topics with one retention share a request
 	now := p.Now()
@@ -150,6 +167,7 @@ func (p *pass) addFirstRetained(s *sides) {
 	}
 }
 
+// startsLater reports whether any partition has a higher log start offset here than at the source.
 func startsLater(here, source comparison.Topic) bool {
 	for i := range min(len(here.Partitions), len(source.Partitions)) {
 		if here.Partitions[i].Start > source.Partitions[i].Start {
@@ -162,23 +180,25 @@ func startsLater(here, source comparison.Topic) bool {
 // clockMargin is how far the clocks of the brokers here may differ.
 const clockMargin = time.Minute
 
-// retainedSince returns the timestamp from which a topic's configs delete no record.
+// retainedSince returns the timestamp from which a topic's retention deletes no record at the time now.
+// It is 0 if all are kept. known is false if the configs do not tell.
 func retainedSince(configs map[string]string, now time.Time) (timestampMs int64, known bool) {
-	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
-	size, noSize := strconv.ParseInt(configs["retention.bytes"], 10, 64)
+	retentionMs, msErr := strconv.ParseInt(configs["retention.ms"], 10, 64)
+	retentionBytes, bytesErr := strconv.ParseInt(configs["retention.bytes"], 10, 64)
 	switch {
-	case err != nil:
+	case msErr != nil:
 		return 0, false
 	case !strings.Contains(configs["cleanup.policy"], "delete"):
 		return 0, true
-	case noSize == nil && size >= 0:
+	case bytesErr == nil && retentionBytes >= 0:
 		return 0, false // a record of any age may be over the size
-	case ms < 0:
+	case retentionMs < 0:
 		return 0, true
 	}
-	return max(0, now.Add(clockMargin).UnixMilli()-ms), true
+	return max(0, now.Add(clockMargin).UnixMilli()-retentionMs), true
 }
 
+// offsetAt returns a partition's entry in a list of offsets, or -1 if the list is too short.
 func offsetAt(offsets []int64, partition int) int64 {
 	if partition < len(offsets) {
 		return offsets[partition]
@@ -186,51 +206,85 @@ func offsetAt(offsets []int64, partition int) int64 {
 	return -1
 }
 
-// askAfterFailover completes the sides once the topics accept writes. It does not wait for a source
-// that the last sync has not reached.
-func (p *pass) askAfterFailover(topics []*copied, s *sides) {
-	if s.err = p.unreachable; s.err == nil {
+// askAfterFailover reads the source's side into s, once the topics of a failover accept writes. It does
+// not try a source that the last attempt has not reached. Without the source, s gets the error and
+// what was last known to be missing.
+func (p *pass) askAfterFailover(topics []*topicCopy, s *sides) {
+	s.err = p.unreachable
+	if s.err == nil {
 		s.err = p.connect(false)
 	}
-	if s.err == nil {
-		groups, err := p.source.Groups(p.filter.Group, false)
-		p.addSource(s, topics, groups, err)
-		p.addFirstRetained(s)
-	} else {
+	if s.err != nil {
 		s.lastKnown = p.lastKnownMissing(topics)
+		return
 	}
+	groups, err := p.source.Groups(p.filter.Group, false)
+	p.addSource(s, topics, groups, err)
+	p.addFirstRetained(s)
 }
 
 // storedDifferences limits those in one topic's znode.
 const storedDifferences = 20
 
-// addDifferences completes the reports of promoted topics, which have the final end offsets.
-func (p *pass) addDifferences(topics []*copied) {
+// addDifferences stores in the final reports of promoted topics how they differ from the source. It
+// uses the sides that were kept when each promotion began, and forgets those. Topics of one command
+// share their sides, which are compared once.
+func (p *pass) addDifferences(topics []*topicCopy) {
 	for _, t := range topics {
 		if s := p.compared[t.ID]; s != nil {
-			here, source := s.here.Topics[t.name].Partitions, s.source.Topics[t.name].Partitions
-			for i := range min(len(here), len(source), len(t.Report.Offsets)) {
-				if here[i].End = t.Report.Offsets[i]; t.Report.Planned {
-					source[i].End = t.Report.SourceEnds[i]
-				}
-			}
+			s.useFinalEnds(t.name, t.Report)
 		}
 	}
-	results := map[*sides]map[string]comparison.Differences{nil: {"": notCompared(errors.New("the controller changed meanwhile"))}}
+	// A promotion that another controller began has no sides.
+	results := map[*sides]map[string]comparison.Differences{
+		nil: byTopic(notCompared(errors.New("the controller changed meanwhile"))),
+	}
 	for _, t := range topics {
 		s := p.compared[t.ID]
-		if delete(p.compared, t.ID); results[s] == nil {
-			results[s] = map[string]comparison.Differences{}
-			for _, d := range s.compare(false) {
-				results[s][d.Topic] = append(results[s][d.Topic], d)
-			}
+		delete(p.compared, t.ID)
+		if results[s] == nil {
+			results[s] = byTopic(s.compare(false))
 		}
-		all := append(append(comparison.Differences{}, results[s][""]...), results[s][t.name]...).Sorted()
-		if more := len(all) - storedDifferences; more > 1 {
-			next := all[storedDifferences]
-			all = append(all[:storedDifferences], comparison.Difference{Kind: next.Kind, Effect: next.Effect, Topic: t.name,
-				Text: fmt.Sprintf("topic %s has %d more differences, none of them worse", t.name, more)})
-		}
-		t.Report.Differences = all
+		t.Report.Differences = worstDifferences(t.name, results[s])
 	}
+}
+
+// useFinalEnds replaces a topic's end offsets in both sides by those of its promotion's final report.
+// The source's are replaced only after a planned promotion, which has read them again.
+func (s *sides) useFinalEnds(topic string, report *mirrors.Report) {
+	here := s.here.Topics[topic].Partitions
+	source := s.source.Topics[topic].Partitions
+	for i := range min(len(here), len(source), len(report.Offsets)) {
+		here[i].End = report.Offsets[i]
+		if report.Planned {
+			source[i].End = report.SourceEnds[i]
+		}
+	}
+}
+
+// byTopic groups differences by their topic. Those of no single topic have the key "".
+func byTopic(all comparison.Differences) map[string]comparison.Differences {
+	grouped := map[string]comparison.Differences{}
+	for _, d := range all {
+		grouped[d.Topic] = append(grouped[d.Topic], d)
+	}
+	return grouped
+}
+
+// worstDifferences returns a topic's differences and those of no single topic, the most harmful first.
+// If more than one are beyond storedDifferences, one entry counts them instead. It never returns nil,
+// which would mean that nothing was compared.
+func worstDifferences(topic string, grouped map[string]comparison.Differences) comparison.Differences {
+	all := comparison.Differences{}
+	all = append(all, grouped[""]...)
+	all = append(all, grouped[topic]...)
+	all = all.Sorted()
+	more := len(all) - storedDifferences
+	if more <= 1 {
+		return all
+	}
+	next := all[storedDifferences]
+	summary := comparison.Difference{Kind: next.Kind, Effect: next.Effect, Topic: topic,
+		Text: fmt.Sprintf("topic %s has %d more differences, none of them worse", topic, more)}
+	return append(all[:storedDifferences], summary)
 }

@@ -1,72 +1,23 @@
 package mirror
 
 import (
-	"fmt"
 	"maps"
-	"slices"
-	"strconv"
 
 	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
-func configPath(t *copied) string { return zkstate.EntityPath(zkstate.TopicEntity, t.name) }
+// configPath is the znode with a topic's config overrides.
+func configPath(t *topicCopy) string { return zkstate.EntityPath(zkstate.TopicEntity, t.name) }
 
-// copyConfigs returns a topic's overrides with the source's applied. A key that the source does not list
-// stays as it is. A failback does not take back an override that only repeats the default here, since
-// the other cluster needed it for its copy.
-func (c *CoordinatorConfig) copyConfigs(source SourceConfigs, stored zkstate.EntityConfig, failback bool) (zkstate.EntityConfig, error) {
-	if source.Err != nil {
-		return nil, fmt.Errorf("cannot read its configs at the source: %w", source.Err)
-	}
-	for _, name := range []string{"cleanup.policy", "retention.ms"} {
-		if _, given := source.Values[name]; !given {
-			return nil, fmt.Errorf("the source does not tell its %s", name)
-		}
-	}
-	configs, defaults := zkstate.EntityConfig{}, c.Defaults()
-	maps.Copy(configs, stored)
-	for _, name := range sortedKeys(source.Values) {
-		rule := topiccopy.Of(name)
-		value := mirrors.LocalValue(name, source.Values[name])
-		effective := rule.DefaultMatters(source.Values["cleanup.policy"])
-		_, known := c.Configs.TopicKey(name)
-		_, set := stored[name]
-		switch {
-		case !known, !rule.Mirrored():
-		case rule.Mode == topiccopy.AddOnly && (set || !c.Tiering):
-		case failback && !set && defaults.Has(name, value):
-		case !source.Overrides[name] && (!effective || defaults.Has(name, value)):
-			delete(configs, name)
-		default:
-			if err := c.Configs.CheckTopic(name, value); err == nil {
-				configs[name] = value
-			} else if effective {
-				return nil, fmt.Errorf("its configs at the source are not valid here: %w", err)
-			}
-		}
-	}
-	if err := c.Configs.CheckTopicTogether(configs); err != nil {
-		return nil, fmt.Errorf("its configs at the source are not valid here: %w", err)
-	}
-	return configs, nil
-}
-
-// initialConfigs returns the overrides of a new copy. Its min.insync.replicas is at most its replicas.
-func (c *CoordinatorConfig) initialConfigs(source SourceConfigs, replicas int) (zkstate.EntityConfig, error) {
-	configs, err := c.copyConfigs(source, source.Initial, false)
-	if n, _ := strconv.Atoi(configs["min.insync.replicas"]); n > replicas {
-		configs["min.insync.replicas"] = strconv.Itoa(replicas)
-	}
-	return configs, err
-}
-
-// configOps returns the writes that update an existing topic's configs, if any are needed.
-func (p *pass) configOps(t *copied, source SourceConfigs, stored zkstate.Result) (ops []zkstate.Op, err error) {
+// configOps returns the writes that apply the source's configs to an existing topic's stored overrides.
+// It returns none if they would change nothing.
+func (p *pass) configOps(t *topicCopy, source SourceConfigs, stored zkstate.Result) (ops []zkstate.Op, err error) {
 	var old zkstate.EntityConfig
 	if stored.Err == nil {
-		if old, err = zkstate.DecodeEntityConfig(stored.Data); err != nil {
+		old, err = zkstate.DecodeEntityConfig(stored.Data)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -78,37 +29,40 @@ func (p *pass) configOps(t *copied, source SourceConfigs, stored zkstate.Result)
 }
 
 // setConfigs returns the writes that replace a topic's overrides, and notify the brokers.
-func setConfigs(t *copied, configs zkstate.EntityConfig, stored zkstate.Result) []zkstate.Op {
+func setConfigs(t *topicCopy, configs zkstate.EntityConfig, stored zkstate.Result) []zkstate.Op {
 	notification := zkstate.ConfigChange{Type: zkstate.TopicEntity, Name: t.name}
-	return []zkstate.Op{put(configPath(t), configs.Encode(), stored),
+	return []zkstate.Op{setOrCreate(configPath(t), configs.Encode(), stored),
 		zkstate.CreateSequential(zkstate.ConfigChangesPath+"/config_change_", notification.Encode())}
 }
 
-// recordOverrides returns the stored overrides of topiccopy.WithDefaults, or nil if they are malformed.
+// recordOverrides returns those of a topic's stored overrides that decide which records it keeps or
+// accepts (topiccopy.WithDefaults). It returns nil if the znode is malformed.
 func recordOverrides(stored zkstate.Result) map[string]string {
-	overrides := effective(nil, stored)
+	overrides := effectiveConfigs(nil, stored)
 	maps.DeleteFunc(overrides, func(name, _ string) bool { return !topiccopy.Of(name).CopiesDefault() })
 	return overrides
 }
 
 // restoreOps returns the writes that put back the overrides that a drill has saved, if they have changed.
-// The next sync would do that too, but the source may be lost.
-func restoreOps(t *copied, stored zkstate.Result) []zkstate.Op {
+// Other overrides stay. The next sync would do that too, but the source may be lost.
+func restoreOps(t *topicCopy, stored zkstate.Result) []zkstate.Op {
 	if t.Drill.Configs == nil || maps.Equal(t.Drill.Configs, recordOverrides(stored)) {
 		return nil
 	}
 	configs := zkstate.EntityConfig{}
-	maps.Copy(configs, effective(nil, stored))
+	maps.Copy(configs, effectiveConfigs(nil, stored))
 	maps.DeleteFunc(configs, func(name, _ string) bool { return topiccopy.Of(name).CopiesDefault() })
 	maps.Copy(configs, t.Drill.Configs)
 	return setConfigs(t, configs, stored)
 }
 
+// configChanges returns an unwritten change for each following topic whose overrides must change to
+// match the source's described configs. Each applies only while the topic's znode is unchanged, so not
+// after a promotion. A topic's error is noted in the pass.
 func (p *pass) configChanges(described map[string]SourceConfigs) (changes []change) {
-	topics := slices.DeleteFunc(p.in(mirrors.Following), func(t *copied) bool {
-		_, same := p.atSource(t)
+	topics := filter(p.inState(mirrors.Following), func(t *topicCopy) bool {
 		_, found := described[t.name]
-		return !same || !found
+		return found && p.isAtSource(t)
 	})
 	stored, err := readEach(p, topics, configPath)
 	if err != nil {
@@ -117,8 +71,10 @@ func (p *pass) configChanges(described map[string]SourceConfigs) (changes []chan
 	}
 	for i, t := range topics {
 		ops, err := p.configOps(t, described[t.name], stored[i])
-		if p.fail(t.name, err); len(ops) > 0 {
-			changes = append(changes, change{t.name, append(ops, zkstate.Check(t.path, t.version)), "copied its changed configs"})
+		p.fail(t.name, err)
+		if len(ops) > 0 {
+			ops = append(ops, zkstate.Check(t.path, t.version))
+			changes = append(changes, change{t.name, ops, "copied its changed configs"})
 		}
 	}
 	return changes

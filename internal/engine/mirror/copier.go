@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
@@ -70,28 +69,37 @@ func NewCopier(cfg Config) *Copier {
 	return c
 }
 
-func (c *Copier) now() time.Time     { return c.cfg.Fetch.Now() }
-func (c *Copier) log() *logrus.Entry { return c.cfg.Fetch.Log }
+// now reads the configured clock.
+func (c *Copier) now() time.Time { return c.cfg.Fetch.Now() }
 
-// Lead starts copying a partition whose topic is mirrors.Following in the leader's epoch.
+// logFor returns the logger for messages about one partition.
+func (c *Copier) logFor(r *replica) *logrus.Entry {
+	return c.cfg.Fetch.Log.WithField("partition", r.tp.String())
+}
+
+// Lead starts copying a partition whose topic is mirrors.Following in the leader's epoch. It does
+// nothing if that epoch and log are copied already. A new epoch of the same log keeps the progress.
 func (c *Copier) Lead(l *partition.MirroredLeader) {
-	r := &replica{tp: l.Log.TP(), leader: l, progress: progress{sourceEnd: -1, currentAt: l.Log.LastModified()}}
-	r.begun = l.Log.EndOffset() > 0
+	r := &replica{tp: l.Log.TP(), leader: l}
+	r.progress = progress{sourceEnd: -1, currentAt: l.Log.LastModified(), begun: l.Log.EndOffset() > 0}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if old := c.replicas[r.tp]; old != nil {
-		if old.leader.Epoch == l.Epoch && old.leader.Log == l.Log {
+		sameLog := old.leader.Log == l.Log
+		if sameLog && old.leader.Epoch == l.Epoch {
 			return
 		}
 		c.removeLocked(old)
-		if old.leader.Log == l.Log {
+		if sameLog {
 			r.progress = old.progress
 		}
 	}
-	if !c.closed {
-		c.replicas[r.tp], c.unlocated[r.tp] = r, r
-		c.cfg.Wake()
+	if c.closed {
+		return
 	}
+	c.replicas[r.tp] = r
+	c.unlocated[r.tp] = r
+	c.cfg.Wake()
 }
 
 // Remove stops copying a partition, and returns how many are left.
@@ -104,6 +112,7 @@ func (c *Copier) Remove(tp commitlog.TopicPartition) int {
 	return len(c.replicas)
 }
 
+// removeLocked takes a partition off its line, and makes the Copier forget it. Its log stays.
 func (c *Copier) removeLocked(r *replica) {
 	c.detachLocked(r)
 	delete(c.replicas, r.tp)
@@ -116,57 +125,70 @@ func (c *Copier) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	for _, r := range sorted(c.replicas) {
+	for _, r := range sortedReplicas(c.replicas) {
 		c.removeLocked(r)
 	}
 	c.cfg.Wake()
 }
 
-func sorted(set map[commitlog.TopicPartition]*replica) []*replica {
+// sortedReplicas returns the replicas of a set, ordered by topic and partition.
+func sortedReplicas(set map[commitlog.TopicPartition]*replica) []*replica {
 	return slices.SortedFunc(maps.Values(set), func(a, b *replica) int { return a.tp.Compare(b.tp) })
 }
 
-// Next implements Requester.
+// Next implements Requester. It first retries the log start offsets that are late. Then it returns a
+// Metadata request for all partitions if a refresh is due, and otherwise for those that are on no
+// line and whose backoff has passed. Without any, it returns how long to sleep.
 func (c *Copier) Next() (kmsg.Request, time.Duration) {
-	c.advanceStarts()
+	c.advanceLateStarts()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return nil, -1
 	}
-	now, due := c.now(), c.unlocated
+	now := c.now()
+	candidates := c.unlocated
 	refresh := !now.Before(c.refreshAt)
 	if refresh {
-		due, c.refreshAt = c.replicas, now.Add(c.cfg.Refresh)
+		candidates = c.replicas
+		c.refreshAt = now.Add(c.cfg.Refresh)
 	}
 	sleep := c.refreshAt.Sub(now)
 	if len(c.lateStart) > 0 {
 		sleep = min(sleep, c.cfg.Fetch.MaxWait)
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.AllowAutoTopicCreation = false
 	c.requested = nil
-	for _, r := range sorted(due) {
+	for _, r := range sortedReplicas(candidates) {
 		if !refresh && r.retryAt.After(now) {
 			sleep = min(sleep, r.retryAt.Sub(now))
 			continue
-		}
-		if n := len(c.requested); n == 0 || c.requested[n-1].tp.Topic != r.tp.Topic {
-			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &r.tp.Topic})
 		}
 		c.requested = append(c.requested, r)
 	}
 	if len(c.requested) == 0 {
 		return nil, sleep
 	}
-	return req, 0
+	return metadataRequest(c.requested), 0
 }
 
-// advanceStarts follows log start offsets that were above the high watermark when they arrived. An
-// idle partition gets no further response that would repeat them.
-func (c *Copier) advanceStarts() {
+// metadataRequest asks once for each topic of some replicas, which must be sorted. It never makes
+// the source create a topic.
+func metadataRequest(replicas []*replica) *kmsg.MetadataRequest {
+	req := kmsg.NewPtrMetadataRequest()
+	req.AllowAutoTopicCreation = false
+	for i, r := range replicas {
+		if i == 0 || replicas[i-1].tp.Topic != r.tp.Topic {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &r.tp.Topic})
+		}
+	}
+	return req
+}
+
+// advanceLateStarts tries again to follow the source's log start offsets that were above the copy's
+// high watermark when they arrived. An idle partition gets no further response that repeats them.
+func (c *Copier) advanceLateStarts() {
 	c.mu.Lock()
-	late := sorted(c.lateStart)
+	late := sortedReplicas(c.lateStart)
 	clear(c.lateStart)
 	c.mu.Unlock()
 	for _, r := range late {
@@ -176,7 +198,10 @@ func (c *Copier) advanceStarts() {
 	}
 }
 
-// followStart raises a log's start offset, or has Next try again. The caller holds r.changing.
+// followStart raises the copy's log start offset to the source's, but not beyond the copy's end. If
+// it does not get that far, as when the records are not committed yet, the partition goes into
+// c.lateStart, so that Next tries again. With wake, the first such partition wakes the Copier.
+// The caller holds r.changing.
 func (c *Copier) followStart(r *replica, wake bool) {
 	log := r.leader.Log
 	start := min(r.sourceStart, log.EndOffset())
@@ -184,40 +209,41 @@ func (c *Copier) followStart(r *replica, wake bool) {
 		return
 	}
 	err := r.leader.AdvanceStart(start)
-	if errors.Is(err, partition.ErrStale) || start <= log.StartOffset() {
+	reached := start <= log.StartOffset()
+	if reached || errors.Is(err, partition.ErrStale) {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.replicas[r.tp] != r {
-		return
+		return // it was removed meanwhile
 	}
 	c.lateStart[r.tp] = r
-	if len(c.lateStart) == 1 && wake {
+	if wake && len(c.lateStart) == 1 {
 		c.cfg.Wake()
 	}
 }
 
-// Answer implements Requester.
+// Answer implements Requester. It places each requested partition that the Metadata response
+// locates. The others are looked up again after a backoff, unless they are being fetched: a failed
+// lookup interrupts no fetch.
 func (c *Copier) Answer(response kmsg.Response, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var m metadata
-	if resp, ok := response.(*kmsg.MetadataResponse); err == nil && ok {
+	if resp, ok := response.(*kmsg.MetadataResponse); ok && err == nil {
 		m, err = readMetadata(resp, c.cfg.ClusterID)
 	}
 	for _, r := range c.requested {
 		if c.replicas[r.tp] != r {
-			continue
-		}
-		at, notFound := m.locate(r.tp)
-		if id := m.ids[r.tp.Topic]; r.isOtherTopic(id) {
-			at, notFound = location{topicID: id}, nil // it may have fewer partitions
+			continue // it was removed while the request was in flight
 		}
 		if err == nil {
 			c.noteLookupLocked(r, m)
 		}
-		if failure := cmp.Or(err, notFound); failure == nil {
+		at, notFound := m.locate(r.tp, r.leader.Topic.SourceID)
+		failure := cmp.Or(err, notFound)
+		if failure == nil {
 			c.placeLocked(r, at)
 		} else if r.fetch == nil {
 			c.retryLocked(r, failure)
@@ -226,12 +252,13 @@ func (c *Copier) Answer(response kmsg.Response, err error) {
 	c.requested = nil
 }
 
-// noteLookupLocked notes whether the source has a partition's topic. A topic that the account may not
-// describe has another error. A broker that has just started lists neither topics nor brokers.
+// noteLookupLocked notes in the replica and its log whether the source has deleted the topic, which
+// lets retention apply to the copy again. A partition that is still fetched is not absent, whatever
+// the metadata says. It also counts the lookups of a stopped partition whose topic exists.
 func (c *Copier) noteLookupLocked(r *replica, m metadata) {
-	absent := r.fetch == nil && m.hasBrokers && errors.Is(m.errors[r.tp.Topic], kerr.UnknownTopicOrPartition)
+	absent := r.fetch == nil && m.saysAbsent(r.tp.Topic)
 	if absent && !r.absent {
-		c.log().WithField("partition", r.tp.String()).Info("The source no longer has the topic. The copy is kept")
+		c.logFor(r).Info("The source no longer has the topic. The copy is kept")
 	}
 	r.absent = absent
 	freeze.SetSourceDeleted(r.leader.Log, absent)
@@ -242,42 +269,56 @@ func (c *Copier) noteLookupLocked(r *replica, m metadata) {
 	}
 }
 
-// placeLocked gives a partition to the line of its leader at the source, unless it must not be copied.
+// placeLocked carries out what decidePlacement says for a partition that the source has at a location.
 func (c *Copier) placeLocked(r *replica, at location) {
-	latest, _ := r.leader.Log.LatestEpoch()
-	switch id := r.leader.Topic.SourceID; {
-	case r.isOtherTopic(at.topicID):
-		c.stopLocked(r, at, mirrors.Stop{Cause: mirrors.SourceRecreated}, fmt.Sprintf("its topic id is %s, and was %s", at.topicID, id))
-	case r.fetch != nil && (at == r.fetch.at || at.epoch < r.fetch.at.epoch):
-	case r.stop != nil && at == r.stoppedAt:
-		// Only another leader can have the records after all.
+	l := lookup{found: at, sourceID: r.leader.Topic.SourceID, ownEpoch: r.leader.Epoch}
+	l.latestEpoch, _ = r.leader.Log.LatestEpoch()
+	if r.fetch != nil {
+		l.fetchingAt = &r.fetch.at
+	}
+	if r.stop != nil {
+		l.stoppedAt = &r.stoppedAt
+	}
+	switch decidePlacement(l) {
+	case startFetching:
+		c.attachLocked(r, at)
+	case keepFetching:
+	case stayStopped:
 		r.retryAt = c.refreshAt
-	case at.epoch >= r.leader.Epoch:
+	case stopAsRecreated:
+		detail := fmt.Sprintf("its topic id is %s, and was %s", at.topicID, l.sourceID)
+		c.stopLocked(r, at, mirrors.Stop{Cause: mirrors.SourceRecreated}, detail)
+	case awaitHigherEpoch:
 		c.retryLocked(r, errEpochTooHigh(at.epoch))
-	case at.epoch < latest:
+	case awaitNewerMetadata:
 		c.retryLocked(r, fmt.Errorf("the source's leader epoch is %d, and the copy has records of epoch %d: its metadata is stale, "+
-			"or the topic was recreated", at.epoch, latest))
-	default:
-		c.detachLocked(r)
-		delete(c.unlocated, r.tp)
-		lane := (crc32.ChecksumIEEE([]byte(r.tp.Topic)) + uint32(r.tp.Partition)) % uint32(c.cfg.Lines)
-		r.fetch = &fetch{replica: r, copier: c, at: at}
-		r.fetch.line = c.lines.AddLocked(r.tp, r.fetch, at.leader, int(lane), c.cfg.OnLine)
+			"or the topic was recreated", at.epoch, l.latestEpoch))
 	}
 }
 
-func (r *replica) isOtherTopic(id commitlog.TopicID) bool {
-	return r.leader.Topic.SourceID != "" && !id.IsZero() && id.String() != r.leader.Topic.SourceID
+// attachLocked moves a partition onto a line (connection) to the source's leader at a location. A
+// hash of the partition picks one of that leader's lines.
+func (c *Copier) attachLocked(r *replica, at location) {
+	c.detachLocked(r)
+	delete(c.unlocated, r.tp)
+	hash := crc32.ChecksumIEEE([]byte(r.tp.Topic)) + uint32(r.tp.Partition)
+	index := int(hash % uint32(c.cfg.Lines))
+	r.fetch = &fetch{replica: r, copier: c, at: at}
+	r.fetch.line = c.lines.AddLocked(r.tp, r.fetch, at.leader, index, c.cfg.OnLine)
 }
 
+// errEpochTooHigh says that the source's leader epoch has reached the copy's, so that nothing is
+// copied until the controller has raised that.
 func errEpochTooHigh(epoch int32) error {
 	return fmt.Errorf("waiting for the controller to raise the leader epoch above the source's %d", epoch)
 }
 
-// detachLocked takes a partition off its line.
+// detachLocked takes a partition off its line, if it is on one, and lists it for the next lookup.
+// It keeps the time at which the line last showed the copy to be current.
 func (c *Copier) detachLocked(r *replica) {
 	if f := r.fetch; f != nil {
-		r.currentAt, r.fetch = r.lastCurrent(), nil
+		r.currentAt = r.lastCurrent()
+		r.fetch = nil
 		f.line.RemoveLocked(r.tp)
 	}
 	c.unlocated[r.tp] = r
@@ -286,78 +327,40 @@ func (c *Copier) detachLocked(r *replica) {
 // maxDoublings limits the backoff, which starts at a 16th of Fetch.Backoff, to twice that.
 const maxDoublings = 5
 
-// retryLocked looks a partition up again after a backoff. So no fetch follows an error unless the
-// source's cluster id and the topic's id have been checked since.
+// retryLocked takes a partition off its line after an error, and has it looked up again after a
+// backoff that doubles with each failure. So no fetch follows an error unless the source's cluster
+// id and the topic's id have been checked since.
 func (c *Copier) retryLocked(r *replica, err error) {
 	c.detachLocked(r)
-	r.retryAt = c.now().Add(c.cfg.Fetch.Backoff >> 4 << min(r.failures, maxDoublings))
+	backoff := (c.cfg.Fetch.Backoff / 16) << min(r.failures, maxDoublings)
+	r.retryAt = c.now().Add(backoff)
 	r.failures++
 	r.err = err.Error()
 	c.cfg.Wake()
-	// The first errors accompany every election at the source.
-	if r.failures == maxDoublings && r.err != c.loggedErr && !r.absent {
+	// The first errors accompany every election at the source, and a deleted topic was logged already.
+	persists := r.failures == maxDoublings && !r.absent
+	if persists && r.err != c.loggedErr {
 		c.loggedErr = r.err
-		c.log().WithField("partition", r.tp.String()).WithError(err).Warn("Cannot copy from the source; retrying")
+		c.logFor(r).WithError(err).Warn("Cannot copy from the source; retrying")
 	}
 }
 
+// stopLocked ends the fetching of a partition from the leader at a location, and keeps its log as it
+// is. Status reports the stop from then on. A new cause is logged, as an error if it needs an operator.
 func (c *Copier) stopLocked(r *replica, at location, stop mirrors.Stop, detail string) {
-	switch log := c.log().WithField("partition", r.tp.String()); {
+	switch {
 	case r.stop != nil && r.stop.Cause == stop.Cause:
+		// It was logged before.
 	case isFailbackTruncation(r.leader.Topic, &stop):
-		log.Infof("Failing back: offsets from %d on are set aside next", stop.Realignment.To)
-	case skips(&stop), stop.Cause == mirrors.SourceRecreated && r.leader.Topic.SourceID != "":
-		log.Infof("Waiting for the controller (%s): %s", stop.Cause, detail)
+		c.logFor(r).Infof("Failing back: offsets from %d on are set aside next", stop.Realignment.To)
+	case coordinatorMayResolve(r.leader.Topic, &stop):
+		c.logFor(r).Infof("Waiting for the controller (%s): %s", stop.Cause, detail)
 	default:
-		log.Errorf("Stopped copying (%s): %s. The copy is kept", stop.Cause, detail)
+		c.logFor(r).Errorf("Stopped copying (%s): %s. The copy is kept", stop.Cause, detail)
 	}
 	c.detachLocked(r)
-	r.stop, r.stoppedAt, r.err, r.retryAt = &stop, at, detail, c.refreshAt
-}
-
-// location is where the source has a partition.
-type location struct {
-	topicID commitlog.TopicID
-	leader  partition.Endpoint
-	epoch   int32
-}
-
-// metadata is a Metadata response of the source, indexed.
-type metadata struct {
-	locations  map[commitlog.TopicPartition]location
-	errors     map[string]error // by topic
-	ids        map[string]commitlog.TopicID
-	hasBrokers bool
-}
-
-func readMetadata(resp *kmsg.MetadataResponse, clusterID string) (metadata, error) {
-	m := metadata{locations: map[commitlog.TopicPartition]location{}, errors: map[string]error{}, ids: map[string]commitlog.TopicID{},
-		hasBrokers: len(resp.Brokers) > 0}
-	if id := cmp.Or(resp.ClusterID, new("")); *id != clusterID {
-		return m, fmt.Errorf("the source's cluster id is %q, and was %q when the mirror was created", *id, clusterID)
-	}
-	brokers := map[int32]partition.Endpoint{}
-	for _, b := range resp.Brokers {
-		brokers[b.NodeID] = partition.Endpoint{ID: b.NodeID, Host: b.Host, Port: b.Port}
-	}
-	for _, t := range resp.Topics {
-		name := *cmp.Or(t.Topic, new(""))
-		m.errors[name], m.ids[name] = kerr.ErrorForCode(t.ErrorCode), t.TopicID
-		for _, p := range t.Partitions {
-			if leader, live := brokers[p.Leader]; live {
-				m.locations[commitlog.TopicPartition{Topic: name, Partition: p.Partition}] = location{t.TopicID, leader, p.LeaderEpoch}
-			}
-		}
-	}
-	return m, nil
-}
-
-var errNoLeader = errors.New("the partition has no leader at the source")
-
-// locate returns an error for a missing topic too: absence does not show that it was deleted.
-func (m metadata) locate(tp commitlog.TopicPartition) (location, error) {
-	if at, found := m.locations[tp]; found {
-		return at, nil
-	}
-	return location{}, cmp.Or(m.errors[tp.Topic], errNoLeader)
+	r.stop = &stop
+	r.stoppedAt = at
+	r.err = detail
+	r.retryAt = c.refreshAt
 }

@@ -5,7 +5,6 @@ package mirror
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"barnabas/config"
@@ -14,15 +13,18 @@ import (
 	"barnabas/zkstate"
 )
 
-// companions returns the dead-letter topics that change their state together with the named topics.
-// served has the topics whose queues write to each dead-letter topic, and stays reports whether a topic
-// that is not named would be left in the old state.
-func companions(named []string, served map[string][]string, stays func(topic string) bool) (added []string) {
+// deadLetterTopicsToAdd returns the dead-letter topics that must change their state together with the
+// topics that a command names. served has, for each dead-letter topic, the topics whose queues write
+// to it. stays reports whether a topic that is not named would be left in the old state.
+func deadLetterTopicsToAdd(named []string, served map[string][]string, stays func(topic string) bool) (added []string) {
 	isNamed := func(topic string) bool { return slices.Contains(named, topic) }
 	isLeft := func(topic string) bool { return !isNamed(topic) && stays(topic) }
 	for _, name := range sortedKeys(served) {
 		switch {
-		case isNamed(name), !slices.ContainsFunc(served[name], isNamed):
+		case isNamed(name):
+			// The command has it already.
+		case !slices.ContainsFunc(served[name], isNamed):
+			// No queue of a named topic writes to it.
 		case slices.ContainsFunc(served[name], isLeft):
 			// That topic's queue goes on at the source, and its letters would no longer be copied.
 		default:
@@ -32,15 +34,16 @@ func companions(named []string, served map[string][]string, stays func(topic str
 	return added
 }
 
-// deadLetterTopics returns the topics whose queues write to each of the mirror's dead-letter topics.
-// It reads only this cluster, since the source may be lost.
+// deadLetterTopics maps each dead-letter topic among the mirror's topics to the topics whose share
+// groups write to it. It reads only this cluster's groups and configs, since the source may be lost.
 func (p *pass) deadLetterTopics() (map[string][]string, error) {
-	if configured, err := children(p, zkstate.GroupConfigsPath); len(configured) == 0 {
+	configured, err := children(p, zkstate.GroupConfigsPath)
+	if len(configured) == 0 {
 		return nil, err
 	}
-	p.ask(p.topics)
-	consumed := map[string][]string{}
-	for _, key := range slices.SortedFunc(maps.Keys(p.local), groupPartition.compare) {
+	p.collectReports(p.topics)
+	consumed := map[string][]string{} // topics by share group
+	for _, key := range sortedGroupPartitions(p.localOffsets) {
 		if key.share {
 			consumed[key.group] = slices.Compact(append(consumed[key.group], key.topic))
 		}
@@ -50,14 +53,17 @@ func (p *pass) deadLetterTopics() (map[string][]string, error) {
 	served := map[string][]string{}
 	for i, znode := range stored {
 		configs, _ := zkstate.DecodeEntityConfig(znode.Data) // brokers ignore a malformed znode
-		if name := config.Trim(configs[groupconfig.DeadLetterTopic]); p.topic(name) != nil {
+		name := config.Trim(configs[groupconfig.DeadLetterTopic])
+		if p.topic(name) != nil {
 			served[name] = append(served[name], consumed[groups[i]]...)
 		}
 	}
 	return served, err
 }
 
-// withDeadLetterTopics returns the topics of a promotion, failover or drill, and warnings for those that it adds.
+// withDeadLetterTopics returns the topics that a promotion, failover or drill names, and the
+// dead-letter topics that go with them, with a warning for each that it adds. A command for all
+// topics, or in a cluster without share groups, gets none added.
 func (p *pass) withDeadLetterTopics(command mirrors.Command) (topics, warnings []string, _ error) {
 	if len(command.Topics) == 0 || p.withoutShares {
 		return command.Topics, nil, nil
@@ -71,7 +77,7 @@ func (p *pass) withDeadLetterTopics(command mirrors.Command) (topics, warnings [
 		stays = func(name string) bool { return p.topic(name).InDrill() }
 	}
 	topics = slices.Clone(command.Topics)
-	for _, name := range companions(command.Topics, served, stays) {
+	for _, name := range deadLetterTopicsToAdd(command.Topics, served, stays) {
 		if p.topic(name).accepts(command.Verb) {
 			topics = append(topics, name)
 			warnings = append(warnings, fmt.Sprintf("topic %s is included, since it has the dead letters of the named topics", name))
@@ -80,16 +86,19 @@ func (p *pass) withDeadLetterTopics(command mirrors.Command) (topics, warnings [
 	return topics, warnings, nil
 }
 
-// accepts reports whether a verb works for a topic, so that adding it fails no command.
-func (t *copied) accepts(verb mirrors.Verb) bool {
+// accepts reports whether a command with a verb works for a topic in its present state, so that
+// adding the topic does not make the command fail.
+func (t *topicCopy) accepts(verb mirrors.Verb) bool {
 	switch {
 	case t.err != nil:
 		return false
 	case verb == mirrors.StartDrill, verb == mirrors.EndDrill:
 		return t.isUnpromoted()
 	case t.InDrill():
-		return false
+		return false // a promotion or failover needs the drill to end first
+	case t.follows():
+		return true
 	}
 	// A repeated command lists it again, unless the other verb has promoted it.
-	return t.follows() || t.Report != nil && t.Report.Planned == (verb == mirrors.Promote)
+	return t.Report != nil && t.Report.Planned == (verb == mirrors.Promote)
 }

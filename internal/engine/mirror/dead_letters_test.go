@@ -19,7 +19,7 @@ func TestWhichDeadLetterTopicsGoWithNamedTopics(t *testing.T) {
 		"all of its queues":        {named: []string{"mail", "sms"}, want: []string{"dlq.shared"}},
 		"the last of its queues":   {named: []string{"mail"}, changed: []string{"sms"}, want: []string{"dlq.shared"}},
 	} {
-		assert.Equal(t, c.want, companions(c.named, served, func(topic string) bool { return !slices.Contains(c.changed, topic) }), name)
+		assert.Equal(t, c.want, deadLetterTopicsToAdd(c.named, served, func(topic string) bool { return !slices.Contains(c.changed, topic) }), name)
 	}
 }
 
@@ -39,6 +39,6 @@ func TestAnAddedDeadLetterTopicFailsNoCommand(t *testing.T) {
 		{failedOver, mirrors.Promote, false},
 		{failedOver, mirrors.StartDrill, false},
 	} {
-		assert.Equal(t, c.want, (&copied{Topic: c.topic}).accepts(c.verb), "%s of a %s topic", c.verb, c.topic.State)
+		assert.Equal(t, c.want, (&topicCopy{Topic: c.topic}).accepts(c.verb), "%s of a %s topic", c.verb, c.topic.State)
 	}
 }

@@ -12,4 +12,8 @@
 // configs, leader epochs, realignments, group offsets, ACLs and promotions. Its caller runs Sync when the
 // last one says, and Do for each command, one at a time. Both are procedures that wait only in the methods
 // of Cluster and Source, so the simulation can run them with iter.Pull.
+//
+// What is skipped, deleted, truncated, overwritten or called equal is decided by functions without
+// side effects, in the files named *_rules.go and in stops.go. The other files read the facts for
+// those functions, and act on their results.
 package mirror

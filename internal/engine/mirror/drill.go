@@ -5,9 +5,7 @@ package mirror
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -15,68 +13,85 @@ import (
 	"barnabas/internal/mirrors"
 )
 
-// where returns the usable topics that a command names, or all, as far as they pass a test.
-func (p *pass) where(command mirrors.Command, test func(*copied) bool) []*copied {
-	named := setOf(command.Topics)
-	return slices.DeleteFunc(slices.Clone(p.topics), func(t *copied) bool { return len(named) > 0 && !named[t.name] || t.err != nil || !test(t) })
+// selectTopics returns those of the mirror's topics with these names that pass a test, and whose znodes
+// can be used. No names mean all.
+func (p *pass) selectTopics(names []string, test func(*topicCopy) bool) []*topicCopy {
+	return filter(named(p.topics, names), func(t *topicCopy) bool { return t.err == nil && test(t) })
 }
 
-func (t *copied) follows() bool { return t.State == mirrors.Following }
+// named returns the topics with these names. No names mean all, as in a command.
+func named(topics []*topicCopy, names []string) []*topicCopy {
+	isNamed := setOf(names)
+	return filter(topics, func(t *topicCopy) bool { return len(names) == 0 || isNamed[t.name] })
+}
 
-func (t *copied) isUnpromoted() bool { return t.follows() || t.InDrill() }
+// follows reports whether the topic is a read-only copy that follows its source.
+func (t *topicCopy) follows() bool { return t.State == mirrors.Following }
 
-// drill is one attempt of StartDrill or EndDrill.
+// isUnpromoted reports whether the topic follows its source, or will again after its running drill.
+func (t *topicCopy) isUnpromoted() bool { return t.follows() || t.InDrill() }
+
+// drill is one attempt of StartDrill or EndDrill. It is refused for a restore, and for topics that were
+// promoted. r lists the topics with what each waits for, and is Done once none waits.
 func (p *pass) drill(command mirrors.Command, r *mirrors.Result) error {
-	switch n := len(p.where(command, (*copied).isUnpromoted)); {
-	case p.mirror.Source.Backup != nil:
+	unpromoted := len(p.selectTopics(command.Topics, (*topicCopy).isUnpromoted))
+	switch {
+	case p.restoresBackup():
 		return refusal(kerr.InvalidRequest, "mirror %s restores a backup, and has no drills", p.cfg.Name)
 	case len(p.topics) == 0:
 		return refusal(kerr.InvalidRequest, "mirror %s has no topics yet", p.cfg.Name)
-	case n == 0 || n < len(setOf(command.Topics)):
+	case unpromoted == 0, unpromoted < len(setOf(command.Topics)):
 		return refusal(kerr.InvalidRequest, "topics of mirror %s were promoted or failed over, which a drill cannot undo", p.cfg.Name)
 	}
-	w, step := waiting{}, p.endDrills
+	w := waitReasons{}
+	var err error
 	if command.Verb == mirrors.StartDrill {
-		step = p.startDrills
+		err = p.startDrills(command, w)
+	} else {
+		err = p.endDrills(command, w)
 	}
-	if err := step(command, w); err != nil {
+	if err != nil {
 		return err
 	}
+	topics := p.selectTopics(command.Topics, (*topicCopy).isUnpromoted)
 	if command.Verb == mirrors.StartDrill {
-		topics := p.where(command, (*copied).isUnpromoted)
 		p.warnOfShareGroups(p.groups, setOf(namesOf(topics)), r)
 		r.Missing = p.findMissing(topics, p.groups, false)
 	}
-	r.Done = len(w) == 0 && !p.dry
-	for _, t := range p.where(command, (*copied).isUnpromoted) {
-		row := p.row(t)
+	r.Done = len(w) == 0 && !p.dryRun
+	for _, t := range topics {
+		row := p.topicResult(t)
 		row.Waiting = w[t.name]
 		r.Topics = append(r.Topics, row)
 	}
 	return p.firstFailure()
 }
 
-func (p *pass) startDrills(command mirrors.Command, w waiting) error {
-	if topics := p.where(command, (*copied).follows); len(topics) > 0 {
-		if p.ask(topics); len(p.withoutDrills) > 0 {
+// startDrills starts a drill for those of a command's topics that still follow, once the offsets of all
+// their groups can be saved. It notes in w what keeps it from that, or else the partitions that do not
+// accept writes yet. It is refused if a broker does not know drills.
+func (p *pass) startDrills(command mirrors.Command, w waitReasons) error {
+	if topics := p.followingAmong(command.Topics); len(topics) > 0 {
+		p.collectReports(topics)
+		if len(p.withoutDrills) > 0 {
 			return refusal(kerr.InvalidRequest, "brokers %v would keep the records of a drill; they need Barnabas 1.2.0 or later", p.withoutDrills)
 		}
-		p.lowerOffsetsToEnds(topics)
-		p.syncOffsets(topics)
-		p.rewindOffsets(topics, w)
-		if err := cmp.Or(p.firstFailure(), p.partial, p.checkAllGroupsSeen()); err != nil {
+		p.finalizeOffsets(topics, w)
+		// The drill's end would remove the offsets of a group that was not saved.
+		if err := cmp.Or(p.firstFailure(), p.checkAllGroupsSeen()); err != nil {
 			w.add(topics[0], "the group offsets cannot be saved: %v", err)
 		}
-		if p.failures = nil; len(w) > 0 || p.dry {
+		p.failures = nil
+		if len(w) > 0 || p.dryRun {
 			return nil
 		}
 		if err := p.writeDrills(topics); err != nil {
 			return err
 		}
 	}
-	p.ask(nil)
-	for _, t := range p.where(command, (*copied).InDrill) {
-		p.unreplicated(t, w)
+	p.collectReports(nil)
+	for _, t := range p.selectTopics(command.Topics, (*topicCopy).InDrill) {
+		p.noteUnfinishedPromotion(t, w)
 	}
 	return nil
 }
@@ -84,8 +99,10 @@ func (p *pass) startDrills(command mirrors.Command, w waiting) error {
 // maxDrillBytes is below ZooKeeper's default limit for a request.
 const maxDrillBytes = 900 << 10
 
-// writeDrills saves the groups' offsets and the configs, and lets the leaders accept writes.
-func (p *pass) writeDrills(topics []*copied) error {
+// writeDrills writes the znodes that start a drill, from which the leaders accept writes. Each saves the
+// groups' offsets and the retention overrides. p.localOffsets must be those of exactly these topics. It
+// writes none if a topic's leader epochs are too high, or its znode would be too large.
+func (p *pass) writeDrills(topics []*topicCopy) error {
 	epochs, err := highestEpochs(p, topics)
 	if err != nil {
 		return err
@@ -95,19 +112,22 @@ func (p *pass) writeDrills(topics []*copied) error {
 		return err
 	}
 	for i, t := range topics {
-		t.State, t.MinEpoch = mirrors.Promoting, max(epochs[t.name], t.MinEpoch)+mirrors.PromotionMargin
+		t.State = mirrors.Promoting
+		t.MinEpoch = max(epochs[t.name], t.MinEpoch) + mirrors.PromotionMargin
 		t.Drill = &mirrors.Drill{Offsets: map[string][]mirrors.SavedOffset{}, Configs: recordOverrides(stored[i])}
 		t.Report = &mirrors.Report{Time: p.Now().UnixMilli(), SourceEnds: p.ends[t.ID]}
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(p.local), groupPartition.compare) {
-		o, saved := p.local[key], p.topic(key.topic).Drill.Offsets
+	for _, key := range sortedGroupPartitions(p.localOffsets) {
+		o := p.localOffsets[key]
+		saved := p.topic(key.topic).Drill.Offsets
 		saved[key.group] = append(saved[key.group], mirrors.SavedOffset{Partition: key.partition, Offset: o.Offset, Metadata: o.Metadata, Share: key.share})
 	}
 	var changes []change
 	for _, t := range topics {
 		if t.MinEpoch > maxSourceEpoch {
 			return refusal(kerr.InvalidRequest, "the leader epochs of topic %s are too high for another drill", t.name)
-		} else if len(t.Encode()) > maxDrillBytes {
+		}
+		if len(t.Encode()) > maxDrillBytes {
 			return refusal(kerr.InvalidRequest, "topic %s has more group offsets than a drill can save in a znode", t.name)
 		}
 		changes = append(changes, rewrite(t, "a drill begins; it accepts writes from leader epoch %d on", t.MinEpoch))
@@ -116,8 +136,11 @@ func (p *pass) writeDrills(topics []*copied) error {
 	return p.readTopics()
 }
 
-func (p *pass) endDrills(command mirrors.Command, w waiting) error {
-	running := p.where(command, (*copied).InDrill)
+// endDrills makes those of a command's topics that are in a drill follow again. Their znodes name the
+// drill's leader epochs, whose records every replica then truncates, and their saved overrides are put
+// back. It goes on with finishDrills, which notes in w what is left to undo.
+func (p *pass) endDrills(command mirrors.Command, w waitReasons) error {
+	running := p.selectTopics(command.Topics, (*topicCopy).InDrill)
 	epochs, err := highestEpochs(p, running)
 	if err != nil {
 		return err
@@ -130,7 +153,9 @@ func (p *pass) endDrills(command mirrors.Command, w waiting) error {
 	for i, t := range running {
 		// The margin covers the elections until the controller has read the znode.
 		t.Discarded = mirrors.Epochs{From: cmp.Or(t.Discarded.From, t.MinEpoch), To: max(epochs[t.name], t.MinEpoch) + mirrors.EpochMargin}
-		t.State, t.MinEpoch, t.Report = mirrors.Following, t.Discarded.To, nil
+		t.State = mirrors.Following
+		t.MinEpoch = t.Discarded.To
+		t.Report = nil
 		c := rewrite(t, "the drill ends; its records are discarded")
 		c.ops = append(c.ops, restoreOps(t, stored[i])...)
 		changes = append(changes, c)
@@ -139,18 +164,18 @@ func (p *pass) endDrills(command mirrors.Command, w waiting) error {
 	if err := p.readTopics(); err != nil {
 		return err
 	}
-	p.ask(p.where(command, (*copied).EndsDrill))
-	return p.finishDrills(p.where(command, (*copied).EndsDrill), w)
+	ended := p.selectTopics(command.Topics, (*topicCopy).EndsDrill)
+	p.collectReports(ended)
+	return p.finishDrills(ended, w)
 }
 
-// finishDrills forgets the ended drills of which nothing is left. p.ask must have read the offsets.
-func (p *pass) finishDrills(topics []*copied, w waiting) error {
+// finishDrills puts back the groups' offsets for topics whose drill has ended. It removes the drill from
+// a topic's znode once that is done and every leader has discarded the drill's records, and otherwise
+// notes in w what is left. p.collectReports must have read the offsets of these topics.
+func (p *pass) finishDrills(topics []*topicCopy, w waitReasons) error {
 	p.rewindOffsets(topics, w)
 	var changes []change
 	for _, t := range topics {
-		if !t.EndsDrill() {
-			continue
-		}
 		for i := range int32(t.partitions()) {
 			if _, known := p.status(t, i); !known {
 				w.add(t, "partition %d has no leader that has discarded the drill's records yet", i)
@@ -168,56 +193,78 @@ func (p *pass) finishDrills(topics []*copied, w waiting) error {
 	return p.readTopics()
 }
 
-// rewindOffsets replaces the offsets of ended drills by the source's, or else by the saved ones. It
-// removes those that have neither, and notes what it has to wait for.
-func (p *pass) rewindOffsets(topics []*copied, w waiting) {
-	topics = slices.DeleteFunc(slices.Clone(topics), func(t *copied) bool { return !t.EndsDrill() })
+// rewindOffsets commits what decideRewind says for the groups of those topics whose drill has ended: the
+// source's offsets, or else the saved ones, or none. It notes in w the groups that may still have an
+// offset of the drill.
+func (p *pass) rewindOffsets(topics []*topicCopy, w waitReasons) {
+	topics = filter(topics, (*topicCopy).EndsDrill)
 	if len(topics) == 0 {
 		return
 	}
-	saved, wanted := p.offsetsBeforeDrill(topics), map[groupPartition]mirrors.Offset{}
-	keys := slices.SortedFunc(maps.Keys(saved), groupPartition.compare)
+	saved := p.offsetsBeforeDrill(topics)
+	keys := sortedGroupPartitions(saved)
+	wanted := map[groupPartition]mirrors.Offset{}
 	for _, key := range keys {
-		to, t, o := saved[key], p.topic(key.topic), p.offsets[key]
-		if s, known := p.status(t, key.partition); known && o != nil && o.topicID == t.ID && sharesOffsets(t, s) {
-			to.Offset, to.Metadata, o.settled = o.target(group.NoOffset, s), o.metadata, false
-		} else if known && len(t.Realignments) > 0 {
-			to.Offset = min(to.Offset, s.End)
+		d := p.drillOffsetsOf(key, saved[key])
+		if d.source != nil {
+			d.source.settled = false // a higher offset here is the drill's
 		}
-		here := p.localOffset(key)
-		if to.Expected = here.Offset; to.Offset != here.Offset || to.Metadata != here.Metadata || here.Delivered > 0 {
-			wanted[key] = to
+		if commit, needed := decideRewind(d); needed {
+			wanted[key] = commit
 		}
 	}
 	results, err := p.commit(wanted)
-	if err = cmp.Or(err, p.partial, p.checkAllGroupsSeen()); err != nil {
+	err = cmp.Or(err, p.checkAllGroupsSeen())
+	if err != nil {
 		for _, t := range topics {
 			w.add(t, "the group offsets of the drill cannot be discarded: %v", err)
 		}
 	}
 	for _, key := range keys {
-		switch err := results[key]; {
-		case err == nil, wanted[key].Expected == saved[key].Offset && p.local[key].Delivered == 0:
+		err := results[key]
+		untouched := wanted[key].Expected == saved[key].Offset && p.localOffsets[key].Delivered == 0
+		switch {
+		case err == nil:
+		case untouched:
+			// The drill has not moved it, so a later sync can bring it up to date.
 		case hasMembers(err):
 			p.skipGroup(key.group)
-			w.add(p.topic(key.topic), "%s", membersHere(key.group))
+			w.add(p.topic(key.topic), "%s", membersHereText(key.group))
 		default:
 			w.add(p.topic(key.topic), "the offsets of group %q cannot be put back yet: %v", key.group, err)
 		}
 	}
 }
 
-// offsetsBeforeDrill has NoOffset for the offsets that are new since, here or at the source.
-func (p *pass) offsetsBeforeDrill(topics []*copied) map[groupPartition]mirrors.Offset {
+// drillOffsetsOf gathers what decideRewind needs for one group and partition. The source's offset is
+// included only if the leader has reported, and the offset means the same record in this copy.
+func (p *pass) drillOffsetsOf(key groupPartition, saved mirrors.Offset) drillOffsets {
+	t := p.topic(key.topic)
+	d := drillOffsets{saved: saved, here: p.localOffset(key), realigned: len(t.Realignments) > 0}
+	s, known := p.status(t, key.partition)
+	if !known {
+		return d
+	}
+	d.status = &s
+	if o := p.sourceOffsets[key]; o != nil && o.topicID == t.ID && sharesOffsets(&t.Topic, s) {
+		d.source = o
+	}
+	return d
+}
+
+// offsetsBeforeDrill returns the offsets that the drills of some topics have saved. It adds -1 for each
+// group and partition that has got an offset since, here or at the source. Share groups are left out if
+// this cluster does not serve them.
+func (p *pass) offsetsBeforeDrill(topics []*topicCopy) map[groupPartition]mirrors.Offset {
 	saved, selected := map[groupPartition]mirrors.Offset{}, setOf(namesOf(topics))
 	//purecore:anyorder it fills a map
-	for key := range p.local {
+	for key := range p.localOffsets {
 		if selected[key.topic] {
 			saved[key] = mirrors.Offset{Offset: group.NoOffset}
 		}
 	}
 	//purecore:anyorder it fills a map
-	for key := range p.offsets {
+	for key := range p.sourceOffsets {
 		if selected[key.topic] && p.filter.Group(key.group) {
 			saved[key] = mirrors.Offset{Offset: group.NoOffset}
 		}
@@ -231,12 +278,4 @@ func (p *pass) offsetsBeforeDrill(topics []*copied) map[groupPartition]mirrors.O
 	}
 	maps.DeleteFunc(saved, func(key groupPartition, _ mirrors.Offset) bool { return key.share && p.withoutShares })
 	return saved
-}
-
-// forgetDiscarded ends the discarding of leader epochs before the source's batches can have them.
-func (p *pass) forgetDiscarded(t *copied) (what []string) {
-	if s, same := p.atSource(t); same && t.Drill == nil && t.Discarded.To > 0 && s.Epoch > t.Discarded.From-mirrors.EpochMargin/2 {
-		what, t.Discarded = []string{fmt.Sprintf("the source's leader epoch %d reaches those of earlier drills", s.Epoch)}, mirrors.Epochs{}
-	}
-	return what
 }

@@ -12,11 +12,13 @@ import (
 	"barnabas/internal/mirrors"
 )
 
-// noteHeads records where the source's logs end before their first copy.
-func (p *pass) noteHeads(candidates []*copied) {
+// noteInitialEnds records in each new copy where the source's logs end before it begins. The deletion
+// of those records is no gap, since they were never protected. A failback has had records before, and
+// a backup deletes nothing, so neither gets these offsets.
+func (p *pass) noteInitialEnds(candidates []*topicCopy) {
 	counts := map[string]int{}
 	for _, t := range candidates {
-		if t.FailbackEpoch == 0 && p.mirror.Source.Backup == nil {
+		if t.FailbackEpoch == 0 && !p.restoresBackup() {
 			counts[t.name] = p.metadata.Topics[t.name].Partitions
 		}
 	}
@@ -31,13 +33,27 @@ func (p *pass) noteHeads(candidates []*copied) {
 	}
 }
 
-// unjudged returns what a leader has missed, unless it has gone on and that was judged already.
-func (p *pass) unjudged(t *copied, partition int32) *mirrors.Missed {
+// unjudged returns the missed records that a partition's leader reports, if they still need a
+// verdict, or else nil. They do while it is stopped for them, and until a skip was judged once.
+func (p *pass) unjudged(t *topicCopy, partition int32) *mirrors.Missed {
 	s, known := p.status(t, partition)
-	if !known || s.Missed == nil || !skips(s.Stop) && p.judged[partitionID{t.ID, partition}] == *s.Missed {
+	if !known || s.Missed == nil {
+		return nil
+	}
+	if !isDeletionStop(s.Stop) && p.judged[partitionID{t.ID, partition}] == *s.Missed {
 		return nil
 	}
 	return s.Missed
+}
+
+// hasUnjudged reports whether any partition of a topic has missed records that need a verdict.
+func (p *pass) hasUnjudged(t *topicCopy) bool {
+	for _, partition := range sortedKeys(t.assignment.Partitions) {
+		if p.unjudged(t, partition) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 type partitionID struct {
@@ -45,80 +61,76 @@ type partitionID struct {
 	partition int32
 }
 
-// judgeMissed sets p.losses. It reads the groups again: Kafka Streams deletes records right after its
-// commit, so offsets from before the leaders' reports would make that a gap.
-func (p *pass) judgeMissed(following []*copied) {
-	topics := slices.DeleteFunc(slices.Clone(following), func(t *copied) bool {
-		_, same := p.atSource(t)
-		return !same || !slices.ContainsFunc(sortedKeys(t.assignment.Partitions), func(i int32) bool { return p.unjudged(t, i) != nil })
-	})
+// judgeMissed decides whether the records that leaders have missed are gaps, and stores the verdicts
+// in p.verdicts. It reads the source's groups again: Kafka Streams deletes records right after its
+// commit, so offsets from before the leaders' reports would make that a gap. If the groups or configs
+// cannot be read, it judges nothing until that has lasted for mirrors.EvidencePatience.
+func (p *pass) judgeMissed(following []*topicCopy) {
+	topics := filter(following, func(t *topicCopy) bool { return p.isAtSource(t) && p.hasUnjudged(t) })
 	if len(topics) == 0 {
 		p.partialSince = time.Time{}
 		return
 	}
-	groups, noGroups := p.source.Groups(func(string) bool { return true }, false)
-	configs, noConfigs := p.source.Configs(namesOf(topics))
-	e := mirrors.Evidence{Partial: cmp.Or(noGroups, noConfigs) != nil}
-	if p.partialSince = cmp.Or(p.partialSince, p.Now()); e.Partial && p.Now().Sub(p.partialSince) < mirrors.EvidencePatience {
+	groups, groupsErr := p.source.Groups(func(string) bool { return true }, false)
+	configs, configsErr := p.source.Configs(namesOf(topics))
+	e := mirrors.Evidence{Partial: groupsErr != nil || configsErr != nil}
+	p.partialSince = cmp.Or(p.partialSince, p.Now())
+	if e.Partial && p.Now().Sub(p.partialSince) < mirrors.EvidencePatience {
 		return
 	}
-	p.partialSince, p.losses = time.Time{}, map[partitionID]string{}
+	p.partialSince = time.Time{}
 	for _, g := range groups {
 		e.Groups = append(e.Groups, g.GroupOffsets)
 	}
+	p.verdicts = map[partitionID]verdict{}
 	for _, t := range topics {
-		e.Topic, e.Config = t.name, func(name string) string { return configs[t.name].Values[name] }
-		for i := range int32(t.partitions()) {
-			if e.Partition, e.HeadEnd = i, 0; int(i) < len(t.HeadEnds) {
-				e.HeadEnd = t.HeadEnds[i]
-			}
-			missed := p.unjudged(t, i)
-			if missed == nil {
-				continue
-			}
-			loss := missed.Loss(e)
-			// A partition that waits for an operator has no gap yet.
-			if s, _ := p.status(t, i); !skips(s.Stop) || decideSkip(&t.Topic, s, loss != "") != awaitOperator {
-				p.losses[partitionID{t.ID, i}] = loss
-			}
+		e.Topic = t.name
+		e.Config = func(name string) string { return configs[t.name].Values[name] }
+		for partition := range int32(t.partitions()) {
+			p.judgePartition(t, partition, e)
 		}
 	}
 }
 
-// updateGap records a partition's loss in t, or removes an accepted one. It returns what it has changed.
-func (p *pass) updateGap(t *copied, s mirrors.PartitionStatus, accepted bool) (what []string) {
-	id, old := partitionID{t.ID, s.Partition}, t.GapOf(s.Partition, p.Now())
-	others := func() []mirrors.Gap {
-		return slices.DeleteFunc(t.Gaps, func(g mirrors.Gap) bool { return g.Partition == s.Partition })
+// judgePartition stores in p.verdicts whether the records that one partition has missed are a gap.
+// e is the evidence about its topic. A partition that must wait for an operator gets no verdict, so
+// it has no gap yet and stays stopped.
+func (p *pass) judgePartition(t *topicCopy, partition int32, e mirrors.Evidence) {
+	missed := p.unjudged(t, partition)
+	if missed == nil {
+		return
 	}
-	switch loss, judged := p.losses[id]; {
-	case judged && loss != "" && (old == nil || old.To != s.Missed.To):
-		gap := mirrors.Gap{Partition: s.Partition, From: s.Missed.From, To: s.Missed.To, Time: p.Now().UnixMilli(), Reason: loss}
-		if old != nil && old.To == gap.From {
-			gap.From = old.From
-		}
-		t.Gaps = listed(slices.Insert(others(), 0, gap))
-		return []string{fmt.Sprintf("partition %d has a gap: %s", s.Partition, gap)}
-	case (judged || accepted) && s.Missed != nil && !p.dry:
-		p.judged[id] = *s.Missed
+	e.Partition = partition
+	if int(partition) < len(t.HeadEnds) {
+		e.HeadEnd = t.HeadEnds[partition]
+	}
+	loss := missed.Loss(e)
+	s, _ := p.status(t, partition)
+	if isDeletionStop(s.Stop) && decideSkip(&t.Topic, s, loss != "") == awaitOperator {
+		return
+	}
+	p.verdicts[partitionID{t.ID, partition}] = verdict{judged: true, loss: loss}
+}
+
+// updateGap puts a partition's new gap into t, or removes its gap if an operator has accepted the
+// loss. It returns the changes in words, and leaves writing the znode to its caller.
+func (p *pass) updateGap(t *topicCopy, s mirrors.PartitionStatus, accepted bool) (changed []string) {
+	id := partitionID{t.ID, s.Partition}
+	v := p.verdicts[id]
+	old := t.GapOf(s.Partition, p.Now())
+	ofPartition := func(g mirrors.Gap) bool { return g.Partition == s.Partition }
+	if gap := decideGap(s, v, old, p.Now()); gap != nil {
+		// The records do not count as judged until a later pass finds the gap in the znode.
+		others := slices.DeleteFunc(t.Gaps, ofPartition)
+		t.Gaps = capList(slices.Insert(others, 0, *gap))
+		return []string{fmt.Sprintf("partition %d has a gap: %s", s.Partition, *gap)}
+	}
+	if (v.judged || accepted) && s.Missed != nil && !p.dryRun {
+		p.judged[id] = *s.Missed // so that they are not judged again
 	}
 	if accepted && old != nil {
-		t.Gaps = others()
+		t.Gaps = slices.DeleteFunc(t.Gaps, ofPartition)
 		return []string{fmt.Sprintf("the gap of partition %d was accepted", s.Partition)}
 	}
 	return nil
-}
-
-// realignment returns what lets a stopped partition go on, or nil if that needs an operator's consent.
-func (p *pass) realignment(t *copied, s mirrors.PartitionStatus, accepted bool) *mirrors.Realignment {
-	if s.Stop == nil || s.Stop.Realignment == nil {
-		return nil
-	}
-	r := *s.Stop.Realignment
-	if loss, judged := p.losses[partitionID{t.ID, s.Partition}]; judged && skips(s.Stop) {
-		r.Discard = decideSkip(&t.Topic, s, loss != "") == discard
-	} else if !accepted && !isFailbackTruncation(&t.Topic, s.Stop) {
-		return nil
-	}
-	return &r
 }

@@ -38,12 +38,13 @@ type Lines struct {
 
 type lineKey struct {
 	leader partition.Endpoint
-	lane   int
+	index  int // among the lines to that leader
 }
 
-// AddLocked puts a partition on one of the lines to its leader. It calls start for a new line.
-func (ls *Lines) AddLocked(tp commitlog.TopicPartition, to Sink, leader partition.Endpoint, lane int, start func(*Line)) *Line {
-	key := lineKey{leader, lane}
+// AddLocked puts a partition on the line (connection) with an index among those to a leader, and
+// returns that line. If there is none yet, it creates one and passes it to start.
+func (ls *Lines) AddLocked(tp commitlog.TopicPartition, to Sink, leader partition.Endpoint, index int, start func(*Line)) *Line {
+	key := lineKey{leader, index}
 	if ls.open == nil {
 		ls.open = map[lineKey]*Line{}
 	}
@@ -79,9 +80,10 @@ type Line struct {
 	confirmedAt time.Time
 }
 
-// RemoveLocked takes a partition off the line.
+// RemoveLocked takes a partition off the line. A line without partitions ends at its next call of Next.
 func (l *Line) RemoveLocked(tp commitlog.TopicPartition) {
-	if delete(l.sinks, tp); len(l.sinks) == 0 {
+	delete(l.sinks, tp)
+	if len(l.sinks) == 0 {
 		delete(l.all.open, l.key)
 	}
 	l.noteChangeLocked(tp)
@@ -90,13 +92,18 @@ func (l *Line) RemoveLocked(tp commitlog.TopicPartition) {
 // SinksLocked returns the line's partitions. The caller must not change the map.
 func (l *Line) SinksLocked() map[commitlog.TopicPartition]Sink { return l.sinks }
 
+// noteChangeLocked records that a partition was added or removed, for Next to apply. The first change
+// since the last Next wakes the line's caller.
 func (l *Line) noteChangeLocked(tp commitlog.TopicPartition) {
-	if l.changed = append(l.changed, tp); len(l.changed) == 1 && l.Wake != nil {
+	l.changed = append(l.changed, tp)
+	if len(l.changed) == 1 && l.Wake != nil {
 		l.Wake()
 	}
 }
 
-// Next implements Requester.
+// Next implements Requester. A line's first request is ApiVersions. Afterwards it tells its consumer
+// of the partitions that were added or removed, and returns the consumer's next request. It returns
+// a negative sleep once the line has no partitions left.
 func (l *Line) Next() (kmsg.Request, time.Duration) {
 	l.all.Mu.Lock()
 	if l.all.open[l.key] != l {
@@ -107,51 +114,70 @@ func (l *Line) Next() (kmsg.Request, time.Duration) {
 		l.all.Mu.Unlock()
 		return kmsg.NewPtrApiVersionsRequest(), 0
 	}
-	changed, sinks := l.changed, make([]Sink, len(l.changed))
+	changed := l.changed
+	sinks := make([]Sink, len(changed)) // nil for a partition that was removed
 	for i, tp := range changed {
 		sinks[i] = l.sinks[tp]
 	}
 	l.changed = nil
 	l.all.Mu.Unlock()
 	for i, tp := range changed {
-		if l.consumer.Remove(tp); sinks[i] != nil {
+		l.consumer.Remove(tp)
+		if sinks[i] != nil {
 			id, epoch := sinks[i].Begin(l.consumer.NamesTopicsByID())
 			l.consumer.Add(sinks[i], tp, id, epoch)
 		}
 	}
 	l.sentAt = l.all.Fetch.Now()
 	req, sleep := l.consumer.Next()
-	if sleep < 0 {
+	if sleep < 0 { // the consumer has nothing to wait for, but the line has not ended
 		sleep = l.all.Fetch.MaxWait
 	}
 	return req, sleep
 }
 
-// Answer implements Requester. It appends the fetched batches, and keeps no reference to them.
+// Answer implements Requester. It passes the fetched batches to the sinks, and keeps no reference to
+// them. A failed request fails all of the line's partitions, which then leave it.
 func (l *Line) Answer(response kmsg.Response, err error) {
-	if apis, ok := response.(*kmsg.ApiVersionsResponse); ok && err == nil {
-		if err = kerr.ErrorForCode(apis.ErrorCode); err == nil {
-			l.consumer, err = fetcher.NewConsumer(l.all.Fetch, l.Leader, ibp.Served(apis))
-		}
-	} else if err == nil {
-		l.consumer.Answer(response, l.partitionFailed)
+	if err == nil {
+		err = l.deliver(response)
 	}
 	l.all.Mu.Lock()
 	defer l.all.Mu.Unlock()
-	if fetched, ok := response.(*kmsg.FetchResponse); ok && err == nil && fetched.ErrorCode == 0 {
-		l.confirmedAt = l.sentAt
-	}
 	if err != nil {
 		for _, tp := range slices.SortedFunc(maps.Keys(l.sinks), commitlog.TopicPartition.Compare) {
 			l.sinks[tp].FailLocked(err, false)
 		}
+		return
+	}
+	if fetched, ok := response.(*kmsg.FetchResponse); ok && fetched.ErrorCode == 0 {
+		l.confirmedAt = l.sentAt
 	}
 }
 
+// deliver creates the line's consumer from an ApiVersions response, and passes any other response to
+// that consumer. It fails only for ApiVersions, if that has an error or no usable versions.
+func (l *Line) deliver(response kmsg.Response) error {
+	apis, isAPIVersions := response.(*kmsg.ApiVersionsResponse)
+	if !isAPIVersions {
+		l.consumer.Answer(response, l.partitionFailed)
+		return nil
+	}
+	err := kerr.ErrorForCode(apis.ErrorCode)
+	if err != nil {
+		return err
+	}
+	l.consumer, err = fetcher.NewConsumer(l.all.Fetch, l.Leader, ibp.Served(apis))
+	return err
+}
+
+// partitionFailed passes the error of one partition to its sink, if that is still on the line. Only
+// OFFSET_OUT_OF_RANGE is retried on the line, where the fetcher asks for the source's offsets next.
 func (l *Line) partitionFailed(tp commitlog.TopicPartition, err error) {
 	l.all.Mu.Lock()
 	defer l.all.Mu.Unlock()
-	if to := l.sinks[tp]; to != nil {
-		to.FailLocked(err, errors.Is(err, kerr.OffsetOutOfRange)) // the fetcher asks for the source's offsets next
+	if sink := l.sinks[tp]; sink != nil {
+		retried := errors.Is(err, kerr.OffsetOutOfRange)
+		sink.FailLocked(err, retried)
 	}
 }

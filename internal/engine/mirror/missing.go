@@ -31,6 +31,8 @@ const (
 	deniedInterval = time.Hour
 )
 
+// askForAccess reads the source's ACLs and SCRAM users. Errors are stored in the result. A source
+// without an authorizer is no error, and one that denies the ACLs is not asked for its users.
 func (p *pass) askForAccess() *sourceAccess {
 	a := &sourceAccess{readAt: p.Now(), reader: comparison.Source{Bootstrap: strings.Join(p.mirror.Source.BootstrapServers, ",")}}
 	if p.cfg.Account != nil {
@@ -49,7 +51,8 @@ func (p *pass) askForAccess() *sourceAccess {
 	return a
 }
 
-// readAccess updates p.access. A failure other than a denial leaves what the source has told before.
+// readAccess reads the source's ACLs and users into p.access. After a failure other than a denial, it
+// keeps what the source has told before.
 func (p *pass) readAccess() {
 	old := p.access
 	p.access = p.askForAccess()
@@ -64,14 +67,17 @@ func (p *pass) readAccess() {
 	}
 }
 
+// denied reports whether the source has refused to list its ACLs to the mirror's account. a may be nil.
 func (a *sourceAccess) denied() bool {
 	return a != nil && errors.Is(a.access.Err, comparison.ErrNoDescribe)
 }
 
-// checkMissing updates p.missing in a sync. Without the source it uses what that told last.
+// checkMissing updates p.missing in a sync: the ACLs, users and queues that the source's applications
+// would lack here. It does so less often the more there is to compare. Without the source it uses
+// what that told last.
 func (p *pass) checkMissing() {
-	topics := p.where(mirrors.Command{}, (*copied).isUnpromoted)
-	if len(topics) == 0 || p.mirror.Source.Backup != nil {
+	topics := p.selectTopics(nil, (*topicCopy).isUnpromoted)
+	if len(topics) == 0 || p.restoresBackup() {
 		p.missing = nil
 		return
 	}
@@ -79,30 +85,35 @@ func (p *pass) checkMissing() {
 	if p.access != nil {
 		items += len(p.access.access.ACLs) + len(p.access.users.Mechanisms)
 	}
-	if !p.groupsListed || p.Now().Sub(p.missingAt) < missingInterval+time.Duration(items)*missingPerItem {
+	interval := missingInterval + time.Duration(items)*missingPerItem
+	if !p.groupsListed || p.Now().Sub(p.missingAt) < interval {
 		return
 	}
 	p.missingAt = p.Now()
+	// A mirror that copies ACLs asks for them in each sync anyway.
 	deniedLately := p.access.denied() && !p.mirror.ACLs && p.Now().Sub(p.access.readAt) < deniedInterval
-	if p.metadata != nil && !deniedLately {
+	reached := p.metadata != nil
+	if reached && !deniedLately {
 		p.readAccess()
 	}
-	p.missing = p.findMissing(topics, p.groups, p.metadata != nil)
+	p.missing = p.findMissing(topics, p.groups, reached)
 }
 
-// addMissing checks a definition that may never be stored, so a dry run leaves p.access as it was.
-func (p *pass) addMissing(candidates []*copied, groups []SourceGroup, r *mirrors.Result) {
+// addMissing sets r.Missing for a Create or Update, from the source's present ACLs and users. The
+// definition of a dry run is never stored, so that leaves p.access as it was.
+func (p *pass) addMissing(candidates []*topicCopy, groups []SourceGroup, r *mirrors.Result) {
 	stored := p.access
 	p.access = p.askForAccess()
-	r.Missing = p.findMissing(slices.Concat(p.where(mirrors.Command{}, (*copied).isUnpromoted), candidates), groups, true)
-	if p.dry {
+	r.Missing = p.findMissing(slices.Concat(p.selectTopics(nil, (*topicCopy).isUnpromoted), candidates), groups, true)
+	if p.dryRun {
 		p.access = stored
 	}
 }
 
-// findMissing returns nil if the source has told this controller nothing. With syncs, the ACLs that
-// the mirror is about to copy count as copied.
-func (p *pass) findMissing(topics []*copied, groups []SourceGroup, syncs bool) comparison.Differences {
+// findMissing lists the ACLs, users and queues that the applications of some topics would lack here,
+// going by p.access. It returns nil if the source has told this controller nothing. With syncs, the
+// ACLs that the mirror is about to copy count as copied.
+func (p *pass) findMissing(topics []*topicCopy, groups []SourceGroup, syncs bool) comparison.Differences {
 	if p.access == nil {
 		return nil
 	}
@@ -116,17 +127,17 @@ func (p *pass) findMissing(topics []*copied, groups []SourceGroup, syncs bool) c
 	if syncs && p.mirror.ACLs {
 		s.here.Access.ACLs = slices.Clone(s.here.Access.ACLs)
 		for _, b := range s.source.Access.ACLs {
-			if p.concerns(b, names) {
+			if aclConcerns(b, names, p.filter.Group) {
 				s.here.Access.ACLs = append(s.here.Access.ACLs, b)
 			}
 		}
 	}
-	return listed(comparison.Missing(s.source, s.here, comparison.Options{Source: s.reader}))
+	return capList(comparison.Missing(s.source, s.here, comparison.Options{Source: s.reader}))
 }
 
-// lastKnownMissing is for a failover, which does not wait for the source. It is nil if it lists nothing,
-// since nothing else was compared.
-func (p *pass) lastKnownMissing(topics []*copied) comparison.Differences {
+// lastKnownMissing is findMissing for a failover, which does not wait for the source. It returns nil
+// instead of an empty list, which would say that a whole comparison has found no difference.
+func (p *pass) lastKnownMissing(topics []*topicCopy) comparison.Differences {
 	if missing := p.findMissing(topics, p.groups, false); len(missing) > 0 {
 		return missing
 	}
@@ -134,7 +145,7 @@ func (p *pass) lastKnownMissing(topics []*copied) comparison.Differences {
 }
 
 // addClients gives both sides their ACLs, users and queues. p.access must be set.
-func (p *pass) addClients(s *sides, topics []*copied, groups []SourceGroup) {
+func (p *pass) addClients(s *sides, topics []*topicCopy, groups []SourceGroup) {
 	s.reader = p.access.reader
 	s.source.Access = p.access.access
 	s.source.Users = p.access.users
@@ -157,21 +168,28 @@ func (p *pass) addClients(s *sides, topics []*copied, groups []SourceGroup) {
 	}
 }
 
-// locateDeadLetters finds a dead-letter topic for the groups of some copies.
+// locateDeadLetters finds out whether queues could write to a dead-letter topic in this cluster, once
+// the topics in copies accept writes. topic is "" for a queue without one.
 func (p *pass) locateDeadLetters(topic string, copies map[string]bool) comparison.DeadLetters {
-	own := p.topic(topic)
-	if topic == "" || copies[topic] || own != nil && !own.follows() {
+	if topic == "" || copies[topic] {
 		return comparison.LettersCopied
 	}
+	if own := p.topic(topic); own != nil && !own.follows() {
+		return comparison.LettersCopied // this mirror has made it writable already
+	}
 	found, err := read(p, zkstate.Get(mirrors.TopicPath(topic)), zkstate.Get(zkstate.TopicPath(topic)))
-	switch {
-	case err != nil:
+	if err != nil {
 		return comparison.LettersUnknown
-	case found[0].Err == nil:
+	}
+	isMirrored := found[0].Err == nil
+	exists := found[1].Err == nil
+	absentAtSource := p.metadata != nil && p.metadata.Topics[topic].Partitions == 0
+	switch {
+	case isMirrored:
 		return comparison.LettersReadOnly
-	case found[1].Err == nil:
+	case exists:
 		return comparison.LettersOwn
-	case p.cfg.CreatesDeadLetterTopics && p.metadata != nil && p.metadata.Topics[topic].Partitions == 0:
+	case p.cfg.CreatesDeadLetterTopics && absentAtSource:
 		return comparison.LettersCopied // the first letter creates it, in either cluster
 	}
 	return comparison.LettersAbsent

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -20,146 +19,148 @@ import (
 // offset here, then confirms that the topic is still following, and then commits on the condition that
 // the offset is still the one that it read.
 
+// groupPartition names one offset of a consumer group, or one start offset of a share group.
 type groupPartition struct {
 	group, topic string
 	partition    int32
 	share        bool
 }
 
+// keyOf returns the key of one of a group's offsets.
+func keyOf(g mirrors.GroupOffsets, o mirrors.Offset) groupPartition {
+	return groupPartition{group: g.Group, topic: o.Topic, partition: o.Partition, share: g.Share != nil}
+}
+
+// compare orders consumer groups before share groups, and then by group, topic and partition.
 func (a groupPartition) compare(b groupPartition) int {
-	if a.share && !b.share {
+	switch {
+	case a.share == b.share:
+		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+	case a.share:
 		return 1
-	} else if b.share && !a.share {
-		return -1
 	}
-	return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+	return -1
 }
 
-// sourceOffset is what a group had last committed at the source. It is kept, so that the offset here can
-// rise with the copy while the source is down.
-type sourceOffset struct {
-	topicID  string // of the copy
-	offset   int64
-	metadata string
-	// changedAt is when it was seen to replace another offset, or zero.
-	changedAt time.Time
-	// settled means that the group had this offset here, or members. A higher one is then its own progress.
-	settled bool
+// sortedGroupPartitions returns the keys of a map in the order of groupPartition.compare.
+func sortedGroupPartitions[V any](m map[groupPartition]V) []groupPartition {
+	return slices.SortedFunc(maps.Keys(m), groupPartition.compare)
 }
 
-// rememberOffsets notes the source's offsets. If they are all, it forgets the others of the same topics.
-func (p *pass) rememberOffsets(groups []SourceGroup, all bool) {
+// rememberOffsets stores in p.sourceOffsets what the source's groups have committed for the mirror's
+// topics. It forgets the offsets of topics that no longer follow. If the list is complete, it also
+// forgets those that the source no longer has. That deletes no offset in this cluster.
+func (p *pass) rememberOffsets(groups []SourceGroup, complete bool) {
 	seen := map[groupPartition]bool{}
 	for _, g := range groups {
 		for _, o := range g.Offsets {
-			t, key := p.topic(o.Topic), groupPartition{g.Group, o.Topic, o.Partition, g.Share != nil}
-			if t == nil || o.Offset < 0 {
+			t := p.topic(o.Topic)
+			if t == nil || o.Offset < 0 || !p.isAtSource(t) {
 				continue
 			}
-			if _, same := p.atSource(t); !same {
-				continue
-			}
-			if old := p.offsets[key]; old == nil || old.topicID != t.ID {
-				p.offsets[key] = &sourceOffset{topicID: t.ID, offset: o.Offset}
+			key := keyOf(g.GroupOffsets, o)
+			old := p.sourceOffsets[key]
+			if old == nil || old.topicID != t.ID {
+				p.sourceOffsets[key] = &sourceOffset{topicID: t.ID, offset: o.Offset}
 			} else if old.offset != o.Offset {
-				p.offsets[key] = &sourceOffset{topicID: t.ID, offset: o.Offset, changedAt: p.Now()}
+				p.sourceOffsets[key] = &sourceOffset{topicID: t.ID, offset: o.Offset, changedAt: p.Now()}
 			}
-			p.offsets[key].metadata, seen[key] = o.Metadata, true
+			p.sourceOffsets[key].metadata = o.Metadata
+			seen[key] = true
 		}
 	}
-	maps.DeleteFunc(p.offsets, func(key groupPartition, o *sourceOffset) bool {
+	maps.DeleteFunc(p.sourceOffsets, func(key groupPartition, o *sourceOffset) bool {
 		t := p.topic(key.topic)
-		if t == nil || t.ID != o.topicID || t.State != mirrors.Following {
+		if t == nil || t.ID != o.topicID || !t.follows() {
 			return true
 		}
-		_, same := p.atSource(t)
-		return all && same && !seen[key]
+		// The offsets of a topic that the source has lost are kept for a failover.
+		return complete && p.isAtSource(t) && !seen[key]
 	})
 }
 
-// target returns the offset that a group should have here, given the one that it has, or -1.
-func (o *sourceOffset) target(here int64, s mirrors.PartitionStatus) int64 {
-	switch clamped := min(max(o.offset, s.Start), max(s.HighWatermark, s.Start)); {
-	case here > s.End || here <= clamped:
-		return clamped
-	case here <= o.offset: // a new leader's high watermark may lag
-		return here
-	case o.settled: // the group has moved here, and reads the copy
-		return here
-	default:
-		return clamped
-	}
-}
-
-// sharesOffsets reports whether the source's offsets mean the same records in the copy.
-func sharesOffsets(t *copied, s mirrors.PartitionStatus) bool {
-	if mirrors.PredatesPromotion(t.MinEpoch, s.LeaderEpoch) {
-		return false // a restored ZooKeeper has brought back the znode of a promoted topic
-	}
-	if s.Stop != nil {
-		return s.Stop.Cause == mirrors.SourceDeletedRecords
-	}
-	return t.FailbackEpoch == 0 || s.SourceEnd >= 0
-}
-
-// syncOffsets commits the source's offsets for some topics. p.ask must have read theirs here.
-func (p *pass) syncOffsets(topics []*copied) {
-	selected, groups, wanted := setOf(namesOf(topics)), map[string]bool{}, map[groupPartition]mirrors.Offset{}
-	for _, key := range slices.SortedFunc(maps.Keys(p.offsets), groupPartition.compare) {
-		o, t := p.offsets[key], p.topic(key.topic)
-		if !selected[key.topic] || t.ID != o.topicID || t.EndsDrill() || !p.filter.Group(key.group) || key.share && p.withoutShares {
+// syncOffsets commits the source's remembered offsets for some topics in this cluster, as far as
+// decideSync calls for it. The pass's result gets the number of groups that had no failed commit.
+// p.collectReports must have read the offsets here for these topics.
+func (p *pass) syncOffsets(topics []*topicCopy) {
+	selected := setOf(namesOf(topics))
+	synced := map[string]bool{} // by group
+	wanted := map[groupPartition]mirrors.Offset{}
+	for _, key := range sortedGroupPartitions(p.sourceOffsets) {
+		if !selected[key.topic] || !p.syncsOffset(key) {
 			continue
 		}
-		groups[key.group] = true
+		synced[key.group] = true
+		t := p.topic(key.topic)
 		s, known := p.status(t, key.partition)
-		if !known || !sharesOffsets(t, s) {
+		if !known || !sharesOffsets(&t.Topic, s) {
 			continue
 		}
-		here := p.localOffset(key)
-		to := o.target(here.Offset, s)
-		if to != here.Offset || to == o.offset && here.Metadata != o.metadata && !o.settled {
-			wanted[key] = mirrors.Offset{Offset: to, Metadata: o.metadata, Expected: here.Offset}
-		} else if to == o.offset {
+		o := p.sourceOffsets[key]
+		commit, needed := o.decideSync(p.localOffset(key), s)
+		if needed {
+			wanted[key] = commit
+		} else if commit.Offset == o.offset {
 			o.settled = true
 		}
 	}
 	results, err := p.commit(wanted)
 	p.fail("", err)
-	for _, key := range slices.SortedFunc(maps.Keys(results), groupPartition.compare) {
-		o, err := p.offsets[key], results[key]
-		// After a failback, members and a higher offset may both be left from before the failover.
-		moved := hasMembers(err) && (p.topic(key.topic).FailbackEpoch == 0 || wanted[key].Expected <= o.offset)
-		o.settled = moved || err == nil && wanted[key].Offset == o.offset
-		if err == nil || !groups[key.group] {
-			continue
-		}
-		if delete(groups, key.group); hasMembers(err) {
-			p.skipGroup(key.group)
-		} else if errors.Is(err, kerr.GroupIDNotFound) {
-			p.fail("", fmt.Errorf("group %q is a share group in only one of the clusters; delete it here, or exclude it", key.group))
-		} else {
-			p.fail("", fmt.Errorf("cannot commit the offsets of group %q: %w", key.group, err))
+	for _, key := range sortedGroupPartitions(results) {
+		o := p.sourceOffsets[key]
+		failedBack := p.topic(key.topic).FailbackEpoch > 0
+		o.settled = o.settledAfter(wanted[key], results[key], failedBack)
+		if results[key] != nil && synced[key.group] { // each group is reported once
+			delete(synced, key.group)
+			p.noteRefusedCommit(key.group, results[key])
 		}
 	}
-	p.result.Groups = len(groups)
+	p.result.Groups = len(synced)
 }
 
-func hasMembers(err error) bool {
-	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup)
+// syncsOffset reports whether a sync may commit a remembered offset of one of the mirror's topics.
+func (p *pass) syncsOffset(key groupPartition) bool {
+	t := p.topic(key.topic)
+	switch {
+	case t.ID != p.sourceOffsets[key].topicID:
+		return false // it was remembered for an earlier copy of this name
+	case t.EndsDrill():
+		return false // rewindOffsets sets it
+	case key.share && p.withoutShares:
+		return false
+	}
+	return p.filter.Group(key.group) // an update may have excluded the group since
 }
 
-func membersHere(group string) string {
+// noteRefusedCommit reports why a group's offsets were not committed. Members in this cluster only
+// make it a skipped group. Any other error is a failure of the sync.
+func (p *pass) noteRefusedCommit(group string, err error) {
+	switch {
+	case hasMembers(err):
+		p.skipGroup(group)
+	case errors.Is(err, kerr.GroupIDNotFound):
+		p.fail("", fmt.Errorf("group %q is a share group in only one of the clusters; delete it here, or exclude it", group))
+	default:
+		p.fail("", fmt.Errorf("cannot commit the offsets of group %q: %w", group, err))
+	}
+}
+
+// membersHereText tells an operator that a command waits until a group has no members in this cluster.
+func membersHereText(group string) string {
 	return fmt.Sprintf("group %q has members here, so its offsets cannot be set; stop them. A stopped member counts until its session timeout", group)
 }
 
+// skipGroup lists a group once in the pass's result, as not synced because it has members here.
 func (p *pass) skipGroup(group string) {
 	if !p.result.Skips(group) {
 		p.result.SkippedGroups = append(p.result.SkippedGroups, mirrors.Skipped{Name: group, Reason: "it has members here"})
 	}
 }
 
+// localOffset returns the offset that a group has in this cluster, as last reported or committed. Its
+// Offset is -1 if the group has none.
 func (p *pass) localOffset(key groupPartition) mirrors.Offset {
-	if o, found := p.local[key]; found {
+	if o, found := p.localOffsets[key]; found {
 		return o
 	}
 	return mirrors.Offset{Offset: group.NoOffset}
@@ -168,32 +169,43 @@ func (p *pass) localOffset(key groupPartition) mirrors.Offset {
 // errAwaitsMembers postpones a truncation, and is no failure.
 var errAwaitsMembers = errors.New("a group with an offset beyond the end has members here")
 
-// lowerOffsets moves every group back to where partitions are about to be truncated. Otherwise it would
-// skip the records that get those offsets next. A failback waits for a group with members, which may have died
-// with this cluster. Otherwise such a group is left to notice the truncation.
-func (p *pass) lowerOffsets(t *copied, realignments []mirrors.Realignment) error {
-	ends := map[int32]int64{}
+// lowerOffsets moves every group back to where realignments are about to truncate a topic's
+// partitions. Otherwise it would skip the records that get those offsets next. The truncation must
+// wait if it returns an error: a commit has failed, or some groups are unknown.
+//
+// A group with members cannot be moved, and is left to notice the truncation. Only a failback waits
+// for it, with errAwaitsMembers, since those members may have died with this cluster.
+func (p *pass) lowerOffsets(t *topicCopy, realignments []mirrors.Realignment) error {
 	delete(p.truncationAwaits, t.ID)
+	newEnds := map[int32]int64{}
+	failsBack := false
 	for _, r := range realignments {
 		if r.To < r.End {
-			ends[r.Partition] = r.To
+			newEnds[r.Partition] = r.To
+		}
+		if predatesFailback(r.Epoch, t.FailbackEpoch) {
+			failsBack = true
 		}
 	}
-	if len(ends) == 0 {
+	if len(newEnds) == 0 {
 		return nil
 	}
 	wanted := map[groupPartition]mirrors.Offset{}
 	//purecore:anyorder it fills a map
-	for key, here := range p.local {
-		if end, truncated := ends[key.partition]; key.topic == t.name && truncated && max(here.Offset, here.Delivered) > end {
-			wanted[key] = mirrors.Offset{Offset: min(here.Offset, end), Metadata: here.Metadata, Expected: here.Offset}
+	for key, here := range p.localOffsets {
+		end, truncated := newEnds[key.partition]
+		if key.topic != t.name || !truncated {
+			continue
+		}
+		if commit, needed := decideLowering(here, end); needed {
+			wanted[key] = commit
 		}
 	}
 	results, err := p.commit(wanted)
-	for _, key := range slices.SortedFunc(maps.Keys(results), groupPartition.compare) {
+	for _, key := range sortedGroupPartitions(results) {
 		if !hasMembers(results[key]) {
 			err = cmp.Or(err, results[key])
-		} else if slices.ContainsFunc(realignments, func(r mirrors.Realignment) bool { return max(r.Epoch, 0) < t.FailbackEpoch }) {
+		} else if failsBack {
 			p.skipGroup(key.group)
 			p.truncationAwaits[t.ID] = slices.Compact(append(p.truncationAwaits[t.ID], key.group))
 		}
@@ -201,14 +213,18 @@ func (p *pass) lowerOffsets(t *copied, realignments []mirrors.Realignment) error
 	if err == nil && len(p.truncationAwaits[t.ID]) > 0 {
 		return errAwaitsMembers
 	}
-	return cmp.Or(err, p.partial, p.checkAllGroupsSeen())
+	return cmp.Or(err, p.checkAllGroupsSeen())
 }
 
-// checkAllGroupsSeen fails if no broker has reported the groups of a partition of the offsets topic.
+// checkAllGroupsSeen fails if p.localOffsets may lack a group: a broker has responded with an error,
+// or none has reported the groups of some partition of the offsets topic.
 func (p *pass) checkAllGroupsSeen() error {
 	found, err := read(p, zkstate.Get(zkstate.TopicPath(topicref.Offsets)))
-	if err != nil || found[0].Err != nil {
+	if err := cmp.Or(p.localErr, err); err != nil {
 		return err
+	}
+	if found[0].Err != nil {
+		return nil // without that topic there are no groups
 	}
 	a, err := zkstate.DecodeTopicAssignment(found[0].Data)
 	for _, partition := range sortedKeys(a.Partitions) {
@@ -219,70 +235,107 @@ func (p *pass) checkAllGroupsSeen() error {
 	return err
 }
 
-// lowerOffsetsToEnds precedes a failover. A realignment may have truncated a compacted or tiered log
-// further than it named, and the groups would skip the records that are written next.
-func (p *pass) lowerOffsetsToEnds(topics []*copied) {
-	beyond := map[string][]mirrors.Realignment{}
-	for _, key := range slices.SortedFunc(maps.Keys(p.local), groupPartition.compare) {
-		if t := p.topic(key.topic); t != nil && len(t.Realignments) > 0 {
-			reached := max(p.local[key].Offset, p.local[key].Delivered)
-			if s, known := p.status(t, key.partition); known && reached > s.End {
-				beyond[t.name] = append(beyond[t.name], mirrors.Realignment{Partition: key.partition, End: reached, To: s.HighWatermark})
-			}
+// lowerOffsetsToEnds moves the groups that are beyond the end of a realigned log back to its high
+// watermark, before a failover or drill. A realignment may have truncated a compacted or tiered log
+// further than it named, and the groups would skip the records that are written next. If there were
+// any, it collects the reports of topics again.
+func (p *pass) lowerOffsetsToEnds(topics []*topicCopy) {
+	truncations := map[string][]mirrors.Realignment{} // by topic
+	for _, key := range sortedGroupPartitions(p.localOffsets) {
+		t := p.topic(key.topic)
+		if t == nil || len(t.Realignments) == 0 {
+			continue
+		}
+		reached := max(p.localOffsets[key].Offset, p.localOffsets[key].Delivered)
+		if s, known := p.status(t, key.partition); known && reached > s.End {
+			truncations[t.name] = append(truncations[t.name], mirrors.Realignment{Partition: key.partition, End: reached, To: s.HighWatermark})
 		}
 	}
-	for _, name := range sortedKeys(beyond) {
-		p.fail(name, p.lowerOffsets(p.topic(name), beyond[name]))
+	for _, name := range sortedKeys(truncations) {
+		p.fail(name, p.lowerOffsets(p.topic(name), truncations[name]))
 	}
-	if len(beyond) > 0 {
-		p.ask(topics)
+	if len(truncations) > 0 {
+		p.collectReports(topics)
 	}
 }
 
-// commitOffsets limits one commit of a consumer group, which must fit in a batch of the offsets topic.
-const commitOffsets = 200
+// maxCommitOffsets limits one commit of a consumer group, which must fit in a batch of the offsets topic.
+const maxCommitOffsets = 200
 
-// commit confirms that nothing was promoted since p.local was read, and then commits and updates p.local.
+// commit commits offsets in this cluster, and returns the result for each. Those that succeed go into
+// p.localOffsets. It commits nothing in a dry run, and fails as a whole if another controller may have
+// promoted their topics since p.localOffsets was read.
 func (p *pass) commit(wanted map[groupPartition]mirrors.Offset) (map[groupPartition]error, error) {
-	if len(wanted) == 0 || p.dry {
+	if len(wanted) == 0 || p.dryRun {
 		return nil, nil
 	}
-	var commits []mirrors.GroupOffsets
-	for _, key := range slices.SortedFunc(maps.Keys(wanted), groupPartition.compare) {
-		n := len(commits)
-		if n == 0 || commits[n-1].Group != key.group || key.share != (commits[n-1].Share != nil) || !key.share && len(commits[n-1].Offsets) == commitOffsets {
-			if commits = append(commits, mirrors.GroupOffsets{Group: key.group}); key.share {
-				commits[n].Share = &mirrors.Share{}
-			}
-		}
-		o, last := wanted[key], &commits[len(commits)-1]
-		o.Topic, o.Partition = key.topic, key.partition
-		last.Offsets = append(last.Offsets, o)
-	}
-	// Only the controller promotes, one step at a time, and begin has seen its earlier writes. So the
-	// controller epoch confirms all topics at once.
-	if _, err := read(p, zkstate.Sync(zkstate.ControllerEpochPath)); err != nil {
+	if err := p.confirmController(); err != nil {
 		return nil, err
 	}
-	if epoch, err := read(p, zkstate.Get(zkstate.ControllerEpochPath)); err != nil {
-		return nil, err
-	} else if epoch[0].Stat.Version != p.fence {
-		return nil, refusal(kerr.NotController, "broker %d is no longer the active controller", p.cfg.BrokerID)
-	}
+	commits := batchCommits(wanted)
+	errs := p.Commit(commits)
 	results := map[groupPartition]error{}
-	for i, err := range p.Commit(commits) {
+	for i, err := range errs {
 		for _, o := range commits[i].Offsets {
-			key := groupPartition{commits[i].Group, o.Topic, o.Partition, commits[i].Share != nil}
-			if results[key] = err; err == nil {
-				p.local[key] = o
+			key := keyOf(commits[i], o)
+			results[key] = err
+			if err == nil {
+				p.localOffsets[key] = o
 			}
 		}
 	}
 	return results, nil
 }
 
-// CommitRequest is what a group's coordinator makes of a commit. It has no leader epochs, so consumers
-// do not look for the source's in this cluster.
+// confirmController fails unless ZooKeeper still has the controller epoch in which the pass began.
+// Only the controller promotes, one step at a time, and begin has seen its earlier writes. So this
+// confirms for all topics at once that none was promoted since.
+func (p *pass) confirmController() error {
+	if _, err := read(p, zkstate.Sync(zkstate.ControllerEpochPath)); err != nil {
+		return err
+	}
+	epoch, err := read(p, zkstate.Get(zkstate.ControllerEpochPath))
+	if err != nil {
+		return err
+	}
+	if epoch[0].Stat.Version != p.epochVersion {
+		return refusal(kerr.NotController, "broker %d is no longer the active controller", p.cfg.BrokerID)
+	}
+	return nil
+}
+
+// batchCommits arranges offsets into commits: one for each share group, and for each consumer group
+// one for every maxCommitOffsets of its offsets.
+func batchCommits(wanted map[groupPartition]mirrors.Offset) (commits []mirrors.GroupOffsets) {
+	for _, key := range sortedGroupPartitions(wanted) {
+		if len(commits) == 0 || !fitsCommit(commits[len(commits)-1], key) {
+			next := mirrors.GroupOffsets{Group: key.group}
+			if key.share {
+				next.Share = &mirrors.Share{}
+			}
+			commits = append(commits, next)
+		}
+		o := wanted[key]
+		o.Topic = key.topic
+		o.Partition = key.partition
+		last := &commits[len(commits)-1]
+		last.Offsets = append(last.Offsets, o)
+	}
+	return commits
+}
+
+// fitsCommit reports whether an offset can be added to a commit: it is of the same group and kind of
+// group, and the commit of a consumer group is not full.
+func fitsCommit(commit mirrors.GroupOffsets, key groupPartition) bool {
+	if commit.Group != key.group || (commit.Share != nil) != key.share {
+		return false
+	}
+	return key.share || len(commit.Offsets) < maxCommitOffsets
+}
+
+// CommitRequest converts a sync's commit into the request for the group's coordinator. It applies
+// only if the group has no members, and still has the expected offsets. It has no leader epochs, so
+// consumers do not look for the source's in this cluster.
 func CommitRequest(g mirrors.GroupOffsets) *group.CommitRequest {
 	req := &group.CommitRequest{Group: g.Group, Generation: group.NoGeneration}
 	for _, o := range g.Offsets {
@@ -291,4 +344,12 @@ func CommitRequest(g mirrors.GroupOffsets) *group.CommitRequest {
 			Offset: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata, TimeMs: group.NoTime, RetentionMs: group.NoTime})
 	}
 	return req
+}
+
+// finalizeOffsets gives the groups the best offsets that are known without the source, before some
+// topics accept writes in a failover or drill. Only the offsets of an ended drill add reasons to w.
+func (p *pass) finalizeOffsets(topics []*topicCopy, w waitReasons) {
+	p.lowerOffsetsToEnds(topics)
+	p.syncOffsets(topics)
+	p.rewindOffsets(topics, w)
 }

@@ -8,81 +8,113 @@ import (
 	"barnabas/internal/mirrors"
 )
 
-// Describe responds to a query, except for Status.Sync. Any broker may call it, at any time.
+// Describe responds to a query for this cluster's mirrors, or for the origins of its topics. It leaves
+// out Status.Sync. After an error the overview has only that. Any broker may call it, at any time.
 func Describe(c Cluster, q mirrors.Query) *mirrors.Overview {
 	o := &mirrors.Overview{Mirrors: []mirrors.Status{}}
-	describe := describeMirrors
+	var err error
 	if q.Origins {
-		describe = describeOrigins
+		o.Origins, err = readOrigins(c)
+	} else {
+		o.Mirrors, err = describeMirrors(c, q.Name)
 	}
-	if err := describe(c, q.Name, o); err != nil {
+	if err != nil {
 		return &mirrors.Overview{Mirrors: []mirrors.Status{}, Error: extension.Clip(err.Error())}
 	}
 	return o
 }
 
-func describeOrigins(c Cluster, _ string, o *mirrors.Overview) error {
-	topics, err := readCopies(c, func(t *copied) bool { return t.err == nil })
-	o.Origins = map[string]mirrors.Origin{}
-	for _, t := range topics {
-		if !t.gone {
-			origin := mirrors.Origin{ID: t.ID, SourceCluster: t.SourceCluster, SourceID: t.SourceID, State: t.State, MinEpoch: t.MinEpoch}
-			if t.Report != nil {
-				origin.Partitions, origin.Offsets = len(t.Report.Offsets), &t.Report.Offsets
-			}
-			o.Origins[t.name] = origin
-		}
+// readOrigins returns what each existing mirrored or promoted topic of this cluster is, or was, a copy of.
+func readOrigins(zk ZooKeeper) (map[string]mirrors.Origin, error) {
+	topics, err := readCopies(zk, func(t *topicCopy) bool { return t.err == nil })
+	if err != nil {
+		return nil, err
 	}
-	return err
+	origins := map[string]mirrors.Origin{}
+	for _, t := range topics {
+		if t.gone {
+			continue
+		}
+		origin := mirrors.Origin{ID: t.ID, SourceCluster: t.SourceCluster, SourceID: t.SourceID, State: t.State, MinEpoch: t.MinEpoch}
+		if t.Report != nil {
+			origin.Partitions = len(t.Report.Offsets)
+			origin.Offsets = &t.Report.Offsets
+		}
+		origins[t.name] = origin
+	}
+	return origins, nil
 }
 
-func describeMirrors(c Cluster, only string, o *mirrors.Overview) error {
+// describeMirrors returns the statuses of this cluster's mirrors by name, or only of the one that is
+// named. Without an error the list is never nil.
+func describeMirrors(c Cluster, only string) ([]mirrors.Status, error) {
+	statuses := []mirrors.Status{}
 	names, err := children(c, mirrors.Root)
-	if names = slices.DeleteFunc(names, func(name string) bool { return only != "" && name != only }); len(names) == 0 {
-		return err
+	if err != nil {
+		return nil, err
+	}
+	names = filter(names, func(name string) bool { return only == "" || name == only })
+	if len(names) == 0 {
+		return statuses, nil
 	}
 	znodes, err := readEach(c, names, mirrors.Path)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	all, err := readCopies(c, func(t *copied) bool { return slices.Contains(names, t.Mirror) })
+	all, err := readCopies(c, func(t *topicCopy) bool { return slices.Contains(names, t.Mirror) })
 	if err != nil {
-		return err
+		return nil, err
 	}
 	unaware, _, err := c.Unaware(false)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for i, name := range names {
 		if znodes[i].Err != nil {
-			continue
+			continue // it was deleted meanwhile
 		}
-		s := mirrors.Status{Definition: mirrors.Definition{Name: name}, State: mirrors.Active, UnawareBrokers: unaware, Copies: []mirrors.TopicStatus{}}
-		topics := slices.DeleteFunc(slices.Clone(all), func(t *copied) bool { return t.Mirror != name || t.gone })
-		has := func(state mirrors.State) bool {
-			return slices.ContainsFunc(topics, func(t *copied) bool { return t.State == state })
-		}
-		if m, err := mirrors.DecodeMirror(znodes[i].Data); err != nil {
-			s.State, s.Error = mirrors.Unreadable, extension.Clip(err.Error())
-		} else if s.Definition, s.SourceCluster = m.Public(), m.SourceCluster; m.Finished && !has(mirrors.Following) {
+		topics := filter(all, func(t *topicCopy) bool { return t.Mirror == name && !t.gone })
+		s := describeMirror(c, name, znodes[i].Data, topics)
+		s.UnawareBrokers = unaware
+		statuses = append(statuses, s)
+	}
+	return statuses, nil
+}
+
+// describeMirror returns the status of one mirror, from its znode and its topics. It asks the leaders
+// for their reports, unless all topics are promoted. A malformed znode gives the state Unreadable.
+func describeMirror(c Cluster, name string, znode []byte, topics []*topicCopy) mirrors.Status {
+	has := func(state mirrors.State) bool {
+		return slices.ContainsFunc(topics, func(t *topicCopy) bool { return t.State == state })
+	}
+	s := mirrors.Status{Definition: mirrors.Definition{Name: name}, State: mirrors.Active, Copies: []mirrors.TopicStatus{}}
+	m, err := mirrors.DecodeMirror(znode)
+	if err != nil {
+		s.State = mirrors.Unreadable
+		s.Error = extension.Clip(err.Error())
+	} else {
+		s.Definition = m.Public()
+		s.SourceCluster = m.SourceCluster
+		if m.Finished && !has(mirrors.Following) {
 			s.State = mirrors.Finished
 		} else if m.Paused {
 			s.State = mirrors.Paused
 		}
-		var statuses map[topicref.TopicPartition]mirrors.PartitionStatus
-		if has(mirrors.Following) || has(mirrors.Promoting) {
-			statuses = latestStatuses(topics, c.Ask(mirrors.PeerRequest{Report: name}))
-		}
-		for _, t := range topics {
-			s.Copies = append(s.Copies, topicStatus(t, statuses))
-		}
-		o.Mirrors = append(o.Mirrors, s)
 	}
-	return nil
+	var reports map[topicref.TopicPartition]mirrors.PartitionStatus
+	if has(mirrors.Following) || has(mirrors.Promoting) {
+		reports = latestStatuses(topics, c.Ask(mirrors.PeerRequest{Report: name}))
+	}
+	for _, t := range topics {
+		s.Copies = append(s.Copies, topicStatus(t, reports))
+	}
+	return s
 }
 
-// latestStatuses leaves out what replaced leaders report, and what is about an earlier topic of a name.
-func latestStatuses(topics []*copied, responses map[int32]mirrors.PeerResponse) map[topicref.TopicPartition]mirrors.PartitionStatus {
+// latestStatuses returns, for each partition of some topics, the brokers' report with the highest leader
+// epoch, since a replaced leader may still respond. Reports are found by topic id, so none is about an
+// earlier topic of the same name.
+func latestStatuses(topics []*topicCopy, responses map[int32]mirrors.PeerResponse) map[topicref.TopicPartition]mirrors.PartitionStatus {
 	latest := map[topicref.TopicPartition]mirrors.PartitionStatus{}
 	for _, broker := range sortedKeys(responses) {
 		for _, t := range topics {
@@ -97,15 +129,23 @@ func latestStatuses(topics []*copied, responses map[int32]mirrors.PeerResponse) 
 	return latest
 }
 
-func topicStatus(t *copied, statuses map[topicref.TopicPartition]mirrors.PartitionStatus) mirrors.TopicStatus {
+// topicStatus describes a topic from its znode and its leaders' reports. Partitions without a report are
+// listed as unknown. A promoted topic lists no partitions.
+func topicStatus(t *topicCopy, statuses map[topicref.TopicPartition]mirrors.PartitionStatus) mirrors.TopicStatus {
 	out := mirrors.TopicStatus{Topic: t.name, State: t.State, Drill: t.InDrill(), MissedTombstones: t.MissedTombstones, Report: t.Report}
-	for i := int32(0); t.State != mirrors.Promoted && int(i) < t.partitions(); i++ {
-		if s, found := statuses[topicref.TopicPartition{Topic: t.name, Partition: i}]; found {
-			s.MissedTombstones = s.MissedTombstones || slices.Contains(t.MissedTombstones, i)
-			out.Partitions = append(out.Partitions, s)
-		} else {
+	if t.State == mirrors.Promoted {
+		return out
+	}
+	for i := range int32(t.partitions()) {
+		s, found := statuses[topicref.TopicPartition{Topic: t.name, Partition: i}]
+		if !found {
 			out.Unknown = append(out.Unknown, i)
+			continue
 		}
+		if slices.Contains(t.MissedTombstones, i) { // an earlier leader has reported it
+			s.MissedTombstones = true
+		}
+		out.Partitions = append(out.Partitions, s)
 	}
 	return out
 }

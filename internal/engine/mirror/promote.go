@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -11,22 +10,30 @@ import (
 	"barnabas/zkstate"
 )
 
-// waiting has the reasons why topics are not promoted.
-type waiting map[string][]string
+// waitReasons has, by topic, why a command has not finished yet. A command is done without any.
+type waitReasons map[string][]string
 
-func (w waiting) add(t *copied, format string, args ...any) {
-	if reason := fmt.Sprintf(format, args...); len(w[t.name]) < 10 && !slices.Contains(w[t.name], reason) {
+// maxWaitReasons limits the reasons of one topic.
+const maxWaitReasons = 10
+
+// add notes a reason why a topic waits, unless it has that one or maxWaitReasons already.
+func (w waitReasons) add(t *topicCopy, format string, args ...any) {
+	reason := fmt.Sprintf(format, args...)
+	if len(w[t.name]) < maxWaitReasons && !slices.Contains(w[t.name], reason) {
 		w[t.name] = append(w[t.name], reason)
 	}
 }
 
-// needsOperator notes a reason for waiting that does not end by itself.
-func (p *pass) needsOperator(t *copied, w waiting, format string, args ...any) {
+// needsOperator notes a reason for waiting that does not end by itself. It also goes into p.stuck,
+// which tells the client to stop repeating the command.
+func (p *pass) needsOperator(t *topicCopy, w waitReasons, format string, args ...any) {
 	w.add(t, format, args...)
 	p.stuck = append(p.stuck, "topic "+t.name+": "+fmt.Sprintf(format, args...))
 }
 
-func (p *pass) stopped(t *copied, s mirrors.PartitionStatus, w waiting) {
+// noteStop notes that a topic waits for a stopped partition: as a passing reason if the coordinator
+// is expected to resolve the stop, and otherwise as one that needs an operator.
+func (p *pass) noteStop(t *topicCopy, s mirrors.PartitionStatus, w waitReasons) {
 	if s.Resolving || isFailbackTruncation(&t.Topic, s.Stop) {
 		w.add(t, "partition %d has yet to go on: %s%s", s.Partition, s.Stop.Explanation(), p.lastSyncError())
 	} else {
@@ -34,210 +41,290 @@ func (p *pass) stopped(t *copied, s mirrors.PartitionStatus, w waiting) {
 	}
 }
 
-// promote is one attempt of Promote or Failover.
+// promote is one attempt of Promote or Failover. If no topic has a reason to wait, it starts the
+// promotion of all that the command names. It completes the promotions whose leaders are done, and
+// describes each topic in r. The client repeats the command until r.Done.
 func (p *pass) promote(command mirrors.Command, r *mirrors.Result) error {
-	named, planned := setOf(command.Topics), command.Verb == mirrors.Promote
-	among := func(topics []*copied) []*copied {
-		return slices.DeleteFunc(slices.Clone(topics), func(t *copied) bool { return len(named) > 0 && !named[t.name] })
-	}
-	if drills := p.where(command, (*copied).InDrill); len(drills) > 0 {
+	if drills := p.selectTopics(command.Topics, (*topicCopy).InDrill); len(drills) > 0 {
 		return refusal(kerr.InvalidRequest, "topic %s has the writes of a drill; first run 'barnabas mirror drill end %s', which works without the source",
 			drills[0].name, p.cfg.Name)
 	}
-	w, compared := waiting{}, &sides{}
-	switch following := among(p.in(mirrors.Following)); {
-	case planned && (len(following) > 0 || len(named) == 0 && !p.mirror.Finished):
-		if p.mirror.Paused {
-			return refusal(kerr.InvalidRequest, "mirror %s is paused; resume it, or fail over", p.cfg.Name)
-		}
-		groups, err := p.prove(among, command, w)
-		if err != nil {
-			return err
-		}
-		if len(w) == 0 && p.metadata != nil && p.mirror.Source.Backup == nil {
-			compared = p.awaitGroups(among(p.in(mirrors.Following)), groups, w)
-			if p.dry && len(w) == 0 {
-				r.Differences = listed(compared.compare(false))
-			}
-		}
+	planned := command.Verb == mirrors.Promote
+	following := p.followingAmong(command.Topics)
+	// Promoting all topics finishes the mirror, so the source must not have one that is yet to be copied.
+	finishesMirror := len(command.Topics) == 0 && !p.mirror.Finished
+	w := waitReasons{}
+	compared := &sides{}
+	var err error
+	switch {
+	case planned && (len(following) > 0 || finishesMirror):
+		compared, err = p.preparePlanned(command, w, r)
 	case len(following) > 0:
-		if p.last != nil && len(named) == 0 {
-			p.result.Conflicts = p.last.Conflicts
-		}
-		p.ask(following)
-		p.lowerOffsetsToEnds(following)
-		p.syncOffsets(following)
-		p.rewindOffsets(following, w)
-		compared.here = p.localSide(following)
-		if p.dry {
-			r.Differences = p.lastKnownMissing(following)
-		}
+		compared = p.prepareFailover(command, w, r)
 	}
-	r.Warnings, r.Stuck = p.fenceWarnings(), listed(p.stuck)
-	p.warnOfShareGroups(p.groups, setOf(namesOf(among(p.in(mirrors.Following)))), r)
-	for _, f := range listed(p.failures) {
-		r.Warnings = append(r.Warnings, f.String())
+	if err != nil {
+		return err
 	}
-	for _, g := range listed(p.result.SkippedGroups) {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("group %q keeps its own offsets: %s", g.Name, g.Reason))
-	}
-	for _, c := range listed(p.result.Conflicts) {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("topic %s is not copied: %s", c.Name, c.Reason))
-	}
-	p.failures = nil
+	p.addPromotionWarnings(command, r)
+	p.failures = nil // they are warnings now; later ones fail the command
 	if len(w) == 0 {
-		topics := among(p.in(mirrors.Following))
-		if err := p.startPromotions(topics, planned, len(named) == 0); err != nil {
+		topics := p.followingAmong(command.Topics)
+		if err := p.startPromotions(topics, planned, len(command.Topics) == 0); err != nil {
 			return err
 		}
-		if !planned && !p.dry && len(topics) > 0 {
-			p.askAfterFailover(topics, compared)
-		}
-		for _, t := range topics {
-			if !p.dry {
-				p.compared[t.ID] = compared
-			}
-		}
+		p.keepComparison(topics, compared, planned)
 	}
 	p.endPromotions()
-	r.Done = len(w) == 0
-	for _, t := range among(p.topics) {
-		if t.err != nil {
-			w.add(t, "%v", t.err)
-		} else if t.State == mirrors.Promoting {
-			p.unreplicated(t, w)
-		}
-		if t.Report != nil && t.Report.SourceDeleted || planned && p.deletedAtSource(t) {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("topic %s was deleted at the source, so its copy is taken as it is", t.name))
-		}
-		row := p.row(t)
-		if row.Waiting = w[t.name]; t.State == mirrors.Following && row.Report == nil && len(row.Waiting) == 0 && !p.dry {
-			row.Waiting = []string{mirrors.WaitsForOthers}
-		}
-		r.Topics, r.Done = append(r.Topics, row), r.Done && t.State == mirrors.Promoted
-	}
+	p.describePromotions(command, w, r)
 	return p.firstFailure()
 }
 
-// startPromotions writes the state from which leaders accept writes. all ends the whole mirror.
-func (p *pass) startPromotions(topics []*copied, planned, all bool) error {
+// followingAmong returns the usable topics with these names that still follow the source. No names
+// mean all.
+func (p *pass) followingAmong(names []string) []*topicCopy {
+	return p.selectTopics(names, (*topicCopy).follows)
+}
+
+// preparePlanned notes in w what keeps a planned promotion from starting without a loss. Once the
+// records are complete, it returns both clusters' sides for the comparison, which a dry run puts
+// into r. A restore is not compared here.
+func (p *pass) preparePlanned(command mirrors.Command, w waitReasons, r *mirrors.Result) (*sides, error) {
+	if p.mirror.Paused {
+		return nil, refusal(kerr.InvalidRequest, "mirror %s is paused; resume it, or fail over", p.cfg.Name)
+	}
+	groups, err := p.prove(command, w)
+	if err != nil {
+		return nil, err
+	}
+	if len(w) > 0 || p.metadata == nil || p.restoresBackup() {
+		return &sides{}, nil
+	}
+	compared := p.awaitGroups(p.followingAmong(command.Topics), groups, w)
+	if p.dryRun && len(w) == 0 {
+		r.Differences = capList(compared.compare(false))
+	}
+	return compared, nil
+}
+
+// prepareFailover sets the groups' offsets as well as it can without the source, and returns this
+// cluster's side for the comparison. Only the offsets of an ended drill can make a failover wait.
+func (p *pass) prepareFailover(command mirrors.Command, w waitReasons, r *mirrors.Result) *sides {
+	if p.lastSync != nil && len(command.Topics) == 0 {
+		p.result.Conflicts = p.lastSync.Conflicts // the mirror finishes, and will never copy these
+	}
+	following := p.followingAmong(command.Topics)
+	p.collectReports(following)
+	p.finalizeOffsets(following, w)
+	compared := &sides{here: p.localSide(following)}
+	if p.dryRun {
+		r.Differences = p.lastKnownMissing(following)
+	}
+	return compared
+}
+
+// startPromotions writes the state Promoting for some topics, from which their leaders accept writes,
+// and reads the topics again. Before that it stores in the mirror's znode that they must never be
+// copied again. all finishes the whole mirror. A dry run writes nothing.
+func (p *pass) startPromotions(topics []*topicCopy, planned, all bool) error {
 	epochs, err := highestEpochs(p, topics)
 	if err != nil {
 		return err
 	}
-	if all && !p.mirror.Finished || !all && len(topics) > 0 {
-		if p.mirror.Finished = p.mirror.Finished || all; !p.mirror.Finished {
-			for _, t := range topics {
-				p.mirror.Promoted = append(p.mirror.Promoted, mirrors.Digest(t.name))
-			}
-			p.mirror.Promoted = slices.Compact(slices.Sorted(slices.Values(p.mirror.Promoted)))
-		}
-		if err := p.save(); err != nil {
-			return err
-		}
+	if err := p.excludeFromMirror(topics, all); err != nil {
+		return err
 	}
-	if p.dry || len(topics) == 0 {
+	if p.dryRun || len(topics) == 0 {
 		return nil
+	}
+	what := "failing over"
+	if planned {
+		what = "promoting"
 	}
 	var changes []change
 	for _, t := range topics {
-		highest, what := max(epochs[t.name], t.MinEpoch), "failing over"
-		if s, same := p.atSource(t); same && s.Epoch <= maxSourceEpoch {
-			highest = max(highest, s.Epoch)
-		}
-		t.Report = &mirrors.Report{Time: p.Now().UnixMilli(), Planned: planned, SourceEnds: p.ends[t.ID]}
-		if planned {
-			what, t.Report.SourceDeleted = "promoting", p.deletedAtSource(t)
-		}
-		for i := range int32(t.partitions()) {
-			if s, _ := p.status(t, i); s.MissedTombstones && !slices.Contains(t.MissedTombstones, i) {
-				t.MissedTombstones = append(t.MissedTombstones, i)
-			}
-		}
-		t.State, t.MinEpoch, t.Realignments, t.Drill = mirrors.Promoting, highest+mirrors.PromotionMargin, nil, nil
+		p.markPromoting(t, epochs[t.name], planned)
 		changes = append(changes, rewrite(t, "%s; it accepts writes from leader epoch %d on", what, t.MinEpoch))
 	}
 	p.write(changes)
 	return p.readTopics()
 }
 
-// unreplicated notes the partitions whose promotion has not ended.
-func (p *pass) unreplicated(t *copied, w waiting) {
+// excludeFromMirror stores in the mirror's znode that promoted topics are not copied again, even
+// after their deletion here. With all it marks the mirror as finished, which covers every topic.
+func (p *pass) excludeFromMirror(topics []*topicCopy, all bool) error {
+	switch {
+	case all && p.mirror.Finished, !all && len(topics) == 0:
+		return nil // a repeated command
+	case all:
+		p.mirror.Finished = true
+	case !p.mirror.Finished:
+		for _, t := range topics {
+			p.mirror.Promoted = append(p.mirror.Promoted, mirrors.Digest(t.name))
+		}
+		slices.Sort(p.mirror.Promoted)
+		p.mirror.Promoted = slices.Compact(p.mirror.Promoted)
+	}
+	return p.saveMirror()
+}
+
+// markPromoting changes t, but not its znode, to the state Promoting, and begins its report. Its
+// leader epochs rise far above localEpoch and the source's, so that a failback can tell the two
+// clusters' records apart.
+func (p *pass) markPromoting(t *topicCopy, localEpoch int32, planned bool) {
+	highest := max(localEpoch, t.MinEpoch)
+	if s, same := p.atSource(t); same && s.Epoch <= maxSourceEpoch {
+		highest = max(highest, s.Epoch)
+	}
+	t.Report = &mirrors.Report{
+		Time:          p.Now().UnixMilli(),
+		Planned:       planned,
+		SourceEnds:    p.ends[t.ID],
+		SourceDeleted: planned && p.deletedAtSource(t),
+	}
+	for i := range int32(t.partitions()) { // the leaders forget this with the promotion
+		if s, _ := p.status(t, i); s.MissedTombstones && !slices.Contains(t.MissedTombstones, i) {
+			t.MissedTombstones = append(t.MissedTombstones, i)
+		}
+	}
+	t.State = mirrors.Promoting
+	t.MinEpoch = highest + mirrors.PromotionMargin
+	t.Realignments = nil
+	t.Drill = nil
+}
+
+// noteUnfinishedPromotion adds to w each partition of a topic whose leader does not accept writes yet,
+// or has not committed the promotion's markers.
+func (p *pass) noteUnfinishedPromotion(t *topicCopy, w waitReasons) {
 	for i := range int32(t.partitions()) {
-		if s, known := p.status(t, i); known && s.Error != "" && s.Promotion == nil {
-			w.add(t, "partition %d: %s", i, s.Error)
-		} else if !known || s.Promotion == nil {
-			w.add(t, "partition %d has no leader that accepts writes yet", i)
-		} else if !s.Promotion.Replicated {
-			w.add(t, "partition %d accepts writes, and waits for its ISR, which needs min.insync.replicas members", i)
+		s, known := p.status(t, i)
+		if reason := whyUnpromoted(i, s, known); reason != "" {
+			w.add(t, "%s", reason)
 		}
 	}
 }
 
-// endPromotions moves the znodes of the topics whose leaders have all replicated the promotion.
+// endPromotions completes the promotions whose leaders have all committed the markers. Each such
+// topic gets its final report, and its znode moves to mirrors.PromotedRoot.
 func (p *pass) endPromotions() {
-	topics := p.in(mirrors.Promoting)
-	if len(topics) == 0 {
+	promoting := p.inState(mirrors.Promoting)
+	if len(promoting) == 0 {
 		return
 	}
-	p.ask(nil)
-	w := waiting{}
-	topics = slices.DeleteFunc(topics, func(t *copied) bool {
-		p.unreplicated(t, w)
-		return len(w[t.name]) > 0
-	})
-	if len(topics) == 0 || p.dry {
+	p.collectReports(nil)
+	w := waitReasons{}
+	for _, t := range promoting {
+		p.noteUnfinishedPromotion(t, w)
+	}
+	topics := filter(promoting, func(t *topicCopy) bool { return len(w[t.name]) == 0 })
+	if len(topics) == 0 || p.dryRun {
 		return
 	}
-	planned := slices.DeleteFunc(slices.Clone(topics), func(t *copied) bool { return t.Report == nil || !t.Report.Planned })
-	if failures := p.failures; len(planned) > 0 && p.connect(false) == nil {
-		p.readEnds(planned)
-		p.failures = failures // the source may have been stopped by now
-	}
-	earlier, err := readEach(p, topics, func(t *copied) string { return mirrors.PromotedPath(t.name) })
+	p.rereadSourceEnds(topics)
+	earlier, err := readEach(p, topics, promotedPath)
 	if err != nil {
 		p.fail("", err)
 		return
 	}
 	for _, t := range topics {
-		t.Report = p.report(t)
+		var promotions []mirrors.Promotion
+		for _, s := range p.reports(t) {
+			promotions = append(promotions, *s.Promotion)
+		}
+		t.Report = finalReport(t.Report, promotions, p.quiet[t.ID].ends)
 	}
-	if p.mirror.Source.Backup == nil { // the command of a restore compares
+	if !p.restoresBackup() { // the command of a restore compares
 		p.addDifferences(topics)
 	}
 	var changes []change
 	for i, t := range topics {
-		done := t.Topic
-		done.State = mirrors.Promoted
-		what := fmt.Sprintf("promoted; %d transactions were aborted", len(done.Report.Aborted)+done.Report.MoreAborted)
-		if unknown := done.Report.AbortedUnknown; len(unknown) > 0 {
-			what += fmt.Sprintf(", and an unknown number in partitions %v", unknown)
-		}
-		changes = append(changes, change{t.name, []zkstate.Op{zkstate.Delete(t.path, t.version), put(mirrors.PromotedPath(t.name), done.Encode(), earlier[i])}, what})
+		changes = append(changes, moveToPromoted(t, earlier[i]))
 	}
 	p.write(changes)
 	p.fail("", p.readTopics())
 }
 
-func (p *pass) report(t *copied) *mirrors.Report {
-	r := *cmp.Or(t.Report, &mirrors.Report{})
-	r.SourceEnds = slices.Concat(r.SourceEnds, slices.Repeat([]int64{-1}, t.partitions()))[:t.partitions()]
-	for i := range int32(t.partitions()) {
-		s, _ := p.status(t, i)
-		r.Offsets = append(r.Offsets, s.Promotion.Offset)
-		for _, txn := range s.Promotion.Aborted {
-			r.Aborted = append(r.Aborted, mirrors.PartitionTxn{Partition: i, AbortedTxn: txn})
+// rereadSourceEnds reads the source's end offsets once more for the topics whose promotion was
+// planned, so that the report shows what a producer wrote there too late. A failure is ignored, since
+// the source may have been stopped by now.
+func (p *pass) rereadSourceEnds(topics []*topicCopy) {
+	planned := filter(topics, func(t *topicCopy) bool { return t.Report != nil && t.Report.Planned })
+	if len(planned) == 0 {
+		return
+	}
+	if err := p.connect(false); err != nil {
+		return
+	}
+	_ = p.readEnds(planned)
+}
+
+// moveToPromoted returns the change that deletes a topic's znode, and stores it with the state
+// Promoted below mirrors.PromotedRoot. It replaces earlier, which is what was read at that path.
+func moveToPromoted(t *topicCopy, earlier zkstate.Result) change {
+	done := t.Topic
+	done.State = mirrors.Promoted
+	what := fmt.Sprintf("promoted; %d transactions were aborted", len(done.Report.Aborted)+done.Report.MoreAborted)
+	if unknown := done.Report.AbortedUnknown; len(unknown) > 0 {
+		what += fmt.Sprintf(", and an unknown number in partitions %v", unknown)
+	}
+	ops := []zkstate.Op{zkstate.Delete(t.path, t.version), setOrCreate(promotedPath(t), done.Encode(), earlier)}
+	return change{t.name, ops, what}
+}
+
+// addPromotionWarnings puts into r what an operator should know before the topics accept writes:
+// ACLs that stop producers, share groups that lack something, failures, and what was not copied.
+func (p *pass) addPromotionWarnings(command mirrors.Command, r *mirrors.Result) {
+	r.Stuck = capList(p.stuck)
+	r.Warnings = p.fenceWarnings()
+	p.warnOfShareGroups(p.groups, setOf(namesOf(p.followingAmong(command.Topics))), r)
+	for _, f := range capList(p.failures) {
+		r.Warnings = append(r.Warnings, f.String())
+	}
+	for _, g := range capList(p.result.SkippedGroups) {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("group %q keeps its own offsets: %s", g.Name, g.Reason))
+	}
+	for _, c := range capList(p.result.Conflicts) {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("topic %s is not copied: %s", c.Name, c.Reason))
+	}
+}
+
+// keepComparison remembers the sides for topics whose promotion has just started, so that
+// endPromotions can store the differences. A failover reads the source's side only now, when the
+// topics no longer wait for it. A dry run keeps nothing.
+func (p *pass) keepComparison(topics []*topicCopy, compared *sides, planned bool) {
+	if p.dryRun || len(topics) == 0 {
+		return
+	}
+	if !planned {
+		p.askAfterFailover(topics, compared)
+	}
+	for _, t := range topics {
+		p.compared[t.ID] = compared
+	}
+}
+
+// describePromotions adds to r each topic of a Promote or Failover, with what it waits for. It sets
+// r.Done if w had no reason and all of them are promoted.
+func (p *pass) describePromotions(command mirrors.Command, w waitReasons, r *mirrors.Result) {
+	r.Done = len(w) == 0
+	for _, t := range named(p.topics, command.Topics) {
+		if t.err != nil {
+			w.add(t, "%v", t.err)
+		} else if t.State == mirrors.Promoting {
+			p.noteUnfinishedPromotion(t, w)
 		}
-		if s.Promotion.AbortedUnknown && !r.Planned { // Promote has waited for all transactions to end
-			r.AbortedUnknown = append(r.AbortedUnknown, i)
+		wasDeleted := t.Report != nil && t.Report.SourceDeleted
+		if wasDeleted || command.Verb == mirrors.Promote && p.deletedAtSource(t) {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("topic %s was deleted at the source, so its copy is taken as it is", t.name))
 		}
-		if ends := p.quiet[t.ID].ends; int(i) < len(ends) {
-			r.SourceEnds[i] = max(r.SourceEnds[i], ends[i])
+		row := p.topicResult(t)
+		row.Waiting = w[t.name]
+		notStarted := t.follows() && row.Report == nil
+		if notStarted && len(row.Waiting) == 0 && !p.dryRun {
+			row.Waiting = []string{mirrors.WaitsForOthers}
 		}
-		if r.SourceEnds[i] >= 0 { // the copy may have grown since the last report
-			r.SourceEnds[i] = max(r.SourceEnds[i], s.Promotion.Offset)
+		r.Topics = append(r.Topics, row)
+		if t.State != mirrors.Promoted {
+			r.Done = false
 		}
 	}
-	r.Aborted, r.MoreAborted = listed(r.Aborted), max(0, len(r.Aborted)-mirrors.MaxListed)
-	return &r
 }

@@ -5,36 +5,41 @@ package mirror
 import (
 	"fmt"
 	"maps"
-	"slices"
 
 	"barnabas/internal/extension"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
 )
 
-// servedHere leaves out the share groups if they cannot run here, so that they hold nothing up.
+// servedHere returns the groups that can run in this cluster. That excludes the share groups unless
+// every broker serves them, so that they hold nothing up.
 func (p *pass) servedHere(groups []SourceGroup) []SourceGroup {
-	return slices.DeleteFunc(slices.Clone(groups), func(g SourceGroup) bool { return g.Share != nil && p.withoutShares })
+	return filter(groups, func(g SourceGroup) bool { return g.Share == nil || !p.withoutShares })
 }
 
-// shareGroupsOf returns the share groups of some topics, with the offsets of only those.
+// shareGroupsOf returns the share groups that have offsets for some topics, each with only those offsets.
 func shareGroupsOf(groups []SourceGroup, topics map[string]bool) (list []SourceGroup) {
 	for _, g := range groups {
 		if g.Share == nil {
 			continue
 		}
-		if g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o mirrors.Offset) bool { return !topics[o.Topic] }); len(g.Offsets) > 0 {
+		g.Offsets = filter(g.Offsets, func(o mirrors.Offset) bool { return topics[o.Topic] })
+		if len(g.Offsets) > 0 {
 			list = append(list, g)
 		}
 	}
 	return list
 }
 
-// validConfigs divides a group's overrides by whether this cluster accepts them.
+// validConfigs divides a share group's overrides at the source by whether this cluster accepts them.
+// Some are valid only together, so all are tried at once first. Otherwise they are added one by one,
+// and each that makes the set invalid is refused, as "key=value".
 func (p *pass) validConfigs(g SourceGroup) (valid zkstate.EntityConfig, refused []string) {
-	valid, all := zkstate.EntityConfig{}, p.cfg.CheckGroupConfigs(g.Share.Configs) == nil
+	valid = zkstate.EntityConfig{}
+	allValid := p.cfg.CheckGroupConfigs(g.Share.Configs) == nil
 	for _, key := range sortedKeys(g.Share.Configs) {
-		if valid[key] = g.Share.Configs[key]; !all && p.cfg.CheckGroupConfigs(valid) != nil {
+		valid[key] = g.Share.Configs[key]
+		if !allValid && p.cfg.CheckGroupConfigs(valid) != nil {
 			refused = append(refused, key+"="+valid[key])
 			delete(valid, key)
 		}
@@ -42,39 +47,55 @@ func (p *pass) validConfigs(g SourceGroup) (valid zkstate.EntityConfig, refused 
 	return valid, refused
 }
 
+// groupConfigPath is the znode with a group's config overrides.
 func groupConfigPath(group string) string {
 	return zkstate.EntityPath(zkstate.GroupEntity, zkstate.GroupEntityName(group))
 }
 
-// syncShareConfigs sets the overrides that share groups have at the source, and removes none.
+// syncShareConfigs gives the share groups of following topics the valid overrides that they have at
+// the source. It removes no override here.
 func (p *pass) syncShareConfigs(found sourceState) {
-	groups := shareGroupsOf(found.groups, setOf(namesOf(p.in(mirrors.Following))))
-	groups = slices.DeleteFunc(groups, func(g SourceGroup) bool { return p.withoutShares || len(g.Share.Configs) == 0 })
-	path := func(g SourceGroup) string { return groupConfigPath(g.Group) }
-	stored, err := readEach(p, groups, path)
-	for i := 0; i < len(groups) && err == nil; i++ {
-		g, configs := groups[i], zkstate.EntityConfig{}
-		was, _ := zkstate.DecodeEntityConfig(stored[i].Data) // brokers ignore a malformed znode
+	if p.withoutShares {
+		return
+	}
+	groups := shareGroupsOf(found.groups, setOf(namesOf(p.inState(mirrors.Following))))
+	groups = filter(groups, func(g SourceGroup) bool { return len(g.Share.Configs) > 0 })
+	stored, err := readEach(p, groups, func(g SourceGroup) string { return groupConfigPath(g.Group) })
+	if err != nil {
+		p.fail("", err)
+		return
+	}
+	for i, g := range groups {
+		old, _ := zkstate.DecodeEntityConfig(stored[i].Data) // brokers ignore a malformed znode
 		valid, _ := p.validConfigs(g)
-		maps.Copy(configs, was)
-		if maps.Copy(configs, valid); maps.Equal(configs, was) {
+		configs := zkstate.EntityConfig{}
+		maps.Copy(configs, old)
+		maps.Copy(configs, valid)
+		if maps.Equal(configs, old) {
 			continue
 		}
-		var parent []zkstate.Result // brokers watch it
-		if parent, err = read(p, zkstate.Get(zkstate.GroupConfigsPath)); err == nil {
-			ops := []zkstate.Op{put(zkstate.GroupConfigsPath, nil, parent[0]), put(path(g), configs.Encode(), stored[i])}
-			p.write([]change{{g.Offsets[0].Topic, ops, fmt.Sprintf("copied the configs of its share group %q", g.Group)}})
+		// Brokers watch the parent, so it is written too.
+		parent, err := read(p, zkstate.Get(zkstate.GroupConfigsPath))
+		if err != nil {
+			p.fail("", err)
+			return
 		}
+		ops := []zkstate.Op{
+			setOrCreate(zkstate.GroupConfigsPath, nil, parent[0]),
+			setOrCreate(groupConfigPath(g.Group), configs.Encode(), stored[i]),
+		}
+		p.write([]change{{g.Offsets[0].Topic, ops, fmt.Sprintf("copied the configs of its share group %q", g.Group)}})
 	}
-	p.fail("", err)
 }
 
+// warnOfShareGroups adds warnings to r about the share groups of some topics: that this cluster cannot
+// serve them, or that they lack start offsets or have configs that are not valid here.
 func (p *pass) warnOfShareGroups(groups []SourceGroup, topics map[string]bool, r *mirrors.Result) {
-	if p.mirror.Source.Backup != nil { // the plan of a restore has these
+	if p.restoresBackup() { // the plan of a restore has these
 		return
 	}
 	var unserved []string
-	for _, g := range listed(shareGroupsOf(groups, topics)) {
+	for _, g := range capList(shareGroupsOf(groups, topics)) {
 		if p.withoutShares {
 			unserved = append(unserved, g.Group)
 			continue

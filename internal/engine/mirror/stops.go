@@ -2,7 +2,12 @@ package mirror
 
 // This file decides, without side effects, when a stopped copy may give up records without an operator.
 
-import "barnabas/internal/mirrors"
+import (
+	"slices"
+	"time"
+
+	"barnabas/internal/mirrors"
+)
 
 // skipping is how a copy gets past the records that the source deleted before they were copied.
 type skipping int
@@ -13,12 +18,13 @@ const (
 	discard                       // its records are deleted, as at the source
 )
 
-// decideSkip decides for a partition that has stopped with SourceDeletedRecords. isLoss says that
-// the missed records are a gap, so that the deletion may have been a mistake.
+// decideSkip decides what becomes of the records that a copy still has, when it has stopped because
+// the source deleted later ones before they were copied. isLoss says that the missed records are a
+// gap, so that the deletion may have been a mistake.
 func decideSkip(t *mirrors.Topic, s mirrors.PartitionStatus, isLoss bool) skipping {
 	empty := s.Start >= s.End
 	// Records from before a failback may never have reached the source.
-	ownRecords := t.FailbackEpoch > 0 && s.Stop.Realignment.Epoch < t.FailbackEpoch
+	ownRecords := predatesFailback(s.Stop.Realignment.Epoch, t.FailbackEpoch)
 	switch {
 	case empty && isLoss:
 		return setAside // nothing is left to keep, but the leader logs the loss
@@ -37,17 +43,101 @@ func decideSkip(t *mirrors.Topic, s mirrors.PartitionStatus, isLoss bool) skippi
 	return setAside
 }
 
-// isFailbackTruncation reports whether a partition has stopped for records that this cluster wrote beyond
-// a failover. They go into the quarantine, so that needs no consent.
+// isFailbackTruncation reports whether a partition has stopped for records that this cluster wrote
+// before a failback, and that the source lacks. They go into the quarantine, which needs no consent.
 func isFailbackTruncation(t *mirrors.Topic, stop *mirrors.Stop) bool {
-	return stop.Cause == mirrors.SourceTruncated && t.FailbackEpoch > 0 && stop.Realignment.Epoch < t.FailbackEpoch
+	return stop.Cause == mirrors.SourceTruncated && predatesFailback(stop.Realignment.Epoch, t.FailbackEpoch)
 }
 
-func skips(stop *mirrors.Stop) bool { return stop != nil && stop.Cause == mirrors.SourceDeletedRecords }
+// predatesFailback reports whether a leader epoch is one of this cluster's own, below failbackEpoch, at
+// which the other cluster was promoted. That is 0 for a topic that has not failed back.
+func predatesFailback(epoch, failbackEpoch int32) bool {
+	return failbackEpoch > 0 && epoch < failbackEpoch
+}
 
-// allCopy reports whether each of a topic's partitions has fetched from the source, and has not stopped.
+// isDeletionStop reports whether a partition has stopped because the source deleted records before
+// they were copied. stop is nil if it has not stopped.
+func isDeletionStop(stop *mirrors.Stop) bool {
+	return stop != nil && stop.Cause == mirrors.SourceDeletedRecords
+}
+
+// isRecreationStop reports whether a partition has stopped because the source has another topic of
+// its name. stop is nil if it has not stopped.
+func isRecreationStop(stop *mirrors.Stop) bool {
+	return stop != nil && stop.Cause == mirrors.SourceRecreated
+}
+
+// coordinatorMayResolve reports whether a stop is of a kind that the coordinator can end without an
+// operator.
+func coordinatorMayResolve(t *mirrors.Topic, stop *mirrors.Stop) bool {
+	if isRecreationStop(stop) {
+		return t.SourceID != "" // only a topic id lets it confirm the recreation
+	}
+	return isDeletionStop(stop) || isFailbackTruncation(t, stop)
+}
+
+// verdict is the coordinator's judgement of the records that a partition has missed.
+type verdict struct {
+	judged bool   // in this pass
+	loss   string // why they are a gap; "" if their deletion was routine
+}
+
+// decideRealignment returns the realignment that lets a stopped partition go on. It returns nil if
+// the partition has not stopped, if none would help, or if it needs an operator's consent that
+// accepted does not give.
+func decideRealignment(t *mirrors.Topic, s mirrors.PartitionStatus, v verdict, accepted bool) *mirrors.Realignment {
+	if s.Stop == nil || s.Stop.Realignment == nil {
+		return nil
+	}
+	r := *s.Stop.Realignment
+	switch {
+	case v.judged && isDeletionStop(s.Stop):
+		// Waiting cannot bring the deleted records back. One that awaits an operator is not judged.
+		r.Discard = decideSkip(t, s, v.loss != "") == discard
+		return &r
+	case accepted, isFailbackTruncation(t, s.Stop):
+		return &r
+	}
+	// The copy may be the only place that still has the records.
+	return nil
+}
+
+// decideGap returns the gap to record for a partition's missed records, or nil if they are no loss
+// or are recorded already. old is the partition's present gap, or nil.
+func decideGap(s mirrors.PartitionStatus, v verdict, old *mirrors.Gap, now time.Time) *mirrors.Gap {
+	if v.loss == "" {
+		return nil
+	}
+	if old != nil && old.To == s.Missed.To {
+		return nil
+	}
+	gap := &mirrors.Gap{Partition: s.Partition, From: s.Missed.From, To: s.Missed.To, Time: now.UnixMilli(), Reason: v.loss}
+	if old != nil && old.To == gap.From {
+		gap.From = old.From // a partition has one gap, which must not hide the adjoining earlier loss
+	}
+	return gap
+}
+
+// mergeRealignments returns the realignments that a topic's znode has after some are added. A stored
+// one is dropped if its partition gets a new one, or if the leader reports another log end, so that
+// it was carried out. It stays if the leader has not reported.
+func mergeRealignments(stored, added []mirrors.Realignment, reports []mirrors.PartitionStatus) []mirrors.Realignment {
+	var kept []mirrors.Realignment
+	for _, r := range stored {
+		replaced := slices.ContainsFunc(added, func(a mirrors.Realignment) bool { return a.Partition == r.Partition })
+		carriedOut := slices.ContainsFunc(reports, func(s mirrors.PartitionStatus) bool {
+			return s.Partition == r.Partition && s.End != r.End
+		})
+		if !replaced && !carriedOut {
+			kept = append(kept, r)
+		}
+	}
+	return append(kept, added...)
+}
+
+// allPartitionsCopy reports whether each of a topic's partitions has fetched from the source, and has not stopped.
 // A leader that has just started reports no stop either, until it has fetched.
-func allCopy(reports []mirrors.PartitionStatus, partitions int) bool {
+func allPartitionsCopy(reports []mirrors.PartitionStatus, partitions int) bool {
 	for _, s := range reports {
 		if s.Stop != nil || s.Error != "" || s.SourceEnd < 0 {
 			return false
@@ -69,7 +159,7 @@ func mayReplace(t *mirrors.Topic, source SourceTopic, reports []mirrors.Partitio
 	}
 	for _, s := range reports {
 		// Each leader must have seen that id too, and be able to keep its log for an undelete.
-		if s.Stop == nil || s.Stop.Cause != mirrors.SourceRecreated || s.NoSpaceToKeep {
+		if !isRecreationStop(s.Stop) || s.NoSpaceToKeep {
 			return false
 		}
 	}

@@ -70,7 +70,7 @@ func TestOnlyAFetchShowsThatAPartitionCopies(t *testing.T) {
 		"failing":      {{Error: "refused"}},
 		"stopped":      {{Stop: &mirrors.Stop{}}},
 	} {
-		assert.Equal(t, name == "copying", allCopy(reports, 1), name)
+		assert.Equal(t, name == "copying", allPartitionsCopy(reports, 1), name)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -14,122 +13,170 @@ import (
 	"barnabas/zkstate"
 )
 
-// maxSourceEpoch leaves space for the margins.
-const maxSourceEpoch = math.MaxInt32 - 10*mirrors.PromotionMargin
-
-// findCandidates returns the selected topics that the mirror does not have yet, and notes the conflicts.
-// A candidate for a failback has its assignment.
-func (p *pass) findCandidates() (candidates []*copied, err error) {
-	if p.mirror.Finished {
+// findCandidates returns the source's selected topics that the mirror can start to copy, with their
+// znodes prepared but not written. A candidate for a failback has its assignment. The pass gets the
+// conflicts, and the topics that wait for a deletion here.
+func (p *pass) findCandidates() (candidates []*topicCopy, _ error) {
+	selected := p.newTopicsAtSource()
+	if len(selected) == 0 {
 		return nil, nil
+	}
+	local, err := readLocalNames(p)
+	if err != nil {
+		return nil, err
+	}
+	// Hosted clusters refuse this request, so only a failback insists on it.
+	origins, originsErr := p.source.Origins()
+	for _, t := range selected {
+		origin := origins[t.name]
+		action, conflict := decideAdmission(newTopic{
+			name:         t.name,
+			sourceEpoch:  p.metadata.Topics[t.name].Epoch,
+			existing:     local.byCollisionKey[collisionKey(t.name)],
+			deleting:     local.deleting[t.name],
+			mirrored:     local.mirrored[t.name],
+			copiesOurs:   origin.SourceCluster == p.cfg.ClusterID && origin.State != mirrors.Promoted,
+			withFailback: p.mirror.Failback,
+		})
+		switch action {
+		case createCopy:
+			local.byCollisionKey[collisionKey(t.name)] = t.name // a later candidate may collide with it
+			candidates = append(candidates, t)
+		case awaitDeletion:
+			p.deleting = append(p.deleting, t.name)
+		case refuseCopy:
+			p.noteConflict(t.name, conflict)
+		case tryFailback:
+			if originsErr != nil {
+				p.fail(t.name, RequestError("cannot ask the source what it has promoted", "Describe on Cluster", originsErr))
+				continue
+			}
+			conflict, err := p.prepareFailback(t, origin)
+			if err != nil {
+				p.fail(t.name, err)
+			} else if conflict != "" {
+				p.noteConflict(t.name, conflict)
+			} else {
+				candidates = append(candidates, t)
+			}
+		}
+	}
+	return candidates, nil
+}
+
+// noteConflict records in the pass's result why a selected topic is not copied.
+func (p *pass) noteConflict(topic, reason string) {
+	p.result.Conflicts = append(p.result.Conflicts, mirrors.Skipped{Name: topic, Reason: reason})
+}
+
+// newTopicsAtSource returns an unwritten znode for each selected topic of the source that the mirror
+// neither has nor has promoted before. A topic that the source lists with an error or without
+// partitions is noted as a failure instead. A finished mirror takes no new topics.
+func (p *pass) newTopicsAtSource() (topics []*topicCopy) {
+	if p.mirror.Finished {
+		return nil
 	}
 	promoted := setOf(p.mirror.Promoted)
 	for _, name := range sortedKeys(p.metadata.Topics) {
+		if p.topic(name) != nil || promoted[mirrors.Digest(name)] {
+			continue
+		}
+		if !p.filter.Topic(name) || admin.ValidateTopicName(name) != nil {
+			continue
+		}
 		s := p.metadata.Topics[name]
-		switch {
-		case p.topic(name) != nil, promoted[mirrors.Digest(name)], !p.filter.Topic(name), admin.ValidateTopicName(name) != nil:
-		case s.Err != nil || s.Partitions == 0:
+		if s.Err != nil || s.Partitions == 0 {
 			p.fail(name, cmp.Or(s.Err, errors.New("it has no partitions at the source")))
-		default:
-			candidates = append(candidates, &copied{name: name, path: mirrors.TopicPath(name), Topic: mirrors.Topic{
-				Version: mirrors.TopicVersion, Mirror: p.cfg.Name, SourceCluster: p.metadata.ClusterID, SourceID: s.ID,
-				State: mirrors.Following, MinEpoch: max(s.Epoch, 0) + mirrors.EpochMargin, ResolvesStops: true,
-			}})
+			continue
 		}
+		topics = append(topics, &topicCopy{name: name, path: mirrors.TopicPath(name), Topic: mirrors.Topic{
+			Version: mirrors.TopicVersion, Mirror: p.cfg.Name, SourceCluster: p.metadata.ClusterID, SourceID: s.ID,
+			State: mirrors.Following, MinEpoch: max(s.Epoch, 0) + mirrors.EpochMargin, ResolvesStops: true,
+		}})
 	}
-	if len(candidates) == 0 {
-		return nil, nil
-	}
-	var lists [3][]string
-	for i, path := range []string{zkstate.TopicsPath, zkstate.DeleteTopicsPath, mirrors.TopicsRoot} {
-		if lists[i], err = children(p, path); err != nil {
-			return nil, err
-		}
-	}
-	deleting, mirrored, spellings := setOf(lists[1]), setOf(lists[2]), map[string]string{}
-	spelling := func(name string) string { return strings.ReplaceAll(name, ".", "_") }
-	for _, name := range lists[0] {
-		spellings[spelling(name)] = name
-	}
-	// Hosted clusters refuse this request, so only a failback insists on it.
-	origins, noOrigins := p.source.Origins()
-	return slices.DeleteFunc(candidates, func(t *copied) bool {
-		existing, reason := spellings[spelling(t.name)], ""
-		switch o := origins[t.name]; {
-		case deleting[t.name]:
-			p.deleting = append(p.deleting, t.name)
-			return true
-		case mirrored[t.name]:
-			reason = "another mirror copies it"
-		case p.metadata.Topics[t.name].Epoch > maxSourceEpoch:
-			reason = "its leader epoch at the source is too high"
-		case o.SourceCluster == p.cfg.ClusterID && o.State != mirrors.Promoted:
-			reason = "the source mirrors it from this cluster, and has not promoted it"
-		case existing == "":
-			spellings[spelling(t.name)] = t.name
-		case existing != t.name:
-			reason = "its name collides with that of topic " + existing
-		case !p.mirror.Failback:
-			reason = "a topic of this name exists here"
-		case noOrigins != nil:
-			p.fail(t.name, RequestError("cannot ask the source what it has promoted", "Describe on Cluster", noOrigins))
-			return true
-		default:
-			var err error
-			if reason, err = p.prepareFailback(t, o); err != nil {
-				p.fail(t.name, err)
-				return true
-			}
-		}
-		if reason != "" {
-			p.result.Conflicts = append(p.result.Conflicts, mirrors.Skipped{Name: t.name, Reason: reason})
-		}
-		return reason != ""
-	}), nil
+	return topics
 }
 
-func setOf(names []string) map[string]bool {
-	set := make(map[string]bool, len(names))
-	for _, name := range names {
-		set[name] = true
+// localNames are the topic names that are taken in this cluster.
+type localNames struct {
+	byCollisionKey     map[string]string // all topics
+	deleting, mirrored map[string]bool
+}
+
+// readLocalNames lists this cluster's topics, those that are being deleted, and those of any mirror.
+func readLocalNames(zk ZooKeeper) (localNames, error) {
+	topics, err := children(zk, zkstate.TopicsPath)
+	if err != nil {
+		return localNames{}, err
+	}
+	deleting, err := children(zk, zkstate.DeleteTopicsPath)
+	if err != nil {
+		return localNames{}, err
+	}
+	mirrored, err := children(zk, mirrors.TopicsRoot)
+	if err != nil {
+		return localNames{}, err
+	}
+	names := localNames{byCollisionKey: map[string]string{}, deleting: setOf(deleting), mirrored: setOf(mirrored)}
+	for _, name := range topics {
+		names.byCollisionKey[collisionKey(name)] = name
+	}
+	return names, nil
+}
+
+// collisionKey is equal for topic names that differ only in '.' and '_', which cannot both exist.
+func collisionKey(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
+
+// setOf returns a map that is true for each of the items.
+func setOf[T comparable](items []T) map[T]bool {
+	set := make(map[T]bool, len(items))
+	for _, item := range items {
+		set[item] = true
 	}
 	return set
 }
 
-func (p *pass) topic(name string) *copied {
-	if i, found := slices.BinarySearchFunc(p.topics, name, func(t *copied, name string) int { return cmp.Compare(t.name, name) }); found {
+// topic returns the mirror's topic of a name, or nil.
+func (p *pass) topic(name string) *topicCopy {
+	if i, found := slices.BinarySearchFunc(p.topics, name, func(t *topicCopy, name string) int { return cmp.Compare(t.name, name) }); found {
 		return p.topics[i]
 	}
 	return nil
 }
 
-// prepareFailback completes the znode with which an existing topic is taken over, or says why it is not.
-func (p *pass) prepareFailback(t *copied, o mirrors.Origin) (reason string, err error) {
+// prepareFailback fills t with the id and assignment of the existing topic of its name, and with the
+// leader epochs of a failback. It writes nothing. It returns a conflict if that topic must not be
+// taken over. origin is what the source says its own topic is a copy of.
+func (p *pass) prepareFailback(t *topicCopy, origin mirrors.Origin) (conflict string, _ error) {
 	found, err := read(p, zkstate.Get(zkstate.TopicPath(t.name)))
-	if err == nil {
-		t.assignment, err = zkstate.DecodeTopicAssignment(found[0].Data)
-	}
 	if err != nil {
 		return "", err
 	}
-	t.ID, t.assignmentVersion, t.FailbackEpoch = t.assignment.ID.String(), found[0].Stat.Version, o.MinEpoch
-	t.MinEpoch = max(t.MinEpoch, o.MinEpoch+mirrors.EpochMargin)
-	if o.State != mirrors.Promoted || o.SourceID != t.ID || o.ID != t.SourceID {
-		return "a topic of this name exists here, and the source's is not a promoted copy of it", nil
+	t.assignment, err = zkstate.DecodeTopicAssignment(found[0].Data)
+	if err != nil {
+		return "", err
 	}
-	if t.partitions() > o.Partitions { // both clusters would have given the same leader epochs to different records
-		return fmt.Sprintf("it has %d partitions here and the source has promoted %d, so the difference cannot be found", t.partitions(), o.Partitions), nil
+	t.assignmentVersion = found[0].Stat.Version
+	t.ID = t.assignment.ID.String()
+	t.FailbackEpoch = origin.MinEpoch
+	t.MinEpoch = max(t.MinEpoch, origin.MinEpoch+mirrors.EpochMargin)
+	if conflict := failbackConflict(t, origin); conflict != "" {
+		return conflict, nil
 	}
-	epochs, err := highestEpochs(p, []*copied{t})
-	if err == nil && !mirrors.PredatesPromotion(epochs[t.name], o.MinEpoch) {
-		reason = fmt.Sprintf("its leader epoch %d here is not older than the source's promotion, so the difference cannot be found", epochs[t.name])
+	epochs, err := highestEpochs(p, []*topicCopy{t})
+	if err != nil {
+		return "", err
 	}
-	return reason, err
+	if !mirrors.PredatesPromotion(epochs[t.name], origin.MinEpoch) {
+		return fmt.Sprintf("its leader epoch %d here is not older than the source's promotion, so the difference cannot be found", epochs[t.name]), nil
+	}
+	return "", nil
 }
 
 // checkBrokers fails if a broker that could lead or be the controller does not know mirrors.
 func (p *pass) checkBrokers() error {
-	switch live, down, err := p.Unaware(true); {
+	live, down, err := p.Unaware(true)
+	switch {
 	case err != nil:
 		return err
 	case len(live) > 0:
@@ -140,49 +187,63 @@ func (p *pass) checkBrokers() error {
 	return nil
 }
 
-// addTopicsAndPartitions creates what the source has more.
+// addTopicsAndPartitions creates or takes over the candidates, and adds partitions to the copies that
+// have fewer than their source. It then reads the mirror's topics again. The failure of one topic is
+// noted in the pass, and does not hold up the others.
 func (p *pass) addTopicsAndPartitions(found sourceState) error {
-	grown := slices.DeleteFunc(p.in(mirrors.Following), func(t *copied) bool {
+	grown := filter(p.inState(mirrors.Following), func(t *topicCopy) bool {
 		s, same := p.atSource(t)
-		return !same || s.Partitions <= t.partitions()
+		return same && s.Partitions > t.partitions()
 	})
-	if len(found.candidates)+len(grown) == 0 {
+	if len(found.candidates) == 0 && len(grown) == 0 {
 		return nil
 	}
-	// A broker that registers after this is in no assignment, and one before is checked.
-	live, err := liveBrokers(p)
-	if err == nil {
-		err = p.checkBrokers()
-	}
-	var marks []string
-	if err == nil {
-		marks, err = children(p, brokerstate.DrainedRoot)
-	}
+	brokers, err := p.readTargetBrokers()
 	if err != nil {
 		return fmt.Errorf("no topic or partition is added: %w", err)
 	}
-	brokers := targetBrokers{live: live, drained: brokerstate.IDs(marks)}
 	changes, err := p.creations(found, brokers)
 	if err != nil {
 		return err
 	}
 	for _, t := range grown {
 		c, err := p.growth(t, brokers)
-		if p.fail(t.name, err); err == nil {
-			changes = append(changes, c)
+		if err != nil {
+			p.fail(t.name, err)
+			continue
 		}
+		changes = append(changes, c)
 	}
 	p.write(changes)
 	return p.readTopics()
 }
 
-// creations returns the changes that create or take over the candidates.
-func (p *pass) creations(found sourceState, brokers targetBrokers) (changes []change, err error) {
-	stored, err := readEach(p, found.candidates, configPath)
+// readTargetBrokers returns the brokers for new partitions. It fails if some broker does not know
+// mirrors. The list is read before that check, so a broker that registers later is in no assignment.
+func (p *pass) readTargetBrokers() (targetBrokers, error) {
+	live, err := liveBrokers(p)
+	if err != nil {
+		return targetBrokers{}, err
+	}
+	if err := p.checkBrokers(); err != nil {
+		return targetBrokers{}, err
+	}
+	drained, err := children(p, brokerstate.DrainedRoot)
+	if err != nil {
+		return targetBrokers{}, err
+	}
+	return targetBrokers{live: live, drained: brokerstate.IDs(drained)}, nil
+}
+
+// creations returns the unwritten changes that create or take over the candidates. Each also deletes
+// the znode of an earlier promotion under its name. A candidate whose configs are unknown or invalid
+// is left out.
+func (p *pass) creations(found sourceState, brokers targetBrokers) (changes []change, _ error) {
+	storedConfigs, err := readEach(p, found.candidates, configPath)
 	if err != nil {
 		return nil, err
 	}
-	earlier, err := readEach(p, found.candidates, func(t *copied) string { return mirrors.PromotedPath(t.name) })
+	promoted, err := readEach(p, found.candidates, promotedPath)
 	if err != nil {
 		return nil, err
 	}
@@ -191,25 +252,43 @@ func (p *pass) creations(found sourceState, brokers targetBrokers) (changes []ch
 		if !described {
 			continue // the request's error was noted
 		}
-		c, err := p.creation(t, source, stored[i], brokers)
-		if earlier[i].Err == nil {
-			c.ops = append(c.ops, zkstate.Delete(mirrors.PromotedPath(t.name), earlier[i].Stat.Version))
+		var c change
+		if t.FailbackEpoch > 0 {
+			c, err = p.takeover(t, source, storedConfigs[i])
+		} else {
+			c, err = p.creation(t, source, storedConfigs[i], brokers)
 		}
-		if p.fail(t.name, err); err == nil {
-			changes = append(changes, c)
+		if err != nil {
+			p.fail(t.name, err)
+			continue
 		}
+		if promoted[i].Err == nil {
+			c.ops = append(c.ops, zkstate.Delete(promotedPath(t), promoted[i].Stat.Version))
+		}
+		changes = append(changes, c)
 	}
 	return changes, nil
 }
 
-func (p *pass) creation(t *copied, source SourceConfigs, stored zkstate.Result, brokers targetBrokers) (change, error) {
-	if t.FailbackEpoch > 0 {
-		ops, err := p.configOps(t, source, stored)
-		ops = append(ops, zkstate.Check(zkstate.TopicPath(t.name), t.assignmentVersion), zkstate.Create(t.path, t.Encode()))
-		return change{t.name, ops, "failing back; it is read-only, and records that the source lacks are set aside"}, err
+// promotedPath is where a topic's znode is after its promotion.
+func promotedPath(t *topicCopy) string { return mirrors.PromotedPath(t.name) }
+
+// takeover returns the change by which a failback makes an existing topic a read-only copy with the
+// source's configs. It applies only while the topic's assignment is as prepareFailback has read it.
+func (p *pass) takeover(t *topicCopy, source SourceConfigs, storedConfigs zkstate.Result) (change, error) {
+	ops, err := p.configOps(t, source, storedConfigs)
+	if err != nil {
+		return change{}, err
 	}
+	ops = append(ops, zkstate.Check(zkstate.TopicPath(t.name), t.assignmentVersion), zkstate.Create(t.path, t.Encode()))
+	return change{t.name, ops, "failing back; it is read-only, and records that the source lacks are set aside"}, nil
+}
+
+// creation gives t a new topic id and an assignment, and returns the change that creates the topic.
+// Its configs and the mirror's znode are in the same multi, so it is read-only from the start.
+func (p *pass) creation(t *topicCopy, source SourceConfigs, storedConfigs zkstate.Result, brokers targetBrokers) (change, error) {
 	s := p.metadata.Topics[t.name]
-	replicas := cmp.Or(int(p.mirror.ReplicationFactor), min(max(s.Replicas, 1), max(p.mirror.Brokers, len(brokers.live))))
+	replicas := replicationFactor(p.mirror, s.Replicas, len(brokers.live))
 	configs, err := p.cfg.initialConfigs(source, replicas)
 	if err != nil {
 		return change{}, err
@@ -220,13 +299,17 @@ func (p *pass) creation(t *copied, source SourceConfigs, stored zkstate.Result, 
 	if err != nil {
 		return change{}, err
 	}
-	ops := []zkstate.Op{put(configPath(t), configs.Encode(), stored), zkstate.Create(t.path, t.Encode()),
-		zkstate.Create(zkstate.TopicPath(t.name), t.assignment.Encode())}
+	ops := []zkstate.Op{
+		setOrCreate(configPath(t), configs.Encode(), storedConfigs),
+		zkstate.Create(t.path, t.Encode()),
+		zkstate.Create(zkstate.TopicPath(t.name), t.assignment.Encode()),
+	}
 	return change{t.name, ops, fmt.Sprintf("created with %d partitions and replication factor %d%s", s.Partitions, replicas, warning)}, nil
 }
 
-// put replaces a znode as it was read, or creates it.
-func put(path string, data []byte, was zkstate.Result) zkstate.Op {
+// setOrCreate returns the write that replaces a znode at the version that was read, or creates it if
+// it was missing. Either fails if the znode has changed since.
+func setOrCreate(path string, data []byte, was zkstate.Result) zkstate.Op {
 	if was.Err != nil {
 		return zkstate.Create(path, data)
 	}
@@ -241,9 +324,11 @@ type targetBrokers struct {
 
 // assign adds partitions to t.assignment until it has count. If it needs a drained broker, it returns a
 // warning to append to the change's log line.
-func assign(t *copied, targets targetBrokers, count, replicas int) (warning string, err error) {
+func assign(t *topicCopy, targets targetBrokers, count, replicas int) (warning string, err error) {
 	brokers := brokerstate.Eligible(targets.live, targets.drained, replicas)
-	id, n := t.assignment.ID, max(len(brokers), 1)
+	// The topic id is random, so its last bytes spread the first replicas over the brokers.
+	id := t.assignment.ID
+	n := max(len(brokers), 1)
 	start := admin.AssignmentStart{Index: int(id[15]) % n, Shift: int(id[14]) % n}
 	added, err := admin.AssignReplicas(brokers, count-t.partitions(), replicas, t.partitions(), start)
 	for _, p := range sortedKeys(added) {
@@ -256,7 +341,9 @@ func assign(t *copied, targets targetBrokers, count, replicas int) (warning stri
 	return warning, err
 }
 
-func (p *pass) growth(t *copied, brokers targetBrokers) (change, error) {
+// growth extends t's assignment to the source's number of partitions, with as many replicas as
+// partition 0 has, and returns the change that stores it. It fails during a reassignment of the topic.
+func (p *pass) growth(t *topicCopy, brokers targetBrokers) (change, error) {
 	count := p.metadata.Topics[t.name].Partitions
 	for _, i := range sortedKeys(t.assignment.Partitions) {
 		if t.assignment.Partitions[i].Reassigning() {
@@ -274,58 +361,67 @@ func (p *pass) growth(t *copied, brokers targetBrokers) (change, error) {
 
 // isFailingBack reports whether a partition that was taken over has yet to fetch from a source that is up.
 func (p *pass) isFailingBack() bool {
-	return p.metadata != nil && slices.ContainsFunc(p.in(mirrors.Following), func(t *copied) bool {
+	return p.metadata != nil && slices.ContainsFunc(p.inState(mirrors.Following), func(t *topicCopy) bool {
 		return t.FailbackEpoch > 0 && slices.Contains(p.ends[t.ID], -1)
 	})
 }
 
-// updateTopics writes what the source's epochs and the leaders' reports call for. accepted means that an
-// operator accepts the losses.
-func (p *pass) updateTopics(following []*copied, accepted bool) {
+// updateTopics updates the znodes of following topics as the source's leader epochs and the leaders'
+// reports call for. Each write starts a leader epoch, so a znode without news is not written. accepted
+// means that an operator accepts the losses.
+func (p *pass) updateTopics(following []*topicCopy, accepted bool) {
 	var changes []change
 	for _, t := range following {
-		what := p.forgetDiscarded(t)
-		if s, same := p.atSource(t); same && s.Epoch <= maxSourceEpoch && s.Epoch+mirrors.EpochMargin/2 > t.MinEpoch {
-			t.MinEpoch = s.Epoch + mirrors.EpochMargin
-			what = append(what, fmt.Sprintf("its leader epochs rise to %d, above the source's", t.MinEpoch))
-		}
-		if !t.ResolvesStops && allCopy(p.reports(t), t.partitions()) {
+		changed := p.followSourceEpoch(t)
+		reports := p.reports(t)
+		if !t.ResolvesStops && allPartitionsCopy(reports, t.partitions()) {
 			t.ResolvesStops = true
-			what = append(what, "no partition is stopped, so it follows the source's deletions from now on")
+			changed = append(changed, "no partition is stopped, so it follows the source's deletions from now on")
 		}
-		var added []mirrors.Realignment
-		for i := range int32(t.partitions()) {
-			s, known := p.status(t, i)
-			if !known {
-				continue
-			}
-			what = append(what, p.updateGap(t, s, accepted)...)
-			if s.MissedTombstones && !slices.Contains(t.MissedTombstones, i) {
-				t.MissedTombstones = append(t.MissedTombstones, i)
-				what = append(what, fmt.Sprintf("partition %d may have missed tombstones", i))
+		var realignments []mirrors.Realignment
+		for _, s := range reports {
+			changed = append(changed, p.updateGap(t, s, accepted)...)
+			if s.MissedTombstones && !slices.Contains(t.MissedTombstones, s.Partition) {
+				t.MissedTombstones = append(t.MissedTombstones, s.Partition)
+				changed = append(changed, fmt.Sprintf("partition %d may have missed tombstones", s.Partition))
 			}
 			// One that the znode has is written again: a leader tries it once in each leader epoch.
-			if r := p.realignment(t, s, accepted); r != nil {
-				added = append(added, *r)
+			if r := decideRealignment(&t.Topic, s, p.verdicts[partitionID{t.ID, s.Partition}], accepted); r != nil {
+				realignments = append(realignments, *r)
 			}
 		}
-		if err := p.lowerOffsets(t, added); errors.Is(err, errAwaitsMembers) {
-			added = nil
-		} else if err != nil {
+		err := p.lowerOffsets(t, realignments)
+		if err != nil {
+			realignments = nil // a group would skip the records that replace the truncated ones
+		}
+		if err != nil && !errors.Is(err, errAwaitsMembers) {
 			p.fail(t.name, fmt.Errorf("cannot lower the group offsets before a truncation: %w", err))
-			added = nil
 		}
-		for _, r := range added {
-			what = append(what, fmt.Sprintf("partition %d may go on at offset %d instead of %d", r.Partition, r.To, r.End))
+		for _, r := range realignments {
+			changed = append(changed, fmt.Sprintf("partition %d may go on at offset %d instead of %d", r.Partition, r.To, r.End))
 		}
-		if len(what) == 0 {
-			continue
+		if len(changed) > 0 {
+			t.Realignments = mergeRealignments(t.Realignments, realignments, reports)
+			changes = append(changes, rewrite(t, "%s", strings.Join(changed, "; ")))
 		}
-		t.Realignments = append(slices.DeleteFunc(t.Realignments, func(r mirrors.Realignment) bool {
-			s, known := p.status(t, r.Partition)
-			return known && s.End != r.End || slices.ContainsFunc(added, func(a mirrors.Realignment) bool { return a.Partition == r.Partition })
-		}), added...)
-		changes = append(changes, rewrite(t, "%s", strings.Join(what, "; ")))
 	}
 	p.write(changes)
+}
+
+// followSourceEpoch keeps t's leader epochs above the source's, and ends the discarding of epochs that
+// the source is about to reach. It changes only t, and returns the changes in words.
+func (p *pass) followSourceEpoch(t *topicCopy) (changed []string) {
+	s, same := p.atSource(t)
+	if !same {
+		return nil
+	}
+	if reachesDiscarded(&t.Topic, s.Epoch) {
+		t.Discarded = mirrors.Epochs{}
+		changed = append(changed, fmt.Sprintf("the source's leader epoch %d reaches those of earlier drills", s.Epoch))
+	}
+	if needsHigherEpoch(t.MinEpoch, s.Epoch) {
+		t.MinEpoch = s.Epoch + mirrors.EpochMargin
+		changed = append(changed, fmt.Sprintf("its leader epochs rise to %d, above the source's", t.MinEpoch))
+	}
+	return changed
 }

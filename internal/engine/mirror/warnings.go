@@ -13,7 +13,7 @@ import (
 	"barnabas/zkstate"
 )
 
-// warnOf adds one warning for all names, if there are any.
+// warnOf adds one warning to r that has a text and the first five names, unless there are no names.
 func warnOf(r *mirrors.Result, text string, names []string) {
 	const most = 5
 	if len(names) > most {
@@ -24,9 +24,12 @@ func warnOf(r *mirrors.Result, text string, names []string) {
 	}
 }
 
+// warnOfUnmatched warns of the mirror's include patterns that match none of the source's topics or
+// groups, since they may be misspelled.
 func (p *pass) warnOfUnmatched(groups []SourceGroup, r *mirrors.Result) {
 	unmatched := func(patterns, names []string) []string {
 		return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
+			// A filter for groups only matches the pattern, and has no rules about internal topics.
 			one, _ := (&mirrors.Definition{Groups: mirrors.Selection{Include: []string{pattern}}}).Filter() // validated
 			return slices.Contains(names, pattern) || slices.ContainsFunc(names, one.Group)
 		})
@@ -39,6 +42,8 @@ func (p *pass) warnOfUnmatched(groups []SourceGroup, r *mirrors.Result) {
 	warnOf(r, "these patterns match no group that the source lists", unmatched(p.mirror.Groups.Include, names))
 }
 
+// warnOfGroupTypes warns of the groups that use a rebalance protocol which this cluster does not serve.
+// It considers those with offsets for some topics, and those without any offsets.
 func (p *pass) warnOfGroupTypes(groups []SourceGroup, topics map[string]bool, r *mirrors.Result) {
 	byType := map[string][]string{}
 	for _, g := range groups {
@@ -52,9 +57,11 @@ func (p *pass) warnOfGroupTypes(groups []SourceGroup, topics map[string]bool, r 
 	}
 }
 
+// warnOfMinISR warns of the topics whose min.insync.replicas is lower here than at the source. A mirror
+// does not copy that config, so acknowledged writes would be less safe after a failover.
 func (p *pass) warnOfMinISR(source map[string]SourceConfigs, r *mirrors.Result) {
 	const key = "min.insync.replicas"
-	if p.cfg.MinISR == nil || p.mirror.Source.Backup != nil {
+	if p.cfg.MinISR == nil || p.restoresBackup() {
 		return
 	}
 	names := sortedKeys(source)
@@ -63,8 +70,8 @@ func (p *pass) warnOfMinISR(source map[string]SourceConfigs, r *mirrors.Result) 
 	var lower []string
 	for i, znode := range stored {
 		overrides, _ := zkstate.DecodeEntityConfig(znode.Data) // a new copy has none
-		here, unset := strconv.ParseInt(overrides[key], 10, 64)
-		if unset != nil {
+		here, err := strconv.ParseInt(overrides[key], 10, 64)
+		if err != nil { // it has no override
 			here = p.cfg.MinISR()
 		}
 		if there, _ := strconv.ParseInt(source[names[i]].Values[key], 10, 64); here < there {
@@ -72,4 +79,16 @@ func (p *pass) warnOfMinISR(source map[string]SourceConfigs, r *mirrors.Result) 
 		}
 	}
 	warnOf(r, key+" is not copied, and is lower here than at the source", lower)
+}
+
+// warnOfEmptySelection warns if r lists no topic, or topics but no group, since the source hides those
+// that the account may not describe. It does not warn of no topic if one was seen and refused.
+func (p *pass) warnOfEmptySelection(r *mirrors.Result) {
+	refused := len(r.Conflicts) > 0 || slices.ContainsFunc(p.failures, func(f failure) bool { return f.topic != "" })
+	switch {
+	case len(r.Topics) == 0 && !refused:
+		r.Warnings = append(r.Warnings, "no topic is selected yet; the source hides those for which the account lacks Describe")
+	case len(r.Topics) > 0 && len(r.Groups) == 0:
+		r.Warnings = append(r.Warnings, "no selected group has offsets yet; the source hides those for which the account lacks Describe")
+	}
 }

@@ -13,8 +13,8 @@ import (
 	"barnabas/zkstate"
 )
 
-// copied is a mirrored or promoted topic.
-type copied struct {
+// topicCopy is a mirrored or promoted topic.
+type topicCopy struct {
 	mirrors.Topic
 	name, path string
 	version    int32
@@ -25,24 +25,32 @@ type copied struct {
 	assignmentVersion int32
 }
 
-func (t *copied) partitions() int { return len(t.assignment.Partitions) }
+// partitions returns the number of partitions that the topic has in this cluster.
+func (t *topicCopy) partitions() int { return len(t.assignment.Partitions) }
 
+// sortedKeys returns the keys of a map in ascending order.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
-// read fails unless each znode was read or is missing.
+// read sends reads to ZooKeeper, and returns a result for each. A missing znode is no error: its result
+// has Err set. Any other failure of a read fails the whole call.
 func read(zk ZooKeeper, ops ...zkstate.Op) ([]zkstate.Result, error) {
 	if len(ops) == 0 {
 		return nil, nil
 	}
 	results, err := zk.Read(ops...)
+	if err != nil {
+		return results, err
+	}
 	for i, r := range results {
-		if err == nil && r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
-			err = fmt.Errorf("reading %s from ZooKeeper: %w", ops[i].Path, r.Err)
+		if r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
+			return results, fmt.Errorf("reading %s from ZooKeeper: %w", ops[i].Path, r.Err)
 		}
 	}
-	return results, err
+	return results, nil
 }
 
+// readEach reads the znode at the path of each item, and returns the results in the same order. A missing
+// znode is no error, as for read.
 func readEach[T any](zk ZooKeeper, items []T, path func(T) string) ([]zkstate.Result, error) {
 	ops := make([]zkstate.Op, len(items))
 	for i, item := range items {
@@ -51,6 +59,7 @@ func readEach[T any](zk ZooKeeper, items []T, path func(T) string) ([]zkstate.Re
 	return read(zk, ops...)
 }
 
+// children returns the sorted names of a znode's children. A missing znode has none.
 func children(zk ZooKeeper, path string) ([]string, error) {
 	results, err := read(zk, zkstate.Children(path))
 	if err != nil {
@@ -59,10 +68,11 @@ func children(zk ZooKeeper, path string) ([]string, error) {
 	return slices.Sorted(slices.Values(results[0].Children)), nil
 }
 
-// readCopies reads the znodes of mirrored topics, and then those of promoted ones, so that it does not
-// miss a topic that moves. It returns those that pass keep, by name.
-func readCopies(zk ZooKeeper, keep func(*copied) bool) ([]*copied, error) {
-	var all []*copied
+// readCopies returns the mirrored and promoted topics that pass keep, sorted by name. It reads the
+// promoted ones last, so that it does not miss a topic whose znode moves there meanwhile. A topic that is
+// found in both places is returned once, as promoted.
+func readCopies(zk ZooKeeper, keep func(*topicCopy) bool) ([]*topicCopy, error) {
+	var all []*topicCopy
 	for _, root := range []string{mirrors.TopicsRoot, mirrors.PromotedRoot} {
 		names, err := children(zk, root)
 		if err != nil {
@@ -74,18 +84,24 @@ func readCopies(zk ZooKeeper, keep func(*copied) bool) ([]*copied, error) {
 		}
 		all = slices.Concat(found, all)
 	}
-	slices.SortStableFunc(all, func(a, b *copied) int { return cmp.Compare(a.name, b.name) })
-	return slices.CompactFunc(all, func(a, b *copied) bool { return a.name == b.name && a.ID == b.ID }), nil
+	slices.SortStableFunc(all, func(a, b *topicCopy) int { return cmp.Compare(a.name, b.name) })
+	return slices.CompactFunc(all, func(a, b *topicCopy) bool { return a.name == b.name && a.ID == b.ID }), nil
 }
 
-func readCopiesIn(zk ZooKeeper, root string, names []string, keep func(*copied) bool) (all []*copied, err error) {
-	results, err := readEach(zk, names, func(name string) string { return root + "/" + name })
+// readCopiesIn reads the znodes with some names below root, and returns those that exist and pass keep,
+// with their topics' assignments. A znode that cannot be decoded has err set.
+func readCopiesIn(zk ZooKeeper, root string, names []string, keep func(*topicCopy) bool) (all []*topicCopy, _ error) {
+	znodes, err := readEach(zk, names, func(name string) string { return root + "/" + name })
 	if err != nil {
 		return nil, err
 	}
-	for i, r := range results {
-		topic, err := mirrors.DecodeTopic(r.Data)
-		if t := (&copied{Topic: *topic, name: names[i], path: root + "/" + names[i], version: r.Stat.Version, err: err}); r.Err == nil && keep(t) {
+	for i, znode := range znodes {
+		if znode.Err != nil {
+			continue
+		}
+		topic, malformed := mirrors.DecodeTopic(znode.Data)
+		t := &topicCopy{Topic: *topic, name: names[i], path: root + "/" + names[i], version: znode.Stat.Version, err: malformed}
+		if keep(t) {
 			all = append(all, t)
 		}
 	}
@@ -97,44 +113,59 @@ func readCopiesIn(zk ZooKeeper, root string, names []string, keep func(*copied) 
 	if err != nil {
 		return nil, err
 	}
-	if results, err = readEach(zk, all, func(t *copied) string { return zkstate.TopicPath(t.name) }); err != nil {
+	assignments, err := readEach(zk, all, func(t *topicCopy) string { return zkstate.TopicPath(t.name) })
+	if err != nil {
 		return nil, err
 	}
+	isDeleting := setOf(deleting)
 	for i, t := range all {
-		if _, marked := slices.BinarySearch(deleting, t.name); marked || results[i].Err != nil {
-			t.gone = true
-			t.assignmentVersion = zkstate.AnyVersion
-			if results[i].Err == nil {
-				t.err = errBeingDeleted
-			}
-			continue
-		}
-		t.assignment, err = zkstate.DecodeTopicAssignment(results[i].Data)
-		if err == nil && t.assignment.ID == (zkstate.TopicID{}) {
-			err = errors.New("it has lost its topic id")
-		}
-		t.err, t.assignmentVersion = cmp.Or(t.err, err), results[i].Stat.Version
-		t.gone = t.err == nil && t.assignment.ID.String() != t.ID
+		t.setAssignment(assignments[i], isDeleting[t.name])
 	}
 	return all, nil
 }
 
-var errBeingDeleted = errors.New("it is being deleted")
-
-// ForgetDeleted deletes the znodes of those topics that were promoted, and are deleted or being deleted.
-// It needs no mirror, and any broker may call it.
-func ForgetDeleted(zk ZooKeeper, topics []string) error {
-	promoted, err := readCopiesIn(zk, mirrors.PromotedRoot, topics, func(*copied) bool { return true })
-	for _, t := range promoted {
-		if t.gone {
-			if failure := zk.Multi(zkstate.Delete(t.path, t.version)); !errors.Is(failure, zkstate.ErrNoNode) {
-				err = cmp.Or(err, failure)
-			}
+// setAssignment completes t from the znode of the topic of its name. It sets t.gone if that is missing,
+// is being deleted, or has another topic id. A topic whose id cannot be read is not gone, and has t.err.
+func (t *topicCopy) setAssignment(znode zkstate.Result, deleting bool) {
+	exists := znode.Err == nil
+	if !exists || deleting {
+		t.gone = true
+		t.assignmentVersion = zkstate.AnyVersion
+		if exists {
+			t.err = errBeingDeleted
 		}
+		return
 	}
-	return err
+	assignment, err := zkstate.DecodeTopicAssignment(znode.Data)
+	if err == nil && assignment.ID == (zkstate.TopicID{}) {
+		err = errors.New("it has lost its topic id")
+	}
+	t.assignment = assignment
+	t.assignmentVersion = znode.Stat.Version
+	t.err = cmp.Or(t.err, err)
+	t.gone = t.err == nil && assignment.ID.String() != t.ID
 }
 
+var errBeingDeleted = errors.New("it is being deleted")
+
+// ForgetDeleted deletes the promotion's znode of each of these topics that is deleted or being deleted.
+// It tries all, and returns the first error. It needs no mirror, and any broker may call it.
+func ForgetDeleted(zk ZooKeeper, topics []string) error {
+	promoted, first := readCopiesIn(zk, mirrors.PromotedRoot, topics, func(*topicCopy) bool { return true })
+	for _, t := range promoted {
+		if !t.gone {
+			continue
+		}
+		err := zk.Multi(zkstate.Delete(t.path, t.version))
+		if !errors.Is(err, zkstate.ErrNoNode) { // another broker may have been faster
+			first = cmp.Or(first, err)
+		}
+	}
+	return first
+}
+
+// liveBrokers returns the registered brokers with their racks, sorted by id. It leaves out a registration
+// that has vanished meanwhile, or cannot be decoded.
 func liveBrokers(zk ZooKeeper) (brokers []admin.BrokerRack, err error) {
 	names, err := children(zk, zkstate.BrokerIDsPath)
 	if err != nil {
@@ -145,8 +176,9 @@ func liveBrokers(zk ZooKeeper) (brokers []admin.BrokerRack, err error) {
 		return nil, err
 	}
 	for i, r := range results {
-		id, notID := strconv.ParseInt(names[i], 10, 32)
-		if b, malformed := zkstate.DecodeBroker(int32(id), r.Data); cmp.Or(r.Err, notID, malformed) == nil {
+		id, idErr := strconv.ParseInt(names[i], 10, 32)
+		b, decodeErr := zkstate.DecodeBroker(int32(id), r.Data)
+		if cmp.Or(r.Err, idErr, decodeErr) == nil {
 			brokers = append(brokers, admin.BrokerRack{ID: b.ID, Rack: b.Rack})
 		}
 	}
@@ -154,12 +186,14 @@ func liveBrokers(zk ZooKeeper) (brokers []admin.BrokerRack, err error) {
 	return brokers, nil
 }
 
-// highestEpochs returns the highest leader epoch of each topic here.
-func highestEpochs(zk ZooKeeper, topics []*copied) (map[string]int32, error) {
+// highestEpochs returns, by name, the highest leader epoch among the partitions of each topic in this
+// cluster, as ZooKeeper has them.
+func highestEpochs(zk ZooKeeper, topics []*topicCopy) (map[string]int32, error) {
 	var names, paths []string
 	for _, t := range topics {
 		for _, p := range sortedKeys(t.assignment.Partitions) {
-			names, paths = append(names, t.name), append(paths, zkstate.PartitionStatePath(t.name, p))
+			names = append(names, t.name)
+			paths = append(paths, zkstate.PartitionStatePath(t.name, p))
 		}
 	}
 	results, err := readEach(zk, paths, func(path string) string { return path })
@@ -187,8 +221,9 @@ type change struct {
 	what  string // for the log
 }
 
-// rewrite returns the change that stores t, unless its znode has changed since it was read.
-func rewrite(t *copied, format string, args ...any) change {
+// rewrite returns the change that stores t, unless its znode has changed since it was read. The formatted
+// text is logged once the change is written.
+func rewrite(t *topicCopy, format string, args ...any) change {
 	return change{t.name, []zkstate.Op{zkstate.Set(t.path, t.Encode(), t.version)}, fmt.Sprintf(format, args...)}
 }
 
@@ -198,51 +233,86 @@ const (
 	multiChanges = 200
 )
 
-// write makes changes while this broker is the controller and the mirror is as it was read.
+// write stores changes in ZooKeeper, in as few multis as their size allows. Each applies only while this
+// broker is the controller and the mirror's znode is as it was read. A change that fails is noted as a
+// failure of its topic. A dry run writes nothing.
 func (p *pass) write(changes []change) {
-	for len(changes) > 0 && !p.dry {
-		ops, n := []zkstate.Op{zkstate.Check(zkstate.ControllerEpochPath, p.fence), zkstate.Check(mirrors.Path(p.cfg.Name), p.version)}, 0
-		for size := 0; n < min(len(changes), multiChanges); n++ {
-			for _, op := range changes[n].ops {
-				size += len(op.Path) + len(op.Data)
-			}
-			if size > multiBytes && n > 0 {
-				break
-			}
-			ops = append(ops, changes[n].ops...)
-		}
-		err := p.Multi(ops...)
-		if n > 1 && err != nil && !isOutage(err) && p.Multi(ops[:2]...) == nil {
-			for i := range n { // one topic must not hold up the others
-				p.write(changes[i : i+1])
-			}
-		} else {
-			for _, c := range changes[:n] {
-				if err != nil {
-					p.fail(c.topic, fmt.Errorf("writing to ZooKeeper: %w", err))
-				} else {
-					p.cfg.Logf("Topic %s: %s", c.topic, c.what)
-				}
-			}
-		}
+	if p.dryRun {
+		return
+	}
+	for len(changes) > 0 {
+		n := fitInMulti(changes)
+		p.writeTogether(changes[:n])
 		changes = changes[n:]
 	}
 }
 
-// isOutage reports whether ZooKeeper has not refused a write, which may then have happened.
-func isOutage(err error) bool {
-	return !slices.ContainsFunc([]error{zkstate.ErrBadVersion, zkstate.ErrNoNode, zkstate.ErrNodeExists, zkstate.ErrTooLarge, zkstate.ErrNoAuth},
-		func(refusal error) bool { return errors.Is(err, refusal) })
+// fitInMulti returns how many of the first changes stay within the limits of one multi. The first always
+// counts, however large it is.
+func fitInMulti(changes []change) int {
+	size := 0
+	for i, c := range changes {
+		for _, op := range c.ops {
+			size += len(op.Path) + len(op.Data)
+		}
+		if i == multiChanges || i > 0 && size > multiBytes {
+			return i
+		}
+	}
+	return len(changes)
 }
 
-// save stores p.mirror.
-func (p *pass) save() error {
-	if p.dry {
+// writeTogether writes changes in one multi, and logs each or notes its failure. If ZooKeeper refuses the
+// multi although the controller and the mirror are unchanged, it writes them one by one, so that one
+// topic does not hold up the others.
+func (p *pass) writeTogether(changes []change) {
+	guards := []zkstate.Op{p.checkEpochOp(), zkstate.Check(mirrors.Path(p.cfg.Name), p.version)}
+	ops := slices.Clone(guards)
+	for _, c := range changes {
+		ops = append(ops, c.ops...)
+	}
+	err := p.Multi(ops...)
+	if len(changes) > 1 && isRefusal(err) {
+		guardsErr := p.Multi(guards...)
+		if guardsErr == nil {
+			for _, c := range changes {
+				p.writeTogether([]change{c})
+			}
+			return
+		}
+	}
+	for _, c := range changes {
+		if err != nil {
+			p.fail(c.topic, fmt.Errorf("writing to ZooKeeper: %w", err))
+		} else {
+			p.cfg.Logf("Topic %s: %s", c.topic, c.what)
+		}
+	}
+}
+
+// checkEpochOp returns the operation that fails a multi if another controller has been elected since the
+// pass began.
+func (p *pass) checkEpochOp() zkstate.Op {
+	return zkstate.Check(zkstate.ControllerEpochPath, p.epochVersion)
+}
+
+// isRefusal reports whether ZooKeeper has refused a write, so that it has certainly not happened. After
+// any other error, such as a lost connection, it may have.
+func isRefusal(err error) bool {
+	refusals := []error{zkstate.ErrBadVersion, zkstate.ErrNoNode, zkstate.ErrNodeExists, zkstate.ErrTooLarge, zkstate.ErrNoAuth}
+	return slices.ContainsFunc(refusals, func(refused error) bool { return errors.Is(err, refused) })
+}
+
+// saveMirror stores p.mirror, if this broker is still the controller and the znode is as it was read.
+// Later writes of the pass then expect the new version. A dry run stores nothing.
+func (p *pass) saveMirror() error {
+	if p.dryRun {
 		return nil
 	}
-	err := p.Multi(zkstate.Check(zkstate.ControllerEpochPath, p.fence), zkstate.Set(mirrors.Path(p.cfg.Name), p.mirror.Encode(), p.version))
-	if err == nil {
-		p.version++
+	err := p.Multi(p.checkEpochOp(), zkstate.Set(mirrors.Path(p.cfg.Name), p.mirror.Encode(), p.version))
+	if err != nil {
+		return err
 	}
-	return err
+	p.version++
+	return nil
 }

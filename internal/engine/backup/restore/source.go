@@ -6,10 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 
 	"barnabas/broker/acl"
-	"barnabas/internal/base/topiccopy"
 	"barnabas/internal/engine/backup/backupstore"
 	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
@@ -23,7 +21,7 @@ type Source struct {
 	names  map[string]string // new by old
 }
 
-// ReadSource reads the point that a mirror names.
+// ReadSource reads from a store the restore point that a mirror names, and returns it as a Source.
 func ReadSource(ctx context.Context, store *backupstore.Store, b mirrors.Backup) (*Source, error) {
 	var name backupstore.PointName
 	if err := name.UnmarshalText([]byte(b.Point)); err != nil {
@@ -36,26 +34,20 @@ func ReadSource(ctx context.Context, store *backupstore.Store, b mirrors.Backup)
 	return NewSource(point, b), nil
 }
 
-// NewSource applies the names. A renamed topic hides the point's topic of its new name.
+// NewSource returns a restore point as a Source, with its topics under the names that b gives them.
 func NewSource(point *backupstore.Point, b mirrors.Backup) *Source {
-	s := &Source{point: point, backup: b, topics: map[string]*backupstore.Topic{}, names: map[string]string{}}
-	for i := range point.Topics {
-		t := &point.Topics[i]
-		if name, renamed := b.Renames[t.Name]; renamed {
-			s.topics[name] = t
-		} else if s.topics[t.Name] == nil {
-			s.topics[t.Name] = t
-		}
-	}
+	s := &Source{point: point, backup: b, topics: restoredNames(point.Topics, b.Renames), names: map[string]string{}}
 	for name, t := range s.topics {
 		s.names[t.Name] = name
 	}
 	return s
 }
 
-// ClusterID has the point's time, so it differs for another backup in the same place.
+// ClusterID returns the id that stands for the source cluster in a restore. It has the point's time, so
+// it differs for another backup in the same place.
 func (s *Source) ClusterID() string { return s.backup.ClusterID() }
 
+// Metadata lists the point's topics under their new names. A restore may read all of them.
 func (s *Source) Metadata(bool) (*mirror.SourceMetadata, error) {
 	m := &mirror.SourceMetadata{ClusterID: s.ClusterID(), Topics: map[string]mirror.SourceTopic{}}
 	for name, t := range s.topics {
@@ -64,31 +56,19 @@ func (s *Source) Metadata(bool) (*mirror.SourceMetadata, error) {
 	return m, nil
 }
 
+// Configs returns restoredConfigs for each of these topics that the point has.
 func (s *Source) Configs(topics []string) (map[string]mirror.SourceConfigs, error) {
 	all := map[string]mirror.SourceConfigs{}
 	for _, name := range topics {
-		t := s.topics[name]
-		if t == nil {
-			continue
+		if t := s.topics[name]; t != nil {
+			all[name] = restoredConfigs(t, s.backup.KeepRetention)
 		}
-		c := mirror.SourceConfigs{Values: map[string]string{}, Overrides: map[string]bool{}, Initial: map[string]string{}}
-		maps.Copy(c.Values, t.Defaults)
-		for key, value := range t.Configs {
-			c.Values[key], c.Overrides[key] = value, true
-			if topiccopy.Of(key).Mode == topiccopy.RestoreOnly {
-				c.Initial[key] = value
-			}
-		}
-		if !s.backup.KeepRetention && t.HasRetention() { // which would delete the old records at its next check
-			c.Values["retention.ms"], c.Values["retention.bytes"] = "-1", "-1"
-			c.Overrides["retention.ms"], c.Overrides["retention.bytes"] = true, true
-			c.Initial[backupstore.PausedMark] = "false"
-		}
-		all[name] = c
 	}
 	return all, nil
 }
 
+// Groups returns the point's selected groups, which never have members. Their offsets have the topics'
+// new names. Those of a topic that the point lacks, or that a renamed one hides, are left out.
 func (s *Source) Groups(selected func(string) bool, _ bool) (all []mirror.SourceGroup, _ error) {
 	for _, g := range s.point.Groups {
 		if !selected(g.Group) {
@@ -99,7 +79,8 @@ func (s *Source) Groups(selected func(string) bool, _ bool) (all []mirror.Source
 			to.Share = &mirrors.Share{} // the command sets the configs, since it overwrites none
 		}
 		for _, o := range g.Offsets {
-			if o.Topic = s.names[o.Topic]; o.Topic != "" {
+			if name, restored := s.names[o.Topic]; restored {
+				o.Topic = name
 				to.Offsets = append(to.Offsets, o)
 			}
 		}
@@ -108,6 +89,7 @@ func (s *Source) Groups(selected func(string) bool, _ bool) (all []mirror.Source
 	return all, nil
 }
 
+// Ends returns the end offsets of all partitions of each of these topics that the point has.
 func (s *Source) Ends(partitions map[string]int) (map[string][]int64, error) {
 	ends := map[string][]int64{}
 	for name := range partitions {
@@ -120,6 +102,7 @@ func (s *Source) Ends(partitions map[string]int) (map[string][]int64, error) {
 	return ends, nil
 }
 
+// Starts returns the start offsets of all partitions of each of these topics that the point has.
 func (s *Source) Starts(partitions map[string]int) (map[string][]int64, error) {
 	starts := map[string][]int64{}
 	for name := range partitions {
@@ -132,9 +115,11 @@ func (s *Source) Starts(partitions map[string]int) (map[string][]int64, error) {
 	return starts, nil
 }
 
-// FirstSince knows no offset. The command that restores a backup compares it with the point.
+// FirstSince returns no offsets, since a point has no index by time. The command that restores a backup
+// compares the start offsets with the point itself.
 func (*Source) FirstSince(map[string]int, int64) (map[string][]int64, error) { return nil, nil }
 
+// ACLs always fails. The mirror of a restore copies no ACLs, since the command creates them.
 func (*Source) ACLs() ([]acl.Binding, error) {
 	return nil, errors.New("the command that restores a backup creates its ACLs")
 }
@@ -142,4 +127,5 @@ func (*Source) ACLs() ([]acl.Binding, error) {
 // Users lists none. The command that restores a backup compares them.
 func (*Source) Users() (map[string][]string, error) { return nil, nil }
 
+// Origins lists none, since a restore cannot fail back.
 func (*Source) Origins() (map[string]mirrors.Origin, error) { return nil, nil }

@@ -1,0 +1,144 @@
+package mirror
+
+// This file decides, without side effects, which ACLs a mirror creates and deletes.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/acl"
+	"barnabas/internal/mirrors"
+)
+
+// aclConcerns reports whether the clients of a mirror's topics may need an ACL, so that it is copied.
+// topics must be sorted. selectsGroup says which groups the mirror copies.
+func aclConcerns(b acl.Binding, topics []string, selectsGroup func(string) bool) bool {
+	if b.Operation > kmsg.ACLOperationIdempotentWrite {
+		return false // of later releases; no request here needs them
+	}
+	prefixed := b.Type != kmsg.ACLResourcePatternTypeLiteral
+	switch b.Resource {
+	case kmsg.ACLResourceTypeTopic:
+		// If any topic has the prefix, the first that does not sort before it has.
+		i, found := slices.BinarySearch(topics, b.Name)
+		if prefixed {
+			return i < len(topics) && strings.HasPrefix(topics[i], b.Name)
+		}
+		return found || b.Name == acl.Wildcard
+	case kmsg.ACLResourceTypeGroup:
+		// A prefix may cover groups that do not exist yet.
+		return prefixed || b.Name == acl.Wildcard || selectsGroup(b.Name)
+	case kmsg.ACLResourceTypeCluster:
+		// Old idempotent producers need this right. The others would let the source's admins run this cluster.
+		return b.Operation == kmsg.ACLOperationIdempotentWrite
+	}
+	// Nothing shows which transactional ids write to which topics.
+	return b.Resource == kmsg.ACLResourceTypeTransactionalId
+}
+
+// aclDigest returns the short hash by which the mirror's znode names an ACL.
+func aclDigest(b acl.Binding) string {
+	return mirrors.Digest(fmt.Sprintf("%d %d %q %q %q %d %d", b.Resource, b.Type, b.Name, b.Principal, b.Host, b.Operation, b.Permission))
+}
+
+// isDenial reports whether an ACL has the permission DENY.
+func isDenial(b acl.Binding) bool { return b.Permission == kmsg.ACLPermissionTypeDeny }
+
+// aclPlan is what one sync changes.
+type aclPlan struct {
+	deleteAllows, createDenials []acl.Binding // these restrict access
+	createAllows, deleteDenials []acl.Binding // these extend it
+	// owned has the digests, sorted, of the ACLs that the mirror has created or is about to create. One
+	// that it is about to delete stays until the next plan, in case the deletion fails.
+	owned []string
+}
+
+// planACLs decides how this cluster's ACLs follow the source's, as far as concerns accepts them. It
+// deletes only ACLs whose digests are in owned: any other is an operator's, even if the source had it too.
+func planACLs(source, here []acl.Binding, owned []string, concerns func(acl.Binding) bool) (plan aclPlan) {
+	atSource := setOf(source)
+	isHere := setOf(here)
+	isOwned := setOf(owned)
+	for _, b := range here {
+		if !isOwned[aclDigest(b)] {
+			continue
+		}
+		plan.owned = append(plan.owned, aclDigest(b))
+		switch {
+		case atSource[b]:
+		case !concerns(b):
+			// Its topic may have been promoted, and the source no longer decides about that.
+		case isDenial(b):
+			plan.deleteDenials = append(plan.deleteDenials, b)
+		default:
+			plan.deleteAllows = append(plan.deleteAllows, b)
+		}
+	}
+	for _, b := range source {
+		if isHere[b] || !concerns(b) {
+			continue
+		}
+		plan.owned = append(plan.owned, aclDigest(b))
+		if isDenial(b) {
+			plan.createDenials = append(plan.createDenials, b)
+		} else {
+			plan.createAllows = append(plan.createAllows, b)
+		}
+	}
+	slices.Sort(plan.owned)
+	return plan
+}
+
+// Operators stop the source's producers by ACL before a move. The mirror cannot tell that from a
+// revocation, so it copies the change, and a promotion within fenceAge names it.
+const (
+	fenceAge  = 24 * time.Hour
+	maxFences = 100
+)
+
+// recentFences returns the mirror's fences (copied ACL changes that took Write away) that are at most
+// fenceAge old.
+func recentFences(m *mirrors.Mirror, now time.Time) []mirrors.Fence {
+	return filter(m.Fences, func(f mirrors.Fence) bool { return now.Sub(time.UnixMilli(f.Time)) <= fenceAge })
+}
+
+// fencesAfter returns the mirror's fences once a plan is carried out. Each change that takes Write away
+// adds one, and a change that gives it back removes it. Only the newest maxFences are kept.
+func fencesAfter(m *mirrors.Mirror, plan aclPlan, now time.Time) []mirrors.Fence {
+	fences := recentFences(m, now)
+	isAbout := func(b acl.Binding) func(mirrors.Fence) bool {
+		digest := aclDigest(b)
+		return func(f mirrors.Fence) bool { return f.ACL == digest }
+	}
+	for _, b := range slices.Concat(plan.createAllows, plan.deleteDenials) {
+		fences = slices.DeleteFunc(fences, isAbout(b))
+	}
+	isFirstCopy := len(m.CreatedACLs) == 0 // its denials are no recent change at the source
+	for _, b := range slices.Concat(plan.deleteAllows, plan.createDenials) {
+		if !isFirstCopy && coversWrite(b) && !slices.ContainsFunc(fences, isAbout(b)) {
+			fences = append(fences, mirrors.Fence{ACL: aclDigest(b), Text: fenceText(b), Time: now.UnixMilli()})
+		}
+	}
+	return fences[max(0, len(fences)-maxFences):]
+}
+
+// coversWrite reports whether an ACL is about the operation Write. All includes it, except on a group.
+func coversWrite(b acl.Binding) bool {
+	if b.Operation == kmsg.ACLOperationAll {
+		return b.Resource != kmsg.ACLResourceTypeGroup
+	}
+	return b.Operation == kmsg.ACLOperationWrite
+}
+
+// fenceText says how the source has taken Write away: by adding the DENY b, or by removing the ALLOW b.
+func fenceText(b acl.Binding) string {
+	change := "removed the ACL that allows"
+	if isDenial(b) {
+		change = "added an ACL that denies"
+	}
+	return fmt.Sprintf("%s %.200s Write on %s %.249s", change, b.Principal, strings.ToLower(b.Type.String()+" "+b.Resource.String()), b.Name)
+}
