@@ -46,22 +46,47 @@ type fakeCluster struct {
 	users       map[string][]string
 	// onAsk runs after the brokers have responded.
 	onAsk func()
+	// editResponse changes the response of broker 2, which leads nothing.
+	editResponse func(*mirrors.PeerResponse)
+	// configure changes the config of the next Coordinator.
+	configure func(*mirror.CoordinatorConfig)
+
+	others    map[offsetKey]mirrors.Offset // the offsets that are not a consumer group's of orders-0
+	commitErr error
+	commits   int
+	shares    bool    // the brokers serve share groups
+	down      []int32 // brokers that may not know mirrors
+	noACLs    bool
+	// readErr and writeErr fail the operations on a path.
+	readErr, writeErr map[string]error
+	multis            int
+	logged            []string
+}
+
+type offsetKey struct {
+	group, topic string
+	partition    int32
+	share        bool
 }
 
 type fakeSource struct {
-	down        bool
-	cluster     string
-	topics      map[string]mirror.SourceTopic
-	ends        map[string]int64
-	configs     mirror.SourceConfigs
-	offsets     map[string]int64 // by group, of orders-0
-	members     map[string]bool
-	acls        []acl.Binding
-	aclsErr     error
-	aclRequests int
-	users       map[string][]string
-	types       map[string]string // by group
-	origins     map[string]mirrors.Origin
+	groups []mirror.SourceGroup // besides those in offsets
+	// Groups and Configs return their results with these errors, and Ends and Origins nothing.
+	groupsErr, configsErr, endsErr, originsErr, usersErr error
+	requests                                             map[string]int // by method
+	down                                                 bool
+	cluster                                              string
+	topics                                               map[string]mirror.SourceTopic
+	ends                                                 map[string]int64
+	configs                                              mirror.SourceConfigs
+	offsets                                              map[string]int64 // by group, of orders-0
+	members                                              map[string]bool
+	acls                                                 []acl.Binding
+	aclsErr                                              error
+	aclRequests                                          int
+	users                                                map[string][]string
+	types                                                map[string]string // by group
+	origins                                              map[string]mirrors.Origin
 	// firstTimestamp is that of offset 0.
 	firstTimestamp int64
 	// onConfigs runs before configs are read.
@@ -75,6 +100,8 @@ func newFakeCluster(t *testing.T) *fakeCluster {
 			topics:  map[string]mirror.SourceTopic{"orders": {ID: "id-of-orders", Partitions: 2, Replicas: 3, Epoch: 7}},
 			configs: mirror.SourceConfigs{Values: map[string]string{"cleanup.policy": "delete", "retention.ms": "-1"}, Overrides: map[string]bool{}},
 		}}
+	c.others = map[offsetKey]mirrors.Offset{}
+	c.source.requests = map[string]int{}
 	for id := range int32(2) {
 		c.put(zkstate.BrokerIDPath(id+1), zkstate.Broker{ID: id + 1, Version: 4, Endpoints: []zkstate.Endpoint{{Listener: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "b", Port: 1}}}.Encode())
 	}
@@ -88,11 +115,20 @@ func (c *fakeCluster) elect(broker int32) {
 	c.put(zkstate.ControllerPath, zkstate.Controller{BrokerID: broker}.Encode())
 	values, err := config.New(map[string]string{"zookeeper.connect": "127.0.0.1:1"})
 	require.NoError(c.t, err)
-	c.coordinator = mirror.NewCoordinator(mirror.CoordinatorConfig{Name: "dr", BrokerID: broker, ClusterID: "west", TopicIDs: true,
+	cfg := mirror.CoordinatorConfig{Name: "dr", BrokerID: broker, ClusterID: "west", TopicIDs: true,
 		Configs: admin.NewConfigTable(values), MinISR: func() int64 { return 1 },
 		Defaults: func() mirrors.Defaults { return c.defaults }, ReplaceAfter: time.Second,
 		Users:   func([]string) comparison.Users { return comparison.Users{Mechanisms: c.users} },
-		Account: func(mirrors.Source) string { return "User:mirror" }, Logf: c.t.Logf}, c)
+		Account: func(mirrors.Source) string { return "User:mirror" }, Logf: c.logf}
+	if c.configure != nil {
+		c.configure(&cfg)
+	}
+	c.coordinator = mirror.NewCoordinator(cfg, c)
+}
+
+func (c *fakeCluster) logf(format string, args ...any) {
+	c.t.Logf(format, args...)
+	c.logged = append(c.logged, fmt.Sprintf(format, args...))
 }
 
 func definitionOfAll() *mirrors.Definition {
@@ -181,15 +217,19 @@ func (c *fakeCluster) Read(ops ...zkstate.Op) (results []zkstate.Result, _ error
 		} else if !found {
 			r.Err = zkstate.ErrNoNode
 		}
+		r.Err = cmp.Or(c.readErr[op.Path], r.Err)
 		results = append(results, r)
 	}
 	return results, nil
 }
 
 func (c *fakeCluster) Multi(ops ...zkstate.Op) (err error) {
+	c.multis++
 	before := maps.Clone(c.znodes)
 	for _, op := range ops {
 		switch r, found := c.znodes[op.Path]; {
+		case c.writeErr[op.Path] != nil && op.Kind != zkstate.OpCheck:
+			err = c.writeErr[op.Path]
 		case op.Kind == zkstate.OpCreateSequential:
 			c.put(fmt.Sprint(op.Path, len(c.znodes)), op.Data)
 		case op.Kind == zkstate.OpCreate && found:
@@ -211,9 +251,15 @@ func (c *fakeCluster) Multi(ops ...zkstate.Op) (err error) {
 }
 
 func (c *fakeCluster) Now() time.Time                               { return c.now }
-func (c *fakeCluster) Unaware(bool) (_, _ []int32, _ error)         { return c.unaware, nil, nil }
+func (c *fakeCluster) Unaware(bool) (_, _ []int32, _ error)         { return c.unaware, c.down, nil }
 func (c *fakeCluster) Source(mirrors.Source) (mirror.Source, error) { return c.source, nil }
-func (c *fakeCluster) ACLs() mirror.ACLs                            { return &c.acls }
+
+func (c *fakeCluster) ACLs() mirror.ACLs {
+	if c.noACLs {
+		return nil
+	}
+	return &c.acls
+}
 
 func (c *fakeCluster) NewTopicID() zkstate.TopicID {
 	c.serial++
@@ -221,7 +267,7 @@ func (c *fakeCluster) NewTopicID() zkstate.TopicID {
 }
 
 func (c *fakeCluster) Ask(req mirrors.PeerRequest) map[int32]mirrors.PeerResponse {
-	resp := mirrors.PeerResponse{Drills: true, SourceCluster: c.source.cluster, Partitions: map[string][]mirrors.PartitionStatus{}}
+	resp := mirrors.PeerResponse{Drills: true, Shares: c.shares, SourceCluster: c.source.cluster, Partitions: map[string][]mirrors.PartitionStatus{}}
 	for _, name := range c.children(mirrors.TopicsRoot) {
 		t := c.topic(name)
 		if !c.source.down && t.State == mirrors.Following {
@@ -246,32 +292,65 @@ func (c *fakeCluster) Ask(req mirrors.PeerRequest) map[int32]mirrors.PeerRespons
 			resp.Groups = append(resp.Groups, mirrors.GroupOffsets{Group: name, Offsets: []mirrors.Offset{{Topic: "orders", Offset: at}}})
 		}
 	}
+	for key, o := range c.others {
+		if slices.Contains(req.Topics, key.topic) {
+			o.Topic, o.Partition = key.topic, key.partition
+			g := mirrors.GroupOffsets{Group: key.group, Offsets: []mirrors.Offset{o}}
+			if key.share {
+				g.Share = &mirrors.Share{}
+			}
+			resp.Groups = append(resp.Groups, g)
+		}
+	}
 	if after := c.onAsk; after != nil {
 		c.onAsk = nil
 		after()
 	}
-	return map[int32]mirrors.PeerResponse{1: resp, 2: {Drills: !c.oldBroker, SourceCluster: c.source.cluster, Coordinated: c.coordinated}}
+	second := mirrors.PeerResponse{Drills: !c.oldBroker, Shares: c.shares, SourceCluster: c.source.cluster, Coordinated: c.coordinated}
+	if c.editResponse != nil {
+		c.editResponse(&second)
+	}
+	return map[int32]mirrors.PeerResponse{1: resp, 2: second}
 }
 
 func (c *fakeCluster) Commit(commits []mirrors.GroupOffsets) []error {
 	errs := make([]error, len(commits))
 	for i, g := range commits {
-		here, found := c.offsets[g.Group]
-		switch o := g.Offsets[0]; {
-		case c.members[g.Group]:
-			errs[i] = kerr.UnknownMemberID
-		case found && o.Expected != here, !found && o.Expected != -1:
-			errs[i] = kerr.UnstableOffsetCommit
-		default:
-			c.offsets[g.Group] = o.Offset
+		c.commits++
+		for _, o := range g.Offsets {
+			errs[i] = cmp.Or(errs[i], c.commitOne(offsetKey{g.Group, o.Topic, o.Partition, g.Share != nil}, o))
 		}
 	}
 	return errs
 }
 
+func (c *fakeCluster) commitOne(key offsetKey, o mirrors.Offset) error {
+	isOther := key != offsetKey{group: key.group, topic: "orders"}
+	here := int64(-1)
+	if stored, found := c.others[key]; found {
+		here = stored.Offset
+	} else if stored, found := c.offsets[key.group]; found && !isOther {
+		here = stored
+	}
+	switch {
+	case c.commitErr != nil:
+		return c.commitErr
+	case c.members[key.group]:
+		return kerr.UnknownMemberID
+	case o.Expected != here:
+		return kerr.UnstableOffsetCommit
+	case isOther:
+		c.others[key] = mirrors.Offset{Offset: o.Offset, Metadata: o.Metadata}
+	default:
+		c.offsets[key.group] = o.Offset
+	}
+	return nil
+}
+
 type fakeACLs struct {
-	all     []acl.Binding
-	refused string // a host
+	all       []acl.Binding
+	refused   string // a host
+	deleteErr error
 }
 
 func (a *fakeACLs) List() []acl.Binding { return a.all }
@@ -285,11 +364,15 @@ func (a *fakeACLs) Create(bindings []acl.Binding) error {
 }
 
 func (a *fakeACLs) Delete(bindings []acl.Binding) error {
+	if a.deleteErr != nil {
+		return a.deleteErr
+	}
 	a.all = slices.DeleteFunc(slices.Clone(a.all), func(b acl.Binding) bool { return slices.Contains(bindings, b) })
 	return nil
 }
 
 func (s *fakeSource) Metadata(bool) (*mirror.SourceMetadata, error) {
+	s.requests["Metadata"]++
 	if s.down {
 		return nil, errors.New("connection refused")
 	}
@@ -297,6 +380,7 @@ func (s *fakeSource) Metadata(bool) (*mirror.SourceMetadata, error) {
 }
 
 func (s *fakeSource) Configs(topics []string) (map[string]mirror.SourceConfigs, error) {
+	s.requests["Configs"]++
 	if s.onConfigs != nil {
 		s.onConfigs()
 	}
@@ -304,7 +388,7 @@ func (s *fakeSource) Configs(topics []string) (map[string]mirror.SourceConfigs, 
 	for _, name := range topics {
 		all[name] = s.configs
 	}
-	return all, nil
+	return all, s.configsErr
 }
 
 func (s *fakeSource) Groups(selected func(string) bool, _ bool) (all []mirror.SourceGroup, _ error) {
@@ -317,8 +401,14 @@ func (s *fakeSource) Groups(selected func(string) bool, _ bool) (all []mirror.So
 			all = append(all, mirror.SourceGroup{GroupOffsets: offsets, Type: s.types[name], HasMembers: s.members[name]})
 		}
 	}
+	s.requests["Groups"]++
+	for _, g := range s.groups {
+		if selected(g.Group) {
+			all = append(all, g)
+		}
+	}
 	slices.SortFunc(all, func(a, b mirror.SourceGroup) int { return cmp.Compare(a.Group, b.Group) })
-	return all, nil
+	return all, s.groupsErr
 }
 
 func (s *fakeSource) Starts(partitions map[string]int) (map[string][]int64, error) {
@@ -331,6 +421,7 @@ func (s *fakeSource) Starts(partitions map[string]int) (map[string][]int64, erro
 
 // FirstSince gives each record its offset as its timestamp, after firstTimestamp.
 func (s *fakeSource) FirstSince(partitions map[string]int, timestampMs int64) (map[string][]int64, error) {
+	s.requests["FirstSince"]++
 	offsets := map[string][]int64{}
 	for name, count := range partitions {
 		first := max(0, timestampMs-s.firstTimestamp)
@@ -343,6 +434,10 @@ func (s *fakeSource) FirstSince(partitions map[string]int, timestampMs int64) (m
 }
 
 func (s *fakeSource) Ends(partitions map[string]int) (map[string][]int64, error) {
+	s.requests["Ends"]++
+	if s.endsErr != nil {
+		return nil, s.endsErr
+	}
 	ends := map[string][]int64{}
 	for name, count := range partitions {
 		ends[name] = slices.Repeat([]int64{s.ends[name]}, count)
@@ -355,6 +450,86 @@ func (s *fakeSource) ACLs() ([]acl.Binding, error) {
 	return s.acls, s.aclsErr
 }
 
-func (s *fakeSource) Origins() (map[string]mirrors.Origin, error) { return s.origins, nil }
+func (s *fakeSource) Origins() (map[string]mirrors.Origin, error) {
+	s.requests["Origins"]++
+	return s.origins, s.originsErr
+}
 
-func (s *fakeSource) Users() (map[string][]string, error) { return s.users, nil }
+func (s *fakeSource) Users() (map[string][]string, error) { return s.users, s.usersErr }
+
+// followingBoth returns a cluster that has copied the topics orders and users.
+func followingBoth(t *testing.T) *fakeCluster {
+	c := following(t)
+	c.source.add("users")
+	require.Empty(t, c.sync().Errors)
+	return c
+}
+
+// restoring returns a cluster whose mirror restores a backup, and has created the topic orders.
+func restoring(t *testing.T) *fakeCluster {
+	c := newFakeCluster(t)
+	c.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfBackup()})
+	require.Empty(t, c.sync().Errors)
+	return c
+}
+
+func definitionOfBackup() *mirrors.Definition {
+	d := definitionOfAll()
+	d.Source = mirrors.Source{Backup: &mirrors.Backup{Point: "point"}}
+	return d
+}
+
+// reconfigure restarts the controller with a changed config.
+func (c *fakeCluster) reconfigure(change func(*mirror.CoordinatorConfig)) {
+	c.configure = change
+	c.elect(1)
+}
+
+// update stores the definition of all topics with a change.
+func (c *fakeCluster) update(change func(*mirrors.Definition)) *mirrors.Result {
+	c.t.Helper()
+	d := definitionOfAll()
+	change(d)
+	return c.must(mirrors.Command{Verb: mirrors.Update, Definition: d})
+}
+
+// editTopic changes the znode of a mirrored topic.
+func (c *fakeCluster) editTopic(name string, change func(*mirrors.Topic)) {
+	t := c.topic(name)
+	change(t)
+	c.put(mirrors.TopicPath(name), t.Encode())
+}
+
+func (c *fakeCluster) mirror() *mirrors.Mirror {
+	m, err := mirrors.DecodeMirror(c.znodes[mirrors.Path("dr")].Data)
+	require.NoError(c.t, err)
+	return m
+}
+
+func groupAt(group, topic string, partition int32, offset int64) mirror.SourceGroup {
+	return mirror.SourceGroup{GroupOffsets: mirrors.GroupOffsets{Group: group, Offsets: []mirrors.Offset{{Topic: topic, Partition: partition, Offset: offset}}}}
+}
+
+func only(command mirrors.Command, topics ...string) mirrors.Command {
+	command.Topics = topics
+	return command
+}
+
+func dryRun(command mirrors.Command) mirrors.Command {
+	command.DryRun = true
+	return command
+}
+
+// The edits of a leader's report.
+func unreported(s *mirrors.PartitionStatus) { s.Partition = -1 }
+func absent(s *mirrors.PartitionStatus)     { s.Absent = true }
+
+func onPartition(partition int32, edit func(*mirrors.PartitionStatus)) func(*mirrors.PartitionStatus) {
+	return func(s *mirrors.PartitionStatus) {
+		if s.Partition == partition {
+			edit(s)
+		}
+	}
+}
+
+func withoutResponse(r *mirrors.PeerResponse) { *r = *mirrors.NoResponse(errors.New("timed out")) }

@@ -1,7 +1,9 @@
 package mirror_test
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -73,4 +75,72 @@ func TestADeniedAccountIsUnknownAndDoesNotAskAtEverySync(t *testing.T) {
 	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.sync().Missing))
 	c.source.aclsErr = assert.AnError
 	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.sync().Missing), "a failed request changes nothing")
+}
+
+// standby returns a cluster that has found what the source's application lacks.
+func standby(t *testing.T) *fakeCluster {
+	c := withApplication(t)
+	c.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()})
+	c.sync()
+	require.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.sync().Missing))
+	return c
+}
+
+func TestWhatIsMissingAfterAChangeAtTheSource(t *testing.T) {
+	for name, c := range map[string]struct {
+		change      func(*fakeSource)
+		want        []string
+		wantUnknown int
+	}{
+		"the ACL was deleted":       {change: func(s *fakeSource) { s.acls = nil; s.users = nil }},
+		"the users cannot be read":  {change: func(s *fakeSource) { s.users = nil; s.usersErr = errLost }, want: []string{lacksWrite, lacksUser}},
+		"the source is down":        {change: func(s *fakeSource) { s.acls = nil; s.down = true }, want: []string{lacksWrite, lacksUser}},
+		"the account lost Describe": {change: func(s *fakeSource) { s.aclsErr = kerr.ClusterAuthorizationFailed }, wantUnknown: 2},
+	} {
+		cluster := standby(t)
+		c.change(cluster.source)
+		missing := cluster.sync().Missing
+		assert.Len(t, missing.With(comparison.Unknown), c.wantUnknown, name)
+		assert.Equal(t, c.want, textsOf(missing.With(comparison.Closes)), name)
+	}
+}
+
+func TestASourceWithoutAnAuthorizerHasNoACLsToMiss(t *testing.T) {
+	c := standby(t)
+	c.source.aclsErr = kerr.SecurityDisabled
+	missing := c.sync().Missing
+	assert.NotContains(t, textsOf(missing), lacksWrite)
+	assert.Contains(t, fmt.Sprint(textsOf(missing)), "the source has no authorizer")
+}
+
+func TestHowOftenTheSourceIsAskedWhatIsMissing(t *testing.T) {
+	c := standby(t)
+	askedAfter := func(wait time.Duration) bool {
+		before := c.source.aclRequests
+		c.now = c.now.Add(wait)
+		c.coordinator.Sync()
+		return c.source.aclRequests > before
+	}
+	assert.False(t, askedAfter(4029*time.Millisecond), "4 s, and 10 ms each for the topic, the ACL and the user")
+	c.source.aclsErr = kerr.ClusterAuthorizationFailed
+	assert.True(t, askedAfter(time.Millisecond))
+	assert.False(t, askedAfter(time.Hour-time.Minute))
+	assert.True(t, askedAfter(time.Minute))
+}
+
+func TestADryRunLeavesWhatIsKnownOfTheSource(t *testing.T) {
+	c := standby(t)
+	c.source.acls = nil
+	c.source.users = nil
+	assert.Empty(t, c.must(mirrors.Command{Verb: mirrors.Update, Definition: definitionOfAll(), DryRun: true}).Missing)
+	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.must(dryRun(failOverAll)).Differences))
+	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.must(startDrill).Missing))
+	assert.Nil(t, following(t).must(dryRun(failOverAll)).Differences, "nothing was compared")
+}
+
+func TestAnACLThatWasNotCopiedIsMissingOnceTheSourceIsLost(t *testing.T) {
+	c := standby(t)
+	c.update(func(d *mirrors.Definition) { d.ACLs = true })
+	c.source.down = true
+	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.sync().Missing))
 }

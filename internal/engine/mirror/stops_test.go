@@ -50,6 +50,8 @@ func TestWhenACopyMayBeReplaced(t *testing.T) {
 		"undeleted":                 func(f *facts) { f.topic.Replaced = true },
 		"the same id":               func(f *facts) { f.source.ID = "old" },
 		"the source has no ids":     func(f *facts) { f.source.ID = "" },
+		"the copy has no id":        func(f *facts) { f.topic.SourceID = "" },
+		"a leader was truncated":    func(f *facts) { f.reports[0].Stop.Cause = mirrors.SourceTruncated },
 		"the source has an error":   func(f *facts) { f.source.Err = errors.New("denied") },
 		"a leader has not reported": func(f *facts) { f.reports = nil },
 		"a leader still copies":     func(f *facts) { f.reports[0].Stop = nil },
@@ -85,6 +87,9 @@ func TestFromWhenATopicRetainsRecords(t *testing.T) {
 		"compacted":  {policy: "compact", ms: "5", bytes: "5", want: 0},
 		"by size":    {policy: "delete", ms: "-1", bytes: "5", want: unknown},
 		"no configs": {want: unknown},
+		"by size 0":  {policy: "delete", ms: "-1", bytes: "0", want: unknown},
+		"no size":    {policy: "delete", ms: "100000", want: 960_000},
+		"none kept":  {policy: "delete", ms: "0", bytes: "-1", want: 1_060_000},
 	} {
 		since, known := retainedSince(map[string]string{"cleanup.policy": c.policy, "retention.ms": c.ms, "retention.bytes": c.bytes}, time.Unix(1000, 0))
 		if !known {
@@ -92,4 +97,68 @@ func TestFromWhenATopicRetainsRecords(t *testing.T) {
 		}
 		assert.Equal(t, c.want, since, name)
 	}
+}
+
+func stopFor(cause mirrors.StopCause, epoch int32) *mirrors.Stop {
+	return &mirrors.Stop{Cause: cause, Realignment: &mirrors.Realignment{Epoch: epoch}}
+}
+
+func TestWhichStopsEndWithoutAnOperator(t *testing.T) {
+	ordinary := mirrors.Topic{ResolvesStops: true, SourceID: "id"}
+	failedBack := mirrors.Topic{ResolvesStops: true, FailbackEpoch: 100}
+	routine, loss := verdict{judged: true}, verdict{judged: true, loss: "unread"}
+	for name, c := range map[string]struct {
+		topic    mirrors.Topic
+		stop     *mirrors.Stop
+		verdict  verdict
+		accepted bool
+		want     *mirrors.Realignment
+		expected bool // by the leader, to be resolved
+	}{
+		"a routine deletion":      {topic: ordinary, stop: stopFor(mirrors.SourceDeletedRecords, 7), verdict: routine, want: &mirrors.Realignment{Epoch: 7, Discard: true}, expected: true},
+		"a gap":                   {topic: ordinary, stop: stopFor(mirrors.SourceDeletedRecords, 7), verdict: loss, want: &mirrors.Realignment{Epoch: 7}, expected: true},
+		"a deletion, not judged":  {topic: ordinary, stop: stopFor(mirrors.SourceDeletedRecords, 7), expected: true},
+		"an accepted deletion":    {topic: ordinary, stop: stopFor(mirrors.SourceDeletedRecords, 7), accepted: true, want: &mirrors.Realignment{Epoch: 7}, expected: true},
+		"a truncation":            {topic: ordinary, stop: stopFor(mirrors.SourceTruncated, -1)},
+		"a truncation and a skip": {topic: ordinary, stop: stopFor(mirrors.SourceTruncated, 7), verdict: routine},
+		"an accepted truncation":  {topic: ordinary, stop: stopFor(mirrors.SourceTruncated, 7), accepted: true, want: &mirrors.Realignment{Epoch: 7}},
+		"before a failback":       {topic: failedBack, stop: stopFor(mirrors.SourceTruncated, 99), want: &mirrors.Realignment{Epoch: 99}, expected: true},
+		"after a failback":        {topic: failedBack, stop: stopFor(mirrors.SourceTruncated, 100)},
+		"a recreation":            {topic: ordinary, stop: &mirrors.Stop{Cause: mirrors.SourceRecreated}, accepted: true, expected: true},
+		"one without topic ids":   {stop: &mirrors.Stop{Cause: mirrors.SourceRecreated}},
+	} {
+		s := mirrors.PartitionStatus{End: 100, KeepsCopy: true, Stop: c.stop}
+		assert.Equal(t, c.want, decideRealignment(&c.topic, s, c.verdict, c.accepted), name)
+		assert.Equal(t, c.expected, coordinatorMayResolve(&c.topic, c.stop), name)
+	}
+}
+
+func TestWhichGapIsRecorded(t *testing.T) {
+	gap := func(from, to int64) *mirrors.Gap {
+		return &mirrors.Gap{Partition: 1, From: from, To: to, Time: 5, Reason: "unread"}
+	}
+	for name, c := range map[string]struct {
+		loss      string
+		old, want *mirrors.Gap
+	}{
+		"no loss":              {},
+		"the first":            {loss: "unread", want: gap(20, 30)},
+		"recorded already":     {loss: "unread", old: gap(20, 30)},
+		"it adjoins the last":  {loss: "unread", old: gap(10, 20), want: gap(10, 30)},
+		"records were between": {loss: "unread", old: gap(10, 19), want: gap(20, 30)},
+	} {
+		s := mirrors.PartitionStatus{Partition: 1, Missed: &mirrors.Missed{From: 20, To: 30}}
+		assert.Equal(t, c.want, decideGap(s, verdict{judged: true, loss: c.loss}, c.old, time.UnixMilli(5)), name)
+	}
+}
+
+func TestWhichRealignmentsStayInTheZnode(t *testing.T) {
+	carriedOut := mirrors.Realignment{Partition: 0, End: 100, To: 80}
+	pending := mirrors.Realignment{Partition: 1, End: 100, To: 80}
+	unreported := mirrors.Realignment{Partition: 2, End: 100, To: 80}
+	replaced := mirrors.Realignment{Partition: 3, End: 100, To: 80}
+	added := mirrors.Realignment{Partition: 3, End: 100, To: 70}
+	reports := []mirrors.PartitionStatus{{Partition: 0, End: 80}, {Partition: 1, End: 100}, {Partition: 3, End: 100}}
+	got := mergeRealignments([]mirrors.Realignment{carriedOut, pending, unreported, replaced}, []mirrors.Realignment{added}, reports)
+	assert.Equal(t, []mirrors.Realignment{pending, unreported, added}, got)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	logtest "github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -161,8 +162,12 @@ type twoBrokers struct {
 
 	fetchVersion int16
 	hidesIDs     bool
-	idleSessions bool                // incremental fetches have no news
-	alter        func(kmsg.Response) // changes each response of the source
+	idleSessions bool                     // incremental fetches have no news
+	alter        func(kmsg.Response)      // changes each response of the source
+	fail         func(kmsg.Request) error // may fail a request instead
+	requests     map[kmsg.Key]int
+	wakes        int // of the Copier
+	logged       *logtest.Hook
 }
 
 func newTwoBrokers(t *testing.T, fetchVersion int16) *twoBrokers {
@@ -172,9 +177,12 @@ func newTwoBrokers(t *testing.T, fetchVersion int16) *twoBrokers {
 	if !b.hidesIDs {
 		b.znode.SourceID = b.source.id.String()
 	}
+	b.requests = map[kmsg.Key]int{}
+	logger, hook := logtest.NewNullLogger()
+	b.logged = hook
 	b.copier = mirror.NewCopier(mirror.Config{
-		ClusterID: "source", Lines: 1, Refresh: 5 * time.Second, Wake: func() {}, OnLine: func(l *mirror.Line) { b.requesters = append(b.requesters, l) },
-		Fetch: fetcher.Config{MaxBytes: 1 << 20, PartitionMax: 1 << 20, MaxWait: time.Second, Backoff: time.Second, Log: silentLog(), Now: b.clock},
+		ClusterID: "source", Lines: 1, Refresh: 5 * time.Second, Wake: func() { b.wakes++ }, OnLine: func(l *mirror.Line) { b.requesters = append(b.requesters, l) },
+		Fetch: fetcher.Config{MaxBytes: 1 << 20, PartitionMax: 1 << 20, MaxWait: time.Second, Backoff: time.Second, Log: logrus.NewEntry(logger), Now: b.clock},
 	})
 	b.requesters = []mirror.Requester{b.copier}
 	b.source.lead(0, nil)
@@ -223,6 +231,11 @@ func (b *twoBrokers) run() {
 		b.now = b.now.Add(500 * time.Millisecond)
 		for _, r := range b.requesters {
 			if req, _ := r.Next(); req != nil {
+				b.requests[kmsg.Key(req.Key())]++
+				if b.fail != nil && b.fail(req) != nil {
+					r.Answer(nil, b.fail(req))
+					continue
+				}
 				resp := b.respond(req)
 				b.alter(resp)
 				r.Answer(resp, nil)

@@ -1,0 +1,71 @@
+package mirror_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/acl"
+	"barnabas/internal/mirrors"
+)
+
+func topicACL(permission kmsg.ACLPermissionType, principal, topic string) acl.Binding {
+	return acl.Binding{
+		Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeTopic, Name: topic, Type: kmsg.ACLResourcePatternTypeLiteral},
+		Entry:   acl.Entry{Principal: principal, Host: "*", Operation: kmsg.ACLOperationRead, Permission: permission},
+	}
+}
+
+var (
+	allowAll   = topicACL(kmsg.ACLPermissionTypeAllow, "User:app", "*")
+	allowOther = topicACL(kmsg.ACLPermissionTypeAllow, "User:other", "orders")
+	denyOrders = topicACL(kmsg.ACLPermissionTypeDeny, "User:app", "orders")
+)
+
+// copyingACLs returns a cluster that has copied the topic orders, and some ACLs.
+func copyingACLs(t *testing.T, acls ...acl.Binding) *fakeCluster {
+	c := following(t)
+	c.source.acls = acls
+	c.update(func(d *mirrors.Definition) { d.ACLs = true })
+	require.Empty(t, c.sync().Errors)
+	require.ElementsMatch(t, acls, c.acls.all)
+	return c
+}
+
+func TestNothingIsAllowedAfterAFailureToRestrict(t *testing.T) {
+	for want, prepare := range map[string]func(*fakeCluster){
+		"cannot copy the source's ACLs": func(c *fakeCluster) { c.acls.deleteErr = errLost },
+		"cannot record the copied ACLs": func(c *fakeCluster) { c.writeErr = map[string]error{mirrors.Path("dr"): errLost} },
+		"cannot read the source's ACLs": func(c *fakeCluster) { c.source.aclsErr = errLost },
+		"authorizer.class.name":         func(c *fakeCluster) { c.noACLs = true },
+	} {
+		c := copyingACLs(t, allowAll, denyOrders)
+		c.source.acls = []acl.Binding{allowOther}
+		prepare(c)
+		assert.Contains(t, fmt.Sprint(c.sync().Errors), want)
+		assert.ElementsMatch(t, []acl.Binding{allowAll, denyOrders}, c.acls.all, want)
+	}
+}
+
+func TestUnchangedACLsAndADryRunWriteNothing(t *testing.T) {
+	c := copyingACLs(t, allowAll)
+	c.multis = 0
+	c.logged = nil
+	c.sync()
+	c.source.acls = nil
+	c.must(dryRun(promoteAll))
+	assert.Equal(t, []acl.Binding{allowAll}, c.acls.all)
+	assert.Zero(t, c.multis)
+	assert.Empty(t, c.logged)
+}
+
+func TestATopicIsCreatedInTheSyncThatRecordsACLs(t *testing.T) {
+	c := copyingACLs(t)
+	c.source.acls = []acl.Binding{allowAll}
+	c.source.add("users")
+	assert.Empty(t, c.sync().Errors)
+	assert.NotNil(t, c.topic("users"))
+}

@@ -1,0 +1,171 @@
+package mirror_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/engine/mirror"
+	"barnabas/internal/mirrors"
+	"barnabas/zkstate"
+)
+
+func TestTheErrorCodesOfCommands(t *testing.T) {
+	assert.Equal(t, kerr.ResourceNotFound.Code, newFakeCluster(t).do(pause).Code)
+	c := following(t)
+	assert.Equal(t, `mirror dr has no topic "users"`, c.do(only(failOverAll, "users")).Message)
+	for failure, want := range map[error]*kerr.Error{
+		errLost:             kerr.RequestTimedOut,
+		zkstate.ErrTooLarge: kerr.InvalidRequest,
+		zkstate.ErrNoAuth:   kerr.InvalidRequest,
+	} {
+		c.writeErr = map[string]error{mirrors.Path("dr"): failure}
+		assert.Equal(t, want.Code, c.do(pause).Code, failure)
+	}
+	c.writeErr = nil
+	c.multis = 0
+	c.must(resume)
+	assert.Zero(t, c.multis, "it was not paused")
+}
+
+func TestCreateFailsIfAParentZnodeCannotBeCreated(t *testing.T) {
+	c := newFakeCluster(t)
+	create := mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()}
+	c.writeErr = map[string]error{mirrors.PromotedRoot: errLost}
+	assert.Equal(t, kerr.RequestTimedOut.Code, c.do(create).Code)
+	c.writeErr = nil
+	c.must(create)
+}
+
+func TestAnOutageRefusesACreateButNotAnUpdate(t *testing.T) {
+	probe := func(response mirrors.PeerResponse) func(*fakeCluster) {
+		return func(c *fakeCluster) { c.editResponse = func(r *mirrors.PeerResponse) { *r = response } }
+	}
+	for problem, c := range map[string]struct {
+		prepare  func(*fakeCluster)
+		isOutage bool
+	}{
+		"broker 2 cannot use the source: timed out":      {func(c *fakeCluster) { c.editResponse = withoutResponse }, true},
+		"it has only just registered":                    {probe(mirrors.PeerResponse{}), true},
+		"broker 2 cannot use the source: east-3 is down": {probe(mirrors.PeerResponse{SourceCluster: "east", Error: "east-3 is down"}), true},
+		"cannot read the source's group offsets":         {func(c *fakeCluster) { c.source.groupsErr = errLost }, true},
+		"brokers [3] are down":                           {func(c *fakeCluster) { c.down = []int32{3} }, true},
+		"broker 2 cannot use the source: no secret":      {probe(mirrors.PeerResponse{Error: "no secret"}), false},
+		"broker 2 finds cluster north":                   {probe(mirrors.PeerResponse{SourceCluster: "north"}), false},
+		"cannot read the source's topic configs":         {func(c *fakeCluster) { c.source.configsErr = errLost }, false},
+		"a mirror needs topic ids":                       {func(c *fakeCluster) { c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.TopicIDs = false }) }, false},
+	} {
+		cluster := newFakeCluster(t)
+		c.prepare(cluster)
+		assert.Contains(t, cluster.do(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()}).Message, problem)
+
+		cluster = following(t)
+		c.prepare(cluster)
+		r := cluster.do(mirrors.Command{Verb: mirrors.Update, Definition: definitionOfAll()})
+		assert.Equal(t, c.isOutage, r.Code == 0, problem)
+		assert.Contains(t, fmt.Sprint(r.Warnings, r.Problems), problem)
+	}
+}
+
+func TestAnUpdateListsTopicsGroupsAndConflicts(t *testing.T) {
+	c := followingBoth(t)
+	c.must(only(failOverAll, "users"))
+	c.source.change("users", func(t *mirror.SourceTopic) { t.Unreadable = true })
+	c.source.add("new")
+	c.source.add("taken")
+	c.addTopic("taken", 0)
+	c.source.offsets["billing"] = 1
+	c.source.groups = []mirror.SourceGroup{groupAt("elsewhere", "not mirrored", 0, 1)}
+	r := c.update(func(*mirrors.Definition) {})
+	assert.Equal(t, []mirrors.TopicResult{
+		{TopicStatus: mirrors.TopicStatus{Topic: "new"}, PartitionCount: 1},
+		{TopicStatus: mirrors.TopicStatus{Topic: "orders", State: mirrors.Following}, PartitionCount: 2},
+		{TopicStatus: mirrors.TopicStatus{Topic: "users", State: mirrors.Promoted}, PartitionCount: 1},
+	}, r.Topics)
+	assert.Equal(t, []string{"billing"}, r.Groups)
+	assert.Len(t, r.Conflicts, 1)
+	require.Len(t, r.Warnings, 1)
+	assert.Contains(t, r.Warnings[0], "topic users was promoted or failed over, so only another mirror can copy it again")
+
+	assert.Empty(t, c.update(func(d *mirrors.Definition) { d.Topics.Exclude = []string{"users"} }).Warnings)
+	assert.Equal(t, []string{"1 topics were promoted or failed over, and this mirror does not copy them again"}, c.must(resume).Warnings)
+}
+
+func TestTheRestorePointOfAMirrorCannotBeChanged(t *testing.T) {
+	c := restoring(t)
+	d := definitionOfBackup()
+	c.source.configs.Values["min.insync.replicas"] = "2"
+	assert.Empty(t, c.must(mirrors.Command{Verb: mirrors.Update, Definition: d}).Warnings)
+	d.Source.Backup.Point = "later"
+	assert.Contains(t, c.do(mirrors.Command{Verb: mirrors.Update, Definition: d}).Message, "cannot be changed")
+}
+
+func TestAMirrorIsDeletedOnlyAfterItHasReleasedItsTopics(t *testing.T) {
+	c := following(t)
+	deleteMirror := mirrors.Command{Verb: mirrors.Delete}
+	c.must(failOverAll)
+	c.must(dryRun(deleteMirror))
+	c.writeErr = map[string]error{mirrors.PromotedPath("orders"): errLost}
+	assert.NotZero(t, c.do(deleteMirror).Code)
+	assert.Equal(t, []string{"dr"}, c.children(mirrors.Root))
+	c.writeErr = nil
+	c.must(deleteMirror)
+	assert.Empty(t, c.children(mirrors.Root))
+	assert.Empty(t, c.topic("orders").Mirror)
+}
+
+func TestTheWarningsOfADefinition(t *testing.T) {
+	setRack := func(c *fakeCluster, id int32) {
+		b, err := zkstate.DecodeBroker(id, c.znodes[zkstate.BrokerIDPath(id)].Data)
+		require.NoError(t, err)
+		b.Rack = new("a")
+		c.put(zkstate.BrokerIDPath(id), b.Encode())
+	}
+	typed := func(kind string, g mirror.SourceGroup) []mirror.SourceGroup {
+		g.Type = kind
+		return []mirror.SourceGroup{g}
+	}
+	for name, c := range map[string]struct {
+		prepare func(*fakeCluster, *mirrors.Definition)
+		want    string // "" for no warning
+	}{
+		"none":     {func(*fakeCluster, *mirrors.Definition) {}, ""},
+		"no group": {func(c *fakeCluster, _ *mirrors.Definition) { clear(c.source.offsets) }, "no selected group has offsets yet"},
+		"one rack": {func(c *fakeCluster, _ *mirrors.Definition) { setRack(c, 1) }, "broker.rack is missing on only some brokers: [2]"},
+		"racks":    {func(c *fakeCluster, _ *mirrors.Definition) { setRack(c, 1); setRack(c, 2) }, ""},
+		"five typos": {func(_ *fakeCluster, d *mirrors.Definition) { d.Groups.Include = strings.Fields("bill.* a b c d e") },
+			"match no group that the source lists: a, b, c, d, e]"},
+		"six typos": {func(_ *fakeCluster, d *mirrors.Definition) { d.Groups.Include = strings.Fields("bill.* a b c d e f") },
+			"a, b, c, d, e, and 1 more]"},
+		"streams": {func(c *fakeCluster, _ *mirrors.Definition) {
+			c.source.groups = typed("streams", mirror.SourceGroup{GroupOffsets: mirrors.GroupOffsets{Group: "app"}})
+		},
+			"need group.protocol=classic here: app"},
+		"streams elsewhere": {func(c *fakeCluster, _ *mirrors.Definition) {
+			c.source.groups = typed("streams", groupAt("app", "other", 0, 1))
+		}, ""},
+		"a served protocol": {func(c *fakeCluster, _ *mirrors.Definition) {
+			c.source.groups = typed("consumer", groupAt("app", "orders", 0, 1))
+			c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.ConsumerProtocol = true })
+		}, ""},
+		"the same min.insync.replicas": {func(c *fakeCluster, _ *mirrors.Definition) {
+			c.source.configs.Values["min.insync.replicas"] = "2"
+			c.put(zkstate.EntityPath(zkstate.TopicEntity, "orders"), zkstate.EntityConfig{"min.insync.replicas": "2"}.Encode())
+		}, ""},
+		"an unknown min.insync.replicas": {func(c *fakeCluster, _ *mirrors.Definition) {
+			c.source.configs.Values["min.insync.replicas"] = "2"
+			c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.MinISR = nil })
+		}, ""},
+	} {
+		cluster, d := newFakeCluster(t), definitionOfAll()
+		cluster.source.offsets["billing"] = 1
+		c.prepare(cluster, d)
+		warnings := cluster.must(mirrors.Command{Verb: mirrors.Create, Definition: d}).Warnings
+		assert.Equal(t, c.want == "", len(warnings) == 0, "%s: %v", name, warnings)
+		assert.Contains(t, fmt.Sprint(warnings), c.want, name)
+	}
+}
