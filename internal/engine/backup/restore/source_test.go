@@ -1,0 +1,43 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/engine/mirror"
+	"barnabas/internal/mirrors"
+)
+
+func TestAPointIsASourceUnderItsNewNames(t *testing.T) {
+	point := &backupstore.Point{
+		Topics: []backupstore.Topic{
+			{Name: "hidden", ID: "1", Partitions: []backupstore.Partition{{End: 1}}},
+			{Name: "orders", ID: "2", Replicas: 3, Epoch: 7, Partitions: []backupstore.Partition{{Start: 2, End: 5}}},
+		},
+		Groups: []mirrors.GroupOffsets{
+			{Group: "billing", Offsets: []mirrors.Offset{{Topic: "hidden", Offset: 1}, {Topic: "orders", Offset: 4}}},
+			{Group: "excluded", Offsets: []mirrors.Offset{{Topic: "orders", Offset: 4}}},
+			{Group: "workers", Share: &mirrors.Share{Configs: map[string]string{"a": "b"}}},
+		},
+	}
+	s := NewSource(point, mirrors.Backup{Renames: map[string]string{"orders": "hidden"}})
+
+	metadata, _ := s.Metadata(false)
+	assert.Equal(t, map[string]mirror.SourceTopic{"hidden": {ID: "2", Partitions: 1, Replicas: 3, Epoch: 7}}, metadata.Topics)
+	both := map[string]int{"hidden": 1, "orders": 1}
+	starts, _ := s.Starts(both)
+	assert.Equal(t, map[string][]int64{"hidden": {2}}, starts)
+	ends, _ := s.Ends(both)
+	assert.Equal(t, map[string][]int64{"hidden": {5}}, ends)
+	configs, _ := s.Configs([]string{"hidden", "orders"})
+	assert.Equal(t, []string{"hidden"}, slices.Collect(maps.Keys(configs)))
+	groups, _ := s.Groups(func(name string) bool { return name != "excluded" }, false)
+	assert.Equal(t, []mirror.SourceGroup{
+		{GroupOffsets: mirrors.GroupOffsets{Group: "billing", Offsets: []mirrors.Offset{{Topic: "hidden", Offset: 4}}}},
+		{GroupOffsets: mirrors.GroupOffsets{Group: "workers", Share: &mirrors.Share{}}},
+	}, groups)
+}
