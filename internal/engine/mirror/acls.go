@@ -31,14 +31,24 @@ func (p *pass) readACLs() *sourceACLs {
 }
 
 // syncACLs carries out planACLs: it creates the source's ACLs here, and deletes those that it has created
-// and the source has revoked. It does nothing if source is nil, or in a dry run.
-func (p *pass) syncACLs(source *sourceACLs) {
+// and the source has revoked. candidates are the topics that this sync creates next. It does nothing if
+// source is nil, or in a dry run.
+func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) {
 	if source == nil || p.dryRun {
 		return
 	}
 	here := p.Cluster.ACLs()
 	following := namesOf(p.inState(mirrors.Following))
-	concerns := func(b acl.Binding) bool { return aclConcerns(b, following, p.filter.Group) }
+	withCandidates := slices.Concat(following, namesOf(candidates))
+	slices.Sort(withCandidates)
+	concerns := func(b acl.Binding) bool {
+		// A new topic needs its denials first, since an ALLOW with a wildcard or prefix may cover it
+		// already. Its own ALLOWs wait, or a client could create it as an ordinary topic.
+		if isDenial(b) {
+			return aclConcerns(b, withCandidates, p.filter.Group)
+		}
+		return aclConcerns(b, following, p.filter.Group)
+	}
 	plan := planACLs(source.all, here.List(), p.mirror.CreatedACLs, concerns)
 	// An ACL is recorded before it is created, or it could never be revoked after a crash.
 	if err := p.recordACLs(plan); err != nil {

@@ -69,3 +69,22 @@ func TestATopicIsCreatedInTheSyncThatRecordsACLs(t *testing.T) {
 	assert.Empty(t, c.sync().Errors)
 	assert.NotNil(t, c.topic("users"))
 }
+
+// The mirror has copied an ALLOW for all topics, which would let the application read the new one.
+func TestTheDenialsOfANewTopicAreCopiedBeforeTheTopic(t *testing.T) {
+	denyUsers := topicACL(kmsg.ACLPermissionTypeDeny, "User:app", "users")
+	allowUsers := topicACL(kmsg.ACLPermissionTypeAllow, "User:other", "users")
+	for _, ordersFollows := range []bool{true, false} {
+		c := copyingACLs(t, allowAll)
+		if !ordersFollows {
+			require.True(t, c.must(only(failOverAll, "orders")).Done)
+		}
+		c.source.add("users")
+		c.source.acls = []acl.Binding{allowAll, denyUsers, allowUsers}
+		c.sync()
+		require.NotNil(t, c.topic("users"))
+		assert.Equal(t, []acl.Binding{allowAll, denyUsers}, c.acls.all, "an ALLOW waits until the topic is a copy")
+		c.sync()
+		assert.Equal(t, []acl.Binding{allowAll, denyUsers, allowUsers}, c.acls.all)
+	}
+}

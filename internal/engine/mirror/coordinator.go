@@ -365,7 +365,7 @@ func (p *pass) sync(final bool) []SourceGroup {
 		}
 		p.write(p.configChanges(found.configs))
 		p.syncShareConfigs(found)
-		p.syncACLs(found.acls)
+		p.syncACLs(found.acls, found.candidates)
 		p.fail("", p.addTopicsAndPartitions(found))
 	}
 	if following := p.inState(mirrors.Following); len(following) > 0 {
@@ -452,6 +452,8 @@ func (p *pass) readSource(final bool) (sourceState, error) {
 		if err != nil {
 			p.fail("", fmt.Errorf("cannot read the source's group offsets: %w", err))
 		}
+	}
+	if len(following) > 0 || len(candidates) > 0 {
 		found.acls = p.readACLs()
 	}
 	if err := p.connect(false); err != nil {
