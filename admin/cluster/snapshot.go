@@ -84,6 +84,9 @@ type Snapshot struct {
 	ConsumerRecords []plan.Partition
 	StalledMoves    []plan.Partition // reassignments that copied nothing for Cluster.StallTime
 
+	// LongTransactions are some of those that have been open for over a minute.
+	LongTransactions []kmsg.DescribeTransactionsResponseTransactionState
+
 	hasShareGroups bool
 
 	// propagating has the partitions whose leader differs only because of a recent change.
@@ -143,6 +146,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 		c.readGroups(ctx, s)
 		c.readConsumerRecords(ctx, s, static.kraft)
 		c.readHangingTransactions(ctx, s, static.longestTxn)
+		c.readLongTransactions(ctx, s)
 		c.detectStalls(ctx, s, sized)
 	} else {
 		c.readHangingTransactionsQuickly(ctx, s, static.longestTxn)

@@ -54,6 +54,39 @@ func (c *Cluster) readHangingTransactionsQuickly(ctx context.Context, s *Snapsho
 	}
 }
 
+// readLongTransactions asks the coordinators for the transactions that have outlasted the clients'
+// default timeout. They lead only to a note, so a coordinator that cannot tell is left out.
+func (c *Cluster) readLongTransactions(ctx context.Context, s *Snapshot) {
+	const ongoing, longerThan, most = "Ongoing", time.Minute, 20
+	inUse := slices.ContainsFunc(s.Topics, func(t Topic) bool { return t.Name == topicref.Transactions })
+	if !inUse || s.checkTransactionsReadable() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	lists, _ := requestEachBroker(ctx, s.Answering(), func(ctx context.Context, id int32) (ids []string, err error) {
+		req := kmsg.NewPtrListTransactionsRequest()
+		req.StateFilters = []string{ongoing}
+		req.DurationFilterMillis = longerThan.Milliseconds()
+		resp, err := req.RequestWith(ctx, c.client.Broker(int(id)))
+		if err != nil || resp.Version < 1 { // version 0 ignores the duration
+			return nil, err
+		}
+		for _, t := range resp.TransactionStates {
+			ids = append(ids, t.TransactionalID)
+		}
+		return ids, nil
+	})
+	ids := slices.Concat(slices.Collect(maps.Values(lists))...)
+	slices.Sort(ids)
+	for _, id := range ids[:min(len(ids), most)] {
+		t, _, err := c.Transaction(ctx, id)
+		if err == nil && t.State == ongoing {
+			s.LongTransactions = append(s.LongTransactions, t)
+		}
+	}
+}
+
 func (s *Snapshot) checkTransactionsReadable() error {
 	switch {
 	case len(s.Silent) > 0:

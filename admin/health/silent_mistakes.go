@@ -13,6 +13,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/extension"
 )
 
@@ -209,5 +210,36 @@ func (d doctor) skippedRecords() []Finding {
 		}
 	}
 	f.Summary = "consumers asked for offsets outside the log (OFFSET_OUT_OF_RANGE), as when records expire unread: " + firstNamesAndRestCount(f.Subjects)
+	return findingIfAffected(f)
+}
+
+// longTransactions finds what holds back the consumers that have no group, or have not waited for long
+// enough to be blocked.
+func (d doctor) longTransactions() []Finding {
+	if len(d.s.LongTransactions) == 0 {
+		return nil
+	}
+	blocked := map[plan.Partition]bool{} // group_blocked names their transaction
+	for _, name := range d.groupNames() {
+		if v := d.groupStatus(name); v.Status == lag.Blocked {
+			for _, p := range d.partitionsInVerdict(name, v) {
+				blocked[p.Partition] = true
+			}
+		}
+	}
+	f := Finding{Rule: "transaction_open_long"}
+	for _, t := range d.s.LongTransactions {
+		partitions := cluster.PartitionsOfTransaction(t)
+		if len(partitions) == 0 || slices.ContainsFunc(partitions, func(p plan.Partition) bool { return blocked[p] }) {
+			continue
+		}
+		var names []string
+		for _, p := range partitions {
+			names = append(names, p.String())
+			f.About = append(f.About, subjectOf(p))
+		}
+		f.Add(fmt.Sprintf("%q on %s (transaction.timeout.ms=%d)", t.TransactionalID, firstNamesAndRestCount(names), t.TimeoutMillis))
+	}
+	f.Summary = "transactions have been open for over a minute, and read_committed consumers cannot get past them: " + firstNamesAndRestCount(f.Subjects)
 	return findingIfAffected(f)
 }

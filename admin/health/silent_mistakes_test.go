@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
@@ -116,4 +117,61 @@ func TestMoreConsumersAreNotAdvisedForOnePartition(t *testing.T) {
 	assert.Contains(t, advice(0, 4000, 3), "key is not constant")
 	assert.Empty(t, advice(2000, 4000, 3000))
 	assert.Empty(t, advice(4000))
+}
+
+func TestWhatMayBeADeploymentIsOnlyANote(t *testing.T) {
+	const second = extension.Age(1000)
+	refused := func(cause extension.Cause, times int64, first, last extension.Age) extension.Refusal {
+		return extension.Refusal{Cause: cause, Name: "g", Value: 7000, Seconds: times, Episode: extension.Episode{Count: times, First: first, Last: last}}
+	}
+	for name, c := range map[string]struct {
+		refusals   []extension.Refusal
+		want, says string
+	}{
+		"a shared instance id": {
+			refusals: []extension.Refusal{refused(extension.InstanceFenced, 1, 90*second, 90*second)},
+			want:     "note client_fenced", says: "another member of group g has the same group.instance.id",
+		},
+		"a shared transactional id": {
+			refusals: []extension.Refusal{refused(extension.ProducerFenced, 1, 0, 0)},
+			want:     "note client_fenced", says: "was fenced as transactional id g",
+		},
+		"fenced again and again": {
+			refusals: []extension.Refusal{refused(extension.InstanceFenced, 9, 60*second, 0)},
+			want:     "warning client_cannot_join_group",
+		},
+		"fenced often, and fixed": {refusals: []extension.Refusal{refused(extension.InstanceFenced, 9, 120*second, 100*second)}},
+		"fenced long ago":         {refusals: []extension.Refusal{refused(extension.InstanceFenced, 1, 400*second, 400*second)}},
+		"rejoins": {
+			refusals: []extension.Refusal{refused(extension.Rejoined, 7, 60*second, 0)},
+			want:     "note client_maybe_too_slow", says: "max.poll.interval.ms of 7000",
+		},
+		"rejoined often, and fixed": {refusals: []extension.Refusal{refused(extension.Rejoined, 7, 160*second, 100*second)}},
+		"rejoins after failed commits": {
+			refusals: []extension.Refusal{refused(extension.Rejoined, 7, 60*second, 0), refused(extension.NotAMember, 7, 60*second, 0)},
+			want:     "warning client_removed_from_group",
+		},
+	} {
+		s := healthyCluster()
+		heartbeats := []extension.APIUse{{Key: kmsg.Heartbeat.Int16(), Version: 3}}
+		s.Clients = viewOf(extension.Client{ClientKey: extension.ClientKey{ID: "billing"}, Refusals: c.refusals, APIs: heartbeats})
+		found, _ := Doctor(s, "h:1")
+		if c.want == "" {
+			assert.Empty(t, found, name)
+		} else if assert.Equal(t, []string{c.want}, rules(found), name) {
+			assert.Contains(t, found[0].Summary, c.says, name)
+		}
+	}
+}
+
+func TestALongTransactionIsANote(t *testing.T) {
+	s := healthyCluster()
+	s.LongTransactions = []kmsg.DescribeTransactionsResponseTransactionState{
+		{TransactionalID: "ledger-1", TimeoutMillis: 900_000, Topics: []kmsg.DescribeTransactionsResponseTransactionStateTopic{{Topic: "orders", Partitions: []int32{0, 2}}}},
+		{TransactionalID: "whose topics ACLs hide"},
+	}
+	found, _ := Doctor(s, "h:1")
+	if assert.Equal(t, []string{"note transaction_open_long"}, rules(found)) {
+		assert.Equal(t, []string{`"ledger-1" on orders-0, orders-2 (transaction.timeout.ms=900000)`}, found[0].Subjects)
+	}
 }

@@ -42,6 +42,7 @@ func (d *Dispatcher) joinGroup(c *call, req *kmsg.JoinGroupRequest) {
 	for i, p := range req.Protocols {
 		request.Protocols[i] = group.Protocol{Name: p.Name, Metadata: p.Metadata}
 	}
+	c.countJoin(req.Group, request.RebalanceTimeoutMs)
 	d.deps.Groups.Join(request, func(r group.JoinResult) { c.respond(joinGroupResponse(req, r)) })
 }
 

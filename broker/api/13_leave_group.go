@@ -38,6 +38,7 @@ func (d *Dispatcher) leaveGroup(c *call, req *kmsg.LeaveGroupRequest) {
 		}
 		request.Members = append(request.Members, l)
 	}
+	c.countLeave(req)
 	d.deps.Groups.Leave(request, func(r group.LeaveResult) {
 		resp := kmsg.NewPtrLeaveGroupResponse()
 		resp.ErrorCode, _ = errorCodeAndMessage(r.Err)

@@ -23,6 +23,8 @@ type clientStatsLink struct {
 	origin extension.Origin
 	id     string // the client id, exactly as the client sent it
 	client *accounting.Client
+
+	membership membership
 }
 
 // clientOf returns the statistics entry that counts a connection's requests with the given client

@@ -25,6 +25,9 @@ const (
 	InstanceFenced Cause = "instance_fenced"
 	NotAMember     Cause = "not_a_member"
 	PollTimeout    Cause = "poll_timeout"
+	// Rejoined is no error: a member left without a reason and came back on the same connection.
+	// Value is its rebalance timeout.
+	Rejoined Cause = "rejoined"
 
 	ProducerFenced     Cause = "producer_fenced"
 	TransactionTimeout Cause = "transaction_timeout" // Value is the timeout
@@ -33,7 +36,7 @@ const (
 // Resource is the type of what a Refusal with this cause names.
 func (c Cause) Resource() kmsg.ACLResourceType {
 	switch c {
-	case GroupProtocol, GroupType, SessionTimeout, GroupFull, InstanceFenced, NotAMember, PollTimeout:
+	case GroupProtocol, GroupType, SessionTimeout, GroupFull, InstanceFenced, NotAMember, PollTimeout, Rejoined:
 		return kmsg.ACLResourceTypeGroup
 	case ProducerFenced, TransactionTimeout:
 		return kmsg.ACLResourceTypeTransactionalId

@@ -76,6 +76,7 @@ func TestCoordinators(t *testing.T) {
 	python := os.Getenv("BARNABAS_PYTHON")
 	lane.Need(t, python != "", "a Python environment with confluent-kafka in BARNABAS_PYTHON")
 	s := newScene(t, 1, "offsets.topic.replication.factor=3", "group.min.session.timeout.ms=1000")
+	s.leaveTransactionOpen("forgotten", "ledger") // its minute passes during the other incidents
 	s.stage(incident{name: "6. COORDINATOR_NOT_AVAILABLE", fails: "(?i)coordinator is not available|not yet been created",
 		attempt: func() error { return s.saramaJoin(s.server, "first", saramaConfig("first")) },
 		rule:    "coordinator_cannot_start", says: "offsets.topic.replication.factor=3 and 1 broker", advice: "lower that config", unhealthy: true,
@@ -109,6 +110,8 @@ func TestCoordinators(t *testing.T) {
 			return s.program("", filepath.Join(python, "bin", "python"), "testdata/slow_consumer.py", s.server, either(s, "1000", "20000"))
 		},
 		rule: "client_removed_from_group", says: "slow .* group reports", advice: "raise max.poll.interval.ms"})
+
+	s.awaitNote("transaction_open_long", `"forgotten" on ledger-0 (transaction.timeout.ms=900000)`)
 }
 
 func TestConsumers(t *testing.T) {

@@ -33,6 +33,9 @@ const (
 	CannotJoin        Rule = "client_cannot_join_group"
 	RemovedFromGroup  Rule = "client_removed_from_group"
 	TransactionsFail  Rule = "client_transactions_fail"
+
+	Fenced       Rule = "client_fenced"
+	MaybeTooSlow Rule = "client_maybe_too_slow"
 )
 
 // Title is a label for lists.

@@ -71,6 +71,11 @@ func (p patience) exceededBy(r *extension.Refusal) bool {
 	return p == atOnce || r.Seconds >= occasions && span >= lasting && (p == repeated || span <= time.Duration(r.Seconds-1)*longestRetryPause)
 }
 
+func isProblem(r *extension.Refusal) bool {
+	cause, known := causes[r.Cause]
+	return known && cause.patience.exceededBy(r)
+}
+
 // fixed reports whether a client has worked for long enough after a series of n failures: for
 // several of their intervals, so that a client with only some bad requests does not count. A client
 // that has merely gone silent may have crashed.
@@ -95,7 +100,8 @@ func findRefusals(family []*Client) {
 		first = max(first, c.First)
 		for _, r := range c.Refusals {
 			// Barnabas's tools, mirrors and backups report their own errors.
-			if _, known := causes[r.Cause]; known && !c.IsPartOfBarnabas() {
+			known := causes[r.Cause].rule != "" || hints[r.Cause].rule != ""
+			if known && !c.IsPartOfBarnabas() {
 				rows = append(rows, row{r, c})
 			}
 		}
@@ -107,12 +113,26 @@ func findRefusals(family []*Client) {
 		sum.Episode, sum.Seconds = *joinEpisodes(&sum.Episode, &o.Episode), sum.Seconds+o.Seconds
 		sum.Value, sum.Deleted = max(sum.Value, o.Value), cmp.Or(sum.Deleted, o.Deleted)
 	})
+	removedFrom := func(group string) bool {
+		return slices.ContainsFunc(rows, func(r row) bool {
+			return r.Name == group && causes[r.Cause].rule == RemovedFromGroup && isProblem(&r.Refusal)
+		})
+	}
 	for _, r := range rows {
 		// Clients go on asking for a topic that they once used, some for ever.
 		routine := r.Deleted != nil && *r.Deleted <= first ||
 			topicref.OfBrokers(r.Name) && (r.Cause == extension.UnknownTopic || r.Cause == extension.ReplicationFactor)
-		if !routine && causes[r.Cause].patience.exceededBy(&r.Refusal) && !fixed(&r.Episode, r.Seconds, lastSuccess(family, &r.Refusal)) {
-			r.client.reportRefusal(&r.Refusal)
+		over := fixed(&r.Episode, r.Seconds, lastSuccess(family, &r.Refusal))
+		switch {
+		case routine:
+		case isProblem(&r.Refusal):
+			if !over {
+				r.client.reportRefusal(&r.Refusal)
+			}
+		case r.Cause == extension.Rejoined && removedFrom(r.Name): // that finding is certain
+		case over && r.Seconds >= rhythmEvents:
+		default:
+			r.client.addHint(&r.Refusal)
 		}
 	}
 }
@@ -142,12 +162,17 @@ func (c *Client) lastWork() Age {
 	return last
 }
 
-func (c *Client) reportRefusal(r *extension.Refusal) {
-	cause, name, detail := causes[r.Cause], r.Name, r.Detail
+func fillIn(text string, r *extension.Refusal) string {
+	name, detail := r.Name, r.Detail
 	if r.Hidden {
 		name, detail = "(hidden by ACLs)", "(hidden)"
 	}
-	text := strings.NewReplacer("{name}", name, "{value}", strconv.FormatInt(r.Value, 10), "{detail}", detail).Replace(cause.text)
+	return strings.NewReplacer("{name}", name, "{value}", strconv.FormatInt(r.Value, 10), "{detail}", detail).Replace(text)
+}
+
+func (c *Client) reportRefusal(r *extension.Refusal) {
+	cause := causes[r.Cause]
+	text := fillIn(cause.text, r)
 	if at := slices.IndexFunc(c.Problems, func(p Problem) bool { return p.Rule == MetadataLoop }); at >= 0 && r.Cause == extension.UnknownTopic {
 		c.Problems[at].Text += ", and " + text
 		return

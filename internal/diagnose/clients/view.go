@@ -47,6 +47,7 @@ type Client struct {
 	Rates    Rates
 	Brokers  []Share
 	Problems []Problem
+	Hints    []Problem `json:"-"` // what may be a problem; only doctor shows it, as a note
 
 	family string // its id without the parts that differ between instances
 }

@@ -20,6 +20,13 @@ var applicationRules = []Rule{
 	rule("client_removed_from_group", Warning, Now, "A consumer has exceeded `max.poll.interval.ms`, or its commits keep failing with `UNKNOWN_MEMBER_ID`.",
 		"raise max.poll.interval.ms, or process fewer records between polls; if the whole process pauses, raise session.timeout.ms. "+
 			"A consumer that assigns its partitions itself needs a group.id of its own", "group_rebalancing group_stuck_at_offset"),
+	rule("client_maybe_too_slow", Note, Now, "In the last 5 minutes a consumer left without a reason and joined again on the same connection, as librdkafka does after `max.poll.interval.ms`.",
+		"raise max.poll.interval.ms, or process fewer records between polls; ignore this if the application unsubscribes and subscribes again",
+		"group_rebalancing"),
+	rule("client_fenced", Note, Now, "In the last 5 minutes a consumer or a transactional producer was fenced, which stops most clients for good.",
+		"give each instance its own group.instance.id or transactional.id; ignore this if a new instance replaced it"),
+	rule("transaction_open_long", Note, Now, "A transaction has been open for over a minute, and `read_committed` consumers wait for it.",
+		"make that producer commit or abort, or lower its transaction.timeout.ms; ignore this if it commits rarely by design, as at a Flink checkpoint"),
 	rule("topic_maybe_misspelt", Note, Now, "A topic has only producers or only consumers, and one with nearly the same name has the others.",
 		"if the name is a typo, correct it in the client, and delete the topic once its records are dealt with. "+
 			"With auto.create.topics.enable=false a typo is an error"),
