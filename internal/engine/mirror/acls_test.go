@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/acl"
@@ -87,4 +88,20 @@ func TestTheDenialsOfANewTopicAreCopiedBeforeTheTopic(t *testing.T) {
 		c.sync()
 		assert.Equal(t, []acl.Binding{allowAll, denyUsers, allowUsers}, c.acls.all)
 	}
+}
+
+func TestTheDenialsOfSeveralNewTopicsAreCopied(t *testing.T) {
+	c := copyingACLs(t)
+	c.source.add("audit")
+	c.source.add("billing")
+	c.source.acls = []acl.Binding{denyOrders, topicACL(kmsg.ACLPermissionTypeDeny, "User:app", "billing")}
+	c.sync()
+	assert.Equal(t, c.source.acls, c.acls.all)
+}
+
+func TestAMirrorThatCannotCopyItsACLsIsNotCreated(t *testing.T) {
+	c, d := newFakeCluster(t), definitionOfAll()
+	d.ACLs = true
+	c.source.aclsErr = kerr.ClusterAuthorizationFailed
+	assert.Contains(t, c.do(mirrors.Command{Verb: mirrors.Create, Definition: d}).Message, "which needs Describe on Cluster")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/config/secret"
 	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -168,4 +169,59 @@ func TestTheWarningsOfADefinition(t *testing.T) {
 		assert.Equal(t, c.want == "", len(warnings) == 0, "%s: %v", name, warnings)
 		assert.Contains(t, fmt.Sprint(warnings), c.want, name)
 	}
+}
+
+func TestASecretIsStoredEncryptedAndACreateWithItCanBeRepeated(t *testing.T) {
+	c, d := newFakeCluster(t), definitionOfAll()
+	d.Source.Properties = map[string]string{"security.protocol": "SSL", "ssl.key.password": "swordfish"}
+	create := mirrors.Command{Verb: mirrors.Create, Definition: d}
+	assert.Contains(t, c.do(create).Message, "password.encoder.secret is not set")
+
+	c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.Secrets.Current = &secret.Encoder{Secret: "of the brokers", Cipher: "AES/CBC/PKCS5Padding", KeyBits: 128, Iterations: 1024} })
+	c.must(create)
+	assert.NotContains(t, string(c.znodes[mirrors.Path("dr")].Data), "swordfish")
+	c.must(create)
+}
+
+func TestAnUpdateMakesTheNextSyncReadEverything(t *testing.T) {
+	c := standby(t)
+	c.source.configs.Values["retention.ms"] = "1000"
+	c.source.users = nil
+	require.Zero(t, c.coordinator.Do(mirrors.Command{Verb: mirrors.Update, Name: "dr", Definition: definitionOfAll()}).Code)
+	c.coordinator.Sync()
+	assert.Equal(t, "1000", c.configs("orders")["retention.ms"])
+	assert.Equal(t, []string{lacksWrite}, textsOf(c.coordinator.LastSync().Missing))
+}
+
+func TestAnUpdateChecksNothingOfATopicThatTheSourceHasReplaced(t *testing.T) {
+	c := following(t)
+	c.source.change("orders", func(t *mirror.SourceTopic) { t.ID = "another"; t.Unreadable = true })
+	c.update(func(*mirrors.Definition) {})
+}
+
+func TestNoTopicIsSaidToBeHiddenIfOneWasRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare    func(*fakeCluster)
+		wantHidden bool
+	}{
+		"a conflict":             {func(c *fakeCluster) { c.source.add("users"); c.addTopic("users", 0) }, false},
+		"an error of a topic":    {func(c *fakeCluster) { c.source.topics["users"] = mirror.SourceTopic{Err: errLost} }, false},
+		"an error of the mirror": {func(c *fakeCluster) { c.editResponse = func(r *mirrors.PeerResponse) { r.SourceCluster = "north" } }, true},
+	} {
+		cluster := newFakeCluster(t)
+		clear(cluster.source.topics)
+		cluster.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()})
+		c.prepare(cluster)
+		r := cluster.do(mirrors.Command{Verb: mirrors.Update, Definition: definitionOfAll()})
+		assert.Equal(t, c.wantHidden, strings.Contains(fmt.Sprint(r.Warnings), "no topic is selected yet"), name)
+	}
+}
+
+func TestOnlyATopicThatIsTakenOverHasADivergence(t *testing.T) {
+	c, _ := failingBack(t, 9, func(o *mirrors.Origin) { o.Offsets = &[]int64{80} })
+	c.source.add("users")
+	c.source.origins["users"] = mirrors.Origin{State: mirrors.Promoted, Offsets: &[]int64{5}}
+	r := c.update(func(d *mirrors.Definition) { d.Failback = true })
+	assert.Equal(t, []int64{80}, r.Topics[0].DivergesAt)
+	assert.Nil(t, r.Topics[1].DivergesAt)
 }

@@ -42,3 +42,8 @@ func TestAnAddedDeadLetterTopicFailsNoCommand(t *testing.T) {
 		assert.Equal(t, c.want, (&topicCopy{Topic: c.topic}).accepts(c.verb), "%s of a %s topic", c.verb, c.topic.State)
 	}
 }
+
+func TestADeadLetterTopicWithAnUnusableZnodeIsNotAdded(t *testing.T) {
+	assert.False(t, (&topicCopy{Topic: mirrors.Topic{State: mirrors.Following}, err: errBeingDeleted}).accepts(mirrors.Failover))
+	assert.False(t, (&topicCopy{Topic: mirrors.Topic{State: mirrors.Promoted}}).accepts(mirrors.Failover), "it has no report")
+}

@@ -256,7 +256,8 @@ func (p *pass) drillOffsetsOf(key groupPartition, saved mirrors.Offset) drillOff
 // group and partition that has got an offset since, here or at the source. Share groups are left out if
 // this cluster does not serve them.
 func (p *pass) offsetsBeforeDrill(topics []*topicCopy) map[groupPartition]mirrors.Offset {
-	saved, selected := map[groupPartition]mirrors.Offset{}, setOf(namesOf(topics))
+	selected := setOf(namesOf(topics))
+	saved := map[groupPartition]mirrors.Offset{}
 	//purecore:anyorder it fills a map
 	for key := range p.localOffsets {
 		if selected[key.topic] {

@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -130,4 +131,92 @@ func TestADrillOfAnEarlierReleaseRestoresNoConfigs(t *testing.T) {
 	c.editTopic("orders", func(t *mirrors.Topic) { t.Drill.Configs = nil })
 	require.True(t, c.must(endDrill).Done)
 	assert.Equal(t, zkstate.EntityConfig{"cleanup.policy": "delete", "retention.ms": "-1"}, c.configs("orders"))
+}
+
+func TestWhatADrillStoresAndItsEndForgets(t *testing.T) {
+	c := following(t)
+	c.put(zkstate.EntityPath(zkstate.TopicEntity, "orders"), zkstate.EntityConfig{"retention.ms": "-1", "min.insync.replicas": "2"}.Encode())
+	c.offsets["local"] = 7
+	require.True(t, c.must(startDrill).Done)
+	assert.Equal(t, &mirrors.Drill{
+		Offsets: map[string][]mirrors.SavedOffset{"local": {{Offset: 7}}},
+		Configs: map[string]string{"retention.ms": "-1"},
+	}, c.topic("orders").Drill)
+	assert.Equal(t, &mirrors.Report{Time: c.now.UnixMilli(), SourceEnds: []int64{100, 100}}, c.topic("orders").Report)
+
+	c.editResponse = withoutResponse
+	assert.True(t, c.must(startDrill).Done, "a repeated command saves nothing")
+	c.must(endDrill)
+	assert.Nil(t, c.topic("orders").Report)
+}
+
+func TestAPromotionRightAfterADrillDiscardsItsOffsets(t *testing.T) {
+	c := following(t)
+	require.True(t, c.must(startDrill).Done)
+	c.offsets["test"] = 90
+	c.members["test"] = true
+	c.must(endDrill)
+	r := c.must(promoteAll)
+	assert.Contains(t, r.Topics[0].Waiting[0], `group "test" has members here`)
+	assert.Equal(t, []string{`group "test" keeps its own offsets: it has members here`}, r.Warnings)
+	c.members["test"] = false
+	assert.True(t, c.must(failOverAll).Done)
+	assert.EqualValues(t, -1, c.offsets["test"])
+	assert.Nil(t, c.topic("orders").Drill, "it would make the failover a drill")
+}
+
+func TestWhenTheEndOfADrillDoesNotUseTheSourcesOffset(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*fakeCluster)
+		want    int64
+	}{
+		"it does":                  {func(*fakeCluster) {}, 50},
+		"the report is outdated":   {func(c *fakeCluster) { c.edit = func(s *mirrors.PartitionStatus) { s.LeaderEpoch-- } }, 40},
+		"the source was truncated": {func(c *fakeCluster) { c.stopPartition0(mirrors.SourceTruncated, mirrors.Realignment{End: 100, To: 45}) }, 40},
+		"the copy is another":      {replaceCopy, 40},
+	} {
+		cluster := following(t)
+		cluster.offsets["billing"] = 40
+		require.True(t, cluster.must(startDrill).Done)
+		cluster.offsets["billing"] = 90
+		cluster.members["billing"] = true
+		cluster.must(endDrill)
+		cluster.source.offsets["billing"] = 50
+		cluster.sync()
+		cluster.members["billing"] = false
+		c.prepare(cluster)
+		cluster.must(endDrill)
+		assert.Equal(t, c.want, cluster.offsets["billing"], name)
+	}
+}
+
+func TestTheEndOfADrillSetsNoOffsetOfAnExcludedOrUnservedGroup(t *testing.T) {
+	c := withShareGroups(t)
+	c.others[workers] = mirrors.Offset{Offset: 40}
+	c.source.groups = []mirror.SourceGroup{queueAt("unset", -1, nil)}
+	c.sync()
+	assert.Contains(t, fmt.Sprint(c.must(startDrill).Warnings), `share group "unset" has partitions without a stored start offset`)
+	c.others[workers] = mirrors.Offset{Offset: 90}
+	c.offsets["test"] = 90
+	c.commitErr = kerr.NotCoordinator
+	c.must(endDrill)
+	c.source.offsets["billing"] = 50
+	c.sync()
+	c.update(func(d *mirrors.Definition) { d.Groups.Exclude = []string{"billing"} })
+	c.commitErr = nil
+	c.shares = false
+	assert.True(t, c.must(endDrill).Done)
+	assert.Equal(t, map[string]int64{"test": -1}, c.offsets)
+	assert.EqualValues(t, 90, c.others[workers].Offset)
+}
+
+func TestAnOffsetOfADrillIsNoProgressOfTheGroup(t *testing.T) {
+	c := following(t)
+	c.source.offsets["billing"] = 40
+	c.sync()
+	require.True(t, c.must(startDrill).Done)
+	require.True(t, c.must(endDrill).Done)
+	c.offsets["billing"] = 90 // a late commit of the test
+	c.sync()
+	assert.EqualValues(t, 40, c.offsets["billing"])
 }

@@ -60,6 +60,7 @@ type fakeCluster struct {
 	// readErr and writeErr fail the operations on a path.
 	readErr, writeErr map[string]error
 	multis            int
+	beforeMulti       func() // runs once
 	logged            []string
 }
 
@@ -70,7 +71,8 @@ type offsetKey struct {
 }
 
 type fakeSource struct {
-	groups []mirror.SourceGroup // besides those in offsets
+	groups       []mirror.SourceGroup // besides those in offsets
+	omitsConfigs bool
 	// Groups and Configs return their results with these errors, and Ends and Origins nothing.
 	groupsErr, configsErr, endsErr, originsErr, usersErr error
 	requests                                             map[string]int // by method
@@ -225,6 +227,10 @@ func (c *fakeCluster) Read(ops ...zkstate.Op) (results []zkstate.Result, _ error
 
 func (c *fakeCluster) Multi(ops ...zkstate.Op) (err error) {
 	c.multis++
+	if before := c.beforeMulti; before != nil {
+		c.beforeMulti = nil
+		before()
+	}
 	before := maps.Clone(c.znodes)
 	for _, op := range ops {
 		switch r, found := c.znodes[op.Path]; {
@@ -387,6 +393,9 @@ func (s *fakeSource) Configs(topics []string) (map[string]mirror.SourceConfigs, 
 	all := map[string]mirror.SourceConfigs{}
 	for _, name := range topics {
 		all[name] = s.configs
+	}
+	if s.omitsConfigs {
+		all = nil
 	}
 	return all, s.configsErr
 }

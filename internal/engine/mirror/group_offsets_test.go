@@ -176,3 +176,66 @@ func TestAFailoverOfOneTopicCommitsNoOffsetOfAnother(t *testing.T) {
 	require.True(t, c.must(only(failOverAll, "users")).Done)
 	assert.Empty(t, c.offsets)
 }
+
+func TestADeposedCoordinatorReportsThatItCommitsNothing(t *testing.T) {
+	c := following(t)
+	c.source.offsets["billing"] = 40
+	c.onAsk = func() { c.put(zkstate.ControllerEpochPath, nil) }
+	assert.Equal(t, []string{"broker 1 is no longer the active controller"}, c.sync().Errors)
+}
+
+func TestAFailoverKeepsAnOffsetAtTheEndOfARealignedLog(t *testing.T) {
+	c := following(t)
+	c.editTopic("orders", func(t *mirrors.Topic) { t.Realignments = []mirrors.Realignment{{End: 150, To: 120}} })
+	c.offsets["at the end"] = 100
+	c.edit = func(s *mirrors.PartitionStatus) { s.HighWatermark = 90 }
+	c.must(failOverAll)
+	assert.EqualValues(t, 100, c.offsets["at the end"])
+}
+
+func TestANewCopyGetsTheSourcesOffsetsAgain(t *testing.T) {
+	c := following(t)
+	c.source.offsets["billing"] = 40
+	c.sync()
+	replaceCopy(c)
+	c.offsets["billing"] = 90
+	c.sync()
+	assert.EqualValues(t, 40, c.offsets["billing"], "its progress was on the earlier copy")
+
+	delete(c.znodes, zkstate.TopicPath("orders"))
+	clear(c.source.topics)
+	assert.Empty(t, c.sync().Errors)
+}
+
+func TestAGroupThatASyncAndATruncationSkipIsListedOnce(t *testing.T) {
+	c, _ := failingBack(t, 9, func(*mirrors.Origin) {})
+	c.sync()
+	c.source.groups = []mirror.SourceGroup{groupAt("running", "orders", 1, 40)}
+	c.offsets["running"] = 95
+	c.members["running"] = true
+	c.stopPartition0(mirrors.SourceTruncated, mirrors.Realignment{End: 100, Epoch: 9, To: 80})
+	assert.Len(t, c.sync().SkippedGroups, 1)
+	clear(c.source.groups)
+	c.waitsFor(promoteAll, `group "running" has members here`)
+}
+
+func TestATruncationNeedsTheGroupCoordinatorsOfTheLatestReports(t *testing.T) {
+	c := following(t)
+	c.editTopic("orders", func(t *mirrors.Topic) { t.SourceID = "" }) // so that each sync asks twice
+	c.addTopic("__consumer_offsets", 0)
+	c.editTopic("orders", func(t *mirrors.Topic) { t.FailbackEpoch = 101_000 })
+	c.stopPartition0(mirrors.SourceTruncated, mirrors.Realignment{End: 100, Epoch: 9, To: 80})
+	c.editResponse = func(r *mirrors.PeerResponse) {
+		r.Coordinated = []int32{0}
+		c.editResponse = nil
+	}
+	assert.Contains(t, fmt.Sprint(c.sync().Errors), "has no group coordinator")
+
+	c.coordinated = []int32{0}
+	c.editResponse = func(r *mirrors.PeerResponse) {
+		withoutResponse(r)
+		c.editResponse = nil
+	}
+	assert.Empty(t, c.sync().Errors)
+	assert.Len(t, c.topic("orders").Realignments, 1)
+}

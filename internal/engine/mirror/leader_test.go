@@ -472,3 +472,229 @@ func TestOnlyOpenTransactionsAreCounted(t *testing.T) {
 	b.copyOf()
 	assert.Equal(t, 1, b.status().OpenTransactions)
 }
+
+func TestALeaderIsNotFetchedFromWhileItsEpochIsTooHighOrTooOld(t *testing.T) {
+	for epoch, want := range map[int32]string{
+		1000: "waiting for the controller to raise the leader epoch above the source's 1000",
+		4:    "the source's leader epoch is 4, and the copy has records of epoch 5",
+	} {
+		b := newTwoBrokers(t, 13)
+		b.source.lead(5, nil)
+		b.copyOf("a")
+		b.copier.Remove(copiedTP)
+		b.copier.Lead(b.copy.replicas.MirroredLeader(copiedTP))
+		b.alter = onMetadata(func(r *kmsg.MetadataResponse) { r.Topics[0].Partitions[0].LeaderEpoch = epoch })
+		b.run()
+		assert.Contains(t, b.status().Error, want)
+		assert.Len(t, b.requesters, 2)
+	}
+}
+
+func TestABatchWithTheCopysOwnEpochIsReported(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	b.source.write("b")
+	b.alter = onFetch(func(p *kmsg.FetchResponseTopicPartition) { record.Batch(p.RecordBatches).SetPartitionLeaderEpoch(1000) })
+	b.run()
+	assert.Contains(t, b.status().Error, "waiting for the controller to raise the leader epoch")
+}
+
+// lookUpAtOnce requires that the Copier was woken, and has a request without any time passing.
+func (b *twoBrokers) lookUpAtOnce() {
+	b.t.Helper()
+	require.Equal(b.t, 1, b.wakes)
+	b.wakes = 0
+	req, _ := b.copier.Next()
+	require.NotNil(b.t, req)
+	b.copier.Answer(b.respond(req), nil)
+}
+
+func TestAPartitionIsLookedUpWithoutWaitingForTheRefresh(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	old := b.line()
+	b.wakes = 0
+	b.sendZnode()
+	_, sleep := old.Next()
+	assert.Negative(t, sleep, "the line of the earlier leader epoch has ended")
+	b.lookUpAtOnce()
+
+	for range 2 {
+		b.run()
+		b.wakes = 0
+		b.line().Next()
+		b.line().Answer(nil, errLost)
+		b.now = b.now.Add(time.Second / 16) // a successful fetch has reset the backoff
+		b.lookUpAtOnce()
+	}
+	b.copier.Close()
+	assert.Equal(t, 1, b.wakes)
+}
+
+func TestAPartitionLeavesTheLineOfAReplacedLeaderThatStillResponds(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	old := b.line()
+	b.alter = onMetadata(func(r *kmsg.MetadataResponse) { r.Brokers[0].Host = "moved" })
+	b.run()
+	_, sleep := old.Next()
+	assert.Negative(t, sleep)
+	assert.Equal(t, "moved", b.line().Leader.Host)
+}
+
+func TestAnIdleCopyIsBehindOnlySinceItsLastFetch(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.idleSessions = true
+	b.copyOf("a")
+	b.fail = failing(kmsg.Fetch)
+	b.run()
+	assert.EqualValues(t, 20_000, b.status().BehindMs)
+
+	b = newTwoBrokers(t, 13)
+	b.idleSessions = true
+	b.copyOf("a")
+	b.idleSessions = false
+	b.alter = onFetch(func(p *kmsg.FetchResponseTopicPartition) { p.HighWatermark = 5 })
+	b.source.write("b")
+	b.run()
+	assert.EqualValues(t, 19_500, b.status().BehindMs, "the session's last fetch had no news")
+}
+
+func TestAStopEndsIfAnotherLeaderHasTheRecords(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a", "b")
+	b.alter = onFetch(func(p *kmsg.FetchResponseTopicPartition) { p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = 0, 1 })
+	b.run()
+	require.NotNil(t, b.status().Stop)
+	assert.Equal(t, "the source no longer has offsets 1 to 1", b.status().Error)
+	b.alter = func(kmsg.Response) {}
+	b.source.lead(1, nil)
+	b.run()
+	b.requireEqualLogs()
+}
+
+func TestTheLastBatchIsComparedOnlyOnce(t *testing.T) {
+	b := newTwoBrokers(t, 11)
+	b.copyOf("a")
+	fetched := 0
+	b.alter = onFetch(func(p *kmsg.FetchResponseTopicPartition) {
+		if len(p.RecordBatches) > 0 {
+			fetched++
+		}
+	})
+	b.sendZnode()
+	b.run()
+	assert.Equal(t, 1, fetched)
+}
+
+func TestAComparisonIsGivenUpIfTheCopyDeletesItsLastBatch(t *testing.T) {
+	b := newTwoBrokers(t, 11)
+	b.copyOf("a")
+	b.source.write("b")
+	b.alter = onFetch(func(p *kmsg.FetchResponseTopicPartition) {
+		if first, _, err := record.Next(p.RecordBatches); err == nil && first.BaseOffset() == 0 {
+			b.copy.deleteBelow(1)
+		}
+	})
+	b.sendZnode()
+	b.run()
+	assert.Nil(t, b.status().Stop)
+	assert.EqualValues(t, 2, b.status().End)
+}
+
+func TestAResponseIsNotAppendedAtAnotherOffsetThanItWasFetchedFrom(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a", "b")
+	b.source.write("c")
+	req, _ := b.line().Next()
+	require.NoError(t, b.copy.log().TruncateTo(1))
+	b.line().Answer(b.respond(req), nil)
+	assert.EqualValues(t, 1, b.status().End)
+	assert.Equal(t, "fetched from offset 2, but the log end offset is 1", b.status().Error)
+}
+
+func TestAnErrorForAPartitionThatHasLeftItsLineIsIgnored(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	line := b.line()
+	req, _ := line.Next()
+	resp := b.respond(req)
+	onFetch(func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = kerr.NotLeaderForPartition.Code })(resp)
+	b.sendZnode()
+	line.Answer(resp, nil)
+	assert.Empty(t, b.status().Error)
+}
+
+func TestALineStopsFetchingAPartitionThatHasLeft(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	line := b.line()
+	line.SinksLocked()[commitlog.TopicPartition{Topic: "keeps the line open"}] = nil
+	b.copier.Remove(copiedTP)
+	req, sleep := line.Next()
+	assert.Nil(t, req)
+	assert.Equal(t, time.Second, sleep)
+}
+
+func TestSuccessiveSkipsAreReportedAsOne(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	b.source.write("b", "c", "d", "e", "f")
+	b.source.deleteBelow(2)
+	b.run()
+	b.source.deleteBelow(3)
+	b.alter = func(resp kmsg.Response) {
+		if r, listed := resp.(*kmsg.ListOffsetsResponse); listed && r.Topics[0].Partitions[0].Offset == 3 {
+			b.source.deleteBelow(5)
+		}
+	}
+	b.realign()
+	b.requireEqualLogs()
+	missed := b.status().Missed
+	assert.Equal(t, mirrors.Missed{Start: 2, From: 2, To: 5, BehindMs: missed.BehindMs, Time: missed.Time}, *missed)
+}
+
+func TestAFailbackFollowsADeletionOfRecordsThatItHasCopied(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	b.promote()
+	b.copy.write("new")
+	b.failBack()
+	b.requireEqualLogs()
+	b.source.deleteBelow(b.source.log().EndOffset())
+	b.run()
+	b.requireEqualLogs()
+}
+
+func TestAPausedCopyIsBehindSinceItsLastWrite(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	leader := b.copy.replicas.MirroredLeader(copiedTP)
+	assert.EqualValues(t, 60_000, mirror.LogStatus(leader, leader.Log.LastModified().Add(time.Minute)).BehindMs)
+}
+
+func TestAnOffsetOutOfRangeIsShownWhileItIsRetried(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	req, _ := b.line().Next()
+	resp := b.respond(req)
+	onFetch(func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = kerr.OffsetOutOfRange.Code })(resp)
+	b.line().Answer(resp, nil)
+	assert.Contains(t, b.status().Error, "OFFSET_OUT_OF_RANGE")
+}
+
+func TestALineWithARequestDoesNotSleep(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	req, sleep := b.line().Next()
+	assert.NotNil(t, req)
+	assert.Zero(t, sleep)
+}
+
+func TestARemovedPartitionIsNotLookedUp(t *testing.T) {
+	b := newTwoBrokers(t, 13)
+	b.copyOf("a")
+	b.copier.Remove(copiedTP)
+	req, _ := b.copier.Next()
+	assert.Nil(t, req)
+}

@@ -31,6 +31,12 @@ func canCompareLastBatch(l logState, sourceStart int64) bool {
 	return !l.compacted && l.end > max(sourceStart, l.start, l.localStart)
 }
 
+// canSetAside reports whether all records of a log can go to the quarantine. Those in remote storage
+// cannot, so the log must start no earlier than its local segments, and after its remote ones.
+func canSetAside(start, localStart, remoteEnd int64) bool {
+	return start >= localStart && start >= remoteEnd
+}
+
 // startAction is what a leader does about the source's log start offset before it appends.
 type startAction int
 

@@ -138,3 +138,17 @@ func TestSinceWhenACopyIsBehind(t *testing.T) {
 	}
 	assert.True(t, progress{}.after(0, 0, endSample{at: second(1)}).begun, "an empty copy of an empty log")
 }
+
+func TestOnlyALogWithoutRemoteRecordsCanBeSetAside(t *testing.T) {
+	for name, c := range map[string]struct {
+		localStart, remoteEnd int64
+		want                  bool
+	}{
+		"it is not tiered":                {localStart: 10, want: true},
+		"its remote records have expired": {localStart: 10, remoteEnd: 10, want: true},
+		"a record is also remote":         {localStart: 10, remoteEnd: 11},
+		"a record is only remote":         {localStart: 11},
+	} {
+		assert.Equal(t, c.want, canSetAside(10, c.localStart, c.remoteEnd), name)
+	}
+}

@@ -144,7 +144,8 @@ func (p *pass) lastKnownMissing(topics []*topicCopy) comparison.Differences {
 	return nil
 }
 
-// addClients gives both sides their ACLs, users and queues. p.access must be set.
+// addClients gives the source's side the ACLs and users in p.access, which must be set. It gives this
+// cluster's side its own, and the share groups of some topics as they would run here.
 func (p *pass) addClients(s *sides, topics []*topicCopy, groups []SourceGroup) {
 	s.reader = p.access.reader
 	s.source.Access = p.access.access

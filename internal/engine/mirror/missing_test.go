@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"barnabas/broker/acl"
 	"barnabas/internal/comparison"
+	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
 )
 
@@ -143,4 +145,56 @@ func TestAnACLThatWasNotCopiedIsMissingOnceTheSourceIsLost(t *testing.T) {
 	c.update(func(d *mirrors.Definition) { d.ACLs = true })
 	c.source.down = true
 	assert.Equal(t, []string{lacksWrite, lacksUser}, textsOf(c.sync().Missing))
+}
+
+func TestAFixForADeniedAccountNamesItAndTheSource(t *testing.T) {
+	c := standby(t)
+	c.source.aclsErr = kerr.ClusterAuthorizationFailed
+	fix := c.sync().Missing[0].Fix
+	require.NotNil(t, fix)
+	assert.Contains(t, fix.Operands, "User:mirror")
+	assert.Equal(t, "east:9092", fix.Source)
+}
+
+func TestAnErrorOfTheSourceIsReplacedByItsNextOne(t *testing.T) {
+	c := withApplication(t)
+	c.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()})
+	c.sync()
+	c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.Account = nil; cfg.Users = nil })
+	for _, text := range []string{"first error", "second error"} {
+		c.source.aclsErr = errors.New(text)
+		c.source.usersErr = errors.New(text)
+		missing := textsOf(c.sync().Missing)
+		require.Len(t, missing, 2)
+		assert.Contains(t, missing[0], text)
+		assert.Contains(t, missing[1], text)
+	}
+}
+
+func TestTheACLsOfASyncedGroupAreMissingUnlessThisClusterHasNoAuthorizer(t *testing.T) {
+	c := standby(t)
+	readTopic := topicACL(kmsg.ACLPermissionTypeAllow, "User:app", "orders")
+	readGroup := readTopic
+	readGroup.Resource = kmsg.ACLResourceTypeGroup
+	readGroup.Name = "billing"
+	c.source.acls = []acl.Binding{readTopic, readGroup}
+	c.source.offsets["billing"] = 40
+	assert.Contains(t, fmt.Sprint(textsOf(c.sync().Missing)), "on group billing")
+	c.noACLs = true
+	assert.Equal(t, []string{lacksUser}, textsOf(c.sync().Missing))
+}
+
+func TestNothingIsMissingOnceAllTopicsArePromoted(t *testing.T) {
+	c := standby(t)
+	c.must(only(failOverAll, "orders"))
+	assert.Nil(t, c.sync().Missing)
+}
+
+func TestAMirrorThatCopiesACLsNoticesAtOnceThatItMayReadThemAgain(t *testing.T) {
+	c := standby(t)
+	c.update(func(d *mirrors.Definition) { d.ACLs = true })
+	c.source.aclsErr = kerr.ClusterAuthorizationFailed
+	require.NotEmpty(t, c.sync().Missing.With(comparison.Unknown))
+	c.source.aclsErr = nil
+	assert.Equal(t, []string{lacksUser}, textsOf(c.sync().Missing))
 }

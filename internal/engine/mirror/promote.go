@@ -96,7 +96,7 @@ func (p *pass) preparePlanned(command mirrors.Command, w waitReasons, r *mirrors
 	if err != nil {
 		return nil, err
 	}
-	if len(w) > 0 || p.metadata == nil || p.restoresBackup() {
+	if len(w) > 0 || p.restoresBackup() {
 		return &sides{}, nil
 	}
 	compared := p.awaitGroups(p.followingAmong(command.Topics), groups, w)
@@ -167,13 +167,12 @@ func (p *pass) excludeFromMirror(topics []*topicCopy, all bool) error {
 	return p.saveMirror()
 }
 
-// markPromoting changes t, but not its znode, to the state Promoting, and begins its report. Its
-// leader epochs rise far above localEpoch and the source's, so that a failback can tell the two
-// clusters' records apart.
+// markPromoting changes t, but not its znode, to the state Promoting, and begins its report. localEpoch
+// is the highest leader epoch of its partitions here.
 func (p *pass) markPromoting(t *topicCopy, localEpoch int32, planned bool) {
-	highest := max(localEpoch, t.MinEpoch)
-	if s, same := p.atSource(t); same && s.Epoch <= maxSourceEpoch {
-		highest = max(highest, s.Epoch)
+	sourceEpoch := int32(-1)
+	if s, same := p.atSource(t); same {
+		sourceEpoch = s.Epoch
 	}
 	t.Report = &mirrors.Report{
 		Time:          p.Now().UnixMilli(),
@@ -187,7 +186,7 @@ func (p *pass) markPromoting(t *topicCopy, localEpoch int32, planned bool) {
 		}
 	}
 	t.State = mirrors.Promoting
-	t.MinEpoch = highest + mirrors.PromotionMargin
+	t.MinEpoch = promotionEpoch(max(localEpoch, t.MinEpoch), sourceEpoch)
 	t.Realignments = nil
 	t.Drill = nil
 }
@@ -318,8 +317,7 @@ func (p *pass) describePromotions(command mirrors.Command, w waitReasons, r *mir
 		}
 		row := p.topicResult(t)
 		row.Waiting = w[t.name]
-		notStarted := t.follows() && row.Report == nil
-		if notStarted && len(row.Waiting) == 0 && !p.dryRun {
+		if t.follows() && len(row.Waiting) == 0 && !p.dryRun {
 			row.Waiting = []string{mirrors.WaitsForOthers}
 		}
 		r.Topics = append(r.Topics, row)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -360,4 +361,147 @@ func TestWhenTheCheckOfAFailbackFails(t *testing.T) {
 	c.source.originsErr = errLost
 	assert.Contains(t, c.sync().Errors[0], "cannot ask the source what it has promoted")
 	assert.Nil(t, c.topic("orders"))
+}
+
+func TestAPromotionIsLoggedAndStoredOnceForEachTopic(t *testing.T) {
+	c := followingBoth(t)
+	c.logged = nil
+	c.writeErr = map[string]error{mirrors.TopicPath("users"): errLost}
+	r := c.do(only(failOverAll, "users"))
+	assert.False(t, r.Done)
+	assert.Nil(t, r.Differences)
+	c.writeErr = nil
+	c.must(only(failOverAll, "users"))
+	c.must(only(promoteAll, "orders"))
+	assert.Equal(t, []string{
+		"Topic users: failing over; it accepts writes from leader epoch 101000 on",
+		"Topic users: promoted; 0 transactions were aborted",
+		"Topic orders: promoting; it accepts writes from leader epoch 101007 on",
+		"Topic orders: promoted; 0 transactions were aborted",
+	}, c.logged)
+	assert.ElementsMatch(t, []string{mirrors.Digest("orders"), mirrors.Digest("users")}, c.mirror().Promoted)
+	assert.False(t, c.mirror().Finished)
+}
+
+func TestAFailoverGoesOnAfterAFailedCommit(t *testing.T) {
+	c := following(t)
+	c.source.offsets["billing"] = 40
+	c.commitErr = kerr.NotCoordinator
+	c.sync()
+	r := c.must(failOverAll)
+	assert.True(t, r.Done)
+	assert.Contains(t, r.Warnings[0], `cannot commit the offsets of group "billing"`)
+}
+
+func TestAPromotionDoesNotEndWithoutReadingAnEarlierOne(t *testing.T) {
+	c := following(t)
+	c.beforeMulti = func() { c.readErr = map[string]error{mirrors.PromotedPath("orders"): errLost} }
+	assert.Contains(t, c.do(failOverAll).Message, "connection lost")
+	assert.Equal(t, mirrors.Promoting, c.topic("orders").State)
+}
+
+func TestAPromotionWaitsForARecordThatArrivesDuringTheComparison(t *testing.T) {
+	c := following(t)
+	c.reconfigure(func(cfg *mirror.CoordinatorConfig) {
+		// The coordinator reads the defaults after its proof, and before the source's side.
+		cfg.TopicDefaults = func() map[string]string {
+			c.source.ends["orders"] = 101
+			return nil
+		}
+	})
+	c.waitsFor(promoteAll, "orders-0 ends at offset 100 instead of 101")
+}
+
+func TestOneAttemptIsEnoughIfTheLeadersFetchDuringItsSync(t *testing.T) {
+	c := following(t)
+	c.source.onConfigs = func() { c.now = c.now.Add(time.Second) }
+	c.edit = func(s *mirrors.PartitionStatus) { s.BehindMs = 1000 }
+	assert.True(t, c.must(mirrors.Command{Verb: mirrors.Promote, QuietMs: 1000}).Done)
+}
+
+func TestWhatAGroupHasReadHereIsHarmlessOnlyIfItHadMoved(t *testing.T) {
+	c := following(t)
+	c.source.offsets["billing"] = 40
+	c.source.groups = []mirror.SourceGroup{groupAt("billing", "orders", 1, 40)}
+	c.sync()
+	c.others[offsetKey{group: "billing", topic: "orders", partition: 1}] = mirrors.Offset{Offset: 90}
+	c.source.groups = []mirror.SourceGroup{groupAt("billing", "orders", 1, 30)}
+	c.commitErr = kerr.NotCoordinator
+	c.sync()
+	harmful := c.must(failOverAll).Topics[0].Report.Differences.Harmful()
+	assert.Equal(t, []string{"group billing has offset 90 instead of 30 for orders-1"}, textsOf(harmful))
+}
+
+func TestAGroupThatHasMovedHereDoesNotHoldUpAPromotionAfterItsMembersLeft(t *testing.T) {
+	c := following(t)
+	c.source.offsets["billing"] = 40
+	c.offsets["billing"] = 90
+	c.members["billing"] = true
+	assert.True(t, c.must(promoteAll).Done)
+}
+
+func TestOnlyAfterAFailbackMayAnApplicationHaveDeletedRecordsHere(t *testing.T) {
+	failedBack, _ := failingBack(t, 9, func(*mirrors.Origin) {})
+	for c, wantHarmful := range map[*fakeCluster]bool{failedBack: false, following(t): true} {
+		c.sync()
+		c.edit = func(s *mirrors.PartitionStatus) { s.Start = 50 * int64(1-s.Partition) }
+		c.source.offsets["app"] = 60
+		c.sync()
+		harmful := c.must(failOverAll).Topics[0].Report.Differences.Harmful()
+		assert.Equal(t, wantHarmful, len(harmful) > 0, harmful)
+	}
+}
+
+func TestAFailbackNamesAStopThatNeedsAnOperatorAndComparesNothing(t *testing.T) {
+	c, _ := failingBack(t, 9, func(*mirrors.Origin) {})
+	c.sync()
+	c.stopPartition0(mirrors.SourceTruncated, mirrors.Realignment{End: 100, Epoch: 101_001, To: 80})
+	r := c.must(checkFailback)
+	assert.Len(t, r.Stuck, 1)
+	assert.Nil(t, r.Differences)
+}
+
+func TestAMirrorWithoutAFailbackHasNothingToWaitFor(t *testing.T) {
+	c := following(t)
+	c.editResponse = withoutResponse
+	c.addTopic("deleted", 0)
+	gone := mirrors.Topic{Version: 1, Mirror: "dr", ID: "earlier", State: mirrors.Following}
+	c.put(mirrors.TopicPath("deleted"), gone.Encode())
+	assert.True(t, c.must(checkFailback).Done)
+	assert.NotNil(t, c.topic("deleted"), "the check changes nothing")
+}
+
+func TestAPromotionComparesNothingWhileRecordsAreMissing(t *testing.T) {
+	c := following(t)
+	c.edit = onPartition(0, func(s *mirrors.PartitionStatus) { s.End, s.HighWatermark = 90, 90 })
+	r := c.must(promoteAll)
+	assert.Equal(t, []string{"partition 0 is replicated up to offset 90, and the source ends at 100"}, r.Topics[0].Waiting)
+}
+
+func TestAFailoverReportsOnlyInItsTopics(t *testing.T) {
+	r := standby(t).must(failOverAll)
+	assert.Nil(t, r.Differences)
+	assert.NotEmpty(t, r.Topics[0].Report.Differences)
+}
+
+func TestAPromotionReportsTheOffsetOfAGroupThatItCouldNotSync(t *testing.T) {
+	c := following(t)
+	c.source.offsets["billing"] = 60
+	c.offsets["billing"] = 40
+	c.members["billing"] = true
+	c.sync()
+	// Its members leave, and the znode is that of a promoted topic, which gets no offsets.
+	c.members["billing"] = false
+	c.edit = func(s *mirrors.PartitionStatus) { s.LeaderEpoch += mirrors.PromotionMargin }
+	r := c.must(promoteAll)
+	require.True(t, r.Done)
+	assert.Equal(t, []string{"group billing has offset 40 instead of 60 for orders-0"}, textsOf(r.Topics[0].Report.Differences.Harmful()))
+}
+
+func TestTheEndOffsetsOfATopicThatTheSourceLacksAreNotRead(t *testing.T) {
+	c := following(t)
+	clear(c.source.topics)
+	clear(c.source.requests)
+	c.must(promoteAll)
+	assert.Zero(t, c.source.requests["Ends"])
 }

@@ -56,6 +56,16 @@ func whyUnpromoted(partition int32, s mirrors.PartitionStatus, known bool) strin
 	return ""
 }
 
+// promotionEpoch returns the leader epoch from which a promoted topic accepts writes. It is far above
+// localEpoch and the source's, so that a failback can tell the two clusters' records apart. sourceEpoch
+// is -1 if it is unknown, and is ignored if the result would overflow.
+func promotionEpoch(localEpoch, sourceEpoch int32) int32 {
+	if sourceEpoch > maxSourceEpoch {
+		return localEpoch + mirrors.PromotionMargin
+	}
+	return max(localEpoch, sourceEpoch) + mirrors.PromotionMargin
+}
+
 // subscribedTopics returns the topics that a group's members consume, sorted. If the source does not
 // tell them, those for which the group has offsets count.
 func subscribedTopics(g SourceGroup) []string {

@@ -97,7 +97,7 @@ func TestAReportKeepsTheWorstDifferences(t *testing.T) {
 		for i := range n {
 			all = append(all, comparison.Difference{Topic: "t", Effect: comparison.Harmless, Text: fmt.Sprint("difference ", i)})
 		}
-		return byTopic(append(all, comparison.Difference{Effect: comparison.Unknown}, comparison.Difference{Topic: "other", Effect: comparison.Skips}))
+		return byTopic(append(all, comparison.Difference{Effect: comparison.Unknown}, comparison.Difference{Topic: "other", Effect: comparison.Skips, Text: "a loss"}))
 	}
 	kept := worstDifferences("t", harmless(20))
 	require.Len(t, kept, 21)
@@ -105,6 +105,7 @@ func TestAReportKeepsTheWorstDifferences(t *testing.T) {
 	assert.NotContains(t, kept[20].Text, "more differences", "a summary would be no shorter")
 	kept = worstDifferences("t", harmless(21))
 	require.Len(t, kept, 21)
+	assert.Equal(t, comparison.Skips, worstDifferences("other", harmless(0))[0].Effect)
 	assert.Equal(t, "topic t has 2 more differences, none of them worse", kept[20].Text)
 }
 
@@ -114,4 +115,11 @@ func TestATopicHasAtMostTenDifferentReasonsToWait(t *testing.T) {
 		w.add(topic, "%d", i/2)
 	}
 	assert.Equal(t, []string{"0", "1", "2", "3", "4", "5", "6", "7", "8", "9"}, w["t"])
+}
+
+func TestTheLeaderEpochOfAPromotion(t *testing.T) {
+	assert.EqualValues(t, 101_000, promotionEpoch(1000, -1))
+	assert.EqualValues(t, 105_000, promotionEpoch(1000, 5000))
+	assert.EqualValues(t, maxSourceEpoch+100_000, promotionEpoch(1000, maxSourceEpoch))
+	assert.EqualValues(t, 101_000, promotionEpoch(1000, maxSourceEpoch+1))
 }

@@ -113,8 +113,8 @@ func (p *pass) prove(command mirrors.Command, w waitReasons) ([]SourceGroup, err
 }
 
 // finalSync runs the last sync before a planned promotion, and returns the source's groups. It first
-// reads the end offsets of the named topics, so that a write during the sync restarts their quiet
-// time. An unreachable source is noted as a failure. Its error is ZooKeeper's.
+// reads the end offsets of the named topics, so that the leaders' reports are later and can confirm
+// them. An unreachable source is noted as a failure. Its error is ZooKeeper's.
 func (p *pass) finalSync(names []string) ([]SourceGroup, error) {
 	if err := p.connect(false); err != nil {
 		p.fail("", err)
@@ -153,12 +153,10 @@ func (p *pass) noteActiveGroup(g SourceGroup, selected map[string]bool, quiet ti
 		}
 		return
 	}
-	noted := map[string]bool{}
 	for _, o := range g.Offsets {
 		known := p.sourceOffsets[keyOf(g.GroupOffsets, o)]
 		committedLately := known != nil && p.Now().Sub(known.changedAt) < quiet
-		if committedLately && selected[o.Topic] && !noted[o.Topic] {
-			noted[o.Topic] = true
+		if committedLately && selected[o.Topic] {
 			w.add(p.topic(o.Topic), "group %q has committed at the source within %s", g.Group, quiet)
 		}
 	}

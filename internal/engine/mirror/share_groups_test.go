@@ -165,6 +165,11 @@ func TestAStandbySaysWhenAQueueWouldDropItsDeadLetters(t *testing.T) {
 		"another mirror copies it": {topic: "dlq", prepare: func(c *fakeCluster) { c.editTopic("dlq", func(t *mirrors.Topic) { t.Mirror = "other" }) }, drops: true},
 		"it exists here":           {topic: "own", prepare: func(c *fakeCluster) { c.addTopic("own", 0) }},
 		"it does not exist":        {topic: "none", drops: true},
+		"only the source has it": {topic: "excluded", drops: true, prepare: func(c *fakeCluster) {
+			autoCreate(c)
+			c.update(func(d *mirrors.Definition) { d.Topics.Exclude = []string{"excluded"} })
+			c.source.add("excluded")
+		}},
 		"its first letter adds it": {topic: "none", prepare: autoCreate},
 	} {
 		cluster := withShareGroups(t)
@@ -192,4 +197,28 @@ func TestTheEndOfADrillDiscardsTheDeliveryStatesOfShareGroups(t *testing.T) {
 	c.members["workers"] = false
 	assert.True(t, c.must(endDrill).Done)
 	assert.Equal(t, mirrors.Offset{Offset: 40}, c.others[workers])
+}
+
+func TestADrillOfAQueueSaysThatAnotherQueueKeepsItsDeadLetterTopicReadOnly(t *testing.T) {
+	c := withDeadLetters(t)
+	c.others[offsetKey{group: "workers", topic: "orders", share: true}] = mirrors.Offset{}
+	assert.Len(t, c.must(only(startDrill, "jobs")).Missing.With(comparison.DropsLetters), 1)
+	c.must(only(startDrill, "dlq"))
+	assert.Empty(t, c.must(only(startDrill, "jobs")).Missing.With(comparison.DropsLetters))
+}
+
+func TestADeadLetterTopicIsAddedOnlyForItsOwnQueues(t *testing.T) {
+	c := withDeadLetters(t)
+	c.must(only(startDrill, "jobs"))
+	c.must(only(endDrill, "dlq"))
+	c.must(only(failOverAll, "orders"))
+	assert.Equal(t, mirrors.Following, c.topic("dlq").State)
+}
+
+func TestTheMembersOfAShareGroupAtTheSourceHoldUpAPromotion(t *testing.T) {
+	c := withShareGroups(t)
+	g := queueAt("workers", 40, nil)
+	g.HasMembers = true
+	c.source.groups = []mirror.SourceGroup{g}
+	c.waitsFor(only(promoteAll, "jobs"), `group "workers" has members at the source`)
 }

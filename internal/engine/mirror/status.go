@@ -141,8 +141,7 @@ func (c *Copier) Status(l *partition.MirroredLeader, now time.Time) mirrors.Part
 	s.Resolving = r.stop != nil && r.stoppedLookups < resolvingLookups && coordinatorMayResolve(l.Topic, r.stop)
 	if isDeletionStop(r.stop) {
 		s.Missed = r.missedBelow(r.stop.Realignment.To, now)
-		// Only records that are not in remote storage can be set aside.
-		s.KeepsCopy = max(l.Log.LocalStartOffset(), l.Log.RemoteEnd()) <= s.Start
+		s.KeepsCopy = canSetAside(s.Start, l.Log.LocalStartOffset(), l.Log.RemoteEnd())
 	} else if r.skipped != nil && now.Sub(time.UnixMilli(r.skipped.Time)) < skipReported {
 		s.Missed = r.skipped
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/brokerstate"
 	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -118,6 +119,7 @@ func TestAnIdleSyncChangesAndChecksNothing(t *testing.T) {
 	assert.Empty(t, c.sync().Errors)
 	assert.Zero(t, c.multis)
 	assert.Zero(t, c.commits)
+	assert.Nil(t, c.topic("not a valid name"))
 	assert.Equal(t, map[string]int{"Metadata": 2, "Configs": 1, "Groups": 1}, c.source.requests)
 }
 
@@ -447,4 +449,264 @@ func TestAcceptingALossListsWhatIsGivenUp(t *testing.T) {
 	assert.Contains(t, c.must(acceptOrders).Warnings[0], "the mirror was paused")
 	assert.Empty(t, c.topic("orders").Realignments)
 	assert.Len(t, c.must(acceptOrders).Topics[0].Partitions, 1)
+}
+
+func TestAMirrorWithoutTopicsAsksOnlyForMetadata(t *testing.T) {
+	c := newFakeCluster(t)
+	clear(c.source.topics)
+	d := definitionOfAll()
+	d.ACLs = true
+	c.must(mirrors.Command{Verb: mirrors.Create, Definition: d})
+	assert.Zero(t, c.source.requests["Configs"])
+	clear(c.source.requests)
+	c.source.aclRequests = 0
+	c.onAsk = func() { t.Error("the brokers were asked") }
+	c.sync()
+	assert.Equal(t, map[string]int{"Metadata": 2}, c.source.requests)
+	assert.Zero(t, c.source.aclRequests)
+}
+
+func TestNothingIsDecidedFromConfigsThatWereNotRead(t *testing.T) {
+	c := following(t)
+	c.source.add("users")
+	c.source.omitsConfigs = true
+	c.source.configsErr = errLost
+	assert.Equal(t, []string{"cannot read the source's topic configs: connection lost"}, c.sync().Errors)
+	assert.Nil(t, c.topic("users"))
+}
+
+func TestAWriteAppliesOnlyToTheZnodesThatWereRead(t *testing.T) {
+	touch := func(c *fakeCluster, path string) { c.put(path, c.znodes[path].Data) }
+	for name, c := range map[string]struct {
+		change  func(*fakeCluster)
+		guarded string
+	}{
+		"configs, after a promotion":       {func(c *fakeCluster) { c.source.configs.Values["retention.ms"] = "1" }, mirrors.TopicPath("orders")},
+		"partitions, after a promotion":    {addPartition, mirrors.TopicPath("orders")},
+		"partitions, after a reassignment": {addPartition, zkstate.TopicPath("orders")},
+	} {
+		cluster := following(t)
+		touch(cluster, zkstate.TopicPath("orders"))
+		c.change(cluster)
+		cluster.beforeMulti = func() { touch(cluster, c.guarded) }
+		assert.Contains(t, fmt.Sprint(cluster.sync().Errors), "topic orders: writing to ZooKeeper", name)
+		assert.Empty(t, cluster.sync().Errors, name)
+	}
+}
+
+func addPartition(c *fakeCluster) {
+	c.source.change("orders", func(t *mirror.SourceTopic) { t.Partitions++ })
+}
+
+func TestAFailbackRisesAboveThePromotionAndKeepsTheAssignment(t *testing.T) {
+	c, _ := failingBack(t, 9, func(*mirrors.Origin) {})
+	c.source.change("orders", func(t *mirror.SourceTopic) { t.Epoch = 7; t.Partitions = 1 }) // from stale metadata
+	assignment := c.assignment("orders")
+	c.put(zkstate.TopicPath("orders"), assignment.Encode())
+	require.Empty(t, c.sync().Errors)
+	assert.EqualValues(t, 102_000, c.topic("orders").MinEpoch)
+	assert.Equal(t, assignment, c.assignment("orders"))
+}
+
+func TestAFailbackNeedsAFinishedPromotionAndReadableLeaderEpochs(t *testing.T) {
+	_, r := failingBack(t, 9, func(o *mirrors.Origin) { o.State = mirrors.Promoting; o.SourceCluster = "renamed" })
+	assert.Contains(t, r.Message, "is not a promoted copy of it")
+
+	c, _ := failingBack(t, 9, func(*mirrors.Origin) {})
+	c.put(zkstate.PartitionStatePath("orders", 0), []byte("{"))
+	assert.Len(t, c.sync().Errors, 1)
+	assert.Nil(t, c.topic("orders"))
+}
+
+func TestTheLeaderEpochOfAnotherTopicIsNotFollowed(t *testing.T) {
+	c := following(t)
+	c.source.change("orders", func(t *mirror.SourceTopic) { t.ID = "another"; t.Epoch = 5000 })
+	c.sync()
+	assert.EqualValues(t, 1007, c.topic("orders").MinEpoch)
+}
+
+func TestADrainedBrokerIsNamedIfACopyNeedsIt(t *testing.T) {
+	c := newFakeCluster(t)
+	c.put(brokerstate.DrainedRoot+"/2", nil)
+	c.must(mirrors.Command{Verb: mirrors.Create, Definition: definitionOfAll()})
+	c.sync()
+	assert.Regexp(t, `^Topic orders: created with 2 partitions and replication factor 2\. .*broker 2`, c.logged[0])
+}
+
+func TestAMalformedRegistrationGetsNoReplica(t *testing.T) {
+	c := following(t)
+	c.put(zkstate.BrokerIDPath(3), []byte("{"))
+	c.source.topics["users"] = mirror.SourceTopic{ID: "u", Partitions: 1, Replicas: 3}
+	require.Empty(t, c.sync().Errors)
+	assert.ElementsMatch(t, []int32{1, 2}, c.assignment("users").Partitions[0].Replicas)
+}
+
+func TestATopicWithTwoZnodesIsListedOnce(t *testing.T) {
+	c := followingBoth(t)
+	promoted := c.topic("orders")
+	promoted.State = mirrors.Promoted
+	c.put(mirrors.PromotedPath("orders"), promoted.Encode())
+	earlier := c.topic("users")
+	earlier.State, earlier.ID = mirrors.Promoted, "earlier"
+	c.put(mirrors.PromotedPath("users"), earlier.Encode())
+	copies := mirror.Describe(c, mirrors.Query{}).Mirrors[0].Copies
+	require.Len(t, copies, 2)
+	assert.Equal(t, mirrors.Promoted, copies[0].State, "its znode has moved between the two reads")
+	assert.Equal(t, mirrors.Following, copies[1].State, "the promoted znode is of a deleted topic")
+}
+
+func TestAStatusHasTheDefinitionWithoutItsSecrets(t *testing.T) {
+	c := following(t)
+	c.update(func(d *mirrors.Definition) {
+		d.Source.Properties = map[string]string{"security.protocol": "SSL", "ssl.truststore.location": "/trust.pem"}
+	})
+	c.unaware = []int32{2}
+	c.put(mirrors.Path("broken"), []byte("{"))
+	c.put(mirrors.Path("deleted"), nil)
+	c.readErr = map[string]error{mirrors.Path("deleted"): zkstate.ErrNoNode}
+	all := mirror.Describe(c, mirrors.Query{}).Mirrors
+	require.Len(t, all, 2)
+	assert.Contains(t, all[0].Error, "malformed")
+	assert.Equal(t, map[string]string{"security.protocol": "SSL"}, all[1].Source.Properties)
+	assert.Equal(t, "east", all[1].SourceCluster)
+	assert.Equal(t, []int32{2}, all[1].UnawareBrokers)
+
+	clear(c.source.topics)
+	delete(c.znodes, zkstate.TopicPath("orders"))
+	c.onAsk = func() { t.Error("the brokers were asked, though there is no copy") }
+	assert.Equal(t, mirrors.Active, mirror.Describe(c, mirrors.Query{Name: "dr"}).Mirrors[0].State)
+}
+
+func TestAnOriginTellsWhereThePromotedCopyEnded(t *testing.T) {
+	c := followingBoth(t)
+	c.must(only(failOverAll, "orders"))
+	c.addTopic("broken", 0)
+	c.put(mirrors.TopicPath("broken"), []byte("{"))
+	assert.Equal(t, map[string]mirrors.Origin{
+		"orders": {ID: c.topic("orders").ID, SourceCluster: "east", SourceID: "id-of-orders", State: mirrors.Promoted, MinEpoch: 101_007,
+			Partitions: 2, Offsets: &[]int64{100, 100}},
+		"users": {ID: c.topic("users").ID, SourceCluster: "east", SourceID: "id-of-users", State: mirrors.Following, MinEpoch: 1000},
+	}, mirror.Describe(c, mirrors.Query{Origins: true}).Origins)
+}
+
+func TestAnOutdatedReportDecidesNothing(t *testing.T) {
+	c := following(t)
+	c.edit = func(s *mirrors.PartitionStatus) {
+		s.State = ""
+		s.MissedTombstones = true
+		s.Missed = &mirrors.Missed{From: 100, To: 200}
+		s.SourceEnd = 500
+	}
+	before := maps.Clone(c.znodes)
+	clear(c.source.requests)
+	c.sync()
+	assert.Equal(t, before, c.znodes)
+	assert.Equal(t, 1, c.source.requests["Groups"], "no evidence is read")
+	c.edit = func(s *mirrors.PartitionStatus) { s.SourceEnd = -1 }
+	c.source.down = true
+	c.copied["orders"] = 90
+	assert.Equal(t, []int64{100, 100}, c.must(failOverAll).Topics[0].Report.SourceEnds, "the last known ends")
+}
+
+func TestAGapIsJudgedByTheGroupsOfItsOwnPartitionAndStays(t *testing.T) {
+	c := following(t)
+	c.source.offsets["app"] = 200
+	c.source.groups = []mirror.SourceGroup{groupAt("app", "orders", 1, 150)}
+	c.edit = func(s *mirrors.PartitionStatus) { s.Missed = &mirrors.Missed{From: 100, To: 200} }
+	c.sync()
+	c.sync()
+	require.Len(t, c.topic("orders").Gaps, 1)
+	assert.EqualValues(t, 1, c.topic("orders").Gaps[0].Partition)
+}
+
+func TestASkipDuringAnOutageOfTheSourceIsJudgedLater(t *testing.T) {
+	c := following(t)
+	c.edit = onPartition(0, func(s *mirrors.PartitionStatus) { s.Missed = &mirrors.Missed{From: 100, To: 200} })
+	c.source.down = true
+	c.sync()
+	c.source.down = false
+	c.sync()
+	assert.Len(t, c.topic("orders").Gaps, 1)
+}
+
+func TestARoutineDeletionGoesOnEvenIfTheCopyCannotBeKept(t *testing.T) {
+	c := following(t)
+	c.source.offsets["app"] = 200
+	c.stopPartition0(mirrors.SourceDeletedRecords, mirrors.Realignment{End: 100, To: 200})
+	stop := c.edit
+	c.edit = func(s *mirrors.PartitionStatus) {
+		stop(s)
+		s.KeepsCopy = false
+	}
+	c.sync()
+	assert.Equal(t, []mirrors.Realignment{{End: 100, To: 200, Discard: true}}, c.topic("orders").Realignments)
+}
+
+func TestEachDeletionWaitsAnewForItsEvidence(t *testing.T) {
+	for _, judged := range []bool{true, false} {
+		c := following(t)
+		missed := mirrors.Missed{From: 50, To: 100}
+		c.edit = onPartition(0, func(s *mirrors.PartitionStatus) { s.Missed = new(missed) })
+		c.source.groupsErr = errLost
+		c.sync()
+		report := c.edit
+		if judged {
+			c.source.groupsErr = nil
+		} else {
+			c.edit = nil
+		}
+		c.sync()
+		c.now = c.now.Add(time.Hour)
+		c.edit = report
+		missed = mirrors.Missed{From: 100, To: 200}
+		c.source.groupsErr = errLost
+		c.sync()
+		assert.Empty(t, c.topic("orders").Gaps)
+	}
+}
+
+func TestACopyIsReplacedAfterExactlyItsTimeAndHoldsUpAPromotion(t *testing.T) {
+	c := followingBoth(t)
+	c.source.change("orders", func(t *mirror.SourceTopic) { t.ID = "another" })
+	c.edit = func(s *mirrors.PartitionStatus) {
+		if s.Topic == "orders" {
+			s.Stop = &mirrors.Stop{Cause: mirrors.SourceRecreated}
+			s.MissedTombstones = true
+		}
+	}
+	c.sync()
+	assert.NotEmpty(t, c.topic("orders").MissedTombstones, "it is kept up to date meanwhile")
+	c.waitsFor(promoteAll, "topic orders: it is copied once its deletion here has ended")
+}
+
+func TestARecreatedMirrorRemembersNothing(t *testing.T) {
+	c := standby(t)
+	delete(c.znodes, mirrors.Path("dr"))
+	delete(c.znodes, zkstate.TopicPath("orders"))
+	c.multis = 0
+	assert.Nil(t, c.sync())
+	assert.Zero(t, c.multis)
+}
+
+func TestASyncUsesNoMetadataOnceTheSourceHasFailed(t *testing.T) {
+	c := following(t)
+	c.source.change("orders", func(t *mirror.SourceTopic) { t.Epoch = 5000 })
+	c.source.onConfigs = func() { c.source.down = true }
+	c.sync()
+	assert.EqualValues(t, 1007, c.topic("orders").MinEpoch)
+}
+
+func TestAFailedReadOfZooKeeperFailsTheSync(t *testing.T) {
+	for _, path := range []string{zkstate.EntityPath(zkstate.TopicEntity, "orders"), groupConfigsPath("workers"), zkstate.GroupConfigsPath} {
+		c := withShareGroups(t)
+		c.source.groups = []mirror.SourceGroup{queueAt("workers", 40, map[string]string{"min": "1"})}
+		c.readErr = map[string]error{path: errLost}
+		assert.Equal(t, []string{"reading " + path + " from ZooKeeper: connection lost"}, c.sync().Errors)
+	}
+}
+
+func TestAReportOfLeaderEpochZeroCounts(t *testing.T) {
+	c := following(t)
+	c.edit = func(s *mirrors.PartitionStatus) { s.LeaderEpoch = 0 }
+	assert.Empty(t, mirror.Describe(c, mirrors.Query{}).Mirrors[0].Copies[0].Unknown)
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sirupsen/logrus"
+	logtest "github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -74,18 +76,23 @@ func (f *restoreFixture) open() (*backupstore.Store, error) {
 	return backupstore.Open(map[string]string{"storage.root": f.root})
 }
 
-// putObject stores data object 0, with the offsets 1 and 2, or data object 1, with 3 and 4.
-func (f *restoreFixture) putObject(number int64) {
+// batch returns a batch with two records.
+func (f *restoreFixture) batch(first int64) []byte {
 	builder := record.NewBuilder(record.BuilderOptions{})
 	builder.Append(1, nil, []byte("a"))
 	builder.Append(1, nil, []byte("b"))
 	batch, err := builder.Build()
 	require.NoError(f.t, err)
-	first := 1 + 2*number
 	record.Batch(batch).SetBaseOffset(first)
 	record.Batch(batch).SetPartitionLeaderEpoch(0)
-	content := backupstore.Content{Extent: backupstore.Extent{Log: 1, From: first, To: first + 2}, Pieces: [][]byte{batch}}
-	_, err = f.store.PutData(f.t.Context(), backupstore.Object{Number: number, Writer: "w"}.Key(), []backupstore.Content{content})
+	return batch
+}
+
+// putObject stores data object 0, with the offsets 1 and 2, or data object 1, with 3 and 4.
+func (f *restoreFixture) putObject(number int64) {
+	first := 1 + 2*number
+	content := backupstore.Content{Extent: backupstore.Extent{Log: 1, From: first, To: first + 2}, Pieces: [][]byte{f.batch(first)}}
+	_, err := f.store.PutData(f.t.Context(), backupstore.Object{Number: number, Writer: "w"}.Key(), []backupstore.Content{content})
 	require.NoError(f.t, err)
 }
 
@@ -193,4 +200,81 @@ func TestAnInterruptedPassKeepsItsHold(t *testing.T) {
 	f.copier.Run(ctx)
 	assert.Empty(t, f.status().Error)
 	assert.Len(t, f.holds(), 1)
+}
+
+func TestTheHoldNamesThePoint(t *testing.T) {
+	f := newRestoreFixture(t)
+	f.copier.Lead(f.elect("id"))
+	require.Error(t, f.copier.pass(t.Context()))
+	require.Len(t, f.holds(), 1)
+	point, _, _ := backupstore.ParseHold(filepath.Base(f.holds()[0]))
+	assert.EqualValues(t, 1, point)
+}
+
+func TestALogThatACrashLeftStartingTooEarlyGetsThePointsStart(t *testing.T) {
+	f := newRestoreFixture(t)
+	f.putObject(1)
+	leader := f.elect("id")
+	require.NoError(t, leader.Append(f.batch(1)))
+	f.copier.Lead(leader)
+	require.NoError(t, f.copier.pass(t.Context()))
+	assert.EqualValues(t, 2, f.status().Start)
+	assert.EqualValues(t, 5, f.status().End)
+}
+
+func TestARepeatedPassSkipsWhatTheLogHasGotMeanwhile(t *testing.T) {
+	f := newRestoreFixture(t)
+	f.putObject(0)
+	leader := f.elect("id")
+	f.copier.Lead(leader)
+	require.Error(t, f.copier.pass(t.Context()))
+	require.NoError(t, leader.Append(f.batch(3))) // as by an append that failed after its write
+	require.NoError(t, f.copier.pass(t.Context()))
+	assert.Empty(t, f.status().Error)
+}
+
+func TestAPassIsInterruptedForNewPartitionsOnlyAfterItsInterval(t *testing.T) {
+	for name, c := range map[string]struct {
+		added bool
+		age   time.Duration
+		want  error
+	}{
+		"none was added": {age: time.Hour},
+		"a young pass":   {added: true, age: -time.Hour},
+		"an old pass":    {added: true, age: time.Hour, want: errAdded},
+	} {
+		f := newRestoreFixture(t)
+		f.copier.Lead(f.elect("id"))
+		r := f.copier.beginPass()[0]
+		if c.added {
+			f.copier.Lead(f.elect("id"))
+		}
+		var cause error
+		_ = f.copier.append(r, nil, time.Now().Add(-c.age), func(err error) { cause = err })
+		assert.Equal(t, c.want, cause, name)
+	}
+}
+
+func TestAFailingRestoreIsRetriedWithABackoffAndLoggedOnce(t *testing.T) {
+	f := newRestoreFixture(t)
+	leader := f.elect("id")
+	synctest.Test(t, func(t *testing.T) {
+		logger, logged := logtest.NewNullLogger()
+		began := time.Now()
+		var attempts []time.Duration
+		copier := NewCopier(Config{Log: logrus.NewEntry(logger), Open: func() (*backupstore.Store, error) {
+			attempts = append(attempts, time.Since(began)/time.Millisecond)
+			return nil, errors.New("no key file")
+		}})
+		copier.Lead(leader)
+		<-copier.wake
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		copier.Run(ctx)
+		assert.Equal(t, []time.Duration{0, 250, 750, 1750, 3750, 7750, 15750, 25750}, attempts)
+		require.Len(t, logged.AllEntries(), 1)
+		assert.Equal(t, 750*time.Millisecond, logged.LastEntry().Time.Sub(began))
+		copier.Close()
+		assert.Empty(t, copier.beginPass())
+	})
 }
