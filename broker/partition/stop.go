@@ -160,7 +160,8 @@ func (m *Manager) markStrayLogs(req *LeaderAndISR) {
 			named[commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = true
 		}
 	}
-	for _, log := range slices.Concat(m.logs.All(), m.logs.AllFuture()) {
+	// Future logs come first: once its current log is renamed, one would look as if it had none.
+	for _, log := range slices.Concat(m.logs.AllFuture(), m.logs.All()) {
 		tp := log.TP()
 		if named[tp] {
 			continue

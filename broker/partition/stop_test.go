@@ -1,0 +1,167 @@
+package partition
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/broker/commitlog"
+)
+
+func TestWhichEpochsStopAReplica(t *testing.T) {
+	for epoch, stops := range map[int32]bool{4: false, 5: true, 6: true, EpochNotGiven: true, EpochDuringDelete: true} {
+		for _, deletes := range []bool{false, true} {
+			w := newDrivenWorld(t)
+			w.sendMirrored(nil, 5, 2, 2)
+			w.forgetCalls()
+			err := w.stop(StopReplica{LeaderEpoch: epoch, Delete: deletes})
+			assert.Equal(t, stops && deletes, w.log() == nil, "epoch %d", epoch)
+			assert.Equal(t, stops && deletes, w.hasLogged("Deleted the replicas of 1 partition"), "epoch %d", epoch)
+			assert.Zero(t, w.requests)
+			if !stops {
+				assert.ErrorIs(t, err, kerr.FencedLeaderEpoch)
+				assert.Empty(t, w.fetchers.removed)
+				continue
+			}
+			assert.NoError(t, err)
+			assert.Equal(t, []commitlog.TopicPartition{topicA}, w.fetchers.removed)
+			assert.Equal(t, []Role{{TP: topicA, LeaderEpoch: epoch, Stopped: true, Deleted: deletes}}, w.roles)
+		}
+	}
+}
+
+func TestAFailedDeletionIsNotAnnounced(t *testing.T) {
+	w := newDrivenWorld(t)
+	require.NoError(t, w.stop(StopReplica{Delete: true}), "there is nothing to delete")
+	w.follow(everyReplica)
+	w.roles = nil
+	w.failWrites("/a", errDiskFailure)
+	require.Error(t, w.stop(StopReplica{LeaderEpoch: w.epoch, Delete: true}))
+	assert.Empty(t, w.roles)
+	assert.False(t, w.hasLogged("Deleted the replicas"))
+}
+
+func TestWhichStopsMayBeOlderThanTheReturnOfAReplica(t *testing.T) {
+	p := Partition{backOnline: true}
+	p.state.leaderEpoch = 5
+	for epoch, stale := range map[int32]bool{5: true, EpochNotGiven: true, EpochDuringDelete: true, 6: false} {
+		assert.Equal(t, stale, p.isStaleStop(epoch), "epoch %d", epoch)
+	}
+}
+
+func TestWhichMetadataStopsAReplica(t *testing.T) {
+	others := []int32{2, 3}
+	for name, c := range map[string]struct {
+		metadata Assigned
+		stops    bool
+	}{
+		"a later epoch":           {metadata: Assigned{LeaderEpoch: 6, Replicas: others}, stops: true},
+		"another topic":           {metadata: Assigned{TopicID: commitlog.TopicID{2}, Replicas: others}, stops: true},
+		"still assigned":          {metadata: Assigned{LeaderEpoch: 6, Replicas: everyReplica}},
+		"the same epoch":          {metadata: Assigned{TopicID: commitlog.TopicID{1}, LeaderEpoch: 5, Replicas: others}},
+		"older, with no topic id": {metadata: Assigned{LeaderEpoch: 4, Replicas: others}},
+	} {
+		w := newDrivenWorld(t)
+		w.sendMirrored(nil, 5, 2, 2)
+		w.forgetCalls()
+		c.metadata.TP = topicA
+		w.m.StopUnassigned([]Assigned{c.metadata})
+		assert.Equal(t, c.stops, !w.m.Hosts(topicA), name)
+		assert.Equal(t, c.stops, len(w.roles) == 1, name)
+		assert.Equal(t, c.stops, len(w.fetchers.removed) == 1, name)
+		assert.NotNil(t, w.log(), name)
+		fenced := w.stop(StopReplica{LeaderEpoch: 4, Delete: true}) != nil
+		assert.Equal(t, name != "another topic", fenced, "%s: only the epochs of the same topic compare", name)
+	}
+}
+
+func TestAnOperatorCanDeleteOnlyALogThatNoReplicaUses(t *testing.T) {
+	w := newMovingWorld(t, 1)
+	deletes := func(log *commitlog.Log) bool {
+		deleted, err := w.m.DeleteUnhosted(log)
+		require.NoError(t, err)
+		return deleted
+	}
+	outdated := w.log()
+	require.False(t, deletes(outdated))
+	w.restartAfter(func() {})
+	require.False(t, deletes(outdated), "another log has its name by now")
+	require.True(t, deletes(w.logs.GetFuture(topicA)))
+	require.Nil(t, w.logs.GetFuture(topicA))
+	require.True(t, deletes(w.log()))
+	require.Nil(t, w.log())
+
+	w.store(0)
+	w.m.Close()
+	require.False(t, deletes(w.log()), "the broker stops")
+}
+
+func TestAFullRequestRenamesALogThatItAssignsToOthers(t *testing.T) {
+	w := newMovingWorld(t, 1)
+	w.forgetCalls()
+	w.send(LeaderAndISR{Type: RequestFull}, w.partitionState(2, []int32{2}, []int32{2}))
+	assert.Nil(t, w.log())
+	assert.Nil(t, w.logs.GetFuture(topicA))
+	assert.Equal(t, []Role{{TP: topicA, Stopped: true, Deleted: true}}, w.roles)
+}
+
+func TestWhichRequestsBringAnOfflineReplicaBack(t *testing.T) {
+	type state = LeaderAndISRPartition
+	whole, short := offlineReplica{recovered: true, endOffset: 6}, offlineReplica{recovered: true, endOffset: 7}
+	for name, c := range map[string]struct {
+		offline offlineReplica
+		state   state
+		back    bool
+	}{
+		"still offline":                 {state: state{Leader: 2, ISR: []int32{2}}},
+		"still offline, to be compared": {state: state{Leader: None, ISR: []int32{1}, controllerComparesLogs: true}},
+		"whole, in the ISR":             {offline: whole, state: state{Leader: 2, ISR: []int32{1, 2}}, back: true},
+		"whole, as the leader":          {offline: whole, state: state{Leader: 1, ISR: []int32{1}, controllerComparesLogs: true}},
+		"of unknown length, in the ISR": {offline: offlineReplica{recovered: true, endOffset: None}, state: state{Leader: 2, ISR: []int32{1, 2}}},
+		"short, in the ISR":             {offline: short, state: state{Leader: 2, ISR: []int32{1, 2}}},
+		"short, under broker 0":         {offline: short, state: state{Leader: 0, ISR: []int32{1}}},
+		"short, outside the ISR":        {offline: short, state: state{Leader: 2, ISR: []int32{2}}, back: true},
+		"short, the last member":        {offline: short, state: state{Leader: None, ISR: []int32{1}}, back: true},
+		"short, without a leader":       {offline: short, state: state{Leader: None, ISR: []int32{1, 2}}},
+		"short, to be compared":         {offline: short, state: state{Leader: None, ISR: []int32{1, 2}, controllerComparesLogs: true}, back: true},
+	} {
+		w := newCopyWorld(t, 6)
+		w.m.mu.offline[topicA] = c.offline
+		assert.Equal(t, c.back, w.m.tryClearOffline(&c.state, topicA), name)
+	}
+}
+
+func TestARecoveredDirectoryBringsBackOnlyItsOwnReplicas(t *testing.T) {
+	w := newDrivenWorld(t)
+	second := commitlog.TopicPartition{Topic: "a", Partition: 1}
+	require.NoError(t, w.logs.PreferDir(second, "/b"))
+	w.lead(everyReplica, everyReplica)
+	w.leadAlso(1, 1)
+	w.failDir(w.log())
+	require.NotNil(t, w.m.lookup(second))
+	w.failDir(w.logs.Get(second))
+	w.recoverDir("/a")
+	assert.True(t, w.m.awaitsLeaderAndISR(topicA))
+	assert.False(t, w.m.awaitsLeaderAndISR(second))
+}
+
+func TestARequestForLeaderAndIsrIsRepeatedOnlyIfItIsStillNeeded(t *testing.T) {
+	for _, answered := range []bool{false, true} {
+		w := newDrivenWorld(t)
+		w.lead(everyReplica, everyReplica)
+		w.failDir(w.log())
+		w.recoverDir("/a")
+		w.now = w.now.Add(repeatRequestAfter - 1)
+		w.driven.ReviewISRs()
+		require.Equal(t, 1, w.requests)
+		if answered {
+			w.follow(everyReplica)
+		}
+		w.now = w.now.Add(time.Nanosecond)
+		w.driven.ReviewISRs()
+		require.Equal(t, answered, w.requests == 1)
+	}
+}
