@@ -29,6 +29,10 @@ func tieredConfig() Config {
 func tieredLog(t *testing.T, c Config) (*vfs.CrashFS, *testManager, *Log) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, c, newClock(), "/data")
+	return disk, m, fillTieredLog(t, m)
+}
+
+func fillTieredLog(t *testing.T, m *testManager) *Log {
 	l := m.log()
 	for n := range int64(40) {
 		if n%10 == 0 {
@@ -50,7 +54,7 @@ func tieredLog(t *testing.T, c Config) (*vfs.CrashFS, *testManager, *Log) {
 	l.SetHighWatermark(40)
 	require.NoError(t, l.Flush())
 	m.clock.advance(time.Minute)
-	return disk, m, l
+	return l
 }
 
 func abortMarker(t *testing.T, ts int64) record.Batch {
@@ -484,7 +488,11 @@ func TestAKillAfterALostFirstSegmentKeepsTheActiveSegment(t *testing.T) {
 }
 
 func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
-	disk, m, l := tieredLog(t, tieredConfig())
+	// A flusher would sync the ledger at any time, and with it the new start offset.
+	disk, clk := vfs.NewCrashFS(), newClock()
+	driven, _ := openWithoutGoroutines(t, disk, tieredConfig(), clk)
+	m := &testManager{driven.Manager, t, clk}
+	l := fillTieredLog(t, m)
 	other, err := m.GetOrCreate(TopicPartition{Topic: "other"}, TopicID{}, false)
 	require.NoError(t, err)
 	_, err = l.AdvanceStartOffset(5, "a test")
@@ -492,9 +500,7 @@ func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 	require.NoError(t, other.CheckpointStartOffset())
 	l = openManager(t, afterKill(disk), tieredConfig(), m.clock, "/data").log()
 	require.Empty(t, l.damage.List().Ranges)
-	start := l.Epochs()[0].Start
-	require.Contains(t, []int64{0, 5}, start, "the flusher may have synced the ledger")
-	requireOffsets(t, l, start, start, 40)
+	requireOffsets(t, l, 0, 0, 40) // its own checkpoint was not due yet
 	require.Zero(t, l.env.damage.Rebuilt.Load())
 }
 

@@ -105,3 +105,20 @@ func TestLastCopiesGoLastAndOnlyIfThatHelps(t *testing.T) {
 	}
 	assert.Equal(t, "ce", paths(Repaired(files, 21)))
 }
+
+func TestARepairedSegmentStaysAtEachBoundary(t *testing.T) {
+	log := Log{Start: 100, MaxAgeMs: 1000}
+	repaired := func(base int64, age time.Duration) *File {
+		return &File{Cause: Damaged, Base: base, Since: now.Add(-age)}
+	}
+	assert.Empty(t, Obsolete(repaired(100, time.Second), nil, log, now))
+	assert.Equal(t, "it has records below the log start offset", Obsolete(repaired(99, time.Second), nil, log, now))
+	assert.Equal(t, "it is older than the topic keeps records", Obsolete(repaired(100, time.Second+time.Millisecond), nil, log, now))
+
+	truncatedLater := &File{Cause: Truncated, Base: 100, Since: now}
+	assert.Empty(t, Obsolete(repaired(100, time.Second), []*File{truncatedLater}, log, now), "that is no copy of the segment")
+}
+
+func TestAnOperatorsFileIsNoLastCopy(t *testing.T) {
+	assert.False(t, (&File{}).LastCopy())
+}

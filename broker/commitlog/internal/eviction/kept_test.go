@@ -33,3 +33,16 @@ func TestWhichKeptLogsStay(t *testing.T) {
 	stays := NewBudget(volume.Amount{}, volume.Amount{}, 30).Keeps(slices.Repeat([]KeptLog{log(1, 1e9)}, maxKeptLogs+2))
 	assert.Equal(t, 2, slices.Index(stays, true), "on a volume of unknown size, only the number is limited")
 }
+
+func TestAVolumeIsShortOfSpaceBelowTheMinimum(t *testing.T) {
+	for free, short := range map[int64]bool{29_999: true, 30_000: false} {
+		assert.Equal(t, short, NewBudget(volume.Amount{Bytes: 100_000}, volume.Amount{Bytes: free}, 30).Short, "%d bytes free", free)
+	}
+}
+
+func TestALogCountsOnceTowardTheBudget(t *testing.T) {
+	budget := Budget{All: volume.Amount{Bytes: 100}, small: volume.Amount{Bytes: 10}}
+	large := KeptLog{Topic: [16]byte{1}, Takes: volume.Amount{Bytes: 90}}
+	small := KeptLog{Topic: [16]byte{2}, Takes: volume.Amount{Bytes: 10}}
+	assert.Equal(t, []bool{true, true}, budget.Keeps([]KeptLog{large, small}))
+}
