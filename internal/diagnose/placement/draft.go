@@ -149,6 +149,9 @@ func (d *draft) meanLeaders() float64 {
 	return float64(len(d.partitions)) / float64(max(1, len(d.cluster.Brokers)))
 }
 
+// leaderTolerance is a number of leaderships that is too small to matter: as for bytes, 5 % of the mean.
+func (d *draft) leaderTolerance() float64 { return max(1, d.meanLeaders()/20) }
+
 func (d *draft) changes() Assignment {
 	out := Assignment{}
 	for i, p := range d.partitions {

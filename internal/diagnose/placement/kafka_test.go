@@ -1,13 +1,13 @@
 package placement
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -81,11 +81,8 @@ func kafkasPlan(t testing.TB, r *rand.Rand, c Cluster, factor int) Assignment {
 		if i+1 < len(c.Partitions) && c.Partitions[i+1].Topic == p.Topic {
 			continue
 		}
-		replicas := len(p.Replicas)
-		if factor > 0 {
-			replicas = factor
-		}
-		lists, err := admin.AssignReplicas(brokers, int(p.ID)+1, replicas, 0, admin.AssignmentStart{Index: r.IntN(len(brokers)), Shift: r.IntN(len(brokers))})
+		topicFactor := cmp.Or(factor, len(p.Replicas))
+		lists, err := admin.AssignReplicas(brokers, int(p.ID)+1, topicFactor, 0, admin.AssignmentStart{Index: r.IntN(len(brokers)), Shift: r.IntN(len(brokers))})
 		require.NoError(t, err)
 		for id, list := range lists {
 			to[Partition{p.Topic, id}] = list
@@ -94,12 +91,19 @@ func kafkasPlan(t testing.TB, r *rand.Rand, c Cluster, factor int) Assignment {
 	return to
 }
 
-var modes = []string{"all at once", "topic by topic, none run", "topic by topic, each run"}
+// The ways in which an operator makes plans.
+const (
+	allAtOnce = "all at once"
+	noneRun   = "topic by topic, none run"
+	eachRun   = "topic by topic, each run"
+)
+
+var modes = []string{allAtOnce, noneRun, eachRun}
 
 func (s scenario) planIn(t testing.TB, mode string) Assignment {
 	all := Assignment{}
 	for _, topic := range s.topics {
-		if mode != modes[0] {
+		if mode != allAtOnce {
 			s.Selected = func(p Partition) bool { return p.Topic == topic }
 		}
 		solve := s.Spread
@@ -110,73 +114,102 @@ func (s scenario) planIn(t testing.TB, mode string) Assignment {
 		require.NoError(t, err)
 		maps.Copy(all, to)
 		switch mode {
-		case modes[0]:
+		case allAtOnce:
 			return all
-		case modes[2]:
+		case eachRun:
 			s.Cluster = s.After(to)
 		}
 	}
 	return all
 }
 
-var parts = []string{"rack loss", "crowded", "replicas", "bytes", "leaders", "leaders after a stop", "bytes copied"}
+// The parts of a rating. Those from replicas to leadersAfterStop are the busiest broker's.
+const (
+	rackLoss         = "rack loss"
+	crowded          = "crowded"
+	replicas         = "replicas"
+	bytesHeld        = "bytes"
+	leaders          = "leaders"
+	leadersAfterStop = "leaders after a stop"
+	bytesCopied      = "bytes copied"
+)
 
-func partsOf(c Cluster, to Assignment) []int64 {
-	m, exposed := c.After(to).Measure(), 0
-	if m.RackLoss != nil {
-		exposed = *m.RackLoss
+var parts = []string{rackLoss, crowded, replicas, bytesHeld, leaders, leadersAfterStop, bytesCopied}
+
+// rating has a plan's value for each part. Less is better.
+type rating map[string]int64
+
+func rate(c Cluster, to Assignment) rating {
+	m := c.After(to).Measure()
+	r := rating{
+		crowded: int64(m.Crowded), replicas: m.Replicas.Max, bytesHeld: m.Bytes.Max, leaders: m.Leaders.Max,
+		leadersAfterStop: m.LeadersAfterStop, bytesCopied: c.Transfer(to).Bytes,
 	}
-	return []int64{int64(exposed), int64(m.Crowded), m.Replicas.Max, m.Bytes.Max, m.Leaders.Max, m.LeadersAfterStop, c.Transfer(to).Bytes}
+	if m.RackLoss != nil {
+		r[rackLoss] = int64(*m.RackLoss)
+	}
+	return r
 }
 
-func kafkasMedian(t testing.TB, r *rand.Rand, s scenario) (median []int64) {
-	runs := make([][]int64, len(parts))
+func kafkasMedian(t testing.TB, r *rand.Rand, s scenario) rating {
+	runs := map[string][]int64{}
 	for range 15 {
-		for i, value := range partsOf(s.Cluster, kafkasPlan(t, r, s.Cluster, s.factor)) {
-			runs[i] = append(runs[i], value)
+		for part, value := range rate(s.Cluster, kafkasPlan(t, r, s.Cluster, s.factor)) {
+			runs[part] = append(runs[part], value)
 		}
 	}
-	for _, values := range runs {
+	median := rating{}
+	for part, values := range runs {
 		slices.Sort(values)
-		median = append(median, values[len(values)/2])
+		median[part] = values[len(values)/2]
 	}
 	return median
 }
 
-// limit returns how large a part may be, given Kafka's median.
-func limit(part, mode string, kafkas int64) int64 {
+// allowance returns by how much a part of our plan may exceed Kafka's median.
+func allowance(part, mode string, ours, kafkas rating) int64 {
+	percent := func(n int64) int64 { return (kafkas[part]*n + 99) / 100 }
+	saferInRacks := ours[crowded] < kafkas[crowded]
+	betterBalanced := ours[replicas] < kafkas[replicas] && ours[bytesHeld] < kafkas[bytesHeld]
 	switch {
-	case strings.HasPrefix(part, "bytes"):
-		return kafkas + int64(tolerance*float64(kafkas))
-	case (part == "replicas" || strings.HasPrefix(part, "leaders")) && mode != modes[0]:
-		return kafkas + 1 // the last topics may lack the replicas that would even them out
+	case saferInRacks && (part == replicas || part == bytesHeld):
+		// Kafka puts four replicas in two racks as three and one, which spares a small rack's brokers.
+		return percent(10)
+	case betterBalanced && part == bytesCopied:
+		// Kafka's plan may happen to leave a large partition where it is, and that broker overloaded.
+		return percent(100)
+	case part == bytesHeld, part == bytesCopied:
+		return percent(5) // the planner copies nothing for a smaller difference
+	case mode != allAtOnce && (part == replicas || part == leaders || part == leadersAfterStop):
+		return 1 // the last topics may lack the replicas that would even them out
 	}
-	return kafkas
+	return 0
 }
 
-func TestPlansAreNoWorseThanKafkas(t *testing.T) {
-	ratios := make([]float64, len(parts))
+func TestPlansBeatKafkasOnAverageAndAreRarelyWorseWithinBounds(t *testing.T) {
+	meanRatios, worsePlans := map[string]float64{}, uint64(0)
 	for seed := range *clusters {
 		r, change, mode := rand.New(rand.NewPCG(seed, 1)), changes[seed%4], modes[seed%3]
 		s := newScenario(t, r, change)
-		ours, kafkas := partsOf(s.Cluster, s.planIn(t, mode)), kafkasMedian(t, r, s)
-		// Kafka puts four replicas in two racks as three and one, which spares a small rack's brokers.
-		saferInRacks := ours[1] < kafkas[1]
-		for i, part := range parts {
-			ratios[i] += float64(ours[i]+1) / float64(kafkas[i]+1) / float64(*clusters)
-			if ours[i] <= kafkas[i] {
-				continue
-			}
-			t.Logf("seed %d, %s, %s: %s is %d, and %d with Kafka", seed, change, mode, part, ours[i], kafkas[i])
-			forRacks := saferInRacks && (part == "replicas" || part == "bytes")
-			forBalance := part == "bytes copied" && ours[2] < kafkas[2] && ours[3] < kafkas[3]
-			if !forRacks && !forBalance {
-				assert.LessOrEqual(t, ours[i], limit(part, mode, kafkas[i]), "seed %d", seed)
+		ours, kafkas := rate(s.Cluster, s.planIn(t, mode)), kafkasMedian(t, r, s)
+		worse := false
+		for _, part := range parts {
+			meanRatios[part] += float64(ours[part]+1) / float64(kafkas[part]+1) / float64(*clusters)
+			if ours[part] > kafkas[part] {
+				worse = true
+				t.Logf("seed %d, %s, %s: %s is %d, and %d with Kafka", seed, change, mode, part, ours[part], kafkas[part])
+				assert.LessOrEqual(t, ours[part]-kafkas[part], allowance(part, mode, ours, kafkas), "seed %d: %s", seed, part)
 			}
 		}
+		if worse {
+			worsePlans++
+		}
 	}
-	assert.Less(t, ratios[len(parts)-1], 0.6, "bytes copied")
-	t.Logf("mean ratios to Kafka's median of %q: %.2f", parts[2:], ratios[2:])
+	assert.LessOrEqual(t, worsePlans, *clusters/40, "plans that are worse in any part")
+	for part, most := range map[string]float64{replicas: 0.85, bytesHeld: 0.8, leaders: 0.95, leadersAfterStop: 0.9, bytesCopied: 0.55} {
+		assert.Less(t, meanRatios[part], most, "the mean ratio of %s", part)
+	}
+	t.Logf("%d plans are worse in a part; the mean ratios to Kafka's median are %.2v", worsePlans, meanRatios)
 }
 
 // BenchmarkSpread grows a cluster in three racks from 80 brokers to 100.

@@ -20,6 +20,13 @@ func (r *positionRules) risk(item, _, to int) (risk, bool) {
 	return risk{}, !r.unlisted(to) && slices.Contains(r.targets(item), to)
 }
 
+// The prices of giving a position to another replica. Reordering a partition that is reassigned anyway
+// adds no entry to the plan, so several of those are better than one more entry.
+const (
+	newEntryPrice = 1
+	reorderPrice  = newEntryPrice / 4.0
+)
+
 // price prefers the replica that has the position, above all in a partition that the plan would
 // otherwise not list.
 func (r *positionRules) price(item, from, to int) float64 {
@@ -27,9 +34,9 @@ func (r *positionRules) price(item, from, to int) float64 {
 	if len(p.was) <= r.position || from != p.was[r.position] && to != p.was[r.position] {
 		return 0
 	}
-	price := 0.25
+	price := reorderPrice
 	if slices.Equal(p.was, p.now) {
-		price = 1
+		price = newEntryPrice
 	}
 	if to == p.was[r.position] {
 		return -price
@@ -99,7 +106,7 @@ func (d *draft) mayReorder(p *draftPartition) bool {
 
 // chooseLeaders evens out the preferred leaders of each topic and of the cluster.
 func (d *draft) chooseLeaders() {
-	r := &leaderRules{positionRules{draft: d}, square(len(d.ids)), max(1, d.meanLeaders()/20)}
+	r := &leaderRules{positionRules{draft: d}, square(len(d.ids)), d.leaderTolerance()}
 	s := newSearch(r, groupsFirst, d.topics, len(d.ids))
 	for i := range d.partitions {
 		p := &d.partitions[i]

@@ -11,11 +11,16 @@ type effort struct {
 	patience      int // the further rounds after one without a gain
 }
 
+// Moving a leadership copies nothing, so longer chains of those moves can pay off. The amounts of work
+// trade time for small gains: BenchmarkSpread shows the former, and the comparison with the optimum
+// the latter.
 var (
 	replicaEffort = effort{base: 100_000, perItem: 60, restarts: 20_000, length: 4, patience: 2}
 	leaderEffort  = effort{base: 10_000, perItem: 30, length: 8}
 )
 
+// sampledTargets is how many brokers are considered for an item within a chain, so that the work for
+// a move does not grow with the cluster.
 const sampledTargets = 5
 
 // refine lowers the price once the counts are even. A small search ends in a local optimum with
@@ -43,8 +48,10 @@ func (s *search) refine(e effort) {
 
 // perturb exchanges the items of two brokers, which keeps the balance, or moves random items.
 func (s *search) perturb() {
+	// A descent would just undo a single move, and many would discard what it has found.
+	const fewestMoves, mostMoves = 2, 6
 	var moves []move
-	for range 2 + s.random.IntN(5) {
+	for range fewestMoves + s.random.IntN(mostMoves-fewestMoves+1) {
 		item := s.random.IntN(len(s.at))
 		targets := slices.Concat(s.rules.targets(item), s.rules.homes(item))
 		moves = append(moves, move{item, targets[s.random.IntN(len(targets))]})
@@ -98,7 +105,9 @@ func (s *search) chain(m move, length int) bool {
 			return false
 		}
 		items := s.sample(buffer[:0], s.itemsOn(m.to, s.group[m.item]), sampledItems/2)
-		if groupsEven := sum.counts < groupsFirst.group/2; (groupsEven || s.weights != groupsFirst) && s.trialIsTradable() {
+		// An uneven group adds dominant, and the totals add or subtract far less than half of that.
+		groupsEven := sum.counts < dominant/2
+		if (groupsEven || s.weights != groupsFirst) && s.trialIsTradable() {
 			items = s.sample(items, s.on[m.to], sampledItems/2)
 		}
 		items = slices.DeleteFunc(items, func(item int) bool { return s.at[item] != m.to })

@@ -8,11 +8,33 @@ import (
 
 // Prices are in copies of a partition of the mean size.
 const (
-	copyPrice       = 0.01            // of any copy, on top of its bytes
-	lostLeaderPrice = copyPrice / 64  // of removing the preferred leader's replica
-	sharingPrice    = copyPrice / 128 // makes brokers share partitions with many others, where that is free
-	overloadPrice   = 4               // of the square of the leaderships that a broker inherits above the limit
+	// copyPrice is added to the bytes of any copy, so that an empty partition does not move for nothing.
+	copyPrice = 0.01
+
+	// tieBreakPrice is for preferences among plans that copy the same. Its exact value does not
+	// matter, as long as dozens of them together pay for no copy.
+	tieBreakPrice = copyPrice / 64
+
+	// lostLeaderPrice is for removing the preferred leader's replica, after which clients have to find
+	// the new leader.
+	lostLeaderPrice = tieBreakPrice
+
+	// sharingPrice makes a broker share its partitions with many others. It is for a square, which
+	// grows at twice the rate, so one more inherited leadership at the limit costs tieBreakPrice.
+	sharingPrice = tieBreakPrice / 2
+
+	// overloadPrice is for the square of the leaderships that a broker inherits above the limit. One
+	// too many is worth several copies, and half of one, which is only a chance, is worth one.
+	overloadPrice = 4
 )
+
+// reservedShare is the part of a disk that a plan leaves free, as 1/reservedShare, since producers go
+// on writing during the reassignment.
+const reservedShare = 10
+
+// enoughHeirs is the number of brokers over which the leaderships of a stopped broker should spread.
+// A wider spread is worth no copy.
+const enoughHeirs = 3
 
 // A replica is worth copying if its old broker, without it, still exceeds the new one by a tolerance.
 const (
@@ -109,13 +131,13 @@ func newReplicaRules(d *draft) *replicaRules {
 			free = math.MaxInt64 / 2
 		}
 		// A tenth of the space stays free, or half of what is left if that is less.
-		r.free, r.spare = append(r.free, free), append(r.spare, free-min((free+r.bytes[b])/10, free/2))
+		r.free, r.spare = append(r.free, free), append(r.spare, free-min((free+r.bytes[b])/reservedShare, free/2))
 		inRack[d.rack[b]]++
 		largestRack = max(largestRack, inRack[d.rack[b]])
 	}
 	// No data is copied unless a broker inherits clearly more than a third of another's leaderships,
 	// or than its part where fewer than three brokers can inherit them.
-	r.heirLimit = d.meanLeaders()/float64(max(1, min(3, listed-largestRack))) + max(1, d.meanLeaders()/20)
+	r.heirLimit = d.meanLeaders()/float64(max(1, min(enoughHeirs, listed-largestRack))) + d.leaderTolerance()
 	r.soleLimit = math.Ceil(d.meanLeaders())
 	return r
 }
@@ -145,6 +167,7 @@ func (r *replicaRules) levelBytes(s *search) {
 	for open := slices.Clone(r.receivers); len(open) > 0; {
 		from := slices.MaxFunc(open, func(a, b int) int { return cmp.Compare(r.bytes[a], r.bytes[b]) })
 		lighter := func(b int) bool { return float64(r.bytes[from]-r.bytes[b]) > r.tolerance }
+		// Sizes differ widely, so finding one that fits the gap takes a larger sample than counts need.
 		if m, c, found := s.bestMove(lighter, s.sample(nil, s.on[from], 4*sampledItems)...); found && c.improves() {
 			s.commit(m)
 		} else {

@@ -40,10 +40,15 @@ type move struct{ item, to int }
 // weights rank even groups against even totals.
 type weights struct{ group, total int64 }
 
+// dominant is the weight of the counts that rank first: one step toward their balance outweighs all
+// that a chain of moves can do to the others, which is a few times a broker's number of items. It
+// leaves room for millions of items, and its product with any count still fits into an int64.
+const dominant = 1 << 28
+
 var (
-	groupsFirst = weights{1 << 28, 1}
-	totalsFirst = weights{1, 1 << 28}
-	groupsOnly  = weights{1, 0}
+	groupsFirst = weights{group: dominant, total: 1}
+	totalsFirst = weights{group: 1, total: dominant}
+	groupsOnly  = weights{group: 1}
 	noCounts    = weights{}
 )
 

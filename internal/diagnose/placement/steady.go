@@ -24,6 +24,7 @@ func (p *draftPartition) lot(broker int) uint64 {
 }
 
 func (r *replicaRules) turn(item, broker int) (uint64, float64) {
+	// A copy of the mean size costs 1 + copyPrice. The second copyPrice leaves room for tie breaks.
 	const meanCopy = 1 + 2*copyPrice
 	if r.tradable(item, broker) {
 		return 0, meanCopy
@@ -48,8 +49,9 @@ func (r *leaderRules) tradable(item, _ int) bool { return r.items[item].moved() 
 // roundUp keeps five significant bits of a size, so that the records that arrive between the plans
 // for two topics seldom change the draft.
 func roundUp(bytes int64) int64 {
-	const smallestStep = 20 // 1 MiB
-	shift := max(smallestStep, bits.Len64(uint64(bytes))-5)
+	const significantBits = 5 // sizes are at most 6 % too large, which is about the tolerance
+	const smallestStep = 20   // 1 MiB
+	shift := max(smallestStep, bits.Len64(uint64(bytes))-significantBits)
 	return (bytes>>shift + 1) << shift
 }
 

@@ -1,0 +1,134 @@
+package placement
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// rulesFor returns the rules for a goal. Item 0 is the last replica of the first partition. The brokers
+// 1, 2, ... have the indexes 0, 1, ...
+func rulesFor(t *testing.T, c Cluster, g goal) *replicaRules {
+	d, err := newDraft(c, g)
+	require.NoError(t, err)
+	r := newReplicaRules(d)
+	r.items = []replica{{draftPartition: &d.partitions[0], position: len(d.partitions[0].now) - 1}}
+	return r
+}
+
+func slotsOf(slots ...slot) func(Placed) []slot { return func(Placed) []slot { return slots } }
+
+func TestTheRackRiskOfAReplicaBesideUnknownRacks(t *testing.T) {
+	brokers := []Broker{{1, "a"}, {2, "b"}, {3, ""}, {4, "a"}, {5, "b"}, {6, "c"}, {7, ""}}
+	for name, c := range map[string]struct {
+		was     on
+		slots   []slot
+		to      int32
+		accepts bool
+		want    int64
+	}{
+		"a new rack":                  {was: on{1, 2}, slots: []slot{pinned, vacant}, to: 6},
+		"a shared rack":               {was: on{1, 2}, slots: []slot{pinned, vacant}, to: 4, want: sharedRack},
+		"an unknown rack":             {was: on{1, 2}, slots: []slot{pinned, vacant}, to: 7, want: sharedRack},
+		"one that the operator named": {was: on{1, 2}, slots: []slot{pinned, vacant}, to: 7, accepts: true},
+		"one that it is in already":   {was: on{1, 3}, slots: []slot{pinned, movable}, to: 3},
+		"the only replica":            {was: on{1}, slots: []slot{vacant}, to: 7},
+		"beside an unknown rack":      {was: on{3, 1, 2}, slots: []slot{pinned, pinned, vacant}, to: 6, want: possiblySharedRack},
+		"in the rack that it had":     {was: on{3, 2}, slots: []slot{pinned, vacant}, to: 5},
+		"it leaves the unknown rack":  {was: on{1, 3}, slots: []slot{pinned, movable}, to: 6},
+		"another replica leaves it":   {was: on{3, 2}, slots: []slot{vacant, vacant}, to: 6},
+		"a lower factor drops it":     {was: on{1, 2, 3}, slots: []slot{pinned, vacant}, to: 6},
+	} {
+		cluster := Cluster{Brokers: brokers, UnknownRacks: true, Partitions: topicOn(c.was)}
+		r := rulesFor(t, cluster, goal{slots: slotsOf(c.slots...), acceptsUnknownRacks: c.accepts})
+		assert.Equal(t, c.want, r.rackRisk(r.items[0], int(c.to-1)), name)
+	}
+}
+
+func TestWhereAReplicaMayGo(t *testing.T) {
+	for name, c := range map[string]struct {
+		was     on
+		slots   []slot
+		to      int // an index: 3 is the unlisted broker 9
+		allowed bool
+	}{
+		"a receiver":               {was: on{1}, slots: []slot{vacant}, to: 1, allowed: true},
+		"another replica's broker": {was: on{2, 1}, slots: []slot{pinned, vacant}, to: 1},
+		"no receiver":              {was: on{1}, slots: []slot{movable}, to: 2},
+		"back where it was":        {was: on{3}, slots: []slot{movable}, to: 2, allowed: true},
+		"back to a leaving broker": {was: on{3}, slots: []slot{vacant}, to: 2},
+		"back to an unlisted one":  {was: on{9}, slots: []slot{movable}, to: 3},
+		"a copy in a lower factor": {was: on{1, 3}, slots: []slot{vacant}, to: 1},
+	} {
+		cluster := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(c.was)}
+		r := rulesFor(t, cluster, goal{slots: slotsOf(c.slots...), receives: func(id int32) bool { return id != 3 }})
+		r.items[0].now[r.items[0].position] = nowhere
+		_, allowed := r.risk(0, nowhere, c.to)
+		assert.Equal(t, c.allowed, allowed, name)
+	}
+}
+
+func TestOnlyCopiesTakeDiskSpaceAndThoseThatDoNotFitCountTwice(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaaa"), Partitions: topicOn(on{1}), Free: map[int32]int64{1: 0, 2: 1e9, 3: 0}}
+	r := rulesFor(t, c, goal{slots: slotsOf(movable)})
+	disks := func(from, to int) int64 {
+		added, allowed := r.risk(0, from, to)
+		require.True(t, allowed)
+		return added.disks
+	}
+	assert.EqualValues(t, 1e8, disks(0, 1), "it takes the tenth that is to stay free")
+	assert.EqualValues(t, 2e9, disks(0, 2))
+	assert.Zero(t, disks(0, 3), "the free space is unknown")
+	r.move(0, 0, 2)
+	assert.EqualValues(t, -2e9, disks(2, 0), "back on a full disk that has it")
+}
+
+func TestACopyCostsItsSizeAndALostLeaderFarLess(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1, 2})}
+	r := rulesFor(t, c, goal{slots: slotsOf(movable, movable), counts: noCounts})
+	assert.InDelta(t, 1.01, r.presence(r.items[0], 2, 1), 1e-9)
+	assert.Zero(t, r.presence(r.items[0], 1, -1))
+	assert.InDelta(t, 0.01/64, r.presence(r.items[0], 0, -1), 1e-9)
+}
+
+func TestHeirsAreTheChancesOfInheritingALeadership(t *testing.T) {
+	const sixth = 1.0 / 6
+	for name, c := range map[string]struct {
+		was     on
+		slots   []slot
+		leaders leaderPolicy
+		want    [][]float64 // from each broker to each other
+	}{
+		"any replica may lead": {was: on{1, 2, 3}, slots: []slot{pinned, pinned, pinned}, want: [][]float64{{0, sixth, sixth}, {sixth, 0, sixth}, {sixth, sixth, 0}}},
+		"the leader stays":     {was: on{1, 2, 3}, slots: []slot{pinned, pinned, movable}, leaders: noLeaders, want: [][]float64{{0, 0.5, 0.5}, {0, 0, 0}, {0, 0, 0}}},
+		"the order stays":      {was: on{1, 2, 3}, slots: []slot{pinned, pinned, pinned}, leaders: noLeaders, want: [][]float64{{0, 1, 0}, {0, 0, 0}, {0, 0, 0}}},
+		"a single replica":     {was: on{2}, slots: []slot{pinned}, want: [][]float64{{0, 0, 0}, {0, 1, 0}, {0, 0, 0}}},
+	} {
+		r := rulesFor(t, Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(c.was)}, goal{slots: slotsOf(c.slots...), leaders: c.leaders})
+		assert.Equal(t, c.want, r.heirs, name)
+	}
+}
+
+func TestReorderingCostsMoreInAPartitionThatWouldNotBeInThePlan(t *testing.T) {
+	for name, c := range map[string]struct {
+		was, now []int
+		from, to int
+		want     float64
+	}{
+		"an unchanged partition": {was: []int{0, 1, 2}, now: []int{0, 1, 2}, from: 1, to: 2, want: 1},
+		"back to its position":   {was: []int{0, 1, 2}, now: []int{0, 1, 2}, from: 2, to: 1, want: -1},
+		"a reassigned partition": {was: []int{0, 1, 2}, now: []int{0, 1, 3}, from: 1, to: 3, want: 0.25},
+		"between two others":     {was: []int{0, 1, 2}, now: []int{0, 2, 3}, from: 2, to: 3},
+		"a new position":         {was: []int{0}, now: []int{0, 1, 2}, from: 1, to: 2},
+	} {
+		r := positionRules{position: 1, items: []*draftPartition{{was: c.was, now: c.now}}}
+		assert.Equal(t, c.want, r.price(0, c.from, c.to), name)
+	}
+}
+
+func TestReplicasThatStayKeepTheirOrderBeforeNewOnes(t *testing.T) {
+	p := draftPartition{was: []int{5, 4, 3}, now: []int{3, 0, 5}}
+	p.restoreOrder()
+	assert.Equal(t, []int{5, 3, 0}, p.now)
+}
