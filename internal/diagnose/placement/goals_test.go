@@ -120,7 +120,7 @@ func TestNoPlanOverfillsADiskWhileAnotherHasSpace(t *testing.T) {
 
 func TestOtherTopicsDoNotTakeTheSpaceOfTheSelectedOne(t *testing.T) {
 	c := ring(shape{topics: 10, partitions: 4, factor: 1, brokers: 3}).Cluster
-	c.Brokers, c.Free = brokersIn("aaaaa")[3:], map[int32]int64{4: 3e9, 5: 3e9}
+	c.Brokers, c.Free = brokersIn("aaaaa")[3:], map[int32]int64{4: 0, 5: 5e9}
 	c.Selected = func(p Partition) bool { return p.Topic == "t9" }
 	to, err := c.Spread()
 	require.NoError(t, err)
@@ -172,12 +172,18 @@ func TestAReplacementTakesThePositionsOfTheOldBrokerAndNoPartitionTwice(t *testi
 	assert.Equal(t, Assignment{partition(0): {3, 2}, partition(1): {2, 3}, partition(2): {3, 2}}, planned(c.Replace(1, 3)))
 	c.Selected = only(1)
 	assert.Equal(t, Assignment{partition(1): {2, 3}}, planned(c.Replace(1, 3)))
+
+	c = Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1}, on{3})}
+	assert.Equal(t, Assignment{partition(0): {3}}, planned(c.Replace(1, 3)), "although broker 2 has less")
 }
 
 func TestASpreadReplacesDuplicatesAndUnlistedBrokers(t *testing.T) {
 	for _, replicas := range []on{{1, 1}, {1, 9}} {
 		c := Cluster{Brokers: brokersIn("aa"), Partitions: topicOn(replicas)}
 		assert.Equal(t, Assignment{partition(0): {1, 2}}, planned(c.Spread()))
+		c.Brokers = brokersIn("a")
+		_, err := c.Spread()
+		assert.ErrorAs(t, err, new(*TooFewBrokersError))
 	}
 }
 
@@ -236,12 +242,20 @@ func TestSpreadingRacksMovesOnlyFollowersOfCrowdedPartitions(t *testing.T) {
 	assert.Empty(t, planned(c.SpreadRacks()), "the follower is down")
 }
 
-func TestAFactorChangesOtherPartitionsOnlyInItsDirection(t *testing.T) {
+func TestAFactorRaisesAndLowers(t *testing.T) {
 	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1}, on{1, 2, 3}, on{1, 2})}
 	assert.Equal(t, map[Partition]int{partition(0): 2, partition(1): 2}, factorsOf(planned(c.Factor(2))))
 	c.Selected = only(1)
 	assert.Equal(t, Assignment{partition(1): {1, 3}}, planned(c.Factor(2)))
 	assert.Equal(t, Assignment{partition(1): {1}}, planned(c.Factor(1)))
+	c.Selected = only(2)
+	assert.Equal(t, Assignment{partition(2): {1, 2, 3}}, planned(c.Factor(3)))
+}
+
+func TestARaisedFactorDoesNotCountOnOtherPartitionsToShrink(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaaa"), Partitions: topicOn(on{1}, on{4, 1}, on{4, 1}, on{1, 2, 3}, on{1, 2, 3}, on{1, 2, 3})}
+	c.Selected = func(p Partition) bool { return p.ID < 2 }
+	assert.Equal(t, Assignment{partition(0): {1, 4}}, planned(c.Factor(2)))
 }
 
 func factorsOf(to Assignment) map[Partition]int {
@@ -286,4 +300,64 @@ func TestADrainedBrokerThatIsNeededIsTakenFromANewRack(t *testing.T) {
 func TestALowerFactorCopiesNothingToADrainedBroker(t *testing.T) {
 	c := Cluster{Brokers: brokersIn("abaa"), Drained: []int32{2, 3, 4}, Partitions: topicOn(on{1, 3, 4})}
 	assert.Equal(t, Assignment{partition(0): {1, 3}}, planned(c.Factor(2)))
+	c.Drained = []int32{3, 4}
+	assert.Equal(t, Assignment{partition(0): {1, 3}}, planned(c.Factor(2)), "nor to any other")
+}
+
+func TestNoFactorPutsABrokerIntoAListTwice(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("abaa"), Drained: []int32{3, 4}, Partitions: topicOn(on{1, 2})}
+	assert.ElementsMatch(t, on{1, 2, 3, 4}, planned(c.Factor(4))[partition(0)])
+	_, err := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1, 2, 2, 2})}.Factor(3)
+	assert.ErrorAs(t, err, new(*TooFewBrokersError))
+}
+
+func TestASpreadTakesNothingFromABrokerThatIsDown(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aa"), Down: []int32{1}, Partitions: topicOn(on{1}, on{1})}
+	assert.Empty(t, planned(c.Spread()))
+}
+
+func TestASpreadEvensOutEachTopic(t *testing.T) {
+	c := Cluster{Brokers: []Broker{{ID: 1}, {ID: 2}}, UnknownRacks: true, Partitions: topicOn(on{1}, on{1}, on{2}, on{2})}
+	assert.Empty(t, planned(c.Spread()))
+	c.Partitions[2].Topic = "u"
+	c.Partitions[3].Topic = "u"
+	assert.Len(t, planned(c.Spread()), 2)
+}
+
+func TestAFillBalancesTheClusterWithTheSelectedPartitions(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aa"), Partitions: topicOn(on{1}, on{1}, on{1}, on{1})}
+	for _, selected := range [][]int{{0, 1}, {2, 3}} {
+		c.Selected = func(p Partition) bool { return slices.Contains(selected, int(p.ID)) }
+		assert.Equal(t, Assignment{partition(selected[0]): {2}, partition(selected[1]): {2}}, planned(c.Fill([]int32{2})))
+	}
+}
+
+func TestLeadersAreBalancedWithTheSelectedPartitions(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aa"), Partitions: topicOn(on{1, 2}, on{1, 2})}
+	for id := range 2 {
+		c.Selected = only(id)
+		assert.Equal(t, Assignment{partition(id): {2, 1}}, planned(c.EvenLeaders()))
+	}
+}
+
+func TestGoalsForSomeReplicasReorderNoOtherPartition(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1, 2, 3}, on{1, 2, 3}, on{1, 2, 3})}
+	assert.Empty(t, planned(c.EvenBytes()))
+	assert.Empty(t, planned(c.Fill([]int32{3})))
+	assert.Empty(t, planned(c.Factor(3)))
+}
+
+func TestADrainChoosesANewLeaderWhereTheOldOneLeaves(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1, 2}, on{2, 3}, on{2, 3})}
+	assert.Equal(t, Assignment{partition(0): {3, 2}}, planned(c.Vacate([]int32{1}, nil)))
+}
+
+func TestASecondReplicaAllowsForPartitionsThatHaveNoChoice(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1, 2, 3}, on{1, 2}, on{1, 2}, on{2}, on{2}, on{2}, on{3}, on{3}, on{3})}
+	assert.Equal(t, Assignment{partition(0): {1, 3, 2}}, planned(c.EvenLeaders()))
+}
+
+func TestALowerFactorChoosesItsSecondReplica(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaaa"), Down: []int32{4}, Partitions: topicOn(on{1, 2, 3, 4}, on{2}, on{2}), Selected: only(0)}
+	assert.Equal(t, Assignment{partition(0): {1, 3, 2}}, planned(c.Factor(3)), "broker 2 leads enough")
 }

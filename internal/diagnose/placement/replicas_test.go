@@ -33,6 +33,7 @@ func TestTheRackRiskOfAReplicaBesideUnknownRacks(t *testing.T) {
 		"an unknown rack":             {was: on{1, 2}, slots: []slot{pinned, vacant}, to: 7, want: sharedRack},
 		"one that the operator named": {was: on{1, 2}, slots: []slot{pinned, vacant}, to: 7, accepts: true},
 		"one that it is in already":   {was: on{1, 3}, slots: []slot{pinned, movable}, to: 3},
+		"two unknown ones differ":     {was: on{3, 7}, slots: []slot{pinned, movable}, to: 7},
 		"the only replica":            {was: on{1}, slots: []slot{vacant}, to: 7},
 		"beside an unknown rack":      {was: on{3, 1, 2}, slots: []slot{pinned, pinned, vacant}, to: 6, want: possiblySharedRack},
 		"in the rack that it had":     {was: on{3, 2}, slots: []slot{pinned, vacant}, to: 5},
@@ -131,4 +132,77 @@ func TestReplicasThatStayKeepTheirOrderBeforeNewOnes(t *testing.T) {
 	p := draftPartition{was: []int{5, 4, 3}, now: []int{3, 0, 5}}
 	p.restoreOrder()
 	assert.Equal(t, []int{5, 3, 0}, p.now)
+}
+
+// searchFor makes the last replica of each partition movable.
+func searchFor(t *testing.T, c Cluster, counts weights) (*replicaRules, *search) {
+	lastMoves := eachReplica(func(p Placed, i int) slot {
+		if i == len(p.Replicas)-1 {
+			return movable
+		}
+		return pinned
+	})
+	r := rulesFor(t, c, goal{slots: lastMoves, counts: counts})
+	r.items = nil
+	s := newSearch(r, counts, 1, len(r.ids))
+	for i := range r.partitions {
+		p := &r.partitions[i]
+		r.items = append(r.items, replica{draftPartition: p, position: len(p.now) - 1})
+		s.add(0, p.now[len(p.now)-1])
+	}
+	return r, s
+}
+
+func TestRacksAreSeparatedOnlyWhereThatHelps(t *testing.T) {
+	r, s := searchFor(t, Cluster{Brokers: brokersIn("aaab"), Partitions: topicOn(on{1, 2}, on{1, 4, 2}, on{4, 2})}, groupsFirst)
+	r.separateRacks(s)
+	assert.Equal(t, Assignment{partition(0): {1, 4}}, r.changes())
+}
+
+func TestBytesAreLevelledPastABrokerThatCannotGiveAnyUp(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1}, on{2}, on{2})}
+	c.Partitions[0].Bytes = 3e9
+	r, s := searchFor(t, c, noCounts)
+	r.levelBytes(s)
+	assert.Equal(t, []int64{3e9, 1e9, 1e9}, r.bytes)
+}
+
+func TestAFewBytesAreWorthACopyOnlyIfBytesAreTheGoal(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aa"), Partitions: []Placed{{Partition: partition(0), Replicas: on{1}, Bytes: 4000}}}
+	forBytes, _ := searchFor(t, c, noCounts)
+	assert.EqualValues(t, 100, forBytes.tolerance)
+	forCounts, _ := searchFor(t, c, groupsFirst)
+	assert.EqualValues(t, 64<<20, forCounts.tolerance)
+}
+
+func TestABrokerShouldNotBeTheOnlyReplicaOfMoreThanItsShare(t *testing.T) {
+	r, _ := searchFor(t, Cluster{Brokers: brokersIn("aa"), Partitions: topicOn(on{2}, on{1})}, groupsFirst)
+	assert.InDelta(t, 1.01+4, r.presence(r.items[0], 0, 1), 0.001, "a copy, and one partition above the limit")
+}
+
+func TestOnlyWhatChangesAnywayGoesFirstAndIsTradedBetweenTopics(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aa"), Partitions: topicOn(on{1})}
+	r := rulesFor(t, c, goal{slots: slotsOf(movable)})
+	leaders := leaderRules{positionRules: positionRules{items: []*draftPartition{r.items[0].draftPartition}}}
+	goesFirst := func(rules steadyRules, broker int) bool {
+		place, _ := rules.turn(0, broker)
+		return place == 0
+	}
+	assert.False(t, goesFirst(r, 0), "a replica that stays")
+	assert.False(t, goesFirst(&leaders, 0))
+	r.move(0, 0, 1)
+	assert.True(t, goesFirst(r, 1), "a copy")
+	assert.True(t, goesFirst(&leaders, 1))
+	assert.True(t, rulesFor(t, c, goal{slots: slotsOf(vacant)}).tradable(0, 0), "a replica that has to go")
+}
+
+func TestADraftIsPartialOnlyIfItPlansPartitionsThatItDrops(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aa"), Partitions: topicOn(on{1}, on{2})}
+	partial := func(anticipates bool) bool {
+		return rulesFor(t, c, goal{slots: slotsOf(movable), anticipates: anticipates}).partial
+	}
+	assert.False(t, partial(true))
+	c.Selected = only(0)
+	assert.True(t, partial(true))
+	assert.False(t, partial(false))
 }

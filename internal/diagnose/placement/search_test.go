@@ -110,6 +110,14 @@ func TestHowCountsAreLevelled(t *testing.T) {
 			weights: groupsFirst, want: []int{0, 0, 0, 1, 2},
 			items: []item{{prices: free(0)}, {prices: free(0)}, {prices: free(0)}, {at: 1, prices: free(1)}, {at: 1, prices: free(1, 2)}},
 		},
+		"of two equal brokers, the one with more in total gives": {
+			weights: groupsOnly, want: []int{0, 0, 1, 2, 1},
+			items: []item{{prices: free(0)}, {prices: free(0, 2)}, {at: 1, prices: free(1)}, {at: 1, prices: free(1, 2)}, {group: 1, at: 1, prices: free(1)}},
+		},
+		"the shortest path shares a rack": {
+			weights: groupsFirst, want: []int{0, 1, 2},
+			items: []item{{prices: free(0)}, {prices: free(0, 1, 2), risky: []int{2}}, {at: 1, prices: free(1, 2)}},
+		},
 		"totals after groups": {
 			weights: groupsFirst, want: []int{0, 1},
 			items: []item{{prices: free(0)}, {group: 1, prices: free(0, 1)}},
@@ -169,6 +177,10 @@ func TestADescentLowersThePriceAndKeepsTheCounts(t *testing.T) {
 		"no work is left":            {items: rotation, length: 3, limit: -1, want: []int{0, 1, 2}},
 		"an exchange that costs":     {items: []item{wants(0, 0, 1), {at: 1, prices: map[int]float64{1: 0, 0: 2}}}, length: 2, limit: 1000, want: []int{0, 1}},
 		"an exchange into a rack":    {items: []item{wants(0, 0, 1), {at: 1, prices: free(0, 1), risky: []int{0}}}, length: 2, limit: 1000, want: []int{0, 1}},
+		"a step back before a gain": {
+			items:  []item{{prices: map[int]float64{0: 2, 1: 0}}, {at: 1, prices: map[int]float64{1: 0, 0: 1}}},
+			length: 2, limit: 1000, want: []int{1, 0},
+		},
 		"the cheaper of two returns": {
 			items:  []item{wants(0, 0, 1), {at: 1, prices: map[int]float64{1: 0, 0: 0.5}}, {at: 1, prices: free(0, 1)}, {prices: free(0)}},
 			length: 2, limit: 1000, want: []int{1, 1, 0, 0},
@@ -183,5 +195,85 @@ func TestADescentLowersThePriceAndKeepsTheCounts(t *testing.T) {
 func TestSizesAreRoundedUpToFiveBitsOrOneMiB(t *testing.T) {
 	for bytes, want := range map[int64]int64{0: 1 << 20, 3<<20 + 1: 4 << 20, 16<<30 + 1: 17 << 30, 33 << 30: 34 << 30} {
 		assert.Equal(t, want, roundUp(bytes))
+	}
+}
+
+func TestTheNextMoveCompletesAChainOrElseIsTheCheapest(t *testing.T) {
+	// A chain has taken an item from broker 0 to broker 1, at a gain of 1.
+	chain := cost{counts: 1, price: -1}
+	to := func(prices map[int]float64) item { return item{at: 1, prices: prices} }
+	for name, c := range map[string]struct {
+		first, second item
+		want          move
+	}{
+		"the first return is cheaper":  {first: to(map[int]float64{0: 0.2}), second: to(map[int]float64{0: 0.5}), want: move{item: 0, to: 0}},
+		"the second return is cheaper": {first: to(map[int]float64{0: 0.5}), second: to(map[int]float64{0: 0.2}), want: move{item: 1, to: 0}},
+		"a return before a detour":     {first: to(map[int]float64{0: 0.5}), second: to(map[int]float64{2: 0.1}), want: move{item: 0, to: 0}},
+		"a return after a detour":      {first: to(map[int]float64{2: 0.1}), second: to(map[int]float64{0: 0.5}), want: move{item: 1, to: 0}},
+		"no return without a gain":     {first: to(map[int]float64{0: 2}), second: to(map[int]float64{2: 3}), want: move{item: 1, to: 2}},
+		"the first detour is cheaper":  {first: to(map[int]float64{2: 2}), second: to(map[int]float64{2: 3}), want: move{item: 0, to: 2}},
+		"the second detour is cheaper": {first: to(map[int]float64{2: 3}), second: to(map[int]float64{2: 2}), want: move{item: 1, to: 2}},
+		"no detour into a shared rack": {first: item{at: 1, prices: free(2), risky: []int{2}}, second: to(map[int]float64{2: 3}), want: move{item: 1, to: 2}},
+	} {
+		s := searchOf(groupsOnly, c.first, c.second, item{at: 2})
+		got, _, found := s.nextMove([]int{0, 1}, chain, 0)
+		assert.True(t, found, name)
+		assert.Equal(t, c.want, got, name)
+	}
+}
+
+func TestRestartsFindWhatNoChainReaches(t *testing.T) {
+	exchange := []item{{prices: map[int]float64{0: 1, 1: 0}}, {at: 1, prices: map[int]float64{1: 1, 0: 0}}}
+	s := searchOf(groupsFirst, exchange...)
+	s.refine(effort{length: 1})
+	require.Equal(t, []int{0, 1}, s.at)
+	s.refine(effort{length: 1, restarts: 1000})
+	assert.Equal(t, []int{1, 0}, s.at)
+}
+
+func TestRandomMovesAddNoRisk(t *testing.T) {
+	s := searchOf(groupsFirst, item{prices: free(0, 1, 2), risky: []int{2}})
+	visited := map[int]bool{}
+	for range 50 {
+		s.perturb()
+		visited[s.at[0]] = true
+	}
+	assert.Equal(t, map[int]bool{0: true, 1: true}, visited)
+}
+
+// fixedTurns gives up items in their order, at a price of at most 1. It has the brokers on which each
+// item is tradable.
+type fixedTurns map[int][]int
+
+func (f fixedTurns) turn(item, _ int) (uint64, float64) { return uint64(item), 1 }
+func (f fixedTurns) tradable(item, broker int) bool     { return slices.Contains(f[item], broker) }
+
+func TestAPartialDraftGivesUpTheFirstItemThatIsWorthMoving(t *testing.T) {
+	s := searchOf(groupsFirst,
+		item{group: 0, prices: map[int]float64{1: 1.5}},
+		item{group: 1, prices: free(1), risky: []int{1}},
+		item{group: 2, prices: map[int]float64{1: 1}},
+		item{group: 3, prices: free(1)})
+	s.steady = fixedTurns{}
+	require.True(t, s.moveNext(&s.queues()[0], 0, anyBroker))
+	assert.Equal(t, []int{0, 0, 1, 0}, s.at)
+}
+
+func TestAPartialDraftExchangesOnlyTradableItemsBetweenGroups(t *testing.T) {
+	both := []int{0, 1}
+	for name, c := range map[string]struct {
+		secondGroup int
+		tradable    fixedTurns
+		exchanged   bool
+	}{
+		"within a group":        {exchanged: true},
+		"both are tradable":     {secondGroup: 1, tradable: fixedTurns{0: both, 1: both}, exchanged: true},
+		"not where it is":       {secondGroup: 1, tradable: fixedTurns{0: both, 1: {0}}},
+		"not where it would be": {secondGroup: 1, tradable: fixedTurns{0: both, 1: {1}}},
+	} {
+		s := searchOf(totalsFirst, item{prices: map[int]float64{0: 1, 1: 0}}, item{group: c.secondGroup, at: 1, prices: map[int]float64{1: 1, 0: 0}})
+		s.steady = c.tradable
+		s.descend(2, 0, 1000)
+		assert.Equal(t, c.exchanged, s.at[0] == 1, name)
 	}
 }
