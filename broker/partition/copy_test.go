@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/vfs"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/mirrors"
 )
@@ -288,4 +290,83 @@ func TestACopyDropsOnlyAnEpochWithoutRecords(t *testing.T) {
 
 func TestAGapOfAnotherPartitionProtectsNothing(t *testing.T) {
 	require.Zero(t, lossReportedUntil(&LeaderAndISRPartition{Mirror: &mirrors.Topic{Gaps: []mirrors.Gap{{Partition: 1, Time: 5}}}}))
+}
+
+func TestOnlyTheLeaderOfACopyMakesUpForMissingEpochs(t *testing.T) {
+	w := newCopyWorld(t, 6)
+	w.sendMirrored(following(), copyEpoch, 2, 2)
+	assert.EqualValues(t, None, w.replica().copiedIn(), "a follower")
+	w.sendMirrored(nil, copyEpoch+1, 1, 1)
+	assert.EqualValues(t, None, w.replica().copiedIn(), "no copy")
+}
+
+func TestAFetchOnAnOlderConnectionCountsIfNoneWasRefused(t *testing.T) {
+	w := newCopyWorld(t, 6)
+	w.sendMirrored(following(), copyEpoch, 1, 1, 2)
+	at6 := &FetchPartition{FetchOffset: 6}
+	w.replica().isLateFetch(&FetchRequest{ReplicaID: 2, Connection: 5}, at6, false)
+	require.False(t, w.replica().isLateFetch(&FetchRequest{ReplicaID: 2, Connection: 4}, at6, false))
+}
+
+func TestACopyThatMovesItsEmptyLogWakesConsumers(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.sendMirrored(following(), copyEpoch, 1, 1, 2)
+	waiting := w.fetchAt(ConsumerReplica, 0)
+	require.NoError(t, w.m.MirroredLeader(topicA).StartAt(9))
+	require.ErrorIs(t, responseNow(t, waiting).Err, kerr.OffsetOutOfRange)
+}
+
+func TestNoInvariantIsCheckedWhileACopyMovesItsOffsets(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.sendMirrored(following(), copyEpoch, 1, 1)
+	for _, restarts := range []bool{true, false} {
+		require.NoError(t, w.m.MirroredLeader(topicA).change(restarts, func() error {
+			assert.Equal(t, restarts, w.replica().state.restarting)
+			return nil
+		}))
+		assert.False(t, w.replica().state.restarting)
+	}
+}
+
+func TestAMirrorDoesNotWriteToALogThatWasMoved(t *testing.T) {
+	w := newCopyWorld(t, 6)
+	w.sendMirrored(following(), copyEpoch, 1, 1)
+	leader := w.m.MirroredLeader(topicA)
+	require.NoError(t, w.moveTo("/b"))
+	w.finishMove()
+	require.ErrorIs(t, leader.Append(stored{offset: 6, epoch: 4}.batch()), ErrStale)
+}
+
+func TestAFollowerDoesNotRestartIfItCannotKeepItsRecords(t *testing.T) {
+	w := newCopyWorld(t, 6)
+	w.sendMirrored(following(mirrors.Realignment{End: 6, To: 9}), copyEpoch, 2, 2)
+	w.disk.Inject(func(o vfs.Op) error {
+		if strings.Contains(o.Name, commitlog.QuarantineDir) {
+			return errDiskFailure
+		}
+		return nil
+	})
+	_, err := w.replica().TruncateFully(copyEpoch, 9)
+	require.Error(t, err)
+	require.EqualValues(t, 6, w.log().EndOffset())
+}
+
+func TestALateFetchFromBeyondTheEndOfACopyCommitsNothing(t *testing.T) {
+	for _, lastEpoch := range []int32{None, 0} { // the leader responds with an error, or with a diverging epoch
+		w := newDrivenWorld(t)
+		w.store(1, stored{}.batch())
+		w.sendMirrored(following(), copyEpoch, 1, 1, 2)
+		fetch := func(connection uint64) {
+			w.fetchImmediately(func(r *FetchRequest) {
+				r.ReplicaID = 2
+				r.Connection = connection
+				r.Partitions[0].FetchOffset = 2
+				r.Partitions[0].LastFetchedEpoch = lastEpoch
+			})
+		}
+		fetch(5)
+		require.NoError(t, w.m.MirroredLeader(topicA).Append(stored{offset: 1}.batch()))
+		fetch(4)
+		require.EqualValues(t, 1, w.log().HighWatermark())
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/engine/logends"
 	"barnabas/internal/extension/logreport"
 )
 
@@ -212,4 +213,54 @@ func TestADoubtEndsOnlyIfTheReplicaHasTakenItsRole(t *testing.T) {
 		d.dropAccepted([]transition{c.change})
 		assert.Equal(t, c.ends, len(d.byPartition) == 0, name)
 	}
+}
+
+// logEndsOf returns what a process of generation 5 leaves of some logs of topic a, which end at 10.
+func logEndsOf(partitions ...int32) *logends.Previous {
+	memory := &logends.Heap{}
+	table := logends.New(memory)
+	table.Reset()
+	table.SetGeneration(5)
+	for _, partition := range partitions {
+		table.Track("a", partition, 10)
+	}
+	return logends.New(memory).Previous()
+}
+
+func TestTheLogEndsOfAKilledProcessDecideTheDoubts(t *testing.T) {
+	for name, c := range map[string]struct {
+		log        foundLog
+		clean      bool
+		generation int64 // in ZooKeeper
+		want       logreport.Doubt
+		lostWrites bool
+	}{
+		"it ends where it did": {log: foundLog{end: 10}, generation: 5},
+		"a torn write beyond":  {log: foundLog{end: 10, recovery: commitlog.Recovery{Truncated: 7}}, generation: 5},
+		"it is shorter":        {log: foundLog{end: 9}, generation: 5, want: logreport.Shortened, lostWrites: true},
+		"an older copy":        {log: foundLog{end: 10}, generation: 6, want: logreport.Outdated},
+		"a shorter older copy": {log: foundLog{end: 9}, generation: 6, want: logreport.Suspect},
+		"after a clean stop":   {log: foundLog{end: 9}, clean: true, generation: 5},
+	} {
+		c.log.tp = topicA
+		dirs := []commitlog.DirAtStart{{Clean: c.clean, State: commitlog.ReplicaState{Generation: 5}}}
+		d := doubtsAtStart(dirs, []foundLog{c.log}, Recorded{Generation: c.generation, LogEnds: logEndsOf(0)})
+		assert.Equal(t, c.want, d.byPartition[topicA], name)
+		assert.Equal(t, c.lostWrites, d.lostWrites, name)
+	}
+}
+
+func TestOneKnownLogEndShowsThatTheHostKeptItsMemory(t *testing.T) {
+	logs := []foundLog{{tp: topicA, end: 10}, {tp: commitlog.TopicPartition{Topic: "a", Partition: 1}}}
+	d := doubtsAtStart([]commitlog.DirAtStart{{State: commitlog.ReplicaState{Generation: 5}}}, logs, Recorded{Generation: 5, LogEnds: logEndsOf(0)})
+	assert.True(t, d.lostWrites)
+	assert.False(t, d.lostMemory)
+}
+
+func TestEachReplicaThatMayResumeIsRemembered(t *testing.T) {
+	d := lossDoubts{lostWrites: true}
+	for partition := range int32(2) {
+		d.reviewResumption(1, 2, &LeaderAndISRPartition{Topic: "a", Partition: partition, Leader: 1, ISR: everyReplica})
+	}
+	require.Len(t, d.resuming, 2)
 }

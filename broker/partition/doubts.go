@@ -134,9 +134,6 @@ func flushRecordsIn(dirs []commitlog.DirAtStart) (flushed map[commitlog.TopicPar
 // setFlushed adds or revokes a replica's flush record.
 func (d *lossDoubts) setFlushed(tp commitlog.TopicPartition, flushed bool) {
 	if _, recorded := d.flushed[tp]; recorded || flushed {
-		if d.flushed == nil {
-			d.flushed = map[commitlog.TopicPartition]bool{}
-		}
 		d.flushed[tp] = flushed
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/commitlog"
+	"barnabas/broker/vfs"
 	"barnabas/integration/purecore"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/extension/logreport"
@@ -268,4 +270,97 @@ func TestAnEmptyLogWithARaisedStartOffsetReportsNothingAsCommitted(t *testing.T)
 	require.EqualValues(t, 0, l.End)
 	require.Zero(t, l.HighWatermark)
 	require.Zero(t, l.Committed)
+}
+
+func TestAStartWarnsOfMissingLogsAndOlderDirectories(t *testing.T) {
+	warnings := func(generation int64, whileStopped func(*drivenWorld)) string {
+		w := newDrivenWorld(t)
+		w.store(3, stored{records: 3}.batch())
+		w.m.NextGeneration()
+		w.restartAfter(func() { whileStopped(w) })
+		SaveDoubts(w.logs, Recorded{Generation: generation}, w.m.cfg.Log)
+		return w.logged.String()
+	}
+	require.Empty(t, warnings(1, func(*drivenWorld) {}))
+	require.Contains(t, warnings(2, func(*drivenWorld) {}), "it has generation 1, and ZooKeeper has 2")
+	require.Contains(t, warnings(1, func(w *drivenWorld) { require.NoError(t, w.disk.Rename("/a/a-0", "/elsewhere")) }),
+		"The checkpoints list 1 partition without a directory: a-0")
+	require.Empty(t, warnings(1, func(w *drivenWorld) { require.NoError(t, w.disk.Rename("/a/a-0", "/b/a-0")) }), "it was moved by hand")
+}
+
+func TestARequestWritesTheDoubtsOnlyUntilTheyAreStored(t *testing.T) {
+	w := newDrivenWorld(t)
+	raise := func(d *lossDoubts) { d.raise(topicA, logreport.Suspect) }
+	w.m.updateAndSaveDoubts(raise)
+	require.False(t, w.m.doubtState.doubts.unsaved)
+	written := w.disk.Ops()
+	w.m.updateAndSaveDoubts(raise)
+	require.Equal(t, written, w.disk.Ops(), "a stalled disk would hold up every request")
+
+	w.disk.Inject(func(vfs.Op) error { return errDiskFailure })
+	w.m.updateAndSaveDoubts(func(d *lossDoubts) { d.drop(topicA) })
+	require.True(t, w.m.doubtState.doubts.unsaved)
+}
+
+func TestARequestForOtherPartitionsEndsADoubtOnlyIfItsLogCannotExist(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*drivenWorld)
+		stays   bool
+	}{
+		"no log":                 {prepare: func(*drivenWorld) {}},
+		"a log":                  {prepare: func(w *drivenWorld) { w.store(0) }, stays: true},
+		"the replica is offline": {prepare: func(w *drivenWorld) { w.m.setLocked(topicA, nil) }, stays: true},
+		"a directory is offline": {stays: true, prepare: func(w *drivenWorld) {
+			other, err := w.logs.GetOrCreate(commitlog.TopicPartition{Topic: "other"}, commitlog.TopicID{}, false)
+			require.NoError(t, err)
+			w.failDir(other)
+		}},
+	} {
+		w := newDrivenWorld(t)
+		c.prepare(w)
+		w.m.doubtState.doubts.raise(topicA, logreport.Suspect)
+		w.apply()
+		require.Equal(t, c.stays, len(w.m.doubtState.doubts.byPartition) == 1, name)
+	}
+}
+
+func TestAReplicaThatMayReturnShorterIsComparedWithTheOtherISRMembers(t *testing.T) {
+	for name, c := range map[string]struct {
+		endBefore int64
+		leader    int32
+		isr       []int32
+		want      logreport.Doubt
+	}{
+		"shorter":         {endBefore: 7, leader: None, isr: []int32{1, 2}, want: logreport.Unverified},
+		"as long":         {endBefore: 6, leader: None, isr: []int32{1, 2}},
+		"the last member": {endBefore: 7, leader: None, isr: []int32{1}},
+		"another leads":   {endBefore: 7, leader: 2, isr: []int32{1, 2}},
+	} {
+		w := newCopyWorld(t, 6)
+		w.epoch = 4
+		w.m.setLocked(topicA, nil)
+		w.m.mu.offline[topicA] = offlineReplica{recovered: true, endOffset: c.endBefore}
+		w.send(comparesLogs, w.state(c.leader, c.isr...))
+		require.Equal(t, c.want, w.m.doubtState.doubts.byPartition[topicA], name)
+	}
+}
+
+func TestOnlyAnUnverifiedLogIsReportedAsFromTheSameBoot(t *testing.T) {
+	for name, c := range map[string]struct {
+		doubt          logreport.Doubt
+		sameBoot, want bool
+	}{
+		"the same boot": {doubt: logreport.Unverified, sameBoot: true, want: true},
+		"a reboot":      {doubt: logreport.Unverified},
+		"a suspect log": {doubt: logreport.Suspect, sameBoot: true},
+	} {
+		ends := logends.New(&logends.Heap{})
+		if c.sameBoot {
+			ends.NoteSameBoot()
+		}
+		w := newDrivenWorld(t, func(cfg *Config) { cfg.LogEnds = ends })
+		w.store(0)
+		w.m.doubtState.doubts.raise(topicA, c.doubt)
+		require.Equal(t, c.want, w.send(comparesLogs, w.state(None, 1, 2)).Log.SameBoot, name)
+	}
 }

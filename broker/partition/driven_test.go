@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 	"syscall"
@@ -27,6 +28,9 @@ type drivenWorld struct {
 	options []func(*Config)
 	now     time.Time
 
+	// These run once, during the next flush or read of a segment.
+	duringFlush, duringRead func()
+
 	holdsISRChanges bool
 	held            []heldChange
 
@@ -47,10 +51,54 @@ type notedOffset struct{ from, end int64 }
 
 func newDrivenWorld(t *testing.T, options ...func(*Config)) *drivenWorld {
 	w := &drivenWorld{disk: vfs.NewCrashFS(), options: options, now: time.Unix(1000, 0), moving: map[commitlog.TopicPartition]bool{}}
-	w.world = newWorldOn(t, w.disk, "/a", "/b")
+	w.world = openWorld(&world{t: t, fs: hookedFS{w.disk, w}, dir: "/a", extraDirs: []string{"/b"}, openLogs: openDrivenLogs})
 	require.NoError(t, w.logs.PreferDir(topicA, "/a"))
 	w.drive()
 	return w
+}
+
+func openDrivenLogs(cfg commitlog.ManagerConfig) (*commitlog.Manager, error) {
+	logs, err := commitlog.OpenDriven(cfg, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return logs.Manager, nil
+}
+
+// hookedFS runs the hooks of a drivenWorld.
+type hookedFS struct {
+	vfs.FS
+	w *drivenWorld
+}
+
+type hookedSegment struct {
+	vfs.File
+	w *drivenWorld
+}
+
+func (h hookedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := h.FS.OpenFile(name, flag, perm)
+	if err != nil || !strings.HasSuffix(name, ".log") {
+		return f, err
+	}
+	return hookedSegment{f, h.w}, nil
+}
+
+func (s hookedSegment) Sync() error {
+	runOnce(&s.w.duringFlush)
+	return s.File.Sync()
+}
+
+func (s hookedSegment) ReadAt(p []byte, off int64) (int, error) {
+	runOnce(&s.w.duringRead)
+	return s.File.ReadAt(p, off)
+}
+
+func runOnce(hook *func()) {
+	if run := *hook; run != nil {
+		*hook = nil
+		run()
+	}
 }
 
 func withFlush(policy FlushPolicy) func(*Config) { return func(c *Config) { c.Flush = policy } }

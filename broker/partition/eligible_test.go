@@ -106,8 +106,11 @@ func TestALimitIsRequestedOnlyFromAControllerThatTakesIt(t *testing.T) {
 
 func TestALimitFollowsTheControllerTheLogStartAndTheConfig(t *testing.T) {
 	w := newWorldBelowMinISR(t, takesLimits)
+	w.forgetCalls()
 	w.acceptHeld()
 	require.Empty(t, w.held)
+	require.Empty(t, w.noted, "no record depends on a new limit")
+	require.False(t, w.hasLogged("ISR updated"))
 
 	w.m.ApplyLeaderAndISR(LeaderAndISR{ControllerEpoch: 2, BrokerEpoch: 100, TakesLimits: true})
 	require.EqualValues(t, 2, w.acceptHeld().Limit.Controller)
@@ -190,4 +193,13 @@ func TestAWithdrawnLimitIsGone(t *testing.T) {
 	l.confirm(2)
 	require.False(t, l.isBeyondLimit(11))
 	require.NotNil(t, l.review(2), "only the removal of a limit has a backoff")
+}
+
+func TestFollowersThatFetchedDuringTheRequestForALimitJoinOneAtATime(t *testing.T) {
+	l := newLimitedLeader(t)
+	l.setBrokers(map[int32]BrokerInfo{2: {}, 3: {}})
+	for _, id := range []int32{2, 3} {
+		l.recordFollowerFetch(l.now, id, l.end, 0, None, l.end, 2)
+	}
+	require.Equal(t, []int32{1, 2}, ids(l.confirm(2).change))
 }

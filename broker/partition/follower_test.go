@@ -182,3 +182,47 @@ func TestAFollowerWithABrokenInvariantGoesOffline(t *testing.T) {
 	require.ErrorIs(t, w.stop(StopReplica{LeaderEpoch: w.epoch, Delete: true}), kerr.KafkaStorageError)
 	require.NotNil(t, w.log(), "its log is kept")
 }
+
+func TestAFollowerRestartsAtABatchAcrossItsEndIfTheLeaderHasNoneOfItsRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		fetched stored
+		refused bool
+		want    offsets
+	}{
+		"across its end":       {fetched: stored{offset: 4, records: 4}, want: offsets{start: 6, committed: 8, end: 8}},
+		"up to its end offset": {fetched: stored{offset: 4, records: 3}, want: offsets{start: 6, committed: 7, end: 7}},
+		"below its end":        {fetched: stored{offset: 4, records: 2}, refused: true, want: offsets{committed: 6, end: 6}},
+		"at its end":           {fetched: stored{offset: 6}, want: offsets{start: 6, committed: 7, end: 7}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newCopyWorld(t, 6)
+			w.sendMirrored(nil, 5, 2, 2)
+			c.fetched.epoch = 5
+			_, err := w.replica().AppendFetched(Fetched{LeaderEpoch: 5, Offset: 6, LogStartOffset: 6, HighWatermark: 8, Records: c.fetched.batch()})
+			assert.Equal(t, c.refused, err != nil)
+			assert.Equal(t, c.want, w.offsets())
+		})
+	}
+}
+
+func TestAFollowerWithoutEpochsSendsNone(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.follow(everyReplica)
+	state, err := w.replica().FollowerState(w.epoch)
+	require.NoError(t, err)
+	require.Equal(t, FollowerState{LatestEpoch: None}, state)
+}
+
+func TestAFollowerWhoseLostRecordsEndInsideABatchFetchesTheWholeBatch(t *testing.T) {
+	for base, accepted := range map[int64]bool{3: true, 2: false} {
+		w := newDrivenWorld(t)
+		require.NoError(t, w.store(3, stored{epoch: 1, records: 3}.batch()).Roll())
+		require.NoError(t, w.store(5, stored{offset: 3, epoch: 1, records: 2}.batch()).Roll())
+		w.restartAfter(func() { require.NoError(t, w.disk.Remove(segmentOfA(3))) })
+		require.NoError(t, w.log().Contain())
+		w.sendMirrored(nil, 2, 2, 2)
+		_, err := w.replica().AppendFetched(Fetched{LeaderEpoch: 2, Offset: 5, Records: stored{offset: base, epoch: 1, records: 4}.batch()})
+		assert.Equal(t, accepted, err == nil, "a batch from offset %d", base)
+		assert.Equal(t, accepted, len(w.log().Damage()) == 0)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,10 +38,7 @@ func TestH46AFullLeaderResignsOnlyForAFollowerWithSpaceAndAllRecords(t *testing.
 	require.ErrorIs(t, w.produceAndWait(1, batch(5, 100)).Err, kerr.KafkaStorageError)
 	require.Equal(t, map[int32][]commitlog.TopicPartition{2: {topicA}, 3: {topicA}}, w.m.FullLeaders())
 	p := w.m.lookup(topicA)
-	thirdHasSpace := map[int32]diskspace.Peer{3: diskspace.PeerOf(&kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{{
-		Topics: []kmsg.DescribeLogDirsResponseDirTopic{{Topic: "a", Partitions: make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 1)}},
-	}}})}
-
+	thirdHasSpace := map[int32]diskspace.Peer{3: withSpace()}
 	w.m.ResignFullLeaders(thirdHasSpace)
 	require.Equal(t, all, p.Status().ISR, "broker 3 lacks records that were acknowledged")
 	w.fetchAsFollower(2, 5)
@@ -111,4 +109,91 @@ func TestH46AMoveWaitsUntilTheWholeLogFitsItsTarget(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Equal(t, "/b", p.Log().ParentDir())
+}
+
+// fillDisk makes /a refuse the records of producers, and leaves space for replication.
+func (w *drivenWorld) fillDisk() { w.leaveFree(90 << 20) }
+
+// withSpace is the response of a broker that has space for a-0.
+func withSpace() diskspace.Peer {
+	return diskspace.PeerOf(&kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{{
+		Topics: []kmsg.DescribeLogDirsResponseDirTopic{{Topic: "a", Partitions: make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 1)}},
+	}}})
+}
+
+func TestH46ACoordinatorStillWritesToAFullDisk(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.fillDisk()
+	require.ErrorIs(t, w.produceAndWait(1, batch(1, 10)).Err, diskspace.ErrFull)
+	require.NoError(t, responseNow(t, w.produceWith(func(r *ProduceRequest) { r.Origin = commitlog.Coordinator })).Err)
+}
+
+func TestH46AllLeadersOfADiskThatFillsLookForASuccessorButLaterOnesOnlyAfterAWrite(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, []int32{1, 2})
+	w.fillDisk()
+	looking := map[int32][]commitlog.TopicPartition{2: {topicA}}
+	for range 2 {
+		require.Equal(t, looking, w.m.FullLeaders())
+	}
+	w.follow(everyReplica)
+	require.Empty(t, w.m.FullLeaders())
+	w.lead(everyReplica, []int32{1, 2})
+	require.Empty(t, w.m.FullLeaders())
+	require.Error(t, w.produceAndWait(1, batch(1, 10)).Err)
+	require.Equal(t, looking, w.m.FullLeaders())
+	w.leaveFree(1 << 30)
+	require.Empty(t, w.m.FullLeaders())
+}
+
+func TestH46WhichFullLeadersDoNotResign(t *testing.T) {
+	resigns := func(meanwhile func(*drivenWorld)) bool {
+		w := newDrivenWorld(t)
+		w.lead(everyReplica, []int32{1, 2})
+		w.fetchAsFollower(2, 0)
+		w.fillDisk()
+		w.m.FullLeaders()
+		meanwhile(w)
+		w.forgetCalls()
+		w.m.ResignFullLeaders(map[int32]diskspace.Peer{2: withSpace()})
+		if w.requests > 0 {
+			assert.Equal(t, []Role{{TP: topicA, LeaderEpoch: 1, Stopped: true}}, w.roles)
+		}
+		return w.requests > 0
+	}
+	require.True(t, resigns(func(*drivenWorld) {}))
+	for name, meanwhile := range map[string]func(*drivenWorld){
+		"space was freed":       func(w *drivenWorld) { w.leaveFree(1 << 30) },
+		"the broker stops":      func(w *drivenWorld) { w.m.BeginShutdown() },
+		"the broker has closed": func(w *drivenWorld) { w.m.Close() },
+		"it is offline":         func(w *drivenWorld) { w.m.markOffline(w.replica()) },
+		"its directory failed": func(w *drivenWorld) {
+			w.failWrites("/a", errDiskFailure)
+			require.Error(t, w.log().TruncateFullyAndStartAt(5, None))
+		},
+		"a role change hangs": func(w *drivenWorld) {
+			w.hangRoleChanges()
+			w.lead(everyReplica, []int32{1, 2})
+		},
+	} {
+		assert.False(t, resigns(meanwhile), name)
+	}
+}
+
+func TestH46WhichFullFollowersStayInTheISR(t *testing.T) {
+	leaves := func(leadersHighWatermark int64, meanwhile func(*drivenWorld)) bool {
+		w := newDrivenWorld(t)
+		w.follow(everyReplica)
+		w.leaveFree(70 << 20)
+		_, err := w.replica().AppendFetched(Fetched{LeaderEpoch: w.epoch, Records: batch(5, 100), HighWatermark: leadersHighWatermark})
+		require.ErrorIs(t, err, diskspace.ErrFull)
+		meanwhile(w)
+		w.driven.ReviewISRs()
+		return w.replica() == nil
+	}
+	assert.True(t, leaves(0, func(*drivenWorld) {}))
+	assert.False(t, leaves(5, func(*drivenWorld) {}), "the leader does not wait for it")
+	assert.False(t, leaves(0, func(w *drivenWorld) { w.lead(everyReplica, everyReplica) }), "it leads by now")
+	assert.False(t, leaves(0, func(w *drivenWorld) { w.m.BeginShutdown() }), "the broker stops")
 }

@@ -79,6 +79,7 @@ type world struct {
 	extraDirs []string // additional log directories
 	config    commitlog.Config
 	flush     FlushPolicy
+	openLogs  func(commitlog.ManagerConfig) (*commitlog.Manager, error)
 	logs      *commitlog.Manager
 	m         *Manager
 	isr       *acceptingChanger
@@ -92,14 +93,20 @@ func newWorld(t testing.TB) *world {
 }
 
 func newWorldOn(t testing.TB, fs vfs.FS, dir string, extraDirs ...string) *world {
-	w := &world{t: t, fs: fs, dir: dir, extraDirs: extraDirs, config: commitlog.DefaultConfig(), isr: &acceptingChanger{}, fetchers: &recordingFetchers{}}
+	return openWorld(&world{t: t, fs: fs, dir: dir, extraDirs: extraDirs, openLogs: commitlog.Open})
+}
+
+func openWorld(w *world) *world {
+	w.config = commitlog.DefaultConfig()
+	w.isr = &acceptingChanger{}
+	w.fetchers = &recordingFetchers{}
 	w.open()
-	t.Cleanup(w.close)
+	w.t.Cleanup(w.close)
 	return w
 }
 
 func (w *world) open() {
-	logs, err := commitlog.Open(commitlog.ManagerConfig{
+	logs, err := w.openLogs(commitlog.ManagerConfig{
 		Dirs: append([]string{w.dir}, w.extraDirs...), FS: w.fs, Default: w.config,
 		TopicConfig: func(string) commitlog.Config { return w.config },
 		Now:         time.Now, Log: quiet(),

@@ -108,7 +108,7 @@ func (c *core) propose(want []int32, adds int32) *ISRChange {
 	members := make([]ISRMember, len(want))
 	for i, id := range want {
 		members[i] = ISRMember{ID: id, BrokerEpoch: c.liveBrokerEpoch(id)}
-		if j := findRemote(c.remotes, id); j >= 0 && id != c.self {
+		if j := findRemote(c.remotes, id); j >= 0 {
 			members[i].BrokerEpoch = c.remotes[j].brokerEpoch
 		}
 	}

@@ -444,3 +444,44 @@ func TestTheLogSaysWhyAnISRChanges(t *testing.T) {
 	limited := newLimitedLeader(t)
 	assert.Empty(t, limited.describeChange(limited.lastSerial), "a change of the commit limit")
 }
+
+func TestTheRulesForRejectionsAndRestartsApplyToTheFirstFollowerToo(t *testing.T) {
+	w := newLeaderWorld(t, []int32{1}, 10, 10)
+	w.respond(w.fetch(2, 10).change, kerr.IneligibleReplica)
+	require.True(t, w.append(1), "the high watermark does not wait for it")
+
+	w = newLeaderWorld(t, []int32{1}, 10, 10)
+	expansion := w.fetch(2, 10).change
+	w.c.setBrokers(map[int32]BrokerInfo{1: {Epoch: 10}, 2: {Epoch: 21}})
+	require.Equal(t, []int32{1}, ids(w.commit(expansion).change))
+}
+
+func TestARejectedWithdrawalIsNotWithdrawn(t *testing.T) {
+	w, withdrawal := rejectAfterALostResponse(t)
+	w.respond(withdrawal, errors.New("connection lost"))
+	require.Equal(t, actions{highWatermark: true}, w.respond(withdrawal, kerr.IneligibleReplica))
+}
+
+func TestARestartedFollowerOutsideTheISRStillReleasesTheHighWatermark(t *testing.T) {
+	w := newLeaderWorld(t, []int32{1}, 10, 10)
+	w.c.noExpandUntil = w.now.Add(time.Hour)
+	w.fetch(3, 10)
+	require.False(t, w.append(5), "it is about to join")
+	require.True(t, w.c.recordFollowerFetch(w.now, 3, at(4), 0, 31, at(w.end), 1).highWatermark)
+}
+
+func TestAFetchCatchesUpWithThePreviousOneOnlyIfItsLogEndIsKnown(t *testing.T) {
+	w := newLeaderWorld(t, everyReplica, 10, 0)
+	elected := w.now
+	w.now = w.now.Add(time.Second)
+	w.fetch(3, 0)
+	w.restartBroker3()
+	w.fetch(3, 0)
+	require.Equal(t, elected, w.remote(3).caughtUp)
+}
+
+func TestTheLowWatermarkIsTheSmallestLogStart(t *testing.T) {
+	leader := core{brokers: map[int32]BrokerInfo{2: {}, 3: {}}, remotes: []remoteReplica{{id: 2, logStart: 4}, {id: 3, logStart: 7}}}
+	assert.EqualValues(t, 4, leader.lowWatermark(5))
+	assert.EqualValues(t, 3, leader.lowWatermark(3))
+}

@@ -418,3 +418,83 @@ func TestAFutureLogThatIsAllThatIsLeftIsKept(t *testing.T) {
 		require.Len(t, w.dirsWithSuffix("-stray"), 1, name)
 	}
 }
+
+func TestWhenALogWithAnotherTopicIDIsRenamedAsStray(t *testing.T) {
+	for name, c := range map[string]struct {
+		records         int
+		isr             []int32
+		leaderEpoch     int32
+		controllerEpoch int32
+		stray           bool
+	}{
+		"the ISR relies on its records": {records: 3, isr: []int32{1, 2}, leaderEpoch: 4, controllerEpoch: 2},
+		"the same controller":           {records: 3, isr: []int32{2}, leaderEpoch: 4, controllerEpoch: 1},
+		"outside the ISR":               {records: 3, isr: []int32{2}, leaderEpoch: 4, controllerEpoch: 2, stray: true},
+		"no records":                    {isr: []int32{1, 2}, leaderEpoch: 4, controllerEpoch: 2, stray: true},
+		"records of a later epoch":      {records: 3, isr: []int32{1, 2}, leaderEpoch: 3, controllerEpoch: 2, stray: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newDrivenWorld(t)
+			if c.records > 0 {
+				w.store(0, stored{epoch: 4, records: c.records}.batch())
+			}
+			w.sendMirrored(nil, 4, 2, 2)
+			o := w.state(2, c.isr...)
+			o.TopicID = commitlog.TopicID{2}
+			o.LeaderEpoch = c.leaderEpoch
+			err := w.send(LeaderAndISR{ControllerEpoch: c.controllerEpoch}, o).Err
+			require.Equal(t, c.stray, err == nil)
+			require.Equal(t, c.stray, w.log().TopicID() == o.TopicID)
+		})
+	}
+}
+
+func TestWhichChangesOfTheTopicIDNeedNoNewLeaderEpoch(t *testing.T) {
+	none, id := commitlog.TopicID{}, commitlog.TopicID{1}
+	for name, c := range map[string]struct {
+		before, after       commitlog.TopicID
+		leader, epochBehind int32
+		accepted, refetches bool
+	}{
+		"a follower gets an id": {before: none, after: id, leader: 2, accepted: true, refetches: true},
+		"a follower loses it":   {before: id, after: none, leader: 2, accepted: true, refetches: true},
+		"a leader gets an id":   {before: none, after: id, leader: 1, accepted: true},
+		"a leader loses it":     {before: id, after: none, leader: 1},
+		"still none":            {before: none, after: none, leader: 2},
+		"still the same":        {before: id, after: id, leader: 2},
+		"in an older epoch":     {before: none, after: id, leader: 2, epochBehind: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newDrivenWorld(t)
+			o := w.state(c.leader, 1, 2)
+			o.TopicID = c.before
+			require.NoError(t, w.apply(o)[0].Err)
+			w.forgetCalls()
+			o.TopicID = c.after
+			o.LeaderEpoch -= c.epochBehind
+			require.Equal(t, c.accepted, w.apply(o)[0].Err == nil)
+			require.Equal(t, c.refetches, len(w.fetchers.added) == 1)
+			require.Empty(t, w.roles)
+		})
+	}
+}
+
+func TestARequestOfTheCurrentEpochChangesNoAssignmentThatTheControllerSent(t *testing.T) {
+	w := newDrivenWorld(t)
+	o := w.state(1, 1)
+	require.NoError(t, w.apply(o)[0].Err)
+	o.Replicas = []int32{1}
+	require.ErrorIs(t, w.apply(o)[0].Err, kerr.StaleControllerEpoch)
+	require.Equal(t, everyReplica, w.replica().Status().Replicas)
+}
+
+func TestAQueuedRequestDoesNotChangeAResponseThatWasSent(t *testing.T) {
+	w := newDrivenWorld(t, func(c *Config) { c.Tiered = func(string) bool { return true } }) // the role change fails
+	w.hangRoleChanges()
+	o := w.state(1, 1)
+	first, repeated := w.apply(o), w.apply(o)
+	w.hangRoleChanges() // ends those that have hung
+	require.Equal(t, 1, w.m.Counts().Offline)
+	require.NoError(t, first[0].Err)
+	require.NoError(t, repeated[0].Err)
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
 	"barnabas/internal/extension/logreport"
 )
@@ -170,4 +171,46 @@ func TestALeaderResignsBeforeItReportsItsLog(t *testing.T) {
 
 	w.lead(everyReplica, []int32{1})
 	require.NoError(t, w.produceAndWait(-1, batch(1, 10)).Err)
+}
+
+func TestALogReportOfACompactedLogEndsAtTheHighWatermark(t *testing.T) {
+	for highWatermark, want := range map[int64][]logreport.Epoch{
+		3: {{Epoch: 2, Start: 3}, {Epoch: 0}},
+		4: {{Epoch: 2, Start: 3}},
+	} {
+		w := newDrivenWorld(t)
+		w.configure(compacted)
+		log := w.store(highWatermark, stored{records: 3}.batch(), stored{offset: 3, epoch: 2}.batch())
+		require.Equal(t, want, describeLog(log, logreport.None).Epochs)
+	}
+}
+
+func TestALogReportHasNoEpochsBelowTheLogStart(t *testing.T) {
+	w := newCopyWorld(t, 6)
+	w.deleteBelow(2)
+	require.Equal(t, []logreport.Epoch{{Epoch: 4, Start: 2}}, describeLog(w.log(), logreport.None).Epochs)
+}
+
+func TestLostRecordsAreNotTruncatedIfTheyMayStillMatter(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile func(*drivenWorld)
+		end       int64
+	}{
+		"nobody has them":         {meanwhile: func(*drivenWorld) {}, end: 3},
+		"remote storage may":      {meanwhile: func(w *drivenWorld) { w.configure(func(c *commitlog.Config) { c.Tiered = true }) }, end: 5},
+		"they are committed":      {meanwhile: func(w *drivenWorld) { w.log().SetHighWatermark(4) }, end: 5},
+		"it has led all the time": {meanwhile: func(w *drivenWorld) { w.replica().leadership.Store(1) }, end: 5},
+	} {
+		w := newDrivenWorld(t)
+		require.NoError(t, w.store(3, stored{records: 3}.batch()).Roll())
+		require.NoError(t, w.store(3, stored{offset: 3, records: 2}.batch()).Roll())
+		w.restartAfter(func() { require.NoError(t, w.disk.Remove(segmentOfA(3))) })
+		require.EqualValues(t, 3, w.send(comparesLogs, w.state(None, 2)).Log.End)
+		c.meanwhile(w)
+		elected := w.state(1, 1)
+		elected.Compared = true
+		elected.ComparedAll = true
+		require.NoError(t, w.send(comparesLogs, elected).Err)
+		require.Equal(t, c.end, w.log().EndOffset(), name)
+	}
 }

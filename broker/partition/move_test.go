@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -42,6 +43,7 @@ func TestAMoveSwapsTheLogsOnceTheCopyHasCaughtUp(t *testing.T) {
 	w := newMovingWorld(t, 3)
 	waiting := w.fetchAt(ConsumerReplica, 3)
 	require.Equal(t, 4, w.finishMove())
+	require.False(t, w.hasLogged("Cannot move"))
 	require.Equal(t, "/b", w.log().ParentDir())
 	require.Equal(t, offsets{committed: 3, end: 3}, w.offsets())
 	w.write(1)
@@ -82,6 +84,8 @@ func TestAMoveIsCancelledOnlyByAnotherTarget(t *testing.T) {
 func TestTheDirectoryOfAReplicaThatDoesNotExistYetIsRemembered(t *testing.T) {
 	require.ErrorIs(t, newDrivenWorld(t).moveTo("/b"), kerr.UnknownTopicOrPartition)
 	w := newDrivenWorld(t, func(c *Config) { c.InMetadata = func(tp commitlog.TopicPartition) bool { return tp == topicA } })
+	_, err := w.m.hostedPartition(commitlog.TopicPartition{Topic: "other"})
+	require.ErrorIs(t, err, kerr.UnknownTopicOrPartition)
 	require.ErrorIs(t, w.moveTo("/b"), kerr.ReplicaNotAvailable)
 	w.follow(everyReplica)
 	require.Equal(t, "/b", w.log().ParentDir())
@@ -116,6 +120,7 @@ func TestAFailedTargetEndsOnlyTheMove(t *testing.T) {
 	assert.Empty(t, w.roles)
 	w.write(1)
 	assert.ErrorIs(t, w.moveTo("/b"), kerr.KafkaStorageError)
+	assert.True(t, w.hasLogged("Cannot move the replica to log directory /b"))
 
 	w.recoverDir("/b")
 	assert.True(t, w.moving[topicA])
@@ -144,4 +149,34 @@ func TestLogDirsShowTheLagOfAMoveAndAFullDirectory(t *testing.T) {
 	dirs = w.m.LogDirs()
 	assert.Equal(t, LogDirDescription{Path: "/a", Err: kerr.KafkaStorageError, Total: None, Usable: None, Full: true}, dirs[0])
 	assert.Equal(t, []LogDirPartition{{TP: topicA, OffsetLag: None, IsFuture: true}}, dirs[1].Partitions)
+}
+
+func TestAMoveFlushesALargeCopyBeforeItLocksTheReplica(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.configure(func(c *commitlog.Config) { c.MaxMessageBytes = 2 * unflushedAtSwap })
+	w.store(1, batch(1, unflushedAtSwap))
+	w.follow(everyReplica)
+	require.NoError(t, w.moveTo("/b"))
+	require.Equal(t, 3, w.finishMove(), "a copy, a flush and the swap")
+}
+
+func TestAFutureLogWithoutATopicIDBelongsToItsReplica(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.store(0)
+	require.NoError(t, w.logs.PreferDir(topicA, "/b"))
+	_, err := w.logs.GetOrCreate(topicA, commitlog.TopicID{}, true)
+	require.NoError(t, err)
+	w.follow(everyReplica)
+	require.True(t, w.moving[topicA])
+}
+
+func TestADirectoryThatFailedForAnotherReasonIsNotShownAsFull(t *testing.T) {
+	for cause, full := range map[syscall.Errno]bool{syscall.EDQUOT: true, syscall.EIO: false} {
+		w := newDrivenWorld(t)
+		log := w.store(0)
+		w.failWrites("/a", cause)
+		_, err := log.AppendAsFollower(stored{}.batch())
+		require.Error(t, err)
+		assert.Equal(t, full, w.m.LogDirs()[0].Full, cause)
+	}
 }

@@ -71,7 +71,7 @@ const (
 func newTwoDisks(t *testing.T, flush FlushPolicy) *twoDisks {
 	disk := &stallingFS{FS: vfs.NewCrashFS(), dir: "/stalled", resumed: make(chan struct{})}
 	w := &twoDisks{disk: disk, resume: sync.OnceFunc(func() { close(disk.resumed) }), world: &world{
-		t: t, fs: disk, dir: disk.dir, extraDirs: []string{"/healthy"}, flush: flush,
+		openLogs: commitlog.Open, t: t, fs: disk, dir: disk.dir, extraDirs: []string{"/healthy"}, flush: flush,
 		config: commitlog.DefaultConfig(), isr: &acceptingChanger{}, fetchers: &recordingFetchers{},
 	}}
 	w.open()
@@ -210,4 +210,12 @@ func TestAppendsBeyondTheBudgetWaitWhileTheDiskWorks(t *testing.T) {
 	for _, c := range all {
 		require.NoError(t, responseOf(t, c).Err)
 	}
+}
+
+func TestACoordinatorsAppendDoesNotWaitForTheBudget(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.m.perDir = map[string]*dirResources{"/a": {flusher: &w.m.flusher, appends: appendBudget{limit: 1, used: 1, stalled: true}}}
+	require.ErrorIs(t, w.produceAndWait(1, batch(1, 10)).Err, errDirStalled)
+	require.NoError(t, responseNow(t, w.produceWith(func(r *ProduceRequest) { r.Origin = commitlog.Coordinator })).Err)
 }

@@ -109,6 +109,10 @@ func TestWhichLogsNeedTheMarkersOfAPromotion(t *testing.T) {
 		"it missed the promotion": {batches: []record.Batch{open}, leaderEpoch: promotedEpoch, lacks: true},
 		"deleted records":         {batches: []record.Batch{plain, stored{offset: 1, epoch: 4}.batch()}, start: 1, topic: promoting(), leaderEpoch: promotedEpoch, lacks: true, defers: true},
 		"only the first marker":   {batches: []record.Batch{open, secondOpen, firstMarker}, topic: promoting(), leaderEpoch: promotedEpoch + 1, lacks: true},
+		"a producer of the source is left": {
+			batches: []record.Batch{open, stored{offset: 1, epoch: promotedEpoch}.batch()},
+			topic:   promoting(), leaderEpoch: promotedEpoch + 1, lacks: true,
+		},
 		"a producer of this cluster": {
 			batches: []record.Batch{plain, stored{offset: 1, epoch: promotedEpoch, producer: 9}.batch()},
 			topic:   promoting(), leaderEpoch: promotedEpoch + 1,
@@ -175,4 +179,37 @@ func TestADrillOnAnEmptyCopyLeavesItEmpty(t *testing.T) {
 	w.store(2, stored{epoch: promotedEpoch, records: 2}.batch())
 	w.sendMirrored(&mirrors.Topic{State: mirrors.Following, Discarded: mirrors.Epochs{From: promotedEpoch, To: promotedEpoch + 1}}, promotedEpoch+1, 2, 2)
 	require.Zero(t, w.offsets())
+}
+
+func TestAPromotionReportsOnlyTheTransactionsOfTheSource(t *testing.T) {
+	promotion := func(batches ...record.Batch) *mirrors.Promotion {
+		w := newDrivenWorld(t)
+		w.store(0, batches...)
+		w.sendMirrored(promoting(), promotedEpoch+1, 1, 1)
+		got, err := w.m.MirroredLeader(topicA).Promotion()
+		require.NoError(t, err)
+		return got
+	}
+	assert.Equal(t, &mirrors.Promotion{Offset: 1, Aborted: []mirrors.AbortedTxn{{ProducerID: 7}}, Replicated: true},
+		promotion(stored{epoch: 4, producer: 7, transactional: true}.batch()))
+	assert.Equal(t, &mirrors.Promotion{Replicated: true},
+		promotion(stored{epoch: promotedEpoch, producer: 7, transactional: true}.batch(), abortOf(7, 1, promotedEpoch)), "nothing was copied")
+}
+
+func TestAPromotionIsNotReplicatedWhileAMemberLacksItsMarkers(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.store(2, stored{epoch: 4}.batch(), stored{offset: 1, epoch: promotedEpoch}.batch())
+	w.sendMirrored(promoting(), promotedEpoch+1, 1, 1, 2)
+	w.fetchAsFollower(2, 1)
+	got, err := w.m.MirroredLeader(topicA).Promotion()
+	require.NoError(t, err)
+	require.False(t, got.Replicated)
+}
+
+func TestAnOldMessageFormatNeverAwaitsAProducerReset(t *testing.T) {
+	w := newDrivenWorld(t)
+	log := w.store(0)
+	require.True(t, awaitsFirstBatch(log, promotedEpoch))
+	w.configure(func(c *commitlog.Config) { c.Format = commitlog.FormatV0 })
+	require.False(t, awaitsFirstBatch(log, promotedEpoch))
 }

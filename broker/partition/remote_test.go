@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/vfs"
+	"barnabas/internal/mirrors"
 )
 
 // fakeRemote responds with what the test has set, and records the requests.
@@ -252,16 +253,17 @@ func TestListOffsetsSearchesRemoteStorageFirst(t *testing.T) {
 		want      FoundOffset
 		searches  []timeSearch
 	}{
-		"a remote record":     {timestamp: 500, remote: fakeRemote{found: FoundOffset{Timestamp: 600, Offset: 4}}, want: FoundOffset{600, 4, 1}, searches: []timeSearch{{from: 2, to: 10, timestamp: 500}}},
-		"a local record":      {timestamp: 700, remote: fakeRemote{found: none}, want: FoundOffset{1000, 10, 2}, searches: []timeSearch{{from: 2, to: 10, timestamp: 700}}},
-		"no record":           {timestamp: 1 << 60, remote: fakeRemote{found: none}, want: none, searches: []timeSearch{{from: 2, to: 10, timestamp: 1 << 60}}},
-		"a failed search":     {timestamp: 700, remote: fakeRemote{found: none, err: down}, want: none, searches: []timeSearch{{from: 2, to: 10, timestamp: 700}}},
-		"the latest tiered":   {timestamp: TimeLatestTiered, remote: fakeRemote{highest: 11}, want: FoundOffset{None, 11, 2}},
-		"tiered, uncommitted": {timestamp: TimeLatestTiered, remote: fakeRemote{highest: 12}, want: none},
-		"nothing tiered":      {timestamp: TimeLatestTiered, remote: fakeRemote{highest: None}, want: none},
-		"the next to upload":  {timestamp: timeEarliestPendingUpload, remote: fakeRemote{highest: 9}, want: FoundOffset{None, 10, 2}},
-		"missing metadata":    {timestamp: timeEarliestPendingUpload, remote: fakeRemote{highest: 8}, want: none},
-		"unreadable metadata": {timestamp: timeEarliestPendingUpload, remote: fakeRemote{highest: 9, err: down}, want: none},
+		"a remote record":      {timestamp: 500, remote: fakeRemote{found: FoundOffset{Timestamp: 600, Offset: 4}}, want: FoundOffset{600, 4, 1}, searches: []timeSearch{{from: 2, to: 10, timestamp: 500}}},
+		"offset 0 is a result": {timestamp: 500, remote: fakeRemote{found: FoundOffset{Timestamp: 600}}, want: FoundOffset{600, 0, None}, searches: []timeSearch{{from: 2, to: 10, timestamp: 500}}},
+		"a local record":       {timestamp: 700, remote: fakeRemote{found: none}, want: FoundOffset{1000, 10, 2}, searches: []timeSearch{{from: 2, to: 10, timestamp: 700}}},
+		"no record":            {timestamp: 1 << 60, remote: fakeRemote{found: none}, want: none, searches: []timeSearch{{from: 2, to: 10, timestamp: 1 << 60}}},
+		"a failed search":      {timestamp: 700, remote: fakeRemote{found: none, err: down}, want: none, searches: []timeSearch{{from: 2, to: 10, timestamp: 700}}},
+		"the latest tiered":    {timestamp: TimeLatestTiered, remote: fakeRemote{highest: 11}, want: FoundOffset{None, 11, 2}},
+		"tiered, uncommitted":  {timestamp: TimeLatestTiered, remote: fakeRemote{highest: 12}, want: none},
+		"nothing tiered":       {timestamp: TimeLatestTiered, remote: fakeRemote{highest: None}, want: none},
+		"the next to upload":   {timestamp: timeEarliestPendingUpload, remote: fakeRemote{highest: 9}, want: FoundOffset{None, 10, 2}},
+		"missing metadata":     {timestamp: timeEarliestPendingUpload, remote: fakeRemote{highest: 8}, want: none},
+		"unreadable metadata":  {timestamp: timeEarliestPendingUpload, remote: fakeRemote{highest: 9, err: down}, want: none},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTieredWorld(t)
@@ -367,4 +369,19 @@ func TestATopicThatBecomesTieredGoesOfflineOnlyWithoutTieredStorage(t *testing.T
 	w.m.StopTiered(tiered)
 	require.Equal(t, []Role{{TP: topicA, LeaderEpoch: 1, Stopped: true}}, w.roles)
 	require.Equal(t, 1, w.requests)
+}
+
+func TestALostFirstSnapshotIsRestoredFromRemoteStorage(t *testing.T) {
+	w := newTieredWorld(t)
+	w.restartAfter(func() { require.NoError(t, w.disk.Remove(fmt.Sprintf("/a/a-0/%020d.snapshot", 10))) })
+	w.follow(everyReplica)
+	w.replica().RestoreFirstSnapshot(w.log(), func(err error) { require.NoError(t, err) })
+	require.Equal(t, []LeaderTier{{Start: 2, LocalStart: 10, Epoch: 1, EpochEnd: 10}}, w.remote.leaders)
+}
+
+func TestARealignmentSaysWhichRecordsAreOnlyInRemoteStorage(t *testing.T) {
+	w := newTieredWorld(t)
+	w.sendMirrored(following(mirrors.Realignment{End: 13, Epoch: 2, To: 5}), copyEpoch, 1, 1)
+	assert.True(t, w.hasLogged("Keeping offsets 10 to 12"))
+	assert.True(t, w.hasLogged("Offsets 5 to 9, which the source may not have, are only in remote storage"))
 }

@@ -81,7 +81,7 @@ func lastRecordEpoch(log *commitlog.Log) int32 {
 // Later records depend on it, and so do those that a leader has not committed before. The caller
 // holds state.
 func (p *Partition) noteStateLocked(log *commitlog.Log, committed int64) {
-	if log == nil || p.m.cfg.OnState == nil {
+	if p.m.cfg.OnState == nil {
 		return
 	}
 	end := log.EndOffset()

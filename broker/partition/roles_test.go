@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
+	"barnabas/broker/vfs"
 	"barnabas/internal/extension/logreport"
 )
 
@@ -255,6 +256,8 @@ func TestISRChangesAreCountedLoggedAndRetried(t *testing.T) {
 	assert.Equal(t, commitlog.TopicID{1}, change.TopicID)
 	assert.True(t, w.hasLogged("Expanding ISR from 1 to 1,2"))
 	assert.True(t, w.hasLogged("ISR updated to 1,2 (was 1), partition epoch 2"))
+
+	require.False(t, w.replica().Status().InFlight)
 
 	w.fetchAsFollower(3, 0)
 	w.takeHeld().done(ISRChanged{}, kerr.IneligibleReplica)
@@ -572,6 +575,12 @@ func TestWhichReplicasTakeNoRoleFromZooKeeper(t *testing.T) {
 		"the broker stops":      func(w *drivenWorld) { w.m.BeginShutdown() },
 		"the broker has closed": func(w *drivenWorld) { w.m.Close() },
 		"its log is doubted":    func(w *drivenWorld) { w.m.LoadDoubts(Recorded{OlderZooKeeper: true}) },
+		"another topic's log": func(w *drivenWorld) {
+			o := w.state(2, 2)
+			o.TopicID = commitlog.TopicID{2}
+			o.IsNew = true
+			w.apply(o)
+		},
 		"it has had no role": func(w *drivenWorld) {
 			w.restartAfter(func() {})
 			w.apply(w.state(None, 2))
@@ -613,4 +622,66 @@ func TestWhichRequestsARoleFromZooKeeperHasOvertaken(t *testing.T) {
 	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: id, LeaderEpoch: 5}, topicA))
 	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: commitlog.TopicID{2}, LeaderEpoch: 4}, topicA))
 	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: id, IsNew: true}, topicA))
+}
+
+func TestAFlushCountsOnlyForTheLeadershipInWhichItBegan(t *testing.T) {
+	for name, meanwhile := range map[string]func(*drivenWorld){
+		"it follows": func(w *drivenWorld) { w.follow(everyReplica) },
+		"it stops":   func(w *drivenWorld) { w.replica().shutDown(kerr.KafkaStorageError) },
+		"it leads again": func(w *drivenWorld) {
+			w.replica().state.lead(w.now, new(w.state(1, 1)), w.log().EndPosition(), at(0), 0)
+		},
+	} {
+		w := newDrivenWorld(t, withFlush(FlushThinISR))
+		w.lead(everyReplica, []int32{1})
+		w.write(3)
+		w.duringFlush = func() { meanwhile(w) }
+		require.True(t, w.driven.Flush())
+		require.Nil(t, w.duringFlush)
+		assert.Zero(t, w.replica().state.durable.Offset, name)
+		assert.Zero(t, w.log().HighWatermark(), name)
+	}
+}
+
+func TestEveryLeaderThatIsAloneGetsAFlushRecord(t *testing.T) {
+	w := newDrivenWorld(t, withFlush(FlushThinISR))
+	for partition := range int32(2) {
+		o := w.state(1, 1)
+		o.Partition = partition
+		require.NoError(t, w.apply(o)[0].Err)
+	}
+	w.m.NextGeneration()
+	require.Len(t, w.m.doubtState.doubts.toReplicaState(0).Flushed, 2)
+}
+
+func TestALeaderCommitsOnlyFlushedRecordsWhileItsRevokedRecordIsOnDisk(t *testing.T) {
+	w := newDrivenWorld(t, withFlush(FlushThinISR))
+	w.lead(everyReplica, []int32{1})
+	w.m.NextGeneration()
+	w.fetchAsFollower(2, 0)
+	w.disk.Inject(func(vfs.Op) error { return errDiskFailure })
+	_, stored := w.m.NextGeneration()
+	require.False(t, stored)
+	require.True(t, w.replica().state.commitsFlushedOnly())
+}
+
+func TestAReplicaThatWentOfflineDuringItsRoleChangeTakesNoRole(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.follow(everyReplica)
+	w.hangRoleChanges()
+	w.lead(everyReplica, everyReplica)
+	w.m.markOffline(w.replica())
+	w.forgetCalls()
+	require.ErrorIs(t, w.apply(w.state(2, 2))[0].Err, kerr.KafkaStorageError)
+	require.Empty(t, w.roles)
+	require.Equal(t, 1, w.requests, "the controller has to learn of the first failure")
+}
+
+func TestARoleChangeThatEndsDoesNotCompleteOneThatStillHangs(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.hangRoleChanges()
+	w.leadAlso(1, 1)
+	w.lead(everyReplica, everyReplica)
+	require.NoError(t, w.stop(StopReplica{LeaderEpoch: w.epoch, Delete: true}))
+	require.Equal(t, []Role{{TP: topicA, Leader: true, LeaderEpoch: 2}, {TP: topicA, LeaderEpoch: 2, Stopped: true, Deleted: true}}, w.roles)
 }

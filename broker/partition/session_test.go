@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
+	"barnabas/broker/vfs"
 )
 
 // idleWorld is a fixture that leads a-0 with follower 2. It has a fake clock and one client's fetch
@@ -184,4 +186,221 @@ func TestFetchesOfAnIdlePartitionAreCounted(t *testing.T) {
 	all, topics := w.m.Traffic()
 	require.EqualValues(t, 9, all.Fetches)
 	require.EqualValues(t, 9, topics["a"].Fetches)
+}
+
+// leaderSelector is a Selector that the package does not know.
+type leaderSelector struct{}
+
+func (leaderSelector) Select(_ Reader, leader int32, _ []ReplicaView) (int32, bool) {
+	return leader, true
+}
+
+func TestAPartitionBecomesIdleOnlyIfAnotherReadWouldReturnTheSame(t *testing.T) {
+	type fetch struct {
+		replica int32
+		rack    string
+		params  FetchPartition
+	}
+	atEnd := FetchPartition{Topic: "a", TopicID: commitlog.TopicID{1}, FetchOffset: 4, CurrentLeaderEpoch: None, LastFetchedEpoch: None}
+	idles := func(f fetch, beforeSettle func(*drivenWorld, *Session, *SessionPartition)) bool {
+		w := newTransactionWorld(t)
+		var session Session
+		member := session.Add(f.params)
+		result := responseNow(t, w.fetch(func(r *FetchRequest) {
+			r.ReplicaID = f.replica
+			r.RackID = f.rack
+			r.Session, r.Partitions = session.Begin(false, nil)
+		}))
+		result.Records.Release()
+		result.Records = vfs.FileRange{} // as if a size limit had left them out
+		if beforeSettle != nil {
+			beforeSettle(w, &session, member)
+		}
+		session.Settle(member, &result)
+		return member.idle
+	}
+	consumer := fetch{replica: ConsumerReplica, params: atEnd}
+	require.True(t, idles(consumer, nil))
+	behind, logEnd := atEnd, atEnd
+	behind.FetchOffset = 3
+	logEnd.FetchOffset = 5
+	require.False(t, idles(fetch{replica: ConsumerReplica, params: behind}, nil), "records are left")
+	require.True(t, idles(fetch{replica: 3, params: logEnd}, nil), "a follower that has joined the ISR")
+	require.False(t, idles(fetch{replica: 3, params: logEnd}, func(w *drivenWorld, _ *Session, _ *SessionPartition) {
+		w.replica().state.isr = []int32{1, 2}
+	}), "a follower outside the ISR")
+
+	for name, change := range map[string]func(*drivenWorld, *Session, *SessionPartition){
+		"a new log start":     func(w *drivenWorld, _ *Session, _ *SessionPartition) { w.deleteBelow(1) },
+		"a new leader epoch":  func(w *drivenWorld, _ *Session, _ *SessionPartition) { w.lead(everyReplica, everyReplica) },
+		"another topic id":    func(_ *drivenWorld, _ *Session, p *SessionPartition) { p.params.TopicID = commitlog.TopicID{2} },
+		"an unknown selector": func(w *drivenWorld, _ *Session, _ *SessionPartition) { w.m.cfg.Selector = leaderSelector{} },
+		"a closed session":    func(_ *drivenWorld, s *Session, _ *SessionPartition) { s.Close() },
+	} {
+		require.False(t, idles(consumer, change), name)
+	}
+	require.True(t, idles(consumer, func(w *drivenWorld, _ *Session, _ *SessionPartition) { w.m.cfg.Selector = nil }), "no selector")
+	require.False(t, idles(fetch{replica: ConsumerReplica, rack: "d", params: atEnd}, func(w *drivenWorld, _ *Session, _ *SessionPartition) {
+		w.m.SetAliveBrokers(map[int32]BrokerInfo{1: {}, 2: {Rack: "d"}})
+	}), "a replica in its rack has come up")
+}
+
+func TestASessionEndsOnlyTheIdleStateOfItsOwnFollower(t *testing.T) {
+	var p Partition
+	first, second := &fetchTime{}, &fetchTime{}
+	p.state.remotes = []remoteReplica{{idleSessionFetchTime: first}, {idleSessionFetchTime: second}}
+	p.endIdle(first)
+	require.Equal(t, []remoteReplica{{}, {idleSessionFetchTime: second}}, p.state.remotes)
+}
+
+func TestAPartitionSubscribesOnce(t *testing.T) {
+	var list subscribers
+	var member SessionPartition
+	list.add(&member)
+	list.add(&member)
+	list.remove(&member)
+	require.Empty(t, list.parts)
+}
+
+func TestWhichFetchesOfAFollowerMakeAnIdleConsumerReadAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		selector         Selector
+		follower         int32
+		offset, logStart int64
+		reads            bool
+	}{
+		"nothing changes":         {selector: RackAware{}, follower: 3, offset: 1},
+		"a new high watermark":    {follower: 2, offset: 5, reads: true},
+		"a follower's end":        {follower: 3, offset: 2},
+		"its end, for a selector": {selector: RackAware{}, follower: 3, offset: 2, reads: true},
+		"its start, for one":      {selector: RackAware{}, follower: 3, offset: 1, logStart: 1, reads: true},
+	} {
+		w := newTransactionWorld(t)
+		w.m.cfg.Selector = c.selector
+		w.fetchAsFollower(3, 1)
+		var session Session
+		member := session.Add(FetchPartition{Topic: "a"})
+		member.subscribe(w.replica(), false)
+		p := w.replica()
+		p.read(w.now, &FetchRequest{ReplicaID: c.follower, ReplicaEpoch: None}, fetchClient{bound: toLogEnd, follower: true},
+			&FetchPartition{FetchOffset: c.offset, LogStartOffset: c.logStart, CurrentLeaderEpoch: None, LastFetchedEpoch: None},
+			&FetchResult{DivergingEpoch: None}, 0, false, true)
+		require.Equal(t, c.reads, member.reported, name)
+	}
+}
+
+func TestIdleConsumersOfAFollowerReadAgainWhenALeaderBecomesUnreachable(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.follow(everyReplica)
+	var session Session
+	session.Add(FetchPartition{Topic: "a"}).subscribe(w.replica(), false)
+	for _, step := range []struct {
+		unreachable []int32
+		reads       bool
+	}{
+		{unreachable: []int32{3}, reads: true},
+		{unreachable: []int32{3}},
+		{unreachable: []int32{2, 3}, reads: true},
+		{},
+	} {
+		w.m.SetUnreachable(step.unreachable)
+		require.Equal(t, step.reads, len(session.takeReported()) == 1, step.unreachable)
+	}
+}
+
+// idleSession returns a consumer's session in which a-0 is idle.
+func idleSession(t *testing.T) (*drivenWorld, *Session, *SessionPartition) {
+	w := newTransactionWorld(t)
+	session := &Session{}
+	member := session.Add(FetchPartition{Topic: "a", FetchOffset: 4, MaxBytes: 1 << 20, CurrentLeaderEpoch: None, LastFetchedEpoch: None})
+	result := responseNow(t, w.fetch(func(r *FetchRequest) { r.Session, r.Partitions = session.Begin(false, nil) }))
+	session.Settle(member, &result)
+	require.True(t, member.idle)
+	return w, session, member
+}
+
+// A replica reports no change of an ACL.
+func TestASessionReadsItsIdlePartitionsWhenAskedTo(t *testing.T) {
+	_, session, _ := idleSession(t)
+	request, toRead := session.Begin(false, nil)
+	require.Empty(t, toRead)
+	require.Equal(t, 1, request.Idle())
+	_, toRead = session.Begin(true, nil)
+	require.Len(t, toRead, 1)
+}
+
+func TestASessionListsEachPartitionOnceAndServesThoseWithRecordsLast(t *testing.T) {
+	var session Session
+	first := session.Add(FetchPartition{TopicID: commitlog.TopicID{1}})
+	session.Add(FetchPartition{Topic: "second"})
+	forgotten := session.Add(FetchPartition{Topic: "forgotten"})
+	order := func() (topics []string) {
+		_, toRead := session.Begin(true, func(commitlog.TopicID) string { return "first" })
+		for _, p := range toRead {
+			topics = append(topics, p.Topic)
+		}
+		return topics
+	}
+	session.Forget(forgotten)
+	require.Equal(t, []string{"first", "second"}, order())
+	session.Settle(first, &FetchResult{Records: vfs.FileRange{Length: 1}})
+	require.Equal(t, []string{"second", "first"}, order())
+}
+
+func TestAPartitionWhoseResultSendsTheClientElsewhereStaysActive(t *testing.T) {
+	for name, change := range map[string]func(*FetchResult){
+		"an error":            func(r *FetchResult) { r.Err = kerr.OffsetOutOfRange },
+		"a diverging epoch":   func(r *FetchResult) { r.DivergingEpoch = 0 },
+		"a preferred replica": func(r *FetchResult) { r.PreferredReadReplica = 0 },
+		"no replica":          func(r *FetchResult) { r.replica = nil },
+	} {
+		w, session, member := idleSession(t)
+		result := responseNow(t, w.fetch(func(r *FetchRequest) { r.Session, r.Partitions = session.Begin(true, nil) }))
+		change(&result)
+		session.Settle(member, &result)
+		require.False(t, member.idle, name)
+	}
+}
+
+func TestASupersededRequestDoesNotCountAsAFetch(t *testing.T) {
+	var session Session
+	superseded, _ := session.Begin(false, nil)
+	newest, _ := session.Begin(false, nil)
+	follower := sessionReader{fetchClient: fetchClient{follower: true}}
+	superseded.recordFetch(time.Unix(1, 0), follower)
+	newest.recordFetch(time.Unix(1, 0), sessionReader{})
+	require.Nil(t, session.lastFetchTime.Load())
+}
+
+func TestAWaitingFetchIgnoresPartitionsThatItDoesNotRead(t *testing.T) {
+	w, session, _ := idleSession(t)
+	waiting := w.fetch(func(r *FetchRequest) {
+		r.MaxWait = time.Minute
+		r.Session, _ = session.Begin(true, nil)
+		r.Session.idle = 1
+		r.Partitions = nil // an ACL has denied a-0
+	})
+	w.fetchAsFollower(2, 5)
+	require.Empty(t, waiting)
+}
+
+func TestAWaitingFetchSeesAChangeFromBeforeItsWait(t *testing.T) {
+	w, session, _ := idleSession(t)
+	response := w.fetch(func(r *FetchRequest) {
+		r.MaxWait = time.Minute
+		r.Session, r.Partitions = session.Begin(false, nil)
+		w.fetchAsFollower(2, 5)
+	})
+	require.EqualValues(t, 5, responseNow(t, response).HighWatermark)
+}
+
+func TestAFetchThatExpiresIncludesTheIdlePartitionsThatChanged(t *testing.T) {
+	w, session, _ := idleSession(t)
+	response := w.fetch(func(r *FetchRequest) {
+		r.MaxWait = time.Minute
+		r.Session, r.Partitions = session.Begin(false, nil)
+	})
+	w.deleteBelow(2)
+	w.m.Close()
+	require.EqualValues(t, 2, responseNow(t, response).LogStartOffset)
 }

@@ -1,6 +1,9 @@
 package partition
 
 import (
+	"io/fs"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
+	"barnabas/internal/mirrors"
 )
 
 func TestWhichEpochsStopAReplica(t *testing.T) {
@@ -164,4 +168,134 @@ func TestARequestForLeaderAndIsrIsRepeatedOnlyIfItIsStillNeeded(t *testing.T) {
 		w.driven.ReviewISRs()
 		require.Equal(t, answered, w.requests == 1)
 	}
+}
+
+func TestAReplicaWithoutALogComesBackOnlyOnceNoDirectoryIsOffline(t *testing.T) {
+	w := newDrivenWorld(t)
+	second := commitlog.TopicPartition{Topic: "a", Partition: 1}
+	missing := commitlog.TopicPartition{Topic: "a", Partition: 2}
+	require.NoError(t, w.logs.PreferDir(second, "/b"))
+	w.lead(everyReplica, everyReplica)
+	w.leadAlso(1, 1)
+	w.failDir(w.log())
+	w.failDir(w.logs.Get(second))
+	o := w.state(2, 2)
+	o.Partition = missing.Partition
+	require.ErrorIs(t, w.apply(o)[0].Err, kerr.KafkaStorageError)
+	w.recoverDir("/a")
+	require.False(t, w.m.awaitsLeaderAndISR(missing), "/b may have its log")
+	w.recoverDir("/b")
+	require.True(t, w.m.awaitsLeaderAndISR(missing))
+}
+
+func TestWhichOfflineReplicasWithoutALogHaveLostRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		offline offlineReplica
+		lost    bool
+	}{
+		"it had records":            {offline: offlineReplica{recovered: true, endOffset: 1}, lost: true},
+		"it had none":               {offline: offlineReplica{recovered: true}},
+		"its disk is still offline": {offline: offlineReplica{endOffset: 1}},
+	} {
+		w := newDrivenWorld(t)
+		w.m.mu.offline[topicA] = c.offline
+		assert.Equal(t, c.lost, w.m.lostLogWhileOffline(topicA), name)
+		assert.Equal(t, c.offline.recovered, w.m.mayReturnWithLoss(topicA), name)
+	}
+}
+
+func TestALateFailureOfADeletedReplicaLeavesItsSuccessorOnline(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.follow(everyReplica)
+	deleted := w.replica()
+	require.NoError(t, w.stop(StopReplica{LeaderEpoch: w.epoch, Delete: true}))
+	w.follow(everyReplica)
+	w.m.failInvariant(deleted, ErrStale)
+	require.NotNil(t, w.replica())
+}
+
+func TestAnOfflineLeaderChangesNoISR(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.write(1)
+	w.m.takeOffline(w.m.All())
+	w.now = w.now.Add(maxLag + 1)
+	w.driven.ReviewISRs()
+	require.Empty(t, w.isr.submitted)
+}
+
+func TestAReplicaWhoseFirstRoleChangeHangsServesNothing(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.hangRoleChanges()
+	w.follow(everyReplica)
+	require.Nil(t, w.replica().Log())
+	assert.ErrorIs(t, w.fetchImmediately(asIs)[0].Err, kerr.NotLeaderForPartition)
+	assert.Equal(t, Status{Leader: None, LeaderEpoch: None, PartitionEpoch: None}, w.replica().Status())
+	assert.False(t, w.replica().FollowerThrottled())
+	w.m.SampleArrivals()
+	w.m.SetAliveBrokers(map[int32]BrokerInfo{1: {}})
+	w.m.LogDirFailed("/a")
+	w.m.LogDirReturned("/a")
+	w.driven.FollowDirs()
+	assert.NotNil(t, w.replica())
+}
+
+func TestWhichPartitionsGetALogWhileADirectoryIsOffline(t *testing.T) {
+	for name, c := range map[string]struct {
+		hasLog, isNew bool
+		want          error
+	}{
+		"its log is online":    {hasLog: true},
+		"a new partition":      {isNew: true},
+		"its log may be there": {want: kerr.KafkaStorageError},
+	} {
+		w := newDrivenWorld(t)
+		if c.hasLog {
+			w.store(0)
+		}
+		other := commitlog.TopicPartition{Topic: "other"}
+		require.NoError(t, w.logs.PreferDir(other, "/b"))
+		log, err := w.logs.GetOrCreate(other, commitlog.TopicID{}, false)
+		require.NoError(t, err)
+		w.failDir(log)
+		o := w.state(1, 1)
+		o.IsNew = c.isNew
+		assert.ErrorIs(t, w.apply(o)[0].Err, c.want, name)
+		assert.ErrorIs(t, w.stop(StopReplica{LeaderEpoch: EpochDuringDelete, Delete: true}), c.want, "%s: a deletion must reach the log", name)
+	}
+}
+
+func TestAReassignmentKeepsTheLastCopiesThatATopicsDeletionRemoves(t *testing.T) {
+	for epoch, kept := range map[int32]bool{copyEpoch: true, EpochDuringDelete: false} {
+		w := newCopyWorld(t, 6)
+		w.sendMirrored(following(mirrors.Realignment{End: 6, Epoch: 4, To: 3}), copyEpoch, 1, 1)
+		require.NotEmpty(t, w.log().LastCopies())
+		require.NoError(t, w.stop(StopReplica{LeaderEpoch: epoch, Delete: true}))
+		entries, err := w.disk.ReadDir("/a")
+		require.NoError(t, err)
+		stray := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), "-stray") })
+		assert.Equal(t, kept, stray, "epoch %d", epoch)
+	}
+}
+
+func TestAStopOfAReplicaThatIsNotHostedSucceeds(t *testing.T) {
+	w := newDrivenWorld(t)
+	require.NoError(t, w.stop(StopReplica{LeaderEpoch: 3}))
+	require.Equal(t, []Role{{TP: topicA, LeaderEpoch: 3, Stopped: true}}, w.roles)
+}
+
+func TestALogGetsItsTopicIDWithTheNextLeaderEpoch(t *testing.T) {
+	w := newDrivenWorld(t)
+	o := w.state(2, 2)
+	o.TopicID = commitlog.TopicID{}
+	require.NoError(t, w.apply(o)[0].Err)
+	w.m.StopUnassigned([]Assigned{{TP: topicA, TopicID: commitlog.TopicID{2}}})
+	require.True(t, w.m.Hosts(topicA), "without an id it may be of any topic")
+	w.follow(everyReplica)
+	require.Equal(t, commitlog.TopicID{1}, w.log().TopicID())
+
+	o = w.state(2, 2)
+	o.TopicID = commitlog.TopicID{}
+	require.NoError(t, w.apply(o)[0].Err, "a controller without topic ids")
+	require.Equal(t, commitlog.TopicID{1}, w.log().TopicID())
 }

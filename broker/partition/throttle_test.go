@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/commitlog"
 )
 
 func TestAThrottleKeepsItsRateOverTime(t *testing.T) {
@@ -128,4 +130,34 @@ func TestListsOfThrottledReplicasAreReadOnceForEachChange(t *testing.T) {
 	w.config.FollowerThrottle = "1:1, 0:1"
 	p.Log().SetConfig(w.config)
 	require.True(t, p.FollowerThrottled())
+}
+
+func TestTheLeaderThrottleAppliesOnlyToLaggingFollowersOfListedReplicas(t *testing.T) {
+	for name, c := range map[string]struct {
+		list               string
+		replicaID          int32
+		throttled, charged bool
+	}{
+		"outside the ISR": {list: "0:1", replicaID: 3, throttled: true, charged: true},
+		"in the ISR":      {list: "0:1", replicaID: 2, charged: true},
+		"a consumer":      {list: "0:1", replicaID: ConsumerReplica},
+		"not listed":      {list: "1:1", replicaID: 3},
+	} {
+		w := newTransactionWorld(t)
+		w.now = w.now.Add(maxLag + 1) // broker 2 lags too
+		w.configure(func(config *commitlog.Config) { config.LeaderThrottle = c.list })
+		w.m.LeaderThrottle.SetRate(w.now, 1)
+		w.fetchAsFollower(c.replicaID, 0)
+		require.Equal(t, c.charged, w.m.LeaderThrottle.Wait(w.now) > 0, name)
+		w.m.LeaderThrottle.Take(w.now, 1)
+		require.Equal(t, c.throttled, w.fetchAsFollower(c.replicaID, 0).Records.Length == 0, name)
+	}
+}
+
+func TestAThrottleIgnoresATimeFromBeforeItsLastUse(t *testing.T) {
+	var throttle Throttle
+	now := time.Unix(1000, 0)
+	throttle.SetRate(now, 100)
+	throttle.Take(now, 100)
+	require.Equal(t, time.Second, throttle.Wait(now.Add(-time.Minute)))
 }

@@ -94,3 +94,28 @@ func TestTrafficCountingAllocatesNothing(t *testing.T) {
 		w.m.countFetches(fetchClient{}, answer)
 	}))
 }
+
+func TestOnlyUnexpectedErrorsCountAsFailures(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.follow(everyReplica)
+	p := w.replica()
+	p.countAppend(100, 1, kerr.NotEnoughReplicas)
+	p.countAppend(20, 1, kerr.MessageTooLarge)
+	w.m.countFetches(fetchClient{}, []FetchResult{{replica: p, Err: kerr.CorruptMessage}, {replica: p, Err: kerr.OffsetOutOfRange}, {replica: p}})
+	want := Traffic{Produces: 2, FailedProduces: 1, BytesRejected: 20, Fetches: 3, FailedFetches: 1}
+	all, topics := w.m.Traffic()
+	require.Equal(t, want, all)
+	require.Equal(t, want, topics["a"])
+}
+
+func TestIdleFetchesAreCountedWhileAPartitionIsIdle(t *testing.T) {
+	var fetches idleFetches
+	var session Session
+	fetches.add(&session, 1)
+	session.responses.Add(3)
+	require.EqualValues(t, 3, fetches.total())
+	fetches.add(&session, -1)
+	session.responses.Add(3)
+	require.EqualValues(t, 3, fetches.total())
+	require.Empty(t, fetches.sessions)
+}

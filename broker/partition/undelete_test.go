@@ -165,3 +165,12 @@ func TestMarkersAreWrittenOnlyToARestoredLogWithoutARole(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "a-0 has no restored log", w.undelete(step).Error, "another topic has the name")
 }
+
+func TestATransactionFromOffset0IsReportedAndEnded(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.store(1, stored{producer: 7, transactional: true}.batch())
+	w.deleteTopic(keepForAnHour)
+	require.Equal(t, []int64{7}, w.undelete(restoreFirst).Logs[0].Open)
+	w.undelete(undelete.Step{Markers: []undelete.Markers{{LeaderEpoch: 1, Commit: map[int64]bool{7: true}}}})
+	require.False(t, hasOpenTransaction(w.log()))
+}

@@ -75,7 +75,7 @@ func (c *core) inMaximalISR(id int32) bool {
 
 // maximalISR returns the maximal ISR, which the high watermark and acknowledgements use.
 func (c *core) maximalISR() []int32 {
-	if c.inFlight == nil || c.inFlight.adds == None || slices.Contains(c.isr, c.inFlight.adds) {
+	if c.inFlight == nil || c.inFlight.adds == None {
 		return c.isr
 	}
 	return append(slices.Clone(c.isr), c.inFlight.adds)
