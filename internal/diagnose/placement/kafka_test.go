@@ -209,7 +209,7 @@ func TestPlansBeatKafkasOnAverageAndAreRarelyWorseWithinBounds(t *testing.T) {
 	for part, most := range map[string]float64{replicas: 0.85, bytesHeld: 0.8, leaders: 0.95, leadersAfterStop: 0.9, bytesCopied: 0.55} {
 		assert.Less(t, meanRatios[part], most, "the mean ratio of %s", part)
 	}
-	t.Logf("%d plans are worse in a part; the mean ratios to Kafka's median are %.2v", worsePlans, meanRatios)
+	t.Logf("%d plans are worse in a part; the mean ratios to Kafka's median are %v", worsePlans, meanRatios)
 }
 
 // BenchmarkSpread grows a cluster in three racks from 80 brokers to 100.
