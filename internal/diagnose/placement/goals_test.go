@@ -361,3 +361,19 @@ func TestALowerFactorChoosesItsSecondReplica(t *testing.T) {
 	c := Cluster{Brokers: brokersIn("aaaa"), Down: []int32{4}, Partitions: topicOn(on{1, 2, 3, 4}, on{2}, on{2}), Selected: only(0)}
 	assert.Equal(t, Assignment{partition(0): {1, 3, 2}}, planned(c.Factor(3)), "broker 2 leads enough")
 }
+
+func TestAClusterWithoutAnyRackIsSpreadAsUsual(t *testing.T) {
+	c := Cluster{Brokers: []Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}, UnknownRacks: true, Partitions: topicOn(on{1, 2}, on{2, 1})}
+	assert.Equal(t, Range{Min: 1, Max: 1}, c.After(planned(c.Spread())).Measure().Replicas)
+}
+
+func TestTheFollowersOfAPartitionWithAnUnlistedBrokerKeepTheirOrder(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1, 2, 3, 9}, on{1, 2, 3, 9}, on{2}, on{2}, on{3}, on{3})}
+	assert.Empty(t, planned(c.EvenLeaders()))
+}
+
+func TestALoweredFactorDoesNotCountOnOtherPartitionsToGrow(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1, 2, 3}, on{1, 2}, on{3}, on{3})}
+	c.Selected = func(p Partition) bool { return p.ID < 2 }
+	assert.Equal(t, Assignment{partition(0): {1, 2}}, planned(c.Factor(2)))
+}

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -276,4 +277,62 @@ func TestAPartialDraftExchangesOnlyTradableItemsBetweenGroups(t *testing.T) {
 		s.descend(2, 0, 1000)
 		assert.Equal(t, c.exchanged, s.at[0] == 1, name)
 	}
+}
+
+func TestTheBestMoveGoesOnlyToAWantedBroker(t *testing.T) {
+	s := searchOf(groupsFirst, item{prices: map[int]float64{1: 0, 2: 5}})
+	m, _, found := s.bestMove(func(b int) bool { return b == 2 }, 0)
+	require.True(t, found)
+	assert.Equal(t, move{item: 0, to: 2}, m)
+}
+
+func TestRandomMovesSometimesExchangeAllItemsOfTwoBrokers(t *testing.T) {
+	const items = 20 // more than move one by one
+	exchanges := 0
+	for seed := range uint64(40) {
+		s := searchOf(groupsFirst, slices.Repeat([]item{{prices: free(0, 1, 2)}}, items)...)
+		s.random = rand.New(rand.NewPCG(seed, 0))
+		s.perturb()
+		if len(s.on[0]) == 0 {
+			exchanges++
+		}
+	}
+	assert.InDelta(t, 13, exchanges, 8, "every second time, unless the two brokers are the same")
+}
+
+// Each move of such an exchange raises the price, as it does for two large replicas.
+func TestOnlyLaterRoundsBeginAChainWithAMoveThatCosts(t *testing.T) {
+	for patience, want := range map[int][]int{0: {0, 1}, 3: {1, 0}} {
+		s := searchOf(groupsFirst, item{prices: free(0, 1)}, item{at: 1, prices: free(0, 1)})
+		s.rules = &gainsTogether{tableRules: s.rules.(tableRules), search: s}
+		s.descend(2, patience, 1000)
+		assert.Equal(t, want, s.at, "patience %d", patience)
+	}
+}
+
+// gainsTogether has the price 0 for two items on the brokers 0 and 1, -1 for their exchange, and 1
+// while they share a broker.
+type gainsTogether struct {
+	tableRules
+	search *search
+}
+
+func (r *gainsTogether) price(i, _, to int) float64 {
+	prices := map[[2]int]float64{{0, 1}: 0, {1, 0}: -1, {0, 0}: 1, {1, 1}: 1}
+	before := [2]int(r.search.at)
+	after := before
+	after[i] = to
+	return prices[after] - prices[before]
+}
+
+func TestAPathForTheTotalsLeavesEveryGroupAsEven(t *testing.T) {
+	// Broker 1 has an item of group 1 already, so it has to pass on that one rather than group 0's.
+	items := []item{{at: 1, prices: free(1, 2)}, {group: 1, prices: free(0, 1)}, {group: 1, at: 1, prices: free(1, 2)}, {group: 2, prices: free(0)}, {group: 3, prices: free(0)}}
+	onlyBroker2 := func(b int) bool { return b == 2 }
+	path, _ := searchOf(groupsFirst, items...).findPath(anyGroup, 0, onlyBroker2)
+	assert.Equal(t, []move{{item: 2, to: 2}, {item: 1, to: 1}}, path)
+	path, _ = searchOf(totalsFirst, items...).findPath(anyGroup, 0, onlyBroker2)
+	assert.Equal(t, []move{{item: 0, to: 2}, {item: 1, to: 1}}, path, "if totals come first, any item does")
+	path, _ = searchOf(groupsFirst, items...).findPath(anyGroup, 0, func(b int) bool { return b == 1 })
+	assert.Empty(t, path, "it cannot end there")
 }
