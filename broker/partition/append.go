@@ -285,7 +285,7 @@ func (p *Partition) canAcknowledge(acks int16, required, term int64) (bool, erro
 		return !p.state.isBeyondLimit(required), nil
 	}
 	done, enough := p.state.acksAllStatus(required, minISR)
-	if done && !enough {
+	if !enough {
 		return true, kerr.NotEnoughReplicasAfterAppend
 	}
 	return done, nil

@@ -186,3 +186,31 @@ func TestOneResponseHasAllPartitionsOfARequest(t *testing.T) {
 	<-fetch(2, 1, 0)
 	requireRecordsOfBoth(consumer)
 }
+
+func TestOnlyAFollowersSessionIsCoalesced(t *testing.T) {
+	coalesces := func(follower bool, session *Session, interval time.Duration) bool {
+		w := fetchWait{m: &Manager{cfg: Config{Coalesce: interval}}, reader: fetchClient{follower: follower}}
+		w.req = &FetchRequest{Session: SessionRequest{session: session}}
+		return w.coalesces()
+	}
+	require.True(t, coalesces(true, &Session{}, time.Millisecond))
+	require.False(t, coalesces(false, &Session{}, time.Millisecond))
+	require.False(t, coalesces(true, nil, time.Millisecond))
+	require.False(t, coalesces(true, &Session{}, 0))
+}
+
+func TestOnlyPipelinedRecordsMakeAFollowerBusy(t *testing.T) {
+	var p Partition
+	p.urgentEnd.Store(5)
+	w := fetchWait{
+		partitions: []FetchPartition{{FetchOffset: 4}, {FetchOffset: 5}, {}},
+		results:    []FetchResult{{replica: &p}, {replica: &p}, {Err: ErrStale}},
+	}
+	w.results[0].Records.Length = 100
+	w.results[1].Records.Length = 20
+	require.EqualValues(t, 20, w.pipelinedBytes())
+
+	rounds := followerRounds{last: time.Unix(1, 0)}
+	rounds.responded(rounds.last, time.Millisecond, coalesceMinRate, 0)
+	require.False(t, rounds.busy)
+}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -44,5 +45,28 @@ func TestALargeRoundCompletesAllItsRequestsBeforeTheFetchReturns(t *testing.T) {
 		records := (<-response)[0].Records
 		require.Positive(t, records.Length)
 		records.Release()
+	}
+}
+
+func TestOnlyALargeRoundWakesRequestsOnOtherGoroutines(t *testing.T) {
+	for name, c := range map[string]struct {
+		woken, waiting int
+		driven, inline bool
+	}{
+		"a small round":   {woken: maxInlineWakeups - 1, waiting: 1, inline: true},
+		"a large round":   {woken: maxInlineWakeups, waiting: 1},
+		"nothing waits":   {woken: maxInlineWakeups, inline: true},
+		"in a simulation": {woken: maxInlineWakeups, waiting: 1, driven: true, inline: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &Partition{m: &Manager{}}
+			if c.driven {
+				p.m.driven = &drivenSteps{}
+			}
+			waker, start := commitWaker{woken: c.woken}, time.Now()
+			waker.wake(p, c.waiting, func(*Partition) { time.Sleep(time.Second) })
+			require.Equal(t, c.inline, time.Since(start) > 0, name)
+			waker.wait()
+		})
 	}
 }

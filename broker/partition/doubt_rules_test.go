@@ -264,3 +264,21 @@ func TestEachReplicaThatMayResumeIsRemembered(t *testing.T) {
 	}
 	require.Len(t, d.resuming, 2)
 }
+
+// The copy is written only now and then, so a truncated batch may have been committed since.
+func TestACopyOfTheLogEndsDoesNotVouchForATruncatedLog(t *testing.T) {
+	saved := &logends.HeapCopy{}
+	table := logends.New(&logends.Heap{})
+	table.UseCopy(saved)
+	table.Reset()
+	table.SetGeneration(5)
+	table.Track("a", 0, 10)
+	table.SaveCopy()
+	next := logends.New(&logends.Heap{})
+	next.UseCopy(saved)
+	for truncated, want := range map[int64]logreport.Doubt{0: logreport.None, 7: logreport.Suspect} {
+		log := foundLog{tp: topicA, end: 10, recovery: commitlog.Recovery{Truncated: truncated}}
+		dirs := []commitlog.DirAtStart{{State: commitlog.ReplicaState{Generation: 5}}}
+		assert.Equal(t, want, doubtsAtStart(dirs, []foundLog{log}, Recorded{Generation: 5, LogEnds: next.Previous()}).byPartition[topicA])
+	}
+}

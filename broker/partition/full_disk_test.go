@@ -197,3 +197,30 @@ func TestH46WhichFullFollowersStayInTheISR(t *testing.T) {
 	assert.False(t, leaves(0, func(w *drivenWorld) { w.lead(everyReplica, everyReplica) }), "it leads by now")
 	assert.False(t, leaves(0, func(w *drivenWorld) { w.m.BeginShutdown() }), "the broker stops")
 }
+
+func TestH46EveryLeaderThatRefusesAWriteLooksForASuccessor(t *testing.T) {
+	w := newDrivenWorld(t)
+	second := commitlog.TopicPartition{Topic: "a", Partition: 1}
+	require.NoError(t, w.logs.PreferDir(second, "/a"))
+	w.lead(everyReplica, []int32{1, 2})
+	w.leadAlso(1, 1, 2)
+	w.fillDisk()
+	for range 2 {
+		require.Equal(t, map[int32][]commitlog.TopicPartition{2: {topicA, second}}, w.m.FullLeaders())
+	}
+}
+
+func TestH46ALeaderResignsBlindlyOnceEachTimeItsDiskIsFull(t *testing.T) {
+	w := newDrivenWorld(t)
+	resigns := func() bool {
+		resign, _ := w.m.full.roles.Resign(topicA, []diskspace.Follower{{ID: 2, Space: diskspace.Undisclosed, CaughtUp: true}})
+		return resign
+	}
+	w.fillDisk()
+	require.True(t, resigns())
+	w.m.FullLeaders()
+	require.False(t, resigns())
+	w.leaveFree(1 << 30)
+	w.m.FullLeaders()
+	require.True(t, resigns())
+}

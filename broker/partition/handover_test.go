@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/broker/commitlog"
 )
 
 func TestHandoversEndWhenLeadershipKeepsComingBack(t *testing.T) {
@@ -61,4 +63,29 @@ func TestADamagedLeaderHandsOverAgainUnlessTheControllerReplacesIt(t *testing.T)
 	require.False(t, handsOver(true))
 	require.True(t, handsOver(false))
 	require.True(t, handsOver(false))
+}
+
+func TestADamagedLeaderThatIsAlwaysElectedAgainStaysAfterThreeHandovers(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.storeDamaged()
+	require.NoError(t, w.log().Contain())
+	for _, handsOver := range []bool{true, true, true, false, false} {
+		w.follow(everyReplica)
+		w.lead(everyReplica, everyReplica)
+		w.m.HandOver(w.log())
+		require.Equal(t, handsOver, w.replica() == nil)
+	}
+}
+
+func TestNewDamageBeginsANewRowOfHandovers(t *testing.T) {
+	w, other := newDrivenWorld(t), newDrivenWorld(t)
+	w.storeDamaged()
+	other.storeDamaged()
+	require.NoError(t, w.log().Contain())
+	repaired := newDrivenWorld(t).store(0)
+	ended := handoverRow{count: mostHandoversInARow, leaderEpoch: 2, ledAt: w.now}
+	h := handovers{byLog: map[*commitlog.Log]handoverRow{w.log(): ended, other.log(): ended, repaired: ended}}
+	require.True(t, h.take(w.log(), w.now, 2))
+	require.Equal(t, ended, h.byLog[other.log()])
+	require.NotContains(t, h.byLog, repaired)
 }

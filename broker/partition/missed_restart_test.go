@@ -230,3 +230,14 @@ func TestALateStopReplicaDoesNotDeleteAReplicaThatWasJustUnassigned(t *testing.T
 	require.NoError(t, deleteIn(w.epoch+1))
 	require.Nil(t, w.logs.Get(topicA))
 }
+
+func TestACrashedFollowerResumesItsEpoch(t *testing.T) {
+	w := newWorld(t)
+	o := w.partitionState(2, everyReplica, everyReplica)
+	require.NoError(t, w.apply(o)[0].Err)
+	_, err := w.m.Partition("a", 0).AppendFetched(Fetched{LeaderEpoch: o.LeaderEpoch, Records: stored{epoch: o.LeaderEpoch}.batch()})
+	require.NoError(t, err)
+	w.crash()
+	o.IsNew = false
+	require.NoError(t, w.apply(o)[0].Err)
+}

@@ -180,3 +180,14 @@ func TestADirectoryThatFailedForAnotherReasonIsNotShownAsFull(t *testing.T) {
 		assert.Equal(t, full, w.m.LogDirs()[0].Full, cause)
 	}
 }
+
+func TestAMoveIsNotAffectedByOtherDirectoriesThatFailAndReturn(t *testing.T) {
+	w := newMovingWorld(t, 1)
+	w.m.LogDirFailed("/c")
+	w.driven.FollowDirs()
+	require.True(t, w.moving[topicA])
+	clear(w.moving)
+	w.m.LogDirReturned("/c")
+	w.driven.FollowDirs()
+	require.Empty(t, w.moving, "no second mover")
+}

@@ -113,6 +113,10 @@ func TestWhichLogsNeedTheMarkersOfAPromotion(t *testing.T) {
 			batches: []record.Batch{open, stored{offset: 1, epoch: promotedEpoch}.batch()},
 			topic:   promoting(), leaderEpoch: promotedEpoch + 1, lacks: true,
 		},
+		"the source's records are deleted": {
+			batches: []record.Batch{stored{epoch: 4, producer: 6}.batch(), stored{offset: 1, epoch: promotedEpoch}.batch()},
+			start:   1, topic: promoting(), leaderEpoch: promotedEpoch + 1,
+		},
 		"a producer of this cluster": {
 			batches: []record.Batch{plain, stored{offset: 1, epoch: promotedEpoch, producer: 9}.batch()},
 			topic:   promoting(), leaderEpoch: promotedEpoch + 1,
@@ -212,4 +216,18 @@ func TestAnOldMessageFormatNeverAwaitsAProducerReset(t *testing.T) {
 	require.True(t, awaitsFirstBatch(log, promotedEpoch))
 	w.configure(func(c *commitlog.Config) { c.Format = commitlog.FormatV0 })
 	require.False(t, awaitsFirstBatch(log, promotedEpoch))
+}
+
+// An earlier release knows no drills, and may have replaced copied records by the drill's.
+func TestACopyThatWasCompactedDuringADrillIsSetAsideWhole(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.configure(compacted)
+	log := w.store(5, stored{epoch: 4, records: 3}.batch(), stored{offset: 3, epoch: promotedEpoch, records: 2}.batch())
+	require.NoError(t, log.Roll())
+	require.NoError(t, log.Flush())
+	freeze.Set(log, false)
+	require.True(t, (&commitlog.Driven{Manager: w.logs}).Clean(commitlog.CleanerConfig{Threads: 1, DedupeBytes: 1 << 16, BufferBytes: 1 << 16, LoadFactor: 0.9}))
+	w.sendMirrored(&mirrors.Topic{State: mirrors.Following, Discarded: mirrors.Epochs{From: promotedEpoch, To: promotedEpoch + 1}}, promotedEpoch+1, 2, 2)
+	require.Zero(t, w.offsets())
+	require.NotEmpty(t, log.LastCopies())
 }

@@ -618,3 +618,13 @@ func TestAResultIsCurrentOnlyWhileAllItsOffsetsAre(t *testing.T) {
 	assert.False(t, current(func(r *FetchResult) { r.LastStableOffset-- }))
 	assert.False(t, current(func(r *FetchResult) { r.HighWatermark-- }))
 }
+
+func TestDeleteRecordsWaitsForEveryPartition(t *testing.T) {
+	w := newTransactionWorld(t)
+	w.leadAlso(1, 1)
+	wait := deleteWait{
+		results: map[commitlog.TopicPartition]DeleteRecordsResult{},
+		pending: []pendingDelete{{p: w.replica(), wanted: 2}, {p: w.m.Partition("a", 1)}},
+	}
+	require.False(t, wait.TryComplete(purgatory.Everywhere))
+}

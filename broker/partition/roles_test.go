@@ -1,7 +1,9 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/vfs"
+	"barnabas/internal/engine/logends"
 	"barnabas/internal/extension/logreport"
 )
 
@@ -684,4 +687,54 @@ func TestARoleChangeThatEndsDoesNotCompleteOneThatStillHangs(t *testing.T) {
 	w.lead(everyReplica, everyReplica)
 	require.NoError(t, w.stop(StopReplica{LeaderEpoch: w.epoch, Delete: true}))
 	require.Equal(t, []Role{{TP: topicA, Leader: true, LeaderEpoch: 2}, {TP: topicA, LeaderEpoch: 2, Stopped: true, Deleted: true}}, w.roles)
+}
+
+func TestEveryRoleFromZooKeeperIsRemembered(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.leadAlso(1, everyReplica...)
+	first, second := w.state(2, 1, 2), w.state(2, 1, 2)
+	second.Partition = 1
+	w.m.TakeRoles([]LeaderAndISRPartition{first, second})
+	require.True(t, w.m.isOvertaken(&LeaderAndISRPartition{TopicID: first.TopicID, LeaderEpoch: 1}, topicA))
+}
+
+func TestAResponseAboutOnePartitionKeepsTheDamageOfOthersReported(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.storeDamaged()
+	require.True(t, w.send(comparesLogs, w.state(2, 1, 2)).Damaged)
+	other := w.state(2, 1, 2)
+	other.Partition = 1
+	w.send(comparesLogs, other)
+	w.driven.ReviewISRs()
+	require.Zero(t, w.requests)
+}
+
+// The checkpoint was beyond the end of a compacted log, so the log does not trust it as a follower.
+func TestANewLeaderBelowMinISRServesWhatItsCheckpointHadCommitted(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.configure(compacted)
+	w.configure(func(c *commitlog.Config) { c.MinInsync = 2 })
+	w.store(3, stored{records: 3}.batch())
+	w.restartAfter(func() {
+		f, err := w.disk.OpenFile("/a/replication-offset-checkpoint", os.O_WRONLY|os.O_TRUNC, 0)
+		require.NoError(t, err)
+		require.NoError(t, errors.Join(f.Append([]byte("0\n1\na 0 5\n")), f.Close()))
+	})
+	require.Zero(t, w.log().HighWatermark())
+	w.lead(everyReplica, []int32{1})
+	require.EqualValues(t, 3, w.log().HighWatermark())
+}
+
+func TestAnEarlierProcessesLogEndsAreKeptWhileADirectoryIsOffline(t *testing.T) {
+	memory := &logends.Heap{}
+	w := newDrivenWorld(t, func(c *Config) { c.LogEnds = logends.New(memory) })
+	w.m.LoadDoubts(Recorded{})
+	w.m.cfg.LogEnds.Track("unloaded", 0, 10)
+	generation, _ := w.m.NextGeneration()
+	w.restartAfter(func() {})
+	w.failDir(w.store(0))
+	w.m.LoadDoubts(Recorded{})
+	w.m.NextGeneration()
+	require.True(t, logends.New(memory).Previous().Shortened(generation, "unloaded", 0, 9))
 }

@@ -299,3 +299,42 @@ func TestALogGetsItsTopicIDWithTheNextLeaderEpoch(t *testing.T) {
 	require.NoError(t, w.apply(o)[0].Err, "a controller without topic ids")
 	require.Equal(t, commitlog.TopicID{1}, w.log().TopicID())
 }
+
+func TestEveryUnassignedReplicaIsProtectedFromALateStop(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.leadAlso(1, 1)
+	second := commitlog.TopicPartition{Topic: "a", Partition: 1}
+	w.m.StopUnassigned([]Assigned{{TP: topicA, LeaderEpoch: 9}, {TP: second, LeaderEpoch: 9}})
+	require.ErrorIs(t, w.stop(StopReplica{Delete: true}), kerr.FencedLeaderEpoch)
+	require.ErrorIs(t, w.stop(StopReplica{Partition: 1, Delete: true}), kerr.FencedLeaderEpoch)
+}
+
+func TestAReplicaOnAFailedDiskStaysOfflineWhenItsLogCannotBeRenamed(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.failDir(w.log())
+	_ = w.m.markStray(topicA)
+	require.True(t, w.m.isOffline(topicA))
+}
+
+func TestAReplicaOnAFailedDiskRepeatsNoRequest(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.failDir(w.log())
+	w.m.requestLeaderAndISR()
+	w.now = w.now.Add(repeatRequestAfter)
+	w.driven.ReviewISRs()
+	require.Equal(t, 1, w.requests)
+}
+
+func TestAClosedManagerStartsNoFetcherOrMover(t *testing.T) {
+	w := newMovingWorld(t, 1)
+	w.m.Close()
+	clear(w.moving)
+	w.follow(everyReplica)
+	require.NoError(t, w.moveTo("/a"))
+	require.NoError(t, w.moveTo("/b"))
+	assert.Empty(t, w.fetchers.added)
+	assert.Empty(t, w.moving)
+}

@@ -174,3 +174,18 @@ func TestATransactionFromOffset0IsReportedAndEnded(t *testing.T) {
 	w.undelete(undelete.Step{Markers: []undelete.Markers{{LeaderEpoch: 1, Commit: map[int64]bool{7: true}}}})
 	require.False(t, hasOpenTransaction(w.log()))
 }
+
+func TestALogOfADeletedTopicIsKeptWhicheverEpochItsRequestHas(t *testing.T) {
+	w := newWorldWithTransactions(t)
+	w.m.StopReplicas(StopReplicas{
+		ControllerEpoch: 1, BrokerEpoch: 100, Keep: map[string]undelete.Keep{"a": keepForAnHour},
+		Partitions: []StopReplica{{Topic: "a", LeaderEpoch: w.epoch, Delete: true}},
+	})
+	require.Len(t, w.logs.Kept(), 1)
+}
+
+func TestALogOnAFailedDiskIsNotReportedAsRestored(t *testing.T) {
+	w := newWorldWithTransactions(t)
+	w.failDir(w.log())
+	require.Zero(t, w.undelete(restoreFirst))
+}
