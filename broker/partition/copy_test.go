@@ -370,3 +370,18 @@ func TestALateFetchFromBeyondTheEndOfACopyCommitsNothing(t *testing.T) {
 		require.EqualValues(t, 1, w.log().HighWatermark())
 	}
 }
+
+func TestALeaderThatGivesUpRecordsForgetsWhatItsFollowersHad(t *testing.T) {
+	endedDrill := &mirrors.Topic{State: mirrors.Following, Discarded: mirrors.Epochs{From: 5, To: 6}}
+	for name, topic := range map[string]*mirrors.Topic{"a realignment": following(mirrors.Realignment{End: 7, Epoch: 5, To: 6}), "a drill": endedDrill} {
+		w := newCopyWorld(t, 6)
+		w.store(6, stored{offset: 6, epoch: 5}.batch())
+		w.sendMirrored(following(), copyEpoch, 1, 1, 2)
+		w.fetchAsFollower(2, 7)
+		w.sendMirrored(topic, copyEpoch+1, 1, 1, 2)
+		require.NoError(t, w.m.MirroredLeader(topicA).Append(stored{offset: 6, epoch: 7}.batch()))
+		assert.Equal(t, offsets{committed: 6, end: 7}, w.offsets(), name)
+		all, _ := w.m.Traffic()
+		assert.EqualValues(t, 1, all.Messages)
+	}
+}

@@ -224,3 +224,14 @@ func TestH46ALeaderResignsBlindlyOnceEachTimeItsDiskIsFull(t *testing.T) {
 	w.m.FullLeaders()
 	require.True(t, resigns())
 }
+
+func TestH46ABatchThatIsTooLargeDoesNotMakeADiskFull(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.configure(func(c *commitlog.Config) { c.MaxMessageBytes = 1000 })
+	w.lead(everyReplica, everyReplica)
+	w.leaveFree(101 << 20)
+	require.ErrorIs(t, w.produceAndWait(1, batch(1, 2<<20)).Err, kerr.MessageTooLarge)
+	require.False(t, w.m.LogDirs()[0].Full)
+	w.fillDisk()
+	require.True(t, w.m.LogDirs()[0].Full)
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/commitlog"
 	"barnabas/internal/mirrors"
 )
 
@@ -484,4 +485,56 @@ func TestTheLowWatermarkIsTheSmallestLogStart(t *testing.T) {
 	leader := core{brokers: map[int32]BrokerInfo{2: {}, 3: {}}, remotes: []remoteReplica{{id: 2, logStart: 4}, {id: 3, logStart: 7}}}
 	assert.EqualValues(t, 4, leader.lowWatermark(5))
 	assert.EqualValues(t, 3, leader.lowWatermark(3))
+}
+
+func TestANewLeaderEpochStartsFromWhatTheLogHasNow(t *testing.T) {
+	w := newLeaderWorld(t, []int32{1, 2}, 10, 10)
+	w.c.recordFlush(at(10))
+	w.fetch(3, 10)
+	w.append(5)
+	w.lead(6, []int32{1, 2}, 10)
+	assert.Nil(t, w.c.inFlight, "the request has replaced the state")
+	assert.Zero(t, w.c.durable.Offset)
+	assert.Zero(t, w.remote(3).lastFetch)
+
+	elected := w.now
+	w.now = w.now.Add(time.Second)
+	w.remote(2).lastFetch = w.now
+	w.fetch(2, 14)
+	assert.Equal(t, elected, w.remote(2).caughtUp, "it has to reach the log end of the election")
+
+	w.c.follow(&LeaderAndISRPartition{Leader: 2, LeaderEpoch: 7, LeaderRecovery: 1})
+	assert.Empty(t, w.c.isr)
+	assert.Empty(t, w.c.remotes)
+	w.lead(8, []int32{1}, 10)
+	assert.False(t, w.fetch(2, 15).change.Recovering, "a leader that serves has recovered")
+}
+
+func TestWhatEndsTheIdleStateOfAFollower(t *testing.T) {
+	for name, change := range map[string]func(*coreWorld){
+		"its own fetch":      func(w *coreWorld) { w.fetch(2, 10) },
+		"a new leader epoch": func(w *coreWorld) { w.lead(6, []int32{1, 2}, 10) },
+		"a new ISR":          func(w *coreWorld) { w.commit(w.fetch(3, 10).change) },
+		"a new registration": (*coreWorld).restartBroker3,
+		"fewer replicas": func(w *coreWorld) {
+			w.c.narrowAssignment(&LeaderAndISRPartition{LeaderEpoch: 5, Replicas: []int32{1, 2}})
+		},
+	} {
+		w := newLeaderWorld(t, []int32{1, 2}, 10, 10)
+		w.fetch(2, 10)
+		require.True(t, w.c.goIdle(2, None, 10, 0, &fetchTime{}))
+		change(w)
+		assert.Nil(t, w.remote(2).idleSessionFetchTime, name)
+	}
+}
+
+// A position in the old log could let a consumer read beyond the high watermark in the new one.
+func TestAMovedLogKeepsItsOffsetsButNoPositions(t *testing.T) {
+	w := newLeaderWorld(t, []int32{1, 2}, 10, 0)
+	w.fetch(2, 8)
+	w.c.recordFlush(at(10))
+	w.c.onLogReplaced(6)
+	assert.Equal(t, commitlog.Position{Offset: 8, SegmentBase: -1}, w.c.hw)
+	assert.Equal(t, commitlog.Position{Offset: 8, SegmentBase: -1}, w.remote(2).end)
+	assert.Equal(t, commitlog.Position{Offset: 6, SegmentBase: -1}, w.c.durable)
 }

@@ -475,6 +475,9 @@ func TestWhichChangesOfTheTopicIDNeedNoNewLeaderEpoch(t *testing.T) {
 			require.Equal(t, c.accepted, w.apply(o)[0].Err == nil)
 			require.Equal(t, c.refetches, len(w.fetchers.added) == 1)
 			require.Empty(t, w.roles)
+			if c.refetches {
+				require.Equal(t, FetchFrom{Partition: w.replica(), TopicID: c.after, Leader: Endpoint{ID: 2}, LeaderEpoch: 1}, w.fetchers.added[0])
+			}
 		})
 	}
 }

@@ -41,6 +41,7 @@ func TestAPromotionAbortsTheOpenTransactionsOfTheSource(t *testing.T) {
 	w.sendMirrored(promoting(), promotedEpoch, 1, 1, 2)
 	require.EqualValues(t, 4, w.log().EndOffset(), "an abort marker and a producer reset")
 	require.Empty(t, w.log().ProducerStates())
+	require.True(t, w.log().HasBatchOfEpoch(3, promotedEpoch))
 
 	leader := w.m.MirroredLeader(topicA)
 	want := &mirrors.Promotion{Offset: 2, Aborted: []mirrors.AbortedTxn{{ProducerID: 7, FirstOffset: 1}}}

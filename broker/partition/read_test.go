@@ -628,3 +628,29 @@ func TestDeleteRecordsWaitsForEveryPartition(t *testing.T) {
 	}
 	require.False(t, wait.TryComplete(purgatory.Everywhere))
 }
+
+func TestAProduceResponseHasTheDetailsOfItsAppend(t *testing.T) {
+	w := newTransactionWorld(t)
+	w.deleteBelow(2)
+	w.configure(func(c *commitlog.Config) { c.LogAppendTime = true })
+	accepted := w.produceAndWait(1, batch(1, 10))
+	assert.EqualValues(t, 2, accepted.LogStartOffset)
+	assert.Positive(t, accepted.LogAppendTime)
+
+	w.configure(compacted)
+	withoutKey := w.produceAndWait(1, batchWithTimestamps(1))
+	assert.Len(t, withoutKey.RecordErrors, 1)
+	assert.NotEmpty(t, withoutKey.ErrorMessage)
+}
+
+func TestAPartitionCountsTowardMinBytesOnlyUpToItsMaxBytes(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	waiting := w.fetch(func(r *FetchRequest) {
+		r.MaxWait = time.Minute
+		r.MinBytes = 11
+		r.Partitions[0].MaxBytes = 10
+	})
+	w.write(1)
+	require.Empty(t, waiting)
+}

@@ -308,6 +308,12 @@ func TestListOffsetsNeedsNoRemoteStorageForLocalOffsets(t *testing.T) {
 	assert.EqualValues(t, None, offsetAt(TimeLatestTiered, ConsumerReplica))
 }
 
+// restoreFirstSnapshot returns the result of each call of the callback.
+func (w *tieredWorld) restoreFirstSnapshot() (results []error) {
+	w.replica().RestoreFirstSnapshot(w.log(), func(err error) { results = append(results, err) })
+	return results
+}
+
 func TestAFollowerStartsFromRemoteStorageOnlyForATieredTopic(t *testing.T) {
 	w := newTieredWorld(t)
 	p := w.replica()
@@ -316,7 +322,7 @@ func TestAFollowerStartsFromRemoteStorageOnlyForATieredTopic(t *testing.T) {
 		return result
 	}
 	require.NoError(t, load())
-	p.RestoreFirstSnapshot(w.log(), func(err error) { require.NoError(t, err) })
+	require.Equal(t, []error{nil}, w.restoreFirstSnapshot())
 	require.Equal(t, []LeaderTier{{LocalStart: 20}}, w.remote.leaders, "no snapshot is lost")
 
 	w.m.cfg.Remote = nil
@@ -375,7 +381,9 @@ func TestALostFirstSnapshotIsRestoredFromRemoteStorage(t *testing.T) {
 	w := newTieredWorld(t)
 	w.restartAfter(func() { require.NoError(t, w.disk.Remove(fmt.Sprintf("/a/a-0/%020d.snapshot", 10))) })
 	w.follow(everyReplica)
-	w.replica().RestoreFirstSnapshot(w.log(), func(err error) { require.NoError(t, err) })
+	require.Equal(t, []error{nil}, w.restoreFirstSnapshot())
+	_, lost := w.log().LacksFirstSnapshot()
+	require.False(t, lost)
 	require.Equal(t, []LeaderTier{{Start: 2, LocalStart: 10, Epoch: 1, EpochEnd: 10}}, w.remote.leaders)
 }
 

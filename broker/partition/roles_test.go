@@ -256,6 +256,7 @@ func TestISRChangesAreCountedLoggedAndRetried(t *testing.T) {
 	w.driven.ReviewISRs()
 	change := w.acceptHeld()
 	assert.Equal(t, []ISRMember{{ID: 1, BrokerEpoch: 100}, {ID: 2, BrokerEpoch: 0}}, change.ISR)
+	assert.Equal(t, topicA, change.TP)
 	assert.Equal(t, commitlog.TopicID{1}, change.TopicID)
 	assert.True(t, w.hasLogged("Expanding ISR from 1 to 1,2"))
 	assert.True(t, w.hasLogged("ISR updated to 1,2 (was 1), partition epoch 2"))
@@ -269,6 +270,7 @@ func TestISRChangesAreCountedLoggedAndRetried(t *testing.T) {
 	w.now = w.now.Add(maxLag + 1)
 	w.driven.ReviewISRs()
 	w.acceptHeld()
+	assert.True(t, w.hasLogged("ISR updated to 1 (was 1,2), partition epoch 3"))
 	assert.Equal(t, Counts{Replicas: 1, Leaders: 1, UnderReplicated: 1, AtMin: 1, ISRExpanded: 1, ISRShrunk: 1, ISRFailed: 2}, w.m.Counts())
 }
 
@@ -327,6 +329,7 @@ func TestWhatAReplicaWithoutCommittedRecordsMayDo(t *testing.T) {
 			w.configure(func(config *commitlog.Config) { config.UncleanElection = c.unclean })
 			err := w.apply(w.state(c.leader, c.isr...))[0].Err
 			assert.Equal(t, c.refusal != "", w.log().LacksCommitted())
+			assert.Equal(t, c.refusal != "", len(w.m.doubtState.doubts.byPartition) > 0)
 			if c.refusal != "" {
 				require.ErrorContains(t, err, c.refusal)
 				return
@@ -737,4 +740,86 @@ func TestAnEarlierProcessesLogEndsAreKeptWhileADirectoryIsOffline(t *testing.T) 
 	w.m.LoadDoubts(Recorded{})
 	w.m.NextGeneration()
 	require.True(t, logends.New(memory).Previous().Shortened(generation, "unloaded", 0, 9))
+}
+
+func TestAQueuedRequestForAnotherLeaderSendsClientsAway(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.hangRoleChanges()
+	w.lead(everyReplica, everyReplica)
+	require.True(t, w.replica().Leading())
+	require.True(t, w.hasLogged("The role change of 1 partition takes long, probably because of the disk, and goes on in the background: a-0"))
+	w.follow(everyReplica)
+	require.False(t, w.replica().Leading())
+}
+
+func TestAFollowerWhoseRoleChangeHangsStopsFetching(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.follow(everyReplica)
+	w.hangRoleChanges()
+	w.forgetCalls()
+	w.follow(everyReplica)
+	require.Equal(t, []commitlog.TopicPartition{topicA}, w.fetchers.removed)
+	w.m.Close()
+	w.hangRoleChanges()
+	require.Empty(t, w.roles, "the change is dropped")
+}
+
+func TestAGenerationFollowsTheOneInZooKeeperAndTakesTheChangedISRs(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.m.LoadDoubts(Recorded{Generation: 7})
+	w.lead(everyReplica, []int32{1})
+	generation, _ := w.m.NextGeneration()
+	require.EqualValues(t, 8, generation)
+	require.Empty(t, w.m.takeChangedISRs())
+}
+
+func TestReplicasAreListedInOrder(t *testing.T) {
+	w := newDrivenWorld(t)
+	for _, partition := range []int32{4, 2, 0, 3, 1, 5} {
+		w.leadAlso(partition, 1)
+	}
+	require.Len(t, w.m.All(), 6)
+	require.NoError(t, w.stop(StopReplica{LeaderEpoch: w.epoch, Delete: true}))
+	var listed []int32
+	for _, p := range w.m.All() {
+		listed = append(listed, p.TP().Partition)
+	}
+	require.Equal(t, []int32{1, 2, 3, 4, 5}, listed)
+}
+
+func TestANewRoleStopsTheFetcherOfTheOldOne(t *testing.T) {
+	for _, leader := range []int32{1, 3} {
+		w := newDrivenWorld(t)
+		w.follow(everyReplica)
+		w.forgetCalls()
+		require.NoError(t, w.apply(w.state(leader, everyReplica...))[0].Err)
+		require.Equal(t, []commitlog.TopicPartition{topicA}, w.fetchers.removed)
+	}
+}
+
+func TestALeaderDoesNotWaitForAFencedBrokerToJoin(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, []int32{1})
+	w.replica().state.noExpandUntil = w.now.Add(time.Hour)
+	w.fetchAsFollower(2, 0)
+	w.m.SetDown([]int32{2})
+	w.write(1)
+	require.EqualValues(t, 1, w.log().HighWatermark())
+}
+
+func TestAPartitionIsQueuedOnceForTheLagCheck(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.write(1)
+	w.write(1)
+	require.Len(t, w.m.lagChecks.due, 1)
+}
+
+func TestWaitingRequestsEndWhenAnInvariantBreaks(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	waiting := w.produce(-1, time.Minute, batch(1, 10))
+	w.m.failInvariant(w.replica(), ErrStale)
+	require.ErrorIs(t, responseNow(t, waiting).Err, kerr.KafkaStorageError)
 }

@@ -404,3 +404,55 @@ func TestAFetchThatExpiresIncludesTheIdlePartitionsThatChanged(t *testing.T) {
 	w.m.Close()
 	require.EqualValues(t, 2, responseNow(t, response).LogStartOffset)
 }
+
+func TestRemovingOneSubscriberKeepsTheOthers(t *testing.T) {
+	var list subscribers
+	var session Session
+	first, second, third := &SessionPartition{session: &session}, &SessionPartition{session: &session}, &SessionPartition{session: &session}
+	for _, p := range []*SessionPartition{first, second, third} {
+		list.add(p)
+	}
+	list.remove(first)
+	list.remove(first)
+	require.EqualValues(t, 2, list.count.Load())
+	list.wake()
+	require.ElementsMatch(t, []*SessionPartition{second, third}, session.takeReported())
+	require.Zero(t, list.count.Load())
+}
+
+func TestWhatMakesAnIdleConsumerReadAgain(t *testing.T) {
+	follow := func(w *drivenWorld) { w.follow(everyReplica) }
+	move := func(w *drivenWorld) {
+		require.NoError(t, w.moveTo("/b"))
+		w.finishMove()
+	}
+	for name, c := range map[string]struct{ before, change func(*drivenWorld) }{
+		"a truncation": {before: follow, change: func(w *drivenWorld) {
+			_, err := w.replica().TruncateTo(w.epoch, 3)
+			require.NoError(t, err)
+		}},
+		"a move":                {before: follow, change: move},
+		"a deletion after that": {before: move, change: func(w *drivenWorld) { w.deleteBelow(1) }},
+		"a deletion":            {before: follow, change: func(w *drivenWorld) { w.deleteBelow(1) }},
+		"a new role":            {before: follow, change: follow},
+		"a broker's restart":    {before: follow, change: func(w *drivenWorld) { w.m.SetAliveBrokers(map[int32]BrokerInfo{1: {}}) }},
+		"a replaced leader":     {before: move, change: func(w *drivenWorld) { w.m.Leaderships()[0].Wake() }},
+	} {
+		w := newTransactionWorld(t)
+		c.before(w)
+		var session Session
+		session.Add(FetchPartition{Topic: "a"}).subscribe(w.replica(), false)
+		c.change(w)
+		require.Len(t, session.takeReported(), 1, name)
+	}
+}
+
+func TestASessionKeepsItsOtherPartitionsAndTheirNames(t *testing.T) {
+	var session Session
+	first, second := session.Add(FetchPartition{Topic: "first"}), session.Add(FetchPartition{Topic: "second"})
+	third := session.Add(FetchPartition{Topic: "third"})
+	session.Forget(first)
+	require.ElementsMatch(t, []*SessionPartition{second, third}, session.mu.all)
+	session.Update(second, FetchPartition{FetchOffset: 7})
+	require.Equal(t, FetchPartition{Topic: "second", FetchOffset: 7}, second.params)
+}

@@ -338,3 +338,52 @@ func TestAClosedManagerStartsNoFetcherOrMover(t *testing.T) {
 	assert.Empty(t, w.fetchers.added)
 	assert.Empty(t, w.moving)
 }
+
+func TestADeletedReplicaLeavesNothingThatAffectsItsSuccessor(t *testing.T) {
+	w := newMovingWorld(t, 1)
+	w.m.TakeRoles([]LeaderAndISRPartition{w.state(2, 1, 2)})
+	require.NoError(t, w.stop(StopReplica{LeaderEpoch: w.epoch, Delete: true}))
+	assert.Empty(t, w.moving)
+	assert.False(t, w.m.isOvertaken(&LeaderAndISRPartition{TopicID: commitlog.TopicID{1}}, topicA))
+
+	w.follow(everyReplica)
+	w.m.StopUnassigned([]Assigned{{TP: topicA, LeaderEpoch: 9}})
+	require.NoError(t, w.stop(StopReplica{LeaderEpoch: 9, Delete: true}))
+	assert.NoError(t, w.stop(StopReplica{Delete: true}), "a new topic's epochs begin at 0")
+}
+
+func TestAStrayLogIsRenamedAfterItsHungRoleChangeAndReportedOnce(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.store(0)
+	w.hangRoleChanges()
+	w.lead(everyReplica, everyReplica)
+	w.applyFullLeaderAndISR()
+	w.applyFullLeaderAndISR()
+	require.Equal(t, []Role{{TP: topicA, Leader: true, LeaderEpoch: 1}, {TP: topicA, Stopped: true, Deleted: true}}, w.roles)
+}
+
+func TestTheFailureOfADirectoryIsHandledOnce(t *testing.T) {
+	w := newDrivenWorld(t)
+	w.lead(everyReplica, everyReplica)
+	w.failDir(w.log())
+	w.recoverDir("/a")
+	w.follow(everyReplica)
+	w.driven.FollowDirs()
+	require.NotNil(t, w.replica())
+}
+
+func TestAHungRoleChangeDoesNotBringBackAStoppedReplica(t *testing.T) {
+	for name, stop := range map[string]func(*drivenWorld){
+		"a reassignment": func(w *drivenWorld) { w.m.StopUnassigned([]Assigned{{TP: topicA, LeaderEpoch: 9}}) },
+		"an undelete":    func(w *drivenWorld) { w.undelete(restoreFirst) },
+	} {
+		w := newDrivenWorld(t)
+		w.store(0)
+		w.hangRoleChanges()
+		w.lead(everyReplica, everyReplica)
+		w.follow(everyReplica)
+		stop(w)
+		w.hangRoleChanges() // ends those that have hung
+		assert.False(t, w.m.Hosts(topicA), name)
+	}
+}

@@ -89,6 +89,7 @@ func TestARestoredLogIsWholeOnlyWithoutASignOfALoss(t *testing.T) {
 			keep := keepForAnHour
 			keep.Doubted = c.controllerDoubted
 			w.deleteTopic(keep)
+			w.m.doubtState.doubts.raise(topicA, logreport.Unverified) // about an earlier log of that name
 			require.Equal(t, c.want == logreport.None, w.logs.Kept()[0].Sound)
 			assert.Equal(t, c.want == logreport.None, w.undelete(restoreFirst).Logs[0].Whole)
 			assert.Equal(t, c.want, w.m.doubtState.doubts.byPartition[topicA])
@@ -152,6 +153,7 @@ func TestAnUndeleteEndsTheListedTransactionsOnce(t *testing.T) {
 	require.Equal(t, []commitlog.AbortedTxn{{ProducerID: 8, FirstOffset: 2}}, aborted)
 	require.EqualValues(t, 6, end(undelete.Markers{ResetProducers: true}))
 	require.Empty(t, w.log().ProducerStates())
+	require.True(t, w.log().HasBatchOfEpoch(5, 2))
 	require.EqualValues(t, 6, w.log().RecoveryPoint())
 }
 

@@ -377,3 +377,20 @@ func TestALoweredFactorDoesNotCountOnOtherPartitionsToGrow(t *testing.T) {
 	c.Selected = func(p Partition) bool { return p.ID < 2 }
 	assert.Equal(t, Assignment{partition(0): {1, 2}}, planned(c.Factor(2)))
 }
+
+func TestAPlanNeitherDependsOnTheOrderOfItsInputNorChangesIt(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1}, on{1}, on{1})}
+	want := planned(c.Spread())
+	slices.Reverse(c.Brokers)
+	slices.Reverse(c.Partitions)
+	assert.Equal(t, want, planned(c.Spread()))
+	assert.EqualValues(t, 3, c.Brokers[0].ID)
+	assert.Equal(t, partition(2), c.Partitions[0].Partition)
+}
+
+func TestANewLeaderAllowsForTheLeadersThatStay(t *testing.T) {
+	for _, busy := range []int32{2, 3} {
+		c := Cluster{Brokers: brokersIn("aaa"), Partitions: topicOn(on{1, 2}, on{busy})}
+		assert.NotEqual(t, busy, planned(c.Vacate([]int32{1}, nil))[partition(0)][0])
+	}
+}

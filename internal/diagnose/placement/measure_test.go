@@ -86,3 +86,12 @@ func TestATransferNamesTheBrokersThatItOverfills(t *testing.T) {
 	assert.Equal(t, Transfer{Replicas: 3, Bytes: 3e9, Busiest: 3e9, Overfull: []int32{4}},
 		c.Transfer(Assignment{partition(0): {3, 4}, partition(1): {2, 3}}))
 }
+
+func TestABrokerWithoutFollowersLeadsAsManyAfterAStop(t *testing.T) {
+	assert.EqualValues(t, 2, Cluster{Partitions: topicOn(on{1}, on{1})}.Measure().LeadersAfterStop)
+}
+
+func TestOverfullBrokersAreInOrder(t *testing.T) {
+	c := Cluster{Partitions: topicOn(on{1}), Free: map[int32]int64{5: 0, 2: 0, 4: 0, 3: 0}}
+	assert.Equal(t, []int32{2, 3, 4, 5}, c.Transfer(Assignment{partition(0): {5, 4, 3, 2}}).Overfull)
+}

@@ -206,3 +206,28 @@ func TestADraftIsPartialOnlyIfItPlansPartitionsThatItDrops(t *testing.T) {
 	assert.True(t, partial(true))
 	assert.False(t, partial(false))
 }
+
+func TestWhatTheGoalsForRacksCountAsARisk(t *testing.T) {
+	c := Cluster{Brokers: brokersIn("aaabb"), Partitions: topicOn(on{1, 2})}
+	racks := func(r *replicaRules, from, to int) int64 {
+		added, _ := r.risk(0, from, to)
+		return added.racks
+	}
+	only := rulesFor(t, c, goal{slots: slotsOf(pinned, movable), racks: onlyImproveRacks})
+	assert.Positive(t, racks(only, 1, 2), "a copy within the rack")
+	assert.Negative(t, racks(only, 1, 3))
+
+	preserve := rulesFor(t, c, goal{slots: slotsOf(pinned, movable), racks: preserveRacks})
+	assert.Zero(t, racks(preserve, 1, 3))
+	preserve.move(0, 1, 3)
+	assert.Zero(t, racks(preserve, 3, 2), "it is as crowded as at the start")
+}
+
+// Four brokers lead 6 partitions each, with a tolerance of one.
+func TestABrokerInheritsMoreIfFewAreInOtherRacks(t *testing.T) {
+	for racks, limit := range map[string]float64{"abcd": 6/3 + 1, "aabb": 6/2 + 1, "aaab": 6 + 1} {
+		c := ring(shape{topics: 1, partitions: 24, factor: 1, brokers: 4}).Cluster
+		c.Brokers = brokersIn(racks)
+		assert.Equal(t, limit, rulesFor(t, c, goal{slots: slotsOf(pinned)}).heirLimit, racks)
+	}
+}
