@@ -98,17 +98,20 @@ func TestRetentionIsPromptButOnlyWhereItIsSet(t *testing.T) {
 	}
 }
 
+// This is the recipe of docs/testing.md.
 func TestCompactionIsPrompt(t *testing.T) {
 	t.Parallel()
 	c := bt.Start(t, bt.WithTopic("prices", 1, "cleanup.policy=compact", "max.compaction.lag.ms=1"))
 	client := connect(t, c)
 	require.Equal(t, "100", brokerConfig(t, kadm.NewClient(client), "log.cleaner.backoff.ms"))
-	began := time.Now().Add(-time.Minute)
-	for i, r := range []*kgo.Record{kgo.KeyStringRecord("tea", "old"), kgo.KeyStringRecord("tea", "new"), kgo.KeyStringRecord("later", "")} {
-		r.Topic = "prices"
-		r.Timestamp = began.Add(time.Duration(i) * time.Second)
-		require.NoError(t, client.ProduceSync(lane.Patience(t), r).FirstErr())
+	produce := func(key, value string) {
+		record := &kgo.Record{Topic: "prices", Key: []byte(key), Value: []byte(value)}
+		require.NoError(t, client.ProduceSync(lane.Patience(t), record).FirstErr())
 	}
+	produce("tea", "old")
+	produce("tea", "new")
+	time.Sleep(5 * time.Millisecond) // only a timestamp more than the lag after the segment's first rolls it
+	produce("later", "")
 	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		consumer := connect(t, c, kgo.ConsumeTopics("prices"))
 		defer consumer.Close()

@@ -51,12 +51,11 @@ func TestTheTestingPageWorksInAnotherModule(t *testing.T) {
 		require.NoError(t, err, "%s\n%s%s", script, out, &stderr)
 		return strings.TrimSpace(string(out))
 	}
-	run(`git init -q --bare "$GIT_DIR"
+	run(`git init -q --bare -b main "$GIT_DIR"
 		export GIT_WORK_TREE="$CLONE"
 		cd "$CLONE"
 		git -c core.looseCompression=0 add -A
-		git -c user.name=test -c user.email=test@example.com commit -qm snapshot
-		git tag v1.3.0`, "GIT_DIR="+filepath.Join(server, "barnabas"), "CLONE="+clone, "GIT_CONFIG_GLOBAL="+os.DevNull)
+		git -c user.name=test -c user.email=test@example.com commit -qm snapshot`, "GIT_DIR="+filepath.Join(server, "barnabas"), "CLONE="+clone, "GIT_CONFIG_GLOBAL="+os.DevNull)
 	require.NoError(t, os.Symlink("barnabas", filepath.Join(server, "barnabas.git")))
 	environment := []string{
 		// The page's URL leads to the snapshot, and git can reach nothing but files.
@@ -64,7 +63,7 @@ func TestTheTestingPageWorksInAnotherModule(t *testing.T) {
 		"GIT_CONFIG_KEY_0=url.file://" + server + "/.insteadOf", "GIT_CONFIG_VALUE_0=https://git.example.com/",
 		"GIT_CONFIG_KEY_1=protocol.allow", "GIT_CONFIG_VALUE_1=never",
 		"GIT_CONFIG_KEY_2=protocol.file.allow", "GIT_CONFIG_VALUE_2=always",
-		// The user's module cache would keep an earlier snapshot under the same tag. It serves as a proxy.
+		// The user's module cache would keep each snapshot. It serves as a proxy.
 		"GOMODCACHE=" + t.TempDir(),
 		"GOPROXY=file://" + run("go env GOMODCACHE") + "/cache/download," + run("go env GOPROXY"),
 		"GOFLAGS=" + run("go env GOFLAGS") + " -modcacherw -trimpath",
