@@ -19,7 +19,7 @@ func Refuse(ctx *cli.Context, err error, _ bool) error { return refuse(ctx, err,
 func refuse(ctx *cli.Context, err error, _ bool) error {
 	message := err.Error()
 	if flag, unknown := strings.CutPrefix(message, "flag provided but not defined: -"); unknown {
-		message = fmt.Sprintf("%.200s%s", message, flagHint(ctx.Command, flag))
+		message = fmt.Sprintf("%.200s%s", message, flagHint(ctx.Command, flag, givenArguments(ctx)))
 	}
 	message += pasted.Notes(givenArguments(ctx))
 	name := strings.TrimSpace(ctx.App.Name + " " + strings.TrimPrefix(strings.TrimPrefix(ctx.Command.HelpName, ctx.App.Name), " "))
@@ -38,11 +38,15 @@ func givenArguments(ctx *cli.Context) []string {
 	return nil
 }
 
-func flagHint(c *cli.Command, flag string) string {
-	if below(c, flag) {
+// flagHint explains a flag that c does not have. A subcommand's flag that resembles one of c's own is
+// misplaced only if the words name a subcommand.
+func flagHint(c *cli.Command, flag string, words []string) string {
+	like := spelling.Closest(flag, flagNames(c))
+	namesSubcommand := slices.ContainsFunc(words, func(word string) bool { return c.Command(word) != nil })
+	if below(c, flag) && (like == nil || namesSubcommand) {
 		return fmt.Sprintf(" (%s goes after the command that takes it)", dashed(flag))
 	}
-	if like := spelling.Closest(flag, flagNames(c)); like != nil {
+	if like != nil {
 		return fmt.Sprintf(" (did you mean %s?)", dashed(like[0]))
 	}
 	return ""

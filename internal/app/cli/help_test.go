@@ -42,6 +42,8 @@ func TestAnUnknownWordGetsASuggestionAndExitsWithTwo(t *testing.T) {
 		"zookeeper zoo.cfg more":          `unexpected argument "more"`,
 		"console now":                     "takes no arguments",
 		"console --lisen x":               "did you mean --listen?",
+		"quickstart --broker 3":           "did you mean --brokers?",
+		"quickstart --broker 3 add-fault": "--broker goes after the command",
 		"--verison":                       "did you mean --version?",
 		"--bootstrap-server x topic list": "--bootstrap-server goes after the command",
 		"topic list --bootstrap-sever x":  "did you mean --bootstrap-server?",

@@ -35,7 +35,8 @@ type quickstart struct {
 	data, version             string
 	layout                    layout            // with the flags applied
 	storedOverrides           map[string]string // those of the previous run
-	brokers                   int               // how many of the layout's brokers start
+	brokers                   int               // how many the layout has at the start
+	unasked                   []int             // the brokers beyond --brokers, which start because they have data
 	tiered, temporary, faults bool
 	topics                    []localcluster.Topic
 
@@ -45,7 +46,7 @@ type quickstart struct {
 	stdinClosed   <-chan struct{} // nil without --stop-with-stdin
 
 	// These are set during the start.
-	addrs           map[int]string // of the brokers that this run has started, by id
+	addrs           map[int]string // of the brokers, by id
 	zkAddr, control string
 	secured         bool // an override has given the brokers' listener TLS or SASL
 }
@@ -77,7 +78,7 @@ func (q quickstart) run() error {
 	return q.supervise(zk)
 }
 
-// addresses returns the addresses of the brokers that this run has started, in the order of their ids.
+// addresses returns the addresses of the brokers, in the order of their ids.
 func (q quickstart) addresses() (addresses []string) {
 	for _, id := range slices.Sorted(maps.Keys(q.addrs)) {
 		addresses = append(addresses, q.addrs[id])

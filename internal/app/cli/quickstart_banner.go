@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -21,7 +23,7 @@ type readyDocument struct {
 	Data      string        `json:"data"`
 	Console   string        `json:"console,omitempty"`
 	Control   string        `json:"control,omitempty"`
-	Warning   string        `json:"warning,omitempty"` // why partitions are offline
+	Warning   string        `json:"warning,omitempty"` // why partitions are offline or below min.insync.replicas
 }
 
 type readyBroker struct {
@@ -30,7 +32,7 @@ type readyBroker struct {
 	PID     int    `json:"pid,omitempty"` // if the broker has its own process
 }
 
-// announce reports that the cluster has started. problem says which partitions are offline, or is "".
+// announce reports that the cluster has started. problem says which partitions cannot be used, or is "".
 func (q quickstart) announce(children map[int]*child, problem string) {
 	defer q.notifySystemd()
 	d := readyDocument{Version: documents.Version, Bootstrap: strings.Join(q.addresses(), ","), ZooKeeper: q.zkAddr,
@@ -46,6 +48,7 @@ func (q quickstart) announce(children map[int]*child, problem string) {
 		if problem != "" {
 			q.log.Warnf("The brokers have started, but %s", problem)
 		}
+		fmt.Fprint(os.Stderr, q.unaskedNote())
 		_ = json.NewEncoder(q.readyLine).Encode(d) // a server outlives the reader of its output
 		return
 	}
@@ -77,11 +80,7 @@ func (q quickstart) banner(problem string) string {
 		if q.temporary {
 			dir, fate = q.data, "removed"
 		}
-		address, started := q.addrs[id]
-		if !started {
-			address = fmt.Sprintf("not started, because of --brokers %d;", q.brokers)
-		}
-		fmt.Fprintf(&b, "  broker %-14d %s   data in %s\n", id, address, dir)
+		fmt.Fprintf(&b, "  broker %-14d %s   data in %s\n", id, q.addrs[id], dir)
 	}
 	if url := q.consoleURL(); url != "" {
 		fmt.Fprintf(&b, "  web console           %s\n", url)
@@ -94,6 +93,12 @@ func (q quickstart) banner(problem string) string {
 	}
 	if q.faults {
 		fmt.Fprintf(&b, "  faults                export BARNABAS_CONTROL=%s\n", q.control)
+	}
+	if note := q.unaskedNote(); note != "" {
+		b.WriteString("\n" + note)
+	}
+	if variables := q.exports(); len(variables) > 0 {
+		fmt.Fprintf(&b, "\nCommands such as doctor use the default ports. To point them at this cluster:\n\n  export %s\n", strings.Join(variables, " "))
 	}
 	fmt.Fprintf(&b, "\nTopic defaults: replication factor %s, min.insync.replicas %s. Try next:\n\n",
 		q.brokerConfig(1)["default.replication.factor"], q.brokerConfig(1)["min.insync.replicas"])
@@ -109,14 +114,58 @@ func (q quickstart) banner(problem string) string {
 	return b.String()
 }
 
+// unaskedNote says why more brokers run than --brokers asks for, or is "".
+func (q quickstart) unaskedNote() string {
+	if len(q.unasked) == 0 {
+		return ""
+	}
+	last := slices.Max(q.unasked)
+	return fmt.Sprintf("%d brokers run despite --brokers %d, because these have data: %s.\n"+
+		"To remove one, run '%s', press Ctrl-C, and delete %s.\n",
+		q.brokers, q.brokers-len(q.unasked), joinIDs(q.unasked), q.nativeHint(fmt.Sprint("broker drain --wait ", last)), brokerDir(q.data, last))
+}
+
+// isDefault reports whether commands without an address reach this cluster.
+func (q quickstart) isDefault() bool {
+	return slices.Contains(q.addresses(), quickstartfile.DefaultServer)
+}
+
+// exports returns the variables that commands need to reach this cluster.
+func (q quickstart) exports() (variables []string) {
+	if !q.isDefault() {
+		variables = append(variables, "BARNABAS_BOOTSTRAP="+strings.Join(q.addresses(), ","))
+	}
+	if q.zkAddr != loopback(defaultZooKeeperPort) {
+		variables = append(variables, "BARNABAS_ZOOKEEPER="+q.zkAddr)
+	}
+	return variables
+}
+
+// nativeHint returns the command line of a native command for this cluster.
+func (q quickstart) nativeHint(command string) string {
+	if q.isDefault() {
+		return programInHints() + " " + command
+	}
+	return fmt.Sprintf("BARNABAS_BOOTSTRAP=%s %s %s", strings.Join(q.addresses(), ","), programInHints(), command)
+}
+
 // hint returns the command line of a subcommand for one of this quickstart's brokers.
 func (q quickstart) hint(action string, id int) string {
 	line := fmt.Sprintf("%s quickstart %s %d", programInHints(), action, id)
-	switch {
-	case q.data == quickstartfile.DefaultData:
-		return line
-	case plainShellWord.MatchString(q.data):
-		return line + " --data " + q.data
+	data := q.data
+	// In another directory, a relative path or none may lead to the quickstart at the default address.
+	if absolute, err := filepath.Abs(data); err == nil && !q.isDefault() {
+		data = absolute
 	}
-	return line + " --data '" + strings.ReplaceAll(q.data, "'", `'\''`) + "'"
+	if data == quickstartfile.DefaultData {
+		return line
+	}
+	return line + " --data " + shellWord(data)
+}
+
+func shellWord(text string) string {
+	if plainShellWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

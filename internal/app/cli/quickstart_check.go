@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"barnabas/config"
+	"barnabas/internal/documents/quickstartfile"
 )
 
 // checkConfigs validates the brokers' config, and notes whether their listener is secured.
@@ -43,9 +44,8 @@ type portUse struct {
 
 // choosePorts checks the given ports, finds free ones for those that are 0, and sets the addresses.
 func (q *quickstart) choosePorts() error {
-	starting := q.layout.Brokers[:q.brokers]
 	ports := []portUse{{q.layout.ZooKeeperPort, "ZooKeeper", "--zookeeper-port"}}
-	for _, m := range starting {
+	for _, m := range q.layout.Brokers {
 		ports = append(ports, portUse{m.Port, fmt.Sprintf("broker %d", m.ID), "--port"})
 	}
 	if q.layout.ConsolePort != 0 {
@@ -69,7 +69,7 @@ func (q *quickstart) choosePorts() error {
 	}
 	q.zkAddr = addresses[0]
 	q.addrs = map[int]string{}
-	for i, m := range starting {
+	for i, m := range q.layout.Brokers {
 		q.addrs[m.ID] = addresses[1+i]
 	}
 	return nil
@@ -94,7 +94,12 @@ func (q quickstart) checkData() error {
 			}
 			parent = filepath.Dir(parent)
 		}
-		return writable(parent, q.data)
+		err := writable(parent, q.data)
+		// A home may be the only writable place: the minimal image starts in /, and its volume is HOME.
+		if home, _ := os.UserHomeDir(); err != nil && writable(home, home) == nil {
+			return fmt.Errorf("%w, such as --data %s", err, shellWord(filepath.Join(home, quickstartfile.DefaultData)))
+		}
+		return err
 	}
 	if err != nil {
 		return fmt.Errorf("cannot read the data directory %s: %w", q.data, err)

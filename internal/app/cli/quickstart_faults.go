@@ -15,6 +15,7 @@ import (
 	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/documents/quickstartfile"
 	"barnabas/tools/native"
+	"barnabas/tools/spelling"
 )
 
 // faultCommands change the cluster of a running quickstart.
@@ -40,6 +41,27 @@ func faultCommands() []*cli.Command {
 		faultCommand(faultcontrol.Leader, "TOPIC:PARTITION", "print the id of a partition's leader, or -1", moveTo()),
 		faultCommand(faultcontrol.Coordinator, "GROUP", "print the id of a group's coordinator, or -1", moveTo()),
 	}
+}
+
+// otherVerbs are the verbs that users try for a subcommand, and that no spelling check finds.
+var otherVerbs = map[string]string{"start": faultcontrol.RestartBroker, "kill": faultcontrol.CrashBroker}
+
+// unknownSubcommand is the error for an argument of the quickstart. It is not a usage error, since
+// releases exit with 1 here.
+func unknownSubcommand(word string) error {
+	var names []string
+	for _, c := range faultCommands() {
+		names = append(names, c.Name)
+	}
+	verb, _, _ := strings.Cut(word, "-")
+	meant := otherVerbs[verb]
+	if like := spelling.Closest(word, names); meant == "" && like != nil {
+		meant = like[0]
+	}
+	if meant != "" {
+		meant = " (did you mean " + meant + "?)"
+	}
+	return fmt.Errorf("unexpected argument %.100q%s; the subcommands of quickstart are %s", word, meant, strings.Join(names, ", "))
 }
 
 func faultCommand(name, argument, usage string, flags ...cli.Flag) *cli.Command {

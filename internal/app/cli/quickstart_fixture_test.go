@@ -140,6 +140,10 @@ func TestQuickstartNamesTheWrongOptionOfAFixture(t *testing.T) {
 	for args, want := range map[string]string{
 		"--faults":                                "needs --temporary",
 		"--temporary --data d":                    "cannot be combined",
+		"start-broker 1":                          "(did you mean restart-broker?)",
+		"kill-broker 1":                           "(did you mean crash-broker?)",
+		"crash-brokr 1":                           "(did you mean crash-broker?)",
+		"there":                                   `"there"; the subcommands of quickstart are add-fault, fault-hits, clear-faults, stop-broker,`,
 		"--topic a:0":                             "expected NAME",
 		"--topic a:1:2":                           "need --brokers 2",
 		"--topic a --topic a:2":                   "given twice",

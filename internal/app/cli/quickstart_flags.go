@@ -26,7 +26,7 @@ func quickstartCommand() *cli.Command {
 			&cli.IntFlag{Name: "port", Value: defaultPort, Usage: "`PORT` of the first broker; further brokers use the next ports; 0 picks free ones"},
 			&cli.IntFlag{Name: "zookeeper-port", Value: defaultZooKeeperPort, Usage: "`PORT` of ZooKeeper; 0 picks a free one"},
 			&cli.IntFlag{Name: "console-port", Value: defaultConsolePort, Usage: "`PORT` of the web console; 0 disables it"},
-			&cli.IntFlag{Name: "brokers", Value: 1, Usage: "number of brokers to start; they run in a process each, except with --temporary"},
+			&cli.IntFlag{Name: "brokers", Value: 1, Usage: "number of brokers; those with data always start; they run in a process each, except with --temporary"},
 			&cli.BoolFlag{Name: "tiered-storage",
 				Usage: "turn on tiered storage, with a directory in --data as the remote store; it stays on"},
 			&cli.GenericFlag{Name: "topic", Value: &native.Repeated{}, Usage: "create the topic `" + topicForm + "` unless it exists; repeatable"},
@@ -65,7 +65,7 @@ func readQuickstart(c *cli.Context) (q quickstart, err error) {
 	}
 	switch output := c.String("output"); {
 	case c.NArg() > 0:
-		return q, fmt.Errorf("unexpected argument %.100q: quickstart takes no arguments", c.Args().First())
+		return q, unknownSubcommand(c.Args().First())
 	case output != "text" && output != "json":
 		return q, fmt.Errorf("--output %.40q is neither text nor json", output)
 	case c.Int("brokers") < 1:
@@ -124,7 +124,7 @@ func (q *quickstart) readLayoutAndFlags(c *cli.Context) (err error) {
 	q.storedOverrides = stored.Overrides
 	q.brokers = len(q.layout.Brokers)
 	if flags.brokers != nil {
-		q.brokers = *flags.brokers
+		q.unasked = q.layout.ids()[*flags.brokers:]
 	}
 	for _, key := range []string{"broker.id", "listeners", "advertised.listeners", "log.dir", "log.dirs", "zookeeper.connect"} {
 		if _, set := q.layout.Overrides[key]; set {

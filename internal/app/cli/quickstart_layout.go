@@ -118,15 +118,15 @@ func (l layout) apply(f layoutFlags, withData []int) (layout, error) {
 }
 
 // resize returns the layout for --brokers. A broker beyond the count may have the only copy of a
-// record, so it stays a member until the user has deleted its log directory.
+// record, or be the last of an ISR, so it starts until the user has deleted its log directory.
 func (l layout) resize(count int, withData []int) layout {
 	for len(l.Brokers) < count {
 		l = l.with(l.next())
 	}
 	beyond := slices.DeleteFunc(slices.Clone(l.Brokers[count:]), func(m member) bool { return !slices.Contains(withData, m.ID) })
 	l.Brokers = slices.Concat(l.Brokers[:count], beyond)
-	if len(beyond) == 0 {
-		l.ReplicationFactor = min(count, maxReplicationFactor)
+	if factor := min(count, maxReplicationFactor); len(beyond) == 0 || factor > l.ReplicationFactor {
+		l.ReplicationFactor = factor
 	}
 	return l
 }

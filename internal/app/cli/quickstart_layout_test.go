@@ -122,3 +122,8 @@ func TestADamagedLayoutIsRefused(t *testing.T) {
 		assert.ErrorContains(t, err, want)
 	}
 }
+
+func TestTheReplicationFactorRisesAlsoIfMoreBrokersHaveData(t *testing.T) {
+	grown := newLayout(100, 50, 60).withBrokers([]int{2, 3, 4})
+	assert.Equal(t, 3, grown.resize(3, []int{1, 2, 3, 4}).ReplicationFactor)
+}

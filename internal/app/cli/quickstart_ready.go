@@ -5,10 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -38,6 +35,9 @@ type expectation struct {
 type observation struct {
 	view *kmsg.MetadataResponse // the last one that a broker has sent, or nil
 	late error                  // what did not come true in time
+
+	minISR    map[string]int // min.insync.replicas of the topics that have a replica on an absent broker
+	minISRErr error          // why some of those are missing
 }
 
 // connect returns a client of some of the brokers.
@@ -106,6 +106,7 @@ func (q quickstart) awaitCluster(ctx context.Context, want expectation) (seen ob
 		}
 		seen.late = nil
 	}
+	seen.minISR, seen.minISRErr = readMinISR(ctx, client.SeedBrokers()[0], seen.view)
 	return seen
 }
 
@@ -169,6 +170,11 @@ func liveBrokers(view *kmsg.MetadataResponse) (live brokerSet) {
 
 func (s brokerSet) has(id int32) bool { return slices.Contains(s, id) }
 
+// absent returns the replicas of a partition that are not on these brokers.
+func (s brokerSet) absent(p kmsg.MetadataResponseTopicPartition) []int32 {
+	return slices.DeleteFunc(slices.Clone(p.Replicas), s.has)
+}
+
 // awaitedBy returns the absent brokers that keep a partition without a leader offline. There are
 // none if a member of its ISR is live: an election is then due.
 func (s brokerSet) awaitedBy(p kmsg.MetadataResponseTopicPartition) []int32 {
@@ -178,51 +184,5 @@ func (s brokerSet) awaitedBy(p kmsg.MetadataResponseTopicPartition) []int32 {
 	case len(p.ISR) > 0:
 		return p.ISR
 	}
-	return slices.DeleteFunc(slices.Clone(p.Replicas), s.has)
-}
-
-// problem says which partitions are offline and why, or what else is not as expected. It is "" if
-// all is well. restart returns the command that starts one of the quickstart's stopped brokers.
-func (seen observation) problem(stopped []int, restart func(id int) string) string {
-	if seen.view == nil {
-		return fmt.Sprintf("the state of the partitions is unknown: %v", seen.late)
-	}
-	live := liveBrokers(seen.view)
-	var total, offline int
-	awaited := map[int]bool{}
-	for _, topic := range seen.view.Topics {
-		for _, p := range topic.Partitions {
-			total++
-			if live.has(p.Leader) {
-				continue
-			}
-			offline++
-			for _, id := range live.awaitedBy(p) {
-				awaited[int(id)] = true
-			}
-		}
-	}
-	var parts []string
-	if offline > 0 {
-		parts = append(parts, fmt.Sprintf("%d of %d partitions are offline", offline, total))
-	}
-	ids := slices.Sorted(maps.Keys(awaited))
-	if len(ids) > 0 {
-		parts[0] += ", because their in-sync replicas are on brokers that are not running: " + joinIDs(ids)
-	}
-	if at := slices.IndexFunc(ids, func(id int) bool { return slices.Contains(stopped, id) }); at >= 0 {
-		parts = append(parts, fmt.Sprintf("start broker %d with: %s", ids[at], restart(ids[at])))
-	}
-	if seen.late != nil {
-		parts = append(parts, fmt.Sprintf("after %v, %v; 'barnabas doctor' looks for the cause", clusterWait, seen.late))
-	}
-	return strings.Join(parts, "; ")
-}
-
-func joinIDs(ids []int) string {
-	var words []string
-	for _, id := range ids {
-		words = append(words, strconv.Itoa(id))
-	}
-	return strings.Join(words, ", ")
+	return s.absent(p)
 }

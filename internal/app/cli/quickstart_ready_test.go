@@ -54,6 +54,32 @@ func TestOfflinePartitionsAreReportedWithTheirCause(t *testing.T) {
 			view: viewOfTwo(partition{Leader: -1, Replicas: []int32{1}, ISR: []int32{1}}), late: errors.New("no leader")},
 		"the state of the partitions is unknown: refused": {late: errors.New("refused")},
 	} {
-		assert.Equal(t, want, seen.problem([]int{3}, func(id int) string { return fmt.Sprint("restart ", id) }))
+		assert.Equal(t, want, seen.problem([]int{3}, func(id int) string { return fmt.Sprint("restart ", id) }, "barnabas doctor"))
+	}
+}
+
+func TestPartitionsBelowMinISRAreReportedWithTheBrokerToStart(t *testing.T) {
+	const below = " partitions are below min.insync.replicas and refuse writes with acks=all, because brokers are not running: "
+	for name, c := range map[string]struct {
+		replicas [][]int32 // of each partition; broker 1 leads, and is alone in the ISR
+		minISR   int
+		err      error
+		want     string
+	}{
+		"one live replica":            {replicas: [][]int32{{1, 3, 4}}, minISR: 2, want: "1 of 1" + below + "3, 4; start broker 3 with: restart 3"},
+		"the broker that helps most":  {replicas: [][]int32{{1, 3, 4}, {1, 4}, {1}}, minISR: 2, want: "2 of 3" + below + "3, 4; start broker 4 with: restart 4"},
+		"a broker of the user's own":  {replicas: [][]int32{{1, 7}}, minISR: 2, want: "1 of 1" + below + "7"},
+		"a topic that needs only one": {replicas: [][]int32{{1, 3, 4}}, minISR: 1},
+		"a follower that catches up":  {replicas: [][]int32{{1, 2, 3}}, minISR: 2},
+		"an unknown config": {replicas: [][]int32{{1, 3}}, err: errors.New("denied"),
+			want: "writes with acks=all may fail, and min.insync.replicas cannot be read (denied)"},
+	} {
+		seen := observation{view: viewOfTwo(kmsg.MetadataResponseTopicPartition{}), minISR: map[string]int{"t": c.minISR}, minISRErr: c.err}
+		topic := &seen.view.Topics[0]
+		topic.Partitions = nil
+		for _, replicas := range c.replicas {
+			topic.Partitions = append(topic.Partitions, kmsg.MetadataResponseTopicPartition{Leader: 1, Replicas: replicas, ISR: []int32{1}})
+		}
+		assert.Equal(t, c.want, seen.problem([]int{3, 4}, func(id int) string { return fmt.Sprint("restart ", id) }, "doctor"), name)
 	}
 }

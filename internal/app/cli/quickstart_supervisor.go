@@ -83,7 +83,7 @@ func (s *supervisor) start(stopped context.Context) error {
 		seen = q.awaitCluster(stopped, want)
 	}
 	if stopped.Err() == nil {
-		q.announce(s.children, seen.problem(want.stopped, s.restartHint))
+		q.announce(s.children, s.problem(seen, want))
 	}
 	return nil
 }
@@ -151,6 +151,10 @@ func (s *supervisor) watch(c *child) {
 
 func (s *supervisor) restartHint(id int) string { return s.q.hint(faultcontrol.RestartBroker, id) }
 
+func (s *supervisor) problem(seen observation, want expectation) string {
+	return seen.problem(want.stopped, s.restartHint, s.q.nativeHint("doctor"))
+}
+
 func (s *supervisor) isRunning(id int) bool { return s.children[id] != nil && s.children[id].running() }
 
 // expectation expects the brokers whose processes run, and none of the others.
@@ -193,7 +197,7 @@ func (s *supervisor) handle(ctx context.Context, req faultcontrol.Request) (resu
 	case faultcontrol.AddBroker:
 		id, err = s.add(ctx, req.Port)
 		result.Number = &id
-		event = fmt.Sprintf("is running at %s; 'barnabas plan fill %d' plans its share of the replicas", s.q.addrs[id], id)
+		event = fmt.Sprintf("is running at %s; '%s' plans its share of the replicas", s.q.addrs[id], s.q.nativeHint(fmt.Sprint("plan fill ", id)))
 	}
 	if err != nil {
 		return faultcontrol.Result{}, err
@@ -201,7 +205,7 @@ func (s *supervisor) handle(ctx context.Context, req faultcontrol.Request) (resu
 	want := s.expectation()
 	want.inSync = req.Action == faultcontrol.RestartBroker
 	result.Note = fmt.Sprintf("Broker %d %s.", id, event)
-	if problem := s.q.awaitCluster(ctx, want).problem(want.stopped, s.restartHint); problem != "" {
+	if problem := s.problem(s.q.awaitCluster(ctx, want), want); problem != "" {
 		result.Note += " Warning: " + problem
 	}
 	fmt.Println(result.Note)
@@ -226,24 +230,14 @@ func (s *supervisor) restart(ctx context.Context, id int) error {
 			return err
 		}
 	}
-	m, _ := s.q.layout.member(id)
-	m.Port = s.portOf(m)
-	address, err := freeAddress(m)
-	if err != nil {
+	if _, err := freeAddress(member{ID: id, Port: s.portOf(id)}); err != nil {
 		return err
 	}
-	s.q.addrs[id] = address
-	s.access.addBroker(address)
 	return s.startBrokers(ctx, id)
 }
 
-// portOf returns the port that a broker has got in this run, or else the one in the layout.
-func (s *supervisor) portOf(m member) int {
-	if address, started := s.q.addrs[m.ID]; started {
-		return int(netip.MustParseAddrPort(address).Port())
-	}
-	return m.Port
-}
+// portOf returns the port that a broker has got in this run.
+func (s *supervisor) portOf(id int) int { return int(netip.MustParseAddrPort(s.q.addrs[id]).Port()) }
 
 // add starts a new broker and stores it in the layout.
 func (s *supervisor) add(ctx context.Context, port *int) (id int, err error) {
@@ -260,7 +254,7 @@ func (s *supervisor) add(ctx context.Context, port *int) (id int, err error) {
 		m.ID++
 	}
 	for _, other := range s.q.layout.Brokers {
-		if m.Port != 0 && m.Port == s.portOf(other) {
+		if m.Port != 0 && m.Port == s.portOf(other.ID) {
 			return 0, fmt.Errorf("port %d belongs to broker %d; choose another with --port", m.Port, other.ID)
 		}
 	}

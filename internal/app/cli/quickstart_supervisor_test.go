@@ -68,12 +68,6 @@ func TestQuickstartRemembersItsCluster(t *testing.T) {
 		step{"quickstart", "a quickstart is already running in barnabas-data.*exit status 1"})
 	first.stop(t)
 
-	fewer := startKept(t, dir, "--brokers 1")
-	assert.Len(t, fewer.Brokers, 1)
-	assert.Regexp(t, "^1 of 2 partitions are offline, .* not running: 2; .*quickstart restart-broker 2$", fewer.Warning)
-	runSteps(t, dir, step{"quickstart restart-broker 2", "^Broker 2 is running at " + first.Brokers[1].Address + ".\n$"})
-	fewer.stop(t)
-
 	// An override that the brokers refuse is not remembered.
 	runSteps(t, dir, step{"quickstart --override barnabas.console.users=missing", "broker 1 did not start.*barnabas.console.users.*exit status 1"})
 
@@ -84,6 +78,34 @@ func TestQuickstartRemembersItsCluster(t *testing.T) {
 	assert.Empty(t, again.Warning)
 	runSteps(t, dir, step{"consume a", "record.*record"},
 		step{"kafka-topics --describe --topic b --bootstrap-server " + again.Bootstrap, `PartitionCount: 4\sReplicationFactor: 2`})
+}
+
+func TestTheFirstCommandLineBringsBackAnAddedBroker(t *testing.T) {
+	dir := t.TempDir()
+	const args = "--brokers 2 --port 0 --zookeeper-port 0 --console-port 0"
+	first := startKept(t, dir, args)
+	runSteps(t, dir, step{"quickstart add-broker", "^3\n"}, step{"topic create u --partitions 3 --replication-factor 1", "done"})
+	first.stop(t)
+
+	again := startKept(t, dir, args)
+	assert.Len(t, again.Brokers, 3)
+	assert.Empty(t, again.Warning)
+	runSteps(t, dir, step{"produce u:0", "Produced 1"}, step{"produce u:1", "Produced 1"}, step{"produce u:2", "Produced 1"})
+	again.stop(t)
+
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "barnabas-data/broker-3")))
+	assert.Len(t, startKept(t, dir, args).Brokers, 2)
+}
+
+func TestStoppingABrokerWarnsOfPartitionsBelowMinISR(t *testing.T) {
+	dir := t.TempDir()
+	startKept(t, dir, "--brokers 3 --port 0 --zookeeper-port 0 --console-port 0 --topic a:2 --topic lax:1:3:min.insync.replicas=1")
+	runSteps(t, dir,
+		step{"quickstart stop-broker 1", "^Broker 1 has shut down.\n$"},
+		step{"quickstart stop-broker 2", "^Broker 2 has shut down. Warning: 2 of 3 partitions are below min.insync.replicas.*restart-broker 1 --data"},
+		step{"quickstart restart-broker 1", `^Broker 1 is running at \S+\n$`},
+		step{"produce a", "Produced 1"},
+	)
 }
 
 func TestQuickstartStopsKillsAndAddsBrokersByCommand(t *testing.T) {
@@ -99,7 +121,7 @@ func TestQuickstartStopsKillsAndAddsBrokersByCommand(t *testing.T) {
 		step{fmt.Sprint("quickstart add-broker --data d --port ", console), "cannot listen on port .* for broker 2 .*--port\nexit status 1"},
 		step{fmt.Sprint("quickstart add-broker --data d --port ", port), "belongs to broker 1"},
 		step{"quickstart add-broker --data d", "^2\nBroker 2 is running at " + loopback(port+1)},
-		step{"quickstart crash-broker 1 --data d", "^Broker 1 was killed. Warning: 1 of 1 partitions are offline.*restart-broker 1 --data d\n$"},
+		step{"quickstart crash-broker 1 --data d", "^Broker 1 was killed. Warning: 1 of 1 partitions are offline.*restart-broker 1 --data /.*/d\n$"},
 		step{"quickstart stop-broker 1 --data d", "broker 1 is not running.*exit status 1"},
 	)
 	assert.NoFileExists(t, filepath.Join(dir, "d/broker-1/.kafka_cleanshutdown"))

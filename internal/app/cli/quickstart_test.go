@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -262,15 +263,22 @@ func TestQuickstartRefusesInOneLineAndWritesNothing(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = os.RemoveAll(dir) })
 		require.NoError(t, os.Chmod(dir, 0o555))
-		cmd := exec.Command(cluster.Binary(t), append([]string{"quickstart", "--console-port", "0", "--data", dir}, ports...)...)
-		if os.Getuid() == 0 { // root may write everywhere
-			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+		refusedIn := func(home string, args ...string) string {
+			cmd := exec.Command(cluster.Binary(t), slices.Concat([]string{"quickstart", "--console-port", "0"}, ports, args)...)
+			cmd.Dir = dir
+			cmd.Env = append(os.Environ(), "HOME="+home)
+			if os.Getuid() == 0 { // root may write everywhere
+				cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+			}
+			out, err := cmd.CombinedOutput()
+			var exit *exec.ExitError
+			require.Error(t, err)
+			lane.Need(t, errors.As(err, &exit), "a directory for temporary files that other users may enter")
+			return string(out)
 		}
-		out, err := cmd.CombinedOutput()
-		var exit *exec.ExitError
-		require.Error(t, err)
-		lane.Need(t, errors.As(err, &exit), "a directory for temporary files that other users may enter")
-		assert.Contains(t, string(out), "cannot be written")
+		assert.Contains(t, refusedIn(dir, "--data", dir), "cannot be written")
+		assert.Regexp(t, "barnabas-data cannot be written .* with --data\n", refusedIn(dir))
+		assert.Contains(t, refusedIn("/tmp"), "such as --data /tmp/barnabas-data\n", "only HOME is writable in the minimal image")
 	})
 }
 
