@@ -2,6 +2,7 @@ package controller
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -255,9 +256,13 @@ func (c *Core) readMinISRs(tps []TopicPartition) error {
 	for i, r := range results {
 		t := c.cluster.topics[names[i]]
 		t.minISRCachedUntil = c.now.Add(minISRCacheTime)
-		t.minISR = c.cfg.MinISR()
-		if !errors.Is(r.Err, zkstate.ErrNoNode) {
-			t.minISR = decodeMinISR(r.Data, t.minISR)
+		switch {
+		case errors.Is(r.Err, zkstate.ErrNoNode):
+			t.minISR = c.cfg.MinISR()
+		case r.Err != nil:
+			t.minISR = math.MaxInt
+		default:
+			t.minISR = decodeMinISR(r.Data, c.cfg.MinISR())
 		}
 	}
 	return err

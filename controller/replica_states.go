@@ -125,10 +125,16 @@ func (c *Core) takeOffline(id int32, replicas []replica, lost bool) error {
 		}
 	}
 	for _, tp := range sortedPartitions(failed) {
-		if !c.cluster.queuedForDeletion(tp.Topic) {
-			c.stateChangef(LogError, "Cannot take replica %d of partition %s offline: %v", id, tp, failed[tp])
-		} else if errors.Is(failed[tp], zkstate.ErrNoNode) {
+		if c.cluster.queuedForDeletion(tp.Topic) && errors.Is(failed[tp], zkstate.ErrNoNode) {
+			// An earlier controller may have removed the state before it could finish the deletion.
 			c.cluster.partition(tp).replicas[id] = offlineReplica
+			continue
+		}
+		c.stateChangef(LogError, "Cannot take replica %d of partition %s offline: %v", id, tp, failed[tp])
+		if c.cluster.beingDeleted(tp.Topic) {
+			// Without a pause, the brokers' responses would begin the deletion again at once, for ever.
+			c.haltDeletion([]string{tp.Topic}, "the state of partition "+tp.String()+" cannot be changed")
+			c.emit(SetTimer{ID: TimerDeletion, After: deletionRetry})
 		}
 	}
 	return nil
