@@ -18,8 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/extension/elr"
 	"barnabas/internal/extension/logreport"
 	"barnabas/internal/mirrors"
+	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
 
@@ -28,48 +30,96 @@ var update = flag.Bool("update", false, "write what the scripts in testdata/core
 // Each script in testdata/core drives the core and records its output. An entry is a command, a
 // line of dashes, and the effects that the core produced, up to an empty line. Any change in the
 // core's behaviour therefore shows up as a diff of these files.
+//
+// A line "== RULE" begins a case with a cluster of its own. Its output is brief: equal requests to
+// several brokers share a line, and the commands after "given" print nothing.
 func TestScripts(t *testing.T) {
-	files, err := filepath.Glob("testdata/core/*.txt")
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
+	for _, file := range scriptFiles(t) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			want, err := os.ReadFile(file)
-			require.NoError(t, err)
-			got := runScript(t, string(want))
-			if *update {
-				require.NoError(t, os.WriteFile(file, []byte(got), 0o644))
-				return
+			var got []string
+			for _, want := range readCases(t, file) {
+				output := newHarness(t).runScript(want)
+				got = append(got, output)
+				if !*update {
+					assert.Equal(t, want, output)
+				}
 			}
-			assert.Equal(t, string(want), got)
+			if *update {
+				require.NoError(t, os.WriteFile(file, []byte(strings.Join(got, "\n")), 0o644))
+			}
 		})
 	}
 }
 
+func scriptFiles(t *testing.T) []string {
+	files, err := filepath.Glob("testdata/core/*.txt")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	return files
+}
+
+// readCases returns the cases of a script, or the whole script if it has none.
+func readCases(t *testing.T, file string) []string {
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	cases := strings.Split(string(text), "\n== ")
+	for i := 1; i < len(cases); i++ {
+		cases[i] = "== " + cases[i]
+	}
+	return cases
+}
+
 // runScript runs a script and returns it with the core's current output.
-func runScript(t *testing.T, script string) string {
+func (s *harness) runScript(script string) string {
 	var out strings.Builder
-	s := newHarness(t)
 	defer func() { s.core.Stop(s.now) }()
+	s.maxEvents = 2000
+	if strings.HasPrefix(script, "== ") {
+		s.brief = true
+		s.log = LogInfo
+	}
 	for block := range strings.SplitSeq(script, "\n\n") {
 		head, _, _ := strings.Cut(block, "\n----")
 		out.WriteString(strings.TrimRight(head, "\n"))
 		s.printed.Reset()
 		commands := 0
 		for line := range strings.Lines(head) {
-			if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
-				commands++
-				s.command(strings.Fields(line))
+			line = strings.TrimSpace(line)
+			if line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "== ") {
+				continue
+			}
+			commands++
+			s.runLine(line)
+			if s.interrupted {
+				return ""
 			}
 		}
-		if commands > 0 {
-			out.WriteString("\n----\n" + s.printed.String())
-		} else {
+		switch {
+		case commands == 0:
 			out.WriteString("\n")
+		case s.brief:
+			out.WriteString("\n----\n" + mergeRecipients(s.printed.String()))
+		default:
+			out.WriteString("\n----\n" + s.printed.String())
 		}
 		out.WriteString("\n")
 	}
 	return strings.TrimRight(out.String(), "\n") + "\n"
+}
+
+// runLine runs commands that are separated by semicolons. After "given" they print nothing. After
+// "together" the core sees no watch before the last of them has run.
+func (s *harness) runLine(line string) {
+	line, s.muted = strings.CutPrefix(line, "given ")
+	line, s.racing = strings.CutPrefix(line, "together ")
+	for command := range strings.SplitSeq(line, ";") {
+		if !s.interrupted {
+			s.command(strings.Fields(command))
+		}
+	}
+	s.racing = false
+	s.flush()
+	s.muted = false
 }
 
 // harness runs a core against an in-memory ZooKeeper that responds at once, and scripted fake
@@ -103,6 +153,15 @@ type harness struct {
 	disconnected bool
 	races        []race
 	racing       bool
+
+	events, maxEvents int // 0: no limit
+
+	brief, muted bool
+	denied       map[string]bool  // by "operation path": ZooKeeper responds with ErrNoAuth
+	rejected     map[string]int16 // by "broker request": the error code of the whole response
+	// intercept may take over a ZooKeeper batch. If it returns true, the script ends there.
+	intercept   func(ZKBatch) bool
+	interrupted bool
 }
 
 // race is a script command that runs just before a given ZooKeeper operation of the core.
@@ -112,6 +171,7 @@ type race struct {
 }
 
 func (s *harness) runRaces(op zkstate.Op) {
+	before := s.racing
 	s.racing = true
 	for len(s.races) > 0 && s.races[0].op == op.Kind.String()+" "+op.Path {
 		command := s.races[0].command
@@ -119,7 +179,7 @@ func (s *harness) runRaces(op zkstate.Op) {
 		s.printf("meanwhile: %s", strings.Join(command, " "))
 		s.command(command)
 	}
-	s.racing = false
+	s.racing = before
 }
 
 type fakeZnode struct {
@@ -141,7 +201,8 @@ func (e *sequentialBytes) Read(p []byte) (int, error) {
 
 func newHarness(t *testing.T) *harness {
 	s := &harness{t: t, now: time.Unix(1_700_000_000, 0), nodes: map[string]*fakeZnode{"/": {}}, watches: map[string]bool{}, silent: map[int32]bool{},
-		faulty: map[string]int16{}, damaged: map[string]bool{}, logs: map[string]replicaLog{}, session: 100, log: LogWarn}
+		faulty: map[string]int16{}, damaged: map[string]bool{}, logs: map[string]replicaLog{}, session: 100, log: LogWarn,
+		denied: map[string]bool{}, rejected: map[string]int16{}}
 	for _, path := range []string{"/brokers", "/brokers/ids", "/brokers/topics", "/admin", "/admin/delete_topics", "/isr_change_notification",
 		"/log_dir_event_notification", "/config", "/config/topics"} {
 		s.nodes[path] = &fakeZnode{}
@@ -157,13 +218,21 @@ func (s *harness) boot(ibp string) {
 		AutoRebalance: true, RebalanceInterval: 300 * time.Second, RebalancePercent: 10, Random: &sequentialBytes{}, ElectionWait: 5 * time.Minute})
 }
 
-func (s *harness) printf(format string, args ...any) { fmt.Fprintf(&s.printed, format+"\n", args...) }
+func (s *harness) printf(format string, args ...any) {
+	if !s.muted {
+		fmt.Fprintf(&s.printed, format+"\n", args...)
+	}
+}
 
 // step feeds the core an event, and then all events that result from its effects.
 func (s *harness) step(ev Event) {
 	queue := append([]Event{ev}, s.pending...)
 	s.pending = nil
-	for len(queue) > 0 {
+	for len(queue) > 0 && !s.interrupted {
+		s.events++
+		if s.maxEvents > 0 && s.events > s.maxEvents {
+			s.t.Fatalf("the core does not come to rest: %#v, after\n%.2000s", queue[0], s.printed.String())
+		}
 		next := queue[0]
 		queue = queue[1:]
 		for _, e := range s.core.Step(s.now, next) {
@@ -180,13 +249,17 @@ func (s *harness) carryOut(e Effect) []Event {
 	}
 	switch e := e.(type) {
 	case ZKBatch:
+		if s.intercept != nil && s.intercept(e) {
+			s.interrupted = true
+			return nil
+		}
 		return []Event{s.runBatch(e)}
 	case Connect:
 		s.printf("connect %d@%d %s:%d", e.To.BrokerID, e.To.BrokerEpoch, e.To.Host, e.To.Port)
 	case Disconnect:
 		s.printf("disconnect %d@%d", e.BrokerID, e.BrokerEpoch)
 	case Send:
-		s.printf("to %d: %s", e.BrokerID, describe(e.Request))
+		s.printf("to %d: %s", e.BrokerID, s.describeRequest(e.Request))
 		if s.silent[e.BrokerID] {
 			s.held = append(s.held, e)
 			return nil
@@ -195,7 +268,11 @@ func (s *harness) carryOut(e Effect) []Event {
 	case Respond:
 		s.printf("answer %d: %s", e.ID, describeResponse(e.Response))
 	case SetTimer:
-		s.printf("timer %d in %v", e.ID, e.After)
+		if s.brief {
+			s.printf("timer %s in %v", timerNames[e.ID], e.After)
+		} else {
+			s.printf("timer %d in %v", e.ID, e.After)
+		}
 	case StopTimers:
 		s.printf("stop timers")
 	case StatusChanged:
@@ -217,16 +294,27 @@ func (s *harness) brokerResponse(id int32, req kmsg.Request) kmsg.Response {
 	code := func(topic string, partition int32) int16 {
 		return s.faulty[fmt.Sprintf("%d %s-%d", id, topic, partition)]
 	}
+	rejection := s.rejected[fmt.Sprintf("%d %s", id, kmsg.NameForKey(req.Key()))]
 	switch r := resp.(type) {
+	case *kmsg.UpdateMetadataResponse:
+		r.ErrorCode = rejection
 	case *kmsg.LeaderAndISRResponse:
+		r.ErrorCode = rejection
 		var damaged []logreport.Partition
 		for i, t := range req.(*kmsg.LeaderAndISRRequest).TopicStates {
 			for j, p := range t.PartitionStates {
 				r.Topics[i].Partitions[j].ErrorCode = code(t.Topic, p.Partition)
+				r.Topics[i].Partitions[j].Topic = t.Topic
 				if s.damaged[fmt.Sprintf("%d %s-%d", id, t.Topic, p.Partition)] {
 					damaged = append(damaged, logreport.Partition{Topic: t.Topic, Partition: p.Partition})
 				}
 			}
+		}
+		if req.GetVersion() < 5 { // no topic ids yet
+			for _, t := range r.Topics {
+				r.Partitions = append(r.Partitions, t.Partitions...)
+			}
+			r.Topics = nil
 		}
 		logreport.NameDamaged(r, damaged)
 		logreport.Attach(r, s.logReports(id, req.(*kmsg.LeaderAndISRRequest)))
@@ -235,7 +323,7 @@ func (s *harness) brokerResponse(id int32, req kmsg.Request) kmsg.Response {
 			topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 			for _, p := range t.Partitions {
 				end := s.logs[fmt.Sprintf("%d %s-%d", id, t.Topic, p.Partition)].End
-				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: end})
+				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: end, ErrorCode: rejection})
 			}
 			r.Topics = append(r.Topics, topic)
 		}
@@ -243,6 +331,9 @@ func (s *harness) brokerResponse(id int32, req kmsg.Request) kmsg.Response {
 		for i, p := range r.Partitions {
 			r.Partitions[i].ErrorCode = code(p.Topic, p.Partition)
 		}
+		r.Partitions = slices.DeleteFunc(r.Partitions, func(p kmsg.StopReplicaResponsePartition) bool { return p.ErrorCode == leftOut })
+		r.ErrorCode = rejection
+		s.reportStep(id, req.(*kmsg.StopReplicaRequest), r)
 	}
 	return resp
 }
@@ -260,7 +351,7 @@ func (s *harness) logReports(id int32, req *kmsg.LeaderAndISRRequest) (reports [
 				l.Doubt = logreport.None
 				s.logs[key] = l
 			}
-			if !l.kafka && (p.Leader == noLeader || l.Doubt != logreport.None) {
+			if !l.kafka && (p.Leader == noLeader || l.Doubt != logreport.None || l.Returned || l.Committed > l.End) {
 				reports = append(reports, logreport.Report{Partition: tp, Log: l.Log})
 			}
 		}
@@ -334,6 +425,9 @@ func (s *harness) children(path string) (names []string) {
 }
 
 func (s *harness) read(op zkstate.Op) zkstate.Result {
+	if s.denied[op.Kind.String()+" "+op.Path] {
+		return zkstate.Result{Err: zkstate.ErrNoAuth, Path: op.Path}
+	}
 	n := s.nodes[op.Path]
 	if op.Watch && (n != nil || op.Kind == zkstate.OpExists) {
 		s.watches[watchKey(op.Path, op.Kind == zkstate.OpChildren)] = true
@@ -364,6 +458,8 @@ func (s *harness) fireWatch(path string, children bool) {
 func (s *harness) write(op zkstate.Op) zkstate.Result {
 	parent, n := filepath.Dir(op.Path), s.nodes[op.Path]
 	switch {
+	case s.denied[op.Kind.String()+" "+op.Path]:
+		return zkstate.Result{Err: zkstate.ErrNoAuth}
 	case op.Kind == zkstate.OpCreate || op.Kind == zkstate.OpCreateEphemeral:
 		if n != nil {
 			return zkstate.Result{Err: zkstate.ErrNodeExists}
@@ -486,8 +582,12 @@ func (s *harness) command(words []string) {
 	case "wait": // "wait 60" lets 60 s pass, and fires the timer of elections that wait for offline replicas
 		s.now = s.now.Add(time.Duration(s.number(arg(1))) * time.Second)
 		s.step(TimerFired{ID: timerElectionWait})
-	case "timer":
-		s.step(TimerFired{ID: TimerID(s.number(arg(1)))})
+	case "timer": // "timer fencing" and "timer 5" fire that timer
+		id := slices.Index(timerNames[:], arg(1))
+		if id < 0 {
+			id = int(s.number(arg(1)))
+		}
+		s.step(TimerFired{ID: TimerID(id)})
 	case "silent": // "silent 2" holds back broker 2's responses; "silent 2 no" releases them
 		id := s.number(arg(1))
 		s.silent[id] = arg(2) != "no"
@@ -503,16 +603,18 @@ func (s *harness) command(words []string) {
 		i := slices.IndexFunc(s.held, func(e Send) bool { return e.BrokerID == s.number(arg(1)) })
 		e := s.held[i]
 		s.held = slices.Delete(s.held, i, i+1)
-		s.printf("from %d: response to %s", e.BrokerID, describe(e.Request))
+		s.printf("from %d: response to %s", e.BrokerID, s.describeRequest(e.Request))
 		s.step(s.responseEvent(e))
 	case "faulty": // "faulty 2 t-0 56" makes broker 2 return error code 56 for partition t-0
 		s.faulty[arg(1)+" "+arg(2)] = int16(s.number(arg(3)))
-	// "log 2 t-0 EPOCH END COMMITTED [unverified|suspect|kafka]" sets what broker 2 reports about
-	// its log of t-0.
+	// "log 2 t-0 EPOCH END COMMITTED [unverified|suspect|kafka|eligible|returned]" sets what broker 2
+	// reports about its log of t-0.
 	case "log":
 		committed, end := int64(s.number(arg(5))), int64(s.number(arg(4)))
 		l := replicaLog{Log: logreport.Log{End: end, HighWatermark: min(committed, end), Committed: committed}, kafka: arg(6) == "kafka"}
 		l.Doubt = map[string]logreport.Doubt{"unverified": logreport.Unverified, "suspect": logreport.Suspect}[arg(6)]
+		l.Eligible = arg(6) == "eligible"
+		l.Returned = arg(6) == "returned"
 		if end > 0 {
 			l.Epochs = []logreport.Epoch{{Epoch: s.number(arg(3))}}
 		}
@@ -530,7 +632,7 @@ func (s *harness) command(words []string) {
 	case "counts":
 		s.printf("%+v", s.core.Counts())
 	default:
-		require.Fail(s.t, "unknown command "+words[0])
+		s.setUp(words[0], words[1:])
 	}
 }
 
@@ -595,19 +697,31 @@ func (s *harness) request(words []string) kmsg.Request {
 		}
 		p := kmsg.AlterPartitionRequestTopicPartition{Partition: tp.Partition, LeaderEpoch: has("epoch"), PartitionEpoch: has("version")}
 		if value["recovering"] != "" {
-			p.LeaderRecoveryState = 1
+			p.LeaderRecoveryState = int8(has("recovering"))
 		}
-		for _, id := range s.numbers(value["to"]) {
+		if value["limit"] != "" { // limit=OFFSET elr=2,3
+			limit := elr.Limit{Offset: int64(has("limit")), Replicas: s.numbers(value["elr"]), Controller: s.core.epoch()}
+			p.UnknownTags = limit.Tags()
+		}
+		for i, id := range s.numbers(value["to"]) {
 			member := kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: -1}
-			if value["memberepoch"] != "" {
+			switch { // the broker epochs with which the leader has seen the members
+			case value["memberepoch"] != "":
 				member.BrokerEpoch = int64(has("memberepoch"))
+			case value["epochs"] == "current":
+				member.BrokerEpoch = epochOf(id)
+			case value["epochs"] != "":
+				member.BrokerEpoch = int64(s.numbers(value["epochs"])[i])
 			}
 			p.NewEpochISR = append(p.NewEpochISR, member)
 			p.NewISR = append(p.NewISR, id)
 		}
 		t := kmsg.AlterPartitionRequestTopic{Topic: tp.Topic, Partitions: []kmsg.AlterPartitionRequestTopicPartition{p}}
-		if known := s.core.cluster.topics[tp.Topic]; known != nil {
-			t.TopicID = known.id
+		t.TopicID = s.topicID(tp.Topic)
+		for _, other := range named[:len(named)-1] {
+			p.Partition = other.Partition
+			req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{Topic: other.Topic, TopicID: s.topicID(other.Topic),
+				Partitions: []kmsg.AlterPartitionRequestTopicPartition{p}})
 		}
 		req.Topics = append(req.Topics, t)
 		return req
@@ -618,8 +732,8 @@ func (s *harness) request(words []string) kmsg.Request {
 	case "elect": // "elect t-0 type=0" is ElectLeaders for t-0; with no partition, for all
 		req := kmsg.NewPtrElectLeadersRequest()
 		req.Version, req.ElectionType = 2, int8(max(0, has("type")))
-		if tp.Topic != "" {
-			req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: tp.Topic, Partitions: []int32{tp.Partition}}}
+		for _, tp := range named {
+			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: tp.Topic, Partitions: []int32{tp.Partition}})
 		}
 		return req
 	case "reassign": // "reassign t-0 t-1 to=2,3" starts reassignments; without to=, it cancels them
@@ -637,7 +751,21 @@ func (s *harness) request(words []string) kmsg.Request {
 		}
 		return req
 	case "list":
-		return kmsg.NewPtrListPartitionReassignmentsRequest()
+		req := kmsg.NewPtrListPartitionReassignmentsRequest()
+		for _, tp := range named {
+			req.Topics = append(req.Topics, kmsg.ListPartitionReassignmentsRequestTopic{Topic: tp.Topic, Partitions: []int32{tp.Partition}})
+		}
+		return req
+	case "features": // "features a b" asks for level 1 of features a and b
+		req := kmsg.NewPtrUpdateFeaturesRequest()
+		for _, name := range words[1:] {
+			req.FeatureUpdates = append(req.FeatureUpdates, kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: 1})
+		}
+		return req
+	case "metadata": // not a request for the controller
+		return kmsg.NewPtrMetadataRequest()
+	case "deleted", undelete.Undelete, undelete.Purge: // "undelete t [as=u]"
+		return s.undeleteRequest(words, value["as"])
 	case "ids":
 		req := kmsg.NewPtrAllocateProducerIDsRequest()
 		req.BrokerID, req.BrokerEpoch = has("broker"), epochOf(has("broker"))
@@ -670,6 +798,9 @@ func describe(req kmsg.Request) string {
 				if logreport.ComparedAll(r)[logreport.Partition{Topic: t.Topic, Partition: p.Partition}] {
 					b.WriteString(" all")
 				}
+				if limit := elr.InTags(&p.UnknownTags); limit != nil {
+					fmt.Fprintf(&b, " limit %d", limit.Offset)
+				}
 				if m := mirrors.Named(r)[t.Topic]; m != nil {
 					fmt.Fprintf(&b, " mirrored %q from epoch %d", m.State, m.MinEpoch)
 				}
@@ -692,6 +823,9 @@ func describe(req kmsg.Request) string {
 				fmt.Fprintf(&b, "; %s-%d leader %d epoch %d isr %v replicas %v", t.Topic, p.Partition, p.Leader, p.LeaderEpoch, p.ISR, p.Replicas)
 				if len(p.OfflineReplicas) > 0 {
 					fmt.Fprintf(&b, " offline %v", p.OfflineReplicas)
+				}
+				if limit := elr.InTags(&p.UnknownTags); limit != nil {
+					fmt.Fprintf(&b, " eligible %v", limit.Replicas)
 				}
 			}
 		}
@@ -761,6 +895,16 @@ func describeResponse(resp kmsg.Response) string {
 		}
 	case *kmsg.AllocateProducerIDsResponse:
 		fmt.Fprintf(&b, "%s from %d, %d", codeText(r.ErrorCode), r.ProducerIDStart, r.ProducerIDLen)
+	case *kmsg.UpdateFeaturesResponse:
+		b.WriteString(codeText(r.ErrorCode) + text(r.ErrorMessage))
+		for _, f := range r.Results {
+			fmt.Fprintf(&b, "; %s %s", f.Feature, codeText(f.ErrorCode))
+		}
+	case *kmsg.DeleteTopicsResponse:
+		result, _ := undelete.Read[undelete.Result](&r.UnknownTags)
+		b.Write(undelete.Encode(result))
+	default:
+		b.WriteString(kmsg.NameForKey(resp.Key()) + " without content")
 	}
 	return b.String()
 }
