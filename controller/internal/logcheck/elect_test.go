@@ -35,7 +35,6 @@ func (l replicaLog) compacted() replicaLog {
 func TestTheMostCompleteLogIsElected(t *testing.T) {
 	const sure, unverified, suspect = logreport.None, logreport.Unverified, logreport.Suspect
 	type logs = map[int32]replicaLog
-	ids := func(ids ...int32) []int32 { return ids }
 	empty := logOf(suspect, 0, 0, 0)
 	kafka := func(end int64) replicaLog { return replicaLog{Log: logreport.Log{End: end}} }
 	for name, c := range map[string]struct {
