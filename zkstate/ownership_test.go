@@ -270,3 +270,92 @@ func brokersThatStartTogetherAgreeOnTheCluster(t *testing.T, addr string) {
 		assert.Equal(t, ids[0], ids[i])
 	}
 }
+
+func registeringAgainChangesTheDataAndKeepsTheBrokerEpoch(t *testing.T, addr string) {
+	c, ctx := connect(t, addr, nil), contextWithTimeout(t, time.Minute)
+	first, err := c.RegisterEphemeral(ctx, "/id", []byte("one"))
+	require.NoError(t, err)
+	assert.Equal(t, int32(1), first.Version, "as Kafka's")
+	second, err := c.RegisterEphemeral(ctx, "/id", []byte("two"))
+	require.NoError(t, err)
+	assert.Equal(t, first.Czxid, second.Czxid)
+	r, err := c.One(ctx, Get("/id"))
+	require.NoError(t, err)
+	assert.Equal(t, "two", string(r.Data))
+}
+
+func theRegistrationOfThisClientsEarlierSessionIsReplaced(t *testing.T, addr string) {
+	earlier, c, ctx := connect(t, addr, nil), connect(t, addr, nil), contextWithTimeout(t, time.Minute)
+	old, err := earlier.RegisterEphemeral(ctx, "/id", []byte("old"))
+	require.NoError(t, err)
+	c.AdoptSession(old.EphemeralOwner)
+	require.NoError(t, c.AwaitEphemeralRelease(ctx, "/id"))
+	stat, err := c.RegisterEphemeral(ctx, "/id", []byte("new"))
+	require.NoError(t, err)
+	id, _ := c.Session()
+	assert.Equal(t, id, stat.EphemeralOwner)
+	assert.Greater(t, stat.Czxid, old.Czxid, "a new broker epoch")
+}
+
+func registrationBelongsToTheSessionThatAskedForIt(t *testing.T, addr string) {
+	c, ctx := connect(t, addr, nil), contextWithTimeout(t, time.Minute)
+	_, generation := c.Session()
+	_, err := c.RegisterEphemeral(WithGeneration(ctx, generation+1), "/id", nil)
+	assert.ErrorIs(t, err, ErrSessionExpired)
+	_, err = c.One(ctx, Exists("/id"))
+	assert.ErrorIs(t, err, ErrNoNode)
+	assert.False(t, c.Alive(generation+1))
+}
+
+func everyWayOfWritingChecksTheControllerEpoch(t *testing.T, addr string) {
+	c, ctx := connect(t, addr, nil), contextWithTimeout(t, time.Minute)
+	_, generation := c.Session()
+	fenced := c.FenceIn(0, generation)
+	assertFenced := func(when string) {
+		for way, ops := range map[string][]Op{
+			"alone":                    {Create("/z", nil)},
+			"in a batch":               {Create("/z", nil), Create("/y", nil)},
+			"in a batch that is split": {Create("/z", nil), Create("/invalid/", nil)},
+		} {
+			rs, err := fenced.Do(ctx, ops)
+			require.NoError(t, err)
+			assert.ErrorIs(t, rs[0].Err, ErrFenced, "%s, %s", when, way)
+		}
+		_, err := fenced.Multi(ctx, []Op{Create("/z", nil)})
+		assert.ErrorIs(t, err, ErrFenced, when)
+		rs, err := fenced.Do(ctx, []Op{Exists("/z")})
+		require.NoError(t, err)
+		assert.ErrorIs(t, rs[0].Err, ErrNoNode, "reads are not fenced")
+	}
+	assertFenced("without /controller_epoch")
+	_, err := c.Multi(ctx, []Op{Create(ControllerEpochPath, nil), Set(ControllerEpochPath, nil, 0)})
+	require.NoError(t, err)
+	assertFenced("after another election")
+	_, err = c.FenceIn(1, generation+1).Multi(ctx, []Op{Create("/z", nil)})
+	assert.ErrorIs(t, err, ErrSessionExpired)
+}
+
+func aConnectionThatFailsItsCheckRunsNoOperation(t *testing.T, addr string) {
+	p := newProxy(t, addr)
+	c, other, ctx := connect(t, p.addr(), nil), connect(t, addr, nil), contextWithTimeout(t, time.Minute)
+	errOtherCluster := errors.New("another cluster")
+	c.CheckConnections(func(read func(string) ([]byte, error)) error {
+		if data, _ := read("/cluster-id"); data != nil {
+			return errOtherCluster
+		}
+		return nil
+	})
+	events := c.Subscribe()
+	defer events.Close()
+	p.cut()
+	expect(t, events, Connected)
+	_, err := c.One(ctx, Create("/cluster-id", []byte("other")))
+	require.NoError(t, err)
+
+	p.cut()
+	expect(t, events, Disconnected)
+	_, err = c.One(ctx, Create("/x", nil))
+	assert.ErrorIs(t, err, errOtherCluster)
+	_, err = other.One(ctx, Exists("/x"))
+	assert.ErrorIs(t, err, ErrNoNode)
+}

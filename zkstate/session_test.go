@@ -55,6 +55,23 @@ func TestAnExpiredSessionEndsItsOperationsBeforeTheNextIsDialled(t *testing.T) {
 	assert.Equal(t, Event{Kind: SessionStarted, Session: 8, Generation: 2}, next[1].event)
 }
 
+func TestReportsOfAnEarlierGenerationDoNotDisturbTheCurrentSession(t *testing.T) {
+	var s sessionCore
+	s.start()
+	s.handle(sessionReport{kind: expired, generation: 1}, testStart)
+	s.handle(sessionReport{kind: established, generation: 2, session: 8}, testStart)
+	for _, kind := range []reportKind{lost, expired, refused} {
+		assert.Empty(t, s.handle(sessionReport{kind: kind, generation: 1}, testStart))
+	}
+}
+
+func TestAClosedClientDialsNoFurtherSession(t *testing.T) {
+	var s sessionCore
+	s.start()
+	assert.Equal(t, []any{suspendOps, failOps}, kinds(s.handle(sessionReport{kind: closing}, testStart)))
+	assert.Empty(t, s.handle(sessionReport{kind: expired, generation: 1}, testStart))
+}
+
 func TestASessionThatEndedBeforeItWasUsableIsNeverAnnounced(t *testing.T) {
 	var s sessionCore
 	s.start()

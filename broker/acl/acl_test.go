@@ -54,7 +54,7 @@ func TestDecisions(t *testing.T) {
 		{"by prefix", []string{"Allow User:alice * READ prefixed ord"}, kmsg.ACLOperationRead, true},
 		{"by a prefix that is the name", []string{"Allow User:alice * READ prefixed orders"}, kmsg.ACLOperationRead, true},
 		{"a longer prefix", []string{"Allow User:alice * READ prefixed orders2"}, kmsg.ACLOperationRead, false},
-		{"an empty prefix concerns nothing", []string{"Allow User:alice * READ prefixed " + "o", "Deny User:alice * READ literal other"}, kmsg.ACLOperationRead, true},
+		{"denied on another resource", []string{"Allow User:alice * READ prefixed o", "Deny User:alice * READ literal other"}, kmsg.ACLOperationRead, true},
 		{"by the wildcard", []string{"Allow User:alice * READ literal *"}, kmsg.ACLOperationRead, true},
 		{"a prefix that is a star is no wildcard", []string{"Allow User:alice * READ prefixed *"}, kmsg.ACLOperationRead, false},
 		{"everybody", []string{"Allow User:* * READ literal orders"}, kmsg.ACLOperationRead, true},

@@ -53,7 +53,7 @@ func TestOffsetsAreCompleteOnlyWithANoteForEveryPartition(t *testing.T) {
 
 func TestAnUnreadableNoteIsReportedAndHidesNoOther(t *testing.T) {
 	good := zkstate.Result{Data: []byte(`{"version":1,"complete":[0],"offsets":[{"group":"Zw==","offset":3}],"outcomes":[{"producer_id":5,"commit":true}]}`)}
-	for _, bad := range []zkstate.Result{{Data: []byte("{")}, {Data: []byte(`{"version":2}`)}, {Err: zkstate.ErrNoAuth}} {
+	for _, bad := range []zkstate.Result{{Data: []byte("{")}, {Data: []byte(`{"version":2}`)}, {Data: []byte(`{"version":1,"offsets":7}`)}, {Err: zkstate.ErrNoAuth}} {
 		all := mergeNotes([]zkstate.Result{bad, good}, 1)
 		assert.Equal(t, []undelete.Offset{{Group: []byte("g"), Offset: 3}}, all.Offsets)
 		assert.Equal(t, []undelete.Outcome{{ProducerID: 5, Commit: true}}, all.Outcomes)
@@ -119,4 +119,10 @@ func TestOffsetsAreRestoredInStepsOfWholeGroups(t *testing.T) {
 	}
 	assert.Equal(t, len(offsets), total)
 	assert.Len(t, inSteps(nil), 1)
+
+	offsets = nil
+	for g := range 5001 {
+		offsets = append(offsets, undelete.Offset{Group: fmt.Append(nil, g)})
+	}
+	assert.Len(t, inSteps(offsets)[0], 5000)
 }

@@ -588,3 +588,57 @@ func describePlan(r returning) string {
 	}
 	return text
 }
+
+func TestARefusalIsRepeatedOnlyForTheSameCommand(t *testing.T) {
+	f := deleted(t, withOpenTransaction)
+	f.finish(undeleteT())
+	assert.Equal(t, kerr.InvalidTxnState.Code, f.ask(undeleteT()).Code)
+	deciding := undeleteT()
+	deciding.OpenTransactions = undelete.Commit
+	assert.Zero(t, f.finish(deciding).Code)
+}
+
+func TestMarkersAreAwaitedBeforeTheOffsetsAndOtherwiseNothingIsRecorded(t *testing.T) {
+	f := deleted(t, withOpenTransaction)
+	f.note("n", undelete.Note{Outcomes: []undelete.Outcome{{ProducerID: 7}}})
+	f.ask(undeleteT())
+	f.respond()
+	f.tick()
+	assert.Equal(t, []bool{true}, f.respond())
+
+	f = deleted(t)
+	f.ask(undeleteT())
+	reserved := f.znodes[recordPath].Stat.Version
+	f.respond()
+	f.tick()
+	assert.Equal(t, reserved, f.znodes[recordPath].Stat.Version)
+}
+
+func TestANewAttemptDoesNotWaitForTheGroupsOfTheLast(t *testing.T) {
+	f := deleted(t)
+	f.note("n", undelete.Note{Offsets: []undelete.Offset{offset("g", 0, 1)}})
+	f.refusing["g"] = true
+	f.ask(undeleteT())
+	f.respond()
+	f.tick()
+	f.respond()
+	f.register(2)
+	f.tick()
+	assert.Equal(t, []bool{false, false, false, true}, f.respond())
+}
+
+func TestANoteThatArrivesDuringAnUndeleteProlongsTheWait(t *testing.T) {
+	f := deleted(t, func(f *fixture) { f.partitions["__consumer_offsets"] = map[int32]undelete.Partition{0: {}, 1: {}} })
+	f.ask(undeleteT())
+	f.pass(time.Minute) // as when the controller was busy
+	f.note("n", undelete.Note{Complete: []int32{0}})
+	f.tick()
+	assert.Empty(t, f.steps)
+}
+
+func TestAPurgeEndsWithTheLastResponse(t *testing.T) {
+	f := deleted(t)
+	f.ask(purgeT())
+	f.respond()
+	assert.False(t, f.tick())
+}

@@ -54,6 +54,7 @@ func converseOnce(t *testing.T, calls []call, use func(*Conn) error) (warnings [
 	c := &Conn{Fence: 7, Warnf: func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }}
 	c.Run = func(ops []zkstate.Op, multi bool, fence int32) ([]zkstate.Result, error) {
 		if len(ops) == 0 {
+			require.False(t, multi, "an empty multi")
 			return nil, nil
 		}
 		var texts []string
