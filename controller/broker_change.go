@@ -330,9 +330,6 @@ func (c *Core) handleReplicasBackOnline(id int32, req *kmsg.LeaderAndISRRequest,
 
 func leaderEpochsSent(req *kmsg.LeaderAndISRRequest) map[TopicPartition]int32 {
 	sentEpochs := map[TopicPartition]int32{}
-	for _, p := range req.PartitionStates {
-		sentEpochs[TopicPartition{p.Topic, p.Partition}] = p.LeaderEpoch
-	}
 	for _, t := range req.TopicStates {
 		for _, p := range t.PartitionStates {
 			sentEpochs[TopicPartition{t.Topic, p.Partition}] = p.LeaderEpoch

@@ -263,7 +263,7 @@ func (c *Core) checkProposal(req *kmsg.AlterPartitionRequest, w isrProposal) (is
 		return refuse(kerr.InvalidRequest, "the ISR of a recovering leader must contain only the leader")
 	case now.recovery == recovered && w.want.recovery == recovering:
 		return refuse(kerr.InvalidRequest, "the leader recovery state cannot change from RECOVERED to RECOVERING")
-	case len(w.want.isr) == 0 || !slices.Contains(w.want.isr, now.leader):
+	case !slices.Contains(w.want.isr, now.leader):
 		return refuse(kerr.InvalidRequest, "the ISR must contain the leader")
 	case !lists.Subset(w.want.isr, p.assignment.replicas):
 		// The leader has a stale assignment: a previous controller wrote the new one and failed

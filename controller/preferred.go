@@ -199,8 +199,7 @@ func (c *Core) electionNeeded(tp TopicPartition, s strategy) bool {
 	if s == forPreferred {
 		return !c.isLedByPreferredReplica(tp)
 	}
-	leader := c.cluster.partition(tp).leadership.leader
-	return leader == noLeader || !c.cluster.alive(leader)
+	return !c.cluster.alive(c.cluster.partition(tp).leadership.leader) // also true of noLeader
 }
 
 // rebalanceLeaders runs preferred leader elections for each broker whose imbalance exceeds
