@@ -738,9 +738,10 @@ func (s *harness) request(words []string) kmsg.Request {
 		return req
 	case "reassign": // "reassign t-0 t-1 to=2,3" starts reassignments; without to=, it cancels them
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-		if value["factor"] == "fixed" {
-			req.Version, req.AllowReplicationFactorChange = 1, false
+		if value["factor"] != "" { // fixed or free
+			req.Version = 1
 		}
+		req.AllowReplicationFactorChange = value["factor"] == "free"
 		for _, tp := range named {
 			p := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: tp.Partition}
 			if to, ok := value["to"]; ok {

@@ -18,8 +18,8 @@ import (
 
 func TestAControllerStopsAtTheCallThatFindsItsSessionExpired(t *testing.T) {
 	atEachCall(t, func(ZKBatch) bool { return true }, func(s *harness, b ZKBatch, where string) {
-		effects := s.core.Step(s.now, ZKDone{Tag: b.Tag, Err: zkstate.ErrSessionExpired})
-		assertOnlyResigns(t, effects, where)
+		assert.True(t, s.core.Busy(), where)
+		assertOnlyResigns(t, s.core.Step(s.now, ZKDone{Tag: b.Tag, Err: zkstate.ErrSessionExpired}), where)
 		assert.False(t, s.core.Busy(), where)
 		assert.Zero(t, s.core.session, where)
 		assert.Equal(t, StatusChanged{ControllerID: -1}, s.core.status, where)

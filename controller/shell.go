@@ -130,7 +130,10 @@ func (c *Controller) Start() {
 		return
 	}
 	sub := c.zk.Subscribe()
-	c.finished.Go(func() { c.forwardZooKeeperEvents(sub) })
+	c.finished.Go(func() {
+		defer sub.Close()
+		c.forwardZooKeeperEvents(sub.C())
+	})
 	c.finished.Go(c.loop)
 }
 

@@ -44,14 +44,13 @@ func (c *Controller) queue(it item, first bool) bool {
 // forwardZooKeeperEvents turns ZooKeeper's notifications into events. A lapsed session
 // (disconnected for longer than its timeout) counts as expired: other brokers may already treat it
 // so.
-func (c *Controller) forwardZooKeeperEvents(sub *zkstate.Subscription) {
-	defer sub.Close()
+func (c *Controller) forwardZooKeeperEvents(events <-chan zkstate.Event) {
 	lapsed := false
 	for {
 		select {
 		case <-c.quit:
 			return
-		case ev, ok := <-sub.C():
+		case ev, ok := <-events:
 			if !ok {
 				return
 			}

@@ -15,9 +15,9 @@ import (
 // This file deletes topics. A deletion is requested by creating /admin/delete_topics/NAME. The
 // controller sends UpdateMetadata with leader -2 to every broker, and StopReplica with the delete
 // flag to the replicas. It removes the topic's znodes when every replica is deleted and every
-// broker has acknowledged the metadata. An offline replica, a running reassignment or a failed
-// StopReplica pauses the deletion (the topic is "ineligible") until the cause is gone. The request
-// stays in ZooKeeper, so the next controller continues it.
+// broker has acknowledged the metadata. An offline replica, a running reassignment, a failed
+// StopReplica or an unusable state znode pauses the deletion (the topic is "ineligible") until the
+// cause is gone. The request stays in ZooKeeper, so the next controller continues it.
 
 // deletionRetry is the delay before a deletion is retried after a live broker failed to delete a
 // replica.
