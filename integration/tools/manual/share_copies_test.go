@@ -285,13 +285,13 @@ func TestAShareGroupKeepsItsStateWhileATopicCanBeUndeleted(t *testing.T) {
 func TestAShareGroupContinuesAfterARecovery(t *testing.T) {
 	s := startJobs(t)
 	b, configs := s.Brokers[0], s.storedConfigs(zkstate.TopicEntity, sharestate.Topic)
-	rebuild := func(zookeeper string) string {
+	rebuild := func(zookeeper string, beforeStart ...string) string {
 		b.Stop(t)
 		s.ZooKeeper = zookeeper
 		b.Set("zookeeper.connect", s.ZooKeeper)
 		defer s.start()
 		return s.shell("rm -f 1.json; barnabas recover scan --save 1.json --config " + filepath.Join(filepath.Dir(b.Dir), "server.properties") +
-			"; barnabas recover zookeeper --brokers 1 1.json --yes")
+			"; barnabas recover zookeeper --brokers 1 1.json --yes\n" + strings.Join(beforeStart, "\n"))
 	}
 	leaderEpoch := func() int32 {
 		topics, err := s.admin.ListTopics(lane.Patience(t), "jobs")
@@ -307,7 +307,11 @@ func TestAShareGroupContinuesAfterARecovery(t *testing.T) {
 	s.work("workers", "jobs", "ce", "e")
 	claimed := leaderEpoch()
 
-	rebuild(zktest.Embedded(t).Addr()) // the log of an idle partition lacks the last leader epochs
+	// The log of an idle partition lacks the last leader epochs, and the recovery of 1.2.0 goes by that log.
+	const state = "/brokers/topics/jobs/partitions/0/state"
+	rebuild(zktest.Embedded(t).Addr(),
+		`lowered=$(barnabas zookeeper-shell $BARNABAS_ZOOKEEPER get `+state+` | sed -n 's/"leader_epoch":[0-9]*/"leader_epoch":10000/p')`,
+		`barnabas zookeeper-shell $BARNABAS_ZOOKEEPER set `+state+` "$lowered"`)
 	s.fill(s.plainClient(), "jobs", "f")
 	require.Less(t, leaderEpoch(), claimed)
 	s.work("workers", "jobs", "ef", "")
