@@ -134,7 +134,8 @@ func (c *cluster) Commit(commits []mirrors.GroupOffsets) []error {
 		}
 		for id, resp := range s.ask(requests, commitTimeout) {
 			for n, i := range sent[id] {
-				if errs[i] = errors.New(resp.Error); n < len(resp.Codes) {
+				errs[i] = errors.New(resp.Error)
+				if n < len(resp.Codes) {
 					errs[i] = kerr.ErrorForCode(resp.Codes[n])
 				}
 			}

@@ -101,7 +101,8 @@ func (s *Service) coordinate(name string, w *coordinating) {
 		default:
 			due = time.Now().Add(max(c.Sync(), time.Second))
 			if now, before := c.LastSync(), w.last.Load(); ctx.Err() == nil {
-				if w.last.Store(now); now != nil && len(now.Errors) > 0 && (before == nil || !slices.Contains(before.Errors, now.Errors[0])) {
+				w.last.Store(now)
+				if now != nil && len(now.Errors) > 0 && (before == nil || !slices.Contains(before.Errors, now.Errors[0])) {
 					log.Warnf("The sync is incomplete, and will be repeated: %s", now.Errors[0])
 				}
 			}
@@ -135,15 +136,19 @@ func (s *Service) skipSourceProducerIDs(created *mirrors.Result) {
 func (s *Service) nextWork(name string, w *coordinating, interrupt context.CancelFunc) (next *command, sync bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w.interrupt = nil; len(w.queue) > 0 {
-		if next, w.queue = w.queue[0], w.queue[1:]; asksSourceAgain(next.Verb) {
+	w.interrupt = nil
+	if len(w.queue) > 0 {
+		next = w.queue[0]
+		w.queue = w.queue[1:]
+		if asksSourceAgain(next.Verb) {
 			w.interrupt = interrupt
 		} else if next.Verb == mirrors.Failover {
 			time.AfterFunc(failoverPatience, interrupt)
 		}
 		return next, false
 	}
-	if w.interrupt = interrupt; s.active && !s.closed && s.defined[name] != nil {
+	w.interrupt = interrupt
+	if s.active && !s.closed && s.defined[name] != nil {
 		return nil, true
 	}
 	delete(s.coordinating, name)

@@ -88,7 +88,8 @@ func (c *copying) lead(l *partition.MirroredLeader) {
 }
 
 func (c *copying) resign(tp commitlog.TopicPartition) {
-	if delete(c.led, tp); c.run != nil {
+	delete(c.led, tp)
+	if c.run != nil {
 		c.run.copier.Remove(tp)
 	}
 }
@@ -97,7 +98,8 @@ func (c *copying) resign(tp commitlog.TopicPartition) {
 func (c *copying) configure(m *mirrors.Mirror) {
 	wanted := false
 	for _, l := range c.led {
-		if wanted = m != nil && !m.Paused && isFollowing(l); wanted {
+		wanted = m != nil && !m.Paused && isFollowing(l)
+		if wanted {
 			break
 		}
 	}
@@ -249,7 +251,8 @@ func (s *Service) report(name string) map[string][]mirrors.PartitionStatus {
 	var led []commitlog.TopicPartition
 	s.mu.Lock()
 	if c := s.copying[name]; c != nil {
-		if led = slices.Collect(maps.Keys(c.led)); c.run != nil {
+		led = slices.Collect(maps.Keys(c.led))
+		if c.run != nil {
 			status = c.run.copier.Status
 		}
 	}
@@ -320,19 +323,22 @@ func (b *bootstrap) metadata(ctx context.Context, req *kmsg.MetadataRequest) (re
 		all := slices.Concat(b.stored.BootstrapServers, b.known)
 		b.next++
 		// Key stores are read again for each connection, so that a renewed certificate is used.
-		if b.security, err = b.s.security(b.stored); err == nil {
+		b.security, err = b.s.security(b.stored)
+		if err == nil {
 			err = b.connect(ctx, all[(b.next-1)%len(all)])
 		}
 	}
 	var untyped kmsg.Response
-	if req.Version = b.version; err == nil {
+	req.Version = b.version
+	if err == nil {
 		untyped, err = b.conn.Do(ctx, req)
 	}
 	if err != nil {
 		b.close()
 		return nil, err
 	}
-	if resp = untyped.(*kmsg.MetadataResponse); resp.ClusterID != nil && *resp.ClusterID == b.clusterID {
+	resp = untyped.(*kmsg.MetadataResponse)
+	if resp.ClusterID != nil && *resp.ClusterID == b.clusterID {
 		b.known = addresses(resp)
 	} else {
 		b.close()
@@ -345,7 +351,9 @@ func (b *bootstrap) connect(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	apis, err := b.conn.APIs(ctx)
-	if b.since, b.version = time.Now(), min(apis[kmsg.Metadata], 12); err == nil && (b.version < 7 || apis[kmsg.OffsetForLeaderEpoch] < 3) {
+	b.since = time.Now()
+	b.version = min(apis[kmsg.Metadata], 12)
+	if err == nil && (b.version < 7 || apis[kmsg.OffsetForLeaderEpoch] < 3) {
 		err = errors.New("a source needs Kafka 2.4 or later, or another service with leader epochs")
 	}
 	if err != nil {

@@ -50,11 +50,14 @@ func (s *Service) serve(ctx context.Context, req mirrors.PeerRequest) *mirrors.P
 			ctx, cancel := context.WithTimeout(ctx, responseWait*2/3)
 			defer cancel()
 			led := s.cfg.Groups.Led()
-			if resp.Groups, err = s.offsets(ctx, req.Topics); slices.Equal(led, s.cfg.Groups.Led()) {
+			resp.Groups, err = s.offsets(ctx, req.Topics)
+			if slices.Equal(led, s.cfg.Groups.Led()) {
 				resp.Coordinated = led
 			}
 		}
-		resp.Partitions, resp.Drills, resp.Shares = s.report(req.Report), true, s.cfg.Shares != nil
+		resp.Partitions = s.report(req.Report)
+		resp.Drills = true
+		resp.Shares = s.cfg.Shares != nil
 	}
 	if err != nil {
 		resp.Error = extension.Clip(err.Error())
@@ -166,7 +169,8 @@ func (s *Service) probe(ctx context.Context, stored mirrors.Source) (clusterID s
 	if first == nil || first.ClusterID == nil {
 		return "", cmp.Or(cmp.Or(errs...), errors.New("it has no cluster id"))
 	}
-	if _, errs = ask(addresses(first)); cmp.Or(errs...) != nil {
+	_, errs = ask(addresses(first))
+	if cmp.Or(errs...) != nil {
 		return *first.ClusterID, fmt.Errorf("an address that it advertises fails: %w", cmp.Or(errs...))
 	}
 	return *first.ClusterID, nil

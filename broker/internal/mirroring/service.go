@@ -191,7 +191,8 @@ func (s *Service) Follow(ctx context.Context, events <-chan zkstate.Event) {
 			err = s.declare(ctx)
 		}
 		if err != nil && ctx.Err() == nil {
-			if retry = time.After(time.Second); err.Error() != logged && !errors.Is(err, zkstate.ErrSessionExpired) {
+			retry = time.After(time.Second)
+			if err.Error() != logged && !errors.Is(err, zkstate.ErrSessionExpired) {
 				logged = err.Error()
 				s.cfg.Log.WithError(err).Warn("Cannot read the mirrors from ZooKeeper; retrying")
 			}
@@ -256,9 +257,11 @@ func (s *Service) apply(defined map[string]*mirrors.Mirror, active bool) {
 	if s.closed {
 		return
 	}
-	s.defined, s.active = defined, active
+	s.defined = defined
+	s.active = active
 	for name, c := range s.copying {
-		if c.configure(defined[name]); defined[name] == nil && len(c.led) == 0 {
+		c.configure(defined[name])
+		if defined[name] == nil && len(c.led) == 0 {
 			delete(s.copying, name)
 		}
 	}
@@ -288,7 +291,8 @@ func (s *Service) CheckReplicas(ctx context.Context, brokers []int32) error {
 	if err != nil {
 		return &admin.Error{Code: kerr.RequestTimedOut, Message: fmt.Sprintf("Cannot read which brokers know mirrors: %v", err)}
 	}
-	if unaware = slices.DeleteFunc(unaware, func(id int32) bool { return !slices.Contains(brokers, id) }); len(unaware) > 0 {
+	unaware = slices.DeleteFunc(unaware, func(id int32) bool { return !slices.Contains(brokers, id) })
+	if len(unaware) > 0 {
 		return &admin.Error{Code: kerr.InvalidReplicaAssignment, Message: fmt.Sprintf(
 			"Brokers %v do not know mirrors, and would accept writes to a mirrored topic. No partition was reassigned.", unaware)}
 	}
