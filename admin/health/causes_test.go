@@ -57,9 +57,9 @@ func TestFindingsLeadWithTheCauseAndNameTheirPartitions(t *testing.T) {
 			"broker 5 is down: it is not registered and has a replica of 1 partition (orders-1)",
 		}},
 		"one volume nearly full": {func(s *cluster.Snapshot, _ []cluster.Partition) {
-			s.Dirs[1] = append(s.Dirs[1], cluster.Dir{Path: "/e", Total: 100, Usable: 8, Replicas: []cluster.DirReplica{
+			s.Dirs[1] = append(s.Dirs[1], cluster.Dir{Path: "/e", Total: 252e9, Usable: 36e9, Replicas: []cluster.DirReplica{
 				{Partition: plan.Partition{Topic: "orders"}, Size: 1}, {Partition: plan.Partition{Topic: "orders", ID: 1}, Size: 9}}})
-		}, []string{"the disk of log directory /e of broker 1 is 92% full: a full disk stops the writes to its replicas. " +
+		}, []string{"the disk of log directory /e of broker 1 has only 36.0 GB of 252.0 GB (14%) free: a full disk stops the writes to its replicas. " +
 			"The largest partitions are orders-1, orders-0"}},
 		"skipped checks": {func(s *cluster.Snapshot, _ []cluster.Partition) {
 			s.Unread = []string{"topic configs: ZooKeeper is unavailable", "reassignments: ZooKeeper is unavailable"}

@@ -81,7 +81,7 @@ func otherFilesText(d cluster.Dir) string {
 		logs += r.Size
 	}
 	if used := d.Total - d.Usable; logs < used/2 {
-		return fmt.Sprintf(". Its replicas take only %s of the %s in use", cluster.ByteCount(logs), cluster.ByteCount(used))
+		return fmt.Sprintf(". Its replicas take only %s of the %s that are used or reserved", cluster.ByteCount(logs), cluster.ByteCount(used))
 	}
 	return ""
 }
@@ -121,7 +121,10 @@ func (d doctor) fullDisks() []Finding {
 		for _, dir := range d.s.Dirs[id] {
 			if diskLow(dir) && !diskFull(dir) {
 				f.Add(brokerText(id)+":"+dir.Path, finding.Directory(id, dir.Path))
-				disks = append(disks, fmt.Sprintf("the disk of log directory %s of broker %d is %d%% full", dir.Path, id, (dir.Total-dir.Usable)*100/dir.Total))
+				// Brokers do not report how much of the rest is used and how much is reserved, so a
+				// percentage of used space would contradict df.
+				disks = append(disks, fmt.Sprintf("the disk of log directory %s of broker %d has only %s of %s (%d%%) free",
+					dir.Path, id, cluster.ByteCount(dir.Usable), cluster.ByteCount(dir.Total), dir.Usable*100/dir.Total))
 				largest := partitionsLargestFirst(dir)
 				for _, name := range largest[:min(len(largest), 3)] {
 					if !slices.Contains(f.Partitions, name) {

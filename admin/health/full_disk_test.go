@@ -101,5 +101,5 @@ func TestNoRecordsOfASmallTopicAreDeletedForALargeCompactedOne(t *testing.T) {
 	require.Contains(t, f.Advice, "cannot shorten the largest topic, state")
 	require.NotContains(t, f.Summary, "take only")
 	require.Len(t, diagnose(4e9, 5e9).Commands, 1)
-	require.Contains(t, diagnose(1e8, 1e8).Summary, "Its replicas take only 200.0 MB of the 9.9 GB in use")
+	require.Contains(t, diagnose(1e8, 1e8).Summary, "Its replicas take only 200.0 MB of the 9.9 GB that are used or reserved")
 }

@@ -40,7 +40,7 @@ type scene = incidentCluster
 var incidents = []incident{
 	// Disks
 	{name: "nearly-full-disk", needs: smallDisk, stage: (*scene).fillMostOfDisk, doctorOnly: true,
-		rule: "disk_nearly_full", says: "small of broker 1 is 8", advice: "grow the disk",
+		rule: "disk_nearly_full", says: "small of broker 1 has only", advice: "grow the disk",
 		subjects: []subject{broker(1)}, clicks: []click{{"/broker?id=1#dirs", "Broker 1", "disk nearly full"}}},
 	{name: "filling-disk", long: true, needs: smallDisk, stage: (*scene).fillDiskSteadily,
 		rule: "disk_filling", says: "small of broker 1 will be full in about", advice: "grow the disk", alert: "BarnabasDiskFullSoon",

@@ -87,7 +87,7 @@ func TestTheOverviewHasTheFindingsOfDoctorWithLinks(t *testing.T) {
 			`<a href="/topic?name=orders#p-2">orders-2</a>`, `<a href="/group?name=a&#43;b">a b</a>`, `<a href="/broker?id=2#dirs">broker 2:/small</a>`)
 	}
 	eventuallyShows(t, s, "/brokers", `<dd class="bad">92%</dd>`)
-	eventuallyShows(t, s, "/broker?id=2", "the disk of log directory /small of broker 2 is 92% full")
+	eventuallyShows(t, s, "/broker?id=2", "the disk of log directory /small of broker 2 has only 80.0 MB of 1.0 GB (8%) free")
 	assert.NotContains(t, s.Page("/broker?id=1"), "log directory /small")
 }
 
