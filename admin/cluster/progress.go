@@ -110,11 +110,16 @@ func DirBytesLeft(stored []StoredReplica, of func(Replica) bool) (bytes int64, m
 
 // Pace measures a reassignment's copy rate from samples of the bytes left. The zero value is ready
 // to use.
-type Pace struct{ seen []paceSample }
+type Pace struct {
+	seen      []paceSample
+	throttled bool
+	limit     int64 // of the throttle, in bytes per second; 0: not known
+}
 
 type paceSample struct {
 	at   time.Time
 	left int64
+	size int64 // of the new replicas
 }
 
 // rateWindow is the period over which a rate is measured: long enough to smooth single fetches,
@@ -122,14 +127,31 @@ type paceSample struct {
 const rateWindow = 20 * time.Second
 
 // See records a sample of the bytes left. A negative number means unknown, and is ignored.
-func (p *Pace) See(at time.Time, left int64) {
+func (p *Pace) See(at time.Time, left int64) { p.SeeCopy(at, left, 0) }
+
+// SeeCopy is See with the size of the new replicas. While producers write, the bytes left alone do
+// not show whether anything is copied.
+func (p *Pace) SeeCopy(at time.Time, left, size int64) {
 	if left < 0 {
 		return
 	}
-	p.seen = append(p.seen, paceSample{at, left})
-	for len(p.seen) > 2 && at.Sub(p.seen[0].at) > rateWindow {
+	p.seen = append(p.seen, paceSample{at, left, size})
+	window := rateWindow
+	if p.throttled {
+		window = throttledRateWindow
+	}
+	for len(p.seen) > 2 && at.Sub(p.seen[0].at) > window {
 		p.seen = p.seen[1:]
 	}
+}
+
+// SeeThrottle records whether a throttle applies, and its bytes per second, or 0 if they are unknown.
+func (p *Pace) SeeThrottle(throttled bool, limit int64) {
+	if p.throttled && (!throttled || limit != p.limit) {
+		p.seen = nil // the samples say nothing about the new throttle
+	}
+	p.throttled = throttled
+	p.limit = limit
 }
 
 // Rate returns the bytes copied per second; 0 if that is not known yet, or if copying is stalled.
@@ -158,7 +180,14 @@ func (p *Pace) Remaining() (time.Duration, bool) {
 // times a follower's longest fetch wait.
 const stalledAfter = 10 * time.Second
 
-// Stalled reports that bytes are left and none was copied for stalledAfter.
+// A throttle lets a burst through, and then nothing until the burst has left the quota window, by
+// default after 11 s. The leader's pause and the follower's can add up.
+const (
+	throttledStalledAfter = 30 * time.Second
+	throttledRateWindow   = 40 * time.Second
+)
+
+// Stalled reports that bytes are left and none was copied for 10 s, or for 30 s under a throttle.
 func (p *Pace) Stalled() bool {
 	if len(p.seen) == 0 {
 		return false
@@ -167,13 +196,60 @@ func (p *Pace) Stalled() bool {
 	if last.left == 0 {
 		return false
 	}
+	patience := stalledAfter
+	if p.throttled {
+		patience = throttledStalledAfter
+	}
 	for i := len(p.seen) - 1; i >= 0; i-- {
-		if p.seen[i].left > last.left {
+		if p.seen[i].left > last.left || p.seen[i].size < last.size {
 			return false
 		}
-		if last.at.Sub(p.seen[i].at) >= stalledAfter {
+		if last.at.Sub(p.seen[i].at) >= patience {
 			return true
 		}
 	}
 	return false
+}
+
+// Outrun returns the bytes written per second if they make the bytes left grow under a throttle, and
+// otherwise 0. limit is the throttle's; if it is 0, the throttle is not known to be the cause.
+func (p *Pace) Outrun() (writes, limit int64) {
+	if !p.throttled || !p.growing() {
+		return 0, 0
+	}
+	var copied int64
+	for i, s := range p.seen[1:] {
+		copied += max(0, s.size-p.seen[i].size) // the size falls when a partition completes
+	}
+	first, last := p.seen[0], p.seen[len(p.seen)-1]
+	seconds := last.at.Sub(first.at).Seconds()
+	written := last.left - first.left + copied
+	// What in-sync followers fetch counts against the leader's throttle too, so writes can use it up
+	// while nothing is copied. Far below the limit, something else slows the copying.
+	if float64(written+copied)/seconds < float64(p.limit)/2 {
+		return 0, 0
+	}
+	return int64(float64(written) / seconds), p.limit
+}
+
+// growing reports that the bytes left grow from burst to burst. Between two bursts they grow with
+// any writes, so it compares the lowest and highest values of two periods that are longer than a pause.
+func (p *Pace) growing() bool {
+	if len(p.seen) == 0 {
+		return false
+	}
+	first, last := p.seen[0], p.seen[len(p.seen)-1]
+	span := last.at.Sub(first.at)
+	if span < throttledStalledAfter || last.left <= first.left {
+		return false
+	}
+	var early, late []int64
+	for _, s := range p.seen {
+		if s.at.Sub(first.at) < span/2 {
+			early = append(early, s.left)
+		} else {
+			late = append(late, s.left)
+		}
+	}
+	return slices.Min(late) > slices.Min(early) && slices.Max(late) > slices.Max(early)
 }

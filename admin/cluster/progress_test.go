@@ -69,3 +69,71 @@ func TestAReassignmentThatCopiesNothingIsStalled(t *testing.T) {
 	done.See(at.Add(time.Minute), 0)
 	assert.False(t, done.Stalled(), "nothing is left")
 }
+
+// bursts describes a reassignment that copies burst bytes every 12 s while producers write.
+type bursts struct {
+	burst, writes int64
+	throttled     bool
+	limit         int64
+}
+
+func (b bursts) see(p *Pace, second int64) {
+	size := second / 12 * b.burst
+	p.SeeThrottle(b.throttled, b.limit)
+	p.SeeCopy(time.Unix(second, 0), 90_000_000+second*b.writes-size, size)
+}
+
+func TestThePausesOfAThrottleAreNoStall(t *testing.T) {
+	for _, writes := range []int64{0, 100_000, 290_000} {
+		var p Pace
+		for second := range int64(120) {
+			bursts{burst: 3_600_000, writes: writes, throttled: true, limit: 300_000}.see(&p, second)
+			outrun, _ := p.Outrun()
+			assert.Zero(t, outrun, "%d B/s, after %d s", writes, second)
+			assert.False(t, p.Stalled(), "%d B/s, after %d s", writes, second)
+		}
+	}
+}
+
+func TestWritesOutrunAThrottleOnlyWithEvidence(t *testing.T) {
+	for name, c := range map[string]struct {
+		bursts
+		outrun  int64
+		stalled bool
+	}{
+		"copying at the limit":          {bursts: bursts{burst: 3_600_000, writes: 500_000, throttled: true, limit: 300_000}, outrun: 500_000},
+		"the ISR uses up the throttle":  {bursts: bursts{writes: 500_000, throttled: true, limit: 300_000}, outrun: 500_000, stalled: true},
+		"the limit is hidden":           {bursts: bursts{burst: 3_600_000, writes: 500_000, throttled: true}, outrun: 500_000},
+		"far below the limit":           {bursts: bursts{burst: 3_600_000, writes: 500_000, throttled: true, limit: 50_000_000}},
+		"nothing is written nor copied": {bursts: bursts{throttled: true, limit: 300_000}, stalled: true},
+		"no throttle":                   {bursts: bursts{writes: 500_000}, stalled: true},
+	} {
+		var p Pace
+		for second := range int64(120) {
+			c.see(&p, second)
+			outrun, _ := p.Outrun()
+			if second < 30 {
+				assert.Zero(t, outrun, "%s, after %d s", name, second)
+			} else {
+				assert.Equal(t, c.outrun, outrun, "%s, after %d s", name, second)
+				assert.Equal(t, c.stalled, p.Stalled(), "%s, after %d s", name, second)
+			}
+		}
+		p.SeeThrottle(true, 400_000)
+		outrun, _ := p.Outrun()
+		if c.throttled {
+			assert.Zero(t, outrun, "%s, after a change of the throttle", name)
+		}
+	}
+}
+
+func TestAThrottleAppliesToListedTopicsOnTheBrokersOfAReassignment(t *testing.T) {
+	rates := map[int32][]Setting{
+		1: {{Name: LeaderThrottleRate, Value: "500"}, {Name: LogDirThrottleRate, Value: "1"}},
+		2: {{Name: FollowerThrottleRate, Value: "300"}, {Name: LeaderThrottleRate}},
+		3: {{Name: LeaderThrottleRate, Value: "2"}},
+	}
+	for list, want := range map[ThrottledReplicas]int64{{}: 0, {Leaders: "0:1"}: 500, {Leaders: "0:1", Followers: "0:2"}: 300} {
+		assert.Equal(t, want, lowestRate(throttlesOfMove(Move{Replicas: []int32{2, 1}}, list, rates)), list)
+	}
+}

@@ -277,11 +277,13 @@ type Progress struct {
 	only    map[plan.Partition]bool // the partitions to track; nil means all
 	total   Pace
 	each    map[plan.Partition]*Pace
+
+	throttlesDue time.Time // when to read the throttles next
 }
 
 // Follow returns a Progress that tracks the given partitions' reassignments, or all if only is nil.
 func (c *Cluster) Follow(only []plan.Partition) *Progress {
-	p := &Progress{cluster: c, each: map[plan.Partition]*Pace{}}
+	p := &Progress{cluster: c, each: map[plan.Partition]*Pace{}, throttlesDue: time.Now().Add(throttlesInterval)}
 	if only != nil {
 		p.only = map[plan.Partition]bool{}
 	}
@@ -332,11 +334,13 @@ func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pa
 			moves[at], partitions[at] = m, nil
 		}
 	}
-	var left map[plan.Partition]int64
+	var left, sizes map[plan.Partition]int64
+	var totalSize int64
 	total = -1
 	if len(moves) > 0 {
 		if stored, err := p.cluster.Stored(ctx, partitions.Partitions()); err == nil {
 			left, total = BytesLeft(stored, moves), 0
+			sizes = addingReplicaBytes(stored, moves)
 		}
 	}
 	states, alive := p.cluster.partitionStates(ctx, topicsIn(partitions))
@@ -345,6 +349,7 @@ func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pa
 		one := Left{Partition: at, Move: moves[at], Bytes: -1}
 		if p.each[at] == nil {
 			p.each[at] = &Pace{}
+			p.total.seen = nil // the bytes of one more reassignment would pass for writes
 		}
 		one.Pace = p.each[at]
 		if state, read := states[at]; read {
@@ -352,7 +357,8 @@ func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pa
 		}
 		if left != nil && !one.Leaderless { // only the leader's size says what there is to copy
 			one.Bytes = left[at]
-			one.Pace.See(now, one.Bytes)
+			one.Pace.SeeCopy(now, one.Bytes, sizes[at])
+			totalSize += sizes[at]
 			total += one.Bytes
 		}
 		list = append(list, one)
@@ -360,8 +366,61 @@ func (p *Progress) Look(ctx context.Context) (list []Left, total int64, pace *Pa
 	if slices.ContainsFunc(list, func(l Left) bool { return l.Bytes < 0 }) {
 		total = -1
 	}
-	p.total.See(now, total)
+	p.total.SeeCopy(now, total, totalSize)
+	if total > 0 && now.After(p.throttlesDue) {
+		p.readThrottles(ctx, moves, topicsIn(partitions))
+		p.throttlesDue = time.Now().Add(throttlesInterval)
+	}
 	return list, total, &p.total, nil
+}
+
+// throttlesInterval is well below stalledAfter, so that a throttle is known before its first pause
+// looks like a stall.
+const throttlesInterval = 4 * time.Second
+
+// readThrottles tells each Pace its throttle. After an error they keep what they knew.
+func (p *Progress) readThrottles(ctx context.Context, moves Moves, topics []string) {
+	rates, err := p.cluster.Throttles(ctx)
+	if err != nil {
+		return
+	}
+	var lists map[string]ThrottledReplicas
+	if len(rates) > 0 {
+		lists, err = p.cluster.ThrottledReplicasOf(ctx, topics)
+	}
+	if err != nil {
+		return
+	}
+	var all []Setting
+	for at, m := range moves {
+		own := throttlesOfMove(m, lists[at.Topic], rates)
+		p.each[at].SeeThrottle(len(own) > 0, lowestRate(own))
+		all = append(all, own...)
+	}
+	p.total.SeeThrottle(len(all) > 0, lowestRate(all))
+}
+
+// throttlesOfMove returns the rates of a reassignment's brokers. A rate applies only to topics that
+// list throttled replicas.
+func throttlesOfMove(m Move, list ThrottledReplicas, rates map[int32][]Setting) (found []Setting) {
+	for _, id := range m.Replicas {
+		for _, s := range rates[id] {
+			if s.Name == LeaderThrottleRate && list.Leaders != "" || s.Name == FollowerThrottleRate && list.Followers != "" {
+				found = append(found, s)
+			}
+		}
+	}
+	return found
+}
+
+// lowestRate is 0 if the brokers hide the values.
+func lowestRate(rates []Setting) (lowest int64) {
+	for _, s := range rates {
+		if n, err := strconv.ParseInt(s.Value, 10, 64); err == nil && (lowest == 0 || n < lowest) {
+			lowest = n
+		}
+	}
+	return lowest
 }
 
 // partitionStates returns the partitions of topics and the registered brokers; nothing after an error.

@@ -114,6 +114,30 @@ func TestAStalledReassignmentHasNoRateAndNoETA(t *testing.T) {
 	assert.Nil(t, d.Moves[0].ETA)
 }
 
+func TestAWaitSaysThatWritesOutrunTheThrottle(t *testing.T) {
+	for limit, cause := range map[int64]string{300_000: "the throttle of 300.0 kB/s", 0: "the copying, which is throttled"} {
+		var pace cluster.Pace
+		pace.SeeThrottle(true, limit)
+		for i := range int64(53) {
+			pace.SeeCopy(time.Unix(i, 0), 38_000_000+500_000*i, 1000)
+		}
+		d := progressOf([]cluster.Left{{Bytes: 64_000_000, Pace: &pace, Behind: []int32{1}}}, 64_000_000, &pace, nil)
+		d.connection.Bootstrap = "h:9092"
+		assert.Equal(t, "1 partition moving, 64.0 MB left; the remainder grows, because writes of 500.0 kB/s outrun "+cause+
+			"; raise the throttle with: barnabas reassign throttle --bootstrap-server h:9092 2MB/s", d.line())
+	}
+}
+
+func TestAWaitIsNotStalledWhileAPartitionIsCopied(t *testing.T) {
+	var going, still cluster.Pace
+	for i := range int64(12) { // as much is written as is copied, so there is no ETA
+		going.SeeCopy(time.Unix(i, 0), 500, 100*i)
+		still.SeeCopy(time.Unix(i, 0), 500, 0)
+	}
+	d := progressOf([]cluster.Left{{Bytes: 500, Pace: &going}, {Bytes: 500, Pace: &still, Behind: []int32{1}}}, 1000, &going, nil)
+	assert.Equal(t, "2 partitions moving, 1.0 kB left, 1 partition waiting", d.line())
+}
+
 func TestAPlanIsComparedWithTheCurrentAssignment(t *testing.T) {
 	p := func(id int32) plan.Partition { return plan.Partition{Topic: "t", ID: id} }
 	d := verified(plan.Assignment{p(0): {1, 2}, p(1): {1, 2}, p(2): {1, 2}, p(3): {1}}, plan.Assignment{p(0): {1, 2}, p(1): {2, 1}, p(2): {1, 2, 3}}, cluster.Moves{p(2): {}})

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin/cluster"
+	"barnabas/admin/health"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/documents"
@@ -29,6 +30,10 @@ type progressDocument struct {
 	ETA       *int64         `json:"eta_seconds"`
 	Stalled   bool           `json:"stalled"` // one of them has copied nothing for a while
 	Throttles []throttleLine `json:"throttles"`
+
+	copying       bool              // at least one of them has copied something lately
+	writes, limit int64             // see cluster.Pace.Outrun
+	connection    health.Connection // for the command that raises the throttle
 }
 
 type progressLine struct {
@@ -70,6 +75,10 @@ type throttleLine struct {
 func progressOf(left []cluster.Left, total int64, interval *cluster.Pace, throttles map[int32][]cluster.Setting) *progressDocument {
 	d := &progressDocument{Version: documents.Version, Moves: []progressLine{}, Left: documents.Known(total), Throttles: []throttleLine{}}
 	d.Rate, d.ETA = speed(interval)
+	d.copying = d.ETA != nil || total >= 0 && !interval.Stalled()
+	if total > 0 {
+		d.writes, d.limit = interval.Outrun()
+	}
 	for _, l := range left {
 		line := progressLine{Topic: l.Partition.Topic, Partition: l.Partition.ID, Replicas: documents.List(l.Replicas),
 			Adding: documents.List(l.Adding), Removing: documents.List(l.Removing), Left: documents.Known(l.Bytes), Stalled: l.Pace.Stalled(),
@@ -131,7 +140,8 @@ func (d *progressDocument) line() string {
 		}
 	}
 	switch {
-	case waiting > 0 && d.ETA != nil: // under a throttle, partitions take turns
+	case d.writes > 0: // obstacles names the cause
+	case waiting > 0 && d.copying: // under a throttle, partitions take turns
 		parts = append(parts, count(waiting, "partition")+" waiting")
 	case waiting > 0:
 		parts = append(parts, "stalled")
@@ -156,11 +166,27 @@ func (d *progressDocument) obstacles() (texts []string) {
 	if len(offline) > 0 {
 		texts = append(texts, "waiting for offline replicas on "+placement.BrokerList(offline)+" (start or repair a broker, or drain it if it is lost)")
 	}
+	if len(texts) == 0 && d.writes > 0 {
+		texts = append(texts, d.outrunText())
+	}
 	nothingToCopy := d.Left == nil || *d.Left == 0
-	if len(texts) == 0 && len(behind) > 0 && (nothingToCopy || d.Stalled && d.ETA == nil) {
+	if len(texts) == 0 && len(behind) > 0 && (nothingToCopy || d.Stalled && !d.copying) {
 		texts = append(texts, "waiting for replicas on "+placement.BrokerList(behind)+" to join the ISR")
 	}
 	return texts
+}
+
+// outrunText suggests four times the writes: the leader's throttle also counts what the in-sync
+// followers fetch, usually two, and the new replica must fetch more than is written.
+func (d *progressDocument) outrunText() string {
+	const megabyte = 1_000_000
+	rate := fmt.Sprintf("%dMB/s", (max(4*d.writes, 2*d.limit)+megabyte-1)/megabyte)
+	cause := "outrun the throttle of " + perSecond(&d.limit)
+	if d.limit == 0 {
+		cause = "outrun the copying, which is throttled"
+	}
+	return fmt.Sprintf("the remainder grows, because writes of %s %s; raise the throttle with: %s",
+		perSecond(&d.writes), cause, d.connection.Command("reassign throttle", nil, rate))
 }
 
 func perSecond(rate *int64) string {
@@ -221,6 +247,7 @@ func (c *call) follow(only []plan.Partition, interval time.Duration, report func
 				seen[l.Partition] = l.Move
 			}
 			d := progressOf(left, total, overall, nil)
+			d.connection = c.connection()
 			awaited = d.obstacles()
 			if due {
 				printed = time.Now()

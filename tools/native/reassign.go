@@ -104,7 +104,7 @@ func reassignList() *cli.Command {
 func reassignWatch() *cli.Command {
 	return command{
 		name: "watch", usage: "wait for all reassignments to complete, then remove the throttles", alters: true, longRunning: true,
-		help: `Prints the remaining bytes, rate and estimated time until no reassignment is running; -o json prints one document per line. Then it removes the throttle of these reassignments and of earlier native commands, unless --keep-throttles is given. Throttles that were set before are restored. A reassignment is stalled if it has copied nothing for 10 s. An interrupt ends it with exit code 1.
+		help: `Prints the remaining bytes, rate and estimated time until no reassignment is running; -o json prints one document per line. Then it removes the throttle of these reassignments and of earlier native commands, unless --keep-throttles is given. Throttles that were set before are restored. A reassignment is stalled if it has copied nothing for 10 s, or for 30 s under a throttle. An interrupt ends it with exit code 1.
 
 ` + progressFields,
 		flags: []cli.Flag{&cli.BoolFlag{Name: "keep-throttles", Usage: "do not remove the throttles"},

@@ -44,11 +44,21 @@ func (k *Tracker) observe(s *cluster.Snapshot) {
 	if len(s.Moves) == 0 {
 		k.pace = cluster.Pace{}
 	} else {
+		stored := s.Stored()
 		left := int64(0)
-		for _, bytes := range cluster.BytesLeft(s.Stored(), s.Moves) {
+		for _, bytes := range cluster.BytesLeft(stored, s.Moves) {
 			left += bytes
 		}
-		k.pace.See(s.Taken, left)
+		size := int64(0)
+		for _, r := range stored {
+			if slices.Contains(s.Moves[r.Partition].Adding, r.Broker) {
+				size += r.Size
+			}
+		}
+		if s.Throttles != nil { // they were read
+			k.pace.SeeThrottle(len(s.Throttles) > 0, 0)
+		}
+		k.pace.SeeCopy(s.Taken, left, size)
 	}
 	k.mu.Unlock()
 	k.record(found...)
