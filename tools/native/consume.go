@@ -132,6 +132,7 @@ func consume(c *call) (document, error) {
 	}
 	interrupted := errors.Is(c.ctx.Err(), context.Canceled) && !errors.Is(err, errNotCommitted)
 	if err == nil || interrupted || errors.Is(err, errEnough) {
+		k.printer.noteQuotedFilters()
 		return nil, k.printer.undecoded
 	}
 	return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/pasted"
 	"barnabas/internal/documents/clusterfile"
 	"barnabas/tools/internal/decode"
 	"barnabas/tools/internal/schemas"
@@ -23,6 +24,7 @@ type recordPrinter struct {
 	pieces                   []formatPart // of -f
 	keyPattern, valuePattern *regexp.Regexp
 	headers                  []kgo.RecordHeader
+	printed                  bool // a record has passed the filters
 
 	decoder                decode.Decoder
 	decodeKey, decodeValue bool
@@ -143,12 +145,31 @@ func (p *recordPrinter) wanted(r *kgo.Record) bool {
 	}
 	p.decode(r)
 	matches := func(pattern *regexp.Regexp, raw []byte, v decode.Result) bool {
-		return pattern == nil || pattern.Match(raw) || v.Format != "" && pattern.Match(v.Text) || v.Numeric != nil && pattern.Match(v.Numeric)
+		return pattern == nil || v.Matches(raw, pattern.Match)
 	}
 	return matches(p.keyPattern, r.Key, p.key) && matches(p.valuePattern, r.Value, p.value)
 }
 
+// noteQuotedFilters points out pasted quotes if nothing matched. They are not removed, since they
+// may be meant.
+func (p *recordPrinter) noteQuotedFilters() {
+	if p.printed {
+		return
+	}
+	check := func(option, text string) {
+		if pasted.InCurlyQuotes(text) {
+			p.note("Note: no record matched, and the curly quotes of --%s %s are part of the filter. If they were pasted, type ' in their place.", option, text)
+		}
+	}
+	check("grep-key", p.String("grep-key"))
+	check("grep-value", p.String("grep-value"))
+	for _, text := range p.values("header") {
+		check("header", text)
+	}
+}
+
 func (p *recordPrinter) print(r *kgo.Record) error {
+	p.printed = true
 	p.decode(r)
 	if p.output == "yaml" {
 		fmt.Fprintln(p.out, "---")

@@ -179,3 +179,24 @@ func TestOpenedRecordsAreShownAndCopiedExactly(t *testing.T) {
 	b.click(row(deep, ".tools button")) // Expand
 	assert.Less(t, b.count(row(deep, ".json-line")), 100)
 }
+
+func TestAnOpenedRecordHasReadableEscapesAndAlignedHeaders(t *testing.T) {
+	const value = `{"n\u00e4me":"Zo\u00eb \u5c71 \ud83c\udf89 \u003cb\u003e\/","kept":"\u202e\u001b\u200b\u00a0\u3164\ud83c\u0022\u005c\\u00eb\n"}`
+	record := &kgo.Record{Value: []byte(value), Headers: []kgo.RecordHeader{
+		{Key: "trace-id", Value: []byte("abc-123")}, {Key: "short", Value: []byte{0, 1, 0xff}}, {Key: "null"}, {Key: "long", Value: make([]byte, 40)}}}
+	require.NoError(t, recordsTopic(t, "escapes", 1).ProduceSync(t.Context(), record).FirstErr())
+	b := newTab(t)
+	b.open(startConsole(t, sharedCluster(t)).URL + "/topic/messages?name=escapes&text=Zo%C3%AB")
+	b.click(row(0, "summary"))
+	b.waitFor(`document.querySelector("#r-0-0[open] .json-line")`)
+	assert.Equal(t, `{
+  "näme": "Zoë 山 🎉 <b>/",
+  "kept": "\u202e\u001b\u200b\u00a0\u3164\ud83c\u0022\u005c\\u00eb\n"
+}`, b.text(row(0, valueText)))
+	assert.Equal(t, value, b.copied(row(0, byTestID("value")+" [data-copy]")))
+
+	assert.Contains(t, b.text(row(0, byTestID("headers"))), "0001 ff")
+	assert.Zero(t, eval[int](b, `[...document.querySelectorAll(".headers pre")].filter(e => e.scrollWidth > e.clientWidth).length`), "scrollbars")
+	assert.Equal(t, 1, eval[int](b, `new Set([...document.querySelectorAll(".headers dt + dd")].map(e => e.getBoundingClientRect().left)).size`))
+	b.screenshot("messages-headers")
+}

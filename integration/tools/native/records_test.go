@@ -75,6 +75,11 @@ func (s *fixture) testProduceAndConsume() {
 	} {
 		assert.Equal(s.t, want, s.mustRun(call, "").stdout, call)
 	}
+	s.mustRun("produce copy --partition 1", `{"name":"Zo\u00eb","says":"“hello”"}`+"\n")
+	assert.Contains(s.t, s.mustRun("consume copy --grep-value Zoë -f %v", "").stdout, `Zo\u00eb`)
+	assert.Contains(s.t, s.mustRun("consume copy --grep-value “name”", "").stderr, "no record matched, and the curly quotes of --grep-value “name” are part of the filter")
+	assert.Empty(s.t, s.mustRun("consume copy --grep-value “hello”", "").stderr, "the quotes were meant")
+	assert.Empty(s.t, s.mustRun("consume copy --grep-value absent", "").stderr)
 	assert.Equal(s.t, "Produced 2 records to copy.\n", s.mustRun("produce copy --key-separator : --header a=b --partition 0", "x:1:2\ny:\n").stdout)
 	assert.Equal(s.t, "x=1:2/a=b;y=/a=b;", s.mustRun("consume copy --partition 0 --from 2 -f %k=%v/%h;", "").stdout)
 	bad := runWith(s.t, "a:1\nb\n", s.server, "produce", "copy", "--key-separator", ":")

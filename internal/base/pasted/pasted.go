@@ -51,6 +51,13 @@ func isTypographic(r rune) bool { return kindOf(r) != plain }
 // IsBlank reports whether r is a space or an invisible character outside ASCII.
 func IsBlank(r rune) bool { return kindOf(r) == space || kindOf(r) == invisible }
 
+// InCurlyQuotes reports whether text starts and ends with a curly quote, which a shell does not remove.
+func InCurlyQuotes(text string) bool {
+	isQuote := func(r rune) bool { return kindOf(r) == doubleQuote || kindOf(r) == singleQuote }
+	runes := []rune(text)
+	return len(runes) >= 2 && isQuote(runes[0]) && isQuote(runes[len(runes)-1])
+}
+
 // Describe names a character for an error message.
 func Describe(r rune) string {
 	switch k := kindOf(r); {

@@ -76,3 +76,9 @@ Note: line 4 of `+file+` has a curly quote (“, U+201C) at column 10. If it was
 func TestAPastedNameStandsForAPlainOne(t *testing.T) {
 	assert.Equal(t, "my-topic", Name("“my–to\u200bpic”\u00a0"))
 }
+
+func TestInCurlyQuotesNeedsOneAtEachEnd(t *testing.T) {
+	for text, want := range map[string]bool{"“world”": true, "‘a’": true, "„“": true, "“": false, "“a": false, "users’": false, `"a"`: false, "": false} {
+		assert.Equal(t, want, InCurlyQuotes(text), text)
+	}
+}

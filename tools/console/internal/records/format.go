@@ -177,11 +177,23 @@ func shown(b []byte) shownBytes {
 	if utf8.Valid(b) && !bytes.HasPrefix(b, []byte{0}) {
 		return shownAsText(b)
 	}
+	return shownBytes{Text: hexGroups(b[:min(len(b), shownHex)]), Binary: true, Cut: len(b) > shownHex, Size: len(b)}
+}
+
+func hexGroups(b []byte) string {
 	var groups []string
-	for pair := range slices.Chunk(b[:min(len(b), shownHex)], 2) {
+	for pair := range slices.Chunk(b, 2) {
 		groups = append(groups, hex.EncodeToString(pair))
 	}
-	return shownBytes{Text: strings.Join(groups, " "), Binary: true, Cut: len(b) > shownHex, Size: len(b)}
+	return strings.Join(groups, " ")
+}
+
+// narrow replaces a hex dump of raw, which is wider than a header's column, with digits that can wrap.
+func (s shownBytes) narrow(raw []byte) shownBytes {
+	if s.Syntax == "dump" {
+		s.Text = hexGroups(raw)
+	}
+	return s
 }
 
 func shownAsText(b []byte) shownBytes {

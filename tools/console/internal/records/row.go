@@ -97,7 +97,7 @@ func (d *recordDecoder) rowWithin(ctx context.Context, r *kgo.Record, o outcome,
 		row.Size += int64(len(h.Key) + len(h.Value))
 		if i < e.headers {
 			name := e.form(decode.Result{Text: []byte(h.Key), Format: "text"}, []byte(h.Key))
-			row.Headers = append(row.Headers, shownHeader{Key: name.Text, Value: e.form(d.Header(ctx, h), h.Value)})
+			row.Headers = append(row.Headers, shownHeader{Key: name.Text, Value: e.form(d.Header(ctx, h), h.Value).narrow(h.Value)})
 		}
 	}
 	return row

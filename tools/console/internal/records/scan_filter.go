@@ -64,7 +64,7 @@ func (f *filter) matches(ctx context.Context, d *recordDecoder, r *kgo.Record) b
 		if v.Err != nil {
 			f.failures, f.lastError = f.failures+1, v.Err
 		}
-		return b != nil && f.test(b) || v.Format != "" && f.test(v.Text) || !bytes.Equal(v.Numeric, v.Text) && v.Numeric != nil && f.test(v.Numeric)
+		return b != nil && v.Matches(b, f.test)
 	}
 	in := func(field string) bool { return f.in == "any" || f.in == field }
 	return in("key") && has(r.Key, d.Key(ctx, r)) || in("value") && has(r.Value, d.Value(ctx, r)) ||

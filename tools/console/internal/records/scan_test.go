@@ -134,3 +134,15 @@ func TestAScanReportsAFailedTimeLookup(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{topic.Name + "-0: no index"}, got.Faults)
 }
+
+func TestAScanFindsEscapedJSON(t *testing.T) {
+	f, topic := stored(4)
+	const escaped = `{"name":"Zo\u00eb \u5c71\u7530"}`
+	f.Records[plan.Partition{Topic: "orders"}][1].Value = []byte(escaped)
+	for _, text := range []string{"Zoë", "山田", `Zo\u00eb`} {
+		s := scan{topic: topic, records: scanRecords, only: -1, from: "oldest", filter: contains(text, "value"), limit: 9}
+		got, err := s.run(context.Background(), f)
+		require.NoError(t, err)
+		assert.Equal(t, []string{escaped}, values(got), text)
+	}
+}

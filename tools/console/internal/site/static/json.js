@@ -27,6 +27,17 @@ barnabas.json = (() => {
     return e;
   }
 
+  // Some encoders escape all but ASCII. What would be invisible or change the direction of text stays
+  // escaped, and so do quotes and backslashes: the string remains JSON, with the same meaning.
+  const escapePattern = /\\ud[89ab][\da-f]{2}\\ud[c-f][\da-f]{2}|\\u[\da-f]{4}|\\./gi;
+  const visible = /^(?!["\\\p{Default_Ignorable_Code_Point}])[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
+  function readable(token) {
+    return token.replace(escapePattern, (escape) => {
+      const character = JSON.parse(`"${escape}"`);
+      return visible.test(character) ? character : escape;
+    });
+  }
+
   function coloured(tokens, at) {
     const token = tokens[at];
     if (token[0] === '"') return element("span", tokens[at + 1] === ":" ? "json-key" : "json-string", token);
@@ -45,7 +56,7 @@ barnabas.json = (() => {
   class Tree {
     constructor(target) {
       this.target = target;
-      this.tokens = tokensOf(target.textContent);
+      this.tokens = tokensOf(target.textContent).map(readable);
       this.ends = new Map(); // from the position of an opening bracket to that of its closing one
       const open = [];
       this.tokens.forEach((token, at) => {
