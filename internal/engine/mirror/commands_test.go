@@ -177,7 +177,9 @@ func TestASecretIsStoredEncryptedAndACreateWithItCanBeRepeated(t *testing.T) {
 	create := mirrors.Command{Verb: mirrors.Create, Definition: d}
 	assert.Contains(t, c.do(create).Message, "password.encoder.secret is not set")
 
-	c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.Secrets.Current = &secret.Encoder{Secret: "of the brokers", Cipher: "AES/CBC/PKCS5Padding", KeyBits: 128, Iterations: 1024} })
+	c.reconfigure(func(cfg *mirror.CoordinatorConfig) {
+		cfg.Secrets.Current = &secret.Encoder{Secret: "of the brokers", Cipher: "AES/CBC/PKCS5Padding", KeyBits: 128, Iterations: 1024}
+	})
 	c.must(create)
 	assert.NotContains(t, string(c.znodes[mirrors.Path("dr")].Data), "swordfish")
 	c.must(create)
