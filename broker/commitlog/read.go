@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/commitlog/internal/damagelist"
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/segment"
@@ -58,11 +59,10 @@ const largeBatch = 32 << 10
 // truncates it (see largeBatch), and may then be a little shorter than that.
 func (l *Log) Read(from int64, o ReadOptions) (ReadResult, error) {
 	for attempt := 1; ; attempt++ {
-		truncations, swaps := l.truncations.Load(), l.rewriter.swaps.Load()
+		truncations := l.truncations.Load()
+		gaps := l.knownGaps()
 		r, err := l.read(from, o)
-		if err == nil && l.rewriter.swaps.Load() != swaps {
-			// A repair may have filled a gap of the segment that was read, and taken it off the damage
-			// list. The read would then have skipped those offsets.
+		if err == nil && l.mayHavePassedGap(gaps) {
 			r.Range.Release()
 			continue
 		}
@@ -70,6 +70,27 @@ func (l *Log) Read(from int64, o ReadOptions) (ReadResult, error) {
 			return r, l.readError(err)
 		}
 	}
+}
+
+// gapState is what tells a read to stop at the gap that damage has left in a segment.
+type gapState struct {
+	swaps  int64
+	damage *damagelist.List
+}
+
+func (l *Log) knownGaps() gapState {
+	return gapState{swaps: l.rewriter.swaps.Load(), damage: l.damage.List()}
+}
+
+// mayHavePassedGap reports whether a read that began at before may have skipped offsets. It keeps
+// its segment's file open, but sees the current damage list. That loses a range when a repair
+// replaces the segment, or when the segment is deleted.
+func (l *Log) mayHavePassedGap(before gapState) bool {
+	now := l.knownGaps()
+	if now.swaps != before.swaps {
+		return true
+	}
+	return len(before.damage.Ranges) > 0 && now.damage != before.damage
 }
 
 // changedDuringRead reports whether a read may have failed only because a segment was deleted or

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/record"
@@ -100,6 +101,27 @@ func TestASlowReadSkipsNoOffsetsThatWereRepairedMeanwhile(t *testing.T) {
 		offsets = append(offsets, b.BaseOffset())
 	}
 	require.Equal(t, []int64{2, 4, 6, 8, 10}, offsets)
+}
+
+func TestASlowReadDoesNotPassDamageThatWasDeletedMeanwhile(t *testing.T) {
+	disk, good, size := openFilledLog(t)
+	own := afterKill(disk)
+	slow := &slowReadFS{FS: own}
+	l := openManager(t, slow, smallConfig(), good.clock, "/data").log()
+	l.SetHighWatermark(120)
+	corruptByte(t, own, l.segmentPath(0, fileformat.LogSuffix), 3*size+200)
+	_, err := l.Read(6, ReadOptions{MaxBytes: 1 << 20, UpTo: 120})
+	require.Error(t, err)
+	repairWithoutReplicas(t, l)
+	readAll(t, l, 0, 2)
+
+	slow.during = func() {
+		_, err := l.AdvanceStartOffset(8, "test")
+		require.NoError(t, err)
+		require.Empty(t, l.Damage())
+	}
+	_, err = l.Read(2, ReadOptions{MaxBytes: int(5 * size), UpTo: 120})
+	require.ErrorIs(t, err, kerr.OffsetOutOfRange, "the segment has offsets 2 to 5, and goes on at 8")
 }
 
 func TestASlowLookupByTimeSkipsNoOffsetsThatWereRepairedMeanwhile(t *testing.T) {

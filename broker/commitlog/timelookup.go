@@ -94,10 +94,11 @@ func (q timeSearch) retryLookup(search func() (timeHit, error)) (timeHit, error)
 		if err := q.l.Err(); err != nil {
 			return timeHit{}, err
 		}
-		truncations, swaps := q.l.truncations.Load(), q.l.rewriter.swaps.Load()
+		truncations := q.l.truncations.Load()
+		gaps := q.l.knownGaps()
 		h, err := search()
-		if err == nil && q.l.rewriter.swaps.Load() != swaps {
-			continue // as in Log.Read, the search may have skipped offsets that are repaired by now
+		if err == nil && q.l.mayHavePassedGap(gaps) {
+			continue
 		}
 		if err == nil || attempt >= readAttempts || !q.l.changedDuringRead(err, truncations) {
 			return h, q.l.readError(err)
