@@ -145,6 +145,9 @@ func franzJoin(ctx context.Context, bootstrap, id string, consumerProtocol bool)
 	if consumerProtocol {
 		opts = append(opts, kgo.ServerSideBalancer())
 	}
+	if !strings.HasPrefix(id, "refused") {
+		opts = append(opts, kgo.AlwaysRetryEOF()) // the proxy may cut a connection at its first request
+	}
 	member, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
