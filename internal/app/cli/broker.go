@@ -83,7 +83,7 @@ func runBroker(values *config.Values, version string, hooks brokerHooks) error {
 	dog := watchdog.Start(values, log)
 	defer dog.Stop()
 	exitWithQuickstart(dog, log)
-	n, err := standalone.Start(values, node.Options{Version: version, Log: log, OnRegistered: dog.SetSession})
+	n, err := standalone.Start(values, node.Options{Version: version, Log: log, OnSession: dog.SetSession})
 	if err != nil {
 		return err
 	}

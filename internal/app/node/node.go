@@ -33,8 +33,9 @@ const stopTimeout = 60 * time.Second
 type Options struct {
 	Version string // shown by the console and the tools
 	Log     *logrus.Entry
-	// OnRegistered, if set, is called with the ZooKeeper session after each registration.
-	OnRegistered func(zkstate.SessionKey)
+	// OnSession, if set, is called with the ZooKeeper session before the first registration, and
+	// after each one.
+	OnSession func(zkstate.SessionKey)
 	// Broker is passed on to the broker. The node sets its Progress.
 	Broker broker.Options
 	// OwnProcess lets the node tune the garbage collector and the heap profile.
@@ -169,7 +170,11 @@ func (n *Node) start(v *config.Values) error {
 		err = n.serveConsole(v)
 	}
 	if err == nil {
-		err = n.zk.RetryOnSessionLoss(ctx, "Registering the broker", func() error { return n.broker.Register(ctx) })
+		err = n.zk.RetryOnSessionLoss(ctx, "Registering the broker", func() error {
+			// Until Start returns, SIGTERM ends the process at once. It must not leave the znode behind.
+			n.reportSession()
+			return n.broker.Register(ctx)
+		})
 	}
 	if err != nil {
 		cancel()

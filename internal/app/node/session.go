@@ -86,12 +86,16 @@ func (n *Node) register(ctx context.Context) bool {
 // onRegistered starts what depends on the broker's znode.
 func (n *Node) onRegistered() {
 	n.controller.SessionReady()
-	if n.opts.OnRegistered == nil {
+	n.reportSession()
+}
+
+func (n *Node) reportSession() {
+	if n.opts.OnSession == nil {
 		return
 	}
 	id, _ := n.zk.Session()
 	if key, known := n.zk.SessionKey(id); known {
-		n.opts.OnRegistered(key)
+		n.opts.OnSession(key)
 	}
 }
 
