@@ -118,6 +118,9 @@ func (k *KDC) run(t testing.TB, input, name string, args ...string) {
 	require.NoError(t, err, "%s %v: %s", name, args, out)
 }
 
+// operator is the principal of kadmin.local. Its default is the user's name, which a container may lack.
+const operator = "admin/admin"
+
 // Add creates principals with random keys and returns the path of their keytab.
 func (k *KDC) Add(t testing.TB, principals ...string) (keytab string) {
 	t.Helper()
@@ -126,7 +129,7 @@ func (k *KDC) Add(t testing.TB, principals ...string) (keytab string) {
 	for _, p := range principals {
 		fmt.Fprintf(&commands, "addprinc -randkey %s\nktadd -k %s %s\n", p, keytab, p)
 	}
-	k.run(t, commands.String(), k.admin, "-r", Realm)
+	k.run(t, commands.String(), k.admin, "-r", Realm, "-p", operator)
 	require.FileExists(t, keytab)
 	return keytab
 }
