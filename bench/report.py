@@ -77,7 +77,7 @@ def small_requests(label: str, conns: int, key: str) -> Row:
 SECTIONS = {
     "Mixed traffic over TLS": [
         Row(f"{name}, {label}", workload, key) for name, workload in (("three brokers", "mixed-3"), ("one broker", "mixed-1"))
-        for label, key in (("CPU cores", "broker_cores"), ("p99, ms", "p99"))],
+        for label, key in (("CPU cores", "broker_cores"), ("p99, ms", "p99"), ("memory, MB", "rss_mb"))],
     "Three brokers in service": [
         *(Row(f"highest rate, {name}, records/s", workload, "sustained_records_s") for workload, name in LADDERS.items()),
         Row("p99 at 2,000 records/s, ms", "service-ladder/2000", "p99", lambda runs: runs.figures("service-ladder/2000", "barnabas", "echo_p99")),
