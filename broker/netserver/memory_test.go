@@ -65,9 +65,15 @@ func TestAClientThatStopsReadingIsClosedWhenOthersWaitForItsMemory(t *testing.T)
 	s.closeStalled(later)
 	require.NotZero(t, s.responses.Used(), "no request waits yet")
 
+	first := s.openConns()[0]
 	second := askForLarge(t, s)
 	eventually(t, "the second waits", s.responses.HasWaiters)
-	s.closeStalled(time.Now().Add(2 * stallAfter))
+	// With a later clock, the second would look stalled too as soon as its response is written.
+	eventually(t, "the first is closed", func() bool {
+		first.wire.Touch(time.Now().Add(-2 * stallAfter))
+		s.closeStalled(time.Now())
+		return !s.responses.HasWaiters()
+	})
 	require.Len(t, second.receive(), size)
 	eventually(t, "all is given back", func() bool { return s.responses.Used() == 0 && s.Connections() == 1 })
 	require.EqualValues(t, connectionBytes, s.ReadMemory(memory.Connections).Used)

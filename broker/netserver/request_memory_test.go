@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -134,15 +135,13 @@ func TestOnlySendersThatHaveStoppedAreClosedWhenMemoryIsShort(t *testing.T) {
 
 	s.closeStalled(time.Now().Add(stallAfter / 2))
 	require.Equal(t, 2, s.Connections(), "not yet")
-	eventually(t, "the sender counts as stalled", func() bool {
-		for _, c := range s.openConns() {
-			if c.in.stalled(time.Now().Add(2 * stallAfter)) {
-				return true
-			}
-		}
-		return false
-	})
-	s.closeStalled(time.Now().Add(2 * stallAfter))
+	// Only that sender's progress is dated back. With a later clock, the other one would look
+	// stalled too as soon as it gets the memory.
+	conns := s.openConns()
+	sender := conns[slices.IndexFunc(conns, func(c *conn) bool { return c.wire.Remote.String() == stopped.LocalAddr().String() })]
+	eventually(t, "its frame is being read", func() bool { return sender.in.progressAt.Load() != 0 })
+	sender.in.progressAt.Add(-int64(2 * stallAfter))
+	s.closeStalled(time.Now())
 	stopped.requireClosed()
 	require.Empty(t, waiting.receive())
 }
