@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -282,16 +283,25 @@ func TestAShareGroupKeepsItsStateWhileATopicCanBeUndeleted(t *testing.T) {
 	s.take(member, "g", "")
 }
 
+// storeLeaderEpoch overwrites the leader epoch in a partition's state znode.
+func (s shareSite) storeLeaderEpoch(path string, epoch int) {
+	zk := cluster.ConnectZooKeeper(s.t, s.ZooKeeper)
+	stored, err := zk.One(lane.Patience(s.t), zkstate.Get(path))
+	require.NoError(s.t, err)
+	state := regexp.MustCompile(`"leader_epoch":\d+`).ReplaceAll(stored.Data, fmt.Appendf(nil, `"leader_epoch":%d`, epoch))
+	_, err = zk.One(lane.Patience(s.t), zkstate.Set(path, state, stored.Stat.Version))
+	require.NoError(s.t, err)
+}
+
 func TestAShareGroupContinuesAfterARecovery(t *testing.T) {
 	s := startJobs(t)
 	b, configs := s.Brokers[0], s.storedConfigs(zkstate.TopicEntity, sharestate.Topic)
-	rebuild := func(zookeeper string, beforeStart ...string) string {
+	rebuild := func(zookeeper string) string {
 		b.Stop(t)
 		s.ZooKeeper = zookeeper
 		b.Set("zookeeper.connect", s.ZooKeeper)
-		defer s.start()
 		return s.shell("rm -f 1.json; barnabas recover scan --save 1.json --config " + filepath.Join(filepath.Dir(b.Dir), "server.properties") +
-			"; barnabas recover zookeeper --brokers 1 1.json --yes\n" + strings.Join(beforeStart, "\n"))
+			"; barnabas recover zookeeper --brokers 1 1.json --yes")
 	}
 	leaderEpoch := func() int32 {
 		topics, err := s.admin.ListTopics(lane.Patience(t), "jobs")
@@ -299,19 +309,20 @@ func TestAShareGroupContinuesAfterARecovery(t *testing.T) {
 		return topics["jobs"].Partitions[0].LeaderEpoch
 	}
 	out := rebuild(zktest.Embedded(t).Addr())
+	s.start()
 	assert.Contains(t, out, "The configs of share groups")
 	assert.NotRegexp(t, "barnabas topic .*"+sharestate.Topic, out, "no command turns its retention on")
 	assert.Equal(t, configs, s.storedConfigs(zkstate.TopicEntity, sharestate.Topic))
 	s.WaitWhole(t, sharestate.Topic, 3, 1)
 	rebuild(s.ZooKeeper)
+	s.start()
 	s.work("workers", "jobs", "ce", "e")
 	claimed := leaderEpoch()
 
 	// The log of an idle partition lacks the last leader epochs, and the recovery of 1.2.0 goes by that log.
-	const state = "/brokers/topics/jobs/partitions/0/state"
-	rebuild(zktest.Embedded(t).Addr(),
-		`lowered=$(barnabas zookeeper-shell $BARNABAS_ZOOKEEPER get `+state+` | sed -n 's/"leader_epoch":[0-9]*/"leader_epoch":10000/p')`,
-		`barnabas zookeeper-shell $BARNABAS_ZOOKEEPER set `+state+` "$lowered"`)
+	rebuild(zktest.Embedded(t).Addr())
+	s.storeLeaderEpoch("/brokers/topics/jobs/partitions/0/state", 10000)
+	s.start()
 	s.fill(s.plainClient(), "jobs", "f")
 	require.Less(t, leaderEpoch(), claimed)
 	s.work("workers", "jobs", "ef", "")
