@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"runtime"
@@ -75,11 +76,12 @@ func missingFrom(t *testing.T, api apis.API) (missing []string) {
 		w.d.deps.Authorizer = denyAll{}
 	}
 	for _, version := range slices.Compact([]int16{api.Min, api.MaxWith(apis.All)}) {
-		for shape, req := range largeRequests(api.Key, version) {
-			if storesGroupPerPartition[kmsg.Key(api.Key)] && strings.HasPrefix(shape, "distinct .Topics[].Partitions, .Group") {
+		requests := largeRequests(api.Key, version)
+		for _, shape := range slices.Sorted(maps.Keys(requests)) {
+			if shape == storesGroupPerPartition[kmsg.Key(api.Key)] {
 				continue
 			}
-			if what := missingBound(w, req); what != "" {
+			if what := missingBound(w, requests[shape]); what != "" {
 				missing = append(missing, fmt.Sprintf("%s v%d %s (%s)", api.Name, version, what, shape))
 			}
 		}
@@ -207,9 +209,15 @@ func missingLogLine(w *world, req kmsg.Request) string {
 	return ""
 }
 
-// storesGroupPerPartition has the APIs that write a record for each existing partition of a request.
-// Kafka's format has the group's name in each.
-var storesGroupPerPartition = map[kmsg.Key]bool{kmsg.OffsetCommit: true, kmsg.TxnOffsetCommit: true, kmsg.AlterShareGroupOffsets: true}
+// storesGroupPerPartition has the requests that write a record for each existing partition that they
+// name. Kafka's format has the group's name in each. A heartbeat's records are written after its
+// response, so their memory would be counted for the next request.
+var storesGroupPerPartition = map[kmsg.Key]string{
+	kmsg.OffsetCommit:           "distinct .Topics[].Partitions, .Group long",
+	kmsg.TxnOffsetCommit:        "distinct .Topics[].Partitions, .Group long",
+	kmsg.AlterShareGroupOffsets: "distinct .Topics[].Partitions, .GroupID long",
+	kmsg.ShareGroupHeartbeat:    "equal .SubscribedTopicNames, .GroupID long",
+}
 
 // missingBound checks that a request's memory grows with its size, and not with a product of sizes.
 func missingBound(w *world, req kmsg.Request) string {
