@@ -172,7 +172,8 @@ func (d doctor) fullDiskRemedy(f *Finding) {
 		f.Commands = []string{d.alterTopic(topic.Name, append(configs, "--config", fmt.Sprint("local.retention.bytes=", max(keep, 0)))...)}
 	case keep <= 0:
 		f.Advice += ". The largest partition of topic " + topic.Name + " may have only one segment, which retention.bytes does not delete: " +
-			"lower retention.ms, or use `barnabas topic delete-records`"
+			"lower retention.ms, or delete all its records with `barnabas topic delete-records TOPIC:PARTITION --all`. " +
+			"Deleting a part of a segment frees no space"
 	default:
 		f.Advice += ". The command deletes the oldest records of topic " + topic.Name + ", down to " + cluster.ByteCount(keep) + " in each partition"
 		f.Commands = []string{d.alterTopic(topic.Name, append(configs, "--config", fmt.Sprint("retention.bytes=", keep))...)}

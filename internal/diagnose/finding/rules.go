@@ -350,7 +350,8 @@ var Table = []Section{
 			"start 'barnabas backup run', or read its log. A first copy has no restore point until it has caught up").
 			alerts("BarnabasBackupTooOld"),
 		rule("backup_damaged", Critical, Contained, "The newest restore point of a backup, or its writer's state, is missing or damaged.",
-			"run 'barnabas backup verify', and find out what changes the store. In a versioned bucket, 'barnabas backup undelete' brings deleted objects back. "+
+			"run 'barnabas backup verify', and find out what changes the store. "+
+				"In a versioned bucket, stop the writer, and bring deleted objects back with 'barnabas backup undelete'. "+
 				"A writer that starts without a state copies everything again").
 			noAlert("no broker reads the backup's store, and the writer does not read its restore points again. Run 'barnabas backup status' regularly"),
 		rule("backup_gap", Warning, Contained, "The cluster deleted records before the backup had copied them.",
