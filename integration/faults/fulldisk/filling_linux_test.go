@@ -23,6 +23,14 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
+// doctorFindings returns what doctor reports for some rules.
+func doctorFindings(t *testing.T, c *cluster.Cluster, rules ...string) []health.Finding {
+	out, _ := exec.Command(cluster.Binary(t), "doctor", "--bootstrap-server", c.Bootstrap(), "-o", "json").Output() // it exits with 5
+	var report struct{ Findings []health.Finding }
+	require.NoError(t, json.Unmarshal(out, &report), "%s", out)
+	return slices.DeleteFunc(report.Findings, func(f health.Finding) bool { return !slices.Contains(rules, f.Rule) })
+}
+
 // The topic has one segment, and retention is checked once an hour: the remedy must overcome both.
 func TestAFillingDiskIsReportedAndThePrintedRemedyFreesIt(t *testing.T) {
 	t.Parallel()
@@ -57,19 +65,13 @@ func TestAFillingDiskIsReportedAndThePrintedRemedyFreesIt(t *testing.T) {
 		return fmt.Sprintf("\nbarnabas_log_directory_%s{%slogDirectory=%q} ", name, more, dir)
 	}
 	critical := series("filling", `level="critical",`)
-	findings := func(command string) []health.Finding {
-		out, _ := exec.Command(cluster.Binary(t), command, "--bootstrap-server", c.Bootstrap(), "-o", "json").Output() // it exits with 5
-		var report struct{ Findings []health.Finding }
-		require.NoError(t, json.Unmarshal(out, &report), "%s", out)
-		return slices.DeleteFunc(report.Findings, func(f health.Finding) bool { return f.Rule != "disk_filling" && f.Rule != "disk_full" })
-	}
 
 	var metrics string
 	var found []health.Finding
 	for deadline := time.Now().Add(patience); len(found) == 0 || found[0].Severity != health.Critical; time.Sleep(time.Second) {
 		require.True(t, time.Now().Before(deadline), "no critical finding")
 		if metrics = scrape(t); strings.Contains(metrics, critical+"1\n") {
-			found = findings("doctor")
+			found = doctorFindings(t, c, "disk_filling", "disk_full")
 		}
 	}
 	for _, name := range []string{"total_bytes", "usable_bytes", "headroom_bytes", "estimated_full_in_seconds"} {

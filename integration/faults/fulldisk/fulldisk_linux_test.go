@@ -3,6 +3,7 @@ package fulldisk
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -146,6 +147,34 @@ func (w *testCluster) apply(remedy string) {
 		code = resp.ErrorCode
 	}
 	require.NoError(w, kerr.ErrorForCode(code))
+}
+
+// retention.bytes deletes no part of a segment, so doctor advises another command here.
+func TestTheAdvisedDeletionFreesADiskThatOneSegmentHasFilled(t *testing.T) {
+	t.Parallel()
+	w := start(t, "ext4", 1, 1, false)
+	w.create("flood", [][]int32{{1}}, "segment.bytes=1073741824")
+	w.awaitWrites()
+	w.flood(1)
+	advised := func() bool {
+		found := doctorFindings(t, w.Cluster, "disk_full")
+		return len(found) == 1 && strings.Contains(found[0].Advice, "`barnabas topic delete-records TOPIC:PARTITION --all`")
+	}
+	cluster.Eventually(t, patience, advised)
+
+	deleteUpTo := func(bound string) {
+		out, err := exec.Command(cluster.Binary(t), "topic", "delete-records", "flood:0", bound, "--yes", "--bootstrap-server", w.Bootstrap()).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
+	deleteUpTo(fmt.Sprint("--before-offset=", len(w.acked["flood"])-1))
+	require.FileExists(t, filepath.Join(w.Brokers[0].Dir, "flood-0", "00000000000000000000.log"), "one record keeps the whole segment")
+	cluster.Eventually(t, patience, advised)
+
+	deleteUpTo("--all")
+	w.awaitWrites()
+	cluster.Eventually(t, patience, func() error { return w.produce("flood", 0, 200<<10) })
+	cluster.Eventually(t, patience, func() bool { return len(doctorFindings(t, w.Cluster, "disk_full")) == 0 })
+	w.requireAcknowledgedRecords("alone")
 }
 
 // Another program takes the last byte while the broker is down.

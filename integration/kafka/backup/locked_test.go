@@ -51,6 +51,13 @@ func TestABackupInALockedBucketOutlastsItsRetentionAndADeletion(t *testing.T) {
 	require.Contains(t, points[0], "points/000000000000-", "a point that has expired stays visible while it is locked")
 	require.Contains(t, a.start(nil, "status", "--max-age", "1h").exits(0), "the object is locked")
 
+	require.NoError(t, client.RemoveObject(lane.Patience(t), bucket, points[len(points)-1], minio.RemoveObjectOptions{}))
+	require.Regexp(t, `(?s)backup_damaged.*'barnabas backup verify'.*stop the writer.*'barnabas backup undelete'`, a.start(nil, "status", "--max-age", "1h").exits(5))
+	a.start(nil, "verify").exits(5)
+	a.start(nil, "undelete").exits(0)
+	require.Contains(t, a.start(nil, "status", "--max-age", "1h").exits(0), "is healthy")
+	cluster.Produce(t, source.client, &kgo.Record{Topic: "orders", Value: []byte("later")})
+
 	for _, key := range keys("east/") {
 		require.NoError(t, client.RemoveObject(lane.Patience(t), bucket, key, minio.RemoveObjectOptions{}))
 	}

@@ -34,8 +34,8 @@ func TestPrepareHandbackAllowsAReturnToKafka(t *testing.T) {
 		return out
 	}
 	c.WaitWhole(t, "__consumer_offsets", 2, 2)
-	out, _ := run(t, cluster.Binary(t), "doctor", "--bootstrap-server", c.Bootstrap())
-	require.Contains(t, out, "consumer_protocol_groups")
+	at := clusterTools(c.Bootstrap())
+	at.awaitFinding(t, "consumer_protocol_groups")
 	out, code := prepare()
 	require.Equal(t, 5, code, out)
 	require.Contains(t, out, "enabled on brokers [1 2]")
@@ -80,12 +80,21 @@ func TestPrepareHandbackAllowsAReturnToKafka(t *testing.T) {
 	c.Brokers[0].Set(protocols, "classic")
 	restart(t, c, c.Brokers[0])
 	awaitCommitted(t, c, "g")
+	at.awaitFinding(t, "consumer_protocol_records")
 	out, code = prepare("--dry-run")
 	require.Equal(t, 5, code, out)
 	require.Contains(t, verify(c.Brokers[0]), "prepare-handback")
 	out, code = prepare()
 	require.Zero(t, code, out)
 	awaitCommitted(t, c, "g")
+	cluster.Eventually(t, patience, func(collect *assert.CollectT) {
+		report := at.output(t, "doctor -o json")
+		require.Contains(collect, report, `"findings"`)
+		require.NotRegexp(collect, `"rule": "(consumer_protocol_|check_)`, report)
+	})
+	cluster.Produce(t, connect(t, c), &kgo.Record{Topic: "in"})
+	out, code = at.run(t, "group reset g --topic in --to-latest") // writes to __consumer_offsets
+	require.Zero(t, code, out)
 	for _, b := range c.Brokers {
 		b.Stop(t)
 		require.NotContains(t, verify(b), "prepare-handback")

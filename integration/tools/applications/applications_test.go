@@ -276,29 +276,43 @@ func TestBrokers(t *testing.T) {
 		rule: "advertised_address_wrong", says: "broker 2 advertises .* it responds at " + second.Addr, advice: "advertised.listeners", unhealthy: true, remedy: correct})
 }
 
+// stageDroppedTopicID rewrites a topic's znode as a tool from before Kafka 2.8 does. The remedy runs
+// while the only broker is stopped.
+func (s *scene) stageDroppedTopicID(topic, advice string, remedy func(finding.Finding)) {
+	b := s.Brokers[0]
+	send := func() error { return s.saramaSend("shop", &sarama.ProducerMessage{Topic: topic}) }
+	cluster.Eventually(s.T, patience, send)
+	b.Stop(s.T)
+	s.must("barnabas zookeeper-shell " + s.ZooKeeper + " set /brokers/topics/" + topic + ` '{"version":1,"partitions":{"0":[1]}}'`)
+	b.Start(s.T)
+	s.stage(incident{name: "a dropped topic id", fails: "not the leader", attempt: send,
+		rule: "topic_id_mismatch", says: "topic " + topic + " has id", advice: advice, unhealthy: true,
+		remedy: func(f finding.Finding) {
+			b.Stop(s.T)
+			remedy(f)
+			b.Start(s.T)
+		}})
+	require.NotContains(s, b.LogTail(1<<20), "earlier topic of the same name (topic id")
+}
+
+func TestATieredTopicGetsItsIDBack(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, 1, "remote.log.storage.system.enable=true", "rsm.config.storage.root="+t.TempDir(),
+		"rlmm.config.remote.log.metadata.topic.num.partitions=1", "rlmm.config.remote.log.metadata.topic.replication.factor=1")
+	s.must("barnabas topic create archive --partitions 1 --config remote.storage.enable=true")
+	s.stageDroppedTopicID("archive", "to the id in the logs with 'barnabas zookeeper-shell'", func(f finding.Finding) {
+		inLogs := regexp.MustCompile(`but (\S+)`).FindStringSubmatch(f.Summary)[1]
+		s.must("barnabas zookeeper-shell " + s.ZooKeeper + ` set /brokers/topics/archive '{"version":3,"partitions":{"0":[1]},"topic_id":"` + inLogs + `"}'`)
+	})
+}
+
 func TestASingleBroker(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, 1)
 	b := s.Brokers[0]
-	send := func() error { return s.saramaSend("shop", &sarama.ProducerMessage{Topic: "orders"}) }
-	cluster.Eventually(t, patience, send)
-	for name, remedy := range map[string]func(finding.Finding){
-		"partition.metadata": func(finding.Finding) {
-			require.NoError(t, os.Remove(filepath.Join(b.Dir, "orders-0", "partition.metadata")))
-		},
-		"the znode": func(f finding.Finding) { // as for a tiered topic
-			s.must("barnabas zookeeper-shell " + s.ZooKeeper + ` set /brokers/topics/orders '{"version":3,"partitions":{"0":[1]},"topic_id":"` +
-				regexp.MustCompile(`but (\S+)`).FindStringSubmatch(f.Summary)[1] + `"}'`)
-		},
-	} {
-		b.Stop(t)
-		s.must("barnabas zookeeper-shell " + s.ZooKeeper + ` set /brokers/topics/orders '{"version":1,"partitions":{"0":[1]}}'`)
-		b.Start(t)
-		s.stage(incident{name: "a dropped topic id, fixed in " + name, fails: "not the leader", attempt: send,
-			rule: "topic_id_mismatch", says: "topic orders has id", advice: "remove partition.metadata", unhealthy: true,
-			remedy: func(f finding.Finding) { b.Stop(t); remedy(f); b.Start(t) }})
-		require.NotContains(t, b.LogTail(1<<20), "earlier topic of the same name (topic id")
-	}
+	s.stageDroppedTopicID("orders", "remove partition.metadata", func(finding.Finding) {
+		require.NoError(t, os.Remove(filepath.Join(b.Dir, "orders-0", "partition.metadata")))
+	})
 	s.restart(b, "advertised.listeners", "PLAINTEXT://"+cluster.FreeAddr(t))
 	s.stage(incident{name: "a wrong advertised port", fails: "timed out|down", attempt: func() error { return s.kcat("shop", s.server, "-t orders") },
 		rule: "advertised_address_wrong", says: "it responds at " + b.Addr, advice: "advertised.listeners", unhealthy: true,

@@ -76,6 +76,7 @@ func TestALostClusterIsRestoredAsWritten(t *testing.T) {
 	s.expect("west group describe billing -o json", 0, `"current_offset": 2`)
 	s.expect("west mirror list -o json", 0, `"mirrors": \[\]`)
 	s.expect("west doctor | grep -A1 retention_paused", 0, `\n +orders\n$`)
+	s.expect("west doctor -o json || true", 0, "run the 'barnabas topic alter' commands")
 	s.expect("west topic describe ledger | grep ^Configs", 0, "min.insync.replicas=1 .*unclean.leader.election.enable=true")
 
 	s.expect("west acl remove User:billing group:billing --yes; east backup run store --once", 0, "")
@@ -83,6 +84,7 @@ func TestALostClusterIsRestoredAsWritten(t *testing.T) {
 	s.await("west acl list | grep -ci group || true", 0, "^0\n$")
 	s.await("west doctor | grep -c retention_paused || true", 0, "^0\n$")
 	s.await("west topic describe orders | grep ^Configs", 0, "^Configs: +unclean.leader.election.enable=true\n")
+	s.expect("seq 1 | west produce orders", 0, "")
 	s.expect("west backup restore store --at now --yes", 1, "a topic of this name exists here; restore it under another name with --as or --suffix")
 }
 
@@ -132,9 +134,12 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	require.NoError(t, member.PollFetches(lane.Patience(t)).Err())
 	s.expect("east backup restore store --topic orders --suffix -live --yes", 0, "(?s)offsets are not restored: billing.*Restored 1 topic, 0 groups.*go on reading")
 
+	// No writer runs, so the newest point gets too old. The exit code is 5 throughout, for the gap.
+	const status = "barnabas backup status store --max-age 2s"
+	s.await(status, 5, `(?s)backup_too_old.*start 'barnabas backup run'`)
 	address := cluster.FreeAddr(t)
 	writer := exec.Command(cluster.Binary(t), "backup", "run", filepath.Join(s.dir, "store"), "--metrics-address", address,
-		"--bootstrap-server", east.Bootstrap())
+		"--interval", "200ms", "--bootstrap-server", east.Bootstrap())
 	lane.Bind(writer)
 	require.NoError(t, writer.Start())
 	defer writer.Process.Kill()
@@ -150,6 +155,8 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 		assert.Contains(t, string(series), "\n"+name+" ")
 	}
 	s.expect("barnabas backup status store -o json || true", 0, `"writer": "process \d+`)
+	s.await(status+" | grep -o 'backup_[a-z_]*'", 0, "^backup_gap\n$")
+	s.expect("seq 1 | east produce orders", 0, "")
 	require.NoError(t, writer.Process.Signal(syscall.SIGTERM))
 	assert.NoError(t, writer.Wait())
 }

@@ -2,6 +2,7 @@ package manual
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -25,6 +26,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/diagnose/finding"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -147,6 +149,29 @@ func (s *site) next(hosts ...int) (output string) {
 		output += s.shell(script, "ID="+strconv.Itoa(id), "CONFIG="+filepath.Join(filepath.Dir(b.Dir), "server.properties"))
 	}
 	return output
+}
+
+// advice returns what doctor advises for a rule, and "" if it has no such finding.
+func (s *site) advice(rule string) (advice string) {
+	s.shell("barnabas doctor -o json >doctor.json || test -s doctor.json")
+	var report struct{ Findings []finding.Finding }
+	require.NoError(s.t, json.Unmarshal([]byte(read(s.t, filepath.Join(s.dir, "doctor.json"))), &report))
+	for _, f := range report.Findings {
+		if f.Rule == rule {
+			advice += f.Advice
+		}
+	}
+	return advice
+}
+
+func (s *site) awaitAdvice(rule, command string) {
+	s.t.Helper()
+	cluster.Eventually(s.t, patience, func() bool { return strings.Contains(s.advice(rule), command) }, "%s advises %s", rule, command)
+}
+
+func (s *site) awaitEnd(rule string) {
+	s.t.Helper()
+	cluster.Eventually(s.t, patience, func() bool { return s.advice(rule) == "" }, "the end of %s", rule)
 }
 
 // newValue returns a value whose first 20 bytes are unique.
@@ -385,6 +410,7 @@ func (s *site) recoverHiddenHistory() {
 	require.NoError(t, open.BeginTransaction())
 	local := s.produce(open, "orders")
 	s.variables = []string{"EPOCH=" + regexp.MustCompile(`orders-0 \(up to leader epoch (\d+)`).FindStringSubmatch(s.shell(awaitFinding))[1]}
+	s.awaitAdvice("remote_history_hidden", "barnabas recover attach --set-aside --leader-epoch")
 
 	s.follow("A tiered partition has restarted at offset 0", func() {
 		s.next(1, 2)
@@ -392,6 +418,7 @@ func (s *site) recoverHiddenHistory() {
 		s.next(2, 1)
 		s.next(1)
 	})
+	s.awaitEnd("remote_history_hidden")
 	stray := s.shell("find " + s.Brokers[0].Dir + " " + s.Brokers[1].Dir + " -maxdepth 1 -name 'orders-0.*-stray' | xargs -n 1 barnabas log dump --records")
 	assert.Contains(t, stray, local[0][:20])
 	assert.Subset(t, s.objects(), objects)
@@ -435,9 +462,11 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 			b.Start(t)
 		}
 		s.shell("until barnabas health | grep -q 'orders-0.*offsets'; do sleep 0.1; done")
+		s.awaitAdvice("damaged_records_no_copy", "barnabas recover remote-metadata --config")
 		s.shell(`until barnabas doctor | grep 'log skip.*orders' >skip.sh; do sleep 0.1; done
 		until sh -c "$(sed 's/.*\(barnabas log skip\)/\1/;q' skip.sh) --yes" 2>&1 | grep 'recover remote-metadata'; do sleep 0.1; done`)
 		assert.Regexp(t, `Recorded [1-9]`, s.next(1))
+		s.awaitEnd("damaged_records_no_copy")
 	})
 	s.check()
 

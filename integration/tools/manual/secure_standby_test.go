@@ -208,8 +208,11 @@ func TestAStandbyAndABackupNameWhatTheyLackWithTheCommands(t *testing.T) {
 	s.write("east.yaml", s.addresses.Replace(file))
 	s.expect("west mirror create east.yaml", 0, "(?s)Unknown: the ACLs could not be compared.*the redrive position of share group")
 	const doctor = "west doctor -o json"
-	fix(doctor, `(?s)mirror_not_ready.*User:mirror group:workers.barnabas-redrive.*mirror_access_unknown.*User:mirror cluster`)
+	fix(doctor, `(?s)mirror_not_ready.*User:mirror group:workers.barnabas-redrive.*mirror_access_unknown.*'barnabas mirror update'.*User:mirror cluster`)
 	s.await("west mirror update east.yaml", 0, `(?s)dlq.jobs, the dead-letter topic .* does not exist here.*User:billing lacks Write on transactional-id till-\*`)
+	s.await(doctor+` | grep -Eo '"mirror_(not_ready|access_unknown)"' | sort -u`, 0, `^"mirror_not_ready"\n$`)
+	s.expect("echo after-the-update | barnabas produce orders", 0, "")
+	s.await("west consume orders", 0, "after-the-update")
 	s.expect("sed -i 's/jobs/jobs, dlq.jobs/' east.yaml; west mirror update east.yaml", 0, "")
 	s.await("west mirror promote east --dry-run", 0, "(?s)Compared with the source:.*User:billing lacks Write on topic orders.*user billing has no password")
 	fix(doctor, `(?s)mirror_not_ready.*user add.*User:billing group:workers`)

@@ -185,9 +185,11 @@ func TestDoctorChecksTheDeadLetterTopic(t *testing.T) {
 	q.must(0, "topic delete __share_group_state --purge --yes")
 	q.await("doctor", "state of share group workers cannot be read")
 	q.must(0, "group delete other --yes") // creates the topic again
-	q.await("doctor", "queue_stuck.*state is missing")
+	q.await("doctor", "queue_stuck.*state is missing.*'barnabas group reset'; --to-earliest")
 	q.must(0, "group reset workers --topic jobs --to-earliest")
-	q.finish(2, kgo.AckAccept)
+	cluster.Eventually(t, settle, func(c *assert.CollectT) { require.NotContains(c, q.findings(), "queue_stuck") })
+	q.produce(1)
+	q.finish(3, kgo.AckAccept)
 }
 
 func TestDoctorNamesTheMemberThatFillsTheWindow(t *testing.T) {

@@ -27,24 +27,26 @@ var adviceTexts = map[string]string{
 	"stuckRemedies":            "queue_stuck",
 }
 
-// evidence is a test file, from the module's root, and a text by which it is seen to do what a command does.
+// evidence is a test file, from the module's root, and the text with which it runs a command: the
+// command itself, or the title of the manual's section that has it. The file must name the rule too.
 type evidence struct{ file, text string }
 
 // typedElsewhere has the commands in advice texts, as "RULE: COMMAND", whose states are staged by other
-// tests. None of them touches the replicas or min.insync.replicas of a topic that takes writes.
+// tests. Each test sees the finding, runs the command, sees the finding end, and writes. None of the
+// commands touches the replicas or min.insync.replicas of a topic that takes writes.
 var typedElsewhere = map[string]evidence{
-	"backup_damaged: backup undelete":                   {"integration/kafka/backup/locked_test.go", `"undelete"`},
-	"backup_too_old: backup run":                        {"integration/tools/manual/backup_test.go", "backup run"},
-	"consumer_protocol_groups: group prepare-handback":  {"integration/kafka/consumergroups/handback_test.go", "prepare-handback"},
-	"consumer_protocol_records: group prepare-handback": {"integration/kafka/consumergroups/operations_test.go", "prepare-handback"},
-	"damaged_records_no_copy: recover remote-metadata":  {"integration/tools/manual/disasters_test.go", "recover remote-metadata"},
-	"disk_full: topic delete-records":                   {"integration/faults/fulldisk/fulldisk_linux_test.go", "DeleteRecordsRequest"},
-	"mirror_access_unknown: mirror update":              {"integration/tools/manual/secure_standby_test.go", "mirror update"},
+	"backup_damaged: backup undelete":                   {"integration/kafka/backup/locked_test.go", `a.start(nil, "undelete")`},
+	"backup_too_old: backup run":                        {"integration/tools/manual/backup_test.go", `"backup", "run"`},
+	"consumer_protocol_groups: group prepare-handback":  {"integration/kafka/consumergroups/handback_test.go", `"group", "prepare-handback"`},
+	"consumer_protocol_records: group prepare-handback": {"integration/kafka/consumergroups/handback_test.go", `"group", "prepare-handback"`},
+	"damaged_records_no_copy: recover remote-metadata":  {"integration/tools/manual/disasters_test.go", "The remote metadata is lost"},
+	"disk_full: topic delete-records":                   {"integration/faults/fulldisk/fulldisk_linux_test.go", `"topic", "delete-records"`},
+	"mirror_access_unknown: mirror update":              {"integration/tools/manual/secure_standby_test.go", "mirror update east.yaml"},
 	"mirror_promotion_stuck: mirror failover":           {"integration/tools/states/advice_mirrors_test.go", "mirror failover $N --yes --timeout"},
-	"queue_stuck: group reset":                          {"integration/tools/native/queues_test.go", "group reset"},
+	"queue_stuck: group reset":                          {"integration/tools/native/queues_test.go", "group reset workers --topic jobs --to-earliest"},
 	"remote_history_hidden: recover attach":             {"integration/tools/manual/disasters_test.go", "A tiered partition has restarted at offset 0"},
-	"retention_paused: topic alter":                     {"integration/tools/manual/backup_test.go", "barnabas topic alter"},
-	"topic_id_mismatch: zookeeper-shell":                {"integration/tools/applications/applications_test.go", "zookeeper-shell"},
+	"retention_paused: topic alter":                     {"integration/tools/manual/backup_test.go", "grep 'barnabas topic alter' out | sh"},
+	"topic_id_mismatch: zookeeper-shell":                {"integration/tools/applications/applications_test.go", "set /brokers/topics/archive"},
 }
 
 // changingCommandsIn returns the commands that a text names, and that do more than read or check.
@@ -95,9 +97,14 @@ func TestEveryCommandInAnAdviceTextIsRunByATest(t *testing.T) {
 		if slices.ContainsFunc(advised, func(a advice) bool { return a.rule == rule && a.types(command) }) {
 			continue
 		}
-		e := typedElsewhere[pair]
+		e, listed := typedElsewhere[pair]
+		if !assert.True(t, listed, "no test runs %q: stage it in advised, with typed", pair) {
+			continue
+		}
 		source, err := os.ReadFile("../../../" + e.file)
-		assert.True(t, err == nil && strings.Contains(string(source), e.text), "no test runs %q: stage it in advised, with typed", pair)
+		require.NoError(t, err)
+		assert.True(t, strings.Contains(string(source), rule), "%s does not check the finding of %q", e.file, pair)
+		assert.True(t, strings.Contains(string(source), e.text), "%s does not run the command of %q", e.file, pair)
 	}
 	for pair := range typedElsewhere {
 		assert.Contains(t, found, pair, "this entry of typedElsewhere is out of date")
