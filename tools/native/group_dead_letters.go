@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -22,6 +23,7 @@ type deadLettersDocument struct {
 	Topic   string       `json:"dead_letter_topic"`
 	Letters []deadLetter `json:"letters"`
 	More    bool         `json:"more"`
+	Expired *int64       `json:"expired_at_most"`
 }
 
 type deadLetter struct {
@@ -62,6 +64,16 @@ func (d *deadLettersDocument) show(w io.Writer) {
 	if columns(w, rows); d.More {
 		safeLine(w, "\n%s may have older letters: raise --max.", d.Topic)
 	}
+	showExpiredLetters(w, d.Topic, d.Expired)
+}
+
+func showExpiredLetters(w io.Writer, topic string, atMost *int64) {
+	switch {
+	case atMost == nil:
+		safeLine(w, "Whether %s has deleted letters that no redrive had reached is unknown: the redrive's position cannot be read, or is beyond the topic's end.", topic)
+	case *atMost > 0:
+		safeLine(w, "Expired: %s has deleted up to %s that no redrive had reached. Check its retention.", topic, count(int(*atMost), "letter"))
+	}
 }
 
 func deadLetterTopicFlag() cli.Flag {
@@ -80,9 +92,11 @@ func (c *call) openDeadLetters() (*deadletters.Topic, *cluster.Snapshot, error) 
 func groupDeadLetters() *cli.Command {
 	return command{
 		name: "dead-letters", usage: "show which records of a share group died, and why", arguments: "GROUP", minArgs: 1, maxArgs: 1, shareGroups: true,
-		help: `Shows the newest dead letters of a share group. The record is the original if its topic still has it, and otherwise the letter's copy of key and value, or null. A letter is handled once 'barnabas group redrive' has sent or skipped it. The table shortens keys and values.
+		help: `Shows the newest dead letters of a share group. The record is the original if its topic still has it, and otherwise the letter's copy of key and value, or null. A letter is handled once 'barnabas group redrive' has sent or skipped it; only the output of that run says which. The table shortens keys and values.
 
-Fields: group, dead_letter_topic, more, letters (topic, partition, offset, timestamp, delivery_count, cause, letter_partition, letter_offset, handled, doubt, original, record (as in consume)).
+expired_at_most counts the offsets that the dead-letter topic has deleted beyond the redrive's position, or is null if that is unknown. It includes the letters of other groups, and starts again when a redrive moves the position.
+
+Fields: group, dead_letter_topic, more, expired_at_most, letters (topic, partition, offset, timestamp, delivery_count, cause, letter_partition, letter_offset, handled, doubt, original, record (as in consume)).
 
     barnabas group dead-letters workers --max 5 -o json`,
 		flags: []cli.Flag{&cli.IntFlag{Name: "max", Value: 20, Usage: "show at most `N` letters"}, deadLetterTopicFlag()},
@@ -98,7 +112,7 @@ Fields: group, dead_letter_topic, more, letters (topic, partition, offset, times
 			if err != nil {
 				return nil, err
 			}
-			d := &deadLettersDocument{documents.Version, t.Group, t.Name, []deadLetter{}, more}
+			d := &deadLettersDocument{documents.Version, t.Group, t.Name, []deadLetter{}, more, t.ExpiredAtMost()}
 			for _, l := range letters {
 				var record *row
 				if l.Original {
@@ -119,6 +133,7 @@ type redriveDocument struct {
 	Group   string `json:"group"`
 	Topic   string `json:"dead_letter_topic"`
 	DryRun  bool   `json:"dry_run"`
+	Expired *int64 `json:"expired_at_most"`
 	deadletters.Tally
 }
 
@@ -140,7 +155,12 @@ func (d *redriveDocument) show(w io.Writer) {
 		fmt.Fprintf(w, "Without headers, because the original is deleted: %d.\n", d.WithoutHeaders)
 	}
 	if d.Skipped > 0 {
+		var ranges []string
+		for _, r := range d.SkippedLetters {
+			ranges = append(ranges, r.String())
+		}
 		safeLine(w, "%s %s.", skipped, count(d.Skipped, "letter"))
+		fmt.Fprintf(w, "Not sent, as PARTITION:OFFSET for --letter: %s.\n", strings.Join(ranges, ", "))
 	}
 	for _, why := range slices.Sorted(maps.Keys(d.Doubtful)) {
 		fmt.Fprintf(w, "Doubtful, because %s: %d.\n", why, d.Doubtful[why])
@@ -151,6 +171,7 @@ func (d *redriveDocument) show(w io.Writer) {
 	if len(d.Refused) > 0 {
 		safeLine(w, "Refused letters stay in %s. Once their topic accepts them, send each with --letter, such as --letter %s.", d.Topic, d.Refused[0].Place.String())
 	}
+	showExpiredLetters(w, d.Topic, d.Expired)
 }
 
 func groupRedrive() *cli.Command {
@@ -167,7 +188,7 @@ With an authorizer a letter may be forged, so it is also doubtful if its origina
 
 The next run continues where this one ends. That position is in the share group GROUP` + queues.RedriveSuffix + `, which needs Read and is not listed; reset it to repeat or skip letters. A killed run, or two at once, may send records twice.
 
-Fields: group, dead_letter_topic, dry_run, sent (by topic), without_headers, skipped, doubtful (by reason), refused (letter_partition, letter_offset, topic, error), oversized (by topic; in a dry run, the records that may exceed max.message.bytes).
+Fields: group, dead_letter_topic, dry_run, expired_at_most (as in dead-letters, before this run), sent (by topic), without_headers, skipped, skipped_letters (letter_partition, first_offset, last_offset), doubtful (by reason), refused (letter_partition, letter_offset, topic, error), oversized (by topic; in a dry run, the records that may exceed max.message.bytes).
 
     barnabas group redrive workers --dry-run`,
 		flags: []cli.Flag{
@@ -201,7 +222,7 @@ func redrive(c *call) (document, error) {
 		return nil, err
 	}
 	t.Only(only)
-	d := &redriveDocument{Version: documents.Version, Group: t.Group, Topic: t.Name, DryRun: true}
+	d := &redriveDocument{Version: documents.Version, Group: t.Group, Topic: t.Name, DryRun: true, Expired: t.ExpiredAtMost()}
 	if d.Tally, err = t.Preview(c.ctx, choice); err != nil {
 		return nil, err
 	}

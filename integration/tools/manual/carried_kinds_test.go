@@ -70,7 +70,7 @@ var stateKinds = []stateKind{
 		excuses: []excuse{{byCopies, "No request reveals them. Those records are delivered again."}},
 	},
 	{
-		name: "Redrive positions", carried: byAll, probe: prints("barnabas group dead-letters workers", `(?m)handled`),
+		name: "Redrive positions", carried: byAll, probe: prints("barnabas group dead-letters workers", `sent or skipped`),
 	},
 	{
 		name: "Configs of share groups", carried: byCopies,

@@ -156,7 +156,7 @@ func TestApplicationsWithSCRAMAndACLsGoOnAtAStandbyAndAfterARestore(t *testing.T
 	standby := s.commands("mirroring.md", "A second site")
 	s.await(standby[1], 0, `(?s)and 3 groups.*`+nothingMissing+`.*dlq.jobs +following +1 +0 .*jobs +following +1 +0 .*orders +following +1 +0 `)
 	s.await("west group describe billing -o json", 0, `"current_offset": 1`)
-	s.await("west group dead-letters workers", 0, "handled")
+	s.await("west group dead-letters workers", 0, "sent or skipped")
 	s.await("west group describe workers -o json", 0, `"lag": 0`)
 
 	backup := s.commands("backup.md", "Back up")

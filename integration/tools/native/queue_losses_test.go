@@ -116,6 +116,29 @@ func TestARefusedLetterBlocksNoOtherAndIsSentLater(t *testing.T) {
 	assert.Equal(t, []int{5, 4000, 4, 4000}, sizes)
 }
 
+func TestSkippedAndExpiredLettersAreReported(t *testing.T) {
+	q := newQueue(t)
+	q.keepDeadLetters()
+	q.produce(4)
+	q.finish(4, kgo.AckReject)
+	assert.NotContains(t, q.must(0, "group dead-letters workers"), "deleted")
+
+	q.must(0, "topic delete-records dlq.jobs --before-offset 1 --yes")
+	assert.Contains(t, q.must(0, "group dead-letters workers"), "dlq.jobs has deleted up to 1 letter that no redrive had reached")
+	assert.Regexp(t, "Sent 3 records.*deleted up to 1 letter ", q.must(0, "group redrive workers --yes"))
+	q.finish(3, kgo.AckReject)
+	assert.Regexp(t, `Skipped 3 letters.*--letter: 0:4-6\.`, q.must(0, "group redrive workers --yes --doubtful skip"))
+	assert.Equal(t, 6, strings.Count(q.must(0, "group dead-letters workers"), "sent or skipped"))
+
+	// Of the nine deleted letters, a redrive had reached seven.
+	q.produce(2)
+	q.finish(2, kgo.AckReject)
+	assert.Contains(t, q.must(0, "group dead-letters workers -o json"), `"expired_at_most": 0`)
+	q.must(0, "topic delete-records dlq.jobs --before-offset 9 --yes")
+	assert.Contains(t, q.must(0, "group redrive workers --yes -o json"), `"expired_at_most": 2`)
+	assert.Contains(t, q.must(0, "group dead-letters workers -o json"), `"expired_at_most": 2`)
+}
+
 func TestARedriveKeepsNewerValuesOfACompactedTopic(t *testing.T) {
 	q := newQueue(t)
 	q.keepDeadLetters()

@@ -54,7 +54,7 @@ func (l *Letter) RedriveText() string {
 	case l.Handled == nil:
 		return "unknown"
 	case *l.Handled:
-		return "handled"
+		return "sent or skipped" // the position does not say which
 	case l.Doubt != "":
 		return "doubtful: " + l.Doubt
 	}
@@ -125,6 +125,24 @@ func Open(ctx context.Context, src Source, topics []cluster.Topic, group, name s
 
 // ProgressGroup is the group whose offsets say how far the letters were sent back.
 func (t *Topic) ProgressGroup() string { return t.Group + queues.RedriveSuffix }
+
+// ExpiredAtMost bounds the letters that the topic has deleted beyond the redrive's position. It is
+// no exact count, since other groups may write to the topic. It returns nil if that is unknown.
+// Redrive moves the position past them, so it must be called first.
+func (t *Topic) ExpiredAtMost() *int64 {
+	var n int64
+	for p, start := range t.starts {
+		if start == 0 {
+			continue
+		}
+		// A position beyond the end is from before a truncation, and says nothing about this log.
+		if t.handledErr != nil || t.handled[p] > t.ends[p] {
+			return nil
+		}
+		n += max(0, start-t.handled[p])
+	}
+	return &n
+}
 
 func (t *Topic) offsets(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, error) {
 	found, failed, err := t.src.Offsets(ctx, partitions, at)

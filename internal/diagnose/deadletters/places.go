@@ -30,6 +30,30 @@ func ParsePlace(text string) (Place, error) {
 	return Place{int32(partition), int64(offset)}, nil
 }
 
+// Range is consecutive letters in one partition of the dead-letter topic.
+type Range struct {
+	Partition int32 `json:"letter_partition"`
+	First     int64 `json:"first_offset"`
+	Last      int64 `json:"last_offset"`
+}
+
+func (r Range) String() string {
+	first := Place{r.Partition, r.First}.String()
+	if r.First == r.Last {
+		return first
+	}
+	return fmt.Sprintf("%s-%d", first, r.Last)
+}
+
+// appendPlace extends the last range if a place follows it directly, and otherwise adds a range.
+func appendPlace(ranges []Range, p Place) []Range {
+	if last := len(ranges) - 1; last >= 0 && ranges[last].Partition == p.Partition && ranges[last].Last+1 == p.Offset {
+		ranges[last].Last = p.Offset
+		return ranges
+	}
+	return append(ranges, Range{p.Partition, p.Offset, p.Offset})
+}
+
 // Only limits Preview and Redrive to letters that an earlier redrive has passed. The position stays.
 func (t *Topic) Only(places []Place) {
 	t.only = slices.Compact(slices.SortedFunc(slices.Values(places), func(a, b Place) int {

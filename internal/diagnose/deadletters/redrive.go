@@ -30,8 +30,9 @@ type Tally struct {
 	Sent           map[string]int `json:"sent"` // by topic
 	WithoutHeaders int            `json:"without_headers"`
 	Skipped        int            `json:"skipped"`
-	Doubtful       map[string]int `json:"doubtful"` // by reason
-	Refused        []Refused      `json:"refused"`  // of Skipped
+	SkippedLetters []Range        `json:"skipped_letters"` // nothing stores these, so a run must name them
+	Doubtful       map[string]int `json:"doubtful"`        // by reason
+	Refused        []Refused      `json:"refused"`         // of Skipped
 	// Oversized counts, by topic, the records of a preview that exceed max.message.bytes uncompressed.
 	Oversized map[string]int `json:"oversized"`
 }
@@ -44,7 +45,7 @@ type Refused struct {
 }
 
 func newTally() Tally {
-	return Tally{Sent: map[string]int{}, Doubtful: map[string]int{}, Refused: []Refused{}, Oversized: map[string]int{}}
+	return Tally{Sent: map[string]int{}, SkippedLetters: []Range{}, Doubtful: map[string]int{}, Refused: []Refused{}, Oversized: map[string]int{}}
 }
 
 func (n *Tally) add(l *Letter, sent bool) {
@@ -53,6 +54,7 @@ func (n *Tally) add(l *Letter, sent bool) {
 	}
 	if !sent {
 		n.Skipped++
+		n.SkippedLetters = appendPlace(n.SkippedLetters, Place{l.Stored.Partition, l.Stored.Offset})
 	} else if n.Sent[l.Origin.Topic]++; !l.Original {
 		n.WithoutHeaders++
 	}
