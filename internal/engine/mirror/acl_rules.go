@@ -57,6 +57,13 @@ type aclPlan struct {
 	owned []string
 }
 
+// deniesOn reports whether the plan creates a denial that applies to a topic.
+func (plan aclPlan) deniesOn(topic string) bool {
+	return slices.ContainsFunc(plan.createDenials, func(b acl.Binding) bool {
+		return b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, []string{topic}, nil)
+	})
+}
+
 // planACLs decides how this cluster's ACLs follow the source's, as far as concerns accepts them. It
 // deletes only ACLs whose digests are in owned: any other is an operator's, even if the source had it too.
 func planACLs(source, here []acl.Binding, owned []string, concerns func(acl.Binding) bool) (plan aclPlan) {

@@ -5,15 +5,20 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"barnabas/broker/acl"
 	"barnabas/internal/mirrors"
 )
 
-// sourceACLs is a complete list, which may be empty.
-type sourceACLs struct{ all []acl.Binding }
+// sourceACLs is a complete list, which may be empty, or else unknown.
+type sourceACLs struct {
+	all     []acl.Binding
+	unknown bool // the request has failed, and the next may succeed
+}
 
 // readACLs returns the source's ACLs, or nil if the mirror does not copy ACLs. It also returns nil, and
-// notes a failure, if they cannot be read or this cluster has no authorizer.
+// notes a failure, if the source refuses to list them or this cluster has no authorizer.
 func (p *pass) readACLs() *sourceACLs {
 	if !p.mirror.ACLs {
 		return nil
@@ -25,17 +30,24 @@ func (p *pass) readACLs() *sourceACLs {
 	all, err := p.source.ACLs()
 	if err != nil {
 		p.fail("", RequestError("cannot read the source's ACLs", "Describe on Cluster", err))
-		return nil
+		// A refusal lasts until an operator acts. New topics must not go without a copy for that long.
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.SecurityDisabled) {
+			return nil
+		}
+		return &sourceACLs{unknown: true}
 	}
-	return &sourceACLs{all}
+	return &sourceACLs{all: all}
 }
 
 // syncACLs carries out planACLs: it creates the source's ACLs here, and deletes those that it has created
-// and the source has revoked. candidates are the topics that this sync creates next. It does nothing if
-// source is nil, or in a dry run.
-func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) {
+// and the source has revoked. It returns the candidates that this sync may create, which are those whose
+// denials are in place. It does nothing, and returns all, if source is nil or in a dry run.
+func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCopy {
 	if source == nil || p.dryRun {
-		return
+		return candidates
+	}
+	if source.unknown {
+		return p.postpone(candidates, func(string) bool { return true })
 	}
 	here := p.Cluster.ACLs()
 	following := namesOf(p.inState(mirrors.Following))
@@ -53,16 +65,31 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) {
 	// An ACL is recorded before it is created, or it could never be revoked after a crash.
 	if err := p.recordACLs(plan); err != nil {
 		p.fail("", fmt.Errorf("cannot record the copied ACLs: %w", err))
-		return
+		return p.postpone(candidates, plan.deniesOn)
 	}
 	// What restricts comes first, so that a failure never leaves more allowed than before or at the source.
 	revoked := p.changeACLs(here.Delete, "Deleted", plan.deleteAllows)
 	denied := p.changeACLs(here.Create, "Created", plan.createDenials)
-	if !revoked || !denied {
-		return
+	if !denied {
+		return p.postpone(candidates, plan.deniesOn)
 	}
-	p.changeACLs(here.Create, "Created", plan.createAllows)
-	p.changeACLs(here.Delete, "Deleted", plan.deleteDenials)
+	if revoked {
+		p.changeACLs(here.Create, "Created", plan.createAllows)
+		p.changeACLs(here.Delete, "Deleted", plan.deleteDenials)
+	}
+	return candidates
+}
+
+// postpone notes a failure for each candidate that may lack a denial, and returns the others.
+func (p *pass) postpone(candidates []*topicCopy, mayLackDenial func(topic string) bool) (ready []*topicCopy) {
+	for _, t := range candidates {
+		if mayLackDenial(t.name) {
+			p.fail(t.name, errors.New("it is copied once the source's DENY ACLs for it are in place"))
+		} else {
+			ready = append(ready, t)
+		}
+	}
+	return ready
 }
 
 // recordACLs stores in the mirror's znode which ACLs it owns under a plan, and its fences. It writes

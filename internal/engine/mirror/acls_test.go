@@ -90,6 +90,46 @@ func TestTheDenialsOfANewTopicAreCopiedBeforeTheTopic(t *testing.T) {
 	}
 }
 
+func TestANewTopicWaitsAfterAFailureToCopyItsDenials(t *testing.T) {
+	denyUsers := topicACL(kmsg.ACLPermissionTypeDeny, "User:app", "users")
+	for name, test := range map[string]struct {
+		prepare     func(*fakeCluster)
+		othersAdded bool
+	}{
+		"reading":   {func(c *fakeCluster) { c.source.aclsErr = errLost }, false},
+		"recording": {func(c *fakeCluster) { c.writeErr = map[string]error{mirrors.Path("dr"): errLost} }, false},
+		"creating":  {func(c *fakeCluster) { c.acls.refused = denyUsers.Host }, true},
+	} {
+		c := copyingACLs(t, allowAll)
+		c.source.add("users")
+		c.source.add("audit")
+		c.source.acls = []acl.Binding{allowAll, denyUsers}
+		test.prepare(c)
+		assert.Contains(t, c.sync().Errors, "topic users: it is copied once the source's DENY ACLs for it are in place", name)
+		assert.Nil(t, c.topic("users"), name)
+		if test.othersAdded {
+			assert.NotNil(t, c.topic("audit"), name)
+		}
+
+		c.source.aclsErr = nil
+		c.writeErr = nil
+		c.acls.refused = ""
+		assert.Empty(t, c.sync().Errors, name)
+		assert.NotNil(t, c.topic("users"), name)
+		assert.Contains(t, c.acls.all, denyUsers, name)
+	}
+}
+
+func TestANewTopicIsCopiedWhileTheSourceRefusesToListACLs(t *testing.T) {
+	for _, refusal := range []error{kerr.ClusterAuthorizationFailed, kerr.SecurityDisabled} {
+		c := copyingACLs(t, allowAll)
+		c.source.add("users")
+		c.source.aclsErr = refusal
+		assert.Contains(t, fmt.Sprint(c.sync().Errors), "cannot read the source's ACLs")
+		assert.NotNil(t, c.topic("users"))
+	}
+}
+
 func TestTheDenialsOfSeveralNewTopicsAreCopied(t *testing.T) {
 	c := copyingACLs(t)
 	c.source.add("audit")

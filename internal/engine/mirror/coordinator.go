@@ -365,7 +365,7 @@ func (p *pass) sync(final bool) []SourceGroup {
 		}
 		p.write(p.configChanges(found.configs))
 		p.syncShareConfigs(found)
-		p.syncACLs(found.acls, found.candidates)
+		found.candidates = p.syncACLs(found.acls, found.candidates)
 		p.fail("", p.addTopicsAndPartitions(found))
 	}
 	if following := p.inState(mirrors.Following); len(following) > 0 {
