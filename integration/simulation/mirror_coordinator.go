@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin"
-	"barnabas/broker/acl"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
 	"barnabas/config"
@@ -224,9 +223,6 @@ func (c *mirrorCoordinator) Commit(commits []mirrors.GroupOffsets) (errs []error
 // Unaware implements mirror.Cluster.
 func (c *mirrorCoordinator) Unaware(bool) (live, down []int32, err error) { return nil, nil, nil }
 
-// ACLs implements mirror.Cluster.
-func (c *mirrorCoordinator) ACLs() mirror.ACLs { return nil }
-
 // Source implements mirror.Cluster.
 func (c *mirrorCoordinator) Source(mirrors.Source) (mirror.Source, error) {
 	return sourceClient{c}, nil
@@ -366,9 +362,6 @@ func (s sourceClient) listOffsets(partitions map[string]int, at int64) (map[stri
 	}
 	return ends, nil
 }
-
-// ACLs implements mirror.Source.
-func (s sourceClient) ACLs() ([]acl.Binding, error) { return nil, nil }
 
 // Users implements mirror.Source.
 func (s sourceClient) Users() (map[string][]string, error) { return nil, nil }

@@ -102,6 +102,7 @@ func (s *site) noteCopy(topic string, znode *mirrors.Topic) {
 	}
 	before := c.Topic
 	c.Topic = *znode
+	s.checkDenials(topic)
 	for _, r := range c.Realignments {
 		if in := s.incarnation(controller.TopicPartition{Topic: topic, Partition: r.Partition}); !slices.Contains(before.Realignments, r) {
 			s.allowRealignment(in, s.stateOf(in).LeaderEpoch+1)

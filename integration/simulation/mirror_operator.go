@@ -118,7 +118,7 @@ func (o *operator) retry() bool {
 // create creates a mirror, and waits until it has the topics. At site A that is a failback.
 func (o *operator) create(s *site) {
 	d := &mirrors.Definition{Name: mirrorName, Source: mirrors.Source{BootstrapServers: []string{"sim:9092"}},
-		Topics: mirrors.Selection{Include: o.topics}, ReplicationFactor: 3, Failback: s == o.a}
+		Topics: mirrors.Selection{Include: o.topics}, ReplicationFactor: 3, Failback: s == o.a, ACLs: o.copiesACLs}
 	if !s.losesFiles && o.w.chance(0.4) {
 		d.ReplicationFactor = 2
 	}
@@ -304,6 +304,8 @@ func deleteUnreplicatedRecords(s *Sim) {
 func changeSourceTopic(s *Sim) {
 	switch at, how := s.site, s.w.rand.IntN(12); {
 	case at.isCopy(eventsTopic) || len(at.partitionsOf(eventsTopic)) == 0:
+	case how == 0 && at.copies[eventsTopic] != nil && at.copies[eventsTopic].InDrill():
+		// CreatePartitions refuses a topic in a drill, and addPartitions would bypass that check.
 	case how == 0 && len(at.partitionsOf(eventsTopic)) < 3:
 		addPartitions(s)
 	case how == 1 && at == at.pair.a && at.zk.leader.nodes[mirrors.Root] == nil && s.ibp.AtLeast(2, 8, 0):
@@ -320,6 +322,7 @@ func (s *site) recreateWhenDeleted() {
 		case s.zk.leader.nodes[mirrors.Root] == nil:
 			s.Done.TopicsCreated++
 			s.writeTopic(eventsTopic, 1+s.w.rand.IntN(durablePartitions))
+			s.addDenials(eventsTopic)
 		}
 	})
 }

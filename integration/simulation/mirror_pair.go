@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/broker/acl"
 	"barnabas/controller"
 	"barnabas/internal/mirrors"
 	"barnabas/zkstate"
@@ -35,14 +36,15 @@ func isMirrored(topic string) bool {
 
 // pair is a run with two clusters.
 type pair struct {
-	w         *world
-	a, b      *site
-	link      link
-	operator  *operator
-	topics    []string
-	plant     string
-	done      map[mirrorEvent]bool
-	faultsEnd time.Duration
+	w          *world
+	a, b       *site
+	link       link
+	operator   *operator
+	topics     []string
+	plant      string
+	done       map[mirrorEvent]bool
+	faultsEnd  time.Duration
+	copiesACLs bool
 
 	origins map[writtenRecord]*origin
 	byValue map[string]writtenRecord
@@ -62,6 +64,7 @@ type site struct {
 	drawn        faults        // they apply from beginFaults on
 
 	copies map[string]*copyState // its mirrored and promoted topics
+	acls   []acl.Binding
 	// served has, for each leader epoch, the offset below which a mirror was served committed records.
 	served map[partitionEpoch]int64
 }
@@ -71,7 +74,7 @@ func (s *site) clusterID() string { return "cluster-" + string(s.name) }
 // newPair starts both clusters, and creates the topics at site A.
 func newPair(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) *pair {
 	w := newWorld(seed)
-	p := &pair{w: w, plant: plant, done: map[mirrorEvent]bool{}, origins: map[writtenRecord]*origin{}, byValue: map[string]writtenRecord{}}
+	p := &pair{w: w, plant: plant, copiesACLs: only.acls, done: map[mirrorEvent]bool{}, origins: map[writtenRecord]*origin{}, byValue: map[string]writtenRecord{}}
 	p.a, p.b = &site{name: 'A', pair: p}, &site{name: 'B', pair: p}
 	p.a.other, p.b.other = p.b, p.a
 	compacted, groups := w.chance(0.4), &groupKinds{}
@@ -149,6 +152,7 @@ func (p *pair) createTopics() {
 	p.w.site = p.a.name
 	for _, topic := range p.topics {
 		p.a.writeTopic(topic, 1+p.w.rand.IntN(durablePartitions))
+		p.a.addDenials(topic)
 	}
 }
 
@@ -380,5 +384,6 @@ const (
 	refusedWrite          mirrorEvent = "a write refused by a copy"
 	resumedGroup          mirrorEvent = "a group that goes on at a synced offset"
 	copiedCompacted       mirrorEvent = "a copied batch that was compacted"
+	copiedDenials         mirrorEvent = "a copy that needs DENY ACLs"
 	endedEarly            mirrorEvent = "an end at a documented limit"
 )

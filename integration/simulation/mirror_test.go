@@ -38,7 +38,7 @@ func (t mirrorTally) shortfalls(seeds int) (found []mirrorEvent) {
 	}
 	for _, e := range []mirrorEvent{promotedUnderFaults, failedOverUnderFaults, failedBackUnderFaults, returnedUnderFaults, movedSomeTopics, pausedMirror,
 		discardedDrill, awaitedMembers,
-		abortedAtFailover, setAside, acceptedTruncation, acceptedDeletion, replacedCopy, refusedWrite, resumedGroup, copiedCompacted} {
+		abortedAtFailover, setAside, acceptedTruncation, acceptedDeletion, replacedCopy, refusedWrite, resumedGroup, copiedCompacted, copiedDenials} {
 		if t[e] < seeds/200 {
 			found = append(found, e)
 		}
@@ -51,9 +51,10 @@ func (t mirrorTally) shortfalls(seeds int) (found []mirrorEvent) {
 
 func TestTwoClustersPassAndReplayExactly(t *testing.T) {
 	for seed := uint64(1); seed <= 2; seed++ {
-		a, err := runScenario(seed, nil, "", nil, scenario{mirror: true, digests: true})
+		only := scenario{mirror: true, digests: true, acls: seed == 2}
+		a, err := runScenario(seed, nil, "", nil, only)
 		require.NoError(t, err)
-		b, _ := runScenario(seed, nil, "", nil, scenario{mirror: true, digests: true})
+		b, _ := runScenario(seed, nil, "", nil, only)
 		assert.Equal(t, a.w.digest, b.w.digest, "seed %d", seed)
 	}
 }

@@ -52,13 +52,14 @@ func TestMain(m *testing.M) {
 // seedFromFlags returns the run of a seed. Half of the seeds of the general scenario have failure
 // detection, or all with the default configs, over two fifths have tiered topics, two fifths
 // compacted ones, a third run in containers, and in a seventh ZooKeeper is restored. Nearly half
-// reassign several partitions at once. Two fifths have resume points.
+// reassign several partitions at once. Two fifths have resume points. Half of the mirrors copy ACLs.
 func seedFromFlags(seed uint64) savedSeed {
 	general := *which == "" && *plant == ""
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && (seed%3 == 0 || seed%13 < 2), Hangs: general, Compacted: general && seed%5 < 2,
 		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6,
-		Containers: general && seed%17 < 6, Resumes: *plant == "" && seed%23 < 9, Plans: general && seed%19 < 9, Eligible: *plant == "", Queues: *queues && *which != mirrorScenario}
+		Containers: general && seed%17 < 6, Resumes: *plant == "" && seed%23 < 9, Plans: general && seed%19 < 9, Eligible: *plant == "", Queues: *queues && *which != mirrorScenario,
+		ACLs: *which == mirrorScenario && *plant == "" && seed%2 == 0}
 }
 
 func TestSeeds(t *testing.T) {

@@ -1,0 +1,116 @@
+package simulation
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/acl"
+	"barnabas/internal/engine/mirror"
+	"barnabas/zkstate"
+)
+
+// With scenario.acls the mirror copies ACLs (I34). Each site has one list, which no broker enforces.
+// Site A allows all topics, and each of its topics has a denial from its creation on. None is revoked.
+
+// aclFailures is the share of ACL requests that fail, beside those that other faults hit.
+const aclFailures = 0.1
+
+func topicACL(permission kmsg.ACLPermissionType, user, topic string) acl.Binding {
+	return acl.Binding{
+		Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeTopic, Name: topic, Type: kmsg.ACLResourcePatternTypeLiteral},
+		Entry:   acl.Entry{Principal: "User:" + user, Host: "*", Operation: kmsg.ACLOperationRead, Permission: permission},
+	}
+}
+
+// denialOf returns the denial of the topic with an id, or with "" that of all topics of the name.
+func denialOf(topic, id string) acl.Binding {
+	return topicACL(kmsg.ACLPermissionTypeDeny, "denied"+id, topic)
+}
+
+// addDenials is called in the step that creates a topic. A recreated topic gets a denial that no
+// earlier sync can have copied.
+func (s *site) addDenials(topic string) {
+	if s.pair.copiesACLs {
+		a, _, _ := s.topicNode(topic)
+		s.addACLs(topicACL(kmsg.ACLPermissionTypeAllow, "*", acl.Wildcard), denialOf(topic, ""), denialOf(topic, a.ID.String()))
+	}
+}
+
+func (s *site) addACLs(bindings ...acl.Binding) {
+	for _, b := range bindings {
+		if !slices.Contains(s.acls, b) {
+			s.acls = append(s.acls, b)
+		}
+	}
+}
+
+// checkDenials checks that a copy has the denials with which the source's topic was created (I34).
+func (s *site) checkDenials(topic string) {
+	for _, b := range []acl.Binding{denialOf(topic, ""), denialOf(topic, s.copies[topic].SourceID)} {
+		if slices.Contains(s.other.acls, b) {
+			s.pair.done[copiedDenials] = true
+			s.check(slices.Contains(s.acls, b), "I34: the copy of %s lacks the source's DENY ACL for %s", topic, b.Principal)
+		}
+	}
+}
+
+func (c *mirrorCoordinator) failsACLRequest() bool { return !c.faultsOver && c.w.chance(aclFailures) }
+
+// ACLs implements mirror.Source.
+func (s sourceClient) ACLs() ([]acl.Binding, error) {
+	if !s.c.pair.copiesACLs {
+		return nil, nil
+	}
+	if s.c.failsACLRequest() {
+		return nil, kerr.RequestTimedOut
+	}
+	return askSource(s.c, nil, func(m *mirroring) ([]acl.Binding, error) { return slices.Clone(m.acls), nil })
+}
+
+// ACLs implements mirror.Cluster.
+func (c *mirrorCoordinator) ACLs() mirror.ACLs {
+	if !c.pair.copiesACLs {
+		return nil
+	}
+	return localACLs{c}
+}
+
+// localACLs implements mirror.ACLs.
+type localACLs struct{ c *mirrorCoordinator }
+
+// List implements mirror.ACLs.
+func (l localACLs) List() []acl.Binding { return slices.Clone(l.c.acls) }
+
+// Create implements mirror.ACLs. Each ACL is a write of its own, so a failure may leave some created.
+func (l localACLs) Create(bindings []acl.Binding) error {
+	for _, b := range bindings {
+		if err := l.reachZooKeeper(); err != nil {
+			return err
+		}
+		l.c.addACLs(b)
+	}
+	return nil
+}
+
+// Delete implements mirror.ACLs.
+func (l localACLs) Delete(bindings []acl.Binding) error {
+	if err := l.reachZooKeeper(); err != nil {
+		return err
+	}
+	l.c.acls = slices.DeleteFunc(l.c.acls, func(b acl.Binding) bool { return slices.Contains(bindings, b) })
+	for _, topic := range sortedKeys(l.c.copies) {
+		l.c.checkDenials(topic)
+	}
+	return nil
+}
+
+// reachZooKeeper gives a change of ACLs the delay and the faults of a request to ZooKeeper.
+func (l localACLs) reachZooKeeper() error {
+	if l.c.failsACLRequest() {
+		return zkstate.ErrConnectionLoss
+	}
+	_, err := l.c.Read(zkstate.Get(zkstate.ClusterPath))
+	return err
+}
