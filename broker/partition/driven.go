@@ -53,6 +53,7 @@ func (d Driven) ReviewISRs() {
 	}
 	d.leaveISRs()
 	d.releaseIfUncleanAllowed()
+	d.releaseRepaired()
 	d.reportChangedDamage()
 	d.repeatRequest()
 }

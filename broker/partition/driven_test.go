@@ -30,6 +30,7 @@ type drivenWorld struct {
 
 	// These run once, during the next flush or read of a segment.
 	duringFlush, duringRead func()
+	readError               error // of every read of a segment
 
 	holdsISRChanges bool
 	held            []heldChange
@@ -91,6 +92,9 @@ func (s hookedSegment) Sync() error {
 
 func (s hookedSegment) ReadAt(p []byte, off int64) (int, error) {
 	runOnce(&s.w.duringRead)
+	if s.w.readError != nil {
+		return 0, &fs.PathError{Op: "read", Path: s.Name(), Err: s.w.readError}
+	}
 	return s.File.ReadAt(p, off)
 }
 

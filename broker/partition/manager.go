@@ -201,6 +201,7 @@ func (m *Manager) housekeep() {
 			m.retryISRs()
 			m.leaveISRs()
 			m.releaseIfUncleanAllowed()
+			m.releaseRepaired()
 			m.reportChangedDamage()
 			m.repeatRequest()
 			retry.Reset(wait.UntilNext(retryCheckInterval))

@@ -12,8 +12,8 @@ import (
 // Offline replicas (KIP-112, hazard H45) and how they come back online (hazard H46).
 //
 // An offline replica stays in Manager.mu.partitions as nil, so that clients and the controller get
-// KAFKA_STORAGE_ERROR. Only a log directory that was full can come back. The broker then asks the
-// controller for a LeaderAndIsr request, which recreates the replica as after a restart.
+// KAFKA_STORAGE_ERROR. Of log directories, only one that was full can come back. The broker then asks
+// the controller for a LeaderAndIsr request, which recreates the replica as after a restart.
 //
 // The log may be shorter by then, if an operator freed disk space by hand, while a controller that
 // missed the failure still lists the replica as leader or ISR member. A leader that continued in
@@ -37,11 +37,13 @@ type offlineReplica struct {
 
 	tiered bool // the topic has remote storage enabled; see tiered.go
 
+	damaged bool // its role change could not read the log; see offline_damage.go
+
 	incomplete   bool  // the replica may lack committed records; see refuseIncompleteLog
 	refusedEpoch int32 // the leader epoch in which it refused its role
 }
 
-func (o offlineReplica) deletable() bool { return o.recovered || o.incomplete || o.tiered }
+func (o offlineReplica) deletable() bool { return o.recovered || o.incomplete || o.tiered || o.damaged }
 
 // dirEvent is a log directory that failed or came back.
 type dirEvent struct {

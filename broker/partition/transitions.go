@@ -67,6 +67,9 @@ func (m *Manager) recordErrors(ts []transition) {
 			if errors.Is(err, errIncompleteLog) {
 				m.markIncomplete(t.p.tp, t.request.LeaderEpoch)
 			}
+			if commitlog.IsDamage(err) {
+				m.markDamaged(t.p.tp)
+			}
 		}
 	}
 }
