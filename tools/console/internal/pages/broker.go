@@ -64,17 +64,14 @@ func tieringOf(s *cluster.Snapshot, id int32) *brokerTiering {
 
 // dirRow is a log directory.
 type dirRow struct {
-	Path          string
-	Fault         string
-	Replicas      int
-	Bytes         int64
-	Total, Usable int64
-	Scrub         lastScrub
-	Finding       *findingTag
+	Path     string
+	Fault    string
+	Replicas int
+	Bytes    int64
+	Disk     diskSpace
+	Scrub    lastScrub
+	Finding  *findingTag
 }
-
-// Used returns the used bytes of the volume.
-func (d dirRow) Used() int64 { return d.Total - d.Usable }
 
 func broker(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	id, err := strconv.ParseInt(req.Get("id"), 10, 32)
@@ -155,7 +152,7 @@ func partitionsOn(s *cluster.Snapshot, id int32, req core.Request) core.PageOf[p
 func dirRows(dirs []cluster.Dir) []dirRow {
 	var rows []dirRow
 	for _, d := range dirs {
-		row := dirRow{Path: d.Path, Replicas: len(d.Replicas), Total: d.Total, Usable: d.Usable}
+		row := dirRow{Path: d.Path, Replicas: len(d.Replicas), Disk: diskSpaceOf(d)}
 		if d.Err != nil {
 			row.Fault, row.Bytes = d.Err.Error(), -1
 		}

@@ -48,37 +48,29 @@ func brokers(ctx context.Context, c *core.Console, _ core.Request) (any, error) 
 
 // brokerRow is a broker in a list.
 type brokerRow struct {
-	ID            int32
-	Address       string
-	Rack          string
-	Controller    bool
-	Down          bool // has replicas, and is not registered
-	Drained       bool
-	NoZooKeeper   bool
-	Fenced        bool
-	Stalled       bool   // writes to a log directory hang
-	Outdated      bool   // it refuses Metadata requests
-	Fault         string // why it does not respond
-	Leaders       int
-	Preferred     int // partitions that it should lead
-	Replicas      int
-	OutOfSync     int
-	Bytes         int64 // -1: not known
-	Total, Usable int64 // of its fullest volume; -1: not known
-	FailedDirs    int
-	Process       cluster.BrokerProcess
-	Finding       *findingTag
+	ID          int32
+	Address     string
+	Rack        string
+	Controller  bool
+	Down        bool // has replicas, and is not registered
+	Drained     bool
+	NoZooKeeper bool
+	Fenced      bool
+	Stalled     bool   // writes to a log directory hang
+	Outdated    bool   // it refuses Metadata requests
+	Fault       string // why it does not respond
+	Leaders     int
+	Preferred   int // partitions that it should lead
+	Replicas    int
+	OutOfSync   int
+	Bytes       int64     // -1: not known
+	Disk        diskSpace // of its volume with the smallest free share
+	FailedDirs  int
+	Process     cluster.BrokerProcess
+	Finding     *findingTag
 
 	Rate                                 core.Rate // of the partitions that it leads
 	LeaderShare, ReplicaShare, ByteShare share
-}
-
-// Used returns the used bytes of the fullest volume, or -1 if unknown.
-func (b brokerRow) Used() int64 {
-	if b.Total < 0 {
-		return -1
-	}
-	return b.Total - b.Usable
 }
 
 // brokerRows are all brokers, also those that are down.
@@ -87,7 +79,7 @@ func brokerRows(s *cluster.Snapshot) []brokerRow {
 	fenced := health.Fenced(s)
 	for _, b := range s.BrokerStatuses() {
 		row := brokerRow{ID: b.ID, Address: b.Address(), Rack: b.Rack, Drained: b.Drained, Down: b.State == cluster.BrokerDown, NoZooKeeper: s.ZooKeeper.Failed[b.ID] != nil,
-			Leaders: b.Leaders, Preferred: b.Preferred, Replicas: b.Replicas, OutOfSync: b.OutOfSync, Bytes: -1, Total: -1, Usable: -1}
+			Leaders: b.Leaders, Preferred: b.Preferred, Replicas: b.Replicas, OutOfSync: b.OutOfSync, Bytes: -1}
 		row.Controller = b.ID == s.Controller && !row.Down && !s.ControllerInactive
 		if len(s.ZooKeeper.Failed) > 0 && s.ZooKeeper.Count(cluster.ServerServing)+len(s.ZooKeeper.Reached) == 0 {
 			row.NoZooKeeper = true // not probed, since ZooKeeper itself is unavailable
@@ -131,8 +123,8 @@ func (b *brokerRow) addDirs(dirs []cluster.Dir) {
 			continue
 		}
 		b.Bytes = max(b.Bytes, 0)
-		if d.Total > 0 && (b.Total < 0 || float64(d.Usable)/float64(d.Total) < float64(b.Usable)/float64(b.Total)) {
-			b.Total, b.Usable = d.Total, d.Usable
+		if disk := diskSpaceOf(d); disk.Known() && (!b.Disk.Known() || disk.freeShare() < b.Disk.freeShare()) {
+			b.Disk = disk
 		}
 		for _, r := range d.Replicas {
 			b.Bytes += r.Size
