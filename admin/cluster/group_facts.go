@@ -142,7 +142,7 @@ func (c *Cluster) addBacklogs(ctx context.Context, leader int32, partitions []*G
 			break
 		}
 	}
-	c.probeBacklogs(probing, leader, slices.DeleteFunc(partitions, func(g *GroupPartition) bool { return g.facts.backlog != nil }))
+	c.probeBacklogs(probing, leader, slices.DeleteFunc(partitions, func(g *GroupPartition) bool { return g.backlog != nil }))
 }
 
 // requestBacklogs stores the backlogs of one response. Groups at the same offset of a partition share one.
@@ -165,8 +165,14 @@ func (c *Cluster) requestBacklogs(ctx context.Context, leader int32, partitions 
 	if found == nil {
 		return false
 	}
+	backlogs := make([]*backlog, len(found.Backlogs))
+	for i, b := range found.Backlogs {
+		if b != nil {
+			backlogs[i] = &backlog{Backlog: *b}
+		}
+	}
 	for i, g := range partitions {
-		g.facts.backlog = found.Backlogs[indexes[i]]
+		g.backlog = backlogs[indexes[i]]
 	}
 	return true
 }
@@ -175,12 +181,12 @@ func (c *Cluster) requestBacklogs(ctx context.Context, leader int32, partitions 
 // further. This does not work on brokers before 3.0, or without Read permission on the topic.
 func (c *Cluster) findBlockingTransactions(ctx context.Context, groups map[string][]GroupPartition) {
 	const briefMs = 10_000
-	held := map[plan.Partition][]*historyAndBacklog{}
+	held := map[plan.Partition][]*backlog{}
 	for _, list := range groups {
 		for _, g := range list {
-			b := g.facts.backlog
-			if b != nil && b.First == b.Stable && b.First < g.End && (!b.Exact || b.WaitedMs >= min(briefMs, cmp.Or(g.facts.history.StallMs, briefMs))) {
-				held[g.Partition] = append(held[g.Partition], g.facts)
+			b := g.backlog
+			if b != nil && b.First == b.Stable && b.First < g.End && (!b.Exact || b.WaitedMs >= min(briefMs, cmp.Or(g.history.group.StallMs, briefMs))) {
+				held[g.Partition] = append(held[g.Partition], b)
 			}
 		}
 	}
@@ -190,15 +196,15 @@ func (c *Cluster) findBlockingTransactions(ctx context.Context, groups map[strin
 	ctx, cancel := context.WithTimeout(ctx, historyAndBacklogTimeout)
 	defer cancel()
 	active, _ := c.Producers(ctx, slices.SortedFunc(maps.Keys(held), plan.Partition.Compare), nil)
-	holders := map[int64][]*historyAndBacklog{}
+	holders := map[int64][]*backlog{}
 	for p, producers := range active {
 		for _, a := range producers {
-			for _, f := range held[p] {
+			for _, b := range held[p] {
 				// The blocking transaction usually starts at the last stable offset. It starts
 				// earlier if its first records are below the log start offset.
-				if a.CurrentTxnStartOffset >= 0 && a.CurrentTxnStartOffset <= f.backlog.Stable {
-					f.transaction = new(fmt.Sprint("an open transaction of producer id ", a.ProducerID))
-					holders[a.ProducerID] = append(holders[a.ProducerID], f)
+				if a.CurrentTxnStartOffset >= 0 && a.CurrentTxnStartOffset <= b.Stable {
+					b.transaction = new(fmt.Sprint("an open transaction of producer id ", a.ProducerID))
+					holders[a.ProducerID] = append(holders[a.ProducerID], b)
 				}
 			}
 		}
@@ -208,8 +214,8 @@ func (c *Cluster) findBlockingTransactions(ctx context.Context, groups map[strin
 	}
 	listed, _ := c.Transactions(ctx, slices.Sorted(maps.Keys(holders)), -1)
 	for _, t := range listed {
-		for _, f := range holders[t.Producer] {
-			f.transaction = new(fmt.Sprintf("an open transaction of transactional id %q", t.ID))
+		for _, b := range holders[t.Producer] {
+			b.transaction = new(fmt.Sprintf("an open transaction of transactional id %q", t.ID))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unique"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,7 +41,7 @@ type observedGroup struct {
 }
 
 type partitionWindow struct {
-	partition plan.Partition
+	partition unique.Handle[plan.Partition] // a third of the size
 	offsetRateWindow
 }
 
@@ -80,12 +81,13 @@ func (r *groupReadingHistory) partition(p plan.Partition) *observedPartition {
 }
 
 // observe records one reading of some groups. It updates each partition's window of earlier offsets,
-// from which rates are computed, and sets its historyAndBacklog except for the backlog.
+// from which rates are computed, and sets its commit history.
 func (r *groupReadingHistory) observe(groups map[string][]GroupPartition, described kadm.DescribedGroups, reports map[string]*verdict.Report,
 	now time.Time, stallTime time.Duration,
 ) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	commits := map[verdict.Key]commitTimes{}
 	for name, list := range groups {
 		seen := r.groups[name]
 		if seen == nil {
@@ -100,15 +102,18 @@ func (r *groupReadingHistory) observe(groups map[string][]GroupPartition, descri
 		} else {
 			seen.activity, seen.described = verdict.Activity{}, false
 		}
-		commits := make(map[verdict.Key]commitTimes, len(list))
+		clear(commits)
 		for _, c := range history.Partitions {
 			commits[c.Key] = commitTimesOf(c)
 		}
 		history.Partitions = nil // each partition gets its own
-		facts := make([]historyAndBacklog, len(list))
+		var shared *commitHistory
 		for i, g := range list {
-			facts[i] = historyAndBacklog{history: history, commits: commits[keyOf(g.Partition)]}
-			list[i].facts = &facts[i]
+			if times := commits[keyOf(g.Partition)]; shared == nil || shared.commits != times {
+				shared = &commitHistory{group: history, commits: times}
+			}
+			list[i].history = shared
+			list[i].backlog = nil
 			// The log end offset is unknown, as when the partition is offline. Forget when its
 			// records arrived, so that the outage does not count as a stall of the consumer.
 			if g.End < 0 {
@@ -131,7 +136,7 @@ func (r *groupReadingHistory) forgetOld(now time.Time) {
 }
 
 func (s *observedGroup) advanceWindows(list []GroupPartition, now time.Duration) {
-	if !slices.EqualFunc(s.windows, list, func(w partitionWindow, g GroupPartition) bool { return w.partition == g.Partition }) {
+	if !slices.EqualFunc(s.windows, list, func(w partitionWindow, g GroupPartition) bool { return w.partition.Value() == g.Partition }) {
 		s.alignWindows(list)
 	}
 	for i, g := range list {
@@ -147,11 +152,11 @@ func (s *observedGroup) advanceWindows(list []GroupPartition, now time.Duration)
 func (s *observedGroup) alignWindows(list []GroupPartition) {
 	before := make(map[plan.Partition]offsetRateWindow, len(s.windows))
 	for _, w := range s.windows {
-		before[w.partition] = w.offsetRateWindow
+		before[w.partition.Value()] = w.offsetRateWindow
 	}
 	s.windows = make([]partitionWindow, len(list))
 	for i, g := range list {
-		s.windows[i] = partitionWindow{g.Partition, before[g.Partition]}
+		s.windows[i] = partitionWindow{unique.Make(g.Partition), before[g.Partition]}
 		delete(before, g.Partition)
 	}
 	for p := range before {
@@ -302,6 +307,6 @@ func (r *groupReadingHistory) setBacklog(g *GroupPartition, p nextRecordProbe, s
 		b.WaitedMs, b.Exact = min(b.WaitedMs, now.Sub(p.heldAt).Milliseconds()), true
 	}
 	age := now.Sub(p.written).Milliseconds()
-	g.facts.backlog = b
-	g.facts.recent = p.found && max(age, -age) < cmp.Or(g.facts.history.StallMs, verdict.UnlearnedLimitMs)
+	recent := p.found && max(age, -age) < cmp.Or(g.history.group.StallMs, verdict.UnlearnedLimitMs)
+	g.backlog = &backlog{Backlog: *b, recent: recent}
 }

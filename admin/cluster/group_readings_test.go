@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"reflect"
 	"runtime"
 	"testing"
 	"time"
@@ -35,10 +36,37 @@ func TestAReadingKeepsLittleOfEachCommittedOffset(t *testing.T) {
 			reports[fmt.Sprint(i)] = report
 		}
 		r.observe(groups, nil, reports, time.Now(), 0)
-		assert.Less(t, (liveHeapBytes()-before)/int64(count*partitions), int64(340), "bytes for each offset of %d groups", count)
+		assert.Less(t, (liveHeapBytes()-before)/int64(count*partitions), int64(260), "bytes for each offset of %d groups", count)
 		assert.EqualValues(t, 7, groups["0"][1].statusInput().Commits.LastMs)
 		runtime.KeepAlive(r)
 	}
+}
+
+func TestOnlyEqualCommitTimesAreShared(t *testing.T) {
+	times, report := []int64{7, 7, 9, 7}, &verdict.Report{}
+	list := make([]GroupPartition, len(times))
+	for i, ms := range times {
+		list[i].Partition.ID = int32(i)
+		report.Partitions = append(report.Partitions, verdict.Commits{Key: keyOf(list[i].Partition), LastMs: ms})
+	}
+	newReadings().observe(map[string][]GroupPartition{"g": list}, nil, map[string]*verdict.Report{"g": report}, time.Now(), 0)
+	for i, ms := range times {
+		assert.Equal(t, ms, list[i].statusInput().Commits.LastMs)
+	}
+	assert.Same(t, list[0].history, list[1].history)
+}
+
+func TestAVerdictDoesNotCopyThePartitionsAnew(t *testing.T) {
+	const rounds = 200
+	list := make([]GroupPartition, 1000)
+	newReadings().observe(map[string][]GroupPartition{"g": list}, nil, nil, time.Now(), 0)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range rounds {
+		JudgeGroup("Empty", list, nil)
+	}
+	runtime.ReadMemStats(&after)
+	assert.Less(t, int(after.TotalAlloc-before.TotalAlloc)/rounds/len(list), int(reflect.TypeFor[verdict.Partition]().Size()), "bytes for each partition")
 }
 
 func TestARateWindowFollowsItsPartition(t *testing.T) {

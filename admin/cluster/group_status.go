@@ -1,24 +1,28 @@
 package cluster
 
 import (
+	"slices"
+	"sync"
 	"time"
 
 	"barnabas/admin/plan"
 	"barnabas/internal/base/verdict"
 )
 
-// historyAndBacklog holds what JudgeGroup needs to know about a group's partition besides its
-// offsets: the commit history and the records left to consume. MeasureLag fills it in.
-type historyAndBacklog struct {
-	history     *verdict.History // the commit and rebalance history of the whole group
-	commits     commitTimes
-	backlog     *verdict.Backlog
+// commitHistory is the history of a committed offset. Offsets that were committed together share one.
+type commitHistory struct {
+	group   *verdict.History // the commits and rebalances of the whole group
+	commits commitTimes
+}
+
+// backlog is the records left to consume after an offset. Groups at the same offset share one.
+type backlog struct {
+	verdict.Backlog
 	recent      bool
 	transaction *string // nil: unknown
 }
 
-// commitTimes is a verdict.Commits without its key. A client holds one for each committed offset of
-// the cluster, so it is small.
+// commitTimes is a verdict.Commits without its key.
 type commitTimes struct {
 	gapMs, lastMs, changedMs int64
 	gaps                     int32
@@ -35,6 +39,10 @@ func (c commitTimes) of(k verdict.Key) verdict.Commits {
 
 func keyOf(p plan.Partition) verdict.Key { return verdict.Key{Topic: p.Topic, ID: p.ID} }
 
+// judgeInputs reuses the input of a verdict, which is larger than the partitions themselves. The
+// console judges every group for each page.
+var judgeInputs = sync.Pool{New: func() any { return new([]verdict.Partition) }}
+
 // JudgeGroup returns a group's status, such as stalled or growing, from its state and some or all
 // of its partitions. err is why the group could not be read.
 func JudgeGroup(state string, partitions []GroupPartition, err error) verdict.Verdict {
@@ -42,16 +50,19 @@ func JudgeGroup(state string, partitions []GroupPartition, err error) verdict.Ve
 		return judgeShareGroup(state == "Empty", partitions)
 	}
 	g := verdict.Group{Empty: state == "Empty", Rebalancing: Rebalancing(state), Err: err}
-	g.Partitions = make([]verdict.Partition, 0, len(partitions))
+	input := judgeInputs.Get().(*[]verdict.Partition)
+	defer judgeInputs.Put(input)
+	*input = slices.Grow(*input, len(partitions))
+	g.Partitions = *input
 	for _, p := range partitions {
 		if p.Unknown() == "no_such_partition" {
 			continue
 		}
-		if p.facts == nil {
+		if p.history == nil {
 			g.Partitions = append(g.Partitions, p.statusInputFromFields(&g.History, g.Empty))
 			continue
 		}
-		g.History, g.Partitions = *p.facts.history, append(g.Partitions, p.statusInput())
+		g.History, g.Partitions = *p.history.group, append(g.Partitions, p.statusInput())
 	}
 	return verdict.Judge(g)
 }
@@ -65,12 +76,14 @@ func (g GroupPartition) statusInput() verdict.Partition {
 			p.Owner = g.Member.MemberID
 		}
 	}
-	if f := g.facts; f != nil {
-		p.Commits = f.commits.of(p.Key)
-		p.Backlog = f.backlog
-		p.Recent = f.recent
-		if f.transaction != nil {
-			p.Transaction = *f.transaction
+	if g.history != nil {
+		p.Commits = g.history.commits.of(p.Key)
+	}
+	if b := g.backlog; b != nil {
+		p.Backlog = &b.Backlog
+		p.Recent = b.recent
+		if b.transaction != nil {
+			p.Transaction = *b.transaction
 		}
 	}
 	if g.Empty {
@@ -113,9 +126,8 @@ func setProgress(state string, list []GroupPartition) {
 		stalled[k] = v.Status == verdict.Stalled
 	}
 	for i, g := range list {
-		f := g.facts
-		if f.backlog != nil && f.backlog.First < g.End {
-			list[i].Idle = time.Duration(min(f.backlog.WaitedMs, f.commits.changedMs)) * time.Millisecond
+		if g.backlog != nil && g.backlog.First < g.End {
+			list[i].Idle = time.Duration(min(g.backlog.WaitedMs, g.history.commits.changedMs)) * time.Millisecond
 		}
 		switch {
 		case g.End < 0:
@@ -133,5 +145,5 @@ func (g GroupPartition) Drained() bool {
 	if lag, known := g.Lag(); g.Empty || known && lag == 0 {
 		return true
 	}
-	return g.End >= 0 && g.facts != nil && g.facts.backlog != nil && g.facts.backlog.First >= g.End
+	return g.End >= 0 && g.backlog != nil && g.backlog.First >= g.End
 }

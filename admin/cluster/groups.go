@@ -276,7 +276,10 @@ type GroupPartition struct {
 
 	Queue *queues.Partition // set for a share group, whose Current is the start offset
 
-	facts *historyAndBacklog // the commit history and backlog that JudgeGroup uses
+	// What JudgeGroup uses besides the offsets. A client holds a GroupPartition for each committed
+	// offset of the cluster, so those with equal values share them.
+	history *commitHistory
+	backlog *backlog // nil: unknown
 }
 
 // Lag returns the group's lag in this partition, and whether it is known. The lag is never

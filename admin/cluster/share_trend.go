@@ -9,13 +9,13 @@ func withShareTrend(steady verdict.Verdict, partitions []GroupPartition) verdict
 	var waiting int64
 	for _, p := range partitions {
 		n := p.Queue.Counts().Waiting
-		if n == nil || p.facts == nil {
+		if n == nil || p.history == nil {
 			return steady
 		}
 		waiting += *n
 		in := p.statusInput()
 		in.Owner = "all members"
-		g.History = *p.facts.history
+		g.History = *p.history.group
 		g.Partitions = append(g.Partitions, in)
 	}
 	v := verdict.Judge(g)

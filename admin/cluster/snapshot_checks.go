@@ -243,7 +243,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 		}
 	}
 	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
-	if !c.updateGroups(ctx, s, listed) {
+	if !c.updateGroups(ctx, s, listed, idleGroupsOf(ctx)) {
 		return
 	}
 	all := plan.Assignment{}
@@ -257,13 +257,17 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 }
 
 // updateGroups reads the offsets and states of the listed groups into the snapshot. It returns
-// false if any group could not be read.
-func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []ListedGroup) bool {
+// false if any group could not be read. idle may be nil.
+func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []ListedGroup, idle idleGroupSource) bool {
 	var groups map[string][]GroupPartition
 	var failures map[string]error
 	described, err := c.Describe(ctx, listed)
 	if err == nil {
-		groups, failures, err = c.PartitionsOfGroups(ctx, described)
+		known, rest := idle.split(ctx, described)
+		groups, failures, err = c.PartitionsOfGroups(ctx, rest)
+		if err == nil {
+			maps.Copy(groups, known)
+		}
 	}
 	s.recordFetchFailure("consumer groups", err)
 	for _, g := range listed {
@@ -301,7 +305,7 @@ func (c *Cluster) detectStalls(ctx context.Context, s *Snapshot, sized time.Time
 		}
 		if len(groups) > 0 {
 			limited, cancel := context.WithTimeout(ctx, groupsTimeout)
-			c.updateGroups(limited, s, Named(groups))
+			c.updateGroups(limited, s, Named(groups), nil)
 			cancel()
 		}
 		if len(left) == 0 {

@@ -42,7 +42,7 @@ func (d doctor) groupStatuses() (found []Finding) {
 		f := Finding{Summary: fmt.Sprintf("group %s is %s", name, v.Reason), Inspect: d.describeGroup(name)}
 		named := d.partitionsInVerdict(name, v)
 		for _, p := range named {
-			f.Add(name+" "+p.Partition.String(), finding.Group(name), subjectOf(p.Partition))
+			f.Add(groupPartitionText(name, p), finding.Group(name), subjectOf(p.Partition))
 		}
 		if len(named) == 0 {
 			f.Add(name, finding.Group(name))
@@ -139,6 +139,10 @@ func (d doctor) partitionsInVerdict(group string, v lag.Verdict) (list []cluster
 	return list
 }
 
+func groupPartitionText(group string, p cluster.GroupPartition) string {
+	return group + " " + p.Partition.String()
+}
+
 func backlogText(list []cluster.GroupPartition) string {
 	if total, known := cluster.TotalLag(list); known {
 		return "lag " + lagText(total, list)
@@ -200,12 +204,12 @@ func (d doctor) unconsumedLagFindings() []Finding {
 			empty.Add(fmt.Sprintf("%s (lag %s)", name, lagText(total, list)), finding.Group(name))
 		}
 		for _, p := range list {
-			switch subject := name + " " + p.Partition.String(); {
+			switch {
 			case p.Unknown() == "no_leader", errors.Is(p.Fault, kerr.LeaderNotAvailable): // also without a commit
-				offline.Add(subject, finding.Group(name))
+				offline.Add(groupPartitionText(name, p), finding.Group(name))
 				offline.Cause = append(offline.Cause, subjectOf(p.Partition))
 			case p.End < 0 && p.Current >= 0 && p.Unknown() != "no_such_partition":
-				unknown.Add(subject, finding.Group(name))
+				unknown.Add(groupPartitionText(name, p), finding.Group(name))
 			}
 		}
 	}
@@ -228,7 +232,6 @@ func (d doctor) offsetsOutOfRange() []Finding {
 		state := d.s.GroupStates[group]
 		resettable := pastable(group) && (state == "" || state == "Empty")
 		for _, p := range d.s.Groups[group] {
-			subject := group + " " + p.Partition.String()
 			reset := func(to string) string {
 				if !resettable {
 					return ""
@@ -241,13 +244,13 @@ func (d doctor) offsetsOutOfRange() []Finding {
 			case p.Queue != nil && p.Current < start && (state != "Empty" || p.Queue.Status == nil):
 				// The next fetch moves the start offset, and the one that Kafka reports trails.
 			case known && p.Current < start && p.Drained():
-				expired.Add(subject, finding.Group(group))
+				expired.Add(groupPartitionText(group, p), finding.Group(group))
 			case known && p.Current < start:
-				lost.add(subject, reset("--to-earliest"), finding.Group(group))
+				lost.add(groupPartitionText(group, p), reset("--to-earliest"), finding.Group(group))
 			case p.End >= 0 && p.Current > p.End:
-				beyond.add(subject, reset("--to-latest"), finding.Group(group))
+				beyond.add(groupPartitionText(group, p), reset("--to-latest"), finding.Group(group))
 			case p.Unknown() == "no_such_partition":
-				gone.Add(subject, finding.Group(group))
+				gone.Add(groupPartitionText(group, p), finding.Group(group))
 			}
 		}
 	}

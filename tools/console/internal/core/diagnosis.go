@@ -107,6 +107,12 @@ type lastDiagnosis struct {
 	result          Diagnosis
 }
 
+func (d *lastDiagnosis) forget() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.quick, d.thorough, d.result = nil, nil, Diagnosis{}
+}
+
 func (c *Console) diagnose(s, thorough *cluster.Snapshot) Diagnosis {
 	last := StateOf[lastDiagnosis](c)
 	last.mu.Lock()

@@ -133,6 +133,19 @@ func (s *Shared[T]) lastGood() (T, time.Time) {
 	return s.previous, s.previousAt
 }
 
+// replace exchanges the latest good value for an equivalent one, unless a newer one has arrived.
+func (s *Shared[T]) replace(arrived time.Time, value T) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.previousAt.Equal(arrived) {
+		return
+	}
+	s.previous = value
+	if s.err == nil {
+		s.value = value
+	}
+}
+
 // unsettled reports whether a reading is in progress, or the last one failed.
 func (s *Shared[T]) unsettled() bool {
 	s.mu.Lock()

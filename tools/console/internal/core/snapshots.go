@@ -54,13 +54,14 @@ func (c *Console) Snapshot(ctx context.Context, maxAge time.Duration) (*cluster.
 // ThoroughSnapshot also has groups and transactions, which are more expensive to fetch.
 func (c *Console) ThoroughSnapshot(ctx context.Context, maxAge time.Duration) (*cluster.Snapshot, error) {
 	return c.Snapshots.thorough.Get(ctx, c, maxAge, func(ctx context.Context) (*cluster.Snapshot, error) {
-		return c.Cluster.Snapshot(ctx, time.Now(), true)
+		return c.Cluster.Snapshot(cluster.WithIdleGroups(ctx, c.idleGroups), time.Now(), true)
 	})
 }
 
 // AllGroups returns a snapshot of the groups that is no older than maxAge.
 func (c *Console) AllGroups(ctx context.Context, maxAge time.Duration) (*GroupsSnapshot, error) {
 	g, err := c.Snapshots.groups.Get(ctx, c, maxAge, func(ctx context.Context) (*GroupsSnapshot, error) {
+		c.releaseOlderIdleGroups()
 		g := &GroupsSnapshot{taken: time.Now()}
 		s, recent, err := c.Snapshots.Cluster.Previous(slowReading)
 		if !recent {
