@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/members"
 	"barnabas/internal/diagnose/queues"
 )
 
@@ -38,6 +39,8 @@ type Descriptions struct {
 type ConsumerGroup struct {
 	Epoch, TargetEpoch int32
 	Members            map[string]ConsumerMember // by member id
+
+	subscriptions map[string]members.Subscription // by member id
 }
 
 // ConsumerMember is a member of a ConsumerGroup.
@@ -127,7 +130,13 @@ func (d Descriptions) add(from kmsg.ConsumerGroupDescribeResponseGroup) {
 	}
 	g.State, g.ProtocolType, g.Protocol, g.Members, g.Err, g.ErrMessage = from.State, "consumer", from.AssignorName, nil, nil, ""
 	details := &ConsumerGroup{Epoch: from.Epoch, TargetEpoch: from.AssignmentEpoch, Members: map[string]ConsumerMember{}}
+	details.subscriptions = map[string]members.Subscription{}
 	for _, m := range from.Members {
+		subscription := members.Subscription{Topics: m.SubscribedTopics}
+		if m.SubscribedTopicRegex != nil {
+			subscription.Regex = *m.SubscribedTopicRegex
+		}
+		details.subscriptions[m.MemberID] = subscription
 		member := classic[m.MemberID]
 		member.MemberID, member.InstanceID, member.ClientID, member.ClientHost = m.MemberID, m.InstanceID, m.ClientID, m.ClientHost
 		g.Members = append(g.Members, member)

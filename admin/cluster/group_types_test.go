@@ -21,6 +21,7 @@ import (
 	"barnabas/internal/base/verdict"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/diagnose/members"
 	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/extension"
@@ -41,6 +42,7 @@ var excuses = map[string]string{
 	"finding group_progress_unknown: share":      "the leader reports how long the oldest record is unfinished, so no commit is awaited",
 	"finding client_removed_from_group: share":   "there are no commits; queue_stuck reports members that are slower than their locks",
 	"finding group_never_commits: share":         "members acknowledge records; queue_stuck reports those that do not",
+	"finding group_members_idle: share":          "members divide the records of a partition",
 	"verdict lost_records: classic":              "no coordinator counts what a consumer skips; offsets_before_start and records_skipped report it",
 	"verdict lost_records: consumer":             "no coordinator counts what a consumer skips; offsets_before_start and records_skipped report it",
 	"finding group_protocol_missing: classic":    "every broker has the classic protocol",
@@ -131,6 +133,15 @@ var situations = map[string]func(*subject){
 		s.empty()
 		damaged := extension.DamagedRange{Topic: orders.Topic, From: 1000, To: 1001, NoCopy: true}
 		s.snapshot.Damage = map[int32]*extension.StorageStatus{1: {Ranges: []extension.DamagedRange{damaged}}}
+	},
+	"a member too many": func(s *subject) {
+		if s.groupType == share {
+			return
+		}
+		idle := members.Member{Subscription: members.Subscription{Topics: []string{orders.Topic}}}
+		busy := members.Member{Subscription: idle.Subscription, Assigned: []plan.Partition{orders}}
+		s.snapshot.Topics = []cluster.Topic{{Name: orders.Topic, Partitions: []cluster.Partition{{Leader: 1, LeaderAlive: true, Replicas: []int32{1}, ISR: []int32{1}}}}}
+		s.snapshot.IdleMembers = map[string]members.Group{"g": {ConsumerProtocol: s.groupType == consumer, Members: []members.Member{busy, idle}}}
 	},
 	"the group is full": func(s *subject) { s.refuse(extension.GroupFull) },
 	"a member was removed": func(s *subject) {

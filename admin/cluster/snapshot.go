@@ -14,6 +14,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/clients"
 	"barnabas/internal/diagnose/drift"
+	"barnabas/internal/diagnose/members"
 	"barnabas/internal/extension"
 	"barnabas/internal/mirrors"
 )
@@ -83,6 +84,9 @@ type Snapshot struct {
 	// groups. They are searched for only if no such group exists.
 	ConsumerRecords []plan.Partition
 	StalledMoves    []plan.Partition // reassignments that copied nothing for Cluster.StallTime
+
+	// IdleMembers has the stable classic and consumer groups in which a member has no partition.
+	IdleMembers map[string]members.Group
 
 	// LongTransactions are some of those that have been open for over a minute.
 	LongTransactions []kmsg.DescribeTransactionsResponseTransactionState

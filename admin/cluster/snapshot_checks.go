@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/members"
 	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/extension"
@@ -243,6 +244,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 		}
 	}
 	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
+	s.IdleMembers = map[string]members.Group{}
 	if !c.updateGroups(ctx, s, listed, idleGroupsOf(ctx)) {
 		return
 	}
@@ -280,8 +282,12 @@ func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []Listed
 			s.recordSkippedCheck("the dead-letter topic of group "+name, share.ConfigErr, true)
 		}
 		delete(s.Groups, name)
+		delete(s.IdleMembers, name)
 		if list, read := groups[name]; read {
 			s.Groups[name], s.GroupStates[name] = list, described.Groups[name].State
+			if assignment, has := described.withIdleMembers(name); has {
+				s.IdleMembers[name] = assignment
+			}
 		}
 	}
 	return err == nil

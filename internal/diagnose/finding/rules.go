@@ -326,6 +326,9 @@ var Table = []Section{
 			"start the consumers, or delete the group if it is no longer used"),
 		rule("group_never_commits", Note, Now, "A group has had members and records for over a minute, and no commit.",
 			"set enable.auto.commit=true, or commit after processing; ignore this if the application stores its offsets elsewhere"),
+		rule("group_members_idle", Note, Standing, "Members of a stable group have no partition: there are more members than partitions, "+
+			"or the range assignor gives the partitions of several small topics to the same members.",
+			"run fewer consumers, or add partitions, which changes the partition of each key; ignore this if they are spares"),
 		rule("group_progress_unknown", Note, Contained, "A group has not committed yet, or its brokers keep no history.",
 			"run doctor again later; if the brokers are Apache Kafka, observe for longer than the groups' commit interval, as with --stall-time 2m --timeout 3m"),
 		rule("consumer_protocol_groups", Note, Standing, "Groups use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve.", handBack),
