@@ -45,6 +45,7 @@ type Cluster struct {
 	groupReadings      *groupReadingHistory
 	addresses          *brokerAddressCache
 	consumerRecordScan *consumerRecordScanProgress
+	idleGroups         *idleGroupSource // see WithIdleGroups
 
 	watermarks    *stuckPartitionCache
 	noneHangingAt *atomic.Pointer[time.Time] // when a quick snapshot last found no hanging transaction

@@ -9,25 +9,23 @@ import (
 // more than its fresher offsets are worth.
 const manyIdleGroups = 1000
 
-// idleGroupSource returns the partitions of groups without members, by name.
-type idleGroupSource func(context.Context) map[string][]GroupPartition
-
-type idleGroupsKey struct{}
-
-// WithIdleGroups returns a context for Snapshot, for a caller that keeps its own reading of all groups.
-// If a cluster has thousands of groups without members, a thorough snapshot takes their partitions from
-// read, and does not change them. It reads the groups that the result lacks itself.
-func WithIdleGroups(ctx context.Context, read func(context.Context) map[string][]GroupPartition) context.Context {
-	return context.WithValue(ctx, idleGroupsKey{}, idleGroupSource(read))
+// idleGroupSource has a caller's own reading of the groups without members.
+type idleGroupSource struct {
+	read func(context.Context) map[string][]GroupPartition // by group
 }
 
-func idleGroupsOf(ctx context.Context) idleGroupSource {
-	source, _ := ctx.Value(idleGroupsKey{}).(idleGroupSource)
-	return source
+// WithIdleGroups returns a Cluster for a caller that keeps its own reading of all groups. If there are
+// thousands of groups without members, a thorough snapshot takes their partitions from read, and does
+// not change them. It reads the groups that the result lacks itself.
+func (c *Cluster) WithIdleGroups(read func(context.Context) map[string][]GroupPartition) *Cluster {
+	with := *c
+	with.idleGroups = &idleGroupSource{read}
+	return &with
 }
 
-// split returns the partitions that the source has, and the groups that are left to read.
-func (source idleGroupSource) split(ctx context.Context, all Descriptions) (known map[string][]GroupPartition, rest Descriptions) {
+// split returns the partitions that the source has, and the groups that are left to read. The
+// source may be nil.
+func (source *idleGroupSource) split(ctx context.Context, all Descriptions) (known map[string][]GroupPartition, rest Descriptions) {
 	if source == nil {
 		return nil, all
 	}
@@ -41,7 +39,7 @@ func (source idleGroupSource) split(ctx context.Context, all Descriptions) (know
 	if len(idle) < manyIdleGroups {
 		return nil, all
 	}
-	offered := source(ctx)
+	offered := source.read(ctx)
 	known = make(map[string][]GroupPartition, len(idle))
 	rest = all
 	rest.Groups = maps.Clone(all.Groups)

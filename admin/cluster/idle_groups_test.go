@@ -18,14 +18,14 @@ func TestOnlyManyIdleGroupsComeFromTheCallersReading(t *testing.T) {
 	all := Descriptions{Share: map[string]*queues.Group{"share": {}}, Groups: kadm.DescribedGroups{
 		"active": {State: "Stable"}, "share": {State: "Empty"}, "denied": {State: "Empty", Err: kerr.GroupAuthorizationFailed}, "new": {State: "Empty"},
 	}}
-	source := idleGroupSource(func(context.Context) map[string][]GroupPartition {
+	source := &idleGroupSource{read: func(context.Context) map[string][]GroupPartition {
 		offered := map[string][]GroupPartition{"deleted": nil}
 		for name := range all.Groups {
 			offered[name] = nil
 		}
 		delete(offered, "new")
 		return offered
-	})
+	}}
 	all.Groups["0"] = kadm.DescribedGroup{State: "Empty"}
 	known, rest := source.split(t.Context(), all)
 	assert.Empty(t, known)

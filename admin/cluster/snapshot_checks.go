@@ -245,7 +245,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	}
 	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
 	s.IdleMembers = map[string]members.Group{}
-	if !c.updateGroups(ctx, s, listed, idleGroupsOf(ctx)) {
+	if !c.updateGroups(ctx, s, listed, c.idleGroups) {
 		return
 	}
 	all := plan.Assignment{}
@@ -260,7 +260,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 
 // updateGroups reads the offsets and states of the listed groups into the snapshot. It returns
 // false if any group could not be read. idle may be nil.
-func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []ListedGroup, idle idleGroupSource) bool {
+func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []ListedGroup, idle *idleGroupSource) bool {
 	var groups map[string][]GroupPartition
 	var failures map[string]error
 	described, err := c.Describe(ctx, listed)

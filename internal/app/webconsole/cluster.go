@@ -69,3 +69,7 @@ func (c splitCluster) Quotas(ctx context.Context, strict bool, filters ...admin.
 func (c splitCluster) Users(ctx context.Context, names ...string) ([]admin.ScramDescription, error) {
 	return c.fromZooKeeper.Users(ctx, names...)
 }
+
+// SnapshotCluster returns the Cluster that takes the snapshots, so that the console can give it its
+// reading of idle groups.
+func (c splitCluster) SnapshotCluster() *cluster.Cluster { return c.Cluster }

@@ -13,6 +13,22 @@ import (
 // thorough checks need them. The two share one reading, so the console holds at most two: the latest,
 // and the one before it or the one in progress.
 
+// snapshotDelegate is a wrapper that leaves its snapshots to a Cluster. Any other wrapper may change
+// them, so its own Snapshot method is called.
+type snapshotDelegate interface{ SnapshotCluster() *cluster.Cluster }
+
+// takeThoroughSnapshot uses the pages' reading of idle groups if the client allows that.
+func (c *Console) takeThoroughSnapshot(ctx context.Context) (*cluster.Snapshot, error) {
+	client := c.Cluster
+	switch own := client.(type) {
+	case *cluster.Cluster:
+		client = own.WithIdleGroups(c.idleGroups)
+	case snapshotDelegate:
+		client = own.SnapshotCluster().WithIdleGroups(c.idleGroups)
+	}
+	return client.Snapshot(ctx, time.Now(), true)
+}
+
 // idleGroups is the source of idle groups for a thorough snapshot.
 func (c *Console) idleGroups(ctx context.Context) map[string][]cluster.GroupPartition {
 	g, err := c.AllGroups(ctx, 2*time.Second)

@@ -53,9 +53,7 @@ func (c *Console) Snapshot(ctx context.Context, maxAge time.Duration) (*cluster.
 
 // ThoroughSnapshot also has groups and transactions, which are more expensive to fetch.
 func (c *Console) ThoroughSnapshot(ctx context.Context, maxAge time.Duration) (*cluster.Snapshot, error) {
-	return c.Snapshots.thorough.Get(ctx, c, maxAge, func(ctx context.Context) (*cluster.Snapshot, error) {
-		return c.Cluster.Snapshot(cluster.WithIdleGroups(ctx, c.idleGroups), time.Now(), true)
-	})
+	return c.Snapshots.thorough.Get(ctx, c, maxAge, c.takeThoroughSnapshot)
 }
 
 // AllGroups returns a snapshot of the groups that is no older than maxAge.

@@ -29,11 +29,15 @@ func clientOf(t *testing.T, brokers *barnabastest.Cluster, options ...kgo.Opt) *
 	return client
 }
 
+type wrapped struct{ *cluster.Cluster }
+
+func (w wrapped) SnapshotCluster() *cluster.Cluster { return w.Cluster }
+
 // consoleOf returns a console without a recorder. Its cluster is wrapped, as the program's is.
 func consoleOf(t *testing.T, admin *cluster.Cluster) *core.Console {
 	log := logrus.New()
 	log.SetOutput(io.Discard)
-	c, err := core.NewConsole(consoletest.Site, core.Config{Cluster: struct{ *cluster.Cluster }{admin}, Bootstrap: "kafka:9091", Log: logrus.NewEntry(log)})
+	c, err := core.NewConsole(consoletest.Site, core.Config{Cluster: wrapped{admin}, Bootstrap: "kafka:9091", Log: logrus.NewEntry(log)})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		c.Stop()
