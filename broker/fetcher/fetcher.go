@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -55,6 +56,7 @@ type fetcherKey struct {
 type Manager struct {
 	cfg      Config
 	versions versions
+	turns    *catchUpTurns
 	running  sync.WaitGroup // the loops' goroutines
 
 	mu struct {
@@ -87,7 +89,7 @@ func New(cfg Config) (*Manager, error) {
 	defaultTo(&cfg.MinBytes, 1)
 	defaultTo(&cfg.MaxWait, 500*time.Millisecond)
 	defaultTo(&cfg.Backoff, time.Second)
-	m := &Manager{cfg: cfg, versions: v}
+	m := &Manager{cfg: cfg, versions: v, turns: newCatchUpTurns(runtime.GOMAXPROCS(0))}
 	m.mu.loops = map[fetcherKey]*loop{}
 	m.mu.byPartition = map[commitlog.TopicPartition]fetcherAssignment{}
 	return m, nil
@@ -133,7 +135,7 @@ func (m *Manager) addLocked(from []partition.FetchFrom) {
 		k := fetcherKey{leader: f.Leader, number: int(fetcherNumber(f.Partition.TP(), m.cfg.NumFetchers))}
 		l := m.mu.loops[k]
 		if l == nil {
-			l = newLoop(&m.cfg, k, m.versions, m.cfg.Dial(f.Leader, k.number), &m.running)
+			l = newLoop(&m.cfg, k, m.versions, m.cfg.Dial(f.Leader, k.number), m.turns, &m.running)
 			m.mu.loops[k] = l
 		}
 		tp := f.Partition.TP()

@@ -22,6 +22,7 @@ type loop struct {
 	cfg       *Config
 	key       fetcherKey
 	transport Transport
+	turns     *catchUpTurns // shared by a Manager's loops; nil without a goroutine
 	log       *logrus.Entry
 	cancel    context.CancelFunc
 	wakeup    chan struct{} // signals that partitions were added or removed
@@ -41,8 +42,9 @@ type loop struct {
 	}
 }
 
-func newLoop(cfg *Config, k fetcherKey, v versions, link Transport, running *sync.WaitGroup) *loop {
+func newLoop(cfg *Config, k fetcherKey, v versions, link Transport, turns *catchUpTurns, running *sync.WaitGroup) *loop {
 	l := newUnstartedLoop(cfg, k, v, link)
+	l.turns = turns
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
 	running.Go(func() { l.run(ctx) })
@@ -206,7 +208,10 @@ func (l *loop) roundTrip(ctx context.Context, a action) {
 		return
 	}
 	resp, release, err := l.transport.Fetch(ctx, a.fetch.req)
-	if errs := l.handleResponse(a, req, resp, err); ctx.Err() == nil {
+	endTurn := l.turns.take(ctx, resp)
+	errs := l.handleResponse(a, req, resp, err)
+	endTurn()
+	if ctx.Err() == nil {
 		l.logErrors(errs)
 	}
 	if err == nil && release != nil {
