@@ -102,8 +102,14 @@ func (c *call) executePlan(w *cluster.World, k work, out *changes) error {
 // reassign starts and throttles reassignments and, on request, waits for them and the joined ones.
 func (c *call) reassign(w *cluster.World, k work) (refused map[plan.Partition]error, _ error) {
 	rate, err := c.rate()
-	if err != nil || len(k.all()) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	if len(k.all()) == 0 {
+		if c.waits() { // the reassignments of an interrupted run have ended, and left its throttle
+			return nil, c.restoreThrottles(nil)
+		}
+		return nil, nil
 	}
 	if len(k.joined) > 0 && c.String("output") == "table" {
 		c.note("Already being reassigned: %s.", count(len(k.joined), "partition"))

@@ -67,6 +67,17 @@ func TestARepeatedDrainEndsOnlyWhenTheBrokerIsEmpty(t *testing.T) {
 	assert.Contains(t, m.mustRun("reassign list").stdout, "No reassignment is running")
 }
 
+func TestADrainThatIsRepeatedAfterItsEndRemovesItsThrottle(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	m := newReassigner(t, cluster.Barnabas, 2)
+	m.startThrottled("broker drain 2 --throttle 1kB/s")
+	m.mustRun("reassign throttle 100MB/s")
+	m.mustRun("reassign watch --keep-throttles --interval 100ms")
+	require.NotZero(t, m.throttleConfigCount())
+	assert.Contains(t, m.mustRun("broker drain 2 --throttle 1kB/s").stderr, "it can be stopped")
+	assert.Zero(t, m.throttleConfigCount())
+}
+
 func TestACancelledDrainNamesItsMark(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	m := newReassigner(t, cluster.Barnabas, 2)
