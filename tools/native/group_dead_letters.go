@@ -52,14 +52,14 @@ func (d *deadLettersDocument) show(w io.Writer) {
 		}
 		return string(all)
 	}
-	rows := [][]string{{"DIED", "PARTITION", "OFFSET", "DELIVERIES", "CAUSE", "KEY", "VALUE", "REDRIVE"}}
+	rows := [][]string{{"DIED", "PARTITION", "OFFSET", "DELIVERIES", "CAUSE", "KEY", "VALUE", "REDRIVE", "LETTER"}}
 	for _, l := range d.Letters {
 		key, value := "(unknown)", "(unknown)"
 		if r := l.Record; r != nil {
 			key, value = short(r.Key, r.KeyBytes), short(r.Value, r.ValBytes)
 		}
 		rows = append(rows, []string{formatMillis(l.Died), fmt.Sprintf("%s-%d", l.Topic, l.Partition), fmt.Sprint(l.Offset),
-			numberOrDash(l.Deliveries), orDash(l.Cause), key, value, l.redrive})
+			numberOrDash(l.Deliveries), orDash(l.Cause), key, value, l.redrive, deadletters.Place{Partition: l.LetterPartition, Offset: l.LetterOffset}.String()})
 	}
 	if columns(w, rows); d.More {
 		safeLine(w, "\n%s may have older letters: raise --max.", d.Topic)
@@ -92,7 +92,7 @@ func (c *call) openDeadLetters() (*deadletters.Topic, *cluster.Snapshot, error) 
 func groupDeadLetters() *cli.Command {
 	return command{
 		name: "dead-letters", usage: "show which records of a share group died, and why", arguments: "GROUP", minArgs: 1, maxArgs: 1, shareGroups: true,
-		help: `Shows the newest dead letters of a share group. The record is the original if its topic still has it, and otherwise the letter's copy of key and value, or null. A letter is handled once 'barnabas group redrive' has sent or skipped it; only the output of that run says which. The table shortens keys and values.
+		help: `Shows the newest dead letters of a share group. The record is the original if its topic still has it, and otherwise the letter's copy of key and value, or null. A letter is handled once 'barnabas group redrive' has sent or skipped it; only the output of that run says which. The table shortens keys and values. Its PARTITION and OFFSET are the record's, and LETTER is for 'barnabas group redrive --letter'.
 
 expired_at_most counts the offsets that the dead-letter topic has deleted beyond the redrive's position, or is null if that is unknown. It includes the letters of other groups, and starts again when a redrive moves the position.
 
@@ -194,7 +194,7 @@ Fields: group, dead_letter_topic, dry_run, expired_at_most (as in dead-letters, 
 		flags: []cli.Flag{
 			&cli.StringFlag{Name: "doubtful", Usage: "what to do with doubtful letters: send or skip"},
 			&cli.BoolFlag{Name: "skip-refused", Usage: "go on after a letter whose record its topic refuses"},
-			many("letter", "send only the handled letter at `PARTITION:OFFSET` of the dead-letter topic; may be repeated"),
+			many("letter", "send only the handled letter at `PARTITION:OFFSET` of the dead-letter topic, or a range such as 0:17-22; may be repeated"),
 			deadLetterTopicFlag(),
 		},
 		run: redrive,
@@ -206,13 +206,13 @@ func redrive(c *call) (document, error) {
 	if c.IsSet("doubtful") && choice != deadletters.Send && choice != deadletters.Skip {
 		return nil, wrongUsage("--doubtful %s is neither send nor skip", choice)
 	}
-	var only []deadletters.Place
+	var only []deadletters.Range
 	for _, text := range c.values("letter") {
-		place, err := deadletters.ParsePlace(text)
+		letters, err := deadletters.ParseRange(text)
 		if err != nil {
 			return nil, wrongUsage("--letter: %v", err)
 		}
-		only = append(only, place)
+		only = append(only, letters)
 	}
 	if err := c.confirmable(what, irreversible); err != nil {
 		return nil, err

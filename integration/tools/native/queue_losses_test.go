@@ -129,6 +129,9 @@ func TestSkippedAndExpiredLettersAreReported(t *testing.T) {
 	q.finish(3, kgo.AckReject)
 	assert.Regexp(t, `Skipped 3 letters.*--letter: 0:4-6\.`, q.must(0, "group redrive workers --yes --doubtful skip"))
 	assert.Equal(t, 6, strings.Count(q.must(0, "group dead-letters workers"), "sent or skipped"))
+	assert.Regexp(t, `sent or skipped +0:6`, q.must(0, "group dead-letters workers"))
+	assert.Contains(t, q.must(0, "group redrive workers --dry-run --doubtful send --letter 0:4-6 --letter 0:5"), "Would send 3 records")
+	assert.Contains(t, q.must(1, "group redrive workers --dry-run --letter 0:0-2"), "has deleted its letters below offset 1")
 
 	// Of the nine deleted letters, a redrive had reached seven.
 	q.produce(2)

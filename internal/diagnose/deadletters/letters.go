@@ -75,7 +75,7 @@ type Topic struct {
 	authors      map[string]authors // by the topic that the letters name
 	policies     map[string]policy
 	keys         map[plan.Partition]*keyIndex
-	only         []Place // if set, a redrive has just these letters
+	only         []Range // if set, a redrive has just these letters
 }
 
 // ErrNoTopic is the error for a group that keeps no dead letters.

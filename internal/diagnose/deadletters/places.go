@@ -3,6 +3,7 @@ package deadletters
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -19,17 +20,6 @@ type Place struct {
 
 func (p Place) String() string { return fmt.Sprintf("%d:%d", p.Partition, p.Offset) }
 
-// ParsePlace reads what String returns.
-func ParsePlace(text string) (Place, error) {
-	before, after, _ := strings.Cut(text, ":")
-	partition, partitionErr := strconv.ParseUint(before, 10, 31)
-	offset, offsetErr := strconv.ParseUint(after, 10, 63)
-	if partitionErr != nil || offsetErr != nil {
-		return Place{}, fmt.Errorf("%q is not PARTITION:OFFSET, such as 0:17", text)
-	}
-	return Place{int32(partition), int64(offset)}, nil
-}
-
 // Range is consecutive letters in one partition of the dead-letter topic.
 type Range struct {
 	Partition int32 `json:"letter_partition"`
@@ -45,6 +35,22 @@ func (r Range) String() string {
 	return fmt.Sprintf("%s-%d", first, r.Last)
 }
 
+// ParseRange reads what String returns.
+func ParseRange(text string) (Range, error) {
+	partitionText, offsets, _ := strings.Cut(text, ":")
+	firstText, lastText, isRange := strings.Cut(offsets, "-")
+	if !isRange {
+		lastText = firstText
+	}
+	partition, partitionErr := strconv.ParseUint(partitionText, 10, 31)
+	first, firstErr := strconv.ParseUint(firstText, 10, 62)
+	last, lastErr := strconv.ParseUint(lastText, 10, 62)
+	if errors.Join(partitionErr, firstErr, lastErr) != nil || last < first {
+		return Range{}, fmt.Errorf("%q is neither PARTITION:OFFSET nor PARTITION:FIRST-LAST, such as 0:17 or 0:17-22", text)
+	}
+	return Range{int32(partition), int64(first), int64(last)}, nil
+}
+
 // appendPlace extends the last range if a place follows it directly, and otherwise adds a range.
 func appendPlace(ranges []Range, p Place) []Range {
 	if last := len(ranges) - 1; last >= 0 && ranges[last].Partition == p.Partition && ranges[last].Last+1 == p.Offset {
@@ -55,31 +61,57 @@ func appendPlace(ranges []Range, p Place) []Range {
 }
 
 // Only limits Preview and Redrive to letters that an earlier redrive has passed. The position stays.
-func (t *Topic) Only(places []Place) {
-	t.only = slices.Compact(slices.SortedFunc(slices.Values(places), func(a, b Place) int {
-		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
-	}))
+func (t *Topic) Only(ranges []Range) { t.only = merged(ranges) }
+
+// merged sorts ranges, and joins those that overlap, so that no letter is sent twice.
+func merged(ranges []Range) (joined []Range) {
+	byPlace := func(a, b Range) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.First, b.First))
+	}
+	for _, r := range slices.SortedFunc(slices.Values(ranges), byPlace) {
+		if i := len(joined) - 1; i >= 0 && joined[i].Partition == r.Partition && r.First <= joined[i].Last {
+			joined[i].Last = max(joined[i].Last, r.Last)
+		} else {
+			joined = append(joined, r)
+		}
+	}
+	return joined
 }
 
 // scanOnly visits the letters of Only.
 func (t *Topic) scanOnly(ctx context.Context, visit func(*Letter) error) error {
-	for _, at := range t.only {
-		p, found := plan.Partition{Topic: t.Name, ID: at.Partition}, false
-		if t.starts[p] <= at.Offset && at.Offset < t.ends[p] {
-			err := t.scan(ctx, p, at.Offset, at.Offset+1, func(l *Letter) error {
-				found = true
-				if at.Offset >= t.handled[p] { // the next redrive would send it a second time
-					return fmt.Errorf("the letter %v is still pending, so a redrive without --letter sends it", at)
-				}
-				return visit(l)
-			})
-			if err != nil {
-				return err
-			}
-		}
-		if !found {
-			return fmt.Errorf("%v has no letter of group %s at offset %d", p, t.Group, at.Offset)
+	for _, r := range t.only {
+		if err := t.scanRange(ctx, r, visit); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// scanRange fails unless the range has a letter, and a redrive has passed all that it has.
+func (t *Topic) scanRange(ctx context.Context, r Range, visit func(*Letter) error) error {
+	p := plan.Partition{Topic: t.Name, ID: r.Partition}
+	if r.First < t.starts[p] {
+		return fmt.Errorf("%v has deleted its letters below offset %d", p, t.starts[p])
+	}
+	found := false
+	if r.First < t.ends[p] {
+		err := t.scan(ctx, p, r.First, min(r.Last+1, t.ends[p]), func(l *Letter) error {
+			found = true
+			if l.Stored.Offset >= t.handled[p] { // the next redrive would send it a second time
+				return fmt.Errorf("the letter %v is still pending, so a redrive without --letter sends it", Place{r.Partition, l.Stored.Offset})
+			}
+			return visit(l)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	switch {
+	case found:
+		return nil
+	case r.First == r.Last:
+		return fmt.Errorf("%v has no letter of group %s at offset %d", p, t.Group, r.First)
+	}
+	return fmt.Errorf("%v has no letter of group %s at offsets %d to %d", p, t.Group, r.First, r.Last)
 }
