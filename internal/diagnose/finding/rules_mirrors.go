@@ -25,7 +25,7 @@ var mirrorRules = []Rule{
 	rule("mirror_not_ready", Warning, Standing, "A standby lacks a SCRAM user or an ACL that the source's applications have, or a queue's configs, redrive position or dead-letter topic.",
 		"add what is named while the source is up. Give each user its password of the source. With 'acls: true', the mirror copies the ACLs"),
 	rule("mirror_access_unknown", Note, Standing, "The source's ACLs or SCRAM users cannot be read, or it has no authorizer.",
-		"give the account Describe on the source's cluster and groups, and run 'barnabas mirror update'. Or test the applications with 'barnabas mirror drill'"),
+		"as an admin of the source, give the account Describe on its cluster and groups, and run 'barnabas mirror update'. Or test the applications with 'barnabas mirror drill'"),
 	rule("mirror_access_differs", Note, Standing, "A standby lacks users or ACLs in a way that may be intended, as when no application may write to it.",
 		"nothing, if you add them at a failover or they are not needed. 'barnabas mirror status' has the commands"),
 	rule("mirror_lagging", Warning, Soon, "A copy is more than 5 minutes behind the source.",

@@ -59,9 +59,16 @@ type aclPlan struct {
 
 // deniesOn reports whether the plan creates a denial that applies to a topic.
 func (plan aclPlan) deniesOn(topic string) bool {
-	return slices.ContainsFunc(plan.createDenials, func(b acl.Binding) bool {
-		return b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, []string{topic}, nil)
-	})
+	return slices.ContainsFunc(plan.createDenials, func(b acl.Binding) bool { return appliesToTopic(b, topic) })
+}
+
+// allowsAnyone reports whether any of the ACLs is an ALLOW that applies to a topic.
+func allowsAnyone(acls []acl.Binding, topic string) bool {
+	return slices.ContainsFunc(acls, func(b acl.Binding) bool { return !isDenial(b) && appliesToTopic(b, topic) })
+}
+
+func appliesToTopic(b acl.Binding, topic string) bool {
+	return b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, []string{topic}, nil)
 }
 
 // planACLs decides how this cluster's ACLs follow the source's, as far as concerns accepts them. It

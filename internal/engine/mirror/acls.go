@@ -8,17 +8,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/acl"
-	"barnabas/internal/mirrors"
 )
 
-// sourceACLs is a complete list, which may be empty, or else unknown.
+// sourceACLs is a complete list, which may be empty, unless it is unknown or refused.
 type sourceACLs struct {
 	all     []acl.Binding
 	unknown bool // the request has failed, and the next may succeed
+	refused bool // the account may not list them, which lasts until an operator acts
+}
+
+// followingACLs returns the topics whose ACLs follow the source's. That includes those in a drill, which
+// have the source's records.
+func (p *pass) followingACLs() []*topicCopy {
+	return filter(p.topics, func(t *topicCopy) bool { return t.err == nil && t.isUnpromoted() })
 }
 
 // readACLs returns the source's ACLs, or nil if the mirror does not copy ACLs. It also returns nil, and
-// notes a failure, if the source refuses to list them or this cluster has no authorizer.
+// notes a failure, if either cluster has no authorizer.
 func (p *pass) readACLs() *sourceACLs {
 	if !p.mirror.ACLs {
 		return nil
@@ -30,13 +36,16 @@ func (p *pass) readACLs() *sourceACLs {
 	all, err := p.source.ACLs()
 	if err != nil {
 		p.fail("", RequestError("cannot read the source's ACLs", "Describe on Cluster", err))
-		// A refusal lasts until an operator acts. New topics must not go without a copy for that long.
-		if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.SecurityDisabled) {
-			return nil
-		}
-		return &sourceACLs{unknown: true}
 	}
-	return &sourceACLs{all: all}
+	switch {
+	case err == nil:
+		return &sourceACLs{all: all}
+	case errors.Is(err, kerr.SecurityDisabled):
+		return nil // the source denies nothing
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return &sourceACLs{refused: true}
+	}
+	return &sourceACLs{unknown: true}
 }
 
 // syncACLs carries out planACLs: it creates the source's ACLs here, and deletes those that it has created
@@ -50,7 +59,12 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 		return p.postpone(candidates, func(string) bool { return true })
 	}
 	here := p.Cluster.ACLs()
-	following := namesOf(p.inState(mirrors.Following))
+	if source.refused {
+		// That can last long, so a topic that no client could use here gets its copy meanwhile.
+		acls := here.List()
+		return p.postpone(candidates, func(topic string) bool { return p.cfg.AllowUnlisted || allowsAnyone(acls, topic) })
+	}
+	following := namesOf(p.followingACLs())
 	withCandidates := slices.Concat(following, namesOf(candidates))
 	slices.Sort(withCandidates)
 	concerns := func(b acl.Binding) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/acl"
+	"barnabas/internal/engine/mirror"
 	"barnabas/internal/mirrors"
 )
 
@@ -120,14 +121,35 @@ func TestANewTopicWaitsAfterAFailureToCopyItsDenials(t *testing.T) {
 	}
 }
 
-func TestANewTopicIsCopiedWhileTheSourceRefusesToListACLs(t *testing.T) {
-	for _, refusal := range []error{kerr.ClusterAuthorizationFailed, kerr.SecurityDisabled} {
-		c := copyingACLs(t, allowAll)
+func TestWhileTheSourceRefusesToListACLsOnlyAnAccessibleTopicWaits(t *testing.T) {
+	denyAll := topicACL(kmsg.ACLPermissionTypeDeny, "User:app", "*")
+	for name, test := range map[string]struct {
+		acls          []acl.Binding
+		allowUnlisted bool
+		refusal       error
+		copied        bool
+	}{
+		"a wildcard would allow it":    {acls: []acl.Binding{allowAll}, refusal: kerr.ClusterAuthorizationFailed},
+		"unlisted topics are allowed":  {allowUnlisted: true, refusal: kerr.ClusterAuthorizationFailed},
+		"nothing allows it":            {acls: []acl.Binding{allowOther, denyAll}, refusal: kerr.ClusterAuthorizationFailed, copied: true},
+		"the source has no authorizer": {acls: []acl.Binding{allowAll}, refusal: kerr.SecurityDisabled, copied: true},
+	} {
+		c := copyingACLs(t, test.acls...)
+		c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.AllowUnlisted = test.allowUnlisted })
 		c.source.add("users")
-		c.source.aclsErr = refusal
-		assert.Contains(t, fmt.Sprint(c.sync().Errors), "cannot read the source's ACLs")
-		assert.NotNil(t, c.topic("users"))
+		c.source.aclsErr = test.refusal
+		assert.Contains(t, fmt.Sprint(c.sync().Errors), "cannot read the source's ACLs", name)
+		assert.Equal(t, test.copied, c.topic("users") != nil, name)
 	}
+}
+
+func TestTheACLsOfATopicFollowTheSourceDuringADrill(t *testing.T) {
+	c := copyingACLs(t, allowAll, allowOther)
+	c.must(startDrill)
+	require.True(t, c.topic("orders").InDrill())
+	c.source.acls = []acl.Binding{allowAll, denyOrders}
+	assert.Empty(t, c.sync().Errors)
+	assert.Equal(t, []acl.Binding{allowAll, denyOrders}, c.acls.all)
 }
 
 func TestTheDenialsOfSeveralNewTopicsAreCopied(t *testing.T) {

@@ -301,7 +301,7 @@ func (c *Coordinator) Sync() time.Duration {
 		p.collectReports(ended)
 		p.fail("", p.finishDrills(ended, waitReasons{}))
 	}
-	finished := p.mirror.Finished && len(p.inState(mirrors.Following)) == 0
+	finished := p.mirror.Finished && len(p.followingACLs()) == 0
 	if p.mirror.Paused || finished {
 		c.lastSync = nil
 	} else {
@@ -453,7 +453,7 @@ func (p *pass) readSource(final bool) (sourceState, error) {
 			p.fail("", fmt.Errorf("cannot read the source's group offsets: %w", err))
 		}
 	}
-	if len(following) > 0 || len(candidates) > 0 {
+	if len(p.followingACLs()) > 0 || len(candidates) > 0 {
 		found.acls = p.readACLs()
 	}
 	if err := p.connect(false); err != nil {
