@@ -289,7 +289,9 @@ func (m *mirroring) noteLeader(l *partition.MirroredLeader) {
 	}
 	for _, e := range cache.entries {
 		removed := e.offset >= before.local && (e.offset >= log.EndOffset() || e.offset < log.StartOffset())
-		if removed && !e.control && !m.pair.mayBeCompacted(writtenRecord{in.tp, e}) {
+		// A drill's log may end where an earlier realignment's did, and its records are not kept.
+		ofDrill := l.Topic.Discarded.Has(e.epoch)
+		if removed && !e.control && !ofDrill && !m.pair.mayBeCompacted(writtenRecord{in.tp, e}) {
 			m.pair.done[setAside] = true
 			m.check(bytes.Contains(kept, []byte(e.value)), "I29: node %d gives up %s offset %d, and it is in no quarantine", m.b.n.id, in.tp, e.offset)
 		}
