@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"os"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -394,4 +395,42 @@ func TestAnUndeletePutsNoOtherStartOffsetInDoubt(t *testing.T) {
 	require.Empty(t, l.damage.List().Ranges)
 	require.Equal(t, l.Epochs()[0].Start, l.StartOffset())
 	require.Zero(t, l.env.damage.Rebuilt.Load())
+}
+
+// fileWithHook calls a function during each read.
+type fileWithHook struct {
+	vfs.File
+	duringRead func()
+}
+
+func (f fileWithHook) ReadAt(p []byte, off int64) (int, error) {
+	f.duringRead()
+	return f.File.ReadAt(p, off)
+}
+
+func TestABatchWithAWrongEpochIsNotServedWhenItIsListedDuringTheRead(t *testing.T) {
+	disk := vfs.NewCrashFS()
+	l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
+	var size int64
+	for batch := range int32(6) {
+		info, err := l.AppendAsLeader(batchSpec{ts: 1, count: 1}.build(t), batch/3, AppendOptions{RequireV2: true})
+		require.NoError(t, err)
+		size = int64(info.Bytes)
+	}
+	f, err := disk.OpenFile(l.segmentPath(0, fileformat.LogSuffix), os.O_RDWR, 0)
+	require.NoError(t, err)
+	defer f.Close()
+	_, err = f.WriteAt([]byte{1}, 2*size+15) // the last batch of epoch 0
+	require.NoError(t, err)
+
+	scrub := sync.OnceFunc(func() {
+		_, _, err := l.Scrub(0, nil, nil)
+		require.NoError(t, err)
+	})
+	read := l.readOf(l.segmentList(), 0, fileWithHook{f, scrub}, 0, l.EndPosition())
+	good, _, err := read.check(0, 4*size)
+	require.NoError(t, err)
+	_, listed := l.FirstListed()
+	require.True(t, listed)
+	require.Equal(t, 2*size, good)
 }

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"io"
 	"sync"
 
@@ -43,6 +44,10 @@ type segmentRead struct {
 	from        int64 // the requested offset
 	size, bound int64 // the segment's size in bytes, and its exclusive end offset
 
+	// damage is the list at the start of the read. A check passes what this list knows, and so must not
+	// see a later one than that by which the read refuses listed batches.
+	damage *damagelist.List
+
 	entries   []byte // offset index entries, from the current batch on
 	indexRead bool
 }
@@ -50,7 +55,9 @@ type segmentRead struct {
 // readOf returns a read of the i'th segment, which is open as f, for a reader that sees the log up to
 // end. It has the same bounds as a scan for damage, which must confirm whatever a read reports.
 func (l *Log) readOf(list []*segment.Segment, i int, f vfs.File, from int64, end Position) segmentRead {
-	return segmentRead{l: l, s: list[i], f: f, from: from, size: l.readableSize(list[i], end), bound: boundOfSegment(list, i, end)}
+	return segmentRead{
+		l: l, s: list[i], f: f, from: from, size: l.readableSize(list[i], end), bound: boundOfSegment(list, i, end), damage: l.damage.List(),
+	}
 }
 
 // check returns how many of the n bytes at pos may be sent: those before the first batch that is
@@ -63,7 +70,7 @@ func (r *segmentRead) check(pos, n int64) (good, whole int64, _ error) {
 	}
 	defer func() { sc.F = nil; checkScanners.Put(sc) }()
 	c := r.s.ValidatingScanner(sc, r.bound)
-	damage, previous := r.l.damage.List(), fileformat.Entry{}
+	var previous fileformat.Entry
 	for next := r.from; ; {
 		at := sc.Pos
 		if at == pos+n {
@@ -88,7 +95,7 @@ func (r *segmentRead) check(pos, n int64) (good, whole int64, _ error) {
 		if err == nil {
 			err = r.checkAgainstIndex(c, e, at, low, pos+n)
 		}
-		if listed := damage.First(next, e.Last+1); err == nil && listed != nil {
+		if listed := r.firstListed(next, e.Last+1); err == nil && listed != nil {
 			err = listed.Err()
 		}
 		if err != nil && at == pos {
@@ -100,6 +107,11 @@ func (r *segmentRead) check(pos, n int64) (good, whole int64, _ error) {
 		}
 		next, previous = e.Last+1, e
 	}
+}
+
+// firstListed returns the first damage in [from, to) that is listed now, or was at the start of the read.
+func (r *segmentRead) firstListed(from, to int64) *damagelist.Range {
+	return cmp.Or(r.damage.First(from, to), r.l.damage.List().First(from, to))
 }
 
 // checkFirst checks that the read starts with the right batch. It does if the batch contains the
@@ -144,7 +156,7 @@ func (r *segmentRead) checkBefore(upTo int64) (int64, error) {
 // checkEpoch compares a batch with the leader epochs.
 func (r *segmentRead) checkEpoch(c *segment.CheckedScan, e fileformat.Entry, pos int64, previous fileformat.Entry) error {
 	h := r.l.history()
-	if !h.Contradicts(e) || r.l.damage.List().Knows(e.Base, e.Last+1) {
+	if !h.Contradicts(e) || r.damage.Knows(e.Base, e.Last+1) {
 		return nil
 	}
 	// Kafka serves a log whose checkpoint is wrong, so reads do not wait for the rebuild of an imported one.
@@ -166,7 +178,7 @@ func (r *segmentRead) checkTail(limit int64, closed bool) error {
 	if err != nil && err != io.EOF {
 		return err
 	}
-	if listed := r.l.damage.List().First(r.from, r.bound); listed != nil && limit == r.size {
+	if listed := r.firstListed(r.from, r.bound); listed != nil && limit == r.size {
 		return listed.Err()
 	}
 	if closed && limit == r.size && !r.l.inspector.gapExplained(r.s, end, r.bound) {
@@ -197,7 +209,7 @@ func (r *segmentRead) checkAgainstIndex(c *segment.CheckedScan, e fileformat.Ent
 		if at > pos {
 			break
 		}
-		if at == pos && inspect.MayHaveWrongBaseOffset(e, offset, bounds) && !r.l.damage.List().Knows(e.Base, e.Last+1) {
+		if at == pos && inspect.MayHaveWrongBaseOffset(e, offset, bounds) && !r.damage.Knows(e.Base, e.Last+1) {
 			return fileformat.CorruptAt(c.Name, pos, "the batch ends with offset %d, by the index with %d", e.Last, offset)
 		}
 	}
@@ -260,7 +272,7 @@ func (r *segmentRead) sendable(first batchStart, n int64) (int64, error) {
 		return n, nil
 	}
 	checked := pagecache.Of(r.f)
-	if !skips && r.l.damage.List().First(r.from, r.bound) == nil {
+	if !skips && r.firstListed(r.from, r.bound) == nil {
 		// A check leaves out a partial last batch. Send a little less, and not check it all again.
 		if good := checked.Length(first.pos, min(n, max(first.size, n-n/8)), n); good > 0 {
 			return good, nil

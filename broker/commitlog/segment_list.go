@@ -144,7 +144,7 @@ func (l *Log) checkedEnd(s *segment.Segment, bound int64) (int64, error) {
 		return 0, err
 	}
 	defer s.File.Release()
-	r := segmentRead{l: l, s: s, f: f, from: bound - 1, size: s.Size.Load(), bound: bound}
+	r := segmentRead{l: l, s: s, f: f, from: bound - 1, size: s.Size.Load(), bound: bound, damage: l.damage.List()}
 	return r.checkBefore(r.size)
 }
 
