@@ -166,14 +166,26 @@ func TestALossAlertsUntilItIsCleared(t *testing.T) {
 			return strings.Contains(string(text), "orders 0 110")
 		})
 	}
+	zk := connectZooKeeper(t, m.ZooKeeper)
+	awaitState := func(part string) {
+		cluster.Eventually(t, patience, func() bool {
+			state, err := zk.One(requestContext(t), zkstate.Get("/brokers/topics/orders/partitions/0/state"))
+			return err == nil && strings.Contains(string(state.Data), part)
+		})
+	}
+	// The last ISR member must return first. After an unclean election the loss would only be possible.
 	leader.Pause(t)
 	follower.Kill(t)
+	awaitState(`"isr":[2]`)
 	leader.Kill(t)
+	awaitState(`"leader":-1`)
 	for _, b := range []*cluster.Broker{leader, follower} {
 		b.ExpectDamage()
 		require.NoError(t, os.Truncate(filepath.Join(b.Dir, "orders-0", "00000000000000000000.log"), 0))
-		b.Start(t)
 	}
+	leader.Start(t)
+	awaitState(`"leader":2`)
+	follower.Start(t)
 	m.awaitFiring("BarnabasDataLoss")
 
 	m.zooKeeper.Stop()
