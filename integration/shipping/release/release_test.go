@@ -135,7 +135,7 @@ func checkManual(s shell, dir string) {
 func checkServerScripts(s shell, version string) {
 	port := lane.Ports(s, 2)
 	s.Cleanup(func() { _ = s.command("kill -9 $(cat logs/*.pid)").Run() })
-	s.run(fmt.Sprintf(`sed -i "s|=/var/tmp/barnabas|=$PWD/data|; s|2181|%d|" config/*.properties
+	s.run(fmt.Sprintf(`sed -i "s|=/var/tmp/barnabas|=$PWD/data|; s|\b2181\b|%d|" config/*.properties
 		bin/zookeeper-server-start.sh -daemon config/zookeeper.properties`, port+1))
 	arguments := fmt.Sprintf(" config/server.properties --override listeners=PLAINTEXT://127.0.0.1:%d", port)
 	server := fmt.Sprintf(" --bootstrap-server 127.0.0.1:%d --topic kept ", port)
@@ -162,7 +162,7 @@ func checkUpgrade(s shell, upgrade, version string) {
 	lane.Program(s, "setpriv")
 	port := lane.Ports(s, 2)
 	require.Equal(s, "root:barnabas 640\nbarnabas:barnabas 750", s.run("stat -c '%U:%G %a' /etc/barnabas/server.properties /var/lib/barnabas"))
-	s.run(fmt.Sprintf(`sed -i 's|//:9092|//127.0.0.1:%d|; s|2181|%d|; $a # edited' /etc/barnabas/*.properties`, port, port+1))
+	s.run(fmt.Sprintf(`sed -i 's|//:9092|//127.0.0.1:%d|; s|\b2181\b|%d|; $a # edited' /etc/barnabas/*.properties`, port, port+1))
 	startUnit := func(name string) func() {
 		unit := " /usr/lib/systemd/system/" + name + ".service"
 		value := func(key string) string { return s.run("sed -n 's/^" + key + "=//p'" + unit) }
