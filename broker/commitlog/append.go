@@ -366,6 +366,7 @@ func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config,
 			return l.parent.Fail(err)
 		}
 	}
+	l.publishProducerUsageLocked()
 	if ch.AffectsTransactions() {
 		l.updateUnstableLocked()
 	}

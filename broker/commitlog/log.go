@@ -61,6 +61,7 @@ type Log struct {
 	epochs        atomic.Pointer[leaderepoch.List] // replaced under mu
 	txnCheck      txnCheck
 	recent        atomic.Pointer[recentAppends]
+	producerUsage producerUsage
 
 	// The parts of a log with jobs of their own.
 	ledger     ledger.Ledger

@@ -145,6 +145,7 @@ func (l *Log) LastStablePosition() Position {
 // watermark.
 func (l *Log) updateUnstableLocked() {
 	defer l.queueForAllTasks()
+	l.publishProducerUsageLocked() // all code that replaces the producer state ends here
 	p := &l.mu.producers
 	p.Committed(l.HighWatermark())
 	l.hasUnreplicatedTxns.Store(len(p.Unreplicated) > 0)

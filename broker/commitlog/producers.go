@@ -41,13 +41,29 @@ func (l *Log) ProducerStates() []ProducerState {
 	defer l.mu.Unlock()
 	var list []ProducerState
 	for _, p := range l.mu.producers.Sorted() {
-		last, _ := p.Last()
-		list = append(list, ProducerState{
-			ProducerID: p.ID, Epoch: p.Epoch, LastSequence: last.LastSeq, LastTimestamp: p.LastTimestamp,
-			CoordinatorEpoch: p.CoordinatorEpoch, TxnStartOffset: p.TxnStart,
-		})
+		list = append(list, describeProducer(p))
 	}
 	return list
+}
+
+// OpenTransactions lists the producers that have an open transaction, ordered by id. Unlike
+// ProducerStates, its cost does not depend on the number of idle producers.
+func (l *Log) OpenTransactions() []ProducerState {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var list []ProducerState
+	for _, p := range l.mu.producers.InTransaction() {
+		list = append(list, describeProducer(&p))
+	}
+	return list
+}
+
+func describeProducer(p *producerstate.Producer) ProducerState {
+	last, _ := p.Last()
+	return ProducerState{
+		ProducerID: p.ID, Epoch: p.Epoch, LastSequence: last.LastSeq, LastTimestamp: p.LastTimestamp,
+		CoordinatorEpoch: p.CoordinatorEpoch, TxnStartOffset: p.TxnStart,
+	}
 }
 
 // VerifyTransaction returns the guard that the first append of a producer's transaction has to pass
@@ -64,6 +80,7 @@ func (l *Log) VerifyTransaction(producerID int64, sequence int32, epoch int16) *
 func (l *Log) expireProducers(nowMs int64) (dueMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	defer l.publishProducerUsageLocked()
 	return l.mu.producers.Expire(nowMs, l.env.expirationMs.Load())
 }
 

@@ -107,6 +107,9 @@ var (
 	LateTransactions = gauge("kafka_server_replicamanager_partitionswithlatetransactionscount",
 		"Partitions led by this broker with an open transaction that has not been written to for transaction.max.timeout.ms plus five minutes.").
 		intGauge("kafka.server:type=ReplicaManager,name=PartitionsWithLateTransactionsCount")
+	ProducerIDCount = gauge("kafka_server_replicamanager_produceridcount",
+		"Producer ids that the online replicas on this broker remember. An id counts once for each partition to which it has written.").
+		intGauge("kafka.server:type=ReplicaManager,name=ProducerIdCount")
 	FailedPartitions = gauge("kafka_server_replicafetchermanager_failedpartitionscount",
 		"Partitions that stopped replicating after an error, until the next LeaderAndIsr request.").
 		intGauge("kafka.server:type=ReplicaFetcherManager,name=FailedPartitionsCount")

@@ -28,6 +28,7 @@ func (c *Collector) measureReplicas(s *metrics.Scrape) {
 	s.Set(&metrics.UnderMinISR, float64(n.UnderMinISR))
 	s.Set(&metrics.AtMinISR, float64(n.AtMin))
 	s.Set(&metrics.Reassigning, float64(n.Reassigning))
+	s.Set(&metrics.ProducerIDCount, float64(c.src.Logs.ProducerIDs().Count))
 	s.Set(&metrics.ISRShrinks, float64(n.ISRShrunk))
 	s.Set(&metrics.ISRExpands, float64(n.ISRExpanded))
 	s.Set(&metrics.FailedISRUpdates, float64(n.ISRFailed))
@@ -104,8 +105,8 @@ func hasLateTransaction(p *partition.Partition, before time.Time) bool {
 	if log == nil || log.LastStableOffset() >= log.HighWatermark() || !p.Status().IsLeader {
 		return false
 	}
-	return slices.ContainsFunc(log.ProducerStates(), func(producer commitlog.ProducerState) bool {
-		return producer.TxnStartOffset >= 0 && producer.LastTimestamp > 0 && producer.LastTimestamp < before.UnixMilli()
+	return slices.ContainsFunc(log.OpenTransactions(), func(producer commitlog.ProducerState) bool {
+		return producer.LastTimestamp > 0 && producer.LastTimestamp < before.UnixMilli()
 	})
 }
 

@@ -12,6 +12,7 @@
 package producerstate
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -213,6 +214,27 @@ func (s *State) Expire(nowMs, expirationMs int64) (nextMs int64) {
 		}
 	}
 	return nextMs
+}
+
+// Len returns the number of producers.
+func (s *State) Len() int { return len(s.ByID) }
+
+// Bytes estimates the memory that the producers take.
+func (s *State) Bytes() int64 {
+	const measuredPerProducer = 200
+	return int64(len(s.ByID)) * measuredPerProducer
+}
+
+// InTransaction lists the producers that have an open transaction, by id.
+func (s *State) InTransaction() []Producer {
+	var list []Producer
+	for _, t := range s.open {
+		if p := s.ByID[t.producerID]; p != nil && p.TxnStart == t.first.Offset {
+			list = append(list, *p)
+		}
+	}
+	slices.SortFunc(list, func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
+	return list
 }
 
 // Sorted lists the producers by id.
