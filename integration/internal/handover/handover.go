@@ -30,6 +30,8 @@ type Case struct {
 	Protocol string // inter.broker.protocol.version
 	Marker   string // the file that it deletes when it loads a log; empty if it maintains the list
 	Killed   bool
+	// ResumePoints is whether the other broker writes recovery points inside its active segment.
+	ResumePoints bool
 	// SkipPlainRetention saves the 30 s before an old Kafka's first retention check. Its cleaner
 	// still applies retention to compacted topics.
 	SkipPlainRetention bool

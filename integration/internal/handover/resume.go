@@ -39,7 +39,7 @@ func RunAfterKill(t *testing.T, c Case) {
 		s.write(open, []string{resumedTopic}, "open", value)
 		s.writeRound([]string{resumedTopic})
 		s.writeBulk()
-		if round != 1 { // the other broker makes none
+		if round != 1 || c.ResumePoints { // round 1 is the other broker's
 			s.awaitResumePoint()
 		}
 		s.writeRound([]string{resumedTopic})

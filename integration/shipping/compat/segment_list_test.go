@@ -43,9 +43,13 @@ func TestNoFalseAlarmAfterAReleaseHasChangedTheSegments(t *testing.T) {
 
 func TestAReleaseOpensALogWithAResumePoint(t *testing.T) {
 	t.Parallel()
-	old := releases[indexOf("1.2.0")] // it keeps the ledger, and knows no resume points
-	require.NoError(t, old.Build())
-	handover.RunAfterKill(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9"})
+	// Release 1.2.0 keeps the ledger, and knows no resume points. Later releases make their own.
+	for _, old := range newestAndOne(t, releases[indexOf("1.2.0"):], 1) {
+		t.Run(old.name, func(t *testing.T) {
+			require.NoError(t, old.Build())
+			handover.RunAfterKill(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9", ResumePoints: !old.isBefore("1.3.0")})
+		})
+	}
 }
 
 // segmentListV1 is a file "segments" of format version 1, which every later release must read. A
