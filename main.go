@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"barnabas/internal/app/cli"
+	"barnabas/internal/app/container"
 	release "barnabas/internal/base/version"
 )
 
@@ -13,5 +14,6 @@ import (
 var version = release.Number
 
 func main() {
+	container.UseFormerHome()
 	os.Exit(cli.Run(version, os.Args))
 }
