@@ -4,20 +4,19 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"barnabas/internal/base/hintfile"
 	"barnabas/zkstate"
 )
 
-// DrainedFile is the file in each log directory that lists the cluster's drained brokers, one on a line.
+// DrainedFile is the file in each log directory that lists the cluster's drained brokers.
 // Every broker has it, since a drained one is often gone when ZooKeeper is lost.
 const DrainedFile = "barnabas-drained-brokers"
 
 // Mark returns the path and the data of a broker's drained mark.
 func Mark(broker int32, sinceMs int64) (at string, data []byte) {
-	return path(DrainedRoot, broker), encode(drainedZnode{Version: 1, Since: sinceMs})
+	return path(DrainedRoot, broker), encode(drainedZnode{Version: znodeVersion, Since: sinceMs})
 }
 
 // KeepDrainedFile updates DrainedFile until ctx ends. failed gets the errors of the log directories.
@@ -30,7 +29,7 @@ func (s Store) KeepDrainedFile(ctx context.Context, events <-chan zkstate.Event,
 		case err != nil:
 			retry = time.After(time.Second)
 		default:
-			err = hintfile.Save(dirs, DrainedFile, strings.Join(marks, "\n")+"\n")
+			err = hintfile.Save(dirs, DrainedFile, marks)
 			if err != nil {
 				failed(err)
 			}

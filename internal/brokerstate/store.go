@@ -23,6 +23,9 @@ const (
 	DrainedRoot = "/cluster/barnabas_drained"
 )
 
+// znodeVersion is the version of both znodes. The fields of another version are unknown.
+const znodeVersion = 1
+
 type rackZnode struct {
 	Version int     `json:"version"`
 	Rack    *string `json:"rack"`
@@ -40,13 +43,29 @@ func encode(znode any) []byte {
 	return data
 }
 
-// decodeRack returns nil for a missing or malformed znode.
+// decodeRack returns nil for a znode that is missing, malformed or of another version.
 func decodeRack(data []byte) *string {
 	var n rackZnode
-	if json.Unmarshal(data, &n) != nil {
+	if json.Unmarshal(data, &n) != nil || n.Version != znodeVersion {
 		return nil
 	}
 	return n.Rack
+}
+
+// decodeSince returns when a broker was drained, or 0 for a znode that is malformed or of another
+// version. Such a znode is still a mark.
+func decodeSince(data []byte) int64 {
+	var n drainedZnode
+	if json.Unmarshal(data, &n) != nil || n.Version != znodeVersion {
+		return 0
+	}
+	return n.Since
+}
+
+// isOfLaterRelease reports whether a znode has a version that this release does not know.
+func isOfLaterRelease(data []byte) bool {
+	var n struct{ Version int }
+	return json.Unmarshal(data, &n) == nil && n.Version > znodeVersion
 }
 
 func rackOf(b zkstate.Broker) string {
@@ -136,12 +155,13 @@ func (s Store) storeRacks(ctx context.Context) error {
 	}
 	for _, b := range live {
 		rack := rackOf(b)
-		data := encode(rackZnode{Version: 1, Rack: &rack})
+		data := encode(rackZnode{Version: znodeVersion, Rack: &rack})
 		old, exists := stored[b.ID]
 		oldRack := decodeRack(old.Data)
 		switch {
 		case !exists:
 			err = s.ZK.CreateRecursive(ctx, path(RacksRoot, b.ID), data)
+		case isOfLaterRelease(old.Data): // overwriting it would drop fields that this release does not know
 		case oldRack == nil || *oldRack != rack:
 			_, err = s.ZK.One(ctx, zkstate.Set(path(RacksRoot, b.ID), data, old.Stat.Version))
 		}
@@ -174,9 +194,7 @@ func (s Store) List(ctx context.Context) ([]extension.KnownBroker, error) {
 		known[b.ID] = extension.KnownBroker{ID: b.ID, Rack: new(rackOf(b))}
 	}
 	for id, r := range marks {
-		var mark drainedZnode
-		_ = json.Unmarshal(r.Data, &mark) // the znode is the mark, whatever its data
-		known[id] = extension.KnownBroker{ID: id, Rack: known[id].Rack, Drained: true, DrainedSince: mark.Since}
+		known[id] = extension.KnownBroker{ID: id, Rack: known[id].Rack, Drained: true, DrainedSince: decodeSince(r.Data)}
 	}
 	list := []extension.KnownBroker{}
 	for _, id := range slices.Sorted(maps.Keys(known)) {
@@ -189,7 +207,7 @@ func (s Store) List(ctx context.Context) ([]extension.KnownBroker, error) {
 func (s Store) SetDrained(ctx context.Context, broker int32, drained bool) error {
 	at := path(DrainedRoot, broker)
 	if drained {
-		return s.ZK.CreateRecursive(ctx, at, encode(drainedZnode{Version: 1, Since: time.Now().UnixMilli()}))
+		return s.ZK.CreateRecursive(ctx, at, encode(drainedZnode{Version: znodeVersion, Since: time.Now().UnixMilli()}))
 	}
 	for {
 		_, err := s.ZK.One(ctx, zkstate.Delete(at, zkstate.AnyVersion))

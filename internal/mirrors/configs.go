@@ -52,6 +52,6 @@ func (d Defaults) Has(name, value string) bool {
 	return known && here == value
 }
 
-// CopiesFile is the file in each log directory that lists the cluster's mirrored topics, one on a line.
+// CopiesFile is the file in each log directory that lists the cluster's mirrored topics.
 // Only a recovery reads it, since the logs do not show that they are copies.
 const CopiesFile = "barnabas-mirrored-topics"

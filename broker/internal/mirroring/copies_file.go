@@ -1,8 +1,6 @@
 package mirroring
 
 import (
-	"strings"
-
 	"barnabas/internal/base/hintfile"
 	"barnabas/internal/mirrors"
 )
@@ -11,11 +9,13 @@ import (
 func (s *Service) saveCopies() {
 	s.saving.Lock()
 	defer s.saving.Unlock()
-	var text string
-	if names := s.mirrored.Load(); names != nil && len(*names) > 0 {
-		text = strings.Join(*names, "\n") + "\n"
+	var err error
+	names := s.mirrored.Load()
+	if names == nil || len(*names) == 0 {
+		err = hintfile.Remove(s.cfg.Values.LogDirs(), mirrors.CopiesFile)
+	} else {
+		err = hintfile.Save(s.cfg.Values.LogDirs(), mirrors.CopiesFile, *names)
 	}
-	err := hintfile.Save(s.cfg.Values.LogDirs(), mirrors.CopiesFile, text)
 	if err != nil {
 		s.cfg.Log.WithError(err).Warn("Cannot save the names of the mirrored topics, which 'barnabas recover' reports")
 	}

@@ -23,6 +23,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/vfs"
 	"barnabas/config"
+	"barnabas/internal/base/hintfile"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/brokerstate"
 	"barnabas/internal/mirrors"
@@ -202,18 +203,19 @@ func (f *logFiles) read(dir string) error {
 	if err := errors.Join(errPath, errList, errCleaned, errCommitted); err != nil {
 		return err
 	}
-	copies, err := os.ReadFile(filepath.Join(dir, mirrors.CopiesFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	copies, err := hintfile.Read(dir, mirrors.CopiesFile)
+	if err != nil {
 		return err
 	}
-	for topic := range strings.FieldsSeq(string(copies)) {
+	for _, topic := range copies {
 		f.mirrored[topic] = true
 	}
-	marks, err := os.ReadFile(filepath.Join(dir, brokerstate.DrainedFile))
-	if err == nil {
-		f.drained = append([]int32{}, brokerstate.IDs(strings.Fields(string(marks)))...)
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	marks, err := hintfile.Read(dir, brokerstate.DrainedFile)
+	if err != nil {
 		return err
+	}
+	if marks != nil {
+		f.drained = append([]int32{}, brokerstate.IDs(marks)...)
 	}
 	before := f.logs
 	for _, e := range entries {
