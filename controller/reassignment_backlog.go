@@ -10,6 +10,10 @@ import (
 // done in batches, and the next batch goes to the end of the event queue, so that a broker failure
 // or a request never waits for a whole plan.
 //
+// A reassignment that waits for its batch is listed like a running one. If a cancellation waits
+// behind it, it is never started: some reassignments complete as they start, such as one that only
+// removes replicas.
+//
 // The backlog is lost with the controller. A waiting API request then gets NOT_CONTROLLER, and the
 // next controller finds all other work in ZooKeeper.
 
@@ -55,6 +59,44 @@ type reassignmentRequest struct {
 // holdsRequest reports whether a later batch will respond to the API request with this id.
 func (b *reassignmentBacklog) holdsRequest(id uint64) bool {
 	return slices.ContainsFunc(b.requests, func(r *reassignmentRequest) bool { return r.api != nil && r.api.id == id })
+}
+
+// cancellationOf returns the first API request in the backlog that has yet to cancel the partition's
+// reassignment, or nil. It is called for the oldest request, which it leaves out.
+func (b *reassignmentBacklog) cancellationOf(tp TopicPartition) *alterReassignmentsCall {
+	for _, r := range b.requests[1:] {
+		if r.api != nil && r.api.cancels(tp) {
+			return r.api
+		}
+	}
+	return nil
+}
+
+// waitingAssignments returns the assignments that later batches will start. A waiting cancellation
+// changes nothing here, since it may still be refused.
+func (c *Core) waitingAssignments() map[TopicPartition]assignment {
+	waiting := map[TopicPartition]assignment{}
+	add := func(tp TopicPartition, target []int32) {
+		waiting[tp] = c.cluster.partition(tp).assignment.reassignTo(target)
+	}
+	plan := c.cluster.reassignNode.plan
+	for _, tp := range sortedPartitions(plan) {
+		if c.checkTargetReplicas(tp, plan[tp], false) == nil {
+			add(tp, plan[tp])
+		}
+	}
+	// An API request overrides the znode, and a later request an earlier one.
+	for _, request := range c.cluster.backlog.requests {
+		if request.api == nil {
+			continue
+		}
+		for _, tp := range request.remaining {
+			if !request.api.cancels(tp) && c.checkRequestedTarget(request.api, tp) == nil {
+				add(tp, request.api.wanted[tp])
+			}
+		}
+	}
+	return waiting
 }
 
 // markDue notes a step for those of the partitions that are being reassigned.

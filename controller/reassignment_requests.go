@@ -109,8 +109,17 @@ type alterReassignmentsCall struct {
 	order   []TopicPartition
 	wanted  reassignmentPlan
 	refused map[TopicPartition]*partitionError
+	// withdrawn has the partitions that an earlier API request has not started, because this request
+	// cancels them.
+	withdrawn map[TopicPartition]bool
 	// urgentAt is when the request's batches stop waiting for the brokers.
 	urgentAt time.Time
+}
+
+// cancels reports whether the request cancels the partition's reassignment.
+func (call *alterReassignmentsCall) cancels(tp TopicPartition) bool {
+	target, named := call.wanted[tp]
+	return named && target == nil
 }
 
 // usualRequestTimeout is the default request.timeout.ms of Java's admin client.
@@ -131,7 +140,7 @@ func patienceOf(req *kmsg.AlterPartitionAssignmentsRequest) time.Duration {
 func (c *Core) alterReassignments(id uint64, req *kmsg.AlterPartitionAssignmentsRequest) error {
 	order, wanted := wantedAssignments(req)
 	call := &alterReassignmentsCall{id: id, req: req, order: order, wanted: wanted, refused: map[TopicPartition]*partitionError{},
-		urgentAt: c.now.Add(patienceOf(req))}
+		withdrawn: map[TopicPartition]bool{}, urgentAt: c.now.Add(patienceOf(req))}
 	return c.queueReassignmentRequest(&reassignmentRequest{remaining: order, api: call})
 }
 
@@ -141,18 +150,24 @@ func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []TopicPartition) 
 	var b reassignmentBatch
 	overridden := map[TopicPartition]bool{}
 	for _, tp := range tps {
-		target, refused := c.requestedTarget(call, tp)
-		if refused != nil {
+		if refused := c.checkRequest(call, tp); refused != nil {
 			call.refused[tp] = refused
 			continue
 		}
 		overridden[tp] = true
-		if c.cluster.queuedForDeletion(tp.Topic) {
+		p, cancellation := c.cluster.partition(tp), c.cluster.backlog.cancellationOf(tp)
+		switch {
+		case c.cluster.queuedForDeletion(tp.Topic):
 			call.refused[tp] = noPartition
-			continue
+		case call.cancels(tp) && p.assignment.reassigning():
+			b = append(b, newReassignment(tp, p, p.assignment.reassignTo(p.assignment.origin())))
+		case call.cancels(tp):
+			// The reassignment has not started, so at most its entry in the znode is left.
+		case cancellation != nil:
+			cancellation.withdrawn[tp] = true
+		default:
+			b = append(b, newReassignment(tp, p, p.assignment.reassignTo(call.wanted[tp])))
 		}
-		p := c.cluster.partition(tp)
-		b = append(b, newReassignment(tp, p, p.assignment.reassignTo(target)))
 	}
 	// An API request overrides an earlier request in /admin/reassign_partitions, so remove these
 	// partitions from that znode.
@@ -168,24 +183,30 @@ func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []TopicPartition) 
 	return nil
 }
 
-// requestedTarget returns the replicas that a request wants for a partition, or why it cannot have
-// them.
-func (c *Core) requestedTarget(call *alterReassignmentsCall, tp TopicPartition) ([]int32, *partitionError) {
-	p, target := c.cluster.partition(tp), call.wanted[tp]
-	if target == nil {
-		if p == nil || !p.assignment.reassigning() {
-			return nil, partitionErrorOf(kerr.NoReassignmentInProgress)
-		}
-		return p.assignment.origin(), nil
+// checkRequest returns the reason why a request cannot have what it wants for a partition, or nil.
+func (c *Core) checkRequest(call *alterReassignmentsCall, tp TopicPartition) *partitionError {
+	if !call.cancels(tp) {
+		return c.checkRequestedTarget(call, tp)
 	}
+	p := c.cluster.partition(tp)
+	_, inZnode := c.cluster.reassignNode.plan[tp]
+	if p != nil && (p.assignment.reassigning() || inZnode || call.withdrawn[tp]) {
+		return nil
+	}
+	return partitionErrorOf(kerr.NoReassignmentInProgress)
+}
+
+// checkRequestedTarget is checkRequest for a partition that the request gives target replicas.
+func (c *Core) checkRequestedTarget(call *alterReassignmentsCall, tp TopicPartition) *partitionError {
+	target := call.wanted[tp]
 	if refused := c.checkTargetReplicas(tp, target, true); refused != nil {
-		return nil, refused
+		return refused
 	}
 	factorIsFixed := call.req.Version >= 1 && !call.req.AllowReplicationFactorChange
-	if factor := len(p.assignment.target()); factorIsFixed && factor != len(target) {
-		return nil, &partitionError{kerr.InvalidReplicationFactor.Code, fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(target))}
+	if factor := len(c.cluster.partition(tp).assignment.target()); factorIsFixed && factor != len(target) {
+		return &partitionError{kerr.InvalidReplicationFactor.Code, fmt.Sprintf("The replication factor is changed from %d to %d", factor, len(target))}
 	}
-	return target, nil
+	return nil
 }
 
 // endAlterReassignments responds to a request after its last batch, or after one that ended with an
@@ -220,11 +241,20 @@ func (call *alterReassignmentsCall) response() kmsg.Response {
 }
 
 // listReassignments handles ListPartitionReassignments (api 46), for the named partitions or for
-// all.
+// all. It includes the reassignments that wait for a later batch. One of those has neither adding nor
+// removing replicas if it only changes their order.
 func (c *Core) listReassignments(id uint64, req *kmsg.ListPartitionReassignmentsRequest) {
 	resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+	waiting := c.waitingAssignments()
 	list := func(tp TopicPartition, p *partition) {
-		if p == nil || !p.assignment.reassigning() {
+		if p == nil {
+			return
+		}
+		a, waits := waiting[tp]
+		if !waits {
+			a = p.assignment
+		}
+		if !a.reassigning() && a.equal(p.assignment) {
 			return
 		}
 		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != tp.Topic {
@@ -232,7 +262,7 @@ func (c *Core) listReassignments(id uint64, req *kmsg.ListPartitionReassignments
 		}
 		t := &resp.Topics[len(resp.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
-			Partition: tp.Partition, Replicas: p.assignment.replicas, AddingReplicas: p.assignment.adding, RemovingReplicas: p.assignment.removing,
+			Partition: tp.Partition, Replicas: a.replicas, AddingReplicas: a.adding, RemovingReplicas: a.removing,
 		})
 	}
 	if req.Topics == nil {

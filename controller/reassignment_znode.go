@@ -13,8 +13,8 @@ import (
 // This file handles the reassignments in /admin/reassign_partitions, which kafka-reassign-partitions
 // writes with --zookeeper. An entry stays there until it is complete or rejected.
 
-// reassignNode is the content of the znode at the last read. Each batch reads the znode again, and
-// decodes it only if it has changed.
+// reassignNode is the content of the znode at the controller's last read or write. Each batch reads
+// the znode again, and decodes it only if it has changed.
 type reassignNode struct {
 	data []byte
 	plan reassignmentPlan
@@ -72,6 +72,9 @@ func (c *Core) startFromNode(tps []TopicPartition) error {
 		if refused := c.checkTargetReplicas(tp, target, false); refused != nil {
 			reject(tp, refused)
 			continue
+		}
+		if c.cluster.backlog.cancellationOf(tp) != nil {
+			continue // the cancellation removes the entry
 		}
 		p := c.cluster.partition(tp)
 		b = append(b, newReassignment(tp, p, p.assignment.reassignTo(target)))
@@ -160,9 +163,11 @@ func (c *Core) removeFromReassignNode(remove func(TopicPartition, []int32) bool)
 			return err
 		}
 		var kept []zkstate.Reassignment
+		left := reassignmentPlan{}
 		for _, tp := range sortedPartitions(wanted) {
 			if !remove(tp, wanted[tp]) {
 				kept = append(kept, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition(tp), Replicas: wanted[tp]})
+				left[tp] = wanted[tp]
 			}
 		}
 		op := zkstate.Delete(path, stat.Version)
@@ -180,7 +185,10 @@ func (c *Core) removeFromReassignNode(remove func(TopicPartition, []int32) bool)
 			continue
 		case results[0].Err != nil:
 			c.logf(LogError, "Cannot update %s: %v", path, results[0].Err)
-		case len(kept) == 0:
+			return nil
+		}
+		c.cluster.reassignNode = reassignNode{data: op.Data, plan: left}
+		if len(kept) == 0 {
 			// A tool may already have written the next reassignment, so read the znode again and
 			// set a watch.
 			c.enqueue(look{path})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/admin/plan"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/extension/elr"
 )
@@ -56,7 +57,16 @@ func (s Setting) String() string { return s.Name + "=" + s.Value }
 func (p Partition) Unavailable() bool { return p.Leader < 0 || !p.LeaderAlive }
 
 // UnderReplicated reports whether a replica is out of the ISR, not counting those being added.
-func (p Partition) UnderReplicated() bool { return len(p.ISR) < len(p.Replicas)-len(p.Adding) }
+func (p Partition) UnderReplicated() bool { return len(p.ISR) < p.replicationFactor() }
+
+// replicationFactor counts the replicas that no reassignment adds. Replicas lacks the added ones while
+// the reassignment waits for a later batch of the controller.
+func (p Partition) replicationFactor() int {
+	if len(p.Adding) == 0 {
+		return len(p.Replicas)
+	}
+	return len(plan.Without(p.Replicas, p.Adding))
+}
 
 func (t Topic) hasFewerReplicasThanMinISR() bool {
 	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return len(p.Replicas) < t.MinISR })
@@ -245,7 +255,7 @@ func markReassignments(topics []Topic, moves Moves) {
 				p.Adding, p.Removing = m.Adding, m.Removing
 			}
 			if j == 0 {
-				d.ReplicationFactor = len(p.Replicas) - len(p.Adding)
+				d.ReplicationFactor = p.replicationFactor()
 			}
 		}
 	}

@@ -242,7 +242,7 @@ func (d doctor) spareReplicaCommand(t cluster.Topic) string {
 func (d doctor) lowerMinISRCommand(t cluster.Topic) string {
 	fewest := t.ReplicationFactor
 	for _, p := range t.Partitions {
-		fewest = min(fewest, len(p.Replicas)-len(p.Adding))
+		fewest = min(fewest, len(plan.Without(p.Replicas, p.Adding)))
 	}
 	return d.alterTopic(t.Name, "--config", fmt.Sprintf("min.insync.replicas=%d", max(1, fewest-1)))
 }

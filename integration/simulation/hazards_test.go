@@ -111,6 +111,11 @@ func TestH38_APlanCompletesOrIsCancelled(t *testing.T) {
 	requirePasses(t, 10, "H38-plans", func(d Tally) int { return d.Plans })
 }
 
+// A plan is listed and cancelled while the controller has started only its first batches.
+func TestH38_AWaitingReassignmentIsListedAndCancelled(t *testing.T) {
+	requirePasses(t, 10, "H38-waiting", func(d Tally) int { return d.ListedWaiting })
+}
+
 // Disks fill up and get free space again, and the brokers continue without a restart.
 func TestH46_ADiskThatWasFullIsUsedAgain(t *testing.T) {
 	requirePasses(t, 12, "H46", func(d Tally) int { return min(2*d.Reopened, d.ResignedFull) })

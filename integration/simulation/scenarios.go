@@ -138,6 +138,8 @@ var scenarios = map[string]scenario{
 	"H38-plans": {kinds: []faultKind{crash, powerCut, deposeController, deposeController, cutLink, breakConnection},
 		adminOps:         []func(*Sim){createTopic, addPartitions, deleteTopic, reassignByAPI, reassignByAPI, cancelReassignment, reassignByZnode},
 		closesOldSession: true, plans: true},
+	"H38-waiting": {kinds: []faultKind{crash, deposeController, pause, cutLink, breakConnection}, groups: &groupKinds{},
+		adminOps: []func(*Sim){createTopic, writePlanAndCancelListed, writePlanAndCancelListed}, closesOldSession: true, plans: true},
 	"H46": {kinds: []faultKind{fillDisk, fillDisk, crash, pause, cutLink, deposeController},
 		adminOps: []func(*Sim){createTopic, deleteTopic, flipLeader, reassignByAPI}},
 	"H48": {kinds: []faultKind{crash, powerCut, isolate, pause, breakDisk}, adminOps: []func(*Sim){flipLeader, reassignByAPI}, compacted: true,

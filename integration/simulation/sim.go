@@ -89,6 +89,7 @@ type Tally struct {
 	Restores, RefusedZooKeeper                                                                       int
 	LowOnSpace, ResignedFull                                                                         int
 	Undeletes, Renames, RefusedUndeletes, Purges, RecordsRemoved                                     int
+	ListedWaiting                                                                                    int
 	UntieredDeletions                                                                                int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                       int
 	ObjectsDamaged, ObjectsReplaced, WrongStores                                                     int
