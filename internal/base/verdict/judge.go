@@ -22,6 +22,7 @@ type survey struct {
 	committed                           bool // the group has an offset
 	lag                                 int64
 	beyond, stalled, blocked            []*Partition
+	unread                              []*Partition // of topics that the group holds and never commits
 
 	waiting, held *Partition // any with records to consume; the one held for the longest time
 	unproven      *Partition // has records, and nothing shows that they are being consumed
@@ -43,15 +44,49 @@ func (g *Group) survey() (s survey) {
 	}
 	var owners []owner
 	owners, s.abandoned = g.owners()
+	commits := g.commitsByTopic()
 	for _, o := range owners {
 		if !g.starting(o) {
 			s.stalled = append(s.stalled, g.stalled(o)...)
 		}
 		for _, p := range o.partitions {
-			s.add(g, o, p)
+			if commits.leavesOut(p, o.limitMs) {
+				s.unread = append(s.unread, p)
+			} else {
+				s.add(g, o, p)
+			}
 		}
 	}
 	return s
+}
+
+// topicCommits says which topics a group commits, and when it last made progress.
+type topicCommits struct {
+	committed map[string]bool
+	movedMs   int64 // since any offset was seen to change
+}
+
+func (g *Group) commitsByTopic() topicCommits {
+	c := topicCommits{committed: map[string]bool{}, movedMs: never}
+	for _, p := range g.Partitions {
+		if p.Committed < 0 {
+			continue
+		}
+		c.committed[p.Topic] = true
+		if p.Commits.Seen {
+			c.movedMs = min(c.movedMs, p.Commits.ChangedMs)
+		}
+	}
+	return c
+}
+
+// leavesOut reports whether the group holds a partition without ever committing its topic, as Quix
+// Streams and Faust do with their changelog topics. The evidence is that the partition's records have
+// waited for longer than a commit takes, and that the group has made progress on another topic since
+// they arrived.
+func (c topicCommits) leavesOut(p *Partition, limitMs int64) bool {
+	waited := p.waitedMs()
+	return !c.committed[p.Topic] && waited >= limitMs && c.movedMs < waited
 }
 
 func (s *survey) add(g *Group, o owner, p *Partition) {
@@ -254,5 +289,8 @@ func (g *Group) progress(s *survey, v *Verdict) {
 	}
 	if s.abandoned > 0 {
 		v.Reason += fmt.Sprintf("; it no longer consumes %s with lag", count(s.abandoned, "partition"))
+	}
+	if len(s.unread) > 0 {
+		v.Reason += "; it has never committed " + names(keysOf(s.unread))
 	}
 }
