@@ -6,7 +6,7 @@ import (
 	"log"
 	"slices"
 
-	"github.com/IBM/sarama"
+	"github.com/Shopify/sarama"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/barnabastest"

@@ -1,6 +1,6 @@
 package barnabastest_test
 
-// The manual's test also runs this file in another module, so it uses no other file.
+// The manual's test also runs this file in another module with IBM/sarama, so it uses no other file.
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/IBM/sarama"
+	"github.com/Shopify/sarama"
 
 	"barnabas/barnabastest"
 )

@@ -16,7 +16,7 @@ import (
 )
 
 func TestDynamicConfigsThatCannotBeAppliedAreRejected(t *testing.T) {
-	const madeStores = "../integration/access/security/testdata/"
+	const madeStores = "../integration/pki/testdata/"
 	v, err := config.New(map[string]string{
 		"listeners": "INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0", "inter.broker.listener.name": "INSIDE",
 		"listener.security.protocol.map": "INSIDE:PLAINTEXT,OUTSIDE:SSL",

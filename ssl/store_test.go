@@ -13,7 +13,7 @@ import (
 
 // storesDir is the directory of the key stores that keytool and openssl created for the integration
 // tests.
-const storesDir = "../integration/access/security/testdata/"
+const storesDir = "../integration/pki/testdata/"
 
 func TestKeyStoresOfEachKindHoldTheSameKey(t *testing.T) {
 	var private *ecdsa.PrivateKey

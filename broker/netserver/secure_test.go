@@ -22,7 +22,7 @@ import (
 // keyStoreConfigs returns the SSL configs for the key stores that keytool created for the
 // integration tests.
 func keyStoreConfigs(side string) ssl.Settings {
-	const made = "../../integration/access/security/testdata/"
+	const made = "../../integration/pki/testdata/"
 	return func(name string) string {
 		return map[string]string{
 			"ssl.keystore.location": made + side + ".jks", "ssl.keystore.password": "sesame1", "ssl.truststore.location": made + "trust.jks",

@@ -21,7 +21,7 @@ import (
 
 // keyStoreConfig returns the configs of the key stores that keytool created for the cluster tests.
 func keyStoreConfig(name string) string {
-	const made = "../../integration/access/security/testdata/"
+	const made = "../../integration/pki/testdata/"
 	return map[string]string{
 		"ssl.keystore.location": made + "broker.jks", "ssl.keystore.password": "sesame1", "ssl.truststore.location": made + "trust.jks",
 		"ssl.endpoint.identification.algorithm": "https",

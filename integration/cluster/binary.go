@@ -35,7 +35,7 @@ func Binary(t testing.TB) string {
 			return
 		}
 		// The main module is another one if that imports this package.
-		root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "barnabas").Output()
+		root, err := exec.Command("go", "list", "-f", "{{.Module.Dir}}", "barnabas/integration/cluster").Output()
 		if err != nil {
 			build.err = err
 			return

@@ -80,18 +80,19 @@ func TestTheContributorsCheckReportsEveryFailure(t *testing.T) {
 		".ci/linter": `echo "$PWD/bin/$1"`, ".ci/simulate": "", "bin/staticcheck": "", "bin/actionlint": "", "bin/gofmt": "",
 		"bin/go": `case "$*" in
 			"env GOROOT") pwd ;;
-			"list -e ./...") printf 'barnabas/%s\n' config integration/chaos ;;
-			test*) echo "$*" >tested ;;
+			"list -m") echo m ;;
+			"-C integration/clients list -e work") printf 'm/%s\n' config integration/clients integration/clients/chaos ;;
+			"-C integration/clients test "*) echo "$*" >tested ;;
 		esac`,
-		"integration/chaos/main_test.go": "lane." + "LongSuite(m)", // in two parts, or .ci/check would skip this package
-		"bench/loadgen/go.mod":           "",
-		"bench/testcluster/go.mod":       "",
+		"integration/clients/chaos/main_test.go": "lane." + "LongSuite(m)", // in two parts, or .ci/check would skip this package
+		"bench/loadgen/go.mod":                   "",
+		"bench/testcluster/go.mod":               "",
 	}
 	tree := newScriptTree(t, passing, "check", "lint", "step")
 	out, err := tree.run("check")
 	require.NoError(t, err, out)
 	assert.Regexp(t, `left out +shellcheck, which is not installed\n(.|\n)*Passed in \d+ min`, out)
-	assert.Equal(t, "test -vet=off -timeout 30m barnabas/config\n", tree.read("tested"))
+	assert.Equal(t, "-C integration/clients test -vet=off -timeout 30m m/config m/integration/clients\n", tree.read("tested"))
 
 	failing := maps.Clone(passing)
 	failing["bin/gofmt"] = "echo crooked.go"

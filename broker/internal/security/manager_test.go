@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	testStores = "../../../integration/access/security/testdata/"
+	testStores = "../../../integration/pki/testdata/"
 	plainUsers = config.PlainLoginModule + ` required username="broker" password="broker-secret" user_broker="broker-secret" user_alice="alice-secret";`
 )
 

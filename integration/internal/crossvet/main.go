@@ -1,4 +1,5 @@
-// Command crossvet checks the module in the current directory, with its tests, for other platforms:
+// Command crossvet checks the module in the current directory, or all modules of its workspace,
+// with their tests, for other platforms:
 //
 //	crossvet darwin/arm64 linux/arm64
 //
@@ -87,7 +88,7 @@ func load(dir, platform string) ([]*packages.Package, error) {
 			}
 			return parser.ParseFile(files, name, source, parser.ParseComments)
 		},
-	}, "./...")
+	}, "work")
 	if err == nil && len(roots) == 0 {
 		return nil, fmt.Errorf("no packages in %s", dir)
 	}

@@ -28,7 +28,7 @@ func startJava(t *testing.T) java {
 	log4j := filepath.Join(t.TempDir(), "log4j.properties")
 	require.NoError(t, os.WriteFile(log4j, []byte("log4j.rootLogger=WARN, err\nlog4j.appender.err=org.apache.log4j.ConsoleAppender\n"+
 		"log4j.appender.err.target=System.err\nlog4j.appender.err.layout=org.apache.log4j.SimpleLayout\n"), 0o600))
-	command := jvm(t, "ecosystem-3.9.1", "-Dlog4j.configuration=file:"+log4j, "../mirror/testdata/Clients.java")
+	command := jvm(t, "ecosystem-3.9.1", "-Dlog4j.configuration=file:"+log4j, "../../clients/mirror/testdata/Clients.java")
 	cmd := exec.Command(command[0], command[1:]...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

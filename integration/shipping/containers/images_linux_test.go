@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/IBM/sarama"
+	"github.com/Shopify/sarama"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -149,7 +149,7 @@ func (e *engine) testDebezium(t *testing.T) {
 	e.shell(t, "dbz_late_1", "! barnabas container probe --if-server")
 }
 
-const fixtures = "../../kafka/interop/testdata/datadirs/3.9.1-"
+const fixtures = "../../clients/interop/testdata/datadirs/3.9.1-"
 
 // unpackKafkaLogDir unpacks the log directory of broker 1, as Kafka 3.9.1 left it when it was
 // killed.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/IBM/sarama"
+	"github.com/Shopify/sarama"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"

@@ -71,11 +71,11 @@ func TestTheTestingPageWorksInAnotherModule(t *testing.T) {
 
 	_, code, _ := strings.Cut(read(t, filepath.Join(root, "docs/testing.md")), "```go\n")
 	code, _, _ = strings.Cut(code, "```")
-	group := strings.Replace(read(t, filepath.Join(root, "barnabastest/sarama_test.go")), "barnabastest_test", "shop", 1)
+	group := strings.NewReplacer("barnabastest_test", "shop", "Shopify/sarama", "IBM/sarama").Replace(read(t, filepath.Join(root, "barnabastest/sarama_test.go")))
 	for name, text := range map[string]string{
-		"go.mod":          "module example.com/shop\n\ngo 1.23\n\nrequire github.com/IBM/sarama v1.43.3\n",
+		"go.mod":          "module example.com/shop\n\ngo 1.23\n\nrequire github.com/IBM/sarama v1.43.3\nrequire github.com/segmentio/kafka-go v0.4.47\n",
 		"go.sum":          read(t, filepath.Join(root, "go.sum")), // spares the checksum database
-		"shop.go":         "package shop\n\nimport _ \"github.com/IBM/sarama\"\n",
+		"shop.go":         "package shop\n\nimport _ \"github.com/IBM/sarama\"\nimport _ \"github.com/segmentio/kafka-go\"\n",
 		"orders_test.go":  code,
 		"sarama_test.go":  "//go:build !windows\n\n" + group,
 		"console_test.go": shopConsoleTest,
@@ -85,6 +85,7 @@ func TestTheTestingPageWorksInAnotherModule(t *testing.T) {
 	out := run(commandsOf(t, "testing.md", "go test", "go test -v -vet=off"), environment...)
 	assertPrinted(t, out, "PASS: TestARetryDuplicates", "PASS: TestALostResponse", "PASS: TestAGroupSurvives", "PASS: TestTheConsoleStarts")
 	assert.Equal(t, "github.com/IBM/sarama v1.43.3", run("go list -m github.com/IBM/sarama", environment...))
+	assert.Equal(t, "github.com/segmentio/kafka-go v0.4.47", run("go list -m github.com/segmentio/kafka-go", environment...))
 	assert.NotContains(t, run("go list -test -deps", environment...), "barnabas/tools/console")
 	assert.NotContains(t, run("GOOS=windows go list -test -deps", environment...), "barnabas/")
 }

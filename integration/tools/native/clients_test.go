@@ -1,8 +1,10 @@
 package native
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"os/exec"
 	"slices"
@@ -11,13 +13,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/IBM/sarama"
+	"github.com/Shopify/sarama"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
+	batches "barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/zkstate/zktest"
@@ -61,6 +65,40 @@ func newFranzClient(t *testing.T, server, id string, opts ...kgo.Opt) *kgo.Clien
 	return client
 }
 
+// produceAs writes a value to partition 0 without a client library, since those refuse a long or
+// unprintable client id. It gives "raw" as the name of its software.
+func produceAs(t *testing.T, server, clientID, topic string, value []byte) {
+	builder := batches.NewBuilder(batches.BuilderOptions{})
+	builder.Append(time.Now().UnixMilli(), nil, value)
+	batch, err := builder.Build()
+	require.NoError(t, err)
+
+	conn, err := net.Dial("tcp", server)
+	require.NoError(t, err)
+	defer conn.Close()
+	// exchange returns the response after its correlation id.
+	exchange := func(request kmsg.Request) []byte {
+		_, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, request, 1))
+		require.NoError(t, err)
+		var size int32
+		require.NoError(t, binary.Read(conn, binary.BigEndian, &size))
+		response := make([]byte, size)
+		_, err = io.ReadFull(conn, response)
+		require.NoError(t, err)
+		return response[4:]
+	}
+	exchange(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "raw", ClientSoftwareVersion: "1"})
+	request := &kmsg.ProduceRequest{Version: 8, Acks: 1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+	}}
+	// The broker may not lead a new topic yet.
+	cluster.Eventually(t, 2*time.Minute, func() error {
+		response := kmsg.ProduceResponse{Version: request.Version}
+		require.NoError(t, response.ReadFrom(exchange(request)))
+		return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+	})
+}
+
 func TestRealClientsAreCounted(t *testing.T) {
 	s := newFixture(t, cluster.Barnabas, "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
 		"transaction.state.log.num.partitions=1")
@@ -69,16 +107,16 @@ func TestRealClientsAreCounted(t *testing.T) {
 	go waiting.PollFetches(lane.Patience(t))
 
 	const hostile = "<b>\x1b[2J\xff\u202e"
-	for id, version := range map[string]sarama.KafkaVersion{"old-sarama": sarama.V0_10_0_0, hostile + strings.Repeat("x", 30000): sarama.V3_6_0_0} {
-		config := sarama.NewConfig()
-		config.ClientID, config.Version, config.Producer.Return.Successes = id, version, true
-		config.ApiVersionsRequest = id != "old-sarama"
-		producer, err := sarama.NewSyncProducer([]string{s.server}, config)
-		require.NoError(t, err)
-		_, _, err = producer.SendMessage(&sarama.ProducerMessage{Topic: "orders", Value: make(sarama.ByteEncoder, 5000)})
-		require.NoError(t, err)
-		require.NoError(t, producer.Close())
-	}
+	produceAs(t, s.server, hostile+strings.Repeat("x", 30000), "orders", make([]byte, 5000))
+
+	config := sarama.NewConfig()
+	config.ClientID, config.Version, config.Producer.Return.Successes = "old-sarama", sarama.V0_10_0_0, true
+	config.ApiVersionsRequest = false
+	producer, err := sarama.NewSyncProducer([]string{s.server}, config)
+	require.NoError(t, err)
+	_, _, err = producer.SendMessage(&sarama.ProducerMessage{Topic: "orders", Value: make(sarama.ByteEncoder, 5000)})
+	require.NoError(t, err)
+	require.NoError(t, producer.Close())
 
 	out, err := exec.CommandContext(lane.Patience(t), lane.Program(t, "kcat"), "-b", s.server, "-X", "client.id=kcat", "-C", "-t", "orders", "-e").Output()
 	require.NoError(t, err, "%s", out)
@@ -103,7 +141,7 @@ func TestRealClientsAreCounted(t *testing.T) {
 	}
 	long := describeClient(t, s.server, hostile+strings.Repeat("x", 30000))
 	assert.Regexp(t, `^<b>\\x1b\[2J\\xff\\u202ex+\.\.\.[0-9a-f]{8}$`, long.ID)
-	assert.Equal(t, "sarama", long.Software)
+	assert.Equal(t, "raw", long.Software)
 	assert.Greater(t, long.BytesIn, 35000)
 	assert.Equal(t, long.ID, describeClient(t, s.server, long.ID).ID, "the shown form names it too")
 	assert.Equal(t, 3, run(t, s.server, "client", "describe", "nobody").code)

@@ -63,11 +63,11 @@ var adviceSites = map[string]string{
 // runElsewhere has the tests that run the commands of the other rules in their states, below
 // integration/. None of these commands touches replicas or min.insync.replicas.
 var runElsewhere = map[string]string{
-	"certificate_expired":      "tools/applications/applications_test.go",
-	"client_denied":            "tools/applications/applications_test.go",
-	"client_records_too_large": "tools/applications/applications_test.go",
-	"client_timestamps_wrong":  "tools/applications/applications_test.go",
-	"group_stuck_at_offset":    "tools/applications/applications_test.go",
+	"certificate_expired":      "clients/applications/applications_test.go",
+	"client_denied":            "clients/applications/applications_test.go",
+	"client_records_too_large": "clients/applications/applications_test.go",
+	"client_timestamps_wrong":  "clients/applications/applications_test.go",
+	"group_stuck_at_offset":    "clients/applications/applications_test.go",
 	"disk_full":                "tools/console/incidents_test.go",
 	"remote_segments_no_copy":  "tools/console/incidents_test.go",
 	"disk_filling":             "faults/fulldisk/filling_linux_test.go",

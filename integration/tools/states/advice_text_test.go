@@ -46,7 +46,7 @@ var typedElsewhere = map[string]evidence{
 	"queue_stuck: group reset":                          {"integration/tools/native/queues_test.go", "group reset workers --topic jobs --to-earliest"},
 	"remote_history_hidden: recover attach":             {"integration/tools/manual/disasters_test.go", "A tiered partition has restarted at offset 0"},
 	"retention_paused: topic alter":                     {"integration/tools/manual/backup_test.go", "grep 'barnabas topic alter' out | sh"},
-	"topic_id_mismatch: zookeeper-shell":                {"integration/tools/applications/applications_test.go", "set /brokers/topics/archive"},
+	"topic_id_mismatch: zookeeper-shell":                {"integration/clients/applications/applications_test.go", "set /brokers/topics/archive"},
 }
 
 // changingCommandsIn returns the commands that a text names, and that do more than read or check.

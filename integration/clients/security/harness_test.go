@@ -25,10 +25,10 @@ const (
 	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 )
 
-// testdata returns the absolute path of a file in testdata, for other programs.
+// testdata returns the absolute path of a key store or certificate, for other programs.
 func testdata(t testing.TB, name string) string {
 	t.Helper()
-	path, err := filepath.Abs(filepath.Join("testdata", name))
+	path, err := filepath.Abs(filepath.Join("../../pki/testdata", name))
 	require.NoError(t, err)
 	return path
 }

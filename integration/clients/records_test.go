@@ -1,6 +1,7 @@
-package record
+package clients
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/broker/record"
 )
 
 // fakeBroker serves one partition, t-0, well enough for clients to produce and fetch. It stores
@@ -173,19 +176,19 @@ func (d *fakeBroker) handle(req kmsg.Request) kmsg.Response {
 }
 
 // producedRecords returns the records of what was produced, in any format.
-func (d *fakeBroker) producedRecords(t *testing.T) (records []Record, formats map[string]bool) {
+func (d *fakeBroker) producedRecords(t *testing.T) (records []record.Record, formats map[string]bool) {
 	t.Helper()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	formats = map[string]bool{}
 	for _, data := range d.produced {
 		for len(data) > 0 {
-			magic, _ := PeekMagic(data)
+			magic, _ := record.PeekMagic(data)
 			if magic < 2 {
-				m, rest, err := NextMessage(data)
+				m, rest, err := record.NextMessage(data)
 				require.NoError(t, err)
 				require.NoError(t, m.CheckCRC())
-				for r, err := range m.Messages(Limits{}) {
+				for r, err := range m.Messages(record.Limits{}) {
 					require.NoError(t, err)
 					require.NoError(t, r.Message.CheckCRC())
 					records = append(records, copyRecord(r.Record))
@@ -194,13 +197,16 @@ func (d *fakeBroker) producedRecords(t *testing.T) (records []Record, formats ma
 				data = rest
 				continue
 			}
-			b, rest, err := Next(data)
+			b, rest, err := record.Next(data)
 			require.NoError(t, err)
 			require.NoError(t, b.CheckCRC())
-			res, err := Validate(b, Rules{Partition: "t-0", CheckTimestamps: true, Now: time.Now().UnixMilli(), BeforeMax: 1 << 62, AfterMax: 1 << 40})
+			res, err := record.Validate(b, record.Rules{Partition: "t-0", CheckTimestamps: true, Now: time.Now().UnixMilli(), BeforeMax: 1 << 62, AfterMax: 1 << 40})
 			require.NoError(t, err)
 			require.Equal(t, b.MaxTimestamp(), res.MaxTimestamp)
-			records = append(records, collectRecords(t, b)...)
+			for r, err := range b.Records(record.Limits{}) {
+				require.NoError(t, err)
+				records = append(records, copyRecord(r))
+			}
 			formats[fmt.Sprintf("v%d %s", magic, b.Codec())] = true
 			data = rest
 		}
@@ -208,23 +214,32 @@ func (d *fakeBroker) producedRecords(t *testing.T) (records []Record, formats ma
 	return records, formats
 }
 
+// copyRecord returns a record that stays valid after the iterator has reused its buffers.
+func copyRecord(r record.Record) record.Record {
+	copied := record.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
+	for _, h := range r.Headers {
+		copied.Headers = append(copied.Headers, record.Header{Key: h.Key, Value: bytes.Clone(h.Value)})
+	}
+	return copied
+}
+
 // testRecords returns the records that every client under test produces and consumes.
-func testRecords(headers bool) []Record {
-	var out []Record
+func testRecords(headers bool) []record.Record {
+	var out []record.Record
 	for i := range 300 {
-		r := Record{Key: []byte(fmt.Sprint("key-", i)), Value: []byte(fmt.Sprintf("value %d of those that are sent again and again", i))}
+		r := record.Record{Key: []byte(fmt.Sprint("key-", i)), Value: []byte(fmt.Sprintf("value %d of those that are sent again and again", i))}
 		if i%7 == 0 {
 			r.Key = nil
 		}
 		if headers && i%3 == 0 {
-			r.Headers = []Header{{Key: "a", Value: []byte("b")}, {Key: "c", Value: []byte{}}}
+			r.Headers = []record.Header{{Key: "a", Value: []byte("b")}, {Key: "c", Value: []byte{}}}
 		}
 		out = append(out, r)
 	}
 	return out
 }
 
-func requireRecords(t *testing.T, want, got []Record) {
+func requireRecords(t *testing.T, want, got []record.Record) {
 	t.Helper()
 	require.Len(t, got, len(want))
 	for i := range want {
@@ -240,7 +255,7 @@ func requireRecords(t *testing.T, want, got []Record) {
 }
 
 func TestWhatFranzGoWritesIsRead(t *testing.T) {
-	for c, kc := range map[Codec]kgo.CompressionCodec{None: kgo.NoCompression(), Gzip: kgo.GzipCompression(), Snappy: kgo.SnappyCompression(), LZ4: kgo.Lz4Compression(), Zstd: kgo.ZstdCompression()} {
+	for c, kc := range map[record.Codec]kgo.CompressionCodec{record.None: kgo.NoCompression(), record.Gzip: kgo.GzipCompression(), record.Snappy: kgo.SnappyCompression(), record.LZ4: kgo.Lz4Compression(), record.Zstd: kgo.ZstdCompression()} {
 		d := startFakeBroker(t, nil, 0)
 		cl, err := kgo.NewClient(kgo.SeedBrokers(d.addr()), kgo.ProducerBatchCompression(kc), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		require.NoError(t, err)
@@ -263,8 +278,8 @@ func TestWhatFranzGoWritesIsRead(t *testing.T) {
 func TestWhatSaramaWritesIsRead(t *testing.T) {
 	versions := map[string]sarama.KafkaVersion{"v0": sarama.V0_9_0_0, "v1": sarama.V0_10_2_0, "v2": sarama.V2_1_0_0}
 	for name, version := range versions {
-		for c, sc := range map[Codec]sarama.CompressionCodec{None: sarama.CompressionNone, Gzip: sarama.CompressionGZIP, Snappy: sarama.CompressionSnappy, LZ4: sarama.CompressionLZ4, Zstd: sarama.CompressionZSTD} {
-			if (c == Zstd && name != "v2") || (c == LZ4 && name == "v0") {
+		for c, sc := range map[record.Codec]sarama.CompressionCodec{record.None: sarama.CompressionNone, record.Gzip: sarama.CompressionGZIP, record.Snappy: sarama.CompressionSnappy, record.LZ4: sarama.CompressionLZ4, record.Zstd: sarama.CompressionZSTD} {
+			if (c == record.Zstd && name != "v2") || (c == record.LZ4 && name == "v0") {
 				continue // the client does not support this combination
 			}
 			t.Run(fmt.Sprintf("%s %s", name, c), func(t *testing.T) {
@@ -300,7 +315,7 @@ func TestWhatSaramaWritesIsRead(t *testing.T) {
 }
 
 func TestWhatKafkaGoWritesIsRead(t *testing.T) {
-	for c, kc := range map[Codec]kafka.Compression{None: 0, Gzip: kafka.Gzip, Snappy: kafka.Snappy, LZ4: kafka.Lz4, Zstd: kafka.Zstd} {
+	for c, kc := range map[record.Codec]kafka.Compression{record.None: 0, record.Gzip: kafka.Gzip, record.Snappy: kafka.Snappy, record.LZ4: kafka.Lz4, record.Zstd: kafka.Zstd} {
 		d := startFakeBroker(t, nil, 0)
 		transport := &kafka.Transport{}
 		w := &kafka.Writer{Addr: kafka.TCP(d.addr()), Topic: "t", Compression: kc, BatchTimeout: time.Millisecond, RequiredAcks: kafka.RequireOne, Transport: transport}
@@ -321,11 +336,11 @@ func TestWhatKafkaGoWritesIsRead(t *testing.T) {
 	}
 }
 
-// batchOfEachCodec returns one batch of each codec, built by this package, and their records.
-func batchOfEachCodec(t *testing.T) (data []byte, want []Record) {
+// batchOfEachCodec returns one batch of each codec, built by package record, and their records.
+func batchOfEachCodec(t *testing.T) (data []byte, want []record.Record) {
 	t.Helper()
-	for _, c := range codecs {
-		w := NewBuilder(BuilderOptions{Codec: c, BaseOffset: int64(len(want))})
+	for _, c := range []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
+		w := record.NewBuilder(record.BuilderOptions{Codec: c, BaseOffset: int64(len(want))})
 		for i, r := range testRecords(true) {
 			w.Append(1_700_000_000_000+int64(i), r.Key, r.Value, r.Headers...)
 		}
@@ -344,15 +359,15 @@ func TestWhatWeWriteIsReadByFranzGo(t *testing.T) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(d.addr()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(0)}}))
 	require.NoError(t, err)
 	defer cl.Close()
-	var got []Record
+	var got []record.Record
 	for len(got) < len(want) {
 		fetches := cl.PollFetches(context.Background())
 		require.NoError(t, fetches.Err())
 		fetches.EachRecord(func(r *kgo.Record) {
 			require.Equal(t, int64(len(got)), r.Offset)
-			g := Record{Key: r.Key, Value: r.Value}
+			g := record.Record{Key: r.Key, Value: r.Value}
 			for _, h := range r.Headers {
-				g.Headers = append(g.Headers, Header{Key: h.Key, Value: h.Value})
+				g.Headers = append(g.Headers, record.Header{Key: h.Key, Value: h.Value})
 			}
 			got = append(got, g)
 		})
@@ -370,13 +385,13 @@ func TestWhatWeWriteIsReadBySarama(t *testing.T) {
 	require.NoError(t, err)
 	p, err := c.ConsumePartition("t", 0, 0)
 	require.NoError(t, err)
-	var got []Record
+	var got []record.Record
 	for len(got) < len(want) {
 		m := <-p.Messages()
 		require.Equal(t, int64(len(got)), m.Offset)
-		g := Record{Key: m.Key, Value: m.Value}
+		g := record.Record{Key: m.Key, Value: m.Value}
 		for _, h := range m.Headers {
-			g.Headers = append(g.Headers, Header{Key: string(h.Key), Value: h.Value})
+			g.Headers = append(g.Headers, record.Header{Key: string(h.Key), Value: h.Value})
 		}
 		got = append(got, g)
 	}

@@ -47,7 +47,7 @@ type security struct {
 func newSecurity(t testing.TB, rate float64) *security {
 	g := &security{rate: rate, tls: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}, pem: map[string]string{}, clientAddrs: map[int]string{}}
 	for _, file := range []string{"ca.pem", "broker.pem", "broker-key.pem"} {
-		text, err := os.ReadFile(filepath.Join("../../access/security/testdata", file))
+		text, err := os.ReadFile(filepath.Join("../../pki/testdata", file))
 		require.NoError(t, err)
 		g.pem[file] = strings.NewReplacer("\r", "", "\n", `\n`).Replace(string(text))
 		if file == "ca.pem" {

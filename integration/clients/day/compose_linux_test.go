@@ -39,7 +39,7 @@ type project struct {
 }
 
 func newProject(m *machine, prefix string, brokerImage image) *project {
-	text, err := os.ReadFile("../../docker-compose.yml")
+	text, err := os.ReadFile("../../../docker-compose.yml")
 	require.NoError(m.t, err)
 	var file struct{ Services map[string]service }
 	require.NoError(m.t, yaml.Unmarshal(text, &file))

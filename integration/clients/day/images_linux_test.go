@@ -28,7 +28,7 @@ type image func(*container) []string
 type registry []released.Release
 
 func newRegistry(t *testing.T) registry {
-	releases, err := released.List("../..", t.TempDir())
+	releases, err := released.List("../../..", t.TempDir())
 	require.NoError(t, err)
 	return slices.DeleteFunc(releases, func(r released.Release) bool { return r.Version == "dev" })
 }

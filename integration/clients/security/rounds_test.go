@@ -163,7 +163,7 @@ func roundTripWithPython(module string) func(*testing.T, endpoint, string) {
 		cmd := exec.CommandContext(ctx, python, "testdata/round.py", module, d.addr, topic, d.mechanism)
 		cmd.Env = append(os.Environ(), "ROUND_USER="+d.user, "ROUND_SECRET="+d.secret)
 		if d.tls != nil {
-			cmd.Env = append(cmd.Env, "ROUND_CA=testdata/ca.pem", "ROUND_CERTIFICATE=testdata/client.pem", "ROUND_KEY=testdata/client-key.pem")
+			cmd.Env = append(cmd.Env, "ROUND_CA=../../pki/testdata/ca.pem", "ROUND_CERTIFICATE=../../pki/testdata/client.pem", "ROUND_KEY=../../pki/testdata/client-key.pem")
 		}
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", out)
