@@ -45,6 +45,7 @@ func (b *Broker) newCollector() *measure.Collector {
 		Mirrors:               b.mirrors.Local,
 		Liveness:              b.livenessWithProcess,
 		Groups:                b.groups,
+		Transactions:          b.transactions,
 		Sharing:               b.shares.service,
 		Rebalances:            &b.rebalances,
 		MaxTransactionTimeout: b.values.Millis("transaction.max.timeout.ms"),

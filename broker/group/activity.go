@@ -18,23 +18,36 @@ type History struct {
 
 func keyOf(tp TopicPartition) verdict.Key { return verdict.Key{Topic: tp.Topic, ID: tp.Partition} }
 
+// recorded returns the activity, to record something in it. A group that is unused since it was
+// loaded has none.
+func (o *offsets) recorded() *verdict.Activity {
+	if o.activity == nil {
+		o.activity = &verdict.Activity{}
+	}
+	return o.activity
+}
+
 func (c *Core) history(nowMs int64, name string) History {
 	h, g := History{Description: c.Describe(name)}, c.groups[name]
 	if g == nil || g.isShare() {
 		return h
 	}
+	activity := g.activity
+	if activity == nil {
+		activity = &verdict.Activity{} // not kept, or a scrape would enlarge every abandoned group
+	}
 	var keys []verdict.Key
 	for _, tp := range g.sorted(matchAllOffsets) {
-		v := g.committed[tp]
+		v := g.committed.At(tp)
 		// An offset that was loaded from the log has no recorded activity yet.
-		g.activity.Found(keyOf(tp), v.commitMs, v.offset, true)
+		activity.Found(keyOf(tp), v.commitMs, v.offset, true)
 		keys, h.Offsets = append(keys, keyOf(tp)), append(h.Offsets, FetchedOffset{TopicPartition: tp, Offset: v.offset})
 	}
 	var members []string
 	for _, m := range h.Description.Members {
 		members = append(members, m.MemberID)
 	}
-	h.Report = g.activity.Report(nowMs, keys, members)
+	h.Report = activity.Report(nowMs, keys, members)
 	return h
 }
 
@@ -52,18 +65,18 @@ func withoutEmptyReason(reason string) string { return strings.TrimSuffix(reason
 
 // noteRemoval records a member's removal in the group's activity, with its client id and host.
 func (g *group) noteRemoval(m *member, reason string) {
-	g.activity.Removed("client " + m.clientID + " at " + strings.TrimPrefix(m.clientHost, "/") + ": " + withoutEmptyReason(reason))
+	g.recorded().Removed("client " + m.clientID + " at " + strings.TrimPrefix(m.clientHost, "/") + ": " + withoutEmptyReason(reason))
 }
 
 // noteMembership records the committed membership changes of a consumer group in its activity.
 func (g *group) noteMembership(nowMs int64) {
 	for _, change := range g.consumer.MembershipChanges() {
 		if change.First {
-			g.activity.Joined(nowMs)
+			g.recorded().Joined(nowMs)
 		}
-		g.activity.Rebalanced(nowMs, change.Cause)
+		g.recorded().Rebalanced(nowMs, change.Cause)
 		if change.Removal {
-			g.activity.Removed(change.Cause)
+			g.recorded().Removed(change.Cause)
 		}
 	}
 }

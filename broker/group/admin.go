@@ -99,11 +99,11 @@ func (c *Core) takeOffsets(nowMs int64, partitions []TopicPartition) map[string]
 	for _, name := range c.names() {
 		g, gone := c.groups[name], partitions
 		// Iterate over the shorter of the two collections, since heartbeats wait while this runs.
-		if len(g.committed) < len(partitions) {
+		if g.committed.Len() < len(partitions) {
 			gone = g.partitionsWithOffsets(places)
 		}
 		for _, tp := range gone {
-			if v, found := g.committed[tp]; found {
+			if v, found := g.committed.Get(tp); found {
 				taken[tp.Topic] = append(taken[tp.Topic], undelete.Offset{
 					Group: []byte(name), Partition: tp.Partition, Offset: v.offset, LeaderEpoch: v.leaderEpoch, Metadata: []byte(v.metadata),
 				})
@@ -117,8 +117,16 @@ func (c *Core) takeOffsets(nowMs int64, partitions []TopicPartition) map[string]
 // Expire removes expired offsets, and empty groups that have no offsets left.
 func (c *Core) Expire(nowMs int64) {
 	n := 0
-	for _, name := range c.names() {
-		g := c.groups[name]
+	//purecore:anyorder each group for itself
+	for _, g := range c.groups {
+		if g.activity != nil {
+			g.activity.ForgetOldCause(nowMs)
+		}
+	}
+	hasExpired := func(g *group) bool {
+		return g.isUnused() || len(g.expired(nowMs, c.cfg.OffsetsRetentionMs)) > 0
+	}
+	for _, g := range c.sortedGroups(hasExpired) {
 		expired := g.expired(nowMs, c.cfg.OffsetsRetentionMs)
 		n += len(expired)
 		c.deleteOffsetsWithTombstones(g, nowMs, expired, false)
@@ -126,6 +134,12 @@ func (c *Core) Expire(nowMs int64) {
 	if n > 0 {
 		c.logf("Removed %d expired offsets", n)
 	}
+	c.sweep()
+}
+
+// isUnused reports whether nothing is left of a classic or consumer group.
+func (g *group) isUnused() bool {
+	return g.state == Empty && !g.hasOffsets() && len(g.pending) == 0 && !g.consumer.inUse() && !g.isShare()
 }
 
 // deleteOffsetsWithTombstones removes offsets from a group and writes their tombstones. If nothing
@@ -133,13 +147,16 @@ func (c *Core) Expire(nowMs int64) {
 // generation and so has no record. The write is not awaited: after a failure, the offsets expire
 // again.
 func (c *Core) deleteOffsetsWithTombstones(g *group, nowMs int64, partitions []TopicPartition, whole bool) {
+	if len(partitions) > 0 {
+		c.activate(g)
+	}
 	var records []coordinator.KeyValue
 	for _, tp := range partitions {
 		if g.drop(tp) {
 			records = append(records, coordinator.KeyValue{Key: offsetKey(g.name, tp)})
 		}
 	}
-	if whole || g.state == Empty && !g.hasOffsets() && len(g.pending) == 0 && !g.consumer.inUse() && !g.isShare() {
+	if whole || g.isUnused() {
 		c.discard(g, nowMs)
 		if g.consumer != nil {
 			for _, key := range g.consumer.Tombstones() {

@@ -19,10 +19,9 @@ func sortPartitions(list []TopicPartition) {
 
 // Commit stores offsets and responds when they are committed in the log.
 func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult)) {
-	g := c.groups[req.Group]
+	g := c.groupToChange(req.Group)
 	if g == nil && (req.Generation < 0 || req.Producer != nil) {
-		g = newGroup(req.Group, nowMs) // a group that only stores offsets
-		c.groups[g.name] = g
+		g = c.addGroup(req.Group, nowMs) // a group that only stores offsets
 	}
 	errs := make([]error, len(req.Offsets))
 	fail := func(err error) {
@@ -62,10 +61,10 @@ func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult))
 		c.extendSession(m, nowMs)
 	}
 	if req.Generation >= 0 {
-		g.activity.MemberCommitted(req.MemberID, nowMs)
+		g.recorded().MemberCommitted(req.MemberID, nowMs)
 	}
 	if req.Expected != nil {
-		g.activity.Copied()
+		g.recorded().Copied()
 	}
 	list, records := c.buildCommitRecords(nowMs, g, req, errs)
 	if len(records) == 0 {
@@ -104,7 +103,7 @@ func (g *group) mayCommit(req *CommitRequest) (*member, error) {
 func (g *group) hasExpected(req *CommitRequest) bool {
 	for i, expected := range req.Expected {
 		tp := req.Offsets[i].TopicPartition
-		v, found := g.committed[tp]
+		v, found := g.committed.Get(tp)
 		if !found {
 			v.offset = NoOffset
 		}
@@ -133,7 +132,7 @@ func (g *group) lateCommit(req *CommitRequest) bool {
 // commit lowers (-1) or raises (1) that offset. A commit of the same offset with different metadata
 // may be the older of the two, so it counts as lowering.
 func (g *group) compareWithStoredOffset(in *Commit) (*senders.Origin, int) {
-	latest, found := g.committed[in.TopicPartition]
+	latest, found := g.committed.Get(in.TopicPartition)
 	if list := g.inFlight[in.TopicPartition]; list != nil {
 		latest, found = *list[len(list)-1], true
 	}
@@ -248,7 +247,7 @@ func (c *Core) FetchOffsets(req *FetchOffsetsRequest, reply func(FetchOffsetsRes
 			to.Err = kerr.UnstableOffsetCommit
 			continue
 		}
-		if v, found := g.committed[tp]; found {
+		if v, found := g.committed.Get(tp); found {
 			to.Offset, to.LeaderEpoch, to.Metadata = v.offset, v.leaderEpoch, v.metadata
 		}
 	}

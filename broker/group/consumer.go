@@ -60,7 +60,7 @@ func (c *Core) attachConsumerGroup(g *group, members *consumergroup.Group) {
 }
 
 func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply func(consumergroup.Response)) {
-	g, env := c.groups[req.Group], c.cfg.Consumer
+	g, env := c.groupToChange(req.Group), c.cfg.Consumer
 	var resp consumergroup.Response
 	done := func(err error) {
 		if err != nil {
@@ -75,8 +75,7 @@ func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply 
 			return
 		}
 		if g == nil {
-			g = newGroup(req.Group, nowMs)
-			c.groups[g.name] = g
+			g = c.addGroup(req.Group, nowMs)
 		}
 		if g.consumer == nil && c.trimLeftoverRecords(g) {
 			done(refusal.New(kerr.CoordinatorLoadInProgress, "the records of the previous members of group %s are being removed", g.name))
@@ -106,6 +105,7 @@ func (c *Core) consumerHeartbeat(nowMs int64, req *consumergroup.Request, reply 
 }
 
 func (c *Core) submit(nowMs int64, g *group, e consumerEvent) {
+	c.activate(g)
 	g.consumer.waiting = append(g.consumer.waiting, e)
 	c.runWaiting(nowMs, g, 0)
 }
@@ -191,7 +191,8 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 			finish(append(slices.Clone(events), k.waiting...), kerr.NotCoordinator)
 		case err == nil:
 			k.Commit(changes)
-			g.generation, g.protocolType, g.stateMs = 0, new(k.Protocol()), nowMs
+			g.generation, g.stateMs = 0, nowMs
+			g.setProtocolType(k.Protocol())
 			c.out.Remarks = append(c.out.Remarks, k.Remarks()...)
 			g.noteMembership(nowMs)
 			finish(events, nil)
@@ -229,7 +230,7 @@ func (c *Core) toClassic(nowMs int64, g *group, members *consumergroup.Group) {
 	if g.consumer != nil {
 		c.timers.cancel(g.consumer.timer)
 	}
-	g.consumer, g.generation, g.protocolType, g.stateMs = nil, max(g.generation, 1), new(consumerProtocolType), nowMs
+	g.consumer, g.generation, g.protocolType, g.stateMs = nil, max(g.generation, 1), &sharedConsumerType, nowMs
 	g.leftoverConsumerKeys = members.Tombstones()
 	classic := coordinator.KeyValue{Key: groupKey(g.name), Value: c.cfg.Format.groupValue(g, nil)}
 	c.replaceByClassic(g, classic)
@@ -253,7 +254,7 @@ func (c *Core) loadConsumers(nowMs int64, loaded map[string]*loadedConsumer) {
 		if err != nil {
 			c.logf("Consumer group %q: skipped an unreadable %v", name, err)
 		}
-		g := c.groups[name]
+		g := c.groupToChange(name)
 		if from.superseded {
 			if g != nil {
 				g.leftoverConsumerKeys = members.Tombstones()
@@ -262,8 +263,7 @@ func (c *Core) loadConsumers(nowMs int64, loaded map[string]*loadedConsumer) {
 			continue
 		}
 		if g == nil {
-			g = newGroup(name, nowMs)
-			c.groups[name] = g
+			g = c.addGroup(name, nowMs)
 		}
 		if c.cfg.Consumer == nil {
 			c.logf("Consumer group %q becomes an empty classic group with the same offsets, because "+
@@ -271,9 +271,11 @@ func (c *Core) loadConsumers(nowMs int64, loaded map[string]*loadedConsumer) {
 			c.toClassic(nowMs, g, members)
 			continue
 		}
-		g.protocolType, g.stateMs = new(consumerProtocolType), from.lastMs
+		g.protocolType, g.stateMs = &sharedConsumerType, from.lastMs
 		c.attachConsumerGroup(g, members)
 		c.runWaiting(nowMs, g, 0)
+		c.deactivate(g)
+		delete(loaded, name) // so that the map of its records can be collected during the load
 	}
 }
 

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/internal/consumergroup"
+	"barnabas/internal/base/leanmap"
+	"barnabas/internal/engine/footprint"
 )
 
 // CoreConfig configures a Core.
@@ -42,6 +45,14 @@ const newMemberJoinTimeoutMs = 5 * 60 * 1000
 type Core struct {
 	cfg    CoreConfig
 	groups map[string]*group
+
+	// See idle.go for these.
+	active         map[*group]struct{}
+	idle           footprint.Groups
+	sweepAt        int // the size of active at which the next sweep is due
+	groupsShrinker leanmap.Shrinker[string, *group]
+	activeShrinker leanmap.Shrinker[*group, struct{}]
+
 	// openTxnGroups maps each producer with an open transaction to the groups that it may have
 	// committed offsets to.
 	openTxnGroups map[int64][]string
@@ -52,11 +63,14 @@ type Core struct {
 
 // NewCore returns a Core without groups.
 func NewCore(cfg CoreConfig) *Core {
-	return &Core{cfg: cfg, groups: map[string]*group{}, openTxnGroups: map[int64][]string{}}
+	return &Core{cfg: cfg, groups: map[string]*group{}, active: map[*group]struct{}{}, openTxnGroups: map[int64][]string{}}
 }
 
 // Take returns the effects queued since the last call: replies, appends and log lines.
 func (c *Core) Take() coordinator.Effects {
+	if len(c.active) >= c.sweepAt {
+		c.sweep()
+	}
 	out := c.out
 	c.out = coordinator.Effects{}
 	return out
@@ -81,7 +95,9 @@ func (c *Core) Shift(byMs int64) {
 	//purecore:anyorder each group for itself
 	for _, g := range c.groups {
 		g.initial.endMs += byMs
-		g.activity.Shift(byMs)
+		if g.activity != nil {
+			g.activity.Shift(byMs)
+		}
 		if g.consumer != nil {
 			g.consumer.Shift(byMs)
 		}
@@ -134,8 +150,8 @@ func (c *Core) discard(g *group, nowMs int64) {
 	if g.consumer != nil {
 		c.timers.cancel(g.consumer.timer)
 	}
+	c.removeGroup(g)
 	g.enter(Dead, nowMs)
-	delete(c.groups, g.name)
 }
 
 // names returns the names of all groups, sorted.
@@ -147,6 +163,18 @@ func (c *Core) names() []string {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// sortedGroups returns the groups for which pass is true, sorted by name.
+func (c *Core) sortedGroups(pass func(*group) bool) []*group {
+	var list []*group
+	for _, g := range c.groups {
+		if pass(g) {
+			list = append(list, g)
+		}
+	}
+	slices.SortFunc(list, func(a, b *group) int { return strings.Compare(a.name, b.name) })
+	return list
 }
 
 // replyToJoin completes a member's waiting JoinGroup, if there is one.

@@ -486,7 +486,7 @@ func TestAnOffsetCommitTakesEffectThoughALaterOneFailedFirst(t *testing.T) {
 	o.end(tp, second, false)
 	assert.True(t, o.unstable(tp))
 	o.end(tp, first, true)
-	assert.Equal(t, int64(1), o.committed[tp].offset)
+	assert.Equal(t, int64(1), o.committed.At(tp).offset)
 	assert.False(t, o.unstable(tp))
 }
 

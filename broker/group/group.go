@@ -2,6 +2,7 @@ package group
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -19,15 +20,18 @@ import (
 //   - a member id is pending or a member, never both
 //   - in Empty and Dead no request is waiting
 type group struct {
-	name    string
-	state   State
-	stateMs int64 // time of the last state change; NoTime for records from before Kafka 2.1
+	name     string
+	stateMs  int64 // time of the last state change; NoTime for records from before Kafka 2.1
+	state    State
+	idle     bool // see idle.go
+	reducing bool // tombstones of leftoverConsumerKeys are in flight
 
 	generation   int32
 	protocolType *string
 	protocol     *string
 	leader       string // the leader's member id; empty: no leader
 
+	// The maps are nil until a member needs them.
 	members               map[string]*member
 	orderedMembers        []*member
 	staticMemberIDs       map[string]string
@@ -48,7 +52,6 @@ type group struct {
 	// the consumer protocol. Their tombstones are written without waiting and may have failed, so
 	// these keys are overwritten if the group uses that protocol again.
 	leftoverConsumerKeys []consumergroup.Key
-	reducing             bool   // tombstones of leftover are in flight
 	refusal              string // the last logged reason why the group cannot be upgraded
 
 	offsets
@@ -64,11 +67,18 @@ type initialDelay struct {
 }
 
 func newGroup(name string, nowMs int64) *group {
-	return &group{
-		name: name, state: Empty, stateMs: nowMs,
-		members: map[string]*member{}, staticMemberIDs: map[string]string{}, pending: map[string]*timer{},
-		unsynced: map[string]bool{}, protocolSupportCounts: map[string]int{},
+	return &group{name: name, state: Empty, stateMs: nowMs}
+}
+
+// sharedConsumerType is the protocol type of nearly all groups, which need no copy of their own.
+var sharedConsumerType = consumerProtocolType
+
+func (g *group) setProtocolType(name string) {
+	if name == consumerProtocolType {
+		g.protocolType = &sharedConsumerType
+		return
 	}
+	g.protocolType = new(strings.Clone(name))
 }
 
 func (g *group) hasConsumerProtocolType() bool {
@@ -89,7 +99,11 @@ func (g *group) supportsProtocols(protocolType string, protocols []Protocol) boo
 
 func (g *group) add(m *member, protocolType string) {
 	if len(g.members) == 0 {
-		g.protocolType = &protocolType
+		g.setProtocolType(protocolType)
+	}
+	if g.members == nil {
+		g.members, g.staticMemberIDs = map[string]*member{}, map[string]string{}
+		g.unsynced, g.protocolSupportCounts = map[string]bool{}, map[string]int{}
 	}
 	if m.isStatic() {
 		g.staticMemberIDs[*m.instanceID] = m.id

@@ -10,14 +10,13 @@ import (
 // Join handles a JoinGroup request. It replies when the member's generation begins, or at once with
 // an error. MEMBER_ID_REQUIRED carries the id to rejoin with.
 func (c *Core) Join(nowMs int64, req *JoinRequest, reply func(JoinResult)) {
-	g := c.groups[req.Group]
+	g := c.groupToChange(req.Group)
 	if g == nil {
 		if req.MemberID != "" {
 			c.refuseJoin(reply, req.MemberID, kerr.UnknownMemberID)
 			return
 		}
-		g = newGroup(req.Group, nowMs)
-		c.groups[g.name] = g
+		g = c.addGroup(req.Group, nowMs)
 	}
 	if g.isShare() {
 		c.refuseJoin(reply, req.MemberID, kerr.InconsistentGroupProtocol)
@@ -84,6 +83,9 @@ func (c *Core) joinNew(nowMs int64, g *group, req *JoinRequest, reply func(JoinR
 		delete(g.pending, id)
 		c.completeIfJoined(g, nowMs)
 	})
+	if g.pending == nil {
+		g.pending = map[string]*timer{}
+	}
 	g.pending[id] = t
 	c.timers.set(t, nowMs+int64(req.SessionTimeoutMs))
 	c.refuseJoin(reply, id, kerr.MemberIDRequired)

@@ -3,29 +3,35 @@ package group
 import (
 	"bytes"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/internal/consumergroup"
 	"barnabas/broker/record"
+	"barnabas/internal/base/leanmap"
 )
 
-// Loader replays the records of an offsets partition, to build the initial state of a Core.
+// Loader replays the records of an offsets partition, to build the initial state of a Core. It builds
+// the groups that the Core then takes over, and allocates little for a record that a later one
+// replaces. So a load needs hardly more memory than its result.
 type Loader struct {
 	limits record.Limits
 
-	groups    map[string]*group // a nil value means that a tombstone removed the group
-	committed map[string]map[TopicPartition]offset
+	// groups has the groups with a classic group's record or with offsets. One that has only offsets
+	// is in the state Dead until the load ends.
+	groups map[string]*group
+	// withMembers has the last record of each group, if that record has members. It is decoded at the
+	// end of the load, since most such records are replaced.
+	withMembers map[*group][]byte
+	spare       []byte // the buffer of a record that was replaced
+	decoded     kmsg.GroupMetadataValue
+
 	open      map[int64]map[string]map[TopicPartition]*offset
 	consumers map[string]*loadedConsumer
 	shares    map[string]map[consumergroup.Key][]byte
-	names     map[string]string // interned group and topic names
-
-	// A new group's offsets map is sized by the previous group's, up to the records of the current
-	// batch. Growing each map would double the memory that a load allocates.
-	previous     map[TopicPartition]offset
-	batchRecords int
+	topics    map[string]string // interned names
+	shrinker  leanmap.Shrinker[string, *group]
 
 	// Bad counts the unreadable records, which are skipped. First is the error of the first one.
 	Bad   int
@@ -37,8 +43,8 @@ type Loader struct {
 // NewLoader returns an empty Loader.
 func NewLoader(l record.Limits) *Loader {
 	return &Loader{
-		limits: l, groups: map[string]*group{}, committed: map[string]map[TopicPartition]offset{},
-		open: map[int64]map[string]map[TopicPartition]*offset{}, names: map[string]string{},
+		limits: l, groups: map[string]*group{}, withMembers: map[*group][]byte{},
+		open: map[int64]map[string]map[TopicPartition]*offset{}, topics: map[string]string{},
 		consumers: map[string]*loadedConsumer{}, shares: map[string]map[consumergroup.Key][]byte{},
 	}
 }
@@ -47,9 +53,6 @@ func NewLoader(l record.Limits) *Loader {
 // load.
 func (l *Loader) Add(e record.Entry) {
 	b, isBatch := e.Batch()
-	if l.batchRecords = 0; isBatch {
-		l.batchRecords = int(b.Count())
-	}
 	for r, err := range e.Records(l.limits) {
 		if err != nil {
 			l.countBadRecord(e.LastOffset(), err)
@@ -85,8 +88,9 @@ func (l *Loader) marker(producer int64, r *record.Record) {
 		for group, pending := range l.open[producer] {
 			//purecore:anyorder each partition for itself
 			for tp, v := range pending {
-				if known, found := l.committed[group][tp]; !found || known.at <= v.at {
-					l.put(group, tp, *v)
+				g := l.groupNamed(group)
+				if known, found := g.committed.Get(tp); !found || known.at <= v.at {
+					g.setCommitted(tp, *v)
 				}
 			}
 		}
@@ -94,13 +98,37 @@ func (l *Loader) marker(producer int64, r *record.Record) {
 	delete(l.open, producer)
 }
 
-func (l *Loader) put(group string, tp TopicPartition, v offset) {
-	committed := l.committed[group]
-	if committed == nil {
-		committed = make(map[TopicPartition]offset, max(0, min(len(l.previous), l.batchRecords)))
-		l.committed[group], l.previous = committed, committed
+// groupNamed finds or adds a group. name may alias a record.
+func (l *Loader) groupNamed(name string) *group {
+	g := l.groups[name]
+	if g == nil {
+		g = &group{name: strings.Clone(name), state: Dead}
+		l.groups[g.name] = g
 	}
-	committed[tp] = v
+	return g
+}
+
+// removeIfUnused removes a group that has neither a classic group's record nor offsets.
+func (l *Loader) removeIfUnused(g *group) {
+	if g.state == Dead && g.committed.Len() == 0 {
+		l.groups = l.shrinker.Delete(l.groups, g.name)
+	}
+}
+
+// resetToOffsets forgets what a classic group's record has said about a group.
+func (l *Loader) resetToOffsets(g *group) {
+	*g = group{name: g.name, state: Dead, offsets: g.offsets}
+	if buffer := l.withMembers[g]; buffer != nil {
+		l.spare = buffer
+		delete(l.withMembers, g)
+	}
+}
+
+func (l *Loader) removeClassicRecord(name string) {
+	if g := l.groups[name]; g != nil {
+		l.resetToOffsets(g)
+		l.removeIfUnused(g)
+	}
 }
 
 func (l *Loader) record(producer int64, r *record.Record) error {
@@ -116,10 +144,10 @@ func (l *Loader) record(producer int64, r *record.Record) error {
 	if err != nil {
 		return err
 	}
-	k.group, k.tp.Topic = l.intern(k.group), l.intern(k.tp.Topic)
 	if !k.isOffset {
 		return l.group(k.group, r)
 	}
+	k.tp.Topic = l.intern(k.tp.Topic)
 	if r.Value == nil {
 		l.remove(producer, k)
 		return nil
@@ -130,7 +158,7 @@ func (l *Loader) record(producer int64, r *record.Record) error {
 	}
 	v.at = r.Offset
 	if producer == record.NoProducerID {
-		l.put(k.group, k.tp, v)
+		l.groupNamed(k.group).setCommitted(k.tp, v)
 	} else {
 		l.putTxnOffset(producer, k, v)
 	}
@@ -139,7 +167,10 @@ func (l *Loader) record(producer int64, r *record.Record) error {
 
 func (l *Loader) remove(producer int64, k key) {
 	if producer == record.NoProducerID {
-		delete(l.committed[k.group], k.tp)
+		if g := l.groups[k.group]; g != nil {
+			g.deleteCommitted(k.tp)
+			l.removeIfUnused(g)
+		}
 		//purecore:anyorder each producer for itself
 		for _, groups := range l.open {
 			delete(groups[k.group], k.tp)
@@ -154,22 +185,28 @@ func (l *Loader) putTxnOffset(producer int64, k key, v offset) {
 		l.open[producer] = map[string]map[TopicPartition]*offset{}
 	}
 	if l.open[producer][k.group] == nil {
-		l.open[producer][k.group] = map[TopicPartition]*offset{}
+		l.open[producer][strings.Clone(k.group)] = map[TopicPartition]*offset{}
 	}
 	l.open[producer][k.group][k.tp] = &v
 }
 
 func (l *Loader) group(name string, r *record.Record) error {
 	if r.Value == nil {
-		delete(l.groups, name)
+		l.removeClassicRecord(name)
 		return nil
 	}
-	// Copy the value, since the members' metadata and assignments keep referencing it.
-	g, err := readGroup(name, bytes.Clone(r.Value))
-	if err != nil {
+	if err := decodeGroup(name, r.Value, &l.decoded); err != nil {
 		return err
 	}
-	l.groups[name] = g
+	g := l.groupNamed(name)
+	l.resetToOffsets(g)
+	if len(l.decoded.Members) == 0 {
+		g.restore(&l.decoded)
+	} else {
+		g.state = Stable
+		l.withMembers[g] = append(l.spare[:0], r.Value...)
+		l.spare = nil
+	}
 	if older := l.consumers[name]; older != nil {
 		older.superseded = true
 	}
@@ -184,7 +221,7 @@ func (l *Loader) consumer(name string, k consumergroup.Key, r *record.Record) {
 	}
 	if r.Value != nil {
 		to.records[k], to.lastMs, to.superseded = bytes.Clone(r.Value), r.Timestamp, false
-		delete(l.groups, name)
+		l.removeClassicRecord(name)
 		return
 	}
 	delete(to.records, k)
@@ -205,10 +242,10 @@ func (l *Loader) share(name string, k consumergroup.Key, value []byte) {
 }
 
 func (l *Loader) intern(s string) string {
-	known, found := l.names[s]
+	known, found := l.topics[s]
 	if !found {
 		known = strings.Clone(s)
-		l.names[known] = known
+		l.topics[known] = known
 	}
 	return known
 }
@@ -222,31 +259,34 @@ func (l *Loader) Load(core *Core, nowMs int64) string {
 // Loaded installs a Loader's state. The Core must be new, and the Loader is not used again.
 // Sessions start now, since the members have yet to find the new coordinator.
 func (c *Core) Loaded(nowMs int64, l *Loader) {
-	of := func(name string) *group {
-		if l.groups[name] == nil {
-			l.groups[name] = newGroup(name, nowMs)
-		}
-		return l.groups[name]
-	}
-	//purecore:anyorder each group for itself
-	for name, committed := range l.committed {
-		if len(committed) > 0 {
-			of(name).committed = committed
-		}
-	}
 	//purecore:anyorder each producer and group for itself
 	for producer, groups := range l.open {
 		//purecore:anyorder each producer and group for itself
 		for name, pending := range groups {
 			//purecore:anyorder each partition for itself
 			for tp, v := range pending {
-				c.beginTxnOffset(of(name), producer, tp, v)
+				c.beginTxnOffset(l.groupNamed(name), producer, tp, v)
 			}
 		}
 	}
+	//purecore:anyorder each group for itself
+	for g, value := range l.withMembers {
+		// The members keep the record alive, so they get a copy without the buffer's spare capacity.
+		// The record was decoded before without an error.
+		_ = decodeGroup(g.name, bytes.Clone(value), &l.decoded)
+		g.restore(&l.decoded)
+		delete(l.withMembers, g)
+	}
 	c.groups = l.groups
-	for _, name := range slices.Sorted(maps.Keys(c.groups)) {
-		g := c.groups[name]
+	//purecore:anyorder each group for itself
+	for _, g := range c.groups {
+		if g.state == Dead {
+			g.state, g.stateMs = Empty, nowMs
+		}
+		c.active[g] = struct{}{}
+		c.deactivate(g)
+	}
+	for _, g := range c.sortedGroups(func(g *group) bool { return len(g.members) > 0 }) {
 		for _, m := range g.orderedMembers {
 			c.newSessionTimer(g, m)
 			c.extendSession(m, nowMs)
@@ -257,6 +297,7 @@ func (c *Core) Loaded(nowMs int64, l *Loader) {
 	}
 	c.loadConsumers(nowMs, l.consumers)
 	c.loadShares(nowMs, l.shares)
+	c.sweep()
 	if l.Bad > 0 {
 		c.logf("Skipped %d unreadable records in __consumer_offsets; the first is at %v", l.Bad, l.First)
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"barnabas/internal/base/leanmap"
 	"barnabas/internal/base/verdict"
 	"barnabas/internal/engine/senders"
 )
@@ -32,12 +33,13 @@ type offset struct {
 //     fail
 //   - pendingTxnCount counts, for each partition, the producers that have a commit for it in open
 type offsets struct {
-	committed         map[TopicPartition]offset
+	committed         leanmap.Small[TopicPartition, offset]
+	metadataBytes     int64 // of the offsets in committed
 	inFlight          map[TopicPartition][]*offset
 	pendingTxnOffsets map[int64]map[TopicPartition][]*offset
 	pendingTxnCount   map[TopicPartition]int
 
-	activity verdict.Activity
+	activity *verdict.Activity // nil until something is recorded
 }
 
 // NoOffset is returned for a partition that has no committed offset.
@@ -47,7 +49,7 @@ const NoOffset = int64(-1)
 const notInLog = int64(-1)
 
 func (o *offsets) hasOffsets() bool {
-	return len(o.committed) > 0 || len(o.inFlight) > 0 || len(o.pendingTxnOffsets) > 0
+	return o.committed.Len() > 0 || len(o.inFlight) > 0 || len(o.pendingTxnOffsets) > 0
 }
 
 func (o *offsets) begin(tp TopicPartition, v *offset) {
@@ -77,19 +79,26 @@ func (o *offsets) end(tp TopicPartition, v *offset, ok bool) {
 }
 
 func (o *offsets) put(tp TopicPartition, v *offset) {
-	known, found := o.committed[tp]
+	known, found := o.committed.Get(tp)
 	if found && known.at > v.at {
 		return
 	}
 	if found {
 		// If the previous offset was loaded from the log, it has no recorded activity yet.
-		o.activity.Found(keyOf(tp), known.commitMs, known.offset, true)
+		o.recorded().Found(keyOf(tp), known.commitMs, known.offset, true)
 	}
-	o.activity.Committed(keyOf(tp), v.commitMs, v.offset)
-	if o.committed == nil {
-		o.committed = map[TopicPartition]offset{}
-	}
-	o.committed[tp] = *v
+	o.recorded().Committed(keyOf(tp), v.commitMs, v.offset)
+	o.setCommitted(tp, *v)
+}
+
+func (o *offsets) setCommitted(tp TopicPartition, v offset) {
+	o.metadataBytes += int64(len(v.metadata) - len(o.committed.At(tp).metadata))
+	o.committed.Set(tp, v)
+}
+
+func (o *offsets) deleteCommitted(tp TopicPartition) {
+	o.metadataBytes -= int64(len(o.committed.At(tp).metadata))
+	o.committed.Delete(tp)
 }
 
 func (o *offsets) beginTxnOffset(producer int64, tp TopicPartition, v *offset) {
@@ -159,7 +168,7 @@ func (o *offsets) unstable(tp TopicPartition) bool {
 // the partition. In that case the caller must write a tombstone, or the offset would reappear at
 // the next load.
 func (o *offsets) drop(tp TopicPartition) bool {
-	_, found := o.committed[tp]
+	_, found := o.committed.Get(tp)
 	found = found || o.unstable(tp)
 	if o.pendingTxnCount[tp] > 0 {
 		//purecore:anyorder producers are handled independently
@@ -168,8 +177,10 @@ func (o *offsets) drop(tp TopicPartition) bool {
 		}
 	}
 	delete(o.inFlight, tp)
-	delete(o.committed, tp)
-	o.activity.Forget(keyOf(tp))
+	o.deleteCommitted(tp)
+	if o.activity != nil {
+		o.activity.Forget(keyOf(tp))
+	}
 	return found
 }
 
@@ -191,7 +202,12 @@ func (o *offsets) all() []TopicPartition {
 // partitionsWithOffsets returns those keys of places for which the group has a committed or pending
 // offset, sorted by their values in places.
 func (o *offsets) partitionsWithOffsets(places map[TopicPartition]int) []TopicPartition {
-	list := appendKeysAlsoIn(nil, o.committed, places)
+	var list []TopicPartition
+	for tp := range o.committed.Unordered() {
+		if _, found := places[tp]; found {
+			list = append(list, tp)
+		}
+	}
 	list = appendKeysAlsoIn(list, o.inFlight, places)
 	list = appendKeysAlsoIn(list, o.pendingTxnCount, places)
 	slices.SortFunc(list, func(a, b TopicPartition) int { return places[a] - places[b] })
@@ -209,11 +225,10 @@ func appendKeysAlsoIn[V any](list []TopicPartition, from map[TopicPartition]V, p
 }
 
 // sorted returns the partitions whose committed offset passes the filter, in sorted order.
-func (o *offsets) sorted(which func(TopicPartition, *offset) bool) []TopicPartition {
+func (o *offsets) sorted(which func(TopicPartition, offset) bool) []TopicPartition {
 	var list []TopicPartition
-	//purecore:anyorder they are sorted
-	for tp, v := range o.committed {
-		if which(tp, &v) {
+	for tp, v := range o.committed.Unordered() {
+		if which(tp, v) {
 			list = append(list, tp)
 		}
 	}
@@ -221,16 +236,16 @@ func (o *offsets) sorted(which func(TopicPartition, *offset) bool) []TopicPartit
 	return list
 }
 
-func matchAllOffsets(TopicPartition, *offset) bool { return true }
+func matchAllOffsets(TopicPartition, offset) bool { return true }
 
 // expired returns the partitions whose offsets have passed retention (KIP-211). For an empty group,
 // retention counts from when it became empty. It counts from the commit for topics that a stable
 // consumer group no longer subscribes to, and for standalone consumers. Other offsets do not
 // expire.
 func (g *group) expired(nowMs, retentionMs int64) []TopicPartition {
-	var since func(*offset) int64
+	var since func(offset) int64
 	wanted := map[string]bool(nil)
-	byCommit := func(v *offset) int64 { return v.commitMs }
+	byCommit := func(v offset) int64 { return v.commitMs }
 	switch {
 	case g.consumer != nil && g.consumer.writing:
 		return nil // the group's subscriptions are not committed yet
@@ -239,13 +254,13 @@ func (g *group) expired(nowMs, retentionMs int64) []TopicPartition {
 	case g.protocolType == nil, g.state == Empty && g.stateMs == NoTime:
 		since = byCommit
 	case g.state == Empty:
-		since = func(*offset) int64 { return g.stateMs }
+		since = func(offset) int64 { return g.stateMs }
 	case g.state == Stable && g.hasConsumerProtocolType() && g.subscribed != nil:
 		since, wanted = byCommit, g.subscribed
 	default:
 		return nil
 	}
-	return g.sorted(func(tp TopicPartition, v *offset) bool {
+	return g.sorted(func(tp TopicPartition, v offset) bool {
 		switch {
 		case wanted[tp.Topic] || g.unstable(tp):
 			return false

@@ -78,7 +78,7 @@ func TestALogWrittenByManyKafkaVersionsIsLoaded(t *testing.T) {
 			assert.NoError(t, d.heartbeat(name, d.core.groups[name].generation, g.Members[0].MemberID), name)
 		}
 		for p, want := range []int64{3, 13, 23} {
-			o := d.core.groups[name].committed[TopicPartition{"t", int32(p)}]
+			o := d.core.groups[name].committed.At(TopicPartition{"t", int32(p)})
 			assert.Equal(t, want, o.offset, name)
 			assert.Equal(t, int64(-1), int64(o.leaderEpoch))
 		}
@@ -102,7 +102,7 @@ func TestOffsetsOfTheFirstVersionAreLoaded(t *testing.T) {
 	f := d.fetch("g", "t", true)
 	assert.Equal(t, int64(7), f.Offset)
 	assert.Equal(t, "m", f.Metadata)
-	got := d.core.groups["g"].committed[TopicPartition{"t", 0}]
+	got := d.core.groups["g"].committed.At(TopicPartition{"t", 0})
 	assert.Equal(t, int64(5), got.at)
 	assert.Equal(t, int64(startMs), got.commitMs)
 }

@@ -29,9 +29,9 @@ func (c *Core) prepareRebalance(g *group, nowMs int64, reason string) {
 		delayMs := c.cfg.InitialRebalanceDelayMs
 		g.initial = initialDelay{on: true, endMs: nowMs + max(waitMs, delayMs)}
 		waitMs = delayMs
-		g.activity.Joined(nowMs)
+		g.recorded().Joined(nowMs)
 	}
-	g.activity.Rebalanced(nowMs, withoutEmptyReason(reason))
+	g.recorded().Rebalanced(nowMs, withoutEmptyReason(reason))
 	c.logf("Preparing to rebalance group %s in state %s with old generation %d (members: %d; reason: %s)", printable(g.name),
 		g.state, g.generation, len(g.members), printable(reason))
 	g.enter(PreparingRebalance, nowMs)

@@ -3,6 +3,7 @@ package group
 import (
 	"encoding/binary"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -138,54 +139,64 @@ func checkVersion(b []byte) error {
 	return nil
 }
 
-// readGroup decodes a group with its members, in state Stable or Empty. The result aliases b. The
-// caller sets the members' timers.
-func readGroup(name string, b []byte) (*group, error) {
+// decodeGroup decodes and checks a group's record. v then aliases b, and reuses its previous slice of
+// members.
+func decodeGroup(name string, b []byte, v *kmsg.GroupMetadataValue) error {
 	if err := checkVersion(b); err != nil {
-		return nil, err
+		return err
 	}
-	var v kmsg.GroupMetadataValue
-	if err := v.ReadFrom(b); err != nil {
-		return nil, fmt.Errorf("group metadata value: %w", err)
+	*v = kmsg.GroupMetadataValue{Members: v.Members[:0]}
+	if err := v.UnsafeReadFrom(b); err != nil {
+		return fmt.Errorf("group metadata value: %w", err)
 	}
-	g := newGroup(name, NoTime)
+	ids, instanceIDs := map[string]bool{}, map[string]bool{}
+	for i := range v.Members {
+		m := &v.Members[i]
+		if ids[m.MemberID] || m.InstanceID != nil && instanceIDs[*m.InstanceID] {
+			return fmt.Errorf("duplicate member %q in group %q", m.MemberID, name)
+		}
+		ids[m.MemberID] = true
+		if m.InstanceID != nil {
+			instanceIDs[*m.InstanceID] = true
+		}
+	}
+	if len(v.Members) > 0 && v.Protocol == nil {
+		return fmt.Errorf("group %q has members and no protocol", name)
+	}
+	return nil
+}
+
+// restore gives a new group the state of its record: Stable or Empty. The members alias the record,
+// and the caller sets their timers. A group without members refers to nothing in the record.
+func (g *group) restore(v *kmsg.GroupMetadataValue) {
+	g.state, g.stateMs, g.generation = Empty, NoTime, v.Generation
 	if v.Version >= 2 {
 		g.stateMs = v.CurrentStateTimestamp
 	}
-	g.generation = v.Generation
+	if v.Protocol != nil {
+		g.protocol = new(strings.Clone(*v.Protocol))
+	}
 	for i := range v.Members {
 		from := &v.Members[i]
 		m := &member{
 			id: from.MemberID, instanceID: from.InstanceID, clientID: from.ClientID, clientHost: from.ClientHost,
 			rebalanceTimeoutMs: from.RebalanceTimeoutMillis, sessionTimeoutMs: from.SessionTimeoutMillis, assignment: from.Assignment,
+			protocols: []Protocol{{Name: *g.protocol, Metadata: from.Subscription}},
 		}
 		if v.Version == 0 {
 			m.rebalanceTimeoutMs = m.sessionTimeoutMs
-		}
-		if v.Protocol != nil {
-			m.protocols = []Protocol{{Name: *v.Protocol, Metadata: from.Subscription}}
-		}
-		if g.members[m.id] != nil || m.isStatic() && g.staticMemberIDs[*m.instanceID] != "" {
-			return nil, fmt.Errorf("duplicate member %q in group %q", m.id, name)
 		}
 		g.add(m, v.ProtocolType)
 	}
 	g.protocolType = nil
 	if v.ProtocolType != "" {
-		g.protocolType = &v.ProtocolType
+		g.setProtocolType(v.ProtocolType)
 	}
-	g.protocol, g.leader = v.Protocol, ""
+	if len(g.members) == 0 {
+		return
+	}
 	if v.Leader != nil && g.members[*v.Leader] != nil {
-		g.leader = *v.Leader
-	} else if len(g.orderedMembers) > 0 {
-		g.leader = g.orderedMembers[0].id
+		g.leader = *v.Leader // otherwise the first member leads
 	}
-	if len(g.members) > 0 {
-		if g.protocol == nil {
-			return nil, fmt.Errorf("group %q has members and no protocol", name)
-		}
-		g.state = Stable
-	}
-	g.subscribed = g.subscriptions()
-	return g, nil
+	g.state, g.subscribed = Stable, g.subscriptions()
 }

@@ -200,3 +200,14 @@ func BenchmarkLoad(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/(groups*partitions), "ns/offset")
 }
+
+// readGroup decodes a group's record as a load does.
+func readGroup(name string, value []byte) (*group, error) {
+	var v kmsg.GroupMetadataValue
+	if err := decodeGroup(name, value, &v); err != nil {
+		return nil, err
+	}
+	g := newGroup(name, NoTime)
+	g.restore(&v)
+	return g, nil
+}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"barnabas/broker/coordinator"
 	"barnabas/broker/internal/consumergroup"
 	"barnabas/internal/base/refusal"
+	"barnabas/internal/engine/footprint"
 	"barnabas/internal/undelete"
 )
 
@@ -153,6 +155,24 @@ func (c *Coordinator) List(reply func([]Listed, error)) {
 		slices.SortFunc(all, func(a, b Listed) int { return strings.Compare(a.Group, b.Group) })
 		reply(all, err)
 	})
+}
+
+// Footprint returns the counts and sizes of the groups in the partitions that are loaded. It fails
+// if ctx ends before all of these have responded.
+func (c *Coordinator) Footprint(ctx context.Context) (total footprint.Groups, err error) {
+	reply := make(chan []footprint.Groups, 1)
+	coordinator.Collect(c.shell,
+		func(core *Core, _ int64) []footprint.Groups { return []footprint.Groups{core.footprint()} },
+		func(all []footprint.Groups, _ error) { reply <- all })
+	select {
+	case all := <-reply:
+		for i := range all {
+			total.Add(&all[i], 1)
+		}
+		return total, nil
+	case <-ctx.Done():
+		return total, ctx.Err()
+	}
 }
 
 // ConsumerHeartbeat handles a heartbeat of the consumer protocol, which has to be enabled.

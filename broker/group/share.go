@@ -67,8 +67,7 @@ func (c *Core) shareGroup(nowMs int64, name string, create bool) (*group, error)
 }
 
 func (c *Core) addShareGroup(nowMs int64, name string, members *consumergroup.Group) *group {
-	g := newGroup(name, nowMs)
-	c.groups[name] = g
+	g := c.addGroup(name, nowMs)
 	c.attachConsumerGroup(g, members)
 	return g
 }

@@ -16,12 +16,10 @@ import (
 
 func (c *Core) sharedTopics() iter.Seq2[*group, consumergroup.SharedTopic] {
 	return func(yield func(*group, consumergroup.SharedTopic) bool) {
-		for _, name := range c.names() {
-			if g := c.groups[name]; g.isShare() {
-				for _, t := range g.consumer.SharedTopics() {
-					if !yield(g, t) {
-						return
-					}
+		for _, g := range c.sortedGroups((*group).isShare) {
+			for _, t := range g.consumer.SharedTopics() {
+				if !yield(g, t) {
+					return
 				}
 			}
 		}

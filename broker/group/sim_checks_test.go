@@ -28,7 +28,7 @@ func (s *sim) checkOffsets(core *Core) {
 	var lost []string
 	g := core.groups[simGroup]
 	for tp, acked := range s.acked {
-		if g == nil || g.committed[tp].offset < acked {
+		if g == nil || g.committed.At(tp).offset < acked {
 			lost = append(lost, fmt.Sprint(tp, acked))
 		}
 	}

@@ -184,6 +184,10 @@ func (s *sim) pass(ms int64) {
 		if s.core != nil && s.rng.IntN(10) == 0 {
 			s.checkOffsets(s.core)
 		}
+		// This also makes the group idle whenever it may be.
+		if s.core != nil && s.core.footprint() != recount(s.core) {
+			s.fail("the footprint differs from a recount")
+		}
 	}
 }
 

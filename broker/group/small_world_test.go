@@ -548,7 +548,7 @@ func (w *smallWorld) groupKey(b []byte, c *Core, g *group) []byte {
 		num(int64(len(m.assignment)), boolToInt(m.fresh), boolToInt(m.joining != nil), boolToInt(m.syncing != nil), boolToInt(g.unsynced[m.id]))
 		due(m.session)
 	}
-	v := g.committed[worldPartition]
+	v := g.committed.At(worldPartition)
 	num(v.offset, v.at)
 	for _, u := range g.inFlight[worldPartition] {
 		num(u.offset, u.at)

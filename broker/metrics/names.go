@@ -392,6 +392,9 @@ var (
 	GroupsDead = gauge("kafka_coordinator_group_groupmetadatamanager_numgroupsdead",
 		"Groups in state Dead: about to be removed.").
 		intGauge("kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsDead")
+	GroupOffsets = gauge("kafka_coordinator_group_groupmetadatamanager_numoffsets",
+		"Committed offsets of the groups that this broker coordinates.").
+		intGauge("kafka.coordinator.group:type=GroupMetadataManager,name=NumOffsets")
 )
 
 // Controller. The gauges are 0 on all other brokers.

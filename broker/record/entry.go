@@ -42,10 +42,12 @@ func (e Entry) LastOffset() int64 {
 // timestamps. A record's slices are valid only until the next iteration. Any error is yielded last,
 // as an *Invalid or *Corrupt error.
 func (e Entry) Records(l Limits) iter.Seq2[Record, error] {
-	if b, ok := e.Batch(); ok {
-		return b.Records(l)
-	}
+	// With a single function literal, a loop over the records of a batch allocates nothing.
 	return func(yield func(Record, error) bool) {
+		if b, ok := e.Batch(); ok {
+			b.Records(l)(yield)
+			return
+		}
 		for r, err := range Message(e).Messages(l) {
 			if !yield(r.Record, err) {
 				return

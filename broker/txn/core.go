@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/leanmap"
+	"barnabas/internal/engine/footprint"
 )
 
 // CoreConfig configures a Core.
@@ -27,6 +29,8 @@ type Core struct {
 	cfg      CoreConfig
 	epoch    int32 // coordinator epoch, which markers carry
 	ids      map[string]*transaction
+	idBytes  int64 // the length of all keys of ids
+	shrinker leanmap.Shrinker[string, *transaction]
 	retries  []retry // sorted by time, since all have the same backoff
 	unloaded bool
 	out      Effects
@@ -106,8 +110,17 @@ func (c *Core) retryLater(nowMs int64, run func(nowMs int64)) {
 // NOT_COORDINATOR, although their records may be in the new coordinator's log.
 func (c *Core) Unload(int64) {
 	c.unloaded = true
-	c.ids = map[string]*transaction{}
+	c.ids, c.idBytes = map[string]*transaction{}, 0
 	c.retries = nil
+}
+
+// transactionBytes estimates the heap of a transactional id with its entry in Core.ids, without the
+// id itself. The partitions of an open transaction are left out: they go when it ends or times out.
+const transactionBytes = 180
+
+func (c *Core) footprint() footprint.Amount {
+	count := int64(len(c.ids))
+	return footprint.Amount{Count: count, Bytes: count*transactionBytes + c.idBytes}
 }
 
 func (c *Core) logf(format string, args ...any) {

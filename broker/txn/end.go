@@ -84,20 +84,50 @@ func (c *Core) AbortTimedOut(nowMs int64) int {
 	return len(late)
 }
 
-// Expire forgets ids that have been unused for transactional.id.expiration.ms. It returns how many.
+// expiriesPerStep bounds the tombstones in flight. The write of one takes more memory than its id,
+// and all ids that a client has leaked may expire together on a broker that is short of memory.
+const expiriesPerStep = 500
+
+// Expire forgets ids that have been unused for transactional.id.expiration.ms. It returns how many
+// it has found. Their tombstones are written in steps, and each step waits for the one before.
 func (c *Core) Expire(nowMs int64) int {
-	idle := c.filterTransactions(func(t *transaction) bool {
-		return t.current.state.mayExpire() && t.next == nil && nowMs-t.current.updateMs >= c.cfg.IDExpirationMs
-	})
-	for _, t := range idle {
+	expired := c.filterTransactions(func(t *transaction) bool { return c.hasExpired(nowMs, t) })
+	count := len(expired)
+	c.expireInSteps(nowMs, expired)
+	return count
+}
+
+func (c *Core) hasExpired(nowMs int64, t *transaction) bool {
+	return t.current.state.mayExpire() && t.next == nil && nowMs-t.current.updateMs >= c.cfg.IDExpirationMs
+}
+
+// expireInSteps writes the tombstones of those transactions that are still expired. After a failed
+// write it leaves the remaining steps to the next call of Expire.
+func (c *Core) expireInSteps(nowMs int64, rest []*transaction) {
+	inFlight, failed := 0, false
+	for len(rest) > 0 && inFlight < expiriesPerStep {
+		t := rest[0]
+		rest[0] = nil
+		rest = rest[1:]
+		// The id may have been used, or removed by another call of Expire, since it was found.
+		if c.ids[t.id] != t || !c.hasExpired(nowMs, t) {
+			continue
+		}
 		mustBeValidTransition(t.id, t.current.state, Dead)
 		next := t.current
 		next.state = Dead
-		c.append(t, next, nil, func(_ int64, err error) {
+		inFlight++
+		c.append(t, next, nil, func(nowMs int64, err error) {
+			inFlight--
 			if err == nil {
-				delete(c.ids, t.id)
+				c.ids = c.shrinker.Delete(c.ids, t.id)
+				c.idBytes -= int64(len(t.id))
+			} else {
+				failed = true
+			}
+			if inFlight == 0 && !failed {
+				c.expireInSteps(nowMs, rest)
 			}
 		})
 	}
-	return len(idle)
 }

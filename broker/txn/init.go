@@ -55,6 +55,7 @@ func (c *Core) init(nowMs int64, req *InitRequest, fresh int64, reply func(InitR
 			timeoutMs: req.TimeoutMs, state: Empty, startMs: NoTime, updateMs: nowMs,
 		}}
 		c.ids[t.id] = t
+		c.idBytes += int64(len(t.id))
 	}
 	switch {
 	case t.next != nil || t.current.state.decided():

@@ -57,7 +57,7 @@ func TestRecordsOfKafkaAreReadAndWrittenTheSame(t *testing.T) {
 				if r.Value == nil {
 					continue
 				}
-				s, err := readValue(r.Value)
+				s, err := new(valueReader).read(r.Value)
 				require.NoError(t, err)
 				assert.Equal(t, r.Value, recordValue(&s), "%s: %+v", id, s)
 				seen[s.state]++
@@ -83,8 +83,8 @@ func FuzzRecordsOfTheTransactionTopic(f *testing.F) {
 			require.NoError(t, err)
 			require.Equal(t, id, again)
 		}
-		if s, err := readValue(value); err == nil {
-			again, err := readValue(recordValue(&s))
+		if s, err := new(valueReader).read(value); err == nil {
+			again, err := new(valueReader).read(recordValue(&s))
 			require.NoError(t, err)
 			require.Equal(t, s, again)
 		}

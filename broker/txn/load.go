@@ -2,14 +2,18 @@ package txn
 
 import (
 	"fmt"
+	"strings"
 
 	"barnabas/broker/record"
+	"barnabas/internal/base/leanmap"
 )
 
 // Loader replays a partition of __transaction_state to build a Core's initial state.
 type Loader struct {
-	limits record.Limits
-	ids    map[string]status
+	limits   record.Limits
+	ids      map[string]*transaction // the Core takes this map over
+	shrinker leanmap.Shrinker[string, *transaction]
+	values   valueReader
 
 	// Bad counts the unreadable records, which are skipped. First is the error of the first one.
 	Bad   int
@@ -19,7 +23,9 @@ type Loader struct {
 }
 
 // NewLoader returns an empty Loader.
-func NewLoader(l record.Limits) *Loader { return &Loader{limits: l, ids: map[string]status{}} }
+func NewLoader(l record.Limits) *Loader {
+	return &Loader{limits: l, ids: map[string]*transaction{}}
+}
 
 // Add reads the next entry. A record that cannot be read is counted and left out: it must not
 // affect the other ids.
@@ -45,14 +51,22 @@ func (l *Loader) applyRecord(r *record.Record) error {
 		return err
 	}
 	if r.Value == nil {
-		delete(l.ids, id)
+		l.ids = l.shrinker.Delete(l.ids, id)
 		return nil
 	}
-	s, err := readValue(r.Value)
+	s, err := l.values.read(r.Value)
 	if err != nil {
 		return err
 	}
-	l.ids[id] = s
+	t := l.ids[id]
+	if t == nil {
+		t = &transaction{id: strings.Clone(id)}
+		l.ids[t.id] = t
+	}
+	if t.current.partitions != nil {
+		l.values.spare = append(l.values.spare, t.current.partitions)
+	}
+	t.current = s
 	return nil
 }
 
@@ -73,9 +87,11 @@ func (l *Loader) Load(core *Core, nowMs int64) string {
 // Core must be new, and the Loader is not used again. Loaded sends the markers of transactions in
 // PrepareCommit or PrepareAbort.
 func (c *Core) Loaded(nowMs int64, l *Loader) {
+	c.ids = l.ids
 	//purecore:anyorder each id for itself
-	for id, s := range l.ids {
-		c.ids[id] = &transaction{id: id, current: s, openedMs: min(s.startMs, nowMs)}
+	for id, t := range c.ids {
+		t.openedMs = min(t.current.startMs, nowMs)
+		c.idBytes += int64(len(id))
 	}
 	for _, t := range c.filterTransactions(func(t *transaction) bool { return t.current.state.decided() }) {
 		c.startMarkers(nowMs, t)

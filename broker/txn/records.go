@@ -3,6 +3,8 @@ package txn
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -40,6 +42,7 @@ func recordValue(s *status) []byte {
 	return v.AppendTo(nil)
 }
 
+// readKey decodes a key. The id aliases b, so a caller that keeps it must copy it.
 func readKey(b []byte) (id string, err error) {
 	if len(b) < 2 {
 		return "", fmt.Errorf("key of %d bytes", len(b))
@@ -48,21 +51,43 @@ func readKey(b []byte) (id string, err error) {
 		return "", fmt.Errorf("key of unknown version %d", v)
 	}
 	var k kmsg.TxnMetadataKey
-	if err := k.ReadFrom(b); err != nil {
+	if err := k.UnsafeReadFrom(b); err != nil {
 		return "", fmt.Errorf("transaction log key: %w", err)
 	}
 	return k.TransactionalID, nil
 }
 
-func readValue(b []byte) (status, error) {
+// valueReader decodes record values. Most values of a log are replaced by later ones, so it reuses
+// its buffers and the names of topics.
+type valueReader struct {
+	decoded []kmsg.TxnMetadataValueTopic
+	topics  map[string]string
+	spare   [][]TopicPartition // the partitions of statuses that were replaced
+}
+
+func (r *valueReader) topic(aliased string) string {
+	name, found := r.topics[aliased]
+	if found {
+		return name
+	}
+	if r.topics == nil {
+		r.topics = map[string]string{}
+	}
+	name = strings.Clone(aliased)
+	r.topics[name] = name
+	return name
+}
+
+// read returns a status that refers to nothing in b.
+func (r *valueReader) read(b []byte) (status, error) {
 	if len(b) < 2 {
 		return status{}, fmt.Errorf("value of %d bytes", len(b))
 	}
 	if v := int16(binary.BigEndian.Uint16(b)); v < 0 || v > maxValueVersion {
 		return status{}, fmt.Errorf("value of unknown version %d", v)
 	}
-	var v kmsg.TxnMetadataValue
-	if err := v.ReadFrom(b); err != nil {
+	v := kmsg.TxnMetadataValue{Topics: r.decoded[:0]}
+	if err := v.UnsafeReadFrom(b); err != nil {
 		return status{}, fmt.Errorf("transaction log value: %w", err)
 	}
 	s := status{
@@ -75,15 +100,20 @@ func readValue(b []byte) (status, error) {
 	if s.producer.ID < 0 || s.producer.Epoch < 0 {
 		return status{}, fmt.Errorf("invalid producer id %d or epoch %d", s.producer.ID, s.producer.Epoch)
 	}
-	if s.state == Empty {
+	if s.state == Empty || len(v.Topics) == 0 {
 		return s, nil
 	}
+	r.decoded = v.Topics
 	var all []TopicPartition
+	if last := len(r.spare) - 1; last >= 0 {
+		all, r.spare = r.spare[last][:0], r.spare[:last]
+	}
 	for i := range v.Topics {
 		for _, p := range v.Topics[i].Partitions {
-			all = append(all, TopicPartition{v.Topics[i].Topic, p})
+			all = append(all, TopicPartition{r.topic(v.Topics[i].Topic), p})
 		}
 	}
-	s.partitions = s.with(all)
+	sortPartitions(all)
+	s.partitions = slices.Compact(all)
 	return s, nil
 }

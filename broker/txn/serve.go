@@ -1,12 +1,14 @@
 package txn
 
 import (
+	"context"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/engine/footprint"
 )
 
 // Init is [Core.Init] on the shard of the transactional id.
@@ -76,4 +78,22 @@ func (c *Coordinator) List(req *ListRequest, reply func([]Listed, error)) {
 		slices.SortFunc(all, func(a, b Listed) int { return strings.Compare(a.ID, b.ID) })
 		reply(all, err)
 	})
+}
+
+// Footprint returns the number and size of the transactional ids in the partitions that are loaded.
+// It fails if ctx ends before all of these have responded.
+func (c *Coordinator) Footprint(ctx context.Context) (total footprint.Amount, err error) {
+	reply := make(chan []footprint.Amount, 1)
+	coordinator.Collect(c.shell,
+		func(core *Core, _ int64) []footprint.Amount { return []footprint.Amount{core.footprint()} },
+		func(all []footprint.Amount, _ error) { reply <- all })
+	select {
+	case all := <-reply:
+		for _, one := range all {
+			total.Add(one, 1)
+		}
+		return total, nil
+	case <-ctx.Done():
+		return total, ctx.Err()
+	}
 }

@@ -424,7 +424,7 @@ func (w *smallWorld) Key(b []byte) []byte {
 	}
 	num(w.highWatermark, len(w.log), w.moves, w.failures, w.lost, len(w.pending), int(w.nextID), boolToInt(w.waited))
 	for _, kv := range w.log[max(w.highWatermark-1, 0):] {
-		s, _ := readValue(kv.Value)
+		s, _ := new(valueReader).read(kv.Value)
 		status(&s)
 	}
 	if t := w.core.ids["x"]; t != nil {

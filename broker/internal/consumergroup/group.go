@@ -139,6 +139,7 @@ type Group struct {
 	nextMs             int64                     // lower bound of all member deadlines
 
 	stored    map[Key][]byte // the committed records
+	packed    []Change       // holds them instead between Pack and Unpack
 	dirty     map[Key]bool
 	uncertain map[Key]bool // keys of failed writes, which may be in the log
 	// replacedSessionDeadlines holds the session deadlines of static members whose replacement is

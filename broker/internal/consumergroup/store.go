@@ -139,9 +139,10 @@ func (g *Group) Overwrite(keys []Key) {
 }
 
 // Stored reports whether the group has, or may have, records in the log.
-func (g *Group) Stored() bool { return len(g.stored)+len(g.uncertain) > 0 }
+func (g *Group) Stored() bool { return len(g.stored)+len(g.packed)+len(g.uncertain) > 0 }
 
 // Tombstones returns the keys of all the group's records, in the order in which to remove them.
+// The group must not be packed.
 func (g *Group) Tombstones() []Key {
 	keys := maps.Clone(g.uncertain)
 	for _, k := range sortedKeys(g.stored) {

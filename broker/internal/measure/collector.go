@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/netserver"
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
+	"barnabas/broker/txn"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/engine/peerclient"
 	"barnabas/internal/engine/scrub"
@@ -53,6 +54,7 @@ type Sources struct {
 	ExpiringInternalTopics func() map[string]bool
 
 	Groups                *group.Coordinator
+	Transactions          *txn.Coordinator
 	Sharing               *sharing.Service // nil: share groups are disabled
 	Rebalances            *Rebalances
 	MaxTransactionTimeout time.Duration
@@ -133,6 +135,7 @@ func (c *Collector) Measure(ctx context.Context, s *metrics.Scrape) {
 		c.measureFaults(ctx, s, view.Setup.Lacking)
 	}
 	c.measureGroups(ctx, s)
+	c.measureTransactionalIDs(ctx, s)
 	c.measureQuotas(s)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/metrics"
+	"barnabas/internal/engine/footprint"
 )
 
 // Rebalances counts the rebalances of classic, consumer and share groups. The group
@@ -19,65 +20,64 @@ func (r *Rebalances) measure(s *metrics.Scrape) {
 	s.Set(&metrics.ConsumerRebalances, float64(r.Consumer.Load()))
 }
 
-// measureGroupTypes adds Kafka 4's counts of groups by protocol and state.
-func measureGroupTypes(s *metrics.Scrape, all []group.Listed) {
-	for _, protocol := range []struct {
-		name     string
-		consumer bool
-		byState  *metrics.Family
-		states   []group.State
-	}{
-		{"classic", false, &metrics.ClassicGroups, []group.State{group.Empty, group.PreparingRebalance, group.CompletingRebalance, group.Stable, group.Dead}},
-		{"consumer", true, &metrics.ConsumerGroups, []group.State{group.Empty, group.Assigning, group.Reconciling, group.Stable, group.Dead}},
-	} {
-		total, n := 0, map[group.State]int{}
-		for _, g := range all {
-			if g.Consumer == protocol.consumer && !g.Share {
-				total++
-				n[g.State]++
-			}
-		}
-		s.With(metrics.Label{Name: "protocol", Value: protocol.name}).Set(&metrics.GroupsByProtocol, float64(total))
-		for _, state := range protocol.states {
-			s.With(metrics.Label{Name: "state", Value: state.String()}).Set(protocol.byState, float64(n[state]))
-		}
+// groupsScrapeTimeout is how long a scrape waits for the shards of a coordinator. If one is blocked,
+// the scrape omits that coordinator's metrics.
+const groupsScrapeTimeout = time.Second
+
+func (c *Collector) measureTransactionalIDs(ctx context.Context, s *metrics.Scrape) {
+	ctx, cancel := context.WithTimeout(ctx, groupsScrapeTimeout)
+	defer cancel()
+	if ids, err := c.src.Transactions.Footprint(ctx); err == nil {
+		s.Set(&transactionalIDs, float64(ids.Count))
 	}
 }
 
-// groupsScrapeTimeout is how long a scrape waits for the group coordinator's shards to list their
-// groups.
-const groupsScrapeTimeout = time.Second
-
-// measureGroups counts the groups of the shards that respond in time. A blocked shard is omitted
-// from this scrape.
 func (c *Collector) measureGroups(ctx context.Context, s *metrics.Scrape) {
-	reply := make(chan []group.Listed, 1)
-	c.src.Groups.List(func(all []group.Listed, _ error) { reply <- all })
-	late := time.NewTimer(groupsScrapeTimeout)
-	defer late.Stop()
-	select {
-	case all := <-reply:
-		n := map[group.State]int{}
-		for _, g := range all {
-			n[g.State]++
+	counting, cancel := context.WithTimeout(ctx, groupsScrapeTimeout)
+	defer cancel()
+	all, err := c.src.Groups.Footprint(counting)
+	if err != nil {
+		return
+	}
+	inState := func(state group.State) float64 {
+		return float64(all.Classic[state] + all.Consumer[state] + all.Share[state])
+	}
+	s.Set(&metrics.Groups, float64(all.Groups.Count))
+	s.Set(&metrics.GroupsEmpty, inState(group.Empty))
+	s.Set(&metrics.GroupsPreparing, inState(group.PreparingRebalance))
+	s.Set(&metrics.GroupsCompletes, inState(group.CompletingRebalance))
+	s.Set(&metrics.GroupsStable, inState(group.Stable))
+	s.Set(&metrics.GroupsDead, inState(group.Dead))
+	s.Set(&metrics.GroupOffsets, float64(all.Offsets.Count))
+	s.Set(&groupMembers, float64(all.Members.Count))
+
+	// These are Kafka 4's counts of groups by protocol and state.
+	ofProtocol := func(protocol string, counts *footprint.ByState, byState *metrics.Family, states ...group.State) {
+		s.With(metrics.Label{Name: "protocol", Value: protocol}).Set(&metrics.GroupsByProtocol, float64(counts.Total()))
+		for _, state := range states {
+			s.With(metrics.Label{Name: "state", Value: state.String()}).Set(byState, float64(counts[state]))
 		}
-		s.Set(&metrics.Groups, float64(len(all)))
-		s.Set(&metrics.GroupsEmpty, float64(n[group.Empty]))
-		s.Set(&metrics.GroupsPreparing, float64(n[group.PreparingRebalance]))
-		s.Set(&metrics.GroupsCompletes, float64(n[group.CompletingRebalance]))
-		s.Set(&metrics.GroupsStable, float64(n[group.Stable]))
-		s.Set(&metrics.GroupsDead, float64(n[group.Dead]))
-		measureGroupTypes(s, all)
-		c.countShareGroups(s, all)
-		if !s.ForMBeans() && c.src.ConsumerLag {
-			c.measureLag(ctx, s, all)
-		}
-	case <-late.C:
+	}
+	ofProtocol("classic", &all.Classic, &metrics.ClassicGroups, group.Empty, group.PreparingRebalance, group.CompletingRebalance, group.Stable, group.Dead)
+	ofProtocol("consumer", &all.Consumer, &metrics.ConsumerGroups, group.Empty, group.Assigning, group.Reconciling, group.Stable, group.Dead)
+	if c.src.Sharing != nil {
+		ofProtocol("share", &all.Share, &metrics.ShareGroups, group.Empty, group.Stable, group.Dead)
+	}
+	if !s.ForMBeans() && c.src.ConsumerLag {
+		c.measureLag(ctx, s)
 	}
 }
 
 // measureLag adds the series of single groups, within the LagLimits.
-func (c *Collector) measureLag(ctx context.Context, s *metrics.Scrape, all []group.Listed) {
+func (c *Collector) measureLag(ctx context.Context, s *metrics.Scrape) {
+	reply := make(chan []group.Listed, 1)
+	c.src.Groups.List(func(all []group.Listed, _ error) { reply <- all })
+	listing, cancel := context.WithTimeout(ctx, groupsScrapeTimeout)
+	defer cancel()
+	all, listed := receive(listing, reply)
+	if !listed {
+		return
+	}
 	all = slices.DeleteFunc(all, func(g group.Listed) bool { return !c.hasSeries(g.Group) })
 	selected := newSelection(c.src.LagLimits.MaxSeries)
 	if c.src.Sharing != nil {

@@ -49,6 +49,12 @@ var (
 		"1 if a group was refused for it in the last 5 minutes. Present for each group protocol that other brokers lack, with the label protocol.")
 )
 
+// State in the coordinators. Apache Kafka has neither of these.
+var (
+	groupMembers     = gauge("barnabas_group_members", "Members of all classic, consumer and share groups that this broker coordinates.")
+	transactionalIDs = gauge("barnabas_transactional_ids", "Transactional ids that this broker coordinates, with or without an open transaction.")
+)
+
 // TLS listeners. Apache Kafka has none of these.
 var (
 	certificateExpiry = gauge("barnabas_certificate_expiry_timestamp_seconds",

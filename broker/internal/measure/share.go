@@ -38,24 +38,6 @@ func (c *Collector) measureSharing(s *metrics.Scrape) {
 	s.Set(&metrics.ShareRebalances, float64(c.src.Rebalances.Share.Load()))
 }
 
-func (c *Collector) countShareGroups(s *metrics.Scrape, all []group.Listed) {
-	if c.src.Sharing == nil {
-		return
-	}
-	total := 0
-	byState := map[group.State]int{}
-	for _, g := range all {
-		if g.Share {
-			total++
-			byState[g.State]++
-		}
-	}
-	s.With(metrics.Label{Name: "protocol", Value: "share"}).Set(&metrics.GroupsByProtocol, float64(total))
-	for _, state := range []group.State{group.Empty, group.Stable, group.Dead} {
-		s.With(metrics.Label{Name: "state", Value: state.String()}).Set(&metrics.ShareGroups, float64(byState[state]))
-	}
-}
-
 // shareGroupsPerBatch limits the delivery state that a scrape holds at a time.
 const shareGroupsPerBatch = 200
 

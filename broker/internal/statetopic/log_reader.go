@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -64,6 +65,9 @@ func (l logReader) readAndAwaitReplication(ctx context.Context, log *commitlog.L
 	return nil
 }
 
+// loadBuffers lets the loads of many partitions share a few buffers, which are freed afterwards.
+var loadBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // readLog calls each for every entry of a partition. It reads past the high watermark to the log
 // end offset, because the records in a leader's log will be committed, and the coordinator must
 // know them by then. Compaction may have left no records at the end, and a batch may be larger than
@@ -75,9 +79,10 @@ func (l logReader) readLog(ctx context.Context, log *commitlog.Log, each func(re
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	var buf []byte
+	buf := loadBuffers.Get().(*[]byte)
+	defer loadBuffers.Put(buf)
 	for at := log.StartOffset(); at < log.EndOffset() && ctx.Err() == nil; {
-		next, err := l.readSome(log, at, &buf, each)
+		next, err := l.readSome(log, at, buf, each)
 		if errors.Is(err, kerr.OffsetOutOfRange) && at < log.StartOffset() {
 			next, err = log.StartOffset(), nil // retention or DeleteRecords has removed the next offset
 		}

@@ -3,6 +3,8 @@ package verdict
 import (
 	"maps"
 	"strings"
+
+	"barnabas/internal/base/leanmap"
 )
 
 // Key is a partition.
@@ -91,7 +93,7 @@ type committed struct {
 // Activity remembers a group's commits and rebalances. The zero value is ready.
 type Activity struct {
 	shiftMs    int64
-	partitions map[Key]*committed
+	partitions leanmap.Small[Key, *committed]
 	members    map[string]*cadence
 	pruneAt    int
 
@@ -113,36 +115,43 @@ func (a *Activity) Shift(byMs int64) { a.shiftMs += byMs }
 // Found notes an offset whose history is not known, unless it is. With isCommit, it was committed
 // at that time; otherwise it was first read then.
 func (a *Activity) Found(k Key, atMs, offset int64, isCommit bool) {
-	if a.partitions[k] != nil {
+	if a.partitions.At(k) != nil {
 		return
-	}
-	if a.partitions == nil {
-		a.partitions = map[Key]*committed{}
 	}
 	p := &committed{offset: offset, changedMs: atMs - a.shiftMs, seen: isCommit}
 	if p.lastMs = p.changedMs; isCommit {
 		p.commit(p.changedMs)
 	}
-	a.partitions[k] = p
+	a.partitions.Set(k, p)
 }
 
 // Offset is the last one noted of a partition.
 func (a *Activity) Offset(k Key) (offset int64, known bool) {
-	if p := a.partitions[k]; p != nil {
+	if p := a.partitions.At(k); p != nil {
 		return p.offset, true
 	}
 	return 0, false
 }
 
 // Forget drops a partition.
-func (a *Activity) Forget(k Key) { delete(a.partitions, k) }
+func (a *Activity) Forget(k Key) { a.partitions.Delete(k) }
+
+// ForgetMembers drops the rhythms of the members, once the group has none.
+func (a *Activity) ForgetMembers() { a.members, a.pruneAt = nil, 0 }
+
+// ForgetOldCause drops the cause of a series of rebalances that is too old to be reported.
+func (a *Activity) ForgetOldCause(nowMs int64) {
+	if nowMs-a.shiftMs-a.series.LastMs > seriesGapMs {
+		a.series.Cause = ""
+	}
+}
 
 // Committed notes a commit that took effect.
 func (a *Activity) Committed(k Key, nowMs, offset int64) {
-	p := a.partitions[k]
+	p := a.partitions.At(k)
 	if p == nil {
 		a.Found(k, nowMs, offset, true)
-		p = a.partitions[k]
+		p = a.partitions.At(k)
 	}
 	nowMs -= a.shiftMs
 	p.commit(nowMs)
@@ -232,7 +241,7 @@ func (a *Activity) Report(nowMs int64, partitions []Key, members []string) *Repo
 		r.Rebalances = Rebalances{s.Count, s.Episodes, ago(s.FirstMs), ago(s.LastMs), s.Cause}
 	}
 	for _, k := range partitions {
-		if p := a.partitions[k]; p != nil {
+		if p := a.partitions.At(k); p != nil {
 			r.Partitions = append(r.Partitions, Commits{k, p.rhythm(), p.seen, ago(p.lastMs), ago(p.changedMs)})
 		}
 	}
