@@ -69,6 +69,8 @@ func (b *Broker) connectComponents() error {
 	if v.String("replica.selector.class") == config.RackAwareSelector {
 		selector = partition.RackAware{}
 	}
+	// Kafka's default is false, but only an explicit false turns eligibility off.
+	_, eligibilitySet := v.Lookup("eligible.leader.replicas.enable")
 	remote := b.connectTiering()
 	b.replicas = partition.NewManager(partition.Config{
 		BrokerID:          b.brokerID,
@@ -93,6 +95,8 @@ func (b *Broker) connectComponents() error {
 		FS:                b.files,
 		Log:               logging.Part(b.log, "partition"),
 		Now:               time.Now,
+
+		NoEligibleReplicas: eligibilitySet && !v.Bool("eligible.leader.replicas.enable"),
 	}, b.logs, b.isr, b.fetchers)
 	b.dirMonitor.Attach(&reopener{Manager: b.logs, retryReads: b.retryReads}, b.replicas)
 	b.scrubber = scrub.New(scrub.Of(b.logs), b.files, scrubConfig(b.configs.Values()), logging.Part(b.log, "log"))

@@ -33,8 +33,9 @@ var clusterKeys = []Key{
 		Doc: "Length in seconds of each sample window for controller mutation quotas."},
 	{Name: "controller.socket.timeout.ms", Type: Int, Default: new("30000"), Importance: Medium, Acted: true,
 		Doc: "How long the controller waits for a broker's response."},
-	{Name: "eligible.leader.replicas.enable", Type: Boolean, Default: new("false"), Importance: High,
-		Doc: "KRaft: whether eligible leader replicas are tracked."},
+	{Name: "eligible.leader.replicas.enable", Type: Boolean, Default: new("false"), Importance: High, Acted: true,
+		Doc: "Eligible leader replicas are on unless this config is explicitly set to false. The broker then makes no replica " +
+			"eligible while it leads, and its own replicas are not elected as eligible. Set it on all brokers."},
 	{Name: "inter.broker.listener.name", Type: String, Importance: Medium, Acted: true,
 		Doc: "Listener for requests between brokers. Set either this or security.inter.broker.protocol."},
 	{Name: "inter.broker.protocol.version", Type: String, Default: new("3.9-IV0"), Valid: protocolVersion,

@@ -14,7 +14,7 @@ import (
 // startup.
 var safeToIgnore = map[string][]string{
 	"Kafka reads it only in KRaft mode or during a migration, and both are refused": {
-		"broker.heartbeat.interval.ms", "broker.session.timeout.ms", "controller.quorum.*", "early.start.listeners", "eligible.leader.replicas.enable",
+		"broker.heartbeat.interval.ms", "broker.session.timeout.ms", "controller.quorum.*", "early.start.listeners",
 		"initial.broker.registration.timeout.ms", "log.dir.failure.timeout.ms", "max.request.partition.size.limit", "metadata.*", "sasl.mechanism.controller.protocol",
 		"server.max.startup.time.ms", "telemetry.max.bytes", "unclean.leader.election.interval.ms", "zookeeper.metadata.migration.min.batch.size",
 		"group.share.enable", "group.share.max.groups", "group.coordinator.append.linger.ms", "group.coordinator.new.enable", "group.coordinator.threads",

@@ -364,6 +364,7 @@ func (op *fetchCall) partition(to *wire.FetchPartition, from *partition.FetchRes
 		LeaderID:             partition.None,
 		LeaderEpoch:          partition.None,
 		Records:              from.Records,
+		LowAcks:              from.LowAcks,
 	}
 	if from.Err != nil {
 		op.d.logUnexpected("fetch", from.Err)

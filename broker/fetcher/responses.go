@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/engine/peerclient"
+	"barnabas/internal/extension/elr"
 )
 
 // partitionError is an error that the leader returned for one partition, to be logged.
@@ -91,7 +92,7 @@ func (c *core) handlePartition(now time.Time, tp commitlog.TopicPartition, got *
 		p.lag = max(0, got.HighWatermark-p.offset)
 		return &op{part: p, epoch: p.leaderEpoch, kind: appendRecords, offset: p.offset, fetched: partition.Fetched{
 			LeaderEpoch: p.leaderEpoch, Offset: p.offset, Records: got.RecordBatches,
-			HighWatermark: got.HighWatermark, LogStartOffset: got.LogStartOffset,
+			HighWatermark: got.HighWatermark, LogStartOffset: got.LogStartOffset, LowAcks: elr.HasLowAcks(&got.UnknownTags),
 		}}, nil
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		p.state = locatingEnd

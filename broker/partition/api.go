@@ -56,6 +56,10 @@ type Config struct {
 	// committed: see flush_policy.go.
 	Flush FlushPolicy
 
+	// NoEligibleReplicas is set by an explicit eligible.leader.replicas.enable=false. The broker then
+	// stores no commit limit, and reports none of its replicas as eligible.
+	NoEligibleReplicas bool
+
 	// Selector chooses the replica a consumer should read from (KIP-392);
 	// nil means the leader always.
 	Selector Selector
@@ -317,6 +321,7 @@ type FetchResult struct {
 	LeaderID             int32 // -1 unless the error names the current leader (KIP-951)
 	LeaderEpoch          int32
 	Records              vfs.FileRange // has Length 0 if there are no records
+	LowAcks              bool          // tells a follower of a recent write with acks=0 or acks=1
 
 	replica   *Partition // the replica that was read; nil if not hosted here
 	readEpoch int32      // leader epoch at the time of the read

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"errors"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -10,18 +9,14 @@ import (
 	"barnabas/broker/purgatory"
 )
 
-// minRemovalTimeout is the least time that an acks=1 request waits for the removal of a commit limit.
-// Kafka ignores the timeout of such a request, so clients may send any.
-const minRemovalTimeout = 5 * time.Second
-
 // appendResult is the result of an append. It is passed by pointer, because a copy in each stack
 // frame would grow the stack of every producer's connection from 8 to 16 KiB.
 type appendResult struct {
 	info commitlog.AppendInfo
 	term int64 // value of Partition.role.term at the time of the append
 	step actions
-	// beyondLimit is set if an eligible replica could still be elected without the records.
-	beyondLimit bool
+	// awaitsRemoval is set for an acks=1 write if an eligible replica could still be elected without it.
+	awaitsRemoval bool
 }
 
 // append writes a client's (or coordinator's) records as the leader.
@@ -47,9 +42,13 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	minISR := log.Config().MinInsync
 	p.state.Lock()
 	short := req.Acks == -1 && p.state.underMinISR(minISR)
+	limited := req.Acks == 1 && p.state.limit != nil && p.state.isRemovalOverdue(p.m.cfg.Now())
 	p.state.Unlock()
 	if short {
 		return kerr.NotEnoughReplicas
+	}
+	if limited {
+		return errLimitBeforeAppend // each retry would otherwise be stored too
 	}
 
 	dir, size, err := p.admit(log, records, req.Origin)
@@ -68,11 +67,11 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	if !req.Pipelined {
 		p.urgentEnd.Store(log.EndOffset())
 	}
+	now := p.m.cfg.Now()
 	if req.Acks != -1 {
-		p.state.expose(a.info.LastOffset + 1)
-		a.beyondLimit = p.state.isBeyondLimit(a.info.LastOffset + 1)
+		a.awaitsRemoval = p.state.acceptLowAcks(now, req.Acks, a.info.LastOffset+1)
 	}
-	a.step.highWatermark = p.state.maybeRaiseHighWatermark(p.m.cfg.Now(), log.EndPosition(), minISR)
+	a.step.highWatermark = p.state.maybeRaiseHighWatermark(now, log.EndPosition(), minISR)
 	p.applyStep(log, &a.step)
 	p.state.Unlock()
 	a.term = p.role.term
@@ -98,14 +97,14 @@ type pendingAppend struct {
 	completed bool
 	// committedMore is set if the append advanced the high watermark, as with a single replica.
 	committedMore bool
-	beyondLimit   bool // see appendResult
+	awaitsRemoval bool // see appendResult
 }
 
 // Produce appends records and responds according to acks: 0 and 1 when the leader has them, -1 when
 // every in-sync replica has, or with REQUEST_TIMED_OUT after the request's timeout. With acks=1 it
-// also waits until no replica without the records is eligible (commit_limit.go). done is called
-// exactly once, maybe before Produce returns; the records must stay untouched until then. The
-// results are in request order.
+// also waits, for about a second, until no replica without the records is eligible
+// (commit_limit.go). done is called exactly once, maybe before Produce returns; the records must stay
+// untouched until then. The results are in request order.
 //
 // Errors: INVALID_REQUIRED_ACKS, NOT_LEADER_OR_FOLLOWER,
 // UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS before
@@ -132,7 +131,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 			if w.p != nil {
 				appended = append(appended, w)
 			}
-			if w.p != nil && (req.Acks == -1 || req.Acks == 1 && w.beyondLimit) {
+			if w.p != nil && (req.Acks == -1 || w.awaitsRemoval) {
 				if wait == nil {
 					wait = &produceWait{acks: req.Acks, results: results, done: done}
 				}
@@ -167,7 +166,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 	}
 	timeout := req.Timeout
 	if req.Acks == 1 {
-		timeout = max(timeout, minRemovalTimeout)
+		timeout = m.removalWait // Kafka ignores this request's timeout, so clients may send any
 	}
 	m.waiting.produces.Park(wait, &wait.Wait, timeout, lists...)
 }
@@ -195,6 +194,10 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 		out.Err = err
 		out.RecordErrors = a.info.RecordErrors
 		out.ErrorMessage = a.info.ErrorMessage
+		if errors.Is(err, errLimitBeforeAppend) {
+			out.ErrorMessage = limitNotRemoved
+			p.afterLimitRefusal()
+		}
 		if errors.Is(err, kerr.NotLeaderForPartition) {
 			out.LeaderID, out.LeaderEpoch = p.leaderHint()
 		} else if log := p.Log(); log != nil && !omitsLogStart(err) {
@@ -211,7 +214,7 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	out.BaseOffset = a.info.FirstOffset
 	out.LogAppendTime = a.info.LogAppendTime
 	out.LogStartOffset = a.info.LogStartOffset
-	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term, committedMore: a.step.highWatermark, beyondLimit: a.beyondLimit}
+	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term, committedMore: a.step.highWatermark, awaitsRemoval: a.awaitsRemoval}
 }
 
 // omitsLogStart reports whether Kafka returns -1 as the log start offset with this error.
@@ -247,20 +250,32 @@ func (w *produceWait) checkCommitted(a *pendingAppend) {
 	a.completed = true
 	w.left--
 	if err != nil {
-		out := &w.results[a.result]
-		out.Err = err
-		if errors.Is(err, kerr.NotLeaderForPartition) {
-			out.LeaderID, out.LeaderEpoch = a.p.leaderHint()
-		}
+		w.fail(a, err)
+	}
+}
+
+// fail sets the error of an append that cannot be acknowledged.
+func (w *produceWait) fail(a *pendingAppend, err error) {
+	out := &w.results[a.result]
+	out.Err = err
+	switch {
+	case errors.Is(err, kerr.NotLeaderForPartition):
+		out.LeaderID, out.LeaderEpoch = a.p.leaderHint()
+	case errors.Is(err, errLimitAfterAppend):
+		out.ErrorMessage = limitNotRemoved
 	}
 }
 
 // Complete implements purgatory.Operation.
 func (w *produceWait) Complete(expired bool) {
 	if expired {
+		var err error = kerr.RequestTimedOut
+		if w.acks == 1 {
+			err = errLimitAfterAppend
+		}
 		for i := range w.pending {
 			if !w.pending[i].completed {
-				w.results[w.pending[i].result].Err = kerr.RequestTimedOut
+				w.fail(&w.pending[i], err)
 			}
 		}
 	}
@@ -282,7 +297,11 @@ func (p *Partition) canAcknowledge(acks int16, required, term int64) (bool, erro
 	p.state.Lock()
 	defer p.state.Unlock()
 	if acks == 1 {
-		return !p.state.isBeyondLimit(required), nil
+		beyond := p.state.isBeyondLimit(required)
+		if beyond && p.state.isRemovalOverdue(p.m.cfg.Now()) {
+			return true, errLimitAfterAppend
+		}
+		return !beyond, nil
 	}
 	done, enough := p.state.acksAllStatus(required, minISR)
 	if !enough {

@@ -119,6 +119,7 @@ func newCore(self int32, maxLag time.Duration) core {
 		self: self, maxLag: maxLag,
 		leader: None, leaderEpoch: None, partitionEpoch: None, controllerEpoch: None,
 		epochStart: None, hw: commitlog.Position{SegmentBase: -1},
+		commitLimit: commitLimit{pause: lowAcksPause},
 	}
 }
 
@@ -152,8 +153,9 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 		c.previousLeader = c.leader
 		c.inheritedEnd = end.Offset
 		c.exposedEnd = end.Offset
+		c.lowAcksEnd = 0
 	}
-	c.limit = o.Limit
+	c.resetLimit(o.Limit)
 	c.applyState(o)
 	c.role = roleLeader
 	c.isr = slices.Clone(o.ISR)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"barnabas/broker/commitlog"
 )
@@ -18,9 +19,14 @@ func NewDriven(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fet
 	m := newManager(cfg, logs, isr, fetchers)
 	m.driven = &drivenSteps{hangs: func(commitlog.TopicPartition) bool { return false }}
 	m.newEpochs.wait = math.MaxInt64
-	close(m.stopped) // Manager.housekeep does not run, so Close must not wait for it
+	m.removalWait = 24 * time.Hour // an overdue write fails when it is woken, by Config.Now
+	close(m.stopped)               // Manager.housekeep does not run, so Close must not wait for it
 	return Driven{m}
 }
+
+// PauseLimitsFor replaces the hour in which a partition stores no commit limit after a write with
+// acks=0 or acks=1. It must be called before the first controller request.
+func (d Driven) PauseLimitsFor(pause time.Duration) { d.lowAcksPause = pause }
 
 // drivenSteps replaces the goroutines and the clock of Manager.runSteps.
 type drivenSteps struct {

@@ -1,8 +1,23 @@
 package partition
 
 import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"barnabas/broker/commitlog"
+	"barnabas/internal/base/refusal"
 	"barnabas/internal/extension/elr"
+)
+
+// limitNotRemoved is the error message for an acks=1 write that a commit limit has stopped.
+const limitNotRemoved = "The ISR is below min.insync.replicas, and replicas outside it are eligible leaders. " +
+	"The leader accepts acks=1 writes once the controller has ended that eligibility, which needs ZooKeeper."
+
+// The errors for such a write. Producers retry both.
+var (
+	errLimitBeforeAppend = refusal.New(kerr.NotEnoughReplicas, limitNotRemoved)
+	errLimitAfterAppend  = refusal.New(kerr.NotEnoughReplicasAfterAppend, limitNotRemoved)
 )
 
 // reviewLimitLocked follows each step of the core; see commit_limit.go. The caller holds role and state.
@@ -21,7 +36,7 @@ func (p *Partition) reviewLimitLocked(log *commitlog.Log) *ISRChange {
 // renewLimits sends the commit limits to a new controller, or removes them if it takes none.
 func (m *Manager) renewLimits(req *LeaderAndISR) {
 	var controller int32
-	if req.TakesLimits {
+	if req.TakesLimits && !m.cfg.NoEligibleReplicas {
 		controller = req.ControllerEpoch
 	}
 	if m.limitsController.Swap(controller) != controller {
@@ -34,13 +49,45 @@ func (m *Manager) renewLimits(req *LeaderAndISR) {
 // reviewLimit is for the changes that are no step of the core.
 func (p *Partition) reviewLimit() { p.asLeader(func(*commitlog.Log) actions { return actions{} }) }
 
+// afterLimitRefusal is called when a commit limit has refused a write before its append. It ends
+// the wait of earlier writes, and requests the removal again if the controller has rejected it.
+func (p *Partition) afterLimitRefusal() {
+	p.state.Lock()
+	logged := p.state.refusalLogged
+	p.state.refusalLogged = true
+	p.state.Unlock()
+	if !logged {
+		p.m.cfg.Log.WithField("partition", p.tp.String()).Warn("Refusing acks=1 writes. " + limitNotRemoved)
+	}
+	p.producers.Wake()
+	p.reviewLimit()
+}
+
+// hasLowAcksFrom reports whether a follower that fetches from offset is told of a write with low
+// acks. The caller holds role.
+func (p *Partition) hasLowAcksFrom(now time.Time, offset int64) bool {
+	if p.minISR() < 2 {
+		return false // no leader stores a limit, so the followers need not decode the field
+	}
+	p.state.Lock()
+	defer p.state.Unlock()
+	return p.state.hasLowAcksFrom(now, offset)
+}
+
+// noteFetchedLowAcks notes that the leader has recently accepted a write with low acks.
+func (p *Partition) noteFetchedLowAcks() {
+	p.state.Lock()
+	defer p.state.Unlock()
+	p.state.lowAcksAt = p.m.cfg.Now()
+}
+
 // becomeEligible reports whether a log has all records below the commit limit of a leaderless
 // partition. If so, it takes over the last leader's high watermark and log start offset, as a fetch
 // would have. A leader below min.insync.replicas could not raise the high watermark by itself.
 func (m *Manager) becomeEligible(log *commitlog.Log, o *LeaderAndISRPartition) bool {
 	p := m.lookup(log.TP())
 	applies := o.Limit != nil && o.Mirror == nil && !m.doubtState.olderZooKeeper.Load()
-	if !applies || p == nil || !hasAllBelow(log, o.Limit) {
+	if m.cfg.NoEligibleReplicas || !applies || p == nil || !hasAllBelow(log, o.Limit) {
 		return false
 	}
 	p.io.Lock()

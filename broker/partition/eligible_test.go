@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -134,6 +135,145 @@ func TestAnAcksOneWriteWaitsUntilNoReplicaWithoutItIsEligible(t *testing.T) {
 	require.Nil(t, w.acceptHeld().Limit)
 	require.NoError(t, responseNow(t, waiting).Err)
 	require.Empty(t, w.held, "no new limit hides the records")
+}
+
+func TestAcksOneWritesAreRefusedOnceTheRemovalOfALimitIsOverdue(t *testing.T) {
+	w := newWorldBelowMinISR(t, takesLimits)
+	w.acceptHeld()
+	first := w.produce(1, time.Minute, batch(1, 10))
+	w.now = w.now.Add(removalWait - time.Millisecond)
+	second := w.produce(1, time.Minute, batch(1, 10))
+	require.Empty(t, first)
+	require.Empty(t, second)
+
+	w.now = w.now.Add(time.Millisecond)
+	for range 2 {
+		refused := responseNow(t, w.produce(1, time.Minute, batch(1, 10)))
+		require.ErrorIs(t, refused.Err, kerr.NotEnoughReplicas)
+		require.Contains(t, refused.ErrorMessage, "ZooKeeper")
+	}
+	require.EqualValues(t, 5, w.log().EndOffset(), "refused writes are not appended")
+	require.ErrorIs(t, responseNow(t, first).Err, kerr.NotEnoughReplicasAfterAppend)
+	require.ErrorIs(t, responseNow(t, second).Err, kerr.NotEnoughReplicasAfterAppend)
+	require.Equal(t, 1, strings.Count(w.logged.String(), "Refusing acks=1 writes"))
+	require.NoError(t, responseNow(t, w.produce(0, 0, batch(1, 10))).Err, "an error would close the connection")
+
+	require.Nil(t, w.acceptHeld().Limit)
+	require.NoError(t, responseNow(t, w.produce(1, time.Minute, batch(1, 10))).Err)
+}
+
+func TestARefusedWriteRepeatsARejectedRemoval(t *testing.T) {
+	w := newWorldBelowMinISR(t, takesLimits)
+	w.acceptHeld()
+	w.produce(1, time.Minute, batch(1, 10))
+	w.takeHeld().done(ISRChanged{}, kerr.OperationNotAttempted)
+	require.Empty(t, w.held)
+	w.now = w.now.Add(max(removalWait, expandBackoff))
+	require.ErrorIs(t, responseNow(t, w.produce(1, time.Minute, batch(1, 10))).Err, kerr.NotEnoughReplicas)
+	require.Nil(t, w.acceptHeld().Limit)
+}
+
+func TestALimitFailsOnlyItsOwnPartitionOfARequest(t *testing.T) {
+	w := newWorldBelowMinISR(t, takesLimits)
+	w.acceptHeld()
+	healthy := w.state(1, 1)
+	healthy.Topic, healthy.TopicID, healthy.Replicas = "healthy", commitlog.TopicID{}, []int32{1}
+	require.NoError(t, w.send(takesLimits, healthy).Err)
+	w.m.removalWait = time.Millisecond
+	response := make(chan []ProduceResult, 1)
+	w.m.Produce(&ProduceRequest{Acks: 1, Timeout: time.Hour, Version: 9, Partitions: []ProducePartition{
+		{Topic: "a", Records: batch(1, 10)}, {Topic: "healthy", Records: batch(1, 10)},
+	}}, func(results []ProduceResult) { response <- results })
+	results := <-response
+	require.ErrorIs(t, results[0].Err, kerr.NotEnoughReplicasAfterAppend)
+	require.Contains(t, results[0].ErrorMessage, "ZooKeeper")
+	require.NoError(t, results[1].Err)
+}
+
+// newWorldWithMinISR2 has a replica without records, for which min.insync.replicas is 2.
+func newWorldWithMinISR2(t *testing.T, options ...func(*Config)) *drivenWorld {
+	w := newDrivenWorld(t, options...)
+	w.holdsISRChanges = true
+	w.configure(func(c *commitlog.Config) { c.MinInsync = 2 })
+	return w
+}
+
+func (w *drivenWorld) fetchAsBroker2(offset int64) FetchResult {
+	result := responseNow(w.t, w.fetch(func(req *FetchRequest) { req.ReplicaID, req.Partitions[0].FetchOffset = 2, offset }))
+	result.Records.Release()
+	return result
+}
+
+func TestNoLimitIsStoredForAnHourAfterAWriteWithLowAcks(t *testing.T) {
+	for _, acks := range []int16{0, 1} {
+		w := newWorldWithMinISR2(t)
+		require.NoError(t, w.send(takesLimits, w.state(1, 1, 2)).Err)
+		require.NoError(t, responseNow(t, w.produce(acks, 0, batch(1, 10))).Err)
+		w.fetchAsBroker2(1)
+		require.EqualValues(t, 1, w.log().HighWatermark())
+		require.NoError(t, w.send(takesLimits, w.state(1, 1)).Err)
+
+		w.now = w.now.Add(time.Hour - time.Second)
+		w.driven.ReviewISRs()
+		require.Empty(t, w.held)
+		w.now = w.now.Add(time.Second)
+		w.driven.ReviewISRs()
+		require.EqualValues(t, 1, w.acceptHeld().Limit.Offset)
+	}
+}
+
+func TestUncommittedWritesWithLowAcksPreventALimitAfterTheHour(t *testing.T) {
+	w := newWorldBelowMinISR(t, takesLimits)
+	w.acceptHeld()
+	w.produce(1, 0, batch(1, 10))
+	w.acceptHeld()
+	w.now = w.now.Add(2 * time.Hour)
+	w.driven.ReviewISRs()
+	require.Empty(t, w.held)
+}
+
+func TestFollowersAreToldOfRecentWritesWithLowAcks(t *testing.T) {
+	w := newWorldWithMinISR2(t)
+	require.NoError(t, w.send(takesLimits, w.state(1, 1, 2)).Err)
+	w.produce(-1, time.Hour, batch(1, 10))
+	require.False(t, w.fetchAsBroker2(0).LowAcks)
+	w.produce(1, 0, batch(1, 10))
+	w.produce(-1, time.Hour, batch(1, 10))
+	require.True(t, w.fetchAsBroker2(1).LowAcks)
+	require.False(t, w.fetchAsBroker2(2).LowAcks, "the follower has been told")
+	consumed := responseNow(t, w.fetch(func(*FetchRequest) {}))
+	consumed.Records.Release()
+	require.False(t, consumed.LowAcks)
+	w.now = w.now.Add(time.Hour)
+	require.False(t, w.fetchAsBroker2(1).LowAcks, "the write is too old")
+}
+
+func TestANewLeaderStoresNoLimitIfItHasFetchedAWriteWithLowAcks(t *testing.T) {
+	for _, lowAcks := range []bool{false, true} {
+		w := newWorldWithMinISR2(t)
+		following := w.state(2, 1, 2)
+		require.NoError(t, w.send(takesLimits, following).Err)
+		records := stored{epoch: following.LeaderEpoch, records: 3}.batch()
+		_, err := w.replica().AppendFetched(Fetched{LeaderEpoch: following.LeaderEpoch, Records: records, LowAcks: lowAcks})
+		require.NoError(t, err)
+		require.NoError(t, w.send(takesLimits, w.state(1, 1)).Err)
+		require.Equal(t, lowAcks, len(w.held) == 0)
+	}
+}
+
+func TestEligibilityCanBeTurnedOff(t *testing.T) {
+	w := newWorldWithMinISR2(t, func(c *Config) { c.NoEligibleReplicas = true })
+	w.store(3, stored{epoch: 1, records: 3}.batch())
+	w.epoch = 1
+	limit := &elr.Limit{Offset: 3, LastEpoch: 1, Controller: 1}
+	require.False(t, w.reportedEligible(takesLimits, limit))
+
+	inherited := w.state(1, 1)
+	inherited.Limit = limit
+	require.NoError(t, w.send(takesLimits, inherited).Err)
+	require.Nil(t, w.acceptHeld().Limit, "a limit from before the config was set is removed")
+	w.driven.ReviewISRs()
+	require.Empty(t, w.held)
 }
 
 func TestACoordinatorsRecordsAreHeldOnlyAfterTheRemovalOfALimit(t *testing.T) {

@@ -31,6 +31,7 @@ type Fetched struct {
 	Records        []byte // whole batches
 	HighWatermark  int64
 	LogStartOffset int64 // the leader's log start offset
+	LowAcks        bool  // see FetchResult
 }
 
 // followerLog returns the log if this replica follows in the given epoch. The caller holds role.
@@ -116,6 +117,9 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 	}
 	if err := p.truncateUnverifiedLog(log, f); err != nil {
 		return p.stateOf(log), false, err
+	}
+	if f.LowAcks {
+		p.noteFetchedLowAcks()
 	}
 	var refused error
 	if len(f.Records) > 0 {

@@ -188,12 +188,12 @@ func (r *remoteReplica) lastIdleFetchAt() time.Time {
 
 // needsNoLagCheck reports whether the periodic lag check can skip this replica, because the passing
 // of time alone can neither shrink its ISR nor move its high watermark.
-func (c *core) needsNoLagCheck(end int64) bool {
+func (c *core) needsNoLagCheck(end int64, minISR int32) bool {
 	if c.role != roleLeader {
 		return true
 	}
-	if c.limit != nil {
-		return false // retention and config changes affect it
+	if c.limit != nil || c.underMinISR(minISR) {
+		return false // retention, config changes and the end of lowAcksPause affect the commit limit
 	}
 	if c.inFlight != nil || c.hw.Offset != end || c.hasUnassignedMember() {
 		return false

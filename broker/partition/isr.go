@@ -184,7 +184,7 @@ func (c *core) handleISRResponse(now time.Time, serial int64, got ISRChanged, er
 			out = c.removeRestarted(f.adds)
 		}
 		if f.limit == nil || f.withdrawing {
-			c.limit = nil
+			c.resetLimit(nil)
 		}
 		for _, id := range f.fetched { // their next fetch may take replica.fetch.wait.max.ms
 			if i := findRemote(c.remotes, id); i >= 0 && out == nil {

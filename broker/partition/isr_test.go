@@ -207,7 +207,7 @@ func TestAFollowerDecidesNothingAboutTheISR(t *testing.T) {
 	require.False(t, w.c.maybeRaiseHighWatermark(w.now, at(w.end), 0))
 	require.False(t, w.c.fetchedSince(time.Time{}))
 	require.False(t, w.c.replicatedUpTo(0))
-	require.True(t, w.c.needsNoLagCheck(w.end))
+	require.True(t, w.c.needsNoLagCheck(w.end, 2))
 }
 
 func TestWhatALeaderKeepsFromItsPreviousEpoch(t *testing.T) {
@@ -406,7 +406,7 @@ func TestTheLagCheckIsNeededWhileTimeCanChangeSomething(t *testing.T) {
 		w := newLeaderWorld(t, []int32{1, 2}, 10, 10)
 		w.fetch(2, 10)
 		change(w)
-		return w.c.needsNoLagCheck(w.end)
+		return w.c.needsNoLagCheck(w.end, 2)
 	}
 	assert.True(t, skipped(func(*coreWorld) {}), "broker 3 lags outside the ISR")
 	assert.False(t, skipped(func(w *coreWorld) { w.fetch(3, 10) }), "an ISR change is pending")
@@ -414,6 +414,7 @@ func TestTheLagCheckIsNeededWhileTimeCanChangeSomething(t *testing.T) {
 	assert.False(t, skipped(func(w *coreWorld) { w.c.isr = []int32{1, 2, 9} }), "a member is not assigned")
 	assert.False(t, skipped(func(w *coreWorld) { w.remote(2).end = unknown }), "a member lags")
 	assert.False(t, skipped(func(w *coreWorld) { w.c.limit = newLimitedLeader(t).limit }), "there is a commit limit")
+	assert.False(t, skipped(func(w *coreWorld) { w.c.isr = []int32{1} }), "a commit limit may become due")
 }
 
 func TestTheLogSaysWhyAnISRChanges(t *testing.T) {

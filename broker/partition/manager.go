@@ -41,6 +41,8 @@ type Manager struct {
 	brokerEpoch atomic.Int64 // epoch of this broker's registration; -1 until it is registered
 
 	limitsController atomic.Int32 // the controller's epoch if it takes commit limits, else 0
+	// These are the constants of the same names, except in a Driven.
+	lowAcksPause, removalWait time.Duration
 
 	brokers atomic.Pointer[map[int32]BrokerInfo] // the live brokers; stored under mu
 
@@ -146,6 +148,7 @@ func newManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fe
 	m.dirs.wake = make(chan struct{}, 1)
 	m.brokerEpoch.Store(None)
 	m.newEpochs.wait = newEpochMaxFetchWait
+	m.lowAcksPause, m.removalWait = lowAcksPause, removalWait
 	m.mu.partitions = map[commitlog.TopicPartition]*Partition{}
 	m.mu.offline = map[commitlog.TopicPartition]offlineReplica{}
 	m.brokers.Store(new(map[int32]BrokerInfo{}))

@@ -105,6 +105,7 @@ func newPartition(m *Manager, tp commitlog.TopicPartition) *Partition {
 	p.state.core = newCore(m.cfg.BrokerID, m.cfg.ReplicaLagTimeMax)
 	p.state.core.flush = m.cfg.Flush
 	p.state.core.brokerDown = m.isDown
+	p.state.core.pause = m.lowAcksPause
 	return p
 }
 
@@ -245,7 +246,7 @@ func (p *Partition) applyStep(log *commitlog.Log, s *actions) {
 	if s.highWatermark || s.idleEnded || p.m.cfg.Selector != nil && (s.followerMoved || s.lowWatermark) {
 		p.reportChange()
 	}
-	if !p.state.lagCheckQueued && !p.state.needsNoLagCheck(log.EndOffset()) {
+	if !p.state.lagCheckQueued && !p.state.needsNoLagCheck(log.EndOffset(), log.Config().MinInsync) {
 		p.state.lagCheckQueued = true
 		p.m.queueLagCheck(p)
 	}

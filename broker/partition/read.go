@@ -142,6 +142,7 @@ func (p *Partition) read(
 	if r.bound == toLastStable && out.Aborted == nil {
 		out.Aborted = []commitlog.AbortedTxn{}
 	}
+	out.LowAcks = r.follower && out.Records.Length > 0 && p.hasLowAcksFrom(now, in.FetchOffset)
 
 	var s actions
 	if record && r.follower && out.DivergingEpoch < 0 {
@@ -240,7 +241,7 @@ func (p *Partition) setFetchError(out *FetchResult, err error) {
 func (out *FetchResult) clear(err error) {
 	out.Err, out.remote = err, notRemote
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = None, None, None
-	out.Aborted = nil
+	out.Aborted, out.LowAcks = nil, false
 	out.PreferredReadReplica = None
 	out.DivergingEpoch, out.DivergingEndOffset = None, None
 	out.LeaderID, out.LeaderEpoch = None, None

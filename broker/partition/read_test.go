@@ -288,15 +288,18 @@ func TestOldMessageFormatsAreAcceptedOnlyBelowProduceVersion3(t *testing.T) {
 	}
 }
 
-func TestOnlyAcksOneOutlastsItsTimeoutForTheRemovalOfALimit(t *testing.T) {
+func TestAnAcksOneWriteWaitsOneSecondForTheRemovalOfALimitWhateverItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		waited := func(w *drivenWorld, acks int16) time.Duration {
+		waited := func(w *drivenWorld, acks int16, timeout time.Duration, want error) time.Duration {
+			w.m.removalWait = removalWait
 			start := time.Now()
-			require.ErrorIs(t, (<-w.produce(acks, time.Second, batch(1, 10)))[0].Err, kerr.RequestTimedOut)
+			require.ErrorIs(t, (<-w.produce(acks, timeout, batch(1, 10)))[0].Err, want)
 			return time.Since(start).Truncate(time.Second)
 		}
-		assert.Equal(t, 5*time.Second, waited(newWorldBelowMinISR(t, takesLimits), 1))
-		assert.Equal(t, time.Second, waited(newTransactionWorld(t), -1))
+		for _, timeout := range []time.Duration{0, time.Minute} {
+			assert.Equal(t, time.Second, waited(newWorldBelowMinISR(t, takesLimits), 1, timeout, kerr.NotEnoughReplicasAfterAppend))
+		}
+		assert.Equal(t, 5*time.Second, waited(newTransactionWorld(t), -1, 5*time.Second, kerr.RequestTimedOut))
 	})
 }
 

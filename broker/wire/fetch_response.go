@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"barnabas/broker/vfs"
+	"barnabas/internal/extension/elr"
 )
 
 // FetchResponse is a fetch response (versions 0 to 17) whose records are pieces of files.
@@ -42,6 +43,7 @@ type FetchPartition struct {
 	LeaderID             int32 // -1, like LeaderEpoch, if absent; since version 12
 	LeaderEpoch          int32
 	Records              vfs.FileRange // has Length 0 if there are no records
+	LowAcks              bool          // tells a follower of a recent write with acks=0 or acks=1; since version 12
 }
 
 // AbortedTxn is an aborted transaction that overlaps the records sent.
@@ -201,7 +203,7 @@ func (e *fetchEncoder) partitionTags(p *FetchPartition) {
 	}
 	diverging := p.DivergingEpoch != -1 || p.DivergingEndOffset != -1
 	leader := p.LeaderID != -1 || p.LeaderEpoch != -1
-	e.byte(boolToByte(diverging) + boolToByte(leader))
+	e.byte(boolToByte(diverging) + boolToByte(leader) + boolToByte(p.LowAcks))
 	if diverging {
 		e.tagged(0, func(e *fetchEncoder) {
 			e.int32(p.DivergingEpoch)
@@ -215,6 +217,10 @@ func (e *fetchEncoder) partitionTags(p *FetchPartition) {
 			e.int32(p.LeaderEpoch)
 			e.noTags()
 		})
+	}
+	if p.LowAcks {
+		e.dst = binary.AppendUvarint(e.dst, elr.Tag)
+		e.dst = append(e.dst, 1, 1) // the size, and the value
 	}
 }
 

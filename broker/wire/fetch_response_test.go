@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/vfs"
+	"barnabas/internal/extension/elr"
 )
 
 // flatten reads a response as it would go onto the wire.
@@ -111,6 +112,10 @@ func randomPartition(rnd *rand.Rand, version int16, file vfs.File, content []byt
 	their.Partition, their.ErrorCode = p.Partition, p.ErrorCode
 	their.HighWatermark, their.LastStableOffset, their.LogStartOffset = p.HighWatermark, p.LastStableOffset, p.LogStartOffset
 	their.PreferredReadReplica = p.PreferredReadReplica
+	p.LowAcks = rnd.IntN(2) == 0
+	if p.LowAcks {
+		their.UnknownTags.Set(elr.Tag, []byte{1})
+	}
 	if version >= 12 {
 		their.DivergingEpoch.Epoch, their.DivergingEpoch.EndOffset = p.DivergingEpoch, p.DivergingEndOffset
 		their.CurrentLeader.LeaderID, their.CurrentLeader.LeaderEpoch = p.LeaderID, p.LeaderEpoch

@@ -51,6 +51,7 @@ type broker struct {
 	senders      *senders.Table
 	toBrokers    connections // the connections that carry WriteTxnMarkers requests
 	isr          *isrChanges
+	lowAcks      map[*partition.Partition]*lowAcks
 	tiering      *tiering   // nil in a run without tiered topics
 	mirroring    *mirroring // nil in a run with one cluster
 	// topicIDMismatches lists the logs for which LeaderAndIsr failed with INCONSISTENT_TOPIC_ID.
@@ -85,6 +86,7 @@ func newBroker(n *node) *broker {
 		topicNamesByID: map[commitlog.TopicID]string{}, fetchers: map[int32]*follower{}, inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
 	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
 	b.queues = map[controller.TopicPartition]*queue{}
+	b.lowAcks = map[*partition.Partition]*lowAcks{}
 	b.mirroring = newMirroring(b)
 	b.senders = senders.NewTable(1024)
 	b.isr = &isrChanges{b: b, waiting: map[commitlog.TopicPartition]isrItem{}}
@@ -134,6 +136,7 @@ func newBroker(n *node) *broker {
 		BrokerID: n.id, ReplicaLagTimeMax: lagMax, Flush: policy, FS: n.disk, Log: s.logger(n), Now: s.wallClock, OnRoles: b.onRolesChanged, OnReturn: n.notifyLogDirEvent,
 		OnAlone: b.scheduleDirGeneration, Remote: remote, LogEnds: b.logEnds, Space: b.space, OnState: b.stamps.needs.StateChanged,
 	}, logs.Manager, b.isr, (*brokerFetchers)(b))
+	b.replicas.PauseLimitsFor(s.limitPause)
 	b.initDirGeneration()
 	b.repairer = b.newRepairer()
 	return b

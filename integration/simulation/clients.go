@@ -177,6 +177,7 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 		if s.hasPlantedBug("acknowledged before it is committed") {
 			acks = 1
 		}
+		checkLowAcks := leader.broker.watchLowAcks(in.tp, acks)
 		leader.broker.replicas.Produce(&partition.ProduceRequest{Acks: acks, Timeout: noTimeout, Version: 9, Origin: origin, Partitions: []partition.ProducePartition{
 			{Topic: in.tp.Topic, Partition: in.tp.Partition, Records: records}}}, func(rs []partition.ProduceResult) {
 			if leader.processID != processID || leader.broker.failed {
@@ -188,6 +189,7 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 			if r.Err == nil && p.acks == -1 && !discarded {
 				s.checkMinISR(leader, in)
 			}
+			checkLowAcks(r.Err)
 			if r.Err == nil && acks == 1 && newest {
 				s.checkAcknowledgedBelowLimit(leader, in, r.BaseOffset)
 			}

@@ -1,8 +1,11 @@
 package simulation
 
 import (
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition"
 	"barnabas/controller"
@@ -52,6 +55,62 @@ func (s *Sim) checkAcknowledgedBelowLimit(n *node, in incarnation, offset int64)
 	current, _ := zkstate.DecodeControllerEpoch(s.zk.leader.nodes[zkstate.ControllerEpochPath].data)
 	writer := s.facts.states[s.statePath(in.tp.Topic, in.tp.Partition)].ControllerEpoch
 	s.check(writer < current, "H22: node %d acknowledges %s offset %d beyond the commit limit %d", n.id, in.tp, offset, h.limit.Offset)
+}
+
+// drawLimitPause chooses how long an acks=1 write prevents commit limits. With the product's hour in
+// every run, few such writes would meet a limit.
+func (s *Sim) drawLimitPause(seed uint64) {
+	s.limitPause = time.Hour
+	if !s.only.defaults {
+		pauses := []time.Duration{time.Millisecond, 100 * time.Millisecond, 2 * time.Second, time.Hour}
+		s.limitPause = pauses[seed/4%4]
+	}
+}
+
+// lowAcks is what a replica has done about acks=1 writes and commit limits.
+type lowAcks struct {
+	acceptedAt time.Time  // of the last acknowledged write
+	requested  *elr.Limit // the last limit that the replica has requested
+}
+
+func (b *broker) lowAcksOf(p *partition.Partition) *lowAcks {
+	if b.lowAcks[p] == nil {
+		b.lowAcks[p] = &lowAcks{}
+	}
+	return b.lowAcks[p]
+}
+
+// watchLowAcks is called before a write. It returns the function that checks the write's result.
+func (b *broker) watchLowAcks(tp controller.TopicPartition, acks int16) func(error) {
+	s, p := b.n.s, b.replicas.Partition(tp.Topic, tp.Partition)
+	if acks != 1 || p == nil || p.Log() == nil {
+		return func(error) {}
+	}
+	log := p.Log()
+	began, end := s.wallClock(), log.EndOffset()
+	return func(err error) {
+		seen := b.lowAcksOf(p)
+		switch {
+		case err == nil && began.After(seen.acceptedAt):
+			seen.acceptedAt = began
+		case errors.Is(err, kerr.NotEnoughReplicas):
+			s.Done.RefusedAtLimit++
+			s.check(log.EndOffset() == end, "H22: node %d appends an acks=1 write to %s that it refuses", b.n.id, tp)
+			s.check(s.wallClock().Equal(began), "H22: node %d lets an acks=1 write to %s wait for its refusal", b.n.id, tp)
+		}
+	}
+}
+
+// checkLimitPause checks that a leader requests no new commit limit soon after an acks=1 write.
+func (b *broker) checkLimitPause(req partition.ISRChange) {
+	if req.Limit == nil {
+		return
+	}
+	s, seen := b.n.s, b.lowAcksOf(b.replicas.Partition(req.TP.Topic, req.TP.Partition))
+	isRetry := req.Limit == seen.requested
+	seen.requested = req.Limit
+	since := s.wallClock().Sub(seen.acceptedAt)
+	s.check(isRetry || since >= s.limitPause, "H22: node %d requests a commit limit for %s %v after an acks=1 write", b.n.id, req.TP, since)
 }
 
 // changeMinISR changes min.insync.replicas, which each broker learns at another time. s.logConfig has

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
@@ -20,9 +22,8 @@ func TestH22_EligibleLeaderReplicasLoseNothing(t *testing.T) {
 	requirePasses(t, 10, "H22-min-isr", func(d Tally) int { return d.LimitsRemoved })
 }
 
-// newLimitedCluster has a partition with min.insync.replicas=2 that broker 1 leads alone. Broker 3 has
-// stopped with 5 of its 10 records, and then broker 2 with all.
-func newLimitedCluster(t *testing.T) *shortReplicaCluster {
+// newMinISRCluster has an empty partition with min.insync.replicas=2 on brokers 1, 2 and 3.
+func newMinISRCluster(t *testing.T) *shortReplicaCluster {
 	c := &shortReplicaCluster{t: t}
 	c.Sim = newSim(1, &c.trace, "", nil, scenario{defaults: true, eligible: true, groups: &groupKinds{}, prepare: func(s *Sim) {
 		s.faultsOver, s.zk.maxLag, s.logConfig.SegmentBytes, s.logConfig.MinInsync = true, 5*time.Millisecond, 1<<20, 2
@@ -32,6 +33,13 @@ func newLimitedCluster(t *testing.T) *shortReplicaCluster {
 	topic := zkstate.TopicAssignment{Version: 3, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{1, 2, 3}}}}
 	c.create(zkstate.TopicPath(shortTP.Topic), topic.Encode())
 	c.runFor(time.Second)
+	return c
+}
+
+// newLimitedCluster has a partition with min.insync.replicas=2 that broker 1 leads alone. Broker 3 has
+// stopped with 5 of its 10 records, and then broker 2 with all.
+func newLimitedCluster(t *testing.T) *shortReplicaCluster {
+	c := newMinISRCluster(t)
 	for _, n := range []*node{c.nodes[2], c.nodes[1]} {
 		for range 5 {
 			c.produceWithAcks(c.nodes[0], -1)
@@ -95,6 +103,81 @@ func TestAnAcks1WriteIsAcknowledgedOnlyOnceNoReplicaIsEligible(t *testing.T) {
 	acknowledged = false
 	c.produceThen(c.nodes[0], 1, func(err error) { acknowledged = err == nil })
 	require.True(t, acknowledged, "later writes do not wait")
+}
+
+// reachZooKeeper cuts all brokers from ZooKeeper, or ends that.
+func (c *shortReplicaCluster) reachZooKeeper(reached bool) {
+	for _, n := range c.nodes {
+		n.cutFromZK = !reached
+		if n.up && !reached {
+			n.zk.cut()
+		}
+	}
+}
+
+// stopAsPlanned stops a broker after a controlled shutdown.
+func (c *shortReplicaCluster) stopAsPlanned(n *node) {
+	req := kmsg.NewPtrControlledShutdownRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = 3, n.id, n.broker.epoch
+	n.broker.replicas.BeginShutdown()
+	c.activeController().handleRequest(encodeAndDecode(req), func(kmsg.Response) {})
+	c.runFor(time.Second)
+	require.True(c.t, n.stopCleanly())
+	c.runFor(2 * sessionTimeout)
+}
+
+// requireResponseAtOnce writes with acks=1.
+func (c *shortReplicaCluster) requireResponseAtOnce(n *node, want error) {
+	c.t.Helper()
+	got := errNoResponse
+	c.produceThen(n, 1, func(err error) { got = err })
+	require.ErrorIs(c.t, got, want)
+}
+
+func TestAcks1WritesAreRefusedWhileALimitCannotBeRemoved(t *testing.T) {
+	c := newLimitedCluster(t)
+	leader := c.nodes[0]
+	c.reachZooKeeper(false)
+	var first error
+	c.produceThen(leader, 1, func(err error) { first = err })
+	c.runFor(time.Second)
+	for range 3 {
+		c.requireResponseAtOnce(leader, kerr.NotEnoughReplicas)
+	}
+	require.ErrorIs(t, first, kerr.NotEnoughReplicasAfterAppend)
+	require.EqualValues(t, 11, c.log(leader).EndOffset(), "only the first write is stored")
+
+	c.reachZooKeeper(true)
+	c.runFor(10 * time.Second)
+	c.requireResponseAtOnce(leader, nil)
+}
+
+// The hosts stop in turn, and ZooKeeper loses its quorum before the producer has reached the last leader.
+func TestAcks1WritesGoOnAfterAPlannedStopHasMovedTheLeadership(t *testing.T) {
+	c := newMinISRCluster(t)
+	c.requireResponseAtOnce(c.nodes[0], nil)
+	c.runFor(time.Second)
+	c.stopAsPlanned(c.nodes[0])
+	c.stopAsPlanned(c.nodes[1])
+	last := c.nodes[2]
+	require.Equal(t, []int32{3}, c.state().ISR)
+	require.Empty(t, c.shownAsEligible(last))
+
+	c.reachZooKeeper(false)
+	for range 5 {
+		c.requireResponseAtOnce(last, nil)
+		c.runFor(time.Second)
+	}
+	c.kill(last)
+	c.reachZooKeeper(true)
+	c.nodes[0].start()
+	c.nodes[1].start()
+	c.runFor(10 * time.Second)
+	require.EqualValues(t, -1, c.state().Leader, "only broker 3 has the acknowledged records")
+	last.start()
+	c.runFor(10 * time.Second)
+	require.Len(t, c.state().ISR, 3)
+	require.EqualValues(t, 6, c.log(c.nodes[0]).HighWatermark())
 }
 
 func TestALoneEligibleLeaderServesAllCommittedRecords(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/purgatory"
+	"barnabas/internal/extension/elr"
 )
 
 // This file is the leader's side of a follower's fetch. It uses the real fetch sessions and delayed
@@ -91,6 +92,9 @@ func fetchedTopic(r *partition.FetchResult) kmsg.FetchResponseTopic {
 	p.LastStableOffset, p.LogStartOffset = r.LastStableOffset, r.LogStartOffset
 	p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = r.DivergingEpoch, r.DivergingEndOffset
 	p.RecordBatches = records
+	if r.LowAcks {
+		p.UnknownTags.Set(elr.Tag, []byte{1})
+	}
 	t.Partitions = append(t.Partitions, p)
 	return t
 }

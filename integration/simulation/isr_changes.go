@@ -34,6 +34,7 @@ var noState = partition.ISRChanged{PartitionEpoch: partition.None}
 
 // ChangeISR implements partition.ISRChanger.
 func (c *isrChanges) ChangeISR(req partition.ISRChange, done func(partition.ISRChanged, error)) {
+	c.b.checkLimitPause(req)
 	if skip := c.skipsLimitRemoval(req); skip || c.b.n.s.hasPlantedBug("ISR changes are done when they are asked for") {
 		now := partition.ISRChanged{LeaderID: req.LeaderID, LeaderEpoch: req.LeaderEpoch, PartitionEpoch: req.PartitionEpoch}
 		for _, m := range req.ISR {

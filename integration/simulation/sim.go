@@ -48,6 +48,7 @@ type Sim struct {
 	losesFiles       bool // losesFiles enables the faults of lost_files.go, and gives topics three replicas.
 	logConfig        commitlog.Config
 	electionWait     time.Duration // barnabas.election.wait.ms
+	limitPause       time.Duration // how long an acks=1 write prevents commit limits
 	waiting          []*waitingFault
 	coverage         coverage
 	lastProducerID   int64
@@ -82,7 +83,7 @@ type Tally struct {
 	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated                  int
 	TopicsCreated, TopicsDeleted, Reassignments, Plans, ISRChanges                                   int
 	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                               int
-	Losses, TimedElections, EligibleElections, LimitsRemoved                                         int
+	Losses, TimedElections, EligibleElections, LimitsRemoved, RefusedAtLimit                         int
 	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                               int
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired    int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read              int
@@ -134,6 +135,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	if !only.defaults && plant == "" && seed%4 >= 2 {
 		s.electionWait = shortElectionWait
 	}
+	s.drawLimitPause(seed)
 	if s.only.prepare != nil {
 		s.only.prepare(s)
 	}

@@ -253,6 +253,7 @@ func (t *Tally) add(o Tally) {
 	t.TimedElections += o.TimedElections
 	t.EligibleElections += o.EligibleElections
 	t.LimitsRemoved += o.LimitsRemoved
+	t.RefusedAtLimit += o.RefusedAtLimit
 	t.Transactions += o.Transactions
 	t.Elections += o.Elections
 	t.Crashes += o.Crashes

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const (
-	tag        = 0x424e
-	stateField = `"barnabas_commit_limit":`
-)
+// Tag is the number of this package's tagged field.
+const Tag = 0x424e
+
+const stateField = `"barnabas_commit_limit":`
 
 // Limit is a leader's statement that no record from Offset on is committed, or will be while the
 // partition's state has the Limit. Any replica with the leader's records below Offset can lead.
@@ -59,7 +59,7 @@ func decode(data []byte) *Limit {
 // Tags returns the tagged fields of a partition with this Limit, which may be nil.
 func (l *Limit) Tags() (tags kmsg.Tags) {
 	if l != nil {
-		tags.Set(tag, l.encode())
+		tags.Set(Tag, l.encode())
 	}
 	return tags
 }
@@ -69,16 +69,20 @@ func InTags(tags *kmsg.Tags) *Limit { return decode(field(tags)) }
 
 // Asking returns the tagged fields of a request that asks for limits.
 func Asking() (tags kmsg.Tags) {
-	tags.Set(tag, []byte{1})
+	tags.Set(Tag, []byte{1})
 	return tags
 }
 
 // Asked reports whether a request asks for limits. It does not read the field, whose frame may be freed.
 func Asked(tags *kmsg.Tags) bool { return len(field(tags)) == 1 }
 
+// HasLowAcks reports whether a partition of a Fetch response tells a follower of a recent write with
+// acks=0 or acks=1.
+func HasLowAcks(tags *kmsg.Tags) bool { return len(field(tags)) == 1 }
+
 func field(tags *kmsg.Tags) (data []byte) {
 	tags.Each(func(key uint32, value []byte) {
-		if key == tag {
+		if key == Tag {
 			data = value
 		}
 	})
