@@ -111,7 +111,7 @@ func (c *call) validated(subject string, apply func(d *changes) error) (document
 func exitOfFirst(errs []error) error {
 	for _, err := range errs {
 		if err != nil {
-			return exitOf(err)
+			return &printedError{exitOf(err), err}
 		}
 	}
 	return nil

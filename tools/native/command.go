@@ -18,6 +18,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/internal/base/pasted"
 	"barnabas/internal/base/units/unitflags"
+	"barnabas/internal/diagnose/requestfailure"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 	"barnabas/internal/documents/quickstartfile"
@@ -268,10 +269,10 @@ func (d command) perform(ctx *cli.Context, format string) error {
 	if d.longRunning {
 		until, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return d.end(ctx, format, runWithin(until, timeout, once))
+		return d.end(ctx, format, c.withCause(runWithin(until, timeout, once)))
 	}
 	if interval <= 0 {
-		return d.end(ctx, format, once(ctx.Context))
+		return d.end(ctx, format, c.withCause(once(ctx.Context)))
 	}
 	watched, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -281,7 +282,7 @@ func (d command) perform(ctx *cli.Context, format string) error {
 		if watched.Err() != nil {
 			return d.end(ctx, format, exitOnly(err))
 		}
-		code := d.end(ctx, format, err)
+		code := d.end(ctx, format, c.withCause(err))
 		if errors.Is(code, WrongUsage) {
 			return code
 		}
@@ -306,7 +307,7 @@ func runWithin(parent context.Context, limit time.Duration, run func(context.Con
 	if timer.Stop() {
 		return err
 	}
-	message := fmt.Sprintf("timed out after %s (--timeout)", cluster.FormatDuration(limit))
+	message := fmt.Sprintf("after %s (--timeout)", cluster.FormatDuration(limit))
 	var interrupted *errInterrupted
 	switch {
 	case errors.As(err, &interrupted):
@@ -314,7 +315,7 @@ func runWithin(parent context.Context, limit time.Duration, run func(context.Con
 	case err != nil && exitOnly(err) == nil && !errors.Is(err, context.Canceled):
 		message += ": " + err.Error()
 	}
-	return errors.New(message)
+	return fmt.Errorf("%w %s", requestfailure.ErrTimedOut, message)
 }
 
 // exitOnly keeps only an error's Exit code, since being interrupted is not a failure.
@@ -366,7 +367,7 @@ func (d command) end(ctx *cli.Context, format string, err error) error {
 
 func (d command) errorText(ctx *cli.Context, err error, code Exit) string {
 	notes := pasted.Notes(givenArguments(ctx), ctx.String("command-config"))
-	if code == Unreachable {
+	if code == Unreachable && !someBrokerResponds(err) {
 		return d.backend.noResponse(ctx, err) + notes
 	}
 	return textfile.Screenful(err.Error()) + notes

@@ -24,7 +24,10 @@ type byBroker struct {
 	client *kgo.Client
 }
 
-func (s *byBroker) close() { s.client.Close() }
+func (s *byBroker) finish(err error) error {
+	defer s.client.Close()
+	return connect.WithCause(s.client, err)
+}
 
 // configResource returns an entity type's resource type, and the config source of its overrides.
 // Loggers have only one source.

@@ -39,7 +39,10 @@ func openConfigsByZooKeeper(cmd cli.Command, servers, tlsFile string) (configsSe
 	return &byZooKeeper{cmd, zk, adm}, nil
 }
 
-func (s *byZooKeeper) close() { s.zk.Close() }
+func (s *byZooKeeper) finish(err error) error {
+	s.zk.Close()
+	return err
+}
 
 // zkEntity is an entity with its znode name and its display name.
 type zkEntity struct {

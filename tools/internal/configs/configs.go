@@ -85,7 +85,8 @@ type configEntry struct{ key, value string }
 type configsService interface {
 	describe(a configsArgs) error
 	alter(a configsArgs) error
-	close()
+	// finish closes the connection, and returns the error of the command with its cause.
+	finish(err error) error
 }
 
 // Run is kafka-configs.
@@ -119,7 +120,7 @@ func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return 1
 }
 
-func configs(cmd cli.Command, set *options.Set) error {
+func configs(cmd cli.Command, set *options.Set) (err error) {
 	a, err := readConfigsArgs(set)
 	if err != nil {
 		return err
@@ -144,7 +145,7 @@ func configs(cmd cli.Command, set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	defer service.close()
+	defer func() { err = service.finish(err) }()
 	if a.alter {
 		return service.alter(a)
 	}

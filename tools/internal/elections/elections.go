@@ -93,7 +93,7 @@ func leaderElection(cmd cli.Command, set *options.Set) error {
 	defer client.Close()
 	results, err := cluster.New(client).Elect(context.Background(), kind, partitions)
 	if err != nil {
-		return electionRefused(cmd, err)
+		return electionRefused(cmd, connect.WithCause(client, err))
 	}
 	return printElection(cmd, results, electionMessages{
 		done: fmt.Sprintf("Successfully completed leader election (%s) for partitions", kind),

@@ -75,7 +75,7 @@ func preferredElection(cmd cli.Command, set *options.Set) error {
 	defer client.Close()
 	results, err := cluster.New(client).Elect(context.Background(), cluster.ElectPreferred, partitions)
 	if err != nil {
-		return electionRefused(cmd, err)
+		return electionRefused(cmd, connect.WithCause(client, err))
 	}
 	return printElection(cmd, results, electionMessages{
 		done: "Successfully completed preferred leader election for partitions",

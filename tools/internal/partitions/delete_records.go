@@ -61,7 +61,7 @@ func deleteRecords(cmd cli.Command, set *options.Set) (failures int, err error) 
 	fmt.Fprintln(cmd.Stdout, "Executing records delete operation")
 	marks, failed, err := cluster.New(client).DeleteRecords(context.Background(), before)
 	if err != nil {
-		return 0, err
+		return 0, connect.WithCause(client, err)
 	}
 	fmt.Fprintln(cmd.Stdout, "Records delete operation completed:")
 	for _, p := range partitions {

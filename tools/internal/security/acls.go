@@ -65,7 +65,8 @@ type aclService interface {
 	find(acl.Filter) ([]acl.Binding, error)
 	create([]acl.Binding) error
 	remove([]acl.Filter) error
-	close()
+	// finish closes the connection, and returns the error of the command with its cause.
+	finish(err error) error
 }
 
 // ACLs is kafka-acls.
@@ -97,12 +98,12 @@ func ACLs(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return 0
 }
 
-func runACLs(cmd cli.Command, set *options.Set, call aclArgs, stdin *bufio.Reader) error {
+func runACLs(cmd cli.Command, set *options.Set, call aclArgs, stdin *bufio.Reader) (err error) {
 	service, err := openACLs(set)
 	if err != nil {
 		return err
 	}
-	defer service.close()
+	defer func() { err = service.finish(err) }()
 	switch {
 	case set.Has("add"):
 		err = addACLs(cmd, service, call)

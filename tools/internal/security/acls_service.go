@@ -32,7 +32,10 @@ func openACLs(set *options.Set) (aclService, error) {
 // aclsByBroker sends its requests to any broker.
 type aclsByBroker struct{ client *kgo.Client }
 
-func (s *aclsByBroker) close() { s.client.Close() }
+func (s *aclsByBroker) finish(err error) error {
+	defer s.client.Close()
+	return connect.WithCause(s.client, err)
+}
 
 func (s *aclsByBroker) find(f acl.Filter) ([]acl.Binding, error) {
 	return cluster.New(s.client).ACLs(context.Background(), f)
@@ -97,7 +100,10 @@ func openACLsByZooKeeper(set *options.Set) (aclService, error) {
 	return s, nil
 }
 
-func (s *aclsByZooKeeper) close() { s.zk.Close() }
+func (s *aclsByZooKeeper) finish(err error) error {
+	s.zk.Close()
+	return err
+}
 
 func (s *aclsByZooKeeper) find(f acl.Filter) ([]acl.Binding, error) { return s.lists.Find(f), nil }
 

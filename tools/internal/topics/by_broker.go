@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/connect"
 )
 
 // byBroker implements --bootstrap-server.
@@ -20,7 +21,10 @@ type byBroker struct {
 	cluster *cluster.Cluster
 }
 
-func (s *byBroker) close() { s.client.Close() }
+func (s *byBroker) finish(err error) error {
+	defer s.client.Close()
+	return connect.WithCause(s.client, err)
+}
 
 func topicExists(err error) bool { return errors.Is(err, kerr.TopicAlreadyExists) }
 

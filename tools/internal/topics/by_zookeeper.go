@@ -39,7 +39,10 @@ func openTopicsByZooKeeper(cmd cli.Command, servers string) (topicService, error
 	return &byZooKeeper{cmd, zk, adm}, nil
 }
 
-func (s *byZooKeeper) close() { s.zk.Close() }
+func (s *byZooKeeper) finish(err error) error {
+	s.zk.Close()
+	return err
+}
 
 func (s *byZooKeeper) create(a topicArgs) error {
 	spec := admin.TopicSpec{Name: a.topic, Partitions: a.partitions, ReplicationFactor: a.replicationFactor}

@@ -84,7 +84,8 @@ type topicService interface {
 	delete(names []string) error
 	list() (names []string, deleting map[string]bool, err error)
 	describe(names []string, a topicArgs) ([]topicDescription, error)
-	close()
+	// finish closes the connection, and returns the error of the command with its cause.
+	finish(err error) error
 }
 
 // Run is kafka-topics.
@@ -256,7 +257,7 @@ func parseAssignment(text string) ([][]int32, error) {
 	return assignment, nil
 }
 
-func topics(cmd cli.Command, set *options.Set) error {
+func topics(cmd cli.Command, set *options.Set) (err error) {
 	a, err := readTopicsArgs(set)
 	if err != nil {
 		return err
@@ -265,7 +266,7 @@ func topics(cmd cli.Command, set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	defer service.close()
+	defer func() { err = service.finish(err) }()
 
 	switch {
 	case set.Has("create"):

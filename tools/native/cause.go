@@ -1,0 +1,43 @@
+package native
+
+import (
+	"errors"
+
+	"barnabas/internal/diagnose/requestfailure"
+)
+
+// printedError is the exit code of a command whose document already has the error.
+type printedError struct {
+	Exit
+	first error
+}
+
+func (e *printedError) Unwrap() error { return e.Exit }
+
+// withCause adds the state of the cluster to a timeout or a closed connection. If the command has
+// printed such an error in its document, the cause follows on standard error. The exit code stays.
+func (c *call) withCause(err error) error {
+	var printed *printedError
+	switch {
+	case err == nil, c.cluster == nil:
+	case errors.As(err, &printed):
+		c.noteCause(printed.first)
+	case errors.Is(err, Unreachable):
+		c.noteCause(requestfailure.ErrTimedOut)
+	case exitOnly(err) == nil:
+		return c.cluster.WithCause(err)
+	}
+	return err
+}
+
+func (c *call) noteCause(err error) {
+	var explained *requestfailure.Error
+	if errors.As(c.cluster.WithCause(err), &explained) && explained.Cause != "" {
+		c.note("%s.", explained.Cause)
+	}
+}
+
+func someBrokerResponds(err error) bool {
+	var explained *requestfailure.Error
+	return errors.As(err, &explained) && explained.Responded
+}
