@@ -19,7 +19,8 @@ func (v *Values) checkCombinations() (refused []error) {
 	}
 	if id, reserved := v.Int("broker.id"), v.Int("reserved.broker.max.id"); v.Bool("broker.id.generation.enable") {
 		if id < -1 || id > reserved {
-			invalid("broker.id", fmt.Sprintf("must be -1, or at least 0 and at most reserved.broker.max.id (%d)", reserved))
+			invalid("broker.id", fmt.Sprintf("must be -1, or at least 0 and at most reserved.broker.max.id (%d); "+
+				"to reuse a generated id, set broker.id.generation.enable=false", reserved))
 		}
 	} else if id < 0 {
 		invalid("broker.id", "must be at least 0 when broker.id.generation.enable is false")

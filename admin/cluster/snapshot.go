@@ -87,6 +87,8 @@ type Snapshot struct {
 
 	// IdleMembers has the stable classic and consumer groups in which a member has no partition.
 	IdleMembers map[string]members.Group
+	// SharedGroups has the stable groups whose members seem to be different applications.
+	SharedGroups map[string]members.Shared
 
 	// LongTransactions are some of those that have been open for over a minute.
 	LongTransactions []kmsg.DescribeTransactionsResponseTransactionState

@@ -244,7 +244,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 		}
 	}
 	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
-	s.IdleMembers = map[string]members.Group{}
+	s.IdleMembers, s.SharedGroups = map[string]members.Group{}, map[string]members.Shared{}
 	if !c.updateGroups(ctx, s, listed, c.idleGroups) {
 		return
 	}
@@ -283,10 +283,14 @@ func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []Listed
 		}
 		delete(s.Groups, name)
 		delete(s.IdleMembers, name)
+		delete(s.SharedGroups, name)
 		if list, read := groups[name]; read {
 			s.Groups[name], s.GroupStates[name] = list, described.Groups[name].State
 			if assignment, has := described.withIdleMembers(name); has {
 				s.IdleMembers[name] = assignment
+			}
+			if shared, has := described.sharedID(name); has {
+				s.SharedGroups[name] = shared
 			}
 		}
 	}

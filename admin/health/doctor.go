@@ -38,7 +38,7 @@ func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
 		d.groupStatuses, d.offsetsOutOfRange, d.unconsumedLagFindings, d.internalTopicsNotCompacted, d.stalledReassignments, d.clientFindings,
 		d.leftoverThrottles, d.minISRAboveReplicas, d.singleReplicas, d.minISRToleratesNoFailure, d.rackFindings, d.unevenLeaders,
 		d.brokersWithoutRack, d.missingGroupProtocols, d.expiringShareState, d.differingBrokerConfigs, d.misspeltTopics, d.skippedRecords, d.hotPartitions,
-		d.longTransactions, d.idleMembers,
+		d.longTransactions, d.idleMembers, d.sharedGroupIDs, d.drainedBrokersWithReplicas, d.retentionInSeconds,
 		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.quarantineFindings,
 		d.tieringRisks, d.pausedRetention, d.queueFindings,
 	} {

@@ -154,7 +154,7 @@ func (d doctor) addReplaceBrokersCommand(f *Finding) {
 		}
 	})
 	if obstacle != "" {
-		f.Advice = "start the broker, or a new one with the same broker.id. Its replicas cannot be reassigned: " + obstacle
+		f.Advice = startOrReplaceAdvice(down) + ". Its replicas cannot be reassigned: " + obstacle
 		return
 	}
 	var ids []string
@@ -163,11 +163,22 @@ func (d doctor) addReplaceBrokersCommand(f *Finding) {
 	}
 	if len(d.s.Moves) > 0 {
 		// A running reassignment may wait for these very brokers, and would then never end.
-		f.Advice = "start the broker, or a new one with the same broker.id. If it is lost, run 'barnabas broker drain " +
+		f.Advice = startOrReplaceAdvice(down) + ". If it is lost, run 'barnabas broker drain " +
 			strings.Join(ids, " ") + " --wait', which also replaces the reassignments that wait for it"
 		return
 	}
-	f.Commands = []string{d.planAndRunCommand("drain", ids...)}
+	f.Commands = []string{d.commandWithOperands("broker drain", []string{"--wait"}, ids...)}
+}
+
+// startOrReplaceAdvice names the config without which a new broker refuses a generated id.
+func startOrReplaceAdvice(down map[int32]bool) string {
+	const advice, highestChosenID = "start the broker, or a new one with the same broker.id", 1000 // reserved.broker.max.id's default
+	for _, id := range slices.Sorted(maps.Keys(down)) {
+		if id > highestChosenID {
+			return advice + " and broker.id.generation.enable=false"
+		}
+	}
+	return advice
 }
 
 func (d doctor) uncleanElectionRemedy(f Finding) []Finding {

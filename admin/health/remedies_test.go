@@ -63,7 +63,7 @@ func TestNoCommandIsSuggestedThatCannotWork(t *testing.T) {
 	assert.Empty(t, commands(snapshotWithDeadBroker(1, []int32{3, 1, 2}, []int32{1, 2})), "three replicas do not fit on two brokers, and a dead broker cannot be elected")
 	assert.Empty(t, commands(snapshotWithDeadBroker(-1, []int32{3}, []int32{3})), "the only replica can be neither replaced nor copied")
 	assert.Equal(t, []string{"barnabas kafka-leader-election --bootstrap-server h:1 --election-type unclean --topic t --partition 0"}, commands(snapshotWithDeadBroker(-1, []int32{3, 1}, []int32{3})))
-	assert.Equal(t, []string{"barnabas plan drain --bootstrap-server h:1 -o json 3 | barnabas reassign run --bootstrap-server h:1 --wait --additional -"},
+	assert.Equal(t, []string{"barnabas broker drain --bootstrap-server h:1 --wait 3"},
 		commands(snapshotWithDeadBroker(1, []int32{3, 1}, []int32{1})))
 
 	s := healthyCluster()

@@ -15,6 +15,7 @@ import (
 	"barnabas/internal/diagnose/finding"
 	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/extension"
+	"barnabas/internal/mirrors"
 )
 
 // This file has the mistakes of applications that no error reports. Each may be intended, so all are notes.
@@ -242,4 +243,37 @@ func (d doctor) longTransactions() []Finding {
 	}
 	f.Summary = "transactions have been open for over a minute, and read_committed consumers cannot get past them: " + firstNamesAndRestCount(f.Subjects)
 	return findingIfAffected(f)
+}
+
+// retentionInSeconds finds a retention.ms that is a whole number of days if read as seconds, and
+// an odd duration otherwise.
+func (d doctor) retentionInSeconds() []Finding {
+	const secondsPerDay = 24 * 60 * 60
+	f := Finding{Rule: "retention_maybe_in_seconds"}
+	mirrored := mirrors.ByTopic(d.s.Mirrors) // their retention is the source's
+	for _, t := range d.s.Topics {
+		retention := numericTopicConfig(t, "retention.ms")
+		wholeDays := retention > 0 && retention%secondsPerDay == 0
+		odd := retention%time.Minute.Milliseconds() != 0
+		if wholeDays && odd && hasDeletePolicy(t) && mirrored[t.Name] == nil {
+			kept := (time.Duration(retention) * time.Millisecond).Round(time.Second)
+			f.Add(fmt.Sprintf("%s (%d is %s, not %s)", t.Name, retention, cluster.FormatDuration(kept),
+				countWithNoun(int(retention/secondsPerDay), "day")), finding.Topic(t.Name))
+		}
+	}
+	f.Summary = "topics whose retention.ms looks like a number of seconds: " + firstNamesAndRestCount(f.Subjects)
+	return findingIfAffected(f)
+}
+
+// sharedGroupIDs finds the groups in which two applications seem to divide a topic's partitions.
+func (d doctor) sharedGroupIDs() (found []Finding) {
+	for _, name := range slices.Sorted(maps.Keys(d.s.SharedGroups)) {
+		shared := d.s.SharedGroups[name]
+		f := Finding{Rule: "group_maybe_shared", Inspect: d.describeGroup(name)}
+		f.Add(name, finding.Group(name))
+		f.Summary = fmt.Sprintf("two applications may share the group id %s, so that each gets only some partitions of %s: %s and %s have %s",
+			name, shared.Topic, shared.Clients[0], shared.Clients[1], shared.Difference)
+		found = append(found, f)
+	}
+	return found
 }

@@ -10,6 +10,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/drift"
+	"barnabas/internal/diagnose/members"
 	"barnabas/internal/extension"
 )
 
@@ -173,5 +174,27 @@ func TestALongTransactionIsANote(t *testing.T) {
 	found, _ := Doctor(s, "h:1")
 	if assert.Equal(t, []string{"note transaction_open_long"}, rules(found)) {
 		assert.Equal(t, []string{`"ledger-1" on orders-0, orders-2 (transaction.timeout.ms=900000)`}, found[0].Subjects)
+	}
+}
+
+func TestARetentionInSecondsIsANote(t *testing.T) {
+	for retention, noted := range map[string]bool{"604800": true, "86400": true, "2592000": true, "604800000": false, "86400000": false, "600000": false, "-1": false} {
+		s := healthyCluster()
+		s.Topics[1].Settings["retention.ms"] = retention
+		found, _ := Doctor(s, "h:1")
+		if !noted {
+			assert.Empty(t, found, retention)
+		} else if assert.Equal(t, []string{"note retention_maybe_in_seconds"}, rules(found), retention) && retention == "604800" {
+			assert.Contains(t, found[0].Summary, "not 7 days")
+		}
+	}
+}
+
+func TestASharedGroupIDIsANote(t *testing.T) {
+	s := healthyCluster()
+	s.SharedGroups = map[string]members.Shared{"g": {Topic: "orders", Clients: [2]string{"billing", "shipping"}, Difference: "unrelated client ids"}}
+	found, _ := Doctor(s, "h:1")
+	if assert.Equal(t, []string{"note group_maybe_shared"}, rules(found)) {
+		assert.Contains(t, found[0].Summary, "only some partitions of orders: billing and shipping have unrelated client ids")
 	}
 }

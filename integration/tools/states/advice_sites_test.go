@@ -26,6 +26,7 @@ var adviceSites = map[string]string{
 	"deadLetterTopic: alterTopic":                      "dead_letter_topic_unusable",
 	"deadLetterTopic: topic create":                    "dead_letter_topic_unusable",
 	"denialRemedy: acl add":                            "client_denied",
+	"drainedBrokersWithReplicas: broker drain":         "drained_broker_has_replicas",
 	"fullDiskRemedy: alterTopic":                       "disk_full disk_filling",
 	"internalTopicsNotCompacted: suggestTopicOverride": "internal_topic_not_compacted",
 	"leftoverThrottles: alterTopic":                    "leftover_throttles",

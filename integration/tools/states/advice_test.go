@@ -69,6 +69,8 @@ var advised = []advice{
 	{rule: "broker_missing", stage: crashes(3), copies: true},
 	{rule: "broker_missing", variant: "during a reassignment", replicas: "1:2:3", stage: steps(holdPlan, crashes(4)), copies: true,
 		typed: "broker drain 4 --wait"},
+	{rule: "drained_broker_has_replicas", replicas: "1:2:3", copies: true, stage: steps(runs("broker drain 4 --wait --yes"),
+		runs("kafka-topics $KAFKA --create --topic $N-late --replica-assignment 4:2:3"))},
 	{rule: "offline_partitions", replicas: "2:3", topic: []string{"min.insync.replicas=1"}, stage: loseISR},
 	{rule: "reassignment_stalled", variant: "by a throttle", stage: steps(enlargeLog, holdPlan)},
 	{rule: "reassignment_stalled", variant: "with a higher throttle", stage: steps(enlargeLog, holdPlan), typed: "reassign throttle 100MB/s"},

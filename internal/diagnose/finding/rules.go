@@ -380,6 +380,8 @@ var Table = []Section{
 			"add replicas or, with too few brokers for that, lower min.insync.replicas"),
 		rule("broker_without_rack", Warning, Standing, "Only some brokers have `broker.rack`, so new topics and partitions cannot be placed.",
 			"set broker.rack on these brokers, and restart them"),
+		rule("drained_broker_has_replicas", Warning, Standing, "A running broker is marked as drained, but has replicas that no reassignment removes.",
+			"drain the broker again before you stop it. If the broker is to stay, remove its mark"),
 		rule("one_rack", Warning, Standing, "All replicas of a partition are in one rack.", "spread the replicas over the racks"),
 		rule("rack_loss_below_min_isr", Warning, Standing, "`acks=all` fails if one rack is lost, and another placement would prevent that.", "spread the replicas over the racks"),
 		rule("too_few_racks", Note, Standing, "`acks=all` fails if one rack is lost, wherever the replicas are placed.",

@@ -30,6 +30,10 @@ var applicationRules = []Rule{
 	rule("topic_maybe_misspelt", Note, Now, "A topic has only producers or only consumers, and one with nearly the same name has the others.",
 		"if the name is a typo, correct it in the client, and delete the topic once its records are dealt with. "+
 			"With auto.create.topics.enable=false a typo is an error"),
+	rule("group_maybe_shared", Note, Now, "Two members of a group read the same topic, but have unrelated client ids or different subscriptions.",
+		"give each application its own group.id, so that each gets all records; ignore this during a rollout that changes the client id or the topics"),
+	rule("retention_maybe_in_seconds", Note, Standing, "`retention.ms` is a whole number of days if read as seconds, so records may be deleted a thousand times too early.",
+		"if days were meant, multiply retention.ms by 1000, and check that the disks have space for that"),
 	rule("records_skipped", Note, Now, "In the last 5 minutes a consumer's offset was outside the log, and it went on from `auto.offset.reset`.",
 		"if retention deleted records before they were consumed, raise it or make the consumer faster; ignore this if the topic was re-created or its records deleted on purpose"),
 	rule("partition_hot", Note, Soon, "One partition has nearly all the records of a topic that is being written, so one consumer does all the work.",

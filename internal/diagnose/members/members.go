@@ -1,5 +1,5 @@
-// Package members finds the members of a consumer group that have no partition, and the reason. It
-// is pure.
+// Package members finds the members of a consumer group that have no partition, and those that seem
+// to be another application. It is pure.
 package members
 
 import (
@@ -18,7 +18,8 @@ type Group struct {
 
 // Member is a consumer with its partitions.
 type Member struct {
-	Client string // for display
+	Client   string // for display
+	ClientID string
 	Subscription
 	Assigned []plan.Partition
 }
