@@ -108,3 +108,32 @@ func TestRetentionDeletesFromACopyOnlyWhatItsSourceHasDeleted(t *testing.T) {
 	expire()
 	require.EqualValues(t, 240, l.StartOffset())
 }
+
+func TestAGapProtectsOnlyItsOwnFiles(t *testing.T) {
+	c := smallConfig()
+	c.RetentionMs = 1000
+	q := newQuarantineTest(t, c).fill()
+	l := q.log()
+	setAsideForGap := func(offset int64, gapTime time.Time) string {
+		freeze.SetReportedSince(l, gapTime)
+		freeze.SetReportedUntil(l, gapTime.Add(eviction.Grace))
+		kept, err := l.SetAside(offset)
+		require.NoError(t, err)
+		return kept
+	}
+	first := setAsideForGap(110, q.clock.now())
+	q.clock.advance(eviction.Grace - time.Minute)
+	// The clock of the broker that records the second gap is ahead.
+	second := setAsideForGap(100, q.clock.now().Add(10*time.Minute))
+	q.usage()
+	require.Contains(t, l.LastCopies(), first, "the grace period has not ended")
+
+	for _, after := range []time.Duration{time.Minute, eviction.Grace} {
+		q.clock.advance(after)
+		q.usage()
+		require.NotContains(t, l.LastCopies(), first)
+		require.Contains(t, l.LastCopies(), second)
+	}
+	q.clock.advance(10 * time.Minute)
+	require.Zero(t, q.usage())
+}

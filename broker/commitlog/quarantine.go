@@ -51,7 +51,10 @@ func (v logView) UnlessBusy(do func()) {
 
 func (v logView) Retention() eviction.Log {
 	c := v.Config()
-	state := eviction.Log{Start: v.StartOffset(), Cleaned: v.cleanerCheckpoint.Load(), MaxAgeMs: never, ReportedUntil: freeze.ReportedUntil(v.Log)}
+	state := eviction.Log{
+		Start: v.StartOffset(), Cleaned: v.cleanerCheckpoint.Load(), MaxAgeMs: never,
+		ReportedSince: freeze.ReportedSince(v.Log), ReportedUntil: freeze.ReportedUntil(v.Log),
+	}
 	if c.CleanupCompact {
 		state.MaxAgeMs = c.MaxCompactionLagMs
 	}

@@ -79,12 +79,13 @@ func TestALogIsProtectedByItsTopicsState(t *testing.T) {
 	for name, c := range map[string]struct {
 		state         LeaderAndISRPartition
 		followsSource bool
+		reportedSince time.Time
 		reportedUntil time.Time
 	}{
 		"ordinary":        {},
 		"a recorded loss": {state: LeaderAndISRPartition{topicHasLosses: true}, reportedUntil: freeze.Forever},
 		"a copy with a gap": {state: LeaderAndISRPartition{Mirror: &mirrors.Topic{State: mirrors.Following, Gaps: gap}},
-			followsSource: true, reportedUntil: time.UnixMilli(5).Add(mirrors.GapLifetime)},
+			followsSource: true, reportedSince: time.UnixMilli(5), reportedUntil: time.UnixMilli(5).Add(mirrors.GapLifetime)},
 		"a drill":  {state: LeaderAndISRPartition{Mirror: &mirrors.Topic{State: mirrors.Promoting, Drill: &mirrors.Drill{}}}, followsSource: true},
 		"promoted": {state: LeaderAndISRPartition{Mirror: &mirrors.Topic{State: mirrors.Promoting}}},
 	} {
@@ -94,6 +95,7 @@ func TestALogIsProtectedByItsTopicsState(t *testing.T) {
 		require.True(t, freeze.FollowsSource(log))
 		protect(log, &c.state)
 		require.Equal(t, c.followsSource, freeze.FollowsSource(log), name)
+		require.Equal(t, c.reportedSince, freeze.ReportedSince(log), name)
 		require.Equal(t, c.reportedUntil, freeze.ReportedUntil(log), name)
 	}
 }

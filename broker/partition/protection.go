@@ -13,6 +13,7 @@ import (
 // protect marks a log for its role. The caller holds io for writing.
 func protect(log *commitlog.Log, o *LeaderAndISRPartition) {
 	freeze.SetIsCopy(log, isCopy(o.Mirror, o.LeaderEpoch) || o.Mirror.InDrill())
+	freeze.SetReportedSince(log, lossReportedSince(o))
 	freeze.SetReportedUntil(log, lossReportedUntil(o))
 }
 
@@ -29,4 +30,14 @@ func lossReportedUntil(o *LeaderAndISRPartition) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+// lossReportedSince returns the time of a partition's gap, or the zero time if there is none. A recorded
+// loss also gives the zero time, because any file in the quarantine may belong to it.
+func lossReportedSince(o *LeaderAndISRPartition) time.Time {
+	until := lossReportedUntil(o)
+	if o.topicHasLosses || until.IsZero() {
+		return time.Time{}
+	}
+	return until.Add(-mirrors.GapLifetime)
 }

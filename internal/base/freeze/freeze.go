@@ -14,6 +14,7 @@ const FirstEpoch = 100_000
 // Flag has the marks of one log. A nil pointer means that the controller has yet to send its state.
 type Flag struct {
 	frozen        atomic.Pointer[bool]
+	reportedSince atomic.Pointer[time.Time]
 	reportedUntil atomic.Pointer[time.Time]
 	isCopy        atomic.Bool
 	sourceDeleted atomic.Bool
@@ -35,6 +36,7 @@ func Set(l Log, frozen bool) { l.freezeFlag().frozen.Store(&frozen) }
 func Copy(to, from Log) {
 	next, old := to.freezeFlag(), from.freezeFlag()
 	next.frozen.Store(old.frozen.Load())
+	next.reportedSince.Store(old.reportedSince.Load())
 	next.reportedUntil.Store(old.reportedUntil.Load())
 	next.isCopy.Store(old.isCopy.Load())
 	next.sourceDeleted.Store(old.sourceDeleted.Load())
@@ -79,4 +81,16 @@ func ReportedUntil(l Log) time.Time {
 		return *until
 	}
 	return Forever
+}
+
+// SetReportedSince notes the time of the earliest loss that a finding reports, or the zero time if
+// that is unknown.
+func SetReportedSince(l Log, since time.Time) { l.freezeFlag().reportedSince.Store(&since) }
+
+// ReportedSince returns that time.
+func ReportedSince(l Log) time.Time {
+	if since := l.freezeFlag().reportedSince.Load(); since != nil {
+		return *since
+	}
+	return time.Time{}
 }

@@ -61,8 +61,9 @@ type Log struct {
 	Start    int64 // the log start offset
 	Cleaned  int64 // the log is compacted below this offset
 	MaxAgeMs int64 // the age at which retention or compaction must remove a record
-	// ReportedUntil is when the findings about a loss of the log's records end.
-	ReportedUntil time.Time
+	// ReportedUntil is when the findings about a loss of the log's records end. ReportedSince is the
+	// time of the earliest loss that they report, or the zero time if that is unknown.
+	ReportedSince, ReportedUntil time.Time
 }
 
 // Protection is why a last copy outlasts the usual rules.
@@ -78,13 +79,16 @@ const (
 // Grace is the time for an operator to notice and read a last copy, however short the retention is.
 const Grace = 7 * 24 * time.Hour
 
+// clockTolerance allows for the clock of the broker that has dated a loss.
+const clockTolerance = time.Hour
+
 // ProtectionOf returns the protection of a file of log l.
 func ProtectionOf(f *File, l Log, now time.Time) Protection {
 	switch {
 	case !f.LastCopy():
 		return Unprotected
-	case now.Before(l.ReportedUntil):
-		// The finding sends the operator to the quarantine.
+	case now.Before(l.ReportedUntil) && f.Since.Add(clockTolerance).After(l.ReportedSince):
+		// The finding sends the operator to the quarantine. Older files belong to earlier losses.
 		return Reported
 	case now.Sub(f.Since) < Grace:
 		// Some truncations have no finding, and a loss may be recorded after its truncation.

@@ -69,6 +69,16 @@ func TestALastCopyOutlastsItsFindingAndTheGracePeriod(t *testing.T) {
 	}
 }
 
+func TestAFindingDoesNotProtectTheFilesOfEarlierLosses(t *testing.T) {
+	const day = 24 * time.Hour
+	log := Log{ReportedSince: now.Add(-2 * day), ReportedUntil: now.Add(day)}
+	for age, want := range map[time.Duration]Protection{
+		day: Reported, 2*day + time.Minute: Reported, 3 * day: Recent, Grace: Unprotected,
+	} {
+		assert.Equal(t, want, ProtectionOf(&File{Cause: Mirror, Since: now.Add(-age)}, log, now), age)
+	}
+}
+
 func TestWhichLastCopiesGoForSpace(t *testing.T) {
 	for name, c := range map[string]struct {
 		file                File
