@@ -28,6 +28,26 @@ type txnScan struct {
 	committed  []fileformat.AbortedTxn // committed transactions not yet compared with the indexes
 }
 
+// checkedBelow returns the offset below which all transactions of the range have been compared.
+func (s *txnScan) checkedBelow() int64 {
+	below := s.next
+	for _, first := range s.open {
+		below = min(below, first)
+	}
+	return below
+}
+
+// undecidedError means that damage hides the outcome of transactions that begin at an offset or later.
+type undecidedError struct {
+	error
+	from int64
+}
+
+func (e undecidedError) Unwrap() error { return e.error }
+
+// DecidedBelow returns the offset up to which a read_committed read can still succeed.
+func (e undecidedError) DecidedBelow() int64 { return e.from }
+
 // maxTxnScans limits the checked ranges that a log remembers. Consumers at different offsets each
 // have their own range.
 const maxTxnScans = 16
@@ -109,11 +129,11 @@ func (tc *txnCheck) ensureAbortedTxnsIndexed(list []*segment.Segment, from, upTo
 			// Forget the scan, because it has moved past a marker whose index entry was not
 			// verified.
 			tc.scans = tc.scans[:len(tc.scans)-1]
-			return err
+			return undecidedError{err, scan.checkedBelow()}
 		}
 	}
 	if d := l.damage.List(); scan.open.OpenBefore(upTo) > 0 && d.Lacks(scan.next, tc.below.Load()) {
-		return d.First(scan.next, never).Err()
+		return undecidedError{d.First(scan.next, never).Err(), scan.checkedBelow()}
 	}
 	if scan.next >= tc.below.Load() && scan.from <= l.LocalStartOffset() {
 		tc.trustFrom(0)

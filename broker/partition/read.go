@@ -103,8 +103,17 @@ func (p *Partition) read(
 	copiedIn := p.copiedIn()
 	valid := p.readUnlocked(func() {
 		found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, copiedIn)
-		if err == nil && r.bound == toLastStable && out.Records.Length > 0 {
+		for err == nil && r.bound == toLastStable && out.Records.Length > 0 {
 			out.Aborted, err = found.AbortedTransactions(in.FetchOffset, upTo)
+			decided := decidedBelow(err, upTo)
+			if decided <= in.FetchOffset || decided >= upTo {
+				break
+			}
+			// Serve the records before the transaction whose outcome is hidden by damage.
+			out.Records.Release()
+			out.Records = vfs.FileRange{}
+			upTo = decided
+			found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, copiedIn)
 		}
 	})
 	if valid && err == nil && r.follower && in.FetchOffset < end.Offset {
@@ -160,6 +169,19 @@ func (p *Partition) read(
 	out.committedMore, s.highWatermark = s.highWatermark && s.broken == nil, false // readAll wakes
 	p.performActions(s)
 	return found.StartPos
+}
+
+// decidedBelow returns the offset up to which a read avoids an error of AbortedTransactions, or upTo
+// if err names none.
+func decidedBelow(err error, upTo int64) int64 {
+	type undecided interface {
+		error
+		DecidedBelow() int64
+	}
+	if u, ok := errors.AsType[undecided](err); ok {
+		return u.DecidedBelow()
+	}
+	return upTo
 }
 
 // isResultCurrent reports whether the result of an earlier read at the log end is still current.
