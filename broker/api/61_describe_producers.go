@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,7 +64,8 @@ func (d *Dispatcher) activeProducers(c *call, to *kmsg.DescribeProducersResponse
 	if log == nil {
 		return kerr.NotLeaderForPartition
 	}
-	for _, s := range log.ProducerStates() {
+	to.ActiveProducers = slices.Grow(to.ActiveProducers, log.ProducerIDs().Count)
+	for s := range log.Producers() {
 		p := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 		p.ProducerID, p.ProducerEpoch, p.LastSequence, p.LastTimestamp = s.ProducerID, int32(s.Epoch), s.LastSequence, s.LastTimestamp
 		p.CoordinatorEpoch, p.CurrentTxnStartOffset = s.CoordinatorEpoch, s.TxnStartOffset

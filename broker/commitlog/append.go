@@ -231,6 +231,9 @@ func (ap *leaderAppend) appendBatch(b record.Batch, res record.Result, info *App
 		if b.HasProducerID() && l.damage.List().AwaitsProducers() {
 			return false, l.damage.ErrStaleProducers()
 		}
+		if err := l.findEarlierBatchesLocked(b); err != nil {
+			return false, err
+		}
 		if old, ok := p.Duplicate(b); ok && !resets {
 			*info = l.nothingAppended()
 			info.Duplicate, info.FirstOffset, info.LastOffset = true, old.FirstOffset(), old.LastOffset
@@ -241,8 +244,7 @@ func (ap *leaderAppend) appendBatch(b record.Batch, res record.Result, info *App
 		}
 	}
 	if ap.RequireVerification && b.IsTransactional() && !b.IsControl() {
-		known := p.ByID[b.ProducerID()]
-		if (known == nil || known.TxnStart == noOffset) && !p.Verified(b.ProducerID(), (*producerstate.Guard)(ap.Verification)) {
+		if !p.HasOpenTxn(b.ProducerID()) && !p.Verified(b.ProducerID(), (*producerstate.Guard)(ap.Verification)) {
 			return false, fmt.Errorf("%w: record was not part of an ongoing transaction", kerr.InvalidTxnState)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -271,8 +270,7 @@ func (cs *cleaningState) compactionInputs(c *Config, nowMs int64) (compaction.Fa
 	stable, list := l.LastStableOffset(), l.segmentList()
 	// A producer snapshot does not say which markers were unreplicated. Until the loaded ones are
 	// committed, the last stable offset may lie inside a transaction that the leader still has open.
-	hasMarker := func(p ProducerState) bool { return p.CoordinatorEpoch >= 0 }
-	if l.HighWatermark() < min(l.loadedEnd, l.EndOffset()) && slices.ContainsFunc(l.ProducerStates(), hasMarker) {
+	if l.HighWatermark() < min(l.loadedEnd, l.EndOffset()) && l.hasMarkers() {
 		stable = l.StartOffset()
 	}
 	last := len(list) - 1

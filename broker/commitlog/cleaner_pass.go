@@ -110,13 +110,13 @@ func (p *cleanedLog) SwapIn(old []*segment.Segment, out *segment.Output) error {
 	return p.l.listSegments()
 }
 
-func (p *cleanedLog) Retained() (int64, map[int64]compaction.LastBatch) {
+func (p *cleanedLog) Retained() (int64, func(int64) (compaction.LastBatch, bool)) {
 	p.l.mu.Lock()
 	defer p.l.mu.Unlock()
-	lasts := make(map[int64]compaction.LastBatch, len(p.l.mu.producers.ByID))
-	for id, producer := range p.l.mu.producers.ByID {
+	producers := p.l.mu.producers.View()
+	return p.l.StartOffset(), func(id int64) (compaction.LastBatch, bool) {
+		producer, known := producers.Get(id)
 		last, _ := producer.Last()
-		lasts[id] = compaction.LastBatch{Offset: last.LastOffset, Epoch: producer.Epoch}
+		return compaction.LastBatch{Offset: last.LastOffset, Epoch: producer.Epoch}, known
 	}
-	return p.l.StartOffset(), lasts
 }

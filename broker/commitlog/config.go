@@ -161,6 +161,7 @@ type ManagerConfig struct {
 
 	// A log gets a resume point when it has had ResumeBytes after the last one for ResumeDelay. The
 	// defaults are 256 KiB and half of CheckpointInterval.
+	// A log with many producers waits for more bytes: see resumeSnapshotFactor.
 	ResumeBytes int64
 	ResumeDelay time.Duration
 	// Progress, if set, shows what is left to load while Open runs.

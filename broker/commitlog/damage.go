@@ -67,7 +67,7 @@ func (r *damageRegistry) wake() {
 func (in inspector) markStaleIfGapFollows(s *segment.Segment, p *producerstate.State, end int64) {
 	list := in.l.segmentList()
 	i := segment.Floor(list, s.Base)
-	if from := max(p.End, s.Base); i+1 < len(list) && from < end && len(p.ByID) > 0 && !in.gapExplained(s, from, list[i+1].Base) {
+	if from := max(p.End, s.Base); i+1 < len(list) && from < end && p.Len() > 0 && !in.gapExplained(s, from, list[i+1].Base) {
 		in.l.damage.Suspect(s.Base)
 		in.l.damage.MarkProducerStateStale(p)
 	}

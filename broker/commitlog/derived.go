@@ -149,12 +149,24 @@ func (in inspector) checkIndexesAndSnapshot(x *examinedSegment, a *inspect.Audit
 			return l.rewriter.fail(err)
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := in.checkSnapshotLocked(s.Base); err != nil {
+	if err := in.checkSnapshot(s.Base); err != nil {
 		return l.parent.Fail(err)
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	return l.rewriter.fail(in.checkAbortedFileLocked(x, a))
+}
+
+// ensureTimeIndexed rebuilds the indexes of s if recovery has kept a time index that hides records
+// with timestamp ts or later. The caller does not hold the log's lock.
+func (in inspector) ensureTimeIndexed(s *segment.Segment, ts int64) error {
+	hides, err := s.TimeIndexHides(ts)
+	if err != nil || !hides {
+		return err
+	}
+	fault := fileformat.CorruptAt(in.l.segmentPath(s.Base, fileformat.TimeIndexSuffix), -1, "it lacks its last entries")
+	in.l.damage.ReportRebuilt("the indexes of "+in.l.segmentPath(s.Base, fileformat.LogSuffix), fault)
+	return in.rebuildIndexes(s)
 }
 
 func (in inspector) rebuildIndexes(s *segment.Segment) error {
@@ -165,12 +177,20 @@ func (in inspector) rebuildIndexes(s *segment.Segment) error {
 	return s.RebuildBothIndexes(nil)
 }
 
-func (in inspector) checkSnapshotLocked(offset int64) error {
+// checkSnapshot removes the snapshot at offset, if there is one and it is corrupt. Appends continue
+// while it is read. The caller holds flushMu.
+func (in inspector) checkSnapshot(offset int64) error {
 	l := in.l
-	if !l.hasSnapshotLocked(offset) {
+	truncations := l.truncations.Load()
+	if !l.hasSnapshot(offset) {
 		return nil
 	}
-	_, err := segment.ReadSnapshot(l.env.fs, l.Dir(), offset)
+	err := segment.CheckSnapshot(l.env.fs, l.Dir(), offset)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.truncations.Load() != truncations || !l.hasSnapshotLocked(offset) {
+		return nil // it was deleted meanwhile
+	}
 	if !fileformat.IsCorruption(err) {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/filecache"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/record"
 	"barnabas/broker/vfs"
@@ -44,6 +45,11 @@ type environment struct {
 }
 
 func (e *environment) nowMs() int64 { return e.now().UnixMilli() }
+
+// producerExpiry returns the rule by which producers are forgotten now.
+func (e *environment) producerExpiry() producerstate.Expiry {
+	return producerstate.Expiry{NowMs: e.nowMs(), AfterMs: e.expirationMs.Load()}
+}
 
 // logView is a log as the packages under internal/ see it.
 type logView struct{ *Log }

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"encoding/hex"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 )
@@ -51,8 +53,9 @@ func TestTheExamplesOfTheFormatPageDecodeToWhatItSays(t *testing.T) {
 	aborted, err := segment.ParseAborted("page", bytesOf("BASE.txnindex"), 388)
 	require.NoError(t, err)
 	require.Equal(t, []fileformat.AbortedTxn{{ProducerID: 1, First: 410, Last: 450, Stable: 451}}, aborted)
-	snapshot, err := segment.ParseSnapshot("page", bytesOf("OFFSET.snapshot"))
-	require.NoError(t, err)
+	var producers producerstate.State
+	require.NoError(t, producers.Load(producerstate.InMemory(bytesOf("OFFSET.snapshot")), 0, producerstate.KeepAll))
+	snapshot := slices.Collect(producers.View().All())
 	require.Len(t, snapshot, 1)
 	last, _ := snapshot[0].Last()
 	require.Equal(t, []int64{1, 0, 189, 193, 164}, []int64{

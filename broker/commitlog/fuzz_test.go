@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -68,17 +69,12 @@ func FuzzEpochs(f *testing.F) {
 func FuzzSnapshot(f *testing.F) {
 	seed(f, fileformat.SnapshotSuffix)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		list, err := segment.ParseSnapshot("file", data)
-		if err != nil {
+		var first, again producerstate.State
+		if first.Load(producerstate.InMemory(data), 0, producerstate.KeepAll) != nil {
 			return
 		}
-		ordered := make([]*producerstate.Producer, len(list))
-		for i := range list {
-			ordered[i] = &list[i]
-		}
-		again, err := segment.ParseSnapshot("file", producerstate.EncodeSnapshot(ordered))
-		require.NoError(t, err)
-		require.Equal(t, list, again)
+		require.NoError(t, again.Load(producerstate.InMemory(first.View().Snapshot()), 0, producerstate.KeepAll))
+		require.Equal(t, slices.Collect(first.View().All()), slices.Collect(again.View().All()))
 	})
 }
 

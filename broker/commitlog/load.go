@@ -306,16 +306,8 @@ func (ld *loader) alignProducers(clean bool) error {
 	}
 	builtByRecovery := l.mu.producers.End == end && end > l.active().Base && len(keep) == len(l.mu.snapshots)
 	l.mu.snapshots = keep
-	if builtByRecovery && l.resumePoint.Load() != nil {
-		return nil // the recent batches were restored at the resume point
+	if builtByRecovery {
+		return nil
 	}
-	if !builtByRecovery {
-		if err := l.loadProducersLocked(end); err != nil {
-			return err
-		}
-	}
-	if err := restoreRecentBatches(&l.mu.producers, l.active(), l.active().Size.Load()); !l.damage.ScheduleScan(err) {
-		return err
-	}
-	return nil
+	return l.loadProducersLocked(end)
 }

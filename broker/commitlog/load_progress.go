@@ -76,9 +76,10 @@ func (p *progressSaver) recovered(l *Log) {
 func (p *progressSaver) takeDue(l *Log) (due []*Log) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	worthSaving := l.recoveredBytes >= progressSaveFactor*p.m.cfg.ResumeBytes && l.outweighsSnapshot(l.recoveredBytes)
 	// The checkpoints of a log that has lost records are the evidence of that, until the broker has
 	// stored its doubt.
-	if l.recoveredBytes >= progressSaveFactor*p.m.cfg.ResumeBytes && !l.recovered.LostCommitted() {
+	if worthSaving && !l.recovered.LostCommitted() {
 		p.unsaved = append(p.unsaved, l)
 	}
 	now := p.m.env.now()

@@ -45,6 +45,8 @@ type managedDir struct {
 	checkpoint invariants.Mutex[invariants.Checkpoint] // held while checkpoints are written
 	written    map[string]writtenFile
 
+	expirationLowered atomic.Bool // the producers are to be checked before the next periodic check
+
 	replicaState []byte // the replica state file as last written; guarded by checkpoint
 	// unsavedReplicaState is newer content that could not be written, or nil; guarded by checkpoint.
 	unsavedReplicaState []byte

@@ -119,10 +119,18 @@ func Open(cfg ManagerConfig) (*Manager, error) {
 	return m, err
 }
 
-// ExpireProducerIDs changes how long an idle producer is remembered (producer.id.expiration.ms).
+// ExpireProducerIDs changes how long an idle producer is remembered (producer.id.expiration.ms). A
+// lower value is the remedy for a broker that is short of memory, so it is applied within a second.
 func (m *Manager) ExpireProducerIDs(after time.Duration) {
-	if m.env.expirationMs.Swap(after.Milliseconds()) != after.Milliseconds() {
-		m.eachLog((*Log).queueForAllTasks)
+	before := m.env.expirationMs.Swap(after.Milliseconds())
+	if after.Milliseconds() == before {
+		return
+	}
+	m.eachLog((*Log).queueForAllTasks)
+	if after.Milliseconds() < before {
+		for _, d := range m.dirs {
+			d.expirationLowered.Store(true)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"io"
+	"iter"
 	"slices"
 
 	"barnabas/broker/commitlog/internal/fileformat"
@@ -23,27 +24,52 @@ type ProducerState struct {
 	TxnStartOffset   int64 // -1 without an open transaction
 }
 
-// LastProducerOffset returns the last offset of the newest batch in the producer state, or -1.
-func (l *Log) LastProducerOffset() int64 {
+// producerView returns the current producers, which can be read while appends continue.
+func (l *Log) producerView() producerstate.View {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.mu.producers.View()
+}
+
+// LastProducerOffset returns the last offset of the newest batch in the producer state, or -1.
+func (l *Log) LastProducerOffset() int64 {
 	newest := int64(noOffset)
-	for _, p := range l.mu.producers.Sorted() {
+	for p := range l.producerView().All() {
 		last, _ := p.Last()
 		newest = max(newest, last.LastOffset)
 	}
 	return newest
 }
 
-// ProducerStates lists the producers, ordered by id.
+// ProducerStates lists the producers, ordered by id. There can be millions; see Producers.
 func (l *Log) ProducerStates() []ProducerState {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var list []ProducerState
-	for _, p := range l.mu.producers.Sorted() {
-		list = append(list, describeProducer(p))
+	producers := l.producerView()
+	list := slices.Grow([]ProducerState(nil), producers.Len())
+	for p := range producers.All() {
+		list = append(list, describeProducer(&p))
 	}
 	return list
+}
+
+// Producers yields what ProducerStates lists, without making a copy. Appends continue meanwhile.
+func (l *Log) Producers() iter.Seq[ProducerState] {
+	return func(yield func(ProducerState) bool) {
+		for p := range l.producerView().All() {
+			if !yield(describeProducer(&p)) {
+				return
+			}
+		}
+	}
+}
+
+// hasMarkers reports whether a known producer has ended a transaction.
+func (l *Log) hasMarkers() bool {
+	for p := range l.producerView().All() {
+		if p.CoordinatorEpoch >= 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // OpenTransactions lists the producers that have an open transaction, ordered by id. Unlike
@@ -80,8 +106,13 @@ func (l *Log) VerifyTransaction(producerID int64, sequence int32, epoch int16) *
 func (l *Log) expireProducers(nowMs int64) (dueMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	defer l.publishProducerUsageLocked()
-	return l.mu.producers.Expire(nowMs, l.env.expirationMs.Load())
+	before := l.mu.producers.Len()
+	dueMs = l.mu.producers.Expire(producerstate.Expiry{NowMs: nowMs, AfterMs: l.env.expirationMs.Load()})
+	l.publishProducerUsageLocked()
+	if l.mu.producers.Len() < before {
+		l.queueForAllTasks() // with a smaller snapshot, a resume point may be due
+	}
+	return dueMs
 }
 
 // reloadProducersLocked rewinds the producer state to end after a truncation, from the newest
@@ -101,7 +132,7 @@ func (l *Log) reloadProducersLocked(end int64, lastEpoch int32) error {
 	l.mu.snapshots = keep
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(o int64) bool { return o > end })
 	// A log without producers had none before, unless a producer reset was truncated.
-	if len(l.mu.producers.ByID) == 0 && l.mu.producers.End >= end && lastEpoch < record.MinProducerResetEpoch {
+	if l.mu.producers.Len() == 0 && l.mu.producers.End >= end && lastEpoch < record.MinProducerResetEpoch {
 		l.mu.producers.End = end
 		return nil
 	}
@@ -113,13 +144,12 @@ func (l *Log) reloadProducersLocked(end int64, lastEpoch int32) error {
 // forgets sequence numbers.
 func (l *Log) loadProducersLocked(end int64) error {
 	p := &l.mu.producers
-	p.Load(nil, l.segmentList()[0].Base, 0, 0)
+	p.Reset(l.segmentList()[0].Base, l.env.producerExpiry())
 	l.tier.snapshotSeen.Store(0) // LacksFirstSnapshot must notice if the state is rebuilt without it
 	for len(l.mu.snapshots) > 0 {
 		newest := l.mu.snapshots[len(l.mu.snapshots)-1]
-		list, err := segment.ReadSnapshot(l.env.fs, l.Dir(), newest)
+		err := segment.LoadSnapshot(l.env.fs, l.Dir(), newest, p, l.env.producerExpiry())
 		if err == nil {
-			p.Load(list, newest, l.env.nowMs(), l.env.expirationMs.Load())
 			break
 		}
 		if bad := (*CorruptionError)(nil); !errors.As(err, &bad) {
@@ -191,59 +221,4 @@ func (l *Log) replaySegment(s *segment.Segment, p *producerstate.State, end int6
 		}
 		aborted = append(aborted, ended...)
 	}
-}
-
-// recentBatchBytes is how much of a segment restoreRecentBatches reads.
-const recentBatchBytes = 64 << 10
-
-// restoreRecentBatches restores the recent batches of a producer state that ends at byte size of s.
-// A snapshot has only the last batch of each producer, but after a broker restart a client may retry
-// up to five (BR-004).
-func restoreRecentBatches(state *producerstate.State, s *segment.Segment, size int64) error {
-	if len(state.ByID) == 0 || size == 0 {
-		return nil
-	}
-	f, err := s.Open()
-	if err != nil {
-		return err
-	}
-	defer s.File.Release()
-	from, err := s.BoundaryBefore(size - recentBatchBytes)
-	if err != nil {
-		return err
-	}
-	seen := map[int64]*producerstate.Producer{}
-	sc := s.ValidatingScanner(segment.NewScanner(f, from, size, segment.WalkWindow), never)
-	for {
-		e, _, err := sc.Next()
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		if e.Header != nil && e.Header.IsProducerReset() {
-			clear(seen)
-		}
-		if e.Header == nil || e.Header.IsControl() || state.ByID[e.Header.ProducerID()] == nil {
-			continue
-		}
-		p := seen[e.Header.ProducerID()]
-		if p == nil {
-			fresh := producerstate.NewProducer(e.Header.ProducerID())
-			p = &fresh
-			seen[p.ID] = p
-		}
-		p.SetEpoch(e.Header.ProducerEpoch())
-		p.Add(producerstate.BatchOf(e.Header))
-	}
-	for id, found := range seen {
-		known := state.ByID[id]
-		have, _ := known.Last()
-		last, _ := found.Last()
-		if known.Epoch == found.Epoch && known.Count < found.Count && have.LastOffset == last.LastOffset {
-			known.Batches, known.Count = found.Batches, found.Count
-		}
-	}
-	return nil
 }

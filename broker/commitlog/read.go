@@ -307,9 +307,12 @@ const abortedTxnTrimThreshold = 64
 // AbortedTransactions lists the aborted transactions that have records in the batches read from
 // [from, upTo), and possibly a few later ones. It does not list all up to upTo: a lagging consumer
 // would get those of the whole log with each fetch. Call it before releasing Range.
+//
+// If damage hides the outcome of a transaction, errors.As finds a method DecidedBelow() int64 in the
+// error. A read that ends at that offset does not include the transaction.
 func (r ReadResult) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) {
 	if d := r.log.damage.List(); d.Stale && r.end(upTo) > d.StaleFrom && r.log.hasTransactions() {
-		return nil, r.log.damage.ErrStaleProducers()
+		return nil, undecidedError{r.log.damage.ErrStaleProducers(), d.StaleFrom}
 	}
 	if from < r.log.txnCheck.below.Load() {
 		if err := r.log.txnCheck.ensureAbortedTxnsIndexed(r.list, from, r.end(upTo)); err != nil {
@@ -326,9 +329,7 @@ func (r ReadResult) AbortedTransactions(from, upTo int64) ([]AbortedTxn, error) 
 }
 
 func (l *Log) hasTransactions() bool {
-	return slices.ContainsFunc(l.ProducerStates(), func(p ProducerState) bool {
-		return p.CoordinatorEpoch >= 0 || p.TxnStartOffset >= 0
-	})
+	return len(l.OpenTransactions()) > 0 || l.hasMarkers()
 }
 
 // end is the offset after the batches that were read, at most upTo.

@@ -132,7 +132,7 @@ func (ld *loader) dropTornSnapshots(from int64) error {
 	keep := l.mu.snapshots[:0]
 	for _, o := range l.mu.snapshots {
 		if o >= from {
-			_, err := segment.ReadSnapshot(l.env.fs, l.Dir(), o)
+			err := segment.CheckSnapshot(l.env.fs, l.Dir(), o)
 			if corrupt := (*CorruptionError)(nil); errors.As(err, &corrupt) {
 				// This does not count as damage: a power failure can tear a snapshot.
 				l.warnf("Rebuilding producer state from the log: %v", err)

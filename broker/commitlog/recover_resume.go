@@ -40,17 +40,12 @@ func (ld *loader) resume(s *segment.Segment, w *segmentWalk) bool {
 
 func (ld *loader) resumeAt(s *segment.Segment, w *segmentWalk, offset int64) error {
 	l := ld.l
-	snapshot, err := segment.ReadSnapshot(l.env.fs, l.Dir(), offset)
-	if err != nil {
-		return err
-	}
 	prefix, err := s.PrefixBelow(offset, int64(l.Config().IndexInterval))
 	if err != nil {
 		return err
 	}
 	resumed := *w
-	resumed.producers.Load(snapshot, offset, l.env.nowMs(), l.env.expirationMs.Load())
-	if err := restoreRecentBatches(&resumed.producers, s, prefix.Size); err != nil {
+	if err := segment.LoadSnapshot(l.env.fs, l.Dir(), offset, &resumed.producers, l.env.producerExpiry()); err != nil {
 		return err
 	}
 	resumed.from = offset

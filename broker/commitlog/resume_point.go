@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
 	"barnabas/broker/commitlog/internal/millis"
+	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/commitlog/internal/segment"
 )
 
@@ -23,6 +24,10 @@ import (
 const (
 	// Less than this is not worth a sync: recovery reads it in one call.
 	defaultResumeBytes = segment.WalkWindow
+
+	// Each resume point writes all producers. It waits for so many times the snapshot's size in new
+	// batches, which bounds the extra writes to a quarter.
+	resumeSnapshotFactor = 4
 
 	// A round comes every second. Each log costs five syncs, so both limits matter: the first on a
 	// fast disk with thousands of busy logs, the second on a slow or busy one.
@@ -54,6 +59,11 @@ func (l *Log) bytesAfterResumePoint() int64 {
 		return end.SegmentPos - p.SegmentPos
 	}
 	return end.SegmentPos
+}
+
+// outweighsSnapshot reports whether so many bytes of batches justify writing a producer snapshot.
+func (l *Log) outweighsSnapshot(batchBytes int64) bool {
+	return batchBytes >= resumeSnapshotFactor*producerstate.SnapshotBytes(l.ProducerIDs().Count)
 }
 
 // dropResumePointAbove is called when the batches or the snapshots above offset are removed.
@@ -107,7 +117,7 @@ func (m *Manager) dueForResumePoint(d *managedDir, nowMs int64) []*Log {
 	bytes := map[*Log]int64{}
 	dirSet{m, []*managedDir{d}}.runTask(resumeTask, nowMs, func(l *Log) int64 {
 		n := l.bytesAfterResumePoint()
-		if n < m.cfg.ResumeBytes {
+		if n < m.cfg.ResumeBytes || !l.outweighsSnapshot(n) {
 			l.resumeWait = resumeWait{}
 			return never
 		}
@@ -134,6 +144,9 @@ func (l *Log) advanceResumePoint() bool {
 		return false
 	}
 	point, err := l.writeResumePoint()
+	if err == errLogChanged {
+		return false
+	}
 	if err == nil {
 		// An imported log may have no ledger yet, and recovery resumes in no log without one.
 		err = l.ledger.Write()
@@ -163,17 +176,49 @@ func (l *Log) mayResume() bool {
 }
 
 // writeResumePoint writes the index entries and the producer snapshot for the log end, unsynced.
+// Appends continue while the snapshot is written. The caller holds flushMu.
 func (l *Log) writeResumePoint() (Position, error) {
+	truncations := l.truncations.Load()
+	point, producers, err := l.beginResumePoint()
+	if err != nil || producers == nil {
+		return point, err
+	}
+	// A roll may write a snapshot at the same offset meanwhile, so this one has another name at first.
+	path := l.segmentPath(point.Offset, fileformat.SnapshotSuffix)
+	temporary := path + fileformat.TemporarySuffix
+	if err := segment.WriteSnapshot(l.env.fs, temporary, *producers); err != nil {
+		return point, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// A follower empties its log without flushMu.
+	if l.truncations.Load() != truncations {
+		return point, cmp.Or(logdir.RemoveIfExists(l.env.fs, temporary), errLogChanged)
+	}
+	if l.hasSnapshotLocked(point.Offset) {
+		return point, logdir.RemoveIfExists(l.env.fs, temporary)
+	}
+	if err := l.env.fs.Rename(temporary, path); err != nil {
+		_ = l.env.fs.Remove(temporary)
+		return point, err
+	}
+	l.addSnapshotLocked(point.Offset)
+	return point, nil
+}
+
+// beginResumePoint completes the indexes at the log end. It returns that position, and the producers
+// there unless they need no snapshot.
+func (l *Log) beginResumePoint() (Position, *producerstate.View, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	end, s := l.EndPosition(), l.active()
 	if err := s.LoadForAppend(); err != nil {
-		return end, err
+		return end, nil, err
 	}
-	if err := s.CompleteIndexes(); err != nil {
-		return end, err
+	if err := s.CompleteIndexes(); err != nil || !l.needsSnapshotLocked() {
+		return end, nil, err
 	}
-	return end, l.takeSnapshotLocked()
+	return end, new(l.mu.producers.View()), nil
 }
 
 // removeOldResumePoints removes the snapshots of earlier resume points, once the checkpoint has the

@@ -357,7 +357,7 @@ func snapshotsOf(t *testing.T, l *Log) (names []string) {
 	all, err := l.fileNames()
 	require.NoError(t, err)
 	for _, name := range all {
-		if strings.HasSuffix(name, fileformat.SnapshotSuffix) {
+		if strings.Contains(name, fileformat.SnapshotSuffix) {
 			names = append(names, name)
 		}
 	}
@@ -385,7 +385,7 @@ func TestAFullDiskPostponesAResumePointAndAFailedSyncTakesTheDirectoryOffline(t 
 	r := newResumeRig(t)
 	r.advanceAndRunJobs(0)
 	r.disk.Inject(func(o vfs.Op) error {
-		if o.Kind == vfs.OpWrite && strings.HasSuffix(o.Name, fileformat.SnapshotSuffix) {
+		if o.Kind == vfs.OpWrite && strings.Contains(o.Name, fileformat.SnapshotSuffix) {
 			return syscall.ENOSPC
 		}
 		return nil

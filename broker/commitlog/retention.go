@@ -154,14 +154,21 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	return expiry{below, reason}, gap
 }
 
-// loadExpiryTimes loads the timestamps of the expired sealed segments, so that appends do not wait
-// for those reads. The caller holds flushMu.
+// loadExpiryTimes loads the timestamps of the expired segments, so that appends do not wait for
+// those reads. The caller holds flushMu.
 func (l *Log) loadExpiryTimes(nowMs int64) error {
 	c, list := l.retentionConfig(), l.segmentList()
 	if l.Err() != nil || !c.CleanupDelete || c.RetentionMs < 0 {
 		return nil
 	}
-	for i := range len(list) - 1 {
+	for i, s := range list {
+		// A time index that has lost entries makes a segment seem older than it is.
+		if err := l.inspector.ensureTimeIndexed(s, nowMs-c.RetentionMs); err != nil {
+			return l.readError(err)
+		}
+		if i == len(list)-1 {
+			break // the time of the active segment changes with appends
+		}
 		t, err := l.tier.expiryTime(list, i, nowMs)
 		if err != nil {
 			return l.readError(err)

@@ -5,12 +5,11 @@ import (
 	"hash/fnv"
 	"io/fs"
 	"math"
-	"os"
+	"slices"
 	"time"
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/logdir"
-	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 	"barnabas/broker/record"
@@ -150,30 +149,35 @@ func (l *Log) moveEndLocked(end Position) {
 // takeSnapshotLocked writes a producer snapshot at the state's end offset, unless one exists. It
 // does not sync: the CRC reveals a torn snapshot, which can be rebuilt from the log.
 func (l *Log) takeSnapshotLocked() error {
+	if !l.needsSnapshotLocked() {
+		return nil
+	}
 	p := &l.mu.producers
-	last := int64(0)
+	if err := segment.WriteSnapshot(l.env.fs, l.segmentPath(p.End, fileformat.SnapshotSuffix), p.View()); err != nil {
+		return err
+	}
+	l.addSnapshotLocked(p.End)
+	return nil
+}
+
+// needsSnapshotLocked reports whether a snapshot at the producer state's end offset is to be written.
+func (l *Log) needsSnapshotLocked() bool {
+	end, last := l.mu.producers.End, int64(0)
 	if n := len(l.mu.snapshots); n > 0 {
 		last = l.mu.snapshots[n-1]
 	}
-	if p.End <= last {
-		return nil
+	if base := l.segmentList()[0].Base; end == base && base > l.StartOffset() && l.Config().Tiered {
+		return false // it would hide that this snapshot is lost: see LacksFirstSnapshot
 	}
-	if base := l.segmentList()[0].Base; p.End == base && base > l.StartOffset() && l.Config().Tiered {
-		return nil // it would hide that this snapshot is lost: see LacksFirstSnapshot
-	}
-	path := l.segmentPath(p.End, fileformat.SnapshotSuffix)
-	f, err := l.env.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(f.Append(producerstate.EncodeSnapshot(p.Sorted())), f.Close()); err != nil {
-		_ = l.env.fs.Remove(path) // or a start would report the incomplete file as damage
-		return err
-	}
+	return end > last
+}
+
+// addSnapshotLocked notes a new snapshot file, which the next flush syncs.
+func (l *Log) addSnapshotLocked(offset int64) {
 	l.dirNeedsSync.Store(true)
-	l.mu.snapshots = append(l.mu.snapshots, p.End)
-	l.mu.unsynced = append(l.mu.unsynced, p.End)
-	return nil
+	i, _ := slices.BinarySearch(l.mu.snapshots, offset)
+	l.mu.snapshots = slices.Insert(l.mu.snapshots, i, offset)
+	l.mu.unsynced = append(l.mu.unsynced, offset)
 }
 
 // Flush makes everything appended so far durable and moves the recovery point to the end.

@@ -138,6 +138,7 @@ func (s dirSet) jobs(now time.Time) []*job {
 		{every: s.m.cfg.CheckpointInterval, run: func(time.Time) { s.checkpointRecoveryPoints() }},
 		{every: s.m.cfg.StartOffsetCheckpointInterval, run: func(time.Time) { s.checkpointStartOffsets() }},
 		{every: s.m.cfg.ProducerIDCheck, run: s.expireProducers},
+		{every: time.Second, run: s.applyLoweredExpiration},
 		{every: s.m.cfg.RetentionCheck, run: s.applyRetention, next: now.Add(min(initialTaskDelay, s.m.cfg.RetentionCheck))},
 	}
 	for _, j := range jobs {
@@ -250,6 +251,14 @@ func (s dirSet) syncLedgers() {
 
 func (s dirSet) expireProducers(now time.Time) {
 	s.runTask(producerTask, now.UnixMilli(), func(l *Log) int64 { return l.expireProducers(now.UnixMilli()) })
+}
+
+func (s dirSet) applyLoweredExpiration(now time.Time) {
+	for _, d := range s.dirs {
+		if d.expirationLowered.Swap(false) {
+			dirSet{s.m, []*managedDir{d}}.expireProducers(now)
+		}
+	}
 }
 
 // writeIdleIndexes writes the pending index entries of idle logs.

@@ -72,6 +72,12 @@ func (l *Log) hasSegment(s *segment.Segment) bool {
 	return list[segment.Floor(list, s.Base)] == s
 }
 
+func (l *Log) hasSnapshot(offset int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.hasSnapshotLocked(offset)
+}
+
 func (l *Log) hasSnapshotLocked(offset int64) bool {
 	_, found := slices.BinarySearch(l.mu.snapshots, offset)
 	return found
@@ -196,15 +202,17 @@ func (in inspector) checkSmallFilesLocked() error {
 		}
 	}
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := in.removeStraySegmentsLocked(); err != nil {
+	err := in.removeStraySegmentsLocked()
+	newest := int64(noOffset)
+	if n := len(l.mu.snapshots); n > 0 {
+		newest = l.mu.snapshots[n-1]
+	}
+	l.mu.Unlock()
+	if err != nil {
 		return l.fail(err)
 	}
-	if n := len(l.mu.snapshots); n > 0 {
-		// Check the snapshot of the last shutdown separately: it is not at a segment's base offset.
-		return l.parent.Fail(in.checkSnapshotLocked(l.mu.snapshots[n-1]))
-	}
-	return nil
+	// Check the newest snapshot separately: that of a resume point is not at a segment's base offset.
+	return l.parent.Fail(in.checkSnapshot(newest))
 }
 
 // removeStraySegmentsLocked removes segment files that are not part of the log, such as those from

@@ -268,7 +268,7 @@ func (l *Log) ReportMissing(f TierFacts, from int64) error {
 	if err != nil {
 		return l.fail(err)
 	}
-	if _, err := segment.ReadSnapshot(l.env.fs, l.Dir(), from); err == nil {
+	if err := segment.CheckSnapshot(l.env.fs, l.Dir(), from); err == nil {
 		// The repair needs this snapshot to index the aborts of transactions that began earlier.
 		l.mu.snapshots = slices.Insert(l.mu.snapshots, 0, from)
 	}
@@ -419,8 +419,7 @@ func (lt *localTier) knowsProducersAt(base int64) bool {
 	if !d.Lacks(0, base) {
 		return true
 	}
-	_, err := segment.ReadSnapshot(lt.l.env.fs, lt.l.Dir(), base)
-	return err == nil
+	return segment.CheckSnapshot(lt.l.env.fs, lt.l.Dir(), base) == nil
 }
 
 // dropSnapshotsUpTo durably removes the snapshots after the first segment's, up to base. Once the log

@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog/internal/fileformat"
 	"barnabas/broker/commitlog/internal/leaderepoch"
+	"barnabas/broker/commitlog/internal/producerstate"
 	"barnabas/broker/commitlog/internal/segment"
 	"barnabas/broker/commitlog/internal/segmentindex"
 )
@@ -95,11 +96,10 @@ func (l *Log) LocalAborted(from, upTo int64) (found []AbortedTxn, localBase int6
 // addRemoteTxns adds to a scan the transactions that are open at the first local segment, so that
 // the index entries of their markers are checked too.
 func (lt *localTier) addRemoteTxns(scan *txnScan, base int64) error {
-	producers, err := segment.ReadSnapshot(lt.l.env.fs, lt.l.Dir(), base)
-	for _, p := range producers {
-		if p.TxnStart != noOffset {
-			scan.open[p.ID] = p.TxnStart
-		}
+	var producers producerstate.State
+	err := segment.LoadSnapshot(lt.l.env.fs, lt.l.Dir(), base, &producers, producerstate.KeepOpenTransactions)
+	for _, p := range producers.InTransaction() {
+		scan.open[p.ID] = p.TxnStart
 	}
 	return fileformat.IgnoreCorruption(err)
 }

@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"barnabas/broker/commitlog/internal/fileformat"
@@ -24,11 +23,9 @@ func NewProducerReplay(snapshot []byte) (*ProducerReplay, error) {
 	if snapshot == nil {
 		return r, nil
 	}
-	producers, err := producerstate.ParseSnapshot(snapshot)
-	if err != nil {
+	if err := r.state.Load(producerstate.InMemory(snapshot), 0, producerstate.KeepAll); err != nil {
 		return nil, fmt.Errorf("producer snapshot: %w", err)
 	}
-	r.state.Load(producers, 0, 0, math.MaxInt64)
 	return r, nil
 }
 
@@ -51,16 +48,14 @@ func (r *ProducerReplay) FirstOpen() (int64, bool) {
 
 // OpenOffsets returns the first offset of each open transaction, in the order of the producer ids.
 func (r *ProducerReplay) OpenOffsets() (offsets []int64) {
-	for _, p := range r.state.Sorted() {
-		if p.TxnStart != fileformat.NoOffset {
-			offsets = append(offsets, p.TxnStart)
-		}
+	for _, p := range r.state.InTransaction() {
+		offsets = append(offsets, p.TxnStart)
 	}
 	return offsets
 }
 
 // Snapshot returns the state as a producer snapshot.
-func (r *ProducerReplay) Snapshot() []byte { return producerstate.EncodeSnapshot(r.state.Sorted()) }
+func (r *ProducerReplay) Snapshot() []byte { return r.state.View().Snapshot() }
 
 // RestartFromRemote removes all records and lets a tiered log continue at offset next, the end of a
 // remote segment. start is the leader's log start offset. epochCheckpoint and producerSnapshot are
@@ -77,8 +72,8 @@ func (l *Log) RestartFromRemote(next, start int64, epochCheckpoint, producerSnap
 	if err != nil {
 		return fmt.Errorf("the remote leader epoch checkpoint of %s at offset %d: %w", l.tp, next, err)
 	}
-	producers, err := producerstate.ParseSnapshot(producerSnapshot)
-	if err != nil {
+	var producers producerstate.State
+	if err := producers.Load(producerstate.InMemory(producerSnapshot), next, l.env.producerExpiry()); err != nil {
 		return fmt.Errorf("the remote producer snapshot of %s at offset %d: %w", l.tp, next, err)
 	}
 	if err := l.TruncateFullyAndStartAt(start, noOffset); err != nil || next <= start {
@@ -107,7 +102,8 @@ func (l *Log) RestartFromRemote(next, start int64, epochCheckpoint, producerSnap
 		return l.parent.Fail(err)
 	}
 	l.mu.snapshots = []int64{next}
-	l.mu.producers.Load(producers, next, l.env.nowMs(), l.env.expirationMs.Load())
+	producers.Verifications = l.mu.producers.Verifications
+	l.mu.producers = producers
 	l.updateUnstableLocked()
 	return nil
 }
@@ -153,7 +149,7 @@ func (l *Log) LacksFirstSnapshot() (base int64, lost bool) {
 	if !l.Config().Tiered || base <= l.StartOffset() || l.tier.snapshotSeen.Load() == base {
 		return base, false
 	}
-	if _, err := segment.ReadSnapshot(l.env.fs, l.Dir(), base); err != nil {
+	if err := segment.CheckSnapshot(l.env.fs, l.Dir(), base); err != nil {
 		return base, true
 	}
 	l.tier.snapshotSeen.Store(base)
@@ -183,7 +179,11 @@ func (l *Log) RestoreFirstSnapshot(f TierFacts, base int64, snapshot []byte) err
 	if first, lost := l.LacksFirstSnapshot(); !lost || first != base || !l.tier.describesLocked(f) {
 		return nil
 	}
-	forgotten := slices.ContainsFunc(replay.state.Sorted(), func(p *producerstate.Producer) bool { return l.mu.producers.ByID[p.ID] == nil })
+	forgotten := false
+	for p := range replay.state.View().All() {
+		_, known := l.mu.producers.Get(p.ID)
+		forgotten = forgotten || !known
+	}
 	if _, open := replay.FirstOpen(); open || forgotten {
 		l.damage.MarkProducerStateStale(&producerstate.State{End: l.StartOffset()})
 		if err := l.saveDamageLocked(); err != nil {

@@ -145,14 +145,12 @@ func (u *Upload) verify() error {
 	if !audit.Exact {
 		// Without the snapshot at its base, the audit would not notice that the transaction index
 		// lacks a transaction that began in an earlier segment.
-		producers, err := l.tier.producersAt(s.Base)
+		producers, err := l.tier.producersAt(s.Base, producerstate.KeepOpenTransactions)
 		if err != nil {
 			return err
 		}
-		for _, p := range producers {
-			if p.TxnStart != noOffset {
-				audit.Open[p.ID] = p.TxnStart
-			}
+		for _, p := range producers.InTransaction() {
+			audit.Open[p.ID] = p.TxnStart
 		}
 	}
 	x, release, err := l.inspector.scanOpenSegment(s, audit)
@@ -203,23 +201,26 @@ func rebaseIndex(index []byte, width, at int, shift int64) []byte {
 
 // snapshotAt returns the producer snapshot at a segment's base offset.
 func (lt *localTier) snapshotAt(base int64) ([]byte, error) {
-	producers, err := lt.producersAt(base)
-	return producerstate.EncodeSnapshot(producers), err
+	producers, err := lt.producersAt(base, producerstate.KeepAll)
+	if err != nil {
+		return nil, err
+	}
+	return producers.View().Snapshot(), nil
 }
 
-// producersAt returns the producers at a segment's base offset. If the snapshot there is missing or
-// torn, it replays the log from the nearest good one.
-func (lt *localTier) producersAt(base int64) ([]*producerstate.Producer, error) {
+// producersAt returns the producers at a segment's base offset. It may leave out those that x covers.
+// If the snapshot there is missing or torn, it replays the log from the nearest good one.
+func (lt *localTier) producersAt(base int64, x producerstate.Expiry) (*producerstate.State, error) {
 	list := lt.l.segmentList()
 	list = list[:segment.Floor(list, base)+1]
 	if list[len(list)-1].Base != base {
 		return nil, fmt.Errorf("%w: %w", kerr.KafkaStorageError, errLogChanged)
 	}
-	p := producerstate.State{End: list[0].Base}
+	var p producerstate.State
+	p.Reset(list[0].Base, x)
 	for _, s := range slices.Backward(list) {
-		known, err := segment.ReadSnapshot(lt.l.env.fs, lt.l.Dir(), s.Base)
+		err := segment.LoadSnapshot(lt.l.env.fs, lt.l.Dir(), s.Base, &p, x)
 		if err == nil {
-			p.Load(known, s.Base, 0, math.MaxInt64)
 			break
 		}
 		if !fileformat.IsCorruption(err) {
@@ -232,7 +233,7 @@ func (lt *localTier) producersAt(base int64) ([]*producerstate.Producer, error) 
 		}
 		p.Committed(p.End)
 	}
-	return p.Sorted(), nil
+	return &p, nil
 }
 
 // snapshotName is the name of the producer snapshot at an offset.

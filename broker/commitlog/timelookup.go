@@ -120,6 +120,9 @@ func (q timeSearch) searchTime(ts int64) (timeHit, error) {
 	first := segment.Floor(list, start)
 	for i := first; i < len(list) && list[i].Base <= end.SegmentBase; i++ {
 		s := list[i]
+		if err := q.l.inspector.ensureTimeIndexed(s, ts); err != nil {
+			return timeHit{}, err
+		}
 		newest, err := s.LargestTimestamp()
 		if err != nil {
 			return timeHit{}, err
@@ -222,6 +225,9 @@ func (q timeSearch) searchMax() (timeHit, error) {
 	for _, s := range list {
 		if s.Base > end.SegmentBase {
 			break
+		}
+		if err := q.l.inspector.ensureTimeIndexed(s, never); err != nil {
+			return timeHit{}, err
 		}
 		n, err := s.LargestTimestamp()
 		if err != nil {

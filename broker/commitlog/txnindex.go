@@ -56,10 +56,10 @@ func (tc *txnCheck) deriveAbortedLocked(s *segment.Segment, mayLack bool) (err e
 	bound := boundOfSegment(list, segment.Floor(list, s.Base), l.EndPosition())
 	list = list[:segment.Floor(list, s.Base)+1]
 	var p producerstate.State
+	p.Reset(0, producerstate.KeepOpenTransactions)
 	for _, from := range slices.Backward(list) {
-		known, err := segment.ReadSnapshot(l.env.fs, l.Dir(), from.Base)
+		err := segment.LoadSnapshot(l.env.fs, l.Dir(), from.Base, &p, producerstate.KeepOpenTransactions)
 		if err == nil {
-			p.Load(known, from.Base, 0, math.MaxInt64)
 			break
 		}
 		if !fileformat.IsCorruption(err) {
@@ -105,7 +105,7 @@ func (ld *loader) reindex(list []*segment.Segment, plan recovery.FilePlan) (foun
 		if err != nil {
 			return false, err
 		}
-		found, reached = found || len(p.ByID) > 0, i+1
+		found, reached = found || p.Len() > 0, i+1
 	}
 	return found, nil
 }

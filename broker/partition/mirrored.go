@@ -236,7 +236,7 @@ func deleteCopiedRecords(log *commitlog.Log) error {
 }
 
 func hasOpenTransaction(log *commitlog.Log) bool {
-	return slices.ContainsFunc(log.ProducerStates(), func(s commitlog.ProducerState) bool { return s.TxnStartOffset >= 0 })
+	return len(log.OpenTransactions()) > 0
 }
 
 // IsBlank reports whether the log has no record, and no open transaction of deleted ones.

@@ -39,7 +39,7 @@ func defersReset(log *commitlog.Log, leaderEpoch int32) bool {
 
 // mayHaveProducers allows for replicas that know the producers of records which this one never had.
 func mayHaveProducers(log *commitlog.Log) bool {
-	return len(log.ProducerStates()) > 0 || log.StartOffset() > 0
+	return log.ProducerIDs().Count > 0 || log.StartOffset() > 0
 }
 
 // lacksMarkers reports whether a log that is about to be led needs the markers of a promotion. It reads
@@ -68,7 +68,7 @@ func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32) er
 		b.SetPartitionLeaderEpoch(leaderEpoch)
 		batches, offset = append(batches, b...), offset+1
 	}
-	for _, s := range log.ProducerStates() {
+	for s := range log.Producers() {
 		if s.TxnStartOffset >= 0 {
 			add(record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(s.CoordinatorEpoch, 0)}, s.ProducerID, s.Epoch, now))
 		}

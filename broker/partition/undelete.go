@@ -106,7 +106,7 @@ func describeRestored(log *commitlog.Log) undelete.Log {
 	for _, e := range describeLog(log, logreport.None).Epochs {
 		out.Epochs = append(out.Epochs, undelete.Epoch(e))
 	}
-	for _, s := range log.ProducerStates() {
+	for s := range log.Producers() {
 		if s.TxnStartOffset >= 0 {
 			out.Open = append(out.Open, s.ProducerID)
 		}
@@ -129,7 +129,7 @@ func (m *Manager) endOpenTransactions(step *undelete.Step, markers undelete.Mark
 		b.SetPartitionLeaderEpoch(markers.LeaderEpoch)
 		batches, offset = append(batches, b...), offset+1
 	}
-	for _, s := range log.ProducerStates() {
+	for s := range log.Producers() {
 		commit, listed := markers.Commit[s.ProducerID]
 		if !listed || s.TxnStartOffset < 0 {
 			continue

@@ -86,9 +86,14 @@ func (p *Allocator) SkipUsed(ctx context.Context, known []int64, suspect bool) (
 }
 
 // InLogs returns the ids of the producers that the logs have state for.
-func InLogs(logs []*commitlog.Log) (ids []int64) {
+func InLogs(logs []*commitlog.Log) []int64 {
+	count := 0
 	for _, l := range logs {
-		for _, p := range l.ProducerStates() {
+		count += l.ProducerIDs().Count
+	}
+	ids := make([]int64, 0, count)
+	for _, l := range logs {
+		for p := range l.Producers() {
 			ids = append(ids, p.ProducerID)
 		}
 	}

@@ -136,7 +136,7 @@ func (r *Report) addLogs(cfg commitlog.ManagerConfig, files *logFiles, tiering T
 		if r.Replicas = append(r.Replicas, replica); replica.Offline {
 			continue
 		}
-		for _, p := range l.ProducerStates() {
+		for p := range l.Producers() {
 			r.ProducerID, r.CoordinatorEpoch = max(r.ProducerID, p.ProducerID), max(r.CoordinatorEpoch, p.CoordinatorEpoch)
 		}
 	}

@@ -105,11 +105,7 @@ func LogStatus(l *partition.MirroredLeader, now time.Time) mirrors.PartitionStat
 		Topic: tp.Topic, Partition: tp.Partition, LeaderEpoch: l.Epoch, State: l.Topic.StateAt(l.Epoch), SourceEnd: -1,
 		Start: log.StartOffset(), HighWatermark: log.HighWatermark(), End: log.EndOffset(), Gap: l.Topic.GapOf(tp.Partition, now),
 	}
-	for _, p := range log.ProducerStates() {
-		if p.TxnStartOffset >= 0 {
-			s.OpenTransactions++
-		}
-	}
+	s.OpenTransactions = len(log.OpenTransactions())
 	var err error
 	s.Promotion, err = l.Promotion()
 	if err != nil {

@@ -19,7 +19,7 @@ const maxUncheckedRead = 8 << 20
 // passLog is what a pass needs of its log.
 type passLog interface {
 	// Retained returns the log start offset, and the batches that keep each producer's sequence number.
-	Retained() (start int64, _ map[int64]compaction.LastBatch)
+	Retained() (start int64, lastBatch func(producerID int64) (compaction.LastBatch, bool))
 	// CheckGapAfter returns an error if records are missing between a segment and the next.
 	CheckGapAfter(s *segment.Segment, bound int64) error
 	// Interrupted returns an error once the pass's work cannot be used.
@@ -201,7 +201,7 @@ func (p *Pass) copyAll() error {
 
 // copyGroup merges a group of segments into one.
 func (p *Pass) copyGroup(run []*segment.Segment, f *compaction.Filter, horizon int64) error {
-	f.Start, f.LastBatches = p.Log.Retained()
+	f.Start, f.LastBatch = p.Log.Retained()
 	out := &segment.Output{
 		Files: run[0].Files, Oldest: run[0], Modified: run[len(run)-1].Modified, Interval: p.IndexInterval,
 		Buffer: p.Buffer, Pace: p.Pace, Next: run[0].Base,

@@ -17,7 +17,7 @@ type LastBatch struct {
 type Filter struct {
 	Keys              *OffsetMap
 	Txns              *TxnTracker
-	LastBatches       map[int64]LastBatch
+	LastBatch         func(producerID int64) (_ LastBatch, known bool)
 	Start             int64 // log start offset; earlier records are dropped
 	NowMs             int64
 	DeleteRetentionMs int64 // delete.retention.ms
@@ -121,7 +121,7 @@ func (f *Filter) emptyBatchToRetain(b record.Batch) []byte {
 	if !b.HasProducerID() {
 		return nil
 	}
-	last, ok := f.LastBatches[b.ProducerID()]
+	last, ok := f.LastBatch(b.ProducerID())
 	switch {
 	case !ok:
 		return nil

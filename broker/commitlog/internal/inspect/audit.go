@@ -56,11 +56,9 @@ func NewAudit(s segment.State) *Audit {
 	a.next, a.bound, a.files = s.Base, s.Bound, s.Files
 	a.known = s.Files.Damage.List()
 	s.WithStableIndexes(func() { a.Offsets, a.Times = a.readIndex(s, &s.Offsets), a.readIndex(s, &s.Times) })
-	if known, err := segment.ReadSnapshot(s.Files.FS, *s.Files.Path.Load(), s.Base); err == nil {
-		a.producers.Load(known, s.Base, 0, math.MaxInt64)
-		a.Exact = true
-	}
-	a.Exact = a.Exact || s.Base == 0
+	a.producers.Reset(0, producerstate.KeepOpenTransactions)
+	err := segment.LoadSnapshot(s.Files.FS, *s.Files.Path.Load(), s.Base, &a.producers, producerstate.KeepOpenTransactions)
+	a.Exact = err == nil || s.Base == 0
 	return a
 }
 

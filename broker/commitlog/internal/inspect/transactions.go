@@ -107,5 +107,7 @@ func ReplayBatch(s *producerstate.State, sc *segment.Scanner, e fileformat.Entry
 	if err := s.Plan(&c, record.Batch(whole), at, producerstate.Replication); err != nil {
 		return nil, fileformat.CorruptAt(sc.Name, pos, "%v", err)
 	}
-	return s.Apply(&c, e.Last+1), nil
+	aborted := s.Apply(&c, e.Last+1)
+	s.BoundReplay()
+	return aborted, nil
 }

@@ -373,21 +373,21 @@ func (v *verifier) verifySnapshot(offset int64, snapshots []int64) {
 			continue
 		}
 		path := v.path(offset, fileformat.SnapshotSuffix)
-		list, err := segment.ReadSnapshot(v.fs, v.dir, offset)
-		if err != nil {
+		var snapshot producerstate.State
+		if err := segment.LoadSnapshot(v.fs, v.dir, offset, &snapshot, producerstate.KeepAll); err != nil {
 			v.add(err)
 			return
 		}
-		for i := range list {
-			v.producer(path, &list[i])
+		for p := range snapshot.View().All() {
+			v.producer(path, &p)
 		}
 		return
 	}
 }
 
 func (v *verifier) producer(path string, have *producerstate.Producer) {
-	want := v.producers.ByID[have.ID]
-	if want == nil {
+	want, replayed := v.producers.Get(have.ID)
+	if !replayed {
 		return
 	}
 	h, _ := have.Last()

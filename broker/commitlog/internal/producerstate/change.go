@@ -108,8 +108,8 @@ func (s *State) Plan(c *Change, b record.Batch, at Position, origin Origin) erro
 	fresh := p == nil
 	if fresh {
 		copied := NewProducer(id)
-		if known := s.ByID[id]; known != nil && !c.reset {
-			copied = *known
+		if known, ok := s.Get(id); ok && !c.reset {
+			copied = known
 		}
 		p = &copied
 	}
@@ -147,8 +147,8 @@ func (s *State) planReset(c *Change, reset record.Batch) error {
 	c.touched, c.byID, c.reset = nil, nil, true
 	for _, t := range slices.Concat(s.open, c.Started) {
 		p := before.find(t.producerID)
-		if known := s.ByID[t.producerID]; p == nil && known != nil && !before.reset {
-			p = new(*known)
+		if known, ok := s.Get(t.producerID); p == nil && ok && !before.reset {
+			p = &known
 		}
 		if p == nil || p.TxnStart == fileformat.NoOffset || c.find(p.ID) != nil {
 			continue

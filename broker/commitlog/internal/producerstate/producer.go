@@ -17,6 +17,8 @@ type Batch struct {
 	Timestamp  int64
 }
 
+var noBatch = Batch{LastSeq: record.NoSequence, LastOffset: fileformat.NoOffset}
+
 func (b Batch) firstSeq() int32 {
 	if b.LastSeq == record.NoSequence {
 		return record.NoSequence
@@ -42,12 +44,14 @@ type Producer struct {
 	TxnStart int64
 	Count    int8
 	Batches  [batchesKept]Batch // oldest first
+	// The log may have recent batches before Batches, which a snapshot has left out.
+	lacksEarlier bool
 }
 
 // Last returns the newest batch, and false when none is remembered.
 func (p *Producer) Last() (Batch, bool) {
 	if p.Count == 0 {
-		return Batch{LastSeq: record.NoSequence, LastOffset: fileformat.NoOffset}, false
+		return noBatch, false
 	}
 	return p.Batches[p.Count-1], true
 }
@@ -57,6 +61,7 @@ func (p *Producer) SetEpoch(epoch int16) {
 	if p.Epoch != epoch {
 		p.Epoch = epoch
 		p.Count = 0
+		p.lacksEarlier = false
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"sort"
 
 	"barnabas/broker/commitlog/internal/fileformat"
-	"barnabas/broker/commitlog/internal/millis"
 	"barnabas/broker/record"
 )
 
@@ -66,8 +65,9 @@ type verification struct {
 
 // State is the state of all producers of one log. The zero value is empty.
 type State struct {
-	ByID map[int64]*Producer
-	open []OpenTxn // transactions without a marker, sorted by first offset
+	table  table
+	replay replayBound
+	open   []OpenTxn // transactions without a marker, sorted by first offset
 	// Completed transactions whose marker is not below the high watermark yet, sorted by first
 	// offset.
 	Unreplicated  []OpenTxn
@@ -75,11 +75,26 @@ type State struct {
 	End           int64 // the state covers the log below this offset
 }
 
+// Get returns a producer, and whether it is known.
+func (s *State) Get(id int64) (Producer, bool) {
+	e := find(s.table.leaves, id)
+	if e == nil {
+		return Producer{}, false
+	}
+	return e.producer(), true
+}
+
+// HasOpenTxn reports whether a producer has an open transaction.
+func (s *State) HasOpenTxn(id int64) bool {
+	e := find(s.table.leaves, id)
+	return e != nil && e.txnStart != fileformat.NoOffset
+}
+
 // Duplicate reports whether a client's batch repeats one of its producer's last five batches, and
 // returns that batch.
 func (s *State) Duplicate(b record.Batch) (Batch, bool) {
-	p := s.ByID[b.ProducerID()]
-	if p == nil || b.IsControl() {
+	p, known := s.Get(b.ProducerID())
+	if !known || b.IsControl() {
 		return Batch{}, false
 	}
 	return p.duplicate(b.ProducerEpoch(), b.BaseSequence(), b.LastSequence())
@@ -89,17 +104,10 @@ func (s *State) Duplicate(b record.Batch) (Batch, bool) {
 // for the transaction index.
 func (s *State) Apply(c *Change, end int64) []fileformat.AbortedTxn {
 	if c.reset {
-		s.ByID = nil
+		s.table = table{}
 	}
 	for _, p := range c.touched {
-		if s.ByID == nil {
-			s.ByID = map[int64]*Producer{}
-		}
-		if known := s.ByID[p.ID]; known != nil {
-			*known = *p
-		} else {
-			s.ByID[p.ID] = p
-		}
+		s.table.put(p)
 	}
 	for _, t := range c.Started {
 		s.open = insertTxn(s.open, t)
@@ -115,8 +123,8 @@ func (s *State) Apply(c *Change, end int64) []fileformat.AbortedTxn {
 	}
 	if c.reset {
 		s.open = slices.DeleteFunc(slices.Clone(s.open), func(t OpenTxn) bool {
-			p := s.ByID[t.producerID]
-			return p == nil || p.TxnStart != t.first.Offset
+			p, known := s.Get(t.producerID)
+			return !known || p.TxnStart != t.first.Offset
 		})
 	}
 	for _, id := range c.verificationsToClear {
@@ -195,82 +203,33 @@ func (s *State) Committed(highWatermark int64) {
 	s.Unreplicated = keep
 }
 
-// Expire removes the producers that have been idle for expirationMs and have no open transaction.
-// It returns when the next one expires.
-func (s *State) Expire(nowMs, expirationMs int64) (nextMs int64) {
-	nextMs = millis.Never
-	for id, p := range s.ByID {
-		if p.TxnStart == fileformat.NoOffset && nowMs-p.LastTimestamp >= expirationMs {
-			delete(s.ByID, id)
-		} else if p.TxnStart == fileformat.NoOffset {
-			nextMs = min(nextMs, millis.After(p.LastTimestamp, expirationMs))
-		}
-	}
-	for id, v := range s.Verifications {
-		if nowMs-v.timestamp >= expirationMs {
-			delete(s.Verifications, id)
-		} else {
-			nextMs = min(nextMs, millis.After(v.timestamp, expirationMs))
-		}
-	}
-	return nextMs
-}
-
 // Len returns the number of producers.
-func (s *State) Len() int { return len(s.ByID) }
+func (s *State) Len() int { return s.table.count }
 
 // Bytes estimates the memory that the producers take.
-func (s *State) Bytes() int64 {
-	const measuredPerProducer = 200
-	return int64(len(s.ByID)) * measuredPerProducer
-}
+func (s *State) Bytes() int64 { return s.table.bytes() }
 
 // InTransaction lists the producers that have an open transaction, by id.
 func (s *State) InTransaction() []Producer {
 	var list []Producer
 	for _, t := range s.open {
-		if p := s.ByID[t.producerID]; p != nil && p.TxnStart == t.first.Offset {
-			list = append(list, *p)
+		if p, known := s.Get(t.producerID); known && p.TxnStart == t.first.Offset {
+			list = append(list, p)
 		}
 	}
 	slices.SortFunc(list, func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
 	return list
 }
 
-// Sorted lists the producers by id.
-func (s *State) Sorted() []*Producer {
-	list := make([]*Producer, 0, len(s.ByID))
-	for _, p := range s.ByID {
-		list = append(list, p)
-	}
-	sort.Slice(list, func(i, j int) bool { return list[i].ID < list[j].ID })
-	return list
-}
-
-// Load replaces the state with the producers of a snapshot, except those that have expired.
-func (s *State) Load(list []Producer, end, nowMs, expirationMs int64) {
-	*s = State{Verifications: s.Verifications, End: end}
-	for i := range list {
-		p := list[i]
-		if p.TxnStart == fileformat.NoOffset && nowMs-p.LastTimestamp >= expirationMs {
-			continue
-		}
-		if s.ByID == nil {
-			s.ByID = make(map[int64]*Producer, len(list))
-		}
-		s.ByID[p.ID] = &p
-		if p.TxnStart != fileformat.NoOffset {
-			s.open = insertTxn(s.open, OpenTxn{
-				producerID: p.ID, first: Position{p.TxnStart, fileformat.NoOffset, 0}, last: fileformat.NoOffset,
-			})
-		}
-	}
+// Reset forgets all producers, for a replay from offset end on. BoundReplay applies x during it.
+func (s *State) Reset(end int64, x Expiry) {
+	*s = State{Verifications: s.Verifications, End: end, replay: replayBound{expiry: x, atLen: ManyProducers}}
 }
 
 // Verify starts or continues the verification of a producer's transaction. It returns nil if the
 // transaction is already open in this log.
 func (s *State) Verify(id int64, sequence int32, epoch int16, nowMs int64) *Guard {
-	if p := s.ByID[id]; p != nil && p.TxnStart != fileformat.NoOffset {
+	if s.HasOpenTxn(id) {
 		return nil
 	}
 	v := s.Verifications[id]

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -11,9 +10,6 @@ import (
 	"barnabas/broker/commitlog/internal/damage"
 	"barnabas/broker/commitlog/internal/filecache"
 	"barnabas/broker/commitlog/internal/fileformat"
-	"barnabas/broker/commitlog/internal/logdir"
-	"barnabas/broker/commitlog/internal/producerstate"
-	"barnabas/broker/vfs"
 )
 
 // State is a snapshot of a segment's size and its bound, which is the next segment's base
@@ -50,24 +46,6 @@ type segmentOwner interface {
 // 0.
 func Floor(list []*Segment, offset int64) int {
 	return max(0, sort.Search(len(list), func(i int) bool { return list[i].Base > offset })-1)
-}
-
-const maxSnapshotBytes = 1 << 30
-
-// ReadSnapshot reads the producer snapshot for an offset from the partition directory dir.
-func ReadSnapshot(f vfs.FS, dir string, offset int64) ([]producerstate.Producer, error) {
-	path := filepath.Join(dir, fileformat.FileName(offset, fileformat.SnapshotSuffix))
-	data, err := logdir.ReadFile(f, path, maxSnapshotBytes)
-	if err != nil {
-		return nil, err
-	}
-	return ParseSnapshot(path, data)
-}
-
-// ParseSnapshot parses a producer snapshot. file names it in errors.
-func ParseSnapshot(file string, data []byte) ([]producerstate.Producer, error) {
-	list, err := producerstate.ParseSnapshot(data)
-	return list, fileformat.CorruptionIn(file, err)
 }
 
 // RenameFile changes the extra suffix of a new segment's file, such as from .cleaned to .swap.

@@ -267,6 +267,9 @@ const DefaultIndexInterval = 4096
 // segment, the new one ends with the largest timestamp.
 func (s *Segment) installIndexesLocked(b *segmentindex.Builder) error {
 	b.AddTime()
+	if b.KeptOffsets == 0 {
+		s.uncheckedTimes.Store(nil) // the builder has seen every batch
+	}
 	s.mu.lastOffset = s.Base - 1
 	if b.KeptOffsets+len(b.Offsets) > 0 {
 		s.mu.lastOffset = b.LastOffset

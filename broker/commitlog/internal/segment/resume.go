@@ -83,6 +83,10 @@ func (s *Segment) PrefixBelow(offset, interval int64) (p Prefix, err error) {
 	if err := s.checkLargestTimestamp(f, p.Index.Newest); err != nil {
 		return p, err
 	}
+	// The batches from the last offset index entry on are read below.
+	if indexed := p.Index.Newest; indexed.Offset < p.Index.LastOffset {
+		s.uncheckedTimes.Store(&uncheckedTimes{from: indexed.Offset, to: p.Index.LastOffset, largest: indexed.Timestamp})
+	}
 	if err := s.addLastBatches(f, &p, offset); err != nil {
 		return p, err
 	}

@@ -40,6 +40,8 @@ type Segment struct {
 	maxTimestamp atomic.Pointer[segmentindex.TimeOffset]
 	Aborted      atomic.Pointer[[]fileformat.AbortedTxn] // content of .txnindex; nil until loaded
 
+	uncheckedTimes atomic.Pointer[uncheckedTimes] // nil unless recovery has left some
+
 	unsyncedAborted atomic.Bool // .txnindex was written and not synced
 	IndexSynced     atomic.Bool // both indexes on disk are complete and synced
 	// Set for the first segment of a log without appends, whose files may not exist yet.
@@ -317,6 +319,7 @@ func (s *Segment) Truncate(offset, pos int64, nowMs int64) error {
 	}
 	s.IndexSynced.Store(false)
 	s.End.Store(fileformat.NoOffset)
+	s.truncateUncheckedTimes(offset)
 	if err := s.truncateIndexes(offset); err != nil {
 		return err
 	}
