@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/base/pasted"
 	"barnabas/internal/base/units/unitflags"
 	"barnabas/internal/diagnose/requestfailure"
@@ -358,7 +359,7 @@ func (d command) end(ctx *cli.Context, format string, err error) error {
 	case errors.As(err, &usage) && format == "table":
 		return refuse(ctx, err, true)
 	case format == "table":
-		fmt.Fprintf(ctx.App.ErrWriter, "barnabas: %s\n", strings.Map(visibleLines, d.errorText(ctx, err, code)))
+		logging.PrintError(ctx.App.ErrWriter, "barnabas: %s\n", strings.Map(visibleLines, d.errorText(ctx, err, code)))
 	default:
 		_ = render(ctx.App.ErrWriter, format, failure{documents.Version, d.errorText(ctx, err, code), int(code)}, true)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/logging"
 	"barnabas/internal/base/pasted"
 	"barnabas/tools/spelling"
 )
@@ -23,7 +24,7 @@ func refuse(ctx *cli.Context, err error, _ bool) error {
 	}
 	message += pasted.Notes(givenArguments(ctx))
 	name := strings.TrimSpace(ctx.App.Name + " " + strings.TrimPrefix(strings.TrimPrefix(ctx.Command.HelpName, ctx.App.Name), " "))
-	fmt.Fprintf(ctx.App.ErrWriter, "%s: %s\nRun '%[1]s --help' for usage.\n", name, message)
+	logging.PrintError(ctx.App.ErrWriter, "%s: %s\nRun '%[1]s --help' for usage.\n", name, message)
 	return WrongUsage
 }
 

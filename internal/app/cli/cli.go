@@ -16,6 +16,7 @@ import (
 	"barnabas/internal/app/remoterecovery"
 	"barnabas/internal/app/standalone"
 	"barnabas/internal/app/watchdog"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/base/pasted"
 	"barnabas/tools/native"
 )
@@ -67,7 +68,7 @@ func Run(release string, args []string) int {
 	case errors.As(err, &code):
 		return code.ExitCode()
 	default:
-		fmt.Fprintf(os.Stderr, "barnabas: %v%s\n", err, pasted.Notes(args[1:]))
+		logging.PrintError(os.Stderr, "barnabas: %v%s\n", err, pasted.Notes(args[1:]))
 		return 1
 	}
 }

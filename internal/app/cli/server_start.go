@@ -78,7 +78,7 @@ func (k serverKind) start(args []string, stdin io.Reader, stdout, stderr io.Writ
 		var err error
 		l.wait, err = units.Duration(args[1])
 		if args = l.parse(args[2:]); err != nil || l.wait <= 0 || !l.daemon {
-			fmt.Fprintln(stderr, "-wait needs -daemon and a time limit, such as -daemon -wait 15m")
+			logging.PrintError(stderr, "-wait needs -daemon and a time limit, such as -daemon -wait 15m\n")
 			return 2
 		}
 	}
@@ -91,12 +91,12 @@ func (k serverKind) run(l launch, args []string, stdin io.Reader, stdout, stderr
 	usage := fmt.Sprintf("USAGE: %s-server-start.sh [-daemon] %s\n", k.script, k.usage)
 	switch {
 	case len(args) == 0 || slices.Contains(args, "--help"):
-		fmt.Fprint(stderr, usage)
+		logging.PrintError(stderr, "%s", usage)
 		return 1
 	case k == brokerKind && slices.Contains(args, "--version"):
 		return tools.Topics([]string{"--version"}, stdin, stdout, stderr)
 	case strings.HasPrefix(args[0], "-"):
-		fmt.Fprintf(stderr, "Unknown option %.100s before the config file\n%s", args[0], usage)
+		logging.PrintError(stderr, "Unknown option %.100s before the config file\n%s", args[0], usage)
 		return 2
 	}
 	l.name = cmp.Or(l.name, k.name)
@@ -119,7 +119,7 @@ func (l launch) run(args []string, stdout, stderr io.Writer) int {
 		}
 	}
 	if err != nil {
-		fmt.Fprintln(stderr, "barnabas:", err)
+		logging.PrintError(stderr, "barnabas: %v\n", err)
 		return 1
 	}
 	return 0

@@ -2,9 +2,25 @@ package logging
 
 import (
 	"fmt"
+	"io"
+	"os"
+	"strings"
 
 	"github.com/sirupsen/logrus"
 )
+
+// PrintError writes the message with which a command fails, and which is not a line of a log. If w is
+// systemd's journal, each line of the message gets the priority of an error.
+func PrintError(w io.Writer, format string, args ...any) {
+	message := fmt.Sprintf(format, args...)
+	if !isJournal(w, os.Getenv("JOURNAL_STREAM")) {
+		fmt.Fprint(w, message)
+		return
+	}
+	for line := range strings.Lines(message) {
+		_, _ = w.Write(withPriority([]byte(line), logrus.ErrorLevel)) // there is no other place to report to
+	}
+}
 
 // withPriority begins a line with its syslog priority, which systemd's journal stores and removes
 // from the text. Without it every line counts as info, and "journalctl -p warning" finds nothing.
