@@ -13,6 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/internal/app/localcluster"
+	"barnabas/internal/base/ports"
 	"barnabas/internal/documents/quickstartfile"
 )
 
@@ -36,6 +37,7 @@ type quickstart struct {
 	layout                    layout            // with the flags applied
 	storedOverrides           map[string]string // those of the previous run
 	brokers                   int               // how many the layout has at the start
+	countGiven                bool              // --brokers is given, and decides which brokers without data start
 	unasked                   []int             // the brokers beyond --brokers, which start because they have data
 	tiered, temporary, faults bool
 	topics                    []localcluster.Topic
@@ -46,7 +48,8 @@ type quickstart struct {
 	stdinClosed   <-chan struct{} // nil without --stop-with-stdin
 
 	// These are set during the start.
-	addrs           map[int]string // of the brokers, by id
+	reserved        *ports.Reservations // the ports that were 0, for the whole run
+	addrs           map[int]string      // of the brokers, by id
 	zkAddr, control string
 	secured         bool // an override has given the brokers' listener TLS or SASL
 }
@@ -55,6 +58,8 @@ func (q quickstart) run() error {
 	if _, running := quickstartfile.In(q.data); running && !q.temporary {
 		return fmt.Errorf("a quickstart is already running in %s; for a second cluster, choose another --data and other ports", q.data)
 	}
+	q.reserved = new(ports.Reservations)
+	defer q.reserved.Release()
 	if err := q.choosePorts(); err != nil {
 		return err
 	}
@@ -72,6 +77,11 @@ func (q quickstart) run() error {
 		return fmt.Errorf("cannot start the embedded ZooKeeper: %w", err)
 	}
 	defer zk.Close()
+	if !q.countGiven {
+		if err := q.forgetRemovedBrokers(); err != nil {
+			q.log.Warnf("Cannot tell whether the brokers without a log directory were drained, so they start: %v", err)
+		}
+	}
 	if err := q.makeRemoteStore(); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ type portUse struct {
 	component, flag string
 }
 
-// choosePorts checks the given ports, finds free ones for those that are 0, and sets the addresses.
+// choosePorts checks the given ports, reserves free ones for those that are 0, and sets the addresses.
 func (q *quickstart) choosePorts() error {
 	ports := []portUse{{q.layout.ZooKeeperPort, "ZooKeeper", "--zookeeper-port"}}
 	for _, m := range q.layout.Brokers {
@@ -60,13 +60,13 @@ func (q *quickstart) choosePorts() error {
 	}
 	var addresses []string
 	for _, p := range ports {
-		l, err := net.Listen("tcp", loopback(p.port))
+		address, err := q.claimPort(p.port)
 		if err != nil {
-			return fmt.Errorf("cannot listen on port %d for %s (%v); choose another with %s", p.port, p.component, errors.Unwrap(err), p.flag)
+			return fmt.Errorf("cannot listen on port %d for %s (%v); choose another with %s", p.port, p.component, err, p.flag)
 		}
-		defer l.Close() // only at the end, so that the free ports differ
-		addresses = append(addresses, l.Addr().String())
+		addresses = append(addresses, address)
 	}
+	q.reserved.AllowListeners()
 	q.zkAddr = addresses[0]
 	q.addrs = map[int]string{}
 	for i, m := range q.layout.Brokers {
@@ -75,13 +75,29 @@ func (q *quickstart) choosePorts() error {
 	return nil
 }
 
-// freeAddress checks the port of a broker that starts later, or finds a free one if it is 0.
-func freeAddress(m member) (string, error) {
-	l, err := net.Listen("tcp", loopback(m.Port))
-	if err != nil {
-		return "", fmt.Errorf("cannot listen on port %d for broker %d (%v)", m.Port, m.ID, errors.Unwrap(err))
+// claimPort returns the address of a port on which a server can listen. For port 0 it reserves a free
+// one. A given port is only checked: the connections of the last run may still linger on it, which
+// prevents a reservation but not a listener.
+func (q quickstart) claimPort(port int) (string, error) {
+	if port == 0 {
+		free, err := q.reserved.Reserve(0)
+		return loopback(free), err
 	}
-	return l.Addr().String(), l.Close()
+	l, err := net.Listen("tcp", loopback(port))
+	if err != nil {
+		return "", errors.Unwrap(err)
+	}
+	return loopback(port), l.Close()
+}
+
+// claimBrokerPort is claimPort for a broker that starts later.
+func (q quickstart) claimBrokerPort(m member) (string, error) {
+	address, err := q.claimPort(m.Port)
+	if err != nil {
+		return "", fmt.Errorf("cannot listen on port %d for broker %d (%v)", m.Port, m.ID, err)
+	}
+	q.reserved.AllowListeners()
+	return address, nil
 }
 
 func (q quickstart) checkData() error {

@@ -123,7 +123,8 @@ func (q *quickstart) readLayoutAndFlags(c *cli.Context) (err error) {
 	}
 	q.storedOverrides = stored.Overrides
 	q.brokers = len(q.layout.Brokers)
-	if flags.brokers != nil {
+	q.countGiven = flags.brokers != nil
+	if q.countGiven {
 		q.unasked = q.layout.ids()[*flags.brokers:]
 	}
 	for _, key := range []string{"broker.id", "listeners", "advertised.listeners", "log.dir", "log.dirs", "zookeeper.connect"} {

@@ -76,6 +76,13 @@ func (l layout) with(m member) layout {
 	return l
 }
 
+// without returns the layout with one broker fewer.
+func (l layout) without(id int) layout {
+	l.Brokers = slices.DeleteFunc(slices.Clone(l.Brokers), func(m member) bool { return m.ID == id })
+	l.ReplicationFactor = min(l.ReplicationFactor, len(l.Brokers))
+	return l
+}
+
 // layoutFlags are the flags that change a layout. Those that were not given are nil.
 type layoutFlags struct {
 	brokers, port, zooKeeperPort, consolePort *int

@@ -230,7 +230,7 @@ func (s *supervisor) restart(ctx context.Context, id int) error {
 			return err
 		}
 	}
-	if _, err := freeAddress(member{ID: id, Port: s.portOf(id)}); err != nil {
+	if _, err := s.q.claimBrokerPort(member{ID: id, Port: s.portOf(id)}); err != nil {
 		return err
 	}
 	return s.startBrokers(ctx, id)
@@ -258,7 +258,7 @@ func (s *supervisor) add(ctx context.Context, port *int) (id int, err error) {
 			return 0, fmt.Errorf("port %d belongs to broker %d; choose another with --port", m.Port, other.ID)
 		}
 	}
-	address, err := freeAddress(m)
+	address, err := s.q.claimBrokerPort(m)
 	if err != nil {
 		return 0, fmt.Errorf("%w; choose another with --port", err)
 	}

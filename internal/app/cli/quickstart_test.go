@@ -26,16 +26,21 @@ import (
 	"barnabas/integration/lane"
 )
 
-// quickstartProcess is a running quickstart.
-type quickstartProcess struct {
+// watchedProcess is a running server, whose output the test reads line by line.
+type watchedProcess struct {
 	cmd    *exec.Cmd
 	lines  chan string
 	output strings.Builder
 }
 
-func startQuickstart(t *testing.T, args ...string) *quickstartProcess {
+func startQuickstart(t *testing.T, args ...string) *watchedProcess {
 	t.Helper()
-	s := &quickstartProcess{cmd: exec.Command(cluster.Binary(t), append([]string{"quickstart", "--console-port", "0"}, args...)...), lines: make(chan string, 1000)}
+	return startWatched(t, append([]string{"quickstart", "--console-port", "0"}, args...)...)
+}
+
+func startWatched(t *testing.T, args ...string) *watchedProcess {
+	t.Helper()
+	s := &watchedProcess{cmd: exec.Command(cluster.Binary(t), args...), lines: make(chan string, 1000)}
 	out, err := s.cmd.StdoutPipe()
 	require.NoError(t, err)
 	s.cmd.Stderr = s.cmd.Stdout
@@ -51,7 +56,7 @@ func startQuickstart(t *testing.T, args ...string) *quickstartProcess {
 	return s
 }
 
-func (s *quickstartProcess) until(t *testing.T, text string) {
+func (s *watchedProcess) until(t *testing.T, text string) {
 	t.Helper()
 	limit := time.After(3 * time.Minute)
 	for {
@@ -68,12 +73,12 @@ func (s *quickstartProcess) until(t *testing.T, text string) {
 	}
 }
 
-func (s *quickstartProcess) interrupt(t *testing.T) {
+func (s *watchedProcess) interrupt(t *testing.T) {
 	t.Helper()
 	s.stop(t, os.Interrupt)
 }
 
-func (s *quickstartProcess) stop(t *testing.T, by os.Signal) {
+func (s *watchedProcess) stop(t *testing.T, by os.Signal) {
 	t.Helper()
 	require.NoError(t, s.cmd.Process.Signal(by))
 	s.until(t, "everything is kept")

@@ -25,7 +25,7 @@ type Cluster struct {
 	dir, zkAddr string
 	zk          *embedded.Server
 	brokers     []*broker
-	ports       ports
+	ports       addresses
 	faults      *faults.Set
 
 	failure  context.Context // ends when a server gives up
@@ -196,7 +196,7 @@ func (c *Cluster) Close() (err error) {
 		err = errors.Join(err, c.zk.Close())
 	}
 	c.watchers.Wait()
-	c.ports.release()
+	c.ports.reserved.Release()
 	if c.temporary() {
 		err = errors.Join(err, os.RemoveAll(c.dir))
 	}
