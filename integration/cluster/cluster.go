@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -72,8 +73,9 @@ type Broker struct {
 	uid      int  // user that runs the broker; 0 means the test's user
 	damaged  bool // set by ExpectDamage: reports of damaged files are allowed
 
-	cmd  *exec.Cmd
-	gone chan struct{} // closed when the process has ended
+	cmd      *exec.Cmd
+	logStart int64         // where the output of this process begins in logFile
+	gone     chan struct{} // closed when the process has ended
 }
 
 // Cluster is a set of brokers that share one ZooKeeper.
@@ -98,7 +100,7 @@ func StartMixed(t testing.TB, zookeeper string, programs []Program, settings map
 	for i, p := range programs {
 		b := c.add(t, i+1, len(programs), settings, nil)
 		b.program = p
-		b.Start(t)
+		b.Launch(t)
 		if i == 0 {
 			b.WaitReady(t)
 		}
@@ -121,7 +123,7 @@ func StartProgram(t testing.TB, program Program, zookeeper string, n int, settin
 	c := Prepare(t, zookeeper, n, settings, own)
 	for _, b := range c.Brokers {
 		b.program = program
-		b.Start(t)
+		b.Launch(t)
 	}
 	c.WaitTogether(t)
 	return c
@@ -182,8 +184,9 @@ func (c *Cluster) Seeds() []string {
 	return all
 }
 
-// Start starts the process without waiting for it to be ready.
-func (b *Broker) Start(t testing.TB) {
+// Launch starts the process and returns at once. It is for a test that acts during the start, or in
+// which no controller can reach the broker; others call Start.
+func (b *Broker) Launch(t testing.TB) {
 	t.Helper()
 	var file strings.Builder
 	for name, value := range b.settings {
@@ -194,6 +197,8 @@ func (b *Broker) Start(t testing.TB) {
 	out, err := os.OpenFile(b.logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	require.NoError(t, err)
 	defer out.Close()
+	b.logStart, err = out.Seek(0, io.SeekEnd)
+	require.NoError(t, err)
 	b.cmd = b.program(t, properties)
 	b.cmd.Stdout, b.cmd.Stderr = out, out
 	b.cmd.SysProcAttr = &syscall.SysProcAttr{}

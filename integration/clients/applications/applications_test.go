@@ -260,7 +260,7 @@ func TestBrokers(t *testing.T) {
 		b.Set("listeners", "PLAINTEXT://"+b.Addr+internal[b])
 		b.Set("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT")
 		b.Set("inter.broker.listener.name", "INTERNAL")
-		b.Start(t)
+		b.Launch(t)
 	}
 	s.must("barnabas health --wait")
 	advertise := func(address string) {

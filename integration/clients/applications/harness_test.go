@@ -178,7 +178,7 @@ func (s *scene) runAdvice(f finding.Finding) { s.must(s.advisedCommand(f)) }
 func (s *scene) restart(b *cluster.Broker, name, value string) {
 	b.Kill(s)
 	b.Set(name, value)
-	b.Start(s)
+	b.Launch(s)
 }
 
 func (s *scene) program(input, name string, args ...string) error {

@@ -67,7 +67,7 @@ func TestRapidBouncesLoseNoRecords(t *testing.T) {
 			for range envInt("BARNABAS_CHAOS_BOUNCES", 6) {
 				b := bouncing[rng.IntN(len(bouncing))]
 				b.Kill(t)
-				b.Start(t)
+				b.Launch(t)
 				// the next kill may hit any stage of startup
 				time.Sleep(time.Duration(rng.Int64N(int64(time.Second))))
 			}

@@ -266,7 +266,7 @@ func TestConsumerProtocolOverCoordinatorKills(t *testing.T) {
 		victim.Kill(t)
 		close(point.release)
 		met[moment]++
-		victim.Start(t)
+		victim.Launch(t)
 		for _, c := range groups {
 			w.fetchOffsets(t, c.group)
 		}

@@ -128,7 +128,7 @@ func (w *testCluster) shutDown(b *cluster.Broker, name string) fault {
 		func(t testing.TB) { require.NoError(t, syscall.Kill(b.PID(), syscall.SIGTERM)) },
 		func(t testing.TB) {
 			b.ExitCode(t, recoveryTimeout)
-			b.Start(t)
+			b.Launch(t)
 		}}
 }
 

@@ -173,7 +173,7 @@ func startTestCluster(t testing.TB, brokers, partitions int, seed uint64, g *sec
 		if w.firewall != nil {
 			b.RunAs(w.uidOf(b))
 		}
-		b.Start(t)
+		b.Launch(t)
 	}
 	for _, b := range w.Brokers {
 		b.WaitReady(t)

@@ -105,7 +105,7 @@ func (w *testCluster) victim() (*cluster.Broker, string) {
 }
 
 func (w *testCluster) kill(b *cluster.Broker, name string) fault {
-	return fault{"kill -9", name, b.Kill, b.Start}
+	return fault{"kill -9", name, b.Kill, b.Launch}
 }
 
 // killAll kills all brokers and ZooKeeper at once, like a power cut that loses no writes. All
@@ -119,7 +119,7 @@ func (w *testCluster) killAll() fault {
 	}, func(t testing.TB) {
 		w.zk.Start()
 		for _, b := range w.Brokers {
-			b.Start(t)
+			b.Launch(t)
 		}
 	}}
 }
@@ -175,7 +175,7 @@ func (w *testCluster) failWrites(b *cluster.Broker, name string) fault {
 		_ = tracer.Wait()
 		lost.Stop()
 		b.Kill(t)
-		b.Start(t)
+		b.Launch(t)
 	}}
 }
 

@@ -29,7 +29,7 @@ func killAndRestart(t *testing.T, r *cluster.Registry, b *cluster.Broker) time.D
 	require.NotZero(t, before)
 	killed := time.Now()
 	b.Kill(t)
-	b.Start(t)
+	b.Launch(t)
 	for {
 		if now := r.Epoch(t, b); now > before {
 			return time.Since(killed)

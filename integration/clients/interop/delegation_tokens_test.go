@@ -53,7 +53,7 @@ func startTokenCluster(t *testing.T, settings map[string]string, programs ...clu
 		c.saslAddrs = append(c.saslAddrs, net.JoinHostPort("127.0.0.1", strconv.Itoa(cluster.Port(t))))
 		b.Set("listeners", "PLAINTEXT://"+b.Addr+",CLIENTS://"+c.saslAddrs[i])
 		b.Become(programs[i])
-		b.Start(t)
+		b.Launch(t)
 	}
 	for _, b := range c.Brokers {
 		b.WaitReady(t)

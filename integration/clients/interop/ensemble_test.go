@@ -112,7 +112,7 @@ func TestAMixedClusterSurvivesZooKeeperLeaderFailures(t *testing.T) {
 	load.Progress(t, 500, "after the ensemble's leader was killed")
 	c.Brokers[1].Kill(t)
 	load.Progress(t, 500, "after a broker was killed")
-	c.Brokers[1].Start(t)
+	c.Brokers[1].Launch(t)
 	e.start(t, old)
 	c.WaitWhole(t, "loaded", 4, 3)
 	follower := (e.leader(t) + 1) % 3

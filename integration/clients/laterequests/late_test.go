@@ -110,7 +110,7 @@ func start(t *testing.T) *testCluster {
 	for _, b := range s.cluster.Brokers {
 		s.bootstrap = s.listen(t, b.Addr)
 		b.Set("advertised.listeners", "PLAINTEXT://"+s.bootstrap)
-		b.Start(t)
+		b.Launch(t)
 	}
 	s.cluster.WaitTogether(t)
 	var err error

@@ -196,7 +196,7 @@ func TestMixedBrokersAuthenticateWithKerberos(t *testing.T) {
 	})
 	for i, program := range []cluster.Program{cluster.Kafka("3.9.1"), cluster.Barnabas, cluster.Barnabas} {
 		c.Brokers[i].Become(program)
-		c.Brokers[i].Start(t)
+		c.Brokers[i].Launch(t)
 		if i == 0 {
 			c.Brokers[i].WaitReady(t) // the first broker to start becomes the controller
 		}

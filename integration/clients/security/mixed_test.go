@@ -36,7 +36,7 @@ func startMixed(t *testing.T, zk string, settings map[string]string) *mixedClust
 	kafka := cluster.Kafka("3.9.1")
 	for i, program := range []cluster.Program{kafka, cluster.Barnabas, kafka} {
 		m.Brokers[i].Become(program)
-		m.Brokers[i].Start(t)
+		m.Brokers[i].Launch(t)
 		if i == 0 {
 			m.Brokers[i].WaitReady(t) // the first broker to start becomes the controller
 		}

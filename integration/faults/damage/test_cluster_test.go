@@ -128,9 +128,9 @@ func (s *testCluster) victim() *cluster.Broker { return s.Brokers[victim-1] }
 
 func (s *testCluster) launch(t *testing.T, b *cluster.Broker) {
 	if s.badSectors == nil {
-		b.Start(t)
+		b.Launch(t)
 	} else {
-		s.badSectors.start(func() { b.Start(t) })
+		s.badSectors.start(func() { b.Launch(t) })
 	}
 }
 

@@ -64,7 +64,7 @@ func brokerFailures() []failure {
 	advertise := func(w *testCluster, brokers, tools string) {
 		w.broker(2).Stop(w)
 		w.broker(2).Set("advertised.listeners", "PLAINTEXT://"+brokers+",SASL_PLAINTEXT://"+tools)
-		w.broker(2).Start(w)
+		w.broker(2).Launch(w)
 	}
 	correct := func(w *testCluster) { advertise(w, w.broker(2).Addr, w.sasl[2]); w.WaitTogether(w) }
 	return []failure{{

@@ -101,7 +101,7 @@ func TestTheWayToKRaftAndBack(t *testing.T) {
 	}
 	controller := startKRaftController(t, addr, clusterID, quorum)
 	b.Become(kafkaWith(quorum))
-	b.Start(t)
+	b.Launch(t)
 	awaitLogged(t, controller, "to DUAL_WRITE", 1)
 	b.WaitReady(t)
 	data.verifyAndAppend(t, b)
@@ -161,7 +161,7 @@ func startKRaftController(t *testing.T, zookeeper, clusterID string, quorum map[
 		return cluster.Kafka(kafkaVersion)(t, properties)
 	})
 	require.NoError(t, os.MkdirAll(controller.Dir, 0o755))
-	controller.Start(t)
+	controller.Launch(t)
 	return controller
 }
 

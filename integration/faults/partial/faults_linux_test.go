@@ -208,5 +208,5 @@ func (s *faultRun) killLeaderHost() {
 		return
 	}
 	s.leader.killWithWatchdog(s.t)
-	s.undo = func() { s.leader.Start(s.t) }
+	s.undo = func() { s.leader.Launch(s.t) }
 }

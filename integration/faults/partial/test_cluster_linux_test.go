@@ -57,7 +57,7 @@ type node struct {
 }
 
 func (n *node) start(t *testing.T) {
-	n.Start(t)
+	n.Launch(t)
 	n.started = true
 }
 

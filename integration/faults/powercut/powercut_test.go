@@ -77,7 +77,7 @@ func newTestCluster(t *testing.T, programs [3]cluster.Program, victim int, repli
 			b.Set(name, value)
 		}
 		b.Become(programs[i])
-		b.Start(t)
+		b.Launch(t)
 		if i == 0 {
 			b.WaitReady(t)
 		}
@@ -204,7 +204,7 @@ func TestDelayedISRExpansionOfAFollowerThatLostPowerLosesNoRecords(t *testing.T)
 			s.awaitISR(2)
 			s.writeOrders(recordsPerStep)
 			s.proxies[1].hold(kmsg.AlterPartition)
-			follower.Start(t)
+			follower.Launch(t)
 			s.proxies[1].await(t, kmsg.AlterPartition)
 			s.proxies[2].hold(kmsg.Fetch)
 			s.cutPower()

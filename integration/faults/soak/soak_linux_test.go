@@ -76,7 +76,7 @@ func TestBrokersDoNotLeak(t *testing.T) {
 	samplers := make([]sampler, len(c.Brokers))
 	for i, b := range c.Brokers {
 		b.Become(samplers[i].command)
-		b.Start(t)
+		b.Launch(t)
 	}
 	c.WaitTogether(t)
 

@@ -91,9 +91,7 @@ func start(t *testing.T, c Case) *scenario {
 	s.b = s.Brokers[0]
 	s.b.ExpectDamage() // restartWithout checks its log
 	s.Brokers[2].Become(c.Program)
-	for _, b := range s.Brokers {
-		b.Start(t)
-	}
+	cluster.StartAll(t, s.Brokers...)
 	s.WaitTogether(t)
 	s.workload = newWorkload(t, s.Seeds())
 	s.admin = kadm.NewClient(s.producer)

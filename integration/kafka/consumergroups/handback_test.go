@@ -161,7 +161,7 @@ func TestKafkaLoadsConsumerRecordsWithoutAHandback(t *testing.T) {
 			b.Set(protocols, "classic")
 			b.Set("inter.broker.protocol.version", version[:3])
 			b.Become(cluster.Kafka(version))
-			b.Start(t)
+			b.Launch(t)
 			cluster.Eventually(t, patience, func(t *assert.CollectT) { require.True(t, strings.Contains(b.LogTail(1<<20), want)) })
 			if version == "3.9.1" {
 				awaitCommitted(t, c, "g")

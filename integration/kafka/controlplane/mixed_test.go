@@ -46,7 +46,7 @@ func startMixed(t *testing.T, ibp string, versions ...string) *mixedCluster {
 		b := c.Brokers[i+1]
 		b.Stop(t)
 		b.Become(cluster.Kafka(v))
-		b.Start(t)
+		b.Launch(t)
 	}
 	for _, b := range c.Brokers {
 		b.WaitReady(t)

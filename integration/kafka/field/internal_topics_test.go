@@ -150,9 +150,7 @@ func TestInternalTopicsWaitForEnoughBrokers(t *testing.T) {
 	assert.False(t, z.exists("/brokers/topics/__consumer_offsets"))
 	assert.False(t, z.exists("/brokers/topics/__transaction_state"))
 
-	for _, b := range c.Brokers[1:] {
-		b.Start(t)
-	}
+	cluster.StartAll(t, c.Brokers[1:]...)
 	for _, b := range c.Brokers[1:] {
 		b.WaitReady(t)
 	}

@@ -170,9 +170,7 @@ func TestAnOpenTransactionStaysHiddenOverRestartsAndLeaders(t *testing.T) {
 	for _, b := range c.Brokers {
 		b.Kill(t)
 	}
-	for _, b := range c.Brokers {
-		b.Start(t)
-	}
+	cluster.StartAll(t, c.Brokers...)
 	for _, b := range c.Brokers {
 		b.WaitReady(t)
 	}

@@ -217,9 +217,7 @@ func TestALogStartOffsetInsideABatchSurvivesRestartsAndReplication(t *testing.T)
 	for _, b := range c.Brokers {
 		b.Kill(t)
 	}
-	for _, b := range c.Brokers {
-		b.Start(t)
-	}
+	cluster.StartAll(t, c.Brokers...)
 	for _, b := range c.Brokers {
 		b.WaitReady(t)
 	}

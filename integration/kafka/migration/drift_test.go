@@ -58,9 +58,7 @@ func startSwap(t *testing.T) *swap {
 		cmd.Args = slices.Insert(cmd.Args, 1, options...)
 		return cmd
 	})
-	for _, b := range s.Brokers {
-		b.Start(t)
-	}
+	cluster.StartAll(t, s.Brokers...)
 	s.WaitTogether(t)
 	s.client = newClient(t, s.Cluster, kgo.DisableIdempotentWrite())
 	cluster.CreateTopic(t, s.client, "orders", 2, 2)

@@ -180,8 +180,7 @@ func TestADamagedReplicaWaitsAndTheMostCompleteLogIsElected(t *testing.T) {
 				damage(t, c)
 				c.Brokers[0].Start(t)
 				awaitLine(t, c.Brokers[0], "waiting for brokers 2,3 to compare logs")
-				c.Brokers[1].Start(t)
-				c.Brokers[2].Start(t)
+				cluster.StartAll(t, c.Brokers[1], c.Brokers[2])
 				c.requireAllRecords(t)
 			})
 		}
@@ -268,8 +267,7 @@ func TestATimedElectionIsAFindingUntilItIsCleared(t *testing.T) {
 	c.Brokers[1].Start(t)
 	awaitLine(t, c.Brokers[0], "Stopped waiting for offline replicas of 1 partition")
 	c.Brokers[0].Stop(t) // another controller takes over
-	c.Brokers[0].Start(t)
-	c.Brokers[2].Start(t)
+	cluster.StartAll(t, c.Brokers[0], c.Brokers[2])
 	setAside := c.written[10:]
 	c.written = slices.Clone(c.written[:10])
 	c.requireAllRecords(t)
@@ -305,9 +303,7 @@ func TestARaisedCheckpointDoesNotKeepAnIntactReplicaOffline(t *testing.T) {
 		require.Contains(t, string(b), "orders 0 20\n")
 		return []byte(strings.Replace(string(b), "orders 0 20\n", "orders 0 90\n", 1))
 	})
-	for _, b := range c.Brokers {
-		b.Start(t)
-	}
+	cluster.StartAll(t, c.Brokers...)
 	c.requireAllRecords(t)
 }
 
@@ -324,8 +320,7 @@ func TestKafkasReplicasAreComparedByLength(t *testing.T) {
 	damages["emptied disk"](t, c)
 	c.Brokers[0].Start(t)
 	awaitLine(t, c.Brokers[0], "waiting for brokers 2,3 to compare logs")
-	c.Brokers[1].Start(t)
-	c.Brokers[2].Start(t)
+	cluster.StartAll(t, c.Brokers[1], c.Brokers[2])
 	c.requireAllRecords(t)
 }
 

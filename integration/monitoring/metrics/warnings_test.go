@@ -142,7 +142,7 @@ func TestTheControllerWarnsOnceOfABrokerThatItCannotReach(t *testing.T) {
 	b := cluster.Prepare(t, zktest.Embedded(t).Addr(), 1, map[string]string{
 		"advertised.listeners": "PLAINTEXT://" + advertised, "zookeeper.session.timeout.ms": "30000",
 	}, func(int) map[string]string { return nil }).Brokers[0]
-	b.Start(t)
+	b.Launch(t)
 	line := awaitSingleLogLine(t, "warning", "cannot reach broker 1", b)
 	assert.Contains(t, line, advertised)
 	assert.Contains(t, line, "connection refused")

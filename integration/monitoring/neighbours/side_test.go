@@ -59,7 +59,7 @@ func startSide(t *testing.T, name string, program cluster.Program, zk zktest.Ser
 	c := cluster.Prepare(t, zk.Addr(), 3, settings, func(id int) map[string]string { return map[string]string{"broker.rack": "rack-" + strconv.Itoa(id)} })
 	for i, b := range c.Brokers {
 		b.Become(program)
-		b.Start(t)
+		b.Launch(t)
 		if i == 0 {
 			b.WaitReady(t)
 		}

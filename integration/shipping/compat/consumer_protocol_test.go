@@ -32,11 +32,8 @@ func TestConsumerGroupsOfAReleaseSurviveAnUpgrade(t *testing.T) {
 
 		for i, s := range old.swaps(current) {
 			c.WaitWhole(t, "__consumer_offsets", 1, 2)
-			c.Brokers[1].Stop(t)
-			// A broker that is still starting ends without a controlled shutdown, and could be elected.
-			awaitOnlyBroker(t, client, c.Brokers[0])
-			c.Brokers[0].Stop(t)
-			for _, b := range c.Brokers {
+			for _, b := range []*cluster.Broker{c.Brokers[1], c.Brokers[0]} {
+				b.Stop(t)
 				b.Become(s.to.brokerCommand)
 			}
 			c.Brokers[0].Start(t)
@@ -48,16 +45,6 @@ func TestConsumerGroupsOfAReleaseSurviveAnUpgrade(t *testing.T) {
 			m.commit(t, client, int64(8+i))
 			c.Brokers[1].Start(t)
 		}
-	})
-}
-
-// awaitOnlyBroker waits until the controller knows that all other brokers are down.
-func awaitOnlyBroker(t *testing.T, client *kgo.Client, b *cluster.Broker) {
-	cluster.Eventually(t, patience, func(c *assert.CollectT) {
-		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client.SeedBrokers()[0])
-		require.NoError(c, err)
-		require.Len(c, resp.Brokers, 1)
-		require.EqualValues(c, b.ID, resp.Brokers[0].NodeID)
 	})
 }
 

@@ -45,7 +45,7 @@ func TestAnUpgradeAfterAKillDuringWritesGivesOnlyAWarning(t *testing.T) {
 
 			for _, b := range c.Brokers {
 				b.Become(current.brokerCommand)
-				b.Start(t)
+				b.Launch(t)
 			}
 			c.WaitTogether(t)
 			c.WaitWhole(t, topic, 1, 2)

@@ -155,7 +155,7 @@ func TestEquivalentCommandsHaveThePreviewedEffect(t *testing.T) {
 		listeners := "PLAINTEXT://" + b.Addr + ",SASL_PLAINTEXT://" + sasl[b.ID]
 		b.Set("listeners", listeners)
 		b.Set("advertised.listeners", listeners)
-		b.Start(t)
+		b.Launch(t)
 	}
 	for _, b := range c.Brokers {
 		b.WaitReady(t)

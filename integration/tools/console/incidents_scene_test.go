@@ -111,7 +111,7 @@ func newIncidentCluster(t *testing.T, with needs) *incidentCluster {
 	}
 	s.cluster = cluster.Prepare(t, s.zooKeeper.Addr(), 3, s.configs(with), func(id int) map[string]string { return s.configsOf(id, with) })
 	for i, b := range s.cluster.Brokers {
-		b.Start(t)
+		b.Launch(t)
 		if i == 0 {
 			b.WaitReady(t) // it becomes the controller, which no incident stops
 		}

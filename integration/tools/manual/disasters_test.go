@@ -80,9 +80,7 @@ func newSite(t *testing.T) *site {
 	s := siteOf(t, c, seeds, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config="+login)
 	s.store = store
 	s.shell(`barnabas kafka-configs --zookeeper $BARNABAS_ZOOKEEPER --alter --entity-type users --entity-name admin --add-config 'SCRAM-SHA-512=[password=admin-secret]'`)
-	for _, b := range s.Brokers {
-		b.Start(t)
-	}
+	cluster.StartAll(t, s.Brokers...)
 	s.WaitTogether(t)
 	s.admin = kadm.NewClient(s.client("admin"))
 	s.idempotent, s.transactional = s.client("admin"), s.client("admin", kgo.TransactionalID("till"), kgo.TransactionTimeout(5*patience))
@@ -398,9 +396,7 @@ func (s *site) recoverHiddenHistory() {
 		b.Stop(t)
 		s.wipe(b.ID, "orders-0")
 	}
-	for _, b := range s.Brokers[:2] {
-		b.Start(t)
-	}
+	cluster.StartAll(t, s.Brokers[:2]...)
 	const awaitFinding = "until barnabas health | grep 'orders-0 (up to leader epoch'; do sleep 0.1; done"
 	s.shell(awaitFinding)
 	s.produce(s.client("admin"), "orders")
@@ -458,9 +454,7 @@ func TestTheDisastersPageRecoversBrokersAndObjects(t *testing.T) {
 			b.Stop(t)
 			s.wipe(b.ID, "__remote_log_metadata-*")
 		}
-		for _, b := range s.Brokers {
-			b.Start(t)
-		}
+		cluster.StartAll(t, s.Brokers...)
 		s.shell("until barnabas health | grep -q 'orders-0.*offsets'; do sleep 0.1; done")
 		s.awaitAdvice("damaged_records_no_copy", "barnabas recover remote-metadata --config")
 		s.shell(`until barnabas doctor | grep 'log skip.*orders' >skip.sh; do sleep 0.1; done

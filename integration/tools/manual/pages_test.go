@@ -80,9 +80,7 @@ func TestTheOperationsPageRunsAsWritten(t *testing.T) {
 	lane.Long(t)
 	c := cluster.Prepare(t, zktest.Embedded(t).Addr(), 4, map[string]string{"zookeeper.session.timeout.ms": "18000"},
 		func(int) map[string]string { return nil })
-	for _, b := range c.Brokers[:3] {
-		b.Start(t)
-	}
+	cluster.StartAll(t, c.Brokers[:3]...)
 	dir, bootstrap := t.TempDir(), strings.Join(c.Seeds()[:3], ",")
 	runEach(t, dir, bootstrap, "barnabas topic create events --partitions 4 --if-not-exists\nseq 100 | barnabas produce events")
 

@@ -144,9 +144,7 @@ func TestTheForecastOfAStopComesTrueForEachBrokerAndRack(t *testing.T) {
 		if arguments == "1" {
 			assert.Equal(t, 5, s.run("broker ok-to-stop 2 --allow-unavoidable").code, "a rolling restart waits for broker 1")
 		}
-		for _, b := range stopped {
-			b.Start(t)
-		}
+		cluster.StartAll(t, stopped...)
 		s.c.WaitTogether(t)
 	}
 }
