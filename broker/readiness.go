@@ -7,12 +7,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/refusal"
 )
 
 // Ready returns nil if the broker is registered and has the cluster's metadata from the controller.
 // With inSync, it must also have been in the ISR of all its partitions at some check since it
-// registered: a replica that is added or falls behind later does not take it out of service.
+// registered: a replica that is added or falls behind later does not take it out of service. The error
+// wraps kerr.ClusterAuthorizationFailed if the ACLs keep the metadata from the broker.
 func (b *Broker) Ready(inSync bool) error {
 	epoch, cluster := b.epoch.Load(), b.cluster.Load()
 	switch {
@@ -21,7 +25,7 @@ func (b *Broker) Ready(inSync bool) error {
 	case epoch == noBrokerEpoch:
 		return errors.New("the broker is not registered in ZooKeeper")
 	case cluster.Brokers[b.brokerID] == nil:
-		return errors.New("the broker has no metadata from the controller yet")
+		return b.startup.whyNoMetadata(epoch)
 	}
 	if err := b.startup.check(cluster, b.brokerID, time.Now()); err != nil {
 		return err
@@ -42,6 +46,29 @@ type startupProgress struct {
 	hasLogs  bool
 	deadline atomic.Pointer[time.Time]
 	over     atomic.Bool
+	denied   atomic.Pointer[deniedUpdate] // the latest one
+}
+
+// deniedUpdate is an UpdateMetadata request that the ACLs have denied.
+type deniedUpdate struct {
+	principal   string
+	brokerEpoch int64
+}
+
+func (s *startupProgress) noteDenial(principal string, brokerEpoch int64) {
+	s.denied.Store(&deniedUpdate{principal, brokerEpoch})
+}
+
+// whyNoMetadata returns the error of a registered broker that lacks its first update. The error wraps
+// kerr.ClusterAuthorizationFailed if the broker has denied that update. A request for another broker
+// epoch is not the controller's response to this registration, so its denial does not count.
+func (s *startupProgress) whyNoMetadata(brokerEpoch int64) error {
+	denied := s.denied.Load()
+	if denied == nil || denied.brokerEpoch != brokerEpoch {
+		return errors.New("the broker has no metadata from the controller yet")
+	}
+	return refusal.New(kerr.ClusterAuthorizationFailed,
+		"the broker has denied the controller's UpdateMetadata request, because %s lacks ClusterAction on the cluster", denied.principal)
 }
 
 // check returns what a broker that has its first update still lacks. It gives up after

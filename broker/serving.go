@@ -125,6 +125,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		MetadataOutdated:       b.detector.MetadataOutdated,
 		RefusesMetadata:        b.detector.RefusesMetadata,
 		OnMetadata:             b.zkGuard.Changed,
+		OnMetadataDenied:       b.startup.noteDenial,
 		StartupWait:            metadataStartupWait,
 		HasLogs:                b.startup.hasLogs,
 		Liveness:               b.livenessWithProcess,

@@ -31,6 +31,8 @@ func (d *Dispatcher) updateMetadata(c *call, req *kmsg.UpdateMetadataRequest) {
 		control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
 		err = errLateControl
 		d.controlFence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() { err = d.applyMetadata(req) })
+	} else if d.cfg.OnMetadataDenied != nil {
+		d.cfg.OnMetadataDenied(c.subject.Principal.String(), req.BrokerEpoch)
 	}
 	if err != nil {
 		logging.Named(d.log, logging.StateChange).WithError(err).WithField("controller", req.ControllerID).Info("Rejected an UpdateMetadata request")

@@ -74,6 +74,9 @@ type Config struct {
 	HasLogs     bool
 	// OnMetadata, if set, is called after each applied UpdateMetadata request. It must not block.
 	OnMetadata func()
+	// OnMetadataDenied, if set, is called for each UpdateMetadata request that the ACLs deny, with the
+	// sender's principal and the request's broker epoch. It must not block.
+	OnMetadataDenied func(principal string, brokerEpoch int64)
 
 	// Liveness returns the state of failure detection, and must not block. If it is nil, failures
 	// are not reported to tools.

@@ -83,11 +83,23 @@ func runBroker(values *config.Values, version string, hooks brokerHooks) error {
 	dog := watchdog.Start(values, log)
 	defer dog.Stop()
 	exitWithQuickstart(dog, log)
-	n, err := standalone.Start(values, node.Options{Version: version, Log: log, OnSession: dog.SetSession})
+
+	// A registered broker can be elected, so it needs a controlled shutdown. Until then signals are
+	// not handled, and end the process at once, however long the recovery of its logs would take.
+	stopped, restore := context.Background(), func() {}
+	handleSignals := func() <-chan struct{} {
+		stopped, restore = stopContext(hooks.zooKeeperStopped)
+		return stopped.Done()
+	}
+	n, err := standalone.Start(values, node.Options{Version: version, Log: log, OnSession: dog.SetSession, BeforeRegistration: handleSignals})
+	if errors.Is(err, context.Canceled) && stopped.Err() != nil {
+		log.Info("The broker has stopped before it registered")
+		return nil
+	}
 	if err != nil {
 		return err
 	}
-	stopped, restore := stopContext(n.LogDirsOffline(), n.ZooKeeperBehind(), hooks.zooKeeperStopped)
+	cancelOnFailure(stopped, restore, n.LogDirsOffline(), n.ZooKeeperBehind())
 	if hooks.registered != nil {
 		hooks.registered(stopped, n, log)
 	}

@@ -100,14 +100,19 @@ func stopContext(failures ...<-chan struct{}) (ctx context.Context, restore cont
 		signals = append(signals, syscall.SIGHUP)
 	}
 	ctx, restore = signal.NotifyContext(context.Background(), signals...)
+	cancelOnFailure(ctx, restore, failures...)
+	return ctx, restore
+}
+
+// cancelOnFailure calls cancel when one of failures is closed, unless ctx ends first.
+func cancelOnFailure(ctx context.Context, cancel context.CancelFunc, failures ...<-chan struct{}) {
 	for _, failed := range failures {
 		go func() {
 			select {
 			case <-failed:
-				restore()
+				cancel()
 			case <-ctx.Done():
 			}
 		}()
 	}
-	return ctx, restore
 }

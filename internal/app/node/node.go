@@ -36,6 +36,10 @@ type Options struct {
 	// OnSession, if set, is called with the ZooKeeper session before the first registration, and
 	// after each one.
 	OnSession func(zkstate.SessionKey)
+	// BeforeRegistration, if set, is called once, when the logs are loaded and the broker is about to
+	// register. Once the returned channel is closed, Start no longer waits to register: it returns a
+	// registered node, which the caller has to stop, or else context.Canceled.
+	BeforeRegistration func() (stop <-chan struct{})
 	// Broker is passed on to the broker. The node sets its Progress.
 	Broker broker.Options
 	// OwnProcess lets the node tune the garbage collector and the heap profile.
@@ -170,11 +174,7 @@ func (n *Node) start(v *config.Values) error {
 		err = n.serveConsole(v)
 	}
 	if err == nil {
-		err = n.zk.RetryOnSessionLoss(ctx, "Registering the broker", func() error {
-			// Until Start returns, SIGTERM ends the process at once. It must not leave the znode behind.
-			n.reportSession()
-			return n.broker.Register(ctx)
-		})
+		err = n.registerFirst(ctx)
 	}
 	if err != nil {
 		cancel()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"barnabas/internal/base/logrecovery"
 	"barnabas/zkstate"
 )
@@ -23,11 +25,15 @@ const readyWait = 30 * time.Second
 
 // AwaitStarted waits until the broker is ready, logs Kafka's line for a started broker and returns
 // true, unless ctx ends first. Call it once signals are handled: a script may stop the broker as soon
-// as it sees the line. Without a controller the line still comes, after a warning: the next step of
-// a script may be what the controller needs.
+// as it sees the line. Without a controller, or if the ACLs deny its requests, the line still comes,
+// after a warning: the next step of a script may be what the controller needs.
 func (n *Node) AwaitStarted(ctx context.Context) bool {
 	began := time.Now()
 	for err := n.Ready(false); err != nil; err = n.Ready(false) {
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			n.log.Warnf("Clients cannot use this broker: %v. Add that principal to super.users or give it the ACL, and then restart the broker", err)
+			break
+		}
 		waited := time.Since(began)
 		if waited > readyWait {
 			n.log.Warnf("Clients cannot use this broker %v after it registered: %v. Check that the controller can reach its advertised.listeners", readyWait, err)
