@@ -17,6 +17,7 @@ import (
 
 	"barnabas/broker/internal/sockqueue"
 	"barnabas/broker/wire"
+	"barnabas/internal/base/memory"
 )
 
 const (
@@ -65,6 +66,7 @@ type conn struct {
 	// uses it.
 	pipelinedFor int
 	slowness     slowness // only the connection's goroutine uses it
+	hasReserved  bool     // a response had a reservation; only the connection's goroutine uses it
 	// inProgress counts the requests that the handler has not completed. It changes under mu.
 	inProgress atomic.Int32
 	// inputEnded is set once the client has closed the connection, or only its sending side. The
@@ -98,7 +100,8 @@ type exchange struct {
 	claim     claim // for the frame
 	reserved  claim // for the response, until there is one
 	frameSize int64
-	freed     atomic.Bool // the frame is back in its pool
+	freed     atomic.Bool  // the frame is back in its pool
+	charged   *memory.Pool // for the response, or nil; it changes under conn.mu
 	next      *exchange
 
 	responded bool // responded and the fields below it are guarded by conn.mu.

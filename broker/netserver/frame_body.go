@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"barnabas/broker/wire"
+	"barnabas/internal/base/memory"
 )
 
 const (
@@ -12,8 +13,8 @@ const (
 	largestPiece  = 64 << 10
 
 	// A sender is quick if its last frame took less than quickDelay, plus its size at quickRate. The
-	// delay covers a round trip between regions. Frames of up to trustFactor times that size are then
-	// read straight into one buffer, which saves a copy.
+	// delay covers a round trip between regions. Frames of up to trustFactor times that size may
+	// then be read straight into one buffer, which saves a copy.
 	quickDelay  = 150 * time.Millisecond
 	quickRate   = 8 << 20 // bytes per second
 	trustFactor = 4
@@ -32,20 +33,7 @@ func (r *frameReader) readBody(held *claim, size int) ([]byte, error) {
 	}
 	began := time.Now()
 	r.waited = 0
-	var head framePieces
-	defer head.release()
-	trusted := size <= r.trustedSize
-	if !trusted {
-		if err := r.readPieces(&head, size); err != nil {
-			return nil, err
-		}
-	}
-	if err := r.reserve(held, size, trusted || head.length == size); err != nil {
-		return nil, err
-	}
-	frame := head.appendTo(wire.GetBuffer(size))
-	head.release()
-	frame, err := r.readRest(frame, size)
+	frame, err := r.readCharged(held, size, size <= r.trustedSize)
 	if arrivedQuickly(size, time.Since(began)-r.waited) {
 		r.trustedSize = max(r.trustedSize, trustFactor*size)
 	} else {
@@ -58,11 +46,35 @@ func (r *frameReader) readBody(held *claim, size int) ([]byte, error) {
 // as part of the connection, so heartbeats, probes and logins never wait for memory.
 func (r *frameReader) readTinyBody(held *claim, size int) ([]byte, error) {
 	if r.conn.holdsFrames() {
-		if err := r.reserve(held, size, true); err != nil {
-			return nil, err
-		}
+		return r.readCharged(held, size, true)
 	}
 	return r.readRest(wire.GetBuffer(size), size)
+}
+
+// readCharged reads a frame into one buffer if its sender is quick and memory is plentiful, and
+// otherwise in pieces.
+func (r *frameReader) readCharged(held *claim, size int, quick bool) ([]byte, error) {
+	requests := r.conn.server.memory
+	if quick && requests.advance(size) {
+		defer requests.endAdvance(size)
+		held.add(&requests.shared, int64(size))
+		return r.readRest(wire.GetBuffer(size), size)
+	}
+	replicates := r.conn.server.rules != nil && r.conn.server.rules.BetweenBrokers(r.lastKind)
+	reserve := requests.reserves[requests.laneOf(size, replicates, quick)]
+	var head framePieces
+	defer head.release()
+	if err := r.readPieces(&head, size, reserve); err != nil {
+		return nil, err
+	}
+	if head.length == size {
+		head.held.moveTo(held)
+	} else {
+		held.add(reserve, int64(size))
+	}
+	frame := head.appendTo(wire.GetBuffer(size))
+	head.release()
+	return r.readRest(frame, size)
 }
 
 // framePieces is the start of a frame, in buffers that were taken as its bytes arrived.
@@ -87,23 +99,27 @@ func (p *framePieces) release() {
 	p.held.release()
 }
 
-// readPieces reads a frame until it is complete, or the memory for arriving frames is used up. A piece
-// is taken only when a byte for it is there, so a client that sends nothing holds nothing.
-func (r *frameReader) readPieces(into *framePieces, size int) error {
-	arriving := r.conn.server.memory.arriving
-	r.beginProgress()
+// readPieces reads a frame until it is complete, or until the whole frame is charged to reserve. A
+// piece is taken only when a byte for it is there, so a client that sends nothing holds nothing.
+func (r *frameReader) readPieces(into *framePieces, size int, reserve *memory.Pool) error {
+	shared := &r.conn.server.memory.shared
 	for into.length < size {
+		r.beginProgress()
 		if err := r.fillTo(1); err != nil {
 			return err
 		}
 		n := min(max(into.length, smallestPiece), largestPiece, size-into.length)
-		if !arriving.TryAcquire(int64(n)) {
-			return nil
+		next := shared.pieceOf(size, into.length, n)
+		if !shared.take(next) {
+			whole, err := r.awaitMemory(next, reserve, size)
+			if whole || err != nil {
+				return err
+			}
 		}
-		into.held.add(arriving, int64(n))
-		piece, err := r.readRest(wire.GetBuffer(n), n)
-		into.buffers = append(into.buffers, piece)
-		into.length += len(piece)
+		into.held.add(shared, int64(n))
+		buffer, err := r.readRest(wire.GetBuffer(n), n)
+		into.buffers = append(into.buffers, buffer)
+		into.length += len(buffer)
 		if err != nil {
 			return err
 		}
@@ -111,25 +127,19 @@ func (r *frameReader) readPieces(into *framePieces, size int) error {
 	return nil
 }
 
-// reserve charges the whole frame. If it has to wait, it first sends the responses that are ready.
-func (r *frameReader) reserve(held *claim, size int, quick bool) error {
+// awaitMemory is like requestMemory.wait. If it has to wait, it first sends the responses that are
+// ready.
+func (r *frameReader) awaitMemory(next piece, reserve *memory.Pool, size int) (whole bool, err error) {
+	if reserve.TryAcquire(int64(size)) {
+		return true, nil
+	}
 	c := r.conn
-	requests := c.server.memory
-	replicates := c.server.rules != nil && c.server.rules.BetweenBrokers(r.lastKind)
-	lane := requests.laneOf(size, replicates, quick)
-	pool := requests.take(lane, int64(size))
-	if pool == nil {
-		c.flush()
-		r.endProgress()
-		began := time.Now()
-		c.waitForMemory(func() { pool = requests.wait(lane, int64(size), c.killed) })
-		r.waited = time.Since(began)
-	}
-	if pool == nil {
-		return errGivenUp
-	}
-	held.add(pool, int64(size))
-	return nil
+	c.flush()
+	r.endProgress()
+	began := time.Now()
+	c.waitForMemory(func() { whole, err = c.server.memory.wait(next, reserve, int64(size), c.killed) })
+	r.waited += time.Since(began)
+	return whole, err
 }
 
 // readRest appends to buffer until it has the given size: first what is in the read buffer, and then

@@ -26,7 +26,7 @@ func startWithLargeResponses(t *testing.T, size int) (s *Server, built *atomic.I
 			r.NoReply()
 		}
 	}})
-	s.responses.SetBound(1 << 20)
+	s.responses.common.SetBound(1 << 20)
 	return s, built
 }
 
@@ -43,7 +43,7 @@ func TestLargeResponsesAreBuiltOnlyWhenThereIsMemory(t *testing.T) {
 	first := askForLarge(t, s)
 	eventually(t, "the first is built", func() bool { return built.Load() == 1 })
 	second := askForLarge(t, s)
-	eventually(t, "the second waits", s.responses.HasWaiters)
+	eventually(t, "the second waits", s.responses.hasWaiters)
 
 	light := dial(t, s)
 	light.send([]byte("small"))
@@ -63,18 +63,35 @@ func TestAClientThatStopsReadingIsClosedWhenOthersWaitForItsMemory(t *testing.T)
 	later := time.Now().Add(2 * stallAfter)
 	eventually(t, "it is being written", func() bool { return s.openConns()[0].stoppedReading(later) })
 	s.closeStalled(later)
-	require.NotZero(t, s.responses.Used(), "no request waits yet")
+	require.NotZero(t, s.responses.read().Used, "no request waits yet")
 
 	first := s.openConns()[0]
 	second := askForLarge(t, s)
-	eventually(t, "the second waits", s.responses.HasWaiters)
+	eventually(t, "the second waits", s.responses.hasWaiters)
 	// With a later clock, the second would look stalled too as soon as its response is written.
 	eventually(t, "the first is closed", func() bool {
 		first.wire.Touch(time.Now().Add(-2 * stallAfter))
 		s.closeStalled(time.Now())
-		return !s.responses.HasWaiters()
+		return !s.responses.hasWaiters()
 	})
 	require.Len(t, second.receive(), size)
-	eventually(t, "all is given back", func() bool { return s.responses.Used() == 0 && s.Connections() == 1 })
+	eventually(t, "all is given back", func() bool { return s.responses.read().Used == 0 && s.Connections() == 1 })
 	require.EqualValues(t, connectionBytes, s.ReadMemory(memory.Connections).Used)
+}
+
+func TestAClientThatReadsDoesNotWaitBehindClientsThatDoNot(t *testing.T) {
+	const size = 16 << 20
+	s, built := startWithLargeResponses(t, size)
+	working := askForLarge(t, s)
+	require.Len(t, working.receive(), size)
+	for range 5 {
+		askForLarge(t, s)
+	}
+	eventually(t, "one holds the memory, and four wait", func() bool { return built.Load() == 2 && s.responses.read().Waiting == 4 })
+	for range 3 {
+		working.send([]byte("large"))
+		require.Len(t, working.receive(), size)
+	}
+	require.EqualValues(t, 5, built.Load())
+	require.Equal(t, 6, s.Connections(), "no client was disconnected for it")
 }

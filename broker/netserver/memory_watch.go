@@ -2,6 +2,7 @@ package netserver
 
 import (
 	"runtime"
+	"runtime/metrics"
 	"syscall"
 	"time"
 
@@ -14,19 +15,24 @@ type memoryWatch struct {
 	server  *Server
 	cpu     cpuMeter
 	sockets int64 // the bytes that memlimit knows of
+
+	hasLent     bool
+	collections uint64 // how many there had been at the last lending
 }
 
 func (w *memoryWatch) tick(now time.Time) {
 	s := w.server
 	s.queues.Review()
+	if s.cfg.QueuedMayGrow {
+		w.lendToRequests()
+	}
 	readings := make([]memory.Reading, len(memory.ClientFacing))
 	waiting := 0
 	for i, kind := range memory.ClientFacing {
 		readings[i] = s.ReadMemory(kind)
 		waiting += readings[i].Waiting
 	}
-	// A connection that waits for memory is not read, so its receive buffer may fill.
-	w.reportSockets(s.queues.Estimate(waiting, int(s.largeWrites.Load())))
+	w.reportSockets(s.queues.Estimate(int(s.largeWrites.Load())))
 	if waiting == 0 {
 		return
 	}
@@ -34,6 +40,19 @@ func (w *memoryWatch) tick(now time.Time) {
 	for i, kind := range memory.ClientFacing {
 		s.shortages.Observe(now, kind, readings[i], share)
 	}
+}
+
+// lendToRequests acts once after each garbage collection, since only that measures the live heap.
+func (w *memoryWatch) lendToRequests() {
+	samples := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	metrics.Read(samples)
+	collections, live, softLimit := samples[0].Value.Uint64(), samples[1].Value.Uint64(), samples[2].Value.Uint64()
+	if w.hasLent && collections == w.collections {
+		return
+	}
+	w.hasLent = true
+	w.collections = collections
+	w.server.memory.borrow(int64(softLimit), int64(live))
 }
 
 func (w *memoryWatch) reportSockets(bytes int64) {

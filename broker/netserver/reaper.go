@@ -64,7 +64,7 @@ func (s *Server) closeIdle(now time.Time) {
 // closeStalled closes the stalled connections that hold memory which others wait for.
 func (s *Server) closeStalled(now time.Time) {
 	requestsWait := s.memory.hasWaiters()
-	responsesWait := s.responses.HasWaiters()
+	responsesWait := s.responses.hasWaiters()
 	if !requestsWait && !responsesWait {
 		return
 	}

@@ -4,11 +4,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,31 +37,32 @@ func acknowledge(r *wire.Request) { r.Reply(framed(nil)) }
 
 // beginFrame sends the start of a produce request.
 func (c *client) beginFrame(size, sent int) {
-	_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(size)), make([]byte, sent)...))
+	_, err := c.Write(startOfFrame(size, sent))
 	require.NoError(c.t, err)
 }
 
-// exhaustBySlowSenders starts frames until one has to wait, and returns their clients.
-func exhaustBySlowSenders(t *testing.T, s *Server, size, sent int) (slow []*client) {
+// startOfFrame returns the length of a produce request, and its first bytes.
+func startOfFrame(size, sent int) []byte {
+	return append(binary.BigEndian.AppendUint32(nil, uint32(size)), make([]byte, sent)...)
+}
+
+func TestOnlySlowSendersWaitBehindSlowSenders(t *testing.T) {
+	const size, sent = 1_000_000, 60_000 // larger than the shared memory
+	cfg := testConfig()
+	cfg.QueuedMaxBytes = 1 << 20
+	s := start(t, cfg, ordering.Kafka{Handler: handler{handle: acknowledge}})
+	var slow []*client
 	for range 12 {
 		c := dial(t, s)
 		c.beginFrame(size, sent)
 		slow = append(slow, c)
 	}
-	eventually(t, "slow senders wait", s.memory.hasWaiters)
-	return slow
-}
-
-func TestOnlySlowSendersWaitBehindSlowSenders(t *testing.T) {
-	const size, sent = 500_000, 60_000
-	cfg := testConfig()
-	cfg.QueuedMaxBytes = 1 << 20
-	s := start(t, cfg, ordering.Kafka{Handler: handler{handle: acknowledge}})
-	slow := exhaustBySlowSenders(t, s, size, sent)
+	eventually(t, "slow senders wait", func() bool { return s.memory.queued() == len(slow)-1 })
 
 	for name, frame := range map[string][]byte{
 		"a heartbeat":               frameOfKind(kmsg.Heartbeat, 50),
 		"a small produce request":   frameOfKind(kmsg.Produce, maxSmallFrame),
+		"a larger produce request":  frameOfKind(kmsg.Produce, 500_000),
 		"a follower's full fetch":   frameOfKind(kmsg.Fetch, 300_000),
 		"the controller's metadata": frameOfKind(kmsg.UpdateMetadata, 3<<20),
 	} {
@@ -80,6 +83,162 @@ func TestOnlySlowSendersWaitBehindSlowSenders(t *testing.T) {
 	eventually(t, "all is given back", func() bool { return s.memory.held() == 0 })
 }
 
+// pipedReader is a connection in virtual time, whose frames are read and freed at once.
+type pipedReader struct {
+	client net.Conn
+	frames atomic.Int32
+}
+
+func newPipedReader(t *testing.T, s *Server) *pipedReader {
+	near, far := net.Pipe()
+	c := newConn(s, near, netip.Addr{}, Listener{})
+	t.Cleanup(func() { c.kill(nil) })
+	p := &pipedReader{client: far}
+	go func() {
+		for {
+			x, err := c.in.next()
+			if err != nil {
+				return
+			}
+			x.freeFrame()
+			p.frames.Add(1)
+		}
+	}()
+	return p
+}
+
+// send returns when the server has read all that it will, and reports whether that completed a frame.
+func (p *pipedReader) send(bytes []byte) bool {
+	before := p.frames.Load()
+	go func() { _, _ = p.client.Write(bytes) }() // it fails only at the end of the test
+	synctest.Wait()
+	return p.frames.Load() > before
+}
+
+// inATenthOfAContainer returns a server with a tenth of the memory of an idle broker in 512 MiB.
+func inATenthOfAContainer() *Server {
+	s := unstarted(Config{MaxRequestBytes: 1 << 30, QueuedMaxBytes: 92 << 20 / 10})
+	s.memory.borrow(460<<20/10, 30<<20/10)
+	return s
+}
+
+func TestRequestsBorrowOnlyMemoryThatIsUnused(t *testing.T) {
+	const limit, softLimit = 160, 800
+	m := newRequestMemory(limit)
+	for _, step := range []struct {
+		why                         string
+		softLimit, live, used, want int64
+	}{
+		{why: "no memory limit", softLimit: math.MaxInt64, live: 5000, want: 2 * limit},
+		{why: "a full broker", softLimit: softLimit, live: 500, want: 110},
+		{why: "up to half of the soft limit", softLimit: softLimit, live: 200, want: 200},
+		{why: "the requests are part of the live heap", softLimit: softLimit, live: 250, used: 150, want: 300},
+		{why: "what is in use is not taken back", softLimit: softLimit, live: 700, used: 280, want: 300},
+		{why: "afterwards it is", softLimit: softLimit, live: 420, used: 10, want: 110},
+	} {
+		m.shared.used.Store(step.used)
+		m.borrow(step.softLimit, step.live)
+		require.Equal(t, step.want, m.shared.bound.Load(), step.why)
+	}
+}
+
+func TestOnlyALimitThatIsNotSetGrows(t *testing.T) {
+	const limit = 1 << 20
+	for mayGrow, want := range map[bool]int64{false: limit / 16 * 11, true: 2 * limit} {
+		cfg := testConfig()
+		cfg.QueuedMaxBytes = limit
+		cfg.QueuedMayGrow = mayGrow
+		watch := memoryWatch{server: start(t, cfg, handler{})}
+		watch.tick(time.Now())
+		watch.reportSockets(0)
+		require.Equal(t, want, watch.server.memory.shared.bound.Load())
+	}
+}
+
+// The sizes are a tenth of the real ones. No time passes, so no request can have waited for a stopped
+// sender to be disconnected.
+func TestStoppedSendersDoNotDelayAWorkingOne(t *testing.T) {
+	const usual, huge = 100_000, 6_000_000
+	for name, row := range map[string]struct {
+		senders, size, sent int
+		wereQuick           bool
+		// The largest frames that pass, on a new connection and on one that has been quick.
+		fromNew, fromQuick int
+	}{
+		"after the length":                 {senders: 1000, size: usual, fromNew: huge, fromQuick: huge},
+		"after one byte":                   {senders: 500, size: usual, sent: 1, fromNew: huge, fromQuick: huge},
+		"after one byte of a huge request": {senders: 100, size: huge, sent: 1, fromNew: huge, fromQuick: huge},
+		"quick ones after one byte":        {senders: 300, size: usual, sent: 1, wereQuick: true, fromNew: 10 * usual, fromQuick: 10 * usual},
+		"in the middle of huge requests":   {senders: 2, size: huge, sent: huge / 2, fromNew: 10 * usual, fromQuick: 10 * usual},
+		"at 99 % of huge requests":         {senders: 6, size: huge, sent: huge / 100 * 99, fromNew: 10 * usual, fromQuick: 10 * usual},
+		"at 99 %":                          {senders: 170, size: usual, sent: usual / 100 * 99, fromNew: usual, fromQuick: usual},
+		"quick ones at 99 %":               {senders: 170, size: usual, sent: usual / 100 * 99, wereQuick: true, fromNew: usual, fromQuick: usual},
+		"more than fit":                    {senders: 300, size: usual, sent: usual / 100 * 99, fromNew: usual / 10 * 8, fromQuick: usual},
+		"more quick ones than fit":         {senders: 300, size: usual, sent: usual / 100 * 99, wereQuick: true, fromNew: usual / 10 * 8, fromQuick: usual / 10 * 8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := inATenthOfAContainer()
+				quick := newPipedReader(t, s)
+				require.True(t, quick.send(startOfFrame(row.fromQuick, row.fromQuick)))
+				var stopped []*pipedReader
+				whole := startOfFrame(row.size, row.size)
+				for range row.senders {
+					p := newPipedReader(t, s)
+					if row.wereQuick {
+						require.True(t, p.send(whole))
+					}
+					stopped = append(stopped, p)
+				}
+				for _, p := range stopped {
+					require.False(t, p.send(whole[:4+row.sent]))
+				}
+				require.LessOrEqual(t, s.memory.held(), s.memory.read().Bound+int64(2*row.size))
+
+				require.True(t, newPipedReader(t, s).send(startOfFrame(row.fromNew, row.fromNew)), "a new connection")
+				require.True(t, quick.send(startOfFrame(row.fromQuick, row.fromQuick)), "a connection that has been quick")
+			})
+		})
+	}
+}
+
+func TestTricklingSendersDoNotDelayAWorkingOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, step = 100_000, 10_000
+		s := inATenthOfAContainer()
+		var trickling []*pipedReader
+		for range 150 {
+			p := newPipedReader(t, s)
+			p.send(startOfFrame(size, 0))
+			trickling = append(trickling, p)
+		}
+		for sent := step; sent <= size; sent += step {
+			time.Sleep(time.Second)
+			for _, p := range trickling {
+				require.Equal(t, sent == size, p.send(make([]byte, step)))
+			}
+			require.True(t, newPipedReader(t, s).send(startOfFrame(size, size)), "after %d bytes", sent)
+		}
+		require.Zero(t, s.memory.held())
+	})
+}
+
+func TestAWaitingFrameGoesOnWhenSharedMemoryIsFreed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, size = 4 << 20, 1 << 20
+		s := unstarted(Config{MaxRequestBytes: 1 << 30, QueuedMaxBytes: limit})
+		require.False(t, newPipedReader(t, s).send(startOfFrame(2*limit, 1)), "it stops, and holds the reserve")
+		require.True(t, s.memory.shared.take(piece{bytes: s.memory.ownShared()}))
+		waiting := newPipedReader(t, s)
+		require.False(t, waiting.send(startOfFrame(size, size)))
+
+		s.memory.shared.Release(s.memory.ownShared())
+		synctest.Wait()
+		require.EqualValues(t, 1, waiting.frames.Load())
+		require.EqualValues(t, 2*limit, s.memory.held())
+	})
+}
+
 func TestLanes(t *testing.T) {
 	m := newRequestMemory(64 << 20)
 	require.Equal(t, replicationLane, m.laneOf(50<<20, true, false))
@@ -94,13 +253,10 @@ func TestAConnectionsOnlyTinyRequestWaitsForNoMemory(t *testing.T) {
 	cfg.QueuedMaxBytes = 1
 	held := make(chan *wire.Request, 10)
 	s := start(t, cfg, handler{handle: func(r *wire.Request) { held <- r }})
-	var large []*wire.Request
-	for range 2 { // one gets the common pool, and one the reserve
-		dial(t, s).send(make([]byte, 2*largestBuffer))
-		large = append(large, <-held)
-	}
+	dial(t, s).send(make([]byte, 2*largestBuffer))
+	large := <-held
 	dial(t, s).send(make([]byte, largestBuffer+1))
-	eventually(t, "a third waits", func() bool { return s.memory.queued() == 1 })
+	eventually(t, "a second waits", func() bool { return s.memory.queued() == 1 })
 
 	prober := dial(t, s)
 	for _, size := range []int{20, largestBuffer, 20} {
@@ -113,7 +269,7 @@ func TestAConnectionsOnlyTinyRequestWaitsForNoMemory(t *testing.T) {
 	first := <-held
 	eventually(t, "a connection's second request waits", func() bool { return s.memory.queued() == 2 })
 
-	for _, r := range append(large, first) {
+	for _, r := range []*wire.Request{large, first} {
 		echo(r)
 	}
 	echo(<-held)
@@ -151,12 +307,12 @@ func TestAWaitForMemoryIsNotIdleTime(t *testing.T) {
 	cfg.QueuedMaxBytes = 1
 	cfg.IdleTimeout = time.Hour
 	s := start(t, cfg, handler{handle: acknowledge})
-	s.memory.common.Add(1)
+	s.memory.reserves[slowLane].Add(1)
 	waiting := dial(t, s)
 	waiting.send(make([]byte, maxSmallFrame+1))
 	eventually(t, "it waits", s.memory.hasWaiters)
 	s.closeIdle(time.Now().Add(2 * cfg.IdleTimeout))
-	s.memory.common.Release(1)
+	s.memory.reserves[slowLane].Release(1)
 	require.Empty(t, waiting.receive())
 }
 
@@ -283,7 +439,7 @@ func runSenders(t *testing.T, random *rand.Rand) {
 	largest := max(2*limit, maxSmallFrame) + kindBytes
 	s := unstarted(Config{MaxRequestBytes: 1 << 30, QueuedMaxBytes: int64(limit)})
 	s.rules = ordering.Kafka{}
-	// Each of the four pools that frames wait for may be exceeded by one frame.
+	// Each of the four reserves may be exceeded by one frame.
 	most := int64(limit + 4*largest)
 
 	var serve func(p pacedSender)

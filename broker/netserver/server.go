@@ -45,16 +45,21 @@ type Config struct {
 	// QueuedMaxBytes limits the bytes of requests being read or handled. 0 means no limit
 	// [queued.max.request.bytes].
 	QueuedMaxBytes int64
-	Limits         Limits          // initial connection limits; see Server.Limit
-	Protected      []string        // inter-broker listeners, which may exceed max.connections
-	Arrivals       *quota.Arrivals // enforces the connection creation rates
-	IdleTimeout    time.Duration   // 0 means no timeout [connections.max.idle.ms]
+	// QueuedMayGrow lets requests exceed a QueuedMaxBytes above 0 while the process has memory to spare.
+	QueuedMayGrow bool
+	Limits        Limits          // initial connection limits; see Server.Limit
+	Protected     []string        // inter-broker listeners, which may exceed max.connections
+	Arrivals      *quota.Arrivals // enforces the connection creation rates
+	IdleTimeout   time.Duration   // 0 means no timeout [connections.max.idle.ms]
 	// SendBuffer is each socket's send buffer size in bytes. 0 means the system's default
 	// [socket.send.buffer.bytes].
 	SendBuffer int
 	// ReceiveBuffer is each socket's receive buffer size in bytes. 0 means the system's default
 	// [socket.receive.buffer.bytes].
 	ReceiveBuffer int
+	// MinReceiveBuffer is the size in bytes from which Linux tunes the receive buffer of a busy socket,
+	// if ReceiveBuffer is 0 [socket.receive.buffer.bytes].
+	MinReceiveBuffer int
 	// Backlog limits the connections that wait to be accepted. 0 means the system's maximum
 	// [socket.listen.backlog.size].
 	Backlog int
@@ -75,7 +80,7 @@ type Server struct {
 	stopped  chan struct{} // closed when Close begins
 
 	memory           *requestMemory
-	responses        *memory.Pool
+	responses        responseMemory
 	queues           *sockqueue.Account
 	connectionMemory atomic.Int64
 	largeWrites      atomic.Int64 // writes in progress that may fill their socket
@@ -118,7 +123,7 @@ func Listen(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg:       cfg,
 		memory:    newRequestMemory(cfg.QueuedMaxBytes),
-		responses: memory.NewPool(memory.Responses.Bound()),
+		responses: newResponseMemory(memory.Responses.Bound()),
 		queues:    newSocketQueues(cfg),
 		limiter:   newConnLimiter(cfg, descriptors),
 		rejected:  newDelayedCloser(descriptors),
@@ -135,10 +140,10 @@ func Listen(cfg Config) (*Server, error) {
 }
 
 func newSocketQueues(cfg Config) *sockqueue.Account {
-	if cfg.ReceiveBuffer > 0 { // the operator has fixed the size
-		return sockqueue.New(memory.SendQueues.Pool(), nil)
-	}
-	return sockqueue.New(memory.SendQueues.Pool(), memory.ReceiveQueues.Pool())
+	return sockqueue.New(sockqueue.Config{
+		Send: memory.SendQueues.Pool(), Receive: memory.ReceiveQueues.Pool(),
+		MinReceive: int64(cfg.MinReceiveBuffer), FixedReceive: cfg.ReceiveBuffer > 0,
+	})
 }
 
 // Open binds another listener. If the server is serving, the listener accepts connections at once.

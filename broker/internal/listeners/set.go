@@ -55,6 +55,7 @@ func Bind(ctx context.Context, c Config) (*Set, error) {
 	cfg := netserver.Config{
 		MaxRequestBytes: int32(c.Static.Int("socket.request.max.bytes")),
 		QueuedMaxBytes:  budget.QueuedMaxBytes(c.Static),
+		QueuedMayGrow:   c.Static.Int("queued.max.request.bytes") <= 0, // a limit that is set is kept
 		Limits:          limits,
 		Protected:       []string{c.Static.InterBrokerListener(), c.Static.ControlListener()},
 		Arrivals:        c.Arrivals,
@@ -64,6 +65,7 @@ func Bind(ctx context.Context, c Config) (*Set, error) {
 		Log:             logging.Part(c.Log, "network"),
 		HandshakeFailed: c.HandshakeFailed,
 	}
+	cfg.MinReceiveBuffer = int(c.Static.Int("socket.receive.buffer.bytes"))
 	for _, e := range listeners {
 		cfg.Listeners = append(cfg.Listeners, e.Listener)
 	}

@@ -14,38 +14,47 @@ const mib = 1 << 20
 type fakeSocket struct {
 	limit, unsent, delivered int64
 	size                     int64
-	locked, cannotLock       bool
+	locked                   bool
+	full                     bool // the client sends faster than the broker reads
 }
 
 func (f *fakeSocket) limitUnsent(bytes int64)   { f.limit = bytes }
 func (f *fakeSocket) sendState() (int64, int64) { return f.unsent, f.delivered }
-func (f *fakeSocket) receiveSize() int64        { return f.size }
+func (f *fakeSocket) lockReceiveBuffer()        { f.locked = true }
 
-func (f *fakeSocket) setReceiveSize(bytes int64) {
-	f.size = bytes
-	f.locked = true
+func (f *fakeSocket) growReceiveWindow(bytes int64) { f.size = max(f.size, bytes) }
+
+func (f *fakeSocket) unlockReceiveBuffer(window int64) {
+	f.locked = false
+	f.growReceiveWindow(window)
 }
 
-func (f *fakeSocket) lockReceiveSize(locked bool) bool {
-	if !f.cannotLock {
-		f.locked = locked
+func (f *fakeSocket) unread() int64 {
+	if f.full {
+		return f.size
 	}
-	return !f.cannotLock
+	return 0
 }
 
-func receiveBulk(s *Socket) {
+// receive reads a buffer's worth of bytes, several times.
+func receive(s *Socket, times int) (size int64) {
 	f := s.kernel.(*fakeSocket)
-	for range 20 {
+	for range times {
+		s.Received(int(f.size))
 		if !f.locked {
 			f.size = min(2*f.size, 32*mib)
 		}
-		s.Received(mib)
 	}
+	return f.size
+}
+
+func newAccount(minReceive int64) *Account {
+	return New(Config{Send: memory.NewPool(18 * mib), Receive: memory.NewPool(18 * mib), MinReceive: minReceive})
 }
 
 func TestSlowConsumersShareTheSendPool(t *testing.T) {
-	pool := memory.NewPool(18 * mib)
-	a := New(pool, nil)
+	a := newAccount(0)
+	pool := a.send
 	var sockets []*Socket
 	var limits int64
 	for range 300 {
@@ -71,12 +80,12 @@ func TestSlowConsumersShareTheSendPool(t *testing.T) {
 	}
 	a.Review()
 	require.Zero(t, pool.Used())
-	require.Empty(t, a.mu.sending)
+	require.Empty(t, a.sending.list())
 }
 
 func TestAFastConsumerKeepsItsGrant(t *testing.T) {
-	pool := memory.NewPool(18 * mib)
-	a := New(pool, nil)
+	a := newAccount(0)
+	pool := a.send
 	f := &fakeSocket{}
 	s := a.open(f)
 	s.WillSend(SendAllowance)
@@ -92,45 +101,93 @@ func TestAFastConsumerKeepsItsGrant(t *testing.T) {
 	require.Zero(t, pool.Used())
 }
 
-func TestReceiveBuffersShareTheirPool(t *testing.T) {
-	for _, oldKernel := range []bool{false, true} {
-		pool := memory.NewPool(18 * mib)
-		a := New(memory.NewPool(1), pool)
-		var sockets []*Socket
-		for range 150 {
-			s := a.open(&fakeSocket{size: receiveAllowance, cannotLock: oldKernel})
-			receiveBulk(s)
-			sockets = append(sockets, s)
-			if len(sockets) == 1 {
-				require.Greater(t, s.kernel.receiveSize(), int64(6*mib), "a lone producer gets what Linux usually allows")
-			}
-			a.Review()
+func TestConsumersThatStopReadingLeaveAWorkingOneAGrant(t *testing.T) {
+	a := newAccount(0)
+	for range 300 {
+		f := &fakeSocket{}
+		a.open(f).WillSend(8 * mib)
+		f.unsent = f.limit
+	}
+	f := &fakeSocket{}
+	working := a.open(f)
+	working.WillSend(mib)
+	require.False(t, working.Roomy(), "it has read nothing yet")
+	for range 3 {
+		for range 50 {
+			working.WillSend(mib)
+			f.delivered += mib
 		}
-		require.LessOrEqual(t, pool.Used(), pool.Bound())
-
-		for _, s := range sockets[:149] {
-			s.Close()
-		}
-		receiveBulk(sockets[149])
-		require.Greater(t, sockets[149].kernel.receiveSize(), int64(6*mib), "it grows once the others have gone")
-		sockets[149].Close()
-		require.Zero(t, pool.Used())
+		a.Review()
+		require.EqualValues(t, largestEarned, f.limit)
 	}
 }
 
-func TestFitReceive(t *testing.T) {
-	for name, row := range map[string]struct {
-		growth, allowed int64
-		locked          bool
-		want            receiveAction
-	}{
-		"plenty":                     {growth: mib, allowed: 8 * mib, want: leave},
-		"the next step may exceed":   {growth: 5 * mib, allowed: 8 * mib, want: lock},
-		"a new buffer when short":    {allowed: 100 << 10, want: lock},
-		"above its share":            {growth: 9 * mib, allowed: 8 * mib, locked: true, want: shrink},
-		"locked near its share":      {growth: 3 * mib, allowed: 8 * mib, locked: true, want: leave},
-		"locked far below its share": {growth: mib, allowed: 8 * mib, locked: true, want: unlock},
-	} {
-		require.Equal(t, row.want, fitReceive(row.growth, row.allowed, row.locked), name)
+func TestEarnedGrantsEndAtTwiceTheBound(t *testing.T) {
+	const bound = 18 * mib
+	require.EqualValues(t, 128<<10, sendGrant(mib, bound, bound, 8*mib))
+	require.Zero(t, sendGrant(mib, bound, bound, mib), "a slow consumer earns nothing")
+	require.Zero(t, sendGrant(mib, bound, 2*bound, 1000*mib))
+}
+
+func TestIdleProducersCostAWorkingOneNoWindow(t *testing.T) {
+	a := newAccount(0)
+	for range 100 {
+		receive(a.open(&fakeSocket{size: initialReceiveBuffer}), 5)
+	}
+	require.EqualValues(t, 32*mib, receive(a.open(&fakeSocket{size: initialReceiveBuffer}), 10))
+	a.Review()
+	a.Review()
+	require.Zero(t, a.receive.Used())
+	require.Empty(t, a.receiving.list(), "idle sockets cost no system calls")
+}
+
+// openBacklogged opens 200 sockets whose clients send faster than the broker reads.
+func openBacklogged(a *Account) (sockets []*Socket) {
+	for range 200 {
+		sockets = append(sockets, a.open(&fakeSocket{size: initialReceiveBuffer, full: true}))
+	}
+	for range 10 {
+		for _, s := range sockets {
+			receive(s, 1)
+		}
+		a.Review()
+	}
+	return sockets
+}
+
+func TestOnlyBuffersWithABacklogStopGrowing(t *testing.T) {
+	a := newAccount(0)
+	backlogged := openBacklogged(a)
+	require.LessOrEqual(t, a.receive.Used(), a.receive.Bound()+200*initialReceiveBuffer)
+
+	distant := a.open(&fakeSocket{size: initialReceiveBuffer})
+	receive(distant, 1)
+	a.Review()
+	require.EqualValues(t, 32*mib, receive(distant, 10), "the broker keeps up with it")
+
+	for _, s := range backlogged[:199] {
+		s.Close()
+	}
+	require.Greater(t, receive(backlogged[199], 10), int64(6*mib), "it grows once the others have gone")
+	backlogged[199].Close()
+	distant.Close()
+	require.Zero(t, a.receive.Used())
+	require.Empty(t, a.receiving.list())
+}
+
+func TestAConfiguredReceiveBufferIsAMinimum(t *testing.T) {
+	for _, s := range openBacklogged(newAccount(2 * mib)) {
+		require.GreaterOrEqual(t, s.kernel.(*fakeSocket).size, int64(2*mib))
+	}
+}
+
+func TestTheQueueOfASocketThatIsNotReadIsCharged(t *testing.T) {
+	a := newAccount(0)
+	f := &fakeSocket{size: mib}
+	a.open(f).CheckReceive()
+	f.full = true
+	for range 3 {
+		a.Review()
+		require.EqualValues(t, mib, a.Estimate(0))
 	}
 }

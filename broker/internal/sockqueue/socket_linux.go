@@ -41,6 +41,41 @@ func (s linuxSocket) sendState() (unsent, delivered int64) {
 	return unsent, delivered
 }
 
+func (s linuxSocket) unread() (bytes int64) {
+	s.control(func(fd int) {
+		if n, err := unix.IoctlGetUint32(fd, unix.SIOCINQ); err == nil {
+			bytes = int64(n)
+		}
+	})
+	return bytes
+}
+
+// growReceiveWindow raises SO_RCVLOWAT for a moment, since Linux then enlarges the buffer to hold that
+// many bytes. SO_RCVBUF would turn autotuning off, and net.core.rmem_max would limit it.
+func (s linuxSocket) growReceiveWindow(bytes int64) {
+	s.control(func(fd int) {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, int(bytes))
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, 1)
+	})
+}
+
+func (s linuxSocket) lockReceiveBuffer() {
+	if !s.setReceiveLock(true) {
+		s.setReceiveSize(s.receiveSize())
+	}
+}
+
+func (s linuxSocket) unlockReceiveBuffer(window int64) {
+	if s.setReceiveLock(false) {
+		s.growReceiveWindow(window)
+		return
+	}
+	// Autotuning cannot be turned on again, so the buffer gets a size for a link with delay.
+	s.setReceiveSize(max(s.receiveSize(), 2*window, untunedReceiveBuffer))
+}
+
+const untunedReceiveBuffer = 4 << 20
+
 func (s linuxSocket) receiveSize() (bytes int64) {
 	s.control(func(fd int) {
 		if size, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF); err == nil {
@@ -50,13 +85,14 @@ func (s linuxSocket) receiveSize() (bytes int64) {
 	return bytes
 }
 
-// setReceiveSize passes half the size, since the kernel doubles it. net.core.rmem_max may lower it.
+// setReceiveSize turns autotuning off. It passes half the size, since the kernel doubles it.
+// net.core.rmem_max may lower it.
 func (s linuxSocket) setReceiveSize(bytes int64) {
 	s.control(func(fd int) { _ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, int(bytes/2)) })
 }
 
-// lockReceiveSize needs Linux 5.14.
-func (s linuxSocket) lockReceiveSize(locked bool) (supported bool) {
+// setReceiveLock needs Linux 5.14.
+func (s linuxSocket) setReceiveLock(locked bool) (supported bool) {
 	s.control(func(fd int) {
 		locks, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
 		if err != nil {

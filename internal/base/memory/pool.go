@@ -60,7 +60,10 @@ func (p *Pool) TryAcquire(n int64) bool { return !p.HasWaiters() && p.addUpTo(n,
 
 // Acquire takes n bytes, and waits while the pool is used up. It returns false, and takes nothing, if
 // cancel is closed first. cancel may be nil.
-func (p *Pool) Acquire(n int64, cancel <-chan struct{}) bool {
+func (p *Pool) Acquire(n int64, cancel <-chan struct{}) bool { return p.AcquireBefore(n, cancel, nil) }
+
+// AcquireBefore is like Acquire, but either of two channels ends the wait.
+func (p *Pool) AcquireBefore(n int64, cancel, orCancel <-chan struct{}) bool {
 	if !p.HasWaiters() && p.addIfBelowBound(n) {
 		return true
 	}
@@ -69,9 +72,10 @@ func (p *Pool) Acquire(n int64, cancel <-chan struct{}) bool {
 	case <-t.granted:
 		return true
 	case <-cancel:
-		p.abandon(t)
-		return false
+	case <-orCancel:
 	}
+	p.abandon(t)
+	return false
 }
 
 // AcquireEither takes n bytes from whichever pool admits them first, and returns that pool. It
@@ -175,6 +179,14 @@ type Reading struct {
 	Waited time.Duration
 	// Longest is how long the oldest waiter has waited.
 	Longest time.Duration
+}
+
+// Plus returns the state of a kind that has both pools.
+func (r Reading) Plus(other Reading) Reading {
+	return Reading{
+		Bound: r.Bound + other.Bound, Used: r.Used + other.Used, Waiting: r.Waiting + other.Waiting,
+		Waited: r.Waited + other.Waited, Longest: max(r.Longest, other.Longest),
+	}
 }
 
 // Read returns the pool's state.
