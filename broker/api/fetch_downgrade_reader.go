@@ -33,6 +33,7 @@ type downgradeReader struct {
 	ready  []byte // the next bytes of the chunk's output; a part of buffer
 	buffer []byte
 	kept   int64 // the bytes of buffer that count in memory
+	fresh  int64 // the bytes of an output that count in the pool until it is kept or dropped
 
 	length  int64
 	at      int64
@@ -101,9 +102,17 @@ func (d *downgradeReader) done() {
 	d.kept = 0
 }
 
+// releaseFresh is called once the last output is kept or dropped. If the next conversion began before
+// that, each consumer of a huge record could hold a whole output at the same time.
+func (d *downgradeReader) releaseFresh() {
+	d.memory.pool.Release(d.fresh)
+	d.fresh = 0
+}
+
 // begin converts entries until one yields output, and sets the length that the response declares.
 // The length is 0 if no entry yields output.
 func (d *downgradeReader) begin() error {
+	defer d.releaseFresh()
 	total := d.from.Length
 	if most, ok := d.trim(); ok {
 		total = min(total, most)
@@ -248,6 +257,8 @@ func (d *downgradeReader) convert(n int64, wanted int, converted func(entries []
 		out, used, first, err = convertEntries(&to, in, wanted)
 		if err == nil {
 			converted(in[:used], first)
+			d.fresh = int64(len(out))
+			d.memory.pool.Add(d.fresh)
 		}
 		return err
 	})
@@ -333,6 +344,7 @@ func (d *downgradeReader) keepPiece(out []byte) {
 // records early. The consumer gets the entries before it, fetches again from there, and then gets the
 // error.
 func (d *downgradeReader) refill() error {
+	defer d.releaseFresh()
 	d.done()
 	left := d.length - d.at
 	var out []byte

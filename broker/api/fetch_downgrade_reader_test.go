@@ -89,6 +89,21 @@ func TestStalledOldConsumersHoldLittleAndStopNoOtherClient(t *testing.T) {
 	}
 }
 
+func TestAnOutputLargerThanThePoolDelaysTheNextConversionUntilItIsDropped(t *testing.T) {
+	m := &downgradeMemory{pool: memory.NewPool(100_000)}
+	data := largeBatches(t, record.None)
+	d := newDowngradeReader(vfs.NewRange(memoryFile(data), 0, int64(len(data)), nil), record.Downgrade{To: 1})
+	d.memory = m
+	out, err := d.nextChunk(1)
+	require.NoError(t, err)
+	require.EqualValues(t, len(out), m.pool.Used())
+	d.releaseFresh()
+
+	next := beginDowngrade(t, data, m)
+	readDowngraded(t, next, 10)
+	require.Zero(t, m.pool.Used(), "a consumer that holds a piece delays no other")
+}
+
 func TestRecordsThatChangeBetweenTwoConversionsAreNotSent(t *testing.T) {
 	data := largeBatches(t, record.None)
 	d := beginDowngrade(t, data, &downgradeMemory{pool: memory.NewPool(1)})

@@ -3,6 +3,7 @@ package wire
 import (
 	"math/bits"
 	"sync"
+	"weak"
 )
 
 // Buffers come in size classes, four per power of two, from 1 KiB to 128 MiB. Each class has its
@@ -14,7 +15,42 @@ const (
 	classCount    = (largestShift-smallestShift)*perDoubling + 1
 )
 
-var classes [classCount]sync.Pool
+// maxRetainedBytes is the largest buffer that a pool keeps from the garbage collector.
+const maxRetainedBytes = 16 << 20
+
+var classes [classCount]classPool
+
+// classPool holds the idle buffers of a size class.
+//
+// A sync.Pool keeps a buffer for each core, and for two collections. That would multiply the memory
+// of one huge request. So all cores share the huge buffers, and the next collection frees them.
+type classPool struct {
+	usual sync.Pool
+
+	mu   sync.Mutex
+	huge []weak.Pointer[[]byte]
+}
+
+// takeHuge returns nil if no buffer is left.
+func (p *classPool) takeHuge() []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.huge) > 0 {
+		last := len(p.huge) - 1
+		box := p.huge[last].Value()
+		p.huge = p.huge[:last]
+		if box != nil {
+			return *box
+		}
+	}
+	return nil
+}
+
+func (p *classPool) putHuge(buf []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.huge = append(p.huge, weak.Make(&buf))
+}
 
 // sliceHeaders pools the *[]byte values in which buffers are stored in their pools, so that
 // PutBuffer allocates nothing.
@@ -27,7 +63,11 @@ func GetBuffer(n int) []byte {
 	if class >= classCount {
 		return make([]byte, 0, n)
 	}
-	if box, ok := classes[class].Get().(*[]byte); ok {
+	if classSize(class) > maxRetainedBytes {
+		if buf := classes[class].takeHuge(); buf != nil {
+			return buf
+		}
+	} else if box, ok := classes[class].usual.Get().(*[]byte); ok {
 		buf := *box
 		*box = nil
 		sliceHeaders.Put(box)
@@ -46,9 +86,13 @@ func PutBuffer(buf []byte) {
 	if class < 0 || class >= classCount {
 		return
 	}
+	if classSize(class) > maxRetainedBytes {
+		classes[class].putHuge(buf[:0])
+		return
+	}
 	box := sliceHeaders.Get().(*[]byte)
 	*box = buf[:0]
-	classes[class].Put(box)
+	classes[class].usual.Put(box)
 }
 
 // classSize returns the buffer size of a size class. The sizes are 1, 5/4, 6/4 and 7/4 times a

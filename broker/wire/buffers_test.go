@@ -1,7 +1,10 @@
 package wire
 
 import (
+	"runtime"
+	"runtime/debug"
 	"testing"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 )
@@ -26,4 +29,24 @@ func TestPoolingBuffersOfAnySizeNeverYieldsATooSmallOne(t *testing.T) {
 		require.GreaterOrEqual(t, cap(GetBuffer(n)), n)
 	}
 	PutBuffer(nil)
+}
+
+func TestAHugeBufferIsReusedByAnyGoroutineAndFreedByOneCollection(t *testing.T) {
+	const size = 90_000_000
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	first := GetBuffer(size)[:1]
+	memory := weak.Make(&first[0])
+	PutBuffer(first)
+	for range 20 {
+		reused := make(chan bool)
+		go func() {
+			buf := GetBuffer(size)[:1]
+			same := &buf[0] == memory.Value()
+			PutBuffer(buf)
+			reused <- same
+		}()
+		require.True(t, <-reused)
+	}
+	runtime.GC()
+	require.Nil(t, memory.Value())
 }

@@ -29,7 +29,7 @@ func Follow(log *logrus.Entry) {
 		setSoftLimit(debug.SetMemoryLimit(-1))
 		return
 	}
-	f := follower{read: cgroup.FromCgroup, log: log}
+	f := follower{read: cgroupLimit, log: log}
 	f.refresh()
 	go func() {
 		for range time.Tick(refreshInterval) {
@@ -43,7 +43,7 @@ func AtMost(bytes int64) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	if limit, err := cgroup.FromCgroup(); err == nil && limit > 0 {
+	if limit, err := cgroupLimit(); err == nil && limit > 0 {
 		bytes = min(bytes, int64(min(limit, noLimit))/10*9)
 	}
 	setSoftLimit(bytes)
