@@ -18,10 +18,10 @@ DEVICE = "delayed"
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
 
 
-def open_link() -> int:
+def open_link(mtu: int = 9000) -> int:
     tun = os.open("/dev/net/tun", os.O_RDWR)
     fcntl.ioctl(tun, TUNSETIFF, struct.pack("16sH", DEVICE.encode(), IFF_TUN | IFF_NO_PI))
-    for command in (f"addr add {NEAR}/32 dev {DEVICE}", f"link set {DEVICE} up mtu 9000 txqueuelen 10000",
+    for command in (f"addr add {NEAR}/32 dev {DEVICE}", f"link set {DEVICE} up mtu {mtu} txqueuelen 10000",
                     f"route add {FAR} dev {DEVICE} congctl cubic"):
         subprocess.run(["ip", *command.split()], check=True)
     return tun

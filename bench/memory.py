@@ -11,7 +11,7 @@ HEAPS_MB = (1024, 512, 384, 256)  # the default of its scripts first
 GIVE_UP_BELOW = 0.7  # of the throughput with the default heap
 SOFT_LIMIT = "460MiB"  # what a broker sets in a cgroup of 512 MiB
 LOADS = ("slow-producers", "fast-producers", "recompression", "codecs", "busy-partitions", "slow-consumers", "down-conversion", "catch-up",
-         "metadata", "commits", "connections")
+         "metadata", "commits", "connections", "huge-records")
 
 
 def under_load(bench: ModuleType, target: str, heap_mb: int) -> dict:

@@ -21,8 +21,9 @@ import (
 // conn sends requests of versions without tagged fields in their headers.
 type conn struct {
 	net.Conn
-	tcp      *net.TCPConn
-	patience time.Duration
+	tcp       *net.TCPConn
+	patience  time.Duration
+	discarded []byte // the buffer of consume
 }
 
 func (r *run) dial() (*conn, error) { return r.dialAt(r.Addr) }
@@ -37,6 +38,12 @@ func (r *run) dialAt(addr string) (*conn, error) {
 		c.Conn = tls.Client(socket, &tls.Config{InsecureSkipVerify: true})
 	}
 	return c, nil
+}
+
+// abort closes the connection with a reset, so that the broker gets none of the bytes that are unsent.
+func (c *conn) abort() {
+	_ = c.tcp.SetLinger(0) // both fail only on a connection that is closed already
+	_ = c.tcp.Close()
 }
 
 func isDisconnect(err error) bool {
@@ -92,11 +99,15 @@ const produceVersion = 7
 
 // produceFrame returns a request with the same batch for partitions first to first+count-1.
 func produceFrame(topic string, first, count int, batch []byte) []byte {
+	return produceFrameWith(1, topic, first, count, batch)
+}
+
+func produceFrameWith(acks int16, topic string, first, count int, batch []byte) []byte {
 	t := kmsg.ProduceRequestTopic{Topic: topic}
 	for p := range count {
 		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(first + p), Records: batch})
 	}
-	return encode(&kmsg.ProduceRequest{Version: produceVersion, Acks: 1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{t}})
+	return encode(&kmsg.ProduceRequest{Version: produceVersion, Acks: acks, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{t}})
 }
 
 func (c *conn) produce(frame []byte) error {
@@ -119,6 +130,41 @@ func (c *conn) produced() error {
 	return nil
 }
 
+// fetchFrame returns a fetch of partition 0 from its start.
+func fetchFrame(version int16, topic string, minBytes, maxBytes int32, maxWait time.Duration) []byte {
+	partition := kmsg.FetchRequestTopicPartition{CurrentLeaderEpoch: -1, LogStartOffset: -1, PartitionMaxBytes: maxBytes}
+	return encode(&kmsg.FetchRequest{
+		Version: version, ReplicaID: -1, MinBytes: minBytes, MaxBytes: maxBytes, MaxWaitMillis: int32(maxWait.Milliseconds()), SessionEpoch: -1,
+		Topics: []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{partition}}},
+	})
+}
+
+// consume sends a fetch, and discards the response. It returns the response's size.
+func (c *conn) consume(fetch []byte) (int64, error) {
+	if err := c.write(fetch); err != nil {
+		return 0, err
+	}
+	left, err := c.responseLength()
+	if err != nil {
+		return 0, err
+	}
+	if left < 100_000 {
+		return 0, fmt.Errorf("the response has only %d bytes, so not one batch", left)
+	}
+	if c.discarded == nil {
+		c.discarded = make([]byte, 256<<10)
+	}
+	size := left
+	for left > 0 {
+		n, err := io.ReadFull(c, c.discarded[:min(left, int64(len(c.discarded)))])
+		if err != nil {
+			return 0, err
+		}
+		left -= int64(n)
+	}
+	return size, nil
+}
+
 // events returns n records of JSON, of about 160 bytes each.
 func events(n int) [][]byte {
 	random := rand.New(rand.NewPCG(1, 1))
@@ -139,11 +185,22 @@ func kilobytes(n int) [][]byte {
 }
 
 func batchOf(values [][]byte, gzipped bool) []byte {
-	now := time.Now().UnixMilli()
-	b := kmsg.RecordBatch{
-		Magic: 2, PartitionLeaderEpoch: -1, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-		LastOffsetDelta: int32(len(values) - 1), NumRecords: int32(len(values)),
-	}
+	return encodeBatch(kmsg.RecordBatch{ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}, values, gzipped)
+}
+
+// firstBatchOf returns the first batch of an idempotent producer.
+func firstBatchOf(producerID int64, values [][]byte) []byte {
+	return encodeBatch(kmsg.RecordBatch{ProducerID: producerID}, values, false)
+}
+
+// encodeBatch takes the producer's fields from b, and sets the others.
+func encodeBatch(b kmsg.RecordBatch, values [][]byte, gzipped bool) []byte {
+	b.Magic = 2
+	b.PartitionLeaderEpoch = -1
+	b.FirstTimestamp = time.Now().UnixMilli()
+	b.MaxTimestamp = b.FirstTimestamp
+	b.LastOffsetDelta = int32(len(values) - 1)
+	b.NumRecords = int32(len(values))
 	for i, value := range values {
 		record := kmsg.Record{OffsetDelta: int32(i), Value: value}
 		record.Length = int32(len(record.AppendTo(nil)) - 1) // without the length itself, which was 0

@@ -1,6 +1,7 @@
 package heavyclients
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -106,4 +107,28 @@ func busyPartitions(r *run) (func(), error) {
 			return nil
 		})
 	}, r.createTopic(topic, partitions, r.ID, "index.interval.bytes=1")
+}
+
+// hugeRecords has a producer write four records of 90 MB, each on a new connection. A consumer then
+// reads the first, and so do six consumers of before Kafka 0.11 at once.
+func hugeRecords(r *run) (func(), error) {
+	const topic = "huge"
+	size := r.scaled(90_000_000)
+	frame := produceFrame(topic, 0, 1, batchOf([][]byte{make([]byte, size)}, false))
+	consume := func(fetch []byte) func(int, *conn) error {
+		return func(_ int, c *conn) error {
+			n, err := c.consume(fetch)
+			if err == nil && n < int64(size) {
+				return fmt.Errorf("the response has only %d bytes", n)
+			}
+			return err
+		}
+	}
+	return func() {
+		for range 4 {
+			r.clients("producer of a huge record", 1, func(_ int, c *conn) error { return c.produce(frame) })
+		}
+		r.clients("consumer of a huge record", 1, consume(fetchFrame(11, topic, 0, 1_000_000, 0)))
+		r.clients("old consumer of a huge record", 6, consume(fetchFrame(3, topic, 0, 1_000_000, 0)))
+	}, r.createTopic(topic, 1, r.ID, "max.message.bytes=100000000")
 }

@@ -1,6 +1,7 @@
 // Package heavyclients has the honest clients that take most of a broker's memory, and a light client
 // whose latency shows whether the broker still serves the rest. They speak only Kafka's protocol, so
-// the tests, the guest and the benchmark run the same loads on Barnabas and on Kafka.
+// the tests, the guest and the benchmark run the same loads on Barnabas and on Kafka. Compare measures
+// ordinary clients beside clients that behave badly.
 package heavyclients
 
 import (
@@ -53,7 +54,7 @@ type load func(*run) (func(), error)
 var loads = map[string]load{
 	"slow-producers": slowProducers, "fast-producers": fastProducers, "recompression": recompression, "codecs": codecs,
 	"busy-partitions": busyPartitions, "slow-consumers": slowConsumers, "down-conversion": downConversion, "catch-up": catchUp,
-	"metadata": fullMetadata, "commits": largeCommits, "connections": manyConnections,
+	"metadata": fullMetadata, "commits": largeCommits, "connections": manyConnections, "huge-records": hugeRecords,
 }
 
 // Together lists the loads that a broker in 512 MiB must bear at once.

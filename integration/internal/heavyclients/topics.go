@@ -55,10 +55,15 @@ func (r *run) dialBroker(id int32) (c *conn, err error) {
 
 // createTopic creates a topic on one broker, with configs as NAME=VALUE, and waits until it is served.
 func (r *run) createTopic(name string, partitions int, broker int32, configs ...string) error {
+	return r.createReplicatedTopic(name, partitions, []int32{broker}, configs...)
+}
+
+// createReplicatedTopic is like createTopic. The first of the replicas leads.
+func (r *run) createReplicatedTopic(name string, partitions int, replicas []int32, configs ...string) error {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for p := range partitions {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
-			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: []int32{broker}})
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: replicas})
 	}
 	for _, config := range configs {
 		key, value, _ := strings.Cut(config, "=")
@@ -78,11 +83,11 @@ func (r *run) createTopic(name string, partitions int, broker int32, configs ...
 	if err := kerr.ErrorForCode(created.Topics[0].ErrorCode); err != nil {
 		return fmt.Errorf("topic %s: %w", name, err)
 	}
-	return r.awaitServed(name, partitions, broker)
+	return r.awaitServed(name, partitions, replicas)
 }
 
-func (r *run) awaitServed(name string, partitions int, broker int32) error {
-	leader, err := r.dialBroker(broker)
+func (r *run) awaitServed(name string, partitions int, replicas []int32) error {
+	leader, err := r.dialBroker(replicas[0])
 	if err != nil {
 		return err
 	}
@@ -101,7 +106,7 @@ func (r *run) awaitServed(name string, partitions int, broker int32) error {
 				return err
 			}
 		}
-		return r.checkISRs(name, 1)
+		return r.checkISRs(name, len(replicas))
 	})
 }
 
