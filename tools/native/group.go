@@ -2,7 +2,6 @@ package native
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -21,6 +20,7 @@ import (
 	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/zkgroups"
 	"barnabas/internal/documents"
+	"barnabas/tools/internal/offsetreset"
 )
 
 func lagText(s documents.LagSum) string {
@@ -372,7 +372,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 					case cluster.Gone(described[name]):
 						err = &cluster.NotFoundError{Kind: "group", Name: name}
 					case !cluster.Inactive(described[name]):
-						err = notEmptyError(described[name])
+						err = offsetreset.CheckInactive(described[name])
 					case !d.DryRun:
 						err = c.cluster.DeleteGroup(c.ctx, name)
 					}
@@ -382,17 +382,4 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			})
 		},
 	}.build()
-}
-
-// notEmptyError returns the error for a group that has members, and lists them.
-func notEmptyError(d kadm.DescribedGroup) error {
-	if d.Err != nil {
-		return d.Err
-	}
-	var members []string
-	for _, m := range d.Members {
-		members = append(members, fmt.Sprintf("%s (%s, %s)", m.MemberID, m.ClientID, m.ClientHost))
-	}
-	slices.Sort(members)
-	return errors.New("the group is " + d.State + "; stop its members first: " + strings.Join(members, ", "))
 }

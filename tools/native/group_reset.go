@@ -15,9 +15,9 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
 	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 	"barnabas/textfile"
+	"barnabas/tools/internal/offsetreset"
 )
 
 type resetDocument struct {
@@ -54,8 +54,6 @@ func (d *resetDocument) show(w io.Writer) {
 	}
 }
 
-var resetModes = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file"}
-
 func groupReset() *cli.Command {
 	return command{
 		name: "reset", usage: "reset the offsets of a group without members", arguments: "GROUP", minArgs: 1, maxArgs: 1, alters: true, warns: true, shareGroups: true,
@@ -89,19 +87,9 @@ Fields: group, dry_run, offsets (topic, partition, old_offset, new_offset, diffe
 
 func resetGroup(c *call) (document, error) {
 	name := c.Args().First()
-	reset, err := readReset(c, name, time.Now())
+	reset, err := readReset(c, name)
 	if err != nil {
 		return nil, err
-	}
-	if reset.Mode == cluster.ToGiven {
-		given, err := resetFile(c.String("from-file"), name)
-		if err != nil {
-			return nil, err
-		}
-		if err := c.cluster.CheckGiven(c.ctx, given); err != nil {
-			return nil, err
-		}
-		reset.Given = given.Offsets
 	}
 	described, err := c.cluster.AwaitGroups(c.ctx, []string{name})
 	if err != nil {
@@ -112,32 +100,23 @@ func resetGroup(c *call) (document, error) {
 		return nil, &cluster.NotFoundError{Kind: "group", Name: name}
 	case c.Bool("share") && described[name].Err == nil && !cluster.Gone(described[name]) && described[name].ProtocolType != queues.Type:
 		return nil, fmt.Errorf("group %s exists, and is not a share group", name)
-	case !cluster.Inactive(described[name]):
-		return nil, notEmptyError(described[name])
 	}
-	committed, err := c.cluster.Committed(c.ctx, name)
+	if err := offsetreset.CheckInactive(described[name]); err != nil {
+		return nil, err
+	}
+	reset.Committed, err = c.cluster.Committed(c.ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	partitions := cluster.PartitionsOf(committed)
-	if !c.Bool("all-topics") {
-		scope, err := c.withMatches(c.values("topic"), c.topicNames)
-		if err != nil {
-			return nil, err
-		}
-		if partitions, err = c.cluster.Scope(c.ctx, scope); err != nil {
-			return nil, c.nameMissingTopic(scope, err)
-		}
-	}
-	to, clamped, err := c.cluster.NewOffsets(c.ctx, reset, partitions, committed)
+	reset.Topics, err = c.withMatches(c.values("topic"), c.topicNames)
 	if err != nil {
 		return nil, err
 	}
-	warnings := warning.ResetOffsets(c.ctx, c.cluster, name, committed, to)
-	if cluster.Gone(described[name]) && !c.Bool("share") {
-		warnings = append(warnings, warning.NewGroupType(name, c.cluster.TypeOfNewGroup(c.ctx, name))...)
+	to, clamped, err := reset.Offsets(c.ctx, c.cluster)
+	if err != nil {
+		return nil, c.nameMissingTopic(reset.Topics, err)
 	}
-	if err := c.warn(warnings, name); err != nil {
+	if err := c.warn(reset.Warnings(c.ctx, c.cluster, to), name); err != nil {
 		return nil, err
 	}
 	if !c.Bool("dry-run") && len(to) > 0 {
@@ -149,7 +128,7 @@ func resetGroup(c *call) (document, error) {
 			return nil, err
 		}
 	}
-	return resetOf(name, c.Bool("dry-run"), to, committed, clamped), nil
+	return resetOf(name, c.Bool("dry-run"), to, reset.Committed, clamped), nil
 }
 
 func resetOf(name string, dry bool, to, committed map[plan.Partition]int64, clamped []cluster.Clamped) *resetDocument {
@@ -170,9 +149,9 @@ func resetOf(name string, dry bool, to, committed map[plan.Partition]int64, clam
 }
 
 // readReset reads the reset mode, and checks that the partitions are specified in only one way.
-func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
+func readReset(c *call, group string) (r offsetreset.Request, err error) {
 	var modes []string
-	for _, mode := range resetModes {
+	for _, mode := range offsetreset.Modes {
 		if c.IsSet(mode) {
 			modes = append(modes, mode)
 		}
@@ -185,33 +164,24 @@ func readReset(c *call, group string, now time.Time) (cluster.Reset, error) {
 	}
 	switch {
 	case len(modes) != 1:
-		return cluster.Reset{}, wrongUsage("one of --%s is required", strings.Join(resetModes, ", --"))
+		return r, wrongUsage("one of --%s is required", strings.Join(offsetreset.Modes, ", --"))
 	case scopes != 1:
-		return cluster.Reset{}, wrongUsage("one of --topic, --all-topics and --from-file is required")
+		return r, wrongUsage("one of --topic, --all-topics and --from-file is required")
 	}
-	switch modes[0] {
-	case "to-earliest":
-		return cluster.Reset{Mode: cluster.ToEarliest}, nil
-	case "to-latest":
-		return cluster.Reset{Mode: cluster.ToLatest}, nil
-	case "to-offset":
-		return cluster.Reset{Mode: cluster.ToOffset, Number: c.Int64("to-offset")}, nil
-	case "shift-by":
-		return cluster.Reset{Mode: cluster.ShiftBy, Number: c.Int64("shift-by")}, nil
-	case "to-datetime":
-		at, err := c.instant("to-datetime", now)
-		if err != nil {
-			return cluster.Reset{}, wrongUsage("--to-datetime: %v", err)
-		}
-		return cluster.Reset{Mode: cluster.ToTime, Number: max(0, at.UnixMilli())}, nil
-	case "by-duration":
-		back, err := units.Duration(c.String("by-duration"))
-		if err != nil {
-			return cluster.Reset{}, wrongUsage("--by-duration: %v", err)
-		}
-		return cluster.Reset{Mode: cluster.ToTime, Number: max(0, now.Add(-back).UnixMilli())}, nil
+	mode, now := modes[0], time.Now()
+	value := fmt.Sprint(c.Value(mode))
+	if warning := units.ZoneWarning(value, now); mode == "to-datetime" && warning != "" {
+		c.note("Warning: --%s %s.", mode, warning)
 	}
-	return cluster.Reset{Mode: cluster.ToGiven}, nil
+	r = offsetreset.Request{Group: group, Share: c.Bool("share")}
+	r.Reset, err = offsetreset.Parse(mode, value, now)
+	if err != nil {
+		return r, wrongUsage("--%s: %v", mode, err)
+	}
+	if r.Reset.Mode == cluster.ToGiven {
+		r.File, err = resetFile(value, group)
+	}
+	return r, err
 }
 
 // resetFile reads a group's offsets from a CSV file.

@@ -15,6 +15,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/textfile"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/offsetreset"
 	"barnabas/tools/options"
 )
 
@@ -103,17 +104,6 @@ func exportedOffsets(resets map[string]map[plan.Partition]int64, one bool) strin
 	return out.String()
 }
 
-// scope lists the partitions whose offsets are to be reset.
-func (g groupTool) scope(committed map[plan.Partition]int64) ([]plan.Partition, error) {
-	switch {
-	case g.set.Has("all-topics"):
-		return cluster.PartitionsOf(committed), nil
-	case g.set.Has("topic"):
-		return g.partitionsOf(g.set.Values("topic"))
-	}
-	return nil, &cli.ArgumentError{Reason: "One of the reset scopes should be defined: --all-topics, --topic."}
-}
-
 // newOffsets computes a group's new offsets.
 func (g groupTool) newOffsets(group string, fromFile cluster.GivenOffsets) (map[plan.Partition]int64, error) {
 	committed, err := g.cluster.Committed(g.ctx, group)
@@ -126,11 +116,8 @@ func (g groupTool) newOffsets(group string, fromFile cluster.GivenOffsets) (map[
 func (g groupTool) offsetsAfterReset(
 	group string, committed map[plan.Partition]int64, fromFile cluster.GivenOffsets,
 ) (to map[plan.Partition]int64, err error) {
-	var partitions []plan.Partition
-	if !g.set.Has("from-file") {
-		if partitions, err = g.scope(committed); err != nil {
-			return nil, err
-		}
+	if !g.set.Has("from-file") && !g.set.Has("all-topics") && !g.set.Has("topic") {
+		return nil, &cli.ArgumentError{Reason: "One of the reset scopes should be defined: --all-topics, --topic."}
 	}
 	reset, given, err := parseReset(g.set, fromFile)
 	if err != nil {
@@ -143,14 +130,15 @@ func (g groupTool) offsetsAfterReset(
 		groupError(g.cmd, fmt.Sprintf("No reset plan for group %s found", group))
 		return nil, nil
 	}
-	if err := g.cluster.CheckGiven(g.ctx, fromFile); err != nil {
-		if _, impossible := errors.AsType[*cluster.ImpossibleResetError](err); impossible {
-			groupError(g.cmd, fmt.Sprintf("Cannot reset the offsets of group %s: %s", group, err))
-			return nil, cli.ErrFailed
-		}
-		return nil, err
+	request := offsetreset.Request{Group: group, Reset: reset, File: fromFile, Committed: committed}
+	if !g.set.Has("all-topics") {
+		request.Topics = g.set.Values("topic")
 	}
-	to, clamped, err := g.cluster.NewOffsets(g.ctx, reset, partitions, committed)
+	to, clamped, err := request.Offsets(g.ctx, g.cluster)
+	if _, badFile := errors.AsType[offsetreset.FileError](err); badFile {
+		groupError(g.cmd, fmt.Sprintf("Cannot reset the offsets of group %s: %s", group, err))
+		return nil, cli.ErrFailed
+	}
 	for _, c := range clamped {
 		g.warn(c.String())
 	}
@@ -233,10 +221,4 @@ func resetFile(set *options.Set, group string) (cluster.ResetFile, error) {
 		return nil, err
 	}
 	return cluster.ParseResetFile(csv.NewReader(bytes.NewReader(text)), group)
-}
-
-// partitionsOf reads topic or topic:0,1 arguments; a topic alone is all its partitions.
-func (g groupTool) partitionsOf(args []string) ([]plan.Partition, error) {
-	list, err := g.cluster.Scope(g.ctx, args)
-	return list, badReset(err)
 }

@@ -102,7 +102,7 @@ func TestAnActiveGroupIsNotChanged(t *testing.T) {
 		form.Set("step", "do")
 		a := s.Post(path, form)
 		assert.Equal(t, http.StatusUnprocessableEntity, a.Code, path)
-		assert.Contains(t, a.Body, "stop its members first: till (/10.0.0.7)")
+		assert.Regexp(t, `stop its members first: \S+ \(till, /10.0.0.7\)`, a.Body)
 	}
 	assert.Empty(t, f.Calls())
 }

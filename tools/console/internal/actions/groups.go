@@ -14,15 +14,11 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
 	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/console/internal/pages"
+	"barnabas/tools/internal/offsetreset"
 )
 
 func toGroup(in url.Values) string { return core.Link("/group", "name", in.Get("group")) }
-
-// resetModes are named like the tools' flags.
-var resetModes = []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file"}
 
 func ResetOffsetsAction() core.Action {
 	return core.Action{Path: "/do/reset-offsets", Title: "Reset a group's offsets", Danger: true,
@@ -30,7 +26,7 @@ func ResetOffsetsAction() core.Action {
 			return []core.Field{
 				core.Fixed("group", "Group", in.Get("group")),
 				{Name: "topics", Label: "Topics", Value: in.Get("topics"), Kind: "text", Help: "space-separated topics, or TOPIC:0,1 for some partitions; empty for all with committed offsets"},
-				{Name: "way", Label: "Reset to", Value: in.Get("way"), Kind: "choice", Choices: resetModes},
+				{Name: "way", Label: "Reset to", Value: in.Get("way"), Kind: "choice", Choices: offsetreset.Modes},
 				{Name: "value", Label: "Value", Value: in.Get("value"), Kind: "text", Help: "to-offset: an offset; shift-by: a number, negative to go back; to-datetime: 2026-01-31T09:00 (UTC); by-duration: how long ago, such as 1h or P1D"},
 				{Name: "given", Label: "Offsets for from-file", Value: in.Get("given"), Kind: "lines", Help: "one topic,partition,offset per line"},
 			}, nil
@@ -56,11 +52,11 @@ func ResetOffsetsAction() core.Action {
 
 // previewReset computes the new offsets. The action commits exactly these.
 func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
-	name, now := in.Get("group"), time.Now()
+	name, scope := in.Get("group"), strings.Fields(in.Get("topics"))
 	if err := requireInactive(ctx, c, name); err != nil {
 		return nil, err
 	}
-	reset, err := readReset(in, now)
+	reset, err := readReset(in)
 	if err != nil {
 		return nil, err
 	}
@@ -68,14 +64,8 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 	if err != nil {
 		return nil, err
 	}
-	partitions := cluster.PartitionsOf(committed)
-	scope := strings.Fields(in.Get("topics"))
-	if len(scope) > 0 {
-		if partitions, err = c.Cluster.Scope(ctx, scope); err != nil {
-			return nil, err
-		}
-	}
-	to, clamped, err := c.Cluster.NewOffsets(ctx, reset, partitions, committed)
+	reset.Topics, reset.Committed = scope, committed
+	to, clamped, err := reset.Offsets(ctx, c.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -94,10 +84,8 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 		p.Rows = append(p.Rows, []string{at.String(), old, strconv.FormatInt(to[at], 10), difference})
 		fmt.Fprintf(&settle, "%s,%d,%d\n", at.Topic, at.ID, to[at])
 	}
-	p.Warnings = warning.ResetOffsets(ctx, c.Cluster, name, committed, to).Texts()
-	newType := c.Cluster.TypeOfNewGroup(ctx, name)
-	p.Warnings = append(p.Warnings, warning.NewGroupType(name, newType).Texts()...)
-	if newType == queues.Type {
+	p.Warnings = reset.Warnings(ctx, c.Cluster, to).Texts()
+	if c.Cluster.TypeOfNewGroup(ctx, name) == queues.Type {
 		p.Commands = p.Commands[:1] // kafka-consumer-groups would create a consumer group
 	}
 	for _, one := range clamped {
@@ -159,35 +147,18 @@ func resetCommand(in url.Values, scope []string, own bool) []string {
 	return words
 }
 
-func readReset(in url.Values, now time.Time) (cluster.Reset, error) {
-	value := strings.TrimSpace(in.Get("value"))
-	count := func(mode cluster.ResetMode) (cluster.Reset, error) {
-		n, err := units.Count(value)
-		return cluster.Reset{Mode: mode, Number: n}, err
+func readReset(in url.Values) (r offsetreset.Request, err error) {
+	r.Group = in.Get("group")
+	r.Reset, err = offsetreset.Parse(in.Get("way"), strings.TrimSpace(in.Get("value")), time.Now())
+	if err != nil || r.Reset.Mode != cluster.ToGiven {
+		return r, err
 	}
-	switch in.Get("way") {
-	case "to-earliest":
-		return cluster.Reset{Mode: cluster.ToEarliest}, nil
-	case "to-latest":
-		return cluster.Reset{Mode: cluster.ToLatest}, nil
-	case "to-offset":
-		return count(cluster.ToOffset)
-	case "shift-by":
-		return count(cluster.ShiftBy)
-	case "to-datetime":
-		at, err := core.ParseTime(value)
-		return cluster.Reset{Mode: cluster.ToTime, Number: max(0, at.UnixMilli())}, err
-	case "by-duration":
-		back, err := units.Duration(value)
-		return cluster.Reset{Mode: cluster.ToTime, Number: max(0, now.Add(-back).UnixMilli())}, err
-	case "from-file":
-		given, err := givenOffsets(in.Get("given"), in.Get("group"))
-		if err == nil && len(given) == 0 {
-			err = errors.New("no offsets were given")
-		}
-		return cluster.Reset{Mode: cluster.ToGiven, Given: given}, err
+	file, err := cluster.ParseResetFile(csv.NewReader(strings.NewReader(in.Get("given"))), r.Group)
+	r.File = file[r.Group]
+	if err == nil && len(r.File.Offsets) == 0 {
+		err = errors.New("no offsets were given")
 	}
-	return cluster.Reset{}, fmt.Errorf("%q is not a reset strategy", in.Get("way"))
+	return r, err
 }
 
 // givenOffsets reads topic,partition,offset lines.
@@ -201,22 +172,11 @@ func requireInactive(ctx context.Context, c *core.Console, name string) error {
 	if name == "" {
 		return errors.New("a group name is required")
 	}
-	described, err := c.Cluster.DescribeGroups(ctx, []string{name})
+	described, err := c.Cluster.AwaitGroups(ctx, []string{name})
 	if err != nil {
 		return err
 	}
-	d := described[name]
-	if cluster.Inactive(d) {
-		return nil
-	}
-	if d.Err != nil {
-		return d.Err
-	}
-	var members []string
-	for _, m := range pages.MemberRows(d.Members) {
-		members = append(members, fmt.Sprintf("%s (%s)", m.Client, m.Host))
-	}
-	return fmt.Errorf("the group is %s; stop its members first: %s", d.State, strings.Join(members, ", "))
+	return offsetreset.CheckInactive(described[name])
 }
 
 func DeleteGroupAction() core.Action {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,6 +37,8 @@ type Client interface {
 	DeleteRecords(ctx context.Context, before map[plan.Partition]int64) (map[plan.Partition]int64, map[plan.Partition]error, error)
 	OffsetsToDelete(ctx context.Context, group, scope string) (map[plan.Partition]int64, error)
 	ForgetOffsets(ctx context.Context, group string, partitions []plan.Partition) (map[plan.Partition]error, error)
+	AwaitGroups(ctx context.Context, names []string) (kadm.DescribedGroups, error)
+	CheckGiven(ctx context.Context, given cluster.GivenOffsets) error
 	TypeOfNewGroup(ctx context.Context, name string) string
 	QuotasOf(ctx context.Context, entity admin.QuotaEntity) (map[string]float64, error)
 	AlterQuotas(ctx context.Context, entity admin.QuotaEntity, ops []admin.QuotaOp, validateOnly bool) error
@@ -45,6 +48,7 @@ type Client interface {
 	Moves(ctx context.Context) (cluster.Moves, error)
 	Brokers(ctx context.Context) ([]cluster.Broker, int32, error)
 	Replicas(ctx context.Context, topics []string) (plan.Assignment, map[string]error, error)
+	AwaitReplicas(ctx context.Context, targets plan.Assignment) (plan.Assignment, error)
 	ISRs(ctx context.Context, topics []string) (plan.Assignment, error)
 	ThrottledReplicasOf(ctx context.Context, topics []string) (map[string]cluster.ThrottledReplicas, error)
 	AlterConfigs(ctx context.Context, validateOnly bool, resources ...kmsg.IncrementalAlterConfigsRequestResource) error
@@ -78,6 +82,14 @@ type Basic struct{ Cluster }
 
 // TypeOfNewGroup has no choice to report: such a Cluster does not cover share groups.
 func (Basic) TypeOfNewGroup(context.Context, string) string { return "" }
+
+// AwaitGroups does not wait for a coordinator.
+func (b Basic) AwaitGroups(ctx context.Context, names []string) (kadm.DescribedGroups, error) {
+	return b.DescribeGroups(ctx, names)
+}
+
+// CheckGiven leaves an unknown partition to NewOffsets, which fails without naming the line.
+func (Basic) CheckGiven(context.Context, cluster.GivenOffsets) error { return nil }
 
 // LogEndOffsets leaves out the offsets that are unknown.
 func (b Basic) LogEndOffsets(ctx context.Context, s *cluster.Snapshot) map[plan.Partition]int64 {
@@ -191,6 +203,10 @@ func (Basic) Brokers(context.Context) ([]cluster.Broker, int32, error) {
 
 func (Basic) Replicas(context.Context, []string) (plan.Assignment, map[string]error, error) {
 	return nil, nil, ErrUnsupported
+}
+
+func (Basic) AwaitReplicas(context.Context, plan.Assignment) (plan.Assignment, error) {
+	return nil, ErrUnsupported
 }
 
 func (Basic) ISRs(context.Context, []string) (plan.Assignment, error) {
