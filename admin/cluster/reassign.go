@@ -227,7 +227,10 @@ func (c *Cluster) AwaitReplicas(ctx context.Context, targets plan.Assignment) (p
 			}
 		}
 		late := time.Now().After(deadline)
-		if different == nil && (late || c.InSync(ctx, targets)) {
+		if len(reported) == 0 && late { // silence confirms nothing
+			return nil, errors.New("no broker reported the replicas after the reassignment")
+		}
+		if different == nil && len(reported) > 0 && (late || c.InSync(ctx, targets)) {
 			return targets, ctx.Err()
 		}
 		if late {

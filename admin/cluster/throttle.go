@@ -42,7 +42,9 @@ func ThrottlingOf(active Moves, targets, now plan.Assignment) Throttling {
 	}
 	leaders, followers, brokers := map[string][]string{}, map[string][]string{}, map[int32]bool{}
 	for p, m := range moves {
-		leaders[p.Topic] = slices.Clip(leaders[p.Topic])
+		if leaders[p.Topic] == nil { // the topics are the keys of leaders
+			leaders[p.Topic] = []string{}
+		}
 		for _, id := range m.sources {
 			leaders[p.Topic] = append(leaders[p.Topic], fmt.Sprintf("%d:%d", p.ID, id))
 			brokers[id] = true

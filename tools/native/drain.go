@@ -2,18 +2,15 @@ package native
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/documents"
-	"barnabas/textfile"
+	"barnabas/tools/internal/reassignment"
 )
 
 func brokerDrain() *cli.Command {
@@ -39,133 +36,95 @@ Fields: with --dry-run those of 'barnabas plan', otherwise dry_run, changes (kin
 	}.build()
 }
 
-// drainRound is one plan of a drain, with the cluster that it was made for.
-type drainRound struct {
-	leaving []int32
-	world   *cluster.World
-	plan    *planDocument
-	work    work
-}
-
-func (c *call) planDrainRound(leaving []int32) (drainRound, error) {
-	d, w, to, err := c.plan("drain", planDrain)
-	if err != nil {
-		return drainRound{}, err
-	}
-	return drainRound{leaving, w, d, drainWork(w, leaving, to)}, nil
-}
-
-// drainWork joins or replaces the running reassignments that involve the leaving brokers.
-func drainWork(w *cluster.World, leaving []int32, to plan.Assignment) work {
-	affected := map[plan.Partition]bool{}
-	for _, p := range w.PartitionsOn(leaving...) {
-		affected[p] = true
-	}
-	return workOf(w.Moving, to, func(p plan.Partition, _ cluster.Move) bool { return affected[p] })
-}
-
 func drain(c *call) (document, error) {
-	leaving, err := c.brokerArguments()
+	d, err := c.drainArguments()
 	if err != nil {
 		return nil, err
 	}
-	r, err := c.planDrainRound(leaving)
+	shown, w, to, err := c.plan("drain", planDrain)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.admitDrain(r); err != nil {
+	k := d.Work(w, to)
+	if err := c.admitRound(w, shown, k); err != nil {
 		return nil, err
 	}
-	r.plan.Rollback = originOf(r.world, r.work.all()).File()
-	if err := r.plan.files(c, len(r.work.start) == 0); err != nil {
+	shown.Rollback = reassignment.Origin(w, k.All()).File()
+	if err := shown.files(c, len(k.Start) == 0); err != nil {
 		return nil, err
 	}
 	if c.Bool("dry-run") {
-		return r.plan, nil
+		return shown, nil
 	}
 	if !scoped(c) {
-		c.markDrained(leaving)
+		c.markDrained(d.Brokers)
 	}
 	out := &changes{documents.Version, false, []change{}}
-	err = c.drainUntilEmpty(r, out)
+	err = c.runRounds(d, w, k, out)
 	return out.unlessEmpty(err), err
 }
 
-// admitDrain shows what a round does, and refuses it unless it is confirmed where that is needed.
-func (c *call) admitDrain(r drainRound) error {
-	if len(r.work.start) > 0 && !c.Bool("dry-run") {
-		c.noteMeasure(r.plan.Measure)
+// admitRound shows what a round does, and refuses it unless it is confirmed where that is needed.
+func (c *call) admitRound(w *cluster.World, shown *planDocument, k reassignment.Work) error {
+	if len(k.Start) > 0 && !c.Bool("dry-run") {
+		c.noteMeasure(shown.Measure)
 	}
-	if err := c.warn(c.replicaWarnings(r.world, r.work.start), c.Args().First()); err != nil {
+	if err := c.warn(c.replicaWarnings(w, k.Start), c.Args().First()); err != nil {
 		return err
 	}
-	return c.admit(r.plan, r.work)
+	return c.admit(shown, k)
 }
 
-// maxDrainRounds ends a drain while clients keep creating replicas on the brokers, which they can do
-// on Apache Kafka, or with explicit assignments.
-const maxDrainRounds = 5
-
-// drainUntilEmpty executes a round. If the command waits, it then reads the cluster again, and goes on
-// until that shows no replica on the brokers.
-func (c *call) drainUntilEmpty(r drainRound, out *changes) error {
-	for round := 1; ; round++ {
-		if err := c.stepDown(r.world, r.leaving, r.work.start); err != nil {
-			return err
+// runRounds executes the first round and, if the command waits, those that the drain asks for.
+func (c *call) runRounds(d reassignment.Drain, w *cluster.World, k reassignment.Work, out *changes) error {
+	for {
+		failed, err := reassignment.MoveLeaders(c.ctx, c.cluster, d.LeadersFirst(w, k.Start))
+		if err != nil && errors.Is(err, c.ctx.Err()) {
+			return &errInterrupted{"nothing was reassigned"}
 		}
-		if err := c.executePlan(r.world, r.work, out); err != nil {
-			return err
-		}
-		if !c.waits() {
-			return c.reportDrain(r)
-		}
-		var err error
-		r, err = c.planDrainRound(r.leaving)
 		if err != nil {
 			return err
 		}
-		left := r.world.PartitionsOn(r.leaving...)
-		if len(left) == 0 {
-			return c.reportDrain(r)
+		c.noteUnelected(failed)
+		if err := c.executePlan(w, k, out); err != nil {
+			return err
 		}
-		if round == maxDrainRounds {
-			return fmt.Errorf("replicas keep being added to %s, now of %s", placement.BrokerList(r.leaving), textfile.List(left, ", "))
+		if !c.waits() {
+			return c.reportDrain(d.Verdicts(w))
 		}
-		c.note("Replicas of %s were added meanwhile, and are moved too. A rollback file does not list them.", count(len(left), "partition"))
-		if err := c.admitDrain(r); err != nil {
+		w, err = c.selectedWorld()
+		if err != nil {
+			return err
+		}
+		to, note, err := d.Next(w)
+		if err != nil {
+			return err
+		}
+		if note == "" {
+			return c.reportDrain(d.Verdicts(w))
+		}
+		c.note("%s A rollback file does not list them.", note)
+		k = d.Work(w, to)
+		if err := c.admitRound(w, planOf("drain", w, to, c.measure(w, to)), k); err != nil {
 			return err
 		}
 	}
 }
 
-// reportDrain says whether each broker was empty when the round was planned.
-func (c *call) reportDrain(r drainRound) (exit error) {
-	for _, id := range r.leaving {
-		text, known := drainVerdict(r.world, id)
-		if !known {
+func (c *call) reportDrain(verdicts []reassignment.Verdict) (exit error) {
+	for _, v := range verdicts {
+		if v.Unknown {
 			exit = Incomplete
 		}
+		if v.Left {
+			v.Text += " Repeat the command with --wait."
+		}
 		// A script that only starts the drain reads documents from standard error.
-		if !known || c.waits() || c.String("output") == "table" {
-			c.note("%s", text)
+		if v.Unknown || c.waits() || c.String("output") == "table" {
+			c.note("%s", v.Text)
 		}
 	}
 	return exit
-}
-
-// drainVerdict describes what is left on a broker. known is false if there may be more.
-func drainVerdict(w *cluster.World, id int32) (text string, known bool) {
-	left, wholeBroker := len(w.PartitionsOn(id)), w.Moves == nil
-	switch {
-	case wholeBroker && slices.Contains(w.MayHide, id):
-		return fmt.Sprintf("Broker %d may still have replicas of topics that this user may not describe: do not stop it. "+
-			"Draining all replicas needs Describe on every topic.", id), false
-	case left > 0:
-		return fmt.Sprintf("Broker %d still has replicas of %s: do not stop it yet. Repeat the command with --wait.", id, count(left, "partition")), true
-	case !wholeBroker:
-		return fmt.Sprintf("Broker %d has no replicas of the selected topics left.", id), true
-	}
-	return fmt.Sprintf("Broker %d has no replicas left: it can be stopped.", id), true
 }
 
 // markDrained does not fail the drain: brokers can be emptied without the mark, as on Apache Kafka.
@@ -198,7 +157,8 @@ func (c *call) noteStillDrained(cancelled cluster.Moves) {
 		}
 	}
 	if len(drained) > 0 {
-		c.note("Still marked as drained: %s. 'barnabas broker undrain' removes the mark.", placement.BrokerList(drained))
+		c.note("Still marked as drained: %s. 'barnabas broker undrain' removes the mark. "+
+			"The preferred leaders that the drain has changed stay changed until its rollback plan is run.", placement.BrokerList(drained))
 	}
 }
 
@@ -243,32 +203,4 @@ func undrain(c *call) (document, error) {
 		_ = out.result(change{Kind: "broker", Name: strconv.Itoa(int(id)), Action: "set", What: "drained", From: new("true"), To: new("false")}, nil)
 	}
 	return out, nil
-}
-
-// stepDown moves leadership away from brokers before anything is copied. One stays the leader of a
-// partition that no other replica can lead yet, until the reassignment completes.
-func (c *call) stepDown(w *cluster.World, leaving []int32, to plan.Assignment) error {
-	first := w.StepDown(leaving, to)
-	if len(first) == 0 || len(w.Moving) > 0 || !slices.ContainsFunc(leaving, w.IsAlive) {
-		return nil
-	}
-	if _, err := c.cluster.StartMoves(c.ctx, first, -1, false); err != nil {
-		return err
-	}
-	const timeout = 30 * time.Second
-	deadline := time.Now().Add(timeout)
-	for {
-		active, err := c.cluster.RunningMoves(c.ctx)
-		if err != nil {
-			return err
-		}
-		if len(active) == 0 || time.Now().After(deadline) {
-			return c.elect(first.Partitions())
-		}
-		select {
-		case <-c.ctx.Done():
-			return &errInterrupted{"nothing was reassigned"}
-		case <-time.After(progressPause / 5):
-		}
-	}
 }

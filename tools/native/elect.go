@@ -1,18 +1,17 @@
 package native
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/documents"
+	"barnabas/tools/internal/reassignment"
 )
 
 func electCommand() *cli.Command {
@@ -76,24 +75,20 @@ func elect(c *call) (document, error) {
 		c.note("No partition needs this election.")
 	}
 	d := &changes{documents.Version, dry, []change{}}
-	results := map[plan.Partition]error{}
+	var failed map[plan.Partition]error
 	if !dry && len(due) > 0 {
 		var list []plan.Partition
 		for _, e := range due {
 			list = append(list, e.partition)
 		}
-		if results, err = c.cluster.Elect(c.ctx, kind, list); err != nil {
+		if failed, err = reassignment.Elect(c.ctx, c.cluster, kind, list); err != nil {
 			return nil, err
 		}
 	}
 	var failures []error
 	for _, e := range due {
-		err := results[e.partition]
-		if errors.Is(err, kerr.ElectionNotNeeded) {
-			err = nil // elected in the meantime
-		}
 		one := change{Kind: "partition", Name: e.partition.String(), Action: "elect", What: "leader", From: e.from, To: e.to}
-		failures = append(failures, d.result(one, err))
+		failures = append(failures, d.result(one, failed[e.partition]))
 	}
 	return d, exitOfFirst(failures)
 }

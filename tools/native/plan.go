@@ -12,6 +12,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/impact"
 	"barnabas/internal/documents"
+	"barnabas/tools/internal/reassignment"
 )
 
 // planDocument is a plan with its effects. It is also valid input for kafka-reassign-partitions,
@@ -81,7 +82,7 @@ func planOf(goal string, w *cluster.World, to plan.Assignment, measure impact.Pl
 	for _, c := range preview.Changes {
 		d.Moves = append(d.Moves, plannedReassignment{c.Topic, c.ID, c.From, c.To, c.Bytes, c.From[0], c.To[0]})
 	}
-	d.Rollback = originOf(w, to).File()
+	d.Rollback = reassignment.Origin(w, to).File()
 	d.ISR = documents.Known(int64(preview.SmallestISR))
 	if d.ISR != nil {
 		d.ISRAt = newText("%v", preview.SmallestISRAt)
@@ -95,10 +96,9 @@ func planOf(goal string, w *cluster.World, to plan.Assignment, measure impact.Pl
 		if free, reported := w.Free[s.ID]; reported {
 			then := free - s.In + s.Out
 			line.Free, line.FreeThen = &free, &then
-			if s.In > free {
-				d.Warnings = append(d.Warnings, fmt.Sprintf("broker %d would receive %s but has only %s free",
-					s.ID, cluster.ByteCount(s.In), cluster.ByteCount(free)))
-			}
+		}
+		if err := reassignment.CheckSpace(w, s); err != nil {
+			d.Warnings = append(d.Warnings, err.Error())
 		}
 		d.Brokers = append(d.Brokers, line)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/tools/internal/reassignment"
 )
 
 // goal is the purpose of a plan, and a subcommand of plan.
@@ -137,12 +138,10 @@ func planCommand() *cli.Command {
 
 // plan computes a plan for the selected topics.
 func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assignment, error)) (*planDocument, *cluster.World, plan.Assignment, error) {
-	topics := c.values("topic")
-	pattern, err := c.topicPattern()
-	if err != nil {
+	if _, err := c.topicPattern(); err != nil {
 		return nil, nil, nil, err
 	}
-	if len(topics) > 0 {
+	if topics := c.values("topic"); len(topics) > 0 {
 		if err := c.requireTopics(topics); err != nil {
 			return nil, nil, nil, err
 		}
@@ -150,14 +149,9 @@ func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assign
 	if _, err := c.rate(); err != nil {
 		return nil, nil, nil, err
 	}
-	w, err := c.cluster.World(c.ctx)
+	w, err := c.selectedWorld()
 	if err != nil {
 		return nil, nil, nil, err
-	}
-	if scoped(c) {
-		w.World.Moves = func(p plan.Partition) bool {
-			return slices.Contains(topics, p.Topic) || c.IsSet("match") && pattern.MatchString(p.Topic)
-		}
 	}
 	to, err := of(c, w)
 	if err != nil {
@@ -165,6 +159,23 @@ func (c *call) plan(name string, of func(c *call, w *cluster.World) (plan.Assign
 	}
 	name = strings.TrimSpace(name + " " + strings.Join(c.Args().Slice(), " "))
 	return planOf(name, w, to, c.measure(w, to)), w, to, nil
+}
+
+// selectedWorld reads the cluster, and limits plans to the topics of --topic and --match.
+func (c *call) selectedWorld() (*cluster.World, error) {
+	pattern, err := c.topicPattern()
+	if err != nil {
+		return nil, err
+	}
+	w, err := c.cluster.World(c.ctx)
+	if err != nil || !scoped(c) {
+		return w, err
+	}
+	topics, matches := c.values("topic"), c.IsSet("match")
+	w.Moves = func(p plan.Partition) bool {
+		return slices.Contains(topics, p.Topic) || matches && pattern.MatchString(p.Topic)
+	}
+	return w, nil
 }
 
 func scoped(c *call) bool { return len(c.values("topic")) > 0 || c.IsSet("match") }
@@ -179,47 +190,29 @@ func brokerID(text string) (int32, error) {
 
 // aliveIDs parses the ids of brokers that will get replicas, and so must be registered.
 func aliveIDs(w *cluster.World, texts []string) ([]int32, error) {
-	var list []int32
+	list, err := orderedIDs(texts)
+	if err != nil {
+		return nil, err
+	}
+	return list, reassignment.CheckAlive(w, list...)
+}
+
+func orderedIDs(texts []string) (list []int32, _ error) {
 	for _, text := range texts {
 		id, err := brokerID(strings.TrimSpace(text))
 		if err != nil {
 			return nil, err
-		}
-		if !w.IsAlive(id) {
-			return nil, notAlive(w, id)
 		}
 		list = append(list, id)
 	}
 	return list, nil
 }
 
-// notAlive is the error for a broker that cannot get replicas. Its exit code is that of a missing one.
-func notAlive(w *cluster.World, id int32) error {
-	missing := &cluster.NotFoundError{Kind: "broker", Name: strconv.Itoa(int(id))}
-	if w.Knows(id) {
-		return brokerDownError{missing}
-	}
-	return missing
-}
-
-type brokerDownError struct{ missing *cluster.NotFoundError }
-
-func (e brokerDownError) Error() string {
-	return "broker " + e.missing.Name + " is down, and cannot get replicas"
-}
-func (e brokerDownError) Unwrap() error { return e.missing }
-
 // brokerIDs parses ids that are separated by spaces or commas, and returns each once, in order.
-func brokerIDs(args []string) (list []int32, _ error) {
-	for _, text := range strings.Fields(strings.ReplaceAll(strings.Join(args, " "), ",", " ")) {
-		id, err := brokerID(text)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, id)
-	}
+func brokerIDs(args []string) ([]int32, error) {
+	list, err := orderedIDs(strings.Fields(strings.ReplaceAll(strings.Join(args, " "), ",", " ")))
 	slices.Sort(list)
-	return slices.Compact(list), nil
+	return slices.Compact(list), err
 }
 
 // brokerArguments parses the arguments of a command that takes at least one broker.
@@ -231,22 +224,19 @@ func (c *call) brokerArguments() ([]int32, error) {
 	return list, err
 }
 
-// planDrain plans the removal of all replicas from the brokers that the arguments name.
+// drainArguments returns the drain that the arguments and --to describe.
+func (c *call) drainArguments() (d reassignment.Drain, err error) {
+	d.Brokers, err = c.brokerArguments()
+	if err == nil && c.IsSet("to") {
+		d.To, err = orderedIDs(strings.Split(c.String("to"), ","))
+	}
+	return d, err
+}
+
 func planDrain(c *call, w *cluster.World) (plan.Assignment, error) {
-	leaving, err := c.brokerArguments()
+	d, err := c.drainArguments()
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range leaving {
-		if !w.Knows(id) {
-			return nil, notAlive(w, id)
-		}
-	}
-	var to []int32
-	if c.IsSet("to") {
-		if to, err = aliveIDs(w, strings.Split(c.String("to"), ",")); err != nil {
-			return nil, err
-		}
-	}
-	return w.Placement().Vacate(leaving, to)
+	return d.Plan(w)
 }

@@ -6,6 +6,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/tools/internal/reassign"
+	"barnabas/tools/internal/reassignment"
 )
 
 var showGoal = goal{name: "show", usage: "show the effects of a plan from a file", arguments: "FILE", minArgs: 1, maxArgs: 1,
@@ -20,10 +21,10 @@ func planShow(c *call) (*planDocument, error) {
 		}
 		maps.DeleteFunc(to, func(p plan.Partition, _ []int32) bool { return w.Moves != nil && !w.Moves(p) })
 		maps.DeleteFunc(dirs, func(r cluster.Replica, _ string) bool { return to[r.Partition] == nil })
-		if err := c.requireTopics(topicsOf(to)); err != nil {
+		if err := c.requireTopics(reassignment.Topics(to)); err != nil {
 			return nil, err
 		}
-		if _, err := c.cluster.Admissible(c.ctx, to); err != nil {
+		if err := reassignment.CheckTargets(w, to); err != nil {
 			return nil, err
 		}
 		return w.Changes(to), nil

@@ -11,14 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/documents"
 	"barnabas/textfile"
+	"barnabas/tools/internal/reassignment"
 )
 
 // progressDocument is the progress of reassignments.
@@ -232,7 +231,7 @@ func (c *call) follow(only []plan.Partition, interval time.Duration, report func
 		switch {
 		case errors.Is(c.ctx.Err(), context.Canceled):
 			return nil, interrupted()
-		case err != nil && !c.lacksOnlyController(err):
+		case err != nil && !reassignment.LacksOnlyController(c.ctx, c.cluster, err):
 			return nil, err
 		case err != nil:
 			awaited = []string{"waiting for a controller"}
@@ -262,20 +261,4 @@ func (c *call) follow(only []plan.Partition, interval time.Duration, report func
 		case <-tick.C:
 		}
 	}
-}
-
-// lacksOnlyController reports whether a wait can go on after the reassignments could not be listed.
-// The next controller continues them, so a failover is no reason to give up and remove their throttle.
-func (c *call) lacksOnlyController(err error) bool {
-	if errors.Is(err, kerr.NotController) {
-		return true
-	}
-	if _, refused := errors.AsType[*kerr.Error](err); refused {
-		return false
-	}
-	brokers, controller, failure := c.cluster.Brokers(c.ctx)
-	if failure != nil || len(brokers) == 0 {
-		return false
-	}
-	return cluster.IsUnreachable(err) || !slices.ContainsFunc(brokers, func(b cluster.Broker) bool { return b.ID == controller })
 }

@@ -2,6 +2,7 @@ package native
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -9,8 +10,10 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
 	"barnabas/tools"
+	"barnabas/tools/internal/reassignment"
 )
 
 func reassignCommand() *cli.Command {
@@ -34,7 +37,7 @@ func readPlan(argument string) (plan.Assignment, error) {
 func reassignRun() *cli.Command {
 	return command{
 		name: "run", usage: "execute a reassignment plan", arguments: "FILE", minArgs: 1, maxArgs: 1, alters: true, risky: true, longRunning: true,
-		help: `Executes a plan from 'barnabas plan' or a kafka-reassign-partitions file; FILE - is standard input. With --wait or --throttle it prints progress on standard error until the reassignment completes, then elects the preferred leaders and gives the throttle configs their earlier values. It also does that if nothing could be started. 'barnabas reassign throttle' changes the rate meanwhile. After an interrupt or timeout the reassignment and its throttle remain; repeat the command to resume waiting.
+		help: `Executes a plan from 'barnabas plan' or a kafka-reassign-partitions file; FILE - is standard input. With --wait or --throttle it prints progress on standard error until the reassignment completes, then elects the preferred leaders and gives the throttle configs their earlier values, also those of a reassignment that it has joined or replaced. It also does that if nothing could be started. 'barnabas reassign throttle' changes the rate meanwhile. After an interrupt or timeout the reassignment and its throttle remain; repeat the command to resume waiting.
 
 If a target broker lacks disk space, --yes is required. If other reassignments are running, --additional is required.
 
@@ -54,7 +57,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err != nil {
 				return nil, err
 			}
-			if _, err := c.cluster.Admissible(c.ctx, targets); err != nil {
+			if err := c.checkTargets(w, targets); err != nil {
 				return nil, err
 			}
 			d := planOf("run", w, targets, c.measure(w, targets))
@@ -62,7 +65,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err := c.warn(c.replicaWarnings(w, targets), "reassign"); err != nil {
 				return nil, err
 			}
-			k := workOf(w.Moving, targets, func(plan.Partition, cluster.Move) bool { return false })
+			k := reassignment.WorkOf(w.Moving, targets, func(plan.Partition, cluster.Move) bool { return false })
 			if err := c.admit(d, k); err != nil {
 				return nil, err
 			}
@@ -76,12 +79,17 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 	}.build()
 }
 
-func topicsOf(targets plan.Assignment) []string {
-	var names []string
-	for _, p := range targets.Partitions() {
-		names = append(names, p.Topic)
+// checkTargets refuses a plan from a file if it cannot be carried out.
+func (c *call) checkTargets(w *cluster.World, targets plan.Assignment) error {
+	// Unlike the World, this request tells a missing topic from one that the user may not describe.
+	_, failed, err := c.cluster.Replicas(c.ctx, reassignment.Topics(targets))
+	if err != nil {
+		return err
 	}
-	return slices.Compact(names)
+	for _, topic := range slices.Sorted(maps.Keys(failed)) {
+		return fmt.Errorf("topic %s: %w", topic, failed[topic])
+	}
+	return reassignment.CheckTargets(w, targets)
 }
 
 const progressFields = `Fields: moves (topic, partition, replicas, adding_replicas, removing_replicas, bytes_left, rate_bytes_per_second, eta_seconds, stalled, no_leader, offline_replicas, replicas_catching_up), bytes_left, rate_bytes_per_second, eta_seconds, stalled, throttles (broker, setting, bytes_per_second).`
@@ -131,69 +139,62 @@ func reassignWatch() *cli.Command {
 func reassignCancel() *cli.Command {
 	return command{
 		name: "cancel", usage: "cancel running reassignments", arguments: "[FILE]", maxArgs: 1, alters: true, warns: true,
-		help: `Cancels the reassignments of the partitions in FILE, or with --all every reassignment, and removes their throttles. Throttles that were set before are restored. Data already copied to new replicas is deleted. It warns if a partition needs those replicas in its ISR.
+		help: `Cancels the reassignments of the partitions in FILE, or with --all every reassignment, and removes their throttles. Throttles that were set before are restored. Data already copied to new replicas is deleted. It warns if a partition needs those replicas in its ISR. The remaining replicas keep the order of the reassignment, which can change the preferred leader; the rollback plan restores the earlier order.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "cancel all running reassignments"}},
-		run: func(c *call) (document, error) {
-			if (c.NArg() == 1) == c.Bool("all") {
-				return nil, wrongUsage("either FILE or --all is required")
-			}
-			active, err := c.cluster.RunningMoves(c.ctx)
-			if err != nil {
-				return nil, err
-			}
-			list := plan.Assignment{}
-			if c.NArg() == 1 {
-				targets, err := readPlan(c.Args().First())
-				if err != nil {
-					return nil, err
-				}
-				for p := range targets {
-					if _, reassigning := active[p]; reassigning {
-						list[p] = nil
-					}
-				}
-			} else {
-				for p := range active {
-					list[p] = nil
-				}
-			}
-			if err := c.warn(c.cancelWarnings(active, list), "cancel"); err != nil {
-				return nil, err
-			}
-			d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
-			if !d.DryRun && len(list) > 0 {
-				err = c.cluster.CancelMoves(c.ctx, list.Partitions())
-			}
-			var refused *cluster.RefusedError
-			if err != nil && !errors.As(err, &refused) {
-				return nil, err
-			}
-			for _, p := range list.Partitions() {
-				one := change{Kind: "partition", Name: p.String(), Action: "cancel", What: "reassignment", From: newText("%s",
-					ids(active[p].Replicas)), To: newText("%s", ids(active[p].Origin()))}
-				if refused != nil {
-					_ = d.result(one, refused.Partitions[p])
-					continue
-				}
-				_ = d.result(one, nil)
-			}
-			if !d.DryRun {
-				maps.DeleteFunc(active, func(p plan.Partition, _ cluster.Move) bool {
-					_, listed := list[p]
-					return !listed || refused != nil && refused.Partitions[p] != nil
-				})
-				if err := c.restoreThrottles(active); err != nil {
-					return d, err
-				}
-				c.noteOtherThrottles()
-				c.noteStillDrained(active)
-			}
-			if refused != nil {
-				return d, exitOf(refused)
-			}
-			return d, nil
-		},
+		run:   cancelReassignments,
 	}.build()
+}
+
+func cancelReassignments(c *call) (document, error) {
+	if (c.NArg() == 1) == c.Bool("all") {
+		return nil, wrongUsage("either FILE or --all is required")
+	}
+	moves, err := c.cluster.RunningMoves(c.ctx)
+	if err != nil {
+		return nil, err
+	}
+	if c.NArg() == 1 {
+		targets, err := readPlan(c.Args().First())
+		if err != nil {
+			return nil, err
+		}
+		moves = reassignment.Among(moves, targets)
+	}
+	origin := plan.Assignment{}
+	for p, m := range moves {
+		origin[p] = m.Origin()
+	}
+	topics := c.topicStates(origin)
+	if err := c.warn(warning.Cancel(moves, topics), "cancel"); err != nil {
+		return nil, err
+	}
+	d := &changes{documents.Version, c.Bool("dry-run"), []change{}}
+	if !d.DryRun && len(moves) > 0 {
+		err = c.cluster.CancelMoves(c.ctx, origin.Partitions())
+	}
+	refused := &cluster.RefusedError{}
+	if err != nil && !errors.As(err, &refused) {
+		return nil, err
+	}
+	for _, p := range origin.Partitions() {
+		_ = d.result(change{Kind: "partition", Name: p.String(), Action: "cancel", What: "reassignment",
+			From: newText("%s", ids(moves[p].Replicas)), To: newText("%s", ids(origin[p]))}, refused.Partitions[p])
+	}
+	maps.DeleteFunc(moves, func(p plan.Partition, _ cluster.Move) bool { return refused.Partitions[p] != nil })
+	if note := reassignment.CancellationNote(moves, topics); note != "" && c.String("output") == "table" {
+		c.note("%s", note)
+	}
+	if !d.DryRun {
+		if err := c.restoreThrottles(moves); err != nil {
+			return d, err
+		}
+		c.noteOtherThrottles()
+		c.noteStillDrained(moves)
+	}
+	if len(refused.Partitions) > 0 {
+		return d, exitOf(refused)
+	}
+	return d, nil
 }

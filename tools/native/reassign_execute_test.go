@@ -21,33 +21,11 @@ func midDrain() *cluster.World {
 	return w
 }
 
-func TestARepeatedCommandJoinsItsReassignments(t *testing.T) {
+func TestARepeatedChangeOfTheReplicationFactorJoinsItsReassignments(t *testing.T) {
 	w, none := midDrain(), plan.Assignment{}
-	assert.Equal(t, work{start: none, joined: plan.Assignment{t0: {2}}, others: 1}, drainWork(w, []int32{3}, none))
-	assert.Equal(t, work{start: plan.Assignment{t1: {1, 2}}, joined: plan.Assignment{t0: {2}}},
-		drainWork(w, []int32{3, 4}, plan.Assignment{t1: {1, 2}}), "a reassignment to a leaving broker is replaced")
-
-	never := func(plan.Partition, cluster.Move) bool { return false }
-	assert.Equal(t, work{start: plan.Assignment{t1: {1, 2}}, joined: plan.Assignment{t0: {2}}, others: 1},
-		workOf(w.Moving, plan.Assignment{t0: {2}, t1: {1, 2}}, never))
-
 	w.Moves = func(plan.Partition) bool { return true }
-	assert.Equal(t, plan.Assignment{t1: {1, 4}}, factorWork(w, none, 2).joined)
-	assert.Empty(t, factorWork(w, none, 1).joined, "t-0 has one replica before and after")
-	assert.Equal(t, plan.Assignment{t0: {3}}, originOf(w, plan.Assignment{t0: {2}}), "a rollback undoes the running reassignment too")
-}
-
-func TestOnlyAnEmptyBrokerCanBeStopped(t *testing.T) {
-	w := midDrain()
-	w.MayHide = []int32{6}
-	for id, want := range map[int32]string{3: "still has replicas of 1 partition", 5: "it can be stopped", 6: "may not describe"} {
-		text, known := drainVerdict(w, id)
-		assert.Contains(t, text, want)
-		assert.Equal(t, id != 6, known)
-	}
-	w.Moves = func(p plan.Partition) bool { return p == t1 }
-	text, _ := drainVerdict(w, 3)
-	assert.Equal(t, "Broker 3 has no replicas of the selected topics left.", text)
+	assert.Equal(t, plan.Assignment{t1: {1, 4}}, factorWork(w, none, 2).Joined)
+	assert.Empty(t, factorWork(w, none, 1).Joined, "t-0 has one replica before and after")
 }
 
 func TestAWaitNamesWhatItWaitsFor(t *testing.T) {

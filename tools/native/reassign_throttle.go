@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/documents"
+	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/internal/throttle"
 )
 
@@ -66,14 +67,6 @@ func (c *call) restoreThrottles(ended cluster.Moves) error {
 	return record.Restore(c.ctx, ended)
 }
 
-func (c *call) forgetThrottles() error {
-	record, err := c.throttleRecord()
-	if err != nil {
-		return err
-	}
-	return record.Forget()
-}
-
 // noteOtherThrottles names the brokers that have a throttle though nothing is being reassigned.
 func (c *call) noteOtherThrottles() {
 	if active, err := c.cluster.RunningMoves(c.ctx); err != nil || len(active) > 0 {
@@ -87,14 +80,8 @@ func (c *call) noteOtherThrottles() {
 
 // startReassignments starts reassignments beside the running ones. A rate that is not negative
 // throttles both.
-func (c *call) startReassignments(targets plan.Assignment, rate int64) (unreachable []int32, err error) {
-	start := func() error {
-		if len(targets) == 0 {
-			return nil
-		}
-		_, err := c.cluster.StartMoves(c.ctx, targets, -1, true)
-		return err
-	}
+func (c *call) startReassignments(w *cluster.World, targets plan.Assignment, rate int64) (unreachable []int32, err error) {
+	start := func() error { return reassignment.Start(c.ctx, c.cluster, targets) }
 	if rate < 0 {
 		return nil, start()
 	}
@@ -102,15 +89,9 @@ func (c *call) startReassignments(targets plan.Assignment, rate int64) (unreacha
 	if err != nil {
 		return nil, err
 	}
-	now, err := c.cluster.Admissible(c.ctx, targets)
-	if err != nil {
-		return nil, err
-	}
 	planned := cluster.Moves{}
-	for p, to := range targets {
-		sources := plan.Without(now[p], active[p].Adding)
-		added := plan.Without(to, sources)
-		planned[p] = cluster.Move{Replicas: slices.Concat(sources, added), Adding: added}
+	for p, from := range reassignment.Origin(w, targets) {
+		planned[p] = reassignment.MoveOf(from, targets[p])
 	}
 	skipped, err := c.throttle(active, planned, rate, start)
 	if err != nil && c.throttles != nil {
@@ -157,16 +138,17 @@ func (c *call) throttleOff(d *changes, before map[int32][]cluster.Setting, activ
 	if err != nil {
 		return err
 	}
+	record, err := c.throttleRecord()
+	if err != nil {
+		return err
+	}
 	if !d.DryRun {
 		brokers := cluster.ThrottlingOf(active, nil, nil).Brokers
 		for id := range before {
 			brokers = append(brokers, id)
 		}
 		slices.Sort(brokers)
-		err = c.cluster.EndThrottles(c.ctx, topics, slices.Compact(brokers))
-		if err == nil {
-			err = c.forgetThrottles()
-		}
+		err = record.RemoveAll(c.ctx, topics, slices.Compact(brokers))
 	}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		for _, s := range before[id] {

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"io"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/documents"
+	"barnabas/tools/internal/reassignment"
 )
 
 type verifyDocument struct {
@@ -33,22 +35,16 @@ func (d *verifyDocument) show(w io.Writer) {
 	columns(w, rows)
 }
 
+var verifyStates = map[reassignment.State]string{
+	reassignment.Complete: "complete", reassignment.Running: "moving", reassignment.Replaced: "moving", reassignment.Deleted: "missing",
+}
+
 func verified(targets, now plan.Assignment, active cluster.Moves) *verifyDocument {
 	d := &verifyDocument{documents.Version, true, []verifyLine{}}
-	for _, p := range targets.Partitions() {
-		replicas, there := now[p]
-		_, reassigning := active[p]
-		state := "different"
-		switch {
-		case !there:
-			state = "missing"
-		case reassigning:
-			state = "moving"
-		case slices.Equal(replicas, targets[p]):
-			state = "complete"
-		}
-		d.Complete = d.Complete && state == "complete"
-		d.Partitions = append(d.Partitions, verifyLine{p.Topic, p.ID, targets[p], documents.List(replicas), state})
+	for _, r := range reassignment.Compare(targets, active, now) {
+		d.Complete = d.Complete && r.State == reassignment.Complete
+		state := cmp.Or(verifyStates[r.State], "different")
+		d.Partitions = append(d.Partitions, verifyLine{r.Partition.Topic, r.Partition.ID, r.Target, documents.List(r.Replicas), state})
 	}
 	return d
 }
@@ -69,7 +65,7 @@ Fields: complete, partitions (topic, partition, wanted_replicas, replicas, state
 			if err != nil {
 				return nil, err
 			}
-			now, _, err := c.cluster.Replicas(c.ctx, topicsOf(targets))
+			now, _, err := c.cluster.Replicas(c.ctx, reassignment.Topics(targets))
 			if err != nil {
 				return nil, err
 			}

@@ -13,6 +13,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/warning"
+	"barnabas/tools/internal/reassignment"
 )
 
 func topicAlter() *cli.Command {
@@ -191,7 +192,7 @@ func (a alteration) factor(n int) error {
 		return refused(err)
 	}
 	k := factorWork(w, targets, n)
-	targets = k.all()
+	targets = k.All()
 	if len(targets) == 0 {
 		return nil
 	}
@@ -200,7 +201,7 @@ func (a alteration) factor(n int) error {
 		return refused(err)
 	}
 	var first error
-	origin := originOf(w, targets)
+	origin := reassignment.Origin(w, targets)
 	for _, p := range targets.Partitions() {
 		first = cmp.Or(first, a.result("set", "replicas of "+strconv.Itoa(int(p.ID)), newText("%s", ids(origin[p])), newText("%s", ids(targets[p])), failed[p]))
 	}
@@ -208,25 +209,25 @@ func (a alteration) factor(n int) error {
 }
 
 // factorWork joins the running reassignments that give the selected partitions n replicas.
-func factorWork(w *cluster.World, targets plan.Assignment, n int) work {
-	return workOf(w.Moving, targets, func(p plan.Partition, m cluster.Move) bool {
+func factorWork(w *cluster.World, targets plan.Assignment, n int) reassignment.Work {
+	return reassignment.WorkOf(w.Moving, targets, func(p plan.Partition, m cluster.Move) bool {
 		return w.Moves(p) && len(m.Target()) == n && len(m.Origin()) != n
 	})
 }
 
 // reassignFactor starts the reassignment of a new factor, and waits for it on request.
-func (a alteration) reassignFactor(w *cluster.World, k work) (failed map[plan.Partition]error, _ error) {
-	if a.IsSet("throttle") && k.others > 0 && !a.Bool("additional") {
+func (a alteration) reassignFactor(w *cluster.World, k reassignment.Work) (failed map[plan.Partition]error, _ error) {
+	if a.IsSet("throttle") && k.Others > 0 && !a.Bool("additional") {
 		return nil, errors.New("other reassignments are running; with --additional they are throttled too")
 	}
 	if !a.changes.DryRun {
 		return a.reassign(w, k)
 	}
-	if len(k.start) > 0 {
-		a.noteMeasure(a.measure(w, k.start))
+	if len(k.Start) > 0 {
+		a.noteMeasure(a.measure(w, k.Start))
 	}
-	a.warnings = append(a.warnings, warning.Replicas(w, k.start, []cluster.Topic{a.topic})...)
-	return a.cluster.Reassign(a.ctx, nil, k.start) // such a request only checks that this client may reassign
+	a.warnings = append(a.warnings, warning.Replicas(w, k.Start, []cluster.Topic{a.topic})...)
+	return a.cluster.Reassign(a.ctx, nil, k.Start) // such a request only checks that this client may reassign
 }
 
 // world returns the cluster to plan on. It waits for partitions that were just added: a broker's

@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/acl"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/documents"
+	"barnabas/tools/internal/reassignment"
 )
 
 type warningsDocument struct {
@@ -100,7 +101,7 @@ func (c *call) configWarnings(kind, name string, set []cluster.Setting, remove [
 func (c *call) topicStates(partitions plan.Assignment) []cluster.Topic {
 	ctx, cancel := warning.Bounded(c.ctx)
 	defer cancel()
-	topics, err := c.cluster.Topics(ctx, topicsOf(partitions))
+	topics, err := c.cluster.Topics(ctx, reassignment.Topics(partitions))
 	if err != nil {
 		topics, _ = c.cluster.AllTopics(ctx)
 	}
@@ -109,14 +110,6 @@ func (c *call) topicStates(partitions plan.Assignment) []cluster.Topic {
 
 func (c *call) replicaWarnings(w *cluster.World, targets plan.Assignment) warning.List {
 	return warning.Replicas(w, targets, c.topicStates(w.Changes(targets)))
-}
-
-func (c *call) cancelWarnings(active cluster.Moves, cancelled plan.Assignment) warning.List {
-	moves := cluster.Moves{}
-	for p := range cancelled {
-		moves[p] = active[p]
-	}
-	return warning.Cancel(moves, c.topicStates(cancelled))
 }
 
 func (c *call) aclWarnings(changed []acl.Binding, adding bool) (warning.List, error) {

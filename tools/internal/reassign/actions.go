@@ -3,6 +3,7 @@ package reassign
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/textfile"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/options"
 	"barnabas/zkstate"
 )
@@ -202,7 +204,7 @@ func sameFactors(targets, now plan.Assignment, active cluster.Moves) error {
 func (r reassigner) throttle(requested reassignmentFile, active cluster.Moves, now plan.Assignment, rate, dirRate int64) error {
 	if rate >= 0 {
 		t := cluster.ThrottlingOf(active, requested.targets(), now)
-		if err := r.svc.setThrottledReplicas(t.Topics); err != nil {
+		if err := r.svc.setThrottledReplicas(t); err != nil {
 			return err
 		}
 		text := strconv.FormatInt(rate, 10)
@@ -344,21 +346,19 @@ func (r reassigner) cancel(set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	running := plan.Assignment{}
-	for _, p := range requested.partitions {
-		if m := active[p]; len(m.Adding)+len(m.Removing) > 0 {
-			running[p] = nil
-		}
-	}
+	running := reassignment.Among(active, requested.targets())
+	// Kafka's tool does not cancel a reassignment that only reorders replicas.
+	maps.DeleteFunc(running, func(_ plan.Partition, m cluster.Move) bool { return len(m.Adding)+len(m.Removing) == 0 })
 	if len(running) > 0 {
-		failed, err := svc.cancelReassignments(running.Partitions())
+		failed, err := svc.cancelReassignments(running)
 		if err != nil {
 			return err
 		}
 		if len(failed) > 0 {
 			return &cli.BareError{Text: fmt.Sprintf("Error cancelling partition reassignment%s for:\n%s", cli.Plural(len(failed)), errorLines(failed))}
 		}
-		r.printLine("Successfully cancelled partition reassignment%s for: %s", cli.Plural(len(running)), cli.JoinPartitions(running.Partitions(), ","))
+		r.printLine("Successfully cancelled partition reassignment%s for: %s", cli.Plural(len(running)),
+			cli.JoinPartitions(slices.SortedFunc(maps.Keys(running), plan.Partition.Compare), ","))
 	} else {
 		r.printLine("None of the specified partition reassignments are active.")
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +15,8 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/impact"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/internal/throttle"
 )
 
 // byBroker implements --bootstrap-server (KIP-455).
@@ -62,12 +65,38 @@ func (d *byBroker) start(targets plan.Assignment) (map[plan.Partition]error, err
 	return cluster.New(d.client).Reassign(context.Background(), targets.Partitions(), targets)
 }
 
-func (d *byBroker) cancelReassignments(partitions []plan.Partition) (map[plan.Partition]error, error) {
-	return cluster.New(d.client).Reassign(context.Background(), partitions, nil)
+func (d *byBroker) cancelReassignments(moves cluster.Moves) (map[plan.Partition]error, error) {
+	c, ctx := cluster.New(d.client), context.Background()
+	topics, _ := c.AllTopics(ctx) // only for the note
+	failed, err := c.Reassign(ctx, slices.SortedFunc(maps.Keys(moves), plan.Partition.Compare), nil)
+	if note := reassignment.CancellationNote(moves, topics); note != "" && err == nil && len(failed) == 0 {
+		fmt.Fprintln(d.cmd.Stderr, note)
+	}
+	return failed, err
 }
 
-func (d *byBroker) setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error {
-	return cluster.New(d.client).SetThrottledReplicas(context.Background(), throttles)
+func (d *byBroker) settledReplicas(targets plan.Assignment) (plan.Assignment, error) {
+	return cluster.New(d.client).AwaitReplicas(context.Background(), targets)
+}
+
+func (d *byBroker) lacksOnlyController(err error) bool {
+	return reassignment.LacksOnlyController(context.Background(), cluster.New(d.client), err)
+}
+
+func (d *byBroker) setThrottledReplicas(t cluster.Throttling) error {
+	c, ctx := cluster.New(d.client), context.Background()
+	warnings, err := throttle.Widen(ctx, c, t)
+	if err != nil {
+		return err
+	}
+	for _, text := range warnings {
+		fmt.Fprintln(d.cmd.Stderr, text+".")
+	}
+	return c.SetThrottledReplicas(ctx, t.Topics)
+}
+
+func (d *byBroker) clearThrottledReplicas(topics []string) error {
+	return throttle.Clear(context.Background(), cluster.New(d.client), topics)
 }
 
 func (d *byBroker) setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error) {

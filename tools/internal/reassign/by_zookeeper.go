@@ -12,6 +12,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/reassignment"
 	"barnabas/zkstate"
 )
 
@@ -60,6 +61,14 @@ func (d *ByZooKeeper) brokers() ([]plan.Broker, error) {
 func (d *ByZooKeeper) Replicas(topics []string) (plan.Assignment, map[string]error, error) {
 	return d.assignments(topics, false)
 }
+
+// settledReplicas need not wait: the controller changes the topics' znodes first.
+func (d *ByZooKeeper) settledReplicas(targets plan.Assignment) (plan.Assignment, error) {
+	now, _, err := d.Replicas(reassignment.Topics(targets))
+	return now, err
+}
+
+func (*ByZooKeeper) lacksOnlyController(error) bool { return false }
 
 // assignments reads the topics' znodes. These list the old and new replicas of a running reassignment
 // together; withoutRemoving leaves out the old ones.
@@ -145,14 +154,22 @@ func (d *ByZooKeeper) start(targets plan.Assignment) (map[plan.Partition]error, 
 	return nil, err
 }
 
-func (d *ByZooKeeper) setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error {
-	for _, topic := range cli.SortedKeys(throttles) {
-		t := throttles[topic]
+func (d *ByZooKeeper) setThrottledReplicas(throttles cluster.Throttling) error {
+	for _, topic := range cli.SortedKeys(throttles.Topics) {
+		t := throttles.Topics[topic]
 		if err := d.edit(zkstate.TopicEntity, topic, map[string]string{leaderThrottleReplicas: t.Leaders, followerThrottleReplicas: t.Followers}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d *ByZooKeeper) clearThrottledReplicas(topics []string) error {
+	none := map[string]cluster.ThrottledReplicas{}
+	for _, topic := range topics {
+		none[topic] = cluster.ThrottledReplicas{}
+	}
+	return d.setThrottledReplicas(cluster.Throttling{Topics: none})
 }
 
 func (d *ByZooKeeper) setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error) {

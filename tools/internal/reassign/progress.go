@@ -1,6 +1,7 @@
 package reassign
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/placement"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/reassignment"
 )
 
 // progressPause is the polling interval, and progressEvery the interval between progress lines.
@@ -22,21 +24,36 @@ const (
 )
 
 // waitAndVerify waits until the file's reassignments finish, prints their status and removes the
-// throttles. If interrupted, it leaves the throttles in place and says so.
+// throttles. If interrupted, it leaves the throttles in place and says so. Kafka's tool has no
+// --wait, so unlike its --verify this fails if the plan was not carried out.
 func (r reassigner) waitAndVerify(requested reassignmentFile, preserveThrottles bool) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := r.wait(ctx, requested); err != nil {
 		return err
 	}
-	verified := r.verifyNow(requested, preserveThrottles)
 	active, err := r.svc.active()
-	if err != nil || len(active) == 0 || preserveThrottles {
-		return errors.Join(verified, err)
+	if err != nil {
+		return err
 	}
-	// Other reassignments are still active, so the verification did not remove the throttles.
+	now, err := r.svc.settledReplicas(requested.targets())
+	if err != nil {
+		return err
+	}
+	results := reassignment.Compare(requested.targets(), active, now)
+	if err := results.Err(); err != nil {
+		fmt.Fprintf(r.cmd.Stderr, "The plan was not carried out: %v.\n", err)
+	}
+	verified := r.report(requested, active, results, preserveThrottles)
+	if errors.Is(verified, cli.ErrIncomplete) {
+		verified = cli.ErrFailed
+	}
+	if len(active) == 0 || preserveThrottles {
+		return verified
+	}
+	// Other reassignments are still active, so the report did not remove the throttles.
 	fmt.Fprintln(r.cmd.Stderr, "Other reassignments are still running; their topics and brokers stay throttled.")
-	return errors.Join(verified, r.clear(requested, active))
+	return cmp.Or(r.clear(requested, active), verified)
 }
 
 var errInterrupted = &cli.BareError{Text: "Interrupted: the reassignment continues. Run --verify --wait to wait for it and remove its throttle."}
@@ -48,17 +65,22 @@ func (r reassigner) wait(ctx context.Context, requested reassignmentFile) error 
 	var printed time.Time
 	for {
 		left, err := r.left(requested)
-		if err != nil {
-			return err
-		}
 		now := time.Now()
-		pace.See(now, left.bytes)
-		if left.partitions == 0 && left.dirMoves == 0 {
+		var line string
+		switch {
+		case err != nil && !r.svc.lacksOnlyController(err):
+			return err
+		case err != nil:
+			line = fmt.Sprintf("Waiting for a controller: %v", err)
+		case left.partitions == 0 && left.dirMoves == 0:
 			return nil
+		default:
+			pace.See(now, left.bytes)
+			line = left.line(&pace)
 		}
 		if now.Sub(printed) >= progressEvery {
 			printed = now
-			fmt.Fprintln(r.cmd.Stderr, left.line(&pace))
+			fmt.Fprintln(r.cmd.Stderr, line)
 		}
 		select {
 		case <-ctx.Done():
@@ -82,12 +104,7 @@ func (r reassigner) left(requested reassignmentFile) (remaining, error) {
 	if err != nil {
 		return remaining{}, err
 	}
-	moves := cluster.Moves{}
-	for _, p := range requested.partitions {
-		if m, running := active[p]; running {
-			moves[p] = m
-		}
-	}
+	moves := reassignment.Among(active, requested.targets())
 	out := remaining{partitions: len(moves), bytes: -1, down: r.downTargets(moves)}
 	svc, ok := r.svc.(logDirService)
 	if !ok || len(moves)+len(requested.dirs) == 0 {

@@ -40,7 +40,7 @@ var reassignOptions = []options.Option{
 		Doc: `The topics for --generate: {"topics": [{"topic": "foo"},{"topic": "foo1"}], "version": 1}.`},
 	{Name: "verify", Doc: "Show the status of the reassignment in the file, and remove throttles once no reassignment is active."},
 	{Name: "version", Doc: "Print the version."},
-	{Name: "wait", Doc: "With --execute and --verify: wait until the reassignment completes, showing progress on standard error, then remove throttles."},
+	{Name: "wait", Doc: "With --execute and --verify: wait until the reassignment completes, showing progress on standard error, then remove throttles. Exits with 1 if the plan was not carried out."},
 	{Name: "zookeeper", Arity: options.One, Value: "String: urls", Doc: "Deprecated: work on ZooKeeper directly, as host:port[,host:port...][/chroot]."},
 }
 
@@ -89,7 +89,7 @@ func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	switch {
 	case err == nil, errors.Is(err, cli.ErrIncomplete) && !cli.Strict():
 		return 0
-	case errors.Is(err, cli.ErrIncomplete):
+	case errors.Is(err, cli.ErrIncomplete), errors.Is(err, cli.ErrFailed):
 	case errors.As(err, &short):
 		fmt.Fprintln(stdout, short.Text)
 	case cli.FromBroker(err):

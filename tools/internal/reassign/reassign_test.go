@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
@@ -196,15 +197,18 @@ func (c *fakeCluster) start(targets plan.Assignment) (map[plan.Partition]error, 
 	c.steps = 3
 	return nil, nil
 }
-func (c *fakeCluster) setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error {
-	for topic, t := range throttles {
-		c.throttles[topic] = t
-		if t == (cluster.ThrottledReplicas{}) {
-			delete(c.throttles, topic)
-		}
+func (c *fakeCluster) setThrottledReplicas(t cluster.Throttling) error {
+	maps.Copy(c.throttles, t.Topics)
+	return nil
+}
+func (c *fakeCluster) clearThrottledReplicas(topics []string) error {
+	for _, topic := range topics {
+		delete(c.throttles, topic)
 	}
 	return nil
 }
+func (c *fakeCluster) settledReplicas(plan.Assignment) (plan.Assignment, error) { return c.at, nil }
+func (*fakeCluster) lacksOnlyController(err error) bool                         { return errors.Is(err, kerr.NotController) }
 func (c *fakeCluster) setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error) {
 	for _, id := range brokers {
 		if c.rates[id] == nil {
@@ -260,6 +264,29 @@ func TestAThrottleDoesNotOutliveAReassignmentThatIsWaitedFor(t *testing.T) {
 		assert.Contains(t, out.String(), "The inter-broker throttle limit was set to 1000 B/s\n", c.name)
 		assert.Contains(t, errs.String(), "Replicas per broker", c.name)
 	}
+}
+
+// failingOver has no controller at first.
+type failingOver struct {
+	*fakeCluster
+	asked bool
+}
+
+func (c *failingOver) active() (cluster.Moves, error) {
+	if !c.asked {
+		c.asked = true
+		return nil, kerr.NotController
+	}
+	return c.fakeCluster.active()
+}
+
+func TestOnlyAWaitFailsForAPlanThatWasNotCarriedOut(t *testing.T) {
+	file := "--reassignment-json-file=" + tooltest.TempFile(t, `{"partitions":[{"topic":"t","partition":0,"replicas":[3,2]}]}`)
+	var errs bytes.Buffer
+	r := reassigner{cli.Command{Stdout: io.Discard, Stderr: &errs}, &failingOver{fakeCluster: newFakeCluster()}}
+	assert.Equal(t, cli.ErrFailed, r.verify(tooltest.Parsed(t, reassignOptions, file, "--wait")))
+	assert.Regexp(t, `(?s)Waiting for a controller.*has replicas 1,2 instead of 3,2`, errs.String())
+	assert.Equal(t, cli.ErrIncomplete, r.verify(tooltest.Parsed(t, reassignOptions, file)), "Kafka's --verify exits with 0")
 }
 
 func TestThrottlesOfOtherReassignmentsAreKept(t *testing.T) {
@@ -368,7 +395,7 @@ type cancelling struct {
 	logDirService
 }
 
-func (cancelling) cancelReassignments([]plan.Partition) (map[plan.Partition]error, error) {
+func (cancelling) cancelReassignments(cluster.Moves) (map[plan.Partition]error, error) {
 	return nil, nil
 }
 

@@ -15,15 +15,20 @@ type service interface {
 	// Replicas returns the current assignment of some topics, and the errors of topics that cannot
 	// be described.
 	Replicas(topics []string) (plan.Assignment, map[string]error, error)
+	// settledReplicas is Replicas once the brokers have learned how the reassignments have ended.
+	settledReplicas(targets plan.Assignment) (plan.Assignment, error)
+	// lacksOnlyController reports whether an error of active is that of a controller failover.
+	lacksOnlyController(err error) bool
 	// survey reads all partitions, with their sizes and configs where these are available.
 	survey(ctx context.Context) (survey, error)
 	// active lists what is being reassigned.
 	active() (cluster.Moves, error)
 	// start starts reassignments; the errors are those of single partitions.
 	start(targets plan.Assignment) (map[plan.Partition]error, error)
-	// setThrottledReplicas and setRates set topic and broker throttles; "" removes them.
-	// Unreachable brokers are skipped and returned.
-	setThrottledReplicas(throttles map[string]cluster.ThrottledReplicas) error
+	// setThrottledReplicas and clearThrottledReplicas change the throttles of topics.
+	setThrottledReplicas(t cluster.Throttling) error
+	clearThrottledReplicas(topics []string) error
+	// setRates sets broker throttles; "" removes them. Unreachable brokers are skipped and returned.
 	setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error)
 	close()
 }
@@ -36,5 +41,5 @@ type logDirService interface {
 	// replicas do not exist yet.
 	alterLogDirs(dirs map[cluster.Replica]string) ([]cluster.Replica, error)
 	// cancelReassignments cancels active reassignments.
-	cancelReassignments(partitions []plan.Partition) (map[plan.Partition]error, error)
+	cancelReassignments(moves cluster.Moves) (map[plan.Partition]error, error)
 }

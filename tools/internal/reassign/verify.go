@@ -3,7 +3,6 @@ package reassign
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +10,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/options"
 	"barnabas/zkstate"
 )
@@ -34,12 +34,6 @@ func (r reassigner) verify(set *options.Set) error {
 	if set.Has("wait") {
 		return r.waitAndVerify(requested, set.Has("preserve-throttles"))
 	}
-	return r.verifyNow(requested, set.Has("preserve-throttles"))
-}
-
-// verifyNow prints the status, and removes throttles once no reassignment is active at all, since a
-// throttle does not record which reassignment it is for.
-func (r reassigner) verifyNow(requested reassignmentFile, preserveThrottles bool) error {
 	active, err := r.svc.active()
 	if err != nil {
 		return err
@@ -53,18 +47,21 @@ func (r reassigner) verifyNow(requested reassignmentFile, preserveThrottles bool
 			return err
 		}
 	}
+	return r.report(requested, active, reassignment.Compare(requested.targets(), active, now), set.Has("preserve-throttles"))
+}
+
+// report prints the status, and removes throttles once no reassignment is active at all, since a
+// throttle does not record which reassignment it is for.
+func (r reassigner) report(requested reassignmentFile, active cluster.Moves, results reassignment.Results, preserveThrottles bool) error {
 	r.printLine("Status of partition reassignment:")
-	targets, finished := requested.targets(), true
-	for _, p := range targets.Partitions() {
-		_, running := active[p]
-		switch {
-		case running:
-			finished = false
+	finished := results.Err() == nil
+	for _, result := range results {
+		switch p := result.Partition; {
+		case result.Moving():
 			r.printLine("Reassignment of partition %v is still in progress.", p)
-		case !slices.Equal(now[p], targets[p]):
-			finished = false
+		case result.State != reassignment.Complete:
 			r.printLine("There is no active reassignment of partition %v, but replica set is %s rather than %s.",
-				p, cli.JoinInts(now[p]), cli.JoinInts(targets[p]))
+				p, cli.JoinInts(result.Replicas), cli.JoinInts(result.Target))
 		case cli.Compat39():
 			r.printLine("Reassignment of partition %v is completed.", p)
 		default:
@@ -152,7 +149,7 @@ func (r reassigner) dirStates(dirs map[cluster.Replica]string) (map[cluster.Repl
 
 // clearThrottles removes the throttles that no active reassignment needs. Just cancelled ones may
 // still be listed, and do not count.
-func (r reassigner) clearThrottles(requested reassignmentFile, cancelled plan.Assignment) error {
+func (r reassigner) clearThrottles(requested reassignmentFile, cancelled cluster.Moves) error {
 	active, err := r.svc.active()
 	if err != nil {
 		return err
@@ -190,9 +187,5 @@ func (r reassigner) clear(requested reassignmentFile, active cluster.Moves) erro
 		return nil
 	}
 	r.printLine("Clearing topic-level throttles on topic%s %s", cli.Plural(len(topics)), strings.Join(topics, ","))
-	none := map[string]cluster.ThrottledReplicas{}
-	for _, topic := range topics {
-		none[topic] = cluster.ThrottledReplicas{}
-	}
-	return r.svc.setThrottledReplicas(none)
+	return r.svc.clearThrottledReplicas(topics)
 }

@@ -81,7 +81,7 @@ func throttled(moves cluster.Moves, configs map[Key]string) cluster.Moves {
 	listed, found := throttledBrokers(moves, configs, followers), cluster.Moves{}
 	//purecore:anyorder the result is a set.
 	for at, m := range moves {
-		if configs[followers(at.Topic)] == "*" || len(without(texts(m.Adding), listed[at.String()])) == 0 {
+		if configs[followers(at.Topic)] == wildcard || len(without(texts(m.Adding), listed[at.String()])) == 0 {
 			found[at] = m
 		}
 	}
@@ -134,7 +134,7 @@ func (cs *Claims) adopt(foreign cluster.Moves, configs map[Key]string) {
 		}
 		if w.Topic != "" {
 			*cs = append(*cs, Claim{Key: w.Key, Before: rest[w.Key], Wrote: []string{configs[w.Key]}})
-		} else if !needed["*"] && !needed[fmt.Sprint(w.Broker)] {
+		} else if !needed[wildcard] && !needed[fmt.Sprint(w.Broker)] {
 			*cs = append(*cs, Claim{Key: w.Key, Wrote: []string{configs[w.Key]}})
 		}
 	}

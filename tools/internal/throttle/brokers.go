@@ -19,6 +19,7 @@ import (
 type Client interface {
 	ThrottledReplicasOf(ctx context.Context, topics []string) (map[string]cluster.ThrottledReplicas, error)
 	BrokerConfig(ctx context.Context, id int32) ([]cluster.DescribedSetting, error)
+	DefaultBrokerConfig(ctx context.Context) ([]cluster.DescribedSetting, error)
 	AlterConfigs(ctx context.Context, validateOnly bool, resources ...kmsg.IncrementalAlterConfigsRequestResource) error
 }
 
@@ -53,8 +54,8 @@ func Read(ctx context.Context, c Client, keys []Key, alive []int32) (configs map
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		for _, name := range []string{cluster.LeaderThrottleRate, cluster.FollowerThrottleRate} {
-			configs[Key{Broker: id, Name: name}] = override(described, name)
+		for _, k := range rateKeys(id) {
+			configs[k] = override(described, k.Name)
 		}
 		return nil
 	}))
@@ -71,11 +72,16 @@ func override(configs []cluster.DescribedSetting, name string) string {
 	return *configs[at].Value
 }
 
-// Apply sends writes, and returns those that brokers accepted for their rates. The changes of a
+// Apply sends changes, and returns the writes that brokers accepted for their rates. The writes of a
 // topic or broker go in one resource: in ZooKeeper mode each is a read-modify-write of one znode.
-func Apply(ctx context.Context, c Client, writes []Write) (accepted []Write, err error) {
+func Apply(ctx context.Context, c Client, changes Changes) (accepted []Write, err error) {
+	if len(changes.Save) > 0 || changes.Tidy {
+		if err := updateSaved(ctx, c, changes.Save); err != nil {
+			return nil, err
+		}
+	}
 	topics, brokers := map[string][]Write{}, map[int32][]Write{}
-	for _, w := range writes {
+	for _, w := range changes.Writes {
 		if w.Topic != "" {
 			topics[w.Topic] = append(topics[w.Topic], w)
 		} else {

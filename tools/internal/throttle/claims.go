@@ -61,8 +61,8 @@ func Configs(moves cluster.Moves, rate int64) (list []Write) {
 		list = append(list, Write{leaders(topic), t.Topics[topic].Leaders}, Write{followers(topic), t.Topics[topic].Followers})
 	}
 	for _, id := range t.Brokers {
-		for _, name := range []string{cluster.LeaderThrottleRate, cluster.FollowerThrottleRate} {
-			list = append(list, Write{Key{Broker: id, Name: name}, strconv.FormatInt(rate, 10)})
+		for _, k := range rateKeys(id) {
+			list = append(list, Write{k, strconv.FormatInt(rate, 10)})
 		}
 	}
 	return list
@@ -71,19 +71,24 @@ func Configs(moves cluster.Moves, rate int64) (list []Write) {
 func leaders(topic string) Key   { return Key{Topic: topic, Name: cluster.LeaderThrottleReplicas} }
 func followers(topic string) Key { return Key{Topic: topic, Name: cluster.FollowerThrottleReplicas} }
 
+func rateKeys(broker int32) []Key {
+	return []Key{{Broker: broker, Name: cluster.LeaderThrottleRate}, {Broker: broker, Name: cluster.FollowerThrottleRate}}
+}
+
 // entries splits a list of throttled replicas into its PARTITION:BROKER entries.
 func entries(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// withEarlier adds throttled replicas to those that the topic had before.
-func withEarlier(before, own string) string {
-	if before == "*" {
-		return before
+// listWith returns a topic's earlier throttled replicas together with a reassignment's. A wildcard
+// stays until the end, since the values that the cluster keeps are in force only beside it.
+func (c *Claim) listWith(own string) string {
+	if c.Before == wildcard || c.wide() {
+		return wildcard
 	}
-	all := entries(before + "," + own)
+	all := entries(c.Before + "," + own)
 	slices.Sort(all)
-	return strings.Join(slices.Compact(all), ",")
+	return fit(strings.Join(slices.Compact(all), ","))
 }
 
 // Claim is a config that may have been changed and has to be restored.
@@ -145,12 +150,19 @@ type Input struct {
 	Deleted map[string]bool // topics
 }
 
+// Changes are what Apply sends.
+type Changes struct {
+	Save   Earlier // to be kept in the cluster before the writes are sent
+	Tidy   bool    // a wildcard has been removed, so the cluster may keep values that are obsolete
+	Writes []Write // report the accepted ones to Acknowledge
+}
+
 // Result is the outcome of a step.
 type Result struct {
-	Writes    []Write // report the accepted ones to Acknowledge
-	Applied   bool    // with Enforce: the throttle is in effect on the brokers that are alive
-	Restoring bool    // a config that can be read is not yet known to be restored
-	Kept      []Key   // wanted, but left with a hidden value
+	Changes
+	Applied   bool  // with Enforce: the throttle is in effect on the brokers that are alive
+	Restoring bool  // a config that can be read is not yet known to be restored
+	Kept      []Key // wanted, but left with a hidden value
 	Waiting   string
 	Notes     []string // for the operator; a step may repeat those of the last
 }
@@ -174,6 +186,9 @@ func (cs *Claims) Step(in Input) Result {
 			r.Notes = append(r.Notes,
 				fmt.Sprintf("%v stays in effect: the broker does not report its value, so it could not be restored", w.Key))
 			continue
+		case !claimed && len(current) > longestString: // it was written to ZooKeeper directly
+			r.Notes = append(r.Notes, fmt.Sprintf("%v is left as it is: it is too long for the protocol, so it could not be restored", w.Key))
+			continue
 		case !claimed:
 			at, *cs = len(*cs), append(*cs, Claim{Key: w.Key, Before: current})
 		}
@@ -186,20 +201,28 @@ func (cs *Claims) Step(in Input) Result {
 		}
 		if needed[c.Key] || !c.restore(in, &r) {
 			kept = append(kept, c)
+		} else if c.wide() {
+			r.Tidy = true
 		}
 	}
 	*cs = kept
+	if in.Enforce {
+		r.Save = cs.earlier()
+	}
 	return r
 }
 
 func (c *Claim) set(w Write, in Input, r *Result) {
 	c.Checks = 0
 	if w.Topic != "" {
-		w.Value = withEarlier(c.Before, w.Value)
+		w.Value = c.listWith(w.Value)
 	}
 	if !slices.Contains(c.Wrote, w.Value) {
 		// Earlier values stay listed for a while, since a view may still show them.
 		c.Wrote = append(slices.Clone(c.Wrote[max(0, len(c.Wrote)-ForeignChecks):]), w.Value)
+	}
+	if c.wide() {
+		r.Notes = append(r.Notes, wildcardWarning(c.Topic))
 	}
 	if current, _ := c.value(in.Configs); current != w.Value {
 		c.Acked, r.Applied, r.Writes = "", false, append(r.Writes, w)

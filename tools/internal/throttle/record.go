@@ -8,16 +8,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 )
 
-// Cluster is what a Record needs; *cluster.Cluster is one.
+// Cluster is what the commands need; *cluster.Cluster is one.
 type Cluster interface {
 	Client
 	Brokers(ctx context.Context) ([]cluster.Broker, int32, error)
 	Moves(ctx context.Context) (cluster.Moves, error)
 	ThrottledTopics(ctx context.Context) ([]string, error)
+	SetThrottledReplicas(ctx context.Context, throttles map[string]cluster.ThrottledReplicas) error
+	EndThrottles(ctx context.Context, topics []string, brokers []int32) error
 }
 
 // Record holds the claims of the native commands on one cluster. They are in a file, so that a
@@ -57,7 +61,7 @@ func (r *Record) Set(ctx context.Context, active, planned cluster.Moves, rate in
 	all := cluster.Moves{}
 	maps.Copy(all, active)
 	maps.Copy(all, planned)
-	if _, err := r.catchUp(ctx, active, nil); err != nil {
+	if _, err := r.catchUp(ctx, r.saved(ctx), active, nil); err != nil {
 		return skipped, err
 	}
 	wanted := Configs(all, rate)
@@ -91,12 +95,13 @@ func (r *Record) Set(ctx context.Context, active, planned cluster.Moves, rate in
 // need. It also removes the throttle that another tool has set for the ended reassignments. It
 // goes on when ctx is cancelled, since the throttle would stay otherwise.
 func (r *Record) Restore(ctx context.Context, ended cluster.Moves) error {
-	if len(ended) == 0 && len(r.claims) == 0 && !r.exists() {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
-	unlock, err := r.open(ctx, false)
+	saved := r.saved(ctx)
+	if len(ended)+len(r.claims)+len(saved) == 0 && !r.exists() {
+		return nil
+	}
+	unlock, err := r.open(ctx, len(saved) > 0)
 	if err != nil {
 		return err
 	}
@@ -105,9 +110,12 @@ func (r *Record) Restore(ctx context.Context, ended cluster.Moves) error {
 	if err != nil {
 		return err
 	}
-	configs, failure := r.catchUp(ctx, ended, active)
+	configs, failure := r.catchUp(ctx, saved, ended, active)
 	if configs == nil {
 		return failure
+	}
+	if len(saved.inForce(configs)) < len(saved) { // another tool has removed a wildcard
+		failure = errors.Join(failure, updateSaved(ctx, r.Cluster, nil))
 	}
 	wanted := Configs(throttled(active, configs), 0)
 	for {
@@ -126,6 +134,25 @@ func (r *Record) Restore(ctx context.Context, ended cluster.Moves) error {
 	}
 }
 
+// RemoveAll removes the throttles of topics and brokers, whoever has set them, and forgets all
+// earlier values.
+func (r *Record) RemoveAll(ctx context.Context, topics []string, brokers []int32) error {
+	if err := r.Cluster.EndThrottles(ctx, topics, brokers); err != nil {
+		return err
+	}
+	return errors.Join(replaceSaved(ctx, r.Cluster, r.saved(ctx), nil), r.forget())
+}
+
+// saved returns the earlier values that the cluster keeps. A command goes on without them: a user who
+// may not describe broker configs cannot have set a throttle either.
+func (r *Record) saved(ctx context.Context) Earlier {
+	saved, err := readSaved(ctx, r.Cluster)
+	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		r.note("Warning: " + err.Error())
+	}
+	return saved
+}
+
 func (r *Record) noteRest(last Result) {
 	switch {
 	case last.Waiting != "":
@@ -135,18 +162,15 @@ func (r *Record) noteRest(last Result) {
 	}
 }
 
-// catchUp refreshes the claims, and adopts another tool's throttle of the reassignments. The
-// configs that it returns include the lists of the others' topics.
-func (r *Record) catchUp(ctx context.Context, moves, others cluster.Moves) (map[Key]string, error) {
-	brokers, _, err := r.Cluster.Brokers(ctx)
+// catchUp refreshes the claims, inherits the saved ones, and adopts another tool's throttle of the
+// reassignments. The configs that it returns include the lists of the others' topics.
+func (r *Record) catchUp(ctx context.Context, saved Earlier, moves, others cluster.Moves) (map[Key]string, error) {
+	alive, err := aliveBrokers(ctx, r.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	r.alive = nil
-	for _, b := range brokers {
-		r.alive = append(r.alive, b.ID)
-	}
-	keys := r.claims.Keys(Configs(moves, 0))
+	r.alive = alive
+	keys := append(r.claims.Keys(Configs(moves, 0)), saved.keys()...)
 	for at := range others {
 		keys = append(keys, followers(at.Topic))
 	}
@@ -154,6 +178,7 @@ func (r *Record) catchUp(ctx context.Context, moves, others cluster.Moves) (map[
 	for _, text := range r.claims.refresh(configs) {
 		r.note(text)
 	}
+	r.claims.inherit(saved, configs)
 	foreign := r.claims.foreign(moves, configs)
 	if len(foreign) == 0 {
 		return configs, unread
@@ -171,6 +196,14 @@ func (r *Record) catchUp(ctx context.Context, moves, others cluster.Moves) (map[
 	}
 	r.claims.adopt(foreign, configs)
 	return configs, unread
+}
+
+func aliveBrokers(ctx context.Context, c Cluster) (ids []int32, _ error) {
+	brokers, _, err := c.Brokers(ctx)
+	for _, b := range brokers {
+		ids = append(ids, b.ID)
+	}
+	return ids, err
 }
 
 // read is Read. A broker that fails is not queried again, so that each step does not wait for it.
@@ -198,7 +231,7 @@ func (r *Record) step(ctx context.Context, wanted []Write, enforce bool) (Result
 		r.note(text)
 	}
 	r.save()
-	accepted, err := Apply(ctx, r.Cluster, result.Writes)
+	accepted, err := Apply(ctx, r.Cluster, result.Changes)
 	r.claims.Acknowledge(accepted)
 	return result, errors.Join(unread, err)
 }

@@ -123,8 +123,8 @@ func (r *Record) remove() error {
 	return nil
 }
 
-// Forget drops the claims, after all throttles were removed on purpose.
-func (r *Record) Forget() error {
+// forget drops the claims, after all throttles were removed on purpose.
+func (r *Record) forget() error {
 	r.claims = nil
 	if !r.exists() {
 		return nil

@@ -1,6 +1,7 @@
 package throttle
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"os"
@@ -23,14 +24,15 @@ import (
 
 // fake is a cluster with the topics a and b, and the commands of one user.
 type fake struct {
-	t       *testing.T
-	mu      sync.Mutex
-	configs map[Key]string
-	moves   cluster.Moves
-	alive   []int32
-	hides   bool
-	path    string
-	notes   []string
+	t        *testing.T
+	mu       sync.Mutex
+	configs  map[Key]string
+	moves    cluster.Moves
+	alive    []int32
+	hides    bool
+	path     string
+	notes    []string
+	defaults map[string]bool // the names of the cluster-wide broker configs
 }
 
 func (f *fake) ThrottledReplicasOf(_ context.Context, topics []string) (map[string]cluster.ThrottledReplicas, error) {
@@ -59,6 +61,14 @@ func (f *fake) AlterConfigs(_ context.Context, _ bool, resources ...kmsg.Increme
 	defer f.mu.Unlock()
 	for _, r := range resources {
 		for _, c := range r.Configs {
+			assert.LessOrEqual(f.t, max(len(c.Name), len(*cmp.Or(c.Value, new("")))), longestString)
+			if r.ResourceName == "" {
+				delete(f.defaults, c.Name)
+				if c.Value != nil {
+					f.defaults[c.Name] = true
+				}
+				continue
+			}
 			k := Key{Topic: r.ResourceName, Name: c.Name}
 			if id, err := strconv.Atoi(r.ResourceName); err == nil {
 				k = Key{Broker: int32(id), Name: c.Name}
@@ -69,6 +79,18 @@ func (f *fake) AlterConfigs(_ context.Context, _ bool, resources ...kmsg.Increme
 			}
 		}
 	}
+	return nil
+}
+
+func (f *fake) DefaultBrokerConfig(context.Context) (list []cluster.DescribedSetting, _ error) {
+	for name := range f.defaults {
+		list = append(list, cluster.DescribedSetting{Name: name})
+	}
+	return list, nil
+}
+
+func (f *fake) EndThrottles(context.Context, []string, []int32) error {
+	clear(f.configs)
 	return nil
 }
 
@@ -195,7 +217,7 @@ func TestTheOperatorsThrottleIsRestored(t *testing.T) {
 
 func newFake(t *testing.T) *fake {
 	return &fake{
-		t: t, moves: cluster.Moves{}, alive: []int32{1, 2, 3}, path: filepath.Join(t.TempDir(), "throttles", "id.json"),
+		t: t, defaults: map[string]bool{}, moves: cluster.Moves{}, alive: []int32{1, 2, 3}, path: filepath.Join(t.TempDir(), "throttles", "id.json"),
 		configs: map[Key]string{rateOf(1): "777", leaders("a"): "9:1", followers("a"): "9:1"},
 	}
 }
@@ -229,10 +251,10 @@ func TestADamagedRecordIsNamed(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Dir(f.path), 0o700))
 	require.NoError(t, os.WriteFile(f.path, []byte(`{"vers`), 0o600))
 	assert.ErrorContains(t, f.command().Restore(t.Context(), nil), f.path)
-	require.NoError(t, f.command().Forget())
+	require.NoError(t, f.command().RemoveAll(t.Context(), nil, nil))
 	assert.NoError(t, f.command().Restore(t.Context(), nil))
 }
 
 func TestTheStateMachineHasNoIO(t *testing.T) {
-	purecore.Check(t, ".", "claims.go", "adopt.go")
+	purecore.Check(t, ".", "claims.go", "adopt.go", "wide.go")
 }

@@ -10,11 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/internal/reassignment"
 )
 
 func ElectAction() core.Action {
@@ -109,19 +108,12 @@ func electLeaders(ctx context.Context, c *core.Console, in url.Values) (string, 
 	if len(ready) == 0 { // elected in the meantime; an empty list would mean all partitions
 		return "no leader election was needed", nil
 	}
-	results, err := c.Cluster.Elect(ctx, cluster.ElectPreferred, ready)
+	failed, err := reassignment.Elect(ctx, c.Cluster, cluster.ElectPreferred, ready)
 	if err != nil {
 		return "", err
 	}
-	failed := 0
-	var first error
-	for _, err := range results {
-		if err != nil && !errors.Is(err, kerr.ElectionNotNeeded) {
-			failed, first = failed+1, err
-		}
-	}
-	if failed > 0 {
-		return core.Plural(failed, "partition") + " could not be elected:", first
+	if len(failed) > 0 {
+		return core.Plural(len(failed), "partition") + " could not be elected:", &cluster.RefusedError{Partitions: failed}
 	}
 	return "elected the preferred leaders of " + core.Plural(len(ready), "partition"), nil
 }

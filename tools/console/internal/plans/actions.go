@@ -18,8 +18,10 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
 	"barnabas/internal/diagnose/placement"
+	"barnabas/textfile"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
+	"barnabas/tools/internal/reassignment"
 )
 
 const (
@@ -121,16 +123,20 @@ func draftPlan(ctx context.Context, c *core.Console, in url.Values, _ core.User)
 		return "", err
 	}
 	d := draft{goal: g.describe(in), world: w, targets: to, rate: defaultRate, batch: defaultBatch}
-	if g.Name == "drain" && w.Moves == nil && w.Records != nil {
-		d.drains, _ = parseBrokerIDs(in.Get("brokers")) // solve has checked them
-		d.notes = []string{"Starting the plan marks " + placement.BrokerList(d.drains) +
-			" as drained: plans and new topics put no replicas there until 'barnabas broker undrain'."}
+	if g.Name == "drain" {
+		drain, _ := drainIn(w, in) // solve has checked it
+		d.drain, d.marks = &drain, w.Moves == nil && w.Records != nil
+		d.notes = []string{"The plan moves leaders first. It also moves the replicas that are created on " + placement.BrokerList(drain.Brokers) + " before it ends."}
+	}
+	if d.marks {
+		d.notes = append(d.notes, "Starting the plan marks "+placement.BrokerList(d.drain.Brokers)+
+			" as drained: plans and new topics put no replicas there until 'barnabas broker undrain'.")
 	}
 	return previewDraft(c, d, "")
 }
 
 func previewDraft(c *core.Console, d draft, page string) (string, error) {
-	if err := checkTargets(d.world, d.targets); err != nil {
+	if err := reassignment.CheckTargets(d.world, d.targets); err != nil {
 		return "", err
 	}
 	if page != "" {
@@ -182,8 +188,8 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 	if err := planRegistryOf(c).add(p); err != nil {
 		return "", err
 	}
-	if len(d.drains) > 0 {
-		markDrained(ctx, c, p.ID, d.drains, user)
+	if d.marks {
+		markDrained(ctx, c, p.ID, d.drain.Brokers, user)
 	}
 	c.NoteAction(user, false, fmt.Sprintf("started plan %d (%s): %s", p.ID, p.Goal, core.Plural(len(p.Reassignments), "partition")))
 	c.Workers.Start(func() { runPlan(c, p.ID) })
@@ -207,7 +213,7 @@ func checkStart(p *runner.Plan, shares []plan.Share, w *cluster.World) error {
 	if len(p.Reassignments) == 0 {
 		return errors.New("the plan changes no partition")
 	}
-	now, to := replicasIn(w), plan.Assignment{}
+	now, to := reassignment.Replicas(w), plan.Assignment{}
 	for _, m := range p.Reassignments {
 		at := m.Partition()
 		if _, reassigning := w.Moving[at]; reassigning {
@@ -218,12 +224,7 @@ func checkStart(p *runner.Plan, shares []plan.Share, w *cluster.World) error {
 			return fmt.Errorf("partition %v changed after the preview, from replicas %s to %s: plan again", at, core.JoinIDs(m.From), core.JoinIDs(now[at]))
 		}
 	}
-	for _, s := range shares {
-		if free, known := w.Free[s.ID]; known && s.In > free {
-			return fmt.Errorf("broker %d would receive %s but has only %s free", s.ID, cluster.ByteCount(s.In), cluster.ByteCount(free))
-		}
-	}
-	return checkTargets(w, to)
+	return cmp.Or(reassignment.CheckSpace(w, shares...), reassignment.CheckTargets(w, to))
 }
 
 func controlPlan(ctx context.Context, c *core.Console, in url.Values, user core.User) (string, error) {
@@ -265,7 +266,12 @@ func draftRollback(ctx context.Context, c *core.Console, id int) (string, error)
 	if err != nil {
 		return "", err
 	}
-	to, notes := rollbackOf(p, w)
+	before, after := p.Assignments()
+	to, changed := reassignment.Rollback(w, before, after)
+	var notes []string
+	if len(changed) > 0 {
+		notes = append(notes, "Not rolled back, because they were changed or deleted by something else: "+textfile.List(changed, ", ")+".")
+	}
 	return previewDraft(c, draft{goal: fmt.Sprintf("Roll back plan %d", id), world: w, targets: to, notes: notes, rate: p.Rate, batch: p.Batch}, "")
 }
 

@@ -17,6 +17,7 @@ import (
 	"barnabas/textfile"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
+	"barnabas/tools/internal/reassignment"
 )
 
 // planGoal is one tab of the planner.
@@ -84,9 +85,13 @@ func (g planGoal) describe(in url.Values) string {
 	return text
 }
 
-// limitScope restricts the world's movable partitions to the topics that the form names.
-func limitScope(w *cluster.World, in url.Values) error {
-	topics, match := core.ListItems(in.Get("topics")), strings.TrimSpace(in.Get("match"))
+// selectionIn returns the topics and the regular expression of a form.
+func selectionIn(in url.Values) (topics []string, match string) {
+	return core.ListItems(in.Get("topics")), strings.TrimSpace(in.Get("match"))
+}
+
+// selectTopics restricts the world's movable partitions. Without topics and match, all can move.
+func selectTopics(w *cluster.World, topics []string, match string) error {
 	if len(topics) == 0 && match == "" {
 		return nil
 	}
@@ -94,24 +99,24 @@ func limitScope(w *cluster.World, in url.Values) error {
 		return err
 	}
 	pattern, err := regexp.Compile("^(?:" + match + ")$")
-	if err != nil {
+	w.Moves = func(p plan.Partition) bool { return slices.Contains(topics, p.Topic) || pattern.MatchString(p.Topic) }
+	return err
+}
+
+// limitScope selects the topics that the form names, which must exist.
+func limitScope(w *cluster.World, in url.Values) error {
+	topics, match := selectionIn(in)
+	if err := selectTopics(w, topics, match); err != nil || w.Moves == nil {
 		return err
 	}
-	chosen := map[string]bool{}
-	for _, p := range w.Partitions {
-		if slices.Contains(topics, p.Topic) || pattern.MatchString(p.Topic) {
-			chosen[p.Topic] = true
-		}
-	}
 	for _, topic := range topics {
-		if !chosen[topic] {
+		if !slices.ContainsFunc(w.Partitions, func(p plan.Placed) bool { return p.Topic == topic }) {
 			return &cluster.NotFoundError{Kind: "topic", Name: topic}
 		}
 	}
-	if len(chosen) == 0 {
+	if !slices.ContainsFunc(w.Partitions, func(p plan.Placed) bool { return w.Moves(p.Partition) }) {
 		return fmt.Errorf("no topic matches %.80q", match)
 	}
-	w.World.Moves = func(p plan.Partition) bool { return chosen[p.Topic] }
 	return nil
 }
 
@@ -138,22 +143,27 @@ func brokersIn(w *cluster.World, text string, mayBeDown bool) ([]int32, error) {
 	}
 	for _, id := range ids {
 		if !w.IsAlive(id) && (!mayBeDown || !w.Knows(id)) {
-			return nil, fmt.Errorf("broker %d is not registered", id)
+			return nil, reassignment.CheckAlive(w, id)
 		}
 	}
 	return ids, err
 }
 
-func solveDrain(w *cluster.World, in url.Values) (plan.Assignment, error) {
-	leaving, err := brokersIn(w, in.Get("brokers"), true)
-	var to []int32
-	if err == nil && len(core.ListItems(in.Get("to"))) > 0 {
-		to, err = brokersIn(w, in.Get("to"), false)
+func drainIn(w *cluster.World, in url.Values) (d runner.Drain, err error) {
+	d.Topics, d.Match = selectionIn(in)
+	d.Brokers, err = brokersIn(w, in.Get("brokers"), true)
+	if err == nil {
+		d.To, err = parseBrokerIDs(in.Get("to"))
 	}
+	return d, err
+}
+
+func solveDrain(w *cluster.World, in url.Values) (plan.Assignment, error) {
+	d, err := drainIn(w, in)
 	if err != nil {
 		return nil, err
 	}
-	return w.Placement().Vacate(leaving, to)
+	return d.Plan(w)
 }
 
 func solveFill(w *cluster.World, in url.Values) (plan.Assignment, error) {
@@ -245,56 +255,4 @@ func solveJSON(_ *cluster.World, in url.Values) (plan.Assignment, error) {
 		to[at] = entry.Replicas
 	}
 	return to, nil
-}
-
-// rollbackOf returns the replicas from before a plan. Partitions that were changed or deleted
-// after it are left out and named in notes.
-func rollbackOf(p *runner.Plan, w *cluster.World) (to plan.Assignment, notes []string) {
-	now, to := replicasIn(w), plan.Assignment{}
-	var changed []string
-	for _, m := range p.Reassignments {
-		replicas := now[m.Partition()]
-		reordered := m.State == runner.Cancelled && len(replicas) == len(m.From) && len(plan.Without(replicas, m.From)) == 0
-		switch {
-		case slices.Equal(replicas, m.From):
-		case slices.Equal(replicas, m.To) || reordered:
-			to[m.Partition()] = m.From
-		default:
-			changed = append(changed, m.Partition().String())
-		}
-	}
-	if len(changed) > 0 {
-		notes = append(notes, "Not rolled back, because they were changed or deleted by something else: "+textfile.List(changed, ", ")+".")
-	}
-	return to, notes
-}
-
-func replicasIn(w *cluster.World) plan.Assignment {
-	all := plan.Assignment{}
-	for _, p := range w.Partitions {
-		all[p.Partition] = p.Replicas
-	}
-	return all
-}
-
-// checkTargets refuses replica lists that the controller would refuse or could never complete.
-func checkTargets(w *cluster.World, to plan.Assignment) error {
-	now := replicasIn(w)
-	for _, at := range to.Partitions() {
-		switch {
-		case now[at] == nil:
-			return &cluster.NotFoundError{Kind: "partition", Name: at.String()}
-		case len(to[at]) == 0:
-			return fmt.Errorf("partition %v needs at least one replica", at)
-		}
-		for i, id := range to[at] {
-			if slices.Contains(to[at][:i], id) {
-				return fmt.Errorf("partition %v lists broker %d twice", at, id)
-			}
-			if !w.IsAlive(id) && !slices.Contains(now[at], id) {
-				return fmt.Errorf("partition %v: broker %d is not registered", at, id)
-			}
-		}
-	}
-	return nil
 }

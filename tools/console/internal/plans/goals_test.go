@@ -11,6 +11,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/runner"
+	"barnabas/tools/internal/reassignment"
 )
 
 func smallWorld() *cluster.World {
@@ -40,7 +41,7 @@ func TestEveryGoalMakesAValidPlan(t *testing.T) {
 		require.NoError(t, limitScope(w, in))
 		to, err := g.solve(w, in)
 		require.NoError(t, err, g.Name)
-		assert.NoError(t, checkTargets(w, to), g.Name)
+		assert.NoError(t, reassignment.CheckTargets(w, to), g.Name)
 		if want, exact := changes[g.Name]; exact {
 			assert.Len(t, w.Changes(to), want, g.Name)
 		}
@@ -60,7 +61,7 @@ func TestABadJSONPlanIsRefusedWithItsCause(t *testing.T) {
 	} {
 		to, err := solveJSON(nil, url.Values{"json": {`{"version":1,"partitions":[` + entry + `]}`}})
 		if err == nil {
-			err = checkTargets(smallWorld(), to)
+			err = reassignment.CheckTargets(smallWorld(), to)
 		}
 		assert.ErrorContains(t, err, cause)
 	}
@@ -71,7 +72,7 @@ func TestEditedReplicasArePreviewedWithTheirRisks(t *testing.T) {
 	snapshot.Topics[0].MinISR = 2
 	f.Set(snapshot, nil)
 	s := consoletest.Serve(t, f, nil)
-	id := planRegistryOf(s.Console).keep(draft{goal: "<b>", world: smallWorld(), targets: replicasIn(smallWorld()), batch: 1})
+	id := planRegistryOf(s.Console).keep(draft{goal: "<b>", world: smallWorld(), targets: reassignment.Replicas(smallWorld()), batch: 1})
 	a := s.Post("/do/run-plan", url.Values{"draft": {id}, "step": {"do"}, "batch": {"1"}, "throttle": {"0.001"}, "replicas-orders-1": {"3"}})
 	body := s.Page(a.Header.Get("Location"))
 	assert.Regexp(t, `Replicas per broker</td><td[^>]*>0 to 2</td><td[^>]*>1</td>`, body)

@@ -17,6 +17,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
+	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/internal/throttle"
 )
 
@@ -183,7 +184,7 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 	if err := planRegistryOf(c).update(p.ID, func(p *runner.Plan) error { e = p.Step(v, time.Now()); return nil }); err != nil {
 		return false, err
 	}
-	accepted, err := throttle.Apply(ctx, r, e.Writes)
+	accepted, err := throttle.Apply(ctx, r, e.Changes)
 	failures := []error{unread, err}
 	if len(accepted) > 0 {
 		failures = append(failures, planRegistryOf(c).update(p.ID, func(p *runner.Plan) error { p.Claims.Acknowledge(accepted); return nil }))
@@ -214,18 +215,20 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 		failures = append(failures, err)
 	}
 	if len(e.Elect) > 0 {
-		refused, err := c.Cluster.Elect(ctx, cluster.ElectPreferred, e.Elect)
-		for at, why := range refused {
-			if errors.Is(why, kerr.ElectionNotNeeded) {
-				delete(refused, at)
-			}
-		}
+		refused, err := reassignment.Elect(ctx, r, cluster.ElectPreferred, e.Elect)
 		if err == nil {
 			err = planRegistryOf(c).update(p.ID, func(p *runner.Plan) error { p.Elected(e.Elect, refused); return nil })
 		}
 		failures = append(failures, err)
 	}
-	return len(e.Writes)+len(e.Submit)+len(e.Elect) > 0, errors.Join(failures...)
+	if len(e.MoveLeaders) > 0 {
+		// It waits for longer than a step may take. A leader that stays moves with its reassignment.
+		ctx, cancel := context.WithTimeout(c.Running, time.Minute)
+		defer cancel()
+		_, err := reassignment.MoveLeaders(ctx, r, e.MoveLeaders)
+		failures = append(failures, err)
+	}
+	return len(e.Writes)+len(e.Submit)+len(e.Elect)+len(e.MoveLeaders) > 0, errors.Join(failures...)
 }
 
 // planView reads what the plan's next step needs. unread is why some configs are missing.
@@ -236,7 +239,7 @@ func planView(ctx context.Context, r core.Client, p *runner.Plan) (v runner.View
 	}
 	v.Reassigning = plan.Assignment{}
 	for at, m := range running {
-		v.Reassigning[at] = plan.Without(m.Replicas, m.Removing)
+		v.Reassigning[at] = m.Target()
 	}
 	brokers, _, err := r.Brokers(ctx)
 	if err != nil {
@@ -263,6 +266,26 @@ func planView(ctx context.Context, r core.Client, p *runner.Plan) (v runner.View
 			return v, nil, err
 		}
 	}
+	if p.NeedsWorld(v) {
+		if v.World, err = drainedWorld(ctx, r, p); err != nil {
+			return v, nil, err
+		}
+	}
 	v.Configs, _, unread = throttle.Read(ctx, r, keys, v.Alive)
 	return v, unread, nil
+}
+
+// drainedWorld reads the cluster for a drain. It first lets the brokers learn of the reassignments
+// that are done, or a lagging broker's metadata would ask for another round.
+func drainedWorld(ctx context.Context, r core.Client, p *runner.Plan) (*cluster.World, error) {
+	if _, done := p.Assignments(runner.Done); len(done) > 0 {
+		if _, err := r.AwaitReplicas(ctx, done); err != nil {
+			return nil, err
+		}
+	}
+	w, err := r.World(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return w, selectTopics(w, p.Drain.Topics, p.Drain.Match)
 }

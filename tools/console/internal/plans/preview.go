@@ -1,7 +1,6 @@
 package plans
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -25,20 +24,22 @@ type draft struct {
 	world    *cluster.World
 	targets  plan.Assignment // may list partitions that do not change, for editing
 	notes    []string
-	drains   []int32 // the brokers that are marked as drained when the plan starts
+	drain    *runner.Drain
+	marks    bool // the drain's brokers are marked as drained when the plan starts
 	rate     int64
 	batch    int
 }
 
-// plan is the draft as the runner takes it: the smallest ISRs first, then the fewest bytes.
+// plan is the draft as the runner takes it.
 func (d *draft) plan() *runner.Plan {
 	p := &runner.Plan{Goal: d.goal, State: runner.Running, Rate: d.rate, Batch: d.batch}
-	for _, c := range d.preview().Changes {
-		p.Reassignments = append(p.Reassignments, runner.Reassignment{Topic: c.Topic, ID: c.ID, From: c.From, To: c.To, Bytes: c.Bytes, State: runner.Pending})
+	p.Add(d.world, d.targets)
+	if d.drain != nil {
+		p.Drain = new(*d.drain)
+		p.Drain.Edited = slices.ContainsFunc(d.world.PartitionsOn(d.drain.Brokers...), func(at plan.Partition) bool {
+			return len(plan.Without(d.targets[at], d.drain.Brokers)) < len(d.targets[at])
+		})
 	}
-	slices.SortStableFunc(p.Reassignments, func(a, b runner.Reassignment) int {
-		return cmp.Or(cmp.Compare(d.world.InSync[a.Partition()], d.world.InSync[b.Partition()]), cmp.Compare(a.Bytes, b.Bytes))
-	})
 	return p
 }
 

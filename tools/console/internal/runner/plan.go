@@ -6,11 +6,13 @@
 package runner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/tools/internal/throttle"
 )
@@ -48,6 +50,7 @@ type Plan struct {
 	Batch         int             `json:"batch"`
 	Applied       bool            `json:"throttle_applied"` // the brokers have reported this batch's throttle
 	Quiet         int             `json:"quiet,omitempty"`  // views to wait after another client's reassignments
+	Drain         *Drain          `json:"drain,omitempty"`
 	Reassignments []Reassignment  `json:"partitions"`
 	Claims        throttle.Claims `json:"configs"`
 	Log           []Entry         `json:"log"`
@@ -65,6 +68,8 @@ type Reassignment struct {
 	Checks int     `json:"checks,omitempty"` // consecutive views with unexpected replicas
 	// Withdrawn: the controller has confirmed the cancellation, whatever metadata still shows.
 	Withdrawn bool `json:"withdrawn,omitempty"`
+	// Reordered is From in the order that a drain has set to move the leader first.
+	Reordered []int32 `json:"reordered,omitempty"`
 }
 
 // Partition returns the reassigned partition.
@@ -88,6 +93,33 @@ type Entry struct {
 	Text string    `json:"text"`
 }
 
+// Add appends the changes that lead to targets: the smallest ISRs first, then the fewest bytes. A
+// change replaces the partition's entry of an earlier round.
+func (p *Plan) Add(w *cluster.World, targets plan.Assignment) {
+	var added []Reassignment
+	changes := w.Changes(targets)
+	for _, c := range w.Preview(changes).Changes {
+		added = append(added, Reassignment{Topic: c.Topic, ID: c.ID, From: c.From, To: c.To, Bytes: c.Bytes, State: Pending})
+	}
+	slices.SortStableFunc(added, func(a, b Reassignment) int {
+		return cmp.Or(cmp.Compare(w.InSync[a.Partition()], w.InSync[b.Partition()]), cmp.Compare(a.Bytes, b.Bytes))
+	})
+	p.Reassignments = slices.DeleteFunc(p.Reassignments, func(m Reassignment) bool { return changes[m.Partition()] != nil })
+	p.Reassignments = append(p.Reassignments, added...)
+}
+
+// Assignments returns the replicas before and after the plan, of the partitions in any of the states,
+// or of all if none is given.
+func (p *Plan) Assignments(states ...State) (from, to plan.Assignment) {
+	from, to = plan.Assignment{}, plan.Assignment{}
+	for _, m := range p.Reassignments {
+		if len(states) == 0 || slices.Contains(states, m.State) {
+			from[m.Partition()], to[m.Partition()] = m.From, m.To
+		}
+	}
+	return from, to
+}
+
 // Over reports whether the plan has ended. It may still have Claims on brokers that are down.
 func (p *Plan) Over() bool { return !p.Ended.IsZero() }
 
@@ -108,6 +140,9 @@ func (p *Plan) Count(states ...State) (n int) {
 func (p *Plan) Clone() *Plan {
 	q := *p
 	q.Reassignments, q.Claims, q.Log = slices.Clone(p.Reassignments), slices.Clone(p.Claims), slices.Clone(p.Log)
+	if p.Drain != nil {
+		q.Drain = new(*p.Drain)
+	}
 	return &q
 }
 

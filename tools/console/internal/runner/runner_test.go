@@ -355,5 +355,5 @@ func TestTheStoreNamesFilesThatItCannotRead(t *testing.T) {
 }
 
 func TestTheStateMachineHasNoIO(t *testing.T) {
-	purecore.Check(t, ".", "plan.go", "step.go", "throttle.go")
+	purecore.Check(t, ".", "plan.go", "step.go", "throttle.go", "drain.go")
 }

@@ -1,11 +1,14 @@
 package runner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/internal/throttle"
 )
 
@@ -16,14 +19,16 @@ type View struct {
 	ISR         plan.Assignment // of the topics in Growing
 	Alive       []int32
 	Configs     map[Key]string // the overrides in Needs that could be read; "" if there is none
+	World       *cluster.World // if NeedsWorld, limited to the drain's topics
 }
 
 // Effects are the requests to send after the plan is saved.
 type Effects struct {
-	Writes []Write          // report the accepted ones to Claims.Acknowledge
-	Submit plan.Assignment  // report the response to Submitted
-	Elect  []plan.Partition // report the response to Elected
-	Cancel []plan.Partition // report the response to Withdrawn
+	throttle.Changes
+	MoveLeaders plan.Assignment  // for reassignment.MoveLeaders
+	Submit      plan.Assignment  // report the response to Submitted
+	Elect       []plan.Partition // report the response to Elected
+	Cancel      []plan.Partition // report the response to Withdrawn
 }
 
 // Needs lists the topics whose replicas, and the configs whose values, the next view must have.
@@ -51,13 +56,14 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 	for i := range p.Reassignments {
 		m := &p.Reassignments[i]
 		if m.State == Pending && p.State == Cancelling {
-			m.State = Cancelled
+			m.cancel(m.Reordered)
+		}
+		target := v.Reassigning[m.Partition()]
+		if m.Active() && slices.Equal(target, m.To) || m.reordering(target) {
+			own++
 		}
 		if !m.Active() {
 			continue
-		}
-		if slices.Equal(v.Reassigning[m.Partition()], m.To) {
-			own++
 		}
 		if p.follow(m, v, &e) {
 			ready = append(ready, *m)
@@ -81,8 +87,11 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 	case p.Over() || p.Count(Submitting, Copying, Electing) > 0:
 	case p.Count(Pending) == 0:
 		p.end(v, now)
-	case p.State == Running:
+	case p.State != Running:
+	case p.Drain == nil || p.Drain.LeadersMoved:
 		p.nextBatch()
+	case v.World != nil:
+		p.moveLeaders(v.World, &e)
 	}
 	return e
 }
@@ -90,73 +99,83 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 // follow updates an active reassignment, and reports whether it can be submitted.
 func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 	at := m.Partition()
-	target, reassigning := v.Reassigning[at]
-	replicas, exists := v.Replicas[at]
 	checks := m.Checks + 1
 	m.Checks = 0
+	seen := reassignment.Seen{Target: v.Reassigning[at], Replicas: v.Replicas[at], ISR: v.ISR[at], Settled: checks >= throttle.ForeignChecks}
+	if m.reordering(seen.Target) { // the reassignment replaces it
+		seen.Target = nil
+	}
+	state := reassignment.Judge(m.From, m.To, seen)
+	listsTarget := state == reassignment.Complete || state == reassignment.Unconfirmed
+	unchanged := slices.Equal(seen.Replicas, m.From) || m.Reordered != nil && slices.Equal(seen.Replicas, m.Reordered)
 	switch {
 	case m.State == Electing:
 		e.Elect = append(e.Elect, at)
-	case reassigning && slices.Equal(target, m.To):
+	case state == reassignment.Running:
 		m.State, m.Withdrawn = Copying, false
 		p.needBrokers(*m, v)
 		if p.State == Cancelling {
 			e.Cancel = append(e.Cancel, at)
 		}
-	case reassigning:
-		m.State, m.Reason = Failed, fmt.Sprintf("another client is reassigning it to %v", target)
-	case slices.Equal(replicas, m.To) && m.grows() && m.Withdrawn:
+	case state == reassignment.Replaced:
+		m.State, m.Reason = Failed, fmt.Sprintf("another client is reassigning it to %v", seen.Target)
+	case listsTarget && m.Withdrawn && reassignment.Grows(m.From, m.To):
 		m.Checks = checks
-		if checks >= throttle.ForeignChecks {
-			m.State, m.Checks = Cancelled, 0
+		if seen.Settled {
+			m.cancel(m.From)
 		}
-	case slices.Equal(replicas, m.To) && m.grows() && !m.addedIn(v.ISR[at]) && checks < throttle.ForeignChecks:
-		m.Checks = checks // cancelled, or a new replica has left the ISR again
-	case slices.Equal(replicas, m.To):
+	case state == reassignment.Complete:
 		m.State = Done
 		if m.To[0] != m.From[0] {
 			m.State = Electing
 		}
-	case p.State == Cancelling && sameSet(replicas, m.From): // a cancellation can change the order
+	case state == reassignment.Reverted && p.State == Cancelling:
 		m.Checks = checks
 		if checks >= throttle.SettleChecks {
-			m.State, m.Checks = Cancelled, 0
+			m.cancel(seen.Replicas)
 		}
-	case m.State == Submitting && slices.Equal(replicas, m.From):
+	case m.State == Submitting && unchanged:
 		if p.State == Paused {
 			m.State = Pending
 			return false
 		}
 		return p.needBrokers(*m, v)
-	case checks < throttle.ForeignChecks:
+	case !seen.Settled:
 		m.Checks = checks
-	case !exists:
+	case state == reassignment.Deleted:
 		m.State, m.Reason = Failed, "the topic was deleted"
-	case m.State == Copying && sameSet(replicas, m.From):
+		if p.Drain != nil { // the replica has left the broker all the same
+			m.State = Cancelled
+		}
+	case state == reassignment.Reverted && m.State == Copying:
 		m.State, m.Reason = Failed, "another client cancelled the reassignment"
 		if p.State == Running && p.Count(Pending) > 0 { // the operator wanted the copying to stop
 			p.State = Paused
 		}
 	default:
-		m.State, m.Reason = Failed, fmt.Sprintf("another client changed the replicas to %v", replicas)
+		m.State, m.Reason = Failed, fmt.Sprintf("another client changed the replicas to %v", seen.Replicas)
 	}
 	return false
 }
 
-// grows reports whether the reassignment only adds replicas. Metadata then lists the target from
-// the start, and a view that is behind still does after a cancellation.
-func (m Reassignment) grows() bool {
-	return len(m.To) > len(m.From) && len(plan.Without(m.From, m.To)) == 0
+// reordering reports whether a running reassignment is the drain's new order, which stays listed while
+// a replica is outside the ISR.
+func (m Reassignment) reordering(target []int32) bool {
+	return m.Reordered != nil && slices.Equal(target, m.Reordered) && (m.State == Pending || m.State == Submitting)
 }
 
-func (m Reassignment) addedIn(isr []int32) bool {
-	return len(plan.Without(plan.Without(m.To, m.From), isr)) == 0
+// cancel ends a reassignment that is left with these replicas; nil if they were not touched.
+func (m *Reassignment) cancel(replicas []int32) {
+	m.State, m.Checks = Cancelled, 0
+	if replicas != nil && replicas[0] != m.From[0] {
+		m.Reason = fmt.Sprintf("it has another preferred leader now, broker %d; a rollback restores the earlier one", replicas[0])
+	}
 }
 
 // Growing lists the topics whose ISRs the next view must have.
 func (p *Plan) Growing() (topics []string) {
 	for _, m := range p.Reassignments {
-		if m.Active() && m.grows() && !slices.Contains(topics, m.Topic) {
+		if m.Active() && reassignment.Grows(m.From, m.To) && !slices.Contains(topics, m.Topic) {
 			topics = append(topics, m.Topic)
 		}
 	}
@@ -172,8 +191,6 @@ func (p *Plan) needBrokers(m Reassignment, v View) bool {
 	return len(down) == 0
 }
 
-func sameSet(a, b []int32) bool { return len(a) == len(b) && len(plan.Without(a, b)) == 0 }
-
 func (p *Plan) nextBatch() {
 	p.Applied = false
 	n := 0
@@ -185,17 +202,26 @@ func (p *Plan) nextBatch() {
 	}
 }
 
-// end ends the plan once the configs are restored, except those of brokers that are down.
+// restoring reports whether configs are left to restore, apart from those of brokers that are down.
+func (p *Plan) restoring(v View) bool {
+	return slices.ContainsFunc(p.Claims, func(c throttle.Claim) bool { return c.Topic != "" || slices.Contains(v.Alive, c.Broker) })
+}
+
+// end ends the plan once the configs are restored and, in a drain, the brokers have been read back.
 func (p *Plan) end(v View, now time.Time) {
-	if slices.ContainsFunc(p.Claims, func(c throttle.Claim) bool { return c.Topic != "" || slices.Contains(v.Alive, c.Broker) }) {
-		if p.Waiting == "" {
-			p.Waiting = "the throttle is being removed"
+	if p.restoring(v) {
+		p.Waiting = cmp.Or(p.Waiting, "the throttle is being removed")
+		return
+	}
+	if p.Drain != nil && (v.World == nil || !p.readBack(v.World, now)) {
+		if p.Drain.Joined {
+			p.Waiting = "another client is reassigning partitions"
 		}
 		return
 	}
 	done := p.Count(Done)
 	switch {
-	case done == len(p.Reassignments):
+	case p.Drain == nil && done == len(p.Reassignments), p.Drain != nil && p.Drain.Empty && p.Count(Failed) == 0:
 		p.State = Done
 	case p.State == Cancelling:
 		p.State = Cancelled

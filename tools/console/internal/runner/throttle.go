@@ -6,6 +6,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/internal/throttle"
 )
 
@@ -14,8 +15,7 @@ func (p *Plan) throttles() []Write {
 	moves := cluster.Moves{}
 	for _, m := range p.Reassignments {
 		if p.Rate > 0 && (m.State == Submitting || m.State == Copying) {
-			added := plan.Without(m.To, m.From)
-			moves[m.Partition()] = cluster.Move{Replicas: slices.Concat(m.From, added), Adding: added}
+			moves[m.Partition()] = reassignment.MoveOf(m.From, m.To)
 		}
 	}
 	return throttle.Configs(moves, p.Rate)
@@ -34,7 +34,7 @@ func (p *Plan) throttle(v View, submitting bool, e *Effects, now time.Time) bool
 		}
 	}
 	r := p.Claims.Step(in)
-	e.Writes = r.Writes
+	e.Changes = r.Changes
 	if in.Enforce {
 		p.Applied = r.Applied
 	}
