@@ -127,7 +127,7 @@ func (c *Cluster) openTransactions(ctx context.Context, s *Snapshot, t Topic) (o
 	}
 	leaders := slices.Sorted(maps.Keys(byLeader))
 	found, failures := requestEachBroker(ctx, leaders, func(ctx context.Context, id int32) (map[plan.Partition][]ActiveProducer, error) {
-		return c.describeProducers(ctx, byLeader[id], &id)
+		return c.describeOpenAt(ctx, byLeader[id], id)
 	})
 	byProducer := map[int64]*TopicTransaction{}
 	for _, id := range leaders {

@@ -195,7 +195,7 @@ func (c *Cluster) findBlockingTransactions(ctx context.Context, groups map[strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, historyAndBacklogTimeout)
 	defer cancel()
-	active, _ := c.Producers(ctx, slices.SortedFunc(maps.Keys(held), plan.Partition.Compare), nil)
+	active, _ := c.producersInTransactions(ctx, slices.SortedFunc(maps.Keys(held), plan.Partition.Compare), nil)
 	holders := map[int64][]*backlog{}
 	for p, producers := range active {
 		for _, a := range producers {

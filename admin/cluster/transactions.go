@@ -127,10 +127,10 @@ func (c *Cluster) Producers(ctx context.Context, partitions []plan.Partition, br
 	if err := c.requireAPI(ctx, kmsg.NewPtrDescribeProducersRequest(), "DESCRIBE_PRODUCERS"); err != nil {
 		return nil, err
 	}
-	return c.describeProducers(ctx, partitions, broker)
+	return c.describeProducers(ctx, describeProducersRequest(partitions), broker)
 }
 
-func (c *Cluster) describeProducers(ctx context.Context, partitions []plan.Partition, broker *int32) (map[plan.Partition][]ActiveProducer, error) {
+func describeProducersRequest(partitions []plan.Partition) *kmsg.DescribeProducersRequest {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	byTopic := map[string]int{}
 	for _, p := range partitions {
@@ -143,6 +143,10 @@ func (c *Cluster) describeProducers(ctx context.Context, partitions []plan.Parti
 		t := &req.Topics[byTopic[p.Topic]]
 		t.Partitions = append(t.Partitions, p.ID)
 	}
+	return req
+}
+
+func (c *Cluster) describeProducers(ctx context.Context, req *kmsg.DescribeProducersRequest, broker *int32) (map[plan.Partition][]ActiveProducer, error) {
 	var shards []kgo.ResponseShard
 	if broker != nil {
 		resp, err := c.client.Broker(int(*broker)).Request(ctx, req)
@@ -173,7 +177,7 @@ func (c *Cluster) describeProducers(ctx context.Context, partitions []plan.Parti
 func (c *Cluster) Hanging(ctx context.Context, partitions []plan.Partition, broker *int32, now time.Time, longerThan time.Duration) ([]OpenTransaction, error) {
 	var open []OpenTransaction
 	for some := range slices.Chunk(partitions, partitionBatch) {
-		active, err := c.Producers(ctx, some, broker)
+		active, err := c.producersInTransactions(ctx, some, broker)
 		if err != nil {
 			where := "Optional.empty"
 			if broker != nil {

@@ -14,6 +14,15 @@ func (c *call) respond(resp kmsg.Response) { c.respondThrottled(resp, throttle{}
 // respondThrottled is like respond, but for a request that already has a throttle time. The
 // response has the longer of that time and the request quota's throttle time.
 func (c *call) respondThrottled(resp kmsg.Response, pending throttle) {
+	c.finishResponse(resp, pending)
+	encoded := wire.Encode(c.header, resp)
+	c.sizes.record(c.header.Key, encoded.Size())
+	c.Reply(encoded)
+}
+
+// finishResponse sets the throttle time of a response that is about to be encoded, audits it and
+// counts its errors.
+func (c *call) finishResponse(resp kmsg.Response, pending throttle) {
 	if pending.pause > 0 || c.hasRequestQuota() {
 		now := time.Now()
 		ms := c.mute(now, pending.longer(c.chargeRequestTime(now)))
@@ -26,7 +35,4 @@ func (c *call) respondThrottled(resp kmsg.Response, pending throttle) {
 		c.audited.write()
 	}
 	c.countErrors(resp)
-	encoded := wire.Encode(c.header, resp)
-	c.sizes.record(c.header.Key, encoded.Size())
-	c.Reply(encoded)
 }
