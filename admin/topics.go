@@ -79,12 +79,25 @@ func topicExistsError(name string) error {
 	return newError(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 }
 
+func markedForDeletionError(name string) error {
+	return newError(kerr.TopicAlreadyExists, "Topic '%s' is marked for deletion.", name)
+}
+
+// refuseExisting returns an error if the topic has a znode. A topic that is marked for deletion has
+// one until all its replicas are deleted, although clients no longer see the topic.
 func (a *Admin) refuseExisting(ctx context.Context, name string) error {
 	there, err := a.exists(ctx, zkstate.TopicPath(name))
-	if err == nil && there {
-		err = topicExistsError(name)
+	if err != nil || !there {
+		return err
 	}
-	return err
+	marked, err := a.exists(ctx, zkstate.DeleteTopicPath(name))
+	switch {
+	case err != nil:
+		return err
+	case marked:
+		return markedForDeletionError(name)
+	}
+	return topicExistsError(name)
 }
 
 // assignmentFor returns the assignment in the request, or computes one.
@@ -129,7 +142,7 @@ func (a *Admin) validateTopic(ctx context.Context, spec TopicSpec, assignment ma
 		return err
 	}
 	if marked {
-		return newError(kerr.TopicAlreadyExists, "Topic '%s' is marked for deletion.", spec.Name)
+		return markedForDeletionError(spec.Name)
 	}
 	if err := a.refuseCollision(ctx, spec.Name); err != nil {
 		return err

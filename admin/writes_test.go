@@ -226,6 +226,8 @@ func aTopicMarkedForDeletionIsLeftAlone(t *testing.T, a *Admin, zk *zkstate.Clie
 	err := a.CreatePartitions(ctx, []PartitionsSpec{{Name: "t", Count: 3}}, false)[0].Err
 	assert.ErrorIs(t, err, kerr.InvalidTopicException)
 	assert.EqualError(t, err, "The topic is queued for deletion.")
+	err = firstError(a.CreateTopics(ctx, []TopicSpec{topicWithReplicas("t", 1)}, false))
+	assert.EqualError(t, err, "Topic 't' is marked for deletion.")
 	// Simulate a controller that is halfway through the deletion: the topic's znode is gone, and
 	// the deletion request is still there.
 	_, err = zk.One(ctx, zkstate.Delete("/brokers/topics/t", zkstate.AnyVersion))

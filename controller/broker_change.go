@@ -119,6 +119,7 @@ func (c *Core) brokersStarted(found map[int32]*broker, ids []int32) error {
 	}
 	c.outbox.updateMetadata(before)
 	c.outbox.flush(c)
+	c.outbox.removal.Whole = true
 	c.outbox.updateMetadata(ids, c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
 		return p.leadership != nil && !t.beingDeleted
 	})...)

@@ -325,6 +325,10 @@ func (c *Core) refreshStates(tps []TopicPartition) (changed map[TopicPartition]i
 // startStateMachines sets the initial state of every replica and partition, and elects missing
 // leaders where possible.
 func (c *Core) startStateMachines() error {
+	all := c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
+		return p.leadership != nil && !t.beingDeleted
+	})
+	c.outbox.removal.Whole = len(all) == 0 // then no second request follows
 	c.broadcastMetadata()
 	var online []replica
 	c.cluster.each(func(tp TopicPartition, t *topic, p *partition) {
@@ -352,10 +356,8 @@ func (c *Core) startStateMachines() error {
 	// live replica. A broker that has just started has no other metadata, and a client that sees
 	// only part of a topic drops what it has for the other partitions. Apache Kafka sends those
 	// partitions in a second round, after writing their states.
-	all := c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
-		return p.leadership != nil && !t.beingDeleted
-	})
 	if len(all) > 0 {
+		c.outbox.removal.Whole = true
 		c.outbox.updateAllBrokers(all...)
 	}
 	if err := c.transitionReplicas(online, onlineReplica); err != nil {

@@ -18,8 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/extension"
 	"barnabas/internal/extension/elr"
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/extension/removal"
 	"barnabas/internal/mirrors"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
@@ -157,8 +159,9 @@ type harness struct {
 	events, maxEvents int // 0: no limit
 
 	brief, muted bool
-	denied       map[string]bool  // by "operation path": ZooKeeper responds with ErrNoAuth
-	rejected     map[string]int16 // by "broker request": the error code of the whole response
+	denied       map[string]bool           // by "operation path": ZooKeeper responds with ErrNoAuth
+	rejected     map[string]int16          // by "broker request": the error code of the whole response
+	cached       map[int32][]removal.Topic // by broker: the topics in its metadata, set by the command "caches"
 	// intercept may take over a ZooKeeper batch. If it returns true, the script ends there.
 	intercept   func(ZKBatch) bool
 	interrupted bool
@@ -202,7 +205,7 @@ func (e *sequentialBytes) Read(p []byte) (int, error) {
 func newHarness(t *testing.T) *harness {
 	s := &harness{t: t, now: time.Unix(1_700_000_000, 0), nodes: map[string]*fakeZnode{"/": {}}, watches: map[string]bool{}, silent: map[int32]bool{},
 		faulty: map[string]int16{}, damaged: map[string]bool{}, logs: map[string]replicaLog{}, session: 100, log: LogWarn,
-		denied: map[string]bool{}, rejected: map[string]int16{}}
+		denied: map[string]bool{}, rejected: map[string]int16{}, cached: map[int32][]removal.Topic{}}
 	for _, path := range []string{"/brokers", "/brokers/ids", "/brokers/topics", "/admin", "/admin/delete_topics", "/isr_change_notification",
 		"/log_dir_event_notification", "/config", "/config/topics"} {
 		s.nodes[path] = &fakeZnode{}
@@ -298,6 +301,9 @@ func (s *harness) brokerResponse(id int32, req kmsg.Request) kmsg.Response {
 	switch r := resp.(type) {
 	case *kmsg.UpdateMetadataResponse:
 		r.ErrorCode = rejection
+		if req := req.(*kmsg.UpdateMetadataRequest); removal.InRequest(req).Whole {
+			removal.ResponseTo(req, s.cached[id]).Attach(r)
+		}
 	case *kmsg.LeaderAndISRResponse:
 		r.ErrorCode = rejection
 		var damaged []logreport.Partition
@@ -757,6 +763,8 @@ func (s *harness) request(words []string) kmsg.Request {
 			req.Topics = append(req.Topics, kmsg.ListPartitionReassignmentsRequestTopic{Topic: tp.Topic, Partitions: []int32{tp.Partition}})
 		}
 		return req
+	case "deletions":
+		return extension.DeletionsRequest()
 	case "features": // "features a b" asks for level 1 of features a and b
 		req := kmsg.NewPtrUpdateFeaturesRequest()
 		for _, name := range words[1:] {
@@ -818,6 +826,9 @@ func describe(req kmsg.Request) string {
 		fmt.Fprintf(&b, "UpdateMetadata v%d epoch %d/%d brokers", r.Version, r.ControllerEpoch, r.BrokerEpoch)
 		for _, live := range r.LiveBrokers {
 			fmt.Fprintf(&b, " %d", live.ID)
+		}
+		for _, t := range removal.InRequest(r).Removed {
+			fmt.Fprintf(&b, "; removed %s", strings.TrimSpace(t.Name+" "+t.ID))
 		}
 		for _, t := range r.TopicStates {
 			for _, p := range t.PartitionStates {
@@ -894,6 +905,7 @@ func describeResponse(resp kmsg.Response) string {
 				fmt.Fprintf(&b, "; %s-%d %v adding %v removing %v", t.Topic, p.Partition, p.Replicas, p.AddingReplicas, p.RemovingReplicas)
 			}
 		}
+		r.UnknownTags.Each(func(_ uint32, value []byte) { fmt.Fprintf(&b, "; %s", value) })
 	case *kmsg.AllocateProducerIDsResponse:
 		fmt.Fprintf(&b, "%s from %d, %d", codeText(r.ErrorCode), r.ProducerIDStart, r.ProducerIDLen)
 	case *kmsg.UpdateFeaturesResponse:

@@ -8,6 +8,7 @@ import (
 	"barnabas/controller/internal/lists"
 	"barnabas/internal/extension/elr"
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/extension/removal"
 	"barnabas/internal/mirrors"
 )
 
@@ -26,6 +27,8 @@ type outbox struct {
 	states          partitionSet
 	metadataBrokers []int32
 	toAll           bool
+	// removal goes with that request; see removed_topics.go.
+	removal removal.Request
 
 	// The fields below are for the leader elections that compare the replicas' logs; see
 	// log_reports.go.
@@ -78,6 +81,12 @@ func (o *outbox) updateMetadata(to []int32, tps ...TopicPartition) {
 func (o *outbox) updateAllBrokers(tps ...TopicPartition) {
 	o.toAll = true
 	o.updateMetadata(nil, tps...)
+}
+
+// removeTopic queues an UpdateMetadata request that takes a topic out of these brokers' metadata.
+func (o *outbox) removeTopic(to []int32, t removal.Topic) {
+	o.updateMetadata(to)
+	o.removal.Removed = append(o.removal.Removed, t)
 }
 
 // flush sends what was collected.
@@ -192,10 +201,12 @@ func (o *outbox) flushMetadata(c *Core) {
 		if !o.toAll && !slices.Contains(o.metadataBrokers, id) {
 			continue
 		}
-		c.send(id, &kmsg.UpdateMetadataRequest{
+		req := &kmsg.UpdateMetadataRequest{
 			Version: c.cfg.IBP.requestVersion(updateMetadataVersions), ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch,
 			BrokerEpoch: c.cluster.brokers[id].epoch, TopicStates: topics, LiveBrokers: brokers,
-		})
+		}
+		o.removal.Attach(req)
+		c.send(id, req)
 	}
 }
 

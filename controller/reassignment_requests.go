@@ -274,5 +274,6 @@ func (c *Core) listReassignments(id uint64, req *kmsg.ListPartitionReassignments
 			list(tp, c.cluster.partition(tp))
 		}
 	}
+	c.addPendingDeletions(req, resp)
 	c.respond(id, resp)
 }

@@ -120,6 +120,7 @@ func (c *Core) handleBrokerResponse(ev BrokerAnswered) error {
 			c.logf(LogError, "Broker %d rejected an UpdateMetadata request: %v", ev.BrokerID, kerr.ErrorForCode(resp.ErrorCode))
 			return nil
 		}
+		c.removeMissedTopics(ev.BrokerID, resp)
 		return c.deletionAcknowledged(ev.BrokerID, ev.Request.(*kmsg.UpdateMetadataRequest))
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"barnabas/internal/engine/liveness"
 	"barnabas/internal/extension/elr"
 	"barnabas/internal/extension/logreport"
+	"barnabas/internal/extension/removal"
 	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
@@ -60,6 +61,11 @@ func (s *harness) setUp(command string, args []string) {
 		s.denied[strings.Join(args, " ")] = command == "deny"
 	case "rejects": // "rejects 2 StopReplica 77" makes broker 2 fail those requests with code 77
 		s.rejected[args[0]+" "+args[1]] = int16(s.number(args[2]))
+	case "caches": // "caches 2 t u" puts these topics into broker 2's metadata
+		id := s.number(args[0])
+		for _, name := range args[1:] {
+			s.cached[id] = append(s.cached[id], removal.Topic{Name: name})
+		}
 	case "pass": // "pass 10s" lets time pass, and fires no timer
 		d, err := time.ParseDuration(args[0])
 		require.NoError(s.t, err)

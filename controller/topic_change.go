@@ -152,12 +152,11 @@ func (c *Core) topicsChanged() error {
 	slices.Sort(created)
 	if len(names)-len(created) < len(c.cluster.topics) {
 		names = sortedStrings(names)
-		for _, t := range c.cluster.sortedTopics() {
-			if _, there := slices.BinarySearch(names, t.name); !there {
-				c.logf(LogInfo, "Topic %s was removed from ZooKeeper", t.name)
-				c.cluster.removeTopic(t.name)
-			}
+		exists := func(t *topic) bool {
+			_, found := slices.BinarySearch(names, t.name)
+			return found
 		}
+		c.topicsRemoved(slices.DeleteFunc(slices.Clone(c.cluster.sortedTopics()), exists))
 	}
 	partitions, err := c.readTopics(created, true)
 	if err != nil {

@@ -61,6 +61,11 @@ type Snapshot struct {
 	// Losses are the data losses that no operator has cleared; nil if no broker reported them.
 	Losses *extension.Losses
 
+	// Deletions are the topics that are marked for deletion; nil if they are unknown. DeletionsErr
+	// says why, unless Unread does.
+	Deletions    *extension.Deletions
+	DeletionsErr error
+
 	// Mirrors are unknown if MirrorsErr is set.
 	Mirrors    []mirrors.Status
 	MirrorsErr error
@@ -134,6 +139,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	c.readZooKeeper(ctx, s, static)
 	c.readTopicConfigs(ctx, s)
 	c.readReassignments(ctx, s)
+	c.readDeletions(ctx, s)
 	c.readStuckPartitions(ctx, s)
 	c.readDirs(ctx, s)
 	sized := time.Now()

@@ -21,6 +21,7 @@ func (s *Snapshot) WithChecksOf(thorough *Snapshot) *Snapshot {
 	m.Dirs, m.Damage, m.Throttles, m.DefaultThrottles = s.Dirs, s.Damage, s.Throttles, s.DefaultThrottles
 	m.Mirrors, m.MirrorsErr = s.Mirrors, s.MirrorsErr
 	m.Records = s.Records
+	m.Deletions, m.DeletionsErr = s.Deletions, s.DeletionsErr
 	m.Unread, m.Optional = slices.Clone(s.Unread), slices.Clone(s.Optional)
 	for _, text := range thorough.Unread[thorough.unreadBeforeThoroughChecks:] {
 		if slices.Contains(m.Unread, text) {

@@ -52,6 +52,8 @@ func (d doctor) remedy(f Finding) []Finding {
 			f.Commands = append(f.Commands, d.command("kafka-transactions", "abort", "--topic", h.Partition.Topic,
 				"--partition", fmt.Sprint(h.Partition.ID), "--start-offset", fmt.Sprint(h.CurrentTxnStartOffset)))
 		}
+	case "deletion_waiting":
+		d.deletionRemedy(&f)
 	case "reassignments":
 		f.Inspect = []string{d.command("reassign list")}
 	case "remote_segments_no_copy":

@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/extension/removal"
 	"barnabas/internal/undelete"
 )
 
@@ -37,8 +38,19 @@ func (d *Dispatcher) updateMetadata(c *call, req *kmsg.UpdateMetadataRequest) {
 	if err != nil {
 		logging.Named(d.log, logging.StateChange).WithError(err).WithField("controller", req.ControllerID).Info("Rejected an UpdateMetadata request")
 	}
+	if err == nil && removal.InRequest(req).Whole {
+		removal.ResponseTo(req, cachedTopics(d.deps.Metadata.Load())).Attach(resp)
+	}
 	resp.ErrorCode, _ = errorCodeAndMessage(err)
 	c.respond(resp)
+}
+
+func cachedTopics(s *metadata.Snapshot) []removal.Topic {
+	topics := make([]removal.Topic, 0, s.TopicCount())
+	for t := range s.Topics() {
+		topics = append(topics, removal.TopicOf(t.Name, t.ID))
+	}
+	return topics
 }
 
 func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
@@ -64,7 +76,7 @@ func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 		return err
 	}
 	d.forgetOffsets(deleted, req, before)
-	d.deps.Replicas.TakenAway(replicaAssignments(req))
+	d.deps.Replicas.TakenAway(append(replicaAssignments(req), removedPartitions(req, before)...))
 	d.pendingTopics.removeTopicsIn(req)
 	d.RegistrationsChanged()
 	d.waits.changed()
@@ -96,6 +108,22 @@ func replicaAssignments(req *kmsg.UpdateMetadataRequest) []partition.Assigned {
 		}
 	}
 	return assignments
+}
+
+// removedPartitions returns the partitions of the topics that a request names as removed from
+// ZooKeeper. before is the metadata from before the request.
+func removedPartitions(req *kmsg.UpdateMetadataRequest, before *metadata.Snapshot) (partitions []partition.Assigned) {
+	for _, removed := range removal.InRequest(req).Removed {
+		t := before.Topic(removed.Name)
+		if t == nil || !removed.Matches(t.ID) {
+			continue
+		}
+		for _, p := range t.Partitions {
+			tp := commitlog.TopicPartition{Topic: t.Name, Partition: p.ID}
+			partitions = append(partitions, partition.Assigned{TP: tp, TopicID: commitlog.TopicID(t.ID), Leader: partition.None, Removed: true})
+		}
+	}
+	return partitions
 }
 
 // forgetOffsets deletes the committed offsets of deleted partitions.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/extension/elr"
+	"barnabas/internal/extension/removal"
 )
 
 // Cache holds the newest Snapshot. It maintains these invariants:
@@ -27,7 +28,8 @@ import (
 //     (KIP-380): the controller then sends the full state, but does not name topics deleted in
 //     between.
 //   - Only partitions marked as deleted are reported as deleted: a new Apache Kafka controller
-//     sends partitions without a live replica in a later update.
+//     sends partitions without a live replica in a later update. A topic whose znodes were removed
+//     by hand is dropped, and is not reported.
 type Cache struct {
 	current atomic.Pointer[Snapshot]
 
@@ -97,6 +99,11 @@ func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) ([]TopicPartition, error)
 		u.setTopicID(t.Topic, t.TopicID)
 		for j := range t.PartitionStates {
 			u.set(t.Topic, t.TopicID, &t.PartitionStates[j])
+		}
+	}
+	for _, removed := range removal.InRequest(req).Removed {
+		if t := u.next.Topic(removed.Name); t != nil && removed.Matches(t.ID) {
+			u.dropTopic(t)
 		}
 	}
 	next, deleted := u.finish()
@@ -282,12 +289,17 @@ func (u *update) remove(tp TopicPartition) {
 		u.removing[t][tp.Partition], u.removed = true, true
 	}
 	if len(u.removing[t]) == len(t.Partitions) {
-		u.forgetID(t)
-		delete(u.writableNameShard(tp.Topic), tp.Topic)
-		delete(u.ownedTopics, tp.Topic)
-		delete(u.removing, t)
-		u.next.topics--
+		u.dropTopic(t)
 	}
+}
+
+func (u *update) dropTopic(t *Topic) {
+	u.forgetID(t)
+	delete(u.writableNameShard(t.Name), t.Name)
+	delete(u.ownedTopics, t.Name)
+	delete(u.removing, t)
+	u.next.topics--
+	u.removed = true
 }
 
 func (u *update) finish() (*Snapshot, []TopicPartition) {

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/extension/removal"
 )
 
 // partitionState returns the state of one partition for an UpdateMetadata request.
@@ -379,4 +381,21 @@ func TestSomePartitionsAreDeletedAndOneReturnsInOneUpdate(t *testing.T) {
 	require.Len(t, left, 2)
 	require.Equal(t, []int32{1, 3, 2}, []int32{left[0].ID, left[1].ID, left[1].Leader})
 	require.Len(t, before.Topic("a").Partitions, 4)
+}
+
+// Coordinators delete the committed offsets of the partitions that Apply returns.
+func TestARemovedTopicIsDroppedAndNotReportedAsDeleted(t *testing.T) {
+	c := NewCache()
+	apply(t, c, request(1, topic("a", 1, partitionState(0, 1, 0), partitionState(1, 1, 0)), topic("b", 2, partitionState(0, 1, 0))))
+	before := c.Load()
+	req := request(1)
+	removal.Request{Removed: []removal.Topic{removal.TopicOf("a", TopicID{1}), removal.TopicOf("b", TopicID{9}), {Name: "c"}}}.Attach(req)
+	require.Empty(t, apply(t, c, req))
+	s := c.Load()
+	require.Nil(t, s.Topic("a"))
+	require.Nil(t, s.TopicByID(TopicID{1}))
+	require.NotNil(t, s.Topic("b"), "it is a later topic of the same name")
+	require.Equal(t, 1, s.TopicCount())
+	require.Greater(t, s.Removals(), before.Removals())
+	require.NotNil(t, before.Partition("a", 1), "a snapshot never changes")
 }

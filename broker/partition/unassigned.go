@@ -13,12 +13,15 @@ type Assigned struct {
 	LeaderEpoch int32
 	Replicas    []int32
 	Leader      int32 // -1: none; -2: the topic is being deleted
+	// Removed means that ZooKeeper no longer has the topic, although it was not deleted. There are no
+	// Replicas then.
+	Removed bool
 }
 
 // StopUnassigned stops the replicas that UpdateMetadata no longer assigns to this broker, in a
 // later leader epoch or for a recreated topic (hazard H34). A broker without a ZooKeeper session
 // gets no StopReplica for a reassignment, and would go on leading for clients with old metadata.
-// The log is kept, as after a restart.
+// It also stops the replicas of a removed topic. The log is kept, as after a restart.
 //
 // UpdateMetadata is also the only request that the controller sends about an offline replica: see
 // releaseIfReplacedOrDeleted.
@@ -40,6 +43,10 @@ func (m *Manager) StopUnassigned(assignments []Assigned) {
 		entry := m.cfg.Log.WithField("partition", a.TP.String())
 		_, epoch := p.leaderHint()
 		switch {
+		case a.Removed && p.ofAnotherTopic(a.TopicID):
+			continue // the name was used again
+		case a.Removed:
+			entry.Warn("Stopped the replica and kept its log: the topic was removed from ZooKeeper")
 		case p.ofAnotherTopic(a.TopicID):
 			entry.Infof("The replica belongs to a deleted topic: the replicas of the new topic with its name are %s", joinIDs(a.Replicas))
 		case epoch < a.LeaderEpoch:

@@ -35,6 +35,7 @@ type broker struct {
 	controllerEpochSeen int32 // the highest controller epoch of the applied requests
 	metadata            map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition
 	topicNamesByID      map[commitlog.TopicID]string
+	topicIDs            map[string]commitlog.TopicID // of the topics in metadata
 	controllerID        int32
 	// lastSequence is the sequence number of the last controller request from each node.
 	lastSequence map[int32]int
@@ -85,6 +86,7 @@ func newBroker(n *node) *broker {
 	b := &broker{n: n, controllerID: -1, lastSequence: map[int32]int{}, metadata: map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
 		topicNamesByID: map[commitlog.TopicID]string{}, fetchers: map[int32]*follower{}, inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
 	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
+	b.topicIDs = map[string]commitlog.TopicID{}
 	b.queues = map[controller.TopicPartition]*queue{}
 	b.lowAcks = map[*partition.Partition]*lowAcks{}
 	b.mirroring = newMirroring(b)
@@ -439,6 +441,7 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 	var assigned []partition.Assigned
 	for _, t := range req.TopicStates {
 		b.topicNamesByID[commitlog.TopicID(t.TopicID)] = t.Topic
+		b.topicIDs[t.Topic] = t.TopicID
 		for _, p := range t.PartitionStates {
 			assigned = append(assigned, partition.Assigned{
 				TP: commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}, TopicID: t.TopicID,
@@ -452,6 +455,7 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 			}
 		}
 	}
+	assigned = append(assigned, b.dropRemovedTopics(req, resp)...)
 	alive := map[int32]partition.BrokerInfo{}
 	for _, l := range req.LiveBrokers {
 		info := partition.BrokerInfo{Epoch: partition.None}

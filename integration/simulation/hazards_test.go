@@ -100,6 +100,11 @@ func TestH37_TopicDeletionWaitsAndNeverDeletesTheRecreatedTopic(t *testing.T) {
 	requireDetected(t, 300, scenarios["H37"], "topic ids are not compared")
 }
 
+// An operator removes the znodes of topics, also of those whose deletion or reassignment waits.
+func TestH37_ARemovedTopicLeavesTheMetadata(t *testing.T) {
+	requirePasses(t, 10, "H37-by-hand", func(d Tally) int { return d.TopicsRemoved })
+}
+
 // The source, the target or the controller dies in every phase of a reassignment.
 func TestH38_AReassignmentCompletesOrIsCancelled(t *testing.T) {
 	requirePasses(t, 10, "H38", func(d Tally) int { return d.Reassignments })

@@ -90,7 +90,7 @@ type Tally struct {
 	Restores, RefusedZooKeeper                                                                       int
 	LowOnSpace, ResignedFull                                                                         int
 	Undeletes, Renames, RefusedUndeletes, Purges, RecordsRemoved                                     int
-	ListedWaiting                                                                                    int
+	ListedWaiting, TopicsRemoved                                                                     int
 	UntieredDeletions                                                                                int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                       int
 	ObjectsDamaged, ObjectsReplaced, WrongStores                                                     int

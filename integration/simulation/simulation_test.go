@@ -233,6 +233,7 @@ func TestASeedReplaysExactly(t *testing.T) {
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
 	t.ListedWaiting += o.ListedWaiting
+	t.TopicsRemoved += o.TopicsRemoved
 	t.Confirmed += o.Confirmed
 	t.DeadLetters += o.DeadLetters
 	t.LocksExpired += o.LocksExpired

@@ -24,6 +24,7 @@ type Health struct {
 	NotJudged  []string         `json:"not_judged"` // what could not be fetched
 
 	ClientsIncomplete *string `json:"clients_incomplete,omitempty"` // the brokers whose clients doctor could not check
+	DeletionsUnknown  *string `json:"deletions_unknown,omitempty"`  // why doctor could not check the topics that are marked for deletion
 
 	Optional []string `json:"-"` // the part of NotJudged that no finding lists
 }
@@ -66,8 +67,12 @@ func HealthOf(s *cluster.Snapshot, findings []health.Finding, counts health.Coun
 	if v.Status != health.StatusUnknown {
 		v.Healthy = new(v.Status == health.StatusHealthy)
 	}
-	if s.Clients != nil {
+	byDoctor := s.Clients != nil
+	if byDoctor {
 		v.ClientsIncomplete = UnlessEmpty(s.Clients.Incomplete())
+	}
+	if byDoctor && s.DeletionsErr != nil {
+		v.DeletionsUnknown = new(cluster.Explain(s.DeletionsErr))
 	}
 	if s.ControllerInactive {
 		v.Controller = nil

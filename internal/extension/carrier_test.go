@@ -63,6 +63,9 @@ func TestAnOlderBrokerGivesNoResultAndNoError(t *testing.T) {
 		assert.NoError(t, err, name)
 		assert.Empty(t, received, "%s from a broker that ignores the tag", name)
 
+		if name == "deletions" {
+			continue // every version of its carrier has tagged fields
+		}
 		sent, received, err := s.exchange(-1, e.request, e.response)
 		assert.NoError(t, err, name)
 		assert.Empty(t, sent+received, "%s below the carrier's MinVersion", name)

@@ -32,6 +32,7 @@ var subjects = map[string]anySubject{
 	"brokers":       BrokersSubject,
 	"kept":          KeptSubject,
 	"undelete":      UndeleteSubject,
+	"deletions":     DeletionsSubject,
 	"groups":        GroupsSubject,
 	"backlogs":      BacklogsSubject,
 }

@@ -48,6 +48,17 @@ var (
 		requestTags:  func(r *kmsg.DeleteTopicsRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.DeleteTopicsResponse) *kmsg.Tags { return &r.UnknownTags },
 	}
+	ListPartitionReassignments = &Carrier[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse, DeletionsQuery]{
+		MinVersion: 0, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster},
+		maxBytes: 4 << 10, check: func(*DeletionsQuery) error { return nil },
+		empty: func() *kmsg.ListPartitionReassignmentsRequest {
+			req := kmsg.NewPtrListPartitionReassignmentsRequest()
+			req.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // a nil list would request all
+			return req
+		},
+		requestTags:  func(r *kmsg.ListPartitionReassignmentsRequest) *kmsg.Tags { return &r.UnknownTags },
+		responseTags: func(r *kmsg.ListPartitionReassignmentsResponse) *kmsg.Tags { return &r.UnknownTags },
+	}
 	DescribeGroups = &Carrier[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery]{
 		MinVersion: 5, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup},
 		maxBytes: 4 << 20, check: (*GroupsQuery).check,
@@ -141,6 +152,11 @@ var (
 	}
 	UndeleteSubject = &Subject[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse, undelete.Command, undelete.Result]{
 		carrier: DeleteTopics, maxBytes: 64 << 20,
+	}
+	DeletionsSubject = &Subject[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse, DeletionsQuery, Deletions]{
+		carrier: ListPartitionReassignments, maxBytes: 64 << 20,
+		selects:   func(q *DeletionsQuery) bool { return q.Deletions },
+		supported: func(d *Deletions) bool { return d.Pending != nil },
 	}
 	GroupsSubject = &Subject[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery, GroupReports]{
 		carrier: DescribeGroups, maxBytes: 64 << 20, check: checkGroupReports,

@@ -24,6 +24,8 @@ type change struct {
 	To     *string `json:"to"`
 	Done   bool    `json:"done"`
 	Error  *string `json:"error"`
+	// WaitsFor has the brokers without which the controller cannot complete a topic's deletion.
+	WaitsFor []int32 `json:"waits_for_brokers,omitempty"`
 }
 
 func (c *changes) show(w io.Writer) { columns(w, c.rows()) }
@@ -44,6 +46,8 @@ func (c *changes) rows() [][]string {
 		switch {
 		case one.Error != nil:
 			result = "failed: " + *one.Error
+		case len(one.WaitsFor) > 0:
+			result = "marked for deletion; waits for broker " + ids(one.WaitsFor)
 		case one.Done:
 			result = "done"
 		case c.DryRun:

@@ -57,6 +57,10 @@ func (v *healthDocument) show(w io.Writer) {
 		fmt.Fprintln(w)
 		line("Not checked: clients of %s", *v.ClientsIncomplete)
 	}
+	if v.DeletionsUnknown != nil {
+		fmt.Fprintln(w)
+		line("Not checked: topics that are marked for deletion: %s", *v.DeletionsUnknown)
+	}
 }
 
 // firstFew lists the first ten items and counts the rest.
@@ -140,7 +144,7 @@ func doctorCommand() *cli.Command {
 
 Each finding has advice. It has commands only if they can fix it now; they carry this call's connection flags and are written for a POSIX shell. While a group cannot be judged or a reassignment has shown no progress, doctor observes it for up to --stall-time.
 
-` + healthFields + `, advice, commands, inspect, clients), not_judged, clients_incomplete.
+` + healthFields + `, advice, commands, inspect, clients), not_judged, clients_incomplete, deletions_unknown.
 
     barnabas doctor
     barnabas doctor -o json | jq -r '.findings[].commands[]?'`,

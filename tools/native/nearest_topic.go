@@ -14,7 +14,8 @@ import (
 	toolcli "barnabas/tools/internal/cli"
 )
 
-// withNearestTopic adds a suggestion to the error about a topic that the cluster lacks.
+// withNearestTopic adds a suggestion to the error about a topic that the cluster lacks. If the topic's
+// deletion waits for a broker, the error says that instead.
 func (c *call) withNearestTopic(err error) error {
 	missing, ok := errors.AsType[*cluster.NotFoundError](err)
 	// An error that goes on, as with "in restore point", is not about the cluster.
@@ -23,7 +24,11 @@ func (c *call) withNearestTopic(err error) error {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, 2*time.Second)
 	defer cancel()
-	existing, _ := c.cluster.TopicNames(ctx) // without them, there is no suggestion
+	existing, _ := c.cluster.TopicNames(ctx)        // without them, there is no suggestion
+	deletions, _ := c.cluster.PendingDeletions(ctx) // without them, the topic does not exist as far as clients can tell
+	if d := deletions.Of(missing.Name); d.WaitsForBroker() {
+		return d.Explain(err)
+	}
 	if nearest := toolcli.NearestTopic(missing.Name, existing); nearest != "" {
 		return fmt.Errorf("%w (did you mean %s?)", err, nearest)
 	}

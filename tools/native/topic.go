@@ -134,7 +134,7 @@ func (d *describedTopics) show(w io.Writer) {
 func topicDescribe() *cli.Command {
 	return command{
 		name: "describe", usage: "show partitions, leaders, replicas, offsets and configs of topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, watchable: true,
-		help: `Describes the given topics, with the findings of doctor about them and their partitions. Findings do not change the exit code.
+		help: `Describes the given topics, with the findings of doctor about them and their partitions. Findings do not change the exit code. For a topic whose deletion waits for a broker, it names that broker and exits with 3.
 
 Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (overrides), partitions, ` + subjectFindingsFields + `.
 Fields of a partition: partition, leader, leader_epoch, preferred_leader, replicas, isr, offline_replicas, adding_replicas, removing_replicas, log_start_offset, log_end_offset. Unknown values, such as the leader of an offline partition, are null.
@@ -290,7 +290,10 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 							warning.NewPartitions(c.ctx, c.cluster, int(spec.ReplicationFactor))...)
 					}
 					one := change{Kind: "topic", Name: name, Action: "create", What: layout(spec)}
-					if errors.Is(err, kerr.TopicAlreadyExists) && c.Bool("if-not-exists") {
+					// --if-not-exists promises a topic that clients can use, which a waiting deletion prevents.
+					if waiting := c.deletionBehind(name, err); waiting != nil {
+						c.noteWaitingDeletion(*waiting)
+					} else if errors.Is(err, kerr.TopicAlreadyExists) && c.Bool("if-not-exists") {
 						one.Action, one.What, err = "leave", "already exists", nil
 					}
 					if cluster.IsUnreachable(err) {
@@ -325,9 +328,9 @@ func layout(spec cluster.TopicSpec) string {
 func topicDelete() *cli.Command {
 	return command{
 		name: "delete", usage: "delete topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, alters: true, risky: true,
-		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size, groups, writers, readers, open transactions and last use; if a coordinator is down, it says that the groups are incomplete and exits with 6. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required. If the cluster keeps a deleted topic for 'barnabas topic undelete', it says until when.
+		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size, groups, writers, readers, open transactions and last use; if a coordinator is down, it says that the groups are incomplete and exits with 6. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required. If the cluster keeps a deleted topic for 'barnabas topic undelete', it says until when. If a broker with replicas is down, clients no longer see the topic, but its name stays taken until that broker starts; the command says so and exits with 0.
 
-Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With --dry-run also groups_incomplete and usage (topic, groups, last_write, last_read, observed_seconds, writers, readers, clients_incomplete, open_transactions, transactions_incomplete, kept (null if an undelete may not be possible)).
+Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and waits_for_brokers if the deletion waits). With --dry-run also groups_incomplete and usage (topic, groups, last_write, last_read, observed_seconds, writers, readers, clients_incomplete, open_transactions, transactions_incomplete, kept (null if an undelete may not be possible)).
 
     barnabas topic delete orders --dry-run`,
 		flags: []cli.Flag{
@@ -335,7 +338,8 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 			&cli.BoolFlag{Name: "purge", Usage: "erase the topics at once, so that they cannot be undeleted"},
 		},
 		run: func(c *call) (document, error) {
-			names := c.Args().Slice()
+			given := c.Args().Slice()
+			names := slices.Clone(given)
 			risk := "can be undone only while the cluster keeps the data"
 			var kept *bool
 			if c.Bool("purge") {
@@ -370,11 +374,13 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error). With
 			}
 			d := &changes{documents.Version, false, []change{}}
 			before, _ := c.cluster.DeletedTopics(c.ctx)
+			stopped := c.replicasOnStoppedBrokers(names)
 			var failures []error
 			for _, name := range names {
 				failures = append(failures, d.result(change{Kind: "topic", Name: name, Action: "delete"},
 					notYetDeleted(c.cluster.DeleteTopics(c.ctx, []string{name}))))
 			}
+			c.reportWaitingDeletions(d, given, stopped)
 			return d, cmp.Or(c.afterDeletion(d, before), exitOfFirst(failures))
 		},
 	}.build()

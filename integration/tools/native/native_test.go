@@ -112,6 +112,9 @@ var varying = []struct {
 	// Kafka has no scrubber, so mask the scrub state. damage_test.go checks it on both kinds of
 	// broker.
 	{regexp.MustCompile(`(scrub|"?state"?): ("?)(?:never|not.available)`), "$1: ${2}NO-SCRUB"},
+	// Kafka's controller does not list the deletions that wait. deletion_test.go checks this note.
+	{regexp.MustCompile(`\nNot checked: topics that are marked for deletion: .*\n|,\n  "deletions_unknown": .*[^,\n]`), ""},
+	{regexp.MustCompile(`(?m)^deletions_unknown: .*\n`), ""},
 	// Kafka does not report its clients, so remove these notes. clients_test.go checks them.
 	{regexp.MustCompile(`\nNot checked: clients of .*\n|,\n  "clients_incomplete": .*[^,\n]`), ""},
 	{regexp.MustCompile(`(?m)^clients_incomplete: .*\n`), ""},

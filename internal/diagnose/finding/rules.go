@@ -206,6 +206,9 @@ var Table = []Section{
 		rule("leaders_not_preferred", Warning, Contained, "Another replica leads, usually after a restart.", "run a preferred leader election"),
 		rule("uneven_leaders", Warning, Standing, "A broker is the preferred leader of far more, or fewer, partitions than the average.",
 			"reorder the replicas; no data is copied"),
+		rule("deletion_waiting", Warning, Contained, "A topic is marked for deletion, and a broker with replicas is down or cannot delete them. "+
+			"The name cannot be used meanwhile. A note if the deletion waits only for a reassignment. A controller of Kafka or before 1.4.0 does not report it.",
+			"start that broker or, if it is gone for good, an empty broker with its broker.id"),
 		rule("reassignments", Note, Now, "Partitions are being reassigned.", "wait for them to finish"),
 		rule("reassignment_stalled", Warning, Contained, "A target replica is offline, all are damaged, there is no leader, nothing is copied, or the throttle makes it take over a week.",
 			"start the broker or repair its log directory; otherwise cancel the reassignments"),

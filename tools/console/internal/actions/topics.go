@@ -332,7 +332,13 @@ func DeleteTopicAction() core.Action {
 			return p, nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
-			return "deleted topic " + in.Get("topic"), c.Cluster.DeleteTopics(ctx, []string{in.Get("topic")})
+			topic := in.Get("topic")
+			err := c.Cluster.DeleteTopics(ctx, []string{topic})
+			deletions, _ := c.Cluster.PendingDeletions(ctx) // the page of deleted topics says if they are unknown
+			if d := deletions.Of(topic); d.WaitsForBroker() {
+				return d.String(), err
+			}
+			return "deleted topic " + topic, err
 		},
 		Back: func(in url.Values) string {
 			if in.Get("step") == "do" {

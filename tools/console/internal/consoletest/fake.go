@@ -202,6 +202,13 @@ func (f *Fake) DeleteTopics(_ context.Context, names []string) error {
 	return f.RecordCall("delete %v", names)
 }
 
+func (f *Fake) PendingDeletions(context.Context) (*extension.Deletions, error) {
+	if f.State.Deletions == nil {
+		return nil, errors.New("the controller does not list them")
+	}
+	return f.State.Deletions, nil
+}
+
 func (f *Fake) DeletedTopics(context.Context) ([]cluster.KeptTopic, error) {
 	return slices.Clone(f.Kept), nil
 }

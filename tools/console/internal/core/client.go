@@ -24,6 +24,7 @@ type Client interface {
 	Clients(ctx context.Context, s *cluster.Snapshot, q clients.Query) *clients.View
 	TopicUsage(ctx context.Context, s *cluster.Snapshot, t cluster.Topic) *cluster.TopicUsage
 	DeletedTopics(ctx context.Context) ([]cluster.KeptTopic, error)
+	PendingDeletions(ctx context.Context) (*extension.Deletions, error)
 	ACLPolicy(ctx context.Context) (cluster.ACLPolicy, error)
 	AddACLs(ctx context.Context, bindings []acl.Binding) ([]error, error)
 	RemoveACLs(ctx context.Context, filters []acl.Filter) error
@@ -231,6 +232,11 @@ func (Basic) Aborted(context.Context, int32, plan.Partition, []int64) (map[int64
 
 func (Basic) MeasureLag(context.Context, map[string][]cluster.GroupPartition) error {
 	return ErrUnsupported
+}
+
+// PendingDeletions implements Client.
+func (Basic) PendingDeletions(context.Context) (*extension.Deletions, error) {
+	return nil, ErrUnsupported
 }
 
 // DeletedTopics implements Client.

@@ -84,7 +84,7 @@ func TopicOf(ctx context.Context, c *core.Console, req core.Request, oldest time
 	}
 	at := slices.IndexFunc(s.Topics, func(t cluster.Topic) bool { return t.Name == name })
 	if at < 0 {
-		return nil, cluster.Topic{}, &cluster.NotFoundError{Kind: "topic", Name: name}
+		return nil, cluster.Topic{}, s.Deletions.Of(name).Explain(&cluster.NotFoundError{Kind: "topic", Name: name})
 	}
 	return s, s.Topics[at], nil
 }

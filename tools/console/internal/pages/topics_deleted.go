@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/extension"
 	"barnabas/tools/console/internal/core"
 )
 
-// DeletedTopicsPage lists the deleted topics that are kept.
+// DeletedTopicsPage lists the deleted topics that are kept, and the deletions that wait.
 func DeletedTopicsPage() core.Page {
 	return core.Page{Path: "/topics/deleted", Title: "Deleted topics", File: "topics_deleted.html", Under: "/topics", Data: deletedTopics}
 }
@@ -17,6 +18,9 @@ func DeletedTopicsPage() core.Page {
 type deletedData struct {
 	Unsupported string
 	Topics      core.PageOf[cluster.KeptTopic] // the newest first
+
+	Waiting        []extension.PendingDeletion
+	WaitingUnknown string // why Waiting could not be read
 }
 
 func deletedTopics(ctx context.Context, c *core.Console, req core.Request) (any, error) {
@@ -26,5 +30,15 @@ func deletedTopics(ctx context.Context, c *core.Console, req core.Request) (any,
 	if errors.Is(err, cluster.ErrNoUndelete) {
 		d.Unsupported, err = err.Error(), nil
 	}
-	return d, err
+	if err != nil {
+		return nil, err
+	}
+	deletions, err := c.Cluster.PendingDeletions(ctx)
+	if err != nil {
+		d.WaitingUnknown = core.Fault(err)
+		return d, nil
+	}
+	underWay := func(p extension.PendingDeletion) bool { return p.Obstacle() == "" }
+	d.Waiting = slices.DeleteFunc(slices.Clone(deletions.Pending), underWay)
+	return d, nil
 }

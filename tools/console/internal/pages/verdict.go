@@ -27,6 +27,9 @@ func healthSummaryOf(d core.Diagnosis, events []core.Event, linksShown int) heal
 	if all := d.Snapshot.Clients; all != nil && all.Incomplete() != "" {
 		v.NotJudged = append(slices.Clip(v.NotJudged), "clients of "+all.Incomplete())
 	}
+	if err := d.Snapshot.DeletionsErr; err != nil {
+		v.NotJudged = append(slices.Clip(v.NotJudged), "topics that are marked for deletion: "+core.Fault(err))
+	}
 	return v
 }
 

@@ -1,0 +1,75 @@
+package native
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/admin/cluster"
+	"barnabas/internal/extension"
+)
+
+// This file tells the operator of deletions that wait for a broker. Such a topic is no longer in the
+// metadata, so only the controller knows of it.
+
+// deletionBehind returns the deletion that has caused the refusal of a topic's creation, if that
+// deletion is known to wait for a broker. Otherwise it returns nil.
+func (c *call) deletionBehind(topic string, refusal error) *extension.PendingDeletion {
+	// Kafka has no error code of its own for this case.
+	if !errors.Is(refusal, kerr.TopicAlreadyExists) || !strings.Contains(refusal.Error(), "marked for deletion") {
+		return nil
+	}
+	deletions, _ := c.cluster.PendingDeletions(c.ctx) // without them, the refusal is reported as it is
+	if d := deletions.Of(topic); d.WaitsForBroker() {
+		return d
+	}
+	return nil
+}
+
+func (c *call) noteWaitingDeletion(d extension.PendingDeletion) {
+	c.note("The deletion of topic %s waits for %s. The name cannot be used until it completes: %s.", d.Topic, d.Obstacle(), d.Remedy())
+}
+
+// replicasOnStoppedBrokers returns, by topic, the brokers that have replicas and are not running. It is
+// empty if the metadata cannot be read.
+func (c *call) replicasOnStoppedBrokers(topics []string) map[string][]int32 {
+	running, _, err := c.cluster.Brokers(c.ctx)
+	if err != nil || len(topics) == 0 {
+		return nil
+	}
+	assignment, _, _ := c.cluster.Replicas(c.ctx, topics)
+	stopped := map[string][]int32{}
+	for _, p := range assignment.Partitions() {
+		for _, id := range assignment[p] {
+			runs := slices.ContainsFunc(running, func(b cluster.Broker) bool { return b.ID == id })
+			if !runs && !slices.Contains(stopped[p.Topic], id) {
+				stopped[p.Topic] = append(stopped[p.Topic], id)
+			}
+		}
+	}
+	return stopped
+}
+
+// reportWaitingDeletions marks the changes of d whose deletion waits for a broker, and says what
+// completes it. stopped is the result of replicasOnStoppedBrokers from before the deletion.
+func (c *call) reportWaitingDeletions(d *changes, topics []string, stopped map[string][]int32) {
+	deletions, err := c.cluster.PendingDeletions(c.ctx)
+	for _, topic := range topics {
+		pending := deletions.Of(topic)
+		if err != nil && len(stopped[topic]) > 0 {
+			// Every controller waits for a broker that is down, also one that does not say so.
+			pending = &extension.PendingDeletion{Topic: topic, Down: stopped[topic]}
+		}
+		at := slices.IndexFunc(d.Changes, func(one change) bool { return one.Name == topic })
+		// Without the controller's word, a deletion that has failed may not have been accepted.
+		if !pending.WaitsForBroker() || err != nil && at >= 0 && !d.Changes[at].Done {
+			continue
+		}
+		c.noteWaitingDeletion(*pending)
+		if at >= 0 {
+			d.Changes[at].WaitsFor = pending.Brokers()
+		}
+	}
+}
