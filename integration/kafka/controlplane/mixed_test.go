@@ -51,9 +51,13 @@ func startMixed(t *testing.T, ibp string, versions ...string) *mixedCluster {
 	for _, b := range c.Brokers {
 		b.WaitReady(t)
 	}
+	return connectMixed(t, c)
+}
+
+func connectMixed(t *testing.T, c *cluster.Cluster) *mixedCluster {
 	quiet := logrus.New()
 	quiet.SetLevel(logrus.PanicLevel)
-	client, err := zkstate.Connect(zkstate.Config{Servers: zk.Addr(), SessionTimeout: 10 * time.Second, Log: logrus.NewEntry(quiet)})
+	client, err := zkstate.Connect(zkstate.Config{Servers: c.ZooKeeper, SessionTimeout: 10 * time.Second, Log: logrus.NewEntry(quiet)})
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	kc, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
