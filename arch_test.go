@@ -3,10 +3,14 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"io"
 	"os"
 	"os/exec"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -171,6 +175,30 @@ func TestRestrictedLibrariesHaveNoOtherImporter(t *testing.T) {
 			}
 		}
 	}
+}
+
+// mirrorFiles are the files of broker/partition whose code may name the mirror. The others reach it
+// only through copyRules, so that an ordinary produce, fetch or role change can be read without it.
+var mirrorFiles = []string{"api.go", "copy_rules.go", "drill.go", "mirrored.go", "promotion.go", "realignment.go"}
+
+func TestTheMirrorStaysInItsFilesOfPartition(t *testing.T) {
+	files, err := filepath.Glob("broker/partition/*.go")
+	require.NoError(t, err)
+	var naming []string
+	for _, file := range files {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+		require.NoError(t, err)
+		for node := range ast.Preorder(parsed) {
+			if name, ok := node.(*ast.Ident); ok && strings.Contains(strings.ToLower(name.Name), "mirror") {
+				naming = append(naming, filepath.Base(file))
+				break
+			}
+		}
+	}
+	assert.Equal(t, mirrorFiles, naming)
 }
 
 // A rule about a package that has moved would check nothing.

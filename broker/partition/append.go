@@ -36,7 +36,7 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	if p.isReadOnly() || req.From != nil && req.From.LateAt(p.LeaderSince()) {
 		return kerr.NotLeaderForPartition
 	}
-	if err := p.refuseIfMirrored(); err != nil {
+	if err := p.role.copyRules.checkAppend(p.state.leaderEpoch); err != nil {
 		return err
 	}
 	minISR := log.Config().MinInsync
@@ -181,7 +181,7 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	}
 	var a appendResult
 	err = m.appendWithinBudget(p, req, in, requestBytes, &a)
-	if errors.Is(err, errMirrored) {
+	if errors.Is(err, errReadOnlyCopy) {
 		// A coordinator would retry forever to end a transaction from before a failback. Its records
 		// are set aside, or ended by the source's markers.
 		if req.Origin != commitlog.Coordinator {

@@ -295,17 +295,17 @@ func TestAGapOfAnotherPartitionProtectsNothing(t *testing.T) {
 func TestOnlyTheLeaderOfACopyMakesUpForMissingEpochs(t *testing.T) {
 	w := newCopyWorld(t, 6)
 	w.sendMirrored(following(), copyEpoch, 2, 2)
-	assert.EqualValues(t, None, w.replica().copiedIn(), "a follower")
+	assert.EqualValues(t, None, w.replica().role.copyRules.servedEpochs(w.replica()).copiedIn, "a follower")
 	w.sendMirrored(nil, copyEpoch+1, 1, 1)
-	assert.EqualValues(t, None, w.replica().copiedIn(), "no copy")
+	assert.EqualValues(t, None, w.replica().role.copyRules.servedEpochs(w.replica()).copiedIn, "no copy")
 }
 
 func TestAFetchOnAnOlderConnectionCountsIfNoneWasRefused(t *testing.T) {
 	w := newCopyWorld(t, 6)
 	w.sendMirrored(following(), copyEpoch, 1, 1, 2)
 	at6 := &FetchPartition{FetchOffset: 6}
-	w.replica().isLateFetch(&FetchRequest{ReplicaID: 2, Connection: 5}, at6, false)
-	require.False(t, w.replica().isLateFetch(&FetchRequest{ReplicaID: 2, Connection: 4}, at6, false))
+	w.replica().precedesRefusedFetch(&FetchRequest{ReplicaID: 2, Connection: 5}, at6, false)
+	require.False(t, w.replica().precedesRefusedFetch(&FetchRequest{ReplicaID: 2, Connection: 4}, at6, false))
 }
 
 func TestACopyThatMovesItsEmptyLogWakesConsumers(t *testing.T) {

@@ -95,7 +95,7 @@ type remoteReplica struct {
 	// does during a controlled shutdown. The first fetch after the backoff clears it.
 	expansionRejected bool
 
-	refused refusedFetch // of a copy's follower; see isLateFetch
+	refused refusedFetch // of a copy's follower; see precedesRefusedFetch
 
 	passedOverUntil time.Time // the follower does not join the ISR before; see passOver
 }
@@ -148,8 +148,7 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 	// If this broker missed a leader epoch, another broker may have led in it. The followers may
 	// then have truncated records that they had fetched from this broker.
 	skipped := o.LeaderEpoch > c.leaderEpoch+1
-	// A mirror may have truncated the log.
-	if !wasLeader || skipped || o.Mirror != nil {
+	if !wasLeader || skipped || o.copyRules().mayGiveUpRecords() {
 		c.previousLeader = c.leader
 		c.inheritedEnd = end.Offset
 		c.exposedEnd = end.Offset

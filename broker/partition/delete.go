@@ -59,11 +59,8 @@ func (m *Manager) deleteOne(tp commitlog.TopicPartition, offset int64) (p *Parti
 	if err != nil {
 		return nil, None, None, err
 	}
-	if err := p.refuseIfMirrored(); err != nil {
+	if err := p.role.copyRules.checkDeletion(p.state.leaderEpoch); err != nil {
 		return nil, None, None, err
-	}
-	if p.role.mirror.InDrill() {
-		return nil, None, None, errInDrill
 	}
 	if !log.Config().CleanupDelete {
 		return nil, None, None, kerr.PolicyViolation

@@ -11,14 +11,15 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/internal/base/freeze"
+	"barnabas/internal/mirrors"
 )
 
 var errInDrill = fmt.Errorf("%.0wno records are deleted during a drill, since the copy needs them afterwards", kerr.PolicyViolation)
 
 // applyDrills discards the batches of ended drills, and freezes the log during one. It precedes each
 // change of role. The caller holds io for writing.
-func (p *Partition) applyDrills(log *commitlog.Log, o *LeaderAndISRPartition) error {
-	switch t := o.Mirror; {
+func (p *Partition) applyDrills(log *commitlog.Log, t *mirrors.Topic, o *LeaderAndISRPartition) error {
+	switch {
 	case t == nil:
 	case t.State == "":
 		return nil // the znode is unknown
@@ -33,7 +34,7 @@ func (p *Partition) applyDrills(log *commitlog.Log, o *LeaderAndISRPartition) er
 			}
 		}
 	}
-	freeze.Set(log, o.Mirror.InDrill())
+	freeze.Set(log, t.InDrill())
 	return nil
 }
 

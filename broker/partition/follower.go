@@ -9,7 +9,6 @@ import (
 	"barnabas/broker/record"
 	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/extension/logreport"
-	"barnabas/internal/mirrors"
 )
 
 // ErrStale is returned to a fetcher that uses an outdated leader epoch. The LeaderAndIsr request
@@ -171,16 +170,16 @@ func (p *Partition) truncateUnverifiedLog(log *commitlog.Log, f Fetched) error {
 		return nil
 	}
 	latest, _ := log.LatestEpoch()
-	copied := isCopy(p.role.mirror, f.LeaderEpoch) || mirrors.PredatesPromotion(latest, f.LeaderEpoch)
-	if latest == f.LeaderEpoch || log.HighWatermark() == end && !copied {
+	rules := p.role.copyRules
+	if latest == f.LeaderEpoch || log.HighWatermark() == end && !rules.committedMayDiverge(latest, f.LeaderEpoch) {
 		return nil
 	}
-	if log.StartOffset() == end && (p.role.mirror == nil || !hasOpenTransaction(log)) {
+	if log.StartOffset() == end && !rules.mustForgetTransaction(log) {
 		return nil
 	}
 	p.role.truncating.Lock()
 	defer p.role.truncating.Unlock()
-	if isCopy(p.role.mirror, f.LeaderEpoch) {
+	if rules.isCopy(f.LeaderEpoch) {
 		return deleteCopiedRecords(log)
 	}
 	return log.TruncateFullyAndStartAt(end, None)
@@ -219,20 +218,17 @@ func (p *Partition) restartAtFetchedBatch(log *commitlog.Log, f Fetched) error {
 // TruncateTo truncates a follower's log to the offset where it diverges from the leader's.
 func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error) {
 	return p.truncate(epoch, func(log *commitlog.Log) error {
-		truncate := log.TruncateAndKeep
+		rules, truncate := p.role.copyRules, log.TruncateAndKeep
 		// A recovery may have chosen the leader without knowing of this broker.
 		last, _ := log.LatestEpoch()
-		if p.role.keepsTruncated || logreport.PredatesRecovery(last, epoch) && !isCopy(p.role.mirror, epoch) {
+		if p.role.keepsTruncated || logreport.PredatesRecovery(last, epoch) && !rules.isCopy(epoch) {
 			truncate = log.TruncateAndKeepAll
 		}
-		if p.missedRealignment(log, offset, epoch) {
-			offset = beforeCompaction(log, offset)
-		}
+		offset = rules.truncationOffset(p, log, offset, epoch)
 		start := log.StartOffset()
 		kept, err := truncate(offset)
-		if err == nil && offset >= start && log.EndOffset() < start && p.role.mirror != nil {
-			// The first batch began below the start offset, where the other replicas of a copy may end.
-			err = log.TruncateFullyAndStartAt(start, None)
+		if err == nil && offset >= start {
+			err = rules.restoreStartOffset(log, start)
 		}
 		if kept != "" {
 			p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
@@ -246,7 +242,7 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 // The leader no longer has any of the follower's records.
 func (p *Partition) TruncateFully(epoch int32, offset int64) (FollowerState, error) {
 	return p.truncate(epoch, func(log *commitlog.Log) error {
-		if err := p.setAsideBeforeRestart(log); err != nil {
+		if err := p.role.copyRules.setAsideBeforeRestart(p, log); err != nil {
 			return err
 		}
 		return log.TruncateFullyAndStartAt(offset, None)

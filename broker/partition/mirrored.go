@@ -1,183 +1,16 @@
 package partition
 
-// This file is the replica's side of a mirror. The leader of a mirrored partition appends the source's
-// batches as a follower would, with their offsets and leader epochs, and refuses other writes. Its
-// own leader epoch is above all of those and appears in no batch. promotion.go ends that.
+// This file is the interface through which a mirror writes to the partitions that this broker leads.
+// copy_rules.go says how those partitions differ from ordinary ones.
 
 import (
 	"errors"
 	"fmt"
-	"slices"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/mirrors"
 )
-
-// errMirrored refuses a write. Kafka refuses writes to its internal topics with this code, so no client
-// retries it.
-var errMirrored = fmt.Errorf("%.0wthe topic is a mirror of another cluster's, and read-only until it is promoted", kerr.InvalidTopicException)
-
-// mirrorIn returns the znode of a request's mirrored topic, or nil.
-func (m *Manager) mirrorIn(req *LeaderAndISR, o *LeaderAndISRPartition) *mirrors.Topic {
-	if req.Mirrored == nil && m.cfg.MayBeMirrored != nil && m.cfg.MayBeMirrored(o.Topic) {
-		return &mirrors.Topic{} // neither copied nor written to
-	}
-	if t := req.Mirrored[o.Topic]; t != nil && t.AppliesTo(topicref.TopicID(o.TopicID)) {
-		return t
-	}
-	return nil
-}
-
-// isCopy reports whether the log may have only the source's batches in a leader epoch.
-func isCopy(t *mirrors.Topic, leaderEpoch int32) bool {
-	return t != nil && t.StateAt(leaderEpoch) != mirrors.Promoting
-}
-
-// refuseIfMirrored returns the error for a write or a deletion of records. The caller holds role.
-func (p *Partition) refuseIfMirrored() error {
-	switch {
-	case !isCopy(p.role.mirror, p.state.leaderEpoch):
-		return nil
-	case p.role.mirror.State == mirrors.Promoting:
-		return kerr.NotLeaderForPartition // until the controller has raised the leader epoch
-	}
-	return errMirrored
-}
-
-// endOffsetForEpoch is the log's, except that the leader of a copy also responds for the epochs up to
-// its own, which the log lacks. Followers and consumers would take no result for a truncation.
-func endOffsetForEpoch(log *commitlog.Log, epoch, copiedIn int32) (found int32, end int64, err error) {
-	end = log.EndOffset() // read first: an append may start the requested epoch
-	if latest, known := log.LatestEpoch(); epoch > copiedIn || known && epoch <= latest {
-		return log.ServedEndOffsetForEpoch(epoch)
-	} else if known {
-		return latest, end, nil
-	}
-	return epoch, end, nil
-}
-
-// copiedIn returns the leader epoch if this replica leads a copy, or a former one without new batches,
-// or else None. The caller holds role.
-func (p *Partition) copiedIn() int32 {
-	if p.state.role == roleLeader && (isCopy(p.role.mirror, p.state.leaderEpoch) || awaitsFirstBatch(p.role.log, p.state.leaderEpoch)) {
-		return p.state.leaderEpoch
-	}
-	return None
-}
-
-// refusedFetch is a fetch after which the follower truncates its log.
-type refusedFetch struct {
-	connection uint64
-	offset     int64
-}
-
-// isLateFetch reports whether a fetch from a copy is an earlier attempt of one that was refused. The
-// leader may have copied those records since, with the same leader epoch, so the fetch looks valid,
-// although the follower no longer has them. The caller holds role.
-func (p *Partition) isLateFetch(req *FetchRequest, in *FetchPartition, refused bool) bool {
-	p.state.Lock()
-	defer p.state.Unlock()
-	i := findRemote(p.state.remotes, req.ReplicaID)
-	if i < 0 {
-		return false
-	}
-	last := &p.state.remotes[i].refused
-	if refused && req.Connection > last.connection {
-		*last = refusedFetch{req.Connection, in.FetchOffset}
-	}
-	return req.Connection < last.connection && in.FetchOffset == last.offset
-}
-
-// realign gives up the records that a realignment names, before the replica leads. It follows
-// meanwhile, so that nothing relies on what its followers had. The caller holds io for writing.
-func (p *Partition) realign(log *commitlog.Log, o *LeaderAndISRPartition) error {
-	latest, _ := log.LatestEpoch()
-	end := log.EndOffset()
-	r, found := o.Mirror.FindRealignment(o.Partition, end, latest)
-	if !found || o.Mirror.StateAt(o.LeaderEpoch) != mirrors.Following {
-		return nil
-	}
-	p.follow(o)
-	p.role.truncating.Lock()
-	defer p.role.truncating.Unlock()
-	entry := p.m.cfg.Log.WithField("partition", p.tp.String())
-	from, to := log.StartOffset(), r.To
-	if r.Discard && to > end {
-		entry.Infof("The copy ended at offset %d, and goes on at %d: the source has deleted the records before that, which no group needed", end, to)
-		return log.TruncateFullyAndStartAt(to, None)
-	}
-	if to < end {
-		from = beforeCompaction(log, to)
-	}
-	local := max(from, log.LocalStartOffset())
-	kept, err := log.SetAside(from)
-	if kept != "" && local < end {
-		entry.Warnf("Keeping offsets %d to %d, which the source may not have, in %s; read them with 'barnabas log dump --records'", local, end-1, kept)
-	}
-	if err == nil && to < end && max(from, log.StartOffset()) < local {
-		entry.Warnf("Offsets %d to %d, which the source may not have, are only in remote storage. Their objects stay until retention.ms has passed; "+
-			"read those with 'barnabas log dump --records'. The partition is copied again from offset %d", from, local-1, log.StartOffset())
-	}
-	if err != nil {
-		// The partition stops again, and the next realignment is another attempt.
-		entry.WithError(err).Warnf("Cannot truncate the copy to offset %d", from)
-	}
-	if err != nil || to < end {
-		return log.Err()
-	}
-	entry.Warnf("The copy ended at offset %d, and starts anew at %d: the source has deleted the records before that", end, to)
-	return log.TruncateFullyAndStartAt(to, None)
-}
-
-// setAsideBeforeRestart keeps a follower's records if its leader has kept its own before it skipped
-// deleted ones. Otherwise the last copy would have no replica. The caller holds truncating.
-func (p *Partition) setAsideBeforeRestart(log *commitlog.Log) error {
-	start, end := log.StartOffset(), log.EndOffset()
-	if p.role.mirror == nil || start == end || log.Err() != nil {
-		return nil
-	}
-	if !slices.ContainsFunc(p.role.mirror.Realignments, func(r mirrors.Realignment) bool {
-		return r.Partition == p.tp.Partition && !r.Discard && end <= r.End && r.End < r.To
-	}) {
-		return nil
-	}
-	kept, err := log.SetAside(start)
-	if kept != "" {
-		p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
-			"Keeping offsets %d to %d, which the source has deleted, in %s; read them with 'barnabas log dump --records'", start, end-1, kept)
-	}
-	if commitlog.IsDamage(err) {
-		return nil // no replica is left to repair from, so a retry would never end
-	}
-	return err
-}
-
-// missedRealignment reports whether a follower is truncated to offset because its leader gave up records.
-// Only that takes committed ones. The checkpoints may lag after a crash, and the znode forgets it later.
-func (p *Partition) missedRealignment(log *commitlog.Log, offset int64, leaderEpoch int32) bool {
-	t, end := p.role.mirror, log.EndOffset()
-	last, _ := log.LatestEpoch()
-	if offset >= end || t == nil && !mirrors.PredatesPromotion(last, leaderEpoch) {
-		return false
-	}
-	return offset < max(log.PresumedHighWatermark(), log.CleanedOffset()) || t != nil && slices.ContainsFunc(t.Realignments, func(r mirrors.Realignment) bool {
-		return r.Partition == p.tp.Partition && r.To < min(r.End, end) && last <= r.Epoch
-	})
-}
-
-// beforeCompaction returns where a copy is truncated that diverges at offset. For a compacted log
-// that is its start. A cleaner may have replaced earlier records by the divergent ones, and their keys
-// would have no value. The log cannot tell: it may have been fetched after another replica's cleaning.
-func beforeCompaction(log *commitlog.Log, offset int64) int64 {
-	if log.Config().CleanupCompact {
-		return min(offset, log.StartOffset())
-	}
-	return offset
-}
 
 // MirroredLeader is a mirrored partition in one leader epoch in which this broker leads it. Its
 // methods return ErrStale after that epoch. Only one goroutine at a time may change the log.
@@ -197,10 +30,10 @@ func (m *Manager) MirroredLeader(tp commitlog.TopicPartition) *MirroredLeader {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.localLog(None, true)
-	if err != nil || p.role.mirror == nil {
+	if err != nil || p.role.copyRules.mirror == nil {
 		return nil
 	}
-	return &MirroredLeader{p: p, Log: log, Epoch: p.state.leaderEpoch, Topic: p.role.mirror}
+	return &MirroredLeader{p: p, Log: log, Epoch: p.state.leaderEpoch, Topic: p.role.copyRules.mirror}
 }
 
 // Append appends whole batches of the source, whose leader epochs must be below l.Epoch.

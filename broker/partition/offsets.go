@@ -175,8 +175,8 @@ func (m *Manager) OffsetForLeaderEpoch(topic string, partition, currentLeaderEpo
 	if leaderEpoch == None {
 		return None, None, nil
 	}
-	copiedIn := p.copiedIn()
-	if !p.readUnlocked(func() { epoch, endOffset, err = endOffsetForEpoch(log, leaderEpoch, copiedIn) }) {
+	epochs := p.role.copyRules.servedEpochs(p)
+	if !p.readUnlocked(func() { epoch, endOffset, err = epochs.endOffsetFor(log, leaderEpoch) }) {
 		return None, None, kerr.NotLeaderForPartition
 	}
 	return epoch, endOffset, err

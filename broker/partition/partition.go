@@ -11,7 +11,6 @@ import (
 	"barnabas/broker/commitlog"
 	"barnabas/broker/purgatory"
 	"barnabas/internal/engine/logends"
-	"barnabas/internal/mirrors"
 )
 
 // Partition is one replica on this broker: its state machine (core), its log and its waiting
@@ -43,7 +42,7 @@ type Partition struct {
 		// keepsTruncated is set if the leader may lack committed records, so that this follower's
 		// records above its high watermark may be their last copy.
 		keepsTruncated bool
-		mirror         *mirrors.Topic // nil unless the topic is mirrored
+		copyRules      copyRules // zero for an ordinary topic
 
 		// truncating is held while the log is truncated and while it is copied to the future log.
 		// So the log is not truncated between its comparison with the future log and the copy. It
@@ -58,7 +57,7 @@ type Partition struct {
 		sync.Mutex
 		core
 		lagCheckQueued bool // the partition is queued in Manager.lagChecks
-		restarting     bool // a mirror is moving all offsets of its empty log
+		restarting     bool // all offsets of an empty copy are being moved
 	}
 
 	writeTimes offsetWriteTimes

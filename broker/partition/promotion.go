@@ -84,7 +84,7 @@ func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32) er
 
 // Promotion describes the partition's promotion. It returns nil while the partition is a copy.
 func (l *MirroredLeader) Promotion() (*mirrors.Promotion, error) {
-	if isCopy(l.Topic, l.Epoch) {
+	if (copyRules{l.Topic}).isCopy(l.Epoch) {
 		return nil, nil
 	}
 	out := &mirrors.Promotion{Offset: copyEnd(l.Log, l.Topic)}

@@ -53,29 +53,21 @@ func (b readLimit) position(log *commitlog.Log) commitlog.Position {
 // least one whole batch is returned. It returns the log position of the fetch offset. If that
 // offset is in remote storage, it sets out.remote and leaves the records to the caller.
 //
-// The log's offsets are taken once, before the read. So a consumer never gets records above the
-// high watermark that its response reports (hazard H42), and an append that happens during a
-// follower's fetch does not keep that follower out of sync.
+// Kafka's steps are numbered. The unnumbered ones are Barnabas's additions.
 func (p *Partition) read(
 	now time.Time, req *FetchRequest, r fetchClient, in *FetchPartition, out *FetchResult, maxBytes int32, oneBatch,
 	record bool,
 ) commitlog.Position {
+	// 1. Check the role, the leader epoch, the topic id and the follower.
 	p.role.RLock()
-	log, err := p.localLog(in.CurrentLeaderEpoch, r.leaderOnly)
-	if err == nil && !in.TopicID.IsZero() {
-		if id := log.TopicID(); !id.IsZero() && id != in.TopicID {
-			err = kerr.InconsistentTopicID
-		}
-	}
-	if err == nil && r.follower {
-		err = p.admitFollower(req, in)
-	}
+	log, err := p.logForFetch(req, r, in)
 	if err != nil {
 		p.role.RUnlock()
 		p.setFetchError(out, err)
 		return unknown
 	}
 
+	// 2. Send a consumer to a closer replica.
 	if preferred, ok := p.preferredReplica(req, r, in, log, now); ok {
 		out.PreferredReadReplica = preferred
 		out.HighWatermark, out.LogStartOffset, out.LastStableOffset = log.HighWatermark(), log.StartOffset(), log.LastStableOffset()
@@ -83,61 +75,64 @@ func (p *Partition) read(
 		return unknown
 	}
 
-	hw, start, stable, end := log.HighWatermark(), log.StartOffset(), log.LastStableOffset(), log.EndPosition()
-	upTo := end.Offset
-	switch r.bound {
-	case toHighWatermark:
-		upTo = hw
-	case toLastStable:
-		upTo = stable
+	// 3. Decide how far the client may read.
+	offsets := snapshotOffsets(log)
+	upTo := offsets.upTo(r.bound)
+	if p.isThrottled(log, r, req.ReplicaID) {
+		upTo = min(upTo, in.FetchOffset)
 	}
+
+	// A consumer does not wait at the end of a replica that may be cut off (replaced.go).
 	if !r.follower && in.FetchOffset >= upTo && p.mayMissRecords() {
 		p.role.RUnlock()
 		out.clear(kerr.NotLeaderForPartition)
 		return unknown
 	}
-	if p.isThrottled(log, r, req.ReplicaID) {
-		upTo = min(upTo, in.FetchOffset)
-	}
+
+	// 4. Compare leader epochs, and read.
+	epochs := p.role.copyRules.servedEpochs(p)
 	var found commitlog.ReadResult
-	copiedIn := p.copiedIn()
 	valid := p.readUnlocked(func() {
-		found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, copiedIn)
+		found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, epochs)
 		for err == nil && r.bound == toLastStable && out.Records.Length > 0 {
 			out.Aborted, err = found.AbortedTransactions(in.FetchOffset, upTo)
 			decided := decidedBelow(err, upTo)
 			if decided <= in.FetchOffset || decided >= upTo {
 				break
 			}
-			// Serve the records before the transaction whose outcome is hidden by damage.
-			out.Records.Release()
-			out.Records = vfs.FileRange{}
+			// Barnabas serves the records before a transaction whose outcome is hidden by damage.
+			out.dropRecords()
 			upTo = decided
-			found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, copiedIn)
+			found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, epochs)
 		}
 	})
-	if valid && err == nil && r.follower && in.FetchOffset < end.Offset {
-		err = p.admitFollower(req, in) // the follower may have restarted while the read hung
+
+	// The read held no lock, so that a hung disk blocks no role change. Meanwhile the follower may have
+	// restarted, or the role may have changed.
+	if valid && err == nil && r.follower && in.FetchOffset < offsets.end.Offset {
+		err = p.admitFollower(req, in)
 	}
 	if !valid || err != nil {
-		out.Records.Release()
-		out.Records = vfs.FileRange{}
+		out.dropRecords()
 	}
 	if !valid {
 		p.role.RUnlock()
 		out.clear(nil)
 		return p.read(now, req, r, in, out, maxBytes, oneBatch, record)
 	}
-	if r.follower && copiedIn != None {
-		late := p.isLateFetch(req, in, out.DivergingEpoch >= 0 || errors.Is(err, kerr.OffsetOutOfRange))
-		record = record && !late
-	}
-	if err != nil && errors.Is(err, kerr.OffsetMovedToTieredStorage) {
-		out.HighWatermark, out.LogStartOffset, out.LastStableOffset, out.readEpoch = hw, start, stable, p.state.leaderEpoch
+
+	// A late fetch from a copy does not count in step 7.
+	late := r.follower && epochs.isLateFetch(p, req, in, out, err)
+
+	// 5. Leave an offset below the local log to remote storage.
+	if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
+		out.setOffsets(offsets, p.state.leaderEpoch)
 		p.role.RUnlock()
 		p.belowLocalStart(req, r, out)
 		return unknown
 	}
+
+	// 6. Return the error, or the log's offsets with the records.
 	if err != nil {
 		// A follower also responds OFFSET_OUT_OF_RANGE to an offset beyond its log, as in Kafka.
 		// KIP-392 specifies OFFSET_NOT_AVAILABLE, but clients would retry that on the follower
@@ -146,29 +141,86 @@ func (p *Partition) read(
 		p.setFetchError(out, err)
 		return unknown
 	}
-	out.HighWatermark, out.LogStartOffset, out.LastStableOffset = hw, start, stable
-	out.readEpoch = p.state.leaderEpoch
+	out.setOffsets(offsets, p.state.leaderEpoch)
 	if r.bound == toLastStable && out.Aborted == nil {
 		out.Aborted = []commitlog.AbortedTxn{}
 	}
+
+	// A follower is told of writes with acks=0 or acks=1 (commit_limit.go).
 	out.LowAcks = r.follower && out.Records.Length > 0 && p.hasLowAcksFrom(now, in.FetchOffset)
 
+	// 7. Record a follower's position, which may raise the high watermark and expand the ISR.
 	var s actions
-	if record && r.follower && out.DivergingEpoch < 0 {
-		position := found.StartPos
-		if position.Offset != in.FetchOffset {
-			position = commitlog.Position{Offset: in.FetchOffset, SegmentBase: -1}
-		}
-		minISR := p.minISR()
-		p.state.Lock()
-		s = p.state.recordFollowerFetch(now, req.ReplicaID, position, in.LogStartOffset, req.ReplicaEpoch, end, minISR)
-		p.applyStep(log, &s)
-		p.state.Unlock()
+	if record && r.follower && !late && out.DivergingEpoch < 0 {
+		s = p.recordFollowerFetch(now, log, req, in, found.StartPos, offsets.end)
 	}
 	p.role.RUnlock()
 	out.committedMore, s.highWatermark = s.highWatermark && s.broken == nil, false // readAll wakes
 	p.performActions(s)
 	return found.StartPos
+}
+
+// logForFetch returns the log, if this replica may serve the fetch. The caller holds role.
+func (p *Partition) logForFetch(req *FetchRequest, r fetchClient, in *FetchPartition) (*commitlog.Log, error) {
+	log, err := p.localLog(in.CurrentLeaderEpoch, r.leaderOnly)
+	if err != nil {
+		return nil, err
+	}
+	if !in.TopicID.IsZero() {
+		if id := log.TopicID(); !id.IsZero() && id != in.TopicID {
+			return nil, kerr.InconsistentTopicID
+		}
+	}
+	if r.follower {
+		return log, p.admitFollower(req, in)
+	}
+	return log, nil
+}
+
+// offsetSnapshot has a log's offsets, taken once before a read. So a consumer never gets records above
+// the high watermark that its response reports (hazard H42), and an append that happens during a
+// follower's fetch does not keep that follower out of sync.
+type offsetSnapshot struct {
+	highWatermark, start, lastStable int64
+	end                              commitlog.Position
+}
+
+func snapshotOffsets(log *commitlog.Log) offsetSnapshot {
+	return offsetSnapshot{highWatermark: log.HighWatermark(), start: log.StartOffset(), lastStable: log.LastStableOffset(), end: log.EndPosition()}
+}
+
+func (s offsetSnapshot) upTo(bound readLimit) int64 {
+	switch bound {
+	case toHighWatermark:
+		return s.highWatermark
+	case toLastStable:
+		return s.lastStable
+	}
+	return s.end.Offset
+}
+
+func (out *FetchResult) setOffsets(s offsetSnapshot, leaderEpoch int32) {
+	out.HighWatermark, out.LogStartOffset, out.LastStableOffset = s.highWatermark, s.start, s.lastStable
+	out.readEpoch = leaderEpoch
+}
+
+func (out *FetchResult) dropRecords() {
+	out.Records.Release()
+	out.Records = vfs.FileRange{}
+}
+
+// recordFollowerFetch passes a follower's fetch to the core. The read began at position, and end is
+// the log end before the read. The caller holds role.
+func (p *Partition) recordFollowerFetch(now time.Time, log *commitlog.Log, req *FetchRequest, in *FetchPartition, position, end commitlog.Position) actions {
+	if position.Offset != in.FetchOffset {
+		position = commitlog.Position{Offset: in.FetchOffset, SegmentBase: -1}
+	}
+	minISR := p.minISR()
+	p.state.Lock()
+	defer p.state.Unlock()
+	s := p.state.recordFollowerFetch(now, req.ReplicaID, position, in.LogStartOffset, req.ReplicaEpoch, end, minISR)
+	p.applyStep(log, &s)
+	return s
 }
 
 // decidedBelow returns the offset up to which a read avoids an error of AbortedTransactions, or upTo
@@ -202,11 +254,11 @@ func (p *Partition) sameOffsets(log *commitlog.Log, out *FetchResult) bool {
 // readLog compares epochs if the request asks for it (KIP-595), then reads.
 func (p *Partition) readLog(
 	log *commitlog.Log, in *FetchPartition, out *FetchResult, upTo int64, maxBytes int32, oneBatch bool,
-	version int16, copiedIn int32,
+	version int16, epochs servedEpochs,
 ) (commitlog.ReadResult, error) {
 	nowhere := commitlog.ReadResult{StartPos: unknown}
 	if in.LastFetchedEpoch >= 0 {
-		epoch, endOffset, err := endOffsetForEpoch(log, in.LastFetchedEpoch, copiedIn)
+		epoch, endOffset, err := epochs.endOffsetFor(log, in.LastFetchedEpoch)
 		if err != nil {
 			return nowhere, err
 		}

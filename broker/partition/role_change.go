@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -22,11 +23,17 @@ func (p *Partition) becomeLeader(o *LeaderAndISRPartition) error {
 	return nil
 }
 
+// becomeLeaderLocked has the three steps of Kafka's makeLeader, which are numbered, and Barnabas's
+// additions between them. The caller holds io for writing.
 func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error) {
+	// 1. Open or create the log.
 	if err := p.makeLogLocked(o); err != nil {
 		return actions{}, err
 	}
 	log := p.role.log
+
+	// A log that may lack committed records does not lead, and offsets that the election did not count
+	// are removed.
 	if err := p.m.refuseIncompleteLog(log, o); err != nil {
 		return actions{}, err
 	}
@@ -34,41 +41,82 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 		return actions{}, err
 	}
 	protect(log, o)
-	if err := p.applyDrills(log, o); err != nil {
+	if err := o.copyRules().prepareRole(p, log, o); err != nil {
 		return actions{}, err
 	}
+
+	// 2. Record where the new leader epoch starts.
 	if err := p.startEpoch(log, o); err != nil {
 		return actions{}, err
 	}
 	end := log.EndPosition()
-	if presumed := log.PresumedHighWatermark(); presumed > log.HighWatermark() {
-		log.SetHighWatermark(presumed) // below min.insync.replicas it would not rise again
+
+	restoreHighWatermark(log)
+
+	// 3. Take the ISR and the assignment, and try to raise the high watermark.
+	return p.lead(log, o, end), nil
+}
+
+// startEpoch prepares the log for a leader epoch of this replica. The caller holds io for writing.
+func (p *Partition) startEpoch(log *commitlog.Log, o *LeaderAndISRPartition) error {
+	handled, err := o.copyRules().startEpoch(p, log, o)
+	if handled {
+		return err
 	}
-	log.HighWatermarkPosition() // may read the log, and then keeps the result for the call below
+	return assignEpochStart(log, o.LeaderEpoch)
+}
+
+func assignEpochStart(log *commitlog.Log, leaderEpoch int32) error {
+	if err := log.AssignEpochStart(leaderEpoch, log.EndOffset()); err != nil {
+		return fmt.Errorf("record the start offset of leader epoch %d: %w", leaderEpoch, err)
+	}
+	return nil
+}
+
+// restoreHighWatermark raises a new leader's high watermark to the one that its log is presumed to have
+// had. Below min.insync.replicas the high watermark would not rise again by itself.
+func restoreHighWatermark(log *commitlog.Log) {
+	if presumed := log.PresumedHighWatermark(); presumed > log.HighWatermark() {
+		log.SetHighWatermark(presumed)
+	}
+}
+
+// lead changes the role. end is the log end. The caller holds io for writing.
+func (p *Partition) lead(log *commitlog.Log, o *LeaderAndISRPartition, end commitlog.Position) actions {
+	log.HighWatermarkPosition() // may read the log, and then keeps the result for the call under the locks
 	now := p.m.cfg.Now()
 	p.role.Lock()
 	defer p.role.Unlock()
 	p.state.Lock()
 	defer p.state.Unlock()
 	wasAlone := p.state.isOnlyISRMember() && o.LeaderEpoch == p.state.leaderEpoch+1
-	if p.state.role != roleLeader && o.LeaderEpoch > 0 && p.m.hasFollowed.Load() {
-		p.leaderSince.Store(&now)
-	}
-	if resumed := len(o.Replicas) == 1 && o.LeaderEpoch == lastRecordEpoch(log); !resumed {
-		p.noteStateLocked(log, p.state.hw.Offset)
-	}
-	p.role.mirror = o.Mirror
+	p.noteElectionLocked(now, log, o)
+
+	p.role.copyRules = o.copyRules()
 	p.state.lead(now, o, end, log.HighWatermarkPosition(), log.RecoveryPoint())
 	p.leadership.Store(int64(o.LeaderEpoch) + 1)
 	p.state.flushRecorded = o.flushRecorded
 	p.noteISRLocked(wasAlone)
 	p.reportChange()
+
 	s := actions{highWatermark: p.state.maybeRaiseHighWatermark(now, end, log.Config().MinInsync)}
 	p.applyStep(log, &s)
 	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf(
 		"Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
 		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, joinIDs(o.ISR), joinIDs(o.Replicas))
-	return s, nil
+	return s
+}
+
+// noteElectionLocked records an election for LeaderSince and for OnState. The caller holds role and
+// state, and has not changed the role yet.
+func (p *Partition) noteElectionLocked(now time.Time, log *commitlog.Log, o *LeaderAndISRPartition) {
+	if p.state.role != roleLeader && o.LeaderEpoch > 0 && p.m.hasFollowed.Load() {
+		p.leaderSince.Store(&now)
+	}
+	resumed := len(o.Replicas) == 1 && o.LeaderEpoch == lastRecordEpoch(log)
+	if !resumed {
+		p.noteStateLocked(log, p.state.hw.Offset)
+	}
 }
 
 // lastRecordEpoch returns the leader epoch of the log's last record, or 0 without one.
@@ -91,24 +139,6 @@ func (p *Partition) noteStateLocked(log *commitlog.Log, committed int64) {
 	p.m.cfg.OnState(p.tp, committed, end)
 }
 
-// startEpoch prepares the log for a leader epoch of this replica. The caller holds io for writing.
-func (p *Partition) startEpoch(log *commitlog.Log, o *LeaderAndISRPartition) error {
-	if isCopy(o.Mirror, o.LeaderEpoch) {
-		return p.realign(log, o)
-	}
-	if defersReset(log, o.LeaderEpoch) {
-		return nil
-	}
-	promotes := lacksMarkers(log, o.Mirror, o.LeaderEpoch)
-	if err := log.AssignEpochStart(o.LeaderEpoch, log.EndOffset()); err != nil {
-		return fmt.Errorf("record the start offset of leader epoch %d: %w", o.LeaderEpoch, err)
-	}
-	if promotes {
-		return p.endSourceProducers(log, o.LeaderEpoch)
-	}
-	return nil
-}
-
 // becomeFollower makes the replica follow the request's leader.
 func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	p.io.Lock()
@@ -123,7 +153,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 		return err
 	}
 	protect(p.role.log, o)
-	if err := p.applyDrills(p.role.log, o); err != nil {
+	if err := o.copyRules().prepareRole(p, p.role.log, o); err != nil {
 		return err
 	}
 	p.follow(o)
@@ -139,7 +169,7 @@ func (p *Partition) follow(o *LeaderAndISRPartition) {
 	if p.state.role == roleLeader {
 		p.role.term++
 	}
-	p.role.keepsTruncated, p.role.mirror = o.topicHasLosses, o.Mirror
+	p.role.keepsTruncated, p.role.copyRules = o.topicHasLosses, o.copyRules()
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.follow(o)
