@@ -106,8 +106,8 @@ type fetchWait struct {
 	starts        []fetchStart     // one per entry of partitions
 	readableBytes int64            // sum of starts[].bytes
 	waitListCount int              // number of wait lists: one per partition, or one for a session
-	// wakesOnNewEpoch is set if the fetch also waits in Manager.expected, so that a new leader
-	// epoch can end the wait. That wait list comes last: its index equals the field places.
+	// wakesOnNewEpoch is set if the fetch also waits in Manager.newEpochs, so that a new leader
+	// epoch can end the wait. That wait list comes last: its index is waitListCount.
 	wakesOnNewEpoch bool
 	downloading     bool // a partition waits for remote storage
 	// held is set if the response is held for coalescing, which hasUrgentRecords overrides.

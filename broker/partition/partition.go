@@ -67,7 +67,7 @@ type Partition struct {
 	backOnline bool
 
 	broken        atomic.Bool                   // an invariant failed; the partition is going offline
-	throttleFlags atomic.Pointer[throttleFlags] // see Partition.throttled
+	throttleFlags atomic.Pointer[throttleFlags] // see Partition.currentThrottleFlags
 
 	// leadership makes the role readable without a lock. It is the leader epoch plus one while this
 	// replica leads, the negative of that once the leader is marked as replaced (replaced.go), and
