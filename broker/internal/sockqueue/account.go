@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"barnabas/internal/base/memory"
 )
@@ -18,6 +19,9 @@ type kernelSocket interface {
 	sendState() (unsent, delivered int64)
 	// unread returns the bytes that wait to be read.
 	unread() int64
+	receiveSize() int64
+	// roundTrip returns the shortest round trip to the client so far.
+	roundTrip() time.Duration
 	// growReceiveWindow enlarges the receive buffer for a window of that size, and leaves autotuning on.
 	growReceiveWindow(bytes int64)
 	// lockReceiveBuffer turns off the autotuning of the receive buffer, which keeps its size.
@@ -42,6 +46,7 @@ type Account struct {
 	fixedReceive  bool
 
 	reviews   atomic.Int64 // how many there were
+	growth    atomic.Int64 // of all receive buffers, beyond their initial size
 	sending   socketSet    // the sockets that hold part of send
 	receiving socketSet    // the sockets that may hold part of receive
 }
@@ -93,6 +98,7 @@ func (s *Socket) Close() {
 	s.mu.closed = true
 	s.holdSendLocked(0)
 	s.holdUnreadLocked(0)
+	s.holdGrowthLocked(0)
 	s.watchReceiveLocked(false)
 }
 

@@ -2,6 +2,7 @@ package sockqueue
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,11 +16,14 @@ type fakeSocket struct {
 	limit, unsent, delivered int64
 	size                     int64
 	locked                   bool
+	distance                 time.Duration
 	full                     bool // the client sends faster than the broker reads
 }
 
 func (f *fakeSocket) limitUnsent(bytes int64)   { f.limit = bytes }
 func (f *fakeSocket) sendState() (int64, int64) { return f.unsent, f.delivered }
+func (f *fakeSocket) receiveSize() int64        { return f.size }
+func (f *fakeSocket) roundTrip() time.Duration  { return f.distance }
 func (f *fakeSocket) lockReceiveBuffer()        { f.locked = true }
 
 func (f *fakeSocket) growReceiveWindow(bytes int64) { f.size = max(f.size, bytes) }
@@ -46,6 +50,10 @@ func receive(s *Socket, times int) (size int64) {
 		}
 	}
 	return f.size
+}
+
+func distantSocket() *fakeSocket {
+	return &fakeSocket{size: initialReceiveBuffer, distance: 50 * time.Millisecond}
 }
 
 func newAccount(minReceive int64) *Account {
@@ -134,11 +142,22 @@ func TestIdleProducersCostAWorkingOneNoWindow(t *testing.T) {
 	for range 100 {
 		receive(a.open(&fakeSocket{size: initialReceiveBuffer}), 5)
 	}
-	require.EqualValues(t, 32*mib, receive(a.open(&fakeSocket{size: initialReceiveBuffer}), 10))
+	require.EqualValues(t, 32*mib, receive(a.open(distantSocket()), 8), "a distant one grows at once")
+	require.EqualValues(t, 32*mib, receive(a.open(&fakeSocket{size: initialReceiveBuffer}), 80), "a near one once it is busy")
 	a.Review()
 	a.Review()
 	require.Zero(t, a.receive.Used())
 	require.Empty(t, a.receiving.list(), "idle sockets cost no system calls")
+}
+
+func TestOccasionalProducersCannotAllFillLargeBuffersAtOnce(t *testing.T) {
+	a := newAccount(0)
+	var buffers int64
+	for range 200 {
+		buffers += receive(a.open(&fakeSocket{size: initialReceiveBuffer}), 5)
+		a.Review()
+	}
+	require.LessOrEqual(t, buffers, 2*a.receive.Bound()+200*initialReceiveBuffer)
 }
 
 // openBacklogged opens 200 sockets whose clients send faster than the broker reads.
@@ -160,7 +179,7 @@ func TestOnlyBuffersWithABacklogStopGrowing(t *testing.T) {
 	backlogged := openBacklogged(a)
 	require.LessOrEqual(t, a.receive.Used(), a.receive.Bound()+200*initialReceiveBuffer)
 
-	distant := a.open(&fakeSocket{size: initialReceiveBuffer})
+	distant := a.open(distantSocket())
 	receive(distant, 1)
 	a.Review()
 	require.EqualValues(t, 32*mib, receive(distant, 10), "the broker keeps up with it")
@@ -168,10 +187,11 @@ func TestOnlyBuffersWithABacklogStopGrowing(t *testing.T) {
 	for _, s := range backlogged[:199] {
 		s.Close()
 	}
-	require.Greater(t, receive(backlogged[199], 10), int64(6*mib), "it grows once the others have gone")
+	require.Greater(t, receive(backlogged[199], 80), int64(6*mib), "it grows once the others have gone")
 	backlogged[199].Close()
 	distant.Close()
 	require.Zero(t, a.receive.Used())
+	require.Zero(t, a.growth.Load())
 	require.Empty(t, a.receiving.list())
 }
 

@@ -2,5 +2,5 @@
 // container pays for that memory, and Linux lets each queue grow to several MiB.
 //
 // Each direction has a pool. No client ever waits for a pool, and an idle socket holds nothing of
-// it. When a pool is used up, only the sockets that fill their queues are held back.
+// it. When a pool is used up, a socket keeps the queue that its client can make use of.
 package sockqueue

@@ -3,6 +3,7 @@ package sockqueue
 import (
 	"net"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -48,6 +49,15 @@ func (s linuxSocket) unread() (bytes int64) {
 		}
 	})
 	return bytes
+}
+
+func (s linuxSocket) roundTrip() (shortest time.Duration) {
+	s.control(func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			shortest = time.Duration(info.Min_rtt) * time.Microsecond
+		}
+	})
+	return shortest
 }
 
 // growReceiveWindow raises SO_RCVLOWAT for a moment, since Linux then enlarges the buffer to hold that
