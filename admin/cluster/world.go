@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/placement"
+	"barnabas/internal/extension"
 )
 
 // World is the cluster's brokers, partitions and sizes, as input for the reassignment planner. A
@@ -35,6 +36,10 @@ type World struct {
 	Records map[int32]BrokerRecord
 	// MayHide are the brokers that may have replicas of topics that ACLs keep out of Partitions.
 	MayHide []int32
+	// Deletions are the topics that are marked for deletion, most of which Partitions lacks. They are
+	// nil if DeletionsErr is set.
+	Deletions    *extension.Deletions
+	DeletionsErr error
 
 	recordsErr error
 }
@@ -49,6 +54,7 @@ func (c *Cluster) World(ctx context.Context) (*World, error) {
 	w := &World{Alive: brokersOf(resp), InSync: map[plan.Partition]int{}, ISR: plan.Assignment{}, Free: map[int32]int64{}, Moving: moves}
 	topics := topicsOf(resp)
 	w.Records, w.recordsErr = c.BrokerStates(ctx)
+	w.Deletions, w.DeletionsErr = c.PendingDeletions(ctx)
 	for _, id := range downBrokers(w.Alive, topics) {
 		w.Down = append(w.Down, Broker{ID: id, Rack: w.Records[id].Rack})
 	}

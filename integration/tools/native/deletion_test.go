@@ -57,6 +57,7 @@ func TestADeletionThatWaitsForALostBrokerIsVisibleAndEndsWithAnEmptyOne(t *testi
 		assert.Equal(t, code, got.code, "%s: %+v", call, got)
 		assert.Regexp(t, `(?s)staging.*broker 2, which is down.*`+deletionRemedy, got.stderr+got.stdout, call)
 	}
+	assert.Regexp(t, `the deletion of topic staging waits for it.*`+deletionRemedy, m.mustRun("broker drain 2 --wait --yes").stderr)
 	assert.Contains(t, m.run("kafka-topics --create --topic staging --bootstrap-server "+m.server).stdout, "Topic 'staging' is marked for deletion.")
 
 	lost := m.c.Brokers[1]

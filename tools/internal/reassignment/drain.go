@@ -7,6 +7,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/placement"
+	"barnabas/internal/extension"
 	"barnabas/textfile"
 )
 
@@ -93,16 +94,46 @@ func (d Drain) Verdicts(w *cluster.World) (list []Verdict) {
 
 func verdictOn(w *cluster.World, id int32) Verdict {
 	left, wholeBroker := len(w.PartitionsOn(id)), w.Moves == nil
+	waiting := deletionsWaitingFor(w, id)
 	switch {
 	case wholeBroker && slices.Contains(w.MayHide, id):
 		return Verdict{Unknown: true, Text: fmt.Sprintf("Broker %d may still have replicas of topics that this user may not describe: "+
 			"do not stop it. Draining all replicas needs Describe on every topic.", id)}
 	case left > 0:
 		return Verdict{Left: true, Text: fmt.Sprintf("Broker %d still has replicas of %s: do not stop it yet.", id, partitionCount(left))}
+	case len(waiting) > 0:
+		// The exit code stays 0: a drain cannot move these replicas, and nobody needs their records.
+		return Verdict{Text: fmt.Sprintf("Broker %d has no replicas left to reassign, but the deletion of %s waits for it, and no topic "+
+			"can be created under such a name until then. To complete the deletion, %s.", id, textfile.List(topicsOf(waiting), ", "), waiting[0].Remedy())}
 	case !wholeBroker:
 		return Verdict{Text: fmt.Sprintf("Broker %d has no replicas of the selected topics left.", id)}
 	}
-	return Verdict{Text: fmt.Sprintf("Broker %d has no replicas left: it can be stopped.", id)}
+	text := fmt.Sprintf("Broker %d has no replicas left: it can be stopped.", id)
+	if w.DeletionsErr != nil && !w.IsAlive(id) {
+		text += " It is not known whether topic deletions wait for it: " + cluster.Explain(w.DeletionsErr) + "."
+	}
+	return Verdict{Text: text}
+}
+
+// deletionsWaitingFor returns the deletions of selected topics that wait for a broker.
+func deletionsWaitingFor(w *cluster.World, id int32) (waiting []extension.PendingDeletion) {
+	if w.Deletions == nil {
+		return nil
+	}
+	for _, d := range w.Deletions.Pending {
+		selected := w.Moves == nil || w.Moves(plan.Partition{Topic: d.Topic})
+		if selected && slices.Contains(d.Brokers(), id) {
+			waiting = append(waiting, d)
+		}
+	}
+	return waiting
+}
+
+func topicsOf(deletions []extension.PendingDeletion) (names []string) {
+	for _, d := range deletions {
+		names = append(names, "topic "+d.Topic)
+	}
+	return names
 }
 
 func partitionCount(n int) string {
