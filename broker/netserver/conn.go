@@ -15,6 +15,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/broker/internal/ordering"
 	"barnabas/broker/internal/sockqueue"
 	"barnabas/broker/wire"
 	"barnabas/internal/base/memory"
@@ -88,6 +89,7 @@ type conn struct {
 		writing      bool
 		readingAhead bool  // see beginReadAhead
 		stopping     bool  // see stopReading
+		clientGone   bool  // see probeClient
 		broken       error // why the connection is over; responses are dropped
 		failure      error // the error with which a request closed the connection
 	}
@@ -97,17 +99,19 @@ type conn struct {
 type exchange struct {
 	wire.Request
 	conn      *conn
-	claim     claim // for the frame
-	reserved  claim // for the response, until there is one
+	claim     claim         // for the frame
+	reserved  claim         // for the response, until there is one
+	kind      ordering.Kind // set if the server has rules
 	frameSize int64
 	freed     atomic.Bool  // the frame is back in its pool
 	charged   *memory.Pool // for the response, or nil; it changes under conn.mu
 	next      *exchange
 
-	responded bool // responded and the fields below it are guarded by conn.mu.
-	response  wire.Response
-	failure   error
-	size      int64 // bytes of the response that are in memory, not in files
+	responded     bool // responded and the fields below it are guarded by conn.mu.
+	sentFirstByte bool // see probeClient
+	response      wire.Response
+	failure       error
+	size          int64 // bytes of the response that are in memory, not in files
 }
 
 func newConn(s *Server, socket net.Conn, from netip.Addr, acceptedBy Listener) *conn {
@@ -148,7 +152,7 @@ func (c *conn) run() {
 	} else if errors.Is(err, io.EOF) {
 		// A client that has closed only its sending side still reads. As in Kafka, it gets the
 		// responses to all that it has sent.
-		c.inputEnded.Store(true)
+		c.endInput()
 		err = cmp.Or(c.drain(), err)
 	}
 	c.kill(err)
@@ -232,6 +236,7 @@ func (c *conn) enqueueRequest(x *exchange) {
 		c.pipelinedFor = pipelinedRequests
 	}
 	x.Pipelined = c.pipelinedFor > 0
+	x.kind = c.in.lastKind
 	x.frameSize = int64(len(x.Frame))
 	c.mu.requestBytes += x.frameSize
 }
@@ -288,8 +293,11 @@ func (c *conn) drain() error {
 	for {
 		c.flush()
 		c.mu.Lock()
-		for (c.mu.head != nil || c.mu.writing) && c.mu.broken == nil && !c.headReadyLocked() {
+		for (c.mu.head != nil || c.mu.writing) && c.mu.broken == nil && !c.mu.clientGone && !c.headReadyLocked() {
 			c.mu.change.Wait()
+		}
+		if c.mu.clientGone {
+			c.killLocked(errClientGone)
 		}
 		done, broken := c.mu.head == nil && !c.mu.writing, c.mu.broken
 		c.mu.Unlock()

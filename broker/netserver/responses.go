@@ -22,6 +22,9 @@ func (x *exchange) Answered(r *wire.Request, response wire.Response, failure err
 		response.Sent()
 		return
 	}
+	if x.sentFirstByte {
+		response, failure = withoutFirstByte(response, failure)
+	}
 	x.responded, x.response = true, response
 	if c.inProgress.Add(-1) == 0 && c.mu.readingAhead {
 		c.interruptRead()

@@ -51,7 +51,7 @@ func (r *frameReader) awaitEarlierRequests(size int) error {
 			return ended
 		}
 		if errors.Is(err, io.EOF) && !r.holdsUnconfirmed(size) {
-			c.inputEnded.Store(true)
+			c.endInput()
 			break // the client may still read, so the order holds
 		}
 		if err != nil && !errors.Is(err, errStopping) {
@@ -61,7 +61,8 @@ func (r *frameReader) awaitEarlierRequests(size int) error {
 	c.wire.Fetches.Trim(0)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.inProgress.Load() > 0 && c.endedLocked() == nil {
+	// What a client has sent before it went is still handled, such as a LeaveGroup behind its JoinGroup.
+	for c.inProgress.Load() > 0 && c.endedLocked() == nil && !c.mu.clientGone {
 		c.mu.change.Wait()
 	}
 	return c.endedLocked()

@@ -22,6 +22,8 @@ type Rules interface {
 	EndsFetchWait(next Kind) bool
 	// MayLackResponse reports whether a client may send such a request and close its connection.
 	MayLackResponse(Kind) bool
+	// WaitsForOtherClients reports whether such a request may wait for minutes, and cannot be ended early.
+	WaitsForOtherClients(Kind) bool
 	// BetweenBrokers reports whether replication depends on such requests. They have memory of their own.
 	BetweenBrokers(Kind) bool
 }
@@ -48,6 +50,11 @@ func (Kafka) EndsFetchWait(next Kind) bool {
 
 // MayLackResponse selects Produce, which has no response with acks=0.
 func (Kafka) MayLackResponse(k Kind) bool { return produces(k) }
+
+// WaitsForOtherClients selects the requests that wait for the other members of a classic group.
+func (Kafka) WaitsForOtherClients(k Kind) bool {
+	return k.Key == kmsg.JoinGroup.Int16() || k.Key == kmsg.SyncGroup.Int16()
+}
 
 // BetweenBrokers selects the controller's requests, and those that a waiting produce request or
 // transaction needs. Consumers' fetches are among them, since the header does not tell them apart.
