@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/audit"
+	"barnabas/internal/base/refusal"
 	"barnabas/zkstate"
 )
 
@@ -119,7 +120,7 @@ func (a *Admin) applyIncrementalOps(spec IncrementalSpec, configs map[string]str
 			order = append(order, op.Name)
 		default:
 			if spec.Resource.Type == ResourceTopic {
-				return nil, kerr.UnknownServerError
+				return nil, refusal.ForLog(kerr.UnknownServerError, "the operation type %d for config %q is unknown", op.Op, op.Name)
 			}
 			return nil, newError(kerr.InvalidRequest, "Unknown operations type %d", op.Op)
 		}
@@ -149,7 +150,7 @@ func (a *Admin) currentListValue(r Resource, op ConfigOp, configs map[string]str
 	// Kafka throws an exception for an unknown key here, which its clients see as
 	// UNKNOWN_SERVER_ERROR.
 	case !known:
-		return nil, kerr.UnknownServerError
+		return nil, refusal.ForLog(kerr.UnknownServerError, "cannot %s a value: the config %q is unknown", verb, op.Name)
 	case kind != TypeList:
 		return nil, newError(kerr.InvalidConfig, "Config value %s is not allowed for config key: %s", verb, op.Name)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/refusal"
 	"barnabas/zkstate"
 )
 
@@ -59,7 +60,7 @@ func (a *Admin) DescribeClientQuotas(ctx context.Context, filters []QuotaFilter,
 			"IP filter component should not be used with user or clientId filter component.")
 	}
 	if namesEmptyEntity(byType, strict) {
-		return nil, kerr.UnknownServerError
+		return nil, refusal.ForLog(kerr.UnknownServerError, "the filter selects an entity whose name is empty")
 	}
 	entities, err := a.quotaEntities(ctx, byType[UserPart])
 	if err != nil {

@@ -95,12 +95,14 @@ func (b *Broker) newTransactions() *txn.Coordinator {
 		Now:         time.Now,
 		Log:         logging.Part(b.log, "transactions"),
 	}, topic, b.producerIDs, txnpeers.Cluster{
-		BrokerID:    b.brokerID,
-		Metadata:    b.cluster,
-		ZK:          b.zk,
-		MarkerPeers: b.txnMarkerPeers,
-		VerifyPeers: b.peers,
-		WriteLocal:  func(markers []*txn.Marker, done func([][]error)) { b.dispatcher.WriteMarkers(markers, done) },
+		BrokerID:       b.brokerID,
+		Metadata:       b.cluster,
+		ZK:             b.zk,
+		MarkerPeers:    b.txnMarkerPeers,
+		VerifyPeers:    b.peers,
+		Log:            logging.Part(b.log, "transactions"),
+		VerifyFailures: &logging.Causes{},
+		WriteLocal:     func(markers []*txn.Marker, done func([][]error)) { b.dispatcher.WriteMarkers(markers, done) },
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,6 +76,27 @@ func Named(names []string) []ListedGroup {
 // Describe describes classic and consumer (KIP-848) groups. An error that affects only one group is
 // returned in that group's description.
 func (c *Cluster) Describe(ctx context.Context, groups []ListedGroup) (Descriptions, error) {
+	if len(groups) <= groupsPerDescribe {
+		return c.describeAtOnce(ctx, groups)
+	}
+	all := Descriptions{Groups: make(kadm.DescribedGroups, len(groups)), Consumer: map[string]*ConsumerGroup{}, Share: map[string]*queues.Group{}}
+	for some := range slices.Chunk(groups, groupsPerDescribe) {
+		d, err := c.describeAtOnce(ctx, some)
+		maps.Copy(all.Groups, d.Groups)
+		maps.Copy(all.Consumer, d.Consumer)
+		maps.Copy(all.Share, d.Share)
+		if err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// groupsPerDescribe bounds the memory that one FindCoordinator or DescribeGroups request takes in a
+// broker. The broker with the most groups may be the one that is short of memory.
+const groupsPerDescribe = 1000
+
+func (c *Cluster) describeAtOnce(ctx context.Context, groups []ListedGroup) (Descriptions, error) {
 	names := make([]string, len(groups))
 	for i, g := range groups {
 		names[i] = g.Name

@@ -88,7 +88,7 @@ func (c *Cluster) observeGroups(ctx context.Context, groups map[string][]GroupPa
 	byCoordinator := map[int32][]string{}
 	for _, name := range emptyGroupsLast(groups, described) {
 		id := int32(noCoordinator)
-		if d := described[name]; d.Coordinator.Host != "" && len(groups[name]) > 0 {
+		if d := described[name]; d.Coordinator.Host != "" {
 			id = d.Coordinator.NodeID
 		}
 		byCoordinator[id] = append(byCoordinator[id], name)

@@ -34,6 +34,7 @@ type observedGroup struct {
 	last     time.Time
 	windows  []partitionWindow
 	activity verdict.Activity
+	tooLarge string // why the coordinator cannot write the group's records, at the last reading
 
 	described   bool
 	members     map[string]string // each member's client, by member id
@@ -102,6 +103,10 @@ func (r *groupReadingHistory) observe(groups map[string][]GroupPartition, descri
 		} else {
 			seen.activity, seen.described = verdict.Activity{}, false
 		}
+		seen.tooLarge = ""
+		if history.Rebalances.TooLarge {
+			seen.tooLarge = history.Rebalances.Cause
+		}
 		clear(commits)
 		for _, c := range history.Partitions {
 			commits[c.Key] = commitTimesOf(c)
@@ -125,6 +130,16 @@ func (r *groupReadingHistory) observe(groups map[string][]GroupPartition, descri
 			p.arrivals.Observe(r.elapsedMs(now), g.End, g.End)
 		}
 	}
+}
+
+// whyTooLarge returns the size limit that a group exceeded at its last reading, or "".
+func (r *groupReadingHistory) whyTooLarge(name string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if seen := r.groups[name]; seen != nil {
+		return seen.tooLarge
+	}
+	return ""
 }
 
 // forgetOld forgets the groups and partitions that have not been read for readingRetention.

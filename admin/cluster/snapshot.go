@@ -94,6 +94,8 @@ type Snapshot struct {
 	IdleMembers map[string]members.Group
 	// SharedGroups has the stable groups whose members seem to be different applications.
 	SharedGroups map[string]members.Shared
+	// GroupsTooLarge says, by group, which size limit of __consumer_offsets the group's records exceed.
+	GroupsTooLarge map[string]string
 
 	// LongTransactions are some of those that have been open for over a minute.
 	LongTransactions []kmsg.DescribeTransactionsResponseTransactionState

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/groupsample"
 	"barnabas/internal/diagnose/members"
 	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/diagnose/queues"
@@ -235,18 +236,30 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 		s.recordFetchFailure(what, err)
 		return
 	}
-	ctx, cancel = context.WithDeadline(ctx, began.Add(timeForGroups(len(listed), left)))
-	defer cancel()
 	for _, g := range listed {
 		s.hasShareGroups = s.hasShareGroups || g.Type == queues.Type
 		if g.Type == ConsumerType {
 			s.ConsumerProtocolGroups = append(s.ConsumerProtocolGroups, g.Name)
 		}
 	}
+	ctx, cancel = context.WithDeadline(ctx, began.Add(timeForGroups(len(listed), left)))
+	defer cancel()
+	listed, omitted := groupsample.Of(listed, func(g ListedGroup) (name, state string) { return g.Name, g.State })
+	s.recordSkippedCheck(what, omitted, true)
+	var sample []ListedGroup
+	if omitted != nil {
+		isEmpty := func(g ListedGroup) bool { return g.State == "Empty" }
+		sample = slices.DeleteFunc(slices.Clone(listed), func(g ListedGroup) bool { return !isEmpty(g) })
+		listed = slices.DeleteFunc(listed, isEmpty)
+	}
 	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
 	s.IdleMembers, s.SharedGroups = map[string]members.Group{}, map[string]members.Shared{}
-	if !c.updateGroups(ctx, s, listed, c.idleGroups) {
+	s.GroupsTooLarge = map[string]string{}
+	if len(listed) > 0 && !c.updateGroups(ctx, s, listed, c.idleGroups) {
 		return
+	}
+	if len(sample) > 0 {
+		c.readSampleOfGroups(ctx, s, sample)
 	}
 	all := plan.Assignment{}
 	for _, of := range s.Groups {
@@ -256,6 +269,20 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	}
 	s.Starts, _, err = c.currentOffsets(ctx, all.Partitions(), Earliest)
 	s.recordFetchFailure("log start offsets", err)
+}
+
+// readSampleOfGroups reads some of very many groups without members, in a part of the remaining time.
+// The snapshot already says that such groups are unread, so running out of time is no further failure.
+func (c *Cluster) readSampleOfGroups(ctx context.Context, s *Snapshot, sample []ListedGroup) {
+	deadline, _ := ctx.Deadline() // readGroups has set one
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/3*2)
+	defer cancel()
+	before := len(s.Unread)
+	c.updateGroups(ctx, s, sample, c.idleGroups)
+	if ctx.Err() != nil {
+		s.Unread = s.Unread[:before]
+		s.recordSkippedCheck("the remaining groups without members", ctx.Err(), true)
+	}
 }
 
 // updateGroups reads the offsets and states of the listed groups into the snapshot. It returns
@@ -284,8 +311,12 @@ func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []Listed
 		delete(s.Groups, name)
 		delete(s.IdleMembers, name)
 		delete(s.SharedGroups, name)
+		delete(s.GroupsTooLarge, name)
 		if list, read := groups[name]; read {
 			s.Groups[name], s.GroupStates[name] = list, described.Groups[name].State
+			if why := c.groupReadings.whyTooLarge(name); why != "" {
+				s.GroupsTooLarge[name] = why
+			}
 			if assignment, has := described.withIdleMembers(name); has {
 				s.IdleMembers[name] = assignment
 			}

@@ -52,6 +52,8 @@ func (d doctor) groupStatuses() (found []Finding) {
 			found = append(found, findingIfAffected(stuck)...)
 		}
 		switch {
+		case d.s.GroupsTooLarge[name] != "":
+			d.explainTooLarge(&f, name)
 		case v.Status == lag.Stalled && isShareGroup(named):
 			continue // see stuckQueue
 		case v.Status == lag.Stalled:
@@ -87,6 +89,15 @@ func (d doctor) groupStatuses() (found []Finding) {
 	}
 	d.sortByLag(found)
 	return slices.Concat(found, findingIfAffected(uncommitted), findingIfAffected(pending))
+}
+
+// explainTooLarge makes f the finding for a group whose rebalances fail, because the coordinator
+// cannot write the members' subscriptions and assignments.
+func (d doctor) explainTooLarge(f *Finding, name string) {
+	f.Rule = "group_rebalancing"
+	f.Summary = fmt.Sprintf("group %s cannot complete a rebalance, because %s", name, d.s.GroupsTooLarge[name])
+	f.Advice = "raise that config of __consumer_offsets well above the batch's size with `barnabas topic alter`, " +
+		"or give the group fewer members or topics. Its members get UNKNOWN_SERVER_ERROR meanwhile"
 }
 
 // blameOnePartition corrects the advice on a growing lag that is nearly all in one of a topic's partitions.

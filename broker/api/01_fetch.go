@@ -58,7 +58,7 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 	}
 	// The isolation level is validated only if at least one partition is readable.
 	if req.IsolationLevel < 0 || req.IsolationLevel > 1 {
-		c.refuseFetch(req, kerr.UnknownServerError)
+		c.refuseFetch(req, d.invalidAsInKafka(c, unknownIsolation))
 		return
 	}
 	maxBytes := op.maxFetchBytes(min(req.MaxBytes, d.cfg.FetchMaxBytes))

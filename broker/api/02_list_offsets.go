@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/refusal"
 )
 
 // ListOffsets, key 2, versions 0 to 11. Changes by version:
@@ -172,6 +173,7 @@ func (d *Dispatcher) listOffset(
 	}
 	// The isolation level is validated only for consumers.
 	if req.ReplicaID == partition.None && (req.IsolationLevel < 0 || req.IsolationLevel > 1) {
+		d.logUnexpected("ListOffsets", refusal.New(kerr.UnknownServerError, unknownIsolation))
 		return failedOffset(request.Partition, kerr.UnknownServerError), nil
 	}
 	epoch := request.CurrentLeaderEpoch

@@ -61,7 +61,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 		return
 	}
 	if req.IsKRaftController {
-		c.respond(refusedLeaderAndISR(req.Version, command.Partitions, kerr.UnknownServerError))
+		c.respond(refusedLeaderAndISR(req.Version, command.Partitions, d.invalidAsInKafka(c, fromKRaftController)))
 		return
 	}
 	compared, requested := logreport.Asked(req)
@@ -82,6 +82,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 	}
 	for i := range each {
 		d.noteTopicID(each[i].TP, each[i].Err)
+		d.logUnexpected("LeaderAndIsr", each[i].Err)
 	}
 	c.respond(leaderAndISRResponse(req.Version, each))
 }

@@ -41,7 +41,7 @@ func (d *Dispatcher) stopReplica(c *call, req *kmsg.StopReplicaRequest) {
 		return
 	}
 	if req.IsKRaftController {
-		resp.ErrorCode = kerr.UnknownServerError.Code
+		resp.ErrorCode = d.invalidAsInKafka(c, fromKRaftController).Code
 		c.respond(resp)
 		return
 	}

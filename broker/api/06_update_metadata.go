@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/refusal"
 	"barnabas/internal/extension/removal"
 	"barnabas/internal/undelete"
 )
@@ -55,7 +56,7 @@ func cachedTopics(s *metadata.Snapshot) []removal.Topic {
 
 func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 	if req.IsKRaftController {
-		return kerr.UnknownServerError
+		return refusal.New(kerr.UnknownServerError, fromKRaftController)
 	}
 	// A newer broker epoch is accepted: the controller may see this broker's new registration
 	// before ZooKeeper has confirmed it to this broker.

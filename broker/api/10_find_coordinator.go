@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -120,13 +121,23 @@ func (d *Dispatcher) leaderOf(c *call, topic string, partition int32) (coordinat
 	}
 	p := snapshot.Partition(topic, partition)
 	if p == nil || p.Leader == metadata.NoLeader || snapshot.Brokers[p.Leader] == nil {
+		d.logNoCoordinator(topic, fmt.Sprintf("partition %s-%d has no leader", topic, partition))
 		return noCoordinator, kerr.CoordinatorNotAvailable
 	}
 	e, found := snapshot.Brokers[p.Leader].Endpoint(c.Conn.Listener)
 	if !found {
+		why := fmt.Sprintf("broker %d leads a partition of %s, and its advertised.listeners lack the listener %s", p.Leader, topic, c.Conn.Listener)
+		d.logNoCoordinator(why, why)
 		return noCoordinator, kerr.CoordinatorNotAvailable
 	}
 	return coordinatorNode{p.Leader, e.Host, e.Port}, nil
+}
+
+// logNoCoordinator logs why FindCoordinator fails, once for each cause.
+func (d *Dispatcher) logNoCoordinator(cause, why string) {
+	if d.loggedCauses.IsNew(time.Now(), cause) {
+		d.log.Infof("FindCoordinator failed with COORDINATOR_NOT_AVAILABLE: %s", why)
+	}
 }
 
 // CreateShareStateTopic starts creating __share_group_state, which no client asks for.

@@ -19,6 +19,9 @@ func (d *Dispatcher) listGroups(c *call, req *kmsg.ListGroupsRequest) {
 	d.deps.Groups.List(func(list []group.Listed, err error) {
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode, _ = errorCodeAndMessage(err)
+		if mayAll && len(req.StatesFilter)+len(req.TypesFilter) == 0 {
+			resp.Groups = slices.Grow(resp.Groups, len(list))
+		}
 		for _, g := range list {
 			groupType := "classic"
 			if g.Consumer || g.Share {

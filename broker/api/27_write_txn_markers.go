@@ -57,7 +57,7 @@ func (d *Dispatcher) writeTxnMarkers(c *call, req *kmsg.WriteTxnMarkersRequest) 
 	if slices.ContainsFunc(markers, func(m *txn.Marker) bool { return m.Producer.Epoch < 0 }) {
 		results := make([][]error, len(markers))
 		for i, m := range markers {
-			results[i] = slices.Repeat([]error{kerr.UnknownServerError}, len(m.Partitions))
+			results[i] = slices.Repeat([]error{d.invalidAsInKafka(c, "a marker has a negative producer epoch")}, len(m.Partitions))
 		}
 		response(results)
 		return

@@ -34,7 +34,7 @@ func (d *Dispatcher) createACLs(c *call, req *kmsg.CreateACLsRequest) {
 		return
 	}
 	if slices.ContainsFunc(bindings, usesFilterOnlyValue) {
-		c.respond(createdACLs(make([]error, len(bindings)), kerr.UnknownServerError))
+		c.respond(createdACLs(make([]error, len(bindings)), d.invalidAsInKafka(c, "an ACL has the value ANY or MATCH, which only a filter may have")))
 		return
 	}
 	d.runOnWorker(c, func(ctx context.Context) {

@@ -34,7 +34,13 @@ func (d *Dispatcher) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsR
 		c.respond(alteredLogDirs(results))
 		return
 	}
-	d.runOnWorker(c, func(context.Context) { c.respond(alteredLogDirs(d.deps.Replicas.AlterLogDirs(changes))) })
+	d.runOnWorker(c, func(context.Context) {
+		results := d.deps.Replicas.AlterLogDirs(changes)
+		for _, r := range results {
+			d.logUnexpected("AlterReplicaLogDirs", r.Err)
+		}
+		c.respond(alteredLogDirs(results))
+	})
 }
 
 func alteredLogDirs(results []partition.PartitionError) *kmsg.AlterReplicaLogDirsResponse {

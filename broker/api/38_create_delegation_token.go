@@ -21,7 +21,7 @@ func (d *Dispatcher) createDelegationToken(c *call, req *kmsg.CreateDelegationTo
 	if name := req.OwnerPrincipalName; name != nil && *name != "" {
 		if req.OwnerPrincipalType == nil { // Kafka throws an exception on a null principal type
 			anonymous := acl.Principal(wire.Anonymous)
-			c.respond(createdToken(token.Token{Owner: anonymous, Requester: anonymous}, nil, kerr.UnknownServerError))
+			c.respond(createdToken(token.Token{Owner: anonymous, Requester: anonymous}, nil, d.invalidAsInKafka(c, "its owner has no principal type")))
 			return
 		}
 		requested.Owner = acl.Principal{Type: *req.OwnerPrincipalType, Name: *name}

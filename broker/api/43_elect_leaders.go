@@ -21,7 +21,7 @@ func (d *Dispatcher) electLeaders(c *call, req *kmsg.ElectLeadersRequest) {
 		return
 	}
 	if req.ElectionType < preferredElection || req.ElectionType > uncleanElection {
-		c.respond(electionRefused(req, kerr.UnknownServerError))
+		c.respond(electionRefused(req, d.invalidAsInKafka(c, "its election type is unknown")))
 		return
 	}
 	deadline := time.Now().Add(millis(req.TimeoutMillis))

@@ -22,7 +22,7 @@ func (d *Dispatcher) describeClientQuotas(c *call, req *kmsg.DescribeClientQuota
 	}
 	if slices.ContainsFunc(req.Components, invalidQuotaFilter) {
 		resp := kmsg.NewPtrDescribeClientQuotasResponse()
-		resp.ErrorCode = kerr.UnknownServerError.Code
+		resp.ErrorCode = d.invalidAsInKafka(c, "its filter is invalid").Code
 		c.respond(resp)
 		return
 	}

@@ -177,6 +177,7 @@ type Dispatcher struct {
 	}
 
 	responseSizes responseSizes
+	loggedCauses  logging.Causes // see errors.go
 }
 
 var _ wire.Handler = (*Dispatcher)(nil)

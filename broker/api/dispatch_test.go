@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -239,5 +240,23 @@ func TestWaitingRequestsReleaseTheirRequestBuffer(t *testing.T) {
 			t.Fatal("did not wait")
 		default:
 		}
+	}
+}
+
+func TestTheCauseOfAGeneralErrorCodeIsLoggedOnce(t *testing.T) {
+	w := newWorld(t, 1, readCluster(t))
+	var logged bytes.Buffer
+	w.d.log.Logger.SetOutput(&logged)
+	w.d.log.Logger.SetLevel(logrus.InfoLevel)
+	election := kmsg.NewPtrElectLeadersRequest()
+	election.Version, election.ElectionType = 1, 7
+	for retry := range 3 {
+		w.d.logUnexpected("a test", fmt.Errorf("no code at offset %d", retry))
+		w.d.logUnexpected("a test", fmt.Errorf("%w: no disk %d", kerr.KafkaStorageError, retry), kerr.KafkaStorageError)
+		w.d.logUnexpected("a test", fmt.Errorf("%w: no racks", kerr.UnknownServerError))
+		require.Equal(t, kerr.UnknownServerError.Code, w.request(election).(*kmsg.ElectLeadersResponse).ErrorCode)
+	}
+	for _, cause := range []string{"no code", "no disk", "no racks", "its election type is unknown"} {
+		require.Equal(t, 1, bytes.Count(logged.Bytes(), []byte(cause)), "%s in %s", cause, &logged)
 	}
 }

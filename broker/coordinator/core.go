@@ -28,6 +28,8 @@ type Effects struct {
 
 // Append holds the records that one event writes to the log.
 type Append struct {
+	// Name is the group id or transactional id that the records belong to, for the log. It may be empty.
+	Name     string
 	Records  []KeyValue
 	Producer *Producer // if not nil, the records belong to this producer's transaction
 	// Alone gives the append a batch of its own, so that its failure does not fail other appends.

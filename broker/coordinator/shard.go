@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/record"
+	"barnabas/internal/base/logging"
+	"barnabas/internal/base/printable"
 )
 
 // loadRetryBackoff is how long a shard waits before it retries a failed load of its partition.
@@ -262,18 +264,46 @@ func (s *Shard[C]) append(nowMs int64, list []*Append) {
 	s.inFlight++
 	s.write(nowMs, list, func(first int64, err error) {
 		s.queueResultHandler(func(_ C, nowMs int64) {
-			if len(list) > 1 && (errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)) {
+			if len(list) > 1 && isTooLarge(err) {
 				for i := range list {
 					s.append(nowMs, list[i:i+1])
 				}
 				return
 			}
+			s.logWriteFailure(list[0].Name, err)
 			for _, a := range list {
 				a.Ended(nowMs, first, err)
 				first += int64(len(a.Records))
 			}
 		})
 	})
+}
+
+func isTooLarge(err error) bool {
+	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
+}
+
+// logWriteFailure logs why an append has failed, once for each cause. The cores give their clients
+// only a general error, such as COORDINATOR_NOT_AVAILABLE or UNKNOWN_SERVER_ERROR.
+func (s *Shard[C]) logWriteFailure(name string, err error) {
+	// A coordinator that has moved is no failure, and its resignation is logged.
+	if err == nil || errors.Is(err, kerr.NotLeaderForPartition) {
+		return
+	}
+	// A small ISR or a failed disk has a warning of its own, and affects all groups or ids alike.
+	cause, level := logging.WithoutNumbers(err), logrus.InfoLevel
+	if isTooLarge(err) {
+		cause, level = name, logrus.WarnLevel
+	}
+	if !s.shell.writeFailures.IsNew(s.shell.cfg.Now(), cause) {
+		return
+	}
+	log := s.log.WithError(err)
+	if name == "" {
+		log.Log(level, "The coordinator cannot write its records")
+		return
+	}
+	log.Logf(level, "The coordinator cannot write the records of %s to its log", printable.Line(name))
 }
 
 var batchBuffers = sync.Pool{New: func() any { return new(record.Room) }}

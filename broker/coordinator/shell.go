@@ -12,6 +12,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/record"
+	"barnabas/internal/base/logging"
 )
 
 // Topic gives access to the partitions of the internal topic that this broker leads.
@@ -71,6 +72,8 @@ type Shell[C Core] struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+
+	writeFailures logging.Causes
 
 	// mu must not be held while a shard resigns. Resigning waits for a running append, which may
 	// block on the disk, and which may complete other requests whose callbacks call the Shell.
@@ -280,16 +283,16 @@ func Collect[C Core, T any](sh *Shell[C], query func(core C, nowMs int64) []T, d
 		return
 	}
 	var mu sync.Mutex
-	var all []T
+	var lists [][]T
 	left := len(shards)
 	add := func(list []T) {
 		mu.Lock()
-		all = append(all, list...)
+		lists = append(lists, list)
 		left--
 		last := left == 0
 		mu.Unlock()
 		if last {
-			done(all, err)
+			done(slices.Concat(lists...), err)
 		}
 	}
 	for _, s := range shards {

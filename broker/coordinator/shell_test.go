@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sirupsen/logrus"
+	"github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -298,4 +300,26 @@ func TestAwaitedAndLeaderOnlyAppendsUseSeparateBatches(t *testing.T) {
 	awaited, not := &Append{Done: func(int64, int64, error) {}}, &Append{}
 	assert.Equal(t, 2, countAppendsForBatch([]*Append{not, not, awaited}))
 	assert.Equal(t, 2, countAppendsForBatch([]*Append{awaited, awaited, not}))
+}
+
+func TestTheCauseOfAFailedWriteIsLoggedOnce(t *testing.T) {
+	m := newMemory()
+	m.largest = 1
+	logger, lines := test.NewNullLogger()
+	logger.SetLevel(logrus.WarnLevel)
+	sh := newShell(t, m, func(cfg *Config[*sumCore]) { cfg.Log = logrus.NewEntry(logger) })
+	sh.Lead(0, 1)
+	awaitLoaded(t, sh)
+	for _, name := range []string{"big", "big", "other", "big"} {
+		ended := make(chan error)
+		sh.Tell(0, func(core *sumCore, _ int64) {
+			core.out.Appends = append(core.out.Appends, &Append{Name: name, Records: make([]KeyValue, 2), Done: func(_, _ int64, err error) { ended <- err }})
+		})
+		require.ErrorIs(t, <-ended, kerr.MessageTooLarge)
+	}
+	logged := lines.AllEntries()
+	require.Len(t, logged, 2)
+	require.Contains(t, logged[0].Message, "the records of big ")
+	require.Contains(t, logged[1].Message, "the records of other ")
+	require.Equal(t, kerr.MessageTooLarge, logged[0].Data[logrus.ErrorKey])
 }

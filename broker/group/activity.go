@@ -2,7 +2,9 @@ package group
 
 import (
 	"strings"
+	"time"
 
+	"barnabas/broker/coordinator"
 	"barnabas/internal/base/verdict"
 )
 
@@ -60,12 +62,49 @@ func (c *Coordinator) History(name string, reply func(History)) {
 	}, func(err error) { reply(History{Description: Description{Err: err, Group: name}}) })
 }
 
+// listWithIdleness returns the groups in no particular order.
+func (c *Core) listWithIdleness(nowMs int64) []Listed {
+	list := make([]Listed, 0, len(c.groups))
+	for _, g := range c.groups {
+		l := g.listed()
+		l.Idle = l.State == Empty && !l.Share && (g.activity == nil || g.activity.Quiet(nowMs))
+		if l.Idle {
+			for _, v := range g.committed.Unordered() {
+				l.LastCommitHour = max(l.LastCommitHour, int32(min(v.commitMs, nowMs)/time.Hour.Milliseconds()))
+			}
+		}
+		list = append(list, l)
+	}
+	return list
+}
+
+// ListWithIdleness is like List, and also tells which groups are idle. A scrape then needs no
+// History of the abandoned groups for which it has no space.
+func (c *Coordinator) ListWithIdleness(reply func([]Listed, error)) {
+	coordinator.Collect(c.shell, (*Core).listWithIdleness, func(all []Listed, err error) {
+		sortListed(all)
+		reply(all, err)
+	})
+}
+
 // withoutEmptyReason removes the trailing "client reason" label if the client gave no reason.
 func withoutEmptyReason(reason string) string { return strings.TrimSuffix(reason, "; client reason: ") }
 
 // noteRemoval records a member's removal in the group's activity, with its client id and host.
 func (g *group) noteRemoval(m *member, reason string) {
 	g.recorded().Removed("client " + m.clientID + " at " + strings.TrimPrefix(m.clientHost, "/") + ": " + withoutEmptyReason(reason))
+}
+
+// noteWrite records in the group's activity whether its records are too large to be written.
+func (g *group) noteWrite(nowMs int64, err error) {
+	switch {
+	case g.idle:
+		// The members have left meanwhile, and an idle group must not change.
+	case isTooLarge(err):
+		g.recorded().TooLarge(nowMs, "its records cannot be written: "+err.Error())
+	case err == nil && g.state == Stable:
+		g.recorded().Assigned()
+	}
 }
 
 // noteMembership records the committed membership changes of a consumer group in its activity.

@@ -3,6 +3,7 @@ package group
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,19 +17,33 @@ func isAny(err error, list ...error) bool {
 
 // List returns the groups, sorted by name.
 func (c *Core) List() []Listed {
+	list := c.listUnordered()
+	sortListed(list)
+	return list
+}
+
+func (c *Core) listUnordered() []Listed {
 	list := make([]Listed, 0, len(c.groups))
-	for _, name := range c.names() {
-		g := c.groups[name]
-		l := Listed{Group: name, State: g.state}
-		if g.protocolType != nil {
-			l.ProtocolType = *g.protocolType
-		}
-		if g.consumer != nil {
-			l.ProtocolType, l.State, l.Consumer, l.Share = g.consumer.Protocol(), g.consumer.state(), !g.isShare(), g.isShare()
-		}
-		list = append(list, l)
+	//purecore:anyorder the callers sort them
+	for _, g := range c.groups {
+		list = append(list, g.listed())
 	}
 	return list
+}
+
+func (g *group) listed() Listed {
+	l := Listed{Group: g.name, State: g.state}
+	if g.protocolType != nil {
+		l.ProtocolType = *g.protocolType
+	}
+	if g.consumer != nil {
+		l.ProtocolType, l.State, l.Consumer, l.Share = g.consumer.Protocol(), g.consumer.state(), !g.isShare(), g.isShare()
+	}
+	return l
+}
+
+func sortListed(list []Listed) {
+	slices.SortFunc(list, func(a, b Listed) int { return strings.Compare(a.Group, b.Group) })
 }
 
 // Describe returns the description of one group. A group that does not exist has the state Dead.

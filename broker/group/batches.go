@@ -49,7 +49,7 @@ func (c *Core) replaceByClassic(g *group, classic coordinator.KeyValue) {
 	if all := slices.Concat(rest, first); countFitting(all) == len(all) {
 		first, rest = all, nil
 	}
-	c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: first, Alone: true})
+	c.out.Appends = append(c.out.Appends, &coordinator.Append{Name: g.name, Records: first, Alone: true})
 	c.appendUnawaited(rest)
 }
 

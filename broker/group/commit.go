@@ -71,7 +71,7 @@ func (c *Core) Commit(nowMs int64, req *CommitRequest, reply func(CommitResult))
 		fail(nil)
 		return
 	}
-	c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: records, Producer: req.Producer, Done: func(_, first int64, err error) {
+	c.out.Appends = append(c.out.Appends, &coordinator.Append{Name: g.name, Records: records, Producer: req.Producer, Done: func(_, first int64, err error) {
 		for i := range list {
 			list[i].value.at = first + int64(i)
 			list[i].end(g, req.Producer, err == nil)
@@ -254,7 +254,10 @@ func (c *Core) FetchOffsets(req *FetchOffsetsRequest, reply func(FetchOffsetsRes
 	c.queueReply(func() { reply(r) })
 }
 
-// storeError maps a failed write of the group's metadata to the error for its members.
+func isTooLarge(err error) bool { return isAny(err, kerr.MessageTooLarge, kerr.RecordListTooLarge) }
+
+// storeError maps a failed write of the group's metadata to the error for its members. The shard has
+// logged the cause.
 func storeError(err error) error {
 	switch {
 	case isAny(err, kerr.UnknownTopicOrPartition, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend):

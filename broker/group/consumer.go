@@ -183,9 +183,9 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 		records = append(records, coordinator.KeyValue{Key: k.EncodeKey(change.Key), Value: change.Value})
 	}
 	k.writing = true
-	c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: records, Alone: true, Done: func(nowMs, _ int64, err error) {
+	c.out.Appends = append(c.out.Appends, &coordinator.Append{Name: g.name, Records: records, Alone: true, Done: func(nowMs, _ int64, err error) {
 		k.writing = false
-		tooLarge := isAny(err, kerr.MessageTooLarge, kerr.RecordListTooLarge)
+		tooLarge := isTooLarge(err)
 		switch {
 		case g.state == Dead:
 			finish(append(slices.Clone(events), k.waiting...), kerr.NotCoordinator)
@@ -195,6 +195,7 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 			g.setProtocolType(k.Protocol())
 			c.out.Remarks = append(c.out.Remarks, k.Remarks()...)
 			g.noteMembership(nowMs)
+			g.recorded().Assigned()
 			finish(events, nil)
 			c.runWaiting(nowMs, g, 0)
 		case tooLarge && smaller > 0:
@@ -202,7 +203,7 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 			k.batchBytes, k.waiting = smaller/2, slices.Concat(events, k.waiting)
 			c.runWaiting(nowMs, g, 0)
 		default:
-			c.logf("%s: cannot write its records: %v", k, err)
+			g.noteWrite(nowMs, err)
 			if tooLarge {
 				changes = nil // a rejected batch is certainly not in the log
 			}

@@ -108,6 +108,15 @@ func (c *Core) logf(format string, args ...any) {
 	c.out.Remarks = append(c.out.Remarks, fmt.Sprintf(format, args...))
 }
 
+// logRefusalOnce logs why a group has refused a member, unless that was the last reason too: clients
+// retry.
+func (c *Core) logRefusalOnce(g *group, member, reason string) {
+	if g.refusal != reason {
+		g.refusal = reason
+		c.logf("Group %q: refused %s: %s", g.name, member, printable(reason))
+	}
+}
+
 // printable escapes the characters of a client's string that could break a log line. It adds no
 // quotes.
 func printable(s string) string {
@@ -120,8 +129,9 @@ func (c *Core) queueReply(f func()) { c.out.Answers = append(c.out.Answers, f) }
 // storeGroup writes the group's metadata. On failure, done gets the error for the members.
 func (c *Core) storeGroup(g *group, assignments map[string][]byte, done func(nowMs int64, err error)) {
 	records := []coordinator.KeyValue{{Key: groupKey(g.name), Value: c.cfg.Format.groupValue(g, assignments)}}
-	c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: records, Alone: true, Done: func(nowMs, _ int64, err error) {
+	c.out.Appends = append(c.out.Appends, &coordinator.Append{Name: g.name, Records: records, Alone: true, Done: func(nowMs, _ int64, err error) {
 		done(nowMs, storeError(err))
+		g.noteWrite(nowMs, err)
 	}})
 }
 

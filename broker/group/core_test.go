@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/verdict"
 )
 
 func TestAnEmptyGroupWaitsForMoreMembersAndNotForEver(t *testing.T) {
@@ -694,4 +696,44 @@ func TestAFailedTxnOffsetCommitDoesNotDiscardAnAcknowledgedOne(t *testing.T) {
 		d.release(kerr.InvalidTxnState)
 		assert.EqualValues(t, 12, d.fetch("g", "t", true).Offset)
 	}
+}
+
+func TestAGroupThatIsTooLargeReportsTheCauseUntilItsAssignmentIsWritten(t *testing.T) {
+	d := newHarness(t, harnessConfig())
+	rebalances := func() verdict.Rebalances { return d.core.history(d.nowMs, "g").Report.Rebalances }
+	d.fail = fmt.Errorf("a batch of 50000 bytes: %w", kerr.MessageTooLarge)
+	j := d.join(joinRequest("g", "", "t"))
+	d.advanceClock(3000)
+	require.ErrorIs(t, d.sync("g", j.value.Generation, j.value.MemberID).value.Err, kerr.UnknownServerError)
+
+	// The member gives up, which must not replace the cause.
+	d.fail = nil
+	require.NoError(t, d.leave("g", j.value.MemberID))
+	assert.True(t, rebalances().TooLarge)
+	assert.Contains(t, rebalances().Cause, "50000 bytes")
+
+	d.makeStableGroup("g", "t")
+	assert.False(t, rebalances().TooLarge)
+}
+
+func TestIdlenessIsListedAsTheHistoryWouldShowIt(t *testing.T) {
+	d := newHarness(t, harnessConfig())
+	d.commit(commitOne("abandoned", -1, "", "t", 1))
+	for i := range int64(4) {
+		d.advanceClock(5000)
+		d.commit(commitOne("standalone", -1, "", "t", i))
+	}
+	member, _ := d.makeStableGroup("just-left", "t")
+	require.NoError(t, d.leave("just-left", member))
+	d.makeStableGroup("stable", "t")
+	var idle []string
+	for _, l := range d.core.listWithIdleness(d.nowMs) {
+		judged := verdict.Group{Empty: l.State == Empty, History: verdict.History{Report: d.core.history(d.nowMs, l.Group).Report}}
+		assert.Equal(t, judged.Idle(), l.Idle, l.Group)
+		if l.Idle {
+			idle = append(idle, l.Group)
+			assert.EqualValues(t, startMs/3_600_000, l.LastCommitHour)
+		}
+	}
+	assert.Equal(t, []string{"abandoned"}, idle)
 }

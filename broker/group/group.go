@@ -52,7 +52,7 @@ type group struct {
 	// the consumer protocol. Their tombstones are written without waiting and may have failed, so
 	// these keys are overwritten if the group uses that protocol again.
 	leftoverConsumerKeys []consumergroup.Key
-	refusal              string // the last logged reason why the group cannot be upgraded
+	refusal              string // see logRefusalOnce
 
 	offsets
 }

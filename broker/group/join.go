@@ -105,6 +105,7 @@ func (c *Core) newMemberID(name string) string {
 // MEMBER_ID_REQUIRED (KIP-394).
 func (c *Core) joinPending(nowMs int64, g *group, req *JoinRequest, reply func(JoinResult)) {
 	if req.InstanceID != nil { // static members never get a pending id; Kafka throws an exception
+		c.logRefusalOnce(g, "a member with a group.instance.id", "it has joined with the member id of a dynamic member")
 		c.refuseJoin(reply, req.MemberID, kerr.UnknownServerError)
 		return
 	}

@@ -28,10 +28,7 @@ func classicMember(sessionTimeoutMs int32, protocols []Protocol) *consumergroup.
 func (c *Core) upgrade(nowMs int64, g *group, req *consumergroup.Request) error {
 	members, err := c.convertToConsumerGroup(nowMs, g, req)
 	if err != nil {
-		if g.refusal != err.Error() { // log each reason only once, since clients retry
-			g.refusal = err.Error()
-			c.logf("Group %q: refused a member with the consumer protocol: %s", g.name, printable(g.refusal))
-		}
+		c.logRefusalOnce(g, "a member with the consumer protocol", err.Error())
 		return err
 	}
 	c.logf("Group %q: upgrading to the consumer protocol with %d classic members", g.name, members.Size())

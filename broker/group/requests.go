@@ -214,6 +214,10 @@ type Listed struct {
 	State        State
 	Consumer     bool // the group uses the consumer protocol
 	Share        bool // it is a share group
+
+	// Only ListWithIdleness sets these.
+	Idle           bool  // no member or other client has used the group lately
+	LastCommitHour int32 // since 1970; set for an idle group that has offsets
 }
 
 // DeleteOffsetsResult is the result of DeleteOffsets. If Err is set, the whole request failed and

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -151,8 +150,8 @@ func (c *Coordinator) Led() []int32 { return c.shell.Led() }
 // List replies with the groups coordinated here, sorted by name. The error is
 // COORDINATOR_LOAD_IN_PROGRESS if the list may be incomplete.
 func (c *Coordinator) List(reply func([]Listed, error)) {
-	coordinator.Collect(c.shell, func(core *Core, _ int64) []Listed { return core.List() }, func(all []Listed, err error) {
-		slices.SortFunc(all, func(a, b Listed) int { return strings.Compare(a.Group, b.Group) })
+	coordinator.Collect(c.shell, func(core *Core, _ int64) []Listed { return core.listUnordered() }, func(all []Listed, err error) {
+		sortListed(all)
 		reply(all, err)
 	})
 }

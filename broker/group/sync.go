@@ -71,7 +71,7 @@ func (c *Core) assign(g *group, list []Assignment) {
 		}
 		if err != nil {
 			c.propagateAssignment(g, nowMs, nil, err)
-			c.rebalance(g, nowMs, "the assignment could not be written: "+err.Error())
+			c.rebalance(g, nowMs, "the assignment could not be written to __consumer_offsets")
 			return
 		}
 		c.propagateAssignment(g, nowMs, assignments, nil)

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/record"
+	"barnabas/internal/base/logging"
 )
 
 // ProducerIDs allocates producer ids that are unique in the cluster.
@@ -72,9 +73,10 @@ type Coordinator struct {
 	ids     ProducerIDs
 	cluster Cluster
 
-	cancel        context.CancelFunc
-	markers       *outbox[outgoingMarker]
-	verifications *outbox[*verification]
+	cancel         context.CancelFunc
+	markers        *outbox[outgoingMarker]
+	verifications  *outbox[*verification]
+	markerFailures logging.Causes
 }
 
 // New returns a Coordinator that leads nothing yet. The entries that the topic's Read yields must

@@ -147,7 +147,7 @@ func (c *Core) append(t *transaction, next status, value []byte, done func(nowMs
 	}
 	t.next = &next
 	records := []coordinator.KeyValue{{Key: recordKey(t.id), Value: value}}
-	c.out.Appends = append(c.out.Appends, &coordinator.Append{Records: records, Done: func(nowMs, _ int64, err error) {
+	c.out.Appends = append(c.out.Appends, &coordinator.Append{Name: t.id, Records: records, Done: func(nowMs, _ int64, err error) {
 		if c.unloaded {
 			err = kerr.NotCoordinator
 		} else {
@@ -158,7 +158,7 @@ func (c *Core) append(t *transaction, next status, value []byte, done func(nowMs
 	}})
 }
 
-// appendError maps an append error to the error for clients.
+// appendError maps an append error to the error for clients. The shard has logged the cause.
 func appendError(err error) error {
 	switch {
 	case isAny(err, kerr.UnknownTopicOrPartition, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend, kerr.RequestTimedOut):

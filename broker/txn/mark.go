@@ -109,7 +109,6 @@ func (c *Core) writeCompletion(nowMs int64, t *transaction) {
 		case err == nil:
 			t.pendingMarkers = nil
 		default:
-			c.logf("Transactional id %q: cannot write state %s; retrying: %v", t.id, next.state, err)
 			// Retry, since no other event moves an id out of this state.
 			c.retryLater(nowMs, func(nowMs int64) { c.writeCompletion(nowMs, t) })
 		}

@@ -2,9 +2,12 @@ package txn
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/logging"
 )
 
 // outgoingMarker is a marker that is queued for one broker. It lists only the partitions that this
@@ -96,5 +99,24 @@ func (c *Coordinator) writeMarkers(ctx context.Context, broker int32, items []ou
 	}
 	for i, errs := range c.cluster.WriteMarkers(ctx, broker, markers) {
 		reportMarkerResult(items[i].from, markers[i], errs)
+		if ctx.Err() == nil { // otherwise this broker is stopping
+			c.logMarkerFailures(broker, markers[i], errs)
+		}
+	}
+}
+
+// logMarkerFailures logs once why a marker has to be retried. Its producer sees only
+// CONCURRENT_TRANSACTIONS meanwhile.
+func (c *Coordinator) logMarkerFailures(broker int32, m *Marker, errs []error) {
+	for i, err := range errs {
+		switch {
+		case err == nil, isAny(err, kerr.InvalidProducerEpoch, kerr.TransactionCoordinatorFenced):
+			// The marker is not retried.
+		case isAny(err, kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition):
+			// The partition has moved or was deleted, which the next metadata will show.
+		case c.markerFailures.IsNew(c.cfg.Now(), fmt.Sprint(broker, logging.WithoutNumbers(err))):
+			tp := m.Partitions[i]
+			c.cfg.Log.WithError(err).Infof("Transactional id %q: broker %d did not write the marker for %s-%d", m.ID, broker, tp.Topic, tp.Partition)
+		}
 	}
 }

@@ -71,8 +71,8 @@ func (c *Collector) measureGroups(ctx context.Context, s *metrics.Scrape) {
 // measureLag adds the series of single groups, within the LagLimits.
 func (c *Collector) measureLag(ctx context.Context, s *metrics.Scrape) {
 	reply := make(chan []group.Listed, 1)
-	c.src.Groups.List(func(all []group.Listed, _ error) { reply <- all })
-	listing, cancel := context.WithTimeout(ctx, groupsScrapeTimeout)
+	c.src.Groups.ListWithIdleness(func(all []group.Listed, _ error) { reply <- all })
+	listing, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
 	defer cancel()
 	all, listed := receive(listing, reply)
 	if !listed {

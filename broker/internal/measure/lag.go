@@ -94,13 +94,10 @@ func (l *lagCollector) measure(ctx context.Context, to *selection, listed []grou
 		silentShards: map[int32]bool{}, silentLeaders: map[int32]bool{}, silentBacklogs: map[int32]bool{},
 	}
 	l.unhealthyGroups.forgetOld(s.began)
-	withMembers, empty := splitByMembers(listed)
-	var idle []string
-	lastCommit := map[string]int64{}
+	withMembers, empty, idle := splitByActivity(listed)
 	unread := s.measureInBatches(ctx, slices.Concat(withMembers, empty), alerting, func(g groupOffsets) bool {
 		if g.facts.Idle() {
-			idle = append(idle, g.id)
-			lastCommit[g.id] = g.lastCommitHour(l.now())
+			idle = append(idle, idleGroup{g.id, g.lastCommitHour(l.now())})
 		}
 		return !g.facts.Idle()
 	})
@@ -108,33 +105,47 @@ func (l *lagCollector) measure(ctx context.Context, to *selection, listed []grou
 		if i < len(unread)-len(empty) {
 			to.omit(activeSummary, id)
 		} else {
-			to.omit(idleSummary, id)
+			to.unreadIdle++
 		}
 	}
-	slices.SortStableFunc(idle, func(a, b string) int { return cmp.Compare(lastCommit[b], lastCommit[a]) })
-	for _, id := range s.measureInBatches(ctx, idle, idleSummary, func(groupOffsets) bool { return true }) {
-		to.omit(idleSummary, id)
+	slices.SortStableFunc(idle, func(a, b idleGroup) int { return cmp.Compare(b.lastCommitHour, a.lastCommitHour) })
+	ids := make([]string, len(idle))
+	for i, g := range idle {
+		ids[i] = g.id
 	}
+	to.unreadIdle += len(s.measureInBatches(ctx, ids, idleSummary, func(groupOffsets) bool { return true }))
 }
 
-// splitByMembers returns the ids of the consumer groups with and without members.
-func splitByMembers(listed []group.Listed) (withMembers, empty []string) {
+type idleGroup struct {
+	id             string
+	lastCommitHour int64
+}
+
+// splitByActivity returns the consumer groups with members, those without members that may be in
+// use, and those that are listed as idle.
+func splitByActivity(listed []group.Listed) (withMembers, empty []string, idle []idleGroup) {
 	// Group ids that differ only in invalid UTF-8 bytes get the same label value, so only the first
-	// of them is reported.
+	// of them is reported. Such a value has a question mark.
 	seen := map[string]bool{}
+	idle = make([]idleGroup, 0, len(listed))
 	for _, g := range listed {
 		name := strings.ToValidUTF8(g.Group, "?")
 		if g.Share || seen[name] {
 			continue
 		}
-		seen[name] = true
-		if g.State == group.Empty {
+		if strings.Contains(name, "?") {
+			seen[name] = true
+		}
+		switch {
+		case g.Idle:
+			idle = append(idle, idleGroup{g.Group, int64(g.LastCommitHour)})
+		case g.State == group.Empty:
 			empty = append(empty, g.Group)
-		} else {
+		default:
 			withMembers = append(withMembers, g.Group)
 		}
 	}
-	return withMembers, empty
+	return withMembers, empty, idle
 }
 
 // lastCommitHour returns the hour since 1970 of the group's last commit, or 0. A finer time would vary

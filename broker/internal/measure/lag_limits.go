@@ -97,6 +97,8 @@ type selection struct {
 	// unimportant set would fill the space of a larger important one.
 	closed  priority
 	omitted map[string]bool // the groups that lack series, and whether each is active
+	// unreadIdle counts further groups without members, which were not read at all.
+	unreadIdle int
 }
 
 func newSelection(limit int) *selection {
@@ -142,7 +144,7 @@ func (s *selection) omittedGroups() (active, idle int) {
 			active++
 		}
 	}
-	return active, len(s.omitted) - active
+	return active, len(s.omitted) - active + s.unreadIdle
 }
 
 // addTo adds the kept series to a scrape, and those that tell what is omitted.
@@ -171,7 +173,7 @@ type omissionLog struct{ last time.Time }
 const omissionLogInterval = time.Hour
 
 func (o *omissionLog) report(log *logrus.Entry, s *selection, now time.Time) {
-	if len(s.omitted) == 0 || !o.last.IsZero() && now.Sub(o.last) < omissionLogInterval {
+	if len(s.omitted)+s.unreadIdle == 0 || !o.last.IsZero() && now.Sub(o.last) < omissionLogInterval {
 		return
 	}
 	o.last = now

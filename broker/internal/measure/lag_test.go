@@ -27,15 +27,18 @@ const (
 
 // fakeGroups coordinates groups of the topic t, whose names tell their state, and leads that topic.
 type fakeGroups struct {
-	backlogs int           // how many were asked for
-	now      time.Time     // the scrape's clock
-	readTime time.Duration // of one group
+	backlogs  int           // how many were asked for
+	now       time.Time     // the scrape's clock
+	readTime  time.Duration // of one group
+	listsIdle bool          // abandoned groups are listed as idle
+	histories int           // how many were asked for
 }
 
 func (*fakeGroups) PartitionFor(string) int32 { return 0 }
 
 func (f *fakeGroups) History(name string, reply func(group.History)) {
 	f.now = f.now.Add(f.readTime)
+	f.histories++
 	h := group.History{Report: &verdict.Report{Rate: -1, JoinedMs: -1}, Description: group.Description{State: stateOf(name).String()}}
 	offset, agoMs := int64(1), 5*time.Hour.Milliseconds()
 	switch name {
@@ -86,7 +89,7 @@ func (f *fakeGroups) scrape(t *testing.T, abandoned, limit int) *selection {
 	require.NoError(t, err)
 	var listed []group.Listed
 	for i := range abandoned {
-		listed = append(listed, group.Listed{Group: fmt.Sprint("abandoned-", i), State: group.Empty})
+		listed = append(listed, group.Listed{Group: fmt.Sprint("abandoned-", i), State: group.Empty, Idle: f.listsIdle})
 	}
 	for _, name := range []string{"recently-stopped", "stable-caught-up", "stable-stalled", "standalone"} {
 		listed = append(listed, group.Listed{Group: name, State: stateOf(name)})
@@ -144,6 +147,7 @@ func TestTheSmallestLimitKeepsWhatTheStallAlertNeeds(t *testing.T) {
 func TestNothingIsOmittedBelowTheLimit(t *testing.T) {
 	s := new(fakeGroups).scrape(t, 1000, 100000)
 	assert.Empty(t, s.omitted)
+	assert.Zero(t, s.unreadIdle)
 	assert.Equal(t, 1004*(4+2*testPartitions)+testPartitions, s.cost)
 }
 
@@ -187,4 +191,15 @@ func TestTheGroupFilterMatchesWholeIDs(t *testing.T) {
 	} {
 		assert.Equal(t, c.want, LagLimits{Include: c.include, Exclude: c.exclude}.filter()(c.group), "%+v", c)
 	}
+}
+
+func TestIdleGroupsForWhichThereIsNoSpaceAreNotRead(t *testing.T) {
+	const abandoned = 20_000
+	f := &fakeGroups{listsIdle: true}
+	s := f.scrape(t, abandoned, 200)
+	assert.Less(t, f.histories, 1000)
+	assert.Equal(t, testPartitions, s.seriesOf("standalone", &metrics.GroupLag))
+	assert.Equal(t, 1, s.seriesOf("recently-stopped", &metrics.GroupLagSum))
+	active, idle := s.omittedGroups()
+	assert.Equal(t, []int{0, abandoned + 1}, []int{active, idle})
 }

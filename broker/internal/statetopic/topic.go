@@ -2,12 +2,17 @@ package statetopic
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/coordinator"
 	"barnabas/broker/partition"
 	"barnabas/broker/record"
+	"barnabas/internal/base/refusal"
 )
 
 // Topic implements coordinator.Topic and coordinator.LeadershipChecker over the partitions of an
@@ -54,7 +59,23 @@ func (t *Topic) Append(p int32, batch []byte, terms coordinator.Terms, done func
 	t.Replicas.Produce(&partition.ProduceRequest{
 		Acks: acks, Timeout: t.Timeout, Version: produceVersion, Origin: commitlog.Coordinator, RequireVerification: t.Verify != nil && t.Verify(),
 		Partitions: []partition.ProducePartition{{Topic: t.Name, Partition: p, Records: batch, Verification: terms.Guard}},
-	}, func(r []partition.ProduceResult) { done(r[0].BaseOffset, r[0].Err) })
+	}, func(r []partition.ProduceResult) { done(r[0].BaseOffset, t.explain(r[0].Err, len(batch))) })
+}
+
+// explain adds the size or config that matters to the error of an append. The result has the same
+// error code.
+func (t *Topic) explain(err error, batchBytes int) error {
+	switch {
+	case errors.Is(err, kerr.MessageTooLarge):
+		return refusal.New(kerr.MessageTooLarge, "a batch of %d bytes is too large for max.message.bytes of topic %s", batchBytes, t.Name)
+	case errors.Is(err, kerr.RecordListTooLarge):
+		return refusal.New(kerr.RecordListTooLarge, "a batch of %d bytes is too large for segment.bytes of topic %s", batchBytes, t.Name)
+	case errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
+		return fmt.Errorf("the ISR is smaller than min.insync.replicas of topic %s: %w", t.Name, err)
+	case errors.Is(err, kerr.RequestTimedOut):
+		return fmt.Errorf("the ISR did not replicate a write to %s within %s: %w", t.Name, t.Timeout, err)
+	}
+	return err
 }
 
 // Read implements coordinator.Topic.

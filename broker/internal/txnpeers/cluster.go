@@ -5,14 +5,18 @@ package txnpeers
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
+	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/internal/statetopic"
 	"barnabas/broker/metadata"
 	"barnabas/broker/txn"
+	"barnabas/internal/base/logging"
 	"barnabas/internal/engine/peerclient"
 	"barnabas/zkstate"
 )
@@ -28,6 +32,9 @@ type Cluster struct {
 	MarkerPeers, VerifyPeers *peerclient.Pool
 	// WriteLocal writes the markers of partitions that this broker leads.
 	WriteLocal func(markers []*txn.Marker, done func([][]error))
+
+	Log            *logrus.Entry
+	VerifyFailures *logging.Causes
 }
 
 // The highest request versions that are sent. Verification needs AddPartitionsToTxn version 4 or
@@ -149,6 +156,7 @@ func (c Cluster) Verify(ctx context.Context, broker int32, reqs []*txn.Partition
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return verifyResults(reqs, func(*txn.PartitionsRequest, txn.TopicPartition) error { return nil })
 	case err != nil:
+		c.logVerifyFailure(ctx, broker, err)
 		return verifyResults(reqs, func(*txn.PartitionsRequest, txn.TopicPartition) error { return kerr.NetworkException })
 	}
 	resp := reply.(*kmsg.AddPartitionsToTxnResponse)
@@ -157,6 +165,7 @@ func (c Cluster) Verify(ctx context.Context, broker int32, reqs []*txn.Partition
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			// This broker lacks a permission. That is not the client's fault, and a retry would not
 			// help, so the client gets a fatal error that does not blame its own ACLs.
+			c.logVerifyFailure(ctx, broker, fmt.Errorf("this broker's principal lacks ClusterAction on the cluster: %w", err))
 			err = kerr.InvalidTxnState
 		}
 		return verifyResults(reqs, func(*txn.PartitionsRequest, txn.TopicPartition) error { return err })
@@ -178,6 +187,14 @@ func (c Cluster) Verify(ctx context.Context, broker int32, reqs []*txn.Partition
 		}
 		return kerr.ErrorForCode(code)
 	})
+}
+
+// logVerifyFailure logs once why a verification has failed. The producer gets only a general error.
+func (c Cluster) logVerifyFailure(ctx context.Context, broker int32, err error) {
+	stopping := ctx.Err() != nil
+	if !stopping && c.VerifyFailures.IsNew(time.Now(), fmt.Sprint(broker, logging.WithoutNumbers(err))) {
+		c.Log.WithError(err).Infof("Cannot verify transactions with their coordinator, broker %d", broker)
+	}
 }
 
 func verifyResults(reqs []*txn.PartitionsRequest, of func(*txn.PartitionsRequest, txn.TopicPartition) error) [][]error {

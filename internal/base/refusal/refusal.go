@@ -19,3 +19,17 @@ func (e *coded) Unwrap() error { return e.code }
 func New(code *kerr.Error, format string, args ...any) error {
 	return &coded{code, fmt.Sprintf(format, args...)}
 }
+
+type forLog struct{ coded }
+
+// ForLog is like New, but the message is only for the broker's log. The client gets the bare code,
+// as it does from Kafka.
+func ForLog(code *kerr.Error, format string, args ...any) error {
+	return &forLog{coded{code, fmt.Sprintf(format, args...)}}
+}
+
+// IsForLog reports whether err is a result of ForLog.
+func IsForLog(err error) bool {
+	_, is := err.(*forLog)
+	return is
+}

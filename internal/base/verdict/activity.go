@@ -66,6 +66,8 @@ type Rebalances struct {
 	FirstMs  int64  `json:"first_ms"` // how long ago
 	LastMs   int64  `json:"last_ms"`
 	Cause    string `json:"cause"`
+	// TooLarge is set if the group's records exceed a size limit of __consumer_offsets. Cause names it.
+	TooLarge bool `json:"too_large,omitempty"`
 }
 
 const (
@@ -141,7 +143,7 @@ func (a *Activity) ForgetMembers() { a.members, a.pruneAt = nil, 0 }
 
 // ForgetOldCause drops the cause of a series of rebalances that is too old to be reported.
 func (a *Activity) ForgetOldCause(nowMs int64) {
-	if nowMs-a.shiftMs-a.series.LastMs > seriesGapMs {
+	if !a.hasRecentSeries(nowMs - a.shiftMs) {
 		a.series.Cause = ""
 	}
 }
@@ -211,7 +213,32 @@ func (a *Activity) Rebalanced(nowMs int64, cause string) {
 
 // Removed notes why a member was lost in the present series. That explains the series better than
 // the member's return does.
-func (a *Activity) Removed(cause string) { a.series.Cause, a.removal = clip(cause), true }
+func (a *Activity) Removed(cause string) {
+	if !a.series.TooLarge { // otherwise the member has left because of that
+		a.series.Cause, a.removal = clip(cause), true
+	}
+}
+
+// TooLarge notes a rebalance that has failed because the group's records are too large. That stays
+// the cause of the series until Assigned is called.
+func (a *Activity) TooLarge(nowMs int64, cause string) {
+	if a.series.Count == 0 || a.series.LastMs != nowMs-a.shiftMs { // otherwise it has just been noted
+		a.Rebalanced(nowMs, cause)
+	}
+	a.series.Cause, a.series.TooLarge, a.removal = clip(cause), true, true
+}
+
+// Assigned notes that the group's assignment was written.
+func (a *Activity) Assigned() { a.series.TooLarge = false }
+
+// Quiet reports whether Group.Idle is true for a group with this activity and without members.
+func (a *Activity) Quiet(nowMs int64) bool {
+	return a.rounds.rounds <= learnedGaps && !a.hasRecentSeries(nowMs-a.shiftMs)
+}
+
+func (a *Activity) hasRecentSeries(unshiftedMs int64) bool {
+	return a.series.Count > 0 && unshiftedMs-a.series.LastMs <= seriesGapMs
+}
 
 // clip bounds a client's text, and keeps it to one line.
 func clip(text string) string {
@@ -237,8 +264,8 @@ func (a *Activity) Report(nowMs int64, partitions []Key, members []string) *Repo
 	if a.joined {
 		r.JoinedMs = ago(a.joinedMs)
 	}
-	if s := a.series; s.Count > 0 && ago(s.LastMs) <= seriesGapMs {
-		r.Rebalances = Rebalances{s.Count, s.Episodes, ago(s.FirstMs), ago(s.LastMs), s.Cause}
+	if s := a.series; a.hasRecentSeries(nowMs) {
+		r.Rebalances = Rebalances{s.Count, s.Episodes, ago(s.FirstMs), ago(s.LastMs), s.Cause, s.TooLarge}
 	}
 	for _, k := range partitions {
 		if p := a.partitions.At(k); p != nil {

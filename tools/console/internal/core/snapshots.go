@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/groupsample"
 	"barnabas/internal/diagnose/lag"
 	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/diagnose/zkgroups"
@@ -26,6 +27,7 @@ type snapshots struct {
 type GroupsSnapshot struct {
 	taken      time.Time
 	unlisted   error // why Listed lacks the groups of a broker
+	unread     error // why Listed lacks some groups without members
 	Listed     []cluster.ListedGroup
 	Described  kadm.DescribedGroups
 	Consumer   map[string]*cluster.ConsumerGroup
@@ -96,6 +98,7 @@ func (g *GroupsSnapshot) read(ctx context.Context, from Client, s *cluster.Snaps
 	if err != nil || len(g.Listed) == 0 {
 		return err
 	}
+	g.Listed, g.unread = groupsample.Of(g.Listed, func(one cluster.ListedGroup) (name, state string) { return one.Name, one.State })
 	all, err := from.Describe(ctx, g.Listed)
 	if err != nil {
 		return err
@@ -140,8 +143,8 @@ func (c *Console) MissingGroups(ctx context.Context) error {
 	case s.OfflineCoordinators() > 0:
 		return cluster.ErrGroupsMissing
 	}
-	if g, _ := c.Snapshots.groups.lastGood(); g != nil && g.unlisted != nil {
-		return g.unlisted
+	if g, _ := c.Snapshots.groups.lastGood(); g != nil && (g.unlisted != nil || g.unread != nil) {
+		return cmp.Or(g.unlisted, g.unread)
 	}
 	return c.Tracker.missingZooKeeperGroups()
 }
