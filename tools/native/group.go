@@ -344,13 +344,23 @@ func describedOf(name string, described kadm.DescribedGroup, partitions []cluste
 
 func groupDelete() *cli.Command {
 	return command{
-		name: "delete", usage: "delete groups without members, with their offsets", arguments: "GROUP...", minArgs: 1, maxArgs: -1, alters: true, risky: true, shareGroups: true,
+		name: "delete", usage: "delete groups without members, with their offsets", arguments: "[GROUP...]", maxArgs: -1, alters: true, risky: true, shareGroups: true,
 		help: `Deletes the given groups. If one has active members or does not exist, none is deleted, and the members are listed. At a terminal the first name must be typed to confirm; otherwise --yes is required.
 
-Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
+--prefix or --match instead selects any number of groups by name, such as those that an application has leaked. Selected groups with members are kept. A consumer that calls assign() is not a member, so check the preview. At a terminal the number of groups must be typed to confirm. The default timeout applies to each 1,000 groups.
 
-    barnabas group delete billing --dry-run`,
+Fields: dry_run, changes (kind, name, action, what, from, to, done, error); with --prefix or --match also kept and incomplete.
+
+    barnabas group delete billing --dry-run
+    barnabas group delete --prefix report-job- --dry-run`,
+		flags: groupSelectionFlags(),
 		run: func(c *call) (document, error) {
+			if c.selectsGroups() {
+				return deleteSelectedGroups(c)
+			}
+			if c.NArg() == 0 {
+				return nil, wrongUsage("give a GROUP, --prefix or --match")
+			}
 			names := slices.Compact(slices.Sorted(slices.Values(c.Args().Slice())))
 			if err := c.confirm("deleting "+strings.Join(names, ", "), c.Args().First()); err != nil {
 				return nil, err
