@@ -35,6 +35,7 @@ type frameReader struct {
 	// 0 if there is no frame, or it waits for memory. progressBytes have arrived since.
 	progressAt    atomic.Int64
 	progressBytes int
+	sharedBytes   atomic.Int64 // what the frame that is being read holds of the shared memory
 }
 
 // next reads one frame and charges it to the memory of requests.

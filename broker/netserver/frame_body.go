@@ -55,9 +55,11 @@ func (r *frameReader) readTinyBody(held *claim, size int) ([]byte, error) {
 // otherwise in pieces.
 func (r *frameReader) readCharged(held *claim, size int, quick bool) ([]byte, error) {
 	requests := r.conn.server.memory
+	defer r.sharedBytes.Store(0)
 	if quick && requests.advance(size) {
 		defer requests.endAdvance(size)
 		held.add(&requests.shared, int64(size))
+		r.sharedBytes.Store(int64(size))
 		return r.readRest(wire.GetBuffer(size), size)
 	}
 	replicates := r.conn.server.rules != nil && r.conn.server.rules.BetweenBrokers(r.lastKind)
@@ -74,6 +76,7 @@ func (r *frameReader) readCharged(held *claim, size int, quick bool) ([]byte, er
 	}
 	frame := head.appendTo(wire.GetBuffer(size))
 	head.release()
+	r.sharedBytes.Store(0)
 	return r.readRest(frame, size)
 }
 
@@ -117,6 +120,7 @@ func (r *frameReader) readPieces(into *framePieces, size int, reserve *memory.Po
 			}
 		}
 		into.held.add(shared, int64(n))
+		r.sharedBytes.Add(int64(n))
 		buffer, err := r.readRest(wire.GetBuffer(n), n)
 		into.buffers = append(into.buffers, buffer)
 		into.length += len(buffer)
@@ -188,7 +192,9 @@ func (r *frameReader) endProgress() {
 }
 
 // stalled reports whether the frame that is being read has all but stopped arriving.
-func (r *frameReader) stalled(now time.Time) bool {
+func (r *frameReader) stalled(now time.Time) bool { return r.stalledFor(stallAfter, now) }
+
+func (r *frameReader) stalledFor(least time.Duration, now time.Time) bool {
 	at := r.progressAt.Load()
-	return at != 0 && now.Sub(time.Unix(0, at)) > stallAfter
+	return at != 0 && now.Sub(time.Unix(0, at)) > least
 }

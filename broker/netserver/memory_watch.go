@@ -16,15 +16,17 @@ type memoryWatch struct {
 	cpu     cpuMeter
 	sockets int64 // the bytes that memlimit knows of
 
-	hasLent     bool
-	collections uint64 // how many there had been at the last lending
+	hasMeasured bool
+	spare       int64  // see requestMemory.spare
+	collections uint64 // how many there had been when spare was measured
 }
 
 func (w *memoryWatch) tick(now time.Time) {
 	s := w.server
 	s.queues.Review()
 	if s.cfg.QueuedMayGrow {
-		w.lendToRequests()
+		w.measureSpare()
+		s.memory.borrow(w.spare, s.stoppedBytes(now))
 	}
 	readings := make([]memory.Reading, len(memory.ClientFacing))
 	waiting := 0
@@ -42,17 +44,33 @@ func (w *memoryWatch) tick(now time.Time) {
 	}
 }
 
-// lendToRequests acts once after each garbage collection, since only that measures the live heap.
-func (w *memoryWatch) lendToRequests() {
+// measureSpare acts once after each garbage collection, since only that measures the live heap.
+func (w *memoryWatch) measureSpare() {
 	samples := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(samples)
 	collections, live, softLimit := samples[0].Value.Uint64(), samples[1].Value.Uint64(), samples[2].Value.Uint64()
-	if w.hasLent && collections == w.collections {
+	if w.hasMeasured && collections == w.collections {
 		return
 	}
-	w.hasLent = true
+	w.hasMeasured = true
 	w.collections = collections
-	w.server.memory.borrow(int64(softLimit), int64(live))
+	w.spare = w.server.memory.spare(int64(softLimit), int64(live))
+}
+
+// stoppedAfter is longer than a working sender pauses within a request.
+const stoppedAfter = 500 * time.Millisecond
+
+// stoppedBytes returns the shared memory that senders hold which have stopped within a request.
+func (s *Server) stoppedBytes(now time.Time) (bytes int64) {
+	if s.memory.shared.used.Load() < s.memory.ownShared()/2 {
+		return 0 // they are in no request's way, which saves looking at each connection
+	}
+	for _, c := range s.openConns() {
+		if c.in.stalledFor(stoppedAfter, now) {
+			bytes += c.in.sharedBytes.Load()
+		}
+	}
+	return bytes
 }
 
 func (w *memoryWatch) reportSockets(bytes int64) {

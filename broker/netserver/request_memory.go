@@ -62,13 +62,20 @@ func newRequestMemory(limit int64) *requestMemory {
 // ownShared returns the shared memory's part of the limit.
 func (m *requestMemory) ownShared() int64 { return m.limit / 16 * 11 }
 
-// borrow lets the shared memory grow to twice the limit, as far as the live heap then stays within half
-// of the soft memory limit. The other half is enough for all other kinds of memory. So a broker with
-// memory to spare makes no request wait for stopped senders, and a full one keeps to the limit.
-func (m *requestMemory) borrow(softLimit, liveHeap int64) {
+// spare returns how much shared memory would keep the live heap within half of the soft memory limit.
+// The other half is enough for all other kinds of memory.
+func (m *requestMemory) spare(softLimit, liveHeap int64) int64 {
+	others := max(liveHeap-m.shared.used.Load(), 0)
+	return softLimit/2 - others
+}
+
+// borrow lets the shared memory grow into spare memory: to a quarter above the limit, and further by
+// the bytes of senders that have stopped, up to twice the limit. Working senders get no more, since
+// they would only take it when the broker is overloaded and needs it for other things.
+func (m *requestMemory) borrow(spare, stopped int64) {
 	used := m.shared.used.Load()
-	others := max(liveHeap-used, 0)
-	bound := max(min(softLimit/2-others, 2*m.limit), m.ownShared())
+	wanted := min(m.limit+m.limit/4+stopped, 2*m.limit)
+	bound := max(min(wanted, spare), m.ownShared())
 	// A lower bound would free nothing of what is held, and would take the margin from small frames.
 	if bound < m.shared.bound.Load() && used > bound/2 {
 		return

@@ -85,6 +85,7 @@ func TestOnlySlowSendersWaitBehindSlowSenders(t *testing.T) {
 
 // pipedReader is a connection in virtual time, whose frames are read and freed at once.
 type pipedReader struct {
+	conn   *conn
 	client net.Conn
 	frames atomic.Int32
 }
@@ -93,7 +94,7 @@ func newPipedReader(t *testing.T, s *Server) *pipedReader {
 	near, far := net.Pipe()
 	c := newConn(s, near, netip.Addr{}, Listener{})
 	t.Cleanup(func() { c.kill(nil) })
-	p := &pipedReader{client: far}
+	p := &pipedReader{conn: c, client: far}
 	go func() {
 		for {
 			x, err := c.in.next()
@@ -115,10 +116,11 @@ func (p *pipedReader) send(bytes []byte) bool {
 	return p.frames.Load() > before
 }
 
-// inATenthOfAContainer returns a server with a tenth of the memory of an idle broker in 512 MiB.
+// inATenthOfAContainer returns a server with a tenth of the memory of an idle broker in 512 MiB, which has
+// borrowed all that it may.
 func inATenthOfAContainer() *Server {
 	s := unstarted(Config{MaxRequestBytes: 1 << 30, QueuedMaxBytes: 92 << 20 / 10})
-	s.memory.borrow(460<<20/10, 30<<20/10)
+	s.memory.borrow(s.memory.spare(460<<20/10, 30<<20/10), s.memory.limit)
 	return s
 }
 
@@ -137,21 +139,31 @@ func TestRequestsBorrowOnlyMemoryThatIsUnused(t *testing.T) {
 		{why: "afterwards it is", softLimit: softLimit, live: 420, used: 10, want: 110},
 	} {
 		m.shared.used.Store(step.used)
-		m.borrow(step.softLimit, step.live)
+		m.borrow(m.spare(step.softLimit, step.live), limit)
 		require.Equal(t, step.want, m.shared.bound.Load(), step.why)
 	}
 }
 
-func TestOnlyALimitThatIsNotSetGrows(t *testing.T) {
-	const limit = 1 << 20
-	for mayGrow, want := range map[bool]int64{false: limit / 16 * 11, true: 2 * limit} {
-		cfg := testConfig()
-		cfg.QueuedMaxBytes = limit
-		cfg.QueuedMayGrow = mayGrow
-		watch := memoryWatch{server: start(t, cfg, handler{})}
-		watch.tick(time.Now())
-		watch.reportSockets(0)
-		require.Equal(t, want, watch.server.memory.shared.bound.Load())
+func TestALimitThatIsNotSetGrowsByTheBytesOfStoppedSenders(t *testing.T) {
+	const limit, sent = 1 << 20, 8 * largestPiece
+	for mayGrow, want := range map[bool][2]int64{
+		false: {limit / 16 * 11, limit / 16 * 11},
+		true:  {limit / 4 * 5, limit/4*5 + sent},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := unstarted(Config{MaxRequestBytes: limit, QueuedMaxBytes: limit, QueuedMayGrow: mayGrow})
+			s.responses = newResponseMemory(limit)
+			sender := newPipedReader(t, s)
+			s.conns.open = map[*conn]struct{}{sender.conn: {}}
+			sender.send(startOfFrame(sent+1, sent))
+			watch := memoryWatch{server: s}
+			defer watch.reportSockets(0)
+			watch.tick(time.Now())
+			require.Equal(t, want[0], s.memory.shared.bound.Load(), "the sender has only paused")
+			time.Sleep(memoryCheckInterval)
+			watch.tick(time.Now())
+			require.Equal(t, want[1], s.memory.shared.bound.Load())
+		})
 	}
 }
 
