@@ -24,6 +24,7 @@ import (
 	"barnabas/broker/internal/logdirs"
 	"barnabas/broker/internal/measure"
 	"barnabas/broker/internal/mirroring"
+	"barnabas/broker/internal/nearlimit"
 	"barnabas/broker/internal/process"
 	"barnabas/broker/internal/producerids"
 	"barnabas/broker/internal/registrations"
@@ -42,6 +43,7 @@ import (
 	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/engine/accounting"
 	"barnabas/internal/engine/diskspace"
 	"barnabas/internal/engine/logends"
 	"barnabas/internal/engine/peerclient"
@@ -135,6 +137,8 @@ type Broker struct {
 	collector  *measure.Collector
 	rebalances measure.Rebalances
 	process    *process.Sampler
+	clients    *accounting.Table
+	limits     *nearlimit.Monitor
 
 	registration struct {
 		sync.Mutex

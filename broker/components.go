@@ -134,6 +134,8 @@ func (b *Broker) newFailureDetector() *detector.Detector {
 		Disconnect:   b.listeners.Server.Disconnect,
 		Go:           b.background.Go,
 		Log:          logging.Part(b.log, "liveness"),
+
+		ConnectionsFull: b.connectionsFull,
 	})
 }
 

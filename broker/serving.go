@@ -55,6 +55,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.background.Go(b.runRepairs)
 	b.background.Go(b.copyLogEnds)
 	b.background.Go(func() { b.process.Run(b.ctx, b.dispatcher.TidyClients) })
+	b.background.Go(func() { b.limits.Run(b.ctx) })
 	b.background.Go(func() { measure.SampleEndOffsets(b.ctx, b.replicas) })
 	b.scrubber.Start()
 	b.tiered.Start(b.ctx)
@@ -109,7 +110,8 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 	}
 	started := time.Now()
 	b.process = process.NewSampler(started, b.space, b.logs.KeptBytes)
-	clients := accounting.New(started, accounting.DefaultBudget, func(topic string) bool { return b.cluster.Load().Topic(topic) != nil })
+	b.clients = accounting.New(started, accounting.DefaultBudget, func(topic string) bool { return b.cluster.Load().Topic(topic) != nil })
+	b.limits = b.newLimitMonitor()
 	return api.New(api.Config{
 		BrokerID:               b.brokerID,
 		ClusterID:              b.clusterID,
@@ -139,7 +141,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		ShareGroups: b.groups, Sharing: b.shares.service,
 		GroupHistories: b.groups, Backlogs: b.replicas, Audit: b.startAudit(controller), Znodes: b.znodes,
 		Authorizer: gate, Tokens: delegated, Meter: meter, Quotas: b.configs.ClientQuotas(), Scrubber: b.scrubber,
-		Clients: clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk}, Mirrors: b.mirrors, BrokerStates: brokerstate.Store{ZK: b.zk},
+		Clients: b.clients, Traffic: b.replicas, Losses: losses.Store{ZK: b.zk}, Mirrors: b.mirrors, BrokerStates: brokerstate.Store{ZK: b.zk},
 		Undelete: &undeleting.Service{Notes: b.deletedNotes, Logs: b.logs, Replicas: b.replicas, Groups: b.groups},
 		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{
 			extension.RemoteData: b.tiered.Unreferenced(),
@@ -152,6 +154,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 func (b *Broker) livenessWithProcess() *extension.Liveness {
 	view := b.detector.View()
 	view.Process = b.process.Report(b.version)
+	view.ClientState = b.clientState()
 	view.ShuttingDown = b.state.Load() == stateControlledShutdown
 	view.Setup = extension.Setup{Certificates: b.security.Certificates(), Advertised: b.advertisedAddresses()}
 	cluster := b.cluster.Load()

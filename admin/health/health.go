@@ -152,6 +152,7 @@ func registered(s *cluster.Snapshot, id int32) bool {
 func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	e, counts := classifyPartitions(s)
 	found := slices.Concat(zooKeeperFindings(s.ZooKeeper), livenessFindings(s), brokerFindings(s))
+	found = blameConnectionLimits(s, found)
 	for _, id := range slices.Sorted(maps.Keys(e.byUnregisteredBroker)) {
 		names := e.byUnregisteredBroker[id]
 		found = append(found, Finding{Rule: "broker_missing", Subjects: names, About: append(finding.Brokers(id), partitionSubjects(names)...),
@@ -177,7 +178,7 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 		findingIfAffected(Finding{Rule: "reassignments", Subjects: moving, About: partitionSubjects(moving),
 			Summary: fmt.Sprintf("%s being reassigned (%s)", partitionCountText(len(moving)), firstNamesAndRestCount(moving))}),
 		hangingTransactions(s), certificateFindings(s), coordinatorFindings(s, true), topicIDFindings(s),
-		deletionFindings(s), memoryFindings(s),
+		deletionFindings(s), memoryFindings(s), nearLimitFindings(s),
 	)
 	return finding.Join(excuseRestarts(s, found)), counts
 }

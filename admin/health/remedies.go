@@ -22,6 +22,8 @@ func (d doctor) remedy(f Finding) []Finding {
 		f.Inspect = []string{d.command("broker list")}
 	case "certificate_expired", "certificate_expiring":
 		d.certificateRemedy(&f)
+	case nearLimitRule:
+		f = d.limitRemedy(f)
 	case "topic_id_mismatch":
 		d.topicIDRemedy(&f)
 	case "broker_missing":

@@ -94,6 +94,7 @@ type produceCall struct {
 	size               int64         // bytes of the whole request, for quotas
 	producer           *txn.Producer // the transactional producer of the records; nil if there is none
 	oddTimestamp       *oddTimestamp
+	firstBatches       []int // the indexes of the partitions that get the first batch of a producer id
 	request            partition.ProduceRequest
 }
 
@@ -195,6 +196,9 @@ func (op *produceCall) check() error {
 		if p.Err == nil {
 			op.acceptedPartitions++
 		}
+		if seen.firstBatch {
+			op.firstBatches = append(op.firstBatches, i)
+		}
 	}
 	return nil
 }
@@ -253,6 +257,7 @@ func (op *produceCall) done(results []partition.ProduceResult) {
 		}
 	}
 	op.countWrites(results)
+	op.countNewProducers(results)
 	op.countProduceErrors(results)
 	throttleMs := op.countProduced()
 	if op.acks == 0 {

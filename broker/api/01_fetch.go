@@ -282,6 +282,7 @@ func (op *fetchCall) send(results []partition.FetchResult) {
 		op.replyError(err, id, 0)
 		return
 	}
+	op.countNewSession(id)
 	if op.version < 10 {
 		op.dropZstdTopicRecords(returned)
 	}

@@ -80,6 +80,7 @@ func (d *Dispatcher) offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 		if req.Generation >= 0 { // clients outside the group cannot be told apart
 			request.From = d.lateCheckRequest(c, senders.Member(req.Group, req.MemberID), senders.Commits)
 		}
+		request.Created = c.groupCounter(req.Group)
 		d.deps.Groups.Commit(request, func(r group.CommitResult) {
 			for i, err := range r.Errs {
 				rows.add(request.Offsets[i].TopicPartition, err)

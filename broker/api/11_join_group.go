@@ -43,6 +43,7 @@ func (d *Dispatcher) joinGroup(c *call, req *kmsg.JoinGroupRequest) {
 		request.Protocols[i] = group.Protocol{Name: p.Name, Metadata: p.Metadata}
 	}
 	c.countJoin(req.Group, request.RebalanceTimeoutMs)
+	request.Created = c.groupCounter(req.Group)
 	d.deps.Groups.Join(request, func(r group.JoinResult) { c.respond(joinGroupResponse(req, r)) })
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/txn"
+	"barnabas/internal/extension"
 )
 
 // InitProducerID, key 22, versions 0 to 5. Changes by version:
@@ -54,6 +55,9 @@ func (d *Dispatcher) initTransactional(c *call, req *kmsg.InitProducerIDRequest)
 			d.logUnexpected("InitProducerID", r.Err)
 			c.respond(initProducerIDFailed(fencedErrorForVersion(r.Err, req.Version, 4)))
 			return
+		}
+		if r.Producer.Epoch == 0 { // a known transactional id gets its next epoch
+			c.client.Created(c.Received, extension.TransactionalIDs, request.ID)
 		}
 		resp := kmsg.NewPtrInitProducerIDResponse()
 		resp.ProducerID, resp.ProducerEpoch = r.Producer.ID, r.Producer.Epoch

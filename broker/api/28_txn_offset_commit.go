@@ -64,6 +64,7 @@ func (d *Dispatcher) txnOffsetCommit(c *call, req *kmsg.TxnOffsetCommitRequest) 
 		return
 	}
 	request.From = d.groupLateCheckRequest(c, req.Group, senders.Producer(req.TransactionalID, producer.ID, producer.Epoch), senders.TxnOffsets)
+	request.Created = c.groupCounter(req.Group)
 	d.verifyOffsetsTransaction(req, request, func(err error) {
 		if err != nil {
 			for i := range request.Offsets {

@@ -148,5 +148,6 @@ func (d *Dispatcher) liveness(c *call, stopping *extension.Stopping) *extension.
 	view := *d.cfg.Liveness()
 	view.Restarting = d.restarts.Restarting(time.Now())
 	d.addSetupFaults(c, &view.Setup)
+	d.hideCreatedNames(c, view.ClientState)
 	return &view
 }

@@ -58,7 +58,7 @@ func (d *Dispatcher) consumerHeartbeatRequest(c *call, req *kmsg.ConsumerGroupHe
 	to := &consumergroup.Request{
 		Group: req.Group, MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: req.InstanceID, RackID: req.RackID,
 		RebalanceTimeoutMs: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames, Regex: req.SubscribedTopicRegex,
-		Assignor: req.ServerAssignor, ClientID: c.clientID(), ClientHost: javaAddress(c.Conn.Remote),
+		Assignor: req.ServerAssignor, ClientID: c.clientID(), ClientHost: javaAddress(c.Conn.Remote), Created: c.groupCounter(req.Group),
 		MayDescribe: func(topic string) bool {
 			return d.mayQuietly(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic)
 		},

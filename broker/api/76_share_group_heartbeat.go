@@ -43,7 +43,7 @@ func (d *Dispatcher) shareGroupHeartbeat(c *call, req *kmsg.ShareGroupHeartbeatR
 	default:
 		d.deps.ShareGroups.ShareHeartbeat(&consumergroup.Request{
 			Group: req.GroupID, MemberID: req.MemberID, Epoch: req.MemberEpoch, RackID: req.RackID, Topics: req.SubscribedTopicNames,
-			Owned: []consumergroup.Partition{}, ClientID: c.clientID(), ClientHost: javaAddress(c.Conn.Remote),
+			Owned: []consumergroup.Partition{}, ClientID: c.clientID(), ClientHost: javaAddress(c.Conn.Remote), Created: c.groupCounter(req.GroupID),
 		}, reply)
 	}
 }

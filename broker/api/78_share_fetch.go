@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/wire"
 	"barnabas/internal/base/refusal"
 	"barnabas/internal/engine/delivery"
+	"barnabas/internal/extension"
 )
 
 // ShareFetch, key 78, versions 1 and 2 (KIP-932). Changes by version:
@@ -21,7 +22,13 @@ import (
 //	2  acquire modes (KIP-1206); renewal of locks (KIP-1222)
 func (d *Dispatcher) shareFetch(c *call, req *kmsg.ShareFetchRequest) {
 	const recordLimitMode = 1
-	reply := func(r sharing.Response) { d.respondToShareFetch(c, r) }
+	opens := req.ShareSessionEpoch == 0
+	reply := func(r sharing.Response) {
+		if opens && r.Err == nil {
+			c.client.Created(c.Received, extension.Sessions, "")
+		}
+		d.respondToShareFetch(c, r)
+	}
 	err := d.checkShareMember(c, req.GroupID, req.MemberID)
 	switch {
 	case err != nil:

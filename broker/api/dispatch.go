@@ -370,8 +370,13 @@ func handle[R kmsg.Request](h func(*Dispatcher, *call, R)) handler {
 	return func(d *Dispatcher, c *call, req kmsg.Request) { h(d, c, req.(R)) }
 }
 
-// Connected does nothing: a connection has no state before its first request.
-func (d *Dispatcher) Connected(*wire.Conn) {}
+// Connected publishes the principal, so that a connection that never sends a request can be traced to
+// its client. On a SASL listener, the SASL exchange does that.
+func (d *Dispatcher) Connected(c *wire.Conn) {
+	if !c.Authenticating {
+		c.PublishPrincipal()
+	}
+}
 
 // Disconnected completes the connection's waiting fetches, whose deadline may be weeks away. Fetch
 // sessions outlive the connection (KIP-227).

@@ -16,6 +16,7 @@ type recordsSummary struct {
 	magic         int8
 	codec         record.Codec // codec of the first entry, if that is a batch
 	transactional bool         // at least one batch is transactional
+	firstBatch    bool         // the first entry is the first batch of a new producer id in this partition
 	producer      txn.Producer // producer of the last transactional batch
 }
 
@@ -64,7 +65,10 @@ func (e *recordsSummary) add(magic int8, entry []byte) {
 	if e.count == 1 {
 		e.magic = magic
 		if isBatch {
-			e.codec = record.Batch(entry).Codec()
+			batch := record.Batch(entry)
+			e.codec = batch.Codec()
+			// A later epoch also begins at sequence 0, but reuses the entry of its producer id.
+			e.firstBatch = batch.BaseSequence() == 0 && batch.ProducerEpoch() == 0 && batch.ProducerID() >= 0
 		}
 	}
 	if isBatch && record.Batch(entry).IsTransactional() {

@@ -67,6 +67,7 @@ func (g *Gate) Handle(r *wire.Request) {
 		if r.Conn.Principal != *v.Proven {
 			r.Conn.Principal = *v.Proven
 		}
+		r.Conn.PublishPrincipal()
 		r.Conn.ByToken = v.ByToken
 		r.Conn.TokenID = v.TokenID
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"barnabas/broker/coordinator"
 	"barnabas/internal/engine/senders"
+	"barnabas/internal/extension"
 )
 
 // Requests and results of the coordinator, in the terms of Kafka's protocol.
@@ -45,6 +46,9 @@ type JoinRequest struct {
 	ProtocolType       string
 	Protocols          []Protocol // in the order of preference
 	Reason             string
+
+	// Created, if not nil, is called if the request creates its group or a member. It must not block.
+	Created func(extension.StateKind)
 }
 
 // JoinResult is the result of a JoinRequest.
@@ -140,6 +144,9 @@ type CommitRequest struct {
 
 	// From identifies the request, to detect that its client has given up on it; nil: no check.
 	From *senders.Request
+
+	// Created, if not nil, is called if the request creates its group or a member. It must not block.
+	Created func(extension.StateKind)
 }
 
 // Producer is the transactional producer of a commit.

@@ -29,7 +29,9 @@ func (c *Coordinator) Join(req *JoinRequest, reply func(JoinResult)) {
 			refuse(kerr.InvalidSessionTimeout)
 			return
 		}
+		before := core.extentOf(req.Group)
 		core.Join(nowMs, req, reply)
+		core.reportCreations(req.Group, before, req.Created)
 	}, refuse)
 }
 
@@ -85,7 +87,11 @@ func (c *Coordinator) Commit(req *CommitRequest, reply func(CommitResult)) {
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	c.Do(req.Group, func(core *Core, nowMs int64) { core.Commit(nowMs, req, reply) }, refuse)
+	c.Do(req.Group, func(core *Core, nowMs int64) {
+		before := core.extentOf(req.Group)
+		core.Commit(nowMs, req, reply)
+		core.reportCreations(req.Group, before, req.Created)
+	}, refuse)
 }
 
 // EndTransaction is [Core.EndTransaction] on one shard; partition is the one of the offsets
@@ -181,7 +187,11 @@ func (c *Coordinator) ConsumerHeartbeat(req *consumergroup.Request, reply func(c
 		refuse(err)
 		return
 	}
-	c.Do(req.Group, func(core *Core, nowMs int64) { core.consumerHeartbeat(nowMs, req, reply) }, refuse)
+	c.Do(req.Group, func(core *Core, nowMs int64) {
+		before := core.extentOf(req.Group)
+		core.consumerHeartbeat(nowMs, req, reply)
+		core.reportCreations(req.Group, before, req.Created)
+	}, refuse)
 }
 
 // ConsumerDescribe describes a group of the consumer protocol; any other is GROUP_ID_NOT_FOUND.

@@ -17,7 +17,11 @@ func (c *Coordinator) ShareHeartbeat(req *consumergroup.Request, reply func(cons
 		refuse(err)
 		return
 	}
-	c.Do(req.Group, func(core *Core, nowMs int64) { core.shareHeartbeat(nowMs, req, reply) }, refuse)
+	c.Do(req.Group, func(core *Core, nowMs int64) {
+		before := core.extentOf(req.Group)
+		core.shareHeartbeat(nowMs, req, reply)
+		core.reportCreations(req.Group, before, req.Created)
+	}, refuse)
 }
 
 func (c *Coordinator) withShareGroup(name string, create bool, f func(core *Core, nowMs int64, g *group), refuse func(error)) {

@@ -54,6 +54,7 @@ type Conn struct {
 	Memory ResponseMemory
 
 	software   atomic.Pointer[ClientSoftware]
+	published  atomic.Pointer[Principal]
 	lastUse    atomic.Int64
 	mutedUntil atomic.Int64
 

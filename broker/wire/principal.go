@@ -14,3 +14,16 @@ func (p Principal) String() string {
 	}
 	return p.Type + ":" + p.Name
 }
+
+// PublishPrincipal makes Principal visible to other goroutines. It may be used only from the Handler's
+// methods, once the client has authenticated.
+func (c *Conn) PublishPrincipal() { c.published.Store(new(c.Principal)) }
+
+// PublishedPrincipal returns the principal as text, or "" before PublishPrincipal. It may be called
+// from any goroutine.
+func (c *Conn) PublishedPrincipal() string {
+	if p := c.published.Load(); p != nil {
+		return p.String()
+	}
+	return ""
+}

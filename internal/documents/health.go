@@ -6,6 +6,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
+	"barnabas/internal/extension"
 )
 
 // Health is the document of `health` and `doctor`.
@@ -25,6 +26,7 @@ type Health struct {
 
 	ClientsIncomplete *string `json:"clients_incomplete,omitempty"` // the brokers whose clients doctor could not check
 	DeletionsUnknown  *string `json:"deletions_unknown,omitempty"`  // why doctor could not check the topics that are marked for deletion
+	LimitsUnknown     *string `json:"limits_unknown,omitempty"`     // the brokers of which doctor knows the clients, but not their state
 
 	Optional []string `json:"-"` // the part of NotJudged that no finding lists
 }
@@ -70,6 +72,7 @@ func HealthOf(s *cluster.Snapshot, findings []health.Finding, counts health.Coun
 	byDoctor := s.Clients != nil
 	if byDoctor {
 		v.ClientsIncomplete = UnlessEmpty(s.Clients.Incomplete())
+		v.LimitsUnknown = UnlessEmpty(extension.WithoutClientState(s.Liveness))
 	}
 	if byDoctor && s.DeletionsErr != nil {
 		v.DeletionsUnknown = new(cluster.Explain(s.DeletionsErr))

@@ -31,6 +31,8 @@ type Liveness struct {
 	Setup Setup `json:"setup,omitzero"`
 
 	Memory []MemoryShortage `json:"memory_short,omitempty"`
+
+	ClientState *ClientState `json:"client_state,omitempty"` // nil from a release before 1.4.0
 }
 
 // RestartTime is how long a broker may take from its shutdown until it is back in the ISRs, before
@@ -133,6 +135,8 @@ type LivenessReport struct {
 	Silent    []int32  `json:"silent,omitempty"`
 	UnheardBy []int32  `json:"unheard_by,omitempty"`
 	Stalled   []string `json:"stalled_dirs,omitempty"`
+
+	ConnectionsFull ConnectionsFull `json:"connections_full,omitzero"`
 }
 
 func checkLiveness(_ *LogDirsQuery, l *Liveness) error {

@@ -227,6 +227,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Broker {{ $labels.instance }} has request handlers that are less than 20 % idle."
+      # The broker decides this from its own history, and from the limit at which it really stops accepting
+      # connections. That is max.connections, or three quarters of the open file limit if that is lower.
+      - alert: BarnabasBrokerNearLimit
+        expr: barnabas_near_limit == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} is near its limit of {{ $labels.resource }}. `barnabas doctor` and the broker's log name the client."
+      # This rule is for logs and connections together. Connections alone stop below its threshold.
       - alert: KafkaTooManyOpenFiles
         expr: process_open_fds / process_max_fds > 0.9 and on (job, instance) kafka_server_kafkaserver_brokerstate
         for: 5m

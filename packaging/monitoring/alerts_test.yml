@@ -693,6 +693,20 @@ tests:
         exp_alerts:
           - exp_labels: {job: "kafka", instance: "b1", severity: "warning"}
             exp_annotations: {summary: "Broker b1 has request handlers that are less than 20 % idle."}
+  - name: BarnabasBrokerNearLimit
+    interval: 1m
+    input_series:
+      - series: 'barnabas_near_limit{job="kafka",instance="b1",resource="connections"}'
+        values: 0x29 1x40
+      - series: 'barnabas_near_limit{job="kafka",instance="b1",resource="memory"}'
+        values: 0x9 1 0x59
+    alert_rule_test:
+      - {eval_time: 10m, alertname: BarnabasBrokerNearLimit}
+      - eval_time: 32m
+        alertname: BarnabasBrokerNearLimit
+        exp_alerts:
+          - exp_labels: {job: "kafka", instance: "b1", resource: "connections", severity: "warning"}
+            exp_annotations: {summary: "Broker b1 is near its limit of connections. `barnabas doctor` and the broker's log name the client."}
   - name: KafkaTooManyOpenFiles
     interval: 1m
     input_series:

@@ -57,6 +57,10 @@ func (v *healthDocument) show(w io.Writer) {
 		fmt.Fprintln(w)
 		line("Not checked: clients of %s", *v.ClientsIncomplete)
 	}
+	if v.LimitsUnknown != nil {
+		fmt.Fprintln(w)
+		line("Not checked: memory and connection limits of %s", *v.LimitsUnknown)
+	}
 	if v.DeletionsUnknown != nil {
 		fmt.Fprintln(w)
 		line("Not checked: topics that are marked for deletion: %s", *v.DeletionsUnknown)
@@ -81,7 +85,7 @@ func healthCommand() *cli.Command {
 
 UNHEALTHY (exit code 5): ZooKeeper is unavailable; there is no active controller; a broker is down or does not respond; a disk is stalled or a link between brokers is broken; a high watermark stays behind the log end for 5 seconds; brokers disagree on metadata for more than a second; partitions are offline, under-replicated or under min ISR; a log directory is offline or its disk is full; a replica has damaged records; a transaction hangs; a certificate has expired; an advertised address or a topic id is wrong; a consumer group waits for an offsets topic that cannot be created; a mirrored partition has stopped, its promotion does not end, or a broker does not know mirrors.
 UNKNOWN (exit code 6): none of that was found, but a check could not be made, for example for lack of ACLs.
-Leaders that are not the preferred ones, single ZooKeeper servers that are down, damage that was repaired and a mirror that lags or cannot reach its source are warnings, and do not change the exit code.
+Leaders that are not the preferred ones, single ZooKeeper servers that are down, damage that was repaired, a broker near its memory or connection limit, and a mirror that lags or cannot reach its source are warnings, and do not change the exit code.
 For 5 minutes after a controlled shutdown, that broker's absence and its under-replicated partitions are warnings too. The exit code stays 5 until it is back in every ISR, so that a rolling restart can wait for it.
 
 With --wait, health also waits for brokers that do not respond yet, and for up to a minute for brokers that have logs but list no topics. It gives up after 15 seconds if only findings remain that need an operator, such as a data loss. It prints what it waits for to standard error. The output and the exit code are those of the last check.
@@ -144,7 +148,7 @@ func doctorCommand() *cli.Command {
 
 Each finding has advice. It has commands only if they can fix it now; they carry this call's connection flags and are written for a POSIX shell. While a group cannot be judged or a reassignment has shown no progress, doctor observes it for up to --stall-time.
 
-` + healthFields + `, advice, commands, inspect, clients), not_judged, clients_incomplete, deletions_unknown.
+` + healthFields + `, advice, commands, inspect, clients), not_judged, clients_incomplete, limits_unknown, deletions_unknown.
 
     barnabas doctor
     barnabas doctor -o json | jq -r '.findings[].commands[]?'`,

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/refusal"
+	"barnabas/internal/extension"
 )
 
 // Special values of the member epoch in a heartbeat request.
@@ -32,6 +33,9 @@ type Request struct {
 	ClientID, ClientHost string
 	Classic              *Classic // set only for a JoinGroup request
 	MayDescribe          func(topic string) bool
+
+	// Created, if not nil, is called if the request creates its group or a member. It must not block.
+	Created func(extension.StateKind)
 }
 
 // Response is the response to a heartbeat.

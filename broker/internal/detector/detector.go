@@ -21,6 +21,7 @@ import (
 	"barnabas/broker/vfs"
 	"barnabas/internal/engine/liveness"
 	"barnabas/internal/engine/peerclient"
+	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
 
@@ -55,6 +56,8 @@ type Config struct {
 	Security peer.Security
 	// LimitedSince reports whether a listener has limited new connections since some time.
 	LimitedSince func(listener string, since time.Time) bool
+	// ConnectionsFull returns the connection limit that this broker has reached, or the zero value.
+	ConnectionsFull func() extension.ConnectionsFull
 	// Pools have the broker's other connections to its peers. Those to a silent peer are closed.
 	Pools []*peerclient.Pool
 	// Disconnect closes all connections to this broker.
@@ -172,12 +175,14 @@ func (d *Detector) run(ctx context.Context) {
 		now, writes, cluster := time.Now(), d.diskWriteStates(), d.cfg.Cluster.Load()
 		empty := !d.cfg.Replicas.HasReplicas()
 		limited := d.cfg.LimitedSince(d.cfg.Listener, now.Add(-d.cfg.Timeout))
+		full := d.cfg.ConnectionsFull()
 		d.mu.Lock()
 		if d.mu.fencing.Fenced(d.cfg.BrokerID) {
 			d.mu.Fenced()
 		}
 		d.mu.SetEmpty(empty)
 		d.mu.SetLimitsConnections(limited)
+		d.mu.SetConnectionsFull(full)
 		probe := d.mu.Tick(now, writes, func(id int32) bool { return cluster.Brokers[id] != nil })
 		report, steadyFor := d.mu.Report(), d.mu.SteadyFor()
 		published, exists := d.mu.reports[d.cfg.BrokerID]

@@ -24,7 +24,7 @@ func (d *Detector) View() *extension.Liveness {
 		return ids
 	}
 	convert := func(r liveness.Report) extension.LivenessReport {
-		return extension.LivenessReport{Silent: ids(r.Silent), UnheardBy: ids(r.UnheardBy), Stalled: r.Stalled}
+		return extension.LivenessReport{Silent: ids(r.Silent), UnheardBy: ids(r.UnheardBy), Stalled: r.Stalled, ConnectionsFull: r.ConnectionsFull}
 	}
 	view.TimeoutMs, view.Outdated, view.Current = d.cfg.Timeout.Milliseconds(), d.MetadataOutdated(), convert(current)
 	if _, sessionNumber := d.cfg.ZK.Session(); !d.cfg.ZK.Alive(sessionNumber) {

@@ -131,6 +131,7 @@ func (c *Collector) Measure(ctx context.Context, s *metrics.Scrape) {
 	c.measureLiveness(s, view)
 	measureCertificates(s, view.Setup.Certificates)
 	c.measureMemory(s, view.Memory)
+	measureClientState(s, view.ClientState)
 	if !s.ForMBeans() {
 		c.measureFaults(ctx, s, view.Setup.Lacking)
 	}

@@ -71,3 +71,17 @@ var (
 	memoryWaited  = counter("barnabas_memory_wait_seconds_total", "Total time of the waits for that kind.")
 	memoryShort   = gauge("barnabas_memory_short", "1 if that kind has slowed clients in the last minute, as in the finding memory_short.")
 )
+
+// Limits, and the state that clients create. The broker measures its memory every 5 seconds.
+var (
+	brokerNearLimit = gauge("barnabas_near_limit",
+		"1 while the finding broker_near_limit is a warning, with the label resource, which is memory or connections. Absent if that limit is unknown.")
+	liveMemory = gauge("barnabas_memory_live_bytes",
+		"Memory that the last garbage collection found in use, without the buffers of requests in progress.")
+	liveMemoryLimit = gauge("barnabas_memory_limit_bytes",
+		"The soft memory limit. Without one, it is half the machine's memory on Linux, and absent elsewhere.")
+	clientStateBytes = gauge("barnabas_client_state_bytes",
+		"Estimated memory of the state that clients create, with the label kind: producer_ids, transactional_ids, groups (with their offsets), members, sessions or connections.")
+	connectionLimitUsed = gauge("barnabas_connection_limit_used_ratio",
+		"Open connections as a share of the nearest limit at which the broker stops accepting: max.connections, a listener's, or three quarters of the open file limit.")
+)

@@ -3,7 +3,6 @@ package clients
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -119,9 +118,6 @@ func (c *Client) stoppedByDenial() bool {
 	return operation == "Read" || operation == "Write"
 }
 
-// numbered matches the parts of an id that differ between instances: counters and UUIDs.
-var numbered = regexp.MustCompile(`[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}|[0-9a-fA-F]*[0-9][0-9a-fA-F]*`)
-
 func (v *View) findProblems() {
 	// An application that creates a client for each attempt gets producer-1, producer-2 and so on.
 	families, byHost := map[Key][]*Client{}, map[string][]*Client{}
@@ -133,7 +129,7 @@ func (v *View) findProblems() {
 		c.findThrottling()
 		c.findOldVersions()
 		if c.Last.Within(extension.EpisodeGap) {
-			c.family = numbered.ReplaceAllLiteralString(c.ID, "#")
+			c.family = extension.IDPattern(c.ID)
 			key := Key{Origin: c.Origin, ID: c.family}
 			families[key], byHost[c.Host] = append(families[key], c), append(byHost[c.Host], c)
 		}

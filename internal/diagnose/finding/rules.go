@@ -120,7 +120,7 @@ var Table = []Section{
 			alerts("BarnabasBrokerFenced", "BarnabasSilentPeers"),
 		rule("broker_not_answering", Critical, Now, "A registered broker hangs, has just died, or advertises an address that this machine cannot reach.",
 			"check that the broker runs and that its advertised.listeners resolves and is reachable from here; "+
-				"if it hangs, stop it: its leaders move when its ZooKeeper session expires", brokerEffects).
+				"if its log shows a connection limit, restart the client that holds the connections; if it hangs, stop it: its leaders move when its ZooKeeper session expires", brokerEffects).
 			alerts("KafkaBrokerDown", "BarnabasSilentPeers"),
 		rule("advertised_address_wrong", Critical, Now, "A broker runs, but its advertised address accepts no connection from this machine, or leads to another broker.",
 			"set the broker's advertised.listeners to an address of its own that clients and brokers can reach, and restart it; "+
@@ -145,6 +145,12 @@ var Table = []Section{
 		rule("memory_short", Warning, Now, "In at least five seconds of the last minute, requests had waited half a second for memory, while the broker had CPU time to spare.",
 			"raise the broker's memory limit, and queued.max.request.bytes if it is set or the limit is above 1.4 GiB; or spread the heavy clients over more brokers. "+
 				"Small requests and replication do not wait"),
+		rule("broker_near_limit", Warning, Soon, "A broker's live memory or its connections [approach their limit](../troubleshooting.md#a-broker-runs-out-of-memory-or-connections). "+
+			"The finding names the kind of state and the client that creates it. It is critical if the broker has stopped accepting connections, "+
+			"and a note if the state is large but does not grow.",
+			"make the application reuse its producer, its group id or its connection. Until then, lower producer.id.expiration.ms, "+
+				"delete the application's empty groups, or limit the connections of its address", "link_broken check_skipped").
+			alerts("BarnabasBrokerNearLimit"),
 		rule("protocol_version_mismatch", Critical, Now, "A broker's `inter.broker.protocol.version` is too high for an older broker.",
 			"set it to the oldest broker's release, and restart the broker", replicaEffects).
 			alerts("KafkaUnderReplicatedPartitions"),

@@ -45,7 +45,8 @@ type Table struct {
 		dropped extension.Dropped // its Origins field is unused; see origins
 		origins map[extension.Origin]*droppedOrigin
 	}
-	topics topics
+	topics    topics
+	creations creations // no other lock is taken while its lock is held
 }
 
 type droppedOrigin struct {
@@ -58,6 +59,7 @@ func New(start time.Time, budget int64, exists func(topic string) bool) *Table {
 	t := &Table{start: start, budget: budget, exists: exists}
 	t.mu.clients, t.mu.origins = map[extension.ClientKey]*Client{}, map[extension.Origin]*droppedOrigin{}
 	t.topics.byName = map[string]*topic{}
+	t.creations.byKind = map[extension.StateKind]*kindCreations{}
 	return t
 }
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/extension"
 	"barnabas/zkstate"
 )
 
@@ -45,6 +46,9 @@ type Report struct {
 	UnheardBy []Peer `json:"unheard_by,omitempty"`
 	// LimitsConnections qualifies Confirmed: a connection limit, not the link, may be the cause.
 	LimitsConnections bool `json:"limits_connections,omitempty"`
+	// ConnectionsFull is set while this broker accepts no connection. Only tools read it, through its
+	// peers.
+	ConnectionsFull extension.ConnectionsFull `json:"connections_full,omitzero"`
 	// Stalled are this broker's log directories whose work hangs, or whose writes take seconds each.
 	Stalled []string `json:"stalled_dirs,omitempty"`
 	// Stalling is the early notice of a stall. StallShared says that most brokers had this stall too.
@@ -65,7 +69,7 @@ func (r Report) Equal(o Report) bool {
 	return slices.Equal(r.Quiet, o.Quiet) && slices.Equal(r.Silent, o.Silent) && slices.Equal(r.Absent, o.Absent) &&
 		slices.Equal(r.Confirmed, o.Confirmed) && slices.Equal(r.UnheardBy, o.UnheardBy) && slices.Equal(r.Stalled, o.Stalled) &&
 		r.LimitsConnections == o.LimitsConnections && r.Stalling == o.Stalling && r.StallShared == o.StallShared &&
-		r.FencedLately == o.FencedLately && r.Empty == o.Empty && r.ReadsStates == o.ReadsStates
+		r.FencedLately == o.FencedLately && r.Empty == o.Empty && r.ReadsStates == o.ReadsStates && r.ConnectionsFull == o.ConnectionsFull
 }
 
 // Encode returns the znode's data.

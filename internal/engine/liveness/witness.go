@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"barnabas/internal/extension"
 )
 
 // The times of a Witness, as parts or multiples of its timeout.
@@ -33,6 +35,7 @@ type Witness struct {
 	fencedLately time.Duration // left of Report.FencedLately
 	empty        bool
 	limited      bool
+	full         extension.ConnectionsFull
 	reports      Reports
 	peers        map[int32]*peer
 	inOrder      []*peer // the peers by id
@@ -147,9 +150,12 @@ func (w *Witness) SetEmpty(empty bool) { w.empty = empty }
 // SetLimitsConnections notes whether a connection limit may keep a peer from connecting.
 func (w *Witness) SetLimitsConnections(limited bool) { w.limited = limited }
 
+// SetConnectionsFull notes the connection limit that this broker has reached, or the zero value.
+func (w *Witness) SetConnectionsFull(full extension.ConnectionsFull) { w.full = full }
+
 // Report is what the broker should publish now.
 func (w *Witness) Report() Report {
-	r := Report{FencedLately: w.fencedLately > 0, Empty: w.empty, ReadsStates: true}
+	r := Report{FencedLately: w.fencedLately > 0, Empty: w.empty, ReadsStates: true, ConnectionsFull: w.full}
 	for _, p := range w.inOrder {
 		if p.quiet >= w.patience(p)-w.timeout/noticesPerTimeout {
 			r.Quiet = append(r.Quiet, p.Peer)

@@ -8,6 +8,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/health"
 	"barnabas/internal/diagnose/finding"
+	"barnabas/internal/extension"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -26,6 +27,9 @@ func healthSummaryOf(d core.Diagnosis, events []core.Event, linksShown int) heal
 		NotJudged: d.Snapshot.Optional, Checked: oldCheck(d)}
 	if all := d.Snapshot.Clients; all != nil && all.Incomplete() != "" {
 		v.NotJudged = append(slices.Clip(v.NotJudged), "clients of "+all.Incomplete())
+	}
+	if older := extension.WithoutClientState(d.Snapshot.Liveness); older != "" {
+		v.NotJudged = append(slices.Clip(v.NotJudged), "memory and connection limits of "+older)
 	}
 	if err := d.Snapshot.DeletionsErr; err != nil {
 		v.NotJudged = append(slices.Clip(v.NotJudged), "topics that are marked for deletion: "+core.Fault(err))
