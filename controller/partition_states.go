@@ -227,13 +227,13 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 	if err != nil {
 		return nil, err
 	}
-	var elected []election
+	var elected []storedElection
 	for i, tp := range winners {
 		switch {
 		case results[i].Err == nil:
 			v, p := won[i], c.cluster.partition(tp)
 			v.version = results[i].Stat.Version
-			elected = append(elected, election{tp: tp, before: current[tp], result: v, allowed: unclean[tp.Topic]})
+			elected = append(elected, storedElection{tp: tp, before: current[tp], result: v, allowed: unclean[tp.Topic]})
 			p.leadership = new(v.leadership)
 			p.check.Elected(v.Result, v.leaderEpoch)
 			outcomes[tp] = nil

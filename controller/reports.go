@@ -31,8 +31,8 @@ func countPartitions(n int) string {
 	return fmt.Sprintf("%d partitions", n)
 }
 
-// election describes an election whose result was written to ZooKeeper.
-type election struct {
+// storedElection describes an election whose result was written to ZooKeeper.
+type storedElection struct {
 	tp      TopicPartition
 	before  leadership
 	result  electionResult
@@ -40,7 +40,7 @@ type election struct {
 }
 
 // reportElections logs the leaders that were elected from the ISR or as eligible leader replicas.
-func (c *Core) reportElections(elected []election, s strategy) {
+func (c *Core) reportElections(elected []storedElection, s strategy) {
 	var shown []string
 	clean := 0
 	for _, e := range elected {
@@ -148,7 +148,7 @@ func (c *Core) reportFailedElections(outcomes map[TopicPartition]error, s strate
 // reportComparisons logs the leader elections that were decided by comparing the replicas' logs,
 // and any committed records that the new leader lacks. An election counts as unclean if the new
 // leader was outside the ISR.
-func (c *Core) reportComparisons(elected []election, s strategy) {
+func (c *Core) reportComparisons(elected []storedElection, s strategy) {
 	byCause := map[string][]string{}
 	var compared, timed []string
 	for _, e := range elected {

@@ -16,10 +16,10 @@ func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {
 	const partitions = uncleanElectionsPerLine + 1
 	orders := &topic{partitions: map[int32]*partition{}}
 	c := &Core{cluster: &cluster{topics: map[string]*topic{"orders": orders}}}
-	var elected []election
+	var elected []storedElection
 	for id := range int32(partitions + 1) {
 		orders.partitions[id] = &partition{}
-		elected = append(elected, election{tp: TopicPartition{Topic: "orders", Partition: id}, before: leadership{isr: []int32{1, 2}},
+		elected = append(elected, storedElection{tp: TopicPartition{Topic: "orders", Partition: id}, before: leadership{isr: []int32{1, 2}},
 			result: electionResult{leadership: leadership{leader: 3}, Result: logcheck.Result{Compared: true}}})
 	}
 	// Make the last election a clean one: its new leader, broker 3, was in the ISR.

@@ -48,7 +48,7 @@ func (d *Dispatcher) stopReplica(c *call, req *kmsg.StopReplicaRequest) {
 	control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
 	command.Keep = control.Keep
 	all, each, isStep := errLateControl, []partition.PartitionError(nil), control.Step != nil && d.deps.Undelete != nil
-	admitted := d.controlFence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {
+	admitted := d.lateRequests.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {
 		if isStep {
 			d.undeleteStep(c, command, control.Step)
 		} else {

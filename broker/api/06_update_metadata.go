@@ -32,7 +32,7 @@ func (d *Dispatcher) updateMetadata(c *call, req *kmsg.UpdateMetadataRequest) {
 	if d.mayCluster(c, kmsg.ACLOperationClusterAction) {
 		control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
 		err = errLateControl
-		d.controlFence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() { err = d.applyMetadata(req) })
+		d.lateRequests.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() { err = d.applyMetadata(req) })
 	} else if d.cfg.OnMetadataDenied != nil {
 		d.cfg.OnMetadataDenied(c.subject.Principal.String(), req.BrokerEpoch)
 	}

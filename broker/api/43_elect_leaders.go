@@ -26,7 +26,7 @@ func (d *Dispatcher) electLeaders(c *call, req *kmsg.ElectLeadersRequest) {
 	}
 	deadline := time.Now().Add(millis(req.TimeoutMillis))
 	d.deps.Controller.Do(req, func(response kmsg.Response) {
-		e := election{unclean: req.ElectionType != preferredElection, resp: response.(*kmsg.ElectLeadersResponse)}
+		e := awaitedElection{unclean: req.ElectionType != preferredElection, resp: response.(*kmsg.ElectLeadersResponse)}
 		d.waits.await(max(0, time.Until(deadline)), e.allLeadersVisible, func(s *metadata.Snapshot) {
 			e.timeOut(s)
 			c.respond(e.resp)
@@ -57,15 +57,15 @@ const (
 	uncleanElection   int8 = 1
 )
 
-// election holds the controller's response while the handler waits for the elected leaders to
-// appear in this broker's metadata.
-type election struct {
+// awaitedElection holds the controller's response while the handler waits for the elected leaders
+// to appear in this broker's metadata.
+type awaitedElection struct {
 	unclean bool
 	resp    *kmsg.ElectLeadersResponse
 }
 
 // allLeadersVisible reports whether a snapshot has every leader that was elected.
-func (e election) allLeadersVisible(s *metadata.Snapshot) bool {
+func (e awaitedElection) allLeadersVisible(s *metadata.Snapshot) bool {
 	for i := range e.resp.Topics {
 		t := &e.resp.Topics[i]
 		for j := range t.Partitions {
@@ -79,7 +79,7 @@ func (e election) allLeadersVisible(s *metadata.Snapshot) bool {
 
 // hasElectedLeader reports whether a partition has the elected leader: the preferred replica, or
 // any live broker after an unclean election.
-func (e election) hasElectedLeader(s *metadata.Snapshot, topic string, id int32) bool {
+func (e awaitedElection) hasElectedLeader(s *metadata.Snapshot, topic string, id int32) bool {
 	t := s.Topic(topic)
 	if t == nil {
 		return false
@@ -94,7 +94,7 @@ func (e election) hasElectedLeader(s *metadata.Snapshot, topic string, id int32)
 	return len(p.Replicas) > 0 && p.Leader == p.Replicas[0]
 }
 
-func (e election) timeOut(s *metadata.Snapshot) {
+func (e awaitedElection) timeOut(s *metadata.Snapshot) {
 	for i := range e.resp.Topics {
 		t := &e.resp.Topics[i]
 		for j := range t.Partitions {

@@ -153,7 +153,7 @@ type Dispatcher struct {
 	decisions        *logrus.Entry // the authorizer log
 	requests         *logrus.Entry // the request log
 	sessions         *fetchSessions
-	controlFence     undelete.Fence
+	lateRequests     undelete.LateRequestFilter
 	waits            *topicWaits
 	startupDeadline  func() time.Time
 	topicsDeadline   func() time.Time // see expectsTopics

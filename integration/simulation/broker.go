@@ -61,7 +61,7 @@ type broker struct {
 	logCaches           map[*commitlog.Log]*logCache
 	seenDiskOps         int // the number of disk operations that noteDiskChanges has seen
 	hung                hungDisk
-	fence               undelete.Fence
+	lateRequests        undelete.LateRequestFilter
 	stamps              stamps
 	flushing            bool
 	dead                bool

@@ -255,18 +255,18 @@ func (u *undeletes) converged() error {
 	return nil
 }
 
-// admitControl models the handlers' part: it passes a request through the fence, and carries out a
+// admitControl models the handlers' part: it passes a request through the filter, and carries out a
 // step. The response is nil for any other request that is not late.
 func (b *broker) admitControl(req kmsg.Request) (resp kmsg.Response) {
 	switch req := req.(type) {
 	case *kmsg.UpdateMetadataRequest:
 		control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
-		if !b.fence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {}) {
+		if !b.lateRequests.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {}) {
 			return &kmsg.UpdateMetadataResponse{Version: req.Version, ErrorCode: kerr.StaleControllerEpoch.Code}
 		}
 	case *kmsg.StopReplicaRequest:
 		control, _ := undelete.Read[undelete.Control](&req.UnknownTags)
-		if !b.fence.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {}) {
+		if !b.lateRequests.Admit(req.ControllerEpoch, req.BrokerEpoch, control.Serial, func() {}) {
 			return &kmsg.StopReplicaResponse{Version: req.Version, ErrorCode: kerr.StaleControllerEpoch.Code}
 		}
 		if control.Step != nil {

@@ -36,12 +36,13 @@ type Mirror struct {
 	Promoted []string `json:"promoted,omitempty"`
 	// CreatedACLs has the Digest of each ACL that the mirror has created, and so may delete.
 	CreatedACLs []string `json:"created_acls,omitempty"`
-	// Fences are the last changes of ACLs that the mirror has copied, and that took Write away.
-	Fences []Fence `json:"write_fences,omitempty"`
+	// WriteRevocations are the most recent ones that the mirror has copied.
+	WriteRevocations []WriteRevocation `json:"write_fences,omitempty"`
 }
 
-// Fence is a change of an ACL that may have been meant to stop a producer only at the source.
-type Fence struct {
+// WriteRevocation is a change of an ACL that took Write away. It may have been meant to stop a
+// producer only at the source.
+type WriteRevocation struct {
 	ACL  string `json:"acl"` // its Digest
 	Text string `json:"text"`
 	Time int64  `json:"time"`

@@ -14,7 +14,7 @@ const tag = 0x4253
 
 // Control is the tagged field of the controller's StopReplica and UpdateMetadata requests.
 type Control struct {
-	// Serial rises with each Step of a controller. See Fence.
+	// Serial rises with each Step of a controller. See LateRequestFilter.
 	Serial int64 `json:"serial,omitempty"`
 	// Keep names the topics of a StopReplica request whose logs are kept.
 	Keep map[string]Keep `json:"keep,omitempty"`
@@ -93,10 +93,11 @@ func Read[M any](tags *kmsg.Tags) (message M, found bool) {
 	return message, found
 }
 
-// Fence recognizes a request that the controller has sent again on a new connection, and that
-// arrives on the old one after a later Step. It would delete an undeleted topic, since a deletion
-// passes every check of leader epochs.
-type Fence struct {
+// LateRequestFilter drops a controller request that arrives after a later Step. That happens when
+// the controller has sent a request again on a new connection, and the first copy is still on the
+// old connection. A late StopReplica would delete an undeleted topic, since a deletion passes every
+// check of leader epochs.
+type LateRequestFilter struct {
 	mu     sync.Mutex
 	epoch  int32
 	broker int64 // the broker epoch
@@ -105,7 +106,7 @@ type Fence struct {
 
 // Admit calls apply unless the request is late. No other request is admitted meanwhile. Older
 // epochs are left to apply.
-func (f *Fence) Admit(controllerEpoch int32, brokerEpoch, serial int64, apply func()) (admitted bool) {
+func (f *LateRequestFilter) Admit(controllerEpoch int32, brokerEpoch, serial int64, apply func()) (admitted bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if controllerEpoch == f.epoch && brokerEpoch == f.broker && serial < f.serial {

@@ -31,8 +31,8 @@ func TestInvalidRecordsAreRefused(t *testing.T) {
 	}
 }
 
-func TestTheFenceRejectsOnlyWhatAStepHasOvertaken(t *testing.T) {
-	var f Fence
+func TestTheFilterRejectsOnlyWhatAStepHasOvertaken(t *testing.T) {
+	var f LateRequestFilter
 	for _, r := range []struct {
 		why                 string
 		controller          int32

@@ -73,7 +73,7 @@ type Machine struct {
 	running      map[string]*run          // by command id
 	results      []finishedCommand        // the last ones
 	ended        []Ended                  // what Advance returns next
-	serial       int64                    // see undelete.Fence
+	serial       int64                    // see undelete.LateRequestFilter
 	nextExpiryMs int64                    // the time that the timer is set for, or math.MaxInt64
 }
 

@@ -66,7 +66,7 @@ func (m *Machine) restoreLogs(u *run) error {
 	for _, id := range lists.SortedKeys(u.brokers) {
 		partitions := lists.Filter(lists.SortedKeys(all), func(p int32) bool { return slices.Contains(all[p].Replicas, id) })
 		m.cluster.MarkRestored(u.Name(), id)
-		m.sendStep(u, id, undelete.Step{}) // every broker's undelete.Fence needs a step
+		m.sendStep(u, id, undelete.Step{}) // every broker's undelete.LateRequestFilter needs a step
 		for some := range slices.Chunk(partitions, logsPerStep) {
 			m.sendStep(u, id, undelete.Step{Restore: some})
 		}

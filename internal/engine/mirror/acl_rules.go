@@ -107,37 +107,38 @@ func planACLs(source, here []acl.Binding, owned []string, concerns func(acl.Bind
 	return plan
 }
 
-// Operators stop the source's producers by ACL before a move. The mirror cannot tell that from a
-// revocation, so it copies the change, and a promotion within fenceAge names it.
+// Before a planned promotion, operators revoke Write to stop the source's producers. The mirror
+// cannot tell that from a permanent revocation, so it copies the change, and a promotion within
+// revocationAge warns of it.
 const (
-	fenceAge  = 24 * time.Hour
-	maxFences = 100
+	revocationAge  = 24 * time.Hour
+	maxRevocations = 100
 )
 
-// recentFences returns the mirror's fences (copied ACL changes that took Write away) that are at most
-// fenceAge old.
-func recentFences(m *mirrors.Mirror, now time.Time) []mirrors.Fence {
-	return filter(m.Fences, func(f mirrors.Fence) bool { return now.Sub(time.UnixMilli(f.Time)) <= fenceAge })
+// recentRevocations returns the copied revocations of Write that are at most revocationAge old.
+func recentRevocations(m *mirrors.Mirror, now time.Time) []mirrors.WriteRevocation {
+	return filter(m.WriteRevocations, func(r mirrors.WriteRevocation) bool { return now.Sub(time.UnixMilli(r.Time)) <= revocationAge })
 }
 
-// fencesAfter returns the mirror's fences once a plan is carried out. Each change that takes Write away
-// adds one, and a change that gives it back removes it. Only the newest maxFences are kept.
-func fencesAfter(m *mirrors.Mirror, plan aclPlan, now time.Time) []mirrors.Fence {
-	fences := recentFences(m, now)
-	isAbout := func(b acl.Binding) func(mirrors.Fence) bool {
+// revocationsAfter returns the mirror's revocations once a plan is carried out. Each change that
+// takes Write away adds one, and a change that gives Write back removes it. Only the newest
+// maxRevocations are kept.
+func revocationsAfter(m *mirrors.Mirror, plan aclPlan, now time.Time) []mirrors.WriteRevocation {
+	revocations := recentRevocations(m, now)
+	isAbout := func(b acl.Binding) func(mirrors.WriteRevocation) bool {
 		digest := aclDigest(b)
-		return func(f mirrors.Fence) bool { return f.ACL == digest }
+		return func(r mirrors.WriteRevocation) bool { return r.ACL == digest }
 	}
 	for _, b := range slices.Concat(plan.createAllows, plan.deleteDenials) {
-		fences = slices.DeleteFunc(fences, isAbout(b))
+		revocations = slices.DeleteFunc(revocations, isAbout(b))
 	}
 	isFirstCopy := len(m.CreatedACLs) == 0 // its denials are no recent change at the source
 	for _, b := range slices.Concat(plan.deleteAllows, plan.createDenials) {
-		if !isFirstCopy && coversWrite(b) && !slices.ContainsFunc(fences, isAbout(b)) {
-			fences = append(fences, mirrors.Fence{ACL: aclDigest(b), Text: fenceText(b), Time: now.UnixMilli()})
+		if !isFirstCopy && coversWrite(b) && !slices.ContainsFunc(revocations, isAbout(b)) {
+			revocations = append(revocations, mirrors.WriteRevocation{ACL: aclDigest(b), Text: revocationText(b), Time: now.UnixMilli()})
 		}
 	}
-	return fences[max(0, len(fences)-maxFences):]
+	return revocations[max(0, len(revocations)-maxRevocations):]
 }
 
 // coversWrite reports whether an ACL is about the operation Write. All includes it, except on a group.
@@ -148,8 +149,9 @@ func coversWrite(b acl.Binding) bool {
 	return b.Operation == kmsg.ACLOperationWrite
 }
 
-// fenceText says how the source has taken Write away: by adding the DENY b, or by removing the ALLOW b.
-func fenceText(b acl.Binding) string {
+// revocationText says how the source has taken Write away: by adding the DENY b, or by removing
+// the ALLOW b.
+func revocationText(b acl.Binding) string {
 	change := "removed the ACL that allows"
 	if isDenial(b) {
 		change = "added an ACL that denies"

@@ -92,13 +92,13 @@ func TestWhichACLChangesAPromotionNames(t *testing.T) {
 	type acls = []acl.Binding
 	now := time.UnixMilli(1_796_000_000_000)
 	allow, deny := allowing(opWrite, onTopic, "orders"), denying(opWrite, onTopic, "orders")
-	fence := func(b acl.Binding, age time.Duration) []mirrors.Fence {
-		return []mirrors.Fence{{ACL: aclDigest(b), Text: "earlier", Time: now.Add(-age).UnixMilli()}}
+	revoked := func(b acl.Binding, age time.Duration) []mirrors.WriteRevocation {
+		return []mirrors.WriteRevocation{{ACL: aclDigest(b), Text: "earlier", Time: now.Add(-age).UnixMilli()}}
 	}
 	const removed, denied = "removed the ACL that allows User:app Write on literal topic orders", "added an ACL that denies User:app Write on literal topic orders"
 	for name, c := range map[string]struct {
 		plan      aclPlan
-		before    []mirrors.Fence
+		before    []mirrors.WriteRevocation
 		firstCopy bool
 		want      []string
 	}{
@@ -108,19 +108,19 @@ func TestWhichACLChangesAPromotionNames(t *testing.T) {
 		"All on a group":         {plan: aclPlan{deleteAllows: acls{allowing(kmsg.ACLOperationAll, onGroup, "billing")}}},
 		"Read is revoked":        {plan: aclPlan{deleteAllows: acls{allowing(opRead, onTopic, "orders")}}},
 		"an old denial":          {plan: aclPlan{createDenials: acls{deny}}, firstCopy: true},
-		"a repeated attempt":     {plan: aclPlan{createDenials: acls{deny}}, before: fence(deny, 0), want: []string{"earlier"}},
-		"the denial is lifted":   {plan: aclPlan{deleteDenials: acls{deny}}, before: fence(deny, 0)},
-		"Write is allowed again": {plan: aclPlan{createAllows: acls{allow}}, before: fence(allow, 0)},
-		"another is allowed":     {plan: aclPlan{createAllows: acls{allow}}, before: fence(deny, 0), want: []string{"earlier"}},
-		"a day ago":              {before: fence(allow, 24*time.Hour), want: []string{"earlier"}},
-		"more than a day ago":    {before: fence(allow, 24*time.Hour+time.Millisecond)},
+		"a repeated attempt":     {plan: aclPlan{createDenials: acls{deny}}, before: revoked(deny, 0), want: []string{"earlier"}},
+		"the denial is lifted":   {plan: aclPlan{deleteDenials: acls{deny}}, before: revoked(deny, 0)},
+		"Write is allowed again": {plan: aclPlan{createAllows: acls{allow}}, before: revoked(allow, 0)},
+		"another is allowed":     {plan: aclPlan{createAllows: acls{allow}}, before: revoked(deny, 0), want: []string{"earlier"}},
+		"a day ago":              {before: revoked(allow, 24*time.Hour), want: []string{"earlier"}},
+		"more than a day ago":    {before: revoked(allow, 24*time.Hour+time.Millisecond)},
 	} {
-		m := &mirrors.Mirror{Fences: c.before, CreatedACLs: []string{"some"}}
+		m := &mirrors.Mirror{WriteRevocations: c.before, CreatedACLs: []string{"some"}}
 		if c.firstCopy {
 			m.CreatedACLs = nil
 		}
 		var texts []string
-		for _, f := range fencesAfter(m, c.plan, now) {
+		for _, f := range revocationsAfter(m, c.plan, now) {
 			texts = append(texts, f.Text)
 		}
 		assert.Equal(t, c.want, texts, name)

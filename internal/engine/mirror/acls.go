@@ -106,15 +106,15 @@ func (p *pass) postpone(candidates []*topicCopy, mayLackDenial func(topic string
 	return ready
 }
 
-// recordACLs stores in the mirror's znode which ACLs it owns under a plan, and its fences. It writes
-// nothing if both are unchanged.
+// recordACLs stores in the mirror's znode which ACLs it owns under a plan, and the revocations of
+// Write that it has copied. It writes nothing if both are unchanged.
 func (p *pass) recordACLs(plan aclPlan) error {
-	fences := fencesAfter(p.mirror, plan, p.Now())
-	if slices.Equal(plan.owned, p.mirror.CreatedACLs) && slices.Equal(fences, p.mirror.Fences) {
+	revocations := revocationsAfter(p.mirror, plan, p.Now())
+	if slices.Equal(plan.owned, p.mirror.CreatedACLs) && slices.Equal(revocations, p.mirror.WriteRevocations) {
 		return nil
 	}
 	p.mirror.CreatedACLs = plan.owned
-	p.mirror.Fences = fences
+	p.mirror.WriteRevocations = revocations
 	return p.saveMirror()
 }
 
@@ -132,11 +132,11 @@ func (p *pass) changeACLs(change func([]acl.Binding) error, verb string, binding
 	return true
 }
 
-// fenceWarnings returns a warning for each recent ACL change that took Write away at the source and was
-// copied, since it would stop the same producer here after a promotion.
-func (p *pass) fenceWarnings() (warnings []string) {
-	for _, f := range recentFences(p.mirror, p.Now()) {
-		warnings = append(warnings, "the source has "+f.Text+", and the mirror has copied that; if it was only to stop a producer there, undo it here with 'barnabas acl'")
+// revocationWarnings returns a warning for each recent ACL change that took Write away at the
+// source and was copied, since it would stop the same producer here after a promotion.
+func (p *pass) revocationWarnings() (warnings []string) {
+	for _, r := range recentRevocations(p.mirror, p.Now()) {
+		warnings = append(warnings, "the source has "+r.Text+", and the mirror has copied that; if it was only to stop a producer there, undo it here with 'barnabas acl'")
 	}
 	return warnings
 }

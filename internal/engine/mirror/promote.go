@@ -273,7 +273,7 @@ func moveToPromoted(t *topicCopy, earlier zkstate.Result) change {
 // ACLs that stop producers, share groups that lack something, failures, and what was not copied.
 func (p *pass) addPromotionWarnings(command mirrors.Command, r *mirrors.Result) {
 	r.Stuck = capList(p.stuck)
-	r.Warnings = p.fenceWarnings()
+	r.Warnings = p.revocationWarnings()
 	p.warnOfShareGroups(p.groups, setOf(namesOf(p.followingAmong(command.Topics))), r)
 	for _, f := range capList(p.failures) {
 		r.Warnings = append(r.Warnings, f.String())
