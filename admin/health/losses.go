@@ -50,12 +50,21 @@ func summarizeLosses(f Finding, what string) []Finding {
 	return findingIfAffected(f)
 }
 
-// lossRemedy adds commands to a finding of lossFindings.
+// lossRemedy adds to a finding of lossFindings the command that clears each topic's losses.
 func (d doctor) lossRemedy(f *Finding) {
 	f.Inspect = []string{d.command("log clear-loss", "--all", "--dry-run")}
+	aboutKnownLoss := f.Rule == "data_loss"
+	needsClearing := func(l extension.Loss) bool {
+		if l.Agreed() {
+			return false // the entry expires by itself
+		}
+		return l.Known() == aboutKnownLoss // the other kind of loss has a finding of its own
+	}
 	for _, t := range d.s.Losses.Topics {
-		known := f.Rule == "data_loss"
-		if !known && t.More > 0 || slices.ContainsFunc(t.Losses, func(l extension.Loss) bool { return l.Known() == known && !l.Agreed() }) {
+		hasListedLoss := slices.ContainsFunc(t.Losses, needsClearing)
+		// Nothing is known of the elections that did not fit in the list, so they count as possible losses.
+		hasUnlistedLoss := !aboutKnownLoss && t.More > 0
+		if hasListedLoss || hasUnlistedLoss {
 			f.Commands = append(f.Commands, d.command("log clear-loss", "--topic", t.Topic))
 		}
 	}

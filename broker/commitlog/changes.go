@@ -13,8 +13,8 @@ import (
 
 // Periodic tasks visit only the logs that changed since their last visit, or whose timer is due.
 //
-//   - Log.changed must be called after every change of something that a task reads. A task dequeues
-//     a log before it reads it, so it either sees a change or finds the log queued again.
+//   - Log.queueForAllTasks must be called after every change of something that a task reads. A task
+//     dequeues a log before it reads it, so it either sees a change or finds the log queued again.
 //   - A visit returns the time at which the task could have work in that log even without a change.
 //     Returning too early a time is harmless.
 

@@ -62,8 +62,8 @@ func (r *damageRegistry) wake() {
 	}
 }
 
-// markStaleIfGapFollows is like markStaleIfBatchesMissing, but for a gap after segment s that is
-// not in the damage list yet. p has been replayed to the end of s.
+// markStaleIfGapFollows is like damage.Tracker.MarkStaleIfBatchesMissing, but for a gap after
+// segment s that is not in the damage list yet. p has been replayed to the end of s.
 func (in inspector) markStaleIfGapFollows(s *segment.Segment, p *producerstate.State, end int64) {
 	list := in.l.segmentList()
 	i := segment.Floor(list, s.Base)

@@ -66,8 +66,8 @@ type DirAtStart struct {
 	State   ReplicaState // zero if the file is missing or invalid
 }
 
-// recordStateAtStart saves what Manager.examine found in the directory, before the checkpoints are
-// rewritten.
+// recordStateAtStart saves what Manager.scanLogDir found in the directory, before the checkpoints
+// are rewritten.
 func (d *managedDir) recordStateAtStart(found *foundDir) {
 	listed := map[TopicPartition]bool{}
 	for _, offsets := range []map[TopicPartition]int64{found.recoveryPoints, found.checkpointedHWs} {

@@ -13,8 +13,8 @@ import (
 	"barnabas/broker/commitlog/internal/segment"
 )
 
-// abortedOf is like abortedList, but rebuilds a corrupt file. This happens on first use, because
-// startup reads no old segment.
+// abortedOf is like Segment.AbortedList, but rebuilds a corrupt file. This happens on first use,
+// because startup reads no old segment.
 func (l *Log) abortedOf(s *segment.Segment) ([]fileformat.AbortedTxn, error) {
 	list, err := s.AbortedList()
 	if !fileformat.IsCorruption(err) {

@@ -14,7 +14,7 @@ import (
 
 // Config configures a Coordinator.
 type Config struct {
-	Core CoreConfig // if Core.NewID is nil, member ids get random UUIDs
+	Core CoreConfig // if CoreConfig.NewID is nil, member ids get random UUIDs
 
 	MinSessionTimeoutMs int32 // group.min.session.timeout.ms
 	MaxSessionTimeoutMs int32 // group.max.session.timeout.ms
@@ -30,7 +30,7 @@ type Config struct {
 	// existed.
 	Partitions func() (count int32, exists bool)
 
-	// ShareState runs operations on the share coordinators. It is needed with Core.Share.
+	// ShareState runs operations on the share coordinators. It is needed with CoreConfig.Share.
 	ShareState func(context.Context, []sharestate.Operation) []sharestate.Result
 	Now        func() time.Time
 	Log        *logrus.Entry

@@ -43,7 +43,8 @@ func (g GroupOffsets) MarshalJSON() ([]byte, error) {
 func (g *GroupOffsets) UnmarshalJSON(data []byte) error {
 	var e encodedGroup
 	err := json.Unmarshal(data, &e)
-	if *g = (GroupOffsets{e.Group, e.Offsets, e.Share}); e.Share != nil {
+	*g = GroupOffsets{e.Group, e.Offsets, e.Share}
+	if e.Share != nil { // a share group's offsets are stored in another field; see encodedGroup
 		g.Offsets = e.StartOffsets
 	}
 	return err

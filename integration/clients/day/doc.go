@@ -21,7 +21,7 @@
 //	BARNABAS_LONG=1 go -C integration/clients test ./day -v -timeout 1h -seed 7
 //	BARNABAS_LONG=1 go -C integration/clients test ./day -v -timeout 0 -duration 2h -rest 2m -pace 5s
 //	BARNABAS_LONG=1 go -C integration/clients test ./day -v -from kafka -chores new-image,reboot -logs /tmp/day
-//	BARNABAS_LONG=1 go -C integration/clients test ./day -v -timeout 0 -run BesideKafka -days 20 -pace 200ms
+//	BARNABAS_LONG=1 go -C integration/clients test ./day -v -timeout 0 -run TestDaysBesideKafka -days 20 -pace 200ms
 //
 // A new chore is a line in the table chores, and a new event at the standby is one in incidents.
 // Clients that run all day are a workload, which is checked after each chore.

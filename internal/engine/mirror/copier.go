@@ -324,7 +324,8 @@ func (c *Copier) detachLocked(r *replica) {
 	c.unlocated[r.tp] = r
 }
 
-// maxDoublings limits the backoff, which starts at a 16th of Fetch.Backoff, to twice that.
+// maxDoublings limits the backoff, which starts at a 16th of the configured Backoff, to twice
+// the configured Backoff.
 const maxDoublings = 5
 
 // retryLocked takes a partition off its line after an error, and has it looked up again after a

@@ -77,7 +77,7 @@ func HasEntryFor(entries []fileformat.AbortedTxn, a fileformat.AbortedTxn) bool 
 	return i < len(entries) && entries[i].Last == a.Last && entries[i].ProducerID == a.ProducerID
 }
 
-// HasCoveringEntry is like hasEntryFor, but also requires that the entry reaches back to the
+// HasCoveringEntry is like HasEntryFor, but also requires that the entry reaches back to the
 // transaction's first record.
 func HasCoveringEntry(entries []fileformat.AbortedTxn, a fileformat.AbortedTxn) bool {
 	i := sort.Search(len(entries), func(i int) bool { return entries[i].Last >= a.Last })

@@ -209,7 +209,7 @@ func (v *verifier) batches(f vfs.File, base int64) ([]batchPosition, []fileforma
 		} else if agrees && v.epochs.StartsInside(e) {
 			v.addf(f.Name(), pos, "by %s a leader epoch starts inside the batch of offsets %d to %d", fileformat.EpochFile, e.Base, e.Last)
 		}
-		// The error of observe can be ignored: replayBatch below reports a damaged marker.
+		// The error of Observe can be ignored: ReplayBatch below reports a damaged marker.
 		if t, _ := v.open.Observe(sc, e, pos); t.Aborted {
 			v.requiredAbortedTxns = append(v.requiredAbortedTxns, t.AbortedTxn)
 		}

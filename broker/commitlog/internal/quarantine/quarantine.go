@@ -32,7 +32,7 @@ type Dir struct {
 	registered atomic.Bool // the log is loaded, so its damage list says which files are needed
 	Changed    atomic.Bool // files is out of date
 
-	// The last listing; guarded by dirQuarantines.mu.
+	// The last listing; guarded by Set.mu.
 	files    []*eviction.File
 	listedMs int64
 }

@@ -42,7 +42,7 @@ type Usage struct {
 
 // Set is the set of a log directory's logs that have a quarantine.
 type Set struct {
-	logs  sync.Map // of *quarantine
+	logs  sync.Map // of *Dir
 	usage atomic.Pointer[Usage]
 	// mu guards the logs' listings. It may be taken under a log's locks, so its holder waits for none.
 	mu sync.Mutex

@@ -24,13 +24,13 @@ const (
 type Scanner struct {
 	F      io.ReaderAt
 	Name   string
-	Pos    int64 // byte position of the entry that the next method will return
+	Pos    int64 // byte position of the entry that Next will return
 	Limit  int64
 	Window int
-	// checkCRC reads an entry of up to this size in one piece, so that entryBytes need not read it again.
+	// CheckCRC reads an entry of up to this size in one piece, so that EntryBytes need not read it again.
 	WholeUpTo int64
 	Buf       []byte
-	at        int64 // the position in the file of buf[0]
+	at        int64 // the position in the file of Buf[0]
 	head      [fileformat.PeekBytes]byte
 }
 
@@ -42,8 +42,8 @@ func NewScanner(f vfs.File, from, limit int64, window int) *Scanner {
 // seekScanners pools scanners with a small window: every fetch needs one for its lookup.
 var seekScanners = sync.Pool{New: func() any { return &Scanner{Buf: make([]byte, 0, SeekWindow)} }}
 
-// PooledScanner is like newScanner, but takes the scanner from the pool. The caller releases it
-// with done.
+// PooledScanner is like NewScanner, but takes the scanner from the pool. The caller releases it
+// with Done.
 func PooledScanner(f vfs.File, from, limit int64, window int) *Scanner {
 	s := seekScanners.Get().(*Scanner)
 	*s = Scanner{F: f, Name: f.Name(), Pos: from, Limit: limit, Window: window, Buf: s.Buf[:0]}
@@ -107,7 +107,7 @@ func (s *Scanner) Next() (e fileformat.Entry, pos int64, err error) {
 // EntryBytes returns all bytes of the entry at pos; they are valid until the next step.
 func (s *Scanner) EntryBytes(pos, size int64) ([]byte, error) { return s.Fill(pos, size) }
 
-// CheckCRC checks the entry at pos piece by piece: beyond wholeUpTo, a damaged length must not
+// CheckCRC checks the entry at pos piece by piece: beyond WholeUpTo, a damaged length must not
 // decide how much memory is taken. The entry's header is not valid afterwards.
 func (s *Scanner) CheckCRC(e fileformat.Entry, pos int64) error {
 	if e.Size <= s.WholeUpTo {

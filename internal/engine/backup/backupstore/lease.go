@@ -48,7 +48,8 @@ const (
 
 var leasePattern = regexp.MustCompile(`^[a-z2-7]{16}$`)
 
-// NameLease takes a positive sequence number and the id of a writer.
+// NameLease returns the name of the lease renewal with this sequence number, which must be positive,
+// for the writer with this id.
 func NameLease(sequence int64, writer string) LeaseName {
 	name := []byte(leaseMark)
 	for i := leaseDigits - 1; i >= 0; i-- {
@@ -60,7 +61,8 @@ func NameLease(sequence int64, writer string) LeaseName {
 // Valid reports whether the name is one that a writer gives.
 func (n LeaseName) Valid() bool { return leasePattern.MatchString(string(n)) }
 
-// Sequence is 0 for a lease of 1.1.0.
+// Sequence returns the sequence number that NameLease has put in the name. It returns 0 for a lease
+// of 1.1.0, whose name is random.
 func (n LeaseName) Sequence() (sequence int64) {
 	if rest, marked := strings.CutPrefix(string(n), leaseMark); marked {
 		for _, digit := range rest[:leaseDigits] {
@@ -70,13 +72,15 @@ func (n LeaseName) Sequence() (sequence int64) {
 	return sequence
 }
 
-// Owner is the same for all renewals of a lease.
+// Owner returns the part of the name that identifies the writer. It is the same for all renewals of
+// a lease.
 func (n LeaseName) Owner() string { return string(n[len(n)-ownerLength:]) }
 
 // Key returns the key of the lease's object.
 func (n LeaseName) Key() string { return WritersFolder + string(n) }
 
-// Leases lists those of 1.1.0, and then the newest others, newest first.
+// Leases returns the names of the leases in the store, at most LeasesListed of them. The leases of
+// 1.1.0 come first, and then the others, newest first.
 func (s *Store) Leases(ctx context.Context) (all []LeaseName, _ error) {
 	names, err := s.namesAfter(ctx, WritersFolder, "", LeasesListed)
 	for _, name := range names {
@@ -97,7 +101,8 @@ func (s *Store) HasLease(ctx context.Context, owner string) (bool, error) {
 	return slices.ContainsFunc(writers, func(w Writer) bool { return w.Lease().Owner() == owner }), err
 }
 
-// Writers reads the last renewal of each lease that no later one has ended. One that is damaged has only its ID.
+// Writers returns the last renewal of each lease that no later lease has ended. If a renewal is
+// damaged, its Writer has only the ID.
 func (s *Store) Writers(ctx context.Context) ([]Writer, error) {
 	for range 4 * attempts {
 		if all, err := s.readWriters(ctx); !errors.Is(err, ErrNotFound) { // or else a renewal has replaced one
@@ -118,7 +123,8 @@ func (s *Store) readWriters(ctx context.Context) (all []Writer, _ error) {
 			return nil, err
 		}
 		w.ID = string(name)
-		if all = append(all, w); w.Acquired {
+		all = append(all, w)
+		if w.Acquired { // this lease has ended all older ones
 			break
 		}
 	}
