@@ -58,7 +58,11 @@ func TestAnotherControllerTakesOverAPlanAndHandsItBack(t *testing.T) {
 			m.makeController(theirs)
 			m.requireUnfinished("under-theirs", "across", "after")
 			m.liftThrottle("under-theirs")
-			m.awaitTargets("under-theirs")
+			m.awaitTargetsWhere("under-theirs", func(p int32) bool {
+				// As both leader and controller, Kafka 2.8.2 has left followers that had its whole log out
+				// of the ISR until the next leader epoch. The handback starts one, and must complete these.
+				return o.version != "2.8.2" || sourceOf(p)[0] != int32(theirs.ID)
+			})
 			m.liftThrottle("across")
 			cluster.Eventually(t, planTimeout, func() bool { return len(m.unfinished("across")) < takeoverPartitions }, "the first completion")
 			require.Equal(t, int32(theirs.ID), m.controller())
@@ -175,20 +179,30 @@ func (m *mixedCluster) requireUnfinished(topics ...string) {
 
 // awaitTargets waits until the topics' partitions have exactly their target replicas, all in the ISR.
 func (m *mixedCluster) awaitTargets(topics ...string) {
-	m.t.Logf("%s: waiting for %v", time.Now().Format(time.TimeOnly), topics)
 	for _, topic := range topics {
-		cluster.Eventually(m.t, planTimeout, func(try *assert.CollectT) {
-			r, err := m.zk.One(lane.Patience(m.t), zkstate.Get(zkstate.TopicPath(topic)))
-			require.NoError(try, err)
-			assignment, err := zkstate.DecodeTopicAssignment(r.Data)
-			require.NoError(try, err)
-			for p := range int32(takeoverPartitions) {
-				require.Equal(try, targetOf(p), assignment.Partitions[p].Replicas, "%s-%d", topic, p)
-			}
-		})
-		for p := range int32(takeoverPartitions) {
-			m.waitISR(topic, p, slices.Sorted(slices.Values(targetOf(p)))...)
+		m.awaitTargetsWhere(topic, func(int32) bool { return true })
+	}
+}
+
+func (m *mixedCluster) awaitTargetsWhere(topic string, selected func(partition int32) bool) {
+	m.t.Logf("%s: waiting for topic %s", time.Now().Format(time.TimeOnly), topic)
+	var partitions []int32
+	for p := range int32(takeoverPartitions) {
+		if selected(p) {
+			partitions = append(partitions, p)
 		}
+	}
+	cluster.Eventually(m.t, planTimeout, func(try *assert.CollectT) {
+		r, err := m.zk.One(lane.Patience(m.t), zkstate.Get(zkstate.TopicPath(topic)))
+		require.NoError(try, err)
+		assignment, err := zkstate.DecodeTopicAssignment(r.Data)
+		require.NoError(try, err)
+		for _, p := range partitions {
+			require.Equal(try, targetOf(p), assignment.Partitions[p].Replicas, "%s-%d", topic, p)
+		}
+	})
+	for _, p := range partitions {
+		m.waitISR(topic, p, slices.Sorted(slices.Values(targetOf(p)))...)
 	}
 }
 

@@ -73,7 +73,7 @@ func TestDeletionsAreUnknownUnderKafkasController(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	m := startWithLostBroker(t, cluster.Kafka("3.9.1"))
 	assert.Contains(t, m.mustRun("topic delete staging --yes").stderr, deletionRemedy)
-	assert.Contains(t, m.run("topic create staging").stdout, "Topic 'staging' is marked for deletion.")
+	assert.Contains(t, m.run("topic create staging --replication-factor 1").stdout, "Topic 'staging' is marked for deletion.")
 	assert.Contains(t, m.run("doctor").stdout, "Not checked: topics that are marked for deletion: the controller does not list them")
 }
 
