@@ -6,6 +6,7 @@ It exits with 1 if there is such a cell, and with 2 if a cluster failed. It need
 delayed link. BENCHMARKS.md describes the method."""
 import argparse
 import json
+import math
 import os
 import re
 import resource
@@ -33,6 +34,7 @@ ANY_LIMIT = "any"  # Kafka has its default heap, and is the peer under both limi
 ROUND_TRIP_S = 0.05
 LEAST_RATE, MOST_P99 = 0.5, 2
 WARM_UP_S = {KAFKA: 10}
+NO_PEER = "no peer"  # none was run, or none completed a request
 IN_NAMESPACE = "NEIGHBOURS_IN_NAMESPACE"
 # The listeners are on both addresses of the namespace. The last three keep a paused follower in the ISR.
 CONFIGS = """listeners=PLAINTEXT://:{port}
@@ -215,7 +217,7 @@ def compare(cells: list[dict]) -> tuple[str, list[str]]:
     misses = [f"failed in round {c['round'] + 1}: {c['problem']}" for c in own if "problem" in c]
     rates, p99s = medians(peers, "mb_s"), medians(peers, "p99")
     if not peers or max(rates.values()) == 0:
-        return f"{len(own):6} {rate:8.1f} {'no peer':>24} {p99:8.1f} {'no peer':>24}", misses
+        return f"{len(own):6} {rate:8.1f} {NO_PEER:>24} {p99:8.1f} {NO_PEER:>24}", misses
     fastest, steadiest = max(rates, key=rates.get), min(p99s, key=p99s.get)
     rate_ratio, p99_ratio = rate / rates[fastest], p99 / p99s[steadiest]
     if rate_ratio < LEAST_RATE:
@@ -226,14 +228,21 @@ def compare(cells: list[dict]) -> tuple[str, list[str]]:
             f"{p99:8.1f} {p99s[steadiest]:8.1f} {steadiest:>8} {p99_ratio:6.2f}"), misses
 
 
+def is_whole(row: dict) -> bool:
+    def has(kind, *fields: str) -> bool:
+        return all(isinstance(row.get(field), kind) for field in fields)
+    measured = has(str, "neighbour", "client") and has((int, float), "mb_s", "p99") and math.isfinite(row["mb_s"] + row["p99"])
+    return has(str, "product", "limit") and has(int, "round") and (measured or has(str, "error"))
+
+
 def read_rows(path: str) -> list[dict]:
-    measured = {"neighbour", "client", "mb_s", "p99"}
     try:
         with open(path) as f:
             rows = [json.loads(line) for line in f if line.strip()]
-        if all({"product", "limit", "round"} <= row.keys() and ("error" in row or measured <= row.keys()) for row in rows):
+        broken = [row for row in rows if not is_whole(row)]
+        if rows and not broken:
             return rows
-        cause = "a line lacks a field"
+        cause = f"a field is missing or wrong in {json.dumps(broken[0])}" if broken else "it has no measurement"
     except (OSError, ValueError, AttributeError) as e:
         cause = str(e)
     print(f"cannot read {path} as the --out of a run: {cause}", file=sys.stderr)
@@ -246,16 +255,17 @@ def report(path: str) -> int:
     print(f"{'limit':7} {'neighbour':9} {'client':16} {'rounds':>6} {'MB/s':>8} {'best':>8} {'peer':>8} {'ratio':>6} "
           f"{'p99, ms':>8} {'best':>8} {'peer':>8} {'ratio':>6}")
     keys = dict.fromkeys((c["limit"], c["neighbour"], c["client"]) for c in cells if c["product"] == TREE)
-    missed = []
+    missed, alone = [], 0
     for limit, neighbour, client in keys:
         figures, misses = compare([c for c in cells if (c["neighbour"], c["client"]) == (neighbour, client) and c["limit"] in (limit, ANY_LIMIT)])
         print(f"{limit:7} {neighbour:9} {client:16} {figures}{'  MISS' if misses else ''}")
+        alone += NO_PEER in figures
         if misses:
             missed.append(f"miss: {client} beside {neighbour}, limit {limit}: {'; '.join(misses)}")
     notes = [f"note: {c['product']}, limit {c['limit']}, beside {c['neighbour']}: {c[field]}"
              for c in cells for field in ("problem", "neighbour_problem") if field in c]
     failed = [f"failed: {r['product']}, limit {r['limit']}, round {r['round'] + 1}: {r['error']}" for r in rows if "error" in r]
-    print("", *dict.fromkeys(notes), *failed, *missed, f"{len(missed)} of the tree's {len(keys)} cells miss.", sep="\n")
+    print("", *dict.fromkeys(notes), *failed, *missed, f"{len(missed)} of the tree's {len(keys)} cells miss, and {alone} have no peer to compare with.", sep="\n")
     return 2 if failed else 1 if missed else 0
 
 
