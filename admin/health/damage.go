@@ -128,7 +128,7 @@ func (d doctor) quarantineFindings() []Finding {
 		for _, dir := range status.Dirs {
 			q, lastCopies := dir.Quarantine, ""
 			if q.LastCopyBytes > 0 {
-				lastCopies = ", of which " + cluster.ByteCount(q.LastCopyBytes) + " are truncated records that no replica may have"
+				lastCopies = ", of which " + cluster.ByteCount(q.LastCopyBytes) + " are truncated records that may exist on no replica"
 			}
 			if total += q.Bytes; q.Bytes > 0 {
 				f.Add(fmt.Sprintf("%s:%s (%s%s; most in %s)", brokerText(id), dir.Path, cluster.ByteCount(q.Bytes), lastCopies, q.Largest), finding.Directory(id, dir.Path))

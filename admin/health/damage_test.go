@@ -77,7 +77,7 @@ func TestTheDoctorSaysWhatTheQuarantineCanStillRepair(t *testing.T) {
 	s.Damage[2].Dirs[0].Quarantine = extension.Quarantine{Bytes: 3000, LastCopyBytes: 1000, Largest: "/d/orders-0/quarantine"}
 	found, _ := Doctor(s, "h:9092")
 	require.Equal(t, []string{"note quarantine_not_empty"}, rules(found))
-	assert.Equal(t, []string{"broker 2:/d (3.0 kB, of which 1.0 kB are truncated records that no replica may have; most in /d/orders-0/quarantine)"}, found[0].Subjects)
+	assert.Equal(t, []string{"broker 2:/d (3.0 kB, of which 1.0 kB are truncated records that may exist on no replica; most in /d/orders-0/quarantine)"}, found[0].Subjects)
 }
 
 func TestTheDoctorReportsAScrubberThatDoesNotCoverItsDisk(t *testing.T) {

@@ -168,7 +168,7 @@ func (d doctor) fullDiskRemedy(f *Finding) {
 	case topic.Tiered() && copyDisabled(topic):
 		f.Advice += ". Topic " + topic.Name + " uploads nothing, since it has remote.log.copy.disable=true"
 	case topic.Tiered():
-		f.Advice += ". The command keeps less of topic " + topic.Name + " on the brokers, once its uploads succeed"
+		f.Advice += ". The command lowers the local retention of topic " + topic.Name + ", which frees space once its uploads succeed"
 		f.Commands = []string{d.alterTopic(topic.Name, append(configs, "--config", fmt.Sprint("local.retention.bytes=", max(keep, 0)))...)}
 	case keep <= 0:
 		f.Advice += ". The largest partition of topic " + topic.Name + " may have only one segment, which retention.bytes does not delete: " +

@@ -236,7 +236,7 @@ func (d doctor) offsetsOutOfRange() []Finding {
 		Summary: "groups whose committed offset is beyond the log end offset: the partition was truncated or the topic re-created"}, active)
 	expired := Finding{Rule: "offsets_before_start", Severity: Note,
 		Summary: "groups whose committed offset is below the log start offset of a partition with nothing left to consume",
-		Advice:  "nothing if only transaction markers followed; otherwise records were deleted before they were consumed, so consider a longer retention"}
+		Advice:  "nothing is needed if only transaction markers followed the committed offset; otherwise records were deleted before they were consumed, so consider a longer retention"}
 	gone := Finding{Rule: "offsets_of_missing_topics",
 		Summary: "groups with offsets for partitions that do not exist"}
 	for _, group := range d.groupNames() {

@@ -61,7 +61,7 @@ func wholeMirrorFindings(m mirrors.Status) (found []Finding) {
 		for _, id := range m.UnawareBrokers {
 			unaware.Add(brokerText(id), finding.Broker(id))
 		}
-		unaware.Summary = fmt.Sprintf("mirror %s is unknown to %s: as a leader such a broker copies nothing, and accepts writes to the copy",
+		unaware.Summary = fmt.Sprintf("mirror %s is unknown to %s: if such a broker leads a mirrored partition, it copies nothing and accepts writes to the copy",
 			m.Name, firstNamesAndRestCount(unaware.Subjects))
 		found = append(found, unaware)
 	}

@@ -150,7 +150,7 @@ func (d doctor) leftoverThrottles() []Finding {
 	if slices.ContainsFunc(d.s.Topics, hasThrottledReplicaBehind) {
 		h.fixable.Severity = Note
 		h.fixable.Summary = "replication throttles without a reassignment limit how fast the replicas outside the ISR catch up"
-		h.fixable.Advice = "keep them if that is intended, as while a broker is replaced, and remove them once the ISRs are whole. " +
+		h.fixable.Advice = "keep them if that is intended, for example while a broker is replaced, and remove them once all replicas are in the ISR. " +
 			"If the replicas do not catch up, the rate is too low: raise or remove it"
 		h.fixable.Commands = nil
 	}
@@ -288,9 +288,9 @@ func (d doctor) unevenLeaders() []Finding {
 	if reordered, err := w.EvenLeaders(); err == nil && len(unevenBrokers(w, reordered).About) == 0 {
 		f.Advice, f.Commands = remedyOf(f.Rule), []string{d.planAndRunCommand("leaders")}
 	} else if spread, err := w.Spread(); err == nil && len(unevenBrokers(w, spread).About) == 0 {
-		f.Advice, f.Commands = "spread the replicas over the brokers; this copies data, which --throttle RATE at the end limits", []string{d.planAndRunCommand("spread")}
+		f.Advice, f.Commands = "spread the replicas over the brokers; this copies data. To limit the rate, add --throttle RATE at the end of the command", []string{d.planAndRunCommand("spread")}
 	} else {
-		f.Advice = "give every broker a broker.rack, and each rack a similar number of brokers; no reassignment evens them out otherwise"
+		f.Advice = "give every broker a broker.rack, and each rack a similar number of brokers; without that, no reassignment can spread the leaders evenly"
 	}
 	return findingIfAffected(f)
 }

@@ -51,7 +51,7 @@ func (d doctor) protocolHint() string {
 		}
 	}
 	if err := tooOldPeer(d.s, config.V3_9IV0); err != nil {
-		return fmt.Sprintf(". If it was just replaced by Barnabas, that does not start with its default %s: %v", ibp.Key, err)
+		return fmt.Sprintf(". If it was just replaced by Barnabas, note that Barnabas does not start with its default %s: %v", ibp.Key, err)
 	}
 	return ""
 }

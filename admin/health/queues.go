@@ -68,7 +68,7 @@ func (d doctor) unreadableQueue(name string, list []cluster.GroupPartition) []Fi
 
 func (d doctor) deadLetterTopic(g *queues.Group) []Finding {
 	f := Finding{Rule: "dead_letter_topic_unusable",
-		Summary: fmt.Sprintf("records of share group %s die without dead letters: topic %s %s", g.Name, g.DeadLetterTopic, g.Refusal)}
+		Summary: fmt.Sprintf("share group %s drops failed records without dead letters: topic %s %s", g.Name, g.DeadLetterTopic, g.Refusal)}
 	f.Add(g.Name, finding.Group(g.Name))
 	enable := []string{"--config", groupconfig.AcceptsDeadLetters + "=true"}
 	switch g.Refusal {

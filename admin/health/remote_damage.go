@@ -67,7 +67,7 @@ func remoteDamageFindings(s *cluster.Snapshot) []Finding {
 		f.Add(fmt.Sprintf("%s offsets %s (%s)", name, r.Offsets(), r.Cause), finding.Partition(r.Topic, r.Partition))
 	}
 	hidden.Summary = "consumers do not get the earlier remote records of " + firstNamesAndRestCount(hidden.Subjects) +
-		": the log has begun anew at their offsets, as after the loss of all replicas"
+		": the log has started again at their offsets, for example after the loss of all replicas"
 	wrong.Summary = "on " + firstNamesAndRestCount(wrong.Subjects) + ", " + why
 	repairing.Summary = countWithNoun(len(repairing.Subjects), "remote segment") + " with missing, changed or archived objects; " +
 		"replicas that still have the offsets upload them again (" + firstNamesAndRestCount(repairing.Partitions) + ")"

@@ -77,7 +77,7 @@ const (
 	checkController = "check the brokers' logs: they elect the controller through the /controller znode, " +
 		"and the controller must reach every broker at its advertised.listeners"
 	checkUpdates = "a broker gets no UpdateMetadata from the controller: check both logs and its advertised.listeners, then restart it"
-	unfenced     = ". A fenced broker gets its leaderships back by itself"
+	unfenced     = ". If the controller has fenced the broker (stopped it from leading), the broker gets its leaderships back by itself when it recovers"
 	restoreLost  = "start the brokers that were absent: they keep the records that the leader lacks in the partition's quarantine directory, " +
 		"or in a log that 'barnabas unreferenced list' shows. " +
 		"Restore what you need with 'barnabas log dump --records', or from the producers, and then clear the finding"
@@ -95,7 +95,7 @@ var Table = []Section{
 		rule("zookeeper_disconnected", Critical, Now, "ZooKeeper serves other clients, but a broker cannot read from it.",
 			"check the broker's log, its zookeeper.connect and its network path to ZooKeeper", brokerEffects, "broker_missing metadata_outdated").
 			alerts("BarnabasZooKeeperDisconnected"),
-		rule("zookeeper_servers_down", Warning, Soon, "Some servers are down, out of the quorum, or not reachable from this machine.",
+		rule("zookeeper_servers_down", Warning, Soon, "Some ZooKeeper servers are down, out of the quorum, or not reachable from this machine.",
 			"start these servers or check their logs; do not stop another one meanwhile"),
 		rule("controller_missing", Critical, Now, "No broker is the active controller.", checkController, "check_skipped").
 			alerts("KafkaControllerCount"),
@@ -106,15 +106,15 @@ var Table = []Section{
 			alerts("BarnabasMetadataDiffers"),
 		rule("metadata_disagreement", Critical, Now, "Brokers name different leaders for more than a second.", checkUpdates).
 			alerts("BarnabasMetadataDiffers"),
-		rule("check_skipped", Unknown, Contained, "Something could not be fetched. Counts that depend on it are `null`.",
+		rule("check_skipped", Unknown, Contained, "A check did not run, because its data could not be fetched. In JSON output, the counts that depend on that data are `null`.",
 			"fix the other findings first; if authorization failed, use a principal with Describe and DescribeConfigs on the cluster and all topics "+
 				"(doctor also needs Describe on groups and Read on topics)"),
 	}},
 	{"Brokers and the network", []Rule{
-		rule("broker_missing", Critical, Contained, "A broker with replicas is not registered. For 5 minutes after a controlled shutdown it is a warning.",
+		rule("broker_missing", Critical, Contained, "A broker with replicas is not registered. For 5 minutes after a controlled shutdown, the finding is only a warning.",
 			"start the broker. Only if it is gone for good, reassign its replicas to the live brokers", brokerEffects).
 			alerts("KafkaBrokerDown", "BarnabasZooKeeperDisconnected"),
-		rule("broker_silent", Critical, Now, "A registered broker does not respond to the named brokers in time.",
+		rule("broker_silent", Critical, Now, "A registered broker does not respond in time to other brokers, which the finding names.",
 			"check the broker's host, its process and its network. If it does not recover, kill it: its remaining partitions move "+
 				"when its ZooKeeper session ends"+unfenced, brokerEffects, "broker_not_answering").
 			alerts("BarnabasBrokerFenced", "BarnabasSilentPeers"),
@@ -129,7 +129,7 @@ var Table = []Section{
 			noAlert("whether an address leads to a broker depends on the client's network. Run 'barnabas health' from there"),
 		rule("certificate_expired", Critical, Now, "A certificate that a TLS listener serves has expired.", renewCertificate, "client_failed_logins").
 			alerts("BarnabasCertificateExpired"),
-		rule("certificate_expiring", Warning, Soon, "Such a certificate expires within 28 days or, if it is valid for at most a week, within a fifth of its life.", renewCertificate).
+		rule("certificate_expiring", Warning, Soon, "A certificate that a TLS listener serves expires within 28 days. A certificate that is valid for a week or less is reported only in the last fifth of that time.", renewCertificate).
 			alerts("BarnabasCertificateExpiring"),
 		rule("link_broken", Critical, Now, "A broker runs, but requests between it and the named brokers get no response.",
 			"check routes and firewalls between these hosts, and the address and the TLS and SASL configs of the inter-broker listener. "+
@@ -139,8 +139,8 @@ var Table = []Section{
 			"fix the broker's disk, or its network to the controller and ZooKeeper; it then serves metadata again by itself. "+
 				"List several brokers in bootstrap.servers and --bootstrap-server", "check_skipped").
 			alerts("BarnabasMetadataOutdated"),
-		rule("broker_configs_differ", Warning, Soon, "Brokers have different values of a config whose effect then depends on the broker that a client meets. "+
-			"A note for the defaults of new topics.",
+		rule("broker_configs_differ", Warning, Soon, "Brokers have different values of a config that should be equal, so the result of a request depends on which broker gets it. "+
+			"The finding is only a note if the config is a default for new topics.",
 			"give all brokers the same value, in their config files or with 'barnabas config set broker default'; ignore this during a rolling restart"),
 		rule("memory_short", Warning, Now, "In at least five seconds of the last minute, requests had waited half a second for memory, while the broker had CPU time to spare.",
 			"raise the broker's memory limit, and queued.max.request.bytes if it is set or the limit is above 1.4 GiB; or spread the heavy clients over more brokers. "+
@@ -152,7 +152,7 @@ var Table = []Section{
 				"delete the application's empty groups, or limit the connections of its address", "link_broken check_skipped").
 			alerts("BarnabasBrokerNearLimit"),
 		rule("protocol_version_mismatch", Critical, Now, "A broker's `inter.broker.protocol.version` is too high for an older broker.",
-			"set it to the oldest broker's release, and restart the broker", replicaEffects).
+			"set inter.broker.protocol.version to the oldest broker's release, and restart the broker", replicaEffects).
 			alerts("KafkaUnderReplicatedPartitions"),
 	}},
 	{"Disks", []Rule{
@@ -168,7 +168,7 @@ var Table = []Section{
 			"grow the disk, delete other files, a topic or what 'barnabas unreferenced list' shows, reassign partitions, or lower a retention; "+
 				"writes resume without a restart", replicaEffects).
 			alerts("BarnabasDiskFull"),
-		rule("disk_filling", Critical, Soon, "A disk has kept growing, and is estimated to be full soon. It is a warning while more time is left.",
+		rule("disk_filling", Critical, Soon, "A disk has kept growing, and is estimated to be full soon. The finding begins as a warning, and becomes critical when little time is left.",
 			"lower the retention of the largest topics, slow their producers with a quota, reassign partitions, or grow the disk", "disk_nearly_full").
 			alerts("BarnabasDiskFullSoon", "BarnabasDiskFilling"),
 		rule("disk_nearly_full", Warning, Soon, "Less than 15 % of a disk is free.",
@@ -179,9 +179,9 @@ var Table = []Section{
 			"start the brokers in the ISR. Only if their data is lost, run an unclean election: it loses the records that the new leader does not have",
 			"lag_unknown check_skipped election_waits_for_replicas reassignment_stalled under_min_isr_partitions under_replicated_partitions leaders_not_preferred").
 			alerts("KafkaOfflinePartitions"),
-		rule("election_waits_for_replicas", Critical, Now, "The online ISR members may have lost records, and the controller needs the logs of the named brokers.",
-			"start these brokers, or repair their log directories; the most complete log is then elected. With a majority of the replicas online, "+
-				"that also happens after barnabas.election.wait.ms. Only if they are gone for good, run the unclean election of offline_partitions").
+		rule("election_waits_for_replicas", Critical, Now, "Partitions have no leader, because their online ISR members may have lost records. Before it elects one, the controller waits to compare their logs with those of the brokers that the finding names.",
+			"start these brokers, or repair their log directories; the most complete log is then elected. If a majority of the replicas is online, "+
+				"the controller stops waiting after barnabas.election.wait.ms. Only if the brokers are gone for good, run the unclean election of offline_partitions").
 			alerts("KafkaOfflinePartitions"),
 		rule("writes_stuck", Critical, Now, "A leader has records above the high watermark, which has not advanced for 5 s.",
 			"check the logs and disks of these brokers, and the network between them. The leader removes a follower from the ISR after "+
@@ -191,7 +191,7 @@ var Table = []Section{
 			"bring the missing replicas back into the ISR; lowering min.insync.replicas lets producers continue, at the risk of losing records",
 			"under_replicated_partitions leaders_not_preferred").
 			alerts("KafkaUnderMinISR"),
-		rule("under_replicated_partitions", Critical, Standing, "A replica is not in the ISR. For 5 minutes after its broker's controlled shutdown it is a warning.",
+		rule("under_replicated_partitions", Critical, Standing, "A replica is not in the ISR. For 5 minutes after a controlled shutdown of the replica's broker, the finding is only a warning.",
 			"start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles", "leaders_not_preferred").
 			alerts("KafkaUnderReplicatedPartitions"),
 		rule("topic_id_mismatch", Critical, Now, "An in-sync replica's log has another topic id than ZooKeeper, and the broker does not serve it.",
@@ -203,22 +203,22 @@ var Table = []Section{
 			alerts("BarnabasDataLoss"),
 		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records.", restoreLost).
 			alerts("BarnabasPossibleDataLoss"),
-		rule("replicas_compared", Warning, Contained, "No replica could prove that it had all committed records, but they all agree. They may all have lost the same records.",
+		rule("replicas_compared", Warning, Contained, "After a restart, no replica was certain to have all committed records, so the controller compared their logs. The comparison showed no loss, but all replicas may have lost the same records.",
 			"if all these brokers lost power at once or were restored from snapshots, check with the producers which records are missing; "+
-				"otherwise nothing. This ends after an hour"),
+				"otherwise no action is needed. The finding disappears after an hour"),
 		rule("duplicate_replicas", Critical, Standing, "An assignment names a broker twice.",
-			"reassign them to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate").
+			"reassign these partitions to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate").
 			alerts("BarnabasDuplicateReplicas"),
-		rule("leaders_not_preferred", Warning, Contained, "Another replica leads, usually after a restart.", "run a preferred leader election"),
+		rule("leaders_not_preferred", Warning, Contained, "A partition's leader is not its preferred replica, usually because a broker has restarted.", "run a preferred leader election"),
 		rule("uneven_leaders", Warning, Standing, "A broker is the preferred leader of far more, or fewer, partitions than the average.",
 			"reorder the replicas; no data is copied"),
 		rule("deletion_waiting", Warning, Contained, "A topic is marked for deletion, and a broker with replicas is down or cannot delete them. "+
 			"The name cannot be used meanwhile. A note if the deletion waits only for a reassignment. A controller of Kafka or before 1.4.0 does not report it.",
 			"start that broker or, if it is gone for good, an empty broker with its broker.id"),
 		rule("reassignments", Note, Now, "Partitions are being reassigned.", "wait for them to finish"),
-		rule("reassignment_stalled", Warning, Contained, "A target replica is offline, all are damaged, there is no leader, nothing is copied, or the throttle makes it take over a week.",
+		rule("reassignment_stalled", Warning, Contained, "A reassignment cannot finish: a target replica is offline, all target replicas are damaged, the partition has no leader, or nothing is being copied. A reassignment is also reported if its throttle makes it take over a week.",
 			"start the broker or repair its log directory; otherwise cancel the reassignments"),
-		rule("leftover_throttles", Warning, Standing, "Replication throttles remain without a reassignment. A note while throttled replicas catch up.", "remove them"),
+		rule("leftover_throttles", Warning, Standing, "Replication throttles remain without a reassignment. The finding is only a note while throttled replicas catch up.", "remove the throttles"),
 	}},
 	{"Damaged logs", []Rule{
 		rule("damaged_records_no_copy", Critical, Contained, "A replica cannot read a range of offsets, and no other replica has it.",
@@ -229,96 +229,96 @@ var Table = []Section{
 			alerts("BarnabasDamagedRecords"),
 		rule("damage_repaired", Warning, Contained, "A broker has had damaged files since it started.",
 			"check the disks and the kernel log of these brokers, and run 'barnabas log scrub' for the rest of their logs; the finding stays until the broker restarts"),
-		rule("scrub_rate_too_low", Warning, Standing, "A log directory is too large for the scrubber's rate and period.", "raise the rate, or the period"),
+		rule("scrub_rate_too_low", Warning, Standing, "The scrubber, which reads the logs in the background to find damage, cannot read a whole log directory within its period at its configured rate.", "raise barnabas.scrub.max.bytes.per.second or barnabas.scrub.period.ms"),
 		rule("scrub_incomplete", Warning, Standing, "The scrubber's pass is overdue, or could not check some replicas.",
 			"run 'barnabas log scrub', which names what cannot be checked, and check the broker's log and disk"),
-		rule("scrub_disabled", Note, Standing, "Damage is found only when a record is read.", "enable the scrubber, or run 'barnabas log scrub' regularly"),
-		rule("quarantine_not_empty", Note, Standing, "Damaged segments or truncated records are kept.",
+		rule("scrub_disabled", Note, Standing, "The scrubber, which reads the logs in the background, is disabled. Damage is then found only when a record is read.", "enable the scrubber, or run 'barnabas log scrub' regularly"),
+		rule("quarantine_not_empty", Note, Standing, "A broker keeps damaged segments or truncated records in a partition's quarantine directory, where they use disk space.",
 			"truncated records may exist nowhere else, and stay for at least 7 days. 'barnabas unreferenced list' shows them. Save what you need "+
 				"with 'barnabas log dump --records DIR' on the broker's host, and free the space with 'barnabas unreferenced delete DIR --force'. "+
-				"Damaged segments need nothing"),
+				"You need not do anything about damaged segments"),
 	}},
 	{"Tiered storage", []Rule{
-		rule("remote_store_wrong", Critical, Now, "The store does not have this cluster's id.",
+		rule("remote_store_wrong", Critical, Now, "The remote store of tiered storage does not have this cluster's id, so it may be the wrong store.",
 			"check the mount, the bucket and rsm.config.key.prefix of these brokers. If the store is the right one and has lost "+
 				"its objects, add the cluster id as a line to its object barnabas-cluster-id", "upload_lagging", groupEffects).
 			alerts("BarnabasRemoteStorageFailing"),
-		rule("remote_store_failing", Critical, Soon, "Requests to the store fail. A warning for the first 30 s.",
+		rule("remote_store_failing", Critical, Soon, "Requests to the remote store fail. For the first 30 s, the finding is only a warning.",
 			"check the store, the brokers' network path to it, and their credentials in rsm.config.*; they retry by themselves. "+
 				"If it lasts, watch the free disk space", "upload_lagging", groupEffects).
 			alerts("BarnabasRemoteStorageFailing"),
-		rule("remote_metadata_failing", Critical, Soon, "`__remote_log_metadata` cannot be read or written. A warning for the first 30 s.",
+		rule("remote_metadata_failing", Critical, Soon, "`__remote_log_metadata` cannot be read or written. For the first 30 s, the finding is only a warning.",
 			"bring the topic's partitions back online with enough replicas in the ISR, and check that ACLs let the brokers read and write it",
 			"upload_lagging", groupEffects).
 			alerts("BarnabasRemoteStorageFailing"),
 		rule("remote_metadata_loading", Unknown, Contained, "A broker does not know its remote segments yet.",
-			"wait; a broker loads it after its start and when it gets a tiered replica"),
+			"wait; a broker loads the metadata of remote segments after its start and when it gets a tiered replica"),
 		rule("tiered_storage_off", Critical, Contained, "A broker without tiered storage has replicas of tiered topics.",
 			"give these brokers the tiered storage configs of the others and restart them, or reassign the replicas", replicaEffects).
 			alerts("KafkaUnderReplicatedPartitions", "KafkaOfflinePartitions"),
-		rule("upload_lagging", Warning, Soon, "Uploads are 10 minutes behind. Critical from one minute on if a replica's disk is nearly full, or full within 6 hours.",
+		rule("upload_lagging", Warning, Soon, "Uploads to the remote store are 10 minutes behind. If a replica's disk is nearly full, or will be full within 6 hours, a delay of one minute is reported, and is critical.",
 			"fix the cause that is named; otherwise check the store's speed, remote.log.manager.copy.max.bytes.per.second "+
 				"and remote.log.manager.copier.thread.pool.size. A topic that was tiered recently needs time for its old segments").
 			alerts("KafkaRemoteCopyLagGrowing", "BarnabasDiskFullSoon"),
-		rule("upload_lag_not_reported", Note, Standing, "Apache Kafka leads tiered partitions.", "watch RemoteCopyLagBytes on Kafka's brokers"),
-		rule("remote_segments_no_copy", Critical, Contained, "Objects are missing, changed or archived, and no running replica has their offsets.",
+		rule("upload_lag_not_reported", Note, Standing, "Brokers that run Apache Kafka lead some tiered partitions, so the upload lag of these partitions is not checked.", "watch RemoteCopyLagBytes on Kafka's brokers"),
+		rule("remote_segments_no_copy", Critical, Contained, "Objects of remote segments are missing, changed or archived, and no running replica has their records on its disk.",
 			"restore the objects from a backup, an older version or the archive, and run 'barnabas log scrub'. "+
 				"Otherwise skip the offsets, so that consumers can continue; the records that cannot be read are then lost", groupEffects).
 			alerts("BarnabasDamagedRecords"),
-		rule("remote_segments_damaged", Critical, Contained, "Objects are missing, changed or archived, and a replica uploads them again.",
+		rule("remote_segments_damaged", Critical, Contained, "Objects of remote segments are missing, changed or archived. A replica still has the records, and uploads them again.",
 			"wait for the upload, and start the partition's brokers that are down: they may have the only good copy", groupEffects).
 			alerts("BarnabasDamagedRecords"),
 		rule("remote_segments_replaced", Warning, Contained, "A broker has replaced or skipped damaged remote segments since it started.",
 			"check the bucket's lifecycle rules and who can write to it, and run 'barnabas log scrub' for the other segments; the finding stays until the broker restarts"),
-		rule("remote_history_hidden", Warning, Contained, "A log has begun anew at offsets that remote segments already have.",
-			"to get them back, stop the replicas and run 'barnabas recover attach --set-aside --leader-epoch N' with that epoch; "+
+		rule("remote_history_hidden", Warning, Contained, "A partition's log has started again at offsets that older remote segments already use, for example after all replicas were lost. Consumers do not get the records of those segments.",
+			"to get the earlier records back, stop the replicas and run 'barnabas recover attach --set-aside --leader-epoch N' with the epoch that the finding names; "+
 				"otherwise they expire with the topic's retention"),
-		rule("remote_objects_unreferenced", Warning, Standing, "No topic or no metadata refers to some objects.",
+		rule("remote_objects_unreferenced", Warning, Standing, "The remote store has objects that belong to no topic, or that the remote log metadata does not list.",
 			"if ZooKeeper's data or the remote metadata was lost, run 'barnabas recover'; otherwise remove them with 'barnabas unreferenced delete'"),
-		rule("remote_metadata_expires", Critical, Standing, "`__remote_log_metadata` has a limited retention.", "remove the limits").
+		rule("remote_metadata_expires", Critical, Standing, "`__remote_log_metadata` has a limited retention.", "remove the retention limits of that topic").
 			alerts("BarnabasInternalTopicExpires"),
 		rule("remote_metadata_few_replicas", Warning, Standing, "`__remote_log_metadata` has fewer replicas than a tiered topic.", "raise its replication factor"),
-		rule("internal_topic_tiered", Warning, Standing, "An internal topic has `remote.storage.enable=true`.", "upgrade all brokers, then turn it off"),
-		rule("local_retention_not_set", Note, Standing, "A tiered topic keeps every segment on the brokers too.", "set local.retention.ms or local.retention.bytes"),
+		rule("internal_topic_tiered", Warning, Standing, "An internal topic has `remote.storage.enable=true`.", "upgrade all brokers, then turn off remote.storage.enable for these topics"),
+		rule("local_retention_not_set", Note, Standing, "A tiered topic has no local retention, so the brokers keep every segment that they have uploaded.", "set local.retention.ms or local.retention.bytes"),
 	}},
 	{"Mirrors", mirrorRules},
 	{"Consumer groups and transactions", []Rule{
-		rule("hanging_transactions", Critical, Contained, "No coordinator will end a transaction, and `read_committed` consumers stop at it.", "abort them", "group_blocked").
+		rule("hanging_transactions", Critical, Contained, "No coordinator will end a transaction, and `read_committed` consumers stop at it.", "abort these transactions", "group_blocked").
 			alerts("KafkaHangingTransaction"),
 		rule("coordinator_cannot_start", Critical, Now, "An internal topic needs more brokers than the cluster has. It is critical only while a consumer group waits for it.",
-			"start more brokers, or lower that config to the number of brokers in each broker's config file and restart them", "lag_unknown").
+			"start more brokers, or lower that config, which is the internal topic's replication factor, to the number of brokers in each broker's config file and restart them", "lag_unknown").
 			alerts("BarnabasCoordinatorCannotStart"),
 		rule("group_protocol_missing", Warning, Now, "Some brokers lack the share or the consumer protocol, so no member can join or leave such a group. "+
-			"A note if share groups were used, and none is known to be affected.",
+			"The finding is only a note if share groups were used, but no group is known to be affected.",
 			"give these brokers the group.coordinator.rebalance.protocols of the others and restart them. Apache Kafka on ZooKeeper serves neither protocol",
 			"queue_stuck").
 			alerts("BarnabasGroupProtocolMissing"),
 		rule("group_stuck_at_offset", Warning, Now, "A group's consumers keep restarting, and its committed offset stays the same.",
-			"look in the consumer's log for the record: it is this one, or a later one if the consumer commits in batches. "+
+			"look in the consumer's log for a record that it fails on: it is the record at this offset, or a later one if the consumer commits in batches. "+
 				"Fix the consumer, or save the record, stop the group's consumers and skip it", "group_stalled group_rebalancing group_without_members"),
-		rule("queue_stuck", Warning, Now, "A share group's state is missing, its leader has failed to read or write for a minute, "+
-			"its members always acknowledge too late or have not fetched waiting records for five minutes, "+
-			"or records wait behind one that is unfinished for twice the lock duration times the delivery limit.",
+		rule("queue_stuck", Warning, Now, "A share group makes no progress, for one of four reasons. Its state is missing. Or a partition's leader has failed to read or write for a minute. "+
+			"Or its members always acknowledge too late, or have not fetched waiting records for five minutes. "+
+			"Or records wait behind one that has been unfinished for twice the product of the lock duration and the delivery limit.",
 			"reset the group, fix the leader's error, or restart the member, as the finding says").
 			alerts("BarnabasQueueStalled"),
 		rule("dead_letter_topic_unusable", Warning, Soon, "A share group's dead-letter topic is missing, not enabled, compacted, or lacks the required prefix.",
 			"create or enable the topic, or correct the group's errors.deadletterqueue.topic.name", "dead_letters_refused"),
-		rule("queue_records_expired", Warning, Contained, "Records were deleted before a share group had finished them. A note after 24 hours, until the group's next reset.",
-			"produce these jobs again; the log of the partition's leader gives their offsets at the group's next fetch. "+
+		rule("queue_records_expired", Warning, Contained, "Records were deleted before a share group had finished them. After 24 hours the finding becomes a note, which stays until the group is reset.",
+			"produce these records again; the log of the partition's leader gives their offsets at the group's next fetch. "+
 				"Raise the topic's retention, or add members", "offsets_before_start").
 			alerts("BarnabasQueueRecordsExpired"),
-		rule("dead_without_letter", Warning, Contained, "Records died in a share group that had no dead-letter topic. A note after 24 hours, until the group's next reset.",
+		rule("dead_without_letter", Warning, Contained, "A share group without a dead-letter topic has dropped records that were rejected or had reached the delivery limit. After 24 hours the finding becomes a note, which stays until the group is reset.",
 			"set the group's errors.deadletterqueue.topic.name, or let the members accept the records that may be discarded. "+
 				"Search the log of the partition's leader for \"without dead letters\", which gives the offsets; their topic keeps the records until its retention ends").
 			alerts("BarnabasQueueDeadWithoutLetter"),
-		rule("dead_letters_refused", Warning, Contained, "A share group's dead-letter topic has refused letters. A note after 24 hours, until the group's next reset.",
+		rule("dead_letters_refused", Warning, Contained, "Records that a share group dropped could not be written to its dead-letter topic. After 24 hours the finding becomes a note, which stays until the group is reset.",
 			"search the log of the partition's leader for \"without dead letters\", which gives the offsets and the reason; their topic keeps the records until its retention ends").
 			alerts("BarnabasQueueDeadWithoutLetter"),
 		rule("group_blocked", Warning, Now, "A group waits behind an open transaction.",
 			"make that producer commit or abort, or wait for its transaction.timeout.ms; restarting the consumer does not help"),
-		rule("group_stalled", Warning, Now, "A group has records to consume, and has not moved for longer than its commit interval explains.",
+		rule("group_stalled", Warning, Now, "A group has records to consume, and its committed offsets have not advanced for longer than its commit interval explains.",
 			"check the consumer's log and threads, and restart it if it is stuck; ignore this if it stores its offsets elsewhere"),
-		rule("group_waiting", Warning, Now, "A group that is not known to be stalled waits for damaged records, a failing remote store or a quota.",
+		rule("group_waiting", Warning, Now, "A group is held up by damaged records, a failing remote store or a quota. Its consumers are not known to be at fault.",
 			"fix the finding about these records; restarting or adding consumers does not help"),
 		rule("group_rebalancing", Warning, Now, "A group keeps rebalancing.",
 			"check that member's log: it restarts, or exceeds max.poll.interval.ms or session.timeout.ms; ignore this during a deployment"),
@@ -326,9 +326,9 @@ var Table = []Section{
 			"add consumers, up to one per partition, or make them faster; ignore this during a short burst"),
 		rule("lag_unknown", Unknown, Contained, "A log end offset, or the state of a share group, could not be fetched.",
 			"bring the partitions' leaders back, or use a principal with Describe on the topics"),
-		rule("offsets_before_start", Warning, Contained, "Records were deleted before they were consumed. A note if nothing is left to consume.",
+		rule("offsets_before_start", Warning, Contained, "Records were deleted before they were consumed. The finding is only a note if nothing is left to consume.",
 			"reset the group to the log start offset, and consider a longer retention"),
-		rule("offsets_beyond_end", Warning, Contained, "A partition was truncated, or its topic re-created.",
+		rule("offsets_beyond_end", Warning, Contained, "A group's committed offset is beyond the log end offset, because the partition was truncated or its topic was re-created.",
 			"reset the group to the log end offset, or to the offset at which it should continue"),
 		rule("offsets_of_missing_topics", Note, Standing, "A group has offsets of a deleted topic.", "nothing: the offsets expire"),
 		rule("group_without_members", Note, Contained, "A group has records to consume, no members, and no consumer that commits.",
@@ -338,10 +338,10 @@ var Table = []Section{
 		rule("group_members_idle", Note, Standing, "Members of a stable group have no partition: there are more members than partitions, "+
 			"or the range assignor gives the partitions of several small topics to the same members.",
 			"run fewer consumers, or add partitions, which changes the partition of each key; ignore this if they are spares"),
-		rule("group_progress_unknown", Note, Contained, "A group has not committed yet, or its brokers keep no history.",
+		rule("group_progress_unknown", Note, Contained, "It is not known whether a group makes progress: the group has not committed yet, or its brokers keep no history of its commits.",
 			"run doctor again later; if the brokers are Apache Kafka, observe for longer than the groups' commit interval, as with --stall-time 2m --timeout 3m"),
 		rule("consumer_protocol_groups", Note, Standing, "Groups use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve.", handBack),
-		rule("consumer_protocol_records", Note, Standing, "`__consumer_offsets` still has records of such groups, or of share groups.", handBack),
+		rule("consumer_protocol_records", Note, Standing, "`__consumer_offsets` still has records of groups that used the consumer protocol, or of share groups.", handBack),
 	}},
 	{"Clients", []Rule{
 		rule("client_metadata_loop", Warning, Contained, "A client sends Metadata requests in a loop.", "look for a topic that does not exist, a very low "+
@@ -350,7 +350,7 @@ var Table = []Section{
 		rule("client_denied", Warning, Contained, "ACLs keep denying a client.", "add the ACL if the client should have this access, or else stop the client"),
 		rule("client_connection_churn", Warning, Contained, "A client opens and closes many connections.", "make the application reuse one client instead of "+
 			"creating one for each record or request; a connection_creation_rate quota limits its address meanwhile"),
-		rule("client_id_flood", Warning, Contained, "One principal and host use so many client ids that brokers drop entries.", "give the application a fixed client.id"),
+		rule("client_id_flood", Warning, Contained, "One principal on one host uses so many client ids that the brokers cannot keep statistics for all of them.", "give the application a fixed client.id"),
 		rule("client_throttled", Warning, Contained, "A client exceeds its quota.",
 			"raise the quota if the client should be faster; otherwise the quota works as intended", groupEffects),
 		rule("client_too_old_for_kafka_4", Note, Contained, "A client uses API versions that Kafka 4 has removed.",
@@ -370,12 +370,12 @@ var Table = []Section{
 			"keep the backup running, and raise its --throttle or the topics' retention. The finding ends when the restore points from before the gap expire"),
 		rule("backup_incomplete", Warning, Soon, "The newest restore point of a backup lacks partitions, topics, group offsets, ACLs or quotas.",
 			"check the cluster with 'barnabas doctor', and the rights of the backup's account"),
-		rule("backup_lacks_queue_parts", Warning, Standing, "The newest restore point has a share group, but not its configs, redrive position or dead-letter topic.",
-			"give the backup's account the right that is named, or select the topic"),
+		rule("backup_lacks_queue_parts", Warning, Standing, "The newest restore point has a share group, but lacks the group's configs, its dead-letter topic, or its redrive position (how far its dead letters have been sent back to their topics).",
+			"give the backup's account the permission that the finding names, or add the dead-letter topic to the topics that are backed up"),
 		rule("backup_writer_failing", Warning, Soon, "`barnabas backup run` cannot do all its work.", "read its log. It retries by itself"),
 	}},
 	{"Topic configs", []Rule{
-		rule("internal_topic_not_compacted", Critical, Standing, "Retention deletes committed offsets or transaction state.", "set cleanup.policy=compact").
+		rule("internal_topic_not_compacted", Critical, Standing, "An internal topic is not compacted, so retention deletes committed offsets or transaction state.", "set cleanup.policy=compact").
 			alerts("BarnabasInternalTopicExpires"),
 		rule("share_state_expires", Critical, Standing, "`__share_group_state` has a limited retention, which deletes the start offsets of quiet share groups.",
 			"set its retention.ms and retention.bytes to -1; the brokers remove outdated records themselves").
@@ -384,8 +384,8 @@ var Table = []Section{
 			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery or the restore printed. "+
 				"For a topic that should keep all records, delete its override of unclean.leader.election.enable"),
 		rule("single_replica", Warning, Standing, "A topic has replication factor 1 in a cluster of several brokers.", "raise the replication factor"),
-		rule("min_isr_leaves_no_room", Warning, Standing, "`acks=all` fails as soon as one broker stops.", "add a replica or, with too few brokers for that, set min.insync.replicas to one less than the replication factor"),
-		rule("min_isr_above_replicas", Warning, Standing, "`min.insync.replicas` is above the replication factor. Barnabas, and Kafka from 3.7 on, then require only all replicas.",
+		rule("min_isr_leaves_no_room", Warning, Standing, "`min.insync.replicas` is not below the replication factor, so `acks=all` fails as soon as one broker stops.", "add a replica or, with too few brokers for that, set min.insync.replicas to one less than the replication factor"),
+		rule("min_isr_above_replicas", Warning, Standing, "`min.insync.replicas` is above the replication factor. Barnabas, and Kafka from 3.7 on, then accept `acks=all` writes only while every replica is in the ISR.",
 			"add replicas or, with too few brokers for that, lower min.insync.replicas"),
 		rule("broker_without_rack", Warning, Standing, "Only some brokers have `broker.rack`, so new topics and partitions cannot be placed.",
 			"set broker.rack on these brokers, and restart them"),
@@ -397,7 +397,7 @@ var Table = []Section{
 			"if writes must survive the loss of a rack, add a rack or replicas: with two racks, each needs min.insync.replicas of them"),
 		rule("unclean_elections", Warning, Standing, "`unclean.leader.election.enable=true` can lose acknowledged records.", "disable unclean leader election"),
 		rule("retention_very_short", Warning, Standing, "`retention.ms` is under a minute.", "raise retention.ms, for example to Kafka's default of 7 days"),
-		rule("retention_below_segment", Note, Standing, "`retention.bytes` is below `segment.bytes`, so more is kept.", "lower segment.bytes"),
+		rule("retention_below_segment", Note, Standing, "`retention.bytes` is below `segment.bytes`. Only whole segments are deleted, so a partition keeps more than `retention.bytes`.", "lower segment.bytes"),
 	}},
 	{"migrate check", migrateRules},
 }
