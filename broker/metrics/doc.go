@@ -4,8 +4,8 @@
 // The Prometheus names are those that the JMX exporter's kafka-2_0_0.yml derives from Kafka's
 // MBeans, so that dashboards and alerts made for Kafka keep working. For example,
 // kafka.server:type=ReplicaManager,name=LeaderCount is kafka_server_replicamanager_leadercount, and
-// SomethingPerSec is a counter ..._something_total. names*.go declare them, and spelling.go
-// derives the names of other rule files. Kafka's metrics for parts that this broker does
+// a rate such as BytesInPerSec is the counter ..._bytesin_total. names*.go declare them, and
+// spelling.go derives the names of other rule files. Kafka's metrics for parts that this broker does
 // not have are left out.
 //
 // This package stores only distributions and request counts. For everything else, a Source reads
