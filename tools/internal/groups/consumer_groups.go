@@ -175,7 +175,7 @@ func runGroupTool(cmd cli.Command, set *options.Set, defaultTimeoutMs int64, run
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), max(time.Duration(timeout)*time.Millisecond, time.Second)*4)
 	defer cancel()
-	return run(groupTool{cmd, set, client, cluster.New(client), ctx, output == "json"})
+	return connect.WithCause(client, run(groupTool{cmd, set, client, cluster.New(client), ctx, output == "json"}))
 }
 
 func (g groupTool) run() error {

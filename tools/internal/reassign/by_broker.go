@@ -15,6 +15,7 @@ import (
 	"barnabas/admin/plan"
 	"barnabas/internal/diagnose/impact"
 	"barnabas/tools/internal/cli"
+	"barnabas/tools/internal/connect"
 	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/internal/throttle"
 )
@@ -25,7 +26,10 @@ type byBroker struct {
 	client *kgo.Client
 }
 
-func (d *byBroker) close() { d.client.Close() }
+func (d *byBroker) finish(err error) error {
+	defer d.client.Close()
+	return connect.WithCause(d.client, err)
+}
 
 func (d *byBroker) brokers() ([]plan.Broker, error) {
 	alive, _, err := cluster.New(d.client).Brokers(context.Background())

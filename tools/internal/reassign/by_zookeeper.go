@@ -20,7 +20,10 @@ import (
 // it when done.
 type ByZooKeeper struct{ ZK *zkstate.Client }
 
-func (d *ByZooKeeper) close() { d.ZK.Close() }
+func (d *ByZooKeeper) finish(err error) error {
+	d.ZK.Close()
+	return err
+}
 
 func (d *ByZooKeeper) brokers() ([]plan.Broker, error) {
 	ctx := context.Background()

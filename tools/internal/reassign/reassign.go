@@ -140,12 +140,12 @@ func reassignAction(set *options.Set) (action, reason string) {
 	return action, ""
 }
 
-func reassign(cmd cli.Command, set *options.Set, action string) error {
+func reassign(cmd cli.Command, set *options.Set, action string) (err error) {
 	svc, err := openReassignment(cmd, set)
 	if err != nil {
 		return err
 	}
-	defer svc.close()
+	defer func() { err = svc.finish(err) }()
 	r := reassigner{cmd, svc}
 	switch action {
 	case "generate":

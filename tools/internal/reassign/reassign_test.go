@@ -168,7 +168,7 @@ type fakeCluster struct {
 	steps         int // polls until the reassignment is done
 }
 
-func (c *fakeCluster) close()                          {}
+func (c *fakeCluster) finish(err error) error          { return err }
 func (c *fakeCluster) brokers() ([]plan.Broker, error) { return c.alive, nil }
 func (*fakeCluster) topicNames() ([]string, error)     { return nil, nil }
 

@@ -30,7 +30,8 @@ type service interface {
 	clearThrottledReplicas(topics []string) error
 	// setRates sets broker throttles; "" removes them. Unreachable brokers are skipped and returned.
 	setRates(brokers []int32, rates map[string]string) (unreachable []int32, err error)
-	close()
+	// finish closes the connection, and returns the error of the command with its cause.
+	finish(err error) error
 }
 
 // logDirService describes and moves replicas in log directories, which only brokers can do.
