@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -17,6 +18,17 @@ import (
 // The tests in this file measure the heap, so they must not run in parallel with others.
 
 const manyGroups = 1500
+
+// skipUnlessOptimized ends a test that counts allocations, if the build differs from a release's. The
+// race detector and a build without inlining allocate what is otherwise on the stack.
+func skipUnlessOptimized(t *testing.T) {
+	build, _ := debug.ReadBuildInfo()
+	for _, s := range build.Settings {
+		if s.Key == "-race" || s.Key == "-gcflags" {
+			t.Skipf("allocations are not counted in a build with %s", s.Key)
+		}
+	}
+}
 
 func heapBytes() (live, allocated int64) {
 	runtime.GC()
@@ -112,6 +124,7 @@ func TestTheFootprintIsCloseToTheHeap(t *testing.T) {
 
 // All that a load allocates is an upper bound of its peak, whenever the garbage is collected.
 func TestALoadAllocatesLittleMoreThanItKeeps(t *testing.T) {
+	skipUnlessOptimized(t)
 	d := newHarness(t, harnessConfig())
 	for i := range manyGroups {
 		d.useClassicGroup(leakedName(i), true)
