@@ -1,8 +1,8 @@
 # Prometheus alert rules for the default metric names. Each cluster is one scrape job.
 #
-# A series of a group or a mirror moves from broker to broker. Its rules list the labels that they keep,
-# because any other label of the target, such as pod or rack, changes with the broker. If your alert
-# routes need another label that all brokers share, add it wherever "namespace, cluster" is listed.
+# A series of a group or a mirror moves from broker to broker. So the rules for those series drop the
+# labels that differ between brokers, and keep the labels that alert routes use. If your brokers differ
+# in another label, add that label wherever "instance, pod" is listed.
 groups:
   - name: barnabas
     rules:
@@ -246,11 +246,11 @@ groups:
       # There a lag of 1 may be a transaction marker.
       - alert: KafkaConsumerGroupStalled
         expr: |
-          max by (job, namespace, cluster, consumergroup, topic, partition) (barnabas_consumergroup_partition_status{status="stalled"})
+          max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, status) (barnabas_consumergroup_partition_status{status="stalled"})
           or (
-            max by (job, namespace, cluster, consumergroup, topic, partition) (kafka_consumergroup_lag) > 1
-              and max by (job, namespace, cluster, consumergroup, topic, partition) (kafka_consumergroup_current_offset)
-                == max by (job, namespace, cluster, consumergroup, topic, partition) (kafka_consumergroup_current_offset offset 5m)
+            max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (kafka_consumergroup_lag) > 1
+              and max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (kafka_consumergroup_current_offset)
+                == max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (kafka_consumergroup_current_offset offset 5m)
               and on (job, consumergroup) kafka_consumergroup_members > 0
               unless on (job, consumergroup) barnabas_consumergroup_status{status!="unknown"}
           )
@@ -259,25 +259,25 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} has records to consume on {{ $labels.topic }}-{{ $labels.partition }}, but its committed offset does not move."
       - alert: BarnabasConsumerGroupBlocked
-        expr: max by (job, namespace, cluster, consumergroup) (barnabas_consumergroup_status{status="blocked",attention="true"})
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, status, attention) (barnabas_consumergroup_status{status="blocked",attention="true"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.consumergroup }} waits behind an open transaction. `barnabas group describe` names its transactional id."
       - alert: BarnabasConsumerGroupRebalancing
-        expr: max by (job, namespace, cluster, consumergroup) (barnabas_consumergroup_status{status="rebalancing",attention="true"})
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, status, attention) (barnabas_consumergroup_status{status="rebalancing",attention="true"})
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.consumergroup }} keeps rebalancing. `barnabas group describe` names the member and the reason."
       - alert: BarnabasConsumerGroupWrongOffset
-        expr: max by (job, namespace, cluster, consumergroup) (barnabas_consumergroup_status{status="wrong_offset",attention="true"})
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, status, attention) (barnabas_consumergroup_status{status="wrong_offset",attention="true"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.consumergroup }} has committed an offset beyond the log end offset, and will skip records."
       - alert: BarnabasConsumerGroupFallingBehind
-        expr: max by (job, namespace, cluster, consumergroup) (barnabas_consumergroup_status{status="growing",attention="true"})
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, status, attention) (barnabas_consumergroup_status{status="growing",attention="true"})
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -303,56 +303,56 @@ groups:
         annotations:
           summary: "Broker {{ $labels.instance }} uploads less of {{ $labels.topic }} than is produced, so its disks fill."
       - alert: BarnabasMirrorStopped
-        expr: sum by (job, namespace, cluster, mirror, topic) (barnabas_mirror_stopped_partitions) > 0
+        expr: sum without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_mirror_stopped_partitions) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Mirror {{ $labels.mirror }} has stopped copying {{ $labels.topic }}, since it would give up records. `barnabas doctor` has the remedy."
       - alert: BarnabasMirrorUnreadable
-        expr: max by (job, namespace, cluster, mirror) (barnabas_mirror_unreadable) > 0
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_mirror_unreadable) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Mirror {{ $labels.mirror }} copies nothing, since its znode cannot be read. `barnabas doctor` has the error."
       - alert: BarnabasMirrorUnawareBrokers
-        expr: max by (job, namespace, cluster, mirror) (barnabas_mirror_unaware_brokers) > 0
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_mirror_unaware_brokers) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: "Mirror {{ $labels.mirror }} is unknown to some brokers, which accept writes to its copies. `barnabas doctor` names them."
       - alert: BarnabasMirrorPromotionStuck
-        expr: max by (job, namespace, cluster, mirror) (barnabas_mirror_promoting_topics) > 0
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_mirror_promoting_topics) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: "A promotion or failover of mirror {{ $labels.mirror }} has not ended, so writes may fail. `barnabas doctor` has the remedy."
       - alert: BarnabasMirrorGap
-        expr: sum by (job, namespace, cluster, mirror) (barnabas_mirror_gap_partitions) > 0
+        expr: sum without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_mirror_gap_partitions) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} lacks unread records that the source deleted first. It goes on copying. `barnabas doctor` has the offsets."
       - alert: BarnabasMirrorLongDrill
-        expr: sum by (job, namespace, cluster, mirror) (barnabas_mirror_promoting_partitions) > 0
+        expr: sum without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_mirror_promoting_partitions) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "A drill or promotion of mirror {{ $labels.mirror }} has run for an hour, and its topics are not copied. `barnabas doctor` has the remedy."
       - alert: BarnabasMirrorNotCopying
-        expr: sum by (job, namespace, cluster, mirror) (barnabas_mirror_lag_unknown_partitions) > 0
+        expr: sum without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, topic) (barnabas_mirror_lag_unknown_partitions) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} is paused or cannot fetch from its source, so its lag is unknown."
       # Without a lag in records, one of the two rules above applies.
       - alert: BarnabasMirrorLagging
-        expr: max by (job, namespace, cluster, mirror, topic) (barnabas_mirror_lag_seconds and barnabas_mirror_lag_records) > 300
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_mirror_lag_seconds and barnabas_mirror_lag_records) > 300
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} is more than 5 minutes behind on {{ $labels.topic }}."
       - alert: BarnabasMirrorSyncFailing
-        expr: max by (job, namespace, cluster, mirror) (barnabas_mirror_sync_errors) > 0
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_mirror_sync_errors) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -372,7 +372,7 @@ groups:
         annotations:
           summary: "Backup {{ $labels.instance }} lacks records that the cluster deleted before they were copied. `barnabas backup status` lists them."
       - alert: BarnabasQueueStalled
-        expr: max by (job, namespace, cluster, group, topic, partition, cause) (barnabas_share_group_stalled) > 0
+        expr: max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_share_group_stalled) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -382,20 +382,20 @@ groups:
       # before, or else the losses may be old.
       - alert: BarnabasQueueRecordsExpired
         expr: |
-          max by (job, namespace, cluster, group, topic, partition) (barnabas_share_group_expired_records_total) - min by (job, namespace, cluster, group, topic, partition) (min_over_time(barnabas_share_group_expired_records_total[1h])) > 0
+          max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_share_group_expired_records_total) - min without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (min_over_time(barnabas_share_group_expired_records_total[1h])) > 0
           or max_over_time((
-            max by (job, namespace, cluster, group, topic, partition) (barnabas_share_group_expired_records_total > 0 and on (job, instance) last_over_time(kafka_server_sharesessioncache_sharesessionscount[1h] offset 5m))
-            unless max by (job, namespace, cluster, group, topic, partition) (last_over_time(barnabas_share_group_expired_records_total[6h] offset 1m))
+            max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_share_group_expired_records_total > 0 and on (job, instance) last_over_time(kafka_server_sharesessioncache_sharesessionscount[1h] offset 5m))
+            unless max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (last_over_time(barnabas_share_group_expired_records_total[6h] offset 1m))
           )[1h:1m])
         labels: {severity: warning}
         annotations:
           summary: "Records of {{ $labels.topic }}-{{ $labels.partition }} were deleted before share group {{ $labels.group }} had finished them. `barnabas doctor` has their number."
       - alert: BarnabasQueueDeadWithoutLetter
         expr: |
-          max by (job, namespace, cluster, group, topic, partition) (barnabas_share_group_dead_without_letter_total) - min by (job, namespace, cluster, group, topic, partition) (min_over_time(barnabas_share_group_dead_without_letter_total[1h])) > 0
+          max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_share_group_dead_without_letter_total) - min without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (min_over_time(barnabas_share_group_dead_without_letter_total[1h])) > 0
           or max_over_time((
-            max by (job, namespace, cluster, group, topic, partition) (barnabas_share_group_dead_without_letter_total > 0 and on (job, instance) last_over_time(kafka_server_sharesessioncache_sharesessionscount[1h] offset 5m))
-            unless max by (job, namespace, cluster, group, topic, partition) (last_over_time(barnabas_share_group_dead_without_letter_total[6h] offset 1m))
+            max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (barnabas_share_group_dead_without_letter_total > 0 and on (job, instance) last_over_time(kafka_server_sharesessioncache_sharesessionscount[1h] offset 5m))
+            unless max without (instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (last_over_time(barnabas_share_group_dead_without_letter_total[6h] offset 1m))
           )[1h:1m])
         labels: {severity: warning}
         annotations:

@@ -77,6 +77,8 @@ func TestTheAlertRulesPassTheirUnitTestsWithTheLabelsOfPods(t *testing.T) {
 func TestNoShippedQueryTakesInstanceForTheOnlyLabelOfABroker(t *testing.T) {
 	dropsInstance := regexp.MustCompile(`(without|ignoring) *\([^)]*\binstance\b[^)]*\)`)
 	for _, file := range []string{"alerts.yml", "dashboard.json"} {
-		assert.Empty(t, dropsInstance.FindAllString(read(t, monitoring+file), -1), file)
+		for _, dropped := range dropsInstance.FindAllString(read(t, monitoring+file), -1) {
+			assert.Contains(t, dropped, "instance, pod, node, rack, kubernetes_pod_name, statefulset_kubernetes_io_pod_name", file)
+		}
 	}
 }
