@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	. "barnabas/admin"
+	"barnabas/internal/base/refusal"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -331,6 +333,10 @@ func invalidChangesAreReportedBeforeUnknownTopics(t *testing.T, a *Admin, _ *zks
 	ask := func(r Resource, ops ...ConfigOp) string {
 		err := a.IncrementalAlterConfigs(context.Background(), []IncrementalSpec{{Resource: r, Ops: ops}}, true)[0].Err
 		require.Error(t, err)
+		if refusal.IsForLog(err) { // the client gets only the code
+			code, _ := errors.AsType[*kerr.Error](err)
+			return code.Error()
+		}
 		return err.Error()
 	}
 	absent := Resource{ResourceTopic, "absent"}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -40,7 +41,7 @@ func mayBeOutage(err error) bool {
 }
 
 func (c *Cluster) checkFailure(ctx context.Context) requestfailure.Findings {
-	listed, failures := c.askAnyForBrokers(ctx)
+	listed, address, failures := c.askAnyForBrokers(ctx)
 	if listed == nil {
 		return requestfailure.Findings{Listener: c.checkListeners(ctx, failures)}
 	}
@@ -54,8 +55,32 @@ func (c *Cluster) checkFailure(ctx context.Context) requestfailure.Findings {
 		readsZnode := i == 0 || b.ID == found.Controller
 		all.Go(func() { found.Brokers[i] = c.checkBroker(ctx, b, readsZnode) })
 	}
+	found.Down = c.askForDownBrokers(ctx, address)
 	all.Wait()
 	return found
+}
+
+// askForDownBrokers returns the brokers that have replicas and are not registered. It returns none if
+// the broker at the address does not list the topics in time.
+func (c *Cluster) askForDownBrokers(ctx context.Context, address string) []int32 {
+	resp, err := withFreshClient(ctx, c.client, address, func(ctx context.Context, via *kgo.Broker) (*kmsg.MetadataResponse, error) {
+		return kmsg.NewPtrMetadataRequest().RequestWith(ctx, via)
+	})
+	if err != nil {
+		return nil
+	}
+	down := map[int32]bool{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				down[id] = true
+			}
+		}
+	}
+	for _, b := range resp.Brokers {
+		delete(down, b.NodeID)
+	}
+	return slices.Sorted(maps.Keys(down))
 }
 
 // withFreshClient sends requests on a new connection, since those of the failed request may still
@@ -101,9 +126,9 @@ func (c *Cluster) knownAddresses() []string {
 	return slices.Compact(addresses)
 }
 
-// askAnyForBrokers returns the first Metadata response that lists brokers, or else any response.
-// Without a response it returns the error of each address.
-func (c *Cluster) askAnyForBrokers(ctx context.Context) (listed *kmsg.MetadataResponse, failures map[string]error) {
+// askAnyForBrokers returns the first Metadata response that lists brokers, or else any response,
+// with its address. Without a response it returns the error of each address.
+func (c *Cluster) askAnyForBrokers(ctx context.Context) (listed *kmsg.MetadataResponse, from string, failures map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, firstResponseWait)
 	defer cancel()
 	type result struct {
@@ -126,12 +151,12 @@ func (c *Cluster) askAnyForBrokers(ctx context.Context) (listed *kmsg.MetadataRe
 		case r.err != nil:
 			failures[r.address] = r.err
 		case len(r.resp.Brokers) > 0:
-			return r.resp, nil
+			return r.resp, r.address, nil
 		default:
-			listed = r.resp
+			listed, from = r.resp, r.address
 		}
 	}
-	return listed, failures
+	return listed, from, failures
 }
 
 // isBarnabas reports whether a broker shows a failure detection report, which it serves from memory.

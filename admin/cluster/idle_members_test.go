@@ -22,7 +22,8 @@ func TestOnlyStableGroupsHaveIdleMembers(t *testing.T) {
 		return d.withIdleMembers("g")
 	}
 	if g, has := describe("Stable", owner, idle); assert.True(t, has) {
-		assert.Equal(t, members.Member{Client: "mail at 10.0.0.1", Subscription: members.Subscription{Topics: []string{"t"}, Regex: "t.*"}}, g.Members[1])
+		assert.Equal(t, members.Member{Client: "mail at 10.0.0.1", ClientID: "mail",
+			Subscription: members.Subscription{Topics: []string{"t"}, Regex: "t.*"}}, g.Members[1])
 	}
 	_, has := describe("Stable", owner)
 	assert.False(t, has)

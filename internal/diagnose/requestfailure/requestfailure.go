@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/textfile"
 )
 
 // ErrTimedOut marks a command that has given up waiting, although none of its requests has failed.
@@ -22,6 +24,7 @@ const UnknownController = -2
 type Findings struct {
 	Responded  bool     // some broker has responded to a Metadata request
 	Brokers    []Broker // the brokers that it listed
+	Down       []int32  // the brokers that have replicas and are not registered
 	Controller int32    // -1 if there is none
 	Listener   Listener // only if no broker has responded
 }
@@ -109,6 +112,7 @@ func Explain(err error, found Findings) *Error {
 		explained.Cause = found.Listener.text()
 		return explained
 	}
+	const remedy = ". Run 'barnabas doctor' for the remedy"
 	// ZooKeeper comes first, since a cluster without it cannot replace a controller or a broker.
 	var causes []string
 	for _, cause := range []string{found.zooKeeperText(), found.controllerText(), found.silentText()} {
@@ -117,8 +121,13 @@ func Explain(err error, found Findings) *Error {
 		}
 	}
 	switch {
+	case len(causes) > 0 && len(found.Down) > 0:
+		explained.Cause = strings.Join(causes, ". ") + ". " + found.downText() + remedy
 	case len(causes) > 0:
-		explained.Cause = strings.Join(causes, ". ") + ". Run 'barnabas doctor' for the remedy"
+		explained.Cause = strings.Join(causes, ". ") + remedy
+	case len(found.Down) > 0:
+		explained.Cause = found.downText() + ". The other brokers respond, so the command may succeed if you repeat it. " +
+			"Otherwise run 'barnabas doctor'"
 	case Guess(err) != NoMismatch:
 		explained.Cause = "Every broker responds to other requests, so the broker's log may say why it has refused this one"
 	case !slices.ContainsFunc(found.Brokers, func(b Broker) bool { return b.ZooKeeper == ZooKeeperRead }):
@@ -174,6 +183,13 @@ func (f Findings) controllerText() string {
 		}
 	}
 	return "The cluster has no controller"
+}
+
+func (f Findings) downText() string {
+	if len(f.Down) == 1 {
+		return fmt.Sprintf("Broker %d is down", f.Down[0])
+	}
+	return "Brokers " + textfile.List(f.Down, ", ") + " are down"
 }
 
 // silentText names the silent brokers other than the controller.

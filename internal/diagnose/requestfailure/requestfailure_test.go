@@ -21,8 +21,11 @@ func TestTheCauseOfATimeout(t *testing.T) {
 		"Every registered broker responds now. ZooKeeper may be down, which 'barnabas doctor' checks": cluster(1, up(1), up(2)),
 		"The controller, broker 1 at b1, does not respond: no route" + remedy:                         cluster(1, down(1), up(2)),
 		"Broker 2 at b2 does not respond: no route" + remedy:                                          cluster(UnknownController, up(1), down(2)),
-		"The cluster has no controller" + remedy:                                                      cluster(-1, up(1)),
-		"The bootstrap broker has received no metadata from a controller" + remedy:                    cluster(-1),
+		"Broker 4 is down. The other brokers respond, so the command may succeed if you repeat it. Otherwise run 'barnabas doctor'": {
+			Responded: true, Controller: 1, Brokers: []Broker{up(1)}, Down: []int32{4}},
+		"The cluster has no controller. Brokers 2, 3 are down" + remedy:            {Responded: true, Controller: -1, Brokers: []Broker{up(1)}, Down: []int32{2, 3}},
+		"The cluster has no controller" + remedy:                                   cluster(-1, up(1)),
+		"The bootstrap broker has received no metadata from a controller" + remedy: cluster(-1),
 		"Broker 2 cannot read from ZooKeeper: no session. The cluster has no controller" + remedy: cluster(3,
 			Broker{ID: 1, ZooKeeper: ZooKeeperSilent}, Broker{ID: 2, ZooKeeper: ZooKeeperFailed, ZooKeeperError: "no session."}),
 		"Broker 1 responds, but not to a request that reads from ZooKeeper, which may be down" + remedy: cluster(1,
