@@ -55,7 +55,7 @@ func TestDoctorNamesTheConfigThatAGroupsRecordExceeds(t *testing.T) {
 	topic := strings.Repeat("t", 200)
 	q.must(0, "topic create "+topic)
 	q.connect(kgo.ConsumerGroup("big"), kgo.ConsumeTopics(topic))
-	q.await("doctor", `group big cannot complete a rebalance, because .* a batch of \d+ bytes is too large for max.message.bytes of topic __consumer_offsets`)
+	q.await("doctor", `(?s)group_rebalancing.*group big cannot complete a rebalance, because .* a batch of \d+ bytes is too large for max.message.bytes of topic __consumer_offsets`)
 
 	q.must(0, "topic alter __consumer_offsets --config max.message.bytes=100000 --yes")
 	q.await("group list --state stable", "big")

@@ -22,11 +22,13 @@ import (
 // as "FUNCTION: COMMAND OR HELPER". A rule must be in advised, or in runElsewhere.
 var adviceSites = map[string]string{
 	"certificateRemedy: config set":                    "certificate_expired",
+	"connectionRemedy: config set":                     "broker_near_limit",
 	"damageRemedy: log skip":                           "damaged_records_no_copy",
 	"deadLetterTopic: alterTopic":                      "dead_letter_topic_unusable",
 	"deadLetterTopic: topic create":                    "dead_letter_topic_unusable",
 	"denialRemedy: acl add":                            "client_denied",
 	"drainedBrokersWithReplicas: broker drain":         "drained_broker_has_replicas",
+	"emptyGroupRemedy: group delete":                   "broker_near_limit",
 	"fullDiskRemedy: alterTopic":                       "disk_full disk_filling",
 	"internalTopicsNotCompacted: suggestTopicOverride": "internal_topic_not_compacted",
 	"leftoverThrottles: alterTopic":                    "leftover_throttles",
@@ -39,6 +41,7 @@ var adviceSites = map[string]string{
 	"offsetsOutOfRange: group reset":                   "offsets_before_start offsets_beyond_end",
 	"preferredElectionRemedy: elect":                   "leaders_not_preferred",
 	"preferredElectionRemedy: kafka-leader-election":   "leaders_not_preferred",
+	"producerIDRemedy: config set":                     "broker_near_limit",
 	"rackFindings: planAndRunCommand":                  "one_rack rack_loss_below_min_isr",
 	"refusalRemedy: alterTopic":                        "client_records_too_large client_timestamps_wrong",
 	"refusalRemedy: topic create":                      "client_unknown_topic",
@@ -64,6 +67,7 @@ var adviceSites = map[string]string{
 // runElsewhere has the tests that run the commands of the other rules in their states, below
 // integration/. None of these commands touches replicas or min.insync.replicas.
 var runElsewhere = map[string]string{
+	"broker_near_limit":        "integration/faults/limits/leaks_linux_test.go",
 	"certificate_expired":      "clients/applications/applications_test.go",
 	"client_denied":            "clients/applications/applications_test.go",
 	"client_records_too_large": "clients/applications/applications_test.go",

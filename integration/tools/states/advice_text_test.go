@@ -22,6 +22,8 @@ import (
 var adviceTexts = map[string]string{
 	"addReplaceBrokersCommand": "broker_missing",
 	"damageRemedy":             "damaged_records_no_copy",
+	"emptyGroupRemedy":         "broker_near_limit",
+	"explainTooLarge":          "group_rebalancing",
 	"fullDiskRemedy":           "disk_full",
 	"stalledReassignments":     "reassignment_stalled",
 	"stuckRemedies":            "queue_stuck",
@@ -37,10 +39,12 @@ type evidence struct{ file, text string }
 var typedElsewhere = map[string]evidence{
 	"backup_damaged: backup undelete":                   {"integration/kafka/backup/locked_test.go", `a.start(nil, "undelete")`},
 	"backup_too_old: backup run":                        {"integration/tools/manual/backup_test.go", `"backup", "run"`},
+	"broker_near_limit: group delete":                   {"integration/faults/limits/leaks_linux_test.go", `f.Commands[0] + " --yes`},
 	"consumer_protocol_groups: group prepare-handback":  {"integration/kafka/consumergroups/handback_test.go", `"group", "prepare-handback"`},
 	"consumer_protocol_records: group prepare-handback": {"integration/kafka/consumergroups/handback_test.go", `"group", "prepare-handback"`},
 	"damaged_records_no_copy: recover remote-metadata":  {"integration/tools/manual/disasters_test.go", "The remote metadata is lost"},
 	"disk_full: topic delete-records":                   {"integration/faults/fulldisk/fulldisk_linux_test.go", `"topic", "delete-records"`},
+	"group_rebalancing: topic alter":                    {"integration/tools/native/group_delete_test.go", "topic alter __consumer_offsets --config max.message.bytes"},
 	"mirror_access_unknown: mirror update":              {"integration/tools/manual/secure_standby_test.go", "mirror update east.yaml"},
 	"mirror_promotion_stuck: mirror failover":           {"integration/tools/states/advice_mirrors_test.go", "mirror failover $N --yes --timeout"},
 	"queue_stuck: group reset":                          {"integration/tools/native/queues_test.go", "group reset workers --topic jobs --to-earliest"},
