@@ -67,7 +67,7 @@ var adviceSites = map[string]string{
 // runElsewhere has the tests that run the commands of the other rules in their states, below
 // integration/. None of these commands touches replicas or min.insync.replicas.
 var runElsewhere = map[string]string{
-	"broker_near_limit":        "integration/faults/limits/leaks_linux_test.go",
+	"broker_near_limit":        "faults/limits/leaks_linux_test.go",
 	"certificate_expired":      "clients/applications/applications_test.go",
 	"client_denied":            "clients/applications/applications_test.go",
 	"client_records_too_large": "clients/applications/applications_test.go",
