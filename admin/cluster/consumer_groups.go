@@ -101,7 +101,7 @@ func (c *Cluster) describeAtOnce(ctx context.Context, groups []ListedGroup) (Des
 	for i, g := range groups {
 		names[i] = g.Name
 	}
-	described, err := c.admin.DescribeGroups(ctx, names...)
+	described, err := toCoordinator(c, func() (kadm.DescribedGroups, error) { return c.admin.DescribeGroups(ctx, names...) })
 	d := Descriptions{Groups: described, Consumer: map[string]*ConsumerGroup{}, Share: map[string]*queues.Group{}}
 	var failed *kadm.ShardErrors
 	if errors.As(err, &failed) && len(failed.Errs) > 0 {

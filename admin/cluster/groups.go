@@ -120,7 +120,7 @@ func Inactive(d kadm.DescribedGroup) bool {
 
 // DeleteGroup deletes a group without members, with its offsets.
 func (c *Cluster) DeleteGroup(ctx context.Context, name string) error {
-	resp, err := c.admin.DeleteGroup(ctx, name)
+	resp, err := toCoordinator(c, func() (kadm.DeleteGroupResponse, error) { return c.admin.DeleteGroup(ctx, name) })
 	return cmp.Or(err, resp.Err)
 }
 
@@ -172,7 +172,7 @@ func Assigned(m kadm.DescribedGroupMember) []plan.Partition {
 
 // Committed returns a group's committed offsets.
 func (c *Cluster) Committed(ctx context.Context, group string) (map[plan.Partition]int64, error) {
-	fetched, err := c.admin.FetchOffsets(ctx, group)
+	fetched, err := toCoordinator(c, func() (kadm.OffsetResponses, error) { return c.admin.FetchOffsets(ctx, group) })
 	if c.shareGroups && (err == nil && len(fetched) == 0 || errors.Is(err, kerr.GroupIDNotFound)) {
 		return c.startOffsets(ctx, group)
 	}
@@ -209,7 +209,7 @@ func (c *Cluster) Commit(ctx context.Context, group string, offsets map[plan.Par
 	for p, at := range offsets {
 		list.AddOffset(p.Topic, p.ID, at, -1)
 	}
-	resp, err := c.admin.CommitOffsets(ctx, group, list)
+	resp, err := toCoordinator(c, func() (kadm.OffsetResponses, error) { return c.admin.CommitOffsets(ctx, group, list) })
 	if err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (c *Cluster) ForgetOffsets(ctx context.Context, group string, partitions []
 		t := &req.Topics[at[p.Topic]]
 		t.Partitions = append(t.Partitions, one)
 	}
-	resp, err := req.RequestWith(ctx, c.client)
+	resp, err := toCoordinator(c, func() (*kmsg.OffsetDeleteResponse, error) { return req.RequestWith(ctx, c.client) })
 	if err == nil {
 		err = ErrorOf(resp.ErrorCode, nil)
 	}

@@ -6,6 +6,17 @@ import (
 	"slices"
 )
 
+// MayHideTopics reports whether ACLs may keep topics out of listed, a result of AllTopics. That is also
+// the case for a user without Describe on the cluster, who cannot find out.
+func (c *Cluster) MayHideTopics(ctx context.Context, listed []Topic) (bool, error) {
+	alive, _, err := c.Brokers(ctx)
+	if err != nil {
+		return false, err
+	}
+	stored, failures := c.readStorage(ctx, alive)
+	return c.hidesTopics(ctx, listed, stored.dirs, failures), nil
+}
+
 // hidesTopics reports whether ACLs may keep topics out of listed, which Metadata does without an
 // error. dirs and failures are the results of DescribeLogDirs, which names the replicas of all topics.
 func (c *Cluster) hidesTopics(ctx context.Context, listed []Topic, dirs map[int32][]Dir, failures map[int32]error) bool {

@@ -1,12 +1,17 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
 )
@@ -48,9 +53,20 @@ func (c Clamped) String() string {
 }
 
 // ImpossibleResetError says why a reset's offsets cannot be computed.
-type ImpossibleResetError struct{ Reason string }
+type ImpossibleResetError struct {
+	Reason string // as Kafka's tools print it
+	// Cause is set if the reset is valid, and the cluster has failed to report an offset.
+	Cause error
+}
 
-func (e *ImpossibleResetError) Error() string { return e.Reason }
+func (e *ImpossibleResetError) Error() string {
+	if e.Cause != nil {
+		return e.Cause.Error()
+	}
+	return e.Reason
+}
+
+func (e *ImpossibleResetError) Unwrap() error { return e.Cause }
 
 // NewOffsets computes the target offsets of a reset, given the committed ones. It commits nothing.
 func (c *Cluster) NewOffsets(
@@ -105,7 +121,7 @@ func (r Reset) requestedOffsets(partitions []plan.Partition, committed map[plan.
 		}
 		at, there := committed[p]
 		if !there {
-			return nil, &ImpossibleResetError{fmt.Sprintf("Cannot shift offset for partition %v since there is no current committed offset", p)}
+			return nil, &ImpossibleResetError{Reason: fmt.Sprintf("Cannot shift offset for partition %v since there is no current committed offset", p)}
 		}
 		asked[p] = at + r.Number
 	}
@@ -151,13 +167,13 @@ func (c *Cluster) resolveOffsets(ctx context.Context, partitions []plan.Partitio
 		return found, nil
 	}
 	if which := map[int64]string{Latest: "ending", Earliest: "starting"}[at]; which != "" {
-		return nil, &ImpossibleResetError{fmt.Sprintf("Error getting %s offset of topic partition: %v", which, later[0])}
+		return nil, c.lookupError(ctx, which+" offset", later[0], failed[later[0]])
 	}
 	for _, p := range later {
 		// The lookup failed, so do not fall back to the log end offset: that would skip any records
 		// after the timestamp.
 		if failed[p] != nil {
-			return nil, fmt.Errorf("looking up the offset by timestamp in partition %v: %w", p, failed[p])
+			return nil, c.lookupError(ctx, "offset by timestamp", p, failed[p])
 		}
 	}
 	ends, err := c.resolveOffsets(ctx, later, Latest)
@@ -165,6 +181,53 @@ func (c *Cluster) resolveOffsets(ctx context.Context, partitions []plan.Partitio
 		found[p] = end
 	}
 	return found, err
+}
+
+// lookupError returns the error for an offset that ListOffsets has not reported. what names the offset,
+// and failure is the partition's error, if there is one.
+func (c *Cluster) lookupError(ctx context.Context, what string, p plan.Partition, failure error) error {
+	e := &ImpossibleResetError{Reason: fmt.Sprintf("Error getting %s of topic partition: %v", what, p)}
+	if errors.Is(failure, kerr.UnknownTopicOrPartition) {
+		return e // the user has named a partition that does not exist
+	}
+	e.Cause = c.missingLeader(ctx, p)
+	if e.Cause == nil {
+		e.Cause = fmt.Errorf("looking up the %s in partition %v: %w", what, p, cmp.Or[error](failure, kerr.OffsetNotAvailable))
+	}
+	return e
+}
+
+// missingLeader returns an error that names the offline replicas if a partition is known to have no
+// leader, and otherwise nil.
+func (c *Cluster) missingLeader(ctx context.Context, at plan.Partition) error {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	resp, err := c.metadata(ctx, []kmsg.MetadataRequestTopic{{Topic: &at.Topic}})
+	if err != nil {
+		return nil
+	}
+	states := topicsOf(resp)
+	if len(states) == 0 {
+		return nil
+	}
+	i := slices.IndexFunc(states[0].Partitions, func(p Partition) bool { return p.ID == at.ID && p.Unavailable() })
+	if i < 0 {
+		return nil
+	}
+	p := states[0].Partitions[i]
+	down := downBrokers(brokersOf(resp), []Topic{{Partitions: []Partition{p}}})
+	var reasons []string
+	for _, id := range down {
+		reasons = append(reasons, fmt.Sprintf("broker %d is down", id))
+	}
+	for _, id := range plan.Without(p.Offline, down) {
+		reasons = append(reasons, fmt.Sprintf("the replica on broker %d is offline", id))
+	}
+	text := fmt.Sprintf("partition %v has no leader, so its offsets are unknown", at)
+	if len(reasons) > 0 {
+		text += ": " + strings.Join(reasons, ", ")
+	}
+	return &ResponseError{Code: kerr.LeaderNotAvailable, Message: text}
 }
 
 // ParseScope parses arguments of the form TOPIC or TOPIC:0,1. It returns the topics that were named
@@ -179,7 +242,7 @@ func ParseScope(args []string) (whole []string, some []plan.Partition, err error
 		for _, number := range strings.Split(numbers, ",") {
 			id, err := strconv.ParseInt(strings.TrimSpace(number), 10, 32)
 			if err != nil || id < 0 {
-				return nil, nil, &ImpossibleResetError{fmt.Sprintf("Invalid topic arg '%s', expected: 'topic' or 'topic:partitions'", arg)}
+				return nil, nil, &ImpossibleResetError{Reason: fmt.Sprintf("Invalid topic arg '%s', expected: 'topic' or 'topic:partitions'", arg)}
 			}
 			some = append(some, plan.Partition{Topic: topic, ID: int32(id)})
 		}

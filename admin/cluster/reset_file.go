@@ -142,5 +142,5 @@ func (c *Cluster) CheckGiven(ctx context.Context, given GivenOffsets) error {
 	if missing > 1 {
 		reason += fmt.Sprintf(", and %d more lines name unknown partitions", missing-1)
 	}
-	return &ImpossibleResetError{reason}
+	return &ImpossibleResetError{Reason: reason}
 }

@@ -348,12 +348,52 @@ func (c *Cluster) DeleteTopics(ctx context.Context, names []string) error {
 
 // DeleteEachTopic deletes topics and tells which of them cannot be deleted, and why.
 func (c *Cluster) DeleteEachTopic(ctx context.Context, names []string) (failed map[string]error, err error) {
+	failed, err = c.requestDeletion(ctx, names, TimeoutMs)
+	c.explainDeletionTimeouts(ctx, failed)
+	return failed, err
+}
+
+// reassignedDeletionMs is how long StartDeletion waits for a reassignment that is about to complete.
+const reassignedDeletionMs = 3000
+
+// StartDeletion deletes a topic like DeleteTopics, but does not wait long for the topic's reassignments.
+// If they have not completed, the topic stays marked for deletion, and awaitsReassignment is true.
+func (c *Cluster) StartDeletion(ctx context.Context, topic string) (awaitsReassignment bool, err error) {
+	if !c.isReassigned(ctx, topic) {
+		err = c.DeleteTopics(ctx, []string{topic})
+		if errors.Is(err, ErrDeletionAwaitsReassignment) {
+			return true, nil
+		}
+		return false, err
+	}
+	failed, err := c.requestDeletion(ctx, []string{topic}, reassignedDeletionMs)
+	// The controller marks the topic before it waits, so the timeout does not end the deletion.
+	if errors.Is(failed[topic], kerr.RequestTimedOut) {
+		return true, nil
+	}
+	return false, cmp.Or(err, failed[topic])
+}
+
+// isReassigned reports whether a topic is known to have a running reassignment.
+func (c *Cluster) isReassigned(ctx context.Context, topic string) bool {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	moves, _ := c.Moves(ctx) // a deletion does not need the right to list them
+	for p := range moves {
+		if p.Topic == topic {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Cluster) requestDeletion(ctx context.Context, names []string, timeoutMs int32) (failed map[string]error, err error) {
 	failed = map[string]error{}
 	if len(names) == 0 {
 		return failed, nil
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis = TimeoutMs
+	req.TimeoutMillis = timeoutMs
 	for _, name := range names {
 		t := kmsg.NewDeleteTopicsRequestTopic()
 		t.Topic = kmsg.StringPtr(name)
@@ -368,7 +408,6 @@ func (c *Cluster) DeleteEachTopic(ctx context.Context, names []string) (failed m
 			failed[*t.Topic] = err
 		}
 	}
-	c.explainDeletionTimeouts(ctx, failed)
 	return failed, nil
 }
 

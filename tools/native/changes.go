@@ -26,6 +26,8 @@ type change struct {
 	Error  *string `json:"error"`
 	// WaitsFor has the brokers without which the controller cannot complete a topic's deletion.
 	WaitsFor []int32 `json:"waits_for_brokers,omitempty"`
+	// WaitsForReassignment is set if a topic's deletion begins when its reassignments have ended.
+	WaitsForReassignment bool `json:"waits_for_reassignment,omitempty"`
 }
 
 func (c *changes) show(w io.Writer) { columns(w, c.rows()) }
@@ -46,6 +48,10 @@ func (c *changes) rows() [][]string {
 		switch {
 		case one.Error != nil:
 			result = "failed: " + *one.Error
+		case one.WaitsForReassignment && len(one.WaitsFor) > 0:
+			result = "marked for deletion; waits for the reassignment and for broker " + ids(one.WaitsFor)
+		case one.WaitsForReassignment:
+			result = "marked for deletion; waits for the reassignment"
 		case len(one.WaitsFor) > 0:
 			result = "marked for deletion; waits for broker " + ids(one.WaitsFor)
 		case one.Done:

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,7 +18,7 @@ import (
 func electCommand() *cli.Command {
 	c := command{
 		name: "elect", usage: "run a preferred or unclean leader election", arguments: "[TOPIC[:PARTITION,...]...]", maxArgs: -1, alters: true, risky: true,
-		help: `Elects leaders for the given topics or partitions, or with --all for every partition. A partition may also be written as orders-3. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown.
+		help: `Elects leaders for the given topics or partitions, or with --all for every partition. A partition may also be written as orders-3. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown. If ACLs may hide partitions from the user, --all covers the visible partitions, says so and exits with 6.
 
 ` + changeFields + `
 
@@ -71,9 +72,6 @@ func elect(c *call) (document, error) {
 		c.note("Warning: %v has eligible leader replicas (%s). Starting one of those brokers loses no committed record.",
 			due[i].partition, ids(due[i].eligible))
 	}
-	if len(due) == 0 {
-		c.note("No partition needs this election.")
-	}
 	d := &changes{documents.Version, dry, []change{}}
 	var failed map[plan.Partition]error
 	if !dry && len(due) > 0 {
@@ -85,12 +83,53 @@ func elect(c *call) (document, error) {
 			return nil, err
 		}
 	}
+	if kind == cluster.ElectUnclean && !dry && len(due) > 0 {
+		c.readElectedLeaders(due)
+	}
 	var failures []error
 	for _, e := range due {
 		one := change{Kind: "partition", Name: e.partition.String(), Action: "elect", What: "leader", From: e.from, To: e.to}
 		failures = append(failures, d.result(one, failed[e.partition]))
 	}
-	return d, exitOfFirst(failures)
+	// The check follows the election, so that a broker that hangs does not delay the election.
+	var incomplete error
+	if c.Bool("all") {
+		incomplete = c.checkAllTopicsSeen(topics)
+	}
+	if len(due) == 0 && incomplete == nil {
+		c.note("No partition needs this election.")
+	}
+	return d, cmp.Or(exitOfFirst(failures), incomplete)
+}
+
+// checkAllTopicsSeen says so, and returns Incomplete, if the cluster may have more topics than seen.
+func (c *call) checkAllTopicsSeen(seen []cluster.Topic) error {
+	hidden, err := c.cluster.MayHideTopics(c.ctx, seen)
+	switch {
+	case err != nil:
+		c.note("Not checked: whether ACLs hide partitions from this user: %s.", cluster.Explain(err))
+	case hidden:
+		c.note("%s.", reassignment.HiddenFromElection)
+	default:
+		return nil
+	}
+	return Incomplete
+}
+
+// readElectedLeaders fills in the leaders that the controller has chosen, where the metadata has them.
+func (c *call) readElectedLeaders(due []election) {
+	topics, _ := c.cluster.AllTopics(c.ctx) // the election's result is known without them
+	leaders := map[plan.Partition]*string{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if !p.Unavailable() {
+				leaders[plan.Partition{Topic: t.Name, ID: p.ID}] = newText("%d", p.Leader)
+			}
+		}
+	}
+	for i := range due {
+		due[i].to = leaders[due[i].partition]
+	}
 }
 
 // election is a change of leader. from is null if there is no leader, and to if the controller

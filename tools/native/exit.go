@@ -49,7 +49,7 @@ func exitOf(err error) Exit {
 		return 0
 	case errors.As(err, &exit):
 		return exit
-	case errors.As(err, &usage), errors.As(err, &impossible):
+	case errors.As(err, &usage), errors.As(err, &impossible) && impossible.Cause == nil:
 		return WrongUsage
 	case errors.As(err, &missing):
 		return NotFound

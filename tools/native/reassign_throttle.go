@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/documents"
 	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/internal/throttle"
@@ -103,7 +104,7 @@ func (c *call) startReassignments(w *cluster.World, targets plan.Assignment, rat
 func reassignThrottle() *cli.Command {
 	return command{
 		name: "throttle", usage: "change or remove the reassignment throttle", arguments: "RATE|off", minArgs: 1, maxArgs: 1, alters: true,
-		help: `Throttles all running reassignments to RATE, such as 80MB/s. 'off' removes every replication throttle from topics and brokers, also those that were set before the reassignment. A rate is refused if no reassignment is running, because nothing would remove it.
+		help: `Throttles all running reassignments to RATE, such as 80MB/s. 'off' removes every replication throttle from topics and brokers, also those that were set before the reassignment. A broker that is down keeps its rates, and the command names it. A rate is refused if no reassignment is running, because nothing would remove it.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 		run: func(c *call) (document, error) {
@@ -158,10 +159,37 @@ func (c *call) throttleOff(d *changes, before map[int32][]cluster.Setting, activ
 	for _, topic := range topics {
 		_ = d.result(change{Kind: "topic", Name: topic, Action: "remove", What: "throttled replicas"}, err)
 	}
+	c.noteThrottlesOutOfReach()
 	if err != nil {
 		return exitOf(err)
 	}
 	return nil
+}
+
+// noteThrottlesOutOfReach names where throttles may remain after throttleOff: only a running broker
+// reports and alters its configs, and ACLs may hide topics.
+func (c *call) noteThrottlesOutOfReach() {
+	w, err := c.cluster.World(c.ctx)
+	if err != nil {
+		c.note("Not checked: whether a broker is down and keeps its throttle rates: %s.", cluster.Explain(err))
+		return
+	}
+	down := map[int32]bool{}
+	for _, b := range w.Down {
+		down[b.ID] = true
+	}
+	// The target of a cancelled reassignment may have no replicas. A drained broker is not expected back.
+	for id, record := range w.Records {
+		if !w.IsAlive(id) && !record.Drained {
+			down[id] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(down)) {
+		c.note("Broker %d is down, and keeps any throttle rates that it has. Run 'barnabas reassign throttle off' again when it is back.", id)
+	}
+	if slices.Contains(w.Notes, placement.HiddenTopics) {
+		c.note("ACLs may hide topics from this user, and those keep any lists of throttled replicas that they have.")
+	}
 }
 
 func (c *call) throttleTo(d *changes, before map[int32][]cluster.Setting, active cluster.Moves, rate int64) error {

@@ -328,9 +328,9 @@ func layout(spec cluster.TopicSpec) string {
 func topicDelete() *cli.Command {
 	return command{
 		name: "delete", usage: "delete topics", arguments: "TOPIC...", minArgs: 1, maxArgs: -1, alters: true, risky: true,
-		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size, groups, writers, readers, open transactions and last use; if a coordinator is down, it says that the groups are incomplete and exits with 6. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required. If the cluster keeps a deleted topic for 'barnabas topic undelete', it says until when. If a broker with replicas is down, clients no longer see the topic, but its name stays taken until that broker starts; the command says so and exits with 0.
+		help: `Deletes the given topics; patterns are not supported. With --dry-run it shows each topic's size, groups, writers, readers, open transactions and last use; if a coordinator is down, it says that the groups are incomplete and exits with 6. If a topic does not exist, nothing is deleted, unless --if-exists is given. At a terminal the first name must be typed to confirm; otherwise --yes is required. If the cluster keeps a deleted topic for 'barnabas topic undelete', it says until when. If a broker with replicas is down, clients no longer see the topic, but its name stays taken until that broker starts; the command says so and exits with 0. The same holds for a topic that is being reassigned, which is deleted when the reassignment has ended; with --purge the command fails then, because nothing can be purged yet.
 
-Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and waits_for_brokers if the deletion waits). With --dry-run also groups_incomplete and usage (topic, groups, last_write, last_read, observed_seconds, writers, readers, clients_incomplete, open_transactions, transactions_incomplete, kept (null if an undelete may not be possible)).
+Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and waits_for_brokers or waits_for_reassignment if the deletion waits). With --dry-run also groups_incomplete and usage (topic, groups, last_write, last_read, observed_seconds, writers, readers, clients_incomplete, open_transactions, transactions_incomplete, kept (null if an undelete may not be possible)).
 
     barnabas topic delete orders --dry-run`,
 		flags: []cli.Flag{
@@ -377,13 +377,30 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and w
 			stopped := c.replicasOnStoppedBrokers(names)
 			var failures []error
 			for _, name := range names {
-				failures = append(failures, d.result(change{Kind: "topic", Name: name, Action: "delete"},
-					notYetDeleted(c.cluster.DeleteTopics(c.ctx, []string{name}))))
+				failures = append(failures, c.deleteTopic(d, name))
 			}
 			c.reportWaitingDeletions(d, given, stopped)
 			return d, cmp.Or(c.afterDeletion(d, before), exitOfFirst(failures))
 		},
 	}.build()
+}
+
+// deleteTopic deletes a topic, and records the outcome in d.
+func (c *call) deleteTopic(d *changes, name string) (err error) {
+	one := change{Kind: "topic", Name: name, Action: "delete"}
+	if c.Bool("purge") { // only a completed deletion can be purged
+		err = c.cluster.DeleteTopics(c.ctx, []string{name})
+	} else {
+		one.WaitsForReassignment, err = c.cluster.StartDeletion(c.ctx, name)
+	}
+	switch {
+	case one.WaitsForReassignment:
+		c.note("The deletion of topic %s waits for the topic's reassignment, which 'barnabas reassign list' shows. "+
+			"The topic is deleted when the reassignment has ended.", name)
+	case errors.Is(err, cluster.ErrDeletionAwaitsReassignment):
+		c.note("Topic %s was not purged. Run 'barnabas topic purge' when it has been deleted.", name)
+	}
+	return d.result(one, notYetDeleted(err))
 }
 
 // notYetDeleted explains a timeout: the controller has accepted the deletion but not completed it.

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/tools/internal/cli"
 	"barnabas/tools/internal/connect"
 	"barnabas/tools/internal/tooltest"
 )
@@ -47,4 +48,18 @@ func TestAFailedLookupByTimeIsNotTheEnd(t *testing.T) {
 	to, _, err := c.NewOffsets(t.Context(), cluster.Reset{Mode: cluster.ToTime, Number: tooLate}, partitions, nil)
 	require.NoError(t, err)
 	assert.Equal(t, map[plan.Partition]int64{{Topic: "t"}: 9}, to)
+}
+
+func TestAPartitionWithoutALeaderGetsKafkasMessage(t *testing.T) {
+	offline := func() []kmsg.MetadataResponseTopic {
+		return []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{
+			{ErrorCode: kerr.LeaderNotAvailable.Code, Leader: -1, Replicas: []int32{4}}}}}
+	}
+	client, err := connect.NewClient(map[string]string{"bootstrap.servers": tooltest.ScriptedBroker(t, offline, func(kmsg.Request) kmsg.Response { return nil })})
+	require.NoError(t, err)
+	defer client.Close()
+	for mode, what := range map[cluster.ResetMode]string{cluster.ToEarliest: "starting offset", cluster.ToTime: "offset by timestamp"} {
+		_, _, err = cluster.New(client).NewOffsets(t.Context(), cluster.Reset{Mode: mode}, []plan.Partition{{Topic: "t"}}, nil)
+		assert.Equal(t, &cli.ArgumentError{Reason: "Error getting " + what + " of topic partition: t-0"}, badReset(err))
+	}
 }

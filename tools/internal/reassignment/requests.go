@@ -63,6 +63,10 @@ func MoveLeaders(ctx context.Context, c Client, orders plan.Assignment) (failed 
 	}
 }
 
+// HiddenFromElection is the remark on an election of all partitions, if the user may not see them all.
+const HiddenFromElection = "ACLs may hide partitions from this user, and those were not checked. " +
+	"An election of all partitions needs Alter on the cluster and Describe on every topic"
+
 // Elect elects the leaders of the partitions, and returns the elections that failed. Their errors name
 // the cause, where the controller's message has only the name of Kafka's election strategy.
 func Elect(ctx context.Context, c Client, kind cluster.ElectionType, partitions []plan.Partition) (failed map[plan.Partition]error, err error) {

@@ -39,6 +39,41 @@ func FakeBroker(t *testing.T, respond func(kmsg.Request) kmsg.Response) string {
 	return listener.Addr().String()
 }
 
+// ScriptedBroker starts broker 0, which is the controller and every group's coordinator, and returns its
+// address. It lists the topics. respond supplies the other responses; nil stands for an empty one.
+func ScriptedBroker(t *testing.T, topics func() []kmsg.MetadataResponseTopic, respond func(kmsg.Request) kmsg.Response) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = listener.Close() })
+	port := int32(listener.Addr().(*net.TCPAddr).Port)
+	versions := map[kmsg.Key]int16{kmsg.Metadata: 5, kmsg.ListOffsets: 4, kmsg.FindCoordinator: 2, kmsg.DescribeGroups: 4, kmsg.OffsetFetch: 5,
+		kmsg.DeleteTopics: 3, kmsg.DescribeConfigs: 2, kmsg.DescribeLogDirs: 3, kmsg.ElectLeaders: 1, kmsg.ListPartitionReassignments: 0}
+	all := func(req kmsg.Request) kmsg.Response {
+		switch req.(type) {
+		case *kmsg.ApiVersionsRequest:
+			resp := &kmsg.ApiVersionsResponse{}
+			for key, version := range versions {
+				resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: version})
+			}
+			return resp
+		case *kmsg.MetadataRequest:
+			return &kmsg.MetadataResponse{ClusterID: new("scripted"), Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: port}}, Topics: topics()}
+		case *kmsg.FindCoordinatorRequest:
+			return &kmsg.FindCoordinatorResponse{Host: "127.0.0.1", Port: port}
+		}
+		if resp := respond(req); resp != nil {
+			return resp
+		}
+		return req.ResponseKind()
+	}
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go serveConn(conn, all)
+		}
+	}()
+	return listener.Addr().String()
+}
+
 func serveConn(conn net.Conn, respond func(kmsg.Request) kmsg.Response) {
 	defer conn.Close()
 	var size int32
@@ -59,6 +94,10 @@ func serveConn(conn net.Conn, respond func(kmsg.Request) kmsg.Response) {
 		}
 		resp := respond(req)
 		resp.SetVersion(req.GetVersion())
-		_, _ = conn.Write(kbin.AppendBytes(nil, resp.AppendTo(kbin.AppendInt32(nil, correlation)))) // the next read fails too
+		header := kbin.AppendInt32(nil, correlation)
+		if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
+			header = append(header, 0) // no tags
+		}
+		_, _ = conn.Write(kbin.AppendBytes(nil, resp.AppendTo(header))) // the next read fails too
 	}
 }

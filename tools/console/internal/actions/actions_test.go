@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"barnabas/admin/cluster"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/tools/console/internal/consoletest"
 )
 
@@ -140,4 +142,30 @@ func TestTheCommandsOfAResetByTimeHaveATimeThatTheToolsParse(t *testing.T) {
 			assert.Contains(t, strings.Join(words, " "), "--to-datetime 2026-01-31T09:00:00.000Z")
 		}
 	}
+}
+
+func TestAnElectionDoesNotVouchForPartitionsThatItCannotSee(t *testing.T) {
+	f := consoletest.NewFake()
+	assert.Contains(t, consoletest.Serve(t, f, nil).Post("/do/elect", url.Values{"topic": {"nope"}}).Body, "topic nope does not exist")
+	state := consoletest.ThreeBrokers()
+	state.Unread = []string{placement.HiddenTopics}
+	f.Set(state, nil)
+	s := consoletest.Serve(t, f, nil)
+	assert.Contains(t, s.Post("/do/elect", url.Values{}).Body, "ACLs may hide partitions")
+	assert.Contains(t, s.Post("/do/elect", url.Values{"topic": {"orders"}}).Body, "every partition is already led")
+}
+
+func TestADeletionThatWaitsForAReassignmentIsNoFailure(t *testing.T) {
+	f := consoletest.NewFake()
+	f.RefuseWith = cluster.ErrDeletionAwaitsReassignment
+	done, err := DeleteTopicAction().Do(t.Context(), consoletest.Serve(t, f, nil).Console, url.Values{"topic": {"orders"}})
+	require.NoError(t, err)
+	assert.Contains(t, done, "topic orders is marked for deletion, and the deletion waits for a reassignment")
+}
+
+func TestAFailedActionNamesTheCause(t *testing.T) {
+	f := consoletest.NewFake()
+	f.RefuseWith, f.Cause = errors.New("not the controller"), "ZooKeeper is down"
+	a := consoletest.Serve(t, f, nil).Post("/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}})
+	assert.Contains(t, a.Body, "not the controller: ZooKeeper is down")
 }

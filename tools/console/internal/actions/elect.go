@@ -12,6 +12,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/internal/reassignment"
 )
@@ -31,12 +32,22 @@ func ElectAction() core.Action {
 	}
 }
 
-// electable returns the partitions that are not led by their preferred replica, and those of them
-// whose preferred replica is in the ISR.
-func electable(ctx context.Context, c *core.Console, topic string) (all, ready []plan.Partition, rows [][]string, err error) {
+// election is what a preferred election of one topic, or of all, would do.
+type election struct {
+	rows   [][]string       // one for each partition that is not led by its preferred replica
+	ready  []plan.Partition // those whose preferred replica is in the ISR
+	hidden bool             // ACLs may hide further partitions
+}
+
+func electable(ctx context.Context, c *core.Console, topic string) (e election, err error) {
 	s, err := c.Snapshot(ctx, time.Second)
 	if err != nil {
-		return nil, nil, nil, err
+		return e, err
+	}
+	listed := slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.Name == topic })
+	e.hidden = !listed && slices.Contains(s.Unread, placement.HiddenTopics)
+	if topic != "" && !listed && !e.hidden {
+		return e, &cluster.NotFoundError{Kind: "topic", Name: topic}
 	}
 	for _, t := range s.Topics {
 		if topic != "" && t.Name != topic {
@@ -47,18 +58,17 @@ func electable(ctx context.Context, c *core.Console, topic string) (all, ready [
 				continue
 			}
 			key := plan.Partition{Topic: t.Name, ID: p.ID}
-			all = append(all, key)
 			will := "unchanged: the preferred replica is not in the ISR"
 			registered := slices.ContainsFunc(s.Brokers, func(b cluster.Broker) bool { return b.ID == p.Preferred() })
 			if !registered || s.Silent[p.Preferred()] != nil || slices.Contains(p.Offline, p.Preferred()) {
 				will = "unchanged: the preferred replica is offline"
 			} else if slices.Contains(p.ISR, p.Preferred()) && !p.Unavailable() { // an offline partition keeps a dead replica in its ISR
-				ready, will = append(ready, key), "broker "+strconv.Itoa(int(p.Preferred()))
+				e.ready, will = append(e.ready, key), "broker "+strconv.Itoa(int(p.Preferred()))
 			}
-			rows = append(rows, []string{key.String(), leaderName(p), will})
+			e.rows = append(e.rows, []string{key.String(), leaderName(p), will})
 		}
 	}
-	return all, ready, rows, nil
+	return e, nil
 }
 
 func leaderName(p cluster.Partition) string {
@@ -70,17 +80,23 @@ func leaderName(p cluster.Partition) string {
 
 func previewElection(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
 	topic := in.Get("topic")
-	all, ready, rows, err := electable(ctx, c, topic)
+	e, err := electable(ctx, c, topic)
 	if err != nil {
 		return nil, err
 	}
-	if len(ready) == 0 {
-		if len(all) > 0 {
+	if len(e.ready) == 0 {
+		if len(e.rows) > 0 {
 			return nil, errors.New("no election is possible: the preferred replicas are not in the ISR or are offline")
+		}
+		if e.hidden {
+			return nil, errors.New(reassignment.HiddenFromElection)
 		}
 		return nil, errors.New("every partition is already led by its preferred replica")
 	}
-	p := &core.Preview{Sentence: "The preferred replicas of " + core.Plural(len(ready), "partition") + " become leaders. Clients follow within moments; no data is copied.", Heading: []string{"Partition", "Current leader", "New leader"}, Rows: rows}
+	p := &core.Preview{Sentence: "The preferred replicas of " + core.Plural(len(e.ready), "partition") + " become leaders. Clients follow within moments; no data is copied.", Heading: []string{"Partition", "Current leader", "New leader"}, Rows: e.rows}
+	if e.hidden {
+		p.Warnings = []string{reassignment.HiddenFromElection + "."}
+	}
 	elect := []string{"kafka-leader-election.sh", "--bootstrap-server", c.Bootstrap, "--election-type", "preferred"}
 	if file := c.Connection().CommandConfig; file != "" {
 		elect = append(elect, "--admin.config", file)
@@ -89,7 +105,7 @@ func previewElection(ctx context.Context, c *core.Console, in url.Values) (*core
 	own := "--all"
 	if topic != "" {
 		var entries []string
-		for _, one := range ready {
+		for _, one := range e.ready {
 			entries = append(entries, fmt.Sprintf(`{"topic":%q,"partition":%d}`, one.Topic, one.ID))
 		}
 		own, p.Commands[0] = topic, core.Command("echo", `{"partitions":[`+strings.Join(entries, ",")+"]}")+" > election.json && "+core.Command(slices.Concat(elect, []string{"--path-to-json-file", "election.json"})...)
@@ -101,19 +117,19 @@ func previewElection(ctx context.Context, c *core.Console, in url.Values) (*core
 }
 
 func electLeaders(ctx context.Context, c *core.Console, in url.Values) (string, error) {
-	_, ready, _, err := electable(ctx, c, in.Get("topic"))
+	e, err := electable(ctx, c, in.Get("topic"))
 	if err != nil {
 		return "", err
 	}
-	if len(ready) == 0 { // elected in the meantime; an empty list would mean all partitions
+	if len(e.ready) == 0 { // elected in the meantime; an empty list would mean all partitions
 		return "no leader election was needed", nil
 	}
-	failed, err := reassignment.Elect(ctx, c.Cluster, cluster.ElectPreferred, ready)
+	failed, err := reassignment.Elect(ctx, c.Cluster, cluster.ElectPreferred, e.ready)
 	if err != nil {
 		return "", err
 	}
 	if len(failed) > 0 {
 		return core.Plural(len(failed), "partition") + " could not be elected:", &cluster.RefusedError{Partitions: failed}
 	}
-	return "elected the preferred leaders of " + core.Plural(len(ready), "partition"), nil
+	return "elected the preferred leaders of " + core.Plural(len(e.ready), "partition"), nil
 }

@@ -15,6 +15,7 @@ import (
 	"barnabas/internal/base/units"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/internal/extension"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
 )
@@ -333,10 +334,13 @@ func DeleteTopicAction() core.Action {
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			topic := in.Get("topic")
-			err := c.Cluster.DeleteTopics(ctx, []string{topic})
+			reassigned, err := c.Cluster.StartDeletion(ctx, topic)
 			deletions, _ := c.Cluster.PendingDeletions(ctx) // the page of deleted topics says if they are unknown
 			if d := deletions.Of(topic); d.WaitsForBroker() {
 				return d.String(), err
+			}
+			if reassigned {
+				return extension.PendingDeletion{Topic: topic, Reassigning: true}.String(), nil
 			}
 			return "deleted topic " + topic, err
 		},

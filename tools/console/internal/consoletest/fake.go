@@ -43,6 +43,7 @@ type Fake struct {
 	UserList      []admin.ScramDescription
 	calls         []string
 	RefuseWith    error
+	Cause         string // what WithCause adds to an error
 	created       string // a topic that the brokers know from snapshot number KnownFrom on
 	KnownFrom     int
 }
@@ -200,6 +201,17 @@ func (f *Fake) Enlarge(_ context.Context, list []cluster.Enlargement, validateOn
 
 func (f *Fake) DeleteTopics(_ context.Context, names []string) error {
 	return f.RecordCall("delete %v", names)
+}
+
+func (f *Fake) StartDeletion(ctx context.Context, topic string) (bool, error) {
+	return core.Basic{Cluster: f}.StartDeletion(ctx, topic)
+}
+
+func (f *Fake) WithCause(err error) error {
+	if f.Cause == "" {
+		return err
+	}
+	return fmt.Errorf("%w: %s", err, f.Cause)
 }
 
 func (f *Fake) PendingDeletions(context.Context) (*extension.Deletions, error) {

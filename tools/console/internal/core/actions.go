@@ -114,7 +114,7 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, user User)
 	}
 	p, err := a.Preview(r.Context(), c, in)
 	if err != nil {
-		refuse(err)
+		refuse(c.Cluster.WithCause(err))
 		return
 	}
 	if in.Get("step") != "do" || p.unconfirmed(in) != "" {
@@ -128,6 +128,9 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, user User)
 		return
 	}
 	done, err := a.Do(r.Context(), c, in)
+	if err != nil {
+		err = c.Cluster.WithCause(err)
+	}
 	if secret := in.Get("secret"); err != nil && secret != "" { // a broker may quote an invalid value
 		err = errors.New(strings.ReplaceAll(err.Error(), secret, "[hidden]"))
 	}

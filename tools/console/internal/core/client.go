@@ -25,6 +25,8 @@ type Client interface {
 	TopicUsage(ctx context.Context, s *cluster.Snapshot, t cluster.Topic) *cluster.TopicUsage
 	DeletedTopics(ctx context.Context) ([]cluster.KeptTopic, error)
 	PendingDeletions(ctx context.Context) (*extension.Deletions, error)
+	StartDeletion(ctx context.Context, topic string) (awaitsReassignment bool, err error)
+	WithCause(err error) error
 	ACLPolicy(ctx context.Context) (cluster.ACLPolicy, error)
 	AddACLs(ctx context.Context, bindings []acl.Binding) ([]error, error)
 	RemoveACLs(ctx context.Context, filters []acl.Filter) error
@@ -233,6 +235,18 @@ func (Basic) Aborted(context.Context, int32, plan.Partition, []int64) (map[int64
 func (Basic) MeasureLag(context.Context, map[string][]cluster.GroupPartition) error {
 	return ErrUnsupported
 }
+
+// StartDeletion waits for a reassignment as long as DeleteTopics does.
+func (b Basic) StartDeletion(ctx context.Context, topic string) (awaitsReassignment bool, err error) {
+	err = b.DeleteTopics(ctx, []string{topic})
+	if errors.Is(err, cluster.ErrDeletionAwaitsReassignment) {
+		return true, nil
+	}
+	return false, err
+}
+
+// WithCause finds no cause.
+func (Basic) WithCause(err error) error { return err }
 
 // PendingDeletions implements Client.
 func (Basic) PendingDeletions(context.Context) (*extension.Deletions, error) {
