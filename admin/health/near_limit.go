@@ -161,8 +161,9 @@ func (d doctor) withLimitRemedy(one nearLimit) Finding {
 	case extension.ProducerIDs:
 		d.producerIDRemedy(&f, one)
 	case extension.TransactionalIDs:
-		f.Advice = "give each producer instance a fixed transactional.id. To remove the unused ids, lower transactional.id.expiration.ms " +
-			"and transaction.remove.expired.transaction.cleanup.interval.ms in the brokers' config files, and restart one broker at a time. " +
+		f.Advice = "give each producer instance a fixed transactional.id. To remove the unused ids, set transactional.id.expiration.ms=3600000 " +
+			"and transaction.remove.expired.transaction.cleanup.interval.ms=60000 in the brokers' config files, unless they are already lower, " +
+			"and restart one broker at a time. " +
 			"That expires the id of every producer that has had no transaction for so long, " +
 			"and such a producer then has to be restarted"
 	case extension.Groups:
@@ -201,7 +202,8 @@ func (d doctor) producerIDRemedy(f *Finding, one nearLimit) {
 	current := time.Duration(one.state.ProducerIDExpirationMs) * time.Millisecond
 	if current <= expiration {
 		f.Advice = fmt.Sprintf("%s, or raise the broker's memory limit. producer.id.expiration.ms is only %s already, "+
-			"and must never be below the largest delivery.timeout.ms of your producers", reuse, verdict.FormatDuration(current))
+			"and must never be below the largest delivery.timeout.ms of your producers. The broker removes the expired ids only at its next check, "+
+			"which producer.id.expiration.check.interval.ms sets to every 10 minutes by default", reuse, verdict.FormatDuration(current))
 		return
 	}
 	f.Advice = fmt.Sprintf("%s. Meanwhile, lower producer.id.expiration.ms from %s to %s, but never below the largest delivery.timeout.ms of your producers, "+

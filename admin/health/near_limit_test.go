@@ -41,6 +41,11 @@ func onlyFinding(t *testing.T, s *cluster.Snapshot, want string) Finding {
 	return found[0]
 }
 
+func TestALimitThatIsAlreadyPassedGetsNoForecast(t *testing.T) {
+	use := extension.MemoryUse{Live: 82 << 20, Limit: 64 << 20, FullInMs: 1000}
+	assert.NotContains(t, use.Text(extension.StateAmount{Kind: extension.Groups, Bytes: 30 << 20}), "will reach")
+}
+
 func TestAFollowerWithLeakedProducerIDsNamesTheClientOfTheLeader(t *testing.T) {
 	ids := extension.StateAmount{Kind: extension.ProducerIDs, Count: 3_000_000, Bytes: 280 << 20}
 	ofLeader := ids

@@ -43,7 +43,7 @@ func (s *Server) admit(b *boundListener, socket net.Conn) {
 	if s.limiter.full(b.Name) {
 		if allowed, _ := s.clientLogLimit.allow(time.Now()); allowed {
 			s.cfg.Log.WithField("listener", b.Name).
-				Warn("Not accepting connections until others close: raise max.connections or the open file limit")
+				Warn("Not accepting connections until others close: raise max.connections or the open file limit, which set the connection limit")
 		}
 	}
 	if err := s.limiter.acquire(b.Name, from); err != nil {

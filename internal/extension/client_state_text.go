@@ -83,8 +83,10 @@ func (m MemoryUse) Text(a StateAmount) string {
 	text := fmt.Sprintf("has %d MiB of live memory, %d %% of %s", m.Live>>20, 100*m.Live/max(m.Limit, 1), limit)
 	role := "the largest kind of client state"
 	if m.FullInMs > 0 {
-		text += ", and will reach that in about " + verdict.FormatDuration(time.Duration(m.FullInMs)*time.Millisecond)
 		role = "the largest kind of client state that grows"
+	}
+	if m.FullInMs > 0 && m.Live < m.Limit {
+		text += ", and will reach that in about " + verdict.FormatDuration(time.Duration(m.FullInMs)*time.Millisecond)
 	}
 	if !m.IsMuch(a) {
 		return text + ". Little of it is state that clients have created"
