@@ -1,12 +1,13 @@
 package native
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
@@ -18,7 +19,7 @@ import (
 func electCommand() *cli.Command {
 	c := command{
 		name: "elect", usage: "run a preferred or unclean leader election", arguments: "[TOPIC[:PARTITION,...]...]", maxArgs: -1, alters: true, risky: true,
-		help: `Elects leaders for the given topics or partitions, or with --all for every partition. A partition may also be written as orders-3. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown. If ACLs may hide partitions from the user, --all covers the visible partitions, says so and exits with 6.
+		help: `Elects leaders for the given topics or partitions, or with --all for every partition. A partition may also be written as orders-3. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown. If ACLs may hide partitions from the user, --all covers the visible partitions and says so. It exits with 6 if the user has no rights on the cluster either.
 
 ` + changeFields + `
 
@@ -92,28 +93,33 @@ func elect(c *call) (document, error) {
 		failures = append(failures, d.result(one, failed[e.partition]))
 	}
 	// The check follows the election, so that a broker that hangs does not delay the election.
-	var incomplete error
-	if c.Bool("all") {
-		incomplete = c.checkAllTopicsSeen(topics)
-	}
-	if len(due) == 0 && incomplete == nil {
+	seenAll := !c.Bool("all") || c.checkAllTopicsSeen(topics)
+	if len(due) == 0 && seenAll {
 		c.note("No partition needs this election.")
 	}
-	return d, cmp.Or(exitOfFirst(failures), incomplete)
+	// A user that may elect keeps exit code 0, as scripts expect, although some topics are hidden.
+	if len(due) == 0 && !seenAll && c.isDeniedTheCluster() {
+		return d, Incomplete
+	}
+	return d, exitOfFirst(failures)
 }
 
-// checkAllTopicsSeen says so, and returns Incomplete, if the cluster may have more topics than seen.
-func (c *call) checkAllTopicsSeen(seen []cluster.Topic) error {
+// checkAllTopicsSeen reports whether the cluster has no other topics than seen, and prints a note otherwise.
+func (c *call) checkAllTopicsSeen(seen []cluster.Topic) bool {
 	hidden, err := c.cluster.MayHideTopics(c.ctx, seen)
 	switch {
 	case err != nil:
 		c.note("Not checked: whether ACLs hide partitions from this user: %s.", cluster.Explain(err))
 	case hidden:
 		c.note("%s.", reassignment.HiddenFromElection)
-	default:
-		return nil
 	}
-	return Incomplete
+	return err == nil && !hidden
+}
+
+// isDeniedTheCluster reports whether the user lacks Describe on the cluster, and so also Alter.
+func (c *call) isDeniedTheCluster() bool {
+	_, err := c.cluster.Moves(c.ctx)
+	return errors.Is(err, kerr.ClusterAuthorizationFailed)
 }
 
 // readElectedLeaders fills in the leaders that the controller has chosen, where the metadata has them.
