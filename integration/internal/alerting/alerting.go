@@ -26,12 +26,13 @@ func (a Alert) Metrics() []string {
 	return slices.Compact(slices.Sorted(slices.Values(metricName.FindAllString(a.Expr, -1))))
 }
 
-// repositoryFile returns the absolute path of a file, given its path from the module's root.
+// repositoryFile returns the absolute path of a file, given its path from the repository's root.
+// It looks for the file itself, since the nearest go.mod may be that of a nested module.
 func repositoryFile(t testing.TB, path string) string {
 	dir, err := os.Getwd()
 	require.NoError(t, err)
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, path)); err == nil {
 			break
 		}
 	}
