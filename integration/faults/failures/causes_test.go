@@ -65,7 +65,7 @@ func TestAFailedCommandNamesTheListenersProtocol(t *testing.T) {
 	t.Parallel()
 	secure, root := address(t), pki.Root(t, "root")
 	w := layout{brokers: 1, configs: func(t *testing.T, _ int) map[string]string {
-		return map[string]string{"ssl.keystore.type": "PEM", "ssl.keystore.location": root.Issue(t, "broker", pki.Loopback).Bundle(t)}
+		return map[string]string{"ssl.keystore.type": "PEM", "ssl.keystore.location": root.Issue(t, "broker", pki.Loopback).KeyStore(t)}
 	}}.start(t)
 	w.broker(1).Stop(t)
 	w.broker(1).Set("listeners", fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://%s,SSL://%s", w.broker(1).Addr, w.sasl[1], secure))

@@ -30,7 +30,9 @@ func TestLeakedGroupsAreDeletedByPrefixAndGroupsWithMembersAreKept(t *testing.T)
 	q.connect(kgo.ConsumerGroup("job-running"), kgo.ConsumeTopics("orders"))
 	q.await("group list --state stable", "job-running")
 	names := func() (list []string) {
-		var d struct{ Groups []struct{ Group, State string } }
+		var d struct {
+			Groups []struct{ Group, State string }
+		}
 		require.NoError(t, json.Unmarshal([]byte(run(t, q.server, "group", "list", "-o", "json").stdout), &d))
 		for _, g := range d.Groups {
 			require.NotEmpty(t, g.State, g.Group)
