@@ -32,7 +32,7 @@ func (c *Cluster) WithCause(err error) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), failureCheckTimeout)
 	defer cancel()
-	return requestfailure.Explain(err, c.checkFailure(ctx))
+	return requestfailure.Explain(err, c.checkFailure(ctx, err))
 }
 
 func mayBeOutage(err error) bool {
@@ -40,10 +40,10 @@ func mayBeOutage(err error) bool {
 	return unfinished || IsUnreachable(err)
 }
 
-func (c *Cluster) checkFailure(ctx context.Context) requestfailure.Findings {
+func (c *Cluster) checkFailure(ctx context.Context, err error) requestfailure.Findings {
 	listed, address, failures := c.askAnyForBrokers(ctx)
 	if listed == nil {
-		return requestfailure.Findings{Listener: c.checkListeners(ctx, failures)}
+		return requestfailure.Findings{Listener: c.checkListeners(ctx, failures, requestfailure.Guess(err))}
 	}
 	brokers := brokersOf(listed)
 	found := requestfailure.Findings{Responded: true, Controller: listed.ControllerID, Brokers: make([]requestfailure.Broker, len(brokers))}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -16,11 +17,12 @@ import (
 	"barnabas/internal/diagnose/requestfailure"
 )
 
-// checkListeners returns the first address that has closed the connection, and then shows the
-// security protocol that the client suspects.
-func (c *Cluster) checkListeners(ctx context.Context, failures map[string]error) requestfailure.Listener {
+// checkListeners returns the first failed address that shows the security protocol which the client
+// suspects. earlier is the client's guess for the command's own request: the check's request may have
+// ended too soon for a guess.
+func (c *Cluster) checkListeners(ctx context.Context, failures map[string]error, earlier requestfailure.Mismatch) requestfailure.Listener {
 	for _, address := range slices.Sorted(maps.Keys(failures)) {
-		suspected := requestfailure.Listener{Address: address, Mismatch: requestfailure.Guess(failures[address])}
+		suspected := requestfailure.Listener{Address: address, Mismatch: cmp.Or(requestfailure.Guess(failures[address]), earlier)}
 		shown := false
 		switch suspected.Mismatch {
 		case requestfailure.NeedsTLS:
