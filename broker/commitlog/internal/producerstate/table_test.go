@@ -67,7 +67,7 @@ func snapshotOf(producers []Producer) []byte {
 	for i := range producers {
 		b.add(&producers[i], int64(len(producers)-1-i))
 	}
-	return View{leaves: b.leaves, count: b.count}.Snapshot()
+	return View(b).Snapshot()
 }
 
 // heap returns the bytes of live objects, and the bytes that were ever allocated.
