@@ -50,6 +50,7 @@ func TestARackAndADrainedMarkOutlastASwap(t *testing.T) {
 		c := newMixedCluster(t, cluster.StartMixed(t, zktest.Embedded(t).Addr(), programs, map[string]string{"broker.rack": "a"}))
 		b, drained := c.Brokers[0], c.Brokers[1]
 		c.must(t, old.tree, "broker", "drain", "2", "--yes", "--wait")
+		c.createOn(t, "late", nil, b, drained) // a broker that is down is listed only while it has a replica
 		drained.Stop(t)
 		for _, s := range old.swaps(current) {
 			cluster.Eventually(t, patience, func(try *assert.CollectT) {
@@ -72,6 +73,9 @@ func TestVersion1OfRacksAndDrainedMarksIsWrittenAndRead(t *testing.T) {
 	p := preparePinned(t, map[string]string{"broker.rack": "a"})
 	p.put("/cluster/barnabas_racks/2", rackV1)
 	p.put("/cluster/barnabas_drained/2", drainedV1)
+	// A broker that is down is listed only while it has a replica.
+	p.put("/config/topics/orders", `{"version":1,"config":{}}`)
+	p.put("/brokers/topics/orders", `{"version":3,"topic_id":"AAAAAAAAAAAAAAAAAAAABw","partitions":{"0":[1,2]}}`)
 	p.start()
 	cluster.Eventually(t, patience, func(try *assert.CollectT) {
 		assert.Equal(try, rackV1, p.get("/cluster/barnabas_racks/1"))
