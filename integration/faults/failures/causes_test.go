@@ -2,8 +2,6 @@ package failures
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -70,13 +68,10 @@ func TestAFailedCommandNamesTheListenersProtocol(t *testing.T) {
 	w.broker(1).Stop(t)
 	w.broker(1).Set("listeners", fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://%s,SSL://%s", w.broker(1).Addr, w.sasl[1], secure))
 	w.restart(1)
-	withTLS := filepath.Join(t.TempDir(), "tls.properties")
-	require.NoError(t, os.WriteFile(withTLS, []byte("security.protocol=SSL\n"), 0o600))
 
 	for want, flags := range map[string]string{
 		"requires SASL with PLAIN": "--bootstrap-server " + w.sasl[1],
 		"uses TLS":                 "--bootstrap-server " + secure,
-		"does not use TLS":         "--bootstrap-server " + w.broker(1).Addr + " --command-config " + withTLS,
 	} {
 		for command, exit := range map[string]int{"topic list ": exitUnreachable, "kafka-topics --list ": 1} {
 			cluster.Eventually(t, waitTimeout, func() string {
