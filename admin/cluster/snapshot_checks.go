@@ -244,12 +244,12 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	}
 	ctx, cancel = context.WithDeadline(ctx, began.Add(timeForGroups(len(listed), left)))
 	defer cancel()
-	listed, omitted := groupsample.Of(listed, func(g ListedGroup) (name, state string) { return g.Name, g.State })
+	listed, omitted := groupsample.Of(listed, groupsample.Capacity(s.Liveness), func(g ListedGroup) (name, state string) { return g.Name, g.State })
 	s.recordSkippedCheck(what, omitted, true)
-	var sample []ListedGroup
-	if omitted != nil {
+	var empty []ListedGroup
+	if omitted != nil || len(listed) > groupsample.Many {
 		isEmpty := func(g ListedGroup) bool { return g.State == "Empty" }
-		sample = slices.DeleteFunc(slices.Clone(listed), func(g ListedGroup) bool { return !isEmpty(g) })
+		empty = slices.DeleteFunc(slices.Clone(listed), func(g ListedGroup) bool { return !isEmpty(g) })
 		listed = slices.DeleteFunc(listed, isEmpty)
 	}
 	s.Groups, s.GroupStates = map[string][]GroupPartition{}, map[string]string{}
@@ -258,8 +258,8 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	if len(listed) > 0 && !c.updateGroups(ctx, s, listed, c.idleGroups) {
 		return
 	}
-	if len(sample) > 0 {
-		c.readSampleOfGroups(ctx, s, sample)
+	if len(empty) > 0 {
+		c.readManyEmptyGroups(ctx, s, empty)
 	}
 	all := plan.Assignment{}
 	for _, of := range s.Groups {
@@ -271,14 +271,14 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	s.recordFetchFailure("log start offsets", err)
 }
 
-// readSampleOfGroups reads some of very many groups without members, in a part of the remaining time.
-// The snapshot already says that such groups are unread, so running out of time is no further failure.
-func (c *Cluster) readSampleOfGroups(ctx context.Context, s *Snapshot, sample []ListedGroup) {
+// readManyEmptyGroups reads groups without members in a part of the remaining time. Running out of time
+// is reported, but does not affect the health status: a leak of groups must not hide the other checks.
+func (c *Cluster) readManyEmptyGroups(ctx context.Context, s *Snapshot, empty []ListedGroup) {
 	deadline, _ := ctx.Deadline() // readGroups has set one
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/3*2)
 	defer cancel()
 	before := len(s.Unread)
-	c.updateGroups(ctx, s, sample, c.idleGroups)
+	c.updateGroups(ctx, s, empty, c.idleGroups)
 	if ctx.Err() != nil {
 		s.Unread = s.Unread[:before]
 		s.recordSkippedCheck("the remaining groups without members", ctx.Err(), true)

@@ -49,6 +49,16 @@ func AtMost(bytes int64) {
 	setSoftLimit(bytes)
 }
 
+// Current returns the soft limit, or the cgroup's limit if that is lower. Without either, it returns
+// math.MaxInt64.
+func Current() int64 {
+	bytes := debug.SetMemoryLimit(-1)
+	if limit, err := cgroupLimit(); err == nil && limit > 0 {
+		bytes = int64(min(limit, uint64(bytes)))
+	}
+	return bytes
+}
+
 type follower struct {
 	read   func() (uint64, error)
 	log    *logrus.Entry

@@ -1,6 +1,6 @@
-// Package groupsample bounds the groups whose offsets doctor and the console read. An application that
-// leaks groups can leave hundreds of thousands, and reading one takes more memory than the broker needs
-// to keep it. The console runs inside a broker, and doctor often in the same container.
+// Package groupsample bounds the groups whose offsets doctor and the console read under a memory limit.
+// An application that leaks groups can leave hundreds of thousands, and reading one takes more memory
+// than keeping it. The console can run inside a broker, and doctor often runs in the same container.
 package groupsample
 
 import (
@@ -9,27 +9,51 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"barnabas/internal/base/memlimit"
+	"barnabas/internal/extension"
 )
 
-// If there are more than maxEmpty groups without members, only sampleSize of them are read.
 const (
-	maxEmpty   = 20_000
+	// Many is the number of groups without members up to which all are read, whatever the limits.
+	Many       = 20_000
 	sampleSize = 5_000
+
+	// The memory for each group that is read, with its offsets and the garbage of reading them.
+	readerBytesPerGroup = 24 << 10
+	brokerBytesPerGroup = 4 << 10
 )
 
-// Of returns the groups to read, in their order. describe returns a group's name and state. omitted
-// says how many groups are left out, and is nil if none is.
+// Capacity returns how many groups without members can all be read, within the memory limits of this
+// process and of the brokers.
+func Capacity(brokers map[int32]*extension.Liveness) int64 {
+	return capacity(memlimit.Current(), brokers)
+}
+
+func capacity(ownLimit int64, brokers map[int32]*extension.Liveness) int64 {
+	groups := ownLimit / readerBytesPerGroup
+	for _, l := range brokers {
+		if l.ClientState != nil && l.ClientState.Memory.Limit > 0 {
+			groups = min(groups, l.ClientState.Memory.Limit/brokerBytesPerGroup)
+		}
+	}
+	return max(groups, Many)
+}
+
+// Of returns the groups to read, in their order: all, or a sample if those without members exceed
+// capacity. describe returns a group's name and state. omitted says how many groups are left out, and
+// is nil if none is.
 //
 // All groups with members are read. Among the others, those with the rarest pattern of names come
 // first: leaked names differ only in numbers or UUIDs, and must not displace a stopped application.
-func Of[G any](groups []G, describe func(G) (name, state string)) (read []G, omitted error) {
+func Of[G any](groups []G, capacity int64, describe func(G) (name, state string)) (read []G, omitted error) {
 	var empty []int // indexes into groups
 	for i, g := range groups {
 		if _, state := describe(g); state == "Empty" {
 			empty = append(empty, i)
 		}
 	}
-	if len(empty) <= maxEmpty {
+	if int64(len(empty)) <= capacity {
 		return groups, nil
 	}
 	counts := map[string]*int{}

@@ -98,7 +98,8 @@ func (g *GroupsSnapshot) read(ctx context.Context, from Client, s *cluster.Snaps
 	if err != nil || len(g.Listed) == 0 {
 		return err
 	}
-	g.Listed, g.unread = groupsample.Of(g.Listed, func(one cluster.ListedGroup) (name, state string) { return one.Name, one.State })
+	capacity := groupsample.Capacity(s.Liveness)
+	g.Listed, g.unread = groupsample.Of(g.Listed, capacity, func(one cluster.ListedGroup) (name, state string) { return one.Name, one.State })
 	all, err := from.Describe(ctx, g.Listed)
 	if err != nil {
 		return err
