@@ -177,10 +177,15 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 		if s.hasPlantedBug("acknowledged before it is committed") {
 			acks = 1
 		}
+		toRemovedTopic := s.hasLogOfRemovedTopic(leader, in.tp)
 		checkLowAcks := leader.broker.watchLowAcks(in.tp, acks)
 		leader.broker.replicas.Produce(&partition.ProduceRequest{Acks: acks, Timeout: noTimeout, Version: 9, Origin: origin, Partitions: []partition.ProducePartition{
 			{Topic: in.tp.Topic, Partition: in.tp.Partition, Records: records}}}, func(rs []partition.ProduceResult) {
 			if leader.processID != processID || leader.broker.failed {
+				return
+			}
+			if toRemovedTopic {
+				s.avoid(writeToRemovedTopic)
 				return
 			}
 			r, newest, epoch := rs[0], s.leadsNow(leader, in), leader.epochAt(in.tp)

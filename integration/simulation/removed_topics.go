@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/controller"
 	"barnabas/internal/extension/removal"
 	"barnabas/zkstate"
 )
@@ -23,31 +24,19 @@ func removeTopicZnodes(s *Sim) {
 // removeZnodesOf is zookeeper-shell's deleteall. It leaves the topic's requests under /admin.
 func (s *Sim) removeZnodesOf(topic string) {
 	s.w.tracef("the znodes of topic %s are removed", topic)
+	if a, _, ok := s.topicNode(topic); ok && a.ID != (controller.TopicID{}) {
+		s.facts.removedTopics[commitlog.TopicID(a.ID)] = true
+	}
 	_, err := s.zk.commit(adminSessionID, s.deletesOf(zkstate.TopicPath(topic)))
 	s.check(err == nil, "removing the znodes of %s: %v", topic, err)
-	s.facts.removedCreations[topic] = s.facts.topicCreations[topic]
 	s.Done.TopicsRemoved++
 }
 
-// mayStillServeRemoved reports whether a broker may lead the last topic of this name, whose znodes were
-// removed. Unlike a deletion, that removal frees the name before the brokers know of it.
-func (s *Sim) mayStillServeRemoved(topic string) bool {
-	creation, removed := s.facts.removedCreations[topic]
-	if !removed || creation != s.facts.topicCreations[topic] {
-		return false
-	}
-	ofTopic := func(p *partition.Partition) bool { return p.TP().Topic == topic }
-	for _, n := range s.nodes {
-		if slices.ContainsFunc(n.broker.everyPartition(), ofTopic) {
-			return true
-		}
-		for _, requests := range n.queues {
-			if len(requests.queue) > 0 {
-				return true // an earlier LeaderAndIsr may yet start a replica
-			}
-		}
-	}
-	return false
+// hasLogOfRemovedTopic reports whether a broker's log under a partition's name belongs to a topic whose
+// znodes were removed. Unlike a deletion, that removal frees the name before the brokers know of it.
+func (s *Sim) hasLogOfRemovedTopic(n *node, tp controller.TopicPartition) bool {
+	log := n.broker.logs.Get(commitlog.TopicPartition(tp))
+	return log != nil && s.facts.removedTopics[log.TopicID()]
 }
 
 // deletesOf returns the operations that delete a znode with its descendants.

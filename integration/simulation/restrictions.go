@@ -30,7 +30,7 @@ const (
 	operatorRemovesOldTopic
 	overtakenControlRequest
 	topicNameReuse
-	removedNameReuse
+	writeToRemovedTopic
 	lagWithinDeleteRetention
 	epochStartsLate
 	unlistedLoss
@@ -107,7 +107,7 @@ var restrictions = [restrictionCount]struct {
 	operatorRestartsOffline: {what: "an operator restarts a broker that found damage at a start with a full disk", limit: operatorLimit},
 	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
-	removedNameReuse:        {what: "the name of a topic whose znodes were removed is reused only when the brokers have stopped that topic", limit: recordLossLimit},
+	writeToRemovedTopic:     {what: "a write that reaches the log of a topic whose znodes were removed counts as not acknowledged", limit: recordLossLimit},
 	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"design/limits.md", "Old protocol versions"}},
 	lagWithinDeleteRetention: {what: "cleaners wait while a follower lags by more than delete.retention.ms; a run ends if one still misses a tombstone or marker",
 		limit: limit{"design/limits.md", "A deleted key can come back"}},

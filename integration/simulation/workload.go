@@ -98,10 +98,6 @@ func createTopic(s *Sim) {
 	if s.zk.leader.nodes[zkstate.DeleteTopicPath(name)] != nil || s.zk.leader.nodes[zkstate.TopicPath(name)] != nil || s.undeletes.reserves(name) {
 		return
 	}
-	if s.mayStillServeRemoved(name) {
-		s.avoid(removedNameReuse)
-		return
-	}
 	s.writeTopic(name, 1+s.w.rand.IntN(3))
 	s.Done.TopicsCreated++
 }
