@@ -1,0 +1,97 @@
+{{- /* Refuses the values that the schema cannot judge. This file renders no object. */}}
+{{- $values := .Values }}
+{{- $replicas := int $values.brokers.replicas }}
+
+{{- if not $values.image.repository }}
+{{- fail "image.repository: set this to where you have pushed the image, such as registry.example.com/barnabas" }}
+{{- end }}
+{{- if regexMatch ":[^/]*$" $values.image.repository }}
+{{- fail "image.repository: put the tag in image.tag" }}
+{{- end }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]*$" (include "barnabas.fullname" .)) }}
+{{- fail "fullnameOverride: set this, because a Service's name must begin with a letter and have no dots, unlike the release's name" }}
+{{- end }}
+
+{{- if or $values.sasl.existingSecret $values.acls.enabled }}
+{{- if not $values.zookeeper.existingSecret }}
+{{- fail "zookeeper.existingSecret: SASL and ACLs require a login to ZooKeeper, or any client of ZooKeeper could rewrite users and ACLs" }}
+{{- end }}
+{{- if and $values.console.enabled (not $values.console.existingSecret) }}
+{{- fail "console.existingSecret: SASL and ACLs require console users, because the console has the brokers' rights. Or set console.enabled=false" }}
+{{- end }}
+{{- if not (or $values.zookeeper.connect $values.zookeeper.embedded.allowUnauthenticatedPeers) }}
+{{- fail "zookeeper.connect: SASL and ACLs require Apache ZooKeeper, because the embedded servers do not authenticate each other. To accept that, set zookeeper.embedded.allowUnauthenticatedPeers=true" }}
+{{- end }}
+{{- end }}
+{{- if and (eq $values.tls.clientAuth "required") (not $values.tls.existingSecret) }}
+{{- fail "tls.clientAuth: client certificates need tls.existingSecret" }}
+{{- end }}
+{{- if and $values.acls.enabled (not $values.sasl.existingSecret) }}
+{{- if ne $values.tls.clientAuth "required" }}
+{{- fail "acls.enabled: ACLs need sasl.existingSecret or tls.clientAuth=required, or all clients would be the same anonymous user" }}
+{{- end }}
+{{- if not $values.acls.superUsers }}
+{{- fail "acls.superUsers: list the subject of the brokers' certificate, such as User:CN=barnabas, or the brokers could not replicate" }}
+{{- end }}
+{{- end }}
+{{- if and $values.acls.superUsers (not $values.acls.enabled) }}
+{{- fail "acls.superUsers: this has no effect without acls.enabled=true" }}
+{{- end }}
+
+{{- $external := $values.external }}
+{{- if and $external.addresses (lt (len $external.addresses) $replicas) }}
+{{- fail (printf "external.addresses: %d brokers need as many addresses, but there are %d" $replicas (len $external.addresses)) }}
+{{- end }}
+{{- if and $external.loadBalancerSourceRanges (ne $external.serviceType "LoadBalancer") }}
+{{- fail "external.loadBalancerSourceRanges: this needs external.serviceType=LoadBalancer" }}
+{{- end }}
+{{- $taken := dict }}
+{{- range $id, $address := $external.addresses }}
+{{- if and $address.nodePort (eq $external.serviceType "ClusterIP") }}
+{{- fail (printf "external.addresses[%d].nodePort: a Service of the type ClusterIP has no node port" $id) }}
+{{- end }}
+{{- $needs := list (printf "the address %s:%v" (lower $address.host) $address.port) }}
+{{- if or $address.nodePort (eq $external.serviceType "NodePort") }}
+{{- $needs = append $needs (printf "the node port %v" ($address.nodePort | default $address.port)) }}
+{{- end }}
+{{- range $needs }}
+{{- if hasKey $taken . }}
+{{- fail (printf "external.addresses[%d]: broker %d already has %s" $id (get $taken .) .) }}
+{{- end }}
+{{- $_ := set $taken . $id }}
+{{- end }}
+{{- end }}
+
+{{- /* The configs that the chart sets, as patterns, with the values to use instead. */}}
+{{- $managed := dict
+  `(broker|node)\.id|broker\.rack` "the pod's ordinal and zone label"
+  `log\.dirs?` "brokers.persistence"
+  `zookeeper\.connect` "zookeeper.connect"
+  `zookeeper\.set\.acl` "zookeeper.existingSecret"
+  `(advertised\.)?(listeners|port|host\.name)|(inter\.broker|control\.plane)\.listener\.name` "external.addresses"
+  `listener\.security\.protocol\.map|security\.inter\.broker\.protocol` "tls.existingSecret and sasl.existingSecret"
+  `ssl\.(keystore|truststore)\..*` "tls.existingSecret"
+  `(listener\.name\.\w+\.)?ssl\.client\.auth` "tls.clientAuth"
+  `sasl\.(enabled\.mechanisms|mechanism\.inter\.broker\.protocol)|listener\.name\.\w+\.scram-sha-\d+\.sasl\.jaas\.config` "sasl.existingSecret"
+  `authorizer\.class\.name` "acls.enabled"
+  `super\.users` "acls.superUsers"
+  `config\.providers.*` "brokers.existingSecret"
+  `barnabas\.console\..*` "console"
+  `barnabas\.metrics\.listener` "monitoring"
+}}
+{{- range $name, $value := $values.brokers.config }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $label := print "brokers.config: " $name }}
+{{- range $pattern, $source := $managed }}
+{{- if regexMatch (printf "^(%s)$" $pattern) $name }}
+{{- fail (printf "%s is managed by the chart; see %s" $label $source) }}
+{{- end }}
+{{- end }}
+{{- if and (kindIs "float64" $value) (ge $value 9007199254740992.0) }}
+{{- fail (printf "%s is too large for a number in YAML; put it in quotes" $label) }}
+{{- end }}
+{{- if and (regexMatch `(replication\.factor|min\.insync\.replicas|min\.isr)$` $name) (gt (int $value) $replicas) }}
+{{- fail (printf "%s is %v, but brokers.replicas is only %d" $label $value $replicas) }}
+{{- end }}
+{{- end }}
+{{- end }}
