@@ -80,8 +80,9 @@ tls:
   clientAuth: none
 
 sasl:
-  # A Secret with the keys username and password. It turns on SCRAM for all listeners. The brokers
-  # create this user, and they, the console and the test log in as it. Whether SASL is on is fixed.
+  # A Secret with the keys username and password, which must have no quote, backslash or line break.
+  # It turns on SCRAM for all listeners. The brokers create this user, and they, the console and
+  # the test log in as it. Whether SASL is on is fixed.
   existingSecret: ""
 
 acls:
