@@ -29,6 +29,38 @@ func TestATimeIndexThatIsTruncatedInUseIsRebuiltByTheNextLookup(t *testing.T) {
 	}
 }
 
+func TestAnOffsetIndexThatIsRightlyEmptyIsNoDamage(t *testing.T) {
+	for name, c := range map[string]struct {
+		interval        int32
+		starts, batches int
+		emptied         bool
+	}{
+		"one large batch after each start": {interval: 4096, starts: 3, batches: 1},
+		"a large index interval":           {interval: 10 << 20, starts: 1, batches: 20},
+		"a file that has lost its entries": {interval: 4096, starts: 1, batches: 20, emptied: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			config, dir, clk := DefaultConfig(), t.TempDir(), newClock()
+			config.IndexInterval = c.interval
+			for range c.starts {
+				m := openManager(t, vfs.OS, config, clk, dir)
+				for range c.batches {
+					produce(t, m.log(), batchSpec{size: 100_000, ts: clk.now().UnixMilli()})
+				}
+				require.Zero(t, m.env.damage.Rebuilt.Load())
+				index := m.log().segmentPath(0, fileformat.IndexSuffix)
+				require.NoError(t, m.Close())
+				if c.emptied {
+					require.NoError(t, os.Truncate(index, 0))
+				}
+			}
+			m := openManager(t, vfs.OS, config, clk, dir)
+			require.Len(t, readAll(t, m.log(), 1, m.log().EndOffset()), c.starts*c.batches-1)
+			require.Equal(t, c.emptied, m.env.damage.Rebuilt.Load() > 0)
+		})
+	}
+}
+
 func TestTheScrubberRebuildsAZeroedIndexOfAClosedSegment(t *testing.T) {
 	disk, m, _ := openFilledLog(t)
 	path := m.log().segmentPath(0, fileformat.IndexSuffix)

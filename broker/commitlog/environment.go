@@ -54,6 +54,8 @@ func (e *environment) producerExpiry() producerstate.Expiry {
 // logView is a log as the packages under internal/ see it.
 type logView struct{ *Log }
 
+func (v logView) IndexInterval() int64 { return int64(v.Config().IndexInterval) }
+
 func (v logView) Name() string              { return v.tp.String() }
 func (v logView) Logger() *logrus.Entry     { return v.env.log.WithField("partition", v.Name()) }
 func (v logView) Now() time.Time            { return v.env.now() }

@@ -38,6 +38,7 @@ type segmentOwner interface {
 	StartOffset() int64
 	MayBeCompacted() bool
 	GapIndexBytes() int64
+	IndexInterval() int64
 	IsRecent(s *Segment, pos int64) bool
 	RequireSpace(bytes int64) error
 }

@@ -223,11 +223,19 @@ func (s *Segment) RebuildBothIndexes(why error) error {
 	if err != nil {
 		return err
 	}
-	if why != nil && (why != errNoEntries || s.Offsets.View.Load().Entries(segmentindex.OffsetEntryBytes) > 0) {
+	if why != nil && (why != errNoEntries || !s.mayHaveHadNoEntries()) {
 		s.Files.Damage.ReportRebuilt("the indexes of "+s.Files.PathOf(fileformat.FileName(s.Base, fileformat.LogSuffix)), why)
 	}
 	// Sync both indexes: one that a power failure left incomplete would hide the largest timestamp.
 	return errors.Join(s.Offsets.Sync(&s.Files.Dir, s.Base), s.Times.Sync(&s.Files.Dir, s.Base))
+}
+
+// mayHaveHadNoEntries reports whether a rebuilt offset index may rightly have been empty. As in Kafka,
+// the interval counts from each start of the broker, so each start can leave a batch without an entry.
+func (s *Segment) mayHaveHadNoEntries() bool {
+	const starts = 8
+	entries := s.Offsets.View.Load().Entries(segmentindex.OffsetEntryBytes)
+	return entries <= starts || s.Size.Load() <= starts*s.Files.Log.IndexInterval()
 }
 
 func (s *Segment) rebuildBothIndexesLocked() error {
