@@ -114,7 +114,7 @@ func TestATopicWhoseZnodesAreRemovedTakesNoWritesAndKeepsItsData(t *testing.T) {
 	}
 	committed, err := admin.FetchOffsets(ctx, "billing")
 	require.NoError(t, err)
-	assert.EqualValues(t, 1, committed["plain"][0].At, "nobody has asked for the topic's deletion")
+	assert.EqualValues(t, 1, committed["plain"][0].At, "the topic's deletion was not requested")
 	cluster.Eventually(t, settle, func(try *assert.CollectT) { assert.Zero(try, m.run("topic create stuck --replication-factor 1").code) })
 }
 

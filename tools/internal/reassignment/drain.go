@@ -102,7 +102,7 @@ func verdictOn(w *cluster.World, id int32) Verdict {
 	case left > 0:
 		return Verdict{Left: true, Text: fmt.Sprintf("Broker %d still has replicas of %s: do not stop it yet.", id, partitionCount(left))}
 	case len(waiting) > 0:
-		// The exit code stays 0: a drain cannot move these replicas, and nobody needs their records.
+		// The exit code stays 0: a drain cannot move these replicas, and their records are to be deleted.
 		return Verdict{Text: fmt.Sprintf("Broker %d has no replicas left to reassign, but the deletion of %s waits for it, and no topic "+
 			"can be created under such a name until then. To complete the deletion, %s.", id, textfile.List(topicsOf(waiting), ", "), waiting[0].Remedy())}
 	case !wholeBroker:

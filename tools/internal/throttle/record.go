@@ -134,7 +134,7 @@ func (r *Record) Restore(ctx context.Context, ended cluster.Moves) error {
 	}
 }
 
-// RemoveAll removes the throttles of topics and brokers, whoever has set them, and forgets all
+// RemoveAll removes the throttles of topics and brokers, also those of other tools, and forgets all
 // earlier values.
 func (r *Record) RemoveAll(ctx context.Context, topics []string, brokers []int32) error {
 	if err := r.Cluster.EndThrottles(ctx, topics, brokers); err != nil {

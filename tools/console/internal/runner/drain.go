@@ -58,7 +58,7 @@ func (p *Plan) moveLeaders(w *cluster.World, e *Effects) {
 // waits for the reassignments of another client.
 func (p *Plan) readBack(w *cluster.World, now time.Time) (ended bool) {
 	d := p.Drain
-	// A cancellation or a change by another client means that somebody wants the drain to stop.
+	// A cancellation or a change by another client is taken as a request to stop the drain.
 	goesOn := p.State != Cancelling && p.Count(Failed) == 0 && !d.Edited
 	d.Joined = goesOn && len(d.Work(w, nil).Joined) > 0
 	if d.Joined {
