@@ -44,6 +44,7 @@ func TestEachStageInstallsOnlyWhatItNeeds(t *testing.T) {
 		"default-jdk-headless": {"suites", "interop", "coordinators", "race", "partial"},
 		"kcat":                 {"suites", "interop", "partial"},
 		"krb5-kdc":             {"suites", "race"},
+		"helm":                 {"suites", "race"},
 		"seaweedfs":            {"suites", "race"},
 	}
 	got, together := map[string][]string{}, map[string]bool{}
@@ -131,7 +132,7 @@ func dryInstall(t *testing.T, uid string, stages ...string) (map[string]bool, er
 	stubs := map[string]string{"bin/id": "echo " + uid, "calls": ""}
 	for _, name := range []string{
 		"bin/go", "bin/apt-get", "bin/python3", "python/bin/pip", ".ci/linter", ".ci/kafka-jars",
-		".ci/java-archives", ".ci/neighbours", ".ci/seaweedfs", ".ci/container-bases",
+		".ci/java-archives", ".ci/neighbours", ".ci/seaweedfs", ".ci/helm", ".ci/container-bases",
 	} {
 		stubs[name] = `echo "${0##*/} $*" >>calls`
 	}

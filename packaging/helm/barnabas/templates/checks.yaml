@@ -61,37 +61,3 @@
 {{- $_ := set $taken . $id }}
 {{- end }}
 {{- end }}
-
-{{- /* The configs that the chart sets, as patterns, with the values to use instead. */}}
-{{- $managed := dict
-  `(broker|node)\.id|broker\.rack` "the pod's ordinal and zone label"
-  `log\.dirs?` "brokers.persistence"
-  `zookeeper\.connect` "zookeeper.connect"
-  `zookeeper\.set\.acl` "zookeeper.existingSecret"
-  `(advertised\.)?(listeners|port|host\.name)|(inter\.broker|control\.plane)\.listener\.name` "external.addresses"
-  `listener\.security\.protocol\.map|security\.inter\.broker\.protocol` "tls.existingSecret and sasl.existingSecret"
-  `ssl\.(keystore|truststore)\..*` "tls.existingSecret"
-  `(listener\.name\.\w+\.)?ssl\.client\.auth` "tls.clientAuth"
-  `sasl\.(enabled\.mechanisms|mechanism\.inter\.broker\.protocol)|listener\.name\.\w+\.scram-sha-\d+\.sasl\.jaas\.config` "sasl.existingSecret"
-  `authorizer\.class\.name` "acls.enabled"
-  `super\.users` "acls.superUsers"
-  `config\.providers.*` "brokers.existingSecret"
-  `barnabas\.console\..*` "console"
-  `barnabas\.metrics\.listener` "monitoring"
-}}
-{{- range $name, $value := $values.brokers.config }}
-{{- if not (kindIs "invalid" $value) }}
-{{- $label := print "brokers.config: " $name }}
-{{- range $pattern, $source := $managed }}
-{{- if regexMatch (printf "^(%s)$" $pattern) $name }}
-{{- fail (printf "%s is managed by the chart; see %s" $label $source) }}
-{{- end }}
-{{- end }}
-{{- if and (kindIs "float64" $value) (ge $value 9007199254740992.0) }}
-{{- fail (printf "%s is too large for a number in YAML; put it in quotes" $label) }}
-{{- end }}
-{{- if and (regexMatch `(replication\.factor|min\.insync\.replicas|min\.isr)$` $name) (gt (int $value) $replicas) }}
-{{- fail (printf "%s is %v, but brokers.replicas is only %d" $label $value $replicas) }}
-{{- end }}
-{{- end }}
-{{- end }}
