@@ -1,5 +1,5 @@
-// Command packaging builds a release: tarballs, .deb and .rpm packages, and their checksums. Run it
-// in the root of a clone: go run ./packaging
+// Command packaging builds a release: tarballs, .deb and .rpm packages, the Helm chart, and their
+// checksums. Run it in the root of a clone: go run ./packaging
 package main
 
 import (
@@ -87,6 +87,9 @@ func (r *release) run(args []string) (err error) {
 		if err = r.build(target, slices.Concat(pages, help)); err != nil {
 			return fmt.Errorf("%s: %w", target, err)
 		}
+	}
+	if err = r.writeChart(os.DirFS(chartDir)); err != nil {
+		return err
 	}
 	return r.writeChecksums()
 }

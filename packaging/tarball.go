@@ -57,10 +57,14 @@ func (r *release) writeTarball(target string, shared []file) error {
 		text = dataDirectory.ReplaceAll(text, []byte("# The system may delete old files in /var/tmp: choose another directory for data that must last.\n$1=/var/tmp/"))
 		files = append(files, file{path: "config/" + path.Base(source), text: text})
 	}
-	slices.SortFunc(files, func(a, b file) int { return cmp.Compare(a.path, b.path) })
-
 	top := fmt.Sprintf("barnabas-%s-%s", r.version, strings.ReplaceAll(target, "/", "-"))
-	out, err := os.Create(filepath.Join(r.out, top+".tar.gz"))
+	return r.writeArchive(top+".tar.gz", top, files)
+}
+
+// writeArchive writes a compressed tar file that has the files in the directory top.
+func (r *release) writeArchive(name, top string, files []file) error {
+	slices.SortFunc(files, func(a, b file) int { return cmp.Compare(a.path, b.path) })
+	out, err := os.Create(filepath.Join(r.out, name))
 	if err != nil {
 		return err
 	}

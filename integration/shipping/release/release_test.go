@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,7 +53,7 @@ func TestRelease(t *testing.T) {
 		s := newShell(t, s.env...)
 		s.run("umask 077; export TZ=Asia/Tokyo; " + build + ` -version 1.1.0 -out "$OUT/again"`)
 		require.Equal(t, s.run(`cat "$OUT/new/SHA256SUMS"`), s.run(`cat "$OUT/again/SHA256SUMS"`))
-		require.Equal(t, 3, strings.Count(s.run(`cd "$OUT/new"; LC_ALL=C sha256sum --check SHA256SUMS`), ": OK"))
+		require.Equal(t, 4, strings.Count(s.run(`cd "$OUT/new"; LC_ALL=C sha256sum --check SHA256SUMS`), ": OK"))
 	})
 	t.Run("bad options", func(t *testing.T) {
 		for options, message := range map[string]string{
@@ -72,6 +73,11 @@ func TestRelease(t *testing.T) {
 		checkManual(s, "share/doc/barnabas")
 		s.quickstart("bin/barnabas")
 		checkServerScripts(s, version)
+	})
+	t.Run("chart", func(t *testing.T) {
+		s := newShell(t, append(slices.Clone(s.env), "HELM="+lane.Helm(t))...)
+		rendered := s.run(`"$HELM" template barnabas "$OUT/new/barnabas-1.1.0.tgz" --set image.repository=barnabas`)
+		require.Contains(t, rendered, `image: "barnabas:1.1.0"`)
 	})
 	t.Run("deb", func(t *testing.T) {
 		lane.Program(t, "dpkg")
