@@ -71,6 +71,7 @@ func TestAnUpgradeCannotChangeAFixedValue(t *testing.T) {
 		{"", "fullnameOverride: kafka", "fullnameOverride", `"barnabas" to "kafka"`},
 		{"", "clusterDomain: example.internal", "clusterDomain", `"cluster.local" to "example.internal"`},
 		{"", "brokers: {persistence: {size: 1Ti}}", "brokers.persistence.size", `"100Gi" to "1Ti"`},
+		{"", "console: {persistence: {storageClass: fast}}", "console.persistence.storageClass", `"" to "fast"`},
 	} {
 		_, err := upgrade(t, render(t, c.installed), c.upgraded)
 		assert.ErrorContains(t, err, c.name+": an upgrade cannot change this from "+c.change)

@@ -43,7 +43,7 @@ brokers:
   updateStrategy: RollingUpdate
   # The time for a controlled shutdown.
   terminationGracePeriodSeconds: 300
-  # The size and the class are fixed. Without a class, the cluster's default class applies.
+  # All volumes' sizes and classes are fixed. Without a class, the cluster's default applies.
   persistence:
     size: 100Gi
     storageClass: ""

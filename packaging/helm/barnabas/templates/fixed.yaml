@@ -11,9 +11,12 @@ record's name depends on no value, so that an upgrade always finds it.
   "zookeeper.existingSecret" (ternary "not set" "set" (empty .Values.zookeeper.existingSecret))
   "tls.existingSecret" (ternary "not set" "set" (empty .Values.tls.existingSecret))
   "sasl.existingSecret" (ternary "not set" "set" (empty .Values.sasl.existingSecret))
-  "brokers.persistence.size" .Values.brokers.persistence.size
-  "brokers.persistence.storageClass" .Values.brokers.persistence.storageClass
 }}
+{{- range $path, $values := dict "brokers" .Values.brokers "zookeeper.embedded" .Values.zookeeper.embedded "console" .Values.console }}
+{{- range $field, $value := $values.persistence }}
+{{- $_ := set $fixed (print $path ".persistence." $field) $value }}
+{{- end }}
+{{- end }}
 {{- range $value, $installed := (lookup "v1" "ConfigMap" .Release.Namespace $name).data }}
 {{- if and (hasKey $fixed $value) (ne $installed (get $fixed $value)) }}
 {{- $steps := `"Change a fixed value" in docs/kubernetes.md` }}
