@@ -53,4 +53,12 @@ func TestABrokerRefusesAKRaftControllerUntilTheMigrationIsReverted(t *testing.T)
 		warned = warned || e.Level == logrus.WarnLevel && strings.Contains(e.Message, "/migration")
 	}
 	require.True(t, warned, "of the node that the revert left")
+
+	_, err = kraft.One(ctx, zkstate.Set(zkstate.MigrationPath, nil, zkstate.AnyVersion))
+	require.NoError(t, err)
+	lines.Reset()
+	require.NoError(t, startcheck.RefuseKRaft(ctx, zk, log))
+	for _, e := range lines.AllEntries() {
+		require.NotContains(t, e.Message, "/migration", "zookeeper-security-migration leaves an empty znode")
+	}
 }

@@ -17,11 +17,11 @@ func RefuseKRaft(ctx context.Context, zk *zkstate.Client, log *logrus.Entry) err
 		if err := zk.CheckNotKRaft(ctx); err != nil {
 			return err
 		}
-		_, err := zk.One(ctx, zkstate.Exists(zkstate.MigrationPath))
+		migration, err := zk.One(ctx, zkstate.Get(zkstate.MigrationPath))
 		if errors.Is(err, zkstate.ErrNoNode) {
 			return nil
 		}
-		if err == nil {
+		if err == nil && len(migration.Data) > 0 {
 			log.Warnf("%s in ZooKeeper is left from a reverted migration to KRaft; delete it before the next one, which "+
 				"would otherwise skip copying the metadata", zkstate.MigrationPath)
 		}

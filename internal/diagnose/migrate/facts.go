@@ -131,8 +131,8 @@ func readZnodes(ctx context.Context, zk *zkstate.Client) (*Znodes, error) {
 	if z.KRaft != nil && !errors.Is(z.KRaft, zkstate.ErrKRaftController) {
 		return nil, z.KRaft
 	}
-	_, err = zk.One(ctx, zkstate.Exists(zkstate.MigrationPath))
-	z.Migration = err == nil
+	migration, err := zk.One(ctx, zkstate.Get(zkstate.MigrationPath))
+	z.Migration = len(migration.Data) > 0
 	if err != nil && !errors.Is(err, zkstate.ErrNoNode) {
 		return nil, err
 	}

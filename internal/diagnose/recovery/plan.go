@@ -179,7 +179,7 @@ func (p *planner) checkCluster() (stored string, unfinished bool) {
 	}
 	p.ClusterID = cmp.Or(p.ClusterID, stored)
 	switch {
-	case p.exists(zkstate.MigrationPath):
+	case len(p.tree[zkstate.MigrationPath].Data) > 0:
 		p.refuse("ZooKeeper has %s: the cluster is migrating or has migrated to KRaft", zkstate.MigrationPath)
 	case len(p.tree.Registered()) > 0:
 		p.refuse("brokers are registered in ZooKeeper (%s); stop them and scan them again", strings.Join(p.tree.Registered(), ", "))

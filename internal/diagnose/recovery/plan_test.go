@@ -265,7 +265,8 @@ func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
 			in.tree[zkstate.ClusterIDPath] = Znode{Data: zkstate.EncodeClusterID("d")}
 		}, func(in *input) { in.tree[zkstate.TopicsPath] = Znode{} }},
 		{"brokers are registered", func(in *input) { in.tree[zkstate.BrokerIDsPath] = Znode{Children: []string{"1"}} }, nil},
-		{"KRaft", func(in *input) { in.tree[zkstate.MigrationPath] = Znode{} }, nil},
+		{"KRaft", func(in *input) { in.tree[zkstate.MigrationPath] = Znode{Data: zkstate.Migration{}.Encode()} },
+			func(in *input) { in.tree[zkstate.MigrationPath] = Znode{} }},
 		{"since broker 1 was scanned", func(in *input) { in.tree[zkstate.ControllerEpochPath] = Znode{Data: []byte("7"), ModifiedMs: later} },
 			func(in *input) { in.reports[0].ScannedMs, in.reports[1].ScannedMs = later, later }},
 		{"since broker 2 was scanned", func(in *input) {
