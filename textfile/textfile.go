@@ -32,11 +32,18 @@ func (l Limit) Read(path string) ([]byte, error) {
 // ReadBytes returns a file's content unchanged. A regular file over the limit is refused unread,
 // a pipe or device as soon as it has delivered more than the limit.
 func (l Limit) ReadBytes(path string) ([]byte, error) {
+	if path == "/dev/stdin" {
+		return l.readAll(path, os.Stdin) // a socket, or another user's pipe, cannot be opened by name
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+	return l.readAll(path, f)
+}
+
+func (l Limit) readAll(path string, f *os.File) ([]byte, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err

@@ -29,3 +29,18 @@ func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
 		assert.Equal(t, want, string(got), "%q", saved)
 	}
 }
+
+func TestStandardInputIsReadWithoutOpeningItsName(t *testing.T) {
+	r, w, err := os.Pipe()
+	require.NoError(t, err)
+	defer r.Close()
+	original := os.Stdin
+	os.Stdin = r
+	defer func() { os.Stdin = original }()
+	_, err = w.WriteString("a plan\r\n")
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
+	text, err := Read("/dev/stdin")
+	require.NoError(t, err)
+	require.Equal(t, "a plan\n", string(text))
+}
