@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// This file caches the last small appends to a file in memory, while readers create ranges near the
+// This file caches the last appends to a file in memory, while readers create ranges near the
 // file's end. Without the cache, each follower and each consumer at the log end would make two
 // system calls for each append. A cached file must be written through one handle only, as a log
 // segment is.
@@ -14,11 +14,16 @@ const (
 	// The rings are shared by all files, so their memory does not grow with the partitions. Bytes
 	// that later appends have overwritten are read from the page cache.
 	tailRings     = 8
-	tailRingBytes = 128 << 10
+	tailRingBytes = 256 << 10
 
-	// tailBytes is the largest cached append, and how far from the end a range may start to turn
-	// caching on. Above it, the system calls cost little beside the copy.
-	tailBytes = 32 << 10
+	// tailBytes is the largest append that is cached whole, and the largest read from the cache. A
+	// larger range is sent by sendfile, which needs only the first batch's header and the bytes up to
+	// the next page boundary. So of a larger append, only tailHeadBytes are cached.
+	tailBytes     = 64 << 10
+	tailHeadBytes = 4 << 10
+	// tailLag is how far from the end a range may start to turn caching on. A busy leader holds a
+	// follower's response until it has tailBytes, and consumers are a round behind the followers.
+	tailLag = 4 * tailBytes
 	// tailAppends is how many appends of one file are remembered. Consumers lag by a replication
 	// round, in which a producer may send five requests.
 	tailAppends = 16
@@ -54,15 +59,15 @@ type tailCache struct {
 // startCaching is called when a reader creates a range that starts at off, in a file of size end.
 // If the range is near the end of the file, the next appends are cached.
 func (t *tailCache) startCaching(off, end int64) {
-	if off >= end-tailBytes {
-		t.cacheUntil.Store(end + tailBytes)
+	if off >= end-tailLag {
+		t.cacheUntil.Store(end + tailLag)
 	}
 }
 
 // read fills p from offset off and returns true if all those bytes are cached.
 func (t *tailCache) read(p []byte, off int64) bool {
 	x := t.index.Load()
-	if x == nil || len(p) == 0 || len(p) > 2*tailBytes {
+	if x == nil || len(p) == 0 || len(p) > tailBytes {
 		return false
 	}
 	r := x.ring
@@ -82,8 +87,11 @@ func (t *tailCache) read(p []byte, off int64) bool {
 
 // appended caches p, which has been written at off, if a reader has called startCaching recently.
 func (t *tailCache) appended(p []byte, off int64) {
-	if len(p) > tailBytes || off >= t.cacheUntil.Load() {
+	if off >= t.cacheUntil.Load() {
 		return
+	}
+	if len(p) > tailBytes {
+		p = p[:tailHeadBytes]
 	}
 	x := t.index.Load()
 	if x == nil {

@@ -32,6 +32,23 @@ func TestReadsAtTheEndOfAFileComeFromMemory(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrClosed)
 }
 
+func TestAReaderThatIsARoundBehindKeepsTheCacheOn(t *testing.T) {
+	f := open(t, OS, filepath.Join(t.TempDir(), "f"))
+	isCached := func(off int64, n int) bool { return f.(*osFile).tail.read(make([]byte, n), off) }
+	const round = 60_000
+	NewRange(f, 0, 0, nil).Release()
+	for off := int64(0); off < 20*round; off += round {
+		require.NoError(t, f.Append(make([]byte, round)))
+		require.True(t, isCached(off, round), "at %d", off)
+		NewRange(f, max(off-round, 0), round, nil).Release()
+	}
+
+	large := f.Size()
+	require.NoError(t, f.Append(make([]byte, tailBytes+1)))
+	require.True(t, isCached(large, tailHeadBytes))
+	require.False(t, isCached(large, tailHeadBytes+1))
+}
+
 func TestFilesThatShareARingReadWhatWasWritten(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{1})
 	rnd := rand.New(source)
