@@ -65,9 +65,21 @@ class Service:
         self.cluster.make_room(int(rate * seconds * 3300))
         return self.cluster.measure(beside_echo) | dict(rate=rate)
 
+    def minimal(self, like: dict, seconds: float) -> dict:
+        """Repeats the batches of a run with a minimal program, which only sends, checksums and appends them."""
+        batches = round(like["rate"] / like["records_per_batch"])
+        self.cluster.make_room(int(like["rate"] * seconds * 3300))
+        return self.cluster.gen("minimal-replicas", dir=self.bench.DIR, parts=100, rate=batches, size=like["rate"] * 1000 // batches, dur=f"{seconds:g}s")
+
 
 def fixed_rate(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Rows:
-    yield "", Service(bench, target, mode).measure(mode.rate, 15 * bench.SCALE)
+    """At the full rate Kafka nearly saturates two cores, and so gets larger batches. At a quarter of it, each target has idle time."""
+    service, seconds = Service(bench, target, mode), 15 * bench.SCALE
+    for row, rate in (("", mode.rate), ("quarter", mode.rate // 4)):
+        r = service.measure(rate, seconds)
+        yield row, r
+        if target == "barnabas" and mode == MODES["service"]:
+            yield f"{row}-minimal".lstrip("-"), service.minimal(r, seconds)
 
 
 def ladder(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Rows:

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -46,9 +47,18 @@ func pace(f func(i int)) {
 	}
 }
 
+// batchCounter counts a producer's acknowledged batches and their records.
+type batchCounter struct{ batches, records atomic.Int64 }
+
+func (c *batchCounter) OnProduceBatchWritten(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.ProduceBatchMetrics) {
+	c.batches.Add(1)
+	c.records.Add(int64(m.NumRecords))
+}
+
 // e2e measures the time from a record's Produce call until a consumer has it.
 func e2e() {
-	options := []kgo.Opt{kgo.ProducerLinger(0)}
+	var written batchCounter
+	options := []kgo.Opt{kgo.ProducerLinger(0), kgo.WithHooks(&written)}
 	if *spread {
 		options = append(options, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	}
@@ -123,6 +133,7 @@ func e2e() {
 	m := dists(lat)
 	m["delivered_s"] = float64(len(lat)) / (*dur - *leadIn).Seconds()
 	m["sent"], m["ack"] = sent, dists(ackl)
+	m["records_per_batch"] = float64(written.records.Load()) / float64(written.batches.Load())
 	out(m)
 }
 

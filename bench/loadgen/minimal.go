@@ -18,13 +18,7 @@ import (
 // reads a request, checksums it, appends it to one of -parts files, and sends a prepared response. It
 // prints its port, and runs until it is killed.
 func minimal() {
-	logs := make([]minimalLog, *parts)
-	for i := range logs {
-		f, err := os.CreateTemp(*dir, "minimal")
-		check(err)
-		check(os.Remove(f.Name()))
-		logs[i].file = f
-	}
+	logs := newMinimalLogs()
 	body := kmsg.ProduceResponse{Version: produceVersion(), Topics: []kmsg.ProduceResponseTopic{
 		{Topic: *topic, Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)},
 	}}
@@ -45,6 +39,18 @@ type minimalLog struct {
 	mu   sync.Mutex
 	file *os.File
 	size int64
+}
+
+// newMinimalLogs returns -parts files in -dir, which vanish with the process.
+func newMinimalLogs() []minimalLog {
+	logs := make([]minimalLog, *parts)
+	for i := range logs {
+		f, err := os.CreateTemp(*dir, "minimal")
+		check(err)
+		check(os.Remove(f.Name()))
+		logs[i].file = f
+	}
+	return logs
 }
 
 func (l *minimalLog) serve(c net.Conn, response []byte) {
