@@ -48,6 +48,7 @@ type guest struct {
 	built   string // by .ci/guest
 	dir     string
 	first   string // process 1
+	memory  int    // MiB
 	began   time.Time
 	scripts int
 
@@ -59,7 +60,7 @@ type guest struct {
 func newGuest(t *testing.T, first string) *guest {
 	built := os.Getenv("BARNABAS_GUEST")
 	lane.Need(t, built != "", "the guest that .ci/host builds, in BARNABAS_GUEST")
-	g := &guest{built: built, dir: t.TempDir(), first: first, began: time.Now()}
+	g := &guest{built: built, dir: t.TempDir(), first: first, memory: 2560, began: time.Now()}
 	require.NoError(t, os.Mkdir(g.share(""), 0o755))
 	here(t, "cp", "--sparse=always", built+"/root.img", g.dir)
 	here(t, "truncate", "-s", "4G", g.dir+"/ext4.img", g.dir+"/xfs.img")
@@ -91,7 +92,7 @@ func (g *guest) boot(t *testing.T) {
 	t.Helper()
 	require.NoError(t, os.RemoveAll(g.share("ready")))
 	args := []string{
-		"-accel", "tcg", "-icount", "shift=0", "-cpu", "qemu64,+rdrand", "-m", "2560",
+		"-accel", "tcg", "-icount", "shift=0", "-cpu", "qemu64,+rdrand", "-m", strconv.Itoa(g.memory),
 		"-nodefaults", "-nic", "none", "-display", "none", "-no-reboot",
 		"-kernel", g.built + "/vmlinux", "-initrd", g.built + "/initrd",
 		"-append", "console=ttyS0 panic=-1 first=" + g.first + " " + fastBoot, "-serial", "file:" + g.dir + "/console.log",

@@ -2,6 +2,7 @@
 //
 //	client SERVERS produce TOPIC FIRST COUNT   writes these numbers with sarama
 //	client SERVERS consume TOPIC GROUP COUNT   prints and commits so many values, in a sarama group
+//	client SERVERS load TOPIC GROUP FILE       produces, consumes and watches the ISRs, until it is killed
 //	client SERVERS create                      creates the topics of the power cuts
 //	client SERVERS write WORKLOAD...           prints what is acknowledged, until it is killed
 //	client SERVERS read                        prints what the cluster has, in the same form
@@ -50,6 +51,8 @@ func run(args []string) error {
 			return err
 		}
 		return consume(ctx, servers, args[0], args[1], count)
+	case command == "load" && len(args) == 3:
+		return load(servers, args[0], args[1], args[2])
 	case command == "create":
 		return create(ctx, servers)
 	case command == "write":
