@@ -57,7 +57,7 @@ jobs:
         with:
           go-version-file: go.mod
       - uses: mamba-org/setup-micromamba@v2
-        if: contains(matrix.stages, 'suites') || contains(matrix.stages, 'race') # for SeaweedFS and Helm
+        if: contains(matrix.stages, 'suites') || contains(matrix.stages, 'race') || contains(matrix.stages, 'host') # for SeaweedFS, Helm and Kubernetes
         with:
           init-shell: none
       - name: Test
