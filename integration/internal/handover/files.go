@@ -66,14 +66,17 @@ func checkCompacted(t require.TestingT, logDir, topic string, last int64) {
 
 // checkListed checks that a valid list has each sealed segment, and that no finding is open.
 func checkListed(t require.TestingT, dir string) {
-	list, err := os.ReadFile(filepath.Join(dir, "ledger"))
-	require.NoError(t, err)
+	damage, err := os.ReadFile(filepath.Join(dir, "damage"))
+	assert.ErrorIs(t, err, os.ErrNotExist, "%s: %s", dir, damage)
 	segments := segmentsOf(t, dir)
+	if len(segments) == 1 {
+		return // retention has left no sealed segment, and an imported log then needs no ledger yet
+	}
+	list, err := os.ReadFile(filepath.Join(dir, "ledger"))
+	require.NoError(t, err, "of %d segments", len(segments))
 	for i, s := range segments[:len(segments)-1] {
 		assert.Regexp(t, fmt.Sprintf(`(?m)^1 %d \d+ %d %d `, s.base, segments[i+1].base, len(s.data)), string(list), dir)
 	}
 	assert.FileExists(t, filepath.Join(dir, ".ledger.deleted"))
 	assert.FileExists(t, filepath.Join(dir, ".ledger.tmp"))
-	damage, err := os.ReadFile(filepath.Join(dir, "damage"))
-	assert.ErrorIs(t, err, os.ErrNotExist, "%s: %s", dir, damage)
 }
