@@ -40,6 +40,7 @@ func (d *Dispatcher) listTransactions(c *call, req *kmsg.ListTransactionsRequest
 			resp = kmsg.NewPtrListTransactionsResponse()
 			resp.ErrorCode, _ = errorCodeAndMessage(err)
 		}
+		resp.TransactionStates = make([]kmsg.ListTransactionsResponseTransactionState, 0, len(list))
 		for _, t := range list {
 			if !d.mayTransaction(c, kmsg.ACLOperationDescribe, t.ID) {
 				continue
@@ -48,7 +49,7 @@ func (d *Dispatcher) listTransactions(c *call, req *kmsg.ListTransactionsRequest
 			row.TransactionalID, row.ProducerID, row.TransactionState = t.ID, t.ProducerID, t.State.String()
 			resp.TransactionStates = append(resp.TransactionStates, row)
 		}
-		c.respond(resp)
+		c.respondLarge(resp, transactionListBytes(resp))
 	}
 	d.deps.Transactions.List(request, func(list []txn.Listed, err error) {
 		if pattern := stringOrEmpty(req.TransactionalIDPattern); pattern != "" && err == nil {
@@ -58,6 +59,20 @@ func (d *Dispatcher) listTransactions(c *call, req *kmsg.ListTransactionsRequest
 		}
 		respond(list, err)
 	})
+}
+
+// transactionListBytes returns the most bytes that a response takes on the wire, without its unknown
+// state filters. A client that leaks transactional ids can make that hundreds of MB.
+func transactionListBytes(resp *kmsg.ListTransactionsResponse) int {
+	const (
+		headerBytes = 32
+		rowBytes    = 3 + 8 + 1 + 1 // two lengths, the producer id and the tagged fields
+	)
+	bytes := headerBytes
+	for _, row := range resp.TransactionStates {
+		bytes += rowBytes + len(row.TransactionalID) + len(row.TransactionState)
+	}
+	return bytes
 }
 
 // maxPatternBytes bounds the memory of a compiled expression, which a few bytes can multiply by 1,000.

@@ -15,7 +15,17 @@ func (c *call) respond(resp kmsg.Response) { c.respondThrottled(resp, throttle{}
 // response has the longer of that time and the request quota's throttle time.
 func (c *call) respondThrottled(resp kmsg.Response, pending throttle) {
 	c.finishResponse(resp, pending)
-	encoded := wire.Encode(c.header, resp)
+	c.replyEncoded(wire.Encode(c.header, resp))
+}
+
+// respondLarge is like respond, for a response of up to the given bytes. A buffer that grew to
+// that size would leave copies of several times its size.
+func (c *call) respondLarge(resp kmsg.Response, bytes int) {
+	c.finishResponse(resp, throttle{})
+	c.replyEncoded(wire.Pooled(wire.AppendResponse(wire.GetBuffer(bytes), c.header, resp)))
+}
+
+func (c *call) replyEncoded(encoded wire.Response) {
 	c.sizes.record(c.header.Key, encoded.Size())
 	c.Reply(encoded)
 }

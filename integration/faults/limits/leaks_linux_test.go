@@ -312,16 +312,27 @@ func TestALeakOfTransactionalIDsIsNamedAndCured(t *testing.T) {
 	l.broker.Set("transaction.remove.expired.transaction.cleanup.interval.ms", "1000")
 	l.broker.Start(t)
 	l.broker.WaitReady(t)
-	// A coordinator that is still loading counts no ids, so ask one that has loaded them.
-	cluster.Eventually(t, waitTimeout, func() error {
-		resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(t.Context(), l.admin.Broker(l.broker.ID))
+	// A coordinator that is still loading counts no ids. The filter is needed because a list of all ids
+	// takes over half as much memory again as the ids; see docs/reference/sizing.md.
+	l.awaitNoTransactions("Ongoing")
+	l.awaitCured(extension.TransactionalIDs)
+	l.awaitNoTransactions()
+}
+
+// awaitNoTransactions waits until the coordinator has loaded its ids, and has none in these states, or
+// none at all.
+func (l *leakLab) awaitNoTransactions(states ...string) {
+	l.t.Helper()
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.StateFilters = states
+	cluster.Eventually(l.t, waitTimeout, func() error {
+		resp, err := req.RequestWith(l.t.Context(), l.admin.Broker(l.broker.ID))
 		if err == nil && (resp.ErrorCode != 0 || len(resp.TransactionStates) > 0) {
 			time.Sleep(time.Second)
 			return fmt.Errorf("error code %d, and %d transactional ids", resp.ErrorCode, len(resp.TransactionStates))
 		}
 		return err
 	})
-	l.awaitCured(extension.TransactionalIDs)
 }
 
 func TestALeakOfGroupsIsNamedAndCured(t *testing.T) {
