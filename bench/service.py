@@ -9,6 +9,8 @@ from typing import Any
 Rows = Iterator[tuple[str, dict]]
 P99_LIMIT_MS = 50
 LADDER = (1000, 2000, 4000, 8000, 16000, 32000, 64000, 128000, 256000, 512000)  # records/s
+STEADY_RATE = 10000  # records/s
+FLUSH_DUE_BYTES = 500_000  # enough for a partition to get a background flush 30 s later
 SECURITY = """listeners=PLAINTEXT://127.0.0.1:{port},SASL_SSL://127.0.0.1:{secure_port}
 advertised.listeners=PLAINTEXT://127.0.0.1:{port},SASL_SSL://127.0.0.1:{secure_port}
 inter.broker.listener.name=SASL_SSL
@@ -28,6 +30,7 @@ class Mode:
     secure: bool = False  # TLS and SASL for clients and between brokers
     durable: bool = False  # every replica syncs before the acknowledgement
     keyed: bool = False  # consecutive records go to different partitions
+    partitions: int = 100
 
 
 MODES = {"service": Mode(20000), "keyed": Mode(10000, keyed=True), "secure": Mode(20000, secure=True), "durable": Mode(5000, durable=True)}
@@ -47,7 +50,7 @@ class Service:
 
     def prepare(self, cluster: Any) -> None:
         self.cluster = cluster
-        cluster.gen("create", topic="t", parts=100, rf=3, dur="60s")
+        cluster.gen("create", topic="t", parts=self.mode.partitions, rf=3, dur="60s")
         cluster.warm(*(partial(self.load, rate, cluster.warm_step) for rate in (LADDER[0], self.mode.rate)), most=240)
 
     def load(self, rate: int, duration: str) -> dict:
@@ -69,7 +72,8 @@ class Service:
         """Repeats the batches of a run with a minimal program, which only sends, checksums and appends them."""
         batches = round(like["rate"] / like["records_per_batch"])
         self.cluster.make_room(int(like["rate"] * seconds * 3300))
-        return self.cluster.gen("minimal-replicas", dir=self.bench.DIR, parts=100, rate=batches, size=like["rate"] * 1000 // batches, dur=f"{seconds:g}s")
+        return self.cluster.gen("minimal-replicas", dir=self.bench.DIR, parts=self.mode.partitions, rate=batches,
+                                size=like["rate"] * 1000 // batches, dur=f"{seconds:g}s")
 
 
 def fixed_rate(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Rows:
@@ -105,5 +109,16 @@ def ladder(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Rows:
     yield "", dict(sustained_records_s=best)
 
 
+def steady(bench: ModuleType, partitions: int, target: str, _brokers: int) -> Rows:
+    """A run that is long enough for the background flushes. Its cluster is not kept, since an idle one would flush during the next run."""
+    service = Service(bench, target, Mode(STEADY_RATE, partitions=partitions))
+    try:
+        service.cluster.gen("rawproduce", topic="t", bytes=partitions * FLUSH_DUE_BYTES, size=1000, acks=-1)
+        yield "", service.measure(STEADY_RATE, 240 * bench.SCALE)
+    finally:
+        bench.stop_kept_clusters()
+
+
 def workloads(bench: ModuleType) -> dict[str, Callable[[str, int], Rows]]:
-    return {name + suffix: partial(run, bench, mode) for name, mode in MODES.items() for suffix, run in (("", fixed_rate), ("-ladder", ladder))}
+    return {**{name + suffix: partial(run, bench, mode) for name, mode in MODES.items() for suffix, run in (("", fixed_rate), ("-ladder", ladder))},
+            **{f"steady-{partitions}": partial(steady, bench, partitions) for partitions in (100, 1000)}}
