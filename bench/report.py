@@ -15,9 +15,17 @@ from service import LADDER, P99_LIMIT_MS
 TARGETS = {"barnabas": "Barnabas", "kafka": "Kafka 3.9.1", "kafka4": "Kafka 4.4.0"}
 LADDERS = {"service-ladder": "plaintext", "secure-ladder": "TLS and SASL", "durable-ladder": "a sync before each acknowledgement"}
 MORE_IS_BETTER = ("sustained_records_s", "mb_s", "requests_s", "commits_s", "transactions_s")
+CPU_KEYS = ("broker_cores", "broker_cpu_s", "cpu_s_per_gb", "cpu_us_per_op")
 SLOWED = 0.9  # of the throughput with the default heap
 ROUNDS = 3
 Figures = dict[int, float]  # by round
+
+
+def figure(run: dict, key: str) -> float:
+    """CPU figures leave out the JIT compiler, which is idle in a broker that has run for long."""
+    if key in CPU_KEYS and run.get("jit_cpu_s"):
+        return run[key] * (1 - run["jit_cpu_s"] / run["broker_cpu_s"])
+    return run[key]
 
 
 class Runs:
@@ -30,7 +38,7 @@ class Runs:
                 self.runs += [json.loads(line) for line in f if line.strip()]
 
     def figures(self, workload: str, target: str, key: str) -> Figures:
-        return {r["round"]: r[key] for r in self.runs if (r["workload"], r["target"]) == (workload, target)}
+        return {r["round"]: figure(r, key) for r in self.runs if (r["workload"], r["target"]) == (workload, target)}
 
     def passes(self, workload: str, key: str) -> Figures:
         """For the workloads that alternate within one round."""
@@ -61,9 +69,18 @@ class Row:
     limit: Callable[[Runs], Figures] = lambda _: {}
 
     def figures(self, runs: Runs, target: str) -> Figures:
-        if self.workload == "memory" and target != "barnabas":
-            return runs.figures(f"memory/{runs.smallest_heap(target)}", target, self.key)
         return runs.figures(self.workload, target, self.key)
+
+
+@dataclass(frozen=True)
+class HeapRow(Row):
+    """Kafka has a run for each heap size."""
+    heap_mb: Callable[[Runs, str], int] = lambda _runs, _target: HEAPS_MB[0]
+
+    def figures(self, runs: Runs, target: str) -> Figures:
+        if target == "barnabas":
+            return super().figures(runs, target)
+        return runs.figures(f"{self.workload}/{self.heap_mb(runs, target)}", target, self.key)
 
 
 def bulk(label: str, workload: str, key: str, test: str) -> Row:
@@ -74,15 +91,23 @@ def small_requests(label: str, conns: int, key: str) -> Row:
     return Row(f"{conns:,} connections, {label}", f"many/{conns}", key, lambda runs: runs.figures(f"many/{conns}-minimal", "barnabas", key))
 
 
+def in_service(rate: str, workload: str, minimal: str) -> list[Row]:
+    return [Row(f"{rate} records/s, CPU cores", workload, "broker_cores", lambda runs: runs.figures(minimal, "barnabas", "broker_cores")),
+            Row(f"{rate} records/s, p99, ms", workload, "p99", lambda runs: runs.figures(workload, "barnabas", "echo_p99"))]
+
+
 SECTIONS = {
-    "Mixed traffic over TLS": [
-        Row(f"{name}, {label}", workload, key) for name, workload in (("three brokers", "mixed-3"), ("one broker", "mixed-1"))
-        for label, key in (("CPU cores", "broker_cores"), ("p99, ms", "p99"), ("memory, MB", "rss_mb"))],
-    "Three brokers in service": [
+    "Three replicas, acks=all": [
+        *in_service("20,000", "service", "service/minimal"),
+        *in_service("5,000", "service/quarter", "service/quarter-minimal"),
+        Row("one synchronous producer, p50, ms", "lone-rf3", "p50"),
         *(Row(f"highest rate, {name}, records/s", workload, "sustained_records_s") for workload, name in LADDERS.items()),
         Row("p99 at 2,000 records/s, ms", "service-ladder/2000", "p99", lambda runs: runs.figures("service-ladder/2000", "barnabas", "echo_p99")),
         Row("CPU time of that run, s", "service-ladder/2000", "broker_cpu_s"),
         Row("a restarted broker returns to the ISRs, s", "rejoin", "seconds")],
+    "Mixed traffic over TLS": [
+        Row(f"{name}, {label}", workload, key) for name, workload in (("three brokers", "mixed-3"), ("one broker", "mixed-1"))
+        for label, key in (("CPU cores", "broker_cores"), ("p99, ms", "p99"), ("memory, MB", "rss_mb"))],
     "Produce to one broker": [
         Row("MB/s", "produce-1k/kgo", "mb_s"),
         bulk("CPU s/GB", "produce-1k/kgo", "cpu_s_per_gb", "recv_crc_write"),
@@ -101,7 +126,8 @@ SECTIONS = {
         Row("transactions/s", "transactions/50", "transactions_s"),
         Row("offset commits/s", "commits/200", "commits_s"),
         Row("compaction, MB/s", "clean/100b", "mb_s"),
-        Row("memory under produce load, MB", "memory", "rss_mb"),
+        HeapRow("memory under produce load, MB", "memory", "rss_mb"),
+        HeapRow("the same with Kafka's smallest heap", "memory", "rss_mb", heap_mb=Runs.smallest_heap),
         Row("start until ready, s", "coldstart", "ready_s")],
     "Longest gap in acknowledgements": [
         Row("the leader shuts down, ms", "failover/sigterm", "gap_ms"),
@@ -130,9 +156,9 @@ def printed(figures: Figures) -> float:
 
 def ratio(ours: Figures, peers: list[Figures], more_is_better: bool) -> str:
     """Compares with the peer whose median is better."""
-    if not peers or not all(peers):
+    if not any(peers):
         return ""
-    theirs = (max if more_is_better else min)(peers, key=printed)
+    theirs = (max if more_is_better else min)(filter(None, peers), key=printed)
     rounds = [ours[i] / theirs[i] for i in ours if theirs.get(i)]
     if not rounds or not printed(theirs):
         return ""
@@ -171,8 +197,8 @@ def queues(runs: Runs) -> Iterator[str]:
 
 def heaps(runs: Runs) -> Iterator[str]:
     for target, name in list(TARGETS.items())[1:]:
-        if default := runs.figures(f"memory/{HEAPS_MB[0]}", target, "rss_mb"):
-            yield f"{name}: the smallest heap is {runs.smallest_heap(target)} MB; with {HEAPS_MB[0]} MB its RSS is {cell(default)} MB."
+        if runs.figures(f"memory/{HEAPS_MB[0]}", target, "rss_mb"):
+            yield f"{name}: the smallest heap is {runs.smallest_heap(target)} MB."
 
 
 def p99_by_rate(runs: Runs, workload: str, target: str) -> chart.Line:
