@@ -3,6 +3,8 @@ package limits
 import (
 	"os"
 	"os/exec"
+	"regexp"
+	"strconv"
 	"testing"
 	"time"
 
@@ -37,11 +39,15 @@ func TestHeavyClientsTogetherStayWithinTheMemoryLimit(t *testing.T) {
 }
 
 // The broker holds the record twice while it converts it, and an eighth for each of six old consumers.
+// The soft limit is below that, so Go collects all the time, and its trace shows the live heap. But
+// Go then stops returning freed pages at once, so the RSS can also have two buffers that were freed.
 func TestHugeRecordsTakeWhatTheSizingPageSays(t *testing.T) {
-	const recordMiB, restMiB = 36e6 / (1 << 20), 52
+	const recordMiB = 36e6 / (1 << 20)
+	const heldMiB = (2 + 6.0/8) * recordMiB
+	const otherHeapMiB, otherResidentMiB = 40, 52 // the heap's part is mostly the rounding of buffer sizes
 	limited := func(t testing.TB, properties string) *exec.Cmd {
 		cmd := cluster.Barnabas(t, properties)
-		cmd.Env = append(os.Environ(), "GOMEMLIMIT=64MiB")
+		cmd.Env = append(os.Environ(), "GOMEMLIMIT=64MiB", "GODEBUG=gctrace=1")
 		return cmd
 	}
 	c := cluster.StartMixed(t, zktest.Embedded(t).Addr(), []cluster.Program{limited, cluster.Barnabas}, nil)
@@ -52,5 +58,23 @@ func TestHugeRecordsTakeWhatTheSizingPageSays(t *testing.T) {
 	require.NoError(t, err)
 	t.Logf("%+v", result)
 	assert.Zero(t, result.Disconnects+result.Failures, result.FirstProblem)
-	assert.Less(t, result.Peak, (2+6.0/8)*recordMiB+restMiB)
+	live := peakLiveHeapMiB(t, b.LogTail(wholeLogBytes))
+	t.Logf("the live heap peaked at %.0f MiB", live)
+	assert.Greater(t, live, 2*recordMiB, "no collection ran during a conversion")
+	assert.Less(t, live, heldMiB+otherHeapMiB)
+	assert.Less(t, result.Peak, heldMiB+2*recordMiB+otherResidentMiB)
+}
+
+// A line of Go's gctrace has the heap at the start and the end of a collection, and the live heap.
+var collection = regexp.MustCompile(`\d+->\d+->(\d+) MB`)
+
+func peakLiveHeapMiB(t *testing.T, trace string) float64 {
+	t.Helper()
+	peak := 0.0
+	for _, match := range collection.FindAllStringSubmatch(trace, -1) {
+		live, err := strconv.ParseFloat(match[1], 64)
+		require.NoError(t, err)
+		peak = max(peak, live)
+	}
+	return peak
 }
