@@ -12,11 +12,13 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"unsafe"
 )
 
-// The least that three Go processes can do for replicated traffic. Each checksums a batch and appends
+// The least that three processes can do for replicated traffic. Each checksums a batch and appends
 // it to one of -parts files. The leader also sends it to both followers, waits for their
-// acknowledgements, acknowledges it to the producer, and sends it to a consumer.
+// acknowledgements, acknowledges it to the producer, and sends it to a consumer. Each has one thread
+// that blocks in raw system calls, because Go's scheduler and poller would double its CPU time.
 
 // minimalReplicas sends -rate batches of -size bytes a second through three such processes.
 func minimalReplicas() {
@@ -34,7 +36,8 @@ func minimalReplicas() {
 		return strings.TrimSpace(line)
 	}
 	leader := startReplica(startReplica(), startReplica())
-	producer, consumer := mustDial(leader), mustDial(leader)
+	producer := blocking(mustDial(leader))
+	consumer := blocking(mustDial(leader))
 
 	batch, ack := make([]byte, *size), make([]byte, 1)
 	var latencies []time.Duration
@@ -46,7 +49,7 @@ func minimalReplicas() {
 		latencies = append(latencies, time.Since(began)-time.Duration(i)*time.Second/time.Duration(*rate))
 	})
 	took := time.Since(began)
-	check(producer.Close())
+	check(producer.file.Close())
 	for _, replica := range replicas {
 		check(replica.Wait())
 	}
@@ -60,19 +63,17 @@ func minimalReplicas() {
 // and ends with the connection from which it gets the batches.
 func minimalReplica() {
 	logs := newMinimalLogs()
-	var followers []net.Conn
+	var followers []blockingConn
 	for address := range strings.FieldsSeq(*addr) {
-		followers = append(followers, mustDial(address))
+		followers = append(followers, blocking(mustDial(address)))
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(err)
 	fmt.Println(listener.Addr())
-	source, err := listener.Accept()
-	check(err)
-	var consumer net.Conn
+	source := mustAccept(listener)
+	var consumers []blockingConn
 	if len(followers) > 0 {
-		consumer, err = listener.Accept()
-		check(err)
+		consumers = append(consumers, mustAccept(listener))
 	}
 
 	batch, ack := make([]byte, *size), make([]byte, 1)
@@ -81,7 +82,7 @@ func minimalReplica() {
 			return
 		}
 		batch[0] = byte(crc32.Checksum(batch, castagnoli))
-		logs[i%len(logs)].append(batch)
+		mustWrite(blockingConn{logs[i%len(logs)].file}, batch)
 		for _, follower := range followers {
 			mustWrite(follower, batch)
 		}
@@ -89,10 +90,62 @@ func minimalReplica() {
 			mustRead(follower, ack)
 		}
 		mustWrite(source, ack)
-		if consumer != nil {
+		for _, consumer := range consumers {
 			mustWrite(consumer, batch)
 		}
 	}
+}
+
+// blockingConn reads and writes a socket or a file without telling Go's scheduler.
+type blockingConn struct{ file *os.File }
+
+// blocking takes a connection away from Go's poller.
+func blocking(c net.Conn) blockingConn {
+	raw, err := c.(*net.TCPConn).SyscallConn()
+	check(err)
+	var fd int
+	check(raw.Control(func(polled uintptr) { fd, err = syscall.Dup(int(polled)) }))
+	check(err)
+	check(c.Close())
+	check(syscall.SetNonblock(fd, false))
+	return blockingConn{os.NewFile(uintptr(fd), "socket")}
+}
+
+func (c blockingConn) Read(p []byte) (int, error) {
+	n, err := c.call(syscall.SYS_READ, p)
+	if n == 0 && err == nil {
+		return 0, io.EOF
+	}
+	return n, err
+}
+
+func (c blockingConn) Write(p []byte) (int, error) {
+	for written := 0; written < len(p); {
+		n, err := c.call(syscall.SYS_WRITE, p[written:])
+		if err != nil {
+			return written, err
+		}
+		written += n
+	}
+	return len(p), nil
+}
+
+func (c blockingConn) call(number uintptr, p []byte) (int, error) {
+	for {
+		n, _, errno := syscall.RawSyscall(number, c.file.Fd(), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))
+		if errno == 0 {
+			return int(n), nil
+		}
+		if errno != syscall.EINTR {
+			return 0, errno
+		}
+	}
+}
+
+func mustAccept(listener net.Listener) blockingConn {
+	c, err := listener.Accept()
+	check(err)
+	return blocking(c)
 }
 
 func mustDial(address string) net.Conn {
@@ -101,12 +154,12 @@ func mustDial(address string) net.Conn {
 	return c
 }
 
-func mustWrite(c net.Conn, p []byte) {
-	_, err := c.Write(p)
+func mustWrite(w io.Writer, p []byte) {
+	_, err := w.Write(p)
 	check(err)
 }
 
-func mustRead(c net.Conn, p []byte) {
-	_, err := io.ReadFull(c, p)
+func mustRead(r io.Reader, p []byte) {
+	_, err := io.ReadFull(r, p)
 	check(err)
 }
