@@ -140,7 +140,9 @@ func (u *undeletes) send(command undelete.Command, creation, tries int) {
 	undelete.Attach(&req.UnknownTags, command)
 	s.sendAdminRequest(req, func(resp kmsg.Response) {
 		r, _ := undelete.Read[undelete.Result](&resp.(*kmsg.DeleteTopicsResponse).UnknownTags)
-		s.w.tracef("%s of %s: %+v", command.Verb, command.Topic, r)
+		traced := r
+		traced.Saved = nil // its address would make two traces of one seed differ
+		s.w.tracef("%s of %s: %+v", command.Verb, command.Topic, traced)
 		switch done = r.Code == 0 && !r.Pending; {
 		case done && command.Verb == undelete.Purge:
 			s.Done.Purges++
