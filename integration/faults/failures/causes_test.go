@@ -4,11 +4,16 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/pki"
+	"barnabas/tools"
+	"barnabas/zkstate/zktest"
 )
 
 const exitUnreachable = 4
@@ -57,6 +62,25 @@ func TestAFailedCommandNamesTheFrozenController(t *testing.T) {
 	defer w.broker(1).Resume(t)
 	w.sasl[1] = w.sasl[2] // the commands' bootstrap address
 	w.failsWith("topic create new --timeout 2s", "The controller, broker 1 at", "does not respond")
+}
+
+func TestARequestToAFrozenControllerIsRepeatedToItsSuccessor(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, zktest.Embedded(t).Addr(), 3, nil)
+	client, err := tools.Connect(c.Bootstrap(), "", "test", kgo.RequestTimeoutOverhead(2*time.Second))
+	require.NoError(t, err)
+	defer client.Close()
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client)
+	require.NoError(t, err)
+	frozen := c.Brokers[metadata.ControllerID-1]
+	frozen.Pause(t)
+	defer frozen.Resume(t)
+
+	list := kmsg.NewPtrListPartitionReassignmentsRequest()
+	list.TimeoutMillis = 1000
+	listed, err := list.RequestWith(t.Context(), client)
+	require.NoError(t, err)
+	require.Zero(t, listed.ErrorCode)
 }
 
 func TestAFailedCommandNamesTheListenersProtocol(t *testing.T) {

@@ -106,7 +106,11 @@ func NewClient(props map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
 	if id := props["client.id"]; id != "" {
 		opts = append(opts, kgo.ClientID(id))
 	}
-	return kgo.NewClient(append(opts, more...)...)
+	refresh := &refreshOnTimeout{}
+	opts = append(opts, kgo.WithHooks(refresh))
+	client, err := kgo.NewClient(append(opts, more...)...)
+	refresh.client.Store(client)
+	return client, err
 }
 
 // ReadProperties reads a properties file. An empty path gives no properties.
