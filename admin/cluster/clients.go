@@ -186,6 +186,14 @@ func (c *Cluster) transactionalIDs(ctx context.Context, s *Snapshot, producers [
 	return ids
 }
 
+// groupsText does not say that all of a client's groups read the topic, since brokers record groups by client.
+func groupsText(groups []string) string {
+	if len(groups) == 1 {
+		return ", in group " + groups[0]
+	}
+	return "; that client uses the groups " + strings.Join(groups, ", ")
+}
+
 // Sentences describes the topic's producers, consumers and open transactions in words. They are
 // shown before the topic is deleted.
 func (u *TopicUsage) Sentences() (list []string) {
@@ -194,7 +202,7 @@ func (u *TopicUsage) Sentences() (list []string) {
 		for _, one := range users[:min(len(users), shown)] {
 			text := fmt.Sprintf("Client %s %s it %s", one.Name(), verb, clients.Ago(one.LastUse))
 			if groups && len(one.Groups) > 0 {
-				text += ", in group " + strings.Join(one.Groups, ", ")
+				text += groupsText(one.Groups)
 			}
 			list = append(list, text+".")
 		}

@@ -2,7 +2,9 @@ package native
 
 import (
 	"errors"
+	"fmt"
 
+	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/requestfailure"
 )
 
@@ -28,6 +30,14 @@ func (c *call) withCause(err error) error {
 		return c.cluster.WithCause(err)
 	}
 	return err
+}
+
+// withUnknownOutcome says so if a command that alters the cluster may have done that in spite of its error.
+func (c *call) withUnknownOutcome(err error) error {
+	if c.Bool("dry-run") || !someBrokerResponds(err) || !cluster.IsOutcomeUnknown(err) {
+		return err
+	}
+	return fmt.Errorf("%w. %s", err, cluster.UnknownOutcome)
 }
 
 func (c *call) noteCause(err error) {

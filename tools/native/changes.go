@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"barnabas/admin/cluster"
 	"barnabas/internal/documents"
 )
 
@@ -24,6 +25,10 @@ type change struct {
 	To     *string `json:"to"`
 	Done   bool    `json:"done"`
 	Error  *string `json:"error"`
+	// OutcomeUnknown is set if the change may take effect in spite of the error.
+	OutcomeUnknown bool `json:"outcome_unknown,omitempty"`
+	// WouldFail is why a dry run expects an election to fail.
+	WouldFail string `json:"would_fail,omitempty"`
 	// WaitsFor has the brokers without which the controller cannot complete a topic's deletion.
 	WaitsFor []int32 `json:"waits_for_brokers,omitempty"`
 	// WaitsForReassignment is set if a topic's deletion begins when its reassignments have ended.
@@ -46,6 +51,8 @@ func (c *changes) rows() [][]string {
 	for _, one := range c.Changes {
 		result := "not done"
 		switch {
+		case one.OutcomeUnknown:
+			result = "unknown, may still take effect: " + *one.Error
 		case one.Error != nil:
 			result = "failed: " + *one.Error
 		case one.WaitsForReassignment && len(one.WaitsFor) > 0:
@@ -56,6 +63,8 @@ func (c *changes) rows() [][]string {
 			result = "marked for deletion; waits for broker " + ids(one.WaitsFor)
 		case one.Done:
 			result = "done"
+		case one.WouldFail != "":
+			result = "would fail: " + one.WouldFail
 		case c.DryRun:
 			result = "would be done"
 		}
@@ -81,6 +90,7 @@ func (c *changes) result(one change, err error) error {
 	one.Done = err == nil && !c.DryRun
 	if err != nil {
 		one.Error = newText("%v", err)
+		one.OutcomeUnknown = !c.DryRun && cluster.IsOutcomeUnknown(err)
 	}
 	c.Changes = append(c.Changes, one)
 	return err

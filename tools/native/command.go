@@ -267,13 +267,17 @@ func (d command) perform(ctx *cli.Context, format string) error {
 		}
 		return err
 	}
+	explain := c.withCause
+	if d.alters {
+		explain = func(err error) error { return c.withUnknownOutcome(c.withCause(err)) }
+	}
 	if d.longRunning {
 		until, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return d.end(ctx, format, c.withCause(runWithin(until, timeout, once)))
+		return d.end(ctx, format, explain(runWithin(until, timeout, once)))
 	}
 	if interval <= 0 {
-		return d.end(ctx, format, c.withCause(once(ctx.Context)))
+		return d.end(ctx, format, explain(once(ctx.Context)))
 	}
 	watched, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/tools/internal/reassignment"
 )
 
 func TestAConfigShowsItsSourceAndDefault(t *testing.T) {
@@ -32,18 +33,22 @@ func TestDiffSkipsEqualAndHiddenConfigs(t *testing.T) {
 
 func TestOnlyElectionsThatChangeTheLeaderAreRun(t *testing.T) {
 	topics := []cluster.Topic{{Name: "a", Partitions: []cluster.Partition{
-		{ID: 0, Leader: 1, LeaderAlive: true, Replicas: []int32{1, 2}}, {ID: 1, Leader: 1, LeaderAlive: true, Replicas: []int32{2, 1}}, {ID: 2, Leader: -1, Replicas: []int32{3}},
+		{ID: 0, Leader: 1, LeaderAlive: true, Replicas: []int32{1, 2}}, {ID: 1, Leader: 1, LeaderAlive: true, Replicas: []int32{2, 1}, ISR: []int32{1, 2}},
+		{ID: 2, Leader: -1, Replicas: []int32{3}, ISR: []int32{3}, Offline: []int32{3}},
 	}}, {Name: "b", Partitions: []cluster.Partition{{ID: 0, Leader: 2, LeaderAlive: true, Replicas: []int32{1, 2}}}}}
 	p := func(topic string, id int32) plan.Partition { return plan.Partition{Topic: topic, ID: id} }
+	possible := election{partition: p("a", 1), from: newText("1"), to: newText("2")}
+	offline := election{partition: p("a", 2), to: newText("3"), obstacle: reassignment.PreferredUnavailable}
+	outOfSync := election{partition: p("b", 0), from: newText("2"), to: newText("1"), obstacle: reassignment.PreferredUnavailable}
 	got, err := electable(topics, nil, cluster.ElectPreferred)
 	require.NoError(t, err)
-	assert.Equal(t, []election{{p("a", 1), newText("1"), newText("2"), nil}, {p("a", 2), nil, newText("3"), nil}, {p("b", 0), newText("2"), newText("1"), nil}}, got)
+	assert.Equal(t, []election{possible, offline, outOfSync}, got)
 	got, err = electable(topics, []string{"b", "a-1"}, cluster.ElectPreferred)
 	require.NoError(t, err)
-	assert.Equal(t, []election{{p("a", 1), newText("1"), newText("2"), nil}, {p("b", 0), newText("2"), newText("1"), nil}}, got)
+	assert.Equal(t, []election{possible, outOfSync}, got)
 	got, err = electable(topics, []string{"a"}, cluster.ElectUnclean)
 	require.NoError(t, err)
-	assert.Equal(t, []election{{partition: p("a", 2)}}, got)
+	assert.Equal(t, []election{{partition: p("a", 2), obstacle: reassignment.NoReplicaOnline}}, got)
 	_, err = electable(topics, []string{"a-9"}, cluster.ElectPreferred)
 	assert.Equal(t, NotFound, exitOf(err))
 }

@@ -137,6 +137,7 @@ func (c *call) markDrained(leaving []int32) {
 	if err != nil || c.String("output") != "table" {
 		return
 	}
+	c.note("Marked as drained until 'barnabas broker undrain': %s.", placement.BrokerList(leaving))
 	if older, _ := c.cluster.BrokersIgnoringDrains(c.ctx); len(older) > 0 { // only a hint
 		c.note("Topics that are created by %s, of Apache Kafka or an older release, may still get replicas on drained brokers.", placement.BrokerList(older))
 	}

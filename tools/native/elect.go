@@ -19,7 +19,7 @@ import (
 func electCommand() *cli.Command {
 	c := command{
 		name: "elect", usage: "run a preferred or unclean leader election", arguments: "[TOPIC[:PARTITION,...]...]", maxArgs: -1, alters: true, risky: true,
-		help: `Elects leaders for the given topics or partitions, or with --all for every partition. A partition may also be written as orders-3. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown. If ACLs may hide partitions from the user, --all covers the visible partitions and says so. It exits with 6 if the user has no rights on the cluster either.
+		help: `Elects leaders for the given topics or partitions, or with --all for every partition. A partition may also be written as orders-3. The preferred (first) replica becomes leader if it is in the ISR. With --unclean a replica outside the ISR is elected if no ISR member is alive, and the records that it lacks are lost; this needs confirmation or --yes. Partitions whose leader does not change are not shown. With --dry-run, the field would_fail says why an election cannot succeed now; the exit code is 0 all the same. If ACLs may hide partitions from the user, --all covers the visible partitions and says so. It exits with 6 if the user has no rights on the cluster either.
 
 ` + changeFields + `
 
@@ -73,6 +73,9 @@ func elect(c *call) (document, error) {
 		c.note("Warning: %v has eligible leader replicas (%s). Starting one of those brokers loses no committed record.",
 			due[i].partition, ids(due[i].eligible))
 	}
+	if kind == cluster.ElectUnclean && len(due) > 0 && c.String("output") == "table" {
+		c.note("Warning: a leader from outside the ISR loses the acknowledged records that it lacks.")
+	}
 	d := &changes{documents.Version, dry, []change{}}
 	var failed map[plan.Partition]error
 	if !dry && len(due) > 0 {
@@ -90,6 +93,9 @@ func elect(c *call) (document, error) {
 	var failures []error
 	for _, e := range due {
 		one := change{Kind: "partition", Name: e.partition.String(), Action: "elect", What: "leader", From: e.from, To: e.to}
+		if dry {
+			one.WouldFail = e.obstacle
+		}
 		failures = append(failures, d.result(one, failed[e.partition]))
 	}
 	// The check follows the election, so that a broker that hangs does not delay the election.
@@ -144,6 +150,7 @@ type election struct {
 	partition plan.Partition
 	from, to  *string
 	eligible  []int32 // would lead without a loss
+	obstacle  string  // why the election cannot succeed now, if the metadata shows that
 }
 
 // electable returns the partitions whose leader would change, among the named ones or all.
@@ -173,8 +180,14 @@ func electable(topics []cluster.Topic, args []string, kind cluster.ElectionType)
 			switch {
 			case kind == cluster.ElectUnclean && p.Unavailable():
 				e.eligible = p.Eligible
+				if len(plan.Without(p.Replicas, p.Offline)) == 0 {
+					e.obstacle = reassignment.NoReplicaOnline
+				}
 			case kind == cluster.ElectPreferred && p.Leader != p.Preferred():
 				e.to = newText("%d", p.Preferred())
+				if !slices.Contains(plan.Without(p.ISR, p.Offline), p.Preferred()) {
+					e.obstacle = reassignment.PreferredUnavailable
+				}
 			default:
 				continue
 			}

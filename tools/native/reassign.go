@@ -139,7 +139,7 @@ func reassignWatch() *cli.Command {
 func reassignCancel() *cli.Command {
 	return command{
 		name: "cancel", usage: "cancel running reassignments", arguments: "[FILE]", maxArgs: 1, alters: true, warns: true,
-		help: `Cancels the reassignments of the partitions in FILE, or with --all every reassignment, and removes their throttles. Throttles that were set before are restored. Data already copied to new replicas is deleted. It warns if a partition needs those replicas in its ISR. The remaining replicas keep the order of the reassignment, which can change the preferred leader; the rollback plan restores the earlier order.
+		help: `Cancels the reassignments of the partitions in FILE, or with --all every reassignment, and removes their throttles. Throttles that were set before are restored. Data already copied to new replicas is deleted, except on a broker that is down. It warns if a partition needs the new replicas in its ISR. The remaining replicas keep the order of the reassignment, which can change the preferred leader; the rollback plan restores the earlier order.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 		flags: []cli.Flag{&cli.BoolFlag{Name: "all", Usage: "cancel all running reassignments"}},
@@ -186,6 +186,7 @@ func cancelReassignments(c *call) (document, error) {
 	if note := reassignment.CancellationNote(moves, topics); note != "" && c.String("output") == "table" {
 		c.note("%s", note)
 	}
+	c.noteLeftovers(reassignment.DroppedByCancelling(moves))
 	if !d.DryRun {
 		if err := c.restoreThrottles(moves); err != nil {
 			return d, err

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/tools/internal/reassignment"
 )
 
@@ -70,7 +71,7 @@ func (c *call) reassign(w *cluster.World, k reassignment.Work) (refused map[plan
 	}
 	unreachable, err := c.startReassignments(w, k.Start, rate)
 	if len(unreachable) > 0 {
-		c.note("Brokers %s are not registered and cannot be throttled.", ids(unreachable))
+		c.note("Only registered brokers can be throttled, so %s cannot.", placement.BrokerList(unreachable))
 	}
 	if partly, is := errors.AsType[*cluster.RefusedError](err); is {
 		refused = partly.Partitions
@@ -115,9 +116,20 @@ func (c *call) awaitReassignments(w *cluster.World, targets plan.Assignment, dra
 	if err := results.Err(); err != nil {
 		return err
 	}
+	c.noteLeftovers(reassignment.DroppedByPlan(w, targets))
 	failed, err := reassignment.Elect(c.ctx, c.cluster, cluster.ElectPreferred, results.NewPreferredLeaders(w))
 	c.noteUnelected(failed)
 	return err
+}
+
+// noteLeftovers names the dropped replicas that stay on a broker that is down.
+func (c *call) noteLeftovers(dropped plan.Assignment) {
+	if c.String("output") != "table" {
+		return
+	}
+	if note := reassignment.ReadLeftoverNote(c.ctx, c.cluster, dropped); note != "" {
+		c.note("%s", note)
+	}
 }
 
 // noteUnelected lists failed elections. Brokers with auto.leader.rebalance.enable repeat them later.

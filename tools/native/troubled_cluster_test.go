@@ -71,6 +71,35 @@ func TestAnUncleanElectionShowsTheNewLeader(t *testing.T) {
 	code, stdout, stderr := runAt(t, server, "elect t --unclean --yes")
 	assert.Zero(t, code, stderr)
 	assert.Regexp(t, `leader +- +0 +done`, stdout)
+	assert.Contains(t, stderr, "loses the acknowledged records that it lacks")
+}
+
+func TestADryRunSaysWhichElectionWouldFail(t *testing.T) {
+	topics := topicT(0, 4, 0)()
+	topics[0].Partitions[0].ISR = []int32{0}
+	server := tooltest.ScriptedBroker(t, func() []kmsg.MetadataResponseTopic { return topics }, emptyGroup)
+	code, stdout, stderr := runAt(t, server, "elect t --dry-run")
+	assert.Zero(t, code, stderr)
+	assert.Contains(t, stdout, "would fail: the preferred replica is offline or not in the ISR")
+}
+
+func TestAChangeWithoutAResponseIsNotReportedAsFailed(t *testing.T) {
+	topics := topicT(0, 4, 0)
+	server := tooltest.ScriptedBroker(t, topics, func(req kmsg.Request) kmsg.Response {
+		deletion, deletes := req.(*kmsg.DeleteTopicsRequest)
+		if deletes && len(deletion.TopicNames) > 0 || req.Key() == kmsg.ElectLeaders.Int16() {
+			<-t.Context().Done()
+		}
+		return nil
+	})
+	code, stdout, stderr := runAt(t, server, "topic delete t --yes --timeout 2s")
+	assert.Equal(t, Unreachable, code, stderr)
+	assert.Contains(t, stdout, "unknown, may still take effect")
+	assert.NotContains(t, stdout, "failed")
+
+	code, _, stderr = runAt(t, server, "elect t --timeout 2s")
+	assert.Equal(t, Unreachable, code, stderr)
+	assert.Contains(t, stderr, cluster.UnknownOutcome)
 }
 
 func TestAResetNamesThePartitionWithoutALeaderAndItsBroker(t *testing.T) {

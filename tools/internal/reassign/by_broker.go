@@ -73,10 +73,16 @@ func (d *byBroker) cancelReassignments(moves cluster.Moves) (map[plan.Partition]
 	c, ctx := cluster.New(d.client), context.Background()
 	topics, _ := c.AllTopics(ctx) // only for the note
 	failed, err := c.Reassign(ctx, slices.SortedFunc(maps.Keys(moves), plan.Partition.Compare), nil)
-	if note := reassignment.CancellationNote(moves, topics); note != "" && err == nil && len(failed) == 0 {
-		fmt.Fprintln(d.cmd.Stderr, note)
+	if err != nil || len(failed) > 0 {
+		return failed, err
 	}
-	return failed, err
+	leftovers := reassignment.ReadLeftoverNote(ctx, c, reassignment.DroppedByCancelling(moves))
+	for _, note := range []string{reassignment.CancellationNote(moves, topics), leftovers} {
+		if note != "" {
+			fmt.Fprintln(d.cmd.Stderr, note)
+		}
+	}
+	return failed, nil
 }
 
 func (d *byBroker) settledReplicas(targets plan.Assignment) (plan.Assignment, error) {

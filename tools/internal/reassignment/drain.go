@@ -104,7 +104,7 @@ func verdictOn(w *cluster.World, id int32) Verdict {
 	case len(waiting) > 0:
 		// The exit code stays 0: a drain cannot move these replicas, and their records are to be deleted.
 		return Verdict{Text: fmt.Sprintf("Broker %d has no replicas left to reassign, but the deletion of %s waits for it, and no topic "+
-			"can be created under such a name until then. To complete the deletion, %s.", id, textfile.List(topicsOf(waiting), ", "), waiting[0].Remedy())}
+			"can be created under such a name until then. To complete the deletion, %s.", id, topicsOf(waiting), waiting[0].Remedy())}
 	case !wholeBroker:
 		return Verdict{Text: fmt.Sprintf("Broker %d has no replicas of the selected topics left.", id)}
 	}
@@ -129,11 +129,15 @@ func deletionsWaitingFor(w *cluster.World, id int32) (waiting []extension.Pendin
 	return waiting
 }
 
-func topicsOf(deletions []extension.PendingDeletion) (names []string) {
+func topicsOf(deletions []extension.PendingDeletion) string {
+	var names []string
 	for _, d := range deletions {
-		names = append(names, "topic "+d.Topic)
+		names = append(names, d.Topic)
 	}
-	return names
+	if len(names) == 1 {
+		return "topic " + names[0]
+	}
+	return "topics " + textfile.List(names, ", ")
 }
 
 func partitionCount(n int) string {

@@ -163,3 +163,16 @@ func TestAFailedElectionNamesItsCause(t *testing.T) {
 func TestTheDecisionsHaveNoIO(t *testing.T) {
 	purecore.Check(t, ".", "drain.go", "readback.go", "targets.go", "undo.go", "work.go")
 }
+
+func TestLogsThatStayOnABrokerThatIsDownAreNamed(t *testing.T) {
+	moving := cluster.Moves{t0: {Replicas: []int32{2, 1, 3}, Adding: []int32{1}, Removing: []int32{3}}}
+	w := worldOf(plan.Assignment{t0: {2, 1}, t1: {2, 4}})
+	w.Moving = moving
+	rollback := DroppedByPlan(w, plan.Assignment{t0: {2, 3}})
+	for _, dropped := range []plan.Assignment{DroppedByCancelling(moving), rollback} {
+		assert.Contains(t, LeftoverNote(dropped, []int32{2, 3}), "logs of t-0 may stay on broker 1.")
+		assert.Empty(t, LeftoverNote(dropped, []int32{1, 2}))
+	}
+	drain := DroppedByPlan(w, plan.Assignment{t1: {2, 3}})
+	assert.Contains(t, LeftoverNote(drain, []int32{1, 2, 3}), "logs of t-1 may stay on broker 4.")
+}

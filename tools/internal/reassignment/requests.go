@@ -67,6 +67,12 @@ func MoveLeaders(ctx context.Context, c Client, orders plan.Assignment) (failed 
 const HiddenFromElection = "ACLs may hide partitions from this user, and those were not checked. " +
 	"An election of all partitions needs Alter on the cluster and Describe on every topic"
 
+// The reasons for which a preferred and an unclean election fail.
+const (
+	PreferredUnavailable = "the preferred replica is offline or not in the ISR"
+	NoReplicaOnline      = "no replica that could lead is online"
+)
+
 // Elect elects the leaders of the partitions, and returns the elections that failed. Their errors name
 // the cause, where the controller's message has only the name of Kafka's election strategy.
 func Elect(ctx context.Context, c Client, kind cluster.ElectionType, partitions []plan.Partition) (failed map[plan.Partition]error, err error) {
@@ -79,9 +85,9 @@ func Elect(ctx context.Context, c Client, kind cluster.ElectionType, partitions 
 		switch {
 		case result == nil, errors.Is(result, kerr.ElectionNotNeeded):
 		case errors.Is(result, kerr.PreferredLeaderNotAvailable):
-			failed[at] = &cluster.ResponseError{Code: kerr.PreferredLeaderNotAvailable, Message: "the preferred replica is offline or not in the ISR"}
+			failed[at] = &cluster.ResponseError{Code: kerr.PreferredLeaderNotAvailable, Message: PreferredUnavailable}
 		case errors.Is(result, kerr.EligibleLeadersNotAvailable):
-			failed[at] = &cluster.ResponseError{Code: kerr.EligibleLeadersNotAvailable, Message: "no replica that could lead is online"}
+			failed[at] = &cluster.ResponseError{Code: kerr.EligibleLeadersNotAvailable, Message: NoReplicaOnline}
 		default:
 			failed[at] = result
 		}
@@ -103,4 +109,17 @@ func LacksOnlyController(ctx context.Context, c *cluster.Cluster, err error) boo
 		return false
 	}
 	return cluster.IsUnreachable(err) || !slices.ContainsFunc(brokers, func(b cluster.Broker) bool { return b.ID == controller })
+}
+
+// ReadLeftoverNote is [LeftoverNote] for the brokers that are registered now. It is "" if they are unknown.
+func ReadLeftoverNote(ctx context.Context, c *cluster.Cluster, dropped plan.Assignment) string {
+	brokers, _, err := c.Brokers(ctx)
+	if err != nil || len(brokers) == 0 {
+		return ""
+	}
+	var alive []int32
+	for _, b := range brokers {
+		alive = append(alive, b.ID)
+	}
+	return LeftoverNote(dropped, alive)
 }

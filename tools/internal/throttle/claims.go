@@ -238,7 +238,7 @@ func (c *Claim) restore(in Input, r *Result) (done bool) {
 	case in.Deleted[c.Topic]:
 		c.Checks, done = checks, checks >= ForeignChecks
 	case !read:
-		r.Waiting = fmt.Sprintf("%v is restored when the broker responds", c.Key)
+		r.Waiting = c.Key.restoredLater()
 		return false
 	case in.Hold:
 		r.Waiting = "the throttle stays until another client's reassignments end"
@@ -288,4 +288,12 @@ func (cs Claims) NoticeOverwrites(configs map[Key]string) (found bool) {
 		}
 	}
 	return found
+}
+
+// restoredLater says what is left to restore. A broker has two rates, which are read together.
+func (k Key) restoredLater() string {
+	if k.Topic != "" {
+		return fmt.Sprintf("%v is restored when the broker responds", k)
+	}
+	return fmt.Sprintf("the throttle rates of broker %d are restored when the broker responds", k.Broker)
 }

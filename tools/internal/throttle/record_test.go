@@ -162,7 +162,7 @@ func TestTheOperatorsThrottleIsRestored(t *testing.T) {
 			f.start(f.command(), reassignA, 1000)
 			f.alive = []int32{2, 3}
 			f.end(f.command(), reassignA)
-			assert.Contains(t, f.notes[0], "of broker 1 is restored when the broker responds")
+			assert.Contains(t, f.notes[0], "the throttle rates of broker 1 are restored when the broker responds")
 			f.alive = []int32{1, 2, 3}
 			f.end(f.command(), nil)
 		},

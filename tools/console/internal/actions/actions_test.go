@@ -1,6 +1,7 @@
 package actions
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/admin/cluster"
 	"barnabas/internal/diagnose/placement"
@@ -168,4 +170,31 @@ func TestAFailedActionNamesTheCause(t *testing.T) {
 	f.RefuseWith, f.Cause = errors.New("not the controller"), "ZooKeeper is down"
 	a := consoletest.Serve(t, f, nil).Post("/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}})
 	assert.Contains(t, a.Body, "not the controller: ZooKeeper is down")
+}
+
+func TestAnActionWithoutAResponseSaysThatItMayTakeEffect(t *testing.T) {
+	f := consoletest.NewFake()
+	s := consoletest.Serve(t, f, nil)
+	form := url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}}
+	f.RefuseWith = context.DeadlineExceeded
+	assert.Contains(t, s.Post("/do/delete-topic", form).Body, cluster.UnknownOutcome)
+	f.RefuseWith = kerr.TopicAuthorizationFailed
+	assert.NotContains(t, s.Post("/do/delete-topic", form).Body, cluster.UnknownOutcome)
+}
+
+func TestATopicThatWasCreatedAgainAfterThePreviewIsNotDeleted(t *testing.T) {
+	f := consoletest.NewFake()
+	for i := range f.State.Topics {
+		f.State.Topics[i].ID = "second"
+	}
+	s := consoletest.Serve(t, f, nil)
+	form := url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}, "previewed_topic_id": {"first"}}
+	again := s.Post("/do/delete-topic", form).Body
+	assert.Contains(t, again, "deleted and created again")
+	assert.Contains(t, again, `name="previewed_topic_id" value="second"`)
+	assert.Empty(t, f.Calls())
+
+	form.Set("previewed_topic_id", "second")
+	assert.Equal(t, http.StatusSeeOther, s.Post("/do/delete-topic", form).Code)
+	assert.Len(t, f.Calls(), 1)
 }

@@ -195,6 +195,7 @@ func TopicConfigAction() core.Action {
 				Rows: [][]string{{in.Get("setting"), from, core.Source(now.Source), to}},
 				Commands: c.Commands(append([]string{"topic", "alter", in.Get("topic")}, change...),
 					append([]string{"kafka-configs.sh", "--alter", "--entity-type", "topics", "--entity-name", in.Get("topic")}, kafka...))}
+			p.TopicID = t.ID
 			return p.Warn(warning.TopicConfigs(ctx, c.Cluster, t, set, remove), t.Name), nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
@@ -263,6 +264,7 @@ func AddPartitionsAction() core.Action {
 			count := in.Get("count")
 			p := &core.Preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Partitions", "New total"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
 				Commands: c.Commands([]string{"topic", "alter", e.Topic, "--partitions", count}, []string{"kafka-topics.sh", "--alter", "--topic", e.Topic, "--partitions", count})}
+			p.TopicID = t.ID
 			return p.Warn(warning.AddPartitions(e.Topic), e.Topic), nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
@@ -303,6 +305,7 @@ func DeleteTopicAction() core.Action {
 			p := &core.Preview{Sentence: fmt.Sprintf("Topic %s would be deleted with all its records, on all brokers. That can only be undone while the cluster keeps it under Deleted topics.", t.Name), Type: t.Name,
 				Rows:     [][]string{{"Partitions", strconv.Itoa(row.Partitions)}, {"Size, all replicas", sizeText(row.Size)}},
 				Commands: c.Commands([]string{"topic", "delete", t.Name}, []string{"kafka-topics.sh", "--delete", "--topic", t.Name})}
+			p.TopicID = t.ID
 			if row.Tier != nil {
 				p.Rows = append(p.Rows, []string{"Remote size, also deleted", row.Tier.RemoteText()})
 			}

@@ -3,12 +3,14 @@ package core
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"barnabas/admin/cluster"
 	"barnabas/admin/health"
 	"barnabas/internal/audit"
 	"barnabas/internal/diagnose/warning"
@@ -48,6 +50,7 @@ type Preview struct {
 	Carry    map[string]string // values that the execution needs besides the form's fields
 	Type     string            // the text to type as confirmation; "": none
 	Secret   string            // the label of a password that is entered only in the last step
+	TopicID  string            // of the topic that is changed; "" if there is none, or it has no id
 }
 
 // Warn adds warnings to the preview. If one is grave, the user has to type name.
@@ -62,9 +65,14 @@ func (p *Preview) Warn(list warning.List, name string) *Preview {
 // SecretVariable stands for a password in a command; it is shown as "$PASSWORD".
 const SecretVariable = "\x00password\x00"
 
+// previewedTopicID is the hidden field that carries Preview.TopicID to the last step.
+const previewedTopicID = "previewed_topic_id"
+
 // unconfirmed is why the last step's entries do not confirm the preview, or "".
 func (p *Preview) unconfirmed(in url.Values) string {
-	switch {
+	switch previewed := in.Get(previewedTopicID); {
+	case previewed != "" && p.TopicID != "" && previewed != p.TopicID:
+		return "the topic was deleted and created again after the preview, so nothing was changed; this preview shows the new topic"
 	case p.Type != "" && in.Get("typed") != p.Type:
 		return "the confirmation does not match " + p.Type
 	case p.Secret != "" && (in.Get("secret") == "" || in.Get("secret") != in.Get("repeated")):
@@ -118,7 +126,7 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, user User)
 		return
 	}
 	if in.Get("step") != "do" || p.unconfirmed(in) != "" {
-		d := actionData{Preview: p, Hidden: hidden(in, p.Carry)}
+		d := actionData{Preview: p, Hidden: hidden(in, p)}
 		if in.Get("step") == "do" {
 			d.Fault = p.unconfirmed(in)
 		}
@@ -130,6 +138,9 @@ func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, user User)
 	done, err := a.Do(r.Context(), c, in)
 	if err != nil {
 		err = c.Cluster.WithCause(err)
+	}
+	if cluster.IsOutcomeUnknown(err) {
+		err = fmt.Errorf("%w. %s", err, cluster.UnknownOutcome)
 	}
 	if secret := in.Get("secret"); err != nil && secret != "" { // a broker may quote an invalid value
 		err = errors.New(strings.ReplaceAll(err.Error(), secret, "[hidden]"))
@@ -160,8 +171,8 @@ func (c *Console) NoteAction(user User, failed bool, text string) {
 	c.Tracker.record(Event{At: time.Now(), Kind: actionKind, Text: text, Bad: failed, User: name})
 }
 
-// hidden returns the hidden fields of a preview's form: the user's input and Preview.Carry.
-func hidden(in url.Values, carry map[string]string) map[string]string {
+// hidden returns the hidden fields of a preview's form: the user's input and what the preview carries.
+func hidden(in url.Values, p *Preview) map[string]string {
 	all := map[string]string{}
 	for name := range in {
 		switch name {
@@ -170,8 +181,11 @@ func hidden(in url.Values, carry map[string]string) map[string]string {
 			all[name] = in.Get(name)
 		}
 	}
-	for name, value := range carry {
+	for name, value := range p.Carry {
 		all[name] = value
+	}
+	if p.TopicID != "" {
+		all[previewedTopicID] = p.TopicID
 	}
 	return all
 }

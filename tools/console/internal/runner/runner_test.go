@@ -247,7 +247,9 @@ func TestTheThrottleOfADeadBrokerIsRemovedWhenItReturns(t *testing.T) {
 	c := newProcess(p)
 	m.until(c, copying)
 	m.alive = []int32{1, 2, 3}
-	assert.True(t, m.until(c, (*Plan).Over).Open())
+	ended := m.until(c, (*Plan).Over)
+	assert.True(t, ended.Open())
+	assert.Contains(t, ended.Log[len(ended.Log)-2].Text, "logs of a-0 may stay on broker 0.")
 	m.alive = []int32{0, 1, 2, 3}
 	m.until(c, closed)
 	assert.Empty(t, m.configs)

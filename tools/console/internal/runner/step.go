@@ -229,7 +229,24 @@ func (p *Plan) end(v View, now time.Time) {
 		p.State = Incomplete
 	}
 	p.Ended = now
+	if note := reassignment.LeftoverNote(p.dropped(), v.Alive); note != "" {
+		p.note(now, "", "%s", note)
+	}
 	p.note(now, "", "Plan %s: %d of %d partitions reassigned", p.State, done, len(p.Reassignments))
+}
+
+// dropped returns the replicas that the plan has removed, by completing or by cancelling a reassignment.
+func (p *Plan) dropped() plan.Assignment {
+	dropped := plan.Assignment{}
+	for _, m := range p.Reassignments {
+		switch {
+		case m.State == Done:
+			dropped[m.Partition()] = plan.Without(m.From, m.To)
+		case m.State == Cancelled && m.Withdrawn:
+			dropped[m.Partition()] = plan.Without(m.To, m.From)
+		}
+	}
+	return dropped
 }
 
 // Submitted records the controller's response to Effects.Submit.
