@@ -50,7 +50,8 @@ func (u *unreachable) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, 
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	where := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
-	if err == nil || u.over || errors.Is(err, context.Canceled) || time.Since(u.lastWarned[where]) < pause {
+	abandoned := errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed)
+	if err == nil || u.over || abandoned || time.Since(u.lastWarned[where]) < pause {
 		return
 	}
 	u.lastWarned[where] = time.Now()
