@@ -59,3 +59,11 @@ func (c *Cluster) Elect(ctx context.Context, kind ElectionType, partitions []pla
 	}
 	return results, nil
 }
+
+// SilentBrokers returns those of the brokers that do not respond within a few seconds, sorted.
+func (c *Cluster) SilentBrokers(ctx context.Context, brokers []int32) []int32 {
+	_, failures := requestEachBroker(ctx, brokers, func(ctx context.Context, id int32) (*kmsg.MetadataResponse, error) {
+		return listBrokers(ctx, c.client.Broker(int(id)))
+	})
+	return slices.Sorted(maps.Keys(failures))
+}

@@ -37,9 +37,9 @@ func TestOnlyElectionsThatChangeTheLeaderAreRun(t *testing.T) {
 		{ID: 2, Leader: -1, Replicas: []int32{3}, ISR: []int32{3}, Offline: []int32{3}},
 	}}, {Name: "b", Partitions: []cluster.Partition{{ID: 0, Leader: 2, LeaderAlive: true, Replicas: []int32{1, 2}}}}}
 	p := func(topic string, id int32) plan.Partition { return plan.Partition{Topic: topic, ID: id} }
-	possible := election{partition: p("a", 1), from: newText("1"), to: newText("2")}
-	offline := election{partition: p("a", 2), to: newText("3"), obstacle: reassignment.PreferredUnavailable}
-	outOfSync := election{partition: p("b", 0), from: newText("2"), to: newText("1"), obstacle: reassignment.PreferredUnavailable}
+	possible := election{partition: p("a", 1), from: newText("1"), to: newText("2"), preferred: 2}
+	offline := election{partition: p("a", 2), to: newText("3"), preferred: 3, obstacle: reassignment.PreferredUnavailable}
+	outOfSync := election{partition: p("b", 0), from: newText("2"), to: newText("1"), preferred: 1, obstacle: reassignment.PreferredUnavailable}
 	got, err := electable(topics, nil, cluster.ElectPreferred)
 	require.NoError(t, err)
 	assert.Equal(t, []election{possible, offline, outOfSync}, got)

@@ -56,11 +56,15 @@ func drain(c *call) (document, error) {
 	if c.Bool("dry-run") {
 		return shown, nil
 	}
+	marked := false
 	if !scoped(c) {
-		c.markDrained(d.Brokers)
+		marked = c.markDrained(d.Brokers)
 	}
 	out := &changes{documents.Version, false, []change{}}
 	err = c.runRounds(d, w, k, out)
+	if err != nil && marked && c.String("output") == "table" {
+		c.note("Still marked as drained: %s. 'barnabas broker undrain' removes the mark.", placement.BrokerList(d.Brokers))
+	}
 	return out.unlessEmpty(err), err
 }
 
@@ -128,19 +132,19 @@ func (c *call) reportDrain(verdicts []reassignment.Verdict) (exit error) {
 }
 
 // markDrained does not fail the drain: brokers can be emptied without the mark, as on Apache Kafka.
-func (c *call) markDrained(leaving []int32) {
+func (c *call) markDrained(leaving []int32) (marked bool) {
 	const consequence = "new topics and later plans may put replicas there again"
 	err := c.cluster.SetDrained(c.ctx, leaving, true)
 	if err != nil && (c.String("output") == "table" || !errors.Is(err, cluster.ErrNoBrokerStates)) {
 		c.note("Could not mark %s as drained, so %s: %v", placement.BrokerList(leaving), consequence, err)
 	}
 	if err != nil || c.String("output") != "table" {
-		return
+		return err == nil
 	}
-	c.note("Marked as drained until 'barnabas broker undrain': %s.", placement.BrokerList(leaving))
 	if older, _ := c.cluster.BrokersIgnoringDrains(c.ctx); len(older) > 0 { // only a hint
 		c.note("Topics that are created by %s, of Apache Kafka or an older release, may still get replicas on drained brokers.", placement.BrokerList(older))
 	}
+	return true
 }
 
 // noteStillDrained says that cancelling a drain's reassignments has not removed its mark.

@@ -3,6 +3,7 @@ package native
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/documents"
 	"barnabas/tools/internal/reassignment"
 )
@@ -90,6 +92,9 @@ func elect(c *call) (document, error) {
 	if kind == cluster.ElectUnclean && !dry && len(due) > 0 {
 		c.readElectedLeaders(due)
 	}
+	if kind == cluster.ElectPreferred && !dry && len(due) > 0 {
+		maps.Copy(failed, c.undoneElections(due, failed))
+	}
 	var failures []error
 	for _, e := range due {
 		one := change{Kind: "partition", Name: e.partition.String(), Action: "elect", What: "leader", From: e.from, To: e.to}
@@ -99,7 +104,7 @@ func elect(c *call) (document, error) {
 		failures = append(failures, d.result(one, failed[e.partition]))
 	}
 	// The check follows the election, so that a broker that hangs does not delay the election.
-	seenAll := !c.Bool("all") || c.checkAllTopicsSeen(topics)
+	seenAll := !c.Bool("all") || c.checkAllTopicsSeen(topics, reassignment.HiddenFromElection)
 	if len(due) == 0 && seenAll {
 		c.note("No partition needs this election.")
 	}
@@ -110,14 +115,14 @@ func elect(c *call) (document, error) {
 	return d, exitOfFirst(failures)
 }
 
-// checkAllTopicsSeen reports whether the cluster has no other topics than seen, and prints a note otherwise.
-func (c *call) checkAllTopicsSeen(seen []cluster.Topic) bool {
+// checkAllTopicsSeen reports whether the cluster has no other topics than seen, and prints the remark otherwise.
+func (c *call) checkAllTopicsSeen(seen []cluster.Topic, remark string) bool {
 	hidden, err := c.cluster.MayHideTopics(c.ctx, seen)
 	switch {
 	case err != nil:
 		c.note("Not checked: whether ACLs hide partitions from this user: %s.", cluster.Explain(err))
 	case hidden:
-		c.note("%s.", reassignment.HiddenFromElection)
+		c.note("%s.", remark)
 	}
 	return err == nil && !hidden
 }
@@ -130,6 +135,42 @@ func (c *call) isDeniedTheCluster() bool {
 
 // readElectedLeaders fills in the leaders that the controller has chosen, where the metadata has them.
 func (c *call) readElectedLeaders(due []election) {
+	leaders := c.readLeaders()
+	for i := range due {
+		due[i].to = leaders[due[i].partition]
+	}
+}
+
+// undoneElections returns the preferred elections whose new leader does not respond and has lost the
+// leadership again. The controller elects a frozen broker until it has noticed the freeze.
+func (c *call) undoneElections(due []election, failed map[plan.Partition]error) map[plan.Partition]error {
+	elected := map[int32]bool{}
+	for _, e := range due {
+		if failed[e.partition] == nil {
+			elected[e.preferred] = true
+		}
+	}
+	silent := c.cluster.SilentBrokers(c.ctx, slices.Collect(maps.Keys(elected)))
+	if len(silent) == 0 {
+		return nil
+	}
+	if c.String("output") == "table" {
+		c.note("Warning: there is no response from the newly elected %s.", placement.BrokerList(silent))
+	}
+	// The brokers may only be out of this host's reach, so the metadata decides.
+	leaders := c.readLeaders()
+	undone := map[plan.Partition]error{}
+	for _, e := range due {
+		leader := leaders[e.partition]
+		if failed[e.partition] == nil && slices.Contains(silent, e.preferred) && leader != nil && *leader != *e.to {
+			undone[e.partition] = fmt.Errorf("broker %d was elected but does not respond, and broker %s leads now", e.preferred, *leader)
+		}
+	}
+	return undone
+}
+
+// readLeaders returns the leaders as the changes show them. It is empty if the metadata cannot be read.
+func (c *call) readLeaders() map[plan.Partition]*string {
 	topics, _ := c.cluster.AllTopics(c.ctx) // the election's result is known without them
 	leaders := map[plan.Partition]*string{}
 	for _, t := range topics {
@@ -139,9 +180,7 @@ func (c *call) readElectedLeaders(due []election) {
 			}
 		}
 	}
-	for i := range due {
-		due[i].to = leaders[due[i].partition]
-	}
+	return leaders
 }
 
 // election is a change of leader. from is null if there is no leader, and to if the controller
@@ -149,6 +188,7 @@ func (c *call) readElectedLeaders(due []election) {
 type election struct {
 	partition plan.Partition
 	from, to  *string
+	preferred int32   // of a preferred election
 	eligible  []int32 // would lead without a loss
 	obstacle  string  // why the election cannot succeed now, if the metadata shows that
 }
@@ -184,7 +224,8 @@ func electable(topics []cluster.Topic, args []string, kind cluster.ElectionType)
 					e.obstacle = reassignment.NoReplicaOnline
 				}
 			case kind == cluster.ElectPreferred && p.Leader != p.Preferred():
-				e.to = newText("%d", p.Preferred())
+				e.preferred = p.Preferred()
+				e.to = newText("%d", e.preferred)
 				if !slices.Contains(plan.Without(p.ISR, p.Offline), p.Preferred()) {
 					e.obstacle = reassignment.PreferredUnavailable
 				}

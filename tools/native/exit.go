@@ -23,7 +23,7 @@ const (
 	Incomplete  Exit = 6
 )
 
-const exitCodes = "Exit codes: 0 done, 1 failed, 2 usage error, 3 not found, 4 no broker reachable, " +
+const exitCodes = "Exit codes: 0 done, 1 failed, 2 usage error, 3 not found, 4 no broker reachable or no response, " +
 	"5 done but the cluster is unhealthy, 6 done but a part could not be checked or listed."
 
 func (e Exit) Error() string { return fmt.Sprintf("exit %d", int(e)) }

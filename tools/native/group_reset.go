@@ -128,6 +128,11 @@ func resetGroup(c *call) (document, error) {
 			return nil, err
 		}
 	}
+	if c.Bool("all-topics") && c.String("output") == "table" {
+		if topics, err := c.cluster.AllTopics(c.ctx); err == nil { // only a hint
+			c.checkAllTopicsSeen(topics, offsetreset.HiddenFromReset)
+		}
+	}
 	return resetOf(name, c.Bool("dry-run"), to, reset.Committed, clamped), nil
 }
 

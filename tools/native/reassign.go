@@ -61,11 +61,13 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 				return nil, err
 			}
 			d := planOf("run", w, targets, c.measure(w, targets))
-			c.noteMeasure(d.Measure)
+			k := reassignment.WorkOf(w.Moving, targets, func(plan.Partition, cluster.Move) bool { return false })
+			if len(k.Start) > 0 || len(k.Joined) == 0 { // the measure takes running reassignments as done
+				c.noteMeasure(d.Measure)
+			}
 			if err := c.warn(c.replicaWarnings(w, targets), "reassign"); err != nil {
 				return nil, err
 			}
-			k := reassignment.WorkOf(w.Moving, targets, func(plan.Partition, cluster.Move) bool { return false })
 			if err := c.admit(d, k); err != nil {
 				return nil, err
 			}

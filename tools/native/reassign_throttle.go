@@ -96,7 +96,10 @@ func (c *call) startReassignments(w *cluster.World, targets plan.Assignment, rat
 	}
 	skipped, err := c.throttle(active, planned, rate, start)
 	if err != nil && c.throttles != nil {
-		err = errors.Join(err, c.restoreThrottles(nil))
+		// A user that may not set a throttle gets the same errors from its removal.
+		if unrestored := c.restoreThrottles(nil); unrestored != nil && unrestored.Error() != err.Error() {
+			err = errors.Join(err, unrestored)
+		}
 	}
 	return skipped.Down, err
 }

@@ -169,3 +169,40 @@ func TestADeletionThatWaitsForAReassignmentIsNoFailure(t *testing.T) {
 	assert.Equal(t, Failed, code, stderr)
 	assert.Contains(t, stderr, "Topic t was not purged")
 }
+
+func TestAnElectionOfASilentBrokerIsReadBack(t *testing.T) {
+	elect := func(leaderAfterwards int32) (Exit, string, string) {
+		var leader atomic.Int32
+		topics := func() []kmsg.MetadataResponseTopic { return topicT(leader.Load(), 4, 0)() }
+		server := tooltest.ScriptedBroker(t, topics, func(req kmsg.Request) kmsg.Response {
+			if req.Key() == kmsg.ElectLeaders.Int16() {
+				leader.Store(leaderAfterwards)
+			}
+			return nil
+		})
+		return runAt(t, server, "elect t")
+	}
+	code, stdout, stderr := elect(0)
+	assert.Equal(t, Failed, code, stderr)
+	assert.Contains(t, stdout, "broker 4 was elected but does not respond, and broker 0 leads now")
+
+	code, _, stderr = elect(4)
+	assert.Zero(t, code, stderr)
+	assert.Contains(t, stderr, "no response from the newly elected broker 4")
+}
+
+func TestAResetOfAllTopicsSaysThatACLsMayHideSome(t *testing.T) {
+	denied := tooltest.ScriptedBroker(t, topicT(0, 0), func(req kmsg.Request) kmsg.Response {
+		if _, ok := req.(*kmsg.DescribeLogDirsRequest); ok {
+			return &kmsg.DescribeLogDirsResponse{ErrorCode: kerr.ClusterAuthorizationFailed.Code}
+		}
+		return emptyGroup(req)
+	})
+	code, _, stderr := runAt(t, denied, "group reset g --all-topics --to-latest")
+	assert.Zero(t, code, stderr)
+	assert.Contains(t, stderr, "ACLs may hide topics from this user")
+
+	code, _, stderr = runAt(t, tooltest.ScriptedBroker(t, topicT(0, 0), emptyGroup), "group reset g --all-topics --to-latest")
+	assert.Zero(t, code)
+	assert.Empty(t, stderr)
+}

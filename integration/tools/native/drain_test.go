@@ -33,7 +33,9 @@ func TestARepeatedDrainEndsOnlyWhenTheBrokerIsEmpty(t *testing.T) {
 	rollback := " --rollback " + filepath.Join(m.dir, "back.json")
 	m.startThrottled("broker drain 2 --throttle 1kB/s" + rollback)
 	assert.Contains(t, m.mustRun("broker drain 2").stderr, "do not stop it yet")
-	assert.Equal(t, 1, m.run("broker drain 2 --wait --timeout 2s").code)
+	timedOut := m.run("broker drain 2 --wait --timeout 2s")
+	assert.Equal(t, 1, timedOut.code)
+	assert.Contains(t, timedOut.stderr, "Still marked as drained: broker 2.")
 
 	// A topic that is created after the command has made its plan is drained too.
 	waiting := exec.CommandContext(t.Context(), cluster.Binary(t), "broker", "drain", "2", "--wait", "--bootstrap-server", m.server)

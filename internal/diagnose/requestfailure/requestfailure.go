@@ -125,6 +125,8 @@ func Explain(err error, found Findings) *Error {
 		explained.Cause = strings.Join(causes, ". ") + ". " + found.downText() + remedy
 	case len(causes) > 0:
 		explained.Cause = strings.Join(causes, ". ") + remedy
+	case len(found.Down) > 0 && errors.Is(err, ErrTimedOut): // a wait may be for that broker
+		explained.Cause = found.downText() + remedy
 	case len(found.Down) > 0:
 		explained.Cause = found.downText() + ". The other brokers respond, so the command may succeed if you repeat it. " +
 			"Otherwise run 'barnabas doctor'"

@@ -36,6 +36,8 @@ func TestTheCauseOfATimeout(t *testing.T) {
 		assert.ErrorIs(t, err, context.DeadlineExceeded)
 		assert.ErrorContains(t, err, "creating t: the request timed out")
 	}
+	waited := Explain(ErrTimedOut, Findings{Responded: true, Controller: 1, Brokers: []Broker{up(1)}, Down: []int32{4}})
+	assert.Equal(t, "Broker 4 is down"+remedy, waited.Cause)
 	many := Explain(ErrTimedOut, cluster(1, up(1), down(2), down(3), down(4), down(5), down(6)))
 	assert.Contains(t, many.Cause, "Broker 4 at b4 does not respond: no route. The same holds for 2 more")
 }

@@ -115,3 +115,6 @@ func (r Request) Warnings(ctx context.Context, c Client, to map[plan.Partition]i
 	}
 	return append(warnings, warning.NewGroupType(r.Group, c.TypeOfNewGroup(ctx, r.Group))...)
 }
+
+// HiddenFromReset is the remark on a reset of all of a group's topics, if the user may not see them all.
+const HiddenFromReset = "ACLs may hide topics from this user. If the group has offsets for such topics, those stay as they are"

@@ -198,3 +198,10 @@ func TestATopicThatWasCreatedAgainAfterThePreviewIsNotDeleted(t *testing.T) {
 	assert.Equal(t, http.StatusSeeOther, s.Post("/do/delete-topic", form).Code)
 	assert.Len(t, f.Calls(), 1)
 }
+
+func TestAResetOfAllTopicsSaysThatACLsMayHideSome(t *testing.T) {
+	f := consoletest.NewFake()
+	f.State.Unread = []string{placement.HiddenTopics}
+	form := url.Values{"group": {"billing"}, "way": {"shift-by"}, "value": {"-4"}, "step": {"preview"}}
+	assert.Contains(t, consoletest.Serve(t, f, nil).Post("/do/reset-offsets", form).Body, "ACLs may hide topics from this user")
+}

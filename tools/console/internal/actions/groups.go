@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
 	"barnabas/internal/base/units"
+	"barnabas/internal/diagnose/placement"
 	"barnabas/internal/diagnose/queues"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/internal/offsetreset"
@@ -85,6 +87,9 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 		fmt.Fprintf(&settle, "%s,%d,%d\n", at.Topic, at.ID, to[at])
 	}
 	p.Warnings = reset.Warnings(ctx, c.Cluster, to).Texts()
+	if len(scope) == 0 && reset.Reset.Mode != cluster.ToGiven && mayHideTopics(ctx, c) {
+		p.Warnings = append(p.Warnings, offsetreset.HiddenFromReset+".")
+	}
 	if c.Cluster.TypeOfNewGroup(ctx, name) == queues.Type {
 		p.Commands = p.Commands[:1] // kafka-consumer-groups would create a consumer group
 	}
@@ -210,4 +215,10 @@ func DeleteGroupAction() core.Action {
 			return toGroup(in)
 		},
 	}
+}
+
+// mayHideTopics reports whether ACLs are known to keep topics from the console.
+func mayHideTopics(ctx context.Context, c *core.Console) bool {
+	s, err := c.Snapshot(ctx, time.Minute)
+	return err == nil && slices.Contains(s.Unread, placement.HiddenTopics)
 }
