@@ -28,7 +28,7 @@ func port(t *testing.T) string { return strconv.Itoa(lane.Port(t)) }
 func TestTheSecurityPageRunsAsWritten(t *testing.T) {
 	lane.Program(t, "openssl")
 	printed := runScript(t, t.TempDir(), commandsOf(t, "security.md", "9093", port(t), "2181", port(t)))
-	assertPrinted(t, printed, "\nfirst order\n", "TopicAuthorizationFailedException", "\nbilling was denied\n",
+	assertPrinted(t, printed, "\nfirst order\n", "TopicAuthorizationException", "\nbilling was denied\n",
 		"User:billing is Denied.*salaries for request", "\nALLOWED", "\nno ACL allows it\n", "user +billing +remove")
 }
 

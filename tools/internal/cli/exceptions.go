@@ -61,6 +61,22 @@ var classes = map[int16]string{
 	kerr.InvalidGroupID.Code:        "InvalidGroupIdException",
 	kerr.GroupIDNotFound.Code:       "GroupIdNotFoundException",
 
+	kerr.StaleControllerEpoch.Code:      "ControllerMovedException",
+	kerr.OffsetMetadataTooLarge.Code:    "OffsetMetadataTooLarge",
+	kerr.NetworkException.Code:          "NetworkException",
+	kerr.RecordListTooLarge.Code:        "RecordBatchTooLargeException",
+	kerr.OutOfOrderSequenceNumber.Code:  "OutOfOrderSequenceException",
+	kerr.DuplicateSequenceNumber.Code:   "DuplicateSequenceException",
+	kerr.InvalidProducerIDMapping.Code:  "InvalidPidMappingException",
+	kerr.InvalidTransactionTimeout.Code: "InvalidTxnTimeoutException",
+	kerr.FetchSessionTopicIDError.Code:  "FetchSessionTopicIdException",
+
+	kerr.TopicAuthorizationFailed.Code:           "TopicAuthorizationException",
+	kerr.GroupAuthorizationFailed.Code:           "GroupAuthorizationException",
+	kerr.ClusterAuthorizationFailed.Code:         "ClusterAuthorizationException",
+	kerr.TransactionalIDAuthorizationFailed.Code: "TransactionalIdAuthorizationException",
+	kerr.SaslAuthenticationFailed.Code:           "SaslAuthenticationException",
+	kerr.PrincipalDeserializationFailure.Code:    "PrincipalDeserializationException",
 	kerr.DelegationTokenAuthDisabled.Code:        "DelegationTokenDisabledException",
 	kerr.DelegationTokenRequestNotAllowed.Code:   "UnsupportedByAuthenticationException",
 	kerr.DelegationTokenAuthorizationFailed.Code: "DelegationTokenAuthorizationException",
@@ -94,6 +110,8 @@ func ExceptionClass(err error) string {
 		return "kafka.admin.AdminOperationException"
 	case !errors.As(err, &code):
 		return "org.apache.kafka.common.KafkaException"
+	case code.Code == kerr.InvalidRecord.Code:
+		return "org.apache.kafka.common.InvalidRecordException"
 	}
 	const errorsPackage = "org.apache.kafka.common.errors."
 	if class := classes[code.Code]; class != "" {
