@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"net"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -26,5 +27,11 @@ func lookupMayHaveFailed(err error) bool {
 		return first.Broker.NodeID < 0 && lookupMayHaveFailed(first.Err)
 	}
 	network, ok := errors.AsType[*net.OpError](err)
-	return ok && network.Op == "dial"
+	return ok && network.Op == "dial" || isUnlistedCoordinator(err)
+}
+
+// isUnlistedCoordinator reports that the coordinator has left the cluster during its lookup. kgo does
+// not export that error.
+func isUnlistedCoordinator(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "did not reply with that broker in the broker list")
 }

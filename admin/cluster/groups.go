@@ -97,7 +97,8 @@ func awaitCoordinator(ctx context.Context, limit, pause time.Duration, request f
 	until := time.Now().Add(limit)
 	for {
 		reported, err := request()
-		if !errors.Is(err, kerr.CoordinatorNotAvailable) || !time.Now().Before(until) {
+		moving := errors.Is(err, kerr.CoordinatorNotAvailable) || isUnlistedCoordinator(err)
+		if !moving || !time.Now().Before(until) {
 			return reported, err
 		}
 		select {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -25,6 +26,9 @@ func TestOnlyCoordinatorNotAvailableIsRetried(t *testing.T) {
 	_, err := awaitCoordinator(ctx, time.Hour, 0, responses(kerr.CoordinatorNotAvailable, kerr.CoordinatorNotAvailable, nil))
 	assert.NoError(t, err)
 	assert.Equal(t, 3, asked)
+	unlisted := errors.New("broker replied that group g has broker coordinator 4, but did not reply with that broker in the broker list")
+	_, err = awaitCoordinator(ctx, time.Hour, 0, responses(unlisted, nil))
+	assert.NoError(t, err)
 	_, err = awaitCoordinator(ctx, time.Hour, 0, responses(kerr.GroupAuthorizationFailed, nil))
 	assert.Equal(t, kerr.GroupAuthorizationFailed, err)
 	_, err = awaitCoordinator(ctx, 0, 0, responses(kerr.CoordinatorNotAvailable, nil))

@@ -184,10 +184,18 @@ func TestAnActionWithoutAResponseSaysThatItMayTakeEffect(t *testing.T) {
 
 func TestATopicThatWasCreatedAgainAfterThePreviewIsNotDeleted(t *testing.T) {
 	f := consoletest.NewFake()
-	for i := range f.State.Topics {
-		f.State.Topics[i].ID = "second"
-	}
 	s := consoletest.Serve(t, f, nil)
+	create := func(id string) {
+		state := consoletest.ThreeBrokers()
+		for i := range state.Topics {
+			state.Topics[i].ID = id
+		}
+		f.Set(state, nil)
+	}
+	create("first")
+	preview := s.Post("/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"preview"}}).Body
+	assert.Contains(t, preview, `name="previewed_topic_id" value="first"`)
+	create("second")
 	form := url.Values{"topic": {"orders"}, "step": {"do"}, "typed": {"orders"}, "previewed_topic_id": {"first"}}
 	again := s.Post("/do/delete-topic", form).Body
 	assert.Contains(t, again, "deleted and created again")

@@ -15,7 +15,6 @@ import (
 	"barnabas/internal/base/units"
 	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/console/internal/pages"
 )
 
 func partitionsField(in url.Values) core.Field {
@@ -125,8 +124,10 @@ func previewDeleteRecords(ctx context.Context, c *core.Console, in url.Values) (
 		return nil, err
 	}
 	topic := in.Get("topic")
-	// The snapshot may lack a topic that was just created, which is no reason to refuse.
-	_, t, _ := pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {topic}}}, time.Second)
+	_, t, err := currentTopic(ctx, c, topic)
+	if err != nil {
+		return nil, err
+	}
 	p := &core.Preview{Type: topic, TopicID: t.ID, Heading: []string{"Partition", "Log start offset", "New log start offset", "Offsets deleted", "Offsets kept"}}
 	var settle strings.Builder
 	var file []string

@@ -178,7 +178,7 @@ func TopicConfigAction() core.Action {
 			if err := c.Cluster.AlterTopicConfig(ctx, in.Get("topic"), set, remove, true); err != nil {
 				return nil, err
 			}
-			_, t, err := pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {in.Get("topic")}}}, time.Second)
+			_, t, err := currentTopic(ctx, c, in.Get("topic"))
 			if err != nil {
 				return nil, err
 			}
@@ -254,7 +254,7 @@ func AddPartitionsAction() core.Action {
 			if err != nil {
 				return nil, err
 			}
-			_, t, err := pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {e.Topic}}}, time.Second)
+			_, t, err := currentTopic(ctx, c, e.Topic)
 			if err != nil {
 				return nil, err
 			}
@@ -295,7 +295,7 @@ func DeleteTopicAction() core.Action {
 			return []core.Field{core.Fixed("topic", "Topic", in.Get("topic"))}, nil
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
-			s, t, err := pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {in.Get("topic")}}}, time.Second)
+			s, t, err := currentTopic(ctx, c, in.Get("topic"))
 			if err != nil {
 				return nil, err
 			}
@@ -361,4 +361,9 @@ func sizeText(n int64) string {
 		return "unknown"
 	}
 	return cluster.ByteCount(n)
+}
+
+// currentTopic takes a new snapshot, since the topic may have been created or replaced a moment ago.
+func currentTopic(ctx context.Context, c *core.Console, name string) (*cluster.Snapshot, cluster.Topic, error) {
+	return pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {name}}}, 0)
 }
