@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"io"
 	"os"
 	"regexp"
@@ -35,6 +36,9 @@ func StartAll(t testing.TB, brokers ...*Broker) {
 	}
 }
 
+// withoutLogger is all that a broker of Kafka 4 prints, since its jars have no binding for SLF4J.
+const withoutLogger = "Defaulting to no-operation (NOP) logger"
+
 func (b *Broker) awaitStart(t testing.TB) {
 	t.Helper()
 	log, err := os.Open(b.logFile)
@@ -57,5 +61,9 @@ func (b *Broker) awaitStart(t testing.TB) {
 		require.NoError(t, err)
 		// Only the end of the earlier output can be the beginning of the line.
 		output = append(output[max(0, len(output)-200):], more...)
+		if bytes.Contains(output, []byte(withoutLogger)) {
+			b.awaitBrokersInMetadata(t, b.ID)
+			return
+		}
 	}
 }
