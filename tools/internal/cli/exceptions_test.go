@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The file has the code and the exceptionName of each value of Kafka 3.9.1's enum Errors.
+// The file has the code and the exception class of each value of Kafka 3.9.1's enum Errors.
 func TestEveryErrorCodeHasKafkasExceptionClass(t *testing.T) {
 	table, err := os.ReadFile("testdata/exceptions-3.9.1.txt")
 	require.NoError(t, err)
