@@ -2,6 +2,7 @@ package states
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 
 	program "barnabas/internal/app/cli"
 	"barnabas/internal/app/localcluster"
+	"barnabas/internal/undelete"
 	"barnabas/zkstate"
 )
 
@@ -243,6 +245,33 @@ func moveLeader(s *scene) {
 func deleteTopic(s *scene) {
 	s.must("barnabas topic delete $N --yes")
 	s.eventually(func() error { return znodeLacks("/brokers/topics/$N", "")(s, "") })
+	s.eventually(s.offsetsSaved)
+}
+
+// offsetsSaved checks that all coordinators have saved the groups' offsets of the deleted topics. They
+// do that in the background, and an undelete is incomplete if a broker crashes first.
+func (s *scene) offsetsSaved() error {
+	children := func(path string) []string {
+		listed, err := s.zk.One(s.Context(), zkstate.Children(path))
+		require.NoError(s, err)
+		return listed.Children
+	}
+	for _, id := range children(undelete.Root) {
+		var record undelete.Record
+		require.NoError(s, json.Unmarshal(s.znode(undelete.Path(id)), &record))
+		saved := map[int32]bool{}
+		for _, name := range children(undelete.Path(id)) {
+			var note undelete.Note
+			require.NoError(s, json.Unmarshal(s.znode(undelete.Path(id)+"/"+name), &note))
+			for _, partition := range note.Complete {
+				saved[partition] = true
+			}
+		}
+		if len(saved) < record.OffsetsPartitions {
+			return fmt.Errorf("the offsets in %d of %d partitions are saved", len(saved), record.OffsetsPartitions)
+		}
+	}
+	return nil
 }
 
 func commit(s *scene) { s.commit(3) }
