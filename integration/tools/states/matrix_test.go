@@ -58,13 +58,14 @@ var states = []state{
 	{is: noController, name: "no controller", obstacle: `(?i)controller`, enter: func(s *scene, _ []*scene) { s.blockController() }},
 }
 
-// crashBroker cannot wait for whole ISRs if a cell holds a reassignment.
 func crashBroker(s *scene, _ []*scene) {
-	if !s.moving(s.name) {
+	if s.moving(s.name) { // the ISRs do not become whole while a cell holds a reassignment
+		require.ErrorContains(s, s.Crash(cancelled(), downBroker), "gave up waiting")
+	} else {
 		require.NoError(s, s.Crash(s.Context(), downBroker))
-		return
 	}
-	require.ErrorContains(s, s.Crash(cancelled(), downBroker), "gave up waiting")
+	// This also takes the broker out of the test client's list. kgo sends FindCoordinator to any listed
+	// broker, and does not retry it.
 	s.eventually(func() error {
 		brokers, err := s.admin.ListBrokers(s.Context())
 		return equal("the number of brokers", len(brokers), len(racks)-1, err)
