@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/coordinators"
 	"barnabas/internal/diagnose/queues"
 	"barnabas/internal/groupconfig"
 )
@@ -38,7 +39,7 @@ func (c *Cluster) describeShareGroups(ctx context.Context, d Descriptions) error
 	if len(req.GroupIDs) == 0 {
 		return nil
 	}
-	for _, shard := range c.client.RequestSharded(ctx, req) {
+	for _, shard := range coordinators.RequestSharded(ctx, c.client, req) {
 		switch {
 		case isUnsupported(shard.Err):
 		case shard.Err != nil:

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/admin/plan"
+	"barnabas/internal/base/coordinators"
 	"barnabas/internal/mirrors"
 )
 
@@ -98,7 +99,7 @@ func (c *Cluster) Transaction(ctx context.Context, id string) (kmsg.DescribeTran
 		return none, 0, err
 	}
 	req.TransactionalIDs = []string{id}
-	for _, shard := range c.client.RequestSharded(ctx, req) {
+	for _, shard := range coordinators.RequestSharded(ctx, c.client, req) {
 		if shard.Err != nil {
 			return none, 0, shard.Err
 		}

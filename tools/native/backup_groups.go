@@ -11,6 +11,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/coordinators"
 	"barnabas/internal/diagnose/backups"
 	"barnabas/internal/mirrors"
 )
@@ -193,7 +194,7 @@ func (c *call) commitGroup(g mirrors.GroupOffsets) error {
 		for _, o := range some {
 			offsets.Add(kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata})
 		}
-		if err := kadm.NewClient(c.client).CommitAllOffsets(c.ctx, g.Group, offsets); err != nil {
+		if err := coordinators.Commit(c.ctx, c.client, g.Group, offsets); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/admin/cluster"
 	"barnabas/admin/plan"
+	"barnabas/internal/base/coordinators"
 	"barnabas/internal/diagnose/backups"
 	"barnabas/internal/mirrors"
 )
@@ -86,7 +87,7 @@ func (c *call) positions(group string, share bool) (map[plan.Partition]int64, er
 		return c.cluster.Committed(c.ctx, group)
 	}
 	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
-	resp, err := req.RequestWith(c.ctx, c.client)
+	resp, err := coordinators.Request(c.ctx, c.client, &req)
 	if err != nil || len(resp.Groups) == 0 {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/coordinators"
 	"barnabas/internal/documents"
 )
 
@@ -167,7 +168,9 @@ func (c *call) deleteInPortions(d *selectedDeletion) error {
 		for i, one := range portion {
 			names[i] = one.Name
 		}
-		results, requestErr := kadm.NewClient(c.client).DeleteGroups(c.ctx, names...)
+		results, requestErr := coordinators.Retry(c.client, func() (kadm.DeleteGroupResponses, error) {
+			return kadm.NewClient(c.client).DeleteGroups(c.ctx, names...)
+		})
 		for _, one := range portion {
 			result, responded := results[one.Name]
 			switch {
