@@ -48,6 +48,7 @@ func TestOrdinaryInputIsReadAsByKafka(t *testing.T) {
 	t.Run("offset files", s.testOffsetResetFiles)
 	t.Run("rows", s.testJSONRowInput)
 	t.Run("old message format", s.testOldMessageFormat)
+	t.Run("low max.message.bytes", s.testLowMaxMessageBytes)
 	t.Run("large records", s.testLargeRecords)
 	t.Run("a long list of unknown partitions", func(t *testing.T) {
 		var entries []string
@@ -119,6 +120,28 @@ func (s *fixture) testLargeRecords(t *testing.T) {
 	refused := runWith(t, large, s.server, "produce", "ordinary")
 	assert.Equal(t, 1, refused.code)
 	assert.Contains(t, refused.stdout, "1 failed, first error: MESSAGE_TOO_LARGE")
+}
+
+// Kafka's tool builds batches of 16 KB, and splits one that the broker refuses.
+func (s *fixture) testLowMaxMessageBytes(t *testing.T) {
+	var lines strings.Builder
+	for i := range 3000 {
+		fmt.Fprintln(&lines, i, rand.Text())
+	}
+	compressible := strings.Repeat("a", 50_000) + "\n"
+	console := "kafka-console-producer --bootstrap-server " + s.server
+	for i, c := range []struct{ tool, configs, input string }{
+		{"produce", "", lines.String() + compressible + lines.String()},
+		{"produce", "--config message.format.version=0.10.2", lines.String()},
+		{console + " --topic", "", lines.String()},
+		{console + " --topic", "--config message.format.version=0.10.2", lines.String()},
+		{console + " --compression-codec gzip --topic", "", lines.String() + compressible + lines.String()},
+	} {
+		topic := fmt.Sprint("small", i)
+		s.mustRun("topic create "+topic+" --partitions 1 --config max.message.bytes=5000 "+c.configs, "")
+		assert.NotContains(t, s.mustRun(c.tool+" "+topic, c.input).stderr, "TooLarge", c.tool)
+		assert.True(t, c.input == s.mustRun("consume "+topic+` -f %v\n`, "").stdout, "%s %s: all records, in order", c.tool, c.configs)
+	}
 }
 
 func (s *fixture) testOldMessageFormat(t *testing.T) {

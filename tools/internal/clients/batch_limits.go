@@ -2,13 +2,12 @@ package clients
 
 import (
 	"context"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/internal/connect"
 )
 
 // batchLimits holds each topic's max.message.bytes. The Java producer splits a batch that is too
@@ -45,15 +44,9 @@ func (l *batchLimits) learn(ctx context.Context, client *kgo.Client, topic strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	props, _ := cluster.New(client).TopicConfig(ctx, topic)
 	limit := l.limit
-	for _, s := range props {
-		if s.Name != "max.message.bytes" || s.Value == nil {
-			continue
-		}
-		if n, err := strconv.ParseInt(*s.Value, 10, 32); err == nil {
-			limit = min(limit, int32(n))
-		}
+	if ofTopic, known := connect.MaxMessageBytes(ctx, client, topic); known {
+		limit = min(limit, ofTopic)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -264,12 +264,13 @@ func newConsoleProducer(cmd cli.Command, set *options.Set) (*connect.Producer, e
 		}
 	}
 	connect.DefaultClientID(props, "console-producer")
-	open := func(idempotent bool) (*kgo.Client, error) {
+	open := func(idempotent bool, more ...kgo.Opt) (*kgo.Client, error) {
 		opts, err := producerOptions(props, idempotent)
 		if err != nil {
 			return nil, err
 		}
-		return connect.WithWarnings(cmd, props, append(opts, kgo.UnknownTopicRetries(10))...)
+		opts = append(opts, kgo.UnknownTopicRetries(10))
+		return connect.WithWarnings(cmd, props, append(opts, more...)...)
 	}
 	client, err := open(true)
 	if err != nil {
@@ -278,7 +279,7 @@ func newConsoleProducer(cmd cli.Command, set *options.Set) (*connect.Producer, e
 	if props["enable.idempotence"] == "true" {
 		return connect.WrapProducer(client, nil), nil
 	}
-	return connect.WrapProducer(client, func() (*kgo.Client, error) { return open(false) }), nil
+	return connect.WrapProducer(client, func(more ...kgo.Opt) (*kgo.Client, error) { return open(false, more...) }), nil
 }
 
 // lineReader turns lines into records, by the rules of Kafka's reader.

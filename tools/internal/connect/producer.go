@@ -3,6 +3,7 @@ package connect
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,14 +19,18 @@ const largeRecordBytes = 999_000
 type Producer struct {
 	sending  sync.Mutex // held to use or replace client
 	Client   *kgo.Client
-	fallback func() (*kgo.Client, error) // nil: there is none, or it is in use
+	fallback clientFactory // nil: there is none, or it is in use
 	// large, if set, sends each large record in its own batch. It is a second client because a client
 	// has one size limit for records and batches.
-	large *Producer
+	large      *Producer
+	largeBytes int64 // the size from which a record is large
+	fitted     bool  // the topic's max.message.bytes has been looked up
 
 	mu       sync.Mutex // promises take this one only, since they run while sending is held
 	rejected []rejectedRecord
 }
+
+type clientFactory = func(more ...kgo.Opt) (*kgo.Client, error)
 
 type rejectedRecord struct {
 	ctx     context.Context
@@ -47,30 +52,35 @@ func NewProducer(server, file, name string, more ...kgo.Opt) (*Producer, error) 
 	}
 	p := withFallback(client)
 	p.large = withFallback(large)
+	p.largeBytes = largeRecordBytes
 	return p, nil
 }
 
 func withFallback(client *kgo.Client) *Producer {
-	return WrapProducer(client, func() (*kgo.Client, error) {
-		return kgo.NewClient(append(client.Opts(), kgo.DisableIdempotentWrite())...)
+	return WrapProducer(client, func(more ...kgo.Opt) (*kgo.Client, error) {
+		return kgo.NewClient(slices.Concat(client.Opts(), more, []kgo.Opt{kgo.DisableIdempotentWrite()})...)
 	})
 }
 
 // WrapProducer makes a Producer of a client. fallback creates the client without idempotence, or
 // is nil if idempotence is required.
-func WrapProducer(client *kgo.Client, fallback func() (*kgo.Client, error)) *Producer {
+func WrapProducer(client *kgo.Client, fallback clientFactory) *Producer {
 	return &Producer{Client: client, fallback: fallback}
 }
 
 // Produce sends a record, and calls promise once with the final result.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo.Record, error)) {
-	if p.large != nil && isLarge(r) {
-		p.produceLarge(ctx, r, promise)
-		return
-	}
 	p.sending.Lock()
 	defer p.sending.Unlock()
 	p.resend()
+	if err := p.fitBatchesToTopic(ctx, r); err != nil {
+		promise(r, err)
+		return
+	}
+	if p.large != nil && recordBytes(r) >= p.largeBytes {
+		p.produceLarge(ctx, r, promise)
+		return
+	}
 	if p.fallback == nil {
 		p.Client.Produce(ctx, r, promise)
 		return
@@ -93,18 +103,10 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo
 	})
 }
 
-func isLarge(r *kgo.Record) bool {
-	const headerOverhead = 10 // at most, for the two lengths
-	size := len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		size += len(h.Key) + len(h.Value) + headerOverhead
-	}
-	return size >= largeRecordBytes
-}
-
-// produceLarge keeps the records in order by flushing before and after the large one.
+// produceLarge keeps the records in order by flushing before and after the large one. The caller holds
+// sending.
 func (p *Producer) produceLarge(ctx context.Context, r *kgo.Record, promise func(*kgo.Record, error)) {
-	if err := p.Flush(ctx); err != nil {
+	if err := p.flush(ctx); err != nil {
 		promise(r, err)
 		return
 	}
@@ -159,6 +161,10 @@ func (p *Producer) resend() {
 func (p *Producer) Flush(ctx context.Context) error {
 	p.sending.Lock()
 	defer p.sending.Unlock()
+	return p.flush(ctx)
+}
+
+func (p *Producer) flush(ctx context.Context) error {
 	if err := p.Client.Flush(ctx); err != nil {
 		return err
 	}
