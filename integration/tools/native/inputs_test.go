@@ -2,6 +2,7 @@ package native
 
 import (
 	"crypto/rand"
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -124,21 +125,31 @@ func (s *fixture) testLargeRecords(t *testing.T) {
 
 // Kafka's tool builds batches of 16 KB, and splits one that the broker refuses.
 func (s *fixture) testLowMaxMessageBytes(t *testing.T) {
-	var lines strings.Builder
+	var lines, incompressible strings.Builder
 	for i := range 3000 {
 		fmt.Fprintln(&lines, i, rand.Text())
+	}
+	for range 500 {
+		noise := make([]byte, 150)
+		_, _ = rand.Read(noise) // it never fails
+		fmt.Fprintln(&incompressible, base64.StdEncoding.EncodeToString(noise))
 	}
 	compressible := strings.Repeat("a", 50_000) + "\n"
 	console := "kafka-console-producer --bootstrap-server " + s.server
 	for i, c := range []struct{ tool, configs, input string }{
 		{"produce", "", lines.String() + compressible + lines.String()},
 		{"produce", "--config message.format.version=0.10.2", lines.String()},
+		{console + " --topic", "--config compression.type=snappy", incompressible.String()},
+		{console + " --topic", "--config max.message.bytes=300", strings.Repeat("a line\n", 200)},
 		{console + " --topic", "", lines.String()},
 		{console + " --topic", "--config message.format.version=0.10.2", lines.String()},
 		{console + " --compression-codec gzip --topic", "", lines.String() + compressible + lines.String()},
 	} {
 		topic := fmt.Sprint("small", i)
-		s.mustRun("topic create "+topic+" --partitions 1 --config max.message.bytes=5000 "+c.configs, "")
+		if !strings.Contains(c.configs, "max.message.bytes") {
+			c.configs += " --config max.message.bytes=5000"
+		}
+		s.mustRun("topic create "+topic+" --partitions 1 "+c.configs, "")
 		assert.NotContains(t, s.mustRun(c.tool+" "+topic, c.input).stderr, "TooLarge", c.tool)
 		assert.True(t, c.input == s.mustRun("consume "+topic+` -f %v\n`, "").stdout, "%s %s: all records, in order", c.tool, c.configs)
 	}

@@ -45,8 +45,8 @@ func (l *batchLimits) learn(ctx context.Context, client *kgo.Client, topic strin
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	limit := l.limit
-	if ofTopic, known := connect.MaxMessageBytes(ctx, client, topic); known {
-		limit = min(limit, ofTopic)
+	if ofTopic, err := connect.ReadTopicLimit(ctx, client, topic); err == nil {
+		limit = min(limit, ofTopic.MaxMessageBytes)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -2,14 +2,13 @@ package connect
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"barnabas/admin/cluster"
 )
 
 const (
@@ -19,30 +18,11 @@ const (
 	recordOverhead = 40
 	headerOverhead = 10
 
+	// kafkaBatchSize is the Java producer's default. It applies if DescribeConfigs fails.
+	kafkaBatchSize     = 16384
 	limitLookupTimeout = 2 * time.Second
+	limitLookups       = 2 // the client takes the brokers in turn, and one may hang
 )
-
-// MaxMessageBytes returns a topic's max.message.bytes, if it can be read. It sends no request that ACLs
-// would deny, since the broker would report that client.
-func MaxMessageBytes(ctx context.Context, client *kgo.Client, topic string) (limit int32, known bool) {
-	req := kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 {
-		return 0, false
-	}
-	allowed := resp.Topics[0].AuthorizedOperations // negative if the broker is too old to report them
-	if allowed >= 0 && allowed&(1<<kmsg.ACLOperationDescribeConfigs) == 0 {
-		return 0, false
-	}
-	configs, _ := cluster.New(client).TopicConfig(ctx, topic) // none after an error
-	for _, c := range configs {
-		if c.Name == "max.message.bytes" && c.Value != nil {
-			n, err := strconv.ParseInt(*c.Value, 10, 32)
-			return int32(n), err == nil
-		}
-	}
-	return 0, false
-}
 
 // recordBytes is at least what a record adds to a batch.
 func recordBytes(r *kgo.Record) int64 {
@@ -67,16 +47,48 @@ func (p *Producer) fitBatchesToTopic(ctx context.Context, r *kgo.Record) error {
 	if topic == "" {
 		topic = p.Client.OptValue(kgo.DefaultProduceTopic).(string)
 	}
-	lookup, cancel := context.WithTimeout(ctx, limitLookupTimeout)
-	defer cancel()
-	limit, known := MaxMessageBytes(lookup, p.Client, topic)
-	if !known || limit >= p.Client.OptValue(kgo.ProducerBatchMaxBytesFn).(func(string) int32)(topic) {
+	limit, err := lookUpBatchLimit(ctx, p.Client, topic)
+	p.limitDenied.Store(errors.Is(err, kerr.TopicAuthorizationFailed))
+	switch {
+	case errors.Is(err, errLimitNotRequested):
+		// If the topic cannot be reached, a flush would delay the failure of the later records.
+		return nil
+	case err != nil:
+		limit = kafkaBatchSize
+	}
+	if limit >= p.Client.OptValue(kgo.ProducerBatchMaxBytesFn).(func(string) int32)(topic) {
 		return nil
 	}
 	if err := p.flush(ctx); err != nil {
 		return err
 	}
 	return p.lowerBatchLimit(limit)
+}
+
+// lookUpBatchLimit prefers the error of DescribeConfigs, behind which a later Metadata request may wait.
+func lookUpBatchLimit(ctx context.Context, client *kgo.Client, topic string) (_ int32, failure error) {
+	for range limitLookups {
+		lookup, cancel := context.WithTimeout(ctx, limitLookupTimeout)
+		limit, err := ReadTopicLimit(lookup, client, topic)
+		cancel()
+		if err == nil || errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return limit.batchBytes(), err
+		}
+		if failure == nil || !errors.Is(err, errLimitNotRequested) {
+			failure = err
+		}
+	}
+	return 0, failure
+}
+
+// explainingLimit adds the remedy to the error of a record whose batch may have been too large.
+func (p *Producer) explainingLimit(promise func(*kgo.Record, error)) func(*kgo.Record, error) {
+	return func(r *kgo.Record, err error) {
+		if errors.Is(err, kerr.MessageTooLarge) && p.limitDenied.Load() {
+			err = fmt.Errorf("%w. To keep its batches within max.message.bytes, this command needs DescribeConfigs on the topic", err)
+		}
+		promise(r, err)
+	}
 }
 
 // lowerBatchLimit replaces a client without buffered records. A record above the limit still goes to the
@@ -94,6 +106,9 @@ func (p *Producer) lowerBatchLimit(limit int32) error {
 	}
 	p.Client = lowered
 	p.largeBytes = int64(limit) - batchOverhead
+	if limit < smallestBatchLimit {
+		p.largeBytes = 0 // each record needs a batch of its own
+	}
 	if fallback := p.fallback; fallback != nil {
 		p.fallback = func(more ...kgo.Opt) (*kgo.Client, error) { return fallback(append(more, option)...) }
 	}

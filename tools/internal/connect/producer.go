@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,6 +26,8 @@ type Producer struct {
 	large      *Producer
 	largeBytes int64 // the size from which a record is large
 	fitted     bool  // the topic's max.message.bytes has been looked up
+
+	limitDenied atomic.Bool // ACLs forbid that lookup
 
 	mu       sync.Mutex // promises take this one only, since they run while sending is held
 	rejected []rejectedRecord
@@ -81,6 +84,7 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo
 		p.produceLarge(ctx, r, promise)
 		return
 	}
+	promise = p.explainingLimit(promise)
 	if p.fallback == nil {
 		p.Client.Produce(ctx, r, promise)
 		return

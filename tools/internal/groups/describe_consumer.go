@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"barnabas/admin/cluster"
+	"barnabas/internal/base/coordinators"
 )
 
 // Groups of the consumer protocol (KIP-848) are described as by Kafka 4.4's tool.
@@ -111,7 +112,8 @@ func (g groupTool) describeConsumerOffsets(name string, all cluster.Descriptions
 	verbose := g.set.Has("verbose")
 	var committed kadm.OffsetResponses
 	if verbose {
-		if committed, err = kadm.NewClient(g.client).FetchOffsets(g.ctx, name); err != nil {
+		committed, err = coordinators.Retry(g.client, func() (kadm.OffsetResponses, error) { return kadm.NewClient(g.client).FetchOffsets(g.ctx, name) })
+		if err != nil {
 			return err
 		}
 	}

@@ -1,12 +1,14 @@
 package states
 
 import (
+	"crypto/rand"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
+	"barnabas/internal/app/faults"
 )
 
 // The tools look up max.message.bytes, which the usual ACLs of a producer do not allow.
@@ -28,6 +30,36 @@ func TestProducingNeedsNoDescribeConfigs(t *testing.T) {
 	require.Equal(t, "2030", strings.TrimSpace(s.must("barnabas consume $N | wc -l")))
 	require.NotContains(t, s.log.String(), "is Denied")
 
+	s.must("barnabas kafka-configs --zookeeper $ZK --alter --topic $N --add-config max.message.bytes=1000")
+	s.write("noise", noise(1000))
+	s.eventually(func() error {
+		return prints("barnabas produce $N:0 < noise", "needs DescribeConfigs on the topic")(s, "")
+	})
+	require.NotContains(t, s.must("barnabas kafka-console-producer --bootstrap-server $SERVER --producer.config $CONFIG --topic $N "+
+		"--producer-property max.request.size=1000 --producer-property batch.size=1000 < noise 2>&1"), "ERROR")
+
 	require.NotZero(t, s.exitCode(s.begin("barnabas config get topic $N")))
 	require.Contains(t, s.log.String(), "is Denied", "a denied request would have shown")
+}
+
+func noise(lines int) string {
+	var text strings.Builder
+	for range lines {
+		text.WriteString(rand.Text() + "\n")
+	}
+	return text.String()
+}
+
+func TestProducingSurvivesALookupThatHangs(t *testing.T) {
+	lane.Long(t)
+	t.Parallel()
+	s := newSite(t).scene(t, "orders")
+	s.createTopic(s.name, defaultReplicas, "max.message.bytes=20000")
+	s.write("noise", noise(5000))
+	hang, err := s.Faults().Add(faults.Rule{API: "DescribeConfigs", Delay: patience})
+	require.NoError(t, err)
+	defer s.Faults().Clear()
+
+	require.Contains(t, s.must("barnabas produce $N:0 < noise"), "5000 records")
+	require.NotZero(t, hang.Hits())
 }
