@@ -14,7 +14,7 @@ RUN mkdir /data /empty && mkdir -m 1777 /empty/tmp && if [ -n "$BINARY" ]; then 
 
 FROM ${BASE_IMAGE} AS compatible
 COPY --from=build /barnabas /usr/bin/barnabas
-COPY image /tmp/image
+COPY packaging/image /tmp/image
 RUN /tmp/image/install && rm -r /tmp/image
 ENV KAFKA_HOME=/opt/kafka BARNABAS_PROBE_SOCKET=/dev/shm/barnabas-probe
 WORKDIR /home/appuser

@@ -36,9 +36,9 @@ var layers = []layer{
 	{
 		name: "formats",
 		packages: []string{
-			"zkstate/...", "admin", "internal/formats/...", "broker/wire", "broker/record",
-			"broker/commitlog/...", "broker/vfs", "broker/purgatory", "broker/acl", "broker/token", "broker/auth",
-			"internal/engine/backup/backupstore", "internal/engine/tiering/objectstore", "internal/engine/tiering/remotesegment",
+			"zkstate/...", "admin", "internal/formats/...", "internal/protocol/wire", "internal/storage/record",
+			"internal/storage/commitlog/...", "internal/host/vfs", "internal/base/purgatory", "internal/protocol/acl", "internal/protocol/token", "internal/protocol/auth",
+			"internal/storage/backupstore", "internal/host/objectstore", "internal/storage/remotesegment",
 		},
 		on:     []string{"base"},
 		reason: "brokers and tools both read and write znodes, requests and files",
@@ -52,7 +52,7 @@ var layers = []layer{
 	{
 		name: "diagnosis",
 		packages: []string{
-			"admin/...", "internal/diagnose/...", "internal/documents/...", "tools/logdir", "tools/spelling", "tools/znode",
+			"admin/...", "internal/diagnose/...", "tools/documents/...", "tools/workflow/logdir", "tools/input/spelling", "tools/decode/znode",
 		},
 		on:     []string{"base", "formats"},
 		reason: "it must work with Kafka's brokers too, and give the commands and the console the same results",
@@ -65,14 +65,14 @@ var layers = []layer{
 	},
 	{
 		name:     "program",
-		packages: []string{".", "internal/app/...", "packaging/...", "barnabastest"},
+		packages: []string{".", "app/...", "packaging/...", "barnabastest"},
 		on:       []string{"base", "formats", "engine", "diagnosis", "tools"},
 		reason:   "the binary holds no test code",
 	},
 	{
 		name: "tests",
 		packages: []string{
-			"integration/...", "internal/examples/...", "zkstate/zktest", "broker/internal/brokertest", "tools/native/internal/commandtest",
+			"integration/...", "internal/examples/...", "zkstate/zktest", "broker/brokertest", "tools/native/internal/commandtest",
 		},
 		on: []string{"base", "formats", "engine", "diagnosis", "tools", "program"},
 	},
@@ -85,36 +85,36 @@ var bans = []struct {
 }{
 	{[]string{"broker/..."}, []string{"controller/..."},
 		"a broker's controller may be Kafka's, so it is reached only by requests"},
-	{[]string{"controller/..."}, []string{"broker/partition", "broker/commitlog/...", "broker/api"},
+	{[]string{"controller/..."}, []string{"broker/partition", "internal/storage/commitlog/...", "broker/api"},
 		"a controller's brokers may be Kafka's, so they are reached only by requests"},
-	{[]string{"broker/commitlog/...", "broker/record", "broker/vfs"}, []string{"broker/wire", "zkstate/...", "config/..."},
+	{[]string{"internal/storage/commitlog/...", "internal/storage/record", "internal/host/vfs"}, []string{"internal/protocol/wire", "zkstate/...", "config/..."},
 		"a log directory is read without a cluster or a broker's config"},
-	{[]string{"broker/netserver", "broker/wire", "broker/peer"}, []string{"broker/api", "broker/partition", "broker/commitlog/..."},
+	{[]string{"broker/netserver", "internal/protocol/wire", "broker/peer"}, []string{"broker/api", "broker/partition", "internal/storage/commitlog/..."},
 		"the network code knows no API"},
 	{[]string{"broker/partition", "broker/fetcher", "broker/group", "broker/txn", "broker/coordinator"},
 		[]string{"zkstate/...", "broker/api", "broker/netserver"},
 		"the simulation runs them, and supplies ZooKeeper and the network itself"},
 	{[]string{"broker/group", "broker/txn"}, []string{"broker/partition"},
 		"a coordinator reaches its topic only through the interface of broker/coordinator"},
-	{[]string{"broker/partition", "broker/commitlog/...", "broker/api"}, []string{"internal/engine/tiering/...", "internal/engine/repair", "internal/engine/scrub"},
+	{[]string{"broker/partition", "internal/storage/commitlog/...", "broker/api"}, []string{"broker/tiering/...", "broker/damage/repair", "broker/damage/scrub"},
 		"these act on logs from outside, and the data path must work without them"},
-	{[]string{"internal/engine/tiering/tier", "internal/engine/tiering/remoteread"}, []string{"internal/engine/tiering/objectstore"},
+	{[]string{"broker/tiering/tier", "broker/tiering/remoteread"}, []string{"internal/host/objectstore"},
 		"the simulation runs them on a store of its own"},
 	{[]string{"broker/...", "controller/...", "admin/...", "tools/..."}, []string{"zkstate/embedded", "zkstate/embedded/core", "zkstate/embedded/quorum"},
 		"production uses Apache ZooKeeper, so nothing may depend on the embedded server"},
 	{[]string{"zkstate/embedded/..."}, []string{"zkstate"},
 		"the embedded server knows nothing of Kafka's znodes"},
-	{[]string{"internal/app/node", "internal/app/standalone"}, []string{"internal/app/faults", "internal/app/localcluster"},
+	{[]string{"app/node", "app/standalone"}, []string{"app/faults", "app/localcluster"},
 		"nothing may turn on faults in a broker that has its own process"},
-	{[]string{"barnabastest"}, []string{"internal/app/cli", "internal/app/watchdog", "internal/app/profiles"},
+	{[]string{"barnabastest"}, []string{"app/cli", "app/watchdog", "app/standalone/profiles"},
 		"they handle signals, start processes or register HTTP routes, and the process is the user's"},
 	{[]string{"barnabastest"}, []string{
-		"tools", "tools/console/...", "tools/internal/...", "tools/native/...", "admin/cluster", "internal/diagnose/...", "internal/documents/...",
-		"internal/app/standalone", "internal/app/jmx", "internal/app/jolokia", "internal/app/cruisecontrol",
+		"tools", "tools/console/...", "tools/kafka/...", "tools/native/...", "tools/cluster", "internal/diagnose/...", "tools/documents/...",
+		"app/standalone", "app/jmx", "app/jolokia", "app/cruisecontrol",
 	}, "each user's tests would compile and link them"},
 	{[]string{"tools/console/..."}, []string{"tools/native/...", "tools"},
-		"what the console shares with the commands is in internal/documents"},
-	{[]string{"tools", "tools/internal/..."}, []string{"tools/native/..."},
+		"what the console shares with the commands is in tools/documents"},
+	{[]string{"tools", "tools/kafka/..."}, []string{"tools/native/..."},
 		"the kafka-* tools print what Kafka's print"},
 }
 
@@ -124,7 +124,7 @@ var restricted = []struct {
 	importers []string
 	reason    string
 }{
-	{"github.com/go-zookeeper/zk", []string{"zkstate", "tools/zkshell"},
+	{"github.com/go-zookeeper/zk", []string{"zkstate", "tools/kafka/zkshell"},
 		"all access goes through zkstate; the shell shows raw znodes"},
 	{"github.com/prometheus/client_golang/prometheus", []string{"broker/metrics"},
 		"other packages only count, and use no registry"},
@@ -135,10 +135,10 @@ var restricted = []struct {
 	{"go.etcd.io/bbolt", []string{"zkstate/embedded/...", "tools/console/internal/history"},
 		"only the embedded ZooKeeper and the console's history keep a database"},
 	{"net/http", []string{
-		"broker/metrics", "internal/app/jolokia", "internal/app/profiles", "tools/console/internal/...", "oauth",
-		"internal/engine/tiering/objectstore", "internal/app/backupwriter", "tools/internal/schemas",
+		"broker/metrics", "app/jolokia", "app/standalone/profiles", "tools/console/internal/...", "oauth",
+		"internal/host/objectstore", "app/backupwriter", "tools/decode/schemas",
 	}, "only metrics, profiles, the console, the schema registry, OAuth and S3 use HTTP"},
-	{"github.com/minio/minio-go/v7", []string{"internal/engine/tiering/objectstore"},
+	{"github.com/minio/minio-go/v7", []string{"internal/host/objectstore"},
 		"other packages do not depend on the back end"},
 }
 

@@ -5,8 +5,8 @@ package main
 import (
 	"os"
 
-	"barnabas/internal/app/cli"
-	"barnabas/internal/app/container"
+	"barnabas/app/cli"
+	"barnabas/app/container"
 	release "barnabas/internal/base/version"
 )
 

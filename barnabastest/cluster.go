@@ -24,8 +24,8 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/internal/app/localcluster"
-	"barnabas/internal/app/node"
+	"barnabas/app/localcluster"
+	"barnabas/app/node"
 	"barnabas/internal/base/version"
 )
 

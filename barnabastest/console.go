@@ -9,13 +9,13 @@ import (
 	"os/exec"
 	"strings"
 
+	"barnabas/app/node"
 	"barnabas/config"
-	"barnabas/internal/app/node"
 )
 
 // consoleProgram serves barnabas.console.listener in a child process. It is built on demand, so
 // that other tests neither compile nor link the console. Its comment describes the protocol.
-const consoleProgram = "barnabas/internal/app/testconsole"
+const consoleProgram = "barnabas/app/testconsole"
 
 // The go command finds the user's module through these, which a test may change later.
 var (

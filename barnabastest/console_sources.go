@@ -4,4 +4,4 @@ package barnabastest
 
 // No build includes this file, but go mod tidy and go mod vendor read it. They then keep what is
 // needed to build consoleProgram in the user's module.
-import _ "barnabas/internal/app/testconsole"
+import _ "barnabas/app/testconsole"

@@ -3,7 +3,7 @@ package barnabastest
 import (
 	"time"
 
-	"barnabas/internal/app/faults"
+	"barnabas/app/faults"
 )
 
 // Fault chooses requests of clients, and says what happens to them. It needs an API, and one of

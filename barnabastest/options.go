@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"barnabas/internal/app/localcluster"
+	"barnabas/app/localcluster"
 )
 
 // Option configures a cluster for [Start]. The zero value changes nothing.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	bt "barnabas/barnabastest"
+	"barnabas/broker/sharing/delivery"
 	"barnabas/integration/lane"
-	"barnabas/internal/engine/delivery"
 )
 
 func TestAFailedShareFetchLocksNothingAndKeepsItsSession(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/barnabastest"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // jobs is a cluster with the topic jobs and the share group workers, which starts at offset 0.

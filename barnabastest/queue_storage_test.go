@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/barnabastest"
-	"barnabas/internal/engine/delivery"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/broker/sharing/delivery"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // drain accepts records with a stock client until it has n, and returns their values, sorted.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/barnabastest"
-	"barnabas/internal/engine/delivery"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/broker/sharing/delivery"
+	"barnabas/internal/protocol/sharestate"
 )
 
 func TestAStockClientRetriesAndSendsPoisonToTheDeadLetterTopic(t *testing.T) {

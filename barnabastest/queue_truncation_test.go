@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/barnabastest"
-	"barnabas/internal/engine/delivery"
+	"barnabas/broker/sharing/delivery"
 )
 
 // The start offset moves without a read here, as it does with share.auto.offset.reset=latest.

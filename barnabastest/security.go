@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
+	"barnabas/internal/protocol/acl"
 )
 
 // WithTLS makes clients connect with TLS. The brokers get a new self-signed certificate for

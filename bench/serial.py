@@ -25,7 +25,7 @@ OWN_LOCKS = re.compile(r"commitlog\.(Log|leaderAppend|segment)\b|filecache\.Hand
 OWN_GOROUTINES = re.compile(r"netserver\.|partition\.\(\*(fetchWait|commitWaker)\)")
 # What else is not spread over all cores, by a function that is on the stack meanwhile.
 OTHERS = {"runtime.netpoll": "Go's network poller",
-          "barnabas/broker/vfs.writeVector": "writes to a log directory (num.io.threads at once)",
+          "barnabas/internal/host/vfs.writeVector": "writes to a log directory (num.io.threads at once)",
           "barnabas/broker/partition.(*Partition).AppendFetched": "a follower's appends (concurrent in a large response)",
           "barnabas/broker/partition.(*commitWaker).wake": "responses that a follower's fetch completes"}
 

@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/znodeaudit"
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
+	"barnabas/broker/zkwatch/znodeaudit"
+	"barnabas/internal/protocol/extension"
+	"barnabas/zkstate/admin/audit"
 )
 
 // startAudit returns the audit log, and starts to add the changes by znode to it.

@@ -3,10 +3,10 @@ package broker
 import (
 	"context"
 
-	"barnabas/broker/internal/startcheck"
+	"barnabas/broker/lifecycle/startcheck"
+	"barnabas/broker/tiering/tieredstorage"
 	"barnabas/config"
 	"barnabas/internal/base/preflight"
-	"barnabas/internal/engine/tiering/tieredstorage"
 	"barnabas/zkstate"
 )
 

@@ -3,11 +3,11 @@ package broker
 import (
 	"context"
 
-	"barnabas/broker/internal/nearlimit"
+	"barnabas/broker/accounting/nearlimit"
+	"barnabas/broker/coordinator/footprint"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/memory"
-	"barnabas/internal/engine/footprint"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/host/memory"
+	"barnabas/internal/protocol/extension"
 )
 
 func (b *Broker) newLimitMonitor() *nearlimit.Monitor {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"barnabas/broker/api"
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/metadata"
 )
 

@@ -3,14 +3,14 @@ package broker
 import (
 	"time"
 
+	"barnabas/broker/coordinator/statetopic"
 	"barnabas/broker/group"
-	"barnabas/broker/internal/budget"
-	"barnabas/broker/internal/statetopic"
-	"barnabas/broker/internal/txnpeers"
+	"barnabas/broker/lifecycle/listeners/budget"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
+	"barnabas/broker/txn/txnpeers"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/storage/record"
 )
 
 // newGroups makes the group coordinator over the partitions of the offsets topic.

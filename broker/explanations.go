@@ -3,11 +3,11 @@ package broker
 import (
 	"context"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/coordinator"
-	"barnabas/internal/base/cleanup"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/cleanup"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file has what a broker computes only when a tool or a scrape asks for it.

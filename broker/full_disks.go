@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/logdirs"
-	"barnabas/broker/internal/wait"
+	"barnabas/broker/diskspace"
+	"barnabas/broker/logdirs"
+	"barnabas/broker/peer/peerclient"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/engine/diskspace"
-	"barnabas/internal/engine/peerclient"
+	"barnabas/internal/base/wait"
+	"barnabas/internal/storage/commitlog"
 )
 
 // peerSpaceTimeout is how long a full broker waits for another to describe its log directories.

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"barnabas/broker/internal/security"
-	"barnabas/broker/internal/wait"
+	"barnabas/broker/security"
+	"barnabas/internal/base/wait"
 )
 
 // reloadKeyStores loads the key stores and trust stores of the effective config.

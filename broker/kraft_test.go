@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/internal/producerids"
-	"barnabas/broker/internal/startcheck"
+	"barnabas/broker/lifecycle/startcheck"
+	"barnabas/broker/txn/producerids"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"

@@ -8,18 +8,18 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/budget"
-	"barnabas/broker/internal/identity"
-	"barnabas/broker/internal/logdirs"
-	"barnabas/broker/internal/wait"
+	"barnabas/broker/damage/scrub"
+	"barnabas/broker/lifecycle/identity"
+	"barnabas/broker/lifecycle/listeners/budget"
+	"barnabas/broker/logdirs"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
+	"barnabas/broker/partition/logends"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/volume"
-	"barnabas/internal/engine/logends"
-	"barnabas/internal/engine/scrub"
+	"barnabas/internal/base/wait"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/volume"
+	"barnabas/internal/storage/commitlog"
 )
 
 // ErrAllLogDirsOffline is why a broker stops after all its log directories have failed.

@@ -2,7 +2,7 @@ package broker
 
 import (
 	"barnabas/broker/api"
-	"barnabas/broker/internal/measure"
+	"barnabas/broker/measure"
 	"barnabas/broker/metrics"
 )
 

@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"barnabas/broker/internal/mirrorshell"
-	"barnabas/broker/internal/statetopic"
+	"barnabas/broker/coordinator/statetopic"
+	"barnabas/broker/mirror/mirrorshell"
 	"barnabas/internal/base/logging"
 )
 

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/budget"
-	"barnabas/broker/internal/producerids"
+	"barnabas/broker/lifecycle/listeners/budget"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
+	"barnabas/broker/txn/producerids"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
 )
 

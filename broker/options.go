@@ -2,10 +2,10 @@ package broker
 
 import (
 	"barnabas/broker/metadata"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/logrecovery"
-	"barnabas/internal/engine/logends"
+	"barnabas/broker/partition/logends"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/commitlog/logrecovery"
 )
 
 // Options are what a broker takes from its process, beside its config. All are optional.

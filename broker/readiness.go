@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/metadata"
-	"barnabas/internal/base/refusal"
+	"barnabas/internal/protocol/refusal"
 )
 
 // Ready returns nil if the broker is registered and has the cluster's metadata from the controller.

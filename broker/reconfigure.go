@@ -3,10 +3,10 @@ package broker
 import (
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/dynconfig"
-	"barnabas/broker/internal/listeners"
+	"barnabas/broker/lifecycle/listeners"
+	"barnabas/broker/zkwatch/dynconfig"
 	"barnabas/config"
+	"barnabas/internal/storage/commitlog"
 )
 
 // configSubscribers returns the callbacks that apply dynamic config changes to this broker.

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/internal/brokertest"
-	"barnabas/broker/internal/dynconfig"
-	"barnabas/broker/internal/security"
+	"barnabas/broker/brokertest"
+	"barnabas/broker/security"
+	"barnabas/broker/zkwatch/dynconfig"
 	"barnabas/config"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"

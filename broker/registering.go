@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/internal/logdirs"
-	"barnabas/broker/internal/restarts"
+	"barnabas/broker/api/restarts"
+	"barnabas/broker/logdirs"
 	"barnabas/config"
-	"barnabas/internal/formats/brokerstate"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/sharestate"
 	"barnabas/zkstate"
+	"barnabas/zkstate/brokerstate"
 )
 
 // Register creates the broker's ephemeral znode in the current session. It waits for the znode of a

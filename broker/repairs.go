@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
+	"barnabas/broker/damage/repair"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/engine/repair"
+	"barnabas/internal/storage/commitlog"
 )
 
 // runRepairs repairs damaged logs until the broker stops. It has connections of its own, since a

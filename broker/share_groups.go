@@ -1,15 +1,15 @@
 package broker
 
 import (
-	"barnabas/broker/internal/budget"
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/broker/internal/registrations"
-	"barnabas/broker/internal/sharing"
-	"barnabas/broker/internal/statetopic"
-	"barnabas/broker/record"
+	"barnabas/broker/coordinator/statetopic"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/broker/lifecycle/listeners/budget"
+	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/sharing"
+	"barnabas/broker/zkwatch/registrations"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/engine/peerclient"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/storage/record"
 )
 
 // shareGroups holds the components of share groups. Without them, it has only the unused pools.

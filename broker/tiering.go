@@ -10,12 +10,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin"
 	"barnabas/broker/api"
-	"barnabas/broker/internal/startcheck"
+	"barnabas/broker/lifecycle/startcheck"
 	"barnabas/broker/partition"
-	"barnabas/internal/engine/tiering/tier"
-	"barnabas/internal/engine/tiering/tieredstorage"
+	"barnabas/broker/tiering/tier"
+	"barnabas/broker/tiering/tieredstorage"
+	"barnabas/zkstate/admin"
 )
 
 // tieringStopTimeout limits the wait for requests to the store, which a shutdown has cancelled.

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // readFile reads a broker's config file, as YAML or properties according to its extension. An empty

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // LoginModule is one entry of a JAAS configuration: a Java class and its options. The options may

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // Type is the type of a key's value, as Kafka's DescribeConfigs responses name it.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // A value may refer to a config provider, as ${provider:key} or ${provider:path:key}, so that

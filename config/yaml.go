@@ -11,7 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // readYAML reads a broker's YAML file. Nested keys are joined by dots, and list items by commas.

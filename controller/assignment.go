@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/elr"
 )
 
 // TopicPartition names one partition.

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/zkstate"
 )
 

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/logcheck"
 	"barnabas/controller/internal/undeletion"
-	"barnabas/internal/engine/liveness"
-	"barnabas/internal/formats/extension/removal"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension/removal"
 	"barnabas/zkstate"
+	"barnabas/zkstate/liveness"
 )
 
 // TopicID is a topic's identity (KIP-516); the zero value means that it has none.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/undeletion"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/undelete"
 )
 
 // This file connects package undeletion to the cluster's state and the core's effects.

@@ -3,9 +3,9 @@ package controller
 import (
 	"slices"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/logcheck"
-	"barnabas/internal/engine/liveness"
+	"barnabas/internal/base/lists"
+	"barnabas/zkstate/liveness"
 )
 
 // This file chooses leaders, in pure functions. Each selector returns (leadership, true) for a

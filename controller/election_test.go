@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/logcheck"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension/logreport"
 )
 
 type reportedLogs = map[int32]logreport.Log

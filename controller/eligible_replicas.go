@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/elr"
 	"barnabas/zkstate"
 )
 

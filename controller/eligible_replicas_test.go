@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/engine/liveness"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/zkstate/liveness"
 )
 
 func TestANewControllerKeepsOnlyLimitsThatTheLeaderObeys(t *testing.T) {

@@ -9,12 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/zkio"
-	"barnabas/internal/engine/liveness"
-	"barnabas/internal/formats/losses"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
+	"barnabas/zkstate/liveness"
+	"barnabas/zkstate/losses"
 )
 
 // CoreConfig configures a Core. It does not change while the core runs.

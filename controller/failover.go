@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/losses"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
+	"barnabas/zkstate/losses"
 )
 
 // firstImbalanceCheckDelay is the delay from a controller's election to its first leader imbalance

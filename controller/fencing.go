@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/engine/liveness"
+	"barnabas/internal/base/lists"
 	"barnabas/zkstate"
+	"barnabas/zkstate/liveness"
 )
 
 // This file changes the leaders and ISRs of partitions that are stuck although their brokers are

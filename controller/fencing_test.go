@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/engine/liveness"
+	"barnabas/zkstate/liveness"
 )
 
 // stalledDisk returns the fencing of brokers 1 to 4 while one has a stalled disk.

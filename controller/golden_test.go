@@ -18,12 +18,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/extension/removal"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/extension/removal"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
 

@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/broker/peer/peerclient"
 	"barnabas/controller/internal/logcheck"
-	"barnabas/internal/engine/peerclient"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/logreport"
 )
 
 // This file connects package logcheck to the brokers and the timers. A Barnabas broker adds a report

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/logcheck"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/losses"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/zkstate"
+	"barnabas/zkstate/losses"
 )
 
 // This file records each election that loses committed records, or may, in ZooKeeper, where it stays

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 )
 
 // A broker that refuses UpdateMetadata keeps serving its old metadata. If all brokers do, they still

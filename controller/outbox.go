@@ -5,11 +5,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/extension/removal"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/extension/removal"
+	"barnabas/internal/protocol/mirrorstate"
 )
 
 // outbox collects the controller requests of one step of a procedure, and sends at most one request

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate"
 )
 

@@ -3,8 +3,8 @@ package controller
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension"
 )
 
 // This file tells the tools what the deletions of topic_deletion.go wait for.

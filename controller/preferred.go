@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/zkio"
+	"barnabas/internal/base/lists"
 	"barnabas/zkstate"
 )
 

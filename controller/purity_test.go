@@ -12,7 +12,7 @@ func TestTheCoreHasNoIO(t *testing.T) {
 		"partition_states.go", "preferred.go", "producer_ids.go", "reassignment.go", "reassignment_requests.go", "replica_states.go",
 		"requests.go", "topic_change.go", "topic_deletion.go", "zkio.go", "znodes.go",
 		"deleted_topics.go", "reassignment_backlog.go", "reassignment_batch.go", "reassignment_znode.go", "removed_topics.go", "pending_deletions.go")
-	purecore.Check(t, "internal/lists", "lists.go")
+	purecore.Check(t, "../internal/base/lists", "lists.go")
 	purecore.Check(t, "internal/zkio", "conn.go", "tree.go")
 	purecore.Check(t, "internal/logcheck", "check.go", "compare.go", "elect.go", "result.go", "wait.go")
 	purecore.Check(t, "internal/undeletion", "begin.go", "commands.go", "machine.go", "phases.go", "plan.go", "purge.go", "records.go", "run.go")

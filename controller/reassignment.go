@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 	"barnabas/zkstate"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"iter"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 )
 
 // reassignment is one partition of a batch.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 )
 
 // This file has the APIs AlterPartitionReassignments and ListPartitionReassignments (KIP-455), and

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/zkio"
+	"barnabas/internal/base/lists"
 	"barnabas/zkstate"
 )
 

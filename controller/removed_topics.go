@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension/removal"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension/removal"
 	"barnabas/zkstate"
 )
 

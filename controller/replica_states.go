@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 	"barnabas/zkstate"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension"
 )
 
 // This file logs the events that lose records or take partitions offline. It writes one line per

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/logcheck"
+	"barnabas/internal/base/lists"
 )
 
 func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {

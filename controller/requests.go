@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/undelete"
 )
 
 // Errors for the core's responses.

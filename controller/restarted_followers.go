@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 )
 
 // Below inter-broker protocol 3.5 a Fetch has no broker epoch, so a leader cannot tell that it comes

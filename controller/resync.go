@@ -4,10 +4,10 @@ import (
 	"errors"
 	"slices"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/losses"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
+	"barnabas/zkstate/losses"
 )
 
 // After a reconnect within the session, watches may stay silent about what changed during the gap.

@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/engine/liveness"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/extension/removal"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/extension/removal"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
+	"barnabas/zkstate/liveness"
 )
 
 // This file has the script commands that set a case up, and the brief output of cases.

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 )
 
 func sortedPartitions[V any](m map[TopicPartition]V) []TopicPartition {

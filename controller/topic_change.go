@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 	"barnabas/zkstate"
 )
 

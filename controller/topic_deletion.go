@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 	"barnabas/zkstate"
 )
 

@@ -161,7 +161,7 @@ func goEnv(target string) []string {
 
 // compile sets the commit itself: Go's own record varies with a clone's tags and untracked files.
 func (r *release) compile(target string) error {
-	flags := fmt.Sprintf("-s -w -X main.version=%s -X 'barnabas/internal/app/cli.releaseCommit=%s'", r.version, r.commit)
+	flags := fmt.Sprintf("-s -w -X main.version=%s -X 'barnabas/app/cli.releaseCommit=%s'", r.version, r.commit)
 	_, err := output(goEnv(target), "go", "build", "-ldflags", flags, "-o", r.binary(target), ".")
 	return err
 }

@@ -8,7 +8,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
-	"barnabas/internal/app/cli"
+	"barnabas/app/cli"
 )
 
 var completionPaths = map[string]string{

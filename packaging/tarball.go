@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/internal/app/cli"
+	"barnabas/app/cli"
 )
 
 // file is an entry of a tarball or package. It has one of source, text and link.

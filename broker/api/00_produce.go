@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/txn"
-	"barnabas/broker/wire"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/zkstate/admin"
 )
 
 // Produce, key 0, versions 0 to 11. Changes by version:

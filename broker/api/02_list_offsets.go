@@ -10,7 +10,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/internal/base/refusal"
+	"barnabas/internal/protocol/refusal"
 )
 
 // ListOffsets, key 2, versions 0 to 11. Changes by version:

@@ -10,7 +10,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
 )
 
 // Metadata, key 3, versions 0 to 12. Changes by version:

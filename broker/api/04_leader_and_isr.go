@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
 )
 
 // LeaderAndISR, key 4, versions 0 to 7, from the controller. Changes by version:

@@ -4,10 +4,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/storage/commitlog"
 )
 
 // StopReplica, key 5, versions 0 to 4, from the controller. Changes by version:

@@ -4,14 +4,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/refusal"
-	"barnabas/internal/formats/extension/removal"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/extension/removal"
+	"barnabas/internal/protocol/refusal"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/storage/commitlog"
 )
 
 // UpdateMetadata, key 6, versions 0 to 8, from the controller. Changes by version:

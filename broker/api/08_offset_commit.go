@@ -8,7 +8,7 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
-	"barnabas/internal/engine/senders"
+	"barnabas/broker/senders"
 )
 
 // OffsetCommit, key 8, versions 0 to 9, and 10 with the consumer protocol enabled. Changes by

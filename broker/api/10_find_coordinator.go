@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
 	"barnabas/broker/metadata"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/zkstate/admin"
 )
 
 // FindCoordinator, key 10, versions 0 to 6. Changes by version:

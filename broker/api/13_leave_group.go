@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 )
 
 // LeaveGroup, key 13, versions 0 to 5. Changes by version:

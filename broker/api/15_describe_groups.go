@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
-	"barnabas/internal/base/refusal"
+	"barnabas/internal/protocol/refusal"
 )
 
 // DescribeGroups, key 15, versions 0 to 5, and 6 with the consumer protocol enabled. Changes by

@@ -10,7 +10,7 @@ import (
 // SaslHandshake, key 17, versions 0 and 1.
 //
 // This handler sees only unexpected requests: on a listener without SASL, or after authentication.
-// Package broker/auth handles the SASL exchange.
+// Package internal/protocol/auth handles the SASL exchange.
 func (d *Dispatcher) saslHandshake(c *call, _ *kmsg.SASLHandshakeRequest) {
 	if !strings.HasPrefix(c.Conn.SecurityProtocol, "SASL") {
 		c.client.FailedLogin(c.Received, "the client uses SASL and this listener does not")

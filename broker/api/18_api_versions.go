@@ -4,9 +4,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/wire"
-	"barnabas/internal/base/apis"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/wire"
 )
 
 // ApiVersions, key 18, versions 0 to 4. Changes by version:

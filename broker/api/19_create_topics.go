@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
 	"barnabas/broker/metadata"
 	"barnabas/internal/base/topicref"
+	"barnabas/zkstate/admin"
 )
 
 // CreateTopics, key 19, versions 0 to 7, to the controller. Changes by version:

@@ -4,9 +4,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/storage/commitlog"
 )
 
 // DeleteRecords, key 21, versions 0 to 2. Changes by version:

@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
+	"barnabas/broker/senders"
 	"barnabas/broker/txn"
-	"barnabas/internal/engine/senders"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // WriteTxnMarkers, key 27, versions 0 to 1. Changes by version:

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
-	"barnabas/broker/record"
+	"barnabas/broker/senders"
 	"barnabas/broker/txn"
-	"barnabas/internal/engine/senders"
+	"barnabas/internal/storage/record"
 )
 
 // TxnOffsetCommit, key 28, versions 0 to 4. Changes by version:

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
+	"barnabas/internal/protocol/acl"
+	"barnabas/zkstate/admin"
 )
 
 // CreateACLs, key 30, versions 0 to 3 (KIP-140), to any broker. Changes by version:

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
+	"barnabas/internal/protocol/acl"
 )
 
 // DeleteACLs, key 31, versions 0 to 3 (KIP-140), to any broker. Changes by version:

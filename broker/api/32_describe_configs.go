@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
 	"barnabas/broker/metadata"
+	"barnabas/zkstate/admin"
 )
 
 // DescribeConfigs, key 32, versions 0 to 4. Changes by version:

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
 )
 
 // DescribeLogDirs, key 35, versions 0 to 4. Changes by version:
@@ -25,7 +25,7 @@ import (
 // A null list means all topics, and an empty list none. The handler runs on a worker, because
 // reading the size of a volume may block.
 //
-// The request also carries subjects of internal/formats/extension. Clients and liveness are served without a
+// The request also carries subjects of internal/protocol/extension. Clients and liveness are served without a
 // worker, since all workers may be waiting for a disk or for ZooKeeper.
 func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
 	"barnabas/broker/metadata"
+	"barnabas/zkstate/admin"
 )
 
 // CreatePartitions, key 37, versions 0 to 3, to the controller. Changes by version:

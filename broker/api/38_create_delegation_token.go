@@ -6,9 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/broker/token"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/token"
+	"barnabas/internal/protocol/wire"
 )
 
 // CreateDelegationToken, key 38, versions 0 to 3 (KIP-48), to any broker. Changes by version:

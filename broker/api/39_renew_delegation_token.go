@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
+	"barnabas/internal/protocol/acl"
 )
 
 // RenewDelegationToken, key 39, versions 0 to 2 (KIP-48), to any broker. A negative renewal period

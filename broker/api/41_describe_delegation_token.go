@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/broker/token"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/token"
 )
 
 // DescribeDelegationToken, key 41, versions 0 to 3 (KIP-48), to any broker: the tokens of the given

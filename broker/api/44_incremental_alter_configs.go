@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
+	"barnabas/zkstate/admin"
 )
 
 // IncrementalAlterConfigs, key 44, versions 0 and 1 (KIP-339): sets, deletes, appends to or

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
+	"barnabas/zkstate/admin"
 )
 
 // AlterClientQuotas, key 49, versions 0 and 1 (KIP-546), to any broker. That broker writes the

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
+	"barnabas/zkstate/admin"
 )
 
 // AlterUserScramCredentials, key 51, version 0 (KIP-554), to the controller.

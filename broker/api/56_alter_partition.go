@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
 )
 
 // AlterPartition, key 56, versions 0 to 3, from a leader to the controller (KIP-497). Changes by

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/commitlog"
-	"barnabas/broker/wire"
-	"barnabas/internal/formats/extension/opentxns"
+	"barnabas/internal/protocol/extension/opentxns"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/zkstate/admin"
 )
 
 // DescribeProducers, key 61, version 0 (KIP-664). It returns the state of the idempotent and

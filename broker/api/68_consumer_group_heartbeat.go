@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/engine/senders"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/broker/senders"
 )
 
 // ConsumerGroups is the coordinator of the consumer protocol; *group.Coordinator implements it.

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/base/refusal"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/protocol/refusal"
 )
 
 // ConsumerGroupDescribe, key 69, versions 0 and 1 (KIP-848). Changes by version:

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/base/refusal"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/protocol/refusal"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // shareGroups is the group coordinator as share groups use it.

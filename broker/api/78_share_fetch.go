@@ -7,14 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/sharing"
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/refusal"
-	"barnabas/internal/engine/delivery"
-	"barnabas/internal/formats/extension"
+	"barnabas/broker/sharing"
+	"barnabas/broker/sharing/delivery"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/refusal"
+	"barnabas/internal/protocol/wire"
 )
 
 // ShareFetch, key 78, versions 1 and 2 (KIP-932). Changes by version:

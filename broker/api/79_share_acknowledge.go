@@ -3,8 +3,8 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/sharing"
-	"barnabas/internal/engine/delivery"
+	"barnabas/broker/sharing"
+	"barnabas/broker/sharing/delivery"
 )
 
 // ShareAcknowledge, key 79, versions 1 and 2 (KIP-932). Changes by version:

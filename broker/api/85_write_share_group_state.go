@@ -4,11 +4,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // WriteShareGroupState, key 85, versions 0 and 1, between brokers. It carries all operations on
-// delivery state in a tagged field, for any number of groups: see internal/formats/sharestate/FORMAT.md.
+// delivery state in a tagged field, for any number of groups: see internal/protocol/sharestate/FORMAT.md.
 // No Kafka broker in ZooKeeper mode sends Kafka's own form of the keys 83 to 87.
 func (d *Dispatcher) writeShareGroupState(c *call, req *kmsg.WriteShareGroupStateRequest) {
 	resp := kmsg.NewPtrWriteShareGroupStateResponse()

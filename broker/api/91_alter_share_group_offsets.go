@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // AlterShareGroupOffsets, key 91, version 0 (KIP-932). The group must have no members.

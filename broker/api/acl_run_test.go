@@ -18,14 +18,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
-	"barnabas/broker/commitlog"
-	"barnabas/broker/wire"
 	"barnabas/config"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
+	"barnabas/zkstate/admin"
 	"barnabas/zkstate/zktest"
 )
 

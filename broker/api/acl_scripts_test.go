@@ -3,11 +3,11 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/storage/record"
+	"barnabas/zkstate/admin"
 )
 
 // Scripts that send the same requests under several sets of ACLs. Depending on the API, a denial is

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
 	"barnabas/broker/metadata"
-	"barnabas/broker/wire"
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/wire"
+	"barnabas/zkstate/admin/audit"
 )
 
 // An auditor looks at a request before its handler does. It returns nil if the request is no

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/zkstate/admin/audit"
 )
 
 // auditedCommand describes a private command. The zero value is a command that changes nothing.

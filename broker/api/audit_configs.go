@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/internal/formats/audit"
 	"barnabas/zkstate"
+	"barnabas/zkstate/admin"
+	"barnabas/zkstate/admin/audit"
 )
 
 var configKinds = map[admin.ResourceType]string{

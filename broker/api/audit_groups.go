@@ -11,8 +11,8 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/zkstate/admin/audit"
 )
 
 func groupResource(name string) audit.Resource { return audit.Resource{Kind: audit.Group, Name: name} }

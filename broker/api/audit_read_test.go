@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/zkstate/admin/audit"
 )
 
 func TestTheAuditRequestHidesADeniedTopic(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
-	"barnabas/internal/formats/audit"
+	"barnabas/internal/protocol/acl"
+	"barnabas/zkstate/admin"
+	"barnabas/zkstate/admin/audit"
 )
 
 func aclResource(resource kmsg.ACLResourceType, pattern kmsg.ACLResourcePatternType, name string) audit.Resource {

@@ -16,13 +16,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/sharing"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/apis"
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/sharestate"
-	"barnabas/internal/formats/undelete"
+	"barnabas/broker/sharing"
+	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/protocol/wire"
+	"barnabas/zkstate/admin/audit"
 )
 
 // unaudited has the APIs and the private subjects that are no administrative change, by the reason.
@@ -121,7 +121,7 @@ func TestEveryRequestIsAuditedOrListed(t *testing.T) {
 	for key := range handlers {
 		all = append(all, kmsg.NameForKey(key))
 	}
-	subjects, err := os.ReadFile("../../internal/formats/extension/subjects.go")
+	subjects, err := os.ReadFile("../../internal/protocol/extension/subjects.go")
 	require.NoError(t, err)
 	for _, m := range regexp.MustCompile(`(\w+Subject) += &`).FindAllSubmatch(subjects, -1) {
 		all = append(all, string(m[1]))

@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/metadata"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/audit"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/zkstate/admin/audit"
 )
 
 func topicResource(name string) audit.Resource { return audit.Resource{Kind: audit.Topic, Name: name} }

@@ -5,9 +5,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/wire"
+	"barnabas/zkstate/admin"
 )
 
 // The handlers authorize requests at the same points as Kafka's KafkaApis, because each API reports

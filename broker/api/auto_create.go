@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin"
+	"barnabas/zkstate/admin"
 )
 
 // autoCreations tracks the topics that are being auto-created, so that many clients requesting the

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/record"
 )
 
 // instantReplicas is a fake replica manager that succeeds at once and reuses its results.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/zkstate/admin/audit"
 )
 
 // brokerStates has the brokers' last racks and drained marks; brokerstate.Store implements it.

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 )
 
 // This file counts the state that each client creates, so that a leak can be traced to its client.

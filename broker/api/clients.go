@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/accounting"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
-	"barnabas/broker/wire"
-	"barnabas/internal/engine/accounting"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/wire"
 )
 
 // This file counts requests per client, and serves the query with which tools read the counts.

@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/metadata"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/wire"
 )
 
 // allowedNames allows every operation on the resources that it names.

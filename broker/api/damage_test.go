@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
 )
 
 type fakeScrubber struct{ calls []any }

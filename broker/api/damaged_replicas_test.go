@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 func TestALeaderAndIsrResponseNamesTheDamagedReplicas(t *testing.T) {

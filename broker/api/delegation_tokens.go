@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/wire"
 )
 
 // Any broker handles delegation token requests (KIP-48, KIP-373). In ZooKeeper mode they are never

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // A client that authenticated with a token cannot create tokens, and an anonymous client owns none.

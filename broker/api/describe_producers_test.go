@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/internal/formats/extension/opentxns"
+	"barnabas/internal/protocol/extension/opentxns"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 func TestDescribeProducersListsAllProducersOrOnlyTheOpenTransactions(t *testing.T) {

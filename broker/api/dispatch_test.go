@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
 	"barnabas/broker/metadata"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/apis"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/wire"
+	"barnabas/zkstate/admin"
 )
 
 // A frame is freed, and may be reused by another connection, before the handler runs; only Produce

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/wire"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/refusal"
+	"barnabas/internal/protocol/refusal"
+	"barnabas/internal/protocol/wire"
 )
 
 // errorCodeAndMessage returns the error code and message for the client. A timeout, usually of

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
 )
 
 type hidesTransactionalIDs struct{ Authorizer }

@@ -5,12 +5,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
 )
 
 // extensionAuthorizer returns the check that a carrier's Receive makes before it decodes a request's
-// tagged field; see internal/formats/extension/FORMAT.md. If the ACL is on groups or topics, the handler must
+// tagged field; see internal/protocol/extension/FORMAT.md. If the ACL is on groups or topics, the handler must
 // also authorize each one that the message names.
 func (d *Dispatcher) extensionAuthorizer(c *call) func(extension.ACL) bool {
 	return func(needed extension.ACL) bool {

@@ -14,13 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
+	"barnabas/broker/accounting"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/verdict"
-	"barnabas/internal/engine/accounting"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/verdict"
+	"barnabas/internal/protocol/wire"
 )
 
 // atVersion sends requests to a world at one version.

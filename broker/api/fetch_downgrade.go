@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/record"
 )
 
 // Down-conversion for old consumers. Fetch versions 0 and 1 carry message format v0, and versions 2

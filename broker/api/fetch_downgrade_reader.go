@@ -12,10 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/record"
 )
 
 // downgradeReader is a source of log records converted to an older format. It is read once,

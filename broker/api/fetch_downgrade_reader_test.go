@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/record"
 )
 
 // largeBatches returns three batches of about 300 KB each, after compression.

@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // memoryFile is a byte slice that stands in for a segment file.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/acl"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file implements one fetch session. The invariants are listed in fetch_sessions.go.

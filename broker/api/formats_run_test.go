@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // These scripts cover records that are produced in one format, stored in a second and fetched in a

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
 	"barnabas/integration/lane"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // formatSetup is the setup of a script: a Kafka release, its config, and the topics with their

@@ -10,18 +10,18 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/broker/internal/sharing"
+	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
+	"barnabas/broker/sharing"
 	"barnabas/config"
-	"barnabas/internal/base/apis"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/groupconfig"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/groupconfig"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/commitlog"
 )
 
 // samplePartitions makes a description of the sample topic or group much larger than its name.

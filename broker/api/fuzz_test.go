@@ -11,13 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/apis"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/zkstate/admin"
 )
 
 // fakeReplicas responds at once, with errors or empty results.

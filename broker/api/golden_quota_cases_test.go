@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
+	"barnabas/zkstate/admin"
 )
 
 // Golden cases of quotas and SCRAM credentials. A request may depend on earlier ones.

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
+	"barnabas/zkstate/admin"
 )
 
 // goldenFiles lists the golden files in recording order. Later files fetch what earlier ones

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
+	"barnabas/internal/protocol/acl"
 )
 
 // groupOpAuthorizer allows one operation on the group "g".

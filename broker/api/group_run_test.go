@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // Group behaviour depends on the order of several clients' requests, and on generated member ids.

@@ -12,7 +12,7 @@ import (
 	"barnabas/broker/coordinator"
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // fakeTopic is a coordinator's topic that starts empty and accepts every append.

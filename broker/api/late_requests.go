@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/senders"
 	"barnabas/broker/txn"
-	"barnabas/internal/engine/senders"
 )
 
 // lateRequestTableSize is the number of entries in the table that detects late requests. They take

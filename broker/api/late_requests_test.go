@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/record"
 )
 
 // addNewestConnection adds a connection that is newer than all others, and returns its name.

@@ -8,7 +8,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // errOutdated closes a connection, because no error code makes every client try another broker.

@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 )
 
 // Losses lists and clears the losses of committed records that the controller has recorded.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 )
 
 // membership follows a connection's JoinGroup and LeaveGroup requests, to find a consumer that may

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/engine/accounting"
-	"barnabas/internal/formats/extension"
+	"barnabas/broker/accounting"
+	"barnabas/internal/protocol/extension"
 )
 
 // A step is the time, the request and the group. The rebalance timeout is 5 minutes.

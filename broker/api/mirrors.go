@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/mirrorstate"
 )
 
 // mirrorService serves the subjects about mirrors. They wait for other brokers, so they use no worker. Each

@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
 	"barnabas/broker/group"
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
+	"barnabas/internal/storage/record"
+	"barnabas/zkstate/admin"
 )
 
 // Requests with duplicate entries or out-of-range values, and how Apache Kafka 3.9.1 handles them.

@@ -6,13 +6,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/broker/token"
 	"barnabas/broker/txn"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/token"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/zkstate/admin"
 )
 
 // Replicas is the replica manager as the handlers use it; *partition.Manager implements it.

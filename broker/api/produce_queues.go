@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // produceQueues keeps a connection's produce requests in order while one waits for transaction

@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin"
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
+	"barnabas/internal/storage/record"
+	"barnabas/zkstate/admin"
 )
 
 // recordsSummary summarizes a partition's records from their headers alone.

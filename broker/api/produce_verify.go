@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin"
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
+	"barnabas/internal/storage/record"
+	"barnabas/zkstate/admin"
 )
 
 // txnAbortableMinVersion is the first version of Produce whose clients know

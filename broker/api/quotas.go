@@ -11,8 +11,8 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/quota"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/apis"
+	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/wire"
 )
 
 // quotaClient returns the user and client id whose quotas apply to the request.

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
 	"barnabas/broker/quota"
-	"barnabas/internal/base/apis"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/apis"
+	"barnabas/zkstate/admin"
 )
 
 // newWorldWithQuota returns a test broker with a default quota of the given kind.

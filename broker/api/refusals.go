@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/storage/record"
 )
 
 // This file counts the errors that a client's owner has to fix, by cause and resource. Errors that

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
+	"barnabas/zkstate/admin"
 )
 
 // maxRepeats limits how often a request may repeat an entry with a large result. Kafka describes

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"barnabas/broker/metrics"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // Meter counts requests, and times them from arrival until the response is handed to the

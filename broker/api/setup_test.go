@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/broker/wire"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/wire"
 )
 
 func TestTheShareStateTopicIsReportedAsUncreatableOnlyWithShareGroups(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/zkstate/admin"
 )
 
 var startingCluster = recordedCluster{listeners: map[string]string{"PLAINTEXT": "one:9092", "B2": "two:9092"}}

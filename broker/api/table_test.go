@@ -20,9 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/apis"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/wire"
 )
 
 func TestEveryAPIOfTheTableIsWhole(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/broker/token"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/token"
 )
 
 // Scripts of the delegation token APIs.

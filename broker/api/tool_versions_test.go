@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/broker/txn"
-	"barnabas/internal/base/apis"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/storage/commitlog"
 )
 
 func TestOnlyClientsThatNegotiatePerConnectionAreOfferedKafka4Versions(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
 	"barnabas/broker/partition"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
+	"barnabas/zkstate/admin"
 )
 
 // addTopics adds topics to the metadata of a broker with fake dependencies.

@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
+	"barnabas/internal/storage/record"
 )
 
 // transactionScripts are the scripts by name, which is also the prefix of their transactional ids.

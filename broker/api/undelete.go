@@ -9,15 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
 	"barnabas/broker/group"
-	"barnabas/broker/internal/undeleting"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/broker/undeleting"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/topicaccess"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/acl/topicaccess"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/undelete"
 )
 
 // undeleteService is the broker's part in keeping deleted topics; *undeleting.Service implements it.

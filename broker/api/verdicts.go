@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
-	"barnabas/internal/base/verdict"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/verdict"
 )
 
 // GroupHistories returns the commits and rebalances of groups; *group.Coordinator implements it.

@@ -13,13 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
-	"barnabas/internal/formats/audit"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/zkstate/admin"
+	"barnabas/zkstate/admin/audit"
 )
 
 func discardLogger() *logrus.Entry {

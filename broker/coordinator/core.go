@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Core is the state machine of one partition of a coordinator's internal topic. It does no I/O. Its

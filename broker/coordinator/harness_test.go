@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // sumCore is a test core that adds up numbers. A number is added when its record is committed.

@@ -12,9 +12,9 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/record"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/printable"
+	"barnabas/internal/storage/record"
 )
 
 // loadRetryBackoff is how long a shard waits before it retries a failed load of its partition.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // fetchedAt returns a partition's response with one record, at offset 10.

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 type noFetchers struct{}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Replica is the log that a fetcher appends to. Each call names the leader epoch of the fetch, and

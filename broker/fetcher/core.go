@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
-	"barnabas/internal/engine/diskspace"
+	"barnabas/internal/storage/commitlog"
 )
 
 // core is the state machine of one connection to one leader. It does no I/O: next returns the next

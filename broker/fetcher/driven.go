@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Driven is a fetcher without a goroutine or connection, for simulations. The caller sends its

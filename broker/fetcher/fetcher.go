@@ -10,9 +10,9 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Transport is one connection to a leader. Config.Dial creates it; *peer.Line implements it.

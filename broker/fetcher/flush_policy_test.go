@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
+	"barnabas/internal/host/vfs"
 )
 
 // produceAcknowledged writes n records and returns them by acknowledged offset.

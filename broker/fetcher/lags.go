@@ -1,6 +1,6 @@
 package fetcher
 
-import "barnabas/broker/commitlog"
+import "barnabas/internal/storage/commitlog"
 
 // Lag is how many records a follower replica was behind the high watermark in its leader's last
 // fetch response.

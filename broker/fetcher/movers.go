@@ -9,9 +9,9 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
+	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
-	"barnabas/internal/engine/diskspace"
+	"barnabas/internal/storage/commitlog"
 )
 
 // MoversConfig configures Movers. Zero sizes and times take Kafka's defaults.

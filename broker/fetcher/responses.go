@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/engine/peerclient"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/broker/peer/peerclient"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/storage/commitlog"
 )
 
 // partitionError is an error that the leader returned for one partition, to be logged.

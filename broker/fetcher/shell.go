@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
+	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
-	"barnabas/internal/engine/diskspace"
+	"barnabas/internal/storage/commitlog"
 )
 
 // loop is the goroutine of one connection to one leader.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/storage/commitlog"
 )
 
 func (f *fixture) fallBehind(tp commitlog.TopicPartition) {

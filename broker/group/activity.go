@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"barnabas/broker/coordinator"
-	"barnabas/internal/base/verdict"
+	"barnabas/internal/protocol/verdict"
 )
 
 // A group's activity is recorded only for health reports (package verdict). No decision of the

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/undelete"
 )
 
 func isAny(err error, list ...error) bool {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 )
 
 // batchBytes is the size at which records that need not be atomic are split into batches. It is far

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/broker/record"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/storage/record"
 )
 
 const defaultMaxMessageBytes = 1048588

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/internal/engine/senders"
+	"barnabas/broker/senders"
 )
 
 func sortPartitions(list []TopicPartition) {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/base/refusal"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/protocol/refusal"
 )
 
 // consumerProtocolGroup holds the members of a group that uses the consumer protocol (KIP-848), or

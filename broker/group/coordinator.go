@@ -8,8 +8,8 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/storage/record"
 )
 
 // Config configures a Coordinator.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // heldLog is an in-memory offsets topic. While it is held, appends do not complete.

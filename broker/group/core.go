@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/coordinator/footprint"
+	"barnabas/broker/group/consumergroup"
 	"barnabas/internal/base/leanmap"
-	"barnabas/internal/engine/footprint"
 )
 
 // CoreConfig configures a Core.

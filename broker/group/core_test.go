@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/base/verdict"
+	"barnabas/internal/protocol/verdict"
 )
 
 func TestAnEmptyGroupWaitsForMoreMembersAndNotForEver(t *testing.T) {

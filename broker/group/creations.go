@@ -1,6 +1,6 @@
 package group
 
-import "barnabas/internal/formats/extension"
+import "barnabas/internal/protocol/extension"
 
 // extent is what a request can create of a group.
 type extent struct {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 )
 
 // group is the state of one group. Members are kept in join order, so that nothing depends on a

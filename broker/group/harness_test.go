@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // harness is a Core with a clock and a log that the test controls.

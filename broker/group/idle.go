@@ -1,7 +1,7 @@
 package group
 
 import (
-	"barnabas/internal/engine/footprint"
+	"barnabas/broker/coordinator/footprint"
 )
 
 // Most groups of a broker may be abandoned ones, which only keep offsets until these expire. Such a

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/broker/record"
-	"barnabas/internal/engine/footprint"
+	"barnabas/broker/coordinator/footprint"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/storage/record"
 )
 
 // The tests in this file measure the heap, so they must not run in parallel with others.

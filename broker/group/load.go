@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/broker/record"
+	"barnabas/broker/group/consumergroup"
 	"barnabas/internal/base/leanmap"
+	"barnabas/internal/storage/record"
 )
 
 // Loader replays the records of an offsets partition, to build the initial state of a Core. It builds

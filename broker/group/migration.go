@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/base/refusal"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/protocol/refusal"
 )
 
 // Online migration: a classic group becomes a consumer group (KIP-848) when the first member with

@@ -3,9 +3,9 @@ package group
 import (
 	"slices"
 
+	"barnabas/broker/senders"
 	"barnabas/internal/base/leanmap"
-	"barnabas/internal/base/verdict"
-	"barnabas/internal/engine/senders"
+	"barnabas/internal/protocol/verdict"
 )
 
 // offset is a committed offset, with the fields of its record in the log.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // oldFormatsLog returns a log of __consumer_offsets that Kafka 0.10.2.2, 1.1.1 and 2.4.1 wrote in

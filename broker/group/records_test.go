@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // kafkasLog returns a log of __consumer_offsets that Apache Kafka wrote. In it, a single member

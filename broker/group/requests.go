@@ -2,8 +2,8 @@ package group
 
 import (
 	"barnabas/broker/coordinator"
-	"barnabas/internal/engine/senders"
-	"barnabas/internal/formats/extension"
+	"barnabas/broker/senders"
+	"barnabas/internal/protocol/extension"
 )
 
 // Requests and results of the coordinator, in the terms of Kafka's protocol.

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/base/refusal"
-	"barnabas/internal/engine/footprint"
-	"barnabas/internal/formats/undelete"
+	"barnabas/broker/coordinator/footprint"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/protocol/refusal"
+	"barnabas/internal/protocol/undelete"
 )
 
 // Join is [Core.Join] on the group's shard. It replies at once with INVALID_GROUP_ID,

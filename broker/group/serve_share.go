@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // ShareHeartbeat handles a heartbeat of a share group. Share groups have to be enabled, as for the

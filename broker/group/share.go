@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/internal/base/refusal"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/protocol/refusal"
+	"barnabas/internal/protocol/sharestate"
 )
 
 const shareProtocolType = "share"

@@ -3,7 +3,7 @@ package group
 import (
 	"slices"
 
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // CopyShareOffsets is ResetShareOffsets for a mirror, whose late request must not undo what members

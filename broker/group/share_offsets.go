@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // stateChange resets or deletes delivery state of an empty share group.

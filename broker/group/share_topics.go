@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
 )
 
 func (c *Core) sharedTopics() iter.Seq2[*group, consumergroup.SharedTopic] {

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 )
 
 func (s *sim) checkOwners() {

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/internal/consumergroup"
-	"barnabas/broker/record"
+	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/storage/record"
 )
 
 // This file simulates the offsets partition, and the moves of its coordinator between brokers.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 	"barnabas/integration/lane"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 )
 
 // A seeded simulation of one group: the real Core and Loader, a replicated log, and members of both

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
 	"barnabas/integration/lane"
 	"barnabas/integration/smallworld"
+	"barnabas/internal/storage/record"
 )
 
 // A model check of one group (see integration/smallworld): two members, one partition and a few

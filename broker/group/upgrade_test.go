@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/consumergroup"
+	"barnabas/broker/group/consumergroup"
 )
 
 func (d *harness) staticBeat(member, instance string, epoch int32) *consumergroup.Response {

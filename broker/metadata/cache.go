@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/extension/removal"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension/removal"
 )
 
 // Cache holds the newest Snapshot. It maintains these invariants:

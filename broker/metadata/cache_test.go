@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/formats/extension/removal"
+	"barnabas/internal/protocol/extension/removal"
 )
 
 // partitionState returns the state of one partition for an UpdateMetadata request.

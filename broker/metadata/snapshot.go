@@ -11,7 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
 )
 
 // NoLeader is the leader of a partition that has none.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/internal/base/mbean"
+	"barnabas/broker/metrics/mbean"
 )
 
 // A JMX client reads each bean with separate calls, so the table of all beans is cached. It is kept

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/base/mbean"
+	"barnabas/broker/metrics/mbean"
 )
 
 // The classes of Kafka's MBeans. Each class has its own attributes.

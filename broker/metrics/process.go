@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/internal/base/cpulimit"
-	"barnabas/internal/base/mbean"
+	"barnabas/broker/metrics/mbean"
 	"barnabas/internal/base/version"
+	"barnabas/internal/host/limits/cpulimit"
 )
 
 var started = time.Now()

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
 )
 
 // nullBroker decodes produce requests and responds at once, without keeping anything.

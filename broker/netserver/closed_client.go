@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // A client that has closed its connection looks like one that has closed only its sending side, until

@@ -15,10 +15,10 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/broker/internal/ordering"
-	"barnabas/broker/internal/sockqueue"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
+	"barnabas/internal/host/sockets"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/wire/ordering"
 )
 
 const (

@@ -1,8 +1,8 @@
 package netserver
 
 import (
-	"barnabas/broker/wire"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/wire"
 )
 
 // ConnectionUse returns the connection limit that the server is nearest to, and the connections that

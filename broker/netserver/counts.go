@@ -3,7 +3,7 @@ package netserver
 import (
 	"errors"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // ListenerCounts returns the counters of each open listener.

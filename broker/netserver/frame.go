@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"barnabas/broker/internal/ordering"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/wire/ordering"
 )
 
 const (

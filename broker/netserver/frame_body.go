@@ -3,8 +3,8 @@ package netserver
 import (
 	"time"
 
-	"barnabas/broker/wire"
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
+	"barnabas/internal/protocol/wire"
 )
 
 const (

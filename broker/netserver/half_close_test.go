@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/ordering"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/wire/ordering"
 )
 
 func (c *client) closeWrite() {

@@ -16,8 +16,8 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/broker/quota"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

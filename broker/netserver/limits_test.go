@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
 )
 
 func TestFramesOfEverySizeArriveWhole(t *testing.T) {

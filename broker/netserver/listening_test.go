@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 func TestAListenerIsOpenedWhileOthersServe(t *testing.T) {

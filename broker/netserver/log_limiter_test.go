@@ -10,7 +10,7 @@ import (
 	"github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 func TestSuppressedLogLinesAreCounted(t *testing.T) {

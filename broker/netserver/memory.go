@@ -3,7 +3,7 @@ package netserver
 import (
 	"time"
 
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
 )
 
 // What a connection is counted as: its stack, its read buffer and its structs, and over TLS the buffers

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/wire"
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
+	"barnabas/internal/protocol/wire"
 )
 
 // startWithLargeResponses serves "large" with more bytes than the pool of responses and the sockets hold.

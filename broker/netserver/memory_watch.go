@@ -5,9 +5,9 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/internal/base/cpulimit"
-	"barnabas/internal/base/memlimit"
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/limits"
+	"barnabas/internal/host/limits/cpulimit"
+	"barnabas/internal/host/memory"
 )
 
 // memoryWatch looks at a server's memory once a second.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 func TestAMutedConnectionGetsResponsesAndIsNotRead(t *testing.T) {

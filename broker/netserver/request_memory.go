@@ -5,7 +5,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
 )
 
 // lane says which requests a frame waits behind when the shared memory has no space for it.

@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/ordering"
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/wire/ordering"
 )
 
 func (m *requestMemory) held() int64 { return m.read().Used }

@@ -3,7 +3,7 @@ package netserver
 import (
 	"time"
 
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
 )
 
 // largeResponse is the size in memory from which a response is charged. A smaller one nearly always

@@ -1,8 +1,8 @@
 package netserver
 
 import (
-	"barnabas/broker/internal/sockqueue"
-	"barnabas/broker/wire"
+	"barnabas/internal/host/sockets"
+	"barnabas/internal/protocol/wire"
 )
 
 // maxResponsesPerWrite limits the responses that one system call takes.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
-	"barnabas/ssl"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/security/ssl"
 )
 
 // keyStoreConfigs returns the SSL configs for the key stores that keytool created for the

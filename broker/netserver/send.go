@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"net"
 
-	"barnabas/broker/internal/sockqueue"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
+	"barnabas/internal/host/sockets"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
 )
 
 // sender puts responses on a socket, whole and in order. It is used by one goroutine at a time.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"net"
 
-	"barnabas/broker/internal/sockqueue"
+	"barnabas/internal/host/sockets"
 )
 
 func newSender(socket net.Conn, touch func(), queues *sockqueue.Socket) sender {

@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"barnabas/broker/internal/sockqueue"
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/syscalls"
+	"barnabas/internal/host/sockets"
+	"barnabas/internal/host/syscalls"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
 )
 
 // sendfileChunk bounds the bytes of one sendfile call, because the call occupies its thread until

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/vfs"
-	"barnabas/broker/wire"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
 )
 
 func TestASmallDelayedResponseIsSentWhenReplyReturns(t *testing.T) {

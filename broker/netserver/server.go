@@ -16,11 +16,11 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/broker/internal/ordering"
-	"barnabas/broker/internal/sockqueue"
 	"barnabas/broker/quota"
-	"barnabas/broker/wire"
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
+	"barnabas/internal/host/sockets"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/wire/ordering"
 )
 
 // Listener is one address to listen on.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // deepStackEcho takes as much stack as a produce request does on its way to the log.

@@ -8,8 +8,8 @@ import (
 	"net"
 	"sync"
 
-	"barnabas/broker/internal/sockqueue"
-	"barnabas/broker/wire"
+	"barnabas/internal/host/sockets"
+	"barnabas/internal/protocol/wire"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"barnabas/broker/internal/ordering"
+	"barnabas/internal/protocol/wire/ordering"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/internal/ordering"
-	"barnabas/broker/purgatory"
-	"barnabas/broker/wire"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/wire/ordering"
 )
 
 // turns is a server with Kafka's rules whose requests the test completes, and one client.

@@ -6,16 +6,16 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/purgatory"
-	"barnabas/broker/vfs"
-	"barnabas/internal/engine/diskspace"
-	"barnabas/internal/engine/logends"
-	"barnabas/internal/engine/senders"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/internal/formats/undelete"
+	"barnabas/broker/diskspace"
+	"barnabas/broker/partition/logends"
+	"barnabas/broker/senders"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/storage/commitlog"
 )
 
 // None stands for "no broker", "no epoch" and "no offset" wherever Kafka's

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/purgatory"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/storage/commitlog"
 )
 
 // appendResult is the result of an append. It is passed by pointer, because a copy in each stack

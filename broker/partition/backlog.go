@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/base/verdict"
+	"barnabas/internal/protocol/verdict"
+	"barnabas/internal/storage/commitlog"
 )
 
 // offsetWriteTimes records when a replica's offsets were written, so that a consumer group's lag

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/purgatory"
+	"barnabas/internal/base/purgatory"
 )
 
 func TestWhenAFollowersResponseIsHeld(t *testing.T) {

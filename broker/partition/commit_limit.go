@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
 )
 
 // This file is the leader's part in eligible leader replicas (KIP-966).

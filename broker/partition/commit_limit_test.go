@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/storage/commitlog"
 )
 
 type logOfOneEpoch struct{}

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
 )
 
 // copyEpoch is a leader epoch of a copy whose batches have epoch 4.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // core is the state machine of one replica. It does no I/O, takes no lock, reads no clock and

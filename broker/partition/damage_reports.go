@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // damageReportInterval limits how often a failing disk makes the controller send all partitions.

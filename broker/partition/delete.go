@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/purgatory"
+	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/storage/commitlog"
 )
 
 // DeleteToHighWatermark is the DeleteRecords offset that deletes all committed records.

@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/engine/logends"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/broker/partition/logends"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 // These tests are for the decisions of doubts.go. doubts_test.go has them on real log directories.

@@ -13,9 +13,9 @@ import (
 	"maps"
 	"slices"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/engine/logends"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/broker/partition/logends"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 // lossDoubts records which of this broker's replicas may lack committed records.

@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
+	"barnabas/broker/partition/logends"
 	"barnabas/integration/purecore"
-	"barnabas/internal/engine/logends"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 func TestDoubtsAreDecidedWithoutIO(t *testing.T) {

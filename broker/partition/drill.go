@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/base/freeze"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/commitlog/freeze"
 )
 
 var errInDrill = fmt.Errorf("%.0wno records are deleted during a drill, since the copy needs them afterwards", kerr.PolicyViolation)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Driven is a Manager without background goroutines, for simulations. The caller triggers ISR

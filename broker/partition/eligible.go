@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/base/refusal"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/refusal"
+	"barnabas/internal/storage/commitlog"
 )
 
 // limitNotRemoved is the error message for an acks=1 write that a commit limit has stopped.

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
 )
 
 // reportedEligible returns whether the replica tells the controller that it may lead.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/purgatory"
-	"barnabas/broker/vfs"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Fetch reads from some partitions and responds

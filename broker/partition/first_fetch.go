@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"barnabas/broker/purgatory"
+	"barnabas/internal/base/purgatory"
 )
 
 // A follower has one fetch at a time at each leader. While that fetch waits on idle partitions, the

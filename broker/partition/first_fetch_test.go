@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/vfs"
+	"barnabas/internal/host/vfs"
 )
 
 // leadAlso makes broker 1 the leader of another partition of topic a.

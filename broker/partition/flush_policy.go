@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file protects against the data loss that KIP-966 calls "last replica standing" (hazard H20).

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // The cost of flushing for acks=all when the leader is the only ISR member: 64 clients, each with

@@ -16,7 +16,7 @@ import (
 	"maps"
 	"slices"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // isOnlyISRMember reports whether this leader has followers, but none of them is in the ISR.

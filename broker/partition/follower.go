@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/internal/engine/diskspace"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/broker/diskspace"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // ErrStale is returned to a fetcher that uses an outdated leader epoch. The LeaderAndIsr request

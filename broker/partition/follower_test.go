@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/record"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/record"
 )
 
 func TestAFollowerAppendsOnlyAtItsLogEndAndInItsEpoch(t *testing.T) {

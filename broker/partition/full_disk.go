@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/engine/diskspace"
+	"barnabas/broker/diskspace"
+	"barnabas/internal/storage/commitlog"
 )
 
 // The replicas of a full log directory stay online and refuse appends (hazard H46). A leader resigns

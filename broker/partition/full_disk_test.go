@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
-	"barnabas/internal/engine/diskspace"
+	"barnabas/broker/diskspace"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
 )
 
 // lowOnSpace is a volume of 64 GiB with the given number of bytes free.

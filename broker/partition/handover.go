@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Kafka's controller and that of Barnabas 1.0.0 know nothing of damage, and may elect a damaged

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file is the replica's side of fetch sessions (session.go). A replica reports its changes to

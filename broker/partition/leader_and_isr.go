@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 // ApplyLeaderAndISR applies a LeaderAndIsr request. The result all rejects the whole request:

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 func TestH25_RequestsOfAnEarlierControllerAreRefused(t *testing.T) {

@@ -3,7 +3,7 @@ package partition
 import (
 	"slices"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // A replica outside the ISR may have lost its last records, above its high watermark. If it led with

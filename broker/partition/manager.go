@@ -10,10 +10,10 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/internal/wait"
-	"barnabas/broker/purgatory"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/wait"
+	"barnabas/internal/storage/commitlog"
 )
 
 // defaultMaxWaiting is the default of Config.MaxWaiting.

@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/engine/diskspace"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/broker/diskspace"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
 )
 
 // MirroredLeader is a mirrored partition in one leader epoch in which this broker leads it. Its

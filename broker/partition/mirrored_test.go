@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
-	"barnabas/internal/base/freeze"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog/freeze"
+	"barnabas/internal/storage/record"
 )
 
 // copyUnder applies a leader of the mirrored partition a-0 in leader epoch 10, and returns a batch

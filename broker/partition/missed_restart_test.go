@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/engine/logends"
+	"barnabas/broker/partition/logends"
+	"barnabas/internal/storage/commitlog"
 )
 
 // These tests cover restarts that the controller misses, because the broker's ZooKeeper session

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Moves of replicas between the log directories of this broker (KIP-113).

@@ -7,7 +7,7 @@ package partition
 import (
 	"slices"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // markDamaged records that a replica went offline because of damage in its log.

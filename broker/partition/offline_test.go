@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 // fullDiskWorld is a broker with two log directories. The first holds a-0 and is about to fill up.

@@ -3,7 +3,7 @@ package partition
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Sentinel timestamps of ListOffsets.

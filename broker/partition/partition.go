@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/purgatory"
-	"barnabas/internal/engine/logends"
+	"barnabas/broker/partition/logends"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Partition is one replica on this broker: its state machine (core), its log and its waiting

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 func TestProduceToASingleReplicaIsCommittedAtOnce(t *testing.T) {

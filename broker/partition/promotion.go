@@ -10,9 +10,9 @@ package partition
 import (
 	"slices"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // copyEnd returns the offset after the last batch of the source.

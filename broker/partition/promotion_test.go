@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/internal/base/freeze"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/commitlog/freeze"
+	"barnabas/internal/storage/record"
 )
 
 // promotedEpoch is the first leader epoch after the promotion of a copy whose batches have epoch 4.

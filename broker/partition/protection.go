@@ -5,8 +5,8 @@ package partition
 import (
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/base/freeze"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/commitlog/freeze"
 )
 
 // protect marks a log for its role. The caller holds io for writing.

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/purgatory"
-	"barnabas/internal/engine/senders"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/broker/senders"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/storage/commitlog"
 )
 
 // newTransactionWorld leads with an aborted record at offset 0 and its marker, a record at 2, an open

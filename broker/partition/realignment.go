@@ -6,8 +6,8 @@ package partition
 import (
 	"slices"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
 )
 
 // realign gives up the records that a realignment names, before the replica leads. It follows

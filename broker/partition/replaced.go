@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // A leader that the controller cannot reach, or whose disk hangs, gets no LeaderAndIsr request when

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
-	"barnabas/internal/engine/logends"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/broker/partition/logends"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 var comparesLogs = LeaderAndISR{ComparesLogs: true}

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/purgatory"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Session decides which partitions of a fetch session (KIP-227) a request reads. An active

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/purgatory"
-	"barnabas/broker/vfs"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
 )
 
 // idleWorld is a fixture that leads a-0 with follower 2. It has a fake clock and one client's fetch

@@ -1,7 +1,7 @@
 package partition
 
 import (
-	"barnabas/broker/purgatory"
+	"barnabas/internal/base/purgatory"
 )
 
 // leaderOnlyVersion is the last Fetch version that followers do not serve.

@@ -3,8 +3,8 @@ package partition
 import (
 	"slices"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 // TakeRoles applies partition states that were read from ZooKeeper because the controller cannot

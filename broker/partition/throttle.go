@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Replication throttles (KIP-73). A topic's config lists throttled replicas, as PARTITION:BROKER or

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 var errTiered = fmt.Errorf("the topic has remote.storage.enable=true and tiered storage is off on this broker; "+

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file changes the roles of many replicas at once, together with their fetchers.

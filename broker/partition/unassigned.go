@@ -3,7 +3,7 @@ package partition
 import (
 	"slices"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Assigned is a partition's assignment in an UpdateMetadata request.

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // A broker's part in undeleting a topic. The controller decides; see controller/internal/undeletion.

@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/storage/commitlog"
 )
 
 var keepForAnHour = undelete.Keep{TopicID: topicref.TopicID{1}, ForMs: 3_600_000, Deletion: 77}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // The high watermark of a leader is the smallest log end among

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"barnabas/internal/base/memory"
+	"barnabas/internal/host/memory"
 )
 
 // fetchMemory divides a pool among the lines that fetch records. A fetch never waits to be sent: it

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // link is one TCP connection of a Peer. Responses arrive in request order, so the requests in

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/wire"
+	"barnabas/internal/protocol/wire"
 )
 
 // readHead reads a response's size and correlation id. size is that of the remaining body.

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/auth"
-	"barnabas/broker/wire"
-	"barnabas/ssl"
+	"barnabas/internal/protocol/auth"
+	"barnabas/internal/protocol/wire"
+	"barnabas/internal/security/ssl"
 )
 
 // keyStoreConfig returns the configs of the key stores that keytool created for the cluster tests.

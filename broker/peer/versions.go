@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/base/ibp"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/extension"
 )
 
 // apiVersionsRequest has version 3. A broker that does not know it responds with version 0.

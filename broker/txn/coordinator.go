@@ -7,8 +7,8 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/storage/record"
 )
 
 // ProducerIDs allocates producer ids that are unique in the cluster.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // fakeCluster fakes the transaction topic, the producer id allocator and a cluster of two brokers.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/broker/coordinator/footprint"
 	"barnabas/internal/base/leanmap"
-	"barnabas/internal/engine/footprint"
 )
 
 // CoreConfig configures a Core.

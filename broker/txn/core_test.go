@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // fixture is a core with a fake log, fake markers and fake producer ids.

@@ -12,13 +12,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // kafkasRecords are the batches of __transaction_state in a data directory that
 // Apache Kafka wrote.
 func kafkasRecords(t *testing.T, version string) (batches []record.Batch) {
-	f, err := os.Open("../commitlog/testdata/kafka/" + version + "-clean.tar.gz")
+	f, err := os.Open("../../internal/storage/commitlog/testdata/kafka/" + version + "-clean.tar.gz")
 	require.NoError(t, err)
 	defer f.Close()
 	z, err := gzip.NewReader(f)

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"barnabas/broker/record"
 	"barnabas/internal/base/leanmap"
+	"barnabas/internal/storage/record"
 )
 
 // Loader replays a partition of __transaction_state to build a Core's initial state.

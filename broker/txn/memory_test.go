@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // The tests in this file measure the heap, so they must not run in parallel with others.

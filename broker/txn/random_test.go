@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // A seeded simulation of one coordinator at a time, a few partitions and a few producers. Appends

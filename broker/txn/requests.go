@@ -1,6 +1,6 @@
 package txn
 
-import "barnabas/internal/engine/senders"
+import "barnabas/broker/senders"
 
 // Requests and results of the coordinator. An error in a result is, or wraps, a
 // *kerr.Error; nil is success.

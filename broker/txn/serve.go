@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/internal/engine/footprint"
+	"barnabas/broker/coordinator/footprint"
 )
 
 // Init is [Core.Init] on the shard of the transactional id.

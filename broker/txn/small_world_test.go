@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
-	"barnabas/broker/record"
 	"barnabas/integration/lane"
 	"barnabas/integration/smallworld"
+	"barnabas/internal/storage/record"
 )
 
 // An exhaustive model check of transactions (see integration/smallworld): one transactional id, an

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // fakeBroker serves one partition, t-0, well enough for clients to produce and fetch. It stores

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // CompareReplicas compares the logs of one partition in the data directories of stopped brokers,

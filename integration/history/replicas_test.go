@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 func logOf(t *testing.T, epoch int32, values ...string) []byte {

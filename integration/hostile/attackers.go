@@ -16,7 +16,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/base/apis"
+	"barnabas/internal/protocol/apis"
 )
 
 // harmless are APIs that do not change the cluster if a mutated request happens to be valid.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"barnabas/internal/base/ports"
+	"barnabas/internal/host/ports"
 )
 
 // The ports of tests are below the ephemeral range (32768 and up on Linux). A reservation does not

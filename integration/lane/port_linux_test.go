@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/base/ports"
+	"barnabas/internal/host/ports"
 )
 
 // No port of a range is handed out again, even if nothing listens on it yet.

@@ -32,10 +32,10 @@ func TestCasesThatAreLeftOutAreReported(t *testing.T) {
 }
 
 func TestTheRotationFollowsEveryPartOfTheProduct(t *testing.T) {
-	for _, path := range []string{"go.mod", "Dockerfile", "image/install", "tools/doc.go", "config/values.go", "ssl/verify.go"} {
+	for _, path := range []string{"go.mod", "Dockerfile", "packaging/image/install", "tools/kafka/doc.go", "config/values.go", "internal/security/ssl/verify.go"} {
 		assert.True(t, isProduct(path), path)
 	}
-	for _, path := range []string{"README.md", "docs/console.png", "ssl/verify_test.go", "ssl/testdata/a.pem", "integration/lane/lane.go"} {
+	for _, path := range []string{"README.md", "docs/console.png", "internal/security/ssl/verify_test.go", "internal/security/ssl/testdata/a.pem", "integration/lane/lane.go"} {
 		assert.False(t, isProduct(path), path)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // A flip at a random place almost always hits bytes under a CRC. These are aimed at the others: the

@@ -13,17 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/api"
-	"barnabas/broker/commitlog"
+	"barnabas/broker/damage/repair"
+	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
+	"barnabas/broker/partition/logends"
+	"barnabas/broker/senders"
 	"barnabas/controller"
-	"barnabas/internal/engine/diskspace"
-	"barnabas/internal/engine/logends"
-	"barnabas/internal/engine/repair"
-	"barnabas/internal/engine/senders"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/storage/commitlog"
 )
 
 // broker is one broker process: the product's partitions, logs and fetchers on the node's disk,

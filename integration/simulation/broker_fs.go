@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"barnabas/broker/vfs"
-	"barnabas/internal/base/pagecache"
+	"barnabas/internal/host/pagecache"
+	"barnabas/internal/host/vfs"
 )
 
 // brokerFS is the disk as a broker's logs see it: reads can hang or fail, and appends are observed.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
 	"barnabas/controller"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // This file runs the product's log cleaner, and writes to a compacted topic. key_model.go has the

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/group"
-	"barnabas/internal/engine/senders"
+	"barnabas/broker/senders"
 )
 
 // consumerGroup is the client side of a consumer group. Its members join, share the partitions of a

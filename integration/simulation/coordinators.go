@@ -6,14 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/coordinator"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
 	"barnabas/controller"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // The topics of the coordinators, and how many partitions each has.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
 	"barnabas/controller"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // The faults in this file damage one file of a running or stopped broker: they flip a bit, zero a

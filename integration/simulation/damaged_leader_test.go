@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
-	"barnabas/internal/engine/diskspace"
-	"barnabas/internal/formats/extension"
+	"barnabas/broker/diskspace"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/storage/commitlog"
 )
 
 // minFree is barnabas.disk.min.free.bytes, and the size of the reserve file.

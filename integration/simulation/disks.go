@@ -8,10 +8,10 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
 	"barnabas/controller"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/controller"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
 	"barnabas/zkstate"
 )
 

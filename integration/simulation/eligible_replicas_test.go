@@ -9,12 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
-	"barnabas/internal/formats/extension/elr"
-	"barnabas/internal/formats/losses"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
+	"barnabas/zkstate/losses"
 )
 
 func TestH22_EligibleLeaderReplicasLoseNothing(t *testing.T) {

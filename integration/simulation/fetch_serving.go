@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/api"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/broker/purgatory"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/base/purgatory"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file is the leader's side of a follower's fetch. It uses the real fetch sessions and delayed

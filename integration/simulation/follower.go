@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/partition"
+	"barnabas/internal/storage/commitlog"
 )
 
 // follower is a fetcher of the product that reaches its leader over the simulated network.

@@ -3,8 +3,8 @@ package simulation
 import (
 	"time"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 

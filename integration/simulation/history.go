@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
 	"barnabas/controller"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
 )
 

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/broker/commitlog"
 	"barnabas/controller"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Disk calls that hang. A Fetch whose read hangs runs the product's code as a coroutine, which is

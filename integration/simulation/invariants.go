@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/broker/commitlog"
 	"barnabas/controller"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 

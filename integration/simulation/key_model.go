@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
 	"barnabas/controller"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // keyModel is a compacted partition as it would be without compaction. It is built from the bytes

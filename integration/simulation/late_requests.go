@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"barnabas/broker/senders"
 	"barnabas/broker/txn"
 	"barnabas/controller"
-	"barnabas/internal/engine/senders"
 )
 
 // lateRequestConfig holds the settings for late requests: transaction requests, markers and offset

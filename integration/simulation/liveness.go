@@ -6,14 +6,14 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/broker/detector/roles"
 	"barnabas/broker/partition"
-	"barnabas/internal/engine/liveness"
-	"barnabas/internal/engine/roles"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
+	"barnabas/zkstate/liveness"
 )
 
-// This file models package broker/internal/detector. The probing, the decision to fence and the
+// This file models package broker/detector. The probing, the decision to fence and the
 // controller's fencing are the real code.
 
 const (

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/losses"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
+	"barnabas/zkstate/losses"
 )
 
 // This file decides which committed records a new leader may lack. Its election must have left a

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/losses"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
+	"barnabas/zkstate/losses"
 )
 
 // A broker loses power, and others shut down or are fenced before the controller has noticed.

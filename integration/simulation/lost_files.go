@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
+	"barnabas/broker/partition/logends"
 	"barnabas/controller"
-	"barnabas/internal/engine/logends"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 

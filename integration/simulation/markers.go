@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/api"
-	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
+	"barnabas/broker/senders"
 	"barnabas/broker/txn"
 	"barnabas/controller"
-	"barnabas/internal/engine/senders"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // This file models the requests between transaction coordinators and partition leaders.

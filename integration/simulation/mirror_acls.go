@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/internal/engine/mirror"
+	"barnabas/broker/mirror"
+	"barnabas/internal/protocol/acl"
 	"barnabas/zkstate"
 )
 

@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/fetcher"
 	"barnabas/broker/group"
+	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
 	"barnabas/controller"
-	"barnabas/internal/engine/mirror"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
 )
 
 // mirroring is one broker process's part in a mirror. It drives the product's Copier, its lines and the

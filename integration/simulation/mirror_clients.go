@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
 	"barnabas/controller"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // movingGroup reads ledgerTopic at the site that has its clients. It commits without members, so that only

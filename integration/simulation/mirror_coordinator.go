@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
 	"barnabas/broker/group"
+	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
 	"barnabas/config"
 	"barnabas/controller"
-	"barnabas/internal/engine/mirror"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
+	"barnabas/zkstate/admin"
 )
 
 // task is a coroutine that waits for callbacks in virtual time.

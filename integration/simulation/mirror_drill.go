@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/controller"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
 )
 
 const drillMetadata = "drill"

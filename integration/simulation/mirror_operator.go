@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/acl"
 	"barnabas/controller"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
+	"barnabas/broker/partition/logends"
 	"barnabas/controller"
-	"barnabas/internal/engine/logends"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 

@@ -6,8 +6,8 @@ import (
 	"hash/crc32"
 	"time"
 
-	"barnabas/internal/formats/zkstamp"
 	"barnabas/zkstate"
+	"barnabas/zkstate/zkstamp"
 )
 
 // This file lets ZooKeeper fall back to an older state, and models zkguard.Guard. The older state

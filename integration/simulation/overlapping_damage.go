@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
 	"barnabas/controller"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // This file decides when damage may meet other damage, a reassignment, a disk fault or a crash:

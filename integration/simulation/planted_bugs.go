@@ -13,14 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
+	"barnabas/broker/tiering/remoteread"
+	"barnabas/broker/tiering/tier"
 	"barnabas/controller"
-	"barnabas/internal/engine/tiering/remoteread"
-	"barnabas/internal/engine/tiering/tier"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // bugInjector injects bugs between the product's components: it alters requests, responses and

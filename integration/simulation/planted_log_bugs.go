@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
-	"barnabas/internal/base/pagecache"
+	"barnabas/internal/host/pagecache"
+	"barnabas/internal/storage/record"
 )
 
 // The planted bugs of compaction, repair and read errors.

@@ -6,12 +6,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
 )
 

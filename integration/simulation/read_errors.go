@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Reads fail with EIO, for some seconds or for good. An error that ends may hit any file of a

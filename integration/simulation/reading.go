@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // entry is one record of a replica.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 func TestChangedLogEntriesAreCheckedAgain(t *testing.T) {

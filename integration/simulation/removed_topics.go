@@ -8,11 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
 	"barnabas/controller"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/removal"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/removal"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/vfs"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate"
 )
 

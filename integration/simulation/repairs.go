@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
+	"barnabas/broker/damage/repair"
 	"barnabas/controller"
-	"barnabas/internal/engine/repair"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file runs the real log repair code on the simulated network, and models the scrubber.

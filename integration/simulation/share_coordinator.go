@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
+	"barnabas/broker/sharing/sharestore"
 	"barnabas/controller"
-	"barnabas/internal/engine/sharestore"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
-// This file models the Store of package broker/internal/sharing.
+// This file models the Store of package broker/sharing.
 
 // shareDriver drives the share coordinator of one partition.
 type shareDriver struct{ *sharestore.Core }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/broker/sharing/delivery"
 	"barnabas/controller"
-	"barnabas/internal/engine/delivery"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
 )
 
 // This file has a share group and its members. Every member consumes every partition, so the group

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
+	"barnabas/broker/sharing/delivery"
 	"barnabas/controller"
-	"barnabas/internal/engine/delivery"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file checks share groups (I31 to I33). mayBeFinished and mayRedeliver have all exceptions.

@@ -9,15 +9,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
+	"barnabas/broker/sharing/delivery"
 	"barnabas/controller"
-	"barnabas/internal/engine/delivery"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
-// This file models the queue of package broker/internal/sharing. Its fetches do not wait for records.
+// This file models the queue of package broker/sharing. Its fetches do not wait for records.
 
 const shareBackoff = 100 * time.Millisecond
 

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
 	"barnabas/controller"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/vfs"
 	"barnabas/controller"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 

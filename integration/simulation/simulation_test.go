@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"barnabas/broker/vfs"
 	"barnabas/integration/lane"
+	"barnabas/internal/host/vfs"
 )
 
 var (

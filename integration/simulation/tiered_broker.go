@@ -9,14 +9,14 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/engine/tiering/remoteread"
-	"barnabas/internal/engine/tiering/tier"
+	"barnabas/broker/tiering/remoteread"
+	"barnabas/broker/tiering/tier"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
-// This file and tiered_tasks.go model internal/engine/tiering. The decisions (package tier), the
+// This file and tiered_tasks.go model broker/tiering. The decisions (package tier), the
 // remote reads (package remoteread) and the follower's start from remote storage are the real code.
 
 // tierInterval is remote.log.manager.task.interval.ms.

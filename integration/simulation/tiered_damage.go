@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/engine/tiering/remoteread"
-	"barnabas/internal/engine/tiering/tier"
+	"barnabas/broker/tiering/remoteread"
+	"barnabas/broker/tiering/tier"
 )
 
 // The store loses and changes objects, and a broker may start with an empty mount point instead of the

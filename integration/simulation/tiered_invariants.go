@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
+	"barnabas/broker/tiering/tier"
 	"barnabas/controller"
-	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // The invariants of tiered storage (I21, I22). A replica's reading (reading.go) begins with its

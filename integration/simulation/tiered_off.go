@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/engine/tiering/tier"
+	"barnabas/broker/tiering/tier"
+	"barnabas/internal/storage/commitlog"
 )
 
 // This file turns off tiered storage (KIP-950) for the topics with the config tiers.plain, which

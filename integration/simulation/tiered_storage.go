@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/internal/engine/tiering/remoteread"
-	"barnabas/internal/engine/tiering/tier"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/broker/tiering/remoteread"
+	"barnabas/broker/tiering/tier"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // This file models the object store and __remote_log_metadata. The model of the metadata topic

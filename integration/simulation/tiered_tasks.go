@@ -5,11 +5,11 @@ import (
 	"io"
 	"slices"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/internal/base/freeze"
-	"barnabas/internal/engine/tiering/remoteread"
-	"barnabas/internal/engine/tiering/tier"
+	"barnabas/broker/tiering/remoteread"
+	"barnabas/broker/tiering/tier"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/commitlog/freeze"
 )
 
 // orphanRounds is the number of a leader's rounds between its searches for orphaned objects.
@@ -21,7 +21,7 @@ var (
 )
 
 // tierTask serves one tiered replica during one leader epoch. Its methods have the names and the
-// steps of those in internal/engine/tiering. A deposed leader's request in flight is not cancelled.
+// steps of those in broker/tiering. A deposed leader's request in flight is not cancelled.
 type tierTask struct {
 	*tiering
 	replica *partition.Partition

@@ -7,13 +7,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
+	"barnabas/broker/senders"
 	"barnabas/broker/txn"
 	"barnabas/controller"
-	"barnabas/internal/engine/senders"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // The topics that transformers read and write. Like the coordinators' topics, they must lose no

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
 	"barnabas/broker/txn"
 	"barnabas/controller"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // txnHistory records all transactions and producer epochs. It checks which records consumers may

@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/commitlog"
 	"barnabas/broker/partition"
-	"barnabas/broker/record"
 	"barnabas/controller"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
 )
 

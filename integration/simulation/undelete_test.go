@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/controller"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
 

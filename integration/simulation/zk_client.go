@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"barnabas/controller"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
 

@@ -1,7 +1,7 @@
 // Package console is the web console: pages, JSON and live updates about whole clusters, and the
 // safe actions on them.
 //
-// It reads through admin/cluster and runs the checks of admin/health, as the tools do. Pages are
+// It reads through tools/cluster and runs the checks of tools/diagnose/health, as the tools do. Pages are
 // rendered on the server and are readable without scripts. Names, configs and records are
 // untrusted: they reach pages only through html/template.
 //

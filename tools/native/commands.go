@@ -3,9 +3,6 @@ package native
 import (
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/diagnose/migrate"
-	"barnabas/internal/diagnose/recovery"
 	"barnabas/tools/native/internal/backup"
 	"barnabas/tools/native/internal/broker"
 	"barnabas/tools/native/internal/client"
@@ -24,6 +21,9 @@ import (
 	"barnabas/tools/native/internal/top"
 	"barnabas/tools/native/internal/topic"
 	"barnabas/tools/native/internal/zk"
+	"barnabas/tools/workflow/backups"
+	"barnabas/tools/workflow/migrate"
+	"barnabas/tools/workflow/recovery"
 )
 
 // Commands returns the native top-level commands. See also BrokerCommands.

@@ -16,13 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
 	"barnabas/config"
-	"barnabas/internal/base/units/unitflags"
-	"barnabas/internal/documents/clusterfile"
-	"barnabas/internal/documents/quickstartfile"
-	"barnabas/internal/formats/groupconfig"
-	"barnabas/tools"
+	"barnabas/internal/protocol/groupconfig"
+	"barnabas/tools/cluster"
+	"barnabas/tools/input/clusterfile"
+	"barnabas/tools/input/quickstartfile"
+	"barnabas/tools/input/units/unitflags"
+	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/security"
@@ -273,7 +273,7 @@ func fetchNames(ctx context.Context, w completion) []string {
 		}
 		server, file = c.Bootstrap, c.CommandConfig
 	}
-	client, err := tools.Connect(cmp.Or(w.options["bootstrap-server"], server), cmp.Or(w.options["command-config"], file),
+	client, err := kafka.Connect(cmp.Or(w.options["bootstrap-server"], server), cmp.Or(w.options["command-config"], file),
 		"barnabas", kgo.RequestTimeoutOverhead(completionTimeout), kgo.RetryTimeout(completionTimeout))
 	if err != nil {
 		return nil

@@ -6,8 +6,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/documents"
-	"barnabas/internal/documents/clusterfile"
+	"barnabas/tools/documents"
+	"barnabas/tools/input/clusterfile"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

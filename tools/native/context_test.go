@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/tools/internal/tooltest"
+	"barnabas/tools/kafka/tooltest"
 )
 
 func TestContextListMarksTheCurrentCluster(t *testing.T) {

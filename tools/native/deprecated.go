@@ -3,11 +3,11 @@ package native
 import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/diagnose/zkgroups"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/cluster/zkgroups"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/documents"
 )
 
 // BrokersDocument is the document of `broker list`.

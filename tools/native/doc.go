@@ -4,7 +4,7 @@
 //
 // Unlike the kafka-* tools, which keep Kafka's output and exit codes, these print tables, JSON or
 // YAML, preview changes with --dry-run, and exit with a code that reflects the result. The logic is
-// in admin/cluster, admin/plan and admin/health, which the kafka-* tools use too.
+// in tools/cluster, tools/plan and tools/diagnose/health, which the kafka-* tools use too.
 //
 // Each family of commands is a package below internal. This package lists and completes them.
 //

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"barnabas/internal/app/localcluster"
-	"barnabas/tools/internal/tooltest"
+	"barnabas/app/localcluster"
+	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 )

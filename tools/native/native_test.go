@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/tools/internal/tooltest"
+	"barnabas/tools/cluster"
+	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
-	"barnabas/ssl"
+	"barnabas/internal/security/ssl"
 	"barnabas/zkstate/embedded"
 	"barnabas/zkstate/embedded/client"
 	"barnabas/zkstate/embedded/proto"
@@ -173,12 +173,12 @@ func TestAFailedLoginMayContinueAsAnonymous(t *testing.T) {
 }
 
 func TestACertificateIsAnIdentity(t *testing.T) {
-	store, err := ssl.Load("JKS", "../../ssl/testdata/key.jks", "sesame", "")
+	store, err := ssl.Load("JKS", "../../internal/security/ssl/testdata/key.jks", "sesame", "")
 	require.NoError(t, err)
 	subject, err := ssl.DistinguishedName(store.Keys[0].Chain[0].RawSubject)
 	require.NoError(t, err)
 	srv, _ := serveWith(t, "", fmt.Sprint("secureClientPort=", lane.Port(t)), "secureClientPortAddress=127.0.0.1", "ssl.clientAuth=want",
-		"ssl.keyStore.location=../../ssl/testdata/key.jks", "ssl.keyStore.password=sesame", "ssl.trustStore.location=../../ssl/testdata/cert.pem",
+		"ssl.keyStore.location=../../internal/security/ssl/testdata/key.jks", "ssl.keyStore.password=sesame", "ssl.trustStore.location=../../internal/security/ssl/testdata/cert.pem",
 		"enforce.auth.enabled=true", "enforce.auth.schemes=x509", "X509AuthenticationProvider.superUser="+subject)
 	open := func(certificates ...tls.Certificate) *client.Conn {
 		nc, err := tls.Dial("tcp", srv.SecureAddr(), &tls.Config{InsecureSkipVerify: true, Certificates: certificates})

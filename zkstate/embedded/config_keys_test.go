@@ -114,7 +114,7 @@ func TestOnlyTheConfiguredAddressesAreOpened(t *testing.T) {
 	dir := t.TempDir()
 	writeFile(t, dir, "myid", "1\n")
 	dynamic := writeFile(t, dir, "zoo.cfg.dynamic", "server.1=a:1:2:participant;127.0.0.1:7\nserver.2=b:1:2:PARTICIPANT;7\n")
-	const stores = "ssl.keyStore.location=../../ssl/testdata/key.jks\nssl.keyStore.password=sesame\nssl.clientAuth=none\n"
+	const stores = "ssl.keyStore.location=../../internal/security/ssl/testdata/key.jks\nssl.keyStore.password=sesame\nssl.clientAuth=none\n"
 	for lines, want := range map[string]string{
 		"server.1=a:1:2;127.0.0.1:7":                                  "127.0.0.1:7|",
 		"server.1=a:1:2;127.0.0.1:7\nclientPort=7":                    "127.0.0.1:7|",
@@ -149,7 +149,7 @@ func TestATLSOnlyServerKeepsToItsProtocolsAndSuites(t *testing.T) {
 	dir := t.TempDir()
 	cfg, err := parse(t, fmt.Sprintf("dataDir=%s\nsecureClientPort=%d\nsecureClientPortAddress=127.0.0.1\nssl.clientAuth=none\nssl.protocol=TLSv1.2\n"+
 		"ssl.ciphersuites=TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384\nssl.keyStore.passwordPath=%s\n",
-		dir, lane.Port(t), writeFile(t, dir, "password", "sesame\n")), JavaOptions("-Dzookeeper.ssl.keyStore.location=../../ssl/testdata/key.jks"))
+		dir, lane.Port(t), writeFile(t, dir, "password", "sesame\n")), JavaOptions("-Dzookeeper.ssl.keyStore.location=../../internal/security/ssl/testdata/key.jks"))
 	require.NoError(t, err)
 	cfg.Log = testConfig(t).Log
 	srv, err := Start(cfg)

@@ -73,7 +73,7 @@ func TestARefusedConnectionIsLoggedWithPeerAndCause(t *testing.T) {
 func TestFailedAuthenticationIsLoggedWithoutThePassword(t *testing.T) {
 	port := lane.Port(t)
 	srv, log := serveWith(t, jaasOption(t), saslProvider, "sessionRequireClientSASLAuth=true", fmt.Sprint("secureClientPort=", port),
-		"secureClientPortAddress=127.0.0.1", "ssl.keyStore.location=../../ssl/testdata/key.jks", "ssl.keyStore.password=sesame", "ssl.clientAuth=none")
+		"secureClientPortAddress=127.0.0.1", "ssl.keyStore.location=../../internal/security/ssl/testdata/key.jks", "ssl.keyStore.password=sesame", "ssl.clientAuth=none")
 	sendAndClose(t, srv.Addr(), "") // a port probe, which sends nothing
 	sendAndClose(t, srv.SecureAddr(), "")
 	assert.Equal(t, logrus.InfoLevel, log.LastEntry().Level)

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // The addresses of a zoo.cfg: its client ports, its server.N lines, and dataDir/myid.

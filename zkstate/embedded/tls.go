@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"barnabas/ssl"
-	"barnabas/textfile"
+	"barnabas/config/textfile"
+	"barnabas/internal/security/ssl"
 )
 
 // tlsKeys are the ssl.* keys of a zoo.cfg that matter to a server, with their values.

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/ssl"
+	"barnabas/internal/security/ssl"
 	"barnabas/zkstate/embedded/proto"
 )
 
-const tlsLines = "dataDir=/x\nclientPort=0\nsecureClientPort=0\nssl.keyStore.location=../../ssl/testdata/key.jks\nssl.keyStore.password=sesame\n" +
-	"ssl.trustStore.location=../../ssl/testdata/trust.jks\nssl.trustStore.password=sesame\n"
+const tlsLines = "dataDir=/x\nclientPort=0\nsecureClientPort=0\nssl.keyStore.location=../../internal/security/ssl/testdata/key.jks\nssl.keyStore.password=sesame\n" +
+	"ssl.trustStore.location=../../internal/security/ssl/testdata/trust.jks\nssl.trustStore.password=sesame\n"
 
 // connectTLS opens a session over TLS and returns the size of the response.
 func connectTLS(addr string, cfg *tls.Config) (int, error) {
@@ -35,7 +35,7 @@ func TestTheSecurePortRequiresATrustedCertificate(t *testing.T) {
 	require.NoError(t, err)
 	defer srv.Close()
 
-	store, err := ssl.Load("JKS", "../../ssl/testdata/key.jks", "sesame", "")
+	store, err := ssl.Load("JKS", "../../internal/security/ssl/testdata/key.jks", "sesame", "")
 	require.NoError(t, err)
 	cert := store.Keys[0].Chain[0]
 	pool := x509.NewCertPool()
@@ -52,11 +52,11 @@ func TestTheSecurePortRequiresATrustedCertificate(t *testing.T) {
 }
 
 func TestKeystoresMayBePEM(t *testing.T) {
-	_, err := tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/cert.pem"}.tlsConfig(ssl.Runtime{})
+	_, err := tlsKeys{"ssl.keyStore.location": "../../internal/security/ssl/testdata/cert.pem"}.tlsConfig(ssl.Runtime{})
 	require.ErrorContains(t, err, "no private key")
-	_, err = tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/key.jks", "ssl.keyStore.password": "simsim"}.tlsConfig(ssl.Runtime{})
+	_, err = tlsKeys{"ssl.keyStore.location": "../../internal/security/ssl/testdata/key.jks", "ssl.keyStore.password": "simsim"}.tlsConfig(ssl.Runtime{})
 	require.ErrorContains(t, err, "password")
-	cfg, err := tlsKeys{"ssl.keyStore.location": "../../ssl/testdata/key.jks", "ssl.keyStore.password": "sesame", "ssl.trustStore.location": "../../ssl/testdata/cert.pem"}.tlsConfig(ssl.Runtime{})
+	cfg, err := tlsKeys{"ssl.keyStore.location": "../../internal/security/ssl/testdata/key.jks", "ssl.keyStore.password": "sesame", "ssl.trustStore.location": "../../internal/security/ssl/testdata/cert.pem"}.tlsConfig(ssl.Runtime{})
 	require.NoError(t, err)
 	require.Equal(t, tls.RequireAndVerifyClientCert, cfg.ClientAuth)
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"barnabas/kerberos"
+	"barnabas/internal/security/kerberos"
 )
 
 // Login is a client's SASL mechanism with its credentials.

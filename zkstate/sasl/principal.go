@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/kerberos"
+	"barnabas/internal/security/kerberos"
 )
 
 // At returns a copy of login for the server at the address peer. If one host name resolves to

@@ -15,8 +15,8 @@ package logcheck
 import (
 	"slices"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension/logreport"
 )
 
 // Check is what is known about the logs of one partition. The zero value trusts the whole ISR.

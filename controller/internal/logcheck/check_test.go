@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/logreport"
 )
 
 func ids(ids ...int32) []int32 { return ids }

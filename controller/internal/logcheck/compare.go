@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension/logreport"
 )
 
 // replicaLog is what a broker has reported about its log since the partition lost its leader.

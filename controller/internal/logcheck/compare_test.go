@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/logreport"
 )
 
 func eligibleLog(highWatermark, end int64) replicaLog {

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/logreport"
 )
 
 const noLeader = -1

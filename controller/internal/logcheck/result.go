@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/extension/logreport"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/extension/logreport"
 )
 
 // Result is the outcome of an election: a leader and an ISR, or the replicas that it waits for.

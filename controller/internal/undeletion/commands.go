@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
 

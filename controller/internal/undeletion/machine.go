@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"barnabas/controller/internal/zkio"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
 

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/record"
-	"barnabas/controller/internal/lists"
 	"barnabas/controller/internal/logcheck"
-	"barnabas/internal/formats/extension/logreport"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
 )
 

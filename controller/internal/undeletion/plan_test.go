@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/controller/internal/zkio"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
 

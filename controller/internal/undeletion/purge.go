@@ -1,8 +1,8 @@
 package undeletion
 
 import (
-	"barnabas/controller/internal/lists"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/undelete"
 )
 
 // This file erases a deleted topic before its time is over.

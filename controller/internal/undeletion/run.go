@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller/internal/lists"
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
 

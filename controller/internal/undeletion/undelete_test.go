@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
 

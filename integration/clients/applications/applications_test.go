@@ -21,7 +21,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 func TestProducers(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/zkstate/zktest"
 )
 

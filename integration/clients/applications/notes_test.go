@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/integration/cluster"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 func (s *scene) awaitNote(rule, says string) {

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/history"
+	"barnabas/internal/storage/record"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"gopkg.in/yaml.v3"
 
+	entrypoint "barnabas/app/container"
 	"barnabas/integration/cluster"
 	"barnabas/integration/internal/alerting"
-	entrypoint "barnabas/internal/app/container"
 )
 
 // service is an entry of the compose file.

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/history"
+	"barnabas/internal/storage/record"
 )
 
 // These topics lose records in east. runbook.sh names them too.

@@ -38,9 +38,9 @@ func TestBarnabasTakesOverADirectoryOfKafkaAndGivesItBack(t *testing.T) {
 			t.Run(version+" "+how, func(t *testing.T) {
 				t.Parallel()
 				dir := t.TempDir()
-				archives := map[string]string{"clean": "../../../broker/record/testdata", "crashed": "testdata/datadirs"}
+				archives := map[string]string{"clean": "../../../internal/storage/record/testdata", "crashed": "testdata/datadirs"}
 				unpack(t, filepath.Join(archives[how], version+"-"+how+".tar.gz"), dir)
-				unpack(t, "../../../tools/dumplog/testdata/"+version+"-dump.tar.gz", dir)
+				unpack(t, "../../../tools/kafka/dumplog/testdata/"+version+"-dump.tar.gz", dir)
 				want := dumpedRecords(t, filepath.Join(dir, "dump"))
 				require.Len(t, want, map[string]int{"2.8.2": 15, "3.9.1": 7}[version], "only the older one writes formats 0 and 1")
 

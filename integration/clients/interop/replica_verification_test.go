@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate/zktest"
 )
 

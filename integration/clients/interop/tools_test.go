@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate/zktest"
 )
 

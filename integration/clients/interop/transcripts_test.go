@@ -21,11 +21,11 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/engine/liveness"
-	"barnabas/internal/formats/brokerstate"
-	"barnabas/internal/formats/undelete"
-	"barnabas/internal/formats/zkstamp"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
+	"barnabas/zkstate/brokerstate"
+	"barnabas/zkstate/liveness"
+	"barnabas/zkstate/zkstamp"
 	"barnabas/zkstate/zktest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/kerberos"
+	"barnabas/internal/security/kerberos"
 )
 
 // sendToken sends a token, with or without a request header, and returns the broker's token.

@@ -14,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/broker/auth"
 	"barnabas/integration/cluster"
 	"barnabas/integration/kdc"
 	"barnabas/integration/lane"
-	"barnabas/kerberos"
+	"barnabas/internal/protocol/auth"
+	"barnabas/internal/security/kerberos"
 	"barnabas/zkstate/zktest"
 )
 

@@ -24,7 +24,7 @@ import (
 	franzscram "github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"barnabas/integration/lane"
-	"barnabas/ssl"
+	"barnabas/internal/security/ssl"
 )
 
 // endpoint is a listener and the credentials that a client uses there.

@@ -213,7 +213,7 @@ func selectedCases(t *testing.T) (selected []testCase) {
 		return cases
 	}
 	partitionCases, directoryCases := 40, 1
-	if lane.Changed(t, "broker/commitlog", "broker/partition", "broker/fetcher", "internal/engine/repair", "internal/engine/scrub") {
+	if lane.Changed(t, "internal/storage/commitlog", "broker/partition", "broker/fetcher", "broker/damage/repair", "broker/damage/scrub") {
 		partitionCases, directoryCases = 80, 2
 	}
 	// Clusters cost most, so each moment gets only two. A sampled case decides the group of each.

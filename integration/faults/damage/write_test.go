@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/lane"
+	"barnabas/internal/storage/record"
 )
 
 const (

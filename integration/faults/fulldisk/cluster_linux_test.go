@@ -18,7 +18,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 	"barnabas/integration/lane"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate/zktest"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/health"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/tools/diagnose/health"
 	"barnabas/zkstate/zktest"
 )
 

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/diskspace"
 	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 	"barnabas/integration/lane"
-	"barnabas/internal/engine/diskspace"
 )
 
 const (

@@ -28,7 +28,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate/zktest"
 )
 

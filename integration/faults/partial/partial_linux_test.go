@@ -54,7 +54,7 @@ func selectedCases(t *testing.T) (cases []testCase) {
 	}
 	// The slow-disk cases need a quiet machine, which only .ci/run --all gives this suite.
 	cases = slices.DeleteFunc(cases, func(c testCase) bool { return c.slowsWrites && !lane.Include(t, false) })
-	if lane.Changed(t, "controller", "broker/partition", "broker/fetcher", "internal/engine/liveness") {
+	if lane.Changed(t, "controller", "broker/partition", "broker/fetcher", "zkstate/liveness") {
 		return lane.Sample(t, cases, 8)
 	}
 	return lane.Sample(t, cases, 4)

@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/protocol/acl"
 	"barnabas/zkstate"
+	"barnabas/zkstate/admin"
 	"barnabas/zkstate/zktest"
 )
 

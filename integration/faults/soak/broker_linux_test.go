@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/app/cli"
 	"barnabas/integration/lane"
-	"barnabas/internal/app/cli"
 )
 
 // asBrokerEnv is the environment variable that makes the test binary run the product's commands.

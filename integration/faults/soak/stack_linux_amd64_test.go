@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
+	"barnabas/internal/storage/record"
 	"barnabas/zkstate/zktest"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 // servedMetrics returns the names in the reference, which is generated from the brokers' table, those
@@ -20,7 +20,7 @@ func servedMetrics(t *testing.T) map[string]bool {
 	served := map[string]bool{"up": true, "process_start_time_seconds": true, "process_open_fds": true, "process_max_fds": true}
 	for _, source := range []struct{ path, pattern, prefix string }{
 		{"docs/reference/metrics.md", "(?m)^\\| `(\\w+)` \\|", ""},
-		{"internal/app/backupwriter/writer.go", `"(?:gauge|counter)", "(\w+)"`, "barnabas_backup_"},
+		{"app/backupwriter/writer.go", `"(?:gauge|counter)", "(\w+)"`, "barnabas_backup_"},
 	} {
 		text, err := os.ReadFile(repositoryFile(t, source.path))
 		require.NoError(t, err)

@@ -18,7 +18,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"barnabas/integration/lane"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 // Samples has the values of one scrape of a cluster, by series.

@@ -15,7 +15,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/storage/backupstore"
 )
 
 // process is a command that runs until it ends, or the test does.

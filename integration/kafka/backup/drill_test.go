@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/storage/record"
 )
 
 // moment is a restore point, between two snapshots of the source. They are equal if the load was paused.

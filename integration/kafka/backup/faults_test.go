@@ -13,7 +13,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/storage/backupstore"
 )
 
 // write writes each value in a batch of its own.

@@ -13,11 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/integration/s3"
-	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/storage/backupstore"
+	"barnabas/internal/storage/record"
 )
 
 // killer kills processes at a request to a store, in front of which every tenth request fails.

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
-	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/storage/backupstore"
 )
 
 // page runs the commands of docs/backup.md, on an encrypted backup in a directory.
@@ -23,7 +23,7 @@ type page struct {
 func readPage(t *testing.T) page {
 	text, err := os.ReadFile("../../../docs/backup.md")
 	require.NoError(t, err)
-	keys, err := filepath.Abs("../../../internal/engine/backup/backupstore/testdata/version-1")
+	keys, err := filepath.Abs("../../../internal/storage/backupstore/testdata/version-1")
 	require.NoError(t, err)
 	p, properties := page{text: string(text)}, map[string]string{
 		"encryption.enabled": "true", "encryption.key.pair.id": "test", "encryption.key.pairs": "test",

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/storage/record"
 )
 
 type place struct {

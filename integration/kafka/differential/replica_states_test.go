@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
+	"barnabas/internal/storage/record"
 )
 
 // stagedBroker is a broker for which the test acts as the controller of one topic. This holds the

@@ -3,7 +3,7 @@ package differential
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // randomAPIs are the APIs for which random requests are generated. The others that Kafka advertises

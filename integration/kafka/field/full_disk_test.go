@@ -14,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/diskspace"
 	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 	"barnabas/integration/lane"
-	"barnabas/internal/engine/diskspace"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate/zktest"
 )
 

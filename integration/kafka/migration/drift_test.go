@@ -24,7 +24,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
-	"barnabas/internal/diagnose/migrate"
+	"barnabas/tools/workflow/migrate"
 )
 
 // swap is a cluster of Kafka 3.9.1 and one broker that was replaced already, with SASL between them

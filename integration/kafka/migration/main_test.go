@@ -18,7 +18,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/diagnose/migrate"
+	"barnabas/tools/workflow/migrate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

@@ -17,7 +17,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
-	"barnabas/internal/diagnose/migrate"
+	"barnabas/tools/workflow/migrate"
 	"barnabas/zkstate"
 )
 

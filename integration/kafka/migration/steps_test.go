@@ -18,7 +18,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/history"
 	"barnabas/integration/lane"
-	"barnabas/internal/diagnose/migrate"
+	"barnabas/tools/workflow/migrate"
 )
 
 func TestACleanClusterPassesMigrateCheckAndMigratesWithoutLoss(t *testing.T) {

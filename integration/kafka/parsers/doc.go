@@ -5,5 +5,5 @@
 // For a larger campaign, record more cases, run those quick tests, and restore the files:
 //
 //	BARNABAS_LONG=1 BARNABAS_PARSER_CASES=100000 go test ./integration/kafka/parsers -record
-//	go test ./textfile ./config ./tools/internal/connect ./zkstate -run Recorded
+//	go test ./config/textfile ./config ./tools/kafka/connect ./zkstate -run Recorded
 package parsers

@@ -85,8 +85,8 @@ var parsers = []struct {
 	name, file string
 	input      func(inputGenerator) string
 }{
-	{"properties", "../../../textfile/testdata/java-properties.jsonl", inputGenerator.properties},
-	{"bootstrap", "../../../tools/internal/connect/testdata/kafka-bootstrap.jsonl", inputGenerator.bootstrap},
+	{"properties", "../../../config/textfile/testdata/java-properties.jsonl", inputGenerator.properties},
+	{"bootstrap", "../../../tools/kafka/connect/testdata/kafka-bootstrap.jsonl", inputGenerator.bootstrap},
 	{"listeners", "../../../config/testdata/kafka-listeners.jsonl", inputGenerator.listeners},
 	{"zookeeper", "../../../zkstate/testdata/zookeeper-connect.jsonl", inputGenerator.zookeeper},
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
+	"barnabas/internal/storage/record"
 )
 
 // script takes each step on both peers and compares the results. Its name is also that of its group

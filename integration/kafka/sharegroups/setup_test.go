@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/storage/record"
 )
 
 // createQueue creates the script's topic, and its group, which is empty and starts at offset 0.

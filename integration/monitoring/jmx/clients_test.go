@@ -18,8 +18,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"barnabas/broker/metrics/mbean"
 	"barnabas/integration/lane"
-	"barnabas/internal/base/mbean"
 )
 
 // readings are the metric values that a JMX client reads, keyed by that client's names for them.

@@ -42,7 +42,7 @@ func TestTheReporterSendsEveryTypeOfTheJavaReporterOverSASLAndTLS(t *testing.T) 
 	require.NoError(t, err)
 	size, _ := sizes.LookupPartition("a.b", 0)
 
-	recorded, err := os.ReadFile("../../../internal/app/cruisecontrol/testdata/report.txt")
+	recorded, err := os.ReadFile("../../../app/cruisecontrol/testdata/report.txt")
 	require.NoError(t, err)
 	awaited := map[string]bool{"size of a.b": true}
 	for line := range strings.Lines(string(recorded)) {

@@ -24,9 +24,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/metrics/mbean"
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
-	"barnabas/internal/base/mbean"
 )
 
 // startBrokerWithTraffic starts a broker and sends it a fixed sequence of requests and logins.

@@ -20,7 +20,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/internal/alerting"
 	"barnabas/integration/lane"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

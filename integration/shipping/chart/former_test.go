@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/config/textfile"
 	"barnabas/integration/internal/released"
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
-	"barnabas/textfile"
 )
 
 // firstRelease returns the first release that has the chart, and that chart's folder.

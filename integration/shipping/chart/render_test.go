@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"gopkg.in/yaml.v3"
 
+	"barnabas/config/textfile"
 	"barnabas/integration/lane"
-	"barnabas/textfile"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/app/environment"
 	"barnabas/config"
-	"barnabas/internal/app/environment"
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // These tests give the rendered arguments, variables and files to the code that reads them in a

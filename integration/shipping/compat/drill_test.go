@@ -14,7 +14,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
 )
 
 // drillV1 is a mirrored topic in its second drill, with a gap. Every later release must read it.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
-	"barnabas/internal/formats/extension/elr"
+	"barnabas/internal/protocol/elr"
 )
 
 // limitV1 is a partition's state with a commit limit, which every later release must read.

@@ -20,11 +20,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/broker/commitlog"
-	"barnabas/broker/vfs"
+	"barnabas/broker/tiering/tier"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/engine/tiering/tier"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -47,10 +47,10 @@ const (
 
 func TestThePinnedFormatsAreDescribed(t *testing.T) {
 	for page, examples := range map[string][]string{
-		"zkstate":                     {stampV1, lossesV1, recoveringV1, drillV1, rackV1, drainedV1},
-		"internal/formats/sharestate": {shareSnapshotKeyV1, shareSnapshotV1},
-		"internal/diagnose/recovery":  {reportV1},
-		"internal/engine/tiering":     {deletionsV1, markV1, snapshotV1},
+		"zkstate":                      {stampV1, lossesV1, recoveringV1, drillV1, rackV1, drainedV1},
+		"internal/protocol/sharestate": {shareSnapshotKeyV1, shareSnapshotV1},
+		"tools/workflow/recovery":      {reportV1},
+		"broker/tiering":               {deletionsV1, markV1, snapshotV1},
 	} {
 		text := strings.ReplaceAll(contentOf(t, "../../..", page, "FORMAT.md"), "\n", "")
 		for _, example := range examples {

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/record"
 )
 
 // These are version 1 of the formats of mirrors. Every later release must read them.
@@ -45,7 +45,7 @@ func TestVersion1OfTheFormatsOfMirrorsIsDescribedAndWritten(t *testing.T) {
 	mirrorstate.Name(&sent, mirrorstate.Named(&received))
 	assert.Equal(t, received, sent)
 
-	assert.Contains(t, strings.Join(strings.Fields(contentOf(t, "../../../broker/commitlog/FORMAT.md")), ""), producerResetV1)
+	assert.Contains(t, strings.Join(strings.Fields(contentOf(t, "../../../internal/storage/commitlog/FORMAT.md")), ""), producerResetV1)
 	reset := record.NewProducerReset(1796000000000, -1)
 	assert.Equal(t, []any{producerResetV1, true}, []any{hex.EncodeToString(reset), reset.IsProducerReset()})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/internal/released"
-	"barnabas/tools"
+	"barnabas/tools/kafka"
 )
 
 // configKey is what testdata/keys prints of a key.
@@ -67,7 +67,7 @@ func TestNamesInTheSourceAreStillThere(t *testing.T) {
 		classes := was.mapEntries(`^(kafka|org\.apache)\.[\w.]+$`, `^(kafka|zookeeper)-[a-z0-9-]+$`)
 		require.NotEmpty(t, classes)
 		for class, command := range classes {
-			assert.Equal(t, command, tools.CommandOfClass(class), "kafka-run-class %s", class)
+			assert.Equal(t, command, kafka.CommandOfClass(class), "kafka-run-class %s", class)
 		}
 
 		before, after := was.jsonObjects(), is.jsonObjects()

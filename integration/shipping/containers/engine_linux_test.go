@@ -140,7 +140,9 @@ func startEngine(t *testing.T) *engine {
 	t.Setenv("CGO_ENABLED", "0") // the minimal image has no C library
 	source := filepath.Join(dir, "context")
 	e.run(t, "install", "-D", cluster.Binary(t), source+"/prebuilt")
-	e.run(t, "cp", "-r", "../../../Dockerfile", "../../../image", source)
+	e.run(t, "cp", "../../../Dockerfile", source)
+	e.run(t, "mkdir", source+"/packaging")
+	e.run(t, "cp", "-r", "../../../packaging/image", source+"/packaging")
 	e.run(t, "docker", "build", "-t", "barnabas", "--build-arg=BUILD_IMAGE=base", "--build-arg=BASE_IMAGE=base", "--build-arg=BINARY=prebuilt", source)
 	e.run(t, "docker", "build", "-t", "barnabas:compatible", "--target=compatible", "--build-arg=BUILD_IMAGE=base", "--build-arg=BASE_IMAGE=base", "--build-arg=BINARY=prebuilt", source)
 	e.run(t, "install", "-D", "testdata/zookeeper.Dockerfile", dir+"/zookeeper/Dockerfile")

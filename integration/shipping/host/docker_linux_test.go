@@ -27,7 +27,7 @@ const inClone = "cd /root/barnabas\n"
 // files of a clone that the build reads are in /root/barnabas.
 func newDockerHost(t *testing.T, store imageStore, bases ...string) *guest {
 	g := newGuest(t, withSystemd)
-	here(t, "tar", "-cf", g.share("clone.tar"), "Dockerfile", "docker-compose.yml", ".dockerignore", "scripts/build-static.sh", "image")
+	here(t, "tar", "-cf", g.share("clone.tar"), "Dockerfile", "docker-compose.yml", ".dockerignore", "scripts/build-static.sh", "packaging/image")
 	for _, base := range bases {
 		g.put(t, g.built+"/images/"+base+".tar")
 	}

@@ -21,11 +21,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	admin "barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/broker/acl"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/protocol/acl"
+	admin "barnabas/tools/cluster"
+	"barnabas/tools/plan"
 	"barnabas/zkstate/zktest"
 )
 

@@ -16,10 +16,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	admin "barnabas/admin/cluster"
-	"barnabas/admin/plan"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	admin "barnabas/tools/cluster"
+	"barnabas/tools/plan"
 	"barnabas/zkstate/zktest"
 )
 

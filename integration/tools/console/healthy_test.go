@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 // restart is the time from a broker's controlled shutdown until all ISRs are whole again.

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	admin "barnabas/admin/cluster"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	admin "barnabas/tools/cluster"
 	"barnabas/zkstate/zktest"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	admin "barnabas/admin/cluster"
 	"barnabas/integration/cluster"
+	admin "barnabas/tools/cluster"
 	"barnabas/zkstate/zktest"
 )
 

@@ -62,11 +62,11 @@ var stateKinds = []stateKind{
 	},
 	{
 		name: "Start offsets of share groups", carried: byAll, probe: func(s shareSite) { s.awaitStart("workers", 2) },
-		stores: []string{"topic __share_group_state", "record internal/formats/sharestate.Snapshot"},
+		stores: []string{"topic __share_group_state", "record internal/protocol/sharestate.Snapshot"},
 	},
 	{
 		name: "Acknowledgements above a start offset", carried: byUndelete | byRecover, probe: func(s shareSite) { s.work("workers", "jobs", "ce", "ce") },
-		stores:  []string{"record internal/formats/sharestate.Update"},
+		stores:  []string{"record internal/protocol/sharestate.Update"},
 		excuses: []excuse{{byCopies, "No request reveals them. Those records are delivered again."}},
 	},
 	{
@@ -87,11 +87,11 @@ var stateKinds = []stateKind{
 	},
 	{
 		name: "Members of groups, and their assignments",
-		stores: []string{"record broker/group.groupKeyVersion", "record internal/formats/sharestate.FirstGroupRecord", "record internal/formats/sharestate.LastGroupRecord",
-			"record broker/internal/consumergroup.groupRecord", "record broker/internal/consumergroup.partitionsRecord",
-			"record broker/internal/consumergroup.memberRecord", "record broker/internal/consumergroup.targetEpochRecord",
-			"record broker/internal/consumergroup.targetAssignmentRecord", "record broker/internal/consumergroup.currentAssignmentRecord",
-			"record broker/internal/consumergroup.regexRecord"},
+		stores: []string{"record broker/group.groupKeyVersion", "record internal/protocol/sharestate.FirstGroupRecord", "record internal/protocol/sharestate.LastGroupRecord",
+			"record broker/group/consumergroup.groupRecord", "record broker/group/consumergroup.partitionsRecord",
+			"record broker/group/consumergroup.memberRecord", "record broker/group/consumergroup.targetEpochRecord",
+			"record broker/group/consumergroup.targetAssignmentRecord", "record broker/group/consumergroup.currentAssignmentRecord",
+			"record broker/group/consumergroup.regexRecord"},
 		excuses: []excuse{{byAll, "Clients join again, and get new assignments."}},
 	},
 	{

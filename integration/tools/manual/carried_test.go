@@ -21,8 +21,8 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/base/topiccopy"
-	"barnabas/internal/formats/brokerstate"
+	"barnabas/internal/protocol/topiccopy"
+	"barnabas/zkstate/brokerstate"
 	"barnabas/zkstate/zktest"
 )
 
@@ -127,7 +127,7 @@ func TestAMadeUpKindOfStateIsNoticed(t *testing.T) {
 		{"zkstate/new.go", `const NewEntity EntityType = "news"`, "entity news"},
 		{"internal/base/topicref/new.go", `const New = "__new_state"`, "topic __new_state"},
 		{"broker/group/records.go", `const newKeyVersion = 17`, "record broker/group.newKeyVersion"},
-		{"internal/formats/sharestate/records.go", "const (\nSnapshot RecordType = iota\nNew\n)", "record internal/formats/sharestate.New"},
+		{"internal/protocol/sharestate/records.go", "const (\nSnapshot RecordType = iota\nNew\n)", "record internal/protocol/sharestate.New"},
 	} {
 		faults := forgotten(nil, storesOfFile(t, c.path, "package p\n"+c.source))
 		assert.Contains(t, strings.Join(faults, "\n"), c.want+" is in no row of stateKinds")

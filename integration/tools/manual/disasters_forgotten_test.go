@@ -11,7 +11,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/formats/zkstamp"
+	"barnabas/zkstate/zkstamp"
 	"barnabas/zkstate/zktest"
 )
 

@@ -26,7 +26,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

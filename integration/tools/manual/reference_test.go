@@ -18,7 +18,7 @@ import (
 
 	"barnabas/config"
 	"barnabas/integration/internal/alerting"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 var update = flag.Bool("update", false, "rewrite the pages in docs/reference")
@@ -164,7 +164,7 @@ func TestTheMetricsReferenceIsCurrent(t *testing.T) {
 	paths, err := filepath.Glob(filepath.Join(root, "broker", "metrics", "names*.go"))
 	require.NoError(t, err)
 	var decls []ast.Decl
-	for _, path := range append(paths, filepath.Join(root, "broker", "internal", "measure", "names.go")) {
+	for _, path := range append(paths, filepath.Join(root, "broker", "measure", "names.go")) {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
 		require.NoError(t, err)
 		decls = append(decls, file.Decls...)

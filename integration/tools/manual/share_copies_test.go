@@ -18,9 +18,9 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/sharestate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

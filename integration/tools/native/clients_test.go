@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
-	batches "barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	batches "barnabas/internal/storage/record"
 	"barnabas/zkstate/zktest"
 )
 

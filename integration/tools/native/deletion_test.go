@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	batches "barnabas/broker/record"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	batches "barnabas/internal/storage/record"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/plan"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/tools/plan"
 )
 
 // frontEnd is one way to run the workflows. Every reassignment gets a throttle of 1 kB/s.

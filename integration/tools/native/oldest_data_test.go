@@ -19,7 +19,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 func (s *fixture) succeed(line string) string {

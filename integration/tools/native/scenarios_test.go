@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	admin "barnabas/admin/cluster"
-	"barnabas/admin/plan"
 	"barnabas/integration/cluster"
+	admin "barnabas/tools/cluster"
+	"barnabas/tools/plan"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/app/localcluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/app/localcluster"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
 

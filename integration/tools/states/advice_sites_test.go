@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/cli/v2"
 
-	program "barnabas/internal/app/cli"
+	program "barnabas/app/cli"
 )
 
-// adviceSites has the rules of each place in admin/health that builds a command which changes something,
+// adviceSites has the rules of each place in tools/diagnose/health that builds a command which changes something,
 // as "FUNCTION: COMMAND OR HELPER". A rule must be in advised, or in runElsewhere.
 var adviceSites = map[string]string{
 	"certificateRemedy: config set":                    "certificate_expired",
@@ -115,10 +115,10 @@ func changingSite(node ast.Node, readers map[string]bool) (name string, descend 
 	return name, false
 }
 
-// eachDeclaration visits the functions, variables and constants of admin/health. A group has the name
+// eachDeclaration visits the functions, variables and constants of tools/diagnose/health. A group has the name
 // of its first member.
 func eachDeclaration(t *testing.T, visit func(name string, declaration ast.Decl)) {
-	files, err := filepath.Glob("../../../admin/health/*.go")
+	files, err := filepath.Glob("../../../tools/diagnose/health/*.go")
 	require.NoError(t, err)
 	for _, path := range files {
 		if strings.HasSuffix(path, "_test.go") {

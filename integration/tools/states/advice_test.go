@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/lane"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/zkstate"
 )
 

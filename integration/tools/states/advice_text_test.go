@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/cli/v2"
 
-	program "barnabas/internal/app/cli"
-	"barnabas/internal/diagnose/finding"
+	program "barnabas/app/cli"
+	"barnabas/tools/diagnose/finding"
 )
 
-// adviceTexts has the rule of each declaration in admin/health whose text names a changing command.
+// adviceTexts has the rule of each declaration in tools/diagnose/health whose text names a changing command.
 var adviceTexts = map[string]string{
 	"addReplaceBrokersCommand": "broker_missing",
 	"enlargementFinding":       "coordinator_topic_enlarged",
@@ -70,7 +70,7 @@ func changingCommandsIn(text string) (names []string) {
 	return names
 }
 
-// commandsInTexts returns "RULE: COMMAND" for the remedies in the table of rules, and for the texts of admin/health.
+// commandsInTexts returns "RULE: COMMAND" for the remedies in the table of rules, and for the texts of tools/diagnose/health.
 func commandsInTexts(t *testing.T) (found []string) {
 	add := func(rule, text string) {
 		for _, name := range changingCommandsIn(text) {

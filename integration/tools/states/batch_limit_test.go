@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/app/faults"
 	"barnabas/integration/lane"
-	"barnabas/internal/app/faults"
 )
 
 // The usual ACLs of a producer do not allow it to read max.message.bytes.

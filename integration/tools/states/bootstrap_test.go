@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
-	"barnabas/internal/base/ports"
+	"barnabas/internal/host/ports"
 )
 
 // The client picks the server for a lookup at random, so each command runs several times.

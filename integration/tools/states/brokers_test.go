@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	admin "barnabas/admin/cluster"
 	"barnabas/integration/lane"
+	admin "barnabas/tools/cluster"
 	"barnabas/zkstate"
 )
 

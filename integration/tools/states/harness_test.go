@@ -24,10 +24,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"barnabas/broker/acl"
+	"barnabas/app/localcluster"
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/internal/app/localcluster"
+	"barnabas/internal/protocol/acl"
 	"barnabas/zkstate"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/app/faults"
 	"barnabas/integration/lane"
-	"barnabas/internal/app/faults"
 	"barnabas/zkstate"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/plan"
+	"barnabas/tools/plan"
 	"barnabas/zkstate"
 )
 

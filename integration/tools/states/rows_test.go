@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	program "barnabas/internal/app/cli"
-	"barnabas/internal/app/localcluster"
-	"barnabas/internal/formats/undelete"
+	program "barnabas/app/cli"
+	"barnabas/app/localcluster"
+	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
 

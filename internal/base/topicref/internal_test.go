@@ -11,7 +11,7 @@ import (
 
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
-	"barnabas/tools/dumplog"
+	"barnabas/tools/kafka/dumplog"
 )
 
 // missingFrom says what the rows of a table lack, and what other packages lack for them.
@@ -43,7 +43,7 @@ func missingFrom(table []topicref.Internal) (missing []string) {
 		}), "needs a KeyType of its own for FindCoordinator")
 		// Each topic has a record type 0. Its fields are missing here, which is another error.
 		_, err := dumplog.DecodeInternalKey(t.Name, []byte{0, 0})
-		require(!strings.Contains(fmt.Sprint(err), "is not known"), "has no decoder in tools/dumplog, which the console and consume use too")
+		require(!strings.Contains(fmt.Sprint(err), "is not known"), "has no decoder in tools/kafka/dumplog, which the console and consume use too")
 	}
 	return missing
 }
@@ -64,7 +64,7 @@ func TestAMadeUpInternalTopicIsToldWhatItLacks(t *testing.T) {
 		"__made_up has no broker config as its SegmentConfig",
 		"__made_up would grow for ever: it is neither compacted nor Pruned",
 		"__made_up needs a KeyType of its own for FindCoordinator",
-		"__made_up has no decoder in tools/dumplog, which the console and consume use too",
+		"__made_up has no decoder in tools/kafka/dumplog, which the console and consume use too",
 	}, missingFrom(table))
 }
 

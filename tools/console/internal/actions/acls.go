@@ -12,10 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/internal/base/cidr"
-	"barnabas/internal/diagnose/warning"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/acl/cidr"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/warning"
 )
 
 // aclResource is a resource type with its names in the form and in the two tools.

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/placement"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
+	"barnabas/tools/plan/placement"
 )
 
 func TestAPreviewDoesNothingAndShowsTheCommandLine(t *testing.T) {

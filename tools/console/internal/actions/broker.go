@@ -14,9 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/warning"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/warning"
 )
 
 const allBrokers = "all brokers"

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/units"
-	"barnabas/internal/diagnose/warning"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/input/units"
+	"barnabas/tools/plan"
 )
 
 func partitionsField(in url.Values) core.Field {

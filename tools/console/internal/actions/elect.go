@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/placement"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/plan"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/reassignment"
 )
 
 func ElectAction() core.Action {

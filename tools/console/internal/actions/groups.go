@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/units"
-	"barnabas/internal/diagnose/placement"
-	"barnabas/internal/diagnose/queues"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/offsetreset"
+	"barnabas/tools/input/units"
+	"barnabas/tools/plan"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/offsetreset"
 )
 
 func toGroup(in url.Values) string { return core.Link("/group", "name", in.Get("group")) }

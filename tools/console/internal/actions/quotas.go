@@ -7,11 +7,11 @@ import (
 	"net/url"
 	"strings"
 
-	"barnabas/admin"
-	"barnabas/internal/base/units"
-	"barnabas/internal/diagnose/warning"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/input/units"
+	"barnabas/zkstate/admin"
 )
 
 // An empty value removes a quota only in the form of an existing entity, which shows the values.

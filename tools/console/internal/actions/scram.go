@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/admin"
-	"barnabas/internal/diagnose/warning"
+	"barnabas/tools/cluster/passwords"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/passwords"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/zkstate/admin"
 )
 
 // readCredential reads the form, and the credentials that its user has.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin"
 	"barnabas/tools/console/internal/consoletest"
+	"barnabas/zkstate/admin"
 )
 
 func TestANewPasswordReplacesThatOfTheOtherMechanism(t *testing.T) {

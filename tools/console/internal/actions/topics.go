@@ -10,14 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/units"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/diagnose/zkgroups"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/input/units"
+	"barnabas/tools/plan"
 )
 
 func toTopic(in url.Values) string { return core.Link("/topic", "name", in.Get("topic")) }

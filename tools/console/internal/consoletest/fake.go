@@ -12,14 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/broker/acl"
-	"barnabas/internal/base/cleanup"
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/cleanup"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/plan"
+	"barnabas/zkstate/admin"
+	"barnabas/zkstate/admin/audit"
 )
 
 // Fake is a cluster whose state the test sets. It records the changes that it receives.

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/audit"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
+	"barnabas/zkstate/admin/audit"
 )
 
 // An action has three steps, each with its own page so that none needs JavaScript: a form, a

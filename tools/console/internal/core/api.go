@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 // apiFault is the body of an error response.

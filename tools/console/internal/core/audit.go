@@ -10,10 +10,10 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/admin/cluster"
 	"barnabas/internal/base/printable"
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	"barnabas/zkstate/admin/audit"
 )
 
 // auditAction writes the console's own line in the audit log. The brokers know only the console's

@@ -4,7 +4,7 @@ import (
 	"context"
 	"math"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
 )
 

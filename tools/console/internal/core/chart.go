@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/base/units"
-	"barnabas/internal/diagnose/lag"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/diagnose/lag"
+	"barnabas/tools/input/units"
 )
 
 // The server draws every chart as SVG, which needs no script. static/chart.js replaces it with a

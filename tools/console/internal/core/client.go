@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/broker/acl"
-	"barnabas/internal/base/cleanup"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/cleanup"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/plan"
+	"barnabas/zkstate/admin"
 )
 
 // Client has all operations that the console needs from a cluster. Cluster is public and cannot

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/clients"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
 	"barnabas/tools/console/internal/history"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/broker/acl"
+	"barnabas/internal/protocol/acl"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
+	"barnabas/zkstate/admin"
 )
 
 // Cluster has the console's requests to brokers; *cluster.Cluster implements it.

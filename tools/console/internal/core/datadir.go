@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"barnabas/broker/vfs"
+	"barnabas/internal/host/vfs"
 )
 
 // dataDir is where one cluster's history and plans are stored. The console holds its lock.

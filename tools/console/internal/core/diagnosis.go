@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/health"
 )
 
 // Diagnosis is the one result that all pages show.

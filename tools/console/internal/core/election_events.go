@@ -3,9 +3,9 @@ package core
 import (
 	"slices"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
 )
 
 // replacedISR reports whether an ISR has none of its former members, and no reassignment removed

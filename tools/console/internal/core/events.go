@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/plan"
 )
 
 // Event is a change that was observed in the cluster, or an action of a user.

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
 )
 
 func TestDamageThatIsRepairedBetweenTwoSnapshotsIsAnEvent(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/clients"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
 )
 
 // functions are available in all templates.

@@ -3,7 +3,7 @@ package core
 import (
 	"time"
 
-	"barnabas/internal/diagnose/lag"
+	"barnabas/tools/diagnose/lag"
 )
 
 // recoveryTime is how long a group must be healthy before its recovery is reported, so that a

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/console/internal/history"
 )
 

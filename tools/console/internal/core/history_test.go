@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 func TestGroupsThatFallBehindAndRecoverBecomeEvents(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 // The partitions of abandoned groups can be most of the console's memory, and both the pages and the

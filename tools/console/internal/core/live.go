@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 // A view is a watched page, identified by its URL and the watcher's permissions. One loop per view

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"barnabas/internal/documents/clusterfile"
+	"barnabas/tools/input/clusterfile"
 )
 
 // Every cluster has its own Console. The first is served at the root, the others under /c/NAME,

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/lag"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/diagnose/lag"
 )
 
 // outages finds the events that two consecutive snapshots do not show: a failed reading has no

@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
 	"barnabas/internal/base/printable"
-	"barnabas/tools/internal/decode"
+	"barnabas/tools/cluster"
+	"barnabas/tools/decode"
 )
 
 // Page is one page: its path, its template, its data and its live regions.

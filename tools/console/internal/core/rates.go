@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/plan"
 )
 
 // Rates is what producers write, by partition, by topic, by leader and in total.

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/lag"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/diagnose/lag"
+	"barnabas/tools/plan"
 )
 
 // HistoryConfig configures the recording of lag, rates and events. A zero value is the default.

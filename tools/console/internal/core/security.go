@@ -16,7 +16,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"barnabas/internal/formats/audit"
+	"barnabas/zkstate/admin/audit"
 )
 
 // Access rules:

@@ -18,7 +18,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/net/netutil"
 
-	"barnabas/internal/documents/clusterfile"
+	"barnabas/tools/input/clusterfile"
 	"barnabas/zkstate"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/groupsample"
-	"barnabas/internal/diagnose/lag"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/groupsample"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/cluster/zkgroups"
+	"barnabas/tools/diagnose/lag"
 )
 
 // snapshots caches the readings of the cluster that all requests share.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
 	"barnabas/internal/base/topicref"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
 )
 
 // Lists have the user's topics first. By name, the many partitions of internal topics would push

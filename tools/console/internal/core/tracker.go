@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/lag"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/diagnose/lag"
 )
 
 // Tracker holds what is derived from several snapshots: events, rates, lag in time, and the

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // Users are the accounts that can sign in, by name; nil means no authentication.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/base/units"
+	"barnabas/tools/cluster"
+	"barnabas/tools/input/units"
 )
 
 // Config values in a readable form.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/base/units"
+	"barnabas/tools/input/units"
 )
 
 func TestRetentionText(t *testing.T) {

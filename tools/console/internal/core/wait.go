@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 // A request to a frozen broker fails only after many seconds, and a page has to respond within 2 s.

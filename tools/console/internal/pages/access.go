@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/broker/acl"
+	"barnabas/internal/protocol/acl"
 	"barnabas/tools/console/internal/core"
+	"barnabas/zkstate/admin"
 )
 
 // The access page is not live: ACLs rarely change, and each refresh would fetch all of them.

@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/broker/acl"
+	"barnabas/internal/protocol/acl"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
+	"barnabas/zkstate/admin"
 )
 
 func TestACLsQuotasAndUsersAreShown(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"time"
 
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/zkgroups"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/documents"
 )
 
 // API has the JSON routes. They return the same documents as `barnabas ... -o json`.

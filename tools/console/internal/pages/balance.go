@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 // share is one broker's or partition's amount of something, compared with the others'.

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/diagnose/impact"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/diagnose/impact"
 )
 
 func BrokersPage() core.Page {

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
 )
 
 // ClientsPage lists the clients.

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/health"
 )
 
 func ClustersPage() core.Page {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 	"barnabas/tools/console/internal/consoletest"
 )
 

@@ -3,7 +3,7 @@ package pages
 import (
 	"fmt"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 // diskSpace is the volume of a log directory; the zero value is unknown. It has no used space:

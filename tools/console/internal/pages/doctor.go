@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/diagnose/finding"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
 )
 
 // subjectLink has no Address if the subject has no page.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 )
 
 // A finding's summary is written to stand alone, as in JSON. On a page it has links and a cause

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/diagnose/finding"
 	"barnabas/tools/console/internal/consoletest"
+	"barnabas/tools/diagnose/finding"
 )
 
 func TestAnEffectLosesOnlyWhatItsFaultSays(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
 )
 
 // findingRow is a finding with links to the pages of its subjects. A fault's row has its effects.

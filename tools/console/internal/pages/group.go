@@ -13,13 +13,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/diagnose/lag"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/lag"
+	"barnabas/tools/plan"
 )
 
 func GroupPage() core.Page {

@@ -1,7 +1,7 @@
 package pages
 
 import (
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 type consumerMemberRow struct {

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/diagnose/lag"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/diagnose/zkgroups"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/lag"
+	"barnabas/tools/documents"
 )
 
 func GroupsPage() core.Page {

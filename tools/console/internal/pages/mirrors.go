@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/documents"
 )
 
 func MirrorsPage() core.Page {

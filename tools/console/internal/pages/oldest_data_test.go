@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/base/cleanup"
+	"barnabas/internal/protocol/cleanup"
 	"barnabas/tools/console/internal/consoletest"
 )
 

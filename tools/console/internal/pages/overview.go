@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/lag"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/diagnose/lag"
 )
 
 func OverviewPage() core.Page {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/clients"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
 	"barnabas/tools/console/internal/core"
 )
 

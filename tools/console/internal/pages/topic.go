@@ -6,16 +6,16 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/cleanup"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/diagnose/impact"
-	"barnabas/internal/diagnose/oldestdata"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/cleanup"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/impact"
+	"barnabas/tools/diagnose/oldestdata"
+	"barnabas/tools/documents"
+	"barnabas/tools/plan"
 )
 
 func TopicPage() core.Page {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 )
 

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/diagnose/impact"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/impact"
+	"barnabas/tools/plan"
 )
 
 func TopicsPage() core.Page {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 )
 

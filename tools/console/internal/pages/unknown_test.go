@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
 )
 

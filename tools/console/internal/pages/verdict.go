@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/health"
 )
 
 // healthSummary is the cluster's health with its findings, as the overview and Doctor show it.

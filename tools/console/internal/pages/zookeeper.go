@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/zkstate"
 )

@@ -14,10 +14,10 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
 	"barnabas/config"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/znode"
+	"barnabas/tools/decode/znode"
 	"barnabas/zkstate"
 )
 

@@ -14,14 +14,14 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/units"
-	"barnabas/internal/diagnose/placement"
-	"barnabas/textfile"
+	"barnabas/config/textfile"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/input/units"
+	"barnabas/tools/plan"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/reassignment"
 )
 
 const (

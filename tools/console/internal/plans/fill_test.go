@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
+	"barnabas/tools/plan"
 )
 
 func TestFillOffersTheEmptyBrokers(t *testing.T) {

@@ -10,14 +10,14 @@ import (
 	"strconv"
 	"strings"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/pasted"
-	"barnabas/internal/diagnose/placement"
-	"barnabas/textfile"
+	"barnabas/config/textfile"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/input/pasted"
+	"barnabas/tools/plan"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // planGoal is one tab of the planner.

@@ -7,11 +7,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/runner"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 func smallWorld() *cluster.World {

@@ -13,12 +13,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
-	"barnabas/tools/internal/reassignment"
-	"barnabas/tools/internal/throttle"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
+	"barnabas/tools/workflow/throttle"
 )
 
 // This file does the I/O for package runner: it reads views, saves plans and sends the requests.

@@ -9,13 +9,13 @@ import (
 	"strconv"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/impact"
-	"barnabas/internal/diagnose/lag"
-	"barnabas/internal/diagnose/warning"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
+	"barnabas/tools/diagnose/impact"
+	"barnabas/tools/diagnose/lag"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/plan"
 )
 
 // draft is a previewed plan. It is kept in memory, so that what runs is exactly what was shown.

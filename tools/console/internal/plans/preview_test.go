@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/plan"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/plan"
 )
 
 func TestAPlanShowsUnknownSizesAsUnknown(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/lag"
-	"barnabas/internal/diagnose/warning"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
+	"barnabas/tools/diagnose/lag"
+	"barnabas/tools/diagnose/warning"
 )
 
 func PlanPage() core.Page {

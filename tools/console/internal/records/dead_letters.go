@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"barnabas/internal/diagnose/deadletters"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/workflow/deadletters"
 )
 
 func DeadLettersPage() core.Page {

@@ -15,7 +15,7 @@ import (
 
 	"barnabas/internal/base/printable"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/decode"
+	"barnabas/tools/decode"
 )
 
 // downloadedRecord is a row of a download. A key or value that is not UTF-8 is in base64.

@@ -12,8 +12,8 @@ import (
 
 	"barnabas/internal/base/printable"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/decode"
-	"barnabas/tools/internal/schemas"
+	"barnabas/tools/decode"
+	"barnabas/tools/decode/schemas"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/tools/console/internal/consoletest"
-	"barnabas/tools/internal/decode"
+	"barnabas/tools/decode"
 )
 
 func TestAValueIsPreviewedShownAndCopiedExactly(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/base/units"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
+	"barnabas/tools/input/units"
 )
 
 const defaultRows = 50

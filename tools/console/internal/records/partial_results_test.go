@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
+	"barnabas/tools/plan"
 )
 
 // partlyReadable is a fake on which fetches from partition 1 fail.

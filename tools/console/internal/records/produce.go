@@ -17,10 +17,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
-	"barnabas/tools/internal/decode"
+	"barnabas/tools/decode"
 )
 
 var inputFormats = []string{"text", "json", "hex", "base64", "int32", "int64", "null"}

@@ -22,7 +22,7 @@ import (
 
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/decode"
+	"barnabas/tools/decode"
 )
 
 // run starts a search and takes its first step.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/decode"
+	"barnabas/tools/decode"
 )
 
 const shownHeaders = 50 // in a list

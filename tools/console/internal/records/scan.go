@@ -12,9 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/plan"
 )
 
 // A search merges a topic's partitions by timestamp, up to their end offsets at its start. It runs

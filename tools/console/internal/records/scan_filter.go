@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/decode"
+	"barnabas/tools/decode"
 )
 
 // maxPatternSize limits the compiled pattern: matching takes time in proportion to it.

@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/plan"
 )
 
 // stored is a topic of two partitions with numbered records, the odd ones in partition 1.

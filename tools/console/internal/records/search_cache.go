@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"barnabas/tools/console/internal/core"
-	"barnabas/tools/internal/schemas"
+	"barnabas/tools/decode/schemas"
 )
 
 const (

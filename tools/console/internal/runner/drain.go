@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // Drain is the state of a plan that empties brokers.

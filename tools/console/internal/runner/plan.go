@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/tools/internal/throttle"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/throttle"
 )
 
 // State is the state of a plan or of one of its partitions.

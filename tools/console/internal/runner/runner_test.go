@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
 	"barnabas/integration/lane"
 	"barnabas/integration/purecore"
-	"barnabas/tools/internal/throttle"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/throttle"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

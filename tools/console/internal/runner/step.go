@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/tools/internal/reassignment"
-	"barnabas/tools/internal/throttle"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
+	"barnabas/tools/workflow/throttle"
 )
 
 // View is the cluster as a step sees it. Reassigning is read before Replicas.

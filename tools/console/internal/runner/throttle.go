@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/tools/internal/reassignment"
-	"barnabas/tools/internal/throttle"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
+	"barnabas/tools/workflow/throttle"
 )
 
 // throttles are the configs that the current batch needs.

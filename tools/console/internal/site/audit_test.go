@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/formats/audit"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
+	"barnabas/zkstate/admin/audit"
 )
 
 func TestTheHistoryHasEachAuditEntryOnce(t *testing.T) {

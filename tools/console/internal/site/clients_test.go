@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
 )

@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/plan"
 )
 
 // hanging is a cluster whose snapshots never end while frozen is set.

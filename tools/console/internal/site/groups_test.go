@@ -14,12 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
 	"barnabas/barnabastest"
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/plan"
 )
 
 func clientOf(t *testing.T, brokers *barnabastest.Cluster, options ...kgo.Opt) *kgo.Client {

@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/history"
+	"barnabas/tools/plan"
 )
 
 func serveWithHistory(t *testing.T, f *consoletest.Fake, dir string) *consoletest.Served {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"barnabas/internal/app/localcluster"
+	"barnabas/app/localcluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 )

@@ -6,14 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/formats/comparison"
-	"barnabas/internal/formats/topicaccess"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/acl/topicaccess"
+	"barnabas/internal/protocol/comparison"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/differences"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/security"
+	"barnabas/tools/workflow/backups"
 )
 
 func planACLs(c *command.Call, d *restoration) error {

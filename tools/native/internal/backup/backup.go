@@ -11,19 +11,19 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
 	"barnabas/config"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/documents"
-	"barnabas/internal/engine/backup/backupstore"
-	"barnabas/internal/formats/clientauth"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/tools/internal/connect"
+	"barnabas/internal/protocol/clientauth"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/backupstore"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/mirror"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/backups"
+	"barnabas/zkstate/admin"
 )
 
 // Command returns `barnabas backup`.

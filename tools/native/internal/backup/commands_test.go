@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/diagnose/backups"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
+	"barnabas/tools/workflow/backups"
 )
 
 // withSource returns a cluster with two topics and two groups, and a place for its backup.

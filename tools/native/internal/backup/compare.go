@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/formats/comparison"
+	"barnabas/internal/protocol/comparison"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/differences"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/backups"
 )
 
 // pointSide describes the planned topics at the point, with the groups that must be able to resume.

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/admin/cluster"
 	"barnabas/config"
-	"barnabas/internal/base/topiccopy"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/engine/backup/backupstore"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/topiccopy"
+	"barnabas/internal/storage/backupstore"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/backups"
 )
 
 // configChange gives an existing topic the configs of a restore point.

@@ -9,15 +9,15 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/storage/backupstore"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/mirror"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/security"
+	"barnabas/tools/workflow/backups"
+	"barnabas/zkstate/admin"
 )
 
 // backupSelectionFlags choose a restore point, and some of its content.

@@ -10,16 +10,16 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/documents"
-	"barnabas/internal/engine/backup/backupstore"
+	"barnabas/internal/storage/backupstore"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/findings"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/backups"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/app/backupwriter"
+	"barnabas/app/backupwriter"
 	"barnabas/tools/native/internal/commandtest"
 )
 

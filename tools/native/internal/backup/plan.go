@@ -13,20 +13,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/broker/acl"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/documents"
-	"barnabas/internal/engine/backup/backupstore"
-	"barnabas/internal/formats/comparison"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/comparison"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/backupstore"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/mirror"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/security"
+	"barnabas/tools/workflow/backups"
+	"barnabas/zkstate/admin"
 )
 
 // restoration is the plan of a restore for this cluster, and then its result.

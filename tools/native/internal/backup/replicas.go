@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"time"
 
-	"barnabas/admin/cluster"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/engine/backup/backupstore"
-	"barnabas/internal/formats/extension"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/backupstore"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/workflow/backups"
 )
 
 // brokersWithOrders has the topic orders if it gets replicas.

@@ -12,16 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/engine/backup/backupstore"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/backupstore"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/differences"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/mirror"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/security"
+	"barnabas/tools/workflow/backups"
 )
 
 func backupRestore() *cli.Command {

@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/engine/backup/backupstore"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/backupstore"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/backups"
 )
 
 func textOf(d output.Document) string {

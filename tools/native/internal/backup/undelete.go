@@ -8,10 +8,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/diagnose/backups"
-	"barnabas/internal/documents"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/backups"
 )
 
 func backupUndelete() *cli.Command {

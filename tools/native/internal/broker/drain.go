@@ -7,14 +7,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/placement"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/reassign"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/reassignment"
 )
 
 func brokerDrain() *cli.Command {

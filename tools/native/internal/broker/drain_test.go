@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/tools/internal/reassignment"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/reassignment"
 )
 
 func TestDrainMovesOnlyTheBrokersReplicasAndMarksIt(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/impact"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/impact"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/reassign"

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/impact"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/impact"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

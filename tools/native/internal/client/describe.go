@@ -10,11 +10,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

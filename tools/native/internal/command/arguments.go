@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/base/pasted"
-	"barnabas/internal/base/units"
+	"barnabas/tools/input/pasted"
+	"barnabas/tools/input/units"
 )
 
 const watchPace = 2 * time.Second

@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/documents/clusterfile"
-	"barnabas/internal/documents/quickstartfile"
-	"barnabas/tools"
+	"barnabas/tools/cluster"
+	"barnabas/tools/input/clusterfile"
+	"barnabas/tools/input/quickstartfile"
+	"barnabas/tools/kafka"
 )
 
 // backend is what a command reads from or changes.
@@ -61,7 +61,7 @@ func (a backend) connect(c *Call) (release func(), err error) {
 	}
 	// The client tries a hung broker twice before it tries another.
 	const perRequest, perRetry = 4 * time.Second, 25 * time.Second
-	client, err := tools.Connect(c.String("bootstrap-server"), c.String("command-config"),
+	client, err := kafka.Connect(c.String("bootstrap-server"), c.String("command-config"),
 		"barnabas", kgo.RequestTimeoutOverhead(perRequest), kgo.RetryTimeout(perRetry))
 	if err != nil {
 		return nil, err

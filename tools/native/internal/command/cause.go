@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/requestfailure"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/requestfailure"
 )
 
 // printedError is the exit code of a command whose document already has the error.

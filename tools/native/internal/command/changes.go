@@ -3,8 +3,8 @@ package command
 import (
 	"io"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/output"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/documents/quickstartfile"
+	"barnabas/tools/input/quickstartfile"
 )
 
 // ClustersFileFlag is --clusters-file.

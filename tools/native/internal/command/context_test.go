@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/documents/quickstartfile"
+	"barnabas/tools/input/quickstartfile"
 )
 
 func TestContextPrecedence(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 	"barnabas/zkstate"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 func TestEveryErrorHasItsExitCode(t *testing.T) {

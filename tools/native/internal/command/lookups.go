@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/formats/extension"
-	toolcli "barnabas/tools/internal/cli"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	toolcli "barnabas/tools/kafka/cli"
+	"barnabas/tools/plan"
 )
 
 // CheckAllTopicsSeen reports whether the cluster has no other topics than seen, and prints the remark otherwise.

@@ -16,7 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 // ReadPassword prompts twice for a user's password, or reads the first line of standard input.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/textfile"
+	"barnabas/config/textfile"
 )
 
 func TestAPasswordIsNotTruncatedOrMisread(t *testing.T) {

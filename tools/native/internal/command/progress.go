@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"barnabas/internal/diagnose/recovery"
+	"barnabas/tools/workflow/recovery"
 )
 
 // PollFor calls done with growing pauses, until it returns true or the time is over.

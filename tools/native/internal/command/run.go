@@ -13,12 +13,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
+	"barnabas/config/textfile"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/pasted"
-	"barnabas/internal/diagnose/requestfailure"
-	"barnabas/internal/documents"
-	"barnabas/textfile"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/requestfailure"
+	"barnabas/tools/documents"
+	"barnabas/tools/input/pasted"
 	"barnabas/tools/native/internal/output"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/base/units/unitflags"
+	"barnabas/tools/cluster"
+	"barnabas/tools/input/units/unitflags"
 	"barnabas/tools/native/internal/output"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/base/logging"
-	"barnabas/internal/base/pasted"
-	"barnabas/tools/spelling"
+	"barnabas/tools/input/pasted"
+	"barnabas/tools/input/spelling"
 )
 
 // Refuse prints a usage error with a suggestion, and returns WrongUsage. It is a

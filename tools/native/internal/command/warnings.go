@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/output"
 )
 

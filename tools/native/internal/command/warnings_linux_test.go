@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
 
-	"barnabas/internal/diagnose/warning"
+	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/native/internal/output"
 )
 

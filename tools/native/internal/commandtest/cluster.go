@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/internal/app/localcluster"
+	"barnabas/app/localcluster"
 	"barnabas/internal/base/version"
 )
 

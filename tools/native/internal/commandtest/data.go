@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/app/localcluster"
+	"barnabas/app/localcluster"
 )
 
 // This file prepares and reads a cluster with a plain client, so that no test takes a command's word

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/app/faults"
+	"barnabas/app/faults"
 )
 
 // Requests chooses requests of clients. Those of the test's own clients count too.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"barnabas/internal/app/localcluster"
+	"barnabas/app/localcluster"
 )
 
 const superUserConfig = `security.protocol=SASL_PLAINTEXT

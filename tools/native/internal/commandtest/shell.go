@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/base/ports"
+	"barnabas/internal/host/ports"
 	"barnabas/tools/native/internal/command"
 )
 

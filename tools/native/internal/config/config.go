@@ -14,16 +14,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/groupconfig"
+	"barnabas/internal/protocol/groupconfig"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/security"
 	"barnabas/tools/native/internal/topic"
+	"barnabas/zkstate/admin"
 )
 
 // Configs belong to an entity: a topic, a broker, all brokers ("broker default"), a group, a user

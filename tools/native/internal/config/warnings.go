@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/warning"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 )

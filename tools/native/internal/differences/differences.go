@@ -9,15 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/admin/plan"
-	"barnabas/broker/acl"
-	"barnabas/internal/base/coordinatorretry"
-	"barnabas/internal/formats/comparison"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/comparison"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/coordinatorretry"
+	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 const Fields = "differences (kind, effect, topic, partition, group, text, may_be_intended, fix (name, flags, operands, source))"

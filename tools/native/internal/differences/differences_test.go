@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/health"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/comparison"
+	"barnabas/internal/protocol/comparison"
+	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/output"

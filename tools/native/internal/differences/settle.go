@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/formats/comparison"
+	"barnabas/internal/protocol/comparison"
 )
 
 // SettleTime is how long the brokers may take to learn of a new leader or config.

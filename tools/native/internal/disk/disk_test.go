@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
 )
 
 func TestDiskSumsByTheRequestedKind(t *testing.T) {

@@ -1,9 +1,9 @@
 package disk
 
 import (
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
+	"barnabas/tools/plan"
 )
 
 // RemoteLine is the remote part of a tiered partition or topic. Unknown values are null.

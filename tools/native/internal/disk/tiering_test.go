@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 func TestDiskCountsARemotePartOnce(t *testing.T) {

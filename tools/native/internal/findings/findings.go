@@ -12,14 +12,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 // Show prints one entry for each fault. An effect has its advice only with a command, since

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/diagnose/finding"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/native/internal/command"
 )
 

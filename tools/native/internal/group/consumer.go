@@ -3,10 +3,10 @@ package group
 import (
 	"strconv"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 // groupProtocol is a group's type, and its epochs if it uses the consumer protocol (KIP-848).

@@ -10,14 +10,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/deadletters"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/recordrow"
+	"barnabas/tools/workflow/deadletters"
 )
 
 type deadLettersDocument struct {

@@ -14,17 +14,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/diagnose/lag"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/diagnose/zkgroups"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/offsetreset"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/cluster/zkgroups"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/lag"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/findings"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/offsetreset"
 )
 
 // Command is `barnabas group`.

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/tools/internal/tooltest"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 )

@@ -9,10 +9,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/groupconfig"
+	"barnabas/internal/protocol/groupconfig"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

@@ -10,12 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/formats/groupconfig"
-	"barnabas/internal/formats/sharestate"
+	"barnabas/internal/protocol/groupconfig"
+	"barnabas/internal/protocol/sharestate"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
+	"barnabas/tools/plan"
 )
 
 // shareLeftovers is what share groups leave in a cluster. Kafka does not read group configs.

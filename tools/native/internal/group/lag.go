@@ -5,10 +5,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/lag"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/cluster/zkgroups"
+	"barnabas/tools/diagnose/lag"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

@@ -11,16 +11,16 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/units"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/documents"
-	"barnabas/textfile"
-	"barnabas/tools/internal/offsetreset"
+	"barnabas/config/textfile"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/documents"
+	"barnabas/tools/input/units"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/offsetreset"
 )
 
 type resetDocument struct {

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/tools/internal/tooltest"
+	"barnabas/tools/cluster"
+	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
+	"barnabas/tools/plan"
 )
 
 func TestOffsetsMayBeSavedByASpreadsheet(t *testing.T) {

@@ -11,17 +11,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/connect"
-	"barnabas/tools/internal/tooltest"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka/connect"
+	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/output"
-	"barnabas/tools/zkaccess"
+	"barnabas/tools/plan"
 	"barnabas/zkstate"
+	"barnabas/zkstate/zkaccess"
 )
 
 // shown returns a document's table with single spaces.

@@ -4,9 +4,9 @@ import (
 	"io"
 	"strconv"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/output"
 )
 

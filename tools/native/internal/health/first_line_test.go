@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
 )
 
 func TestTheFirstLineNamesASingleBrokerAsOne(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/findings"
 	"barnabas/tools/native/internal/output"

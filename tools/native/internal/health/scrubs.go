@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/documents"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/output"
 )
 

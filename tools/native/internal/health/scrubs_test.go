@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
 )
 
 func TestTheLastScrubOfABrokerIsThatOfItsOldestDirectory(t *testing.T) {

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/diagnose/placement"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan/placement"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/diagnose/placement"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
+	"barnabas/tools/plan/placement"
 )
 
 func TestHealthWaitsAndSaysForWhat(t *testing.T) {

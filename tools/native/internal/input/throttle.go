@@ -3,7 +3,7 @@ package input
 import (
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/base/units"
+	"barnabas/tools/input/units"
 	"barnabas/tools/native/internal/command"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/base/units"
+	"barnabas/tools/cluster"
+	"barnabas/tools/input/units"
 	"barnabas/tools/native/internal/command"
 )
 

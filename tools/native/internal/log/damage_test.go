@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/tools/internal/connect"
+	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/health"
-	"barnabas/tools/zkaccess"
 	"barnabas/zkstate"
+	"barnabas/zkstate/zkaccess"
 )
 
 // refusal stops the commands to a broker's scrubber, which this API carries.

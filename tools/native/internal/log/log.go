@@ -16,16 +16,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/broker/commitlog"
-	"barnabas/broker/record"
-	"barnabas/broker/vfs"
-	"barnabas/internal/documents"
-	"barnabas/tools/dumplog"
-	"barnabas/tools/logdir"
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka/dumplog"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/recordrow"
+	"barnabas/tools/workflow/logdir"
 )
 
 // Command is `barnabas log`.

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 type scrubDocument struct {

@@ -10,14 +10,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/units"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/extension"
+	"barnabas/internal/protocol/extension"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
+	"barnabas/tools/input/units"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 func logSkip() *cli.Command {

@@ -12,12 +12,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/diagnose/migrate"
-	"barnabas/internal/documents"
-	"barnabas/tools"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/migrate"
 )
 
 const migrateHelp = `Checks whether the brokers of a running Apache Kafka cluster can be replaced by Barnabas, one at a time, and prints the steps. It only reads.
@@ -97,7 +97,7 @@ func readZnodes(c *command.Call, ctx context.Context, facts *migrate.Facts) {
 	if servers == "" {
 		return
 	}
-	zk, err := tools.ConnectZooKeeper(servers, c.String("zk-tls-config-file"), command.MaxConnectTime)
+	zk, err := kafka.ConnectZooKeeper(servers, c.String("zk-tls-config-file"), command.MaxConnectTime)
 	facts.ZnodesErr = err
 	if err == nil {
 		defer zk.Close()

@@ -13,10 +13,10 @@ import (
 
 	"barnabas/config"
 	"barnabas/internal/base/preflight"
-	"barnabas/internal/diagnose/migrate"
-	"barnabas/tools/internal/tooltest"
+	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
+	"barnabas/tools/workflow/migrate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )

@@ -7,10 +7,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/health"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/comparison"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/comparison"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/differences"
 	"barnabas/tools/native/internal/input"

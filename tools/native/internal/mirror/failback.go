@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/formats/comparison"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/comparison"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/differences"
 )

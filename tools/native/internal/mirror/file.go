@@ -14,11 +14,11 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"barnabas/config"
-	"barnabas/internal/base/units"
-	"barnabas/internal/documents/yamlfile"
-	"barnabas/internal/formats/mirrorstate"
-	"barnabas/tools/internal/connect"
-	"barnabas/tools/spelling"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/input/spelling"
+	"barnabas/tools/input/units"
+	"barnabas/tools/input/yamlfile"
+	"barnabas/tools/kafka/connect"
 )
 
 // readMirrorFile reads the YAML file of a mirror, and resolves the references to its secrets.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/comparison"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/comparison"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

@@ -9,10 +9,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/differences"
 	"barnabas/tools/native/internal/output"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/formats/mirrorstate"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

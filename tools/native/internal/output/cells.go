@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
+	"barnabas/tools/cluster"
 )
 
 // TextOrDash returns a dash for nil.

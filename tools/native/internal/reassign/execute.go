@@ -8,13 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/placement"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // Admit refuses a plan that needs --yes or --additional.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
 )
 
 func TestAWaitNamesWhatItWaitsFor(t *testing.T) {

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strconv"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/impact"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/impact"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // PlanDocument is a plan with its effects. It is also valid input for kafka-reassign-partitions,

@@ -7,12 +7,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // goal is the purpose of a plan, and a subcommand of plan.

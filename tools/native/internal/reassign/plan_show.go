@@ -3,11 +3,11 @@ package reassign
 import (
 	"maps"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/tools/internal/reassignment"
-	"barnabas/tools/internal/replicas"
+	"barnabas/tools/cluster"
+	"barnabas/tools/kafka/replicas"
 	"barnabas/tools/native/internal/command"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 var showGoal = goal{name: "show", usage: "show the effects of a plan from a file", arguments: "FILE", minArgs: 1, maxArgs: 1,

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/impact"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/impact"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 func placed(topic string, id int32, bytes int64, replicas ...int32) plan.Placed {

@@ -11,15 +11,15 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/health"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/placement"
-	"barnabas/internal/documents"
-	"barnabas/textfile"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/config/textfile"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/health"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // progressDocument is the progress of reassignments.

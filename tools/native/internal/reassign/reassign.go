@@ -8,16 +8,16 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/placement"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
-	"barnabas/tools"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // Command is `barnabas reassign`.
@@ -37,7 +37,7 @@ func planPath(argument string) string {
 
 // readPlan reads the targets of a file.
 func readPlan(argument string) (plan.Assignment, error) {
-	return tools.ReadReassignment(planPath(argument))
+	return kafka.ReadReassignment(planPath(argument))
 }
 
 func reassignRun() *cli.Command {

@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"barnabas/internal/diagnose/impact"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/diagnose/impact"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/reassignment"
 )
 
 func TestRunMovesOnlyThePlannedPartitionsAndCanBeRolledBack(t *testing.T) {

@@ -8,15 +8,15 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/placement"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/reassignment"
-	"barnabas/tools/internal/throttle"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
+	"barnabas/tools/plan/placement"
+	"barnabas/tools/workflow/reassignment"
+	"barnabas/tools/workflow/throttle"
 )
 
 // keepsThrottles reports whether a command that would remove throttles has to leave them.

@@ -7,12 +7,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 type verifyDocument struct {

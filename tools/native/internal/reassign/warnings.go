@@ -1,11 +1,11 @@
 package reassign
 
 import (
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/native/internal/command"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // topicStates describes the topics of partitions for a warning. A reassignment does not need

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/textfile"
-	"barnabas/tools/spelling"
+	"barnabas/config/textfile"
+	"barnabas/tools/input/spelling"
 )
 
 var (

@@ -15,14 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/units"
-	"barnabas/tools/internal/decode"
+	"barnabas/tools/cluster"
+	"barnabas/tools/decode"
+	"barnabas/tools/input/units"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/recordrow"
+	"barnabas/tools/plan"
 )
 
 func ConsumeCommand() *cli.Command {

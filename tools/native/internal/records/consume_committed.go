@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/plan"
+	"barnabas/tools/plan"
 )
 
 // stableOffsets returns the last stable offsets that could be read, and why others are missing.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
+	"barnabas/tools/plan"
 )
 
 // endOffsets returns the partitions' end offsets. A new leader refuses to list one until its high

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/tools"
+	"barnabas/tools/cluster"
+	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
+	"barnabas/tools/plan"
 )
 
 const (
@@ -99,7 +99,7 @@ func (k *consumption) readInGroup() (err error) {
 		}
 	}
 	// Both assignors are eager: every rebalance revokes all partitions.
-	m.member, err = tools.Connect(k.String("bootstrap-server"), k.String("command-config"), memberClientID,
+	m.member, err = kafka.Connect(k.String("bootstrap-server"), k.String("command-config"), memberClientID,
 		kgo.ConsumerGroup(k.String("group")), kgo.ConsumeTopics(k.topic), kgo.DisableAutoCommit(), kgo.WithHooks(m),
 		kgo.Balancers(kgo.RangeBalancer(), kgo.RoundRobinBalancer()),
 		kgo.OnPartitionsAssigned(assignment(true)), kgo.OnPartitionsRevoked(assignment(false)), kgo.OnPartitionsLost(assignment(false)))

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/internal/base/pasted"
-	"barnabas/internal/documents/clusterfile"
-	"barnabas/tools/internal/decode"
-	"barnabas/tools/internal/schemas"
+	"barnabas/tools/decode"
+	"barnabas/tools/decode/schemas"
+	"barnabas/tools/input/clusterfile"
+	"barnabas/tools/input/pasted"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/recordrow"

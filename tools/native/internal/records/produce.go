@@ -18,9 +18,9 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"barnabas/internal/documents"
-	"barnabas/textfile"
-	"barnabas/tools"
+	"barnabas/config/textfile"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
@@ -89,7 +89,7 @@ func produce(c *command.Call) (output.Document, error) {
 	if c.IsSet("partition") || c.Bool("keep-partition") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	client, err := tools.NewProducer(c.String("bootstrap-server"), c.String("command-config"), "barnabas", opts...)
+	client, err := kafka.NewProducer(c.String("bootstrap-server"), c.String("command-config"), "barnabas", opts...)
 	if err != nil {
 		return nil, err
 	}

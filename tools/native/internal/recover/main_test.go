@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/internal/app/remoterecovery"
-	"barnabas/internal/diagnose/recovery"
+	"barnabas/app/remoterecovery"
 	"barnabas/tools/native/internal/commandtest"
+	"barnabas/tools/workflow/recovery"
 )
 
 var program = programWith(remoterecovery.Tiering{})

@@ -8,11 +8,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/config"
-	"barnabas/internal/diagnose/recovery"
-	"barnabas/internal/documents"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/recovery"
 )
 
 // Command returns `barnabas recover`.

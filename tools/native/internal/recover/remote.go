@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin"
-	"barnabas/internal/diagnose/recovery"
-	"barnabas/internal/documents"
-	"barnabas/tools"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/recovery"
+	"barnabas/zkstate/admin"
 )
 
 type rebuiltDocument struct {
@@ -86,7 +86,7 @@ Fields: dry_run, partitions (topic, partition, known, added, expired, unusable).
 			partitions, err := tiering.RebuildMetadata(c.Ctx, recovery.MetadataRequest{
 				Config: v, Topics: topics, DryRun: c.Bool("dry-run"), Progress: c.StepProgress(),
 				Connect: func(more ...kgo.Opt) (*kgo.Client, error) {
-					return tools.Connect(c.String("bootstrap-server"), c.String("command-config"), "barnabas", more...)
+					return kafka.Connect(c.String("bootstrap-server"), c.String("command-config"), "barnabas", more...)
 				},
 			})
 			if err != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/diagnose/recovery"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
+	"barnabas/tools/workflow/recovery"
 )
 
 // recordingTiering keeps the requests of the commands, which leave all changes to it.

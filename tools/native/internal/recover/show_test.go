@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/diagnose/recovery"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/workflow/recovery"
 )
 
 func textOf(d output.Document) string {

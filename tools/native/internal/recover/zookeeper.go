@@ -11,15 +11,15 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/broker/commitlog"
-	"barnabas/internal/diagnose/recovery"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/connect"
+	"barnabas/internal/storage/commitlog"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
-	"barnabas/tools/zkaccess"
+	"barnabas/tools/workflow/recovery"
 	"barnabas/zkstate"
+	"barnabas/zkstate/zkaccess"
 )
 
 func recoverZooKeeper() *cli.Command {

@@ -10,11 +10,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/tools/internal/connect"
+	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
-	"barnabas/tools/zkaccess"
 	"barnabas/zkstate"
+	"barnabas/zkstate/zkaccess"
 	"barnabas/zkstate/zktest"
 )
 

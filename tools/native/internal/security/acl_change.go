@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/broker/acl"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
+	"barnabas/internal/protocol/acl"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/broker/acl"
-	"barnabas/internal/formats/comparison"
-	"barnabas/internal/formats/topicaccess"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/acl/topicaccess"
+	"barnabas/internal/protocol/comparison"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )

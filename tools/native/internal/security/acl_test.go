@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/acl"
-	"barnabas/internal/formats/comparison"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/comparison"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/output"

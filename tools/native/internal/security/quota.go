@@ -10,14 +10,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/internal/base/units"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
+	"barnabas/tools/input/units"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/zkstate/admin"
 )
 
 // QuotaCommand is `barnabas quota`.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/admin"
 	"barnabas/tools/native/internal/command"
+	"barnabas/zkstate/admin"
 )
 
 func TestDocumentsHaveTheirDocumentedFields(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/broker/acl"
-	"barnabas/internal/base/units"
+	"barnabas/internal/protocol/acl"
+	"barnabas/tools/cluster"
+	"barnabas/tools/input/units"
+	"barnabas/zkstate/admin"
 )
 
 func binding(resource kmsg.ACLResourceType, name string, kind kmsg.ACLResourcePatternType, principal, host string, op kmsg.ACLOperation, permission kmsg.ACLPermissionType) acl.Binding {

@@ -11,13 +11,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin"
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/passwords"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/passwords"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/zkstate/admin"
 )
 
 // A SCRAM password is read from standard input or a prompt. It is never an argument, which other

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/client"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"

@@ -10,11 +10,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/diagnose/lag"
-	"barnabas/internal/diagnose/queues"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/cluster/queues"
+	"barnabas/tools/diagnose/lag"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/group"
 	"barnabas/tools/native/internal/input"

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/zkgroups"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/native/internal/group"
+	"barnabas/tools/plan"
 )
 
 func TestTopSortsDescendingAndShowsUnknownAsADash(t *testing.T) {

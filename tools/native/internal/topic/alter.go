@@ -10,14 +10,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/tools/internal/reassignment"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/reassign"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 func topicAlter() *cli.Command {

@@ -6,10 +6,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
+	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
+	"barnabas/tools/plan"
 )
 
 func TestAnOverrideThatACopyKeepsIsNotReportedAsRemoved(t *testing.T) {

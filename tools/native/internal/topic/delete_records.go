@@ -7,13 +7,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 func topicDeleteRecords() *cli.Command {

@@ -5,13 +5,13 @@ import (
 	"io"
 	"slices"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/base/cleanup"
-	"barnabas/internal/diagnose/oldestdata"
-	"barnabas/internal/documents"
+	"barnabas/internal/protocol/cleanup"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/oldestdata"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 const oldestDataFields = "oldest_data (policy, reason, text, waiting_bytes, overdue)"

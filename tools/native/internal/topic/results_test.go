@@ -11,15 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/documents"
-	"barnabas/internal/formats/undelete"
+	"barnabas/internal/protocol/undelete"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/disk"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 // shown returns a document's table with single spaces.

@@ -15,18 +15,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
-	"barnabas/admin/plan"
-	"barnabas/internal/diagnose/finding"
-	"barnabas/internal/diagnose/oldestdata"
-	"barnabas/internal/diagnose/warning"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/oldestdata"
+	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/disk"
 	"barnabas/tools/native/internal/findings"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/mirror"
 	"barnabas/tools/native/internal/output"
+	"barnabas/tools/plan"
 )
 
 // Command is `barnabas topic`.

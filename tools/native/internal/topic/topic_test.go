@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/documents"
-	"barnabas/tools/internal/tooltest"
+	"barnabas/tools/cluster"
+	"barnabas/tools/documents"
+	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/output"

@@ -12,10 +12,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/admin/cluster"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/diagnose/clients"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/client"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"

@@ -12,12 +12,12 @@ import (
 	"github.com/urfave/cli/v2"
 	"gopkg.in/yaml.v3"
 
-	"barnabas/admin/cluster"
-	"barnabas/internal/documents"
+	"barnabas/tools/cluster"
+	"barnabas/tools/decode/znode"
+	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/recordrow"
-	"barnabas/tools/znode"
 	"barnabas/zkstate"
 )
 

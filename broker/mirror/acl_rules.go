@@ -1,0 +1,160 @@
+package mirror
+
+// This file decides, without side effects, which ACLs a mirror creates and deletes.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/mirrorstate"
+)
+
+// aclConcerns reports whether the clients of a mirror's topics may need an ACL, so that it is copied.
+// topics must be sorted. selectsGroup says which groups the mirror copies.
+func aclConcerns(b acl.Binding, topics []string, selectsGroup func(string) bool) bool {
+	if b.Operation > kmsg.ACLOperationIdempotentWrite {
+		return false // of later releases; no request here needs them
+	}
+	prefixed := b.Type != kmsg.ACLResourcePatternTypeLiteral
+	switch b.Resource {
+	case kmsg.ACLResourceTypeTopic:
+		// If any topic has the prefix, the first that does not sort before it has.
+		i, found := slices.BinarySearch(topics, b.Name)
+		if prefixed {
+			return i < len(topics) && strings.HasPrefix(topics[i], b.Name)
+		}
+		return found || b.Name == acl.Wildcard
+	case kmsg.ACLResourceTypeGroup:
+		// A prefix may cover groups that do not exist yet.
+		return prefixed || b.Name == acl.Wildcard || selectsGroup(b.Name)
+	case kmsg.ACLResourceTypeCluster:
+		// Old idempotent producers need this right. The others would let the source's admins run this cluster.
+		return b.Operation == kmsg.ACLOperationIdempotentWrite
+	}
+	// Nothing shows which transactional ids write to which topics.
+	return b.Resource == kmsg.ACLResourceTypeTransactionalId
+}
+
+// aclDigest returns the short hash by which the mirror's znode names an ACL.
+func aclDigest(b acl.Binding) string {
+	return mirrorstate.Digest(fmt.Sprintf("%d %d %q %q %q %d %d", b.Resource, b.Type, b.Name, b.Principal, b.Host, b.Operation, b.Permission))
+}
+
+// isDenial reports whether an ACL has the permission DENY.
+func isDenial(b acl.Binding) bool { return b.Permission == kmsg.ACLPermissionTypeDeny }
+
+// aclPlan is what one sync changes.
+type aclPlan struct {
+	deleteAllows, createDenials []acl.Binding // these restrict access
+	createAllows, deleteDenials []acl.Binding // these extend it
+	// owned has the digests, sorted, of the ACLs that the mirror has created or is about to create. One
+	// that it is about to delete stays until the next plan, in case the deletion fails.
+	owned []string
+}
+
+// deniesOn reports whether the plan creates a denial that applies to a topic.
+func (plan aclPlan) deniesOn(topic string) bool {
+	return slices.ContainsFunc(plan.createDenials, func(b acl.Binding) bool { return appliesToTopic(b, topic) })
+}
+
+// allowsAnyone reports whether any of the ACLs is an ALLOW that applies to a topic.
+func allowsAnyone(acls []acl.Binding, topic string) bool {
+	return slices.ContainsFunc(acls, func(b acl.Binding) bool { return !isDenial(b) && appliesToTopic(b, topic) })
+}
+
+func appliesToTopic(b acl.Binding, topic string) bool {
+	return b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, []string{topic}, nil)
+}
+
+// planACLs decides how this cluster's ACLs follow the source's, as far as concerns accepts them. It
+// deletes only ACLs whose digests are in owned: any other is an operator's, even if the source had it too.
+func planACLs(source, here []acl.Binding, owned []string, concerns func(acl.Binding) bool) (plan aclPlan) {
+	atSource := setOf(source)
+	isHere := setOf(here)
+	isOwned := setOf(owned)
+	for _, b := range here {
+		if !isOwned[aclDigest(b)] {
+			continue
+		}
+		plan.owned = append(plan.owned, aclDigest(b))
+		switch {
+		case atSource[b]:
+		case !concerns(b):
+			// Its topic may have been promoted, and the source no longer decides about that.
+		case isDenial(b):
+			plan.deleteDenials = append(plan.deleteDenials, b)
+		default:
+			plan.deleteAllows = append(plan.deleteAllows, b)
+		}
+	}
+	for _, b := range source {
+		if isHere[b] || !concerns(b) {
+			continue
+		}
+		plan.owned = append(plan.owned, aclDigest(b))
+		if isDenial(b) {
+			plan.createDenials = append(plan.createDenials, b)
+		} else {
+			plan.createAllows = append(plan.createAllows, b)
+		}
+	}
+	slices.Sort(plan.owned)
+	return plan
+}
+
+// Before a planned promotion, operators revoke Write to stop the source's producers. The mirror
+// cannot tell that from a permanent revocation, so it copies the change, and a promotion within
+// revocationAge warns of it.
+const (
+	revocationAge  = 24 * time.Hour
+	maxRevocations = 100
+)
+
+// recentRevocations returns the copied revocations of Write that are at most revocationAge old.
+func recentRevocations(m *mirrorstate.Mirror, now time.Time) []mirrorstate.WriteRevocation {
+	return filter(m.WriteRevocations, func(r mirrorstate.WriteRevocation) bool { return now.Sub(time.UnixMilli(r.Time)) <= revocationAge })
+}
+
+// revocationsAfter returns the mirror's revocations once a plan is carried out. Each change that
+// takes Write away adds one, and a change that gives Write back removes it. Only the newest
+// maxRevocations are kept.
+func revocationsAfter(m *mirrorstate.Mirror, plan aclPlan, now time.Time) []mirrorstate.WriteRevocation {
+	revocations := recentRevocations(m, now)
+	isAbout := func(b acl.Binding) func(mirrorstate.WriteRevocation) bool {
+		digest := aclDigest(b)
+		return func(r mirrorstate.WriteRevocation) bool { return r.ACL == digest }
+	}
+	for _, b := range slices.Concat(plan.createAllows, plan.deleteDenials) {
+		revocations = slices.DeleteFunc(revocations, isAbout(b))
+	}
+	isFirstCopy := len(m.CreatedACLs) == 0 // its denials are no recent change at the source
+	for _, b := range slices.Concat(plan.deleteAllows, plan.createDenials) {
+		if !isFirstCopy && coversWrite(b) && !slices.ContainsFunc(revocations, isAbout(b)) {
+			revocations = append(revocations, mirrorstate.WriteRevocation{ACL: aclDigest(b), Text: revocationText(b), Time: now.UnixMilli()})
+		}
+	}
+	return revocations[max(0, len(revocations)-maxRevocations):]
+}
+
+// coversWrite reports whether an ACL is about the operation Write. All includes it, except on a group.
+func coversWrite(b acl.Binding) bool {
+	if b.Operation == kmsg.ACLOperationAll {
+		return b.Resource != kmsg.ACLResourceTypeGroup
+	}
+	return b.Operation == kmsg.ACLOperationWrite
+}
+
+// revocationText says how the source has taken Write away: by adding the DENY b, or by removing
+// the ALLOW b.
+func revocationText(b acl.Binding) string {
+	change := "removed the ACL that allows"
+	if isDenial(b) {
+		change = "added an ACL that denies"
+	}
+	return fmt.Sprintf("%s %.200s Write on %s %.249s", change, b.Principal, strings.ToLower(b.Type.String()+" "+b.Resource.String()), b.Name)
+}

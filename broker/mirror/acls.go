@@ -1,0 +1,142 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/protocol/acl"
+)
+
+// sourceACLs is a complete list, which may be empty, unless it is unknown or refused.
+type sourceACLs struct {
+	all     []acl.Binding
+	unknown bool // the request has failed, and the next may succeed
+	refused bool // the account may not list them, which lasts until an operator acts
+}
+
+// followingACLs returns the topics whose ACLs follow the source's. That includes those in a drill, which
+// have the source's records.
+func (p *pass) followingACLs() []*topicCopy {
+	return filter(p.topics, func(t *topicCopy) bool { return t.err == nil && t.isUnpromoted() })
+}
+
+// readACLs returns the source's ACLs, or nil if the mirror does not copy ACLs. It also returns nil, and
+// notes a failure, if either cluster has no authorizer.
+func (p *pass) readACLs() *sourceACLs {
+	if !p.mirror.ACLs {
+		return nil
+	}
+	if p.Cluster.ACLs() == nil {
+		p.fail("", errors.New("cannot copy ACLs: authorizer.class.name is not set in this cluster"))
+		return nil
+	}
+	all, err := p.source.ACLs()
+	if err != nil {
+		p.fail("", RequestError("cannot read the source's ACLs", "Describe on Cluster", err))
+	}
+	switch {
+	case err == nil:
+		return &sourceACLs{all: all}
+	case errors.Is(err, kerr.SecurityDisabled):
+		return nil // the source denies nothing
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return &sourceACLs{refused: true}
+	}
+	return &sourceACLs{unknown: true}
+}
+
+// syncACLs carries out planACLs: it creates the source's ACLs here, and deletes those that it has created
+// and the source has revoked. It returns the candidates that this sync may create, which are those whose
+// denials are in place. It does nothing, and returns all, if source is nil or in a dry run.
+func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCopy {
+	if source == nil || p.dryRun {
+		return candidates
+	}
+	if source.unknown {
+		return p.postpone(candidates, func(string) bool { return true })
+	}
+	here := p.Cluster.ACLs()
+	if source.refused {
+		// That can last long, so a topic that no client could use here gets its copy meanwhile.
+		acls := here.List()
+		return p.postpone(candidates, func(topic string) bool { return p.cfg.AllowUnlisted || allowsAnyone(acls, topic) })
+	}
+	following := namesOf(p.followingACLs())
+	withCandidates := slices.Concat(following, namesOf(candidates))
+	slices.Sort(withCandidates)
+	concerns := func(b acl.Binding) bool {
+		// A new topic needs its denials first, since an ALLOW with a wildcard or prefix may cover it
+		// already. Its own ALLOWs wait, or a client could create it as an ordinary topic.
+		if isDenial(b) {
+			return aclConcerns(b, withCandidates, p.filter.Group)
+		}
+		return aclConcerns(b, following, p.filter.Group)
+	}
+	plan := planACLs(source.all, here.List(), p.mirror.CreatedACLs, concerns)
+	// An ACL is recorded before it is created, or it could never be revoked after a crash.
+	if err := p.recordACLs(plan); err != nil {
+		p.fail("", fmt.Errorf("cannot record the copied ACLs: %w", err))
+		return p.postpone(candidates, plan.deniesOn)
+	}
+	// What restricts comes first, so that a failure never leaves more allowed than before or at the source.
+	revoked := p.changeACLs(here.Delete, "Deleted", plan.deleteAllows)
+	denied := p.changeACLs(here.Create, "Created", plan.createDenials)
+	if !denied {
+		return p.postpone(candidates, plan.deniesOn)
+	}
+	if revoked {
+		p.changeACLs(here.Create, "Created", plan.createAllows)
+		p.changeACLs(here.Delete, "Deleted", plan.deleteDenials)
+	}
+	return candidates
+}
+
+// postpone notes a failure for each candidate that may lack a denial, and returns the others.
+func (p *pass) postpone(candidates []*topicCopy, mayLackDenial func(topic string) bool) (ready []*topicCopy) {
+	for _, t := range candidates {
+		if mayLackDenial(t.name) {
+			p.fail(t.name, errors.New("it is copied once the source's DENY ACLs for it are in place"))
+		} else {
+			ready = append(ready, t)
+		}
+	}
+	return ready
+}
+
+// recordACLs stores in the mirror's znode which ACLs it owns under a plan, and the revocations of
+// Write that it has copied. It writes nothing if both are unchanged.
+func (p *pass) recordACLs(plan aclPlan) error {
+	revocations := revocationsAfter(p.mirror, plan, p.Now())
+	if slices.Equal(plan.owned, p.mirror.CreatedACLs) && slices.Equal(revocations, p.mirror.WriteRevocations) {
+		return nil
+	}
+	p.mirror.CreatedACLs = plan.owned
+	p.mirror.WriteRevocations = revocations
+	return p.saveMirror()
+}
+
+// changeACLs calls change, which creates or deletes, for some ACLs, and logs that with a verb. It
+// returns false, and notes a failure, if change fails. Without ACLs it does nothing and returns true.
+func (p *pass) changeACLs(change func([]acl.Binding) error, verb string, bindings []acl.Binding) bool {
+	if len(bindings) == 0 {
+		return true
+	}
+	if err := change(bindings); err != nil {
+		p.fail("", fmt.Errorf("cannot copy the source's ACLs: %w", err))
+		return false
+	}
+	p.cfg.Logf("%s %d ACLs", verb, len(bindings))
+	return true
+}
+
+// revocationWarnings returns a warning for each recent ACL change that took Write away at the
+// source and was copied, since it would stop the same producer here after a promotion.
+func (p *pass) revocationWarnings() (warnings []string) {
+	for _, r := range recentRevocations(p.mirror, p.Now()) {
+		warnings = append(warnings, "the source has "+r.Text+", and the mirror has copied that; if it was only to stop a producer there, undo it here with 'barnabas acl'")
+	}
+	return warnings
+}

@@ -1,0 +1,148 @@
+package commitlog
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog/internal/fileformat"
+	"barnabas/internal/storage/commitlog/internal/ledger"
+	"barnabas/internal/storage/commitlog/internal/logdir"
+)
+
+// TopicPartition names one partition.
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
+
+// String is the name Kafka gives the partition and its directory: topic-partition.
+func (tp TopicPartition) String() string {
+	return tp.Topic + "-" + strconv.Itoa(int(tp.Partition))
+}
+
+// Compare orders by topic, then by partition.
+func (tp TopicPartition) Compare(other TopicPartition) int {
+	return cmp.Or(cmp.Compare(tp.Topic, other.Topic), cmp.Compare(tp.Partition, other.Partition))
+}
+
+// hash spreads partitions evenly (FNV-1a).
+func (tp TopicPartition) hash() uint32 {
+	h := uint32(2166136261)
+	for i := range len(tp.Topic) {
+		h = (h ^ uint32(tp.Topic[i])) * 16777619
+	}
+	return h + uint32(tp.Partition)
+}
+
+// TopicID is the unique id of a topic (KIP-516). The zero value means that the topic has none.
+type TopicID [16]byte
+
+// IsZero reports whether the id is unset.
+func (id TopicID) IsZero() bool { return id == TopicID{} }
+
+// String is the form that Kafka writes: URL-safe base64 without padding.
+func (id TopicID) String() string { return fileformat.FormatTopicID(id) }
+
+// isRandom distinguishes a generated id from a handwritten one, which is mostly zeros.
+func (id TopicID) isRandom() bool { return bytes.Count(id[:], []byte{0}) < len(id)/2 }
+
+// TopicID returns the id in partition.metadata, zero when there is none.
+func (l *Log) TopicID() TopicID {
+	if p := l.topicID.Load(); p != nil {
+		return *p
+	}
+	return TopicID{}
+}
+
+// SetTopicID writes partition.metadata for a log that has none. It returns INCONSISTENT_TOPIC_ID if
+// the log has another id.
+func (l *Log) SetTopicID(id TopicID) error {
+	if err := l.Err(); err != nil {
+		return err
+	}
+	if known := l.TopicID(); !known.IsZero() || id.IsZero() {
+		if known == id {
+			return nil
+		}
+		return fmt.Errorf("%w: %s has topic id %s, not %s", kerr.InconsistentTopicID, l.tp, known, id)
+	}
+	l.flushMu.Lock() // keeps the directory from being renamed
+	defer l.flushMu.Unlock()
+	if err := l.Err(); err != nil {
+		return err
+	}
+	if err := logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.PartitionMetadataFile,
+		fileformat.EncodePartitionMetadata(id)); err != nil {
+		return l.parent.Fail(err)
+	}
+	l.topicID.Store(&id)
+	l.recordTopicID()
+	if l.creationUnsynced.Load() {
+		return nil
+	}
+	return l.fail(l.ledger.Write())
+}
+
+// RestoreTopicID adopts the controller's topic id if the log has another one only because
+// partition.metadata is damaged. That is so if the ledger has the controller's id, or if
+// the ids differ in one character: random ones are never that similar.
+func (l *Log) RestoreTopicID(id TopicID) error {
+	if l.TopicID().IsZero() || id.IsZero() {
+		return nil
+	}
+	if l.TopicID() == id {
+		if !l.creationUnsynced.Load() {
+			l.recordTopicID() // an operator may have changed partition.metadata
+		}
+		return nil
+	}
+	own, want, differences := l.TopicID().String(), id.String(), 0
+	for i := range len(own) {
+		if own[i] != want[i] {
+			differences++
+		}
+	}
+	if (differences != 1 || !id.isRandom()) && l.ledger.State().TopicID != id {
+		return nil
+	}
+	l.damage.ReportRebuilt(fileformat.PartitionMetadataFile,
+		fmt.Errorf("%s has topic id %s instead of %s", l.files.PathOf(fileformat.PartitionMetadataFile), own, want))
+	l.topicID.Store(nil)
+	return l.SetTopicID(id)
+}
+
+// ReadTopicIDCopy returns the topic id in the ledger of a partition's directory, or zero.
+func ReadTopicIDCopy(f vfs.FS, dir string) TopicID {
+	if c, _ := ledger.Read(f, dir, fileformat.LedgerFile); c.State != nil {
+		return c.State.TopicID
+	}
+	return readOldTopicIDCopy(f, dir)
+}
+
+func readOldTopicIDCopy(f vfs.FS, dir string) TopicID {
+	data, _ := logdir.ReadFile(f, filepath.Join(dir, fileformat.TopicIDCopyFile), logdir.MaxSmallFile)
+	id, _ := fileformat.ParsePartitionMetadata(data)
+	return id
+}
+
+func (l *Log) recordTopicID() {
+	l.ledger.Edit(func(s *ledger.State) { s.TopicID = l.TopicID() })
+}
+
+// PartitionOfDir returns the partition that a directory name belongs to, and whether it is a future
+// replica. ok is false for deleted and stray replicas, and for other names.
+func PartitionOfDir(name string) (tp TopicPartition, future, ok bool) {
+	tp, state, ok := parseDirName(name)
+	return tp, state == fileformat.FutureDir, ok && (state == fileformat.CurrentDir || state == fileformat.FutureDir)
+}
+
+func parseDirName(name string) (TopicPartition, fileformat.DirState, bool) {
+	topic, partition, state, ok := fileformat.ParseDirName(name)
+	return TopicPartition{topic, partition}, state, ok
+}

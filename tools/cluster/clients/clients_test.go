@@ -1,0 +1,156 @@
+package clients
+
+import (
+	"archive/zip"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/lane"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/wire"
+)
+
+const minute, day = Age(60_000), Age(86_400_000)
+
+func report(list ...extension.Client) *extension.Clients {
+	return &extension.Clients{UptimeMs: new(int64(30 * day)), Clients: list}
+}
+
+func TestKafka4Versions(t *testing.T) {
+	for _, release := range []string{"4.1.0", "4.4.0"} {
+		jar, err := zip.OpenReader(filepath.Join(lane.KafkaJars(t, release), "kafka-clients-"+release+".jar"))
+		require.NoError(t, err)
+		defer jar.Close()
+		schemas, err := fs.Glob(jar, "common/message/*Request.json")
+		require.NoError(t, err)
+		lowest := map[int16]int16{}
+		for _, name := range schemas {
+			text, err := fs.ReadFile(jar, name)
+			require.NoError(t, err)
+			m := regexp.MustCompile(`(?s)"apiKey": *(\d+).*?"validVersions": *"(\d*)`).FindSubmatch(text)
+			key, _ := strconv.Atoi(string(m[1]))
+			version, _ := strconv.Atoi(string(m[2])) // "none" for the controller's requests
+			if api, served := wire.Lookup(int16(key)); served && version > 0 && api.Name != "AlterPartition" {
+				lowest[int16(key)] = int16(version)
+			}
+		}
+		assert.Equal(t, lowest, kafka4Versions, release)
+	}
+}
+
+func TestRules(t *testing.T) {
+	recent := func(id string, c extension.Counters) extension.Client {
+		return extension.Client{ClientKey: Key{ID: id}, Total: c, Recent: c, RecentMs: 50_000}
+	}
+	denied := func(id, detail string) extension.Client {
+		return extension.Client{ClientKey: Key{ID: id}, Denials: &extension.Episode{Count: 45, Detail: detail}}
+	}
+	deniedOnce := func(id, detail string, api extension.APIUse) extension.Client {
+		denial := &extension.Episode{Count: 1, First: 2 * minute, Last: 2 * minute, Detail: detail}
+		return extension.Client{ClientKey: Key{ID: id}, Denials: denial, APIs: []extension.APIUse{api}}
+	}
+	produce, metadata := extension.APIUse{Version: 9, Last: 2 * minute}, extension.APIUse{Key: 3, Last: 2 * minute}
+	using := func(apis ...extension.APIUse) extension.Client { return extension.Client{APIs: apis} }
+	for name, c := range map[string]struct {
+		client extension.Client
+		want   []Rule
+	}{
+		"a loop at Java's retry.backoff.ms": {recent("a", extension.Counters{Requests: 500, Metadata: 500}), []Rule{MetadataLoop}},
+		"a loop beside heavy traffic":       {recent("a", extension.Counters{Requests: 1e6, Metadata: 5000}), []Rule{MetadataLoop}},
+		"many instances that refresh":       {recent("a", extension.Counters{Requests: 1e6, Metadata: 500}), nil},
+		"the probes of broker 2":            {recent("2", extension.Counters{Requests: 500, Metadata: 500}), nil},
+		"a number that is no broker":        {recent("7", extension.Counters{Requests: 500, Metadata: 500}), []Rule{MetadataLoop}},
+		"a few closed on each broker":       {recent("a", extension.Counters{Closed: 100}), nil},
+		"churn":                             {recent("a", extension.Counters{Closed: 200}), []Rule{ConnectionChurn}},
+		"health with few ACLs":              {denied("barnabas", "DescribeConfigs on Cluster kafka-cluster"), nil},
+		"produce without an ACL":            {denied("barnabas", "Write on Topic t"), []Rule{Denied}},
+		"an application without an ACL":     {denied("a", "Describe on Topic t"), []Rule{Denied}},
+		"one denied write":                  {deniedOnce("a", "Write on Topic t", produce), []Rule{Denied}},
+		"the same, and it works since":      {deniedOnce("a", "Write on Topic t", extension.APIUse{Version: 9}), nil},
+		"one run without any ACL":           {deniedOnce("a", "Describe on Topic t", metadata), []Rule{Denied}},
+		"one lookup by a working client":    {deniedOnce("a", "Describe on Topic t", produce), nil},
+		"one optional check":                {deniedOnce("a", "DescribeConfigs on Topic t", metadata), nil},
+		"one denied command":                {deniedOnce("barnabas", "Write on Topic t", produce), nil},
+		"one typo":                          {extension.Client{FailedLogins: &extension.Episode{Count: 1}}, nil},
+		"failed logins":                     {extension.Client{FailedLogins: &extension.Episode{Count: 45}}, []Rule{FailedLogins}},
+		"failed logins that have ended":     {extension.Client{FailedLogins: &extension.Episode{Count: 45, First: 7 * minute, Last: 6 * minute}}, nil},
+		"a nightly job with Produce v2":     {using(extension.APIUse{Version: 2, Last: day}), []Rule{TooOld}},
+		"the same after its upgrade":        {using(extension.APIUse{Version: 2, Last: day}, extension.APIUse{Version: 9}), nil},
+		"an old and a new one with one id":  {using(extension.APIUse{Version: 2, Last: minute}, extension.APIUse{Version: 9}), []Rule{TooOld}},
+	} {
+		var got []Rule
+		for _, p := range Merge(time.Time{}, map[int32]*extension.Clients{1: report(c.client), 2: report(c.client)}, nil).Clients[0].Problems {
+			got = append(got, p.Rule)
+		}
+		assert.Equal(t, c.want, got, name)
+	}
+}
+
+func TestChurnWithANewIDEachTime(t *testing.T) {
+	r := report()
+	for i := range 200 {
+		r.Clients = append(r.Clients, extension.Client{ClientKey: Key{ID: fmt.Sprint("producer-", i)}, Last: Age(200 - i), Recent: extension.Counters{Closed: 1}})
+	}
+	r.Dropped = extension.Dropped{Clients: 5000, Origins: []extension.DroppedOrigin{{Clients: 5000}}}
+	newest := Merge(time.Time{}, map[int32]*extension.Clients{1: r}, nil).Find(Key{ID: "producer-199"})
+	require.Len(t, newest.Problems, 2)
+	assert.Equal(t, "and similar ids (200 in all) opened and closed 200 connections within the last minute", newest.Problems[0].Text)
+	assert.Equal(t, IDFlood, newest.Problems[1].Rule)
+}
+
+func TestATopicIsUnusedOnlyIfThatIsKnown(t *testing.T) {
+	const never = extension.Never
+	old := extension.TopicUse{Topic: "t", Written: 9 * day, Read: never, Observed: 30 * day}
+	for name, c := range map[string]struct {
+		second *extension.TopicUse
+		err    error
+		want   State
+	}{
+		"both have observed it":    {&old, nil, Unused},
+		"one has seen a read":      {&extension.TopicUse{Topic: "t", Written: never, Read: day, Observed: 30 * day}, nil, Used},
+		"one has restarted":        {&extension.TopicUse{Topic: "t", Written: never, Read: never, Observed: 6 * day}, nil, UseUnknown},
+		"one has not heard of it":  {&extension.TopicUse{Topic: "other", Observed: 30 * day}, nil, UseUnknown},
+		"one is down":              {nil, ErrDown, UseUnknown},
+		"one is an Apache Kafka's": {nil, ErrNotAvailable, UseUnknown},
+	} {
+		reports, missing := map[int32]*extension.Clients{1: report(), 2: report()}, map[int32]error{}
+		reports[1].Topics = []extension.TopicUse{old}
+		if c.second != nil {
+			reports[2].Topics = []extension.TopicUse{*c.second}
+		} else {
+			delete(reports, 2)
+			missing[2] = c.err
+		}
+		state, reason := Merge(time.Time{}, reports, missing).Use("t", []int32{1, 2}).State(7 * day.Duration())
+		assert.Equal(t, c.want, state, name)
+		assert.Equal(t, c.want == UseUnknown, reason != "", name)
+	}
+}
+
+func TestRatesSince(t *testing.T) {
+	view := func(at int64, first Age, requests int64) *View {
+		return Merge(time.Unix(at, 0), map[int32]*extension.Clients{1: report(extension.Client{First: first, Total: extension.Counters{Requests: requests}})}, nil)
+	}
+	before := view(0, day, 1000)
+	assert.Equal(t, Rates{Requests: 5}, view(2, day, 1010).RatesSince(before)[Key{}])
+	assert.Equal(t, Rates{Requests: 4}, view(2, 500, 8).RatesSince(before)[Key{}], "after a restart")
+}
+
+func TestAMemberIsTheClientThatUsesItsGroup(t *testing.T) {
+	client := func(principal string, last Age, groups ...string) *Client {
+		key := Key{Origin: extension.Origin{Principal: principal, Host: "h"}, ID: "rdkafka"}
+		return &Client{Client: extension.Client{ClientKey: key, Last: last, Groups: groups}}
+	}
+	v := &View{Clients: []*Client{client("", 0), client("User:a", 9, "g"), client("User:b", 5, "g"), client("User:c", 1)}}
+	assert.Equal(t, "User:b", v.FindMember("rdkafka", "h", "g").Principal)
+	assert.Equal(t, "User:c", v.FindMember("rdkafka", "h", "coordinated by Kafka").Principal)
+	assert.Nil(t, v.FindMember("rdkafka", "other", "g"))
+}

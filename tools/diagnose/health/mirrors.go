@@ -1,0 +1,207 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/cluster"
+	"barnabas/tools/cluster/clients"
+	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/plan"
+)
+
+const (
+	mirrorLagLimit = 5 * time.Minute
+	promotionLimit = time.Minute // a promotion takes seconds
+	drillLimit     = time.Hour
+)
+
+// mirrorFindings reports what keeps each mirror from being a current copy. A source that is down is only
+// a warning: this cluster is needed most then.
+func mirrorFindings(s *cluster.Snapshot) (found []Finding) {
+	for _, m := range s.Mirrors {
+		for _, f := range slices.Concat(wholeMirrorFindings(m), copyFindings(s, m), missingFindings(m), []Finding{drillFinding(s, m)}) {
+			if len(f.Subjects) > 0 {
+				f.Cause = []finding.Subject{finding.Mirror(m.Name)}
+				found = append(found, f)
+			}
+		}
+	}
+	return found
+}
+
+func wholeMirrorFindings(m mirrorstate.Status) (found []Finding) {
+	report := func(f Finding) {
+		f.Add("mirror "+m.Name, finding.Mirror(m.Name))
+		found = append(found, f)
+	}
+	switch sync := m.Sync; {
+	case m.State == mirrorstate.Unreadable:
+		report(Finding{Rule: "mirror_unreadable", Summary: fmt.Sprintf("mirror %s copies nothing, since its znode cannot be read: %s", m.Name, m.Error)})
+	case m.State == mirrorstate.Paused:
+		report(Finding{Rule: "mirror_paused", Summary: "mirror " + m.Name + " is paused: its copies get no new records or group offsets"})
+	case m.State == mirrorstate.Active && sync != nil:
+		// A topic that is created or deleted during a sync fails that one, and so does an election.
+		if len(sync.Errors) > 0 && (sync.Succeeded == 0 || sync.Attempted-sync.Succeeded >= failureGrace.Milliseconds()) {
+			report(Finding{Rule: "mirror_sync_failing", Summary: fmt.Sprintf("mirror %s cannot sync all topics, configs, group offsets and ACLs: %s", m.Name, sync.Errors[0])})
+		}
+		conflicts := Finding{Rule: "mirror_conflicts", Summary: "mirror " + m.Name + " does not copy some selected topics"}
+		for _, t := range sync.Conflicts {
+			conflicts.Add(t.Name+" ("+t.Reason+")", finding.Topic(t.Name))
+		}
+		found = append(found, conflicts)
+	}
+	if m.Unfinished() {
+		unaware := Finding{Rule: "mirror_unaware_brokers"}
+		for _, id := range m.UnawareBrokers {
+			unaware.Add(brokerText(id), finding.Broker(id))
+		}
+		unaware.Summary = fmt.Sprintf("mirror %s is unknown to %s: if such a broker leads a mirrored partition, it copies nothing and accepts writes to the copy",
+			m.Name, firstNamesAndRestCount(unaware.Subjects))
+		found = append(found, unaware)
+	}
+	return found
+}
+
+// drillFinding reports a drill that may have been forgotten.
+func drillFinding(s *cluster.Snapshot, m mirrorstate.Status) Finding {
+	f := Finding{Rule: "mirror_long_drill", Summary: "a drill of mirror " + m.Name + " has run for over an hour: its topics get no new records or group offsets"}
+	for _, t := range m.Copies {
+		if t.Drill && t.Report != nil && s.Taken.Sub(time.UnixMilli(t.Report.Time)) > drillLimit {
+			f.Add(t.Topic, finding.Topic(t.Topic))
+		}
+	}
+	return f
+}
+
+func copyFindings(s *cluster.Snapshot, m mirrorstate.Status) []Finding {
+	stopped, recreated, stuck := Finding{Rule: "mirror_stopped"}, Finding{Rule: "mirror_source_recreated"}, Finding{Rule: "mirror_promotion_stuck"}
+	failing, lagging, unknown := Finding{Rule: "mirror_source_failing"}, Finding{Rule: "mirror_lagging"}, Finding{Rule: "mirror_lag_unknown"}
+	tombstones, gaps, deleted := Finding{Rule: "mirror_missed_tombstones"}, Finding{Rule: "mirror_gap"}, Finding{Rule: "mirror_source_deleted"}
+	var failure string
+	var behind time.Duration
+	for _, t := range m.Copies {
+		add := func(f *Finding, id int32, detail string) {
+			name := plan.Partition{Topic: t.Topic, ID: id}
+			if detail != "" {
+				detail = " (" + detail + ")"
+			}
+			f.Add(name.String()+detail, subjectOf(name))
+		}
+		if t.ShownState() == mirrorstate.Promoting && t.Report != nil && s.Taken.Sub(time.UnixMilli(t.Report.Time)) > promotionLimit {
+			stuck.Add(t.Topic, finding.Topic(t.Topic))
+		}
+		if t.State != mirrorstate.Following {
+			continue
+		}
+		for _, id := range t.Unknown {
+			add(&unknown, id, "")
+		}
+		if slices.ContainsFunc(t.Partitions, func(p mirrorstate.PartitionStatus) bool { return p.Absent }) {
+			deleted.Add(t.Topic, finding.Topic(t.Topic))
+		}
+		for _, p := range t.Partitions {
+			if p.Absent {
+				continue
+			}
+			if p.Gap != nil {
+				add(&gaps, p.Partition, p.Gap.String())
+			}
+			if p.MissedTombstones || slices.Contains(t.MissedTombstones, p.Partition) {
+				add(&tombstones, p.Partition, "")
+			}
+			age := time.Duration(p.BehindMs) * time.Millisecond
+			switch c := p.Condition(); {
+			case c == mirrorstate.Stopped && p.Stop.Cause == mirrorstate.SourceRecreated:
+				add(&recreated, p.Partition, "")
+			case c == mirrorstate.Stopped:
+				add(&stopped, p.Partition, p.Stop.Explanation())
+			case m.State == mirrorstate.Paused, m.State == mirrorstate.Unreadable:
+			case p.Resolving && m.Sync != nil && len(m.Sync.Errors) == 0:
+			case c != mirrorstate.Copying && age >= failureGrace:
+				add(&failing, p.Partition, "")
+				failure = cmp.Or(failure, p.Error)
+			case age >= mirrorLagLimit:
+				add(&lagging, p.Partition, "")
+				behind = max(behind, age)
+			}
+		}
+	}
+	of := func(f Finding) string { return partitionCountText(len(f.Subjects)) + " of mirror " + m.Name }
+	stopped.Summary = "copying has stopped for " + of(stopped) + ", since going on would give up records"
+	recreated.Summary = "copying has stopped for " + of(recreated) + ", since the source has another topic of the same name"
+	stuck.Summary = fmt.Sprintf("the promotion of %s of mirror %s has not ended: writes may fail", countWithNoun(len(stuck.Subjects), "topic"), m.Name)
+	failing.Summary = fmt.Sprintf("%s cannot be copied from %s, and the lag is unknown: %s", of(failing), strings.Join(m.Source.Names(), ","),
+		cmp.Or(failure, "the source does not respond"))
+	lagging.Summary = fmt.Sprintf("the copy of %s is behind by up to %s, which a failover would lose", of(lagging), clients.Span(behind))
+	unknown.Summary = "no leader has reported the lag of " + of(unknown)
+	tombstones.Summary = of(tombstones) + " may keep keys that the source has deleted: the copy was behind by more than delete.retention.ms"
+	gaps.Summary = "records are missing from " + of(gaps) + "; new records are copied"
+	deleted.Summary = fmt.Sprintf("mirror %s keeps %s that the source no longer has", m.Name, countWithNoun(len(deleted.Subjects), "topic"))
+	return []Finding{stopped, recreated, stuck, failing, lagging, unknown, tombstones, gaps, deleted}
+}
+
+// mirrorRemedy adds the commands to a finding of mirrorFindings.
+func (d doctor) mirrorRemedy(f *Finding) {
+	name := f.Cause[0].Mirror
+	f.Inspect = []string{d.command("mirror status", name)}
+	switch f.Rule {
+	case "mirror_not_ready", "mirror_access_unknown":
+		i := slices.IndexFunc(d.s.Mirrors, func(m mirrorstate.Status) bool { return m.Name == name })
+		f.Commands = d.missingRemedy(f.Rule, d.s.Mirrors[i])
+		if len(f.Commands) > 1 {
+			f.Advice += ". 'barnabas mirror status' lists what is missing, and with -o json all of it"
+		}
+	case "mirror_sync_failing":
+		f.Advice += syncHint(f.Summary)
+	case "mirror_paused":
+		f.Commands = []string{d.command("mirror resume", name)}
+	case "mirror_stopped", "mirror_gap":
+		for _, p := range f.About {
+			f.Commands = append(f.Commands, d.command("mirror resume", name, "--accept-loss", "--topic="+p.Topic))
+		}
+		f.Commands = slices.Compact(f.Commands)
+	}
+}
+
+// syncHint returns more advice for the errors of a sync whose cause is known. The controller reports
+// them only as text.
+func syncHint(failure string) string {
+	switch {
+	case strings.Contains(failure, "larger than available brokers"):
+		return ". Start enough brokers for that replication factor"
+	case strings.Contains(failure, "AUTHORIZATION_FAILED"):
+		return ". The mirror's account may lack an ACL at the source"
+	}
+	return ""
+}
+
+// withoutSyncedGroups leaves out the groups that only hold the offsets of a source's consumers. They have
+// no members here, and a mirror would undo a reset.
+func withoutSyncedGroups(s *cluster.Snapshot) *cluster.Snapshot {
+	mirrored := mirrorstate.ByTopic(s.Mirrors)
+	if len(mirrored) == 0 {
+		return s
+	}
+	filters := map[string]*mirrorstate.Filter{}
+	for _, m := range s.Mirrors {
+		filters[m.Name], _ = m.Filter() // the brokers have checked the patterns
+	}
+	rest := *s
+	rest.Groups = map[string][]cluster.GroupPartition{}
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+		list := s.Groups[name]
+		if s.GroupStates[name] != "Empty" || slices.ContainsFunc(list, func(p cluster.GroupPartition) bool {
+			m := mirrored[p.Partition.Topic]
+			return m == nil || !filters[m.Name].Group(name)
+		}) {
+			rest.Groups[name] = list
+		}
+	}
+	return &rest
+}

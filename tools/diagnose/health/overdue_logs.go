@@ -1,0 +1,156 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/cleanup"
+	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/oldestdata"
+	"barnabas/tools/plan"
+)
+
+// overduePartition joins the replicas of a partition that wait for the same reason.
+type overduePartition struct {
+	cleanup.Wait // of the replica in which most bytes wait
+	brokers      []int32
+	clockInDoubt bool
+}
+
+func (p overduePartition) name() plan.Partition {
+	return plan.Partition{Topic: p.Topic, ID: p.Partition}
+}
+
+// overduePartitions returns the largest first. Deletable is set only where deleting is safe to advise.
+func (d doctor) overduePartitions() (list []overduePartition) {
+	type key struct {
+		plan.Partition
+		cleanup.Policy
+		cleanup.Reason
+	}
+	at := map[key]int{}
+	for _, id := range slices.Sorted(maps.Keys(d.s.Overdue)) {
+		for _, w := range d.s.Overdue[id] {
+			k := key{plan.Partition{Topic: w.Topic, ID: w.Partition}, w.Policy, w.Reason}
+			if _, seen := at[k]; !seen {
+				at[k], list = len(list), append(list, overduePartition{Wait: w})
+			}
+			p := &list[at[k]]
+			// Replicas can roll at different offsets, and only the highest frees them all.
+			deletable := p.Deletable
+			if w.Deletable != nil && (deletable == nil || w.Deletable.Before > deletable.Before) {
+				deletable = w.Deletable
+			}
+			if w.Bytes > p.Bytes {
+				p.Wait = w
+			}
+			p.Deletable, p.brokers = deletable, append(p.brokers, id)
+			p.clockInDoubt = p.clockInDoubt || d.doubtedClocks[id].InDoubt
+		}
+	}
+	mirrored := mirrorstate.ByTopic(d.s.Mirrors)
+	for i, p := range list {
+		if p.clockInDoubt || mirrored[p.Topic] != nil || topicref.OfBrokers(p.Topic) {
+			list[i].Deletable = nil
+		}
+	}
+	slices.SortStableFunc(list, func(a, b overduePartition) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	return list
+}
+
+// overdueLogs returns one finding for each remedy.
+func (d doctor) overdueLogs() (found []Finding) {
+	type remedy struct {
+		cleanup.Policy
+		cleanup.Reason
+		topic            string // if the remedy is about one topic
+		deletes, doubted bool
+	}
+	var order []remedy
+	byRemedy := map[remedy][]overduePartition{}
+	for _, p := range d.overduePartitions() {
+		r := remedy{Policy: p.Policy, Reason: p.Reason}
+		if p.Reason == cleanup.FutureTimestamp {
+			r.topic, r.deletes, r.doubted = p.Topic, p.Deletable != nil, p.clockInDoubt
+		}
+		if byRemedy[r] == nil {
+			order = append(order, r)
+		}
+		byRemedy[r] = append(byRemedy[r], p)
+	}
+	for _, r := range order {
+		found = append(found, d.overdueFinding(byRemedy[r]))
+	}
+	return found
+}
+
+func (d doctor) overdueFinding(list []overduePartition) Finding {
+	largest := list[0]
+	f := Finding{Rule: "log_not_shrinking", Inspect: []string{d.commandWithOperands("topic describe", nil, largest.Topic)}}
+	var brokers []int32
+	for _, p := range list {
+		text := fmt.Sprintf("%v (%s on %s)", p.name(), cluster.ByteCount(p.Bytes), brokersText(p.brokers))
+		if r := p.Deletable; r != nil {
+			text = fmt.Sprintf("%s; its command deletes offsets %d to %d)", strings.TrimSuffix(text, ")"), r.From, r.Before-1)
+			f.Commands = append(f.Commands, d.commandWithOperands("topic delete-records",
+				[]string{"--before-offset", fmt.Sprint(r.Before)}, fmt.Sprint(p.Topic, ":", p.Partition)))
+		}
+		f.Add(text, subjectOf(p.name()))
+		brokers = append(brokers, p.brokers...)
+	}
+	verb := "deleted"
+	if largest.Policy == cleanup.Compact {
+		verb = "compacted"
+	}
+	f.Summary = fmt.Sprintf("%s of %v should have been %s, but %s", cluster.ByteCount(largest.Bytes), largest.name(), verb, oldestdata.Text(largest.Wait))
+	if len(list) > 1 {
+		f.Summary += "; also " + countWithNoun(len(list)-1, "other partition")
+	}
+	slices.Sort(brokers)
+	f.Advice = overdueAdvice(largest, brokersText(slices.Compact(brokers)))
+	return f
+}
+
+// overdueAdvice is empty for a reason of a later release.
+func overdueAdvice(p overduePartition, brokers string) string {
+	switch p.Reason {
+	case cleanup.FutureTimestamp:
+		return futureTimestampAdvice(p, brokers)
+	case cleanup.OpenTransaction:
+		return "make the producer commit or abort; kafka-transactions describe-producers names it. " +
+			"If no coordinator will end the transaction, the finding hanging_transactions has the command that aborts it"
+	case cleanup.Uncommitted:
+		return "bring the partition's replicas back into the ISR, so that the high watermark advances"
+	case cleanup.Upload:
+		return "make the remote store and " + cluster.RemoteMetadataTopic + " available; the findings about tiered storage say what fails. " +
+			"If uploads only lag, raise remote.log.manager.copy.max.bytes.per.second"
+	case cleanup.CleanerOff:
+		return "remove log.cleaner.enable=false from the config file of " + brokers + ", and restart each"
+	case cleanup.CleanerFailed:
+		return "remove the cause that the error names, and then restart " + brokers + ": a broker tries again only after its start"
+	case cleanup.CleanerPostponed:
+		return "free disk space or raise the limit of open files on " + brokers + "; the log cleaner tries again by itself"
+	}
+	return ""
+}
+
+func futureTimestampAdvice(p overduePartition, brokers string) string {
+	const preventIt = ". Correct the producer's timestamps; message.timestamp.after.max.ms makes the topic refuse such records"
+	switch r := p.Deletable; {
+	case p.clockInDoubt:
+		return "first check the clock of " + brokers + ": one differs from other clocks, so the timestamp may be right"
+	case p.Policy == cleanup.Compact:
+		return "set the topic's min.compaction.lag.ms to 0 until the log has been compacted, which also compacts its recent closed segments" + preventIt
+	case r != nil:
+		return fmt.Sprintf("delete the records up to the end of that segment, since a lower offset frees nothing. In %v, that deletes offsets %d to %d "+
+			"whatever their timestamps are. The last of them was written at %s, and the segment after them has expired; retention then goes on by itself",
+			p.name(), r.From, r.Before-1, oldestdata.Time(r.Written)) + preventIt
+	}
+	return "set the topic's retention.bytes, which deletes the oldest segments whatever their timestamps are. " +
+		"Or run doctor again when the following segment has expired, for a command that deletes less" + preventIt
+}

@@ -1,0 +1,53 @@
+// Package lag applies the verdicts on consumer groups to what tools read, and measures lag in time.
+package lag
+
+import (
+	"time"
+
+	"barnabas/internal/protocol/verdict"
+	"barnabas/tools/cluster"
+)
+
+// Status is the kind of a Verdict.
+type Status = verdict.Status
+
+// Verdict is the state of a group's consumption.
+type Verdict = verdict.Verdict
+
+// The statuses.
+const (
+	CaughtUp    = verdict.CaughtUp
+	Steady      = verdict.Steady
+	CatchingUp  = verdict.CatchingUp
+	Growing     = verdict.Growing
+	Stalled     = verdict.Stalled
+	Blocked     = verdict.Blocked
+	WrongOffset = verdict.WrongOffset
+	LostRecords = verdict.LostRecords
+	NoMembers   = verdict.NoMembers
+	Rebalancing = verdict.Rebalancing
+	Unknown     = verdict.Unknown
+)
+
+// Group is what a verdict is based on.
+type Group struct {
+	State      string
+	Partitions []cluster.GroupPartition
+	Err        error // why the group could not be read
+}
+
+// UnknownEnds counts the partitions that exist and whose log end offset is unknown.
+func UnknownEnds(partitions []cluster.GroupPartition) (n int) {
+	for _, p := range partitions {
+		if p.End < 0 && p.Unknown() != "no_such_partition" {
+			n++
+		}
+	}
+	return n
+}
+
+// Judge gives the verdict.
+func Judge(g Group) Verdict { return cluster.JudgeGroup(g.State, g.Partitions, g.Err) }
+
+// FormatDuration shows a duration in at most two units. A negative one is unknown.
+func FormatDuration(d time.Duration) string { return verdict.FormatDuration(d) }

@@ -1,0 +1,73 @@
+package warning
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/protocol/acl"
+	"barnabas/tools/cluster"
+	"barnabas/zkstate/admin"
+)
+
+// ACLs checks adding or removing ACLs. Brokers report neither a client's principal nor super.users,
+// so a lock-out can only be described. A resource's first or last ACL matters only if
+// allow.everyone.if.no.acl.found may be true.
+func ACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool) (list List) {
+	add := func(applies bool, w Warning) {
+		if applies && !slices.Contains(list, w) {
+			list = append(list, w)
+		}
+	}
+	for _, b := range changed {
+		alone := !policy.UnlistedKnown && !slices.ContainsFunc(existing, func(e acl.Binding) bool {
+			covers := e.Pattern == b.Pattern || e.Name == "*" || e.Type == kmsg.ACLResourcePatternTypePrefixed && strings.HasPrefix(b.Name, e.Name)
+			return e.Resource == b.Resource && covers && !slices.Contains(changed, e)
+		})
+		restricts := adding == (b.Permission == kmsg.ACLPermissionTypeDeny)
+		takes := func(operations ...kmsg.ACLOperation) bool {
+			return restricts && slices.Contains(append(operations, kmsg.ACLOperationAll, kmsg.ACLOperationDescribe), b.Operation)
+		}
+		topic, group := b.Resource == kmsg.ACLResourceTypeTopic, b.Resource == kmsg.ACLResourceTypeGroup
+		resource := strings.ReplaceAll(strings.ToLower(b.Resource.String()), "_", " ") + " " + b.Name
+		add(alone && adding, firstACL.with(resource))
+		add(alone && !adding, lastACL.with(resource))
+		add((b.Resource == kmsg.ACLResourceTypeCluster || topic && b.Name == "*") && (restricts || adding && alone), aclLockOut.with())
+		add(!group && takes(kmsg.ACLOperationWrite, kmsg.ACLOperationIdempotentWrite), clientsRefused.with("Producers", b.Principal))
+		add((topic || group) && takes(kmsg.ACLOperationRead), clientsRefused.with("Consumers", b.Principal))
+	}
+	return list
+}
+
+// usableQuotas are the values below which a quota all but stops its clients.
+var usableQuotas = map[string]struct {
+	least float64
+	unit  string
+}{
+	"producer_byte_rate":       {10_000, "bytes per second, on each broker"},
+	"consumer_byte_rate":       {10_000, "bytes per second, on each broker"},
+	"request_percentage":       {1, "percent of one thread's time"},
+	"connection_creation_rate": {1, "connections per second"},
+}
+
+// Quotas checks a change of an entity's quotas.
+func Quotas(entity admin.QuotaEntity, ops []admin.QuotaOp) (list List) {
+	for _, op := range ops {
+		if usable := usableQuotas[op.Key]; !op.Remove && op.Value < usable.least {
+			list = append(list, lowQuota.with(op.Key, op.Value, usable.unit))
+		}
+	}
+	for _, part := range entity {
+		if part.Name == nil {
+			list = append(list, defaultQuota.with(part.Type))
+		}
+	}
+	return list
+}
+
+// ReplacePassword has the warnings for a new password of an existing user.
+func ReplacePassword() List { return List{passwordReplaced.with(), userLockOut.with()} }
+
+// RemoveCredential has the warnings for removing a user's credential.
+func RemoveCredential() List { return List{credentialRemoved.with(), userLockOut.with()} }

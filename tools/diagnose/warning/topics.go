@@ -1,0 +1,68 @@
+package warning
+
+import (
+	"context"
+	"maps"
+	"strconv"
+	"time"
+
+	"barnabas/internal/base/topicref"
+	"barnabas/tools/cluster"
+)
+
+// CreateTopic checks a new topic. controller returns the broker that has the default replication
+// factor, or -1.
+func CreateTopic(ctx context.Context, src Source, spec cluster.TopicSpec, controller func(context.Context) int32) List {
+	ctx, cancel := Bounded(ctx)
+	defer cancel()
+	c := topicChange{cluster.Topic{ReplicationFactor: int(spec.ReplicationFactor)}, valuesOf(spec.Settings)}
+	if c.ReplicationFactor < 1 && c.sets(minISR) {
+		if id := controller(ctx); id >= 0 {
+			configs, _ := src.BrokerConfig(ctx, id)
+			if value := find(configs, "default.replication.factor").Value; value != nil {
+				c.ReplicationFactor, _ = strconv.Atoi(*value)
+			}
+		}
+	}
+	// The other configs take nothing away from a topic that has no records or clients yet.
+	c.Settings = maps.Clone(c.to)
+	maps.DeleteFunc(c.Settings, func(name, _ string) bool { return name == minISR || name == retentionMs || name == retentionBytes })
+	list := c.warnings()
+	if ms, deletes := c.newRetention(retentionMs); deletes && ms < time.Hour.Milliseconds() {
+		list = append(list, shortRetention.with(cluster.FormatDuration(time.Duration(ms)*time.Millisecond)))
+	}
+	if spec.ReplicationFactor == 1 {
+		list = append(list, unreplicated.with())
+	}
+	return list
+}
+
+// AddPartitions checks adding partitions to a topic.
+func AddPartitions(topic string) List {
+	if topicref.OfBrokers(topic) {
+		internal := topicref.Lookup(topic)
+		return List{internalGrowth.with(internal.Keys, topic, internal.Loss)}
+	}
+	return List{keysMove.with()}
+}
+
+// DeleteTopic checks the deletion of a topic.
+func DeleteTopic(topic string) List {
+	if topicref.OfBrokers(topic) {
+		return List{internalDeletion.with(topic, topicref.Lookup(topic).Loss)}
+	}
+	return nil
+}
+
+// DeleteRecords checks the deletion of records of one topic.
+func DeleteRecords(ctx context.Context, src Source, topic string, deletions []cluster.RecordDeletion) List {
+	list := DeleteTopic(topic)
+	texts := src.DeletionWarnings(ctx, deletions)
+	if ctx.Err() != nil {
+		texts = []string{"Whether the groups have consumed these records is unknown: the brokers did not respond in time."}
+	}
+	for _, text := range texts {
+		list = append(list, unconsumedRecords.with(text))
+	}
+	return list
+}

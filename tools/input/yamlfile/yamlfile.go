@@ -1,0 +1,187 @@
+// Package yamlfile reads the YAML files of the tools. Each error names its line.
+package yamlfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"gopkg.in/yaml.v3"
+
+	"barnabas/config/textfile"
+	"barnabas/tools/input/spelling"
+)
+
+// maxBytes keeps the parser's memory small: it needs about 200 bytes per value.
+const maxBytes = 256 << 10
+
+// Read calls read with the file's only document and its directory. It does not for an empty file.
+func Read(path, kind string, read func(root *yaml.Node, dir string) error) (err error) {
+	text, err := textfile.YAML.Read(path)
+	if err != nil {
+		return err
+	}
+	if len(text) > maxBytes {
+		return fmt.Errorf("%s is larger than %d KiB, the limit for %s", path, maxBytes>>10, kind)
+	}
+	dir, err := filepath.Abs(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if cause := pasteFault(string(text)); err != nil && cause != "" {
+			err = fmt.Errorf("%w; %s", err, cause)
+		}
+	}()
+	for documents, seen := yaml.NewDecoder(bytes.NewReader(text)), false; ; {
+		var document yaml.Node
+		if err := documents.Decode(&document); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("%s: %s", path, textfile.Excerpt(err.Error()))
+		}
+		switch root := document.Content[0]; {
+		case root.Tag == "!!null":
+		case seen:
+			return fmt.Errorf("%s, %w", path, ErrorAt(root, "a second YAML document begins; remove the --- before it"))
+		default:
+			seen = true
+			if err := read(root, dir); err != nil {
+				return fmt.Errorf("%s, %w", path, err)
+			}
+		}
+	}
+}
+
+// pasteFault describes the first tab, odd space or code fence, which the parser's errors do not name.
+func pasteFault(text string) string {
+	for i, line := range strings.Split(text, "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		if strings.Contains(line[:len(line)-len(strings.TrimLeft(line, " \t-"))], "\t") {
+			return fmt.Sprintf("line %d is indented with a tab, and YAML needs spaces", i+1)
+		}
+		if strings.HasPrefix(line, "```") {
+			return fmt.Sprintf("line %d is a Markdown code fence; remove it", i+1)
+		}
+		for _, r := range line {
+			if r > unicode.MaxASCII && unicode.In(r, unicode.Zs, unicode.Cf) {
+				return fmt.Sprintf("line %d has a no-break or invisible space (%U), and YAML needs plain spaces", i+1, r)
+			}
+		}
+	}
+	return ""
+}
+
+// lineError is an error that already names its line.
+type lineError struct{ error }
+
+// ErrorAt returns an error that names the line of a node.
+func ErrorAt(n *yaml.Node, format string, args ...any) error {
+	return lineError{fmt.Errorf("line %d: %s", n.Line, fmt.Sprintf(format, args...))}
+}
+
+// Keys are the keys that a mapping may have, each with the reader of its value.
+type Keys map[string]func(value *yaml.Node) error
+
+// FollowAlias returns the node that an alias stands for, and any other node itself.
+func FollowAlias(n *yaml.Node) *yaml.Node {
+	if n.Kind == yaml.AliasNode {
+		return n.Alias
+	}
+	return n
+}
+
+// Mapping reads the values of a mapping. It refuses unknown and repeated keys.
+func Mapping(n *yaml.Node, known Keys) error {
+	names := slices.Sorted(maps.Keys(known))
+	n = FollowAlias(n)
+	if n.Kind != yaml.MappingNode {
+		return ErrorAt(n, "expected `key: value` lines with the keys %s", strings.Join(names, ", "))
+	}
+	seen := map[string]int{}
+	for pair := range slices.Chunk(n.Content, 2) {
+		key := pair[0]
+		read, ok := known[key.Value]
+		if !ok {
+			if like := spelling.Closest(key.Value, names); like != nil {
+				return ErrorAt(key, "unknown key %.80q; did you mean %s?", key.Value, like[0])
+			}
+			return ErrorAt(key, "unknown key %.80q; expected %s", key.Value, strings.Join(names, ", "))
+		}
+		if line, twice := seen[key.Value]; twice {
+			return ErrorAt(key, "%s is already set on line %d", key.Value, line)
+		}
+		seen[key.Value] = key.Line
+		if err := read(FollowAlias(pair[1])); errors.As(err, new(lineError)) {
+			return err
+		} else if err != nil {
+			return ErrorAt(key, "%s: %v", key.Value, err)
+		}
+	}
+	return nil
+}
+
+// Text reads a value as it is written: the password 012345 is not a number.
+func Text(to *string) func(*yaml.Node) error {
+	return func(n *yaml.Node) error {
+		switch {
+		case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str":
+			return errors.New("YAML tags are not supported; put a value that begins with ! in quotes")
+		case n.Kind != yaml.ScalarNode:
+			return errors.New("expected a single value")
+		case n.Tag == "!!null" || n.Value == "":
+			return errors.New("the value is empty")
+		}
+		*to = n.Value
+		return nil
+	}
+}
+
+// Checked is Text with a check of the value.
+func Checked(to *string, check func(string) error) func(*yaml.Node) error {
+	return func(n *yaml.Node) error {
+		if err := Text(to)(n); err != nil {
+			return err
+		}
+		return check(*to)
+	}
+}
+
+// File reads a path, and resolves it against dir.
+func File(to *string, dir string) func(*yaml.Node) error {
+	return Checked(to, func(path string) error {
+		if rest, ok := strings.CutPrefix(path, "~/"); ok {
+			home, err := os.UserHomeDir()
+			*to = filepath.Join(home, rest)
+			return err
+		}
+		if !filepath.IsAbs(path) {
+			*to = filepath.Join(dir, path)
+		}
+		return nil
+	})
+}
+
+// Addresses reads a comma-separated value or a list.
+func Addresses(to *string) func(*yaml.Node) error {
+	return func(n *yaml.Node) error {
+		if n.Kind != yaml.SequenceNode {
+			return Text(to)(n)
+		}
+		items := make([]string, len(n.Content))
+		for i, item := range n.Content {
+			if err := Text(&items[i])(FollowAlias(item)); err != nil {
+				return err
+			}
+		}
+		*to = strings.Join(items, ",")
+		return nil
+	}
+}

@@ -1,0 +1,220 @@
+package configs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/tools/cluster"
+	"barnabas/tools/kafka/cli"
+	"barnabas/tools/kafka/connect"
+)
+
+// byBroker implements --bootstrap-server. Topic and broker configs are here; those of clients,
+// users and IPs are in quotas_by_broker.go.
+type byBroker struct {
+	cmd    cli.Command
+	client *kgo.Client
+}
+
+func (s *byBroker) finish(err error) error {
+	defer s.client.Close()
+	return connect.WithCause(s.client, err)
+}
+
+// configResource returns an entity type's resource type, and the config source of its overrides.
+// Loggers have only one source.
+func configResource(entityType, name string) (kmsg.ConfigResourceType, kmsg.ConfigSource) {
+	switch {
+	case entityType == topicsType:
+		return kmsg.ConfigResourceTypeTopic, kmsg.ConfigSourceDynamicTopicConfig
+	case entityType == loggersType:
+		return kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigSourceUnknown
+	case entityType == groupsType:
+		return kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigSourceGroupConfig
+	case name == "":
+		return kmsg.ConfigResourceTypeBroker, kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
+	return kmsg.ConfigResourceTypeBroker, kmsg.ConfigSourceDynamicBrokerConfig
+}
+
+func (s *byBroker) describe(a configsArgs) error {
+	if a.types[0] == usersType || a.types[0] == clientsType || a.types[0] == ipsType {
+		return s.describeQuotas(a)
+	}
+	names := a.names
+	if len(names) == 0 {
+		var err error
+		if names, err = s.allOf(a.types[0]); err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		singular := strings.TrimSuffix(a.types[0], "s")
+		switch {
+		case name == "":
+			fmt.Fprintf(s.cmd.Stdout, "Default configs for %s in the cluster are:\n", a.types[0])
+		case a.all:
+			fmt.Fprintf(s.cmd.Stdout, "All configs for %s %s are:\n", singular, name)
+		default:
+			fmt.Fprintf(s.cmd.Stdout, "Dynamic configs for %s %s are:\n", singular, name)
+		}
+		entries, err := s.describeConfigs(a.types[0], name, a.all)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			fmt.Fprintln(s.cmd.Stdout, configLine(e))
+		}
+	}
+	return nil
+}
+
+// configLine formats a config with its synonyms, in order of precedence.
+func configLine(e kmsg.DescribeConfigsResponseResourceConfig) string {
+	synonyms := make([]string, len(e.ConfigSynonyms))
+	for i, synonym := range e.ConfigSynonyms {
+		source := synonym.Source.String()
+		if synonym.Source == kmsg.ConfigSourceGroupConfig {
+			source = "DYNAMIC_GROUP_CONFIG" // Java's name
+		}
+		synonyms[i] = fmt.Sprintf("%s:%s=%s", source, synonym.Name, orNull(synonym.Value))
+	}
+	return fmt.Sprintf("  %s=%s sensitive=%t synonyms={%s}", e.Name, orNull(e.Value), e.IsSensitive, strings.Join(synonyms, ", "))
+}
+
+func orNull(text *string) string {
+	if text == nil {
+		return "null"
+	}
+	return *text
+}
+
+// allOf names all topics, all groups, or all brokers and their defaults.
+func (s *byBroker) allOf(entityType string) ([]string, error) {
+	if entityType == groupsType {
+		return s.allGroups()
+	}
+	resp, err := connect.Metadata(context.Background(), s.client, kmsg.NewPtrMetadataRequest())
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	if entityType == topicsType {
+		for _, t := range resp.Topics {
+			if t.Topic != nil {
+				names = append(names, *t.Topic)
+			}
+		}
+		sort.Strings(names)
+		return names, nil
+	}
+	sort.Slice(resp.Brokers, func(i, j int) bool { return resp.Brokers[i].NodeID < resp.Brokers[j].NodeID })
+	for _, b := range resp.Brokers {
+		names = append(names, strconv.Itoa(int(b.NodeID)))
+	}
+	return append(names, ""), nil
+}
+
+// describeConfigs returns an entity's overrides, or all its configs, sorted by name.
+func (s *byBroker) describeConfigs(entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	kind, own := configResource(entityType, name)
+	req := cluster.DescribeConfigsRequest(kind, nil, name)
+	req.IncludeSynonyms = true
+	resp, err := req.RequestWith(context.Background(), s.client)
+	if err != nil {
+		return nil, err
+	}
+	var entries []kmsg.DescribeConfigsResponseResourceConfig
+	for _, r := range resp.Resources {
+		if entityType == groupsType && name != "" && r.ErrorCode == kerr.InvalidRequest.Code {
+			return nil, &cli.ArgumentError{Reason: "The broker does not support group configs: they need consumer in group.coordinator.rebalance.protocols"}
+		}
+		if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			if err := connect.RequireMetadata(context.Background(), s.client); err != nil {
+				return nil, err
+			}
+		}
+		if err := cli.CheckResponse(r.ErrorCode, r.ErrorMessage); err != nil {
+			return nil, err
+		}
+		for _, e := range r.Configs {
+			if all || entityType == loggersType || e.Source == own {
+				entries = append(entries, e)
+			}
+		}
+	}
+	sort.Slice(entries, func(i, j int) bool { return entries[i].Name < entries[j].Name })
+	return entries, nil
+}
+
+func (s *byBroker) alter(a configsArgs) error {
+	var err error
+	if a.types[0] == topicsType || a.types[0] == brokersType || a.types[0] == loggersType || a.types[0] == groupsType {
+		err = s.alterConfigs(a)
+	} else {
+		err = s.alterQuotas(a)
+	}
+	if err != nil {
+		return err
+	}
+	if a.names[0] == "" {
+		fmt.Fprintf(s.cmd.Stdout, "Completed updating default config for %s in the cluster.\n", a.types[0])
+	} else {
+		fmt.Fprintf(s.cmd.Stdout, "Completed updating config for %s %s.\n", strings.TrimSuffix(a.types[0], "s"), a.names[0])
+	}
+	return nil
+}
+
+func (s *byBroker) alterConfigs(a configsArgs) error {
+	existing, err := s.describeConfigs(a.types[0], a.names[0], false)
+	if err != nil {
+		return err
+	}
+	has := func(key string) bool {
+		return slices.ContainsFunc(existing, func(e kmsg.DescribeConfigsResponseResourceConfig) bool { return e.Name == key })
+	}
+	if a.types[0] == loggersType {
+		var unknown []string
+		for _, key := range append(slices.Clone(a.remove), keysOf(a.add)...) {
+			if !has(key) {
+				unknown = append(unknown, key)
+			}
+		}
+		if unknown != nil {
+			return &cli.ArgumentError{Reason: "Invalid broker logger(s): " + strings.Join(unknown, ",")}
+		}
+	}
+	if err := checkConfigsExist(a.remove, has); err != nil {
+		return err
+	}
+	kind, _ := configResource(a.types[0], a.names[0])
+	r := kmsg.NewIncrementalAlterConfigsRequestResource()
+	r.ResourceType, r.ResourceName = kind, a.names[0]
+	for _, add := range a.add {
+		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		c.Name, c.Op, c.Value = add.key, kmsg.IncrementalAlterConfigOpSet, kmsg.StringPtr(add.value)
+		r.Configs = append(r.Configs, c)
+	}
+	for _, key := range a.remove {
+		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		c.Name, c.Op, c.Value = key, kmsg.IncrementalAlterConfigOpDelete, kmsg.StringPtr("")
+		r.Configs = append(r.Configs, c)
+	}
+	return cluster.New(s.client).AlterConfigs(context.Background(), false, r)
+}
+
+func keysOf(entries []configEntry) []string {
+	keys := make([]string, len(entries))
+	for i, s := range entries {
+		keys[i] = s.key
+	}
+	return keys
+}
