@@ -7,6 +7,7 @@ import (
 	"barnabas/broker/api"
 	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/topicref"
 )
 
 // consumerEnvironment returns nil if the consumer protocol is disabled.
@@ -44,7 +45,7 @@ type topicMetadata struct{ snapshot *metadata.Snapshot }
 
 func (m topicMetadata) Topic(name string) (id [16]byte, partitions int32) {
 	t := m.snapshot.Topic(name)
-	if t == nil || t.ID == (metadata.TopicID{}) || len(t.Partitions) == 0 {
+	if t == nil || t.ID == (topicref.TopicID{}) || len(t.Partitions) == 0 {
 		return id, 0
 	}
 	return t.ID, t.Partitions[len(t.Partitions)-1].ID + 1

@@ -7,13 +7,11 @@ import (
 	"barnabas/controller/internal/logcheck"
 	"barnabas/controller/internal/undeletion"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/removal"
 	"barnabas/zkstate"
 	"barnabas/zkstate/liveness"
 )
-
-// TopicID is a topic's identity (KIP-516); the zero value means that it has none.
-type TopicID = zkstate.TopicID
 
 // broker is one registration under /brokers/ids.
 type broker struct {
@@ -54,7 +52,7 @@ func (p *partition) isAddingAndNeverInISR(id int32) bool {
 
 type topic struct {
 	name       string
-	id         TopicID
+	id         topicref.TopicID
 	partitions map[int32]*partition
 	// sorted caches partitionsInOrder's result; nil after a partition was added.
 	sorted []numberedPartition
@@ -101,7 +99,7 @@ type cluster struct {
 	notAwaited map[TopicPartition][]int32
 
 	topics     map[string]*topic
-	topicNames map[TopicID]string
+	topicNames map[topicref.TopicID]string
 	// sorted caches partitionsInOrder's result; nil after a topic was added or removed.
 	sorted []*topic
 	// unreadableTopics holds the topics with an invalid znode. They are ignored until the znode
@@ -131,7 +129,7 @@ func newCluster(epoch int32) *cluster {
 	return &cluster{
 		epoch:   epoch,
 		brokers: map[int32]*broker{}, shuttingDown: map[int32]bool{}, offlineDirs: map[int32]map[TopicPartition]bool{},
-		topics: map[string]*topic{}, topicNames: map[TopicID]string{}, unreadableTopics: map[string]bool{},
+		topics: map[string]*topic{}, topicNames: map[topicref.TopicID]string{}, unreadableTopics: map[string]bool{},
 		fenceRecords: map[int32]*fenceRecord{}, withDamage: map[TopicPartition]bool{},
 		mirrored: map[string]*mirroredTopic{}, mirroredDue: map[string]bool{},
 		backlog: reassignmentBacklog{due: map[TopicPartition]dueStep{}},
@@ -145,10 +143,10 @@ func (c *cluster) partition(tp TopicPartition) *partition {
 	return nil
 }
 
-func (c *cluster) addTopic(name string, id TopicID) *topic {
+func (c *cluster) addTopic(name string, id topicref.TopicID) *topic {
 	t := &topic{name: name, id: id, partitions: map[int32]*partition{}}
 	c.topics[name], c.sorted = t, nil
-	if id != (TopicID{}) {
+	if id != (topicref.TopicID{}) {
 		c.topicNames[id] = name
 	}
 	return t

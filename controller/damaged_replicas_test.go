@@ -5,13 +5,15 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 func TestABrokersFirstResponseResumesReassignmentsThatItDoesNotName(t *testing.T) {
 	c := NewCore(CoreConfig{})
 	c.cluster = newCluster(1)
 	c.cluster.brokers[5] = &broker{id: 5}
-	topic := c.cluster.addTopic("t", TopicID{})
+	topic := c.cluster.addTopic("t", topicref.TopicID{})
 	topic.addPartition(0, assignment{replicas: []int32{5, 1}, removing: []int32{1}})
 	topic.partition(0).reassigning = true
 

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/controller/internal/undeletion"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 )
 
@@ -109,7 +110,7 @@ func (c *cluster) BrokerEpochs() map[int32]int64 {
 
 func (c *cluster) TopicNames() []string { return lists.SortedKeys(c.topics) }
 
-func (c *cluster) NameOf(id TopicID) string { return c.topicNames[id] }
+func (c *cluster) NameOf(id topicref.TopicID) string { return c.topicNames[id] }
 
 func (c *cluster) Topic(name string) (view undeletion.Topic) {
 	if t := c.topics[name]; t != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -81,7 +82,7 @@ func TestAReconnectChecksEveryTopicOnceInBatches(t *testing.T) {
 	s.runLine("broker 1; session")
 	for i := range 10_001 {
 		name := fmt.Sprintf("t%05d", i)
-		s.core.cluster.addTopic(name, TopicID{})
+		s.core.cluster.addTopic(name, topicref.TopicID{})
 		s.nodes[zkstate.TopicPath(name)] = &fakeZnode{}
 	}
 	var batches []int

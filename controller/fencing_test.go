@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate/liveness"
 )
 
@@ -31,7 +32,7 @@ func TestAFaultElectsNoReplicaThatMayHaveLostRecords(t *testing.T) {
 
 func TestAStalledReplicaJoinsOnlyAnISRThatIsTooSmall(t *testing.T) {
 	c, tp := newCluster(1), TopicPartition{"t", 0}
-	c.addTopic("t", TopicID{}).minISR, c.fences = 2, stalledDisk(3)
+	c.addTopic("t", topicref.TopicID{}).minISR, c.fences = 2, stalledDisk(3)
 	assert.False(t, c.mayJoinISR(3, tp, leadership{leader: 1, isr: []int32{1, 2}}))
 	assert.True(t, c.mayJoinISR(3, tp, leadership{leader: 1, isr: []int32{1}}))
 	assert.True(t, c.mayJoinISR(4, tp, leadership{leader: 1, isr: []int32{1, 2}}))
@@ -40,7 +41,7 @@ func TestAStalledReplicaJoinsOnlyAnISRThatIsTooSmall(t *testing.T) {
 func TestANewControllerGivesBackWhatItsPredecessorMoved(t *testing.T) {
 	c := NewCore(CoreConfig{Probation: time.Second})
 	c.cluster = newCluster(1)
-	topic := c.cluster.addTopic("t", TopicID{})
+	topic := c.cluster.addTopic("t", topicref.TopicID{})
 	for id, p := range []struct{ replicas, isr []int32 }{{[]int32{1, 2}, []int32{2}}, {[]int32{1, 2}, []int32{2, 1}}, {[]int32{2, 1}, []int32{2}}} {
 		topic.addPartition(int32(id), assignment{replicas: p.replicas})
 		topic.partition(int32(id)).leadership = &leadership{leader: 2, isr: p.isr}

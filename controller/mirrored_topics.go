@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"barnabas/internal/base/lists"
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
@@ -26,7 +25,7 @@ type mirroredTopic struct {
 // mirrorOf returns the znode of a topic, or nil if the topic is not mirrored.
 func (c *cluster) mirrorOf(name string) *mirroredTopic {
 	m, t := c.mirrored[name], c.topics[name]
-	if m == nil || t == nil || !m.AppliesTo(topicref.TopicID(t.id)) {
+	if m == nil || t == nil || !m.AppliesTo(t.id) {
 		return nil
 	}
 	return m

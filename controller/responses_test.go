@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 // These tests check the parts of requests and responses that the scripts do not print.
@@ -52,7 +54,7 @@ func TestResponsesHaveOneEntryForEachTopic(t *testing.T) {
 func TestAlterPartitionResponsesHaveTopicIDsFromVersion2(t *testing.T) {
 	idIn := func(version string) string {
 		responses := effectsOf[Respond](t, "broker 1; topic t 1; session", "ask isr t-0 broker=1 epoch=0 version=0 to=1 api="+version)
-		return TopicID(responses[0].Response.(*kmsg.AlterPartitionResponse).Topics[0].TopidID).String()
+		return topicref.TopicID(responses[0].Response.(*kmsg.AlterPartitionResponse).Topics[0].TopidID).String()
 	}
 	assert.Equal(t, "AAAAAAAAAAAAAAAAAAAAAA", idIn("1"))
 	assert.Equal(t, firstTopicID, idIn("2"))

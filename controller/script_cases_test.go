@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/extension/removal"
@@ -160,9 +161,9 @@ func (s *harness) putLiveness(id int32, values map[string]string) {
 	s.put(liveness.Path(id), report.Encode(), int64(id))
 }
 
-func (s *harness) topicID(name string) TopicID {
+func (s *harness) topicID(name string) topicref.TopicID {
 	if s.core.cluster == nil || s.core.cluster.topics[name] == nil {
-		return TopicID{}
+		return topicref.TopicID{}
 	}
 	return s.core.cluster.topics[name].id
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -48,7 +49,7 @@ func (c *Core) readTopics(names []string, withMirrors bool) ([]TopicPartition, e
 			c.ignoreTopic(name, fmt.Errorf("its replica assignment is invalid: %w", err))
 			continue
 		}
-		if other, taken := c.cluster.topicNames[node.ID]; taken && node.ID != (TopicID{}) {
+		if other, taken := c.cluster.topicNames[node.ID]; taken && node.ID != (topicref.TopicID{}) {
 			c.ignoreTopic(name, fmt.Errorf("its topic id %s belongs to topic %s", node.ID, other))
 			continue
 		}
@@ -60,7 +61,7 @@ func (c *Core) readTopics(names []string, withMirrors bool) ([]TopicPartition, e
 			t.addPartition(id, toAssignment(node.Partitions[id]))
 			found = append(found, TopicPartition{name, id})
 		}
-		if node.ID == (TopicID{}) && c.cfg.IBP.topicIDs() {
+		if node.ID == (topicref.TopicID{}) && c.cfg.IBP.topicIDs() {
 			withoutID = append(withoutID, t)
 		}
 	}
@@ -123,11 +124,11 @@ func (c *Core) assignTopicIDs(topics []*topic) error {
 
 // newTopicID generates a random version 4 UUID. It skips the two ids that Kafka reserves, and ids
 // whose text begins with a dash, which command lines would take for options.
-func (c *Core) newTopicID() (TopicID, error) {
+func (c *Core) newTopicID() (topicref.TopicID, error) {
 	for {
-		var id TopicID
+		var id topicref.TopicID
 		if _, err := io.ReadFull(c.cfg.Random, id[:]); err != nil {
-			return TopicID{}, fmt.Errorf("generating a topic id: %w", err)
+			return topicref.TopicID{}, fmt.Errorf("generating a topic id: %w", err)
 		}
 		id[6] = id[6]&0x0f | 0x40
 		id[8] = id[8]&0x3f | 0x80
@@ -230,14 +231,14 @@ func (c *Core) partitionsChanged(name string) error {
 		c.logf(LogError, "Keeping the previous replica assignment of topic %s: the new one is invalid: %v", name, err)
 		return nil
 	}
-	if node.ID != (TopicID{}) && t.id != (TopicID{}) && node.ID != t.id {
+	if node.ID != (topicref.TopicID{}) && t.id != (topicref.TopicID{}) && node.ID != t.id {
 		c.logf(LogWarn, "Topic %s was replaced by another of the same name: its id changed from %s to %s", name, t.id, node.ID)
 		c.cluster.noteRemoved(t)
 		c.forgetTopic(name)
 		return c.topicsChanged()
 	}
 	t.version = results[0].Stat.Version
-	if node.ID == (TopicID{}) && t.id != (TopicID{}) && t.version > 0 {
+	if node.ID == (topicref.TopicID{}) && t.id != (topicref.TopicID{}) && t.version > 0 {
 		// Kafka tools before 2.8 drop the topic id when they rewrite the znode. The next controller
 		// would generate a new id, which every replica would reject. If this write loses a race,
 		// the watch causes another read.

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -20,7 +21,7 @@ func TestPartitionsAreOrderedByTopicAndThenNumber(t *testing.T) {
 }
 
 func TestAPartitionIsFoundByItsNumberAlsoIfNumbersAreMissing(t *testing.T) {
-	topic := newCluster(1).addTopic("t", TopicID{})
+	topic := newCluster(1).addTopic("t", topicref.TopicID{})
 	topic.addPartition(0, assignment{})
 	topic.addPartition(2, assignment{})
 	topic.partitionsInOrder()

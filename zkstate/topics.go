@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
+
+	"barnabas/internal/base/topicref"
 )
 
 // Topics: /brokers/topics/NAME holds the replica assignment, and
@@ -35,15 +37,9 @@ type TopicPartition struct {
 	Partition int32
 }
 
-// TopicID is a topic's id (KIP-516). The zero value means no id. As in Kafka, its text form is
-// URL-safe base64 without padding.
-type TopicID [16]byte
-
-func (id TopicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
-
 // ParseTopicID reads the text form.
-func ParseTopicID(s string) (TopicID, error) {
-	var id TopicID
+func ParseTopicID(s string) (topicref.TopicID, error) {
+	var id topicref.TopicID
 	if len(s) > 24 {
 		return id, fmt.Errorf("%d characters are too many for a topic id", len(s))
 	}
@@ -72,7 +68,7 @@ type TopicAssignment struct {
 	// Version is 1 before Kafka 2.4, 2 from 2.4 (adding and removing replicas), and 3 from 2.8
 	// (optional topic id).
 	Version    int32
-	ID         TopicID
+	ID         topicref.TopicID
 	Partitions map[int32]ReplicaAssignment
 }
 
@@ -112,7 +108,7 @@ func (t TopicAssignment) Encode() []byte {
 		partitions("removing_replicas", removing, false)
 	default:
 		partitions("partitions", all, true)
-		if t.ID != (TopicID{}) {
+		if t.ID != (topicref.TopicID{}) {
 			w.key("topic_id")
 			w.str(t.ID.String())
 		}

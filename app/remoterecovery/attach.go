@@ -184,7 +184,7 @@ func stoppedPartition(ctx context.Context, r recovery.AttachRequest, broker int3
 	topic, errTopic := zkstate.DecodeTopicAssignment(znode.Data)
 	configs, _, errConfigs := zk.EntityConfig(ctx, zkstate.TopicEntity, r.Topic)
 	live, errLive := zk.LiveBrokers(ctx)
-	p = tier.Partition{Topic: r.Topic, TopicID: tier.ID(topic.ID), Index: r.Partition}
+	p = tier.Partition{Topic: r.Topic, TopicID: topic.ID, Index: r.Partition}
 	replicas := topic.Partitions[r.Partition].Replicas
 	running := slices.IndexFunc(live, func(b zkstate.Broker) bool { return slices.Contains(replicas, b.ID) })
 	switch err := errors.Join(errTopic, errConfigs, errLive); {

@@ -128,7 +128,7 @@ func (l attachedLog) build(staging string) error {
 	if err != nil {
 		return err
 	}
-	log, err := engine.GetOrCreate(l.tp(), commitlog.TopicID(l.partition.TopicID), false)
+	log, err := engine.GetOrCreate(l.tp(), l.partition.TopicID, false)
 	if err == nil {
 		err = log.RestartFromRemote(l.end, l.start, l.epochs, l.producers)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -153,7 +154,7 @@ func fetchPartitions(req *kmsg.FetchRequest, names topicNamer) []partition.Fetch
 			p := &t.Partitions[j]
 			fetches = append(fetches, partition.FetchPartition{
 				Topic:          name,
-				TopicID:        commitlog.TopicID(t.TopicID),
+				TopicID:        topicref.TopicID(t.TopicID),
 				Partition:      p.Partition,
 				FetchOffset:    p.FetchOffset,
 				LogStartOffset: p.LogStartOffset,
@@ -197,7 +198,7 @@ func dedupeFetches(fetches []partition.FetchPartition) []partition.FetchPartitio
 	at := make(map[sessionKey]int, len(fetches))
 	kept := fetches[:0]
 	for i := range fetches {
-		key := sessionKey{topic: fetches[i].Topic, id: metadata.TopicID(fetches[i].TopicID), index: fetches[i].Partition}
+		key := sessionKey{topic: fetches[i].Topic, id: fetches[i].TopicID, index: fetches[i].Partition}
 		if first, twice := at[key]; twice {
 			kept[first] = fetches[i]
 			continue
@@ -235,7 +236,7 @@ type fetchCall struct {
 // LeaderAndIsr requests that the metadata does not have yet. The follower got its LeaderAndIsr at
 // the same time, and would back off for a second after UNKNOWN_TOPIC_ID.
 func (op *fetchCall) namer(snapshot *metadata.Snapshot) topicNamer {
-	return func(id metadata.TopicID) string {
+	return func(id topicref.TopicID) string {
 		if t := snapshot.TopicByID(id); t != nil {
 			return t.Name
 		}
@@ -347,7 +348,7 @@ func fetchTopic(r *partition.FetchResult, parts []wire.FetchPartition) wire.Fetc
 }
 
 func sameFetchTopic(a, b *partition.FetchResult) bool {
-	if a.TopicID != (commitlog.TopicID{}) {
+	if a.TopicID != (topicref.TopicID{}) {
 		return a.TopicID == b.TopicID
 	}
 	return a.Topic == b.Topic

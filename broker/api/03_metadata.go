@@ -245,7 +245,7 @@ func (q *metadataQuery) collect() (missing []string) {
 		}
 		seen[name] = struct{}{}
 		if !q.d.mayTopic(q.call, kmsg.ACLOperationDescribe, name) {
-			q.addUnauthorized(&name, metadata.TopicID{}, false)
+			q.addUnauthorized(&name, topicref.TopicID{}, false)
 			continue
 		}
 		if t := q.snapshot.Topic(name); t != nil {
@@ -260,11 +260,11 @@ func (q *metadataQuery) collect() (missing []string) {
 // addTopicsByID adds the topics that the request names by id to the response, unknown ids first. It
 // returns false if the request has no topic id.
 func (q *metadataQuery) addTopicsByID() bool {
-	ids := make(map[metadata.TopicID]struct{})
+	ids := make(map[topicref.TopicID]struct{})
 	var known []*metadata.Topic
 	for i := range q.req.Topics {
-		id := metadata.TopicID(q.req.Topics[i].TopicID)
-		if _, twice := ids[id]; twice || id == (metadata.TopicID{}) {
+		id := topicref.TopicID(q.req.Topics[i].TopicID)
+		if _, twice := ids[id]; twice || id == (topicref.TopicID{}) {
 			continue
 		}
 		ids[id] = struct{}{}
@@ -297,14 +297,14 @@ func (q *metadataQuery) creatable(missing []string) []string {
 		if q.d.mayTopic(q.call, kmsg.ACLOperationCreate, name) {
 			names = append(names, name)
 		} else {
-			q.addUnauthorized(&name, metadata.TopicID{}, topicref.OfCoordinator(name))
+			q.addUnauthorized(&name, topicref.TopicID{}, topicref.OfCoordinator(name))
 		}
 	}
 	return names
 }
 
 // addUnauthorized adds a topic with TOPIC_AUTHORIZATION_FAILED and no details.
-func (q *metadataQuery) addUnauthorized(name *string, id metadata.TopicID, internal bool) {
+func (q *metadataQuery) addUnauthorized(name *string, id topicref.TopicID, internal bool) {
 	t := kmsg.NewMetadataResponseTopic()
 	t.ErrorCode = kerr.TopicAuthorizationFailed.Code
 	t.Topic, t.TopicID, t.IsInternal = name, id, internal

@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/mirrorstate"
@@ -48,12 +49,12 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 	command.Partitions = slices.Grow(command.Partitions, count)
 	for i := range req.PartitionStates { // versions 0 and 1 do not group partitions by topic
 		p := &req.PartitionStates[i]
-		command.Partitions = append(command.Partitions, leaderAndISRPartition(p.Topic, commitlog.TopicID{}, p))
+		command.Partitions = append(command.Partitions, leaderAndISRPartition(p.Topic, topicref.TopicID{}, p))
 	}
 	for i := range req.TopicStates {
 		t := &req.TopicStates[i]
 		for j := range t.PartitionStates {
-			command.Partitions = append(command.Partitions, leaderAndISRPartition(t.Topic, commitlog.TopicID(t.TopicID), &t.PartitionStates[j]))
+			command.Partitions = append(command.Partitions, leaderAndISRPartition(t.Topic, topicref.TopicID(t.TopicID), &t.PartitionStates[j]))
 		}
 	}
 	if !d.mayCluster(c, kmsg.ACLOperationClusterAction) {
@@ -95,7 +96,7 @@ func liveLeaders(req *kmsg.LeaderAndISRRequest) map[int32]partition.Endpoint {
 	return live
 }
 
-func leaderAndISRPartition(topic string, id commitlog.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) partition.LeaderAndISRPartition {
+func leaderAndISRPartition(topic string, id topicref.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) partition.LeaderAndISRPartition {
 	return partition.LeaderAndISRPartition{
 		Topic:           topic,
 		TopicID:         id,
@@ -132,7 +133,7 @@ func leaderAndISRResponse(version int16, each []partition.PartitionError) *kmsg.
 	resp := kmsg.NewPtrLeaderAndISRResponse()
 	var reports []logreport.Report
 	var damaged []logreport.Partition
-	topicAt := make(map[commitlog.TopicID]int)
+	topicAt := make(map[topicref.TopicID]int)
 	for i := range each {
 		p := kmsg.NewLeaderAndISRResponseTopicPartition()
 		p.Topic, p.Partition = each[i].TP.Topic, each[i].TP.Partition

@@ -8,6 +8,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/removal"
 	"barnabas/internal/protocol/refusal"
 	"barnabas/internal/protocol/undelete"
@@ -95,14 +96,14 @@ func replicaAssignments(req *kmsg.UpdateMetadataRequest) []partition.Assigned {
 		count += len(req.TopicStates[i].PartitionStates)
 	}
 	assignments := make([]partition.Assigned, 0, count)
-	add := func(topic string, id commitlog.TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) {
+	add := func(topic string, id topicref.TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) {
 		assignments = append(assignments, partition.Assigned{
 			TP: commitlog.TopicPartition{Topic: topic, Partition: p.Partition}, TopicID: id,
 			LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader,
 		})
 	}
 	for i := range req.PartitionStates { // versions 0 to 4 do not group partitions by topic
-		add(req.PartitionStates[i].Topic, commitlog.TopicID{}, &req.PartitionStates[i])
+		add(req.PartitionStates[i].Topic, topicref.TopicID{}, &req.PartitionStates[i])
 	}
 	for i := range req.TopicStates {
 		for j := range req.TopicStates[i].PartitionStates {
@@ -122,7 +123,7 @@ func removedPartitions(req *kmsg.UpdateMetadataRequest, before *metadata.Snapsho
 		}
 		for _, p := range t.Partitions {
 			tp := commitlog.TopicPartition{Topic: t.Name, Partition: p.ID}
-			partitions = append(partitions, partition.Assigned{TP: tp, TopicID: commitlog.TopicID(t.ID), Leader: partition.None, Removed: true})
+			partitions = append(partitions, partition.Assigned{TP: tp, TopicID: t.ID, Leader: partition.None, Removed: true})
 		}
 	}
 	return partitions

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/topicref"
 )
 
 // OffsetFetch, key 9, versions 0 to 9, and 10 with the consumer protocol enabled. Changes by
@@ -104,7 +105,7 @@ func withTopicIDs(g *kmsg.OffsetFetchResponseGroup, snapshot *metadata.Snapshot)
 		if known == nil {
 			continue
 		}
-		if known.ID == (metadata.TopicID{}) {
+		if known.ID == (topicref.TopicID{}) {
 			g.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 			return nil
 		}

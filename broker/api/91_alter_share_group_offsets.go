@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
 )
 
@@ -53,7 +54,7 @@ func (d *Dispatcher) readableTopic(c *call, name string) (*metadata.Topic, *kerr
 	if !d.mayTopic(c, kmsg.ACLOperationRead, name) {
 		return &metadata.Topic{}, kerr.TopicAuthorizationFailed
 	}
-	if t := d.deps.Metadata.Load().Topic(name); t != nil && t.ID != (metadata.TopicID{}) {
+	if t := d.deps.Metadata.Load().Topic(name); t != nil && t.ID != (topicref.TopicID{}) {
 		return t, nil
 	}
 	return &metadata.Topic{}, kerr.UnknownTopicOrPartition

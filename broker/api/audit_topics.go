@@ -71,7 +71,7 @@ func auditDeleteTopics(a *auditedCall, _ *kmsg.DeleteTopicsRequest) func(*kmsg.D
 				continue
 			}
 			a.add(topicResource(t.Name), row.ErrorCode,
-				audit.Change("partitions", audit.Text(len(t.Partitions)), audit.None), audit.Set("topic.id", audit.Text(topicref.TopicID(t.ID))))
+				audit.Change("partitions", audit.Text(len(t.Partitions)), audit.None), audit.Set("topic.id", audit.Text(t.ID)))
 		}
 	}
 }

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 )
 
 // DrivenSessions is a fetch session cache without connections, ACLs, quotas or a clock, so that a
@@ -18,7 +18,7 @@ type DrivenSessions struct {
 }
 
 // NewDrivenSessions returns an empty cache of sessions. names gives the name of a topic id, or "".
-func NewDrivenSessions(slots int, newID func() int32, now func() time.Time, names func(metadata.TopicID) string) *DrivenSessions {
+func NewDrivenSessions(slots int, newID func() int32, now func() time.Time, names func(topicref.TopicID) string) *DrivenSessions {
 	return &DrivenSessions{table: newFetchSessions(slots, newID), now: now, names: names}
 }
 

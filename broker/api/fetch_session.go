@@ -8,10 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/storage/commitlog"
 )
 
 // This file implements one fetch session. The invariants are listed in fetch_sessions.go.
@@ -31,7 +30,7 @@ func nextFetchEpoch(epoch int32) int32 {
 // uses ids, by name where it does not.
 type sessionKey struct {
 	topic string
-	id    metadata.TopicID
+	id    topicref.TopicID
 	index int32
 }
 
@@ -109,7 +108,7 @@ func newFetchSession(privileged, usesIDs bool, now time.Time, size int) *fetchSe
 	return s
 }
 
-func (s *fetchSession) key(topic string, id metadata.TopicID, index int32) sessionKey {
+func (s *fetchSession) key(topic string, id topicref.TopicID, index int32) sessionKey {
 	if s.usesIDs {
 		return sessionKey{id: id, index: index}
 	}
@@ -118,7 +117,7 @@ func (s *fetchSession) key(topic string, id metadata.TopicID, index int32) sessi
 
 // putLocked appends a partition, or updates its fetch parameters.
 func (s *fetchSession) putLocked(request partition.FetchPartition) *sessionPartition {
-	key := s.key(request.Topic, metadata.TopicID(request.TopicID), request.Partition)
+	key := s.key(request.Topic, request.TopicID, request.Partition)
 	p := s.mu.index[key]
 	if p != nil {
 		// A follower ignores the high watermark in a response that has a diverging epoch, or that
@@ -135,7 +134,7 @@ func (s *fetchSession) putLocked(request partition.FetchPartition) *sessionParti
 	return p
 }
 
-func (s *fetchSession) forgetLocked(topic string, id metadata.TopicID, index int32) {
+func (s *fetchSession) forgetLocked(topic string, id topicref.TopicID, index int32) {
 	key := s.key(topic, id, index)
 	if p := s.mu.index[key]; p != nil {
 		s.parts.Forget(p.member)
@@ -144,7 +143,7 @@ func (s *fetchSession) forgetLocked(topic string, id metadata.TopicID, index int
 }
 
 // topicNamer returns the name of a topic id, empty if it is not known.
-type topicNamer func(metadata.TopicID) string
+type topicNamer func(topicref.TopicID) string
 
 // sessionRequest is the part of a fetch request that concerns sessions.
 type sessionRequest struct {
@@ -158,7 +157,7 @@ type sessionRequest struct {
 
 type forgottenPartition struct {
 	topic string
-	id    metadata.TopicID
+	id    topicref.TopicID
 	index int32
 }
 
@@ -195,7 +194,7 @@ func (s *fetchSession) accept(req sessionRequest, names topicNamer) (fetchCtx fe
 	}
 	s.mu.epoch = nextFetchEpoch(s.mu.epoch)
 	fetchCtx = fetchContext{session: s, epoch: s.mu.epoch, request: req}
-	fetchCtx.reads, fetchCtx.fetches = s.parts.Begin(req.view != s.mu.view, func(id commitlog.TopicID) string { return names(metadata.TopicID(id)) })
+	fetchCtx.reads, fetchCtx.fetches = s.parts.Begin(req.view != s.mu.view, func(id topicref.TopicID) string { return names(id) })
 	s.mu.view = req.view
 	return fetchCtx, len(s.mu.index)
 }
@@ -210,7 +209,7 @@ func (s *fetchSession) prune(fetchCtx *fetchContext, results []partition.FetchRe
 	returned := results[:0]
 	for i := range results {
 		r := &results[i]
-		p := s.mu.index[s.key(r.Topic, metadata.TopicID(r.TopicID), r.Partition)]
+		p := s.mu.index[s.key(r.Topic, r.TopicID, r.Partition)]
 		if p == nil { // another request removed the partition and ended the session
 			r.Records.Release()
 			continue

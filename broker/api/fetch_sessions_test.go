@@ -9,10 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/storage/commitlog"
 )
 
 // sessionWorld drives the table of sessions with a clock of its own.
@@ -25,7 +24,7 @@ type sessionWorld struct {
 }
 
 func newSessionWorld(t *testing.T, slots int) *sessionWorld {
-	w := &sessionWorld{t: t, now: time.Unix(1000, 0), empty: func(metadata.TopicID) string { return "" }}
+	w := &sessionWorld{t: t, now: time.Unix(1000, 0), empty: func(topicref.TopicID) string { return "" }}
 	w.table = newFetchSessions(slots, func() int32 {
 		w.last++
 		return w.last
@@ -221,13 +220,13 @@ func TestNamesAndIDsDoNotMixInOneSession(t *testing.T) {
 
 func TestAnUnknownIDGetsItsNameWhenTheTopicAppears(t *testing.T) {
 	w := newSessionWorld(t, 10)
-	request := partition.FetchPartition{TopicID: commitlog.TopicID{7}, CurrentLeaderEpoch: -1}
+	request := partition.FetchPartition{TopicID: topicref.TopicID{7}, CurrentLeaderEpoch: -1}
 	fetchCtx := w.table.begin(w.now, sessionRequest{usesIDs: true, fetches: []partition.FetchPartition{request}}, w.empty)
 	id, _, err := w.table.finish(w.now, &fetchCtx, []partition.FetchResult{failedFetch(&request, kerr.UnknownTopicID)})
 	require.NoError(t, err)
 	fetchCtx = w.table.begin(w.now, sessionRequest{id: id, epoch: 1, usesIDs: true}, w.empty)
 	require.Empty(t, fetchCtx.fetches[0].Topic)
-	late := func(metadata.TopicID) string { return "late" }
+	late := func(topicref.TopicID) string { return "late" }
 	fetchCtx = w.table.begin(w.now, sessionRequest{id: id, epoch: 2, usesIDs: true}, late)
 	require.Equal(t, "late", fetchCtx.fetches[0].Topic)
 }

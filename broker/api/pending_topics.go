@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/topicref"
 )
 
 // pendingTopics holds the topics that LeaderAndIsr has named and UpdateMetadata has not yet; the
@@ -14,13 +15,13 @@ import (
 type pendingTopics struct {
 	mu struct {
 		sync.RWMutex
-		names map[metadata.TopicID]string
+		names map[topicref.TopicID]string
 	}
 }
 
 func newPendingTopics() *pendingTopics {
 	o := &pendingTopics{}
-	o.mu.names = make(map[metadata.TopicID]string)
+	o.mu.names = make(map[topicref.TopicID]string)
 	return o
 }
 
@@ -43,7 +44,7 @@ func (o *pendingTopics) removeTopicsIn(req *kmsg.UpdateMetadataRequest) {
 	}
 }
 
-func (o *pendingTopics) name(id metadata.TopicID) string {
+func (o *pendingTopics) name(id topicref.TopicID) string {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	return o.mu.names[id]

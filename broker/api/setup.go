@@ -60,7 +60,7 @@ func (d *Dispatcher) WrongTopicIDs() (list []extension.TopicIDMismatch) {
 		m := value.(*extension.TopicIDMismatch)
 		// The topic may have been deleted or reassigned since.
 		p := snapshot.Partition(m.Topic, m.Partition)
-		if p != nil && slices.Contains(p.Replicas, d.cfg.BrokerID) && commitlog.TopicID(snapshot.Topic(m.Topic).ID).String() == m.InZooKeeper {
+		if p != nil && slices.Contains(p.Replicas, d.cfg.BrokerID) && snapshot.Topic(m.Topic).ID.String() == m.InZooKeeper {
 			list = append(list, *m)
 		}
 	}

@@ -26,7 +26,7 @@ func (f *fetch) tp() commitlog.TopicPartition {
 	return commitlog.TopicPartition{Topic: f.topic.Name, Partition: f.partition}
 }
 
-func (f *fetch) Begin(bool) (commitlog.TopicID, int32) { return commitlog.TopicID(f.id), f.at.epoch }
+func (f *fetch) Begin(bool) (topicref.TopicID, int32) { return f.id, f.at.epoch }
 
 func (f *fetch) FailLocked(err error, retried bool) {
 	if retried {

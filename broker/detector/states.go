@@ -78,7 +78,7 @@ func (d *Detector) readStates(ctx context.Context, fencing liveness.Fencing) []p
 	var topics []metadata.Topic
 	for _, s := range states {
 		if len(topics) == 0 || topics[len(topics)-1].Name != s.Topic {
-			topics = append(topics, metadata.Topic{Name: s.Topic, ID: metadata.TopicID(s.TopicID)})
+			topics = append(topics, metadata.Topic{Name: s.Topic, ID: s.TopicID})
 		}
 		t := &topics[len(topics)-1]
 		t.Partitions = append(t.Partitions, &metadata.Partition{ID: s.Partition, Leader: s.Leader, LeaderEpoch: s.LeaderEpoch,

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -71,7 +72,7 @@ func NewConsumer(cfg Config, leader partition.Endpoint, apis map[kmsg.Key]int16)
 func (c *Consumer) NamesTopicsByID() bool { return c.d.l.mu.core.fetch >= 13 }
 
 // Add starts fetching a partition that is not being fetched. id and leaderEpoch are the leader's.
-func (c *Consumer) Add(r Replica, tp commitlog.TopicPartition, id commitlog.TopicID, leaderEpoch int32) {
+func (c *Consumer) Add(r Replica, tp commitlog.TopicPartition, id topicref.TopicID, leaderEpoch int32) {
 	if s, err := r.FollowerState(leaderEpoch); err == nil {
 		c.d.l.mu.core.add(consumed{r}, tp, id, leaderEpoch, s)
 	}

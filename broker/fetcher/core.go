@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -43,9 +44,9 @@ type core struct {
 	limits  limits
 
 	// These indexes save each request from walking over all partitions.
-	unready partSet                             // partitions that were not ready at their last touch call
-	behind  partSet                             // partitions that lagged at their last touch call
-	topics  map[commitlog.TopicID]followedTopic // topics without an id share the zero id
+	unready partSet                            // partitions that were not ready at their last touch call
+	behind  partSet                            // partitions that lagged at their last touch call
+	topics  map[topicref.TopicID]followedTopic // topics without an id share the zero id
 }
 
 type partSet = map[commitlog.TopicPartition]*followedPartition
@@ -74,7 +75,7 @@ const (
 // followedPartition is one followed partition.
 type followedPartition struct {
 	tp                   commitlog.TopicPartition
-	id                   commitlog.TopicID
+	id                   topicref.TopicID
 	handle               follower // used only by the loop in shell.go
 	leaderEpoch          int32
 	state                state
@@ -102,7 +103,7 @@ func (p *followedPartition) ready() bool {
 
 func newCore(v versions, self int32, backoff time.Duration, l limits) *core {
 	return &core{versions: v, self: self, backoff: backoff, limits: l, session: newSession(),
-		parts: partSet{}, unready: partSet{}, behind: partSet{}, topics: map[commitlog.TopicID]followedTopic{}}
+		parts: partSet{}, unready: partSet{}, behind: partSet{}, topics: map[topicref.TopicID]followedTopic{}}
 }
 
 // add starts following a partition, or continues in a new leader epoch. Within the same epoch only
@@ -110,7 +111,7 @@ func newCore(v versions, self int32, backoff time.Duration, l limits) *core {
 //
 // Every new epoch needs the truncation step, even with the same leader: the follower may have
 // missed an epoch in between (H03).
-func (c *core) add(handle follower, tp commitlog.TopicPartition, id commitlog.TopicID, epoch int32, s partition.FollowerState) {
+func (c *core) add(handle follower, tp commitlog.TopicPartition, id topicref.TopicID, epoch int32, s partition.FollowerState) {
 	p, known := c.parts[tp]
 	if known {
 		c.countTopic(p, -1)

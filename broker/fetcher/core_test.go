@@ -11,13 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
 var (
 	tp0 = commitlog.TopicPartition{Topic: "t", Partition: 0}
 	tp1 = commitlog.TopicPartition{Topic: "t", Partition: 1}
-	idT = commitlog.TopicID{1}
+	idT = topicref.TopicID{1}
 )
 
 func mustVersions(t testing.TB, ibp string) versions {
@@ -74,7 +75,7 @@ func TestFetchBeginsAtTheLogEndWithItsLastEpoch(t *testing.T) {
 	req := f.fetchNow().req
 	require.EqualValues(t, 17, req.Version)
 	q := req.Topics[0].Partitions[0]
-	require.Equal(t, idT, commitlog.TopicID(req.Topics[0].TopicID))
+	require.Equal(t, idT, topicref.TopicID(req.Topics[0].TopicID))
 	require.EqualValues(t, 10, q.FetchOffset)
 	require.EqualValues(t, 7, q.CurrentLeaderEpoch)
 	require.EqualValues(t, 5, q.LastFetchedEpoch)
@@ -83,7 +84,7 @@ func TestFetchBeginsAtTheLogEndWithItsLastEpoch(t *testing.T) {
 
 func TestWithoutTopicIDsTheLastVersionWithNamesIsUsed(t *testing.T) {
 	f := newFixture(t, "3.9")
-	f.c.add(nil, tp0, commitlog.TopicID{}, 7, partition.FollowerState{End: 10, LatestEpoch: 5})
+	f.c.add(nil, tp0, topicref.TopicID{}, 7, partition.FollowerState{End: 10, LatestEpoch: 5})
 	require.EqualValues(t, 12, f.fetchNow().req.Version)
 }
 
@@ -135,7 +136,7 @@ func TestAPartitionWithANewIDIsForgottenOnlyWhereIDsAreSent(t *testing.T) {
 		f.add(tp0, 7, state)
 		first := f.fetchNow()
 		f.c.handleFetch(f.now, first, response(first, 44), nil)
-		f.c.add(nil, tp0, commitlog.TopicID{99}, 7, state)
+		f.c.add(nil, tp0, topicref.TopicID{99}, 7, state)
 		second := f.fetchNow().req
 		require.Len(t, second.Topics, 1, ibp)
 		require.Len(t, second.ForgottenTopics, forgotten, ibp)
@@ -144,17 +145,17 @@ func TestAPartitionWithANewIDIsForgottenOnlyWhereIDsAreSent(t *testing.T) {
 
 // A broker that missed the deletion of t-0 also follows t-1 of a new topic with that name.
 func TestTopicsOfOneNameAreFetchedByTheirOwnIDs(t *testing.T) {
-	f, deleted := newFixture(t, "3.9"), commitlog.TopicID{99}
+	f, deleted := newFixture(t, "3.9"), topicref.TopicID{99}
 	f.c.add(nil, tp0, deleted, 7, partition.FollowerState{End: 10, LatestEpoch: 5})
 	f.add(tp1, 7, partition.FollowerState{End: 20, LatestEpoch: 5})
 	req := f.fetchNow()
-	asked := map[int32]commitlog.TopicID{}
+	asked := map[int32]topicref.TopicID{}
 	for _, topic := range req.req.Topics {
 		for _, p := range topic.Partitions {
 			asked[p.Partition] = topic.TopicID
 		}
 	}
-	require.Equal(t, map[int32]commitlog.TopicID{0: deleted, 1: idT}, asked)
+	require.Equal(t, map[int32]topicref.TopicID{0: deleted, 1: idT}, asked)
 
 	records := func(index int32) kmsg.FetchResponseTopicPartition {
 		return part0(func(p *kmsg.FetchResponseTopicPartition) { p.Partition, p.RecordBatches = index, []byte{1} })

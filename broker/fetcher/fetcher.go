@@ -12,6 +12,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -75,7 +76,7 @@ type Manager struct {
 type fetcherAssignment struct {
 	loop        *loop // loop.key identifies the leader
 	replica     *partition.Partition
-	id          commitlog.TopicID
+	id          topicref.TopicID
 	leaderEpoch int32
 }
 

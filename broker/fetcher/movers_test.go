@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -85,7 +86,7 @@ func (noPeers) Remove([]commitlog.TopicPartition) {}
 func (b *oneBroker) applyState(leader int32, isNew bool) error {
 	b.epoch++
 	_, each := b.replicas.ApplyLeaderAndISR(partition.LeaderAndISR{ControllerID: 1, ControllerEpoch: 1, Version: 7, Partitions: []partition.LeaderAndISRPartition{{
-		Topic: "t", TopicID: commitlog.TopicID{1}, Leader: leader, LeaderEpoch: b.epoch, ISR: []int32{leader}, Replicas: []int32{1, 2}[:1+leader/2],
+		Topic: "t", TopicID: topicref.TopicID{1}, Leader: leader, LeaderEpoch: b.epoch, ISR: []int32{leader}, Replicas: []int32{1, 2}[:1+leader/2],
 		PartitionEpoch: b.epoch, ControllerEpoch: 1, IsNew: isNew,
 	}}})
 	return each[0].Err

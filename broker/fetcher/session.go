@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -30,7 +31,7 @@ type session struct {
 // fetchParams are the parameters last sent for a partition.
 type fetchParams struct {
 	tp        commitlog.TopicPartition
-	id        commitlog.TopicID
+	id        topicref.TopicID
 	epoch     int32
 	offset    int64
 	lastEpoch int32
@@ -188,7 +189,7 @@ func (c *core) isBackInSameEpoch(gone fetchParams) bool {
 
 // allHaveIDs reports whether the request can name topics by id.
 func (c *core) allHaveIDs() bool {
-	_, without := c.topics[commitlog.TopicID{}]
+	_, without := c.topics[topicref.TopicID{}]
 	return !without
 }
 

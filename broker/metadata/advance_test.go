@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/internal/base/topicref"
 )
 
 func TestAdvanceTakesOnlyNewerStatesOfKnownPartitions(t *testing.T) {
@@ -14,13 +16,13 @@ func TestAdvanceTakesOnlyNewerStatesOfKnownPartitions(t *testing.T) {
 		return &Partition{ID: id, Leader: 2, LeaderEpoch: 4, PartitionEpoch: version, ISR: []int32{2}, Replicas: []int32{1, 2}}
 	}
 	c.Advance(2, 5, []Topic{
-		{Name: "a", ID: TopicID{1}, Partitions: []*Partition{moved(0, 1), moved(1, 0), moved(2, 1)}},
-		{Name: "b", ID: TopicID{9}, Partitions: []*Partition{moved(0, 1)}},
-		{Name: "c", ID: TopicID{3}, Partitions: []*Partition{moved(0, 1)}},
+		{Name: "a", ID: topicref.TopicID{1}, Partitions: []*Partition{moved(0, 1), moved(1, 0), moved(2, 1)}},
+		{Name: "b", ID: topicref.TopicID{9}, Partitions: []*Partition{moved(0, 1)}},
+		{Name: "c", ID: topicref.TopicID{3}, Partitions: []*Partition{moved(0, 1)}},
 	})
 	after := c.Load()
 	require.Equal(t, moved(0, 1), after.Partition("a", 0))
-	require.Equal(t, moved(0, 1), after.TopicByID(TopicID{1}).Partition(0))
+	require.Equal(t, moved(0, 1), after.TopicByID(topicref.TopicID{1}).Partition(0))
 	require.Equal(t, before.Partition("a", 1), after.Partition("a", 1))
 	require.Nil(t, after.Partition("a", 2))
 	require.Equal(t, before.Topic("b"), after.Topic("b"))

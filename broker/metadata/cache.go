@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/removal"
 )
@@ -91,7 +92,7 @@ func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) ([]TopicPartition, error)
 	// before version 5, partitions are not grouped by topic and have no topic ids
 	for i := range req.PartitionStates {
 		p := &req.PartitionStates[i]
-		u.set(p.Topic, TopicID{}, p)
+		u.set(p.Topic, topicref.TopicID{}, p)
 	}
 	for i := range req.TopicStates {
 		t := &req.TopicStates[i]
@@ -155,7 +156,7 @@ func (u *update) writableNameShard(name string) map[string]*Topic {
 	return u.next.byName[i]
 }
 
-func (u *update) writableIDShard(id TopicID) map[TopicID]*Topic {
+func (u *update) writableIDShard(id topicref.TopicID) map[topicref.TopicID]*Topic {
 	i := idShard(id)
 	if !u.copiedIDShards[i] {
 		u.copiedIDShards[i] = true
@@ -186,7 +187,7 @@ func (u *update) writableTopic(name string) *Topic {
 func (u *update) putOwnedTopic(t *Topic) *Topic {
 	u.ownedTopics[t.Name] = t
 	u.writableNameShard(t.Name)[t.Name] = t
-	if t.ID != (TopicID{}) {
+	if t.ID != (topicref.TopicID{}) {
 		u.writableIDShard(t.ID)[t.ID] = t
 	}
 	return t
@@ -195,30 +196,30 @@ func (u *update) putOwnedTopic(t *Topic) *Topic {
 // setTopicID sets a known topic's id to the one in the request, even to zero: a controller without
 // topic ids clears them. A change from one id to another means a recreated topic, so the old
 // partitions are dropped.
-func (u *update) setTopicID(name string, id TopicID) {
+func (u *update) setTopicID(name string, id topicref.TopicID) {
 	old := u.next.Topic(name)
 	if old == nil || old.ID == id {
 		return
 	}
 	t := u.writableTopic(name)
 	u.forgetID(t)
-	if t.ID != (TopicID{}) && id != (TopicID{}) {
+	if t.ID != (topicref.TopicID{}) && id != (topicref.TopicID{}) {
 		t.Partitions, u.removed = nil, true
 		delete(u.removing, t)
 	}
 	t.ID = id
-	if id != (TopicID{}) {
+	if id != (topicref.TopicID{}) {
 		u.writableIDShard(id)[id] = t
 	}
 }
 
 func (u *update) forgetID(t *Topic) {
-	if t.ID != (TopicID{}) && u.next.TopicByID(t.ID) == t {
+	if t.ID != (topicref.TopicID{}) && u.next.TopicByID(t.ID) == t {
 		delete(u.writableIDShard(t.ID), t.ID)
 	}
 }
 
-func (u *update) set(name string, id TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) {
+func (u *update) set(name string, id topicref.TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) {
 	tp := TopicPartition{Topic: name, Partition: p.Partition}
 	if p.Leader == LeaderDuringDelete {
 		u.remove(tp)
@@ -263,8 +264,8 @@ func (u *update) set(name string, id TopicID, p *kmsg.UpdateMetadataRequestTopic
 	t.Partitions = slices.Insert(t.Partitions, i, state)
 }
 
-func (u *update) hasOlderLeaderEpoch(name string, id TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) bool {
-	if u.previous == nil || id == (TopicID{}) {
+func (u *update) hasOlderLeaderEpoch(name string, id topicref.TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) bool {
+	if u.previous == nil || id == (topicref.TopicID{}) {
 		return false
 	}
 	t := u.previous.TopicByID(id)

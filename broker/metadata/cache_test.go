@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/removal"
 )
 
@@ -53,7 +54,7 @@ func apply(t *testing.T, c *Cache, req *kmsg.UpdateMetadataRequest) []TopicParti
 func TestEmptyCacheKnowsNothing(t *testing.T) {
 	s := NewCache().Load()
 	require.Nil(t, s.Topic("a"))
-	require.Nil(t, s.TopicByID(TopicID{1}))
+	require.Nil(t, s.TopicByID(topicref.TopicID{1}))
 	require.Nil(t, s.Partition("a", 0))
 	require.Equal(t, NoController, s.ControllerID)
 	require.Empty(t, s.BrokerIDs())
@@ -71,7 +72,7 @@ func TestUpdatesAddToWhatIsKnownAndReplaceTheBrokers(t *testing.T) {
 	require.Equal(t, NoLeader, s.Partition("a", 1).Leader)
 	require.Equal(t, int32(6), s.Partition("a", 1).LeaderEpoch)
 	require.Equal(t, int32(1), s.Partition("a", 0).Leader)
-	require.Same(t, s.Topic("b"), s.TopicByID(TopicID{2}))
+	require.Same(t, s.Topic("b"), s.TopicByID(topicref.TopicID{2}))
 	require.Equal(t, 2, s.TopicCount())
 }
 
@@ -94,8 +95,8 @@ func TestALoadedSnapshotDoesNotChange(t *testing.T) {
 	require.Equal(t, int32(1), before.Partition("a", 0).Leader)
 	require.Equal(t, int32(5), before.Partition("a", 1).LeaderEpoch)
 	require.Nil(t, before.Topic("b"))
-	require.NotNil(t, before.TopicByID(TopicID{1}))
-	require.Nil(t, before.TopicByID(TopicID{9}))
+	require.NotNil(t, before.TopicByID(topicref.TopicID{1}))
+	require.Nil(t, before.TopicByID(topicref.TopicID{9}))
 }
 
 func TestAnUpdateCopiesOnlyWhatItTouches(t *testing.T) {
@@ -130,7 +131,7 @@ func TestLastPartitionDeletedTakesTheTopicAndItsIDWithIt(t *testing.T) {
 	require.NotNil(t, c.Load().Partition("a", 1), "found although there is a gap below")
 	require.Equal(t, []TopicPartition{{"a", 1}}, apply(t, c, request(1, topic("a", 1, partitionState(1, LeaderDuringDelete, 0)))))
 	require.Nil(t, c.Load().Topic("a"))
-	require.Nil(t, c.Load().TopicByID(TopicID{1}))
+	require.Nil(t, c.Load().TopicByID(topicref.TopicID{1}))
 	require.Zero(t, c.Load().TopicCount())
 }
 
@@ -145,22 +146,22 @@ func TestAPartitionRecreatedInOneUpdateIsNotReportedDeleted(t *testing.T) {
 	apply(t, c, request(1, topic("a", 1, partitionState(0, 1, 0))))
 	deleted := apply(t, c, request(1, topic("a", 1, partitionState(0, LeaderDuringDelete, 0)), topic("a", 2, partitionState(0, 2, 0))))
 	require.Empty(t, deleted)
-	require.Equal(t, TopicID{2}, c.Load().Topic("a").ID)
-	require.Nil(t, c.Load().TopicByID(TopicID{1}))
-	require.Same(t, c.Load().Topic("a"), c.Load().TopicByID(TopicID{2}))
+	require.Equal(t, topicref.TopicID{2}, c.Load().Topic("a").ID)
+	require.Nil(t, c.Load().TopicByID(topicref.TopicID{1}))
+	require.Same(t, c.Load().Topic("a"), c.Load().TopicByID(topicref.TopicID{2}))
 }
 
 func TestARecreatedTopicHasOnlyItsNewID(t *testing.T) {
 	c := NewCache()
 	apply(t, c, request(1, topic("a", 1, partitionState(0, 1, 0), partitionState(1, 1, 0))))
 	apply(t, c, request(1, topic("a", 2, partitionState(0, 1, 0))))
-	require.Nil(t, c.Load().TopicByID(TopicID{1}))
+	require.Nil(t, c.Load().TopicByID(topicref.TopicID{1}))
 	require.Nil(t, c.Load().Partition("a", 1), "what is left of another topic")
 	require.Len(t, c.Load().Topic("a").Partitions, 1)
-	require.Same(t, c.Load().Topic("a"), c.Load().TopicByID(TopicID{2}))
+	require.Same(t, c.Load().Topic("a"), c.Load().TopicByID(topicref.TopicID{2}))
 	apply(t, c, request(1, topic("a", 0, partitionState(0, 1, 0))))
-	require.Nil(t, c.Load().TopicByID(TopicID{2}))
-	require.Nil(t, c.Load().TopicByID(TopicID{}), "the zero id is no id")
+	require.Nil(t, c.Load().TopicByID(topicref.TopicID{2}))
+	require.Nil(t, c.Load().TopicByID(topicref.TopicID{}), "the zero id is no id")
 }
 
 func TestAnOlderControllerIsRefusedWhole(t *testing.T) {
@@ -399,11 +400,11 @@ func TestARemovedTopicIsDroppedAndNotReportedAsDeleted(t *testing.T) {
 	apply(t, c, request(1, topic("a", 1, partitionState(0, 1, 0), partitionState(1, 1, 0)), topic("b", 2, partitionState(0, 1, 0))))
 	before := c.Load()
 	req := request(1)
-	removal.Request{Removed: []removal.Topic{removal.TopicOf("a", TopicID{1}), removal.TopicOf("b", TopicID{9}), {Name: "c"}}}.Attach(req)
+	removal.Request{Removed: []removal.Topic{removal.TopicOf("a", topicref.TopicID{1}), removal.TopicOf("b", topicref.TopicID{9}), {Name: "c"}}}.Attach(req)
 	require.Empty(t, apply(t, c, req))
 	s := c.Load()
 	require.Nil(t, s.Topic("a"))
-	require.Nil(t, s.TopicByID(TopicID{1}))
+	require.Nil(t, s.TopicByID(topicref.TopicID{1}))
 	require.NotNil(t, s.Topic("b"), "it is a later topic of the same name")
 	require.Equal(t, 1, s.TopicCount())
 	require.Greater(t, s.Removals(), before.Removals())

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 )
 
@@ -23,10 +24,6 @@ const LeaderDuringDelete int32 = -2
 
 // NoController is the controller id while no controller is known.
 const NoController int32 = -1
-
-// TopicID is the KIP-516 id of one incarnation of a topic. The zero id means
-// that the topic has none (it was made below inter.broker.protocol 2.8).
-type TopicID [16]byte
 
 // TopicPartition names a partition.
 type TopicPartition struct {
@@ -77,7 +74,7 @@ type Partition struct {
 // numbers. While a topic grows or is being deleted there may be gaps.
 type Topic struct {
 	Name       string
-	ID         TopicID
+	ID         topicref.TopicID
 	Partitions []*Partition
 }
 
@@ -105,7 +102,7 @@ const shardCount = 256
 
 type topicsByName [shardCount]map[string]*Topic
 
-type topicsByID [shardCount]map[TopicID]*Topic
+type topicsByID [shardCount]map[topicref.TopicID]*Topic
 
 func nameShard(name string) uint8 {
 	h := uint32(2166136261) // FNV-1a, folded to a byte
@@ -116,7 +113,7 @@ func nameShard(name string) uint8 {
 }
 
 // idShard returns the shard of a topic id. Topic ids are random, so no hash is needed.
-func idShard(id TopicID) uint8 { return id[0] ^ id[15] }
+func idShard(id topicref.TopicID) uint8 { return id[0] ^ id[15] }
 
 // Snapshot is the cluster at one moment. Nothing reachable from it changes.
 type Snapshot struct {
@@ -146,7 +143,7 @@ func emptySnapshot() *Snapshot {
 func (s *Snapshot) Topic(name string) *Topic { return s.byName[nameShard(name)][name] }
 
 // TopicByID returns the topic with that id, or nil. It returns nil for the zero id.
-func (s *Snapshot) TopicByID(id TopicID) *Topic { return s.byID[idShard(id)][id] }
+func (s *Snapshot) TopicByID(id topicref.TopicID) *Topic { return s.byID[idShard(id)][id] }
 
 // Partition returns the state of a partition, or nil.
 func (s *Snapshot) Partition(topic string, id int32) *Partition {

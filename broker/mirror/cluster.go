@@ -3,6 +3,7 @@ package mirror
 import (
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
@@ -21,7 +22,7 @@ type Cluster interface {
 	ZooKeeper
 	Now() time.Time
 	// NewTopicID returns a random id.
-	NewTopicID() zkstate.TopicID
+	NewTopicID() topicref.TopicID
 	// Ask sends a request to each live broker, this one too. A failure is a response with only Error.
 	Ask(mirrorstate.PeerRequest) map[int32]mirrorstate.PeerResponse
 	// Commit sends offsets to the groups' coordinators, which use CommitRequest. It returns an error for each.

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
@@ -267,9 +268,9 @@ func (c *fakeCluster) ACLs() mirror.ACLs {
 	return &c.acls
 }
 
-func (c *fakeCluster) NewTopicID() zkstate.TopicID {
+func (c *fakeCluster) NewTopicID() topicref.TopicID {
 	c.serial++
-	return zkstate.TopicID{15: c.serial}
+	return topicref.TopicID{15: c.serial}
 }
 
 func (c *fakeCluster) Ask(req mirrorstate.PeerRequest) map[int32]mirrorstate.PeerResponse {

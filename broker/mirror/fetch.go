@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -47,7 +48,7 @@ type fetch struct {
 
 // Begin implements Sink. It returns the source's topic id and leader epoch for the fetches. Unless
 // those name the topic by its id, it arranges for the copy's last batch to be compared first.
-func (f *fetch) Begin(byID bool) (commitlog.TopicID, int32) {
+func (f *fetch) Begin(byID bool) (topicref.TopicID, int32) {
 	f.mustCompare = f.leader.Topic.SourceID == "" || !byID
 	return f.at.topicID, f.at.epoch
 }

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -162,7 +163,7 @@ func TestOnlyAStopThatNeedsAnOperatorIsLoggedAsAnError(t *testing.T) {
 	b.source.lead(b.source.epoch+1, nil)
 	b.run()
 	assert.Len(t, b.requesters, lines+1, "another leader may have the records")
-	b.source.id = commitlog.TopicID{9}
+	b.source.id = topicref.TopicID{9}
 	b.run()
 	b.requireLogged("error: Stopped copying (source_truncated)", "info: Waiting for the controller (source_recreated)")
 
@@ -188,7 +189,7 @@ func TestAStopCountsAsResolvingForTwelveLookups(t *testing.T) {
 		}
 	}
 	lookUp(3)
-	b.source.id = commitlog.TopicID{9}
+	b.source.id = topicref.TopicID{9}
 	lookUp(12)
 	assert.True(t, b.status().Resolving)
 	lookUp(1)

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/fetcher"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/apis/ibp"
 	"barnabas/internal/storage/commitlog"
 )
@@ -23,7 +24,7 @@ type Sink interface {
 	fetcher.Replica
 	// Begin precedes the first fetch, and returns the source's topic id and leader epoch. byID tells whether
 	// fetches name the topic by that id.
-	Begin(byID bool) (commitlog.TopicID, int32)
+	Begin(byID bool) (topicref.TopicID, int32)
 	// FailLocked gets each error. Unless the line retries it, the Sink must leave the line.
 	FailLocked(err error, retried bool)
 }

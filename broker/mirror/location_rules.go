@@ -12,12 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
 // location is where the source has a partition.
 type location struct {
-	topicID commitlog.TopicID
+	topicID topicref.TopicID
 	leader  partition.Endpoint
 	epoch   int32 // the source's leader epoch
 }
@@ -71,7 +72,7 @@ func decidePlacement(l lookup) placement {
 
 // isOtherTopic reports whether the source has another topic than the one with sourceID, which is
 // being copied. If either id is unknown, nothing shows that.
-func isOtherTopic(sourceID string, found commitlog.TopicID) bool {
+func isOtherTopic(sourceID string, found topicref.TopicID) bool {
 	return sourceID != "" && !found.IsZero() && found.String() != sourceID
 }
 
@@ -79,7 +80,7 @@ func isOtherTopic(sourceID string, found commitlog.TopicID) bool {
 type metadata struct {
 	locations  map[commitlog.TopicPartition]location // of the partitions with a live leader
 	errors     map[string]error                      // by topic
-	ids        map[string]commitlog.TopicID
+	ids        map[string]topicref.TopicID
 	hasBrokers bool
 }
 
@@ -89,7 +90,7 @@ func readMetadata(resp *kmsg.MetadataResponse, clusterID string) (metadata, erro
 	m := metadata{
 		locations:  map[commitlog.TopicPartition]location{},
 		errors:     map[string]error{},
-		ids:        map[string]commitlog.TopicID{},
+		ids:        map[string]topicref.TopicID{},
 		hasBrokers: len(resp.Brokers) > 0,
 	}
 	if id := orEmpty(resp.ClusterID); id != clusterID {

@@ -9,12 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
 var (
-	copiedID = commitlog.TopicID{1}
-	otherID  = commitlog.TopicID{2}
+	copiedID = topicref.TopicID{1}
+	otherID  = topicref.TopicID{2}
 )
 
 func ledBy(broker, epoch int32) *location {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/mirror"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/brokerstate"
@@ -256,7 +257,7 @@ func TestAZnodeIsDeletedOnlyOnceItsTopicIsGone(t *testing.T) {
 
 func loseTopicID(c *fakeCluster) {
 	a := c.assignment("orders")
-	a.ID = zkstate.TopicID{}
+	a.ID = topicref.TopicID{}
 	c.put(zkstate.TopicPath("orders"), a.Encode())
 }
 

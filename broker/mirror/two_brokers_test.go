@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/fetcher"
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
@@ -28,7 +29,7 @@ type replicaHost struct {
 	connection uint64 // of the next fetch
 
 	t        *testing.T
-	id       commitlog.TopicID
+	id       topicref.TopicID
 	disk     *vfs.CrashFS
 	logs     *commitlog.Driven
 	replicas partition.Driven
@@ -48,7 +49,7 @@ func silentLog() *logrus.Entry {
 }
 
 func newReplicaHost(t *testing.T, id byte, now func() time.Time) *replicaHost {
-	h := &replicaHost{t: t, id: commitlog.TopicID{id}, disk: vfs.NewCrashFS()}
+	h := &replicaHost{t: t, id: topicref.TopicID{id}, disk: vfs.NewCrashFS()}
 	var err error
 	h.logs, err = commitlog.OpenDriven(commitlog.ManagerConfig{
 		Dirs: []string{"/data"}, FS: h.disk, Default: commitlog.DefaultConfig(), Now: now, Log: silentLog(),

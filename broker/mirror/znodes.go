@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
@@ -137,7 +138,7 @@ func (t *topicCopy) setAssignment(znode zkstate.Result, deleting bool) {
 		return
 	}
 	assignment, err := zkstate.DecodeTopicAssignment(znode.Data)
-	if err == nil && assignment.ID == (zkstate.TopicID{}) {
+	if err == nil && assignment.ID == (topicref.TopicID{}) {
 		err = errors.New("it has lost its topic id")
 	}
 	t.assignment = assignment

@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/partition/logends"
 	"barnabas/broker/senders"
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
@@ -83,7 +84,7 @@ type Config struct {
 	MayBeMirrored func(topic string) bool
 
 	// BeforeLog, if set, is called before a replica's log is opened or created. It must not block.
-	BeforeLog func(topic string, id commitlog.TopicID)
+	BeforeLog func(topic string, id topicref.TopicID)
 
 	// Tiered, if set, tells whether a topic has remote.storage.enable=true. It is called after
 	// BeforeLog, for a replica that has no log yet.
@@ -141,7 +142,7 @@ type Role struct {
 // ISRChange requests a new ISR for a partition that this broker leads.
 type ISRChange struct {
 	TP              commitlog.TopicPartition
-	TopicID         commitlog.TopicID
+	TopicID         topicref.TopicID
 	LeaderID        int32
 	LeaderEpoch     int32
 	ControllerEpoch int32
@@ -206,7 +207,7 @@ type BrokerInfo struct {
 // FetchFrom tells the fetchers to follow a leader with one partition.
 type FetchFrom struct {
 	Partition   *Partition
-	TopicID     commitlog.TopicID
+	TopicID     topicref.TopicID
 	Leader      Endpoint
 	LeaderEpoch int32
 }
@@ -294,7 +295,7 @@ type FetchRequest struct {
 // FetchPartition is where to read one partition.
 type FetchPartition struct {
 	Topic              string
-	TopicID            commitlog.TopicID
+	TopicID            topicref.TopicID
 	Partition          int32
 	FetchOffset        int64
 	LogStartOffset     int64 // the follower's log start offset; -1 for a consumer
@@ -312,7 +313,7 @@ type FetchPartition struct {
 // releases Records.
 type FetchResult struct {
 	Topic                string
-	TopicID              commitlog.TopicID
+	TopicID              topicref.TopicID
 	Partition            int32
 	Err                  error
 	HighWatermark        int64
@@ -391,7 +392,7 @@ type LeaderAndISR struct {
 // LeaderAndISRPartition is the state of one partition in a LeaderAndIsr request.
 type LeaderAndISRPartition struct {
 	Topic           string
-	TopicID         commitlog.TopicID
+	TopicID         topicref.TopicID
 	Partition       int32
 	ControllerEpoch int32
 	Leader          int32
@@ -424,7 +425,7 @@ type LeaderAndISRPartition struct {
 // PartitionError is the outcome for one partition of a controller request; Err nil is success.
 type PartitionError struct {
 	TP      commitlog.TopicPartition
-	TopicID commitlog.TopicID
+	TopicID topicref.TopicID
 	Err     error
 	Log     *logreport.Log // describes the log of a leaderless replica or a short leader, if the request has ComparesLogs
 	Damaged bool           // the log waits for a repair; set only if the request has ComparesLogs

@@ -17,7 +17,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 )
@@ -39,7 +38,7 @@ func (m *Manager) mirrorIn(req *LeaderAndISR, o *LeaderAndISRPartition) *mirrors
 	if req.Mirrored == nil && m.cfg.MayBeMirrored != nil && m.cfg.MayBeMirrored(o.Topic) {
 		return &mirrorstate.Topic{} // neither copied nor written to
 	}
-	if t := req.Mirrored[o.Topic]; t != nil && t.AppliesTo(topicref.TopicID(o.TopicID)) {
+	if t := req.Mirrored[o.Topic]; t != nil && t.AppliesTo(o.TopicID) {
 		return t
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -177,7 +178,7 @@ func TestALongRequestShowsProgressAfterEachPartition(t *testing.T) {
 	w := newWorld(t)
 	w.m.stepPatience = time.Hour
 	seen := make(chan uint64, 10*maxConcurrentTransitions)
-	w.m.cfg.BeforeLog = func(string, commitlog.TopicID) {
+	w.m.cfg.BeforeLog = func(string, topicref.TopicID) {
 		_, progress := w.m.RequestProgress()
 		seen <- progress
 	}

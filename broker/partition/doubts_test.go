@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/partition/logends"
 	"barnabas/integration/purecore"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
@@ -311,7 +312,7 @@ func TestARequestForOtherPartitionsEndsADoubtOnlyIfItsLogCannotExist(t *testing.
 		"a log":                  {prepare: func(w *drivenWorld) { w.store(0) }, stays: true},
 		"the replica is offline": {prepare: func(w *drivenWorld) { w.m.setLocked(topicA, nil) }, stays: true},
 		"a directory is offline": {stays: true, prepare: func(w *drivenWorld) {
-			other, err := w.logs.GetOrCreate(commitlog.TopicPartition{Topic: "other"}, commitlog.TopicID{}, false)
+			other, err := w.logs.GetOrCreate(commitlog.TopicPartition{Topic: "other"}, topicref.TopicID{}, false)
 			require.NoError(t, err)
 			w.failDir(other)
 		}},

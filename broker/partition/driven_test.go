@@ -13,6 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -231,7 +232,7 @@ func (w *drivenWorld) write(records int) {
 // store puts batches into the log of a-0 without a request, and creates the log if necessary.
 func (w *drivenWorld) store(highWatermark int64, batches ...record.Batch) *commitlog.Log {
 	w.t.Helper()
-	log, err := w.logs.GetOrCreate(topicA, commitlog.TopicID{1}, false)
+	log, err := w.logs.GetOrCreate(topicA, topicref.TopicID{1}, false)
 	require.NoError(w.t, err)
 	for _, b := range batches {
 		_, err := log.AppendAsFollower(b)

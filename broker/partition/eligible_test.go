@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
@@ -177,7 +178,7 @@ func TestALimitFailsOnlyItsOwnPartitionOfARequest(t *testing.T) {
 	w := newWorldBelowMinISR(t, takesLimits)
 	w.acceptHeld()
 	healthy := w.state(1, 1)
-	healthy.Topic, healthy.TopicID, healthy.Replicas = "healthy", commitlog.TopicID{}, []int32{1}
+	healthy.Topic, healthy.TopicID, healthy.Replicas = "healthy", topicref.TopicID{}, []int32{1}
 	require.NoError(t, w.send(takesLimits, healthy).Err)
 	w.m.removalWait = time.Millisecond
 	response := make(chan []ProduceResult, 1)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 func TestConsumerReadsUpToTheHighWatermark(t *testing.T) {
@@ -85,7 +85,7 @@ func TestAnErrorCompletesAFetchAtOnce(t *testing.T) {
 		"beyond the end":  {func(p *FetchPartition) { p.FetchOffset = 7 }, kerr.OffsetOutOfRange},
 		"unknown":         {func(p *FetchPartition) { p.Partition = 9 }, kerr.UnknownTopicOrPartition},
 		"preset":          {func(p *FetchPartition) { p.Err = kerr.UnknownTopicID }, kerr.UnknownTopicID},
-		"other topic id":  {func(p *FetchPartition) { p.TopicID = commitlog.TopicID{9} }, kerr.InconsistentTopicID},
+		"other topic id":  {func(p *FetchPartition) { p.TopicID = topicref.TopicID{9} }, kerr.InconsistentTopicID},
 		"H04 old epoch":   {func(p *FetchPartition) { p.CurrentLeaderEpoch = 0 }, kerr.FencedLeaderEpoch},
 		"H04 newer epoch": {func(p *FetchPartition) { p.CurrentLeaderEpoch = 99 }, kerr.UnknownLeaderEpoch},
 	} {
@@ -225,7 +225,7 @@ func TestSlowFollowerJoinsTheISROnceCaughtUp(t *testing.T) {
 	w.fetchAsFollower(2, 5)
 	require.Equal(t, []int32{1, 2}, w.m.Partition("a", 0).Status().ISR)
 	require.EqualValues(t, 100, w.isr.submitted[0].ISR[0].BrokerEpoch, "the leader's own registration")
-	require.Equal(t, commitlog.TopicID{1}, w.isr.submitted[0].TopicID)
+	require.Equal(t, topicref.TopicID{1}, w.isr.submitted[0].TopicID)
 }
 
 func BenchmarkFetchSingleReplica(b *testing.B) {

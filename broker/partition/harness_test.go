@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/broker/partition/logends"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -133,7 +134,7 @@ func (w *world) close() {
 
 func (w *world) partitionState(leader int32, replicas, isr []int32) LeaderAndISRPartition {
 	w.epoch++
-	return LeaderAndISRPartition{Topic: "a", Leader: leader, LeaderEpoch: w.epoch, ISR: isr, PartitionEpoch: w.epoch, Replicas: replicas, ControllerEpoch: 1, IsNew: w.epoch == 1, TopicID: commitlog.TopicID{1}}
+	return LeaderAndISRPartition{Topic: "a", Leader: leader, LeaderEpoch: w.epoch, ISR: isr, PartitionEpoch: w.epoch, Replicas: replicas, ControllerEpoch: 1, IsNew: w.epoch == 1, TopicID: topicref.TopicID{1}}
 }
 
 func (w *world) apply(ps ...LeaderAndISRPartition) []PartitionError {

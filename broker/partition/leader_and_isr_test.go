@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 func TestH25_RequestsOfAnEarlierControllerAreRefused(t *testing.T) {
@@ -231,11 +231,11 @@ func TestH36_LogOfAnEarlierTopicIsRenamedAsStray(t *testing.T) {
 	w.open() // the topic was deleted and recreated while the broker was down
 	w.epoch = 0
 	o := w.partitionState(2, []int32{1, 2}, []int32{2})
-	o.TopicID = commitlog.TopicID{2}
+	o.TopicID = topicref.TopicID{2}
 	o.IsNew = false
 	require.NoError(t, w.apply(o)[0].Err)
 	require.Zero(t, w.m.Partition("a", 0).Log().EndOffset())
-	require.Equal(t, commitlog.TopicID{2}, w.m.Partition("a", 0).Log().TopicID())
+	require.Equal(t, topicref.TopicID{2}, w.m.Partition("a", 0).Log().TopicID())
 	require.Len(t, w.dirsWithSuffix("-stray"), 1)
 }
 
@@ -246,7 +246,7 @@ func TestAnExistingTopicThatGetsAnotherIDIsNotEmptied(t *testing.T) {
 	w.close()
 	w.open()
 	o := w.partitionState(1, []int32{1}, []int32{1})
-	o.TopicID = commitlog.TopicID{2}
+	o.TopicID = topicref.TopicID{2}
 	require.ErrorIs(t, w.apply(o)[0].Err, kerr.InconsistentTopicID)
 
 	w.close() // Stop the broker and delete partition.metadata, as the log message advises.
@@ -257,16 +257,16 @@ func TestAnExistingTopicThatGetsAnotherIDIsNotEmptied(t *testing.T) {
 }
 
 func TestADamagedTopicIDIsRestoredOnlyFromTheLogsOwnCopy(t *testing.T) {
-	own, other := commitlog.TopicID{1}, commitlog.TopicID{7, 7, 7}
+	own, other := topicref.TopicID{1}, topicref.TopicID{7, 7, 7}
 	for _, c := range []struct {
 		name, file string
-		current    commitlog.TopicID
+		current    topicref.TopicID
 		want       error
 	}{
 		{"another id", "version: 0\ntopic_id: " + other.String(), own, nil},
 		{"no id", "garbage", own, nil},
-		{"a deleted topic with another id", "version: 0\ntopic_id: " + other.String(), commitlog.TopicID{2}, kerr.InconsistentTopicID},
-		{"a deleted topic with no id", "garbage", commitlog.TopicID{2}, kerr.InconsistentTopicID},
+		{"a deleted topic with another id", "version: 0\ntopic_id: " + other.String(), topicref.TopicID{2}, kerr.InconsistentTopicID},
+		{"a deleted topic with no id", "garbage", topicref.TopicID{2}, kerr.InconsistentTopicID},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -292,35 +292,35 @@ func TestH36_TopicRecreatedWhileTheOldReplicaIsOnline(t *testing.T) {
 	w.lead([]int32{1}, []int32{1})
 	require.NoError(t, w.produceAndWait(1, batch(5, 10)).Err)
 	o := w.partitionState(1, []int32{1}, []int32{1})
-	o.TopicID = commitlog.TopicID{2}
+	o.TopicID = topicref.TopicID{2}
 	require.ErrorIs(t, w.apply(o)[0].Err, kerr.InconsistentTopicID)
 	o.IsNew, o.LeaderEpoch = true, 0
 	require.NoError(t, w.apply(o)[0].Err, "its StopReplica was lost, the topic is new")
 	require.Zero(t, w.m.Partition("a", 0).Log().EndOffset())
-	require.ErrorIs(t, w.fetchImmediately(func(r *FetchRequest) { r.Partitions[0].TopicID = commitlog.TopicID{1} })[0].Err, kerr.InconsistentTopicID)
+	require.ErrorIs(t, w.fetchImmediately(func(r *FetchRequest) { r.Partitions[0].TopicID = topicref.TopicID{1} })[0].Err, kerr.InconsistentTopicID)
 }
 
 func TestTopicIDIsAdoptedWithoutALeaderEpochBump(t *testing.T) {
 	w := newWorld(t)
 	o := w.partitionState(1, []int32{1}, []int32{1})
-	o.TopicID = commitlog.TopicID{}
+	o.TopicID = topicref.TopicID{}
 	require.NoError(t, w.apply(o)[0].Err)
-	o.TopicID = commitlog.TopicID{4}
+	o.TopicID = topicref.TopicID{4}
 	require.NoError(t, w.apply(o)[0].Err)
-	require.Equal(t, commitlog.TopicID{4}, w.m.Partition("a", 0).Log().TopicID())
+	require.Equal(t, topicref.TopicID{4}, w.m.Partition("a", 0).Log().TopicID())
 	require.ErrorIs(t, w.apply(o)[0].Err, kerr.StaleControllerEpoch)
 }
 
 func TestFetcherLearnsTheTopicID(t *testing.T) {
 	w := newWorld(t)
 	o := w.partitionState(2, []int32{1, 2}, []int32{1, 2})
-	o.TopicID = commitlog.TopicID{}
+	o.TopicID = topicref.TopicID{}
 	require.NoError(t, w.apply(o)[0].Err)
-	o.TopicID = commitlog.TopicID{4}
+	o.TopicID = topicref.TopicID{4}
 	require.NoError(t, w.apply(o)[0].Err)
-	require.Equal(t, commitlog.TopicID{4}, w.fetchers.added[1].TopicID)
+	require.Equal(t, topicref.TopicID{4}, w.fetchers.added[1].TopicID)
 	require.Equal(t, w.fetchers.added[0].LeaderEpoch, w.fetchers.added[1].LeaderEpoch)
-	o.TopicID = commitlog.TopicID{}
+	o.TopicID = topicref.TopicID{}
 	require.NoError(t, w.apply(o)[0].Err, "a controller of the older protocol has taken over")
 	require.Zero(t, w.fetchers.added[2].TopicID)
 }
@@ -397,7 +397,7 @@ func TestAStrayLogIsReportedDeletedBeforeTheNewLogIsCreated(t *testing.T) {
 		require.Equal(t, roles[0].Deleted, w.logs.Get(topicA) == nil)
 	}
 	o := w.partitionState(1, []int32{1}, []int32{1})
-	o.TopicID, o.IsNew, o.LeaderEpoch = commitlog.TopicID{2}, true, 0
+	o.TopicID, o.IsNew, o.LeaderEpoch = topicref.TopicID{2}, true, 0
 	require.NoError(t, w.apply(o)[0].Err)
 	require.Equal(t, []Role{{TP: topicA, Stopped: true, Deleted: true}, {TP: topicA, Leader: true}}, assignments)
 }
@@ -406,10 +406,10 @@ func TestAFutureLogThatIsAllThatIsLeftIsKept(t *testing.T) {
 	for name, assigned := range map[string]bool{"unassigned": false, "of an earlier topic": true} {
 		w := newWorld(t)
 		require.NoError(t, w.logs.PreferDir(topicA, w.dir))
-		_, err := w.logs.GetOrCreate(topicA, commitlog.TopicID{9}, true)
+		_, err := w.logs.GetOrCreate(topicA, topicref.TopicID{9}, true)
 		require.NoError(t, err)
 		if o := w.partitionState(1, []int32{1}, []int32{1}); assigned {
-			o.TopicID = commitlog.TopicID{1}
+			o.TopicID = topicref.TopicID{1}
 			w.applyFullLeaderAndISR(o)
 		} else {
 			w.applyFullLeaderAndISR()
@@ -440,7 +440,7 @@ func TestWhenALogWithAnotherTopicIDIsRenamedAsStray(t *testing.T) {
 			}
 			w.sendMirrored(nil, 4, 2, 2)
 			o := w.state(2, c.isr...)
-			o.TopicID = commitlog.TopicID{2}
+			o.TopicID = topicref.TopicID{2}
 			o.LeaderEpoch = c.leaderEpoch
 			err := w.send(LeaderAndISR{ControllerEpoch: c.controllerEpoch}, o).Err
 			require.Equal(t, c.stray, err == nil)
@@ -450,9 +450,9 @@ func TestWhenALogWithAnotherTopicIDIsRenamedAsStray(t *testing.T) {
 }
 
 func TestWhichChangesOfTheTopicIDNeedNoNewLeaderEpoch(t *testing.T) {
-	none, id := commitlog.TopicID{}, commitlog.TopicID{1}
+	none, id := topicref.TopicID{}, topicref.TopicID{1}
 	for name, c := range map[string]struct {
-		before, after       commitlog.TopicID
+		before, after       topicref.TopicID
 		leader, epochBehind int32
 		accepted, refetches bool
 	}{

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition/logends"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -178,7 +179,7 @@ func TestH34_AReplicaOfADeletedTopicStopsWhenTheNameIsReused(t *testing.T) {
 	w := newWorld(t)
 	w.lead([]int32{1, 2}, []int32{1, 2})
 	metadata := func(id byte, replicas ...int32) {
-		w.m.StopUnassigned([]Assigned{{TP: topicA, TopicID: commitlog.TopicID{id}, Replicas: replicas}})
+		w.m.StopUnassigned([]Assigned{{TP: topicA, TopicID: topicref.TopicID{id}, Replicas: replicas}})
 	}
 	metadata(0, 2, 3)
 	metadata(1, 2, 3)
@@ -193,14 +194,14 @@ func TestH34_AReplicaOfADeletedTopicStopsWhenTheNameIsReused(t *testing.T) {
 
 func TestTheTopicIDIsReportedBeforeItsLogIsCreated(t *testing.T) {
 	w := newWorld(t)
-	reported := map[string]commitlog.TopicID{}
-	w.m.cfg.BeforeLog = func(topic string, id commitlog.TopicID) {
+	reported := map[string]topicref.TopicID{}
+	w.m.cfg.BeforeLog = func(topic string, id topicref.TopicID) {
 		if w.logs.Get(topicA) == nil {
 			reported[topic] = id
 		}
 	}
 	w.lead([]int32{1, 2}, []int32{1, 2})
-	require.Equal(t, map[string]commitlog.TopicID{"a": {1}}, reported)
+	require.Equal(t, map[string]topicref.TopicID{"a": {1}}, reported)
 }
 
 func TestCrashedBrokerLeadsATopicRecreatedOverItsLog(t *testing.T) {

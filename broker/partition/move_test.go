@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -105,7 +106,7 @@ func TestAMoveResumesAfterARestartOnlyForTheSameTopic(t *testing.T) {
 	w := newDrivenWorld(t)
 	w.store(0)
 	require.NoError(t, w.logs.PreferDir(topicA, "/b"))
-	_, err := w.logs.GetOrCreate(topicA, commitlog.TopicID{2}, true)
+	_, err := w.logs.GetOrCreate(topicA, topicref.TopicID{2}, true)
 	require.NoError(t, err)
 	w.follow(everyReplica)
 	require.Empty(t, w.moving)
@@ -164,7 +165,7 @@ func TestAFutureLogWithoutATopicIDBelongsToItsReplica(t *testing.T) {
 	w := newDrivenWorld(t)
 	w.store(0)
 	require.NoError(t, w.logs.PreferDir(topicA, "/b"))
-	_, err := w.logs.GetOrCreate(topicA, commitlog.TopicID{}, true)
+	_, err := w.logs.GetOrCreate(topicA, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	w.follow(everyReplica)
 	require.True(t, w.moving[topicA])

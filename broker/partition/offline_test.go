@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
@@ -106,7 +107,7 @@ func TestAReplicaStaysOfflineWhileTheControllerAssumesItsLogIsComplete(t *testin
 		{Leader: 2, LeaderEpoch: w.epoch + 1, ISR: []int32{2, 1}},
 		{Leader: None, LeaderEpoch: w.epoch + 1, ISR: []int32{2, 1}},
 	} {
-		trusting.Topic, trusting.Replicas, trusting.ControllerEpoch, trusting.TopicID = "a", []int32{1, 2}, 1, commitlog.TopicID{1}
+		trusting.Topic, trusting.Replicas, trusting.ControllerEpoch, trusting.TopicID = "a", []int32{1, 2}, 1, topicref.TopicID{1}
 		require.ErrorIs(t, w.apply(trusting)[0].Err, kerr.KafkaStorageError)
 		require.ErrorIs(t, w.produceAndWait(1, batch(1, 1)).Err, kerr.KafkaStorageError)
 	}

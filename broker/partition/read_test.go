@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/senders"
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/storage/commitlog"
 )
@@ -120,17 +121,17 @@ func TestAFetchIsCheckedAgainstTheLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		offset    int64
 		lastEpoch int32
-		topicID   commitlog.TopicID
+		topicID   topicref.TopicID
 		err       error
 		diverges  *divergence
 	}{
-		"the end of an epoch":    {offset: 3, lastEpoch: 0, topicID: commitlog.TopicID{1}},
+		"the end of an epoch":    {offset: 3, lastEpoch: 0, topicID: topicref.TopicID{1}},
 		"beyond its end":         {offset: 4, lastEpoch: 0, diverges: &divergence{epoch: 0, end: 3}},
 		"an epoch that it lacks": {offset: 3, lastEpoch: 1, diverges: &divergence{epoch: 0, end: 3}},
 		"a later epoch":          {offset: 3, lastEpoch: 9, err: kerr.OffsetOutOfRange},
 		"at the log start":       {offset: 1, lastEpoch: 0},
 		"below the log start":    {offset: 0, lastEpoch: 1, err: kerr.OffsetOutOfRange},
-		"another topic":          {offset: 3, lastEpoch: None, topicID: commitlog.TopicID{2}, err: kerr.InconsistentTopicID},
+		"another topic":          {offset: 3, lastEpoch: None, topicID: topicref.TopicID{2}, err: kerr.InconsistentTopicID},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newDrivenWorld(t)
@@ -579,9 +580,9 @@ func TestLeaderEpoch0IsAnEpochLikeAnyOther(t *testing.T) {
 func TestALogWithoutATopicIDServesFetchesByID(t *testing.T) {
 	w := newDrivenWorld(t)
 	o := w.state(1, 1)
-	o.TopicID = commitlog.TopicID{}
+	o.TopicID = topicref.TopicID{}
 	require.NoError(t, w.apply(o)[0].Err)
-	require.NoError(t, w.fetchImmediately(func(r *FetchRequest) { r.Partitions[0].TopicID = commitlog.TopicID{1} })[0].Err)
+	require.NoError(t, w.fetchImmediately(func(r *FetchRequest) { r.Partitions[0].TopicID = topicref.TopicID{1} })[0].Err)
 }
 
 func TestAFencedFetchNamesTheLeader(t *testing.T) {

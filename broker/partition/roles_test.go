@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition/logends"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
@@ -257,7 +258,7 @@ func TestISRChangesAreCountedLoggedAndRetried(t *testing.T) {
 	change := w.acceptHeld()
 	assert.Equal(t, []ISRMember{{ID: 1, BrokerEpoch: 100}, {ID: 2, BrokerEpoch: 0}}, change.ISR)
 	assert.Equal(t, topicA, change.TP)
-	assert.Equal(t, commitlog.TopicID{1}, change.TopicID)
+	assert.Equal(t, topicref.TopicID{1}, change.TopicID)
 	assert.True(t, w.hasLogged("Expanding ISR from 1 to 1,2"))
 	assert.True(t, w.hasLogged("ISR updated to 1,2 (was 1), partition epoch 2"))
 
@@ -534,7 +535,7 @@ func TestWhichRequestsWaitForAHungRoleChange(t *testing.T) {
 		"a new leader":           {request: comparesLogs, change: func(*LeaderAndISRPartition) {}},
 		"no leader, under Kafka": {change: func(o *LeaderAndISRPartition) { o.Leader = None }},
 		"a comparison of logs":   {request: comparesLogs, change: func(o *LeaderAndISRPartition) { o.Leader = None }, waits: true},
-		"another topic id":       {change: func(o *LeaderAndISRPartition) { o.TopicID = commitlog.TopicID{2} }, waits: true},
+		"another topic id":       {change: func(o *LeaderAndISRPartition) { o.TopicID = topicref.TopicID{2} }, waits: true},
 	} {
 		w := newDrivenWorld(t)
 		w.hangRoleChanges()
@@ -583,7 +584,7 @@ func TestWhichReplicasTakeNoRoleFromZooKeeper(t *testing.T) {
 		"its log is doubted":    func(w *drivenWorld) { w.m.LoadDoubts(Recorded{OlderZooKeeper: true}) },
 		"another topic's log": func(w *drivenWorld) {
 			o := w.state(2, 2)
-			o.TopicID = commitlog.TopicID{2}
+			o.TopicID = topicref.TopicID{2}
 			o.IsNew = true
 			w.apply(o)
 		},
@@ -622,11 +623,11 @@ func TestARoleFromZooKeeperKeepsTruncatedRecordsAfterAMissedEpoch(t *testing.T) 
 func TestWhichRequestsARoleFromZooKeeperHasOvertaken(t *testing.T) {
 	var m Manager
 	require.False(t, m.isOvertaken(&LeaderAndISRPartition{LeaderEpoch: None}, topicA))
-	id := commitlog.TopicID{1}
+	id := topicref.TopicID{1}
 	m.requests.taken = map[commitlog.TopicPartition]takenRole{topicA: {topicID: id, epoch: 5}}
 	assert.True(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: id, LeaderEpoch: 4}, topicA))
 	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: id, LeaderEpoch: 5}, topicA))
-	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: commitlog.TopicID{2}, LeaderEpoch: 4}, topicA))
+	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: topicref.TopicID{2}, LeaderEpoch: 4}, topicA))
 	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: id, IsNew: true}, topicA))
 }
 

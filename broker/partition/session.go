@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -141,7 +142,7 @@ func (s *Session) Close() {
 // Begin starts a request and returns the partitions to read, in the order in which they are served.
 // If all is set, it returns idle partitions too; use that after a change that replicas do not
 // report, such as to an ACL. name resolves the topic ids that have no name yet.
-func (s *Session) Begin(all bool, name func(commitlog.TopicID) string) (SessionRequest, []FetchPartition) {
+func (s *Session) Begin(all bool, name func(topicref.TopicID) string) (SessionRequest, []FetchPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.request++

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/storage/commitlog"
 )
 
 // idleWorld is a fixture that leads a-0 with follower 2. It has a fake clock and one client's fetch
@@ -45,7 +45,7 @@ func newIdleWorld(t *testing.T, replica int32) *idleWorld {
 // next sends the session's next fetch request. The fetch waits if minBytes is positive.
 func (w *idleWorld) next(minBytes int32) <-chan []FetchResult {
 	out := make(chan []FetchResult, 1)
-	request, partitions := w.session.Begin(false, func(commitlog.TopicID) string { return "" })
+	request, partitions := w.session.Begin(false, func(topicref.TopicID) string { return "" })
 	w.m.Fetch(&FetchRequest{
 		ReplicaID: w.replica, ReplicaEpoch: None, Version: 12, MinBytes: minBytes, MaxBytes: 1 << 20, MaxWait: time.Hour,
 		Partitions: partitions, Session: request, Waiting: &w.waiting,
@@ -201,7 +201,7 @@ func TestAPartitionBecomesIdleOnlyIfAnotherReadWouldReturnTheSame(t *testing.T) 
 		rack    string
 		params  FetchPartition
 	}
-	atEnd := FetchPartition{Topic: "a", TopicID: commitlog.TopicID{1}, FetchOffset: 4, CurrentLeaderEpoch: None, LastFetchedEpoch: None}
+	atEnd := FetchPartition{Topic: "a", TopicID: topicref.TopicID{1}, FetchOffset: 4, CurrentLeaderEpoch: None, LastFetchedEpoch: None}
 	idles := func(f fetch, beforeSettle func(*drivenWorld, *Session, *SessionPartition)) bool {
 		w := newTransactionWorld(t)
 		var session Session
@@ -233,7 +233,7 @@ func TestAPartitionBecomesIdleOnlyIfAnotherReadWouldReturnTheSame(t *testing.T) 
 	for name, change := range map[string]func(*drivenWorld, *Session, *SessionPartition){
 		"a new log start":     func(w *drivenWorld, _ *Session, _ *SessionPartition) { w.deleteBelow(1) },
 		"a new leader epoch":  func(w *drivenWorld, _ *Session, _ *SessionPartition) { w.lead(everyReplica, everyReplica) },
-		"another topic id":    func(_ *drivenWorld, _ *Session, p *SessionPartition) { p.params.TopicID = commitlog.TopicID{2} },
+		"another topic id":    func(_ *drivenWorld, _ *Session, p *SessionPartition) { p.params.TopicID = topicref.TopicID{2} },
 		"an unknown selector": func(w *drivenWorld, _ *Session, _ *SessionPartition) { w.m.cfg.Selector = leaderSelector{} },
 		"a closed session":    func(_ *drivenWorld, s *Session, _ *SessionPartition) { s.Close() },
 	} {
@@ -331,11 +331,11 @@ func TestASessionReadsItsIdlePartitionsWhenAskedTo(t *testing.T) {
 
 func TestASessionListsEachPartitionOnceAndServesThoseWithRecordsLast(t *testing.T) {
 	var session Session
-	first := session.Add(FetchPartition{TopicID: commitlog.TopicID{1}})
+	first := session.Add(FetchPartition{TopicID: topicref.TopicID{1}})
 	session.Add(FetchPartition{Topic: "second"})
 	forgotten := session.Add(FetchPartition{Topic: "forgotten"})
 	order := func() (topics []string) {
-		_, toRead := session.Begin(true, func(commitlog.TopicID) string { return "first" })
+		_, toRead := session.Begin(true, func(topicref.TopicID) string { return "first" })
 		for _, p := range toRead {
 			topics = append(topics, p.Topic)
 		}

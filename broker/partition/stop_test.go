@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 )
@@ -63,9 +64,9 @@ func TestWhichMetadataStopsAReplica(t *testing.T) {
 		stops    bool
 	}{
 		"a later epoch":           {metadata: Assigned{LeaderEpoch: 6, Replicas: others}, stops: true},
-		"another topic":           {metadata: Assigned{TopicID: commitlog.TopicID{2}, Replicas: others}, stops: true},
+		"another topic":           {metadata: Assigned{TopicID: topicref.TopicID{2}, Replicas: others}, stops: true},
 		"still assigned":          {metadata: Assigned{LeaderEpoch: 6, Replicas: everyReplica}},
-		"the same epoch":          {metadata: Assigned{TopicID: commitlog.TopicID{1}, LeaderEpoch: 5, Replicas: others}},
+		"the same epoch":          {metadata: Assigned{TopicID: topicref.TopicID{1}, LeaderEpoch: 5, Replicas: others}},
 		"older, with no topic id": {metadata: Assigned{LeaderEpoch: 4, Replicas: others}},
 	} {
 		w := newDrivenWorld(t)
@@ -255,7 +256,7 @@ func TestWhichPartitionsGetALogWhileADirectoryIsOffline(t *testing.T) {
 		}
 		other := commitlog.TopicPartition{Topic: "other"}
 		require.NoError(t, w.logs.PreferDir(other, "/b"))
-		log, err := w.logs.GetOrCreate(other, commitlog.TopicID{}, false)
+		log, err := w.logs.GetOrCreate(other, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		w.failDir(log)
 		o := w.state(1, 1)
@@ -287,17 +288,17 @@ func TestAStopOfAReplicaThatIsNotHostedSucceeds(t *testing.T) {
 func TestALogGetsItsTopicIDWithTheNextLeaderEpoch(t *testing.T) {
 	w := newDrivenWorld(t)
 	o := w.state(2, 2)
-	o.TopicID = commitlog.TopicID{}
+	o.TopicID = topicref.TopicID{}
 	require.NoError(t, w.apply(o)[0].Err)
-	w.m.StopUnassigned([]Assigned{{TP: topicA, TopicID: commitlog.TopicID{2}}})
+	w.m.StopUnassigned([]Assigned{{TP: topicA, TopicID: topicref.TopicID{2}}})
 	require.True(t, w.m.Hosts(topicA), "without an id it may be of any topic")
 	w.follow(everyReplica)
-	require.Equal(t, commitlog.TopicID{1}, w.log().TopicID())
+	require.Equal(t, topicref.TopicID{1}, w.log().TopicID())
 
 	o = w.state(2, 2)
-	o.TopicID = commitlog.TopicID{}
+	o.TopicID = topicref.TopicID{}
 	require.NoError(t, w.apply(o)[0].Err, "a controller without topic ids")
-	require.Equal(t, commitlog.TopicID{1}, w.log().TopicID())
+	require.Equal(t, topicref.TopicID{1}, w.log().TopicID())
 }
 
 func TestEveryUnassignedReplicaIsProtectedFromALateStop(t *testing.T) {
@@ -344,7 +345,7 @@ func TestADeletedReplicaLeavesNothingThatAffectsItsSuccessor(t *testing.T) {
 	w.m.TakeRoles([]LeaderAndISRPartition{w.state(2, 1, 2)})
 	require.NoError(t, w.stop(StopReplica{LeaderEpoch: w.epoch, Delete: true}))
 	assert.Empty(t, w.moving)
-	assert.False(t, w.m.isOvertaken(&LeaderAndISRPartition{TopicID: commitlog.TopicID{1}}, topicA))
+	assert.False(t, w.m.isOvertaken(&LeaderAndISRPartition{TopicID: topicref.TopicID{1}}, topicA))
 
 	w.follow(everyReplica)
 	w.m.StopUnassigned([]Assigned{{TP: topicA, LeaderEpoch: 9}})

@@ -3,6 +3,7 @@ package partition
 import (
 	"slices"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 )
@@ -44,7 +45,7 @@ func (m *Manager) TakeRoles(states []LeaderAndISRPartition) {
 
 // takenRole is the last state of a partition that came from ZooKeeper.
 type takenRole struct {
-	topicID commitlog.TopicID
+	topicID topicref.TopicID
 	epoch   int32
 }
 

@@ -7,14 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 func TestTrafficIsCountedByTopicAndForAll(t *testing.T) {
 	w := newWorld(t)
 	w.config.MaxMessageBytes = 1000
 	o := w.partitionState(1, []int32{1}, []int32{1})
-	o.Topic, o.TopicID = "b", commitlog.TopicID{2}
+	o.Topic, o.TopicID = "b", topicref.TopicID{2}
 	require.NoError(t, w.apply(o)[0].Err)
 	w.lead([]int32{1, 2}, []int32{1, 2})
 

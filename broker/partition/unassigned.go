@@ -3,13 +3,14 @@ package partition
 import (
 	"slices"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
 // Assigned is a partition's assignment in an UpdateMetadata request.
 type Assigned struct {
 	TP          commitlog.TopicPartition
-	TopicID     commitlog.TopicID // zero: not known
+	TopicID     topicref.TopicID // zero: not known
 	LeaderEpoch int32
 	Replicas    []int32
 	Leader      int32 // -1: none; -2: the topic is being deleted
@@ -72,7 +73,7 @@ func (m *Manager) StopUnassigned(assignments []Assigned) {
 }
 
 // ofAnotherTopic reports whether id and the id of the replica's log are both known, and differ.
-func (p *Partition) ofAnotherTopic(id commitlog.TopicID) bool {
+func (p *Partition) ofAnotherTopic(id topicref.TopicID) bool {
 	log := p.Log()
 	return log != nil && !id.IsZero() && !log.TopicID().IsZero() && log.TopicID() != id
 }

@@ -17,7 +17,7 @@ func (m *Manager) disposal(tp commitlog.TopicPartition, topicDeleted bool, keep 
 	if !topicDeleted && keep.ForMs <= 0 {
 		return m.logs.DeleteMoved
 	}
-	if log := m.logs.Get(tp); keep.ForMs <= 0 || log == nil || log.TopicID() != commitlog.TopicID(keep.TopicID) {
+	if log := m.logs.Get(tp); keep.ForMs <= 0 || log == nil || log.TopicID() != keep.TopicID {
 		return m.logs.Delete
 	}
 	sound := m.isSound(tp) && !keep.Doubted
@@ -43,7 +43,7 @@ func (m *Manager) Undelete(req StopReplicas, step *undelete.Step) (report undele
 	}
 	var err error
 	if step.Purge {
-		err = m.logs.Purge(commitlog.TopicID(step.TopicID))
+		err = m.logs.Purge(step.TopicID)
 	}
 	if len(step.Restore) > 0 {
 		report.Logs, err = m.restoreLogs(step)
@@ -58,7 +58,7 @@ func (m *Manager) Undelete(req StopReplicas, step *undelete.Step) (report undele
 }
 
 func (m *Manager) restoreLogs(step *undelete.Step) (logs []undelete.Log, err error) {
-	id := commitlog.TopicID(step.TopicID)
+	id := step.TopicID
 	var absent []int32
 	for _, partition := range step.Restore {
 		tp := commitlog.TopicPartition{Topic: step.Topic, Partition: partition}
@@ -119,7 +119,7 @@ func describeRestored(log *commitlog.Log) undelete.Log {
 func (m *Manager) endOpenTransactions(step *undelete.Step, markers undelete.Markers) error {
 	tp := commitlog.TopicPartition{Topic: step.Topic, Partition: markers.Partition}
 	log := m.logs.Get(tp)
-	if log == nil || log.TopicID() != commitlog.TopicID(step.TopicID) || m.Hosts(tp) {
+	if log == nil || log.TopicID() != step.TopicID || m.Hosts(tp) {
 		return fmt.Errorf("%s has no restored log", tp)
 	}
 	var batches []byte

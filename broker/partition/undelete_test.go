@@ -119,10 +119,10 @@ func TestARestoreRenamesTheLogOfAnotherTopicAsStray(t *testing.T) {
 	w := newWorldWithTransactions(t)
 	w.deleteTopic(keepForAnHour)
 	other := w.state(1, 1)
-	other.TopicID = commitlog.TopicID{2}
+	other.TopicID = topicref.TopicID{2}
 	require.NoError(t, w.apply(other)[0].Err)
 	require.EqualValues(t, 3, w.undelete(restoreFirst).Logs[0].End)
-	require.Equal(t, commitlog.TopicID{1}, w.log().TopicID())
+	require.Equal(t, topicref.TopicID{1}, w.log().TopicID())
 }
 
 func TestOnlyAPurgeOfTheCurrentControllerDeletesAKeptLog(t *testing.T) {
@@ -163,7 +163,7 @@ func TestMarkersAreWrittenOnlyToARestoredLogWithoutARole(t *testing.T) {
 	assert.Equal(t, "a-0 has no restored log", w.undelete(step).Error, "it follows")
 	w.deleteTopic(keepForAnHour)
 	assert.Equal(t, "a-0 has no restored log", w.undelete(step).Error, "it is not restored")
-	_, err := w.logs.GetOrCreate(topicA, commitlog.TopicID{2}, false)
+	_, err := w.logs.GetOrCreate(topicA, topicref.TopicID{2}, false)
 	require.NoError(t, err)
 	assert.Equal(t, "a-0 has no restored log", w.undelete(step).Error, "another topic has the name")
 }

@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/peer/peerclient"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/groupconfig"
 	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
@@ -113,7 +114,7 @@ const (
 func (d *DeadLetterTopics) checkAhead(ctx context.Context) {
 	ticker := time.NewTicker(lookForTopicsEvery)
 	defer ticker.Stop()
-	var due map[metadata.TopicID]time.Time
+	var due map[topicref.TopicID]time.Time
 	for {
 		due = d.checkDue(ctx, due)
 		select {
@@ -127,8 +128,8 @@ func (d *DeadLetterTopics) checkAhead(ctx context.Context) {
 
 // checkDue checks each existing dead-letter topic whose time in due has passed, or that has none. It
 // returns the times of the next checks, which omit the topics that no group names any more.
-func (d *DeadLetterTopics) checkDue(ctx context.Context, due map[metadata.TopicID]time.Time) map[metadata.TopicID]time.Time {
-	next := map[metadata.TopicID]time.Time{}
+func (d *DeadLetterTopics) checkDue(ctx context.Context, due map[topicref.TopicID]time.Time) map[topicref.TopicID]time.Time {
+	next := map[topicref.TopicID]time.Time{}
 	for _, name := range d.Named() {
 		t := d.Cluster.Load().Topic(name)
 		if t == nil {

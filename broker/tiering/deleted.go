@@ -153,7 +153,7 @@ func (m *Manager) vanished(s *shard) map[tier.Partition]vanishedPartition {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for p, segments := range s.partitions {
-		if t := cluster.Topic(p.Topic); t == nil || tier.ID(t.ID) != p.TopicID {
+		if t := cluster.Topic(p.Topic); t == nil || t.ID != p.TopicID {
 			_, marked := segments.DeletionRequested()
 			gone[p] = vanishedPartition{slices.Collect(segments.All()), marked}
 		}

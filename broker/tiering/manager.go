@@ -271,7 +271,7 @@ func holding(ctx context.Context, tokens chan struct{}, f func() error) error {
 }
 
 func partitionOf(log *commitlog.Log) tier.Partition {
-	return tier.Partition{Topic: log.TP().Topic, TopicID: tier.ID(log.TopicID()), Index: log.TP().Partition}
+	return tier.Partition{Topic: log.TP().Topic, TopicID: log.TopicID(), Index: log.TP().Partition}
 }
 
 func storedPartition(p tier.Partition) remotesegment.Partition {

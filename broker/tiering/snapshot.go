@@ -34,7 +34,7 @@ func (m *Manager) restore(s *shard) bool {
 	if err == nil {
 		saved, err = tier.DecodeSnapshot(data)
 	}
-	if err == nil && (saved.TopicID != tier.ID(s.topicID) || saved.Start != s.start) {
+	if err == nil && (saved.TopicID != s.topicID || saved.Start != s.start) {
 		err = errors.New("the topic was created anew, or its log start offset has changed")
 	}
 	if err != nil {
@@ -87,5 +87,5 @@ func (s *shard) snapshot() []byte {
 		return nil
 	}
 	s.saved = s.next
-	return tier.Snapshot{TopicID: tier.ID(s.topicID), Start: s.start, Next: s.next, LastCRC: s.lastCRC, Partitions: s.partitions}.Encode()
+	return tier.Snapshot{TopicID: s.topicID, Start: s.start, Next: s.next, LastCRC: s.lastCRC, Partitions: s.partitions}.Encode()
 }

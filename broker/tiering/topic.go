@@ -28,7 +28,7 @@ var topicLookup operation
 // before each round of a task and after each write.
 type shard struct {
 	index   int32
-	topicID metadata.TopicID
+	topicID topicref.TopicID
 
 	turn     chan struct{} // holds a token while a goroutine reads the topic; guards the next fields
 	syncedAt time.Time     // when the last successful read began
@@ -92,10 +92,10 @@ func (m *Manager) openTopic(ctx context.Context, create bool) ([]*shard, error) 
 	if err != nil {
 		return nil, err
 	}
-	if len(shards) == 0 || shards[0].topicID != metadata.TopicID(znode.ID) {
+	if len(shards) == 0 || shards[0].topicID != znode.ID {
 		shards = make([]*shard, znode.Partitions)
 		for i := range shards {
-			shards[i] = &shard{index: int32(i), topicID: metadata.TopicID(znode.ID), turn: make(chan struct{}, 1)}
+			shards[i] = &shard{index: int32(i), topicID: znode.ID, turn: make(chan struct{}, 1)}
 		}
 		m.mu.Lock()
 		m.mu.shards = shards
@@ -256,7 +256,7 @@ func (m *Manager) fetch(ctx context.Context, s *shard, leader *metadata.Partitio
 		offset--
 	}
 	target := peerclient.NewTarget(tier.MetadataTopic, s.index, leader.LeaderEpoch)
-	req := peerclient.Fetch(peerclient.Consumer, target, topicref.TopicID(s.topicID), offset, 1<<20)
+	req := peerclient.Fetch(peerclient.Consumer, target, s.topicID, offset, 1<<20)
 	resp, err := m.cfg.Read(ctx, leader.Leader, req, 10) // Later versions may redirect to a follower.
 	if err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"io"
 	"slices"
 
-	"barnabas/broker/tiering/tier"
 	"barnabas/internal/storage/record"
 	"barnabas/internal/storage/remotesegment"
 )
@@ -20,7 +19,7 @@ import (
 // the objects are found by their names. Only committed records were uploaded.
 func (m *Manager) readUploaded(ctx context.Context, s *shard) error {
 	p := s.name()
-	p.TopicID = tier.ID(s.topicID)
+	p.TopicID = s.topicID
 	listed, err := m.cfg.Storage.List(ctx, storedPartition(p))
 	if errors.Is(err, remotesegment.ErrDenied) {
 		m.cfg.Log.WithError(err).Warnf("The first records of %s are not on its leader, and cannot be looked for in remote storage", p)

@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/partition/logends"
 	"barnabas/broker/senders"
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/mirrorstate"
@@ -34,8 +35,8 @@ type broker struct {
 	newestEpoch         int64 // the newest broker epoch seen
 	controllerEpochSeen int32 // the highest controller epoch of the applied requests
 	metadata            map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition
-	topicNamesByID      map[commitlog.TopicID]string
-	topicIDs            map[string]commitlog.TopicID // of the topics in metadata
+	topicNamesByID      map[topicref.TopicID]string
+	topicIDs            map[string]topicref.TopicID // of the topics in metadata
 	controllerID        int32
 	// lastSequence is the sequence number of the last controller request from each node.
 	lastSequence map[int32]int
@@ -84,9 +85,9 @@ const (
 
 func newBroker(n *node) *broker {
 	b := &broker{n: n, controllerID: -1, lastSequence: map[int32]int{}, metadata: map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
-		topicNamesByID: map[commitlog.TopicID]string{}, fetchers: map[int32]*follower{}, inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
+		topicNamesByID: map[topicref.TopicID]string{}, fetchers: map[int32]*follower{}, inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
 	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
-	b.topicIDs = map[string]commitlog.TopicID{}
+	b.topicIDs = map[string]topicref.TopicID{}
 	b.queues = map[controller.TopicPartition]*queue{}
 	b.lowAcks = map[*partition.Partition]*lowAcks{}
 	b.mirroring = newMirroring(b)
@@ -300,20 +301,20 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	comparedAll := logreport.ComparedAll(req)
 	request.ComparesLogs, request.TopicsWithLosses = asked, logreport.NamedLosses(req)
 	request.ReplacesDamagedLeaders, request.Mirrored = logreport.AskedForDamage(req), mirrorstate.Named(req)
-	add := func(topic string, id controller.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
+	add := func(topic string, id topicref.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
 		request.Partitions = append(request.Partitions, partition.LeaderAndISRPartition{
-			Topic: topic, TopicID: commitlog.TopicID(id), Partition: p.Partition, ControllerEpoch: p.ControllerEpoch, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
+			Topic: topic, TopicID: id, Partition: p.Partition, ControllerEpoch: p.ControllerEpoch, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
 			ISR: p.ISR, PartitionEpoch: p.ZKVersion, Replicas: p.Replicas, Adding: p.AddingReplicas, Removing: p.RemovingReplicas, IsNew: p.IsNew,
 			LeaderRecovery: p.LeaderRecoveryState, Compared: compared[logreport.Partition{Topic: topic, Partition: p.Partition}],
 			ComparedAll: comparedAll[logreport.Partition{Topic: topic, Partition: p.Partition}], Limit: elr.InTags(&p.UnknownTags),
 		})
 	}
 	for i := range req.PartitionStates {
-		add(req.PartitionStates[i].Topic, controller.TopicID{}, &req.PartitionStates[i])
+		add(req.PartitionStates[i].Topic, topicref.TopicID{}, &req.PartitionStates[i])
 	}
 	for i := range req.TopicStates {
 		t := &req.TopicStates[i]
-		b.topicNamesByID[commitlog.TopicID(t.TopicID)] = t.Topic
+		b.topicNamesByID[topicref.TopicID(t.TopicID)] = t.Topic
 		for j := range t.PartitionStates {
 			add(t.Topic, t.TopicID, &t.PartitionStates[j])
 		}
@@ -327,7 +328,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	} else {
 		each = nil
 	}
-	at := map[commitlog.TopicID]int{}
+	at := map[topicref.TopicID]int{}
 	var reports []logreport.Report
 	var damaged []logreport.Partition
 	for i, e := range each {
@@ -349,7 +350,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 		if part.ErrorCode == kerr.InconsistentTopicID.Code {
 			b.topicIDMismatches = append(b.topicIDMismatches, b.logs.Get(e.TP))
 		}
-		id := commitlog.TopicID(request.Partitions[i].TopicID)
+		id := request.Partitions[i].TopicID
 		if _, known := at[id]; !known {
 			at[id] = len(resp.Topics)
 			resp.Topics = append(resp.Topics, kmsg.LeaderAndISRResponseTopic{TopicID: id})
@@ -403,7 +404,7 @@ func (b *broker) stopReplica(req *kmsg.StopReplicaRequest) kmsg.Response {
 	}
 	request.Keep = keptBy(req)
 	b.n.s.bugInjector.alterStopReplica(&request)
-	ids := make([]*commitlog.TopicID, len(request.Partitions))
+	ids := make([]*topicref.TopicID, len(request.Partitions))
 	for i, p := range request.Partitions {
 		if log := b.logs.Get(commitlog.TopicPartition{Topic: p.Topic, Partition: p.Partition}); log != nil {
 			id := log.TopicID()
@@ -440,7 +441,7 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 	b.controllerID, b.stamps.changed = req.ControllerID, true
 	var assigned []partition.Assigned
 	for _, t := range req.TopicStates {
-		b.topicNamesByID[commitlog.TopicID(t.TopicID)] = t.Topic
+		b.topicNamesByID[topicref.TopicID(t.TopicID)] = t.Topic
 		b.dropReplacedTopic(t.Topic, t.TopicID)
 		b.topicIDs[t.Topic] = t.TopicID
 		for _, p := range t.PartitionStates {
@@ -549,15 +550,15 @@ func (b *broker) status(tp controller.TopicPartition) (partition.Status, bool) {
 }
 
 // logOf returns the partition's log, or nil if the log belongs to a deleted topic of the same name.
-func (b *broker) logOf(tp controller.TopicPartition, id controller.TopicID) *commitlog.Log {
+func (b *broker) logOf(tp controller.TopicPartition, id topicref.TopicID) *commitlog.Log {
 	if b.logs == nil {
 		return nil
 	}
 	log := b.logs.Get(commitlog.TopicPartition(tp))
-	if log != nil && id == (controller.TopicID{}) && !log.TopicID().IsZero() {
+	if log != nil && id == (topicref.TopicID{}) && !log.TopicID().IsZero() {
 		return nil // the topic is new and has no id yet, so the log belongs to an earlier topic
 	}
-	if log == nil || (log.TopicID() != commitlog.TopicID(id) && !slices.Contains([]commitlog.TopicID{log.TopicID(), commitlog.TopicID(id)}, commitlog.TopicID{})) {
+	if log == nil || (log.TopicID() != id && !slices.Contains([]topicref.TopicID{log.TopicID(), id}, topicref.TopicID{})) {
 		return nil
 	}
 	return log

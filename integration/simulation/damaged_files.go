@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -36,7 +37,7 @@ type damageTarget struct {
 	name string
 	data []byte                     // the part of the file that may be damaged
 	logs []commitlog.TopicPartition // the logs that depend on the file
-	id   commitlog.TopicID          // the topic id in the file, if it is partition.metadata
+	id   topicref.TopicID           // the topic id in the file, if it is partition.metadata
 }
 
 // damageFile damages a file of a running broker.
@@ -328,9 +329,9 @@ func (n *node) damageBytes(t damageTarget, kind damageKind, at, size int) (what 
 
 // storedLog is logOf, but also finds a log that was loaded with a damaged topic id. The broker
 // restores that id only at the next LeaderAndIsr request.
-func (n *node) storedLog(tp controller.TopicPartition, id controller.TopicID) *commitlog.Log {
+func (n *node) storedLog(tp controller.TopicPartition, id topicref.TopicID) *commitlog.Log {
 	before, damaged := n.idsBeforeDamage[commitlog.TopicPartition(tp)]
-	if damaged && before == commitlog.TopicID(id) && n.broker.logs != nil {
+	if damaged && before == id && n.broker.logs != nil {
 		return n.broker.logs.Get(commitlog.TopicPartition(tp))
 	}
 	return n.broker.logOf(tp, id)

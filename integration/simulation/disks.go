@@ -264,7 +264,7 @@ func (s *Sim) belongsToDeletedTopic(n *node, log *commitlog.Log) bool {
 		return false
 	}
 	present, _, _ := s.topicNode(log.TP().Topic)
-	return log.TopicID() != commitlog.TopicID(present.ID)
+	return log.TopicID() != present.ID
 }
 
 // jumpClock moves a node's clock. This affects timestamps, but not timeouts.

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/api"
-	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/storage/commitlog"
 )
@@ -32,7 +32,7 @@ func (b *broker) fetchSessions() *api.DrivenSessions {
 			s.lastFetchSession++
 			return s.lastFetchSession
 		}
-		b.sessions = api.NewDrivenSessions(slots, newID, s.wallClock, func(id metadata.TopicID) string { return b.topicNamesByID[commitlog.TopicID(id)] })
+		b.sessions = api.NewDrivenSessions(slots, newID, s.wallClock, func(id topicref.TopicID) string { return b.topicNamesByID[id] })
 	}
 	return b.sessions
 }

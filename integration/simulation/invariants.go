@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -209,9 +209,9 @@ func (s *Sim) checkOneLeaderPerEpoch(path, topic string, epoch, leader int32) {
 
 // checkDeletion checks that a broker does not delete a replica that is in the ISR in ZooKeeper (I6,
 // H27).
-func (s *Sim) checkDeletion(n *node, tp controller.TopicPartition, id commitlog.TopicID) {
+func (s *Sim) checkDeletion(n *node, tp controller.TopicPartition, id topicref.TopicID) {
 	a, _, ok := s.topicNode(tp.Topic)
-	if !ok || s.zk.leader.nodes[zkstate.DeleteTopicPath(tp.Topic)] != nil || id != commitlog.TopicID(a.ID) {
+	if !ok || s.zk.leader.nodes[zkstate.DeleteTopicPath(tp.Topic)] != nil || id != a.ID {
 		return
 	}
 	s.history(s.incarnation(tp)).forgetFlushed(n)
@@ -297,7 +297,7 @@ func (s *Sim) partitionConverged(tp controller.TopicPartition, a zkstate.TopicAs
 	if r.Reassigning() {
 		return fmt.Errorf("%s is still being reassigned: %+v", tp, r)
 	}
-	if s.ibp.AtLeast(2, 8, 0) && a.ID == (zkstate.TopicID{}) {
+	if s.ibp.AtLeast(2, 8, 0) && a.ID == (topicref.TopicID{}) {
 		return fmt.Errorf("topic %s has no id", tp.Topic)
 	}
 	state, led := s.facts.states[s.statePath(tp.Topic, tp.Partition)]

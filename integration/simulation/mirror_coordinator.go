@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/config"
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
@@ -154,7 +155,7 @@ func (c *mirrorCoordinator) Multi(ops ...zkstate.Op) error {
 func (c *mirrorCoordinator) Now() time.Time { return c.wallClock() }
 
 // NewTopicID implements mirror.Cluster.
-func (c *mirrorCoordinator) NewTopicID() (id zkstate.TopicID) {
+func (c *mirrorCoordinator) NewTopicID() (id topicref.TopicID) {
 	_, _ = randReader{c.w.rand}.Read(id[:])
 	return id
 }
@@ -283,7 +284,7 @@ func (s sourceClient) Metadata(bool) (*mirror.SourceMetadata, error) {
 	out := &mirror.SourceMetadata{ClusterID: *resp.ClusterID, Topics: map[string]mirror.SourceTopic{}}
 	for _, t := range resp.Topics {
 		topic := mirror.SourceTopic{Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas)}
-		if id := zkstate.TopicID(t.TopicID); id != (zkstate.TopicID{}) {
+		if id := topicref.TopicID(t.TopicID); id != (topicref.TopicID{}) {
 			topic.ID = id.String()
 		}
 		for _, p := range t.Partitions {

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/partition/logends"
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -67,7 +68,7 @@ type node struct {
 	damagedRecords             map[commitlog.TopicPartition][]damagedRecords
 	badBlocks                  []badBlock
 	// idsBeforeDamage holds the topic id of each log whose partition.metadata was damaged.
-	idsBeforeDamage map[commitlog.TopicPartition]commitlog.TopicID
+	idsBeforeDamage map[commitlog.TopicPartition]topicref.TopicID
 	// filesWereDamaged is set once any of the node's files were lost or damaged.
 	filesWereDamaged bool
 	// lostGeneration is set if the log directory's generation was lost and no LeaderAndIsr request

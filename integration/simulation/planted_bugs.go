@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
@@ -58,7 +59,7 @@ func (p bugInjector) alterLeaderAndISR(o *partition.LeaderAndISR) {
 		case "a last ISR member is trusted after a power cut":
 			q.Compared = q.Compared || len(q.ISR) == 1
 		case "topic ids are not compared":
-			q.TopicID, o.Type = commitlog.TopicID{}, partition.RequestUnknown
+			q.TopicID, o.Type = topicref.TopicID{}, partition.RequestUnknown
 		case "members of the ISR that move away are left out":
 			q.ISR = slices.DeleteFunc(slices.Clone(q.ISR), func(id int32) bool { return !slices.Contains(q.Replicas, id) })
 		}

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/removal"
 	"barnabas/internal/storage/commitlog"
@@ -23,13 +24,13 @@ import (
 
 // removalHistory is what the operator has done to topics by hand.
 type removalHistory struct {
-	ids       map[commitlog.TopicID]bool // the topics whose znodes are removed
-	names     map[string]bool            // the names whose znodes were ever removed
-	requested map[string]bool            // those of the names whose deletion was requested too
+	ids       map[topicref.TopicID]bool // the topics whose znodes are removed
+	names     map[string]bool           // the names whose znodes were ever removed
+	requested map[string]bool           // those of the names whose deletion was requested too
 }
 
 func newRemovalHistory() removalHistory {
-	return removalHistory{ids: map[commitlog.TopicID]bool{}, names: map[string]bool{}, requested: map[string]bool{}}
+	return removalHistory{ids: map[topicref.TopicID]bool{}, names: map[string]bool{}, requested: map[string]bool{}}
 }
 
 func removeTopicZnodes(s *Sim) {
@@ -52,7 +53,7 @@ func removeTopicZnodes(s *Sim) {
 func (s *Sim) removeZnodesOf(topic string) (putBack func()) {
 	s.w.tracef("the znodes of topic %s are removed", topic)
 	a, _, _ := s.topicNode(topic)
-	id, creation := commitlog.TopicID(a.ID), s.facts.topicCreations[topic]
+	id, creation := a.ID, s.facts.topicCreations[topic]
 	if !id.IsZero() {
 		s.facts.removals.ids[id] = true
 	}
@@ -124,7 +125,7 @@ func (s *Sim) deletesOf(path string) (ops []zkstate.Op) {
 }
 
 // dropReplacedTopic models how the metadata cache treats another topic id under a name that it has.
-func (b *broker) dropReplacedTopic(name string, id commitlog.TopicID) {
+func (b *broker) dropReplacedTopic(name string, id topicref.TopicID) {
 	if old := b.topicIDs[name]; old != id && !old.IsZero() && !id.IsZero() {
 		maps.DeleteFunc(b.metadata, func(tp controller.TopicPartition, _ kmsg.UpdateMetadataRequestTopicPartition) bool {
 			return tp.Topic == name

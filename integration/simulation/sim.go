@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -154,7 +155,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	for id := range int32(3 + s.w.rand.IntN(3)) {
 		s.nodes = append(s.nodes, &node{s: s, id: id + 1, core: controller.NewCore(controller.CoreConfig{}), broker: &broker{}, disk: vfs.NewCrashFS(),
 			incompleteLogs: map[incarnation]lossReason{}, damaged: map[commitlog.TopicPartition]bool{},
-			damagedRecords: map[commitlog.TopicPartition][]damagedRecords{}, idsBeforeDamage: map[commitlog.TopicPartition]commitlog.TopicID{}})
+			damagedRecords: map[commitlog.TopicPartition][]damagedRecords{}, idsBeforeDamage: map[commitlog.TopicPartition]topicref.TopicID{}})
 	}
 	s.createGroups()
 	if s.compaction != nil && s.site == nil {

@@ -222,14 +222,14 @@ func (t *tiering) noteDeletion(r partition.Role) {
 	}
 	request := t.s.zk.leader.nodes[zkstate.DeleteTopicPath(r.TP.Topic)]
 	if a, _, ok := t.s.topicNode(r.TP.Topic); ok && request != nil {
-		t.noted[notedDeletion{t.b.n.id, tier.ID(a.ID)}] = request.czxid
+		t.noted[notedDeletion{t.b.n.id, a.ID}] = request.czxid
 	}
 }
 
 // recordDeletion marks a partition whose deletion this node has noted.
 func (t *tiering) recordDeletion(r *routine, p *remotePartition) error {
 	request, noted := t.noted[notedDeletion{t.b.n.id, p.id.TopicID}]
-	if p.marked || !noted || t.s.undeletes.mayReturn(p.id.Topic, zkstate.TopicID(p.id.TopicID), request) {
+	if p.marked || !noted || t.s.undeletes.mayReturn(p.id.Topic, p.id.TopicID, request) {
 		return nil
 	}
 	mark := tier.DeletionMark(p.id, t.b.n.id, t.b.n.clock().UnixMilli())
@@ -251,7 +251,7 @@ func (t *tiering) sweepDeletedTopics(r *routine) error {
 			return err
 		}
 		// A mark can precede the controller's record, so the product looks at that again (lookupKeptToo).
-		if _, marked := v.DeletionRequested(); !marked || t.s.undeletes.isKept(zkstate.TopicID(p.id.TopicID)) || !t.topicIsGone(p) {
+		if _, marked := v.DeletionRequested(); !marked || t.s.undeletes.isKept(p.id.TopicID) || !t.topicIsGone(p) {
 			continue
 		}
 		for _, s := range slices.Collect(v.All()) {
@@ -273,7 +273,7 @@ func (t *tiering) sweepDeletedTopics(r *routine) error {
 }
 
 func partitionOf(log *commitlog.Log) tier.Partition {
-	return tier.Partition{Topic: log.TP().Topic, TopicID: tier.ID(log.TopicID()), Index: log.TP().Partition}
+	return tier.Partition{Topic: log.TP().Topic, TopicID: log.TopicID(), Index: log.TP().Partition}
 }
 
 func historyOf(log *commitlog.Log) tier.History {

@@ -21,7 +21,7 @@ func (p *remotePartition) tp() controller.TopicPartition {
 
 func (t *tiers) topicIsGone(p *remotePartition) bool {
 	a, _, ok := t.s.topicNode(p.id.Topic)
-	return !ok || tier.ID(a.ID) != p.id.TopicID
+	return !ok || a.ID != p.id.TopicID
 }
 
 // isEmpty reports whether a partition has no objects, and all its segments are recorded as deleted.
@@ -76,7 +76,7 @@ func (s *Sim) firstRequired(log *commitlog.Log) int64 {
 func (b *broker) readRemote(log *commitlog.Log, at int64) ([]byte, error) {
 	s, id := b.n.s, partitionOf(log)
 	if log.TopicID().IsZero() { // after damage, until the next LeaderAndIsr request restores it
-		id.TopicID = tier.ID(b.n.idsBeforeDamage[log.TP()])
+		id.TopicID = b.n.idsBeforeDamage[log.TP()]
 	}
 	if batches := s.tiers.partition(id).batches(log, at, log.LocalStartOffset()); batches != nil {
 		return batches, nil

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -34,9 +35,9 @@ type undeletes struct {
 	// reserved has the names that an undelete was sent for. They are not created again: the history
 	// goes by name.
 	reserved map[string]bool
-	purged   map[string]bool                 // by topic id
-	epochs   map[string]int32                // the highest leader epoch with a leader, by partition and topic id
-	names    map[zkstate.TopicID]incarnation // the last name of each topic that the operator has deleted
+	purged   map[string]bool                  // by topic id
+	epochs   map[string]int32                 // the highest leader epoch with a leader, by partition and topic id
+	names    map[topicref.TopicID]incarnation // the last name of each topic that the operator has deleted
 	commands int
 }
 
@@ -44,7 +45,7 @@ func (s *Sim) drawUndeletes() {
 	planted := s.hasPlantedBug(plantedEmptyForMissing) || s.hasPlantedBug(plantedNoPurge)
 	if (s.only.undeletes || planted) && s.ibp.AtLeast(2, 8, 0) {
 		s.undeletes = &undeletes{s: s, reserved: map[string]bool{}, purged: map[string]bool{}, epochs: map[string]int32{},
-			names: map[zkstate.TopicID]incarnation{}}
+			names: map[topicref.TopicID]incarnation{}}
 		s.undeletes.plan()
 	}
 }
@@ -75,7 +76,7 @@ func (u *undeletes) record(id string) *undelete.Record {
 
 // mayReturn models the check before a tiered topic's deletion is marked. noted is the zxid of the
 // request that the broker has seen; a later one is for the topic after its undelete.
-func (u *undeletes) mayReturn(name string, id zkstate.TopicID, noted int64) bool {
+func (u *undeletes) mayReturn(name string, id topicref.TopicID, noted int64) bool {
 	if u == nil {
 		return false
 	}
@@ -84,7 +85,7 @@ func (u *undeletes) mayReturn(name string, id zkstate.TopicID, noted int64) bool
 	return u.isKept(id) || exists && a.ID == id && (request == nil || request.czxid != noted)
 }
 
-func (u *undeletes) isKept(id zkstate.TopicID) bool {
+func (u *undeletes) isKept(id topicref.TopicID) bool {
 	if u == nil {
 		return false
 	}
@@ -104,7 +105,7 @@ func (u *undeletes) plan() {
 			}
 			name := pick(s.w, names)
 			a, _, ok := s.topicNode(name)
-			if !ok || a.ID == (zkstate.TopicID{}) {
+			if !ok || a.ID == (topicref.TopicID{}) {
 				return
 			}
 			_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(zkstate.DeleteTopicPath(name), nil)})
@@ -283,7 +284,7 @@ func (b *broker) undeleteStep(req *kmsg.StopReplicaRequest, step *undelete.Step)
 	step.Purge = purges && !s.hasPlantedBug(plantedNoPurge)
 	report, err := b.replicas.Undelete(partition.StopReplicas{ControllerID: req.ControllerID, ControllerEpoch: req.ControllerEpoch, BrokerEpoch: req.BrokerEpoch}, step)
 	if purges && err == nil {
-		s.check(!slices.ContainsFunc(b.logs.Kept(), func(k commitlog.KeptLog) bool { return k.TopicID == commitlog.TopicID(step.TopicID) }),
+		s.check(!slices.ContainsFunc(b.logs.Kept(), func(k commitlog.KeptLog) bool { return k.TopicID == step.TopicID }),
 			"I30: broker %d keeps a log of %s after its purge", b.n.id, step.Topic)
 	}
 	for _, p := range step.Restore {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
@@ -25,7 +26,7 @@ func newKeepingCluster(t *testing.T) *shortReplicaCluster {
 	return c
 }
 
-func (c *shortReplicaCluster) createReplicated(name string) zkstate.TopicID {
+func (c *shortReplicaCluster) createReplicated(name string) topicref.TopicID {
 	topic := zkstate.TopicAssignment{Version: 3, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{1, 2, 3}}}}
 	c.create(zkstate.TopicPath(name), topic.Encode())
 	c.runFor(300 * time.Millisecond)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
@@ -58,7 +57,7 @@ func (a *Admin) mirrorOf(ctx context.Context, topic string) (*mirrorstate.Topic,
 		return nil, err
 	}
 	assignment, err := zkstate.DecodeTopicAssignment(r.Data)
-	if err != nil || !mirror.AppliesTo(topicref.TopicID(assignment.ID)) {
+	if err != nil || !mirror.AppliesTo(assignment.ID) {
 		return nil, err
 	}
 	return mirror, nil

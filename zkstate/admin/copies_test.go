@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	. "barnabas/zkstate/admin"
@@ -13,7 +14,7 @@ import (
 
 func aCopyKeepsItsRetention(t *testing.T, a *Admin, zk *zkstate.Client) {
 	ctx, topic := t.Context(), Resource{Type: ResourceTopic, Name: "copy"}
-	assignment := zkstate.TopicAssignment{Version: 3, ID: zkstate.TopicID{1}, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{1}}}}
+	assignment := zkstate.TopicAssignment{Version: 3, ID: topicref.TopicID{1}, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: []int32{1}}}}
 	require.NoError(t, zk.CreateRecursive(ctx, zkstate.TopicPath("copy"), assignment.Encode()))
 	require.NoError(t, zk.CreateRecursive(ctx, mirrorstate.TopicPath("copy"), nil))
 	overrides := func() zkstate.EntityConfig {

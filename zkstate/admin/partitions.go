@@ -95,12 +95,12 @@ func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, targe
 }
 
 // refuseMirrored keeps a copy from having more partitions than its source.
-func (a *Admin) refuseMirrored(ctx context.Context, name string, id zkstate.TopicID) error {
+func (a *Admin) refuseMirrored(ctx context.Context, name string, id topicref.TopicID) error {
 	r, err := a.zk.One(ctx, zkstate.Get(mirrorstate.TopicPath(name)))
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return nil
 	}
-	if t, _ := mirrorstate.DecodeTopic(r.Data); err == nil && t.AppliesTo(topicref.TopicID(id)) {
+	if t, _ := mirrorstate.DecodeTopic(r.Data); err == nil && t.AppliesTo(id) {
 		return newError(kerr.InvalidTopicException, "Topic '%s' is mirrored. Add the partitions at the source, or promote it first.", name)
 	}
 	return err

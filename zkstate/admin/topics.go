@@ -280,7 +280,7 @@ func joinIDs(ids []int32, separator string) string {
 // then find its config, and a concurrent creation of the same topic keeps its own config.
 func (a *Admin) writeTopic(
 	ctx context.Context, name string, assignment map[int32][]int32, configs map[string]string, order []string,
-) (id zkstate.TopicID, err error) {
+) (id topicref.TopicID, err error) {
 	node := zkstate.TopicAssignment{Version: 3, Partitions: make(map[int32]zkstate.ReplicaAssignment, len(assignment))}
 	for p, replicas := range assignment {
 		node.Partitions[p] = zkstate.ReplicaAssignment{Replicas: replicas}
@@ -334,9 +334,9 @@ func (a *Admin) isWritten(ctx context.Context, name string, data []byte) bool {
 
 // newTopicID makes a random topic id. It never begins with '-', which command lines take for an
 // option, and is none of the two ids that Kafka reserves.
-func newTopicID() zkstate.TopicID {
+func newTopicID() topicref.TopicID {
 	for {
-		var id zkstate.TopicID
+		var id topicref.TopicID
 		_, _ = rand.Read(id[:]) // never fails: crypto/rand ends the program instead
 		id[6] = id[6]&0x0f | 0x40
 		id[8] = id[8]&0x3f | 0x80

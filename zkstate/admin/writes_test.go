@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/refusal"
 	"barnabas/zkstate"
 	. "barnabas/zkstate/admin"
@@ -122,7 +123,7 @@ func aTopicIsWrittenAsKafkaWritesIt(t *testing.T, a *Admin, zk *zkstate.Client) 
 	require.NoError(t, r.Err)
 	// The znode equals that of a real Kafka cluster, except for the topic id.
 	assert.Equal(t, fmt.Sprintf(`{"partitions":{"0":[2],"1":[3]},"topic_id":"%s","adding_replicas":{},"removing_replicas":{},"version":3}`,
-		zkstate.TopicID(r.ID)), znodeData(t, zk, "/brokers/topics/clicks"))
+		topicref.TopicID(r.ID)), znodeData(t, zk, "/brokers/topics/clicks"))
 	assert.Equal(t, `{"version":1,"config":{"cleanup.policy":"compact","segment.bytes":"1048576"}}`, znodeData(t, zk, "/config/topics/clicks"))
 	assertNoZnode(t, zk, "/config/changes/config_change_0000000000")
 	require.NoError(t, a.IncrementalAlterConfigs(context.Background(), []IncrementalSpec{{Resource: Resource{ResourceTopic, "clicks"},
@@ -263,7 +264,7 @@ func newPartitionsContinueTheRoundRobinAssignment(t *testing.T, a *Admin, zk *zk
 	require.NoError(t, p.Err)
 	assert.Equal(t, int32(4), p.Count)
 	assert.Equal(t, fmt.Sprintf(`{"partitions":{"0":[2,3],"1":[3,2],"2":[1,3],"3":[2,3]},"topic_id":"%s","adding_replicas":{},"removing_replicas":{},"version":3}`,
-		zkstate.TopicID(r.ID)), znodeData(t, zk, "/brokers/topics/t"), "the id stays")
+		topicref.TopicID(r.ID)), znodeData(t, zk, "/brokers/topics/t"), "the id stays")
 }
 
 func quotasAreWritten(t *testing.T, a *Admin, zk *zkstate.Client) {

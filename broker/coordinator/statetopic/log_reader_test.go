@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/broker/brokertest"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -40,7 +41,7 @@ func openLogs(t *testing.T, segment []byte) *commitlog.Manager {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, logs.Close()) })
-	_, err = logs.GetOrCreate(commitlog.TopicPartition{Topic: offsetsTopic}, commitlog.TopicID{}, false)
+	_, err = logs.GetOrCreate(commitlog.TopicPartition{Topic: offsetsTopic}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	return logs
 }

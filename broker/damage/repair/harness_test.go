@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/peer/peerclient"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -115,7 +116,7 @@ func newCluster(t *testing.T, seed uint64, replicas int, compact bool) *cluster 
 		r := &replica{id: id, disk: &badDisk{CrashFS: vfs.NewCrashFS()}}
 		c.replicas = append(c.replicas, r)
 		c.open(r)
-		_, err := r.logs.GetOrCreate(tp, commitlog.TopicID{1, 2, 3}, false)
+		_, err := r.logs.GetOrCreate(tp, topicref.TopicID{1, 2, 3}, false)
 		require.NoError(t, err)
 	}
 	return c

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/peer/peerclient"
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -51,7 +50,7 @@ func offsetOf(resp kmsg.Response, err error) (int64, error) {
 }
 
 func fetchRequest(log *commitlog.Log, offset int64, bytes int32) *kmsg.FetchRequest {
-	req := peerclient.Fetch(peerclient.DebuggingConsumer, targetOf(log), topicref.TopicID(log.TopicID()), offset, bytes)
+	req := peerclient.Fetch(peerclient.DebuggingConsumer, targetOf(log), log.TopicID(), offset, bytes)
 	req.Version, req.MaxBytes = fetchByID, bytes
 	if log.TopicID().IsZero() {
 		req.Version = fetchByName

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -40,7 +41,7 @@ func TestARepairThatHangsDoesNotDelayAnotherLogDir(t *testing.T) {
 	t.Cleanup(running.Wait)
 
 	for partition := range int32(2) { // one in each directory
-		l, err := logs.GetOrCreate(commitlog.TopicPartition{Topic: "t", Partition: partition}, commitlog.TopicID{1}, false)
+		l, err := logs.GetOrCreate(commitlog.TopicPartition{Topic: "t", Partition: partition}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		b := record.NewBuilder(record.BuilderOptions{})
 		b.Append(1, nil, []byte("value"))

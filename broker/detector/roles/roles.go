@@ -7,7 +7,6 @@ import (
 	"errors"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
@@ -63,7 +62,7 @@ func Read(read liveness.ReadFunc, tps []commitlog.TopicPartition) (states []part
 			continue
 		}
 		s := partition.LeaderAndISRPartition{
-			Topic: tp.Topic, TopicID: commitlog.TopicID(topic.ID), Partition: tp.Partition, ControllerEpoch: state.ControllerEpoch,
+			Topic: tp.Topic, TopicID: topic.ID, Partition: tp.Partition, ControllerEpoch: state.ControllerEpoch,
 			Leader: state.Leader, LeaderEpoch: state.LeaderEpoch, ISR: state.ISR, PartitionEpoch: znode.Stat.Version,
 			Replicas: assignment.Replicas, Adding: assignment.Adding, Removing: assignment.Removing, Limit: elr.InState(znode.Data),
 		}
@@ -73,7 +72,7 @@ func Read(read liveness.ReadFunc, tps []commitlog.TopicPartition) (states []part
 		if r := results[topicAt[tp.Topic]-1]; r.Err != nil && !errors.Is(r.Err, zkstate.ErrNoNode) {
 			continue
 		} else if len(r.Data) > 0 {
-			if m, _ := mirrorstate.DecodeTopic(r.Data); m.AppliesTo(topicref.TopicID(topic.ID)) { // the controller logs the error
+			if m, _ := mirrorstate.DecodeTopic(r.Data); m.AppliesTo(topic.ID) { // the controller logs the error
 				s.Mirror = m
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
@@ -13,7 +14,7 @@ import (
 func TestOnlyCompleteStatesOfThePresentTopicAreRead(t *testing.T) {
 	state := zkstate.PartitionState{ControllerEpoch: 2, Leader: 1, LeaderEpoch: 7, ISR: []int32{1}, Recovering: true}.Encode()
 	assignment := zkstate.ReplicaAssignment{Replicas: []int32{1, 2}, Adding: []int32{2}}
-	topic := zkstate.TopicAssignment{Version: 3, ID: zkstate.TopicID{9}, Partitions: map[int32]zkstate.ReplicaAssignment{0: assignment, 1: assignment, 2: assignment}}
+	topic := zkstate.TopicAssignment{Version: 3, ID: topicref.TopicID{9}, Partitions: map[int32]zkstate.ReplicaAssignment{0: assignment, 1: assignment, 2: assignment}}
 	tree := map[string]zkstate.Result{
 		zkstate.TopicPath("a"):             {Data: topic.Encode(), Stat: zkstate.Stat{Czxid: 10}},
 		zkstate.PartitionStatePath("a", 0): {Data: state, Stat: zkstate.Stat{Czxid: 11, Version: 4}},
@@ -33,7 +34,7 @@ func TestOnlyCompleteStatesOfThePresentTopicAreRead(t *testing.T) {
 	got := Read(read, tps)
 	require.Len(t, got, 1)
 	got[0].Removing = nil
-	require.Equal(t, partition.LeaderAndISRPartition{Topic: "a", TopicID: commitlog.TopicID{9}, ControllerEpoch: 2, Leader: 1, LeaderEpoch: 7,
+	require.Equal(t, partition.LeaderAndISRPartition{Topic: "a", TopicID: topicref.TopicID{9}, ControllerEpoch: 2, Leader: 1, LeaderEpoch: 7,
 		ISR: []int32{1}, PartitionEpoch: 4, Replicas: []int32{1, 2}, Adding: []int32{2}, LeaderRecovery: 1}, got[0])
 	require.Equal(t, zkstate.TopicPath("a"), last, "assignments are read after the states")
 

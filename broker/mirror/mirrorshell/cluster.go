@@ -18,6 +18,7 @@ import (
 	"barnabas/broker/mirror"
 	"barnabas/broker/mirror/restore"
 	"barnabas/broker/mirror/sourceclient"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
@@ -70,7 +71,7 @@ func (c *cluster) Unaware(withDown bool) (live, down []int32, err error) {
 func (c *cluster) Now() time.Time { return time.Now() }
 
 // NewTopicID makes a version 4 UUID that no command line takes for an option.
-func (c *cluster) NewTopicID() (id zkstate.TopicID) {
+func (c *cluster) NewTopicID() (id topicref.TopicID) {
 	_, _ = rand.Read(id[:]) // never fails
 	id[0], id[6], id[8] = id[0]&0x7f, id[6]&0x0f|0x40, id[8]&0x3f|0x80
 	return id

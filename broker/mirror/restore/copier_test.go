@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
@@ -99,7 +100,7 @@ func (f *restoreFixture) putObject(number int64) {
 // elect starts a leader epoch, of which the Copier is not told.
 func (f *restoreFixture) elect(sourceID string) *partition.MirroredLeader {
 	f.epoch++
-	id := commitlog.TopicID{1}
+	id := topicref.TopicID{1}
 	err, _ := f.replicas.ApplyLeaderAndISR(partition.LeaderAndISR{
 		BrokerEpoch: partition.None,
 		Mirrored:    map[string]*mirrorstate.Topic{orders.Topic: {ID: id.String(), SourceID: sourceID, State: mirrorstate.Following}},

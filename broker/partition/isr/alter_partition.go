@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -140,7 +141,7 @@ func (c *AlterPartition) send(items []pendingChange) error {
 	req.BrokerID, req.BrokerEpoch = c.brokerID, c.brokerEpoch()
 	maxVersion := int16(3)
 	for _, i := range items {
-		if !c.useTopicIDs || i.TopicID == (commitlog.TopicID{}) {
+		if !c.useTopicIDs || i.TopicID == (topicref.TopicID{}) {
 			maxVersion = 1 // versions up to 1 identify topics by name
 		}
 	}
@@ -148,7 +149,7 @@ func (c *AlterPartition) send(items []pendingChange) error {
 	// change pending.
 	type topic struct {
 		name string
-		id   commitlog.TopicID
+		id   topicref.TopicID
 	}
 	topics := map[topic]int{}
 	names := map[[16]byte]string{}

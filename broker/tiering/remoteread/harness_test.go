@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -171,7 +172,7 @@ func (n *node) elect(leader, epoch int32) {
 	req := partition.LeaderAndISR{ControllerEpoch: 1, BrokerEpoch: -1, Version: 7, LiveLeaders: map[int32]partition.Endpoint{leader: {ID: leader}}}
 	for i, topic := range []string{"t", "local"} {
 		req.Partitions = append(req.Partitions, partition.LeaderAndISRPartition{
-			Topic: topic, TopicID: commitlog.TopicID{byte(i + 1)}, Leader: leader, LeaderEpoch: epoch, PartitionEpoch: epoch,
+			Topic: topic, TopicID: topicref.TopicID{byte(i + 1)}, Leader: leader, LeaderEpoch: epoch, PartitionEpoch: epoch,
 			ISR: []int32{leader}, Replicas: []int32{1, 2, 3, 99}, IsNew: true, ControllerEpoch: 1,
 		})
 	}

@@ -16,6 +16,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/tiering"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
@@ -123,7 +124,7 @@ func (t *Service) forwardDeletions(ctx context.Context) {
 			if final, err := t.isFinal(ctx, d, id); !final {
 				return err
 			}
-			return t.manager.RecordDeletion(ctx, d.Topic, tiering.Topic{ID: tier.ID(id), Partitions: d.Partitions}, d.Time)
+			return t.manager.RecordDeletion(ctx, d.Topic, tiering.Topic{ID: id, Partitions: d.Partitions}, d.Time)
 		})
 		select {
 		case <-ctx.Done():
@@ -138,7 +139,7 @@ var errKept = errors.New("the topic can still be undeleted")
 
 // isFinal tells whether a deletion can be marked, which cannot be taken back. If it cannot, errKept
 // means not yet, and no error that the topic was undeleted.
-func (t *Service) isFinal(ctx context.Context, d deletion, id zkstate.TopicID) (bool, error) {
+func (t *Service) isFinal(ctx context.Context, d deletion, id topicref.TopicID) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	before, err := isKept(ctx, t.zk, id)
@@ -152,14 +153,14 @@ func (t *Service) isFinal(ctx context.Context, d deletion, id zkstate.TopicID) (
 	if err = errors.Join(err, unknown, failed); err == nil && (before || after) {
 		err = errKept
 	}
-	return err == nil && (requested || znode.Partitions == 0 || znode.ID != tier.ID(id)), err
+	return err == nil && (requested || znode.Partitions == 0 || znode.ID != id), err
 }
 
 // clockMargin delays the end of a record that no controller removes, as when Kafka's has taken over.
 const clockMargin = 5 * time.Minute
 
 // isKept tells whether a deleted topic can be undeleted.
-func isKept(ctx context.Context, zk *zkstate.Client, id zkstate.TopicID) (bool, error) {
+func isKept(ctx context.Context, zk *zkstate.Client, id topicref.TopicID) (bool, error) {
 	if _, err := zk.One(ctx, zkstate.Sync(zkstate.TopicsPath)); err != nil {
 		return false, err
 	}
@@ -235,7 +236,7 @@ func requestedDeletions(ctx context.Context, zk *zkstate.Client, topics []string
 		config, _ := zkstate.DecodeEntityConfig(configs[i].Data)
 		a, err := zkstate.DecodeTopicAssignment(znodes[i].Data)
 		// A topic may have kept its objects when tiering was turned off.
-		if _, tiered := config["remote.storage.enable"]; tiered && err == nil && requests[i].Err == nil && a.ID != (zkstate.TopicID{}) {
+		if _, tiered := config["remote.storage.enable"]; tiered && err == nil && requests[i].Err == nil && a.ID != (topicref.TopicID{}) {
 			found = append(found, deletion{topic, a.ID.String(), int32(len(a.Partitions)), requests[i].Stat.Ctime})
 		}
 	}

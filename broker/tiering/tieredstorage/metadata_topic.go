@@ -36,7 +36,7 @@ func lookupTopic(ctx context.Context, zk *zkstate.Client, name string) (tiering.
 	if err == nil && len(t.Partitions) == 0 {
 		err = fmt.Errorf("the znode of topic %s has no partitions", name)
 	}
-	return tiering.Topic{ID: tier.ID(t.ID), Partitions: int32(len(t.Partitions))}, err
+	return tiering.Topic{ID: t.ID, Partitions: int32(len(t.Partitions))}, err
 }
 
 // asksToDelete reads a topic's id before and after its configs, which may otherwise be those of

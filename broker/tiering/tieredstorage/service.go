@@ -124,7 +124,7 @@ func (t *Service) Connect(c Cluster) partition.Remote {
 		Read:           t.reads.Request,
 		Write:          t.writes.Request,
 		LookupTopic:    func(ctx context.Context, name string) (tiering.Topic, error) { return lookupTopic(ctx, c.ZK, name) },
-		Kept:           func(ctx context.Context, id tier.ID) (bool, error) { return isKept(ctx, c.ZK, zkstate.TopicID(id)) },
+		Kept:           func(ctx context.Context, id tier.ID) (bool, error) { return isKept(ctx, c.ZK, id) },
 		AsksToDelete:   func(ctx context.Context, p tier.Partition) (bool, error) { return asksToDelete(ctx, c.ZK, p) },
 		CreateTopic:    c.CreateTopic,
 		SnapshotDir:    v.LogDirs()[0],

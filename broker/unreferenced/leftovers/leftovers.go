@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"barnabas/broker/unreferenced"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/commitlog"
@@ -37,7 +38,7 @@ type Source struct {
 type candidate struct {
 	path string
 	tp   commitlog.TopicPartition
-	id   commitlog.TopicID
+	id   topicref.TopicID
 	log  *commitlog.Log // nil for a stray log, which is not loaded
 	// hasQuarantine means that it may have records that the partition's replicas never got.
 	hasQuarantine bool
@@ -183,7 +184,7 @@ func judge(self int32, c candidate, topic *zkstate.TopicAssignment, state *zksta
 		return "no topic has this name", false
 	}
 	assignment, exists := topic.Partitions[c.tp.Partition]
-	assigned, id := slices.Contains(assignment.Replicas, self), commitlog.TopicID(topic.ID)
+	assigned, id := slices.Contains(assignment.Replicas, self), topic.ID
 	switch {
 	case assigned && c.log != nil:
 		return "", false

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -12,9 +13,9 @@ import (
 
 func TestALogIsInDoubtWhileItsPartitionMayNeedIt(t *testing.T) {
 	on := func(id byte, replicas ...int32) *zkstate.TopicAssignment {
-		return &zkstate.TopicAssignment{ID: zkstate.TopicID{id}, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: replicas}}}
+		return &zkstate.TopicAssignment{ID: topicref.TopicID{id}, Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: replicas}}}
 	}
-	loaded, stray := candidate{id: commitlog.TopicID{1}, log: &commitlog.Log{}}, candidate{id: commitlog.TopicID{1}}
+	loaded, stray := candidate{id: topicref.TopicID{1}, log: &commitlog.Log{}}, candidate{id: topicref.TopicID{1}}
 	led := &zkstate.PartitionState{Leader: 2, ISR: []int32{2}}
 	for name, c := range map[string]struct {
 		candidate

@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/zkwatch/notify"
 	"barnabas/config"
 	"barnabas/config/secret"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
@@ -52,7 +53,7 @@ type Manager struct {
 		clusterWide, perBroker zkstate.EntityConfig // as last read, with passwords decrypted
 		applied                brokerConfigLayers   // the layers that values was built from
 		topics                 map[string]zkstate.EntityConfig
-		topicIDs               map[string]commitlog.TopicID
+		topicIDs               map[string]topicref.TopicID
 		current                map[string]bool // topics whose cached overrides are valid for new logs
 		opened                 bool            // the logs found at startup are open
 		reads                  int             // counts how often Load and Follow have updated topics
@@ -69,7 +70,7 @@ func New(zk *zkstate.Client, static *config.Values, brokerID string, log *logrus
 	m.ips = newIPQuotas(zk, quota.NewArrivals(quotaWindows(static, "")), log)
 	m.staleSignal, m.mu.stale = make(chan struct{}, 1), map[string]bool{}
 	m.mu.static, m.mu.values = static, static
-	m.mu.topicIDs, m.mu.missing = map[string]commitlog.TopicID{}, map[string]bool{}
+	m.mu.topicIDs, m.mu.missing = map[string]topicref.TopicID{}, map[string]bool{}
 	m.mu.topics, m.mu.current = map[string]zkstate.EntityConfig{}, map[string]bool{}
 	return m
 }

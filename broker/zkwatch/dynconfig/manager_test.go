@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/brokertest"
 	"barnabas/broker/zkwatch/notify"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -49,7 +50,7 @@ func TestRecreatedTopicDoesNotInheritOverridesAfterAMissedDeletion(t *testing.T)
 	m, create := loadedManager(t)
 	m.LogsOpened()
 	retention := func(id byte) int64 {
-		m.NoteTopicID("a", commitlog.TopicID{id})
+		m.NoteTopicID("a", topicref.TopicID{id})
 		return m.LogConfig("a").RetentionMs
 	}
 	require.EqualValues(t, 1, retention(1))
@@ -257,7 +258,7 @@ func TestTheLogsOfATopicThatIsNotInZooKeeperAreKeptUntilItIsCreated(t *testing.T
 	require.NoError(t, m.zk.CreateRecursive(ctx, zkstate.TopicPath("lost"), nil))
 	var applied commitlog.Config
 	m.subscribers = Subscribers{Logs: func(map[string]commitlog.Config) {}, Topic: func(_ string, c commitlog.Config) { applied = c }}
-	m.NoteTopicID("lost", commitlog.TopicID{1})
+	m.NoteTopicID("lost", topicref.TopicID{1})
 	require.NoError(t, m.rereadStale(ctx))
 	require.True(t, applied.CleanupDelete)
 }

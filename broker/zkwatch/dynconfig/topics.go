@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
@@ -146,7 +147,7 @@ func (m *Manager) configWithoutTopic(topic string) commitlog.Config {
 // NoteTopicID records the id of the topic that new logs with this name belong to, and invalidates
 // the cached overrides if the id has changed. A broker that missed a deletion still has logs of the
 // earlier topic, so LogDeleted alone would leave that topic's overrides in use.
-func (m *Manager) NoteTopicID(topic string, id commitlog.TopicID) {
+func (m *Manager) NoteTopicID(topic string, id topicref.TopicID) {
 	m.mu.Lock()
 	if m.mu.topicIDs[topic] != id {
 		delete(m.mu.current, topic)

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/controller/internal/zkio"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
@@ -70,7 +71,7 @@ func newFixture(t *testing.T) *fixture {
 	f.register(1)
 	f.register(2)
 	f.put("/brokers/topics/t", "")
-	f.topics["t"] = Topic{Name: "t", ID: zkstate.TopicID{1}, Czxid: f.zxid}
+	f.topics["t"] = Topic{Name: "t", ID: topicref.TopicID{1}, Czxid: f.zxid}
 	warnf := func(format string, args ...any) { f.warnings = append(f.warnings, fmt.Sprintf(format, args...)) }
 	f.Machine = New(Config{
 		Enabled: true, DeleteTopics: true, Retention: time.Hour, ControllerEpoch: 3, Now: func() time.Time { return f.now },
@@ -150,7 +151,7 @@ func (f *fixture) ask(c undelete.Command) undelete.Result {
 		return result
 	}
 	if c.Verb == undelete.Undelete && !f.topics[c.Name()].exists() {
-		f.topics[c.Name()] = Topic{Name: c.Name(), ID: zkstate.TopicID{1}, Queued: true, Deleting: true, Started: true}
+		f.topics[c.Name()] = Topic{Name: c.Name(), ID: topicref.TopicID{1}, Queued: true, Deleting: true, Started: true}
 		f.partitions[c.Name()] = map[int32]undelete.Partition{}
 		for id, p := range f.record().Partitions {
 			f.partitions[c.Name()][id] = undelete.Partition{Replicas: p.Replicas, LeaderEpoch: -1}
@@ -327,7 +328,7 @@ func (f *fixture) Partitions(name string) map[int32]undelete.Partition {
 	return maps.Clone(f.partitions[name])
 }
 
-func (f *fixture) NameOf(id zkstate.TopicID) string {
+func (f *fixture) NameOf(id topicref.TopicID) string {
 	for name, t := range f.topics {
 		if t.ID == id {
 			return name

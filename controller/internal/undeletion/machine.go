@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"barnabas/controller/internal/zkio"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
@@ -25,7 +26,7 @@ import (
 type Cluster interface {
 	BrokerEpochs() map[int32]int64 // of the live brokers
 	TopicNames() []string
-	NameOf(zkstate.TopicID) string
+	NameOf(topicref.TopicID) string
 	Topic(name string) Topic // the zero value if there is none
 	Partitions(name string) map[int32]undelete.Partition
 	// MarkRestored makes a deletion that continues delete a broker's replicas again.
@@ -37,7 +38,7 @@ type Cluster interface {
 // Topic is a topic that has a znode.
 type Topic struct {
 	Name   string
-	ID     zkstate.TopicID
+	ID     topicref.TopicID
 	Czxid  int64
 	Mirror *mirrorstate.Topic
 	// Its deletion is requested; no reassignment delays it; the brokers were told; it is paused.

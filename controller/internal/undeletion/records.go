@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
@@ -172,7 +171,7 @@ func (m *Machine) AttachControl(broker int32, req kmsg.Request) {
 			t := m.cluster.Topic(stopped.Topic)
 			if d := m.records[t.ID.String()]; t.Started && d.describes(t) && d.KeptAt(m.cfg.Now()) {
 				control.Keep[t.Name] = undelete.Keep{
-					TopicID: topicref.TopicID(t.ID), ForMs: d.UntilMs - m.cfg.Now().UnixMilli(), Deletion: d.DeletedMs, Doubted: slices.Contains(t.Doubted, broker),
+					TopicID: t.ID, ForMs: d.UntilMs - m.cfg.Now().UnixMilli(), Deletion: d.DeletedMs, Doubted: slices.Contains(t.Doubted, broker),
 				}
 			}
 		}

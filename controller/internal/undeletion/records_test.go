@@ -90,7 +90,7 @@ func TestTheListSaysWhenNoTopicIsKept(t *testing.T) {
 func TestTheListBeginsWithTheOldest(t *testing.T) {
 	f := deleted(t)
 	f.pass(time.Second)
-	f.topics["later"] = Topic{Name: "later", ID: zkstate.TopicID{0, 1}}
+	f.topics["later"] = Topic{Name: "later", ID: topicref.TopicID{0, 1}}
 	require.NoError(t, f.Record([]string{"later"}))
 	require.Len(t, f.listed(), 1, "a topic in use is not listed")
 	delete(f.topics, "later")
@@ -113,11 +113,11 @@ func TestTheNextControllerKeepsTheRecordOfARunningDeletion(t *testing.T) {
 func TestTheRecordOfAnEarlierDeletionIsReplacedWithItsNotes(t *testing.T) {
 	for name, comeBack := range map[string]func(*fixture){
 		"the topic was created again": func(f *fixture) {
-			f.topics["t"] = Topic{Name: "t", ID: zkstate.TopicID{1}, Czxid: f.zxid + 1}
+			f.topics["t"] = Topic{Name: "t", ID: topicref.TopicID{1}, Czxid: f.zxid + 1}
 			f.failover("t")
 		},
 		"the deletion was cancelled": func(f *fixture) {
-			f.topics["t"] = Topic{Name: "t", ID: zkstate.TopicID{1}}
+			f.topics["t"] = Topic{Name: "t", ID: topicref.TopicID{1}}
 			f.failover()
 		},
 	} {
@@ -133,7 +133,7 @@ func TestTheRecordOfAnEarlierDeletionIsReplacedWithItsNotes(t *testing.T) {
 
 func TestTheRecordOfACancelledDeletionExpiresAtOnce(t *testing.T) {
 	f := deleted(t)
-	f.topics["t"] = Topic{Name: "t", ID: zkstate.TopicID{1}}
+	f.topics["t"] = Topic{Name: "t", ID: topicref.TopicID{1}}
 	f.timers = nil
 	f.failover()
 	assert.Equal(t, []time.Duration{time.Second}, f.timers)
@@ -182,7 +182,7 @@ func TestARecordExpiresAtItsTimeButNotDuringItsDeletion(t *testing.T) {
 
 func TestALaterDeletionDoesNotPutOffTheExpiry(t *testing.T) {
 	f := deleted(t)
-	f.topics["u"] = Topic{Name: "u", ID: zkstate.TopicID{2}}
+	f.topics["u"] = Topic{Name: "u", ID: topicref.TopicID{2}}
 	require.NoError(t, f.Record([]string{"u"}))
 	assert.Len(t, f.timers, 1)
 }

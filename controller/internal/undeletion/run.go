@@ -42,7 +42,7 @@ func (p phase) String() string {
 // run is a running undelete or purge.
 type run struct {
 	undelete.Command
-	id     zkstate.TopicID
+	id     topicref.TopicID
 	record *deletedTopic
 	// detaches is set if a mirror's copy comes back as an ordinary topic, as after a failover.
 	detaches bool
@@ -101,7 +101,7 @@ func (m *Machine) beginAttempt(u *run, phase phase) {
 
 func (m *Machine) sendStep(u *run, id int32, step undelete.Step) {
 	m.serial++
-	step.Topic, step.TopicID, step.Deletion = u.Name(), topicref.TopicID(u.id), u.record.DeletedMs
+	step.Topic, step.TopicID, step.Deletion = u.Name(), u.id, u.record.DeletedMs
 	u.awaited[m.serial] = id
 	m.cfg.Send(id, undelete.Control{Serial: m.serial, Step: &step})
 }
@@ -138,15 +138,15 @@ func (m *Machine) StepAnswered(id int32, req *kmsg.StopReplicaRequest, resp *kms
 	return len(u.awaited) == 0 && (u.phase != phaseOffsets || len(u.groups) == 0)
 }
 
-func (m *Machine) undeleteOf(id zkstate.TopicID) *run {
+func (m *Machine) undeleteOf(id topicref.TopicID) *run {
 	return m.find(func(u *run) bool { return u.id == id && u.phase != phasePurge })
 }
 
 // Holds reports whether an undelete holds up the deletion of a topic.
-func (m *Machine) Holds(id zkstate.TopicID) bool { return m.undeleteOf(id) != nil }
+func (m *Machine) Holds(id topicref.TopicID) bool { return m.undeleteOf(id) != nil }
 
 // DeletionAnnounced says that UpdateMetadata tells the brokers of a topic's deletion.
-func (m *Machine) DeletionAnnounced(id zkstate.TopicID) {
+func (m *Machine) DeletionAnnounced(id topicref.TopicID) {
 	if u := m.undeleteOf(id); u != nil {
 		u.disturbed = true
 	}

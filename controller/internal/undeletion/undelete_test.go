@@ -29,7 +29,7 @@ func (f *fixture) assertGivenUp() {
 	assert.Equal(f.t, []Ended{{Topic: "t"}}, f.endings)
 	assert.Contains(f.t, f.znodes, "/admin/delete_topics/t")
 	assert.False(f.t, f.record().Undeleted)
-	assert.False(f.t, f.Holds(zkstate.TopicID{1}))
+	assert.False(f.t, f.Holds(topicref.TopicID{1}))
 }
 
 func offset(group string, partition int32, offset int64) undelete.Offset {
@@ -56,8 +56,8 @@ func TestAnUndeleteRestoresLogsThenOffsetsAndThenTheTopic(t *testing.T) {
 	assert.Contains(t, f.data("/brokers/topics/t"), `{"partitions":{"0":[1,2]},"topic_id":"`+topicID+`"`)
 	assert.Equal(t, `{"version":1,"config":{"retention.ms":"5"}}`, f.data("/config/topics/t"))
 	assert.NotContains(t, f.znodes, mirrorstate.TopicPath("t"))
-	assert.True(t, f.Holds(zkstate.TopicID{1}))
-	assert.False(t, f.Holds(zkstate.TopicID{2}))
+	assert.True(t, f.Holds(topicref.TopicID{1}))
+	assert.False(t, f.Holds(topicref.TopicID{2}))
 	assert.Equal(t, []int32{1, 2, 3}, f.restored)
 	assert.Equal(t, &undelete.Step{Topic: "t", TopicID: topicref.TopicID{1}, Deletion: startMs}, f.pending[4].Step, "for broker 3, which has no replica")
 
@@ -104,11 +104,11 @@ func TestAnUndeleteReplacesZnodesThatAFailedCreationHasLeft(t *testing.T) {
 
 func TestAnUndeleteIsRefused(t *testing.T) {
 	other := func(topic Topic) func(*fixture) {
-		topic.ID = zkstate.TopicID{2}
+		topic.ID = topicref.TopicID{2}
 		return func(f *fixture) { f.topics[topic.Name] = topic }
 	}
 	itself := func(topic Topic) func(*fixture) {
-		topic.ID = zkstate.TopicID{1}
+		topic.ID = topicref.TopicID{1}
 		return func(f *fixture) { f.topics[topic.Name] = topic }
 	}
 	failing := func(err error) func(*fixture) { return func(f *fixture) { f.fail("set "+recordPath, err) } }
@@ -160,7 +160,7 @@ func TestAnUndeleteIsRefused(t *testing.T) {
 }
 
 func TestAnUndeleteWaitsForADeletionThatIsAboutToEnd(t *testing.T) {
-	for holder, as := range map[zkstate.TopicID]string{{2}: "", {1}: "u"} {
+	for holder, as := range map[topicref.TopicID]string{{2}: "", {1}: "u"} {
 		f := deleted(t)
 		f.topics["t"] = Topic{Name: "t", ID: holder, Queued: true, Deleting: true}
 		assert.Equal(t, undelete.Result{Pending: true, Message: "waiting for a deletion to end"}, f.ask(undeleteAs(as)))
@@ -170,13 +170,13 @@ func TestAnUndeleteWaitsForADeletionThatIsAboutToEnd(t *testing.T) {
 
 func TestUnrelatedTopicsDoNotKeepAnUndeleteFromItsName(t *testing.T) {
 	f := deleted(t, withRemoteSegments)
-	f.topics["u"] = Topic{Name: "u", ID: zkstate.TopicID{2}}
+	f.topics["u"] = Topic{Name: "u", ID: topicref.TopicID{2}}
 	assert.Zero(t, f.finish(undeleteT()).Code)
 }
 
 func TestAfterAFailoverATopicThatIsBackIsNeitherUndeletedNorPurged(t *testing.T) {
 	f := deleted(t)
-	f.topics["t"] = Topic{Name: "t", ID: zkstate.TopicID{1}}
+	f.topics["t"] = Topic{Name: "t", ID: topicref.TopicID{1}}
 	assert.Equal(t, undelete.Result{Incomplete: []string{"the topic is back, but the result of that undelete is lost; check the groups' offsets"}},
 		f.ask(undeleteT()))
 	assertRefused(t, f.ask(purgeT()), kerr.UnknownTopicOrPartition, "no deleted topic")
@@ -344,14 +344,14 @@ func TestOnlyADetachedCopyLosesTheZnodeThatItsDeletionHasLeft(t *testing.T) {
 func TestAnUndeleteBeginsAgainWhenTheReportsMayBeStale(t *testing.T) {
 	for name, disturb := range map[string]func(*fixture){
 		"a broker has restarted":           func(f *fixture) { f.register(2) },
-		"the deletion was announced again": func(f *fixture) { f.DeletionAnnounced(zkstate.TopicID{1}) },
+		"the deletion was announced again": func(f *fixture) { f.DeletionAnnounced(topicref.TopicID{1}) },
 		"a broker restarts as the states are written": func(f *fixture) {
 			f.once("create "+statePath, func() error { f.register(2); return nil })
 		},
 	} {
 		f := deleted(t)
 		f.ask(undeleteT())
-		f.DeletionAnnounced(zkstate.TopicID{2})
+		f.DeletionAnnounced(topicref.TopicID{2})
 		f.respond()
 		disturb(f)
 		delete(f.logs, 2)
@@ -418,7 +418,7 @@ func TestAnUndeleteIsGivenUpAMinuteAfterTheLastResponse(t *testing.T) {
 }
 
 func TestAnUndeleteLeavesATopicAloneThatIsNoLongerTheReservedOne(t *testing.T) {
-	for _, now := range []Topic{{Name: "t", ID: zkstate.TopicID{2}, Deleting: true}, {Name: "t", ID: zkstate.TopicID{1}}} {
+	for _, now := range []Topic{{Name: "t", ID: topicref.TopicID{2}, Deleting: true}, {Name: "t", ID: topicref.TopicID{1}}} {
 		f := deleted(t)
 		f.ask(undeleteT())
 		f.topics["t"] = now
@@ -494,7 +494,7 @@ func TestAPurgeEndsTheRecordBeforeItErasesTheLogs(t *testing.T) {
 	assert.Equal(t, undelete.Result{Pending: true, Message: "erasing the logs"}, f.ask(purgeT()))
 	assert.Zero(t, f.record().UntilMs)
 	assert.Equal(t, []string{"to 1: purge", "to 2: purge"}, f.steps)
-	assert.False(t, f.Holds(zkstate.TopicID{1}))
+	assert.False(t, f.Holds(topicref.TopicID{1}))
 	assert.True(t, f.tick())
 	assert.Equal(t, undelete.Result{}, f.finish(purgeT()))
 	assert.NotContains(t, f.znodes, recordPath)

@@ -18,6 +18,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -129,7 +130,7 @@ func topicID(topic string) uuid.UUID { return uuid.NewMD5(uuid.NameSpaceDNS, []b
 func (c *tieredCluster) create(topic string, overrides configs, replicas ...int32) {
 	c.t.Helper()
 	assignment := zkstate.TopicAssignment{
-		Version: 3, ID: zkstate.TopicID(topicID(topic)), Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: replicas}},
+		Version: 3, ID: topicref.TopicID(topicID(topic)), Partitions: map[int32]zkstate.ReplicaAssignment{0: {Replicas: replicas}},
 	}
 	ctx := lane.Patience(c.t)
 	_, err := c.zk.One(ctx, zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, topic), zkstate.EntityConfig(overrides).Encode()))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -117,7 +118,7 @@ func BenchmarkCleanStart(b *testing.B) {
 	m := openManager(b, vfs.OS, benchConfig(), clk, dir)
 	batch := record.Batch(batchSpec{count: 10, size: 100, ts: 1}.build(b))
 	for p := range int32(partitions) {
-		l, err := m.GetOrCreate(TopicPartition{"topic", p}, TopicID{1}, false)
+		l, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
 		require.NoError(b, err)
 		for range 10 {
 			batch.SetBaseOffset(0)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/compaction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -89,7 +90,7 @@ func TestAnUncleanablePartitionDoesNotStopTheCleaningOfOthers(t *testing.T) {
 	dir := t.TempDir()
 	m := openManager(t, vfs.OS, compactedConfig(), newClock(), dir)
 	bad := m.log()
-	good, err := m.GetOrCreate(TopicPartition{"topic", 1}, TopicID{}, false)
+	good, err := m.GetOrCreate(TopicPartition{"topic", 1}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	appendRepeatedKeys(t, bad, m.clock.at.UnixMilli(), 80)
 	appendRepeatedKeys(t, good, m.clock.at.UnixMilli(), 80)

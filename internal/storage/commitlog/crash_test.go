@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -82,7 +83,7 @@ func (s *crashScript) boot() { s.start(bootOn(s.fs, s.clock)) }
 func (s *crashScript) start(m *Manager, err error) {
 	require.NoError(s.t, err)
 	s.m = m
-	s.log, err = m.GetOrCreate(tp0, TopicID{7}, false)
+	s.log, err = m.GetOrCreate(tp0, topicref.TopicID{7}, false)
 	require.NoError(s.t, err)
 }
 

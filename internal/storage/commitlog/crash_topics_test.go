@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -18,14 +19,14 @@ import (
 // not undone.
 func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
 	neighbour := TopicPartition{"neighbour", 3}
-	ids := map[TopicID]byte{{1}: 'x', {2}: 'y', {3}: 'z'}
+	ids := map[topicref.TopicID]byte{{1}: 'x', {2}: 'y', {3}: 'z'}
 	type guarantee struct {
 		ops              int
 		what             string
-		id               TopicID // the log's topic id; zero if the log need not exist
+		id               topicref.TopicID // the log's topic id; zero if the log need not exist
 		flushed          int64
-		gone             TopicID // a topic id whose deletion is durable
-		neighbourFlushed int64   // the flushed offset of the neighbouring partition
+		gone             topicref.TopicID // a topic id whose deletion is durable
+		neighbourFlushed int64            // the flushed offset of the neighbouring partition
 	}
 	fs, clk := vfs.NewCrashFS(), newClock()
 	m, err := bootOn(fs, clk)
@@ -36,7 +37,7 @@ func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
 		now.ops, now.what = fs.Ops(), what
 		guarantees = append(guarantees, now)
 	}
-	appendTo := func(tp TopicPartition, id TopicID, value byte) *Log {
+	appendTo := func(tp TopicPartition, id topicref.TopicID, value byte) *Log {
 		l, err := m.GetOrCreate(tp, id, false)
 		require.NoError(t, err)
 		for i := range 5 {
@@ -50,16 +51,16 @@ func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
 		return l
 	}
 	done("boot")
-	for instance, id := range []TopicID{{1}, {2}, {3}} {
-		beside := appendTo(neighbour, TopicID{9}, 'n')
+	for instance, id := range []topicref.TopicID{{1}, {2}, {3}} {
+		beside := appendTo(neighbour, topicref.TopicID{9}, 'n')
 		require.NoError(t, beside.Flush())
 		now.neighbourFlushed = beside.EndOffset()
 		done("neighbour")
 		if instance > 0 {
 			// After a power failure during the deletion, the log may or may not exist.
 			old := &guarantees[len(guarantees)-1]
-			now.gone, now.id, now.flushed = old.id, TopicID{}, 0
-			old.id, old.flushed = TopicID{}, 0
+			now.gone, now.id, now.flushed = old.id, topicref.TopicID{}, 0
+			old.id, old.flushed = topicref.TopicID{}, 0
 			require.NoError(t, m.Delete(tp0))
 			done("delete")
 		}
@@ -112,7 +113,7 @@ func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
 				}
 				require.NoError(t, l.Err(), where)
 				id := l.TopicID()
-				if before.gone != (TopicID{}) {
+				if before.gone != (topicref.TopicID{}) {
 					require.NotEqual(t, before.gone, id, "a deleted log is back: %s", where)
 				}
 				if before.flushed > 0 {

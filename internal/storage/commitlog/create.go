@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/segment"
 )
@@ -43,7 +44,7 @@ var zeroPosition Position
 // The segment's files are not created before that append either, unless the directory already
 // existed and may contain files with those names. Like Kafka, load treats a directory without
 // segments as an empty log.
-func (l *Log) create(id TopicID, dirExisted bool) error {
+func (l *Log) create(id topicref.TopicID, dirExisted bool) error {
 	if !id.IsZero() {
 		f, err := l.env.fs.OpenFile(l.files.PathOf(fileformat.PartitionMetadataFile), openCreate|os.O_TRUNC, 0o644)
 		if err != nil {

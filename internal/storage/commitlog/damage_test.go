@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -198,7 +199,7 @@ func TestDamageStaysRecordedOrDetectableAfterAPowerCutDuringItsIsolation(t *test
 }
 
 func TestATopicIDWithOneWrongCharacterIsRestored(t *testing.T) {
-	id := TopicID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
+	id := topicref.TopicID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 	flipped, other := id, id
 	flipped[3] ^= 4
 	other[3], other[9] = 0xff, 0xff

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"path/filepath"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -58,7 +59,7 @@ func (m *Manager) MarkFutureStray(tp TopicPartition) error {
 
 // StrayLog reports whether path is the directory of a stray log. The topic's name may be shortened,
 // and its id is zero if it cannot be read.
-func StrayLog(f vfs.FS, path string) (tp TopicPartition, id TopicID, ok bool) {
+func StrayLog(f vfs.FS, path string) (tp TopicPartition, id topicref.TopicID, ok bool) {
 	tp, state, ok := parseDirName(filepath.Base(path))
 	if !ok || state != fileformat.StrayDir {
 		return tp, id, false

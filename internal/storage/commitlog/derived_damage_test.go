@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -360,7 +361,7 @@ func TestABatchWithItsNeighboursLeaderEpochDoesNotRebuildTheCache(t *testing.T) 
 func TestAnEpochWithoutRecordsDoesNotHoldBackTheHighWatermarkCheckpoint(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
-	l, err := d.GetOrCreate(tp0, TopicID{}, false)
+	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	replicateAt(t, l, 0)
 	require.NoError(t, l.AssignEpochStart(2, 1))
@@ -411,9 +412,9 @@ func TestAnIndexEntryBeyondTheLogEndDoesNotBlockATruncation(t *testing.T) {
 func TestAnUndeletePutsNoOtherStartOffsetInDoubt(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
-	l, err := d.GetOrCreate(tp0, TopicID{}, false)
+	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
-	deleted, err := d.GetOrCreate(TopicPartition{Topic: "deleted"}, TopicID{1}, false)
+	deleted, err := d.GetOrCreate(TopicPartition{Topic: "deleted"}, topicref.TopicID{1}, false)
 	require.NoError(t, err)
 	replicateAt(t, deleted, 0)
 	require.NoError(t, d.Keep(deleted.TP(), 1, 1e6, true))
@@ -421,7 +422,7 @@ func TestAnUndeletePutsNoOtherStartOffsetInDoubt(t *testing.T) {
 	require.NoError(t, l.Flush())
 	_, err = l.AdvanceStartOffset(2, "a test")
 	require.NoError(t, err)
-	require.NoError(t, d.Restore(TopicID{1}, 1, "deleted", []int32{0}))
+	require.NoError(t, d.Restore(topicref.TopicID{1}, 1, "deleted", []int32{0}))
 
 	_, l = openWithoutGoroutines(t, afterKill(disk), smallConfig(), newClock())
 	require.Empty(t, l.damage.List().Ranges)

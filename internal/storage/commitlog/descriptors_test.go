@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 )
 
@@ -42,7 +43,7 @@ func TestALogRecoversFromALackOfFileDescriptors(t *testing.T) {
 	disk, clk := &fileLimitFS{vfs.NewCrashFS(), 10}, newClock()
 	m, err := load(withoutPeriodicJobs(ManagerConfig{Dirs: []string{"/data"}, FS: disk, Default: compactedConfig()}, clk))
 	require.NoError(t, err)
-	l, err := m.GetOrCreate(tp0, TopicID{}, false)
+	l, err := m.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	for o := range int64(20) {
 		replicateAt(t, l, o)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 )
 
@@ -21,7 +22,7 @@ func TestBR013TheLongestTopicNameCanBeDeletedAndCreatedAgain(t *testing.T) {
 		tp := TopicPartition{strings.Repeat("a", 242), partition}
 		for range 2 {
 			require.NoError(t, m.PreferDir(tp, dir))
-			l, err := m.GetOrCreate(tp, TopicID{1}, false)
+			l, err := m.GetOrCreate(tp, topicref.TopicID{1}, false)
 			require.NoError(t, err)
 			produce(t, l, batchSpec{ts: 1})
 			require.NoError(t, m.Delete(tp))
@@ -29,15 +30,15 @@ func TestBR013TheLongestTopicNameCanBeDeletedAndCreatedAgain(t *testing.T) {
 			require.Error(t, l.Err())
 		}
 		require.NoError(t, m.PreferDir(tp, dir))
-		_, err := m.GetOrCreate(tp, TopicID{1}, false)
+		_, err := m.GetOrCreate(tp, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		require.NoError(t, m.MarkStray(tp))
 	}
 	longest := TopicPartition{strings.Repeat("b", 249), 0}
 	require.NoError(t, m.PreferDir(longest, dir))
-	_, err := m.GetOrCreate(longest, TopicID{}, false)
+	_, err := m.GetOrCreate(longest, topicref.TopicID{}, false)
 	require.NoError(t, err)
-	_, err = m.GetOrCreate(longest, TopicID{}, true)
+	_, err = m.GetOrCreate(longest, topicref.TopicID{}, true)
 	require.ErrorIs(t, err, kerr.InvalidTopicException, "the name of the future replica is too long")
 	require.NoError(t, m.dirs[0].err(), "a name that is too long does not take the directory offline")
 	require.NoError(t, m.Delete(longest))
@@ -99,11 +100,11 @@ func TestTopicIDsAreKeptAndCompared(t *testing.T) {
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	l := m.log()
 	require.True(t, l.TopicID().IsZero())
-	require.NoError(t, l.SetTopicID(TopicID{1}))
-	require.NoError(t, l.SetTopicID(TopicID{1}))
-	require.ErrorIs(t, l.SetTopicID(TopicID{2}), kerr.InconsistentTopicID)
+	require.NoError(t, l.SetTopicID(topicref.TopicID{1}))
+	require.NoError(t, l.SetTopicID(topicref.TopicID{1}))
+	require.ErrorIs(t, l.SetTopicID(topicref.TopicID{2}), kerr.InconsistentTopicID)
 	require.NoError(t, m.Close())
-	require.Equal(t, TopicID{1}, openManager(t, fs, smallConfig(), clk, "/data").log().TopicID())
+	require.Equal(t, topicref.TopicID{1}, openManager(t, fs, smallConfig(), clk, "/data").log().TopicID())
 }
 
 func TestMetaPropertiesAreReadAndWrittenAsKafkaDoes(t *testing.T) {
@@ -143,7 +144,7 @@ func TestAConfigChangeDuringCreationAppliesToTheLog(t *testing.T) {
 	require.NoError(t, m.Reopen("/a"))
 	require.EqualValues(t, -1, m.log().Config().RetentionMs, "a reopened log has the topic's config too")
 
-	future, err := m.GetOrCreate(tp0, TopicID{}, true)
+	future, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	require.EqualValues(t, -1, future.Config().RetentionMs)
 	require.Equal(t, 2, asked, "TopicConfig is not called for a future log")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/storage/commitlog/freeze"
@@ -43,7 +44,7 @@ func (x *explainedLog) open(c Config, cleanerThreads int) {
 	var err error
 	x.m, err = OpenDriven(withoutPeriodicJobs(cfg, x.clock), x.clock.now())
 	require.NoError(x.t, err)
-	x.Log, err = x.m.GetOrCreate(tp0, TopicID{}, false)
+	x.Log, err = x.m.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(x.t, err)
 }
 

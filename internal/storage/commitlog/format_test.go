@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
 	"barnabas/internal/storage/commitlog/internal/producerstate"
@@ -69,7 +70,7 @@ func TestTheExamplesOfTheFormatPageDecodeToWhatItSays(t *testing.T) {
 	require.Equal(t, map[TopicPartition]int64{{"compacted", 0}: 1200, {"txn", 0}: 493}, offsets)
 	id, err := fileformat.ParsePartitionMetadata([]byte(all["partition.metadata"]))
 	require.NoError(t, err)
-	require.Equal(t, "AfCbXWjdQMKqwpP2LxO3OQ", TopicID(id).String())
+	require.Equal(t, "AfCbXWjdQMKqwpP2LxO3OQ", topicref.TopicID(id).String())
 }
 
 // parseOffsetCheckpoint parses an offset checkpoint.

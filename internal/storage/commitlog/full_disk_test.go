@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 )
 
@@ -37,7 +38,7 @@ func TestH46AFullDirectoryFreesSpaceWithoutDelay(t *testing.T) {
 			c.RetentionMs, c.FileDeleteDelayMs = -1, 60_000
 			m, err := OpenDriven(ManagerConfig{Dirs: []string{"/a"}, FS: disk, Default: c, DiskSpace: full, Now: clk.now, Log: discardLogger()}, clk.now())
 			require.NoError(t, err)
-			l, err := m.GetOrCreate(tp0, TopicID{}, false)
+			l, err := m.GetOrCreate(tp0, topicref.TopicID{}, false)
 			require.NoError(t, err)
 			for range 40 {
 				produce(t, l, batchSpec{size: 10_000, ts: 1})
@@ -71,7 +72,7 @@ func TestH46ANewLogAvoidsAFullDirectory(t *testing.T) {
 	cfg := ManagerConfig{Dirs: []string{"/a", "/b"}, FS: vfs.NewCrashFS(), Default: smallConfig(), DiskSpace: fullDirs{"/a": true}}
 	m := openWith(t, cfg, newClock())
 	for p := range int32(2) {
-		l, err := m.GetOrCreate(TopicPartition{"topic", p}, TopicID{}, false)
+		l, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		require.Equal(t, "/b", l.ParentDir())
 	}
@@ -89,7 +90,7 @@ func TestH46OpenSucceedsIfNothingCanBeWritten(t *testing.T) {
 }
 
 func TestH46ATopicIDIsRestoredFromItsCopyOnAFullDisk(t *testing.T) {
-	disk, id := vfs.NewCrashFS(), TopicID{7}
+	disk, id := vfs.NewCrashFS(), topicref.TopicID{7}
 	m := openManager(t, disk, smallConfig(), newClock(), "/a")
 	l, err := m.GetOrCreate(tp0, id, false)
 	require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -39,7 +40,7 @@ func TestAMoveBetweenDirectories(t *testing.T) {
 	for range 20 {
 		produce(t, l, batchSpec{size: 1000, ts: 1})
 	}
-	next, err := m.GetOrCreate(tp0, TopicID{}, true)
+	next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	require.Equal(t, "/a", next.ParentDir())
 	require.True(t, next.IsFuture())
@@ -87,7 +88,7 @@ func TestAPowerCutDuringAMoveLosesNothing(t *testing.T) {
 	done("boot")
 	rng := rand.New(rand.NewPCG(4, 2))
 	for move := range 3 {
-		l, err := m.GetOrCreate(tp0, TopicID{1}, false)
+		l, err := m.GetOrCreate(tp0, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		epoch := int32(move)
 		require.NoError(t, l.AssignEpochStart(epoch, l.EndOffset()))
@@ -107,7 +108,7 @@ func TestAPowerCutDuringAMoveLosesNothing(t *testing.T) {
 			now.start = 3
 			done("start")
 		}
-		next, err := m.GetOrCreate(tp0, TopicID{1}, true)
+		next, err := m.GetOrCreate(tp0, topicref.TopicID{1}, true)
 		require.NoError(t, err)
 		now.moving = true
 		done("future")
@@ -211,7 +212,7 @@ func TestTheOldCopyOfAMovedLogIsRecognizedWhenItsLogDirReturns(t *testing.T) {
 	move := func(m *testManager, to string) *Log {
 		old := m.Get(tp0)
 		require.NoError(t, m.PreferDir(tp0, to))
-		next, err := m.GetOrCreate(tp0, TopicID{}, true)
+		next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 		require.NoError(t, err)
 		copyTo(t, next, old)
 		promoted, err := m.PromoteFuture(tp0)
@@ -270,9 +271,9 @@ func TestAFutureLogFollowsWhateverHappensToTheCurrentOne(t *testing.T) {
 		c.CleanupCompact, c.MinCleanableDirtyRatio = seed%3 == 0, 0
 		m, err := load(withoutPeriodicJobs(ManagerConfig{Dirs: []string{"/a", "/b"}, FS: fs, Default: c}, clk))
 		require.NoError(t, err)
-		l, err := m.GetOrCreate(tp0, TopicID{1}, false)
+		l, err := m.GetOrCreate(tp0, topicref.TopicID{1}, false)
 		require.NoError(t, err)
-		next, err := m.GetOrCreate(tp0, TopicID{1}, true)
+		next, err := m.GetOrCreate(tp0, topicref.TopicID{1}, true)
 		require.NoError(t, err)
 		epoch, newest := int32(0), int32(0)
 		// written has, for each leader epoch, the highest end offset that the epoch ever reached.
@@ -368,7 +369,7 @@ func TestRetentionSkipsAFutureLogUntilItIsPromoted(t *testing.T) {
 	m := openManager(t, vfs.NewCrashFS(), smallConfig(), clk, "/a", "/b")
 	l := m.log()
 	produce(t, l, batchSpec{ts: 1})
-	next, err := m.GetOrCreate(tp0, TopicID{}, true)
+	next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	copyTo(t, next, l)
 	next.SetHighWatermark(1)
@@ -390,7 +391,7 @@ func TestAFailedLogIsNotReplacedByItsFutureLog(t *testing.T) {
 	for range 20 {
 		produce(t, l, batchSpec{ts: 1})
 	}
-	next, err := m.GetOrCreate(tp0, TopicID{}, true)
+	next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	copyTo(t, next, l)
 	failing := l.ParentDir() + "/"

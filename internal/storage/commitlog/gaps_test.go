@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -76,7 +77,7 @@ func TestAKillAfterAMoveKeepsRecordsAfterCompactionGaps(t *testing.T) {
 	m := openManager(t, disk, compactedConfig(), newClock(), "/a", "/b")
 	replicateAt(t, m.log(), 0, 10)
 	require.NoError(t, futureCopy{l: m.log()}.skipTo(20))
-	next, err := m.GetOrCreate(tp0, TopicID{}, true)
+	next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	copyTo(t, next, m.log())
 	_, err = m.PromoteFuture(tp0)

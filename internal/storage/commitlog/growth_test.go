@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
@@ -36,7 +37,7 @@ func assertLinear(t *testing.T, size int, cost func(size int) uint64) {
 func logWithSegments(t *testing.T, fs vfs.FS, segments int) (*Driven, *Log) {
 	t.Helper()
 	d, _ := openWithoutGoroutines(t, fs, smallConfig(), newClock())
-	l, err := d.GetOrCreate(tp0, TopicID{1}, false)
+	l, err := d.GetOrCreate(tp0, topicref.TopicID{1}, false)
 	require.NoError(t, err)
 	for range segments {
 		produce(t, l, batchSpec{size: 1, ts: 1})

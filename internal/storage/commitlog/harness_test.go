@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -98,7 +99,7 @@ var tp0 = TopicPartition{"topic", 0}
 
 func (o *testManager) log() *Log {
 	o.t.Helper()
-	l, err := o.GetOrCreate(tp0, TopicID{}, false)
+	l, err := o.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(o.t, err)
 	return l
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs/volume"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -31,15 +32,15 @@ const (
 
 // KeptLog describes the log of a deleted topic.
 type KeptLog struct {
-	Version   int     `json:"version"`
-	Name      string  `json:"directory"` // the file is valid only in the directory with this name
-	Topic     string  `json:"topic"`
-	TopicID   TopicID `json:"topic_id"`
-	Partition int32   `json:"partition"`
-	Deletion  int64   `json:"deletion"` // tells the deletions of one topic id apart
-	SinceMs   int64   `json:"since_ms"`
-	UntilMs   int64   `json:"until_ms"`
-	Bytes     int64   `json:"bytes"`
+	Version   int              `json:"version"`
+	Name      string           `json:"directory"` // the file is valid only in the directory with this name
+	Topic     string           `json:"topic"`
+	TopicID   topicref.TopicID `json:"topic_id"`
+	Partition int32            `json:"partition"`
+	Deletion  int64            `json:"deletion"` // tells the deletions of one topic id apart
+	SinceMs   int64            `json:"since_ms"`
+	UntilMs   int64            `json:"until_ms"`
+	Bytes     int64            `json:"bytes"`
 	// Sound means that the broker had no sign that the log had lost records.
 	Sound         bool  `json:"sound"`
 	Start         int64 `json:"log_start_offset"`
@@ -195,7 +196,7 @@ func (m *Manager) readKept(d *logDir, name string) *KeptLog {
 }
 
 // Purge deletes the kept logs of a topic id now.
-func (m *Manager) Purge(id TopicID) (err error) {
+func (m *Manager) Purge(id topicref.TopicID) (err error) {
 	for _, k := range m.kept.take(func(k *KeptLog) bool { return k.TopicID == id }) {
 		err = errors.Join(err, m.removeKept(k))
 	}
@@ -251,7 +252,7 @@ func (m *Manager) syncKept(path string) {
 
 // Restore makes the kept logs of some partitions the current logs of a topic, which has none. It
 // recovers them as after a crash. A partition without a usable kept log is left out.
-func (m *Manager) Restore(id TopicID, deletion int64, topic string, partitions []int32) error {
+func (m *Manager) Restore(id topicref.TopicID, deletion int64, topic string, partitions []int32) error {
 	newest := map[int32]*KeptLog{}
 	for _, k := range m.kept.take(func(k *KeptLog) bool {
 		return k.TopicID == id && k.Deletion == deletion && k.parent.Err() == nil && slices.Contains(partitions, k.Partition)

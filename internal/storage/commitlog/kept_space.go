@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs/volume"
 	"barnabas/internal/storage/commitlog/internal/eviction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -135,7 +136,7 @@ func (m *Manager) DirsTooFullToKeep() (paths []string) {
 
 // reportEvicted logs one line for each topic.
 func (m *Manager) reportEvicted(evicted []*KeptLog) {
-	reported := map[TopicID]bool{}
+	reported := map[topicref.TopicID]bool{}
 	for _, k := range evicted {
 		if !reported[k.TopicID] {
 			m.log.Infof("Not keeping logs of the deleted topic %s, so an undelete may not be possible: %s has too little free space, "+

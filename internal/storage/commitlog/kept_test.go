@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 )
 
@@ -52,7 +53,7 @@ func TestKeptLogsGiveUpNoMoreSpaceThanTheirVolumeLacks(t *testing.T) {
 		m := openWith(t, ManagerConfig{Dirs: []string{"/a", "/b"}, FS: disks, Default: smallConfig(), KeptMinFreePercent: 30}, newClock())
 		var size int64
 		for p := range int32(4) {
-			l, err := m.GetOrCreate(TopicPartition{"t", p}, TopicID{1}, false)
+			l, err := m.GetOrCreate(TopicPartition{"t", p}, topicref.TopicID{1}, false)
 			require.NoError(t, err)
 			require.Equal(t, []string{"/a", "/b"}[p%2], l.parent.Path)
 			produce(t, l, batchSpec{size: 5000})
@@ -80,7 +81,7 @@ func TestKeptLogsGiveUpNoMoreSpaceThanTheirVolumeLacks(t *testing.T) {
 // A log whose saved leader epochs end below its saved high watermark counts as damaged.
 func TestALogThatIsKeptJustAfterALeaderChangeIsRestoredWhole(t *testing.T) {
 	d, _ := openWithoutGoroutines(t, vfs.NewCrashFS(), smallConfig(), newClock())
-	l, err := d.GetOrCreate(tp0, TopicID{1}, false)
+	l, err := d.GetOrCreate(tp0, topicref.TopicID{1}, false)
 	require.NoError(t, err)
 	produce(t, l, batchSpec{size: 10})
 	require.NoError(t, l.Flush())
@@ -89,7 +90,7 @@ func TestALogThatIsKeptJustAfterALeaderChangeIsRestoredWhole(t *testing.T) {
 	l.SetHighWatermark(2)
 
 	require.NoError(t, d.Keep(tp0, 1, 1e6, true))
-	require.NoError(t, d.Restore(TopicID{1}, 1, tp0.Topic, []int32{0}))
+	require.NoError(t, d.Restore(topicref.TopicID{1}, 1, tp0.Topic, []int32{0}))
 	l = d.Get(tp0)
 	_, whole := l.Restored()
 	assert.True(t, whole)
@@ -105,7 +106,7 @@ func TestDeletedSegmentsAreRemovedFromARenamedDirectory(t *testing.T) {
 		disk, clock, config := vfs.NewCrashFS(), newClock(), smallConfig()
 		config.RetentionBytes = 1
 		d, _ := openWithoutGoroutines(t, disk, config, clock)
-		l, err := d.GetOrCreate(tp0, TopicID{1}, false)
+		l, err := d.GetOrCreate(tp0, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		for range 3 {
 			produce(t, l, batchSpec{size: 10_000})

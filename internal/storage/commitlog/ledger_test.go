@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -91,17 +92,17 @@ func TestARaisedCleanerOffsetIsNotUsed(t *testing.T) {
 }
 
 func TestTheLedgerRestoresATopicIDAfterAKill(t *testing.T) {
-	disk, id := vfs.NewCrashFS(), TopicID{1, 2, 3}
+	disk, id := vfs.NewCrashFS(), topicref.TopicID{1, 2, 3}
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 	l, err := d.GetOrCreate(tp0, id, false)
 	require.NoError(t, err)
 	appendInEpochs(t, l, 0)
 	disk = afterKill(disk)
-	require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(TopicID{9, 9, 9})))
+	require.NoError(t, logdir.ReplaceFile(disk, l.Dir(), fileformat.PartitionMetadataFile, fileformat.EncodePartitionMetadata(topicref.TopicID{9, 9, 9})))
 
 	_, l = openWithoutGoroutines(t, disk, smallConfig(), newClock())
-	require.NoError(t, l.RestoreTopicID(TopicID{7}))
-	require.Equal(t, TopicID{9, 9, 9}, l.TopicID(), "a new topic does not get the old one's records")
+	require.NoError(t, l.RestoreTopicID(topicref.TopicID{7}))
+	require.Equal(t, topicref.TopicID{9, 9, 9}, l.TopicID(), "a new topic does not get the old one's records")
 	require.NoError(t, l.RestoreTopicID(id))
 	require.Equal(t, id, l.TopicID())
 }
@@ -238,7 +239,7 @@ func TestAFailedRepairDoesNotListOffsetsThatWereDeletedMeanwhile(t *testing.T) {
 func TestANewEpochIsSyncedBeforeItsBatchesAreChecked(t *testing.T) {
 	clock := newClock()
 	d, _ := openWithoutGoroutines(t, vfs.NewCrashFS(), smallConfig(), clock)
-	l, err := d.GetOrCreate(tp0, TopicID{}, false)
+	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	appendInEpochs(t, l, 3)
 	require.True(t, l.ledger.Unsynced(1), "the append does not wait")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
 	"barnabas/internal/storage/commitlog/internal/ledger"
@@ -174,7 +175,7 @@ func (ld *loader) loadTopicID() error {
 	if err != nil {
 		return err
 	}
-	l.topicID.Store(new(TopicID(id)))
+	l.topicID.Store(new(topicref.TopicID(id)))
 	if len(l.segmentList()) == 1 && l.active().Base == 0 && l.Size() == 0 {
 		l.creationUnsynced.Store(true) // the previous process may not have synced it
 	}

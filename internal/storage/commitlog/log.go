@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/damage"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -38,7 +39,7 @@ type Log struct {
 	parent *logDir
 	files  segment.Files
 
-	topicID      atomic.Pointer[TopicID]
+	topicID      atomic.Pointer[topicref.TopicID]
 	config       atomic.Pointer[Config]
 	configuredMs atomic.Int64                    // when the config last changed
 	corrupt      atomic.Pointer[CorruptionError] // recovery found that committed data is damaged

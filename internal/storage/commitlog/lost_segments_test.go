@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -29,7 +30,7 @@ func TestTheLossOfAllRecordsIsNoticedAfterACrash(t *testing.T) {
 	for _, evidence := range []string{"checkpoints", "snapshot"} {
 		disk := vfs.NewCrashFS()
 		d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
-		l, err := d.GetOrCreate(tp0, TopicID{}, false)
+		l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		replicateAt(t, l, 0, 1)
 		require.NoError(t, roll(l))

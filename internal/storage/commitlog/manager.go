@@ -14,6 +14,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/filecache"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -208,7 +209,7 @@ func (m *Manager) GetFuture(tp TopicPartition) *Log { return m.lookup(tp, true) 
 // partition's log, so while one is offline the caller must know that the partition is new. If the
 // partition's directory cannot be created, that log directory goes offline and the next one is
 // tried.
-func (m *Manager) GetOrCreate(tp TopicPartition, id TopicID, isFuture bool) (*Log, error) {
+func (m *Manager) GetOrCreate(tp TopicPartition, id topicref.TopicID, isFuture bool) (*Log, error) {
 	if l := m.lookup(tp, isFuture); l != nil {
 		return l, l.parent.Err()
 	}
@@ -281,7 +282,7 @@ func (m *Manager) trackCreation(tp TopicPartition) (over func()) {
 }
 
 // create creates the files of a new log.
-func (m *Manager) create(l *Log, id TopicID, dirExisted bool) error {
+func (m *Manager) create(l *Log, id topicref.TopicID, dirExisted bool) error {
 	// The checkpoints may still have lines of an earlier log with this name. After a crash they
 	// would apply to the new log, which would lose its first records (H36).
 	if err := m.checkpointLowered(l); err != nil {

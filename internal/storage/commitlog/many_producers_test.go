@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/producerstate"
@@ -101,7 +102,7 @@ func TestALogChangesWhileTheSnapshotOfAResumePointIsWritten(t *testing.T) {
 			disk, clk := vfs.NewCrashFS(), newClock()
 			hook := &snapshotHookFS{FS: disk}
 			m, _ := openWithoutGoroutines(t, hook, DefaultConfig(), clk)
-			l, err := m.GetOrCreate(tp0, TopicID{1}, false)
+			l, err := m.GetOrCreate(tp0, topicref.TopicID{1}, false)
 			require.NoError(t, err)
 			produce(t, l, batchSpec{ts: 1000, pid: 1})
 			produce(t, l, batchSpec{ts: 1000, pid: 1, seq: 1})

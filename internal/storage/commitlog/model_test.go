@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -106,7 +107,7 @@ func (m *model) open() {
 	loaded, err := load(withoutPeriodicJobs(ManagerConfig{Dirs: []string{modelDir}, FS: m.fs, Default: m.config}, m.clock))
 	require.NoError(m.t, err)
 	m.m = &testManager{loaded, m.t, m.clock}
-	l, err := m.m.GetOrCreate(tp0, TopicID{1}, false)
+	l, err := m.m.GetOrCreate(tp0, topicref.TopicID{1}, false)
 	require.NoError(m.t, err)
 	m.log, m.endAtOpen = l, l.EndOffset()
 }

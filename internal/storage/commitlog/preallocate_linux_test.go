@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 )
@@ -46,7 +47,7 @@ func TestPreallocateReservesDiskSpaceForASegment(t *testing.T) {
 
 	m, err := load(cfg)
 	require.NoError(t, err)
-	l, err := m.GetOrCreate(tp0, TopicID{}, false)
+	l, err := m.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	require.NoFileExists(t, first, "a log that was never written to takes no disk space")
 	for range 2 {

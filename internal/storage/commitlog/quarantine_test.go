@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
@@ -442,7 +443,7 @@ func TestAScrubEndsAlthoughTheLogKeepsChanging(t *testing.T) {
 func TestUnflushedSegmentsSurviveAPowerCutInTheQuarantine(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
-	l, err := d.GetOrCreate(tp0, TopicID{}, false)
+	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	replicateAt(t, l, 0, 1)
 	require.NoError(t, roll(l))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -21,7 +22,7 @@ func TestH36CheckpointsOfADeletedLogDoNotApplyToARecreatedOne(t *testing.T) {
 	}
 	tp := TopicPartition{"t", 0}
 	write := func(m *Driven, n int) *Log {
-		l, err := m.GetOrCreate(tp, TopicID{}, false)
+		l, err := m.GetOrCreate(tp, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		for range n {
 			b := record.NewBuilder(record.BuilderOptions{})

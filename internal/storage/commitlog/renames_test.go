@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 )
@@ -35,7 +36,7 @@ func (r *renameFS) Rename(from, to string) error {
 func TestALogThatIsDeletedWhileAFileOfItIsWrittenTakesNoDirectoryOffline(t *testing.T) {
 	for name, write := range map[string]func(o *testManager, l *Log){
 		"the epochs by the housekeeper": func(o *testManager, _ *Log) { o.syncLedgers() },
-		"the id of its topic":           func(_ *testManager, l *Log) { _ = l.SetTopicID(TopicID{1}) },
+		"the id of its topic":           func(_ *testManager, l *Log) { _ = l.SetTopicID(topicref.TopicID{1}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk, clock := &renameFS{FS: vfs.NewCrashFS()}, newClock()
@@ -121,7 +122,7 @@ func TestLogsAreCreatedAndDeletedWhilePeriodicJobsRun(t *testing.T) {
 
 // createUseAndDelete creates a log, runs random operations on it and deletes it.
 func createUseAndDelete(t *testing.T, o *testManager, tp TopicPartition, rng *rand.Rand) bool {
-	l, err := o.GetOrCreate(tp, TopicID{}, false)
+	l, err := o.GetOrCreate(tp, topicref.TopicID{}, false)
 	for epoch := int32(0); err == nil && rng.IntN(8) != 0; epoch++ {
 		switch rng.IntN(6) {
 		case 0:
@@ -135,7 +136,7 @@ func createUseAndDelete(t *testing.T, o *testManager, tp TopicPartition, rng *ra
 		case 2:
 			err = errors.Join(l.AssignEpochStart(epoch, l.EndOffset()), l.Flush())
 		case 3:
-			if _, err = o.GetOrCreate(tp, TopicID{}, true); err == nil {
+			if _, err = o.GetOrCreate(tp, topicref.TopicID{}, true); err == nil {
 				err = o.DeleteFuture(tp)
 			}
 		default:

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/logrecovery"
@@ -47,7 +48,7 @@ const (
 func newResumeRig(t *testing.T) *resumeRig {
 	r := &resumeRig{idleRig: newIdleRig(t, DefaultConfig()), next: map[int64]int32{}}
 	var err error
-	r.log, err = r.GetOrCreate(tp0, TopicID{1}, false)
+	r.log, err = r.GetOrCreate(tp0, topicref.TopicID{1}, false)
 	require.NoError(t, err)
 	r.send(openProducer, 10)
 	produce(t, r.log, batchSpec{ts: r.env.nowMs() + time.Hour.Milliseconds()}) // the largest timestamp
@@ -320,7 +321,7 @@ func TestARoundSyncsFewLogsAndTheLargestFirst(t *testing.T) {
 	r := newIdleRig(t, DefaultConfig())
 	var logs []*Log
 	for p := range 2*resumeRoundLogs + 1 {
-		l, err := r.GetOrCreate(TopicPartition{"topic", int32(p)}, TopicID{1}, false)
+		l, err := r.GetOrCreate(TopicPartition{"topic", int32(p)}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		produce(t, l, batchSpec{size: defaultResumeBytes - 1000 + 1000*p, ts: r.env.nowMs()})
 		logs = append(logs, l)
@@ -423,7 +424,7 @@ func TestAKilledRecoveryKeepsItsProgress(t *testing.T) {
 	const logs = 4
 	r := newIdleRig(t, DefaultConfig())
 	for p := range int32(logs) {
-		l, err := r.GetOrCreate(TopicPartition{"topic", p}, TopicID{1}, false)
+		l, err := r.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		produce(t, l, batchSpec{ts: r.env.nowMs(), pid: 1})
 		require.NoError(t, l.Flush())

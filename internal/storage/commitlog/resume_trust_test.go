@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/segmentindex"
@@ -20,7 +21,7 @@ import (
 func newEmptyResumeRig(t *testing.T) *resumeRig {
 	r := &resumeRig{idleRig: newIdleRig(t, DefaultConfig()), next: map[int64]int32{}}
 	var err error
-	r.log, err = r.GetOrCreate(tp0, TopicID{1}, false)
+	r.log, err = r.GetOrCreate(tp0, topicref.TopicID{1}, false)
 	require.NoError(t, err)
 	return r
 }

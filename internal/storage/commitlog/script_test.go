@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -198,7 +199,7 @@ func (s *script) open(o options) []string {
 	m, err := load(withoutPeriodicJobs(ManagerConfig{FS: s.fs, Dirs: []string{"/data"}, Default: s.c}, s.clock))
 	require.NoError(s.t, err)
 	s.m = m
-	s.log, err = m.GetOrCreate(tp0, TopicID{}, false)
+	s.log, err = m.GetOrCreate(tp0, topicref.TopicID{}, false)
 	return failure(err)
 }
 

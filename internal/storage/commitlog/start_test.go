@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/filecache"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -77,7 +78,7 @@ func TestAStartDoesNotReadOldSegments(t *testing.T) {
 		m, err := load(cfg)
 		require.NoError(t, err)
 		for p := range int32(logs) {
-			l, err := m.GetOrCreate(TopicPartition{"topic", p}, TopicID{1}, false)
+			l, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
 			require.NoError(t, err)
 			for range old {
 				produce(t, l, batchSpec{size: 100, ts: 1})
@@ -141,7 +142,7 @@ func TestRecoveryReadsTheActiveSegmentOnce(t *testing.T) {
 	cfg := withoutPeriodicJobs(ManagerConfig{Dirs: []string{t.TempDir()}, FS: meter, Default: DefaultConfig()}, clk)
 	m, err := load(cfg)
 	require.NoError(t, err)
-	l, err := m.GetOrCreate(tp, TopicID{1}, false)
+	l, err := m.GetOrCreate(tp, topicref.TopicID{1}, false)
 	require.NoError(t, err)
 	now := clk.now().UnixMilli()
 	produce(t, l, batchSpec{ts: now, pid: 1, txn: true}) // recovery knows it only from the snapshot
@@ -201,7 +202,7 @@ func TestAStartOfManyLogsOpensNoOldSegment(t *testing.T) {
 	// All logs exist before the first roll, as with a real topic, so that one checkpoint lists
 	// them.
 	for p := range int32(logs) {
-		_, err := m.GetOrCreate(TopicPartition{"topic", p}, TopicID{1}, false)
+		_, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 	}
 	for _, l := range m.All() {
@@ -240,7 +241,7 @@ func TestARecoveryOfManyLogsKeepsFewFilesOpen(t *testing.T) {
 	m, err := load(cfg)
 	require.NoError(t, err)
 	for p := range int32(logs) {
-		l, err := m.GetOrCreate(TopicPartition{"topic", p}, TopicID{1}, false)
+		l, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		produce(t, l, batchSpec{size: 100, ts: 1})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
@@ -493,7 +494,7 @@ func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 	driven, _ := openWithoutGoroutines(t, disk, tieredConfig(), clk)
 	m := &testManager{driven.Manager, t, clk}
 	l := fillTieredLog(t, m)
-	other, err := m.GetOrCreate(TopicPartition{Topic: "other"}, TopicID{}, false)
+	other, err := m.GetOrCreate(TopicPartition{Topic: "other"}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	_, err = l.AdvanceStartOffset(5, "a test")
 	require.NoError(t, err)
@@ -545,7 +546,7 @@ func TestAPromotedFutureLogKeepsTheRemoteStateThroughAPowerCut(t *testing.T) {
 	require.NoError(t, m.Close())
 	m = openManager(t, disk, tieredConfig(), m.clock, "/data", "/other")
 	l = m.log()
-	next, err := m.GetOrCreate(tp0, TopicID{}, true)
+	next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	for range 2 {
 		_, err = next.CopyFrom(l, 1)

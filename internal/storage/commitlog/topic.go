@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
@@ -40,29 +41,20 @@ func (tp TopicPartition) hash() uint32 {
 	return h + uint32(tp.Partition)
 }
 
-// TopicID is the unique id of a topic (KIP-516). The zero value means that the topic has none.
-type TopicID [16]byte
-
-// IsZero reports whether the id is unset.
-func (id TopicID) IsZero() bool { return id == TopicID{} }
-
-// String is the form that Kafka writes: URL-safe base64 without padding.
-func (id TopicID) String() string { return fileformat.FormatTopicID(id) }
-
-// isRandom distinguishes a generated id from a handwritten one, which is mostly zeros.
-func (id TopicID) isRandom() bool { return bytes.Count(id[:], []byte{0}) < len(id)/2 }
+// isRandomID distinguishes a generated id from a handwritten one, which is mostly zeros.
+func isRandomID(id topicref.TopicID) bool { return bytes.Count(id[:], []byte{0}) < len(id)/2 }
 
 // TopicID returns the id in partition.metadata, zero when there is none.
-func (l *Log) TopicID() TopicID {
+func (l *Log) TopicID() topicref.TopicID {
 	if p := l.topicID.Load(); p != nil {
 		return *p
 	}
-	return TopicID{}
+	return topicref.TopicID{}
 }
 
 // SetTopicID writes partition.metadata for a log that has none. It returns INCONSISTENT_TOPIC_ID if
 // the log has another id.
-func (l *Log) SetTopicID(id TopicID) error {
+func (l *Log) SetTopicID(id topicref.TopicID) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
@@ -92,7 +84,7 @@ func (l *Log) SetTopicID(id TopicID) error {
 // RestoreTopicID adopts the controller's topic id if the log has another one only because
 // partition.metadata is damaged. That is so if the ledger has the controller's id, or if
 // the ids differ in one character: random ones are never that similar.
-func (l *Log) RestoreTopicID(id TopicID) error {
+func (l *Log) RestoreTopicID(id topicref.TopicID) error {
 	if l.TopicID().IsZero() || id.IsZero() {
 		return nil
 	}
@@ -108,7 +100,7 @@ func (l *Log) RestoreTopicID(id TopicID) error {
 			differences++
 		}
 	}
-	if (differences != 1 || !id.isRandom()) && l.ledger.State().TopicID != id {
+	if (differences != 1 || !isRandomID(id)) && l.ledger.State().TopicID != id {
 		return nil
 	}
 	l.damage.ReportRebuilt(fileformat.PartitionMetadataFile,
@@ -118,14 +110,14 @@ func (l *Log) RestoreTopicID(id TopicID) error {
 }
 
 // ReadTopicIDCopy returns the topic id in the ledger of a partition's directory, or zero.
-func ReadTopicIDCopy(f vfs.FS, dir string) TopicID {
+func ReadTopicIDCopy(f vfs.FS, dir string) topicref.TopicID {
 	if c, _ := ledger.Read(f, dir, fileformat.LedgerFile); c.State != nil {
 		return c.State.TopicID
 	}
 	return readOldTopicIDCopy(f, dir)
 }
 
-func readOldTopicIDCopy(f vfs.FS, dir string) TopicID {
+func readOldTopicIDCopy(f vfs.FS, dir string) topicref.TopicID {
 	data, _ := logdir.ReadFile(f, filepath.Join(dir, fileformat.TopicIDCopyFile), logdir.MaxSmallFile)
 	id, _ := fileformat.ParsePartitionMetadata(data)
 	return id

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 )
@@ -18,7 +19,7 @@ func filesOf(t *testing.T, l *Log) []string {
 }
 
 func TestALogHasNoSegmentFilesBeforeItsFirstAppend(t *testing.T) {
-	dir, clk, id := t.TempDir(), newClock(), TopicID{1}
+	dir, clk, id := t.TempDir(), newClock(), topicref.TopicID{1}
 	m := openManager(t, vfs.OS, smallConfig(), clk, dir)
 	l, err := m.GetOrCreate(tp0, id, false)
 	require.NoError(t, err)
@@ -104,7 +105,7 @@ func TestANewLogDoesNotAdoptASegmentThatWasInItsFolder(t *testing.T) {
 func TestLogsWithEqualConfigsShareOneCopy(t *testing.T) {
 	m := openManager(t, vfs.OS, smallConfig(), newClock(), t.TempDir())
 	a := m.log()
-	b, err := m.GetOrCreate(TopicPartition{"other", 0}, TopicID{}, false)
+	b, err := m.GetOrCreate(TopicPartition{"other", 0}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	require.Same(t, a.Config(), b.Config())
 	m.UpdateTopicConfigs(map[string]Config{"other": DefaultConfig()})

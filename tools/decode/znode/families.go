@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
@@ -183,7 +184,7 @@ func topic(n node) (any, error) {
 		return nil, err
 	}
 	a := assignment{Version: t.Version, Partitions: []assignedPartition{}}
-	if t.ID != (zkstate.TopicID{}) {
+	if t.ID != (topicref.TopicID{}) {
 		id := t.ID.String()
 		a.ID = &id
 	}

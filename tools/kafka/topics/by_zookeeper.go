@@ -10,6 +10,7 @@ import (
 	"sort"
 	"strings"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
@@ -246,7 +247,7 @@ func (s *byZooKeeper) read(name string) (topicDescription, error) {
 		return topicDescription{}, err
 	}
 	d := topicDescription{Topic: cluster.Topic{Name: name}}
-	if topic.ID != (zkstate.TopicID{}) {
+	if topic.ID != (topicref.TopicID{}) {
 		d.ID = topic.ID.String()
 	}
 	var ids []int32

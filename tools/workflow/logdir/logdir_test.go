@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -33,7 +34,7 @@ func writeLogDir(t *testing.T, clean bool) string {
 	m, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dir}, FS: vfs.OS, Default: c, Now: time.Now, Log: logrus.NewEntry(quiet)}, time.Now())
 	require.NoError(t, err)
 	for _, topic := range []string{"orders", "payments"} {
-		l, err := m.GetOrCreate(commitlog.TopicPartition{Topic: topic}, commitlog.TopicID{}, false)
+		l, err := m.GetOrCreate(commitlog.TopicPartition{Topic: topic}, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		for i := range 10 {
 			b := record.NewBuilder(record.BuilderOptions{})

@@ -25,7 +25,7 @@ import (
 	"barnabas/zkstate/zktest"
 )
 
-var idA, idB = zkstate.TopicID{1}, zkstate.TopicID{2}
+var idA, idB = topicref.TopicID{1}, topicref.TopicID{2}
 
 // replica returns a log of topic t with id A. epochs are pairs of a leader epoch and its first offset.
 func replica(partition int32, end, committed int64, epochs ...int64) Replica {
@@ -45,7 +45,7 @@ func reportsOf(replicas ...[]Replica) (reports []Report, c Choices) {
 	return reports, c
 }
 
-func topicZnode(id zkstate.TopicID, partitions ...zkstate.ReplicaAssignment) []byte {
+func topicZnode(id topicref.TopicID, partitions ...zkstate.ReplicaAssignment) []byte {
 	t := zkstate.TopicAssignment{Version: 3, ID: id, Partitions: map[int32]zkstate.ReplicaAssignment{}}
 	for i, p := range partitions {
 		t.Partitions[int32(i)] = p

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/groupconfig"
 	"barnabas/internal/protocol/sharestate"
@@ -178,7 +179,7 @@ func (p *planner) planTopic(name string, e evidence, shift int) {
 			p.refuse("znode %s: %v; delete it, and it is rebuilt from the logs", zkstate.TopicPath(name), err)
 			return
 		}
-		if t.InZooKeeper = Present; stored.ID != (zkstate.TopicID{}) {
+		if t.InZooKeeper = Present; stored.ID != (topicref.TopicID{}) {
 			storedID = stored.ID.String()
 		}
 	}

@@ -10,13 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate/zkstamp"
 )
 
 func TestTheIDsSurviveTheRemovalOfMetaPropertiesAndPartitionMetadata(t *testing.T) {
-	dir, id := t.TempDir(), commitlog.TopicID{7}
+	dir, id := t.TempDir(), topicref.TopicID{7}
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dir}, FS: vfs.OS, Default: commitlog.DefaultConfig(),
 		TopicConfig: func(string) commitlog.Config { return commitlog.DefaultConfig() }, Now: time.Now, Log: logrus.NewEntry(logrus.New())}, time.Now())
 	require.NoError(t, err)

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"barnabas/internal/base/topicref"
 )
 
 // Meta is the content of meta.properties. commitlog.Meta has the same fields.
@@ -84,7 +86,7 @@ func unescapeProperty(s string) string { return strings.ReplaceAll(s, `\`, "") }
 
 // EncodePartitionMetadata returns the content of partition.metadata for a topic id.
 func EncodePartitionMetadata(id [16]byte) []byte {
-	return []byte("version: 0\ntopic_id: " + FormatTopicID(id))
+	return []byte("version: 0\ntopic_id: " + topicref.TopicID(id).String())
 }
 
 // ParsePartitionMetadata reads partition.metadata.
@@ -118,10 +120,7 @@ func ParsePartitionMetadata(data []byte) ([16]byte, error) {
 	return id, nil
 }
 
-// FormatTopicID returns a topic id as Kafka writes it: URL-safe base64 without padding.
-func FormatTopicID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
-
-// parseTopicID reads what FormatTopicID returns.
+// parseTopicID reads what [topicref.TopicID.String] returns.
 func parseTopicID(s string) ([16]byte, error) {
 	var id [16]byte
 	b, err := base64.RawURLEncoding.DecodeString(s)
