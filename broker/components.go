@@ -19,8 +19,8 @@ import (
 	"barnabas/broker/undeleting"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/sockets/sockbuf"
-	"barnabas/internal/storage/commitlog"
 )
 
 // connectComponents creates the components that depend on each other.
@@ -164,7 +164,7 @@ func moverThreads(v *config.Values) int {
 
 var flushPolicies = map[string]partition.FlushPolicy{"kafka": partition.FlushAsKafka, "thin-isr": partition.FlushThinISR, "always": partition.FlushAlways}
 
-func (b *Broker) inMetadata(tp commitlog.TopicPartition) bool {
+func (b *Broker) inMetadata(tp topicref.TopicPartition) bool {
 	return b.cluster.Load().Partition(tp.Topic, tp.Partition) != nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/damage/repair"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -29,7 +30,7 @@ func (b *Broker) runRepairs() {
 	})
 }
 
-func (b *Broker) replicasOf(tp commitlog.TopicPartition) []int32 {
+func (b *Broker) replicasOf(tp topicref.TopicPartition) []int32 {
 	if p := b.cluster.Load().Partition(tp.Topic, tp.Partition); p != nil {
 		return p.Replicas
 	}

@@ -3,31 +3,15 @@ package controller
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 )
 
-// TopicPartition names one partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
-// String gives the partition as Kafka's logs and directories name it.
-func (tp TopicPartition) String() string { return fmt.Sprintf("%s-%d", tp.Topic, tp.Partition) }
-
-func comparePartitions(a, b TopicPartition) int {
-	if c := strings.Compare(a.Topic, b.Topic); c != 0 {
-		return c
-	}
-	return int(a.Partition) - int(b.Partition)
-}
-
 // replica is one copy of a partition on one broker.
 type replica struct {
-	TopicPartition
+	topicref.TopicPartition
 	broker int32
 }
 

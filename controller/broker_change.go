@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/zkstate"
 )
@@ -120,7 +121,7 @@ func (c *Core) brokersStarted(found map[int32]*broker, ids []int32) error {
 	c.outbox.updateMetadata(before)
 	c.outbox.flush(c)
 	c.outbox.removal.Whole = true
-	c.outbox.updateMetadata(ids, c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
+	c.outbox.updateMetadata(ids, c.cluster.partitionsWhere(func(_ topicref.TopicPartition, t *topic, p *partition) bool {
 		return p.leadership != nil && !t.beingDeleted
 	})...)
 	c.outbox.flush(c)
@@ -189,7 +190,7 @@ func (c *Core) replicasLost(gone []replica) error {
 	if err := c.keepUntilSurvivorResponds(serving); err != nil {
 		return err
 	}
-	c.setPartitionStates(c.cluster.partitionsWhere(func(tp TopicPartition, t *topic, p *partition) bool {
+	c.setPartitionStates(c.cluster.partitionsWhere(func(tp topicref.TopicPartition, t *topic, p *partition) bool {
 		return !t.beingDeleted && p.leadership != nil && !c.cluster.online(p.leadership.leader, tp)
 	}), offlinePartition)
 	elected, err := c.bringAllOnline()
@@ -202,7 +203,7 @@ func (c *Core) replicasLost(gone []replica) error {
 	if err := c.failDeletion(deleting); err != nil {
 		return err
 	}
-	anyElected := slices.ContainsFunc(sortedPartitions(elected), func(tp TopicPartition) bool { return elected[tp] == nil })
+	anyElected := slices.ContainsFunc(sortedPartitions(elected), func(tp topicref.TopicPartition) bool { return elected[tp] == nil })
 	if len(serving) == 0 && !anyElected {
 		// No UpdateMetadata request was sent above, so send the new list of live brokers.
 		c.broadcastMetadata()
@@ -256,7 +257,7 @@ func (c *Core) handleLeaderAndISRResponse(id int32, req *kmsg.LeaderAndISRReques
 		return nil
 	}
 	known := c.cluster.offlineDirs[id]
-	now := map[TopicPartition]bool{}
+	now := map[topicref.TopicPartition]bool{}
 	for _, tp := range sortedPartitions(known) {
 		now[tp] = true
 	}
@@ -329,18 +330,18 @@ func (c *Core) handleReplicasBackOnline(id int32, req *kmsg.LeaderAndISRRequest,
 	return c.resumeWorkForReplicas(back)
 }
 
-func leaderEpochsSent(req *kmsg.LeaderAndISRRequest) map[TopicPartition]int32 {
-	sentEpochs := map[TopicPartition]int32{}
+func leaderEpochsSent(req *kmsg.LeaderAndISRRequest) map[topicref.TopicPartition]int32 {
+	sentEpochs := map[topicref.TopicPartition]int32{}
 	for _, t := range req.TopicStates {
 		for _, p := range t.PartitionStates {
-			sentEpochs[TopicPartition{t.Topic, p.Partition}] = p.LeaderEpoch
+			sentEpochs[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.LeaderEpoch
 		}
 	}
 	return sentEpochs
 }
 
 type partitionCode struct {
-	tp   TopicPartition
+	tp   topicref.TopicPartition
 	code int16
 }
 
@@ -349,7 +350,7 @@ type partitionCode struct {
 func leaderAndISRErrors(c *Core, resp *kmsg.LeaderAndISRResponse) []partitionCode {
 	var found []partitionCode
 	for _, p := range resp.Partitions {
-		found = append(found, partitionCode{TopicPartition{p.Topic, p.Partition}, p.ErrorCode})
+		found = append(found, partitionCode{topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.ErrorCode})
 	}
 	for _, t := range resp.Topics {
 		name, ok := c.cluster.topicNames[t.TopicID]
@@ -357,7 +358,7 @@ func leaderAndISRErrors(c *Core, resp *kmsg.LeaderAndISRResponse) []partitionCod
 			continue
 		}
 		for _, p := range t.Partitions {
-			found = append(found, partitionCode{TopicPartition{name, p.Partition}, p.ErrorCode})
+			found = append(found, partitionCode{topicref.TopicPartition{Topic: name, Partition: p.Partition}, p.ErrorCode})
 		}
 	}
 	return found

@@ -90,13 +90,13 @@ type cluster struct {
 	brokers      map[int32]*broker
 	shuttingDown map[int32]bool
 	// offlineDirs holds, per broker, the replicas whose log directory failed.
-	offlineDirs map[int32]map[TopicPartition]bool
+	offlineDirs map[int32]map[topicref.TopicPartition]bool
 	// fences says which registered brokers cannot do their work, and which links are broken.
 	// fenceRecords has the history of each broker that was fenced. See fencing.go.
 	fences       liveness.Fencing
 	fenceRecords map[int32]*fenceRecord
 	// notAwaited has the cut-off replicas for which a leader's request to add them is void.
-	notAwaited map[TopicPartition][]int32
+	notAwaited map[topicref.TopicPartition][]int32
 
 	topics     map[string]*topic
 	topicNames map[topicref.TopicID]string
@@ -111,7 +111,7 @@ type cluster struct {
 	deleted               *undeletion.Machine
 
 	// withDamage has the partitions whose list of damaged replicas is not empty.
-	withDamage map[TopicPartition]bool
+	withDamage map[topicref.TopicPartition]bool
 
 	backlog      reassignmentBacklog
 	reassignNode reassignNode
@@ -128,15 +128,15 @@ const maxDeletedNames = 1000
 func newCluster(epoch int32) *cluster {
 	return &cluster{
 		epoch:   epoch,
-		brokers: map[int32]*broker{}, shuttingDown: map[int32]bool{}, offlineDirs: map[int32]map[TopicPartition]bool{},
+		brokers: map[int32]*broker{}, shuttingDown: map[int32]bool{}, offlineDirs: map[int32]map[topicref.TopicPartition]bool{},
 		topics: map[string]*topic{}, topicNames: map[topicref.TopicID]string{}, unreadableTopics: map[string]bool{},
-		fenceRecords: map[int32]*fenceRecord{}, withDamage: map[TopicPartition]bool{},
+		fenceRecords: map[int32]*fenceRecord{}, withDamage: map[topicref.TopicPartition]bool{},
 		mirrored: map[string]*mirroredTopic{}, mirroredDue: map[string]bool{},
-		backlog: reassignmentBacklog{due: map[TopicPartition]dueStep{}},
+		backlog: reassignmentBacklog{due: map[topicref.TopicPartition]dueStep{}},
 	}
 }
 
-func (c *cluster) partition(tp TopicPartition) *partition {
+func (c *cluster) partition(tp topicref.TopicPartition) *partition {
 	if t := c.topics[tp.Topic]; t != nil {
 		return t.partition(tp.Partition)
 	}
@@ -163,11 +163,11 @@ func (c *cluster) removeTopic(name string) {
 		delete(c.topicNames, t.id)
 	}
 	for _, p := range t.partitionsInOrder() {
-		delete(c.withDamage, TopicPartition{name, p.id})
+		delete(c.withDamage, topicref.TopicPartition{Topic: name, Partition: p.id})
 	}
 	for _, id := range lists.SortedKeys(c.offlineDirs) {
 		for _, p := range t.partitionsInOrder() {
-			delete(c.offlineDirs[id], TopicPartition{name, p.id})
+			delete(c.offlineDirs[id], topicref.TopicPartition{Topic: name, Partition: p.id})
 		}
 	}
 }
@@ -231,16 +231,16 @@ func (c *cluster) queuedForDeletion(name string) bool {
 func (c *cluster) alive(id int32) bool { return c.brokers[id] != nil && !c.shuttingDown[id] }
 
 // online tells whether a replica can serve: its broker is alive and its log directory works.
-func (c *cluster) online(id int32, tp TopicPartition) bool {
+func (c *cluster) online(id int32, tp topicref.TopicPartition) bool {
 	return c.alive(id) && !c.offlineDirs[id][tp]
 }
 
-func (c *cluster) onlineReplicas(tp TopicPartition, ids []int32) []int32 {
+func (c *cluster) onlineReplicas(tp topicref.TopicPartition, ids []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !c.online(id, tp) })
 }
 
 // offlineReplicas returns the ids whose replica is offline, or nil if all are online.
-func (c *cluster) offlineReplicas(tp TopicPartition, ids []int32) []int32 {
+func (c *cluster) offlineReplicas(tp topicref.TopicPartition, ids []int32) []int32 {
 	var offline []int32
 	for _, id := range ids {
 		if !c.online(id, tp) {
@@ -254,17 +254,17 @@ func (c *cluster) offlineReplicas(tp TopicPartition, ids []int32) []int32 {
 func (c *cluster) registered() []int32 { return lists.SortedKeys(c.brokers) }
 
 // each calls f for every partition, in order.
-func (c *cluster) each(f func(TopicPartition, *topic, *partition)) {
+func (c *cluster) each(f func(topicref.TopicPartition, *topic, *partition)) {
 	for _, t := range c.sortedTopics() {
 		for _, p := range t.partitionsInOrder() {
-			f(TopicPartition{t.name, p.id}, t, p.partition)
+			f(topicref.TopicPartition{Topic: t.name, Partition: p.id}, t, p.partition)
 		}
 	}
 }
 
-func (c *cluster) partitionsWhere(ok func(TopicPartition, *topic, *partition) bool) []TopicPartition {
-	var found []TopicPartition
-	c.each(func(tp TopicPartition, t *topic, p *partition) {
+func (c *cluster) partitionsWhere(ok func(topicref.TopicPartition, *topic, *partition) bool) []topicref.TopicPartition {
+	var found []topicref.TopicPartition
+	c.each(func(tp topicref.TopicPartition, t *topic, p *partition) {
 		if ok(tp, t, p) {
 			found = append(found, tp)
 		}
@@ -272,12 +272,12 @@ func (c *cluster) partitionsWhere(ok func(TopicPartition, *topic, *partition) bo
 	return found
 }
 
-func (c *cluster) partitionsOf(names ...string) []TopicPartition {
-	var found []TopicPartition
+func (c *cluster) partitionsOf(names ...string) []topicref.TopicPartition {
+	var found []topicref.TopicPartition
 	for _, name := range names {
 		if t := c.topics[name]; t != nil {
 			for _, p := range t.partitionsInOrder() {
-				found = append(found, TopicPartition{name, p.id})
+				found = append(found, topicref.TopicPartition{Topic: name, Partition: p.id})
 			}
 		}
 	}
@@ -290,7 +290,7 @@ func (c *cluster) replicasOn(ids []int32) []replica {
 		return nil
 	}
 	found := make([][]replica, len(ids))
-	c.each(func(tp TopicPartition, _ *topic, p *partition) {
+	c.each(func(tp topicref.TopicPartition, _ *topic, p *partition) {
 		for _, id := range p.assignment.replicas {
 			if i := slices.Index(ids, id); i >= 0 {
 				found[i] = append(found[i], replica{tp, id})
@@ -300,7 +300,7 @@ func (c *cluster) replicasOn(ids []int32) []replica {
 	return slices.Concat(found...)
 }
 
-func (c *cluster) replicasOf(partitions []TopicPartition) []replica {
+func (c *cluster) replicasOf(partitions []topicref.TopicPartition) []replica {
 	var found []replica
 	for _, tp := range partitions {
 		if p := c.partition(tp); p != nil {
@@ -315,7 +315,7 @@ func (c *cluster) replicasOf(partitions []TopicPartition) []replica {
 // leaderEpochForStop returns the leader epoch for a StopReplica request. For a topic that is being
 // deleted it is a sentinel that overrides every epoch. Otherwise it is the current epoch, so that
 // the broker can reject a stale request (KIP-570).
-func (c *cluster) leaderEpochForStop(tp TopicPartition) int32 {
+func (c *cluster) leaderEpochForStop(tp topicref.TopicPartition) int32 {
 	if c.queuedForDeletion(tp.Topic) {
 		return epochInDeletion
 	}

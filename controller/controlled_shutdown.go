@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 // controlledShutdown handles ControlledShutdown (api 7): it moves the broker's leaderships and
@@ -23,8 +25,8 @@ func (c *Core) controlledShutdown(id uint64, req *kmsg.ControlledShutdownRequest
 	}
 	c.logf(LogInfo, "Broker %d requested a controlled shutdown", req.BrokerID)
 	c.cluster.shuttingDown[req.BrokerID] = true
-	var led, followed []TopicPartition
-	c.cluster.each(func(tp TopicPartition, t *topic, p *partition) {
+	var led, followed []topicref.TopicPartition
+	c.cluster.each(func(tp topicref.TopicPartition, t *topic, p *partition) {
 		if t.beingDeleted || p.leadership == nil || len(p.assignment.replicas) < 2 ||
 			!slices.Contains(p.assignment.replicas, req.BrokerID) {
 			return
@@ -46,7 +48,7 @@ func (c *Core) controlledShutdown(id uint64, req *kmsg.ControlledShutdownRequest
 		return err
 	}
 	resp := req.ResponseKind().(*kmsg.ControlledShutdownResponse)
-	c.cluster.each(func(tp TopicPartition, t *topic, p *partition) {
+	c.cluster.each(func(tp topicref.TopicPartition, t *topic, p *partition) {
 		if !t.beingDeleted && p.leadership != nil && p.leadership.leader == req.BrokerID && len(p.assignment.replicas) > 1 {
 			resp.PartitionsRemaining = append(resp.PartitionsRemaining, kmsg.ControlledShutdownResponsePartitionsRemaining{
 				Topic: tp.Topic, Partition: tp.Partition})

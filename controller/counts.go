@@ -1,5 +1,7 @@
 package controller
 
+import "barnabas/internal/base/topicref"
+
 // Counts holds the values of the controller's metrics. All but UncleanElections are zero while this
 // broker is not the controller.
 type Counts struct {
@@ -31,7 +33,7 @@ func (c *Core) Counts() Counts {
 			}
 		}
 	}
-	c.cluster.each(func(tp TopicPartition, t *topic, p *partition) {
+	c.cluster.each(func(tp topicref.TopicPartition, t *topic, p *partition) {
 		n.Partitions++
 		if p.reassigning {
 			n.Reassigning++

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 )
 
@@ -19,14 +20,14 @@ import (
 
 // storeDamageReports records which replicas in broker id's response are damaged. It returns the
 // partitions whose reassignment may have waited for this response.
-func (c *Core) storeDamageReports(id int32, resp *kmsg.LeaderAndISRResponse, codes []partitionCode) (due []TopicPartition) {
+func (c *Core) storeDamageReports(id int32, resp *kmsg.LeaderAndISRResponse, codes []partitionCode) (due []topicref.TopicPartition) {
 	b, damaged := c.cluster.brokers[id], logreport.NamedDamaged(resp)
 	for _, result := range codes {
 		p := c.cluster.partition(result.tp)
 		if p == nil {
 			continue
 		}
-		was, is := slices.Contains(p.damaged, id), damaged[logreport.Partition(result.tp)]
+		was, is := slices.Contains(p.damaged, id), damaged[result.tp]
 		if was == is {
 			continue
 		}
@@ -38,7 +39,7 @@ func (c *Core) storeDamageReports(id int32, resp *kmsg.LeaderAndISRResponse, cod
 	if !b.reportedDamage {
 		// That includes partitions which were created after the request.
 		b.reportedDamage = true
-		return c.cluster.partitionsWhere(func(_ TopicPartition, _ *topic, p *partition) bool {
+		return c.cluster.partitionsWhere(func(_ topicref.TopicPartition, _ *topic, p *partition) bool {
 			return p.reassigning && slices.Contains(p.assignment.replicas, id)
 		})
 	}
@@ -89,7 +90,7 @@ func (p *partition) damagedLast(ids []int32) []int32 {
 
 // wholeSuccessors returns the whole ISR members that could lead instead of a damaged replica. It
 // leaves out those that have resigned, and those from which fencing might move the leadership back.
-func (c *Core) wholeSuccessors(tp TopicPartition, now leadership) []int32 {
+func (c *Core) wholeSuccessors(tp topicref.TopicPartition, now leadership) []int32 {
 	p, in := c.cluster.partition(tp), c.candidate(tp, now)
 	return lists.Filter(lists.Without(in.replicas, p.resigned), func(id int32) bool {
 		return in.eligible(id) && c.cluster.isWhole(p, id) && c.mayTakeOver(id, now) && !c.cluster.fences.Stuck(id, now.isr)
@@ -97,7 +98,7 @@ func (c *Core) wholeSuccessors(tp TopicPartition, now leadership) []int32 {
 }
 
 // yieldsToWholeReplica reports whether a replica is damaged, and a whole one leads or could lead.
-func (c *Core) yieldsToWholeReplica(id int32, tp TopicPartition, now leadership) bool {
+func (c *Core) yieldsToWholeReplica(id int32, tp topicref.TopicPartition, now leadership) bool {
 	p := c.cluster.partition(tp)
 	if !slices.Contains(p.damaged, id) {
 		return false
@@ -111,7 +112,7 @@ func (c *Core) replaceDamagedLeaders() error {
 	if c.cluster == nil {
 		return nil
 	}
-	var due []TopicPartition
+	var due []topicref.TopicPartition
 	//purecore:anyorder sorted below
 	for tp := range c.cluster.withDamage {
 		p := c.cluster.partition(tp)
@@ -122,14 +123,14 @@ func (c *Core) replaceDamagedLeaders() error {
 	if len(due) == 0 {
 		return nil
 	}
-	slices.SortFunc(due, comparePartitions)
+	slices.SortFunc(due, topicref.TopicPartition.Compare)
 	_, err := c.bringOnline(due, forDamaged)
 	return err
 }
 
 // keepsWholeReplica reports whether a reassignment removes no replica, or has a target replica that
 // its broker has reported to be without damage. It logs damage that the reassignment waits for.
-func (c *Core) keepsWholeReplica(tp TopicPartition, a assignment) bool {
+func (c *Core) keepsWholeReplica(tp topicref.TopicPartition, a assignment) bool {
 	p := c.cluster.partition(tp)
 	if len(a.removing) == 0 || slices.ContainsFunc(a.target(), func(id int32) bool { return c.cluster.isWhole(p, id) }) {
 		return true

@@ -17,6 +17,6 @@ func TestABrokersFirstResponseResumesReassignmentsThatItDoesNotName(t *testing.T
 	topic.addPartition(0, assignment{replicas: []int32{5, 1}, removing: []int32{1}})
 	topic.partition(0).reassigning = true
 
-	assert.Equal(t, []TopicPartition{{"t", 0}}, c.storeDamageReports(5, &kmsg.LeaderAndISRResponse{}, nil))
+	assert.Equal(t, []topicref.TopicPartition{{Topic: "t", Partition: 0}}, c.storeDamageReports(5, &kmsg.LeaderAndISRResponse{}, nil))
 	assert.Empty(t, c.storeDamageReports(5, &kmsg.LeaderAndISRResponse{}, nil))
 }

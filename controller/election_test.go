@@ -12,6 +12,7 @@ import (
 
 	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 )
 
@@ -166,8 +167,8 @@ func TestTheLastReassignmentOfAPartitionInARequestWins(t *testing.T) {
 		{Topic: "a", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{asked(1, 1), asked(0, 2)}}, {Topic: "none"},
 		{Topic: "a", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{asked(1, 3, 4)}},
 	}})
-	assert.Equal(t, []TopicPartition{{"a", 1}, {"a", 0}}, order)
-	assert.Equal(t, reassignmentPlan{{"a", 1}: {3, 4}, {"a", 0}: {2}}, wanted)
+	assert.Equal(t, []topicref.TopicPartition{{Topic: "a", Partition: 1}, {Topic: "a", Partition: 0}}, order)
+	assert.Equal(t, reassignmentPlan{{Topic: "a", Partition: 1}: {3, 4}, {Topic: "a", Partition: 0}: {2}}, wanted)
 }
 
 func TestIDsInMessagesAreFormattedLikeScalaCollections(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/losses"
@@ -170,14 +171,14 @@ func (c *Core) loadTopics(names []string) error {
 	if _, err := c.readTopics(names, false); err != nil {
 		return err
 	}
-	c.cluster.each(func(_ TopicPartition, _ *topic, p *partition) { p.reassigning = p.assignment.reassigning() })
+	c.cluster.each(func(_ topicref.TopicPartition, _ *topic, p *partition) { p.reassigning = p.assignment.reassigning() })
 	return nil
 }
 
 // loadStates reads the state of every partition. It removes the brokers that restarted during the
 // failover from the live brokers, and returns them.
 func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
-	changed, err := c.refreshStates(c.cluster.partitionsWhere(func(TopicPartition, *topic, *partition) bool { return true }))
+	changed, err := c.refreshStates(c.cluster.partitionsWhere(func(topicref.TopicPartition, *topic, *partition) bool { return true }))
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +199,7 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.cluster.each(func(tp TopicPartition, _ *topic, p *partition) {
+	c.cluster.each(func(tp topicref.TopicPartition, _ *topic, p *partition) {
 		if p.leadership == nil {
 			return
 		}
@@ -230,9 +231,9 @@ func (c *Core) loadStates() (unseen map[int32]*broker, err error) {
 }
 
 // restartWentUnhandled reports whether a broker is in an ISR that was written before it registered.
-func (c *cluster) restartWentUnhandled(id int32, changed map[TopicPartition]int64) bool {
+func (c *cluster) restartWentUnhandled(id int32, changed map[topicref.TopicPartition]int64) bool {
 	b := c.brokers[id]
-	return b != nil && len(c.partitionsWhere(func(tp TopicPartition, _ *topic, p *partition) bool {
+	return b != nil && len(c.partitionsWhere(func(tp topicref.TopicPartition, _ *topic, p *partition) bool {
 		return p.leadership != nil && slices.Contains(p.leadership.isr, id) && b.epoch > changed[tp]
 	})) > 0
 }
@@ -240,7 +241,7 @@ func (c *cluster) restartWentUnhandled(id int32, changed map[TopicPartition]int6
 // absentISRMembers returns the brokers that are in an ISR and not among the live brokers.
 func (c *cluster) absentISRMembers() []int32 {
 	absent := map[int32]bool{}
-	c.each(func(_ TopicPartition, _ *topic, p *partition) {
+	c.each(func(_ topicref.TopicPartition, _ *topic, p *partition) {
 		if p.leadership == nil {
 			return
 		}
@@ -265,9 +266,9 @@ func (c *cluster) absentISRMembers() []int32 {
 // The restarted broker is the leader and the only ISR member. It needs a new leader epoch: a
 // follower may have fetched records that the leader lost, and could not otherwise detect that those
 // offsets now hold other records.
-func (c *cluster) restartedDuringFailover(changed map[TopicPartition]int64) map[int32]*broker {
+func (c *cluster) restartedDuringFailover(changed map[topicref.TopicPartition]int64) map[int32]*broker {
 	unseen := map[int32]*broker{}
-	c.each(func(tp TopicPartition, _ *topic, p *partition) {
+	c.each(func(tp topicref.TopicPartition, _ *topic, p *partition) {
 		if p.leadership == nil {
 			return
 		}
@@ -294,7 +295,7 @@ func (c *cluster) restartedDuringFailover(changed map[TopicPartition]int64) map[
 
 // refreshStates reads the partitions' state znodes into the cluster's state, and returns the zxid
 // of each one's last change. A partition without a state znode is left unchanged.
-func (c *Core) refreshStates(tps []TopicPartition) (changed map[TopicPartition]int64, err error) {
+func (c *Core) refreshStates(tps []topicref.TopicPartition) (changed map[topicref.TopicPartition]int64, err error) {
 	ops := make([]zkstate.Op, len(tps))
 	for i, tp := range tps {
 		ops[i] = zkstate.Get(zkstate.PartitionStatePath(tp.Topic, tp.Partition))
@@ -303,7 +304,7 @@ func (c *Core) refreshStates(tps []TopicPartition) (changed map[TopicPartition]i
 	if err != nil {
 		return nil, err
 	}
-	changed = make(map[TopicPartition]int64, len(tps))
+	changed = make(map[topicref.TopicPartition]int64, len(tps))
 	for i, tp := range tps {
 		if errors.Is(results[i].Err, zkstate.ErrNoNode) {
 			continue
@@ -325,13 +326,13 @@ func (c *Core) refreshStates(tps []TopicPartition) (changed map[TopicPartition]i
 // startStateMachines sets the initial state of every replica and partition, and elects missing
 // leaders where possible.
 func (c *Core) startStateMachines() error {
-	all := c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
+	all := c.cluster.partitionsWhere(func(_ topicref.TopicPartition, t *topic, p *partition) bool {
 		return p.leadership != nil && !t.beingDeleted
 	})
 	c.outbox.removal.Whole = len(all) == 0 // then no second request follows
 	c.broadcastMetadata()
 	var online []replica
-	c.cluster.each(func(tp TopicPartition, t *topic, p *partition) {
+	c.cluster.each(func(tp topicref.TopicPartition, t *topic, p *partition) {
 		for _, id := range p.assignment.replicas {
 			if c.cluster.online(id, tp) {
 				p.replicas[id] = onlineReplica
@@ -364,7 +365,7 @@ func (c *Core) startStateMachines() error {
 		return err
 	}
 	var offline []replica
-	c.cluster.each(func(tp TopicPartition, _ *topic, p *partition) {
+	c.cluster.each(func(tp topicref.TopicPartition, _ *topic, p *partition) {
 		for _, id := range p.assignment.replicas {
 			if !c.cluster.online(id, tp) {
 				offline = append(offline, replica{tp, id})

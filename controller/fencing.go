@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/liveness"
 )
@@ -37,7 +38,7 @@ type fenceRecord struct {
 	probation    time.Duration
 	healthySince time.Time // zero while the broker is fenced or not registered
 	// displaced holds the partitions that the broker led, as their preferred leader, until the fault.
-	displaced map[TopicPartition]bool
+	displaced map[topicref.TopicPartition]bool
 }
 
 func (r *fenceRecord) onProbation(now time.Time) bool {
@@ -54,7 +55,7 @@ func (r *fenceRecord) extendProbation(now time.Time, first time.Duration) {
 
 func (c *cluster) fenceRecord(id int32) *fenceRecord {
 	if c.fenceRecords[id] == nil {
-		c.fenceRecords[id] = &fenceRecord{displaced: map[TopicPartition]bool{}}
+		c.fenceRecords[id] = &fenceRecord{displaced: map[topicref.TopicPartition]bool{}}
 	}
 	return c.fenceRecords[id]
 }
@@ -115,7 +116,7 @@ func (c *Core) applyFences() error {
 	unfenced := slices.ContainsFunc(c.cluster.registered(), func(id int32) bool { return c.cluster.fences.Fenced(id) && !v.Fenced(id) })
 	c.cluster.fences = v
 	if unfenced { // it may have an eligible leader replica
-		err := c.resumeElections(c.cluster.partitionsWhere(func(_ TopicPartition, _ *topic, p *partition) bool {
+		err := c.resumeElections(c.cluster.partitionsWhere(func(_ topicref.TopicPartition, _ *topic, p *partition) bool {
 			return p.state == offlinePartition && p.shownLimit() != nil
 		}), nil)
 		if err != nil {
@@ -144,7 +145,7 @@ func (c *Core) recordFences() (open bool) {
 			r.extendProbation(c.now, c.cfg.Probation)
 			c.logf(LogWarn, "Fenced broker %d: %s", f.Broker, f.Reason())
 			// The previous controller may have moved these for the same fault.
-			c.cluster.each(func(tp TopicPartition, _ *topic, p *partition) {
+			c.cluster.each(func(tp topicref.TopicPartition, _ *topic, p *partition) {
 				if p.leadership != nil && slices.Index(p.assignment.replicas, f.Broker) == 0 && !slices.Contains(p.leadership.isr, f.Broker) {
 					r.displaced[tp] = true
 				}
@@ -181,13 +182,13 @@ func (c *Core) electForStuckPartitions() error {
 		return nil
 	}
 	// This includes replicas outside the ISR, because mayJoinISR needs their min.insync.replicas.
-	affected := c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
+	affected := c.cluster.partitionsWhere(func(_ topicref.TopicPartition, t *topic, p *partition) bool {
 		return !t.beingDeleted && p.state == onlinePartition && p.leadership != nil && v.Stuck(p.leadership.leader, p.assignment.replicas)
 	})
 	if err := c.readMinISRs(affected); err != nil {
 		return err
 	}
-	var changing []TopicPartition
+	var changing []topicref.TopicPartition
 	for _, tp := range affected {
 		now := *c.cluster.partition(tp).leadership
 		if !v.Stuck(now.leader, now.isr) {
@@ -215,9 +216,9 @@ func (c *Core) electForStuckPartitions() error {
 
 // voidISRExpansions starts a new leader epoch where a leader may wait for a replica that has been
 // cut off, unless the partition has just got one.
-func (c *Core) voidISRExpansions(stuck []TopicPartition, elections map[TopicPartition]error) error {
-	before, now := c.cluster.notAwaited, map[TopicPartition][]int32{}
-	var due []TopicPartition
+func (c *Core) voidISRExpansions(stuck []topicref.TopicPartition, elections map[topicref.TopicPartition]error) error {
+	before, now := c.cluster.notAwaited, map[topicref.TopicPartition][]int32{}
+	var due []topicref.TopicPartition
 	for _, tp := range stuck {
 		p := c.cluster.partition(tp)
 		ids := c.cluster.fences.MayWaitFor(p.leadership.leader, p.assignment.replicas, p.leadership.isr, c.cfg.BrokerID)
@@ -244,7 +245,7 @@ func (c *Core) voidISRExpansions(stuck []TopicPartition, elections map[TopicPart
 
 // readMinISRs reads min.insync.replicas of the partitions' topics. Where the config is unreadable,
 // fencing removes no ISR member.
-func (c *Core) readMinISRs(tps []TopicPartition) error {
+func (c *Core) readMinISRs(tps []topicref.TopicPartition) error {
 	var names []string
 	var ops []zkstate.Op
 	for _, tp := range tps {
@@ -280,7 +281,7 @@ func electAroundFault(c candidate, v liveness.Fencing, controller int32, minISR 
 
 // mayJoinISR tells whether a replica may enter the ISR. One that would be removed again may only if
 // the ISR is too small without it: a slow disk is better than none.
-func (c *cluster) mayJoinISR(id int32, tp TopicPartition, now leadership) bool {
+func (c *cluster) mayJoinISR(id int32, tp topicref.TopicPartition, now leadership) bool {
 	return c.fences.Follows(id, now.leader) || len(now.isr) < c.topics[tp.Topic].minISR
 }
 
@@ -292,7 +293,7 @@ func (c *Core) mayTakeOver(id int32, now leadership) bool {
 // restoreUnfencedLeaders returns the leaderships that brokers lost to a fault once they have been healthy
 // for the probation time, regardless of auto.leader.rebalance.enable.
 func (c *Core) restoreUnfencedLeaders() error {
-	var due []TopicPartition
+	var due []topicref.TopicPartition
 	for _, id := range lists.SortedKeys(c.cluster.fenceRecords) {
 		r := c.cluster.fenceRecords[id]
 		if r.onProbation(c.now) {

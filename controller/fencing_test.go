@@ -31,7 +31,7 @@ func TestAFaultElectsNoReplicaThatMayHaveLostRecords(t *testing.T) {
 }
 
 func TestAStalledReplicaJoinsOnlyAnISRThatIsTooSmall(t *testing.T) {
-	c, tp := newCluster(1), TopicPartition{"t", 0}
+	c, tp := newCluster(1), topicref.TopicPartition{Topic: "t", Partition: 0}
 	c.addTopic("t", topicref.TopicID{}).minISR, c.fences = 2, stalledDisk(3)
 	assert.False(t, c.mayJoinISR(3, tp, leadership{leader: 1, isr: []int32{1, 2}}))
 	assert.True(t, c.mayJoinISR(3, tp, leadership{leader: 1, isr: []int32{1}}))
@@ -48,7 +48,7 @@ func TestANewControllerGivesBackWhatItsPredecessorMoved(t *testing.T) {
 	}
 	c.cluster.fences = stalledDisk(1)
 	c.recordFences()
-	assert.Equal(t, map[TopicPartition]bool{{"t", 0}: true}, c.cluster.fenceRecords[1].displaced)
+	assert.Equal(t, map[topicref.TopicPartition]bool{{Topic: "t", Partition: 0}: true}, c.cluster.fenceRecords[1].displaced)
 }
 
 func TestProbationDoublesWhileABrokerKeepsFailing(t *testing.T) {

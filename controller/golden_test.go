@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/logreport"
@@ -306,13 +307,13 @@ func (s *harness) brokerResponse(id int32, req kmsg.Request) kmsg.Response {
 		}
 	case *kmsg.LeaderAndISRResponse:
 		r.ErrorCode = rejection
-		var damaged []logreport.Partition
+		var damaged []topicref.TopicPartition
 		for i, t := range req.(*kmsg.LeaderAndISRRequest).TopicStates {
 			for j, p := range t.PartitionStates {
 				r.Topics[i].Partitions[j].ErrorCode = code(t.Topic, p.Partition)
 				r.Topics[i].Partitions[j].Topic = t.Topic
 				if s.damaged[fmt.Sprintf("%d %s-%d", id, t.Topic, p.Partition)] {
-					damaged = append(damaged, logreport.Partition{Topic: t.Topic, Partition: p.Partition})
+					damaged = append(damaged, topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition})
 				}
 			}
 		}
@@ -351,14 +352,14 @@ func (s *harness) logReports(id int32, req *kmsg.LeaderAndISRRequest) (reports [
 	compared, _ := logreport.Asked(req)
 	for _, t := range req.TopicStates {
 		for _, p := range t.PartitionStates {
-			tp, key := logreport.Partition{Topic: t.Topic, Partition: p.Partition}, fmt.Sprintf("%d %s-%d", id, t.Topic, p.Partition)
+			tp, key := topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}, fmt.Sprintf("%d %s-%d", id, t.Topic, p.Partition)
 			l := s.logs[key]
 			if compared[tp] || !slices.Contains(p.ISR, id) {
 				l.Doubt = logreport.None
 				s.logs[key] = l
 			}
 			if !l.kafka && (p.Leader == noLeader || l.Doubt != logreport.None || l.Returned || l.Committed > l.End) {
-				reports = append(reports, logreport.Report{Partition: tp, Log: l.Log})
+				reports = append(reports, logreport.Report{TopicPartition: tp, Log: l.Log})
 			}
 		}
 	}
@@ -668,14 +669,14 @@ func (s *harness) numbers(text string) []int32 {
 
 // request builds a controller request from the arguments of the script command "ask".
 func (s *harness) request(words []string) kmsg.Request {
-	var tp TopicPartition
-	var named []TopicPartition
+	var tp topicref.TopicPartition
+	var named []topicref.TopicPartition
 	value := map[string]string{}
 	for _, w := range words[1:] {
 		if key, v, ok := strings.Cut(w, "="); ok {
 			value[key] = v
 		} else if i := strings.LastIndexByte(w, '-'); i > 0 {
-			tp = TopicPartition{w[:i], s.number(w[i+1:])}
+			tp = topicref.TopicPartition{Topic: w[:i], Partition: s.number(w[i+1:])}
 			named = append(named, tp)
 		}
 	}
@@ -805,10 +806,10 @@ func describe(req kmsg.Request) string {
 				if p.LeaderRecoveryState != 0 {
 					b.WriteString(" recovering")
 				}
-				if compared, _ := logreport.Asked(r); compared[logreport.Partition{Topic: t.Topic, Partition: p.Partition}] {
+				if compared, _ := logreport.Asked(r); compared[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] {
 					b.WriteString(" compared")
 				}
-				if logreport.ComparedAll(r)[logreport.Partition{Topic: t.Topic, Partition: p.Partition}] {
+				if logreport.ComparedAll(r)[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] {
 					b.WriteString(" all")
 				}
 				if limit := elr.InTags(&p.UnknownTags); limit != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -27,7 +28,7 @@ func (c *Core) isrChangesNotified() error {
 	if err != nil {
 		return err
 	}
-	changed := map[TopicPartition]bool{}
+	changed := map[topicref.TopicPartition]bool{}
 	for i, r := range results {
 		if r.Err != nil {
 			continue
@@ -38,7 +39,7 @@ func (c *Core) isrChangesNotified() error {
 			continue
 		}
 		for _, tp := range tps {
-			if known := TopicPartition(tp); c.cluster.partition(known) != nil {
+			if known := tp; c.cluster.partition(known) != nil {
 				changed[known] = true
 			}
 		}
@@ -59,7 +60,7 @@ func (c *Core) isrChangesNotified() error {
 
 // isrProposal is one partition of an AlterPartition request.
 type isrProposal struct {
-	tp   TopicPartition
+	tp   topicref.TopicPartition
 	want leadership
 	// epochs holds each member's broker epoch as the leader saw it, parallel to want.isr. It is nil
 	// before request version 3.
@@ -91,9 +92,9 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 		c.respond(id, resp)
 		return nil
 	}
-	outcomes := map[TopicPartition]isrResult{}
+	outcomes := map[topicref.TopicPartition]isrResult{}
 	var accepted []isrProposal
-	var needsEpochBump []TopicPartition
+	var needsEpochBump []topicref.TopicPartition
 	var ops []zkstate.Op
 	rejected := 0
 	for _, w := range proposals {
@@ -121,7 +122,7 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 	if err != nil {
 		return err
 	}
-	var stale []TopicPartition
+	var stale []topicref.TopicPartition
 	for i, w := range accepted {
 		switch {
 		case results[i].Err == nil:
@@ -143,7 +144,7 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 	if err := c.reelectLeaders(needsEpochBump); err != nil {
 		return err
 	}
-	var succeeded []TopicPartition
+	var succeeded []topicref.TopicPartition
 	for _, w := range proposals {
 		if outcomes[w.tp].err == nil {
 			succeeded = append(succeeded, w.tp)
@@ -161,7 +162,7 @@ func (c *Core) alterPartition(id uint64, req *kmsg.AlterPartitionRequest) error 
 // reloadChangedStates reloads partition states that another writer changed in ZooKeeper, and bumps
 // their leader epochs. Otherwise the leader would keep its stale partition epoch, and all its
 // AlterPartition requests would fail.
-func (c *Core) reloadChangedStates(tps []TopicPartition) error {
+func (c *Core) reloadChangedStates(tps []topicref.TopicPartition) error {
 	if len(tps) == 0 {
 		return nil
 	}
@@ -176,7 +177,7 @@ func (c *Core) reloadChangedStates(tps []TopicPartition) error {
 
 // reelectLeaders elects the partitions' current leaders again, in a new leader epoch. The new epoch
 // is needed because a broker ignores a LeaderAndIsr request with the epoch that it already has.
-func (c *Core) reelectLeaders(tps []TopicPartition) error {
+func (c *Core) reelectLeaders(tps []topicref.TopicPartition) error {
 	var led reassignmentBatch
 	for _, tp := range tps {
 		p := c.cluster.partition(tp)
@@ -216,7 +217,7 @@ func (c *Core) proposalsOf(req *kmsg.AlterPartitionRequest) (proposals []isrProp
 			}
 		}
 		for _, p := range t.Partitions {
-			w := isrProposal{tp: TopicPartition{name, p.Partition}, want: leadership{leader: req.BrokerID, leaderEpoch: p.LeaderEpoch,
+			w := isrProposal{tp: topicref.TopicPartition{Topic: name, Partition: p.Partition}, want: leadership{leader: req.BrokerID, leaderEpoch: p.LeaderEpoch,
 				isr: p.NewISR, recovery: p.LeaderRecoveryState, version: p.PartitionEpoch, limit: c.cluster.proposedLimit(&p.UnknownTags, req.BrokerEpoch)}}
 			if req.Version >= 3 {
 				w.want.isr = nil
@@ -316,7 +317,7 @@ func (c *Core) checkProposal(req *kmsg.AlterPartitionRequest, w isrProposal) (is
 	return isrResult{}, false
 }
 
-func (c *Core) responseTopics(req *kmsg.AlterPartitionRequest, outcomes map[TopicPartition]isrResult) []kmsg.AlterPartitionResponseTopic {
+func (c *Core) responseTopics(req *kmsg.AlterPartitionRequest, outcomes map[topicref.TopicPartition]isrResult) []kmsg.AlterPartitionResponseTopic {
 	var topics []kmsg.AlterPartitionResponseTopic
 	var last string
 	for _, tp := range sortedPartitions(outcomes) {

@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/peer/peerclient"
 	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/logreport"
 )
@@ -57,7 +58,7 @@ func (c *Core) keepUntilSurvivorResponds(gone []replica) error {
 }
 
 // deferElection arranges for an election to be resumed, and returns its error.
-func (c *Core) deferElection(tp TopicPartition, r logcheck.Result, s strategy) error {
+func (c *Core) deferElection(tp topicref.TopicPartition, r logcheck.Result, s strategy) error {
 	if s != forOffline && s != forOfflineUnclean {
 		return errNoLeader
 	}
@@ -97,7 +98,7 @@ func (c *Core) setWaitTimer(at time.Time) {
 // endWaits holds the elections that have waited long enough, and sets the timer for the next.
 func (c *Core) endWaits() error {
 	var next time.Time
-	due := c.cluster.partitionsWhere(func(_ TopicPartition, _ *topic, p *partition) bool {
+	due := c.cluster.partitionsWhere(func(_ topicref.TopicPartition, _ *topic, p *partition) bool {
 		if at := p.check.WaitEnds(); at.After(c.now) && (next.IsZero() || at.Before(next)) {
 			next = at
 		}
@@ -110,7 +111,7 @@ func (c *Core) endWaits() error {
 
 // handleLogReportTimeout resumes the elections that have waited for logcheck.ReportTimeout.
 func (c *Core) handleLogReportTimeout() error {
-	return c.resumeElections(c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
+	return c.resumeElections(c.cluster.partitionsWhere(func(_ topicref.TopicPartition, t *topic, p *partition) bool {
 		return !t.beingDeleted && p.state == offlinePartition && p.check.TimeOutReports()
 	}), nil)
 }
@@ -118,13 +119,13 @@ func (c *Core) handleLogReportTimeout() error {
 // storeLogReports passes broker id's response to logcheck.Check.Responded. short has the partitions
 // that the broker leads although its log ends below its checkpoints.
 func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse,
-	codes []partitionCode) (due, confirmed []TopicPartition, short lossesByTopic) {
+	codes []partitionCode) (due, confirmed []topicref.TopicPartition, short lossesByTopic) {
 	if req.ControllerEpoch != c.cluster.epoch {
 		return nil, nil, nil
 	}
 	short = lossesByTopic{}
 	reports := logreport.Attached(resp)
-	var sentEpochs map[TopicPartition]int32
+	var sentEpochs map[topicref.TopicPartition]int32
 	for _, result := range codes {
 		tp, p := result.tp, c.cluster.partition(result.tp)
 		inService := p != nil && p.leadership != nil && !c.cluster.beingDeleted(tp.Topic)
@@ -132,7 +133,7 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 			continue
 		}
 		now := p.leadership
-		log, reported := reports[logreport.Partition(tp)]
+		log, reported := reports[tp]
 		if !reported && now.leader != noLeader && !p.check.ExpectsResponses() {
 			continue
 		}
@@ -167,10 +168,10 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 // handleListOffsetsResponse stores the log end offsets of a broker that sends no log reports, and
 // resumes the leader elections that waited for them.
 func (c *Core) handleListOffsetsResponse(id int32, resp *kmsg.ListOffsetsResponse) error {
-	var due []TopicPartition
+	var due []topicref.TopicPartition
 	for _, t := range resp.Topics {
 		for _, r := range t.Partitions {
-			tp := TopicPartition{t.Topic, r.Partition}
+			tp := topicref.TopicPartition{Topic: t.Topic, Partition: r.Partition}
 			p, err := c.cluster.partition(tp), kerr.ErrorForCode(r.ErrorCode)
 			if p == nil || !p.check.LengthReceived(id, r.Offset, err) {
 				continue
@@ -186,19 +187,19 @@ func (c *Core) handleListOffsetsResponse(id int32, resp *kmsg.ListOffsetsRespons
 
 // resumeElections runs the elections that new log reports made possible or necessary, and completes
 // the reassignments that waited for those reports.
-func (c *Core) resumeElections(due, confirmed []TopicPartition) error {
-	due = slices.DeleteFunc(due, func(tp TopicPartition) bool {
+func (c *Core) resumeElections(due, confirmed []topicref.TopicPartition) error {
+	due = slices.DeleteFunc(due, func(tp topicref.TopicPartition) bool {
 		p := c.cluster.partition(tp)
 		// Skip partitions that have got a leader or were deleted in the meantime.
 		return p == nil || !p.check.IsOpen() || c.cluster.beingDeleted(tp.Topic)
 	})
-	slices.SortFunc(due, comparePartitions)
+	slices.SortFunc(due, topicref.TopicPartition.Compare)
 	if len(due) > 0 {
 		outcomes, err := c.bringOnline(due, forOffline)
 		if err != nil {
 			return err
 		}
-		led := slices.DeleteFunc(slices.Clone(due), func(tp TopicPartition) bool {
+		led := slices.DeleteFunc(slices.Clone(due), func(tp topicref.TopicPartition) bool {
 			return outcomes[tp] == nil || c.cluster.partition(tp).leadership.leader == noLeader
 		})
 		if err := c.dropLeaders(led); err != nil {
@@ -211,9 +212,9 @@ func (c *Core) resumeElections(due, confirmed []TopicPartition) error {
 
 // dropLeaders makes partitions leaderless and keeps their ISRs, so that every replica sends a log
 // report.
-func (c *Core) dropLeaders(tps []TopicPartition) error {
-	failed := map[TopicPartition]error{}
-	written, err := c.updateStates(tps, failed, func(_ TopicPartition, l leadership) (leadership, bool) {
+func (c *Core) dropLeaders(tps []topicref.TopicPartition) error {
+	failed := map[topicref.TopicPartition]error{}
+	written, err := c.updateStates(tps, failed, func(_ topicref.TopicPartition, l leadership) (leadership, bool) {
 		return l.withLeader(noLeader, l.isr), true
 	})
 	if err != nil {

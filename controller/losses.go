@@ -7,6 +7,7 @@ import (
 
 	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/zkstate"
@@ -32,7 +33,7 @@ const (
 type lossesByTopic map[string][]extension.Loss
 
 // addElection adds the loss of an election without a trusted ISR member.
-func (all lossesByTopic) addElection(c *Core, tp TopicPartition, v electionResult) {
+func (all lossesByTopic) addElection(c *Core, tp topicref.TopicPartition, v electionResult) {
 	l, _ := v.Finding()
 	l.Partition, l.Time, l.LeaderEpoch = tp.Partition, c.now.UnixMilli(), v.leaderEpoch
 	if v.Agreed {
@@ -50,7 +51,7 @@ func (c *Core) awaitReplicas(l *extension.Loss, ids []int32) {
 
 // compareReturned compares the logs with which broker id has returned with the leaders that were
 // elected without it.
-func (c *Core) compareReturned(id int32, logs map[logreport.Partition]logreport.Log) error {
+func (c *Core) compareReturned(id int32, logs map[topicref.TopicPartition]logreport.Log) error {
 	topics := map[string]bool{}
 	//purecore:anyorder builds a set
 	for tp := range logs {
@@ -58,7 +59,7 @@ func (c *Core) compareReturned(id int32, logs map[logreport.Partition]logreport.
 	}
 	return c.updateLosses(lists.SortedKeys(topics), func(topic string, read zkstate.Result) (zkstate.Op, bool) {
 		return losses.Revise(topic, read, c.now, func(l *extension.Loss) bool {
-			log, reported := logs[logreport.Partition{Topic: topic, Partition: l.Partition}]
+			log, reported := logs[topicref.TopicPartition{Topic: topic, Partition: l.Partition}]
 			if !reported || !slices.Contains(l.Awaited, id) {
 				return false
 			}

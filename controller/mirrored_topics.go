@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
@@ -91,14 +92,14 @@ func (c *Core) raiseMirroredEpochs() error {
 	if c.cluster == nil || len(c.cluster.mirroredDue) == 0 {
 		return nil
 	}
-	var tps []TopicPartition
+	var tps []topicref.TopicPartition
 	for _, name := range lists.SortedKeys(c.cluster.mirroredDue) {
 		m, due := c.cluster.mirrorOf(name), false
 		if m != nil && !c.cluster.beingDeleted(name) {
 			for _, p := range c.cluster.topics[name].partitionsInOrder() {
 				low := p.leadership == nil || p.leadership.leaderEpoch < m.MinEpoch
 				if p.state == onlinePartition && (low || m.changed) {
-					tps = append(tps, TopicPartition{name, p.id})
+					tps = append(tps, topicref.TopicPartition{Topic: name, Partition: p.id})
 				}
 				due = due || low // checked again after the write
 			}
@@ -108,7 +109,7 @@ func (c *Core) raiseMirroredEpochs() error {
 			delete(c.cluster.mirroredDue, name)
 		}
 	}
-	failed := map[TopicPartition]error{}
+	failed := map[topicref.TopicPartition]error{}
 	written, err := c.writeNextEpochs(tps, failed)
 	for _, tp := range sortedPartitions(failed) {
 		c.stateChangef(LogError, "Cannot raise the leader epoch of mirrored partition %s: %v", tp, failed[tp])

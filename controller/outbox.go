@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/extension/removal"
@@ -54,7 +55,7 @@ func (o *outbox) clear() { *o = outbox{} }
 // leaderAndISR queues a LeaderAndIsr request to the given brokers and UpdateMetadata to all. With
 // isNew, a broker may create the replica in any online log directory; without it, the replica is
 // expected to exist. A replica that is being added is always new until it has joined the ISR.
-func (o *outbox) leaderAndISR(c *Core, to []int32, tp TopicPartition, isNew bool) {
+func (o *outbox) leaderAndISR(c *Core, to []int32, tp topicref.TopicPartition, isNew bool) {
 	for _, id := range to {
 		if c.cluster.brokers[id] != nil {
 			partitionSetFor(&o.leaders, id).add(tp, isNew || c.cluster.partition(tp).isAddingAndNeverInISR(id))
@@ -63,14 +64,14 @@ func (o *outbox) leaderAndISR(c *Core, to []int32, tp TopicPartition, isNew bool
 	o.updateAllBrokers(tp)
 }
 
-func (o *outbox) stopReplica(c *Core, to int32, tp TopicPartition, deleteIt bool) {
+func (o *outbox) stopReplica(c *Core, to int32, tp topicref.TopicPartition, deleteIt bool) {
 	if c.cluster.brokers[to] != nil {
 		partitionSetFor(&o.stops, to).add(tp, deleteIt)
 	}
 }
 
 // updateMetadata queues an UpdateMetadata request with the live brokers and the given partitions.
-func (o *outbox) updateMetadata(to []int32, tps ...TopicPartition) {
+func (o *outbox) updateMetadata(to []int32, tps ...topicref.TopicPartition) {
 	o.metadataBrokers = append(o.metadataBrokers, to...)
 	for _, tp := range tps {
 		o.states.add(tp, false)
@@ -78,7 +79,7 @@ func (o *outbox) updateMetadata(to []int32, tps ...TopicPartition) {
 }
 
 // updateAllBrokers is like updateMetadata, but for every registered broker.
-func (o *outbox) updateAllBrokers(tps ...TopicPartition) {
+func (o *outbox) updateAllBrokers(tps ...topicref.TopicPartition) {
 	o.toAll = true
 	o.updateMetadata(nil, tps...)
 }
@@ -100,10 +101,10 @@ func (o *outbox) flush(c *Core) {
 
 func (o *outbox) flushLeaderAndISR(c *Core) {
 	version := c.cfg.IBP.requestVersion(leaderAndISRVersions)
-	var compared, comparedAll []logreport.Partition
+	var compared, comparedAll []topicref.TopicPartition
 	for _, name := range o.compared.topics() {
 		for number, all := range o.compared.of(name) {
-			p := logreport.Partition{Topic: name, Partition: number}
+			p := topicref.TopicPartition{Topic: name, Partition: number}
 			compared = append(compared, p)
 			if all {
 				comparedAll = append(comparedAll, p)
@@ -136,7 +137,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 				if p == nil || p.leadership == nil {
 					continue
 				}
-				states = append(states, leaderAndISRState(TopicPartition{name, number}, p, isNew))
+				states = append(states, leaderAndISRState(topicref.TopicPartition{Topic: name, Partition: number}, p, isNew))
 				if !slices.Contains(leaderIDs, p.leadership.leader) {
 					leaderIDs = append(leaderIDs, p.leadership.leader)
 				}
@@ -165,7 +166,7 @@ func (o *outbox) flushLeaderAndISR(c *Core) {
 	}
 }
 
-func leaderAndISRState(tp TopicPartition, p *partition, isNew bool) kmsg.LeaderAndISRRequestTopicPartition {
+func leaderAndISRState(tp topicref.TopicPartition, p *partition, isNew bool) kmsg.LeaderAndISRRequestTopicPartition {
 	return kmsg.LeaderAndISRRequestTopicPartition{
 		Topic: tp.Topic, Partition: tp.Partition,
 		ControllerEpoch: p.leadership.controllerEpoch, Leader: p.leadership.leader, LeaderEpoch: p.leadership.leaderEpoch,
@@ -189,7 +190,7 @@ func (o *outbox) flushMetadata(c *Core) {
 		states := make([]kmsg.UpdateMetadataRequestTopicPartition, 0, min(o.states.maxLen(name), len(t.partitions)))
 		for number := range o.states.of(name) {
 			if p := t.partition(number); p != nil && (p.leadership != nil || t.beingDeleted) {
-				states = append(states, c.metadataState(TopicPartition{name, number}, t, p))
+				states = append(states, c.metadataState(topicref.TopicPartition{Topic: name, Partition: number}, t, p))
 			}
 		}
 		if len(states) > 0 {
@@ -214,7 +215,7 @@ func (c *Core) emptyUpdateMetadata(to int32, live []kmsg.UpdateMetadataRequestLi
 		ControllerID: c.cfg.BrokerID, ControllerEpoch: c.cluster.epoch, BrokerEpoch: c.cluster.brokers[to].epoch, LiveBrokers: live}
 }
 
-func (c *Core) metadataState(tp TopicPartition, t *topic, p *partition) kmsg.UpdateMetadataRequestTopicPartition {
+func (c *Core) metadataState(tp topicref.TopicPartition, t *topic, p *partition) kmsg.UpdateMetadataRequestTopicPartition {
 	l := leadership{controllerEpoch: c.cluster.epoch}
 	if p.leadership != nil {
 		l = *p.leadership
@@ -284,7 +285,7 @@ func (o *outbox) stopTopics(c *Core, id int32, want func(deleteIt bool) bool) []
 			if want(deleteIt) {
 				t.Partitions = append(t.Partitions, number)
 				t.PartitionStates = append(t.PartitionStates, kmsg.StopReplicaRequestTopicPartitionState{
-					Partition: number, LeaderEpoch: c.cluster.leaderEpochForStop(TopicPartition{name, number}), Delete: deleteIt,
+					Partition: number, LeaderEpoch: c.cluster.leaderEpochForStop(topicref.TopicPartition{Topic: name, Partition: number}), Delete: deleteIt,
 				})
 			}
 		}
@@ -335,7 +336,7 @@ func (c *Core) connect(id int32) {
 }
 
 // broadcastMetadata sends every broker the list of live brokers and the state of these partitions.
-func (c *Core) broadcastMetadata(tps ...TopicPartition) {
+func (c *Core) broadcastMetadata(tps ...topicref.TopicPartition) {
 	c.outbox.updateAllBrokers(tps...)
 	c.outbox.flush(c)
 }

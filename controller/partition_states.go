@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate"
 )
@@ -33,15 +34,15 @@ var partitionTransitions = map[partitionState][]partitionState{
 
 // setPartitionStates makes the transitions that need no election or request: to New, Offline and
 // NonExistent.
-func (c *Core) setPartitionStates(tps []TopicPartition, to partitionState) {
+func (c *Core) setPartitionStates(tps []topicref.TopicPartition, to partitionState) {
 	for _, tp := range c.validTransitions(tps, to) {
 		c.cluster.partition(tp).state = to
 	}
 }
 
 // validTransitions gives the partitions for which the transition is legal, and logs the others.
-func (c *Core) validTransitions(tps []TopicPartition, to partitionState) []TopicPartition {
-	var legal []TopicPartition
+func (c *Core) validTransitions(tps []topicref.TopicPartition, to partitionState) []topicref.TopicPartition {
+	var legal []topicref.TopicPartition
 	for _, tp := range tps {
 		p := c.cluster.partition(tp)
 		switch {
@@ -88,9 +89,9 @@ var errNoLeader = errors.New("no replica is eligible as leader")
 // bringOnline elects a leader for each partition: the first leader for a new partition, otherwise
 // by the strategy. It returns each partition's outcome, and an error only if this broker is no
 // longer the controller.
-func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition]error, error) {
-	outcomes := make(map[TopicPartition]error, len(tps))
-	var fresh, electing []TopicPartition
+func (c *Core) bringOnline(tps []topicref.TopicPartition, s strategy) (map[topicref.TopicPartition]error, error) {
+	outcomes := make(map[topicref.TopicPartition]error, len(tps))
+	var fresh, electing []topicref.TopicPartition
 	for _, tp := range c.validTransitions(tps, onlinePartition) {
 		if c.cluster.partition(tp).state == newPartition {
 			fresh = append(fresh, tp)
@@ -126,8 +127,8 @@ func (c *Core) bringOnline(tps []TopicPartition, s strategy) (map[TopicPartition
 // initializeLeaderAndISR writes the first state of partitions that never had a leader. The first
 // online replica leads, and all online replicas form the ISR. It returns the partitions that
 // already have a state znode; they need a normal election.
-func (c *Core) initializeLeaderAndISR(tps []TopicPartition, outcomes map[TopicPartition]error) (alreadyLed []TopicPartition, err error) {
-	var ready, offline []TopicPartition
+func (c *Core) initializeLeaderAndISR(tps []topicref.TopicPartition, outcomes map[topicref.TopicPartition]error) (alreadyLed []topicref.TopicPartition, err error) {
+	var ready, offline []topicref.TopicPartition
 	var parents, nodes, states []zkstate.Op
 	var first []leadership
 	for _, tp := range tps {
@@ -178,8 +179,8 @@ func (c *Core) initializeLeaderAndISR(tps []TopicPartition, outcomes map[TopicPa
 
 // loadExistingStates makes those of the new partitions offline that have a state znode, as the ones of
 // an undeleted topic do. They have records, which a reassignment of a new partition would not copy.
-func (c *Core) loadExistingStates(tps []TopicPartition) error {
-	states, err := c.readStates(tps, map[TopicPartition]error{})
+func (c *Core) loadExistingStates(tps []topicref.TopicPartition) error {
+	states, err := c.readStates(tps, map[topicref.TopicPartition]error{})
 	if err != nil {
 		return err
 	}
@@ -194,7 +195,7 @@ func (c *Core) loadExistingStates(tps []TopicPartition) error {
 
 // elect runs one round of leader elections, based on the current state znodes. It returns the
 // partitions whose znode changed between the read and the write; the caller retries those.
-func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartition]error) (again []TopicPartition, err error) {
+func (c *Core) elect(tps []topicref.TopicPartition, s strategy, outcomes map[topicref.TopicPartition]error) (again []topicref.TopicPartition, err error) {
 	current, err := c.readStates(tps, outcomes)
 	if err != nil {
 		return nil, err
@@ -203,7 +204,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 	if err != nil {
 		return nil, err
 	}
-	var winners []TopicPartition
+	var winners []topicref.TopicPartition
 	var ops []zkstate.Op
 	var won []electionResult
 	lost := lossesByTopic{}
@@ -258,7 +259,7 @@ func (c *Core) elect(tps []TopicPartition, s strategy, outcomes map[TopicPartiti
 
 // readStates reads the partitions' state znodes. It records unreadable or unusable states as errors
 // in outcomes.
-func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]error) (map[TopicPartition]leadership, error) {
+func (c *Core) readStates(tps []topicref.TopicPartition, outcomes map[topicref.TopicPartition]error) (map[topicref.TopicPartition]leadership, error) {
 	ops := make([]zkstate.Op, len(tps))
 	for i, tp := range tps {
 		ops[i] = zkstate.Get(zkstate.PartitionStatePath(tp.Topic, tp.Partition))
@@ -267,7 +268,7 @@ func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]erro
 	if err != nil {
 		return nil, err
 	}
-	states := make(map[TopicPartition]leadership, len(tps))
+	states := make(map[topicref.TopicPartition]leadership, len(tps))
 	for i, tp := range tps {
 		if results[i].Err != nil {
 			outcomes[tp] = fmt.Errorf("reading the partition state: %w", results[i].Err)
@@ -288,15 +289,15 @@ func (c *Core) readStates(tps []TopicPartition, outcomes map[TopicPartition]erro
 
 // updateStates applies change to the partitions' state znodes, and retries where another writer was
 // faster. It returns the resulting states, changed or not, and records errors in failed.
-func (c *Core) updateStates(tps []TopicPartition, failed map[TopicPartition]error,
-	change func(TopicPartition, leadership) (_ leadership, changed bool)) (map[TopicPartition]leadership, error) {
-	states := make(map[TopicPartition]leadership, len(tps))
+func (c *Core) updateStates(tps []topicref.TopicPartition, failed map[topicref.TopicPartition]error,
+	change func(topicref.TopicPartition, leadership) (_ leadership, changed bool)) (map[topicref.TopicPartition]leadership, error) {
+	states := make(map[topicref.TopicPartition]leadership, len(tps))
 	for len(tps) > 0 {
 		current, err := c.readStates(tps, failed)
 		if err != nil {
 			return nil, err
 		}
-		var changing []TopicPartition
+		var changing []topicref.TopicPartition
 		var ops []zkstate.Op
 		for _, tp := range sortedPartitions(current) {
 			l, changed := change(tp, current[tp])
@@ -330,7 +331,7 @@ func (c *Core) updateStates(tps []TopicPartition, failed map[TopicPartition]erro
 
 // uncleanAllowed returns the topics that allow a leader from outside the ISR. It reads only the
 // configs of topics that need such a leader.
-func (c *Core) uncleanAllowed(current map[TopicPartition]leadership, s strategy) (map[string]bool, error) {
+func (c *Core) uncleanAllowed(current map[topicref.TopicPartition]leadership, s strategy) (map[string]bool, error) {
 	allowed := map[string]bool{}
 	if s != forOffline && s != forOfflineUnclean {
 		return allowed, nil
@@ -380,7 +381,7 @@ func (c *Core) uncleanByConfig(topic string, config zkstate.Result) bool {
 }
 
 // candidate builds the input for a partition's election.
-func (c *Core) candidate(tp TopicPartition, current leadership) candidate {
+func (c *Core) candidate(tp topicref.TopicPartition, current leadership) candidate {
 	p := c.cluster.partition(tp)
 	return candidate{
 		current: current, replicas: p.assignment.replicas, adding: p.assignment.adding, online: c.cluster.onlineReplicas(tp, p.assignment.replicas),
@@ -389,7 +390,7 @@ func (c *Core) candidate(tp TopicPartition, current leadership) candidate {
 }
 
 // chooseLeaderAndISR picks a partition's new leader and ISR by the given strategy.
-func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strategy, unclean bool) electionResult {
+func (c *Core) chooseLeaderAndISR(tp topicref.TopicPartition, current leadership, s strategy, unclean bool) electionResult {
 	p, in := c.cluster.partition(tp), c.candidate(tp, current)
 	// A damaged replica serves most offsets and one that is cut off none, so fences weigh more.
 	bestFirst := func(ids []int32) []int32 {
@@ -431,7 +432,7 @@ func (c *Core) chooseLeaderAndISR(tp TopicPartition, current leadership, s strat
 }
 
 // electionRecipients returns the brokers that must receive an election's result.
-func (c *Core) electionRecipients(tp TopicPartition, s strategy) []int32 {
+func (c *Core) electionRecipients(tp topicref.TopicPartition, s strategy) []int32 {
 	a := c.cluster.partition(tp).assignment
 	switch s {
 	case forReassigned:
@@ -447,15 +448,15 @@ func (c *Core) electionRecipients(tp TopicPartition, s strategy) []int32 {
 
 // reachableReplicas returns the replicas on registered brokers whose log directory is online.
 // Unlike onlineReplicas, it includes brokers in controlled shutdown.
-func (c *Core) reachableReplicas(tp TopicPartition, ids []int32) []int32 {
+func (c *Core) reachableReplicas(tp topicref.TopicPartition, ids []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
 		return c.cluster.brokers[id] == nil || c.cluster.offlineDirs[id][tp]
 	})
 }
 
 // bringAllOnline tries to elect a leader for every partition that has none.
-func (c *Core) bringAllOnline() (map[TopicPartition]error, error) {
-	return c.bringOnline(c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, p *partition) bool {
+func (c *Core) bringAllOnline() (map[topicref.TopicPartition]error, error) {
+	return c.bringOnline(c.cluster.partitionsWhere(func(_ topicref.TopicPartition, t *topic, p *partition) bool {
 		return !t.beingDeleted && (p.state == newPartition || p.state == offlinePartition)
 	}), forOffline)
 }
@@ -463,7 +464,7 @@ func (c *Core) bringAllOnline() (map[TopicPartition]error, error) {
 // uncleanElectionEnabled retries the elections of leaderless partitions, in the named topic or in
 // all topics if name is empty.
 func (c *Core) uncleanElectionEnabled(name string) error {
-	_, err := c.bringOnline(c.cluster.partitionsWhere(func(tp TopicPartition, t *topic, p *partition) bool {
+	_, err := c.bringOnline(c.cluster.partitionsWhere(func(tp topicref.TopicPartition, t *topic, p *partition) bool {
 		return (name == "" || tp.Topic == name) && !t.beingDeleted && (p.state == newPartition || p.state == offlinePartition)
 	}), forOffline)
 	return err

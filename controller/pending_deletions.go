@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -29,7 +30,7 @@ func (c *Core) addPendingDeletions(req *kmsg.ListPartitionReassignmentsRequest, 
 func (c *Core) pendingDeletion(t *topic) extension.PendingDeletion {
 	down, failing := map[int32]bool{}, map[int32]bool{}
 	for _, p := range t.partitionsInOrder() {
-		tp := TopicPartition{t.name, p.id}
+		tp := topicref.TopicPartition{Topic: t.name, Partition: p.id}
 		for _, id := range p.replicasNeededForDeletion() {
 			state := p.replicas[id]
 			// A paused deletion has sent StopReplica to every online replica. One that is neither deleted

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/controller/internal/zkio"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -39,10 +40,10 @@ func (c *Core) preferredElectionNodeChanged() error {
 	if err != nil {
 		c.logf(LogError, "Removing %s, which is invalid: %v", zkstate.PreferredReplicaElectionPath, err)
 	}
-	var named, tps []TopicPartition
-	seen := map[TopicPartition]bool{}
+	var named, tps []topicref.TopicPartition
+	seen := map[topicref.TopicPartition]bool{}
 	for _, tp := range asked {
-		known := TopicPartition(tp)
+		known := tp
 		if seen[known] {
 			continue
 		}
@@ -80,7 +81,7 @@ func (c *Core) removePreferredElectionNode(read zkstate.Stat) error {
 }
 
 // electionError returns the reason why a partition cannot have an election, or nil if it can.
-func (c *Core) electionError(tp TopicPartition) *partitionError {
+func (c *Core) electionError(tp topicref.TopicPartition) *partitionError {
 	switch p := c.cluster.partition(tp); {
 	case p == nil || p.leadership == nil:
 		return noPartition
@@ -92,7 +93,7 @@ func (c *Core) electionError(tp TopicPartition) *partitionError {
 
 // logSkippedElections logs the partitions that cannot have an election. A request through the znode
 // gets no other feedback.
-func (c *Core) logSkippedElections(named []TopicPartition) {
+func (c *Core) logSkippedElections(named []topicref.TopicPartition) {
 	var unknown, deleted []string
 	for _, tp := range named {
 		if why := c.electionError(tp); why == noPartition {
@@ -110,7 +111,7 @@ func (c *Core) logSkippedElections(named []TopicPartition) {
 	}
 }
 
-func (c *Core) isLedByPreferredReplica(tp TopicPartition) bool {
+func (c *Core) isLedByPreferredReplica(tp topicref.TopicPartition) bool {
 	p := c.cluster.partition(tp)
 	return p.leadership != nil && len(p.assignment.replicas) > 0 && p.leadership.leader == p.assignment.replicas[0]
 }
@@ -133,8 +134,8 @@ func (c *Core) electLeaders(id uint64, req *kmsg.ElectLeadersRequest) error {
 		c.respond(id, errorResponse(req, kerr.InvalidRequest))
 		return nil
 	}
-	partitionErrors := map[TopicPartition]*partitionError{}
-	var electing []TopicPartition
+	partitionErrors := map[topicref.TopicPartition]*partitionError{}
+	var electing []topicref.TopicPartition
 	named := c.partitionsToElect(req)
 	if req.Topics != nil {
 		c.logSkippedElections(named)
@@ -182,20 +183,20 @@ func (c *Core) electLeaders(id uint64, req *kmsg.ElectLeadersRequest) error {
 	return nil
 }
 
-func (c *Core) partitionsToElect(req *kmsg.ElectLeadersRequest) []TopicPartition {
+func (c *Core) partitionsToElect(req *kmsg.ElectLeadersRequest) []topicref.TopicPartition {
 	if req.Topics == nil {
-		return c.cluster.partitionsWhere(func(TopicPartition, *topic, *partition) bool { return true })
+		return c.cluster.partitionsWhere(func(topicref.TopicPartition, *topic, *partition) bool { return true })
 	}
-	named := map[TopicPartition]bool{}
+	named := map[topicref.TopicPartition]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			named[TopicPartition{t.Topic, p}] = true
+			named[topicref.TopicPartition{Topic: t.Topic, Partition: p}] = true
 		}
 	}
 	return sortedPartitions(named)
 }
 
-func (c *Core) electionNeeded(tp TopicPartition, s strategy) bool {
+func (c *Core) electionNeeded(tp topicref.TopicPartition, s strategy) bool {
 	if s == forPreferred {
 		return !c.isLedByPreferredReplica(tp)
 	}
@@ -206,15 +207,15 @@ func (c *Core) electionNeeded(tp TopicPartition, s strategy) bool {
 // leader.imbalance.per.broker.percentage, for the partitions in which it is online and in the ISR.
 func (c *Core) rebalanceLeaders() error {
 	c.emit(SetTimer{ID: TimerRebalance, After: c.cfg.RebalanceInterval})
-	preferred := map[int32][]TopicPartition{}
-	c.cluster.each(func(tp TopicPartition, t *topic, p *partition) {
+	preferred := map[int32][]topicref.TopicPartition{}
+	c.cluster.each(func(tp topicref.TopicPartition, t *topic, p *partition) {
 		if !t.queuedForDeletion && len(p.assignment.replicas) > 0 {
 			preferred[p.assignment.replicas[0]] = append(preferred[p.assignment.replicas[0]], tp)
 		}
 	})
 	for _, id := range lists.SortedKeys(preferred) {
 		led := 0
-		var candidates []TopicPartition
+		var candidates []topicref.TopicPartition
 		for _, tp := range preferred[id] {
 			p := c.cluster.partition(tp)
 			if p.leadership == nil || p.leadership.leader == id {

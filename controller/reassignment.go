@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -124,7 +125,7 @@ func (c *Core) applyReassignments(b reassignmentBatch) error {
 // checkDropKeepsISR rejects the reassignments whose unneeded replicas would leave none in the ISR,
 // or only damaged ones.
 func (c *Core) checkDropKeepsISR(b reassignmentBatch) error {
-	failed := map[TopicPartition]error{}
+	failed := map[topicref.TopicPartition]error{}
 	states, err := c.readStates(b.partitions(), failed)
 	if err != nil {
 		return err
@@ -167,7 +168,7 @@ func (r *reassignment) checkDrop(l leadership) error {
 	return nil
 }
 
-func wouldEmptyISRError(tp TopicPartition, l leadership) error {
+func wouldEmptyISRError(tp topicref.TopicPartition, l leadership) error {
 	return fmt.Errorf("%w of partition %s: it would remove every replica in the ISR (%s)", errWouldLose, tp, lists.Join(l.isr))
 }
 
@@ -242,7 +243,7 @@ func (c *Core) watchISRs(b reassignmentBatch) error {
 // restart (see package logcheck), or none is known to be without damage.
 func (c *Core) splitCaughtUp(b reassignmentBatch) (caughtUp, behind reassignmentBatch, err error) {
 	waiting := b.where(func(r *reassignment) bool { return r.to.reassigning() })
-	states, err := c.readStates(waiting.partitions(), map[TopicPartition]error{})
+	states, err := c.readStates(waiting.partitions(), map[topicref.TopicPartition]error{})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -272,7 +273,7 @@ func (c *Core) bumpLeaderEpochs(b reassignmentBatch) error {
 
 // storeNextEpochs bumps the leader epochs, in ZooKeeper and in memory. It sends no request.
 func (c *Core) storeNextEpochs(b reassignmentBatch) error {
-	failed := map[TopicPartition]error{}
+	failed := map[topicref.TopicPartition]error{}
 	written, err := c.writeNextEpochs(b.partitions(), failed)
 	if err != nil {
 		return err
@@ -286,8 +287,8 @@ func (c *Core) storeNextEpochs(b reassignmentBatch) error {
 
 // writeNextEpochs writes the partitions' state znodes with the same leader and ISR and the next
 // leader epoch. It records their errors in failed.
-func (c *Core) writeNextEpochs(tps []TopicPartition, failed map[TopicPartition]error) (map[TopicPartition]leadership, error) {
-	return c.updateStates(tps, failed, func(tp TopicPartition, l leadership) (leadership, bool) {
+func (c *Core) writeNextEpochs(tps []topicref.TopicPartition, failed map[topicref.TopicPartition]error) (map[topicref.TopicPartition]leadership, error) {
+	return c.updateStates(tps, failed, func(tp topicref.TopicPartition, l leadership) (leadership, bool) {
 		l, _ = electSameLeader(candidate{current: l})
 		if m := c.cluster.mirrorOf(tp.Topic); m != nil {
 			l.leaderEpoch = max(l.leaderEpoch, m.MinEpoch)
@@ -416,9 +417,9 @@ func (c *Core) dropReplicas(gone []replica) error {
 // controller failed between writing an assignment and dropping the old replicas, or if a leader
 // that writes the ISR itself had a stale assignment. Their logs are kept: a manual edit of the
 // topic's znode looks the same, and then the assigned replicas may have no records yet.
-func (c *Core) dropUnassignedFromISR(tps []TopicPartition) error {
+func (c *Core) dropUnassignedFromISR(tps []topicref.TopicPartition) error {
 	var affected reassignmentBatch
-	var ledByStray []TopicPartition
+	var ledByStray []topicref.TopicPartition
 	var stopped []replica
 	for _, tp := range tps {
 		p := c.cluster.partition(tp)

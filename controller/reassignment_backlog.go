@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"barnabas/internal/base/topicref"
 )
 
 // This file decides when reassignments take their steps. Events note the work in a backlog. It is
@@ -45,14 +47,14 @@ type reassignmentBacklog struct {
 	// requests are started in their order, so that a cancellation never overtakes what it cancels.
 	// They go before the due steps, since a client or a tool waits for them.
 	requests []*reassignmentRequest
-	due      map[TopicPartition]dueStep
+	due      map[topicref.TopicPartition]dueStep
 	// gathering holds the due steps back until they fill a batch; see takeDueSteps.
 	gathering bool
 }
 
 // reassignmentRequest is a request whose partitions have not all been started.
 type reassignmentRequest struct {
-	remaining []TopicPartition
+	remaining []topicref.TopicPartition
 	api       *alterReassignmentsCall // nil for /admin/reassign_partitions
 }
 
@@ -63,7 +65,7 @@ func (b *reassignmentBacklog) holdsRequest(id uint64) bool {
 
 // cancellationOf returns the first API request in the backlog that has yet to cancel the partition's
 // reassignment, or nil. It is called for the oldest request, which it leaves out.
-func (b *reassignmentBacklog) cancellationOf(tp TopicPartition) *alterReassignmentsCall {
+func (b *reassignmentBacklog) cancellationOf(tp topicref.TopicPartition) *alterReassignmentsCall {
 	for _, r := range b.requests[1:] {
 		if r.api != nil && r.api.cancels(tp) {
 			return r.api
@@ -74,9 +76,9 @@ func (b *reassignmentBacklog) cancellationOf(tp TopicPartition) *alterReassignme
 
 // waitingAssignments returns the assignments that later batches will start. A waiting cancellation
 // changes nothing here, since it may still be refused.
-func (c *Core) waitingAssignments() map[TopicPartition]assignment {
-	waiting := map[TopicPartition]assignment{}
-	add := func(tp TopicPartition, target []int32) {
+func (c *Core) waitingAssignments() map[topicref.TopicPartition]assignment {
+	waiting := map[topicref.TopicPartition]assignment{}
+	add := func(tp topicref.TopicPartition, target []int32) {
 		waiting[tp] = c.cluster.partition(tp).assignment.reassignTo(target)
 	}
 	plan := c.cluster.reassignNode.plan
@@ -100,7 +102,7 @@ func (c *Core) waitingAssignments() map[TopicPartition]assignment {
 }
 
 // markDue notes a step for those of the partitions that are being reassigned.
-func (c *cluster) markDue(step dueStep, tps ...TopicPartition) {
+func (c *cluster) markDue(step dueStep, tps ...topicref.TopicPartition) {
 	for _, tp := range tps {
 		if p := c.partition(tp); p != nil && p.reassigning {
 			c.backlog.due[tp] = max(c.backlog.due[tp], step)
@@ -108,13 +110,13 @@ func (c *cluster) markDue(step dueStep, tps ...TopicPartition) {
 	}
 }
 
-func (c *cluster) reassigningPartitions() []TopicPartition {
-	return c.partitionsWhere(func(_ TopicPartition, _ *topic, p *partition) bool { return p.reassigning })
+func (c *cluster) reassigningPartitions() []topicref.TopicPartition {
+	return c.partitionsWhere(func(_ topicref.TopicPartition, _ *topic, p *partition) bool { return p.reassigning })
 }
 
 // resumeReassignments queues the reassignments in the znode and those of the previous controller.
 func (c *Core) resumeReassignments() error {
-	if err := c.dropUnassignedFromISR(c.cluster.partitionsWhere(func(_ TopicPartition, t *topic, _ *partition) bool { return !t.beingDeleted })); err != nil {
+	if err := c.dropUnassignedFromISR(c.cluster.partitionsWhere(func(_ topicref.TopicPartition, t *topic, _ *partition) bool { return !t.beingDeleted })); err != nil {
 		return err
 	}
 	c.cluster.markDue(resumeOrComplete, c.cluster.reassigningPartitions()...)

@@ -5,11 +5,12 @@ import (
 	"iter"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 )
 
 // reassignment is one partition of a batch.
 type reassignment struct {
-	tp TopicPartition
+	tp topicref.TopicPartition
 	p  *partition
 	// from is the assignment when the batch began, and to the one that starts or continues the
 	// reassignment.
@@ -18,7 +19,7 @@ type reassignment struct {
 	err      error // an errReassignment; the later steps skip the partition
 }
 
-func newReassignment(tp TopicPartition, p *partition, to assignment) *reassignment {
+func newReassignment(tp topicref.TopicPartition, p *partition, to assignment) *reassignment {
 	return &reassignment{tp: tp, p: p, from: p.assignment, to: to}
 }
 
@@ -62,7 +63,7 @@ func (b reassignmentBatch) where(ok func(*reassignment) bool) reassignmentBatch 
 }
 
 // fail fails the partitions that have a cause.
-func (b reassignmentBatch) fail(causes map[TopicPartition]error) {
+func (b reassignmentBatch) fail(causes map[topicref.TopicPartition]error) {
 	for r := range b.active() {
 		if cause := causes[r.tp]; cause != nil {
 			r.fail(cause)
@@ -70,8 +71,8 @@ func (b reassignmentBatch) fail(causes map[TopicPartition]error) {
 	}
 }
 
-func (b reassignmentBatch) partitions() []TopicPartition {
-	var tps []TopicPartition
+func (b reassignmentBatch) partitions() []topicref.TopicPartition {
+	var tps []topicref.TopicPartition
 	for r := range b.active() {
 		tps = append(tps, r.tp)
 	}

@@ -11,13 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
 // planTest has topic t on broker 1, and plans that reassign all its partitions to broker 2.
 type planTest struct {
 	*harness
-	partitions []TopicPartition
+	partitions []topicref.TopicPartition
 	cost       planCost
 }
 
@@ -68,7 +69,7 @@ func (s *planTest) cancel() { s.askForAll() }
 func (s *planTest) startByZnode() {
 	var plan []zkstate.Reassignment
 	for _, tp := range s.partitions {
-		plan = append(plan, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition(tp), Replicas: []int32{2}})
+		plan = append(plan, zkstate.Reassignment{TopicPartition: tp, Replicas: []int32{2}})
 	}
 	s.command([]string{"create", zkstate.ReassignPartitionsPath, string(zkstate.EncodeReassignments(plan))})
 }
@@ -78,7 +79,7 @@ func (s *planTest) failOver() { s.partitionAfter("expire; delete /controller; se
 func (s *planTest) endPause() { s.step(TimerFired{ID: timerGatherWait}) }
 
 // catchUp makes the leader add broker 2 to the ISRs, all at once.
-func (s *planTest) catchUp(tps ...TopicPartition) {
+func (s *planTest) catchUp(tps ...topicref.TopicPartition) {
 	topic := kmsg.AlterPartitionRequestTopic{Topic: "t"}
 	for _, tp := range tps {
 		l := *s.core.cluster.partition(tp).leadership

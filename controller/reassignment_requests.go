@@ -12,15 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 )
 
 // This file has the APIs AlterPartitionReassignments and ListPartitionReassignments (KIP-455), and
 // the checks that they share with /admin/reassign_partitions (reassignment_znode.go).
 
 // reassignmentPlan holds the target replicas of partitions.
-type reassignmentPlan map[TopicPartition][]int32
+type reassignmentPlan map[topicref.TopicPartition][]int32
 
-func (p reassignmentPlan) has(tp TopicPartition, target []int32) bool {
+func (p reassignmentPlan) has(tp topicref.TopicPartition, target []int32) bool {
 	planned, ok := p[tp]
 	return ok && slices.Equal(planned, target)
 }
@@ -40,7 +41,7 @@ func (c *Core) refusalOf(r *reassignment) *partitionError {
 // checkTargetReplicas returns the reason why a partition cannot be reassigned to the target
 // replicas, or nil. If alive is set, the brokers of the added replicas must be alive;
 // AlterPartitionReassignments requires that, and the znode does not.
-func (c *Core) checkTargetReplicas(tp TopicPartition, target []int32, alive bool) *partitionError {
+func (c *Core) checkTargetReplicas(tp topicref.TopicPartition, target []int32, alive bool) *partitionError {
 	refuse := func(e *kerr.Error, format string, args ...any) *partitionError {
 		return &partitionError{e.Code, fmt.Sprintf(format, args...)}
 	}
@@ -88,11 +89,11 @@ func joinedIDs(ids []int32) string {
 
 // wantedAssignments returns the partitions of a request in order, and their target replicas. If a
 // partition occurs more than once, the last entry counts. Topics without partitions are omitted.
-func wantedAssignments(req *kmsg.AlterPartitionAssignmentsRequest) (order []TopicPartition, wanted reassignmentPlan) {
+func wantedAssignments(req *kmsg.AlterPartitionAssignmentsRequest) (order []topicref.TopicPartition, wanted reassignmentPlan) {
 	wanted = reassignmentPlan{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			tp := TopicPartition{t.Topic, p.Partition}
+			tp := topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			if _, again := wanted[tp]; !again {
 				order = append(order, tp)
 			}
@@ -106,18 +107,18 @@ func wantedAssignments(req *kmsg.AlterPartitionAssignmentsRequest) (order []Topi
 type alterReassignmentsCall struct {
 	id      uint64
 	req     *kmsg.AlterPartitionAssignmentsRequest
-	order   []TopicPartition
+	order   []topicref.TopicPartition
 	wanted  reassignmentPlan
-	refused map[TopicPartition]*partitionError
+	refused map[topicref.TopicPartition]*partitionError
 	// withdrawn has the partitions that an earlier API request has not started, because this request
 	// cancels them.
-	withdrawn map[TopicPartition]bool
+	withdrawn map[topicref.TopicPartition]bool
 	// urgentAt is when the request's batches stop waiting for the brokers.
 	urgentAt time.Time
 }
 
 // cancels reports whether the request cancels the partition's reassignment.
-func (call *alterReassignmentsCall) cancels(tp TopicPartition) bool {
+func (call *alterReassignmentsCall) cancels(tp topicref.TopicPartition) bool {
 	target, named := call.wanted[tp]
 	return named && target == nil
 }
@@ -139,16 +140,16 @@ func patienceOf(req *kmsg.AlterPartitionAssignmentsRequest) time.Duration {
 // assignments are in ZooKeeper.
 func (c *Core) alterReassignments(id uint64, req *kmsg.AlterPartitionAssignmentsRequest) error {
 	order, wanted := wantedAssignments(req)
-	call := &alterReassignmentsCall{id: id, req: req, order: order, wanted: wanted, refused: map[TopicPartition]*partitionError{},
-		withdrawn: map[TopicPartition]bool{}, urgentAt: c.now.Add(patienceOf(req))}
+	call := &alterReassignmentsCall{id: id, req: req, order: order, wanted: wanted, refused: map[topicref.TopicPartition]*partitionError{},
+		withdrawn: map[topicref.TopicPartition]bool{}, urgentAt: c.now.Add(patienceOf(req))}
 	return c.queueReassignmentRequest(&reassignmentRequest{remaining: order, api: call})
 }
 
 // startFromAPI starts one batch of a request. It checks the partitions only now, since brokers and
 // topics may have changed between the batches.
-func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []TopicPartition) error {
+func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []topicref.TopicPartition) error {
 	var b reassignmentBatch
-	overridden := map[TopicPartition]bool{}
+	overridden := map[topicref.TopicPartition]bool{}
 	for _, tp := range tps {
 		if refused := c.checkRequest(call, tp); refused != nil {
 			call.refused[tp] = refused
@@ -171,7 +172,7 @@ func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []TopicPartition) 
 	}
 	// An API request overrides an earlier request in /admin/reassign_partitions, so remove these
 	// partitions from that znode.
-	if err := c.removeFromReassignNode(func(tp TopicPartition, _ []int32) bool { return overridden[tp] }); err != nil {
+	if err := c.removeFromReassignNode(func(tp topicref.TopicPartition, _ []int32) bool { return overridden[tp] }); err != nil {
 		return err
 	}
 	if err := c.runBatch(b); err != nil {
@@ -184,7 +185,7 @@ func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []TopicPartition) 
 }
 
 // checkRequest returns the reason why a request cannot have what it wants for a partition, or nil.
-func (c *Core) checkRequest(call *alterReassignmentsCall, tp TopicPartition) *partitionError {
+func (c *Core) checkRequest(call *alterReassignmentsCall, tp topicref.TopicPartition) *partitionError {
 	if !call.cancels(tp) {
 		return c.checkRequestedTarget(call, tp)
 	}
@@ -197,7 +198,7 @@ func (c *Core) checkRequest(call *alterReassignmentsCall, tp TopicPartition) *pa
 }
 
 // checkRequestedTarget is checkRequest for a partition that the request gives target replicas.
-func (c *Core) checkRequestedTarget(call *alterReassignmentsCall, tp TopicPartition) *partitionError {
+func (c *Core) checkRequestedTarget(call *alterReassignmentsCall, tp topicref.TopicPartition) *partitionError {
 	target := call.wanted[tp]
 	if refused := c.checkTargetReplicas(tp, target, true); refused != nil {
 		return refused
@@ -246,7 +247,7 @@ func (call *alterReassignmentsCall) response() kmsg.Response {
 func (c *Core) listReassignments(id uint64, req *kmsg.ListPartitionReassignmentsRequest) {
 	resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	waiting := c.waitingAssignments()
-	list := func(tp TopicPartition, p *partition) {
+	list := func(tp topicref.TopicPartition, p *partition) {
 		if p == nil {
 			return
 		}
@@ -266,11 +267,11 @@ func (c *Core) listReassignments(id uint64, req *kmsg.ListPartitionReassignments
 		})
 	}
 	if req.Topics == nil {
-		c.cluster.each(func(tp TopicPartition, _ *topic, p *partition) { list(tp, p) })
+		c.cluster.each(func(tp topicref.TopicPartition, _ *topic, p *partition) { list(tp, p) })
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			tp := TopicPartition{t.Topic, p}
+			tp := topicref.TopicPartition{Topic: t.Topic, Partition: p}
 			list(tp, c.cluster.partition(tp))
 		}
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"barnabas/internal/base/topicref"
 )
 
 // All replicas have lost power, and the targets 1 and 2 are back. The election keeps both in the
@@ -40,7 +42,7 @@ func (s *harness) partitionAfter(commands string) *partition {
 	for _, command := range strings.FieldsFunc(commands, func(r rune) bool { return r == ';' || r == '\n' }) {
 		s.command(strings.Fields(command))
 	}
-	return s.core.cluster.partition(TopicPartition{"t", 0})
+	return s.core.cluster.partition(topicref.TopicPartition{Topic: "t", Partition: 0})
 }
 
 // Below protocol version 2.7 a leader writes the ISR itself, also between the controller's read of

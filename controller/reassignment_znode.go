@@ -7,6 +7,7 @@ import (
 
 	"barnabas/controller/internal/zkio"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -29,7 +30,7 @@ func (c *Core) reassignmentNodeChanged() error {
 	if len(wanted) == 0 {
 		return c.removeFromReassignNode(wanted.has)
 	}
-	waiting := slices.DeleteFunc(sortedPartitions(wanted), func(tp TopicPartition) bool { return c.isRunning(tp, wanted[tp]) })
+	waiting := slices.DeleteFunc(sortedPartitions(wanted), func(tp topicref.TopicPartition) bool { return c.isRunning(tp, wanted[tp]) })
 	backlog := &c.cluster.backlog
 	switch at := slices.IndexFunc(backlog.requests, func(r *reassignmentRequest) bool { return r.api == nil }); {
 	case at >= 0:
@@ -42,14 +43,14 @@ func (c *Core) reassignmentNodeChanged() error {
 
 // isRunning reports whether an entry of the znode is valid and has been started. The znode changes
 // whenever another entry is removed, which must not start this one again.
-func (c *Core) isRunning(tp TopicPartition, target []int32) bool {
+func (c *Core) isRunning(tp topicref.TopicPartition, target []int32) bool {
 	p := c.cluster.partition(tp)
 	return c.checkTargetReplicas(tp, target, false) == nil && p.reassigning && p.assignment.equal(p.assignment.reassignTo(target))
 }
 
 // startFromNode starts one batch of the znode's entries. It reads the znode again, since an entry
 // may have been changed or removed while it waited. Invalid entries are logged and removed.
-func (c *Core) startFromNode(tps []TopicPartition) error {
+func (c *Core) startFromNode(tps []topicref.TopicPartition) error {
 	wanted, _, err := c.readReassignNode(false)
 	if err != nil {
 		return err
@@ -58,7 +59,7 @@ func (c *Core) startFromNode(tps []TopicPartition) error {
 		return err
 	}
 	rejected := reassignmentPlan{}
-	reject := func(tp TopicPartition, why *partitionError) {
+	reject := func(tp topicref.TopicPartition, why *partitionError) {
 		c.logf(LogWarn, "Rejected the reassignment of partition %s to replicas %s in %s: %s", tp, lists.Join(wanted[tp]),
 			zkstate.ReassignPartitionsPath, why.text)
 		rejected[tp] = wanted[tp]
@@ -96,8 +97,8 @@ func (c *Core) startFromNode(tps []TopicPartition) error {
 // discoverPartitions reloads the topics of unknown partitions, so that a reassignment is not
 // rejected for a partition that was just created. After a reconnect, watches do not fire in the
 // order of the changes.
-func (c *Core) discoverPartitions(tps []TopicPartition) error {
-	if slices.ContainsFunc(tps, func(tp TopicPartition) bool { return c.cluster.topics[tp.Topic] == nil }) {
+func (c *Core) discoverPartitions(tps []topicref.TopicPartition) error {
+	if slices.ContainsFunc(tps, func(tp topicref.TopicPartition) bool { return c.cluster.topics[tp.Topic] == nil }) {
 		if err := c.topicsChanged(); err != nil {
 			return err
 		}
@@ -148,14 +149,14 @@ func (c *Core) decodePlan(data []byte) reassignmentPlan {
 		return plan
 	}
 	for _, r := range entries {
-		plan[TopicPartition(r.TopicPartition)] = r.Replicas
+		plan[r.TopicPartition] = r.Replicas
 	}
 	return plan
 }
 
 // removeFromReassignNode takes entries out of /admin/reassign_partitions, and the node itself when
 // nothing remains. It writes at the version that it read, so a plan written meanwhile is not lost.
-func (c *Core) removeFromReassignNode(remove func(TopicPartition, []int32) bool) error {
+func (c *Core) removeFromReassignNode(remove func(topicref.TopicPartition, []int32) bool) error {
 	const path = zkstate.ReassignPartitionsPath
 	for {
 		wanted, stat, err := c.readReassignNode(false)
@@ -166,7 +167,7 @@ func (c *Core) removeFromReassignNode(remove func(TopicPartition, []int32) bool)
 		left := reassignmentPlan{}
 		for _, tp := range sortedPartitions(wanted) {
 			if !remove(tp, wanted[tp]) {
-				kept = append(kept, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition(tp), Replicas: wanted[tp]})
+				kept = append(kept, zkstate.Reassignment{TopicPartition: tp, Replicas: wanted[tp]})
 				left[tp] = wanted[tp]
 			}
 		}

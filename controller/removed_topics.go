@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/removal"
 	"barnabas/zkstate"
 )
@@ -183,7 +184,7 @@ func (c *Core) dropRemovedTopic(name string) error {
 		c.send(id, req)
 		if onKafka {
 			for number := range partitions {
-				c.outbox.stopReplica(c, id, TopicPartition{name, number}, true)
+				c.outbox.stopReplica(c, id, topicref.TopicPartition{Topic: name, Partition: number}, true)
 			}
 		}
 	}

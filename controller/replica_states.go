@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -99,7 +100,7 @@ func (c *Core) transitionReplica(r replica, to replicaState) {
 
 // takeOffline stops replicas of one broker and takes them out of their ISRs.
 func (c *Core) takeOffline(id int32, replicas []replica, lost bool) error {
-	var led []TopicPartition
+	var led []topicref.TopicPartition
 	for _, r := range replicas {
 		c.outbox.stopReplica(c, id, r.TopicPartition, false)
 		if c.cluster.partition(r.TopicPartition).leadership != nil {
@@ -109,8 +110,8 @@ func (c *Core) takeOffline(id int32, replicas []replica, lost bool) error {
 		c.outbox.updateAllBrokers(r.TopicPartition)
 		c.cluster.partition(r.TopicPartition).replicas[id] = offlineReplica
 	}
-	failed := map[TopicPartition]error{}
-	states, err := c.updateStates(led, failed, func(tp TopicPartition, l leadership) (leadership, bool) {
+	failed := map[topicref.TopicPartition]error{}
+	states, err := c.updateStates(led, failed, func(tp topicref.TopicPartition, l leadership) (leadership, bool) {
 		return c.withoutReplica(replica{tp, id}, l, lost)
 	})
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -33,7 +34,7 @@ func countPartitions(n int) string {
 
 // storedElection describes an election whose result was written to ZooKeeper.
 type storedElection struct {
-	tp      TopicPartition
+	tp      topicref.TopicPartition
 	before  leadership
 	result  electionResult
 	allowed bool // the topic's config or the request allowed an unclean election
@@ -99,7 +100,7 @@ func (c *Core) reportBrokersDown() error {
 	for _, id := range previous {
 		expected[id] = true
 	}
-	c.cluster.each(func(_ TopicPartition, _ *topic, p *partition) {
+	c.cluster.each(func(_ topicref.TopicPartition, _ *topic, p *partition) {
 		for _, id := range p.assignment.replicas {
 			expected[id] = true
 		}
@@ -118,8 +119,8 @@ func (c *Core) reportBrokersDown() error {
 }
 
 // reportFailedElections logs the partitions that got no new leader, by cause.
-func (c *Core) reportFailedElections(outcomes map[TopicPartition]error, s strategy) {
-	byCause := map[string][]TopicPartition{}
+func (c *Core) reportFailedElections(outcomes map[topicref.TopicPartition]error, s strategy) {
+	byCause := map[string][]topicref.TopicPartition{}
 	for _, tp := range sortedPartitions(outcomes) {
 		// An election that moves a partition off a fenced broker or a damaged log may find nothing
 		// to change, because the leader has already changed the ISR. That is not a failure.

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 )
 
 func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {
@@ -19,7 +20,7 @@ func TestEveryUncleanElectionIsNamedAndCounted(t *testing.T) {
 	var elected []storedElection
 	for id := range int32(partitions + 1) {
 		orders.partitions[id] = &partition{}
-		elected = append(elected, storedElection{tp: TopicPartition{Topic: "orders", Partition: id}, before: leadership{isr: []int32{1, 2}},
+		elected = append(elected, storedElection{tp: topicref.TopicPartition{Topic: "orders", Partition: id}, before: leadership{isr: []int32{1, 2}},
 			result: electionResult{leadership: leadership{leader: 3}, Result: logcheck.Result{Compared: true}}})
 	}
 	// Make the last election a clean one: its new leader, broker 3, was in the ISR.

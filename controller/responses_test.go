@@ -92,7 +92,7 @@ func TestElectionsAreSummedUpAndEachIsLoggedOnlyForDebugging(t *testing.T) {
 func TestAnElectionThatFindsNothingToChangeForAFaultIsNoFailure(t *testing.T) {
 	c := NewCore(CoreConfig{})
 	c.cluster = newCluster(1)
-	outcomes := map[TopicPartition]error{{"t", 0}: errNoLeader}
+	outcomes := map[topicref.TopicPartition]error{{Topic: "t", Partition: 0}: errNoLeader}
 	for _, s := range []strategy{forFenced, forDamaged, forUnansweredLeader} {
 		c.reportFailedElections(outcomes, s)
 	}
@@ -105,8 +105,8 @@ func TestAnInvalidStateChangeIsLoggedAndSkipped(t *testing.T) {
 	s := newHarness(t)
 	defer s.core.Stop(s.now)
 	p := s.partitionAfter("broker 1; topic t 1; session")
-	known, unknown := TopicPartition{"t", 0}, TopicPartition{"unknown", 0}
-	s.core.setPartitionStates([]TopicPartition{known, unknown}, nonExistentPartition)
+	known, unknown := topicref.TopicPartition{Topic: "t", Partition: 0}, topicref.TopicPartition{Topic: "unknown", Partition: 0}
+	s.core.setPartitionStates([]topicref.TopicPartition{known, unknown}, nonExistentPartition)
 	require.NoError(t, s.core.transitionReplicas([]replica{{known, 1}, {unknown, 1}}, deletionStarted))
 	s.core.transitionReplica(replica{known, 1}, newReplica)
 	assert.Equal(t, onlinePartition, p.state)

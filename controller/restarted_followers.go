@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 )
 
 // Below inter-broker protocol 3.5 a Fetch has no broker epoch, so a leader cannot tell that it comes
@@ -19,18 +20,18 @@ import (
 
 // fenceEarlierFetches raises the leader epoch where one of these replicas, whose brokers may have
 // restarted, is outside the ISR. It returns the partitions whose new state the caller has to send.
-func (c *Core) fenceEarlierFetches(replicas []replica) ([]TopicPartition, error) {
+func (c *Core) fenceEarlierFetches(replicas []replica) ([]topicref.TopicPartition, error) {
 	if c.cfg.IBP.fetchHasBrokerEpoch() {
 		return nil, nil
 	}
-	byLeader := map[int32]map[TopicPartition]bool{}
+	byLeader := map[int32]map[topicref.TopicPartition]bool{}
 	for _, r := range replicas {
 		l := c.cluster.partition(r.TopicPartition).leadership
 		if l == nil || l.leader == noLeader || slices.Contains(l.isr, r.broker) || c.cluster.beingDeleted(r.Topic) {
 			continue
 		}
 		if byLeader[l.leader] == nil {
-			byLeader[l.leader] = map[TopicPartition]bool{}
+			byLeader[l.leader] = map[topicref.TopicPartition]bool{}
 		}
 		byLeader[l.leader][r.TopicPartition] = true
 	}
@@ -38,11 +39,11 @@ func (c *Core) fenceEarlierFetches(replicas []replica) ([]TopicPartition, error)
 	if err != nil {
 		return nil, err
 	}
-	var tps []TopicPartition
+	var tps []topicref.TopicPartition
 	for _, id := range leaders {
 		tps = append(tps, sortedPartitions(byLeader[id])...)
 	}
-	failed := map[TopicPartition]error{}
+	failed := map[topicref.TopicPartition]error{}
 	written, err := c.writeNextEpochs(tps, failed)
 	for _, tp := range sortedPartitions(failed) {
 		c.stateChangef(LogError, "Cannot raise the leader epoch of partition %s: %v", tp, failed[tp])

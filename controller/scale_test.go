@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -203,7 +204,7 @@ func (c *largeCluster) createTopics(topics int) {
 // whose ISR differs from the one that want returns.
 func (c *largeCluster) alterISRs(limit int, want func(*modelledPartition) []int32) {
 	requests := make([]kmsg.AlterPartitionRequest, c.size)
-	c.model.each(func(tp TopicPartition, p *modelledPartition) {
+	c.model.each(func(tp topicref.TopicPartition, p *modelledPartition) {
 		if isr := want(p); limit > 0 && len(isr) != len(p.isr) {
 			limit--
 			requests[p.leader].Topics = append(requests[p.leader].Topics, kmsg.AlterPartitionRequestTopic{Topic: tp.Topic,
@@ -221,7 +222,7 @@ func (c *largeCluster) alterISRs(limit int, want func(*modelledPartition) []int3
 
 func (c *largeCluster) requireAll(ok func(*modelledPartition) bool) {
 	c.t.Helper()
-	c.model.each(func(tp TopicPartition, p *modelledPartition) {
+	c.model.each(func(tp topicref.TopicPartition, p *modelledPartition) {
 		if !ok(p) {
 			c.t.Fatalf("partition %s is %+v", tp, *p)
 		}
@@ -250,7 +251,7 @@ type modelledBrokers struct {
 
 func newModelledBrokers(topics int) *modelledBrokers {
 	m := &modelledBrokers{metadata: make([][scaleTopicSize]modelledPartition, topics), epochs: map[int32]int64{}}
-	m.each(func(_ TopicPartition, p *modelledPartition) {
+	m.each(func(_ topicref.TopicPartition, p *modelledPartition) {
 		p.isr, p.replicas = make([]int32, 0, scaleReplicationFactor), make([]int32, 0, scaleReplicationFactor)
 	})
 	m.begin("")
@@ -275,13 +276,13 @@ func (m *modelledBrokers) epochOf(id int32) int64 {
 	return m.epochs[id]
 }
 
-func (m *modelledBrokers) each(f func(TopicPartition, *modelledPartition)) {
+func (m *modelledBrokers) each(f func(topicref.TopicPartition, *modelledPartition)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for topic := range m.metadata {
 		name := fmt.Sprintf("topic-%d", topic)
 		for p := range scaleTopicSize {
-			f(TopicPartition{name, int32(p)}, &m.metadata[topic][p])
+			f(topicref.TopicPartition{Topic: name, Partition: int32(p)}, &m.metadata[topic][p])
 		}
 	}
 }

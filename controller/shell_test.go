@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/embedded"
 )
@@ -80,7 +81,7 @@ func successResponse(req kmsg.Request) kmsg.Response {
 }
 
 // leaderOf returns the leader and epoch last sent to the broker for a partition.
-func (f *fakeBrokers) leaderOf(broker int32, tp TopicPartition) (leader, epoch int32, known bool) {
+func (f *fakeBrokers) leaderOf(broker int32, tp topicref.TopicPartition) (leader, epoch int32, known bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, req := range f.received[broker] {
@@ -211,7 +212,7 @@ func TestATopicGetsLeadersAndEveryBrokerLearnsOfThem(t *testing.T) {
 	for broker := range int32(3) {
 		for p, want := range []int32{2, 3} {
 			tc.brokers.eventually(t, "metadata on every broker", func() bool {
-				leader, _, _ := tc.brokers.leaderOf(broker+1, TopicPartition{"orders", int32(p)})
+				leader, _, _ := tc.brokers.leaderOf(broker+1, topicref.TopicPartition{Topic: "orders", Partition: int32(p)})
 				return leader == want
 			})
 		}
@@ -233,7 +234,7 @@ func TestALostBrokerLosesItsLeadershipToTheISR(t *testing.T) {
 		}
 	}
 	tc.createTopic("orders", []int32{victim.id, first.id})
-	tp := TopicPartition{"orders", 0}
+	tp := topicref.TopicPartition{Topic: "orders", Partition: 0}
 	tc.brokers.eventually(t, "first leader", func() bool {
 		leader, _, _ := tc.brokers.leaderOf(first.id, tp)
 		return leader == victim.id
@@ -255,7 +256,7 @@ func TestAnotherBrokerTakesOverWhenTheControllerStops(t *testing.T) {
 	assert.Greater(t, second.status.Load().Epoch, epoch)
 	tc.createTopic("after", []int32{second.id})
 	tc.brokers.eventually(t, "a leader", func() bool {
-		leader, _, _ := tc.brokers.leaderOf(second.id, TopicPartition{"after", 0})
+		leader, _, _ := tc.brokers.leaderOf(second.id, topicref.TopicPartition{Topic: "after", Partition: 0})
 		return leader == second.id
 	})
 }
@@ -278,7 +279,7 @@ func TestADeletedTopicIsGoneEverywhere(t *testing.T) {
 	n := tc.controller()
 	tc.createTopic("old", []int32{1, 2})
 	tc.brokers.eventually(t, "a leader", func() bool {
-		_, _, known := tc.brokers.leaderOf(1, TopicPartition{"old", 0})
+		_, _, known := tc.brokers.leaderOf(1, topicref.TopicPartition{Topic: "old", Partition: 0})
 		return known
 	})
 	ctx := context.Background()
@@ -289,7 +290,7 @@ func TestADeletedTopicIsGoneEverywhere(t *testing.T) {
 		_, request := n.zk.One(ctx, zkstate.Exists(zkstate.DeleteTopicPath("old")))
 		return errors.Is(topic, zkstate.ErrNoNode) && errors.Is(request, zkstate.ErrNoNode)
 	})
-	leader, _, _ := tc.brokers.leaderOf(2, TopicPartition{"old", 0})
+	leader, _, _ := tc.brokers.leaderOf(2, topicref.TopicPartition{Topic: "old", Partition: 0})
 	assert.Equal(t, leaderInDeletion, leader)
 }
 
@@ -310,7 +311,7 @@ func TestAStormOfLostSessionsEndsWithOneController(t *testing.T) {
 	c := tc.controller()
 	tc.createTopic("after", []int32{c.id})
 	tc.brokers.eventually(t, "a leader", func() bool {
-		leader, _, _ := tc.brokers.leaderOf(c.id, TopicPartition{"after", 0})
+		leader, _, _ := tc.brokers.leaderOf(c.id, topicref.TopicPartition{Topic: "after", Partition: 0})
 		return leader == c.id
 	})
 }
@@ -326,7 +327,7 @@ func TestAnUnreachableBrokerKeepsOnlyItsOwnRequestsWaiting(t *testing.T) {
 	tc.brokers.silent[away] = true
 	tc.brokers.mu.Unlock()
 	tc.createTopic("orders", []int32{c.id, away})
-	tp := TopicPartition{"orders", 0}
+	tp := topicref.TopicPartition{Topic: "orders", Partition: 0}
 	tc.brokers.eventually(t, "the others know", func() bool {
 		_, _, known := tc.brokers.leaderOf(c.id, tp)
 		return known
@@ -347,7 +348,7 @@ func TestAReassignmentThatMakesTheTopicZnodeTooLargeIsRefused(t *testing.T) {
 	n := tc.controller()
 	tc.createTopic("wide", []int32{1})
 	tc.brokers.eventually(t, "a leader", func() bool {
-		_, _, known := tc.brokers.leaderOf(1, TopicPartition{"wide", 0})
+		_, _, known := tc.brokers.leaderOf(1, topicref.TopicPartition{Topic: "wide", Partition: 0})
 		return known
 	})
 	read := func(path string) string {
@@ -356,7 +357,7 @@ func TestAReassignmentThatMakesTheTopicZnodeTooLargeIsRefused(t *testing.T) {
 		return string(r.Data)
 	}
 	epoch, topic := read(zkstate.ControllerEpochPath), read(zkstate.TopicPath("wide"))
-	move := zkstate.Reassignment{TopicPartition: zkstate.TopicPartition{Topic: "wide"}}
+	move := zkstate.Reassignment{TopicPartition: topicref.TopicPartition{Topic: "wide"}}
 	// The replicas fit in the request's znode, but not in the topic's, which would list them twice.
 	for i := range int32(60_000) {
 		move.Replicas = append(move.Replicas, 1_000_000_000+i)

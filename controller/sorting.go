@@ -5,18 +5,19 @@ import (
 	"slices"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 )
 
-func sortedPartitions[V any](m map[TopicPartition]V) []TopicPartition {
+func sortedPartitions[V any](m map[topicref.TopicPartition]V) []topicref.TopicPartition {
 	var set partitionSet
 	//purecore:anyorder fills a set
 	for tp := range m {
 		set.add(tp, false)
 	}
-	keys := make([]TopicPartition, 0, len(m))
+	keys := make([]topicref.TopicPartition, 0, len(m))
 	for _, name := range set.topics() {
 		for id := range set.of(name) {
-			keys = append(keys, TopicPartition{name, id})
+			keys = append(keys, topicref.TopicPartition{Topic: name, Partition: id})
 		}
 	}
 	return keys
@@ -32,7 +33,7 @@ type partitionSet struct {
 }
 
 // add adds a partition to the set. It never clears a flag that an earlier call has set.
-func (s *partitionSet) add(tp TopicPartition, flag bool) {
+func (s *partitionSet) add(tp topicref.TopicPartition, flag bool) {
 	entries := s.entries[tp.Topic]
 	if entries == nil {
 		if s.entries == nil {

@@ -17,7 +17,7 @@ import (
 //
 // With withMirrors it reads the znodes of mirrored topics too. A mirror creates both together, but
 // the event for its own may still be queued.
-func (c *Core) readTopics(names []string, withMirrors bool) ([]TopicPartition, error) {
+func (c *Core) readTopics(names []string, withMirrors bool) ([]topicref.TopicPartition, error) {
 	ops := make([]zkstate.Op, len(names))
 	for i, name := range names {
 		ops[i] = zkstate.Get(zkstate.TopicPath(name)).Watched()
@@ -32,7 +32,7 @@ func (c *Core) readTopics(names []string, withMirrors bool) ([]TopicPartition, e
 	if err != nil {
 		return nil, err
 	}
-	var found []TopicPartition
+	var found []topicref.TopicPartition
 	var withoutID []*topic
 	for i, name := range names {
 		if errors.Is(results[i].Err, zkstate.ErrNoNode) {
@@ -59,7 +59,7 @@ func (c *Core) readTopics(names []string, withMirrors bool) ([]TopicPartition, e
 		t.zxidsAtLastRead.czxid, t.zxidsAtLastRead.mzxid, t.version = stat.Czxid, stat.Mzxid, stat.Version
 		for _, id := range lists.SortedKeys(node.Partitions) {
 			t.addPartition(id, toAssignment(node.Partitions[id]))
-			found = append(found, TopicPartition{name, id})
+			found = append(found, topicref.TopicPartition{Topic: name, Partition: id})
 		}
 		if node.ID == (topicref.TopicID{}) && c.cfg.IBP.topicIDs() {
 			withoutID = append(withoutID, t)
@@ -176,7 +176,7 @@ func (c *Core) topicsChanged() error {
 }
 
 // createPartitions takes new partitions and their replicas from NonExistent over New to Online.
-func (c *Core) createPartitions(tps []TopicPartition) error {
+func (c *Core) createPartitions(tps []topicref.TopicPartition) error {
 	if len(tps) == 0 {
 		return nil
 	}
@@ -262,10 +262,10 @@ func (c *Core) partitionsChanged(name string) error {
 		return c.writeAssignment(t)
 	}
 	c.logf(LogInfo, "Added %s to topic %s", countPartitions(len(added)), name)
-	var tps []TopicPartition
+	var tps []topicref.TopicPartition
 	for _, id := range added {
 		t.addPartition(id, toAssignment(node.Partitions[id]))
-		tps = append(tps, TopicPartition{name, id})
+		tps = append(tps, topicref.TopicPartition{Topic: name, Partition: id})
 	}
 	return c.createPartitions(tps)
 }

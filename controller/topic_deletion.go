@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -266,11 +267,11 @@ func (c *Core) dropPendingAcks(ids []int32) {
 
 // handleStopReplicaResponse learns which replicas a broker has deleted.
 func (c *Core) handleStopReplicaResponse(id int32, req *kmsg.StopReplicaRequest, resp *kmsg.StopReplicaResponse) error {
-	asked := map[TopicPartition]bool{}
+	asked := map[topicref.TopicPartition]bool{}
 	for _, t := range req.Topics {
 		for _, p := range t.PartitionStates {
 			if p.Delete && (req.Version >= 3 || req.DeletePartitions) {
-				asked[TopicPartition{t.Topic, p.Partition}] = true
+				asked[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = true
 			}
 		}
 	}
@@ -280,9 +281,9 @@ func (c *Core) handleStopReplicaResponse(id int32, req *kmsg.StopReplicaRequest,
 	if len(asked) == 0 {
 		return nil
 	}
-	codes := map[TopicPartition]int16{}
+	codes := map[topicref.TopicPartition]int16{}
 	for _, p := range resp.Partitions {
-		codes[TopicPartition{p.Topic, p.Partition}] = p.ErrorCode
+		codes[topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p.ErrorCode
 	}
 	var deleted, failed []replica
 	for _, tp := range sortedPartitions(asked) {

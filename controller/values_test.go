@@ -15,9 +15,9 @@ import (
 )
 
 func TestPartitionsAreOrderedByTopicAndThenNumber(t *testing.T) {
-	tps := []TopicPartition{{"b", 0}, {"a", 10}, {"a", 2}}
-	slices.SortFunc(tps, comparePartitions)
-	assert.Equal(t, []TopicPartition{{"a", 2}, {"a", 10}, {"b", 0}}, tps)
+	tps := []topicref.TopicPartition{{Topic: "b", Partition: 0}, {Topic: "a", Partition: 10}, {Topic: "a", Partition: 2}}
+	slices.SortFunc(tps, topicref.TopicPartition.Compare)
+	assert.Equal(t, []topicref.TopicPartition{{Topic: "a", Partition: 2}, {Topic: "a", Partition: 10}, {Topic: "b", Partition: 0}}, tps)
 }
 
 func TestAPartitionIsFoundByItsNumberAlsoIfNumbersAreMissing(t *testing.T) {
@@ -47,7 +47,7 @@ func TestRegistrationsDifferInTheirFeatures(t *testing.T) {
 }
 
 func TestWatchedPathsAreParsed(t *testing.T) {
-	for path, want := range map[string]TopicPartition{"/brokers/topics/t": {"t", -1}, "/brokers/topics/t/partitions/3/state": {"t", 3}} {
+	for path, want := range map[string]topicref.TopicPartition{"/brokers/topics/t": {Topic: "t", Partition: -1}, "/brokers/topics/t/partitions/3/state": {Topic: "t", Partition: 3}} {
 		got, ok := topicOf(path)
 		assert.True(t, ok, path)
 		assert.Equal(t, want, got)

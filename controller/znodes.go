@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/zkstate"
 )
@@ -91,18 +92,18 @@ func parseID(name string) (int32, bool) {
 
 // topicOf parses the path of a topic's znode or of a partition's state znode. For a topic's znode,
 // the partition is -1.
-func topicOf(path string) (tp TopicPartition, ok bool) {
+func topicOf(path string) (tp topicref.TopicPartition, ok bool) {
 	rest, ok := strings.CutPrefix(path, zkstate.TopicsPath+"/")
 	if !ok {
-		return TopicPartition{}, false
+		return topicref.TopicPartition{}, false
 	}
 	parts := strings.Split(rest, "/")
 	switch {
 	case len(parts) == 1:
-		return TopicPartition{Topic: parts[0], Partition: -1}, true
+		return topicref.TopicPartition{Topic: parts[0], Partition: -1}, true
 	case len(parts) == 4 && parts[1] == "partitions" && parts[3] == "state":
 		id, ok := parseID(parts[2])
-		return TopicPartition{Topic: parts[0], Partition: id}, ok
+		return topicref.TopicPartition{Topic: parts[0], Partition: id}, ok
 	}
-	return TopicPartition{}, false
+	return topicref.TopicPartition{}, false
 }

@@ -1,6 +1,10 @@
 package zkstate
 
-import "errors"
+import (
+	"errors"
+
+	"barnabas/internal/base/topicref"
+)
 
 // Requests that admin tools make to the controller by creating a znode.
 
@@ -17,7 +21,7 @@ func DeleteTopicPath(topic string) string { return DeleteTopicsPath + "/" + topi
 
 // Reassignment is one partition of a reassignment request.
 type Reassignment struct {
-	TopicPartition
+	topicref.TopicPartition
 	Replicas []int32
 }
 
@@ -51,7 +55,7 @@ func DecodeReassignments(data []byte) ([]Reassignment, error) {
 	var out []Reassignment
 	for _, raw := range o.array("partitions") {
 		p := parseObject("reassignment", raw)
-		r := Reassignment{TopicPartition{p.str("topic"), p.int32("partition")}, p.int32s("replicas")}
+		r := Reassignment{topicref.TopicPartition{Topic: p.str("topic"), Partition: p.int32("partition")}, p.int32s("replicas")}
 		if p.err == nil && r.Partition < 0 {
 			p.fail("partition", errors.New("negative"))
 		}
@@ -65,11 +69,11 @@ func DecodeReassignments(data []byte) ([]Reassignment, error) {
 }
 
 // EncodePreferredReplicaElection writes the data of PreferredReplicaElectionPath.
-func EncodePreferredReplicaElection(partitions []TopicPartition) []byte {
+func EncodePreferredReplicaElection(partitions []topicref.TopicPartition) []byte {
 	return encodePartitions(partitions)
 }
 
 // DecodePreferredReplicaElection reads the data of PreferredReplicaElectionPath.
-func DecodePreferredReplicaElection(data []byte) ([]TopicPartition, error) {
+func DecodePreferredReplicaElection(data []byte) ([]topicref.TopicPartition, error) {
 	return decodePartitions("preferred replica election", data)
 }

@@ -1,6 +1,10 @@
 package zkstate
 
-import "context"
+import (
+	"context"
+
+	"barnabas/internal/base/topicref"
+)
 
 // Before inter.broker.protocol.version 2.7, a partition leader itself writes a changed ISR to the
 // partition's state znode. It then notifies the controller with a sequential znode, which the
@@ -13,19 +17,21 @@ const (
 )
 
 // EncodeISRChange writes the data of a notification.
-func EncodeISRChange(partitions []TopicPartition) []byte { return encodePartitions(partitions) }
+func EncodeISRChange(partitions []topicref.TopicPartition) []byte {
+	return encodePartitions(partitions)
+}
 
 // DecodeISRChange reads the data of a notification.
-func DecodeISRChange(data []byte) ([]TopicPartition, error) {
+func DecodeISRChange(data []byte) ([]topicref.TopicPartition, error) {
 	return decodePartitions("ISR change notification", data)
 }
 
 // NotifyISRChange tells the controller that the ISR of these partitions has changed.
-func (c *Client) NotifyISRChange(ctx context.Context, partitions []TopicPartition) error {
+func (c *Client) NotifyISRChange(ctx context.Context, partitions []topicref.TopicPartition) error {
 	return c.notify(ctx, ISRChangeNotificationPath+"/"+isrChangePrefix, EncodeISRChange(partitions))
 }
 
-func encodePartitions(partitions []TopicPartition) []byte {
+func encodePartitions(partitions []topicref.TopicPartition) []byte {
 	var w jsonWriter
 	w.open('{')
 	w.key("version")
@@ -45,12 +51,12 @@ func encodePartitions(partitions []TopicPartition) []byte {
 	return w.buf
 }
 
-func decodePartitions(what string, data []byte) ([]TopicPartition, error) {
+func decodePartitions(what string, data []byte) ([]topicref.TopicPartition, error) {
 	o := parseObject(what, data)
-	var out []TopicPartition
+	var out []topicref.TopicPartition
 	for _, raw := range o.array("partitions") {
 		p := parseObject(what, raw)
-		out = append(out, TopicPartition{Topic: p.str("topic"), Partition: p.int32("partition")})
+		out = append(out, topicref.TopicPartition{Topic: p.str("topic"), Partition: p.int32("partition")})
 		if p.err != nil {
 			o.fail("partitions", p.err)
 			return nil, o.malformedError()

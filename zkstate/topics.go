@@ -31,12 +31,6 @@ func PartitionStatePath(topic string, partition int32) string {
 	return TopicPartitionPath(topic, partition) + "/state"
 }
 
-// TopicPartition names one partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
 // ParseTopicID reads the text form.
 func ParseTopicID(s string) (topicref.TopicID, error) {
 	var id topicref.TopicID

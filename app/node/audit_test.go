@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/zkstate"
@@ -78,11 +79,11 @@ func TestChangesByZnodeAreToldFromRequestsToAnyBroker(t *testing.T) {
 	s.run(zkstate.Set(zkstate.TopicPath("t"), fmt.Appendf(nil, topic, `,"1":[1,2]`), zkstate.AnyVersion))
 	logs("1 znode CreatePartitions done topic:t [partitions: 1 -> 2]")
 	awaitReplicas("[2 1]")
-	first := zkstate.TopicPartition{Topic: "t"}
+	first := topicref.TopicPartition{Topic: "t"}
 	s.run(zkstate.Create(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments([]zkstate.Reassignment{{TopicPartition: first, Replicas: []int32{1, 2}}})))
 	logs("1 znode AlterPartitionReassignments requested topic:t [t-0: 2,1 -> 1,2]")
 	awaitReplicas("[1 2]")
-	s.run(zkstate.Create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection([]zkstate.TopicPartition{first})))
+	s.run(zkstate.Create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection([]topicref.TopicPartition{first})))
 	logs("1 znode ElectLeaders requested topic:t [t-0: 2 -> 1]")
 	s.run(zkstate.Create(zkstate.DeleteTopicPath("t"), nil))
 	logs("1 znode DeleteTopics requested topic:t []")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/tools/workflow/recovery"
@@ -28,8 +29,8 @@ type attachedLog struct {
 	epochs, producers []byte
 }
 
-func (l attachedLog) tp() commitlog.TopicPartition {
-	return commitlog.TopicPartition{Topic: l.partition.Topic, Partition: l.partition.Index}
+func (l attachedLog) tp() topicref.TopicPartition {
+	return topicref.TopicPartition{Topic: l.partition.Topic, Partition: l.partition.Index}
 }
 
 // install builds the log beside the broker's logs and renames it into place. The engine does not open
@@ -136,14 +137,14 @@ func (l attachedLog) build(staging string) error {
 }
 
 // setCheckpoint durably sets one partition's line in a checkpoint file.
-func setCheckpoint(dir, name string, tp commitlog.TopicPartition, offset int64) error {
+func setCheckpoint(dir, name string, tp topicref.TopicPartition, offset int64) error {
 	offsets, err := recovery.ReadCheckpoint(dir, name)
 	if err != nil {
 		return err
 	}
 	offsets[tp] = offset
 	text := fmt.Appendf(nil, "0\n%d\n", len(offsets))
-	for _, tp := range slices.SortedFunc(maps.Keys(offsets), commitlog.TopicPartition.Compare) {
+	for _, tp := range slices.SortedFunc(maps.Keys(offsets), topicref.TopicPartition.Compare) {
 		text = fmt.Appendf(text, "%s %d %d\n", tp.Topic, tp.Partition, offsets[tp])
 	}
 	path := filepath.Join(dir, name)

@@ -122,11 +122,11 @@ func withoutDuplicates(parts []partition.ProducePartition) []partition.ProducePa
 	if inOrder(parts) {
 		return parts
 	}
-	at := make(map[commitlog.TopicPartition]int, len(parts))
+	at := make(map[topicref.TopicPartition]int, len(parts))
 	topicAt := make(map[string][]partition.ProducePartition)
 	var topics []string
 	for _, p := range parts {
-		tp := commitlog.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+		tp := topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 		if i, twice := at[tp]; twice {
 			topicAt[p.Topic][i] = p
 			continue

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/refusal"
 )
 
@@ -43,7 +44,7 @@ func (d *Dispatcher) listOffsets(c *call, req *kmsg.ListOffsetsRequest) {
 				to.Partitions = append(to.Partitions, failedOffset(t.Partitions[j].Partition, kerr.TopicAuthorizationFailed))
 				continue
 			}
-			if _, dup := twice[metadata.TopicPartition{Topic: t.Topic, Partition: t.Partitions[j].Partition}]; dup && req.Version > 0 {
+			if _, dup := twice[topicref.TopicPartition{Topic: t.Topic, Partition: t.Partitions[j].Partition}]; dup && req.Version > 0 {
 				to.Partitions = append(to.Partitions, failedOffset(t.Partitions[j].Partition, kerr.InvalidRequest))
 				continue
 			}
@@ -122,18 +123,18 @@ func offsetRow(version int16, id int32, found partition.FoundOffset, err error) 
 
 // duplicatedPartitions finds partitions that are asked for more than once; nil if
 // there are none.
-func duplicatedPartitions(req *kmsg.ListOffsetsRequest) map[metadata.TopicPartition]struct{} {
+func duplicatedPartitions(req *kmsg.ListOffsetsRequest) map[topicref.TopicPartition]struct{} {
 	if len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 {
 		return nil
 	}
-	seen := make(map[metadata.TopicPartition]bool)
-	var twice map[metadata.TopicPartition]struct{}
+	seen := make(map[topicref.TopicPartition]bool)
+	var twice map[topicref.TopicPartition]struct{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
-			tp := metadata.TopicPartition{Topic: req.Topics[i].Topic, Partition: req.Topics[i].Partitions[j].Partition}
+			tp := topicref.TopicPartition{Topic: req.Topics[i].Topic, Partition: req.Topics[i].Partitions[j].Partition}
 			if seen[tp] {
 				if twice == nil {
-					twice = make(map[metadata.TopicPartition]struct{})
+					twice = make(map[topicref.TopicPartition]struct{})
 				}
 				twice[tp] = struct{}{}
 			}

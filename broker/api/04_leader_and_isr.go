@@ -12,7 +12,6 @@ import (
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog"
 )
 
 // LeaderAndISR, key 4, versions 0 to 7, from the controller. Changes by version:
@@ -71,7 +70,7 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 	command.ReplacesDamagedLeaders, command.Mirrored = logreport.AskedForDamage(req), mirrorstate.Named(req)
 	for i := range command.Partitions {
 		p := &command.Partitions[i]
-		tp := logreport.Partition{Topic: p.Topic, Partition: p.Partition}
+		tp := topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 		p.Compared, p.ComparedAll = compared[tp], comparedAll[tp]
 	}
 	d.pendingTopics.add(req, d.deps.Metadata.Load())
@@ -119,7 +118,7 @@ func refusedLeaderAndISR(version int16, parts []partition.LeaderAndISRPartition,
 	each := make([]partition.PartitionError, len(parts))
 	for i := range parts {
 		each[i] = partition.PartitionError{
-			TP:      commitlog.TopicPartition{Topic: parts[i].Topic, Partition: parts[i].Partition},
+			TP:      topicref.TopicPartition{Topic: parts[i].Topic, Partition: parts[i].Partition},
 			TopicID: parts[i].TopicID,
 			Err:     err,
 		}
@@ -132,17 +131,17 @@ func refusedLeaderAndISR(version int16, parts []partition.LeaderAndISRPartition,
 func leaderAndISRResponse(version int16, each []partition.PartitionError) *kmsg.LeaderAndISRResponse {
 	resp := kmsg.NewPtrLeaderAndISRResponse()
 	var reports []logreport.Report
-	var damaged []logreport.Partition
+	var damaged []topicref.TopicPartition
 	topicAt := make(map[topicref.TopicID]int)
 	for i := range each {
 		p := kmsg.NewLeaderAndISRResponseTopicPartition()
 		p.Topic, p.Partition = each[i].TP.Topic, each[i].TP.Partition
 		p.ErrorCode, _ = errorCodeAndMessage(each[i].Err)
 		if each[i].Log != nil {
-			reports = append(reports, logreport.Report{Partition: logreport.Partition(each[i].TP), Log: *each[i].Log})
+			reports = append(reports, logreport.Report{TopicPartition: each[i].TP, Log: *each[i].Log})
 		}
 		if each[i].Damaged {
-			damaged = append(damaged, logreport.Partition(each[i].TP))
+			damaged = append(damaged, each[i].TP)
 		}
 		if version < 5 {
 			resp.Partitions = append(resp.Partitions, p)

@@ -6,8 +6,8 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
-	"barnabas/internal/storage/commitlog"
 )
 
 // StopReplica, key 5, versions 0 to 4, from the controller. Changes by version:
@@ -34,7 +34,7 @@ func (d *Dispatcher) stopReplica(c *call, req *kmsg.StopReplicaRequest) {
 			if len(p.Topic) > maxTopicName {
 				continue
 			}
-			tp := commitlog.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+			tp := topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 			resp.Partitions = append(resp.Partitions, stopReplicaResponse(tp, kerr.ClusterAuthorizationFailed))
 		}
 		c.respond(resp)
@@ -69,7 +69,7 @@ func (d *Dispatcher) stopReplica(c *call, req *kmsg.StopReplicaRequest) {
 	c.respond(resp)
 }
 
-func stopReplicaResponse(tp commitlog.TopicPartition, err error) kmsg.StopReplicaResponsePartition {
+func stopReplicaResponse(tp topicref.TopicPartition, err error) kmsg.StopReplicaResponsePartition {
 	p := kmsg.NewStopReplicaResponsePartition()
 	p.Topic, p.Partition = tp.Topic, tp.Partition
 	p.ErrorCode, _ = errorCodeAndMessage(err)

@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/logging"
@@ -12,7 +11,6 @@ import (
 	"barnabas/internal/protocol/extension/removal"
 	"barnabas/internal/protocol/refusal"
 	"barnabas/internal/protocol/undelete"
-	"barnabas/internal/storage/commitlog"
 )
 
 // UpdateMetadata, key 6, versions 0 to 8, from the controller. Changes by version:
@@ -98,7 +96,7 @@ func replicaAssignments(req *kmsg.UpdateMetadataRequest) []partition.Assigned {
 	assignments := make([]partition.Assigned, 0, count)
 	add := func(topic string, id topicref.TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) {
 		assignments = append(assignments, partition.Assigned{
-			TP: commitlog.TopicPartition{Topic: topic, Partition: p.Partition}, TopicID: id,
+			TP: topicref.TopicPartition{Topic: topic, Partition: p.Partition}, TopicID: id,
 			LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader,
 		})
 	}
@@ -122,7 +120,7 @@ func removedPartitions(req *kmsg.UpdateMetadataRequest, before *metadata.Snapsho
 			continue
 		}
 		for _, p := range t.Partitions {
-			tp := commitlog.TopicPartition{Topic: t.Name, Partition: p.ID}
+			tp := topicref.TopicPartition{Topic: t.Name, Partition: p.ID}
 			partitions = append(partitions, partition.Assigned{TP: tp, TopicID: t.ID, Leader: partition.None, Removed: true})
 		}
 	}
@@ -130,13 +128,13 @@ func removedPartitions(req *kmsg.UpdateMetadataRequest, before *metadata.Snapsho
 }
 
 // forgetOffsets deletes the committed offsets of deleted partitions.
-func (d *Dispatcher) forgetOffsets(deleted []metadata.TopicPartition, req *kmsg.UpdateMetadataRequest, before *metadata.Snapshot) {
+func (d *Dispatcher) forgetOffsets(deleted []topicref.TopicPartition, req *kmsg.UpdateMetadataRequest, before *metadata.Snapshot) {
 	if len(deleted) == 0 {
 		return
 	}
-	partitions := make([]group.TopicPartition, len(deleted))
+	partitions := make([]topicref.TopicPartition, len(deleted))
 	for i, tp := range deleted {
-		partitions[i] = group.TopicPartition{Topic: tp.Topic, Partition: tp.Partition}
+		partitions[i] = topicref.TopicPartition{Topic: tp.Topic, Partition: tp.Partition}
 	}
 	if d.deps.Undelete != nil {
 		d.deps.Undelete.TopicsDeleted(partitions, deletedTopicsIn(req, before))

@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/senders"
+	"barnabas/internal/base/topicref"
 )
 
 // OffsetCommit, key 8, versions 0 to 9, and 10 with the consumer protocol enabled. Changes by
@@ -52,7 +53,7 @@ func (d *Dispatcher) offsetCommit(c *call, req *kmsg.OffsetCommitRequest) {
 		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			tp := group.TopicPartition{Topic: name, Partition: p.Partition}
+			tp := topicref.TopicPartition{Topic: name, Partition: p.Partition}
 			if err := commitRejectionError(mayGroup, &permissions, snapshot, tp); err != nil {
 				rows.add(tp, err)
 				continue
@@ -100,7 +101,7 @@ func lastCommitPerPartition(commits []group.Commit) []group.Commit {
 	if len(commits) < 2 {
 		return commits
 	}
-	at := make(map[group.TopicPartition]int, len(commits))
+	at := make(map[topicref.TopicPartition]int, len(commits))
 	kept := commits[:0]
 	for _, o := range commits {
 		if i, again := at[o.TopicPartition]; again {
@@ -115,7 +116,7 @@ func lastCommitPerPartition(commits []group.Commit) []group.Commit {
 
 // commitRejectionError returns the error that rejects a partition's commit before it reaches the
 // coordinator, or nil.
-func commitRejectionError(mayGroup bool, permissions *topicPermissions, snapshot *metadata.Snapshot, tp group.TopicPartition) error {
+func commitRejectionError(mayGroup bool, permissions *topicPermissions, snapshot *metadata.Snapshot, tp topicref.TopicPartition) error {
 	switch {
 	case !mayGroup:
 		return kerr.GroupAuthorizationFailed
@@ -185,7 +186,7 @@ func (r *offsetCommitRows) addUnknownID(from *kmsg.OffsetCommitRequestTopic, may
 	r.resp.Topics = append(r.resp.Topics, t)
 }
 
-func (r *offsetCommitRows) add(tp group.TopicPartition, err error) {
+func (r *offsetCommitRows) add(tp topicref.TopicPartition, err error) {
 	i := r.topic(tp.Topic)
 	p := kmsg.NewOffsetCommitResponseTopicPartition()
 	p.Partition = tp.Partition

@@ -115,17 +115,17 @@ func withTopicIDs(g *kmsg.OffsetFetchResponseGroup, snapshot *metadata.Snapshot)
 	return kept
 }
 
-func appendTopicPartitions(to []group.TopicPartition, topic string, partitions []int32) []group.TopicPartition {
+func appendTopicPartitions(to []topicref.TopicPartition, topic string, partitions []int32) []topicref.TopicPartition {
 	for _, p := range partitions {
-		to = append(to, group.TopicPartition{Topic: topic, Partition: p})
+		to = append(to, topicref.TopicPartition{Topic: topic, Partition: p})
 	}
 	return to
 }
 
 // uniquePartitions removes duplicates, so that each partition appears once in the response.
-func uniquePartitions(partitions []group.TopicPartition) []group.TopicPartition {
-	seen := make(map[group.TopicPartition]bool, len(partitions))
-	return slices.DeleteFunc(partitions, func(tp group.TopicPartition) bool {
+func uniquePartitions(partitions []topicref.TopicPartition) []topicref.TopicPartition {
+	seen := make(map[topicref.TopicPartition]bool, len(partitions))
+	return slices.DeleteFunc(partitions, func(tp topicref.TopicPartition) bool {
 		again := seen[tp]
 		seen[tp] = true
 		return again
@@ -146,7 +146,7 @@ func (d *Dispatcher) fetchOffsets(c *call, request *group.FetchOffsetsRequest, r
 	permissions := d.topicPermissions(c, kmsg.ACLOperationDescribe)
 	var hidden []group.FetchedOffset
 	allowed := *request
-	allowed.Partitions = slices.DeleteFunc(slices.Clone(request.Partitions), func(tp group.TopicPartition) bool {
+	allowed.Partitions = slices.DeleteFunc(slices.Clone(request.Partitions), func(tp topicref.TopicPartition) bool {
 		if permissions.allow(tp.Topic) {
 			return false
 		}
@@ -214,7 +214,7 @@ func (d *Dispatcher) fetchLegacy(ctx context.Context, c *call, req *kmsg.OffsetF
 	snapshot := d.deps.Metadata.Load()
 	mayGroup := d.mayGroup(c, kmsg.ACLOperationDescribe, req.Group)
 	permissions := d.topicPermissions(c, kmsg.ACLOperationDescribe)
-	var requested []group.TopicPartition
+	var requested []topicref.TopicPartition
 	for i := range req.Topics {
 		requested = appendTopicPartitions(requested, req.Topics[i].Topic, req.Topics[i].Partitions)
 	}

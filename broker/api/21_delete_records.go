@@ -6,7 +6,6 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // DeleteRecords, key 21, versions 0 to 2. Changes by version:
@@ -18,13 +17,13 @@ import (
 // log start offset.
 func (d *Dispatcher) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 	snapshot := d.deps.Metadata.Load()
-	offsets := make(map[commitlog.TopicPartition]int64)
-	refused := make(map[commitlog.TopicPartition]partition.DeleteRecordsResult)
+	offsets := make(map[topicref.TopicPartition]int64)
+	refused := make(map[topicref.TopicPartition]partition.DeleteRecordsResult)
 	permissions := d.topicPermissions(c, kmsg.ACLOperationDelete)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for _, p := range t.Partitions {
-			tp := commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			tp := topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			switch {
 			case !permissions.allow(t.Topic):
 				refused[tp] = partition.DeleteRecordsResult{LowWatermark: -1, Err: kerr.TopicAuthorizationFailed}
@@ -37,8 +36,8 @@ func (d *Dispatcher) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 			}
 		}
 	}
-	done := func(results map[commitlog.TopicPartition]partition.DeleteRecordsResult) {
-		c.respond(deleteRecordsResponse(req, func(tp commitlog.TopicPartition) partition.DeleteRecordsResult {
+	done := func(results map[topicref.TopicPartition]partition.DeleteRecordsResult) {
+		c.respond(deleteRecordsResponse(req, func(tp topicref.TopicPartition) partition.DeleteRecordsResult {
 			if r, ok := refused[tp]; ok {
 				return r
 			}
@@ -56,14 +55,14 @@ func (d *Dispatcher) deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 }
 
 // deleteRecordsResponse builds a response that lists each partition once, in the request's order.
-func deleteRecordsResponse(req *kmsg.DeleteRecordsRequest, result func(commitlog.TopicPartition) partition.DeleteRecordsResult) *kmsg.DeleteRecordsResponse {
+func deleteRecordsResponse(req *kmsg.DeleteRecordsRequest, result func(topicref.TopicPartition) partition.DeleteRecordsResult) *kmsg.DeleteRecordsResponse {
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	topicAt := make(map[string]int)
-	returned := make(map[commitlog.TopicPartition]struct{})
+	returned := make(map[topicref.TopicPartition]struct{})
 	for i := range req.Topics {
 		topic := req.Topics[i].Topic
 		for _, p := range req.Topics[i].Partitions {
-			tp := commitlog.TopicPartition{Topic: topic, Partition: p.Partition}
+			tp := topicref.TopicPartition{Topic: topic, Partition: p.Partition}
 			if _, twice := returned[tp]; twice {
 				continue
 			}

@@ -121,17 +121,17 @@ func (d *Dispatcher) addPartitions(request *txn.PartitionsRequest, requested []k
 	}
 }
 
-func allPartitions(topics []kmsg.AddPartitionsToTxnRequestTopic) []txn.TopicPartition {
-	var list []txn.TopicPartition
+func allPartitions(topics []kmsg.AddPartitionsToTxnRequestTopic) []topicref.TopicPartition {
+	var list []topicref.TopicPartition
 	for i := range topics {
 		list = appendPartitions(list, topics[i].Topic, topics[i].Partitions)
 	}
 	return list
 }
 
-func appendPartitions(list []txn.TopicPartition, topic string, partitions []int32) []txn.TopicPartition {
+func appendPartitions(list []topicref.TopicPartition, topic string, partitions []int32) []topicref.TopicPartition {
 	for _, p := range partitions {
-		list = append(list, txn.TopicPartition{Topic: topic, Partition: p})
+		list = append(list, topicref.TopicPartition{Topic: topic, Partition: p})
 	}
 	return list
 }
@@ -160,7 +160,7 @@ func transactionRow(request *txn.PartitionsRequest, errs []error) kmsg.AddPartit
 	row := kmsg.NewAddPartitionsToTxnResponseTransaction()
 	row.TransactionalID = request.ID
 	at := map[string]int{}
-	seen := map[txn.TopicPartition]bool{}
+	seen := map[topicref.TopicPartition]bool{}
 	for i, tp := range request.Partitions {
 		if seen[tp] {
 			continue

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 )
 
 // AddOffsetsToTxn, key 25, versions 0 to 4. Changes by version:
@@ -24,7 +25,7 @@ func (d *Dispatcher) addOffsetsToTxn(c *call, req *kmsg.AddOffsetsToTxnRequest) 
 	}
 	request := &txn.PartitionsRequest{
 		ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
-		Partitions: []txn.TopicPartition{{Topic: offsetsTopic, Partition: d.deps.Groups.PartitionFor(req.Group)}},
+		Partitions: []topicref.TopicPartition{{Topic: offsetsTopic, Partition: d.deps.Groups.PartitionFor(req.Group)}},
 	}
 	request.From = d.txnLateCheckRequest(c, request.ID, request.Producer)
 	d.deps.Transactions.AddPartitions(request, func(err error) {

@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/senders"
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -40,7 +41,7 @@ func (d *Dispatcher) txnOffsetCommit(c *call, req *kmsg.TxnOffsetCommitRequest) 
 		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			tp := group.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			tp := topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			if !mayTransaction {
 				rows.add(tp, kerr.TransactionalIDAuthorizationFailed)
 				continue
@@ -106,7 +107,7 @@ func (d *Dispatcher) verifyOffsetsTransaction(req *kmsg.TxnOffsetCommitRequest, 
 	producer.Guard = guard
 	request := &txn.PartitionsRequest{
 		ID: req.TransactionalID, Producer: txn.Producer{ID: producer.ID, Epoch: producer.Epoch},
-		Partitions: []txn.TopicPartition{{Topic: offsetsTopic, Partition: p}},
+		Partitions: []topicref.TopicPartition{{Topic: offsetsTopic, Partition: p}},
 	}
 	d.deps.Transactions.Confirm(request, func(errs []error) { done(offsetsVerificationError(errs[0], req.Version)) })
 }
@@ -148,7 +149,7 @@ func (r *txnOffsetRows) topic(name string) int {
 	return i
 }
 
-func (r *txnOffsetRows) add(tp group.TopicPartition, err error) {
+func (r *txnOffsetRows) add(tp topicref.TopicPartition, err error) {
 	i := r.topic(tp.Topic)
 	if r.version < 2 && errors.Is(err, kerr.CoordinatorLoadInProgress) {
 		// COORDINATOR_LOAD_IN_PROGRESS crashes old clients (KAFKA-7296)

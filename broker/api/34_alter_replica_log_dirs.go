@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // AlterReplicaLogDirs, key 34, versions 0 to 2 (KIP-113). Changes by version:
@@ -65,11 +65,11 @@ func alteredLogDirs(results []partition.PartitionError) *kmsg.AlterReplicaLogDir
 
 func logDirChanges(req *kmsg.AlterReplicaLogDirsRequest) []partition.LogDirChange {
 	var changes []partition.LogDirChange
-	at := map[commitlog.TopicPartition]int{}
+	at := map[topicref.TopicPartition]int{}
 	for _, dir := range req.Dirs {
 		for _, t := range dir.Topics {
 			for _, id := range t.Partitions {
-				tp := commitlog.TopicPartition{Topic: t.Topic, Partition: id}
+				tp := topicref.TopicPartition{Topic: t.Topic, Partition: id}
 				if i, again := at[tp]; again {
 					changes[i].Dir = dir.Dir
 					continue

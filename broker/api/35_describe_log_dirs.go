@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog"
 )
 
 // DescribeLogDirs, key 35, versions 0 to 4. Changes by version:
@@ -107,23 +107,23 @@ func (d *Dispatcher) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) 
 	c.respond(resp)
 }
 
-func logDirFilter(req *kmsg.DescribeLogDirsRequest) func(commitlog.TopicPartition) bool {
+func logDirFilter(req *kmsg.DescribeLogDirsRequest) func(topicref.TopicPartition) bool {
 	if req.Topics == nil {
-		return func(commitlog.TopicPartition) bool { return true }
+		return func(topicref.TopicPartition) bool { return true }
 	}
-	wanted := make(map[commitlog.TopicPartition]struct{})
+	wanted := make(map[topicref.TopicPartition]struct{})
 	for i := range req.Topics {
 		for _, id := range req.Topics[i].Partitions {
-			wanted[commitlog.TopicPartition{Topic: req.Topics[i].Topic, Partition: id}] = struct{}{}
+			wanted[topicref.TopicPartition{Topic: req.Topics[i].Topic, Partition: id}] = struct{}{}
 		}
 	}
-	return func(tp commitlog.TopicPartition) bool {
+	return func(tp topicref.TopicPartition) bool {
 		_, yes := wanted[tp]
 		return yes
 	}
 }
 
-func logDir(from *partition.LogDirDescription, wanted func(commitlog.TopicPartition) bool) kmsg.DescribeLogDirsResponseDir {
+func logDir(from *partition.LogDirDescription, wanted func(topicref.TopicPartition) bool) kmsg.DescribeLogDirsResponseDir {
 	to := kmsg.NewDescribeLogDirsResponseDir()
 	to.Dir, to.TotalBytes, to.UsableBytes = from.Path, from.Total, from.Usable
 	if from.Full {

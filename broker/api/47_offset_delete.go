@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group"
+	"barnabas/internal/base/topicref"
 )
 
 // OffsetDelete, key 47, version 0 (KIP-496).
@@ -20,7 +21,7 @@ func (d *Dispatcher) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest) {
 	}
 	permissions := d.topicPermissions(c, kmsg.ACLOperationRead)
 	refused := map[string]error{} // by topic; the error applies to all of its partitions
-	var known []group.TopicPartition
+	var known []topicref.TopicPartition
 	snapshot := d.deps.Metadata.Load()
 	for i := range req.Topics {
 		if !permissions.allow(req.Topics[i].Topic) {
@@ -33,7 +34,7 @@ func (d *Dispatcher) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest) {
 		}
 		for _, p := range req.Topics[i].Partitions {
 			if snapshot.Partition(req.Topics[i].Topic, p.Partition) != nil {
-				known = append(known, group.TopicPartition{Topic: req.Topics[i].Topic, Partition: p.Partition})
+				known = append(known, topicref.TopicPartition{Topic: req.Topics[i].Topic, Partition: p.Partition})
 			}
 		}
 	}
@@ -47,14 +48,14 @@ func (d *Dispatcher) offsetDelete(c *call, req *kmsg.OffsetDeleteRequest) {
 	})
 }
 
-func deletedOffsets(req *kmsg.OffsetDeleteRequest, refused map[string]error, known []group.TopicPartition, errs []error) []kmsg.OffsetDeleteResponseTopic {
-	outcome := make(map[group.TopicPartition]error, len(known))
+func deletedOffsets(req *kmsg.OffsetDeleteRequest, refused map[string]error, known []topicref.TopicPartition, errs []error) []kmsg.OffsetDeleteResponseTopic {
+	outcome := make(map[topicref.TopicPartition]error, len(known))
 	for i, tp := range known {
 		outcome[tp] = errs[i]
 	}
 	var topics []kmsg.OffsetDeleteResponseTopic
 	at := make(map[string]int, len(req.Topics))
-	returned := make(map[group.TopicPartition]bool, len(known))
+	returned := make(map[topicref.TopicPartition]bool, len(known))
 	for i := range req.Topics {
 		name := req.Topics[i].Topic
 		if len(req.Topics[i].Partitions) == 0 && refused[name] == nil {
@@ -68,7 +69,7 @@ func deletedOffsets(req *kmsg.OffsetDeleteRequest, refused map[string]error, kno
 		}
 		t := &topics[at[name]]
 		for _, from := range req.Topics[i].Partitions {
-			tp := group.TopicPartition{Topic: t.Topic, Partition: from.Partition}
+			tp := topicref.TopicPartition{Topic: t.Topic, Partition: from.Partition}
 			err, requested := outcome[tp]
 			if requested && returned[tp] {
 				continue // a duplicate partition is sent to the coordinator, and listed, only once

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 )
 
 // DescribeTransactions, key 65, version 0 (KIP-664). It describes transactional ids that this
@@ -44,7 +45,7 @@ func (d *Dispatcher) describeTransaction(c *call, id string, reply func(txn.Desc
 	}
 	d.deps.Transactions.Describe(id, func(t txn.Description) {
 		permissions := d.topicPermissions(c, kmsg.ACLOperationDescribe)
-		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(tp txn.TopicPartition) bool { return !permissions.allow(tp.Topic) })
+		t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(tp topicref.TopicPartition) bool { return !permissions.allow(tp.Topic) })
 		reply(t)
 	})
 }

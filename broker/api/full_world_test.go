@@ -75,7 +75,7 @@ func (w *world) enableGroupProtocols(t testing.TB) {
 		Groups:     func(string) *groupconfig.Values { return defaults },
 		SyncGroups: func(context.Context) error { return nil },
 	})
-	service.RolesChanged([]partition.Role{{TP: commitlog.TopicPartition{Topic: topicref.ShareState}, Leader: true}})
+	service.RolesChanged([]partition.Role{{TP: topicref.TopicPartition{Topic: topicref.ShareState}, Leader: true}})
 
 	environment := func(share bool, assignor string) *consumergroup.Environment {
 		return &consumergroup.Environment{

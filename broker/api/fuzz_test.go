@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/wire"
@@ -51,12 +52,12 @@ func (fakeReplicas) OffsetForLeaderEpoch(string, int32, int32, int32) (int32, in
 	return -1, -1, nil
 }
 
-func (fakeReplicas) DeleteRecords(_ map[commitlog.TopicPartition]int64, _ time.Duration, done func(map[commitlog.TopicPartition]partition.DeleteRecordsResult)) {
+func (fakeReplicas) DeleteRecords(_ map[topicref.TopicPartition]int64, _ time.Duration, done func(map[topicref.TopicPartition]partition.DeleteRecordsResult)) {
 	done(nil)
 }
 
 func (fakeReplicas) LogDirs() []partition.LogDirDescription {
-	return []partition.LogDirDescription{{Path: "/d", Partitions: []partition.LogDirPartition{{TP: commitlog.TopicPartition{Topic: "one"}}}}}
+	return []partition.LogDirDescription{{Path: "/d", Partitions: []partition.LogDirPartition{{TP: topicref.TopicPartition{Topic: "one"}}}}}
 }
 
 func (fakeReplicas) AlterLogDirs(changes []partition.LogDirChange) []partition.PartitionError {
@@ -71,7 +72,7 @@ func (fakeReplicas) AlterLogDirs(changes []partition.LogDirChange) []partition.P
 func (fakeReplicas) ApplyLeaderAndISR(req partition.LeaderAndISR) (error, []partition.PartitionError) {
 	each := make([]partition.PartitionError, len(req.Partitions))
 	for i, p := range req.Partitions {
-		each[i] = partition.PartitionError{TP: commitlog.TopicPartition{Topic: p.Topic, Partition: p.Partition}, TopicID: p.TopicID}
+		each[i] = partition.PartitionError{TP: topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition}, TopicID: p.TopicID}
 	}
 	return nil, each
 }
@@ -80,7 +81,7 @@ func (fakeReplicas) ApplyLeaderAndISR(req partition.LeaderAndISR) (error, []part
 func (fakeReplicas) StopReplicas(req partition.StopReplicas) (error, []partition.PartitionError) {
 	each := make([]partition.PartitionError, len(req.Partitions))
 	for i, p := range req.Partitions {
-		each[i] = partition.PartitionError{TP: commitlog.TopicPartition{Topic: p.Topic, Partition: p.Partition}}
+		each[i] = partition.PartitionError{TP: topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition}}
 	}
 	return nil, each
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -148,7 +149,7 @@ func TestLogDirMovesMatchKafka(t *testing.T) {
 // synchronousMover is a fake that moves replicas between log directories synchronously.
 type synchronousMover struct{}
 
-func (synchronousMover) Stop([]commitlog.TopicPartition) {}
+func (synchronousMover) Stop([]topicref.TopicPartition) {}
 
 func (synchronousMover) Start(ps []*partition.Partition) {
 	for _, p := range ps {

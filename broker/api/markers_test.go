@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 )
 
 // endedTransactions records the markers that the group coordinator hears of.
@@ -23,8 +24,8 @@ func TestTheGroupCoordinatorHearsOfAMarkerWhileAnotherPartitionStalls(t *testing
 	w := newWorld(t, 1, readCluster(t))
 	groups := endedTransactions{w.d.deps.Groups, make(chan int64, 1)}
 	w.d.deps.Groups, w.d.cfg.MarkerTimeout = groups, time.Hour
-	stalled := txn.TopicPartition{Topic: "two"} // its follower never fetches
-	m := &txn.Marker{Producer: txn.Producer{ID: 7}, Commit: true, Partitions: []txn.TopicPartition{stalled, {Topic: offsetsTopic}}}
+	stalled := topicref.TopicPartition{Topic: "two"} // its follower never fetches
+	m := &txn.Marker{Producer: txn.Producer{ID: 7}, Commit: true, Partitions: []topicref.TopicPartition{stalled, {Topic: offsetsTopic}}}
 	written := make(chan [][]error, 1)
 	w.d.WriteMarkers([]*txn.Marker{m}, func(errs [][]error) { written <- errs })
 	select {

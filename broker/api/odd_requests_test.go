@@ -10,19 +10,20 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 	"barnabas/zkstate/admin"
 )
 
 // Requests with duplicate entries or out-of-range values, and how Apache Kafka 3.9.1 handles them.
 
-func at(topic string, partition int32) group.TopicPartition {
-	return group.TopicPartition{Topic: topic, Partition: partition}
+func at(topic string, partition int32) topicref.TopicPartition {
+	return topicref.TopicPartition{Topic: topic, Partition: partition}
 }
 
 func TestOffsetFetchReturnsADuplicatePartitionOnce(t *testing.T) {
 	requested := appendTopicPartitions(appendTopicPartitions(appendTopicPartitions(nil, "a", []int32{0, 2, 0}), "b", []int32{0}), "a", []int32{2, 1})
-	assert.Equal(t, []group.TopicPartition{at("a", 0), at("a", 2), at("b", 0), at("a", 1)}, uniquePartitions(requested))
+	assert.Equal(t, []topicref.TopicPartition{at("a", 0), at("a", 2), at("b", 0), at("a", 1)}, uniquePartitions(requested))
 }
 
 func TestOfSeveralCommitsOfAPartitionTheLastCounts(t *testing.T) {
@@ -41,7 +42,7 @@ func TestDeletedOffsetsOfATopicNamedTwiceAreInOneRow(t *testing.T) {
 	}
 	req := kmsg.NewPtrOffsetDeleteRequest()
 	req.Topics = []kmsg.OffsetDeleteRequestTopic{requested("a", 9, 0, 9), requested("a", 0)}
-	got := deletedOffsets(req, nil, []group.TopicPartition{at("a", 0), at("a", 0)}, []error{kerr.GroupSubscribedToTopic, kerr.GroupSubscribedToTopic})
+	got := deletedOffsets(req, nil, []topicref.TopicPartition{at("a", 0), at("a", 0)}, []error{kerr.GroupSubscribedToTopic, kerr.GroupSubscribedToTopic})
 	unknown, subscribed := kerr.UnknownTopicOrPartition.Code, kerr.GroupSubscribedToTopic.Code
 	want := []kmsg.OffsetDeleteResponseTopicPartition{{Partition: 9, ErrorCode: unknown}, {Partition: 0, ErrorCode: subscribed}, {Partition: 9, ErrorCode: unknown}}
 	assert.Len(t, got, 1)

@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/token"
 	"barnabas/internal/storage/commitlog"
@@ -24,7 +25,7 @@ type Replicas interface {
 		version int16) (ts, offset int64, leaderEpoch int32, err error)
 	OffsetsBefore(topic string, partition int32, timestamp int64, limit int, replicaID int32) ([]int64, error)
 	OffsetForLeaderEpoch(topic string, partition, currentLeaderEpoch, leaderEpoch int32) (epoch int32, endOffset int64, err error)
-	DeleteRecords(offsets map[commitlog.TopicPartition]int64, timeout time.Duration, done func(map[commitlog.TopicPartition]partition.DeleteRecordsResult))
+	DeleteRecords(offsets map[topicref.TopicPartition]int64, timeout time.Duration, done func(map[topicref.TopicPartition]partition.DeleteRecordsResult))
 	LogDirs() []partition.LogDirDescription
 	AlterLogDirs(changes []partition.LogDirChange) []partition.PartitionError
 	ApplyLeaderAndISR(req partition.LeaderAndISR) (all error, each []partition.PartitionError)
@@ -94,8 +95,8 @@ type Groups interface {
 	Describe(name string, reply func(group.Description))
 	List(reply func([]group.Listed, error))
 	DeleteGroup(name string, reply func(error))
-	DeleteOffsets(name string, partitions []group.TopicPartition, reply func(group.DeleteOffsetsResult))
-	TopicsDeleted(partitions []group.TopicPartition)
+	DeleteOffsets(name string, partitions []topicref.TopicPartition, reply func(group.DeleteOffsetsResult))
+	TopicsDeleted(partitions []topicref.TopicPartition)
 	EndTransaction(partition int32, producerID int64, commit bool)
 }
 

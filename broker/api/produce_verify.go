@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 	"barnabas/zkstate/admin"
 )
@@ -51,7 +52,7 @@ func (op *produceCall) verifyWithCoordinator(first []int, then func()) {
 	req := &txn.PartitionsRequest{ID: *op.request.TransactionalID, Producer: *op.producer}
 	for _, i := range first {
 		p := &op.request.Partitions[i]
-		req.Partitions = append(req.Partitions, txn.TopicPartition{Topic: p.Topic, Partition: p.Partition})
+		req.Partitions = append(req.Partitions, topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition})
 	}
 	op.d.deps.Transactions.Confirm(req, func(errs []error) {
 		for i, err := range errs {

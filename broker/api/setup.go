@@ -10,14 +10,13 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/storage/commitlog"
 )
 
 const maxReportedWrongIDs = 1000
 
 // noteTopicID remembers whether a replica has refused its last LeaderAndIsr request for its topic id.
 // The metadata does not show that: the controller keeps such a replica as the leader.
-func (d *Dispatcher) noteTopicID(tp commitlog.TopicPartition, result error) {
+func (d *Dispatcher) noteTopicID(tp topicref.TopicPartition, result error) {
 	if mismatch, ok := errors.AsType[*extension.TopicIDMismatch](result); ok {
 		d.wrongIDs.Store(tp, mismatch)
 	} else if result == nil {

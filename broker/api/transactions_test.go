@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 )
 
 // singleBroker is a cluster of one broker that leads every partition in its metadata.
@@ -17,11 +18,11 @@ type singleBroker struct {
 	d     func() *Dispatcher
 }
 
-func (a singleBroker) Leader(tp txn.TopicPartition) (int32, bool) {
+func (a singleBroker) Leader(tp topicref.TopicPartition) (int32, bool) {
 	return 1, a.cache.Load().Partition(tp.Topic, tp.Partition) != nil
 }
 
-func (singleBroker) Deleted(context.Context, txn.TopicPartition) bool { return true }
+func (singleBroker) Deleted(context.Context, topicref.TopicPartition) bool { return true }
 
 func (a singleBroker) Coordinator(int32) int32 {
 	if a.cache.Load().Topic(transactionsTopic) == nil {

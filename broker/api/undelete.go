@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/undeleting"
@@ -24,7 +23,7 @@ import (
 type undeleteService interface {
 	Step(req partition.StopReplicas, step *undelete.Step, done func(undelete.Report, error))
 	Kept() *undelete.KeptLogs
-	TopicsDeleted(partitions []group.TopicPartition, topics map[string]undeleting.DeletedTopic)
+	TopicsDeleted(partitions []topicref.TopicPartition, topics map[string]undeleting.DeletedTopic)
 }
 
 // errLateControl rejects a request that the controller has repeated and gone past.

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
@@ -139,8 +140,8 @@ func (a *fakeAdmin) AlterUserScramCredentials(context.Context, []admin.ScramUpse
 // noFetchers are fetchers that fetch nothing.
 type noFetchers struct{}
 
-func (noFetchers) Add([]partition.FetchFrom)         {}
-func (noFetchers) Remove([]commitlog.TopicPartition) {}
+func (noFetchers) Add([]partition.FetchFrom)        {}
+func (noFetchers) Remove([]topicref.TopicPartition) {}
 
 // noISRChange never completes a change, so ISRs stay as they are.
 type noISRChange struct{}

@@ -6,7 +6,6 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // fetch is a cursor while it is fetched from one leader. It implements mirror.Sink.
@@ -22,8 +21,8 @@ type fetch struct {
 	mustCompare, comparing bool
 }
 
-func (f *fetch) tp() commitlog.TopicPartition {
-	return commitlog.TopicPartition{Topic: f.topic.Name, Partition: f.partition}
+func (f *fetch) tp() topicref.TopicPartition {
+	return topicref.TopicPartition{Topic: f.topic.Name, Partition: f.partition}
 }
 
 func (f *fetch) Begin(bool) (topicref.TopicID, int32) { return f.id, f.at.epoch }

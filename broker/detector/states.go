@@ -7,7 +7,7 @@ import (
 	"barnabas/broker/detector/roles"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/liveness"
 )
@@ -68,10 +68,10 @@ func (d *Detector) readStates(ctx context.Context, fencing liveness.Fencing) []p
 	if controller < 0 || !fencing.Uninformed(d.cfg.BrokerID, controller) || !d.cfg.Registered() {
 		return nil
 	}
-	var tps []commitlog.TopicPartition
+	var tps []topicref.TopicPartition
 	for t := range d.cfg.Cluster.Load().Topics() {
 		for _, p := range t.Partitions {
-			tps = append(tps, commitlog.TopicPartition{Topic: t.Name, Partition: p.ID})
+			tps = append(tps, topicref.TopicPartition{Topic: t.Name, Partition: p.ID})
 		}
 	}
 	states := roles.Read(read, tps)
@@ -91,12 +91,12 @@ func (d *Detector) readStates(ctx context.Context, fencing liveness.Fencing) []p
 // markReplaced marks the leaderships that the states show to be lost. Unlike a change of role, that
 // needs no disk.
 func (d *Detector) markReplaced(states []partition.LeaderAndISRPartition) (marked []partition.Leadership) {
-	led := map[commitlog.TopicPartition]partition.Leadership{}
+	led := map[topicref.TopicPartition]partition.Leadership{}
 	for _, l := range d.cfg.Replicas.Leaderships() {
 		led[l.TP] = l
 	}
 	for _, s := range states {
-		l, leads := led[commitlog.TopicPartition{Topic: s.Topic, Partition: s.Partition}]
+		l, leads := led[topicref.TopicPartition{Topic: s.Topic, Partition: s.Partition}]
 		if leads && s.LeaderEpoch > l.Epoch && s.Leader != d.cfg.BrokerID && l.MarkReplaced() {
 			marked = append(marked, l)
 		}

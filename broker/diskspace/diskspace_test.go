@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/integration/purecore"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/storage/commitlog"
 )
 
 func TestTheCoresDoNoIO(t *testing.T) { purecore.Check(t, ".", "gauge.go", "roles.go", "peers.go") }
@@ -184,7 +184,7 @@ func TestTheReserveFileIsEmpty(t *testing.T) {
 	assert.Zero(t, info.Size())
 }
 
-var orders = commitlog.TopicPartition{Topic: "orders"}
+var orders = topicref.TopicPartition{Topic: "orders"}
 
 func TestALeaderResignsOnlyForAFollowerWithSpace(t *testing.T) {
 	full, free, behind := Follower{2, NoSpace, true}, Follower{3, HasSpace, true}, Follower{4, NoSpace, false}
@@ -225,7 +225,7 @@ func TestAPeerHasSpaceInTheDirectoryOfItsReplica(t *testing.T) {
 	received := &kmsg.DescribeLogDirsResponse{Version: 4}
 	require.NoError(t, received.ReadFrom(resp.AppendTo(nil)))
 	assert.Equal(t, HasSpace, PeerOf(received).Space(orders))
-	assert.Equal(t, NoSpace, PeerOf(received).Space(commitlog.TopicPartition{Topic: "full"}))
+	assert.Equal(t, NoSpace, PeerOf(received).Space(topicref.TopicPartition{Topic: "full"}))
 	assert.Equal(t, NoSpace, Peer{}.Space(orders))
 }
 

@@ -4,13 +4,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/storage/commitlog"
 )
 
 // Request returns the request that asks another broker where it keeps some partitions, which are
 // sorted by topic.
-func Request(tps []commitlog.TopicPartition) *kmsg.DescribeLogDirsRequest {
+func Request(tps []topicref.TopicPartition) *kmsg.DescribeLogDirsRequest {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	for _, tp := range tps {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
@@ -25,13 +25,13 @@ func Request(tps []commitlog.TopicPartition) *kmsg.DescribeLogDirsRequest {
 // Peer is what another broker has said about its disks. The zero value has no space for anything.
 type Peer struct {
 	undisclosed bool
-	hasSpace    map[commitlog.TopicPartition]bool
+	hasSpace    map[topicref.TopicPartition]bool
 }
 
 // PeerOf reads the response to a Request. Kafka and Barnabas 1.0.0 mark no directory as full, but
 // take a full one offline.
 func PeerOf(resp *kmsg.DescribeLogDirsResponse) Peer {
-	p := Peer{hasSpace: map[commitlog.TopicPartition]bool{}}
+	p := Peer{hasSpace: map[topicref.TopicPartition]bool{}}
 	// Before version 3, a denied request gets no error, only no directories.
 	p.undisclosed = resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code || resp.ErrorCode == 0 && len(resp.Dirs) == 0
 	for i := range resp.Dirs {
@@ -42,7 +42,7 @@ func PeerOf(resp *kmsg.DescribeLogDirsResponse) Peer {
 		for _, t := range dir.Topics {
 			for _, log := range t.Partitions {
 				if !log.IsFuture {
-					p.hasSpace[commitlog.TopicPartition{Topic: t.Topic, Partition: log.Partition}] = true
+					p.hasSpace[topicref.TopicPartition{Topic: t.Topic, Partition: log.Partition}] = true
 				}
 			}
 		}
@@ -51,7 +51,7 @@ func PeerOf(resp *kmsg.DescribeLogDirsResponse) Peer {
 }
 
 // Space returns what is known about the disk of the broker's replica of a partition.
-func (p Peer) Space(tp commitlog.TopicPartition) Space {
+func (p Peer) Space(tp topicref.TopicPartition) Space {
 	switch {
 	case p.undisclosed:
 		return Undisclosed

@@ -3,7 +3,7 @@ package diskspace
 import (
 	"time"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // Space is what a full leader knows about the disk of another replica.
@@ -28,8 +28,8 @@ type Follower struct {
 // Roles decides when the replicas of full log directories give up their roles. The zero value is
 // ready, and is assigned again once no directory is full.
 type Roles struct {
-	resigned   map[commitlog.TopicPartition]bool
-	departures map[commitlog.TopicPartition]departure
+	resigned   map[topicref.TopicPartition]bool
+	departures map[topicref.TopicPartition]departure
 }
 
 // Resign decides for a leader that refuses appends. followers are in the order of the assignment, in
@@ -40,7 +40,7 @@ type Roles struct {
 // leave the ISR before. The others must have every record: then the election loses none that was
 // acknowledged with acks=1, and none of them is about to leave the ISR for a record that it cannot
 // append.
-func (r *Roles) Resign(tp commitlog.TopicPartition, followers []Follower) (resign bool, passOver []int32) {
+func (r *Roles) Resign(tp topicref.TopicPartition, followers []Follower) (resign bool, passOver []int32) {
 	found := false
 	for _, f := range followers {
 		// Without knowledge a leader resigns once, so that full brokers do not take turns for ever.
@@ -58,7 +58,7 @@ func (r *Roles) Resign(tp commitlog.TopicPartition, followers []Follower) (resig
 		return false, passOver
 	}
 	if r.resigned == nil {
-		r.resigned = map[commitlog.TopicPartition]bool{}
+		r.resigned = map[topicref.TopicPartition]bool{}
 	}
 	r.resigned[tp] = true
 	return true, nil
@@ -80,7 +80,7 @@ const (
 
 // LeaveISR decides for a follower that cannot append fetched records. end is its log end offset, and
 // highWatermark is the leader's: if that is higher, the leader does not wait for this follower.
-func (r *Roles) LeaveISR(now time.Time, tp commitlog.TopicPartition, end, highWatermark int64) bool {
+func (r *Roles) LeaveISR(now time.Time, tp topicref.TopicPartition, end, highWatermark int64) bool {
 	d := r.departures[tp]
 	if d.end != end {
 		d = departure{end: end}
@@ -89,7 +89,7 @@ func (r *Roles) LeaveISR(now time.Time, tp commitlog.TopicPartition, end, highWa
 		return false
 	}
 	if r.departures == nil {
-		r.departures = map[commitlog.TopicPartition]departure{}
+		r.departures = map[topicref.TopicPartition]departure{}
 	}
 	r.departures[tp] = departure{end: end, tries: d.tries + 1, at: now}
 	return true

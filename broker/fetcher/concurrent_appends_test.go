@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -20,8 +21,8 @@ import (
 
 type noFetchers struct{}
 
-func (noFetchers) Add([]partition.FetchFrom)         {}
-func (noFetchers) Remove([]commitlog.TopicPartition) {}
+func (noFetchers) Add([]partition.FetchFrom)        {}
+func (noFetchers) Remove([]topicref.TopicPartition) {}
 
 // slowDisk sleeps for a millisecond in each append to a segment, and counts the concurrent ones.
 type slowDisk struct {
@@ -268,7 +269,7 @@ func TestHungConcurrentAppendsHoldUpNeitherAnotherFetcherNorARemoval(t *testing.
 		require.Equal(t, 7, f.disk.peak)
 
 		begun, waiting := hungOps[0], hungOps[63]
-		require.Equal(t, 62, hung.remove([]commitlog.TopicPartition{begun.part.tp, waiting.part.tp}))
+		require.Equal(t, 62, hung.remove([]topicref.TopicPartition{begun.part.tp, waiting.part.tp}))
 		resume()
 		fetcher.Wait()
 		requireAppended(t, hungOps[1:63])

@@ -10,7 +10,6 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // Replica is the log that a fetcher appends to. Each call names the leader epoch of the fetch, and
@@ -72,14 +71,14 @@ func NewConsumer(cfg Config, leader partition.Endpoint, apis map[kmsg.Key]int16)
 func (c *Consumer) NamesTopicsByID() bool { return c.d.l.mu.core.fetch >= 13 }
 
 // Add starts fetching a partition that is not being fetched. id and leaderEpoch are the leader's.
-func (c *Consumer) Add(r Replica, tp commitlog.TopicPartition, id topicref.TopicID, leaderEpoch int32) {
+func (c *Consumer) Add(r Replica, tp topicref.TopicPartition, id topicref.TopicID, leaderEpoch int32) {
 	if s, err := r.FollowerState(leaderEpoch); err == nil {
 		c.d.l.mu.core.add(consumed{r}, tp, id, leaderEpoch, s)
 	}
 }
 
 // Remove stops fetching a partition.
-func (c *Consumer) Remove(tp commitlog.TopicPartition) { c.d.l.mu.core.remove(tp) }
+func (c *Consumer) Remove(tp topicref.TopicPartition) { c.d.l.mu.core.remove(tp) }
 
 // Next is like Driven.Next. A Replica learns that it is current only from a response, and a session leaves
 // out idle partitions. So a partition that was added again, or has diverged, starts a new session.
@@ -92,7 +91,7 @@ func (c *Consumer) Next() (req kmsg.Request, sleep time.Duration) {
 }
 
 // Answer delivers the response to the last request, and calls failed for each partition with an error.
-func (c *Consumer) Answer(resp kmsg.Response, failed func(commitlog.TopicPartition, error)) {
+func (c *Consumer) Answer(resp kmsg.Response, failed func(topicref.TopicPartition, error)) {
 	for _, e := range c.d.l.handleResponse(c.d.pending, c.d.req, resp, nil) {
 		failed(e.tp, e.err)
 	}

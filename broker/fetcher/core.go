@@ -9,7 +9,6 @@ import (
 	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // core is the state machine of one connection to one leader. It does no I/O: next returns the next
@@ -38,7 +37,7 @@ type core struct {
 	versions
 	self    int32
 	backoff time.Duration
-	parts   map[commitlog.TopicPartition]*followedPartition
+	parts   map[topicref.TopicPartition]*followedPartition
 	turn    int64 // counter for part.turn; a partition that got records moves to the end
 	session session
 	limits  limits
@@ -49,7 +48,7 @@ type core struct {
 	topics  map[topicref.TopicID]followedTopic // topics without an id share the zero id
 }
 
-type partSet = map[commitlog.TopicPartition]*followedPartition
+type partSet = map[topicref.TopicPartition]*followedPartition
 
 type followedTopic struct {
 	name  string
@@ -74,7 +73,7 @@ const (
 
 // followedPartition is one followed partition.
 type followedPartition struct {
-	tp                   commitlog.TopicPartition
+	tp                   topicref.TopicPartition
 	id                   topicref.TopicID
 	handle               follower // used only by the loop in shell.go
 	leaderEpoch          int32
@@ -111,7 +110,7 @@ func newCore(v versions, self int32, backoff time.Duration, l limits) *core {
 //
 // Every new epoch needs the truncation step, even with the same leader: the follower may have
 // missed an epoch in between (H03).
-func (c *core) add(handle follower, tp commitlog.TopicPartition, id topicref.TopicID, epoch int32, s partition.FollowerState) {
+func (c *core) add(handle follower, tp topicref.TopicPartition, id topicref.TopicID, epoch int32, s partition.FollowerState) {
 	p, known := c.parts[tp]
 	if known {
 		c.countTopic(p, -1)
@@ -148,7 +147,7 @@ func (c *core) start(p *followedPartition, s partition.FollowerState) {
 }
 
 // remove stops following a partition.
-func (c *core) remove(tp commitlog.TopicPartition) {
+func (c *core) remove(tp topicref.TopicPartition) {
 	if p := c.parts[tp]; p != nil {
 		delete(c.parts, tp)
 		delete(c.unready, tp)

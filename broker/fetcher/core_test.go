@@ -12,12 +12,11 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 var (
-	tp0 = commitlog.TopicPartition{Topic: "t", Partition: 0}
-	tp1 = commitlog.TopicPartition{Topic: "t", Partition: 1}
+	tp0 = topicref.TopicPartition{Topic: "t", Partition: 0}
+	tp1 = topicref.TopicPartition{Topic: "t", Partition: 1}
 	idT = topicref.TopicID{1}
 )
 
@@ -38,7 +37,7 @@ func newFixture(t testing.TB, ibp string) *fixture {
 	return &fixture{t: t, now: time.Unix(1000, 0), c: newCore(mustVersions(t, ibp), 2, time.Second, limits{maxBytes: 1 << 20, partitionMax: 1 << 20, minBytes: 1, maxWait: time.Second})}
 }
 
-func (f *fixture) add(tp commitlog.TopicPartition, epoch int32, s partition.FollowerState) {
+func (f *fixture) add(tp topicref.TopicPartition, epoch int32, s partition.FollowerState) {
 	f.c.add(nil, tp, idT, epoch, s)
 }
 

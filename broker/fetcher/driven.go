@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // Driven is a fetcher without a goroutine or connection, for simulations. The caller sends its
@@ -34,7 +34,7 @@ func (d *Driven) Add(from []partition.FetchFrom) { d.l.add(from) }
 func (d *Driven) OnWake(f func()) { d.l.onLoaded = f }
 
 // Remove stops following and reports how many partitions are left.
-func (d *Driven) Remove(tps []commitlog.TopicPartition) int { return d.l.remove(tps) }
+func (d *Driven) Remove(tps []topicref.TopicPartition) int { return d.l.remove(tps) }
 
 // Next performs all local work and returns the next request for the leader. If there is none, the
 // fetcher is idle for sleep, or until Add if sleep is negative. It must not be called while a

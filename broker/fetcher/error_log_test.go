@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 func TestFailedFetchesAreLoggedOncePerCause(t *testing.T) {
@@ -18,7 +18,7 @@ func TestFailedFetchesAreLoggedOncePerCause(t *testing.T) {
 	fail := func(causes ...string) {
 		var bad []partitionError
 		for i, cause := range causes {
-			bad = append(bad, partitionError{commitlog.TopicPartition{Topic: "t", Partition: int32(i)}, errors.New(cause)})
+			bad = append(bad, partitionError{topicref.TopicPartition{Topic: "t", Partition: int32(i)}, errors.New(cause)})
 		}
 		l.logErrors(bad)
 	}

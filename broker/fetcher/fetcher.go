@@ -13,7 +13,6 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // Transport is one connection to a leader. Config.Dial creates it; *peer.Line implements it.
@@ -66,7 +65,7 @@ type Manager struct {
 	mu struct {
 		sync.Mutex
 		loops       map[fetcherKey]*loop
-		byPartition map[commitlog.TopicPartition]fetcherAssignment
+		byPartition map[topicref.TopicPartition]fetcherAssignment
 		closed      bool
 	}
 }
@@ -96,7 +95,7 @@ func New(cfg Config) (*Manager, error) {
 	defaultTo(&cfg.Backoff, time.Second)
 	m := &Manager{cfg: cfg, versions: v, turns: newCatchUpTurns(runtime.GOMAXPROCS(0)), writers: newDirWriters(cfg.IOThreads)}
 	m.mu.loops = map[fetcherKey]*loop{}
-	m.mu.byPartition = map[commitlog.TopicPartition]fetcherAssignment{}
+	m.mu.byPartition = map[topicref.TopicPartition]fetcherAssignment{}
 	return m, nil
 }
 
@@ -148,7 +147,7 @@ func (m *Manager) addLocked(from []partition.FetchFrom) {
 		}
 		tp := f.Partition.TP()
 		if before := m.mu.byPartition[tp]; before.loop != nil && before.loop != l {
-			before.loop.remove([]commitlog.TopicPartition{tp})
+			before.loop.remove([]topicref.TopicPartition{tp})
 			if before.leaderEpoch == f.LeaderEpoch {
 				// No role change has fenced the old fetcher, which could still truncate the log.
 				before.loop.awaitLogOps()
@@ -167,10 +166,10 @@ func (m *Manager) addLocked(from []partition.FetchFrom) {
 }
 
 // Remove implements partition.Fetchers.
-func (m *Manager) Remove(tps []commitlog.TopicPartition) {
+func (m *Manager) Remove(tps []topicref.TopicPartition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	perLoop := map[*loop][]commitlog.TopicPartition{}
+	perLoop := map[*loop][]topicref.TopicPartition{}
 	for _, tp := range tps {
 		if l := m.mu.byPartition[tp].loop; l != nil {
 			perLoop[l] = append(perLoop[l], tp)
@@ -199,7 +198,7 @@ func (m *Manager) endIdleLocked() {
 // The partition's number modulo the fetchers is not enough. Of three brokers, a leader has every
 // third partition, and those would all get the same of three fetchers. So each run of as many
 // partitions as there are fetchers gets all fetchers in turn, but begins with a pseudo-random one.
-func fetcherNumber(tp commitlog.TopicPartition, fetchers int) uint32 {
+func fetcherNumber(tp topicref.TopicPartition, fetchers int) uint32 {
 	h := uint32(2166136261) // FNV-1a
 	for i := range len(tp.Topic) {
 		h = (h ^ uint32(tp.Topic[i])) * 16777619

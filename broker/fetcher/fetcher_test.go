@@ -7,14 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // fetcherLoads counts the partitions of each fetcher, for a leader of every stride-th partition.
 func fetcherLoads(topic string, partitions, stride, fetchers int) []int {
 	loads := make([]int, fetchers)
 	for i := range partitions {
-		loads[fetcherNumber(commitlog.TopicPartition{Topic: topic, Partition: int32(i * stride)}, fetchers)]++
+		loads[fetcherNumber(topicref.TopicPartition{Topic: topic, Partition: int32(i * stride)}, fetchers)]++
 	}
 	return loads
 }
@@ -39,7 +39,7 @@ func TestConsecutivePartitionsGetDifferentFetchers(t *testing.T) {
 func TestTopicsOfOnePartitionAreSpreadOverAllFetchers(t *testing.T) {
 	loads := make([]int, 8)
 	for i := range 800 {
-		loads[fetcherNumber(commitlog.TopicPartition{Topic: fmt.Sprint("topic-", i)}, len(loads))]++
+		loads[fetcherNumber(topicref.TopicPartition{Topic: fmt.Sprint("topic-", i)}, len(loads))]++
 	}
 	require.Greater(t, slices.Min(loads), 50, "%v", loads)
 }

@@ -1,11 +1,11 @@
 package fetcher
 
-import "barnabas/internal/storage/commitlog"
+import "barnabas/internal/base/topicref"
 
 // Lag is how many records a follower replica was behind the high watermark in its leader's last
 // fetch response.
 type Lag struct {
-	commitlog.TopicPartition
+	topicref.TopicPartition
 	Leader  int32
 	Fetcher int // the fetcher's number among those for the same leader
 	Records int64

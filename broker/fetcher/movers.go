@@ -11,7 +11,7 @@ import (
 
 	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // MoversConfig configures Movers. Zero sizes and times take Kafka's defaults.
@@ -54,7 +54,7 @@ func NewMovers(cfg MoversConfig) *Movers {
 	return m
 }
 
-func (m *Movers) byPartition(tp commitlog.TopicPartition) *mover {
+func (m *Movers) byPartition(tp topicref.TopicPartition) *mover {
 	return m.movers[fetcherNumber(tp, len(m.movers))]
 }
 
@@ -66,7 +66,7 @@ func (m *Movers) Start(ps []*partition.Partition) {
 }
 
 // Stop implements partition.Movers.
-func (m *Movers) Stop(tps []commitlog.TopicPartition) {
+func (m *Movers) Stop(tps []topicref.TopicPartition) {
 	for _, tp := range tps {
 		m.byPartition(tp).remove(tp)
 	}
@@ -130,7 +130,7 @@ func (m *mover) add(p *partition.Partition) {
 	m.wake()
 }
 
-func (m *mover) remove(tp commitlog.TopicPartition) {
+func (m *mover) remove(tp topicref.TopicPartition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if i := m.find(tp); i >= 0 {
@@ -139,7 +139,7 @@ func (m *mover) remove(tp commitlog.TopicPartition) {
 	}
 }
 
-func (m *mover) find(tp commitlog.TopicPartition) int {
+func (m *mover) find(tp topicref.TopicPartition) int {
 	return slices.IndexFunc(m.queue, func(w *partitionMove) bool { return w.p.TP() == tp })
 }
 

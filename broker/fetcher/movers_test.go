@@ -80,8 +80,8 @@ type noPeers struct{}
 func (noPeers) ChangeISR(_ partition.ISRChange, done func(partition.ISRChanged, error)) {
 	done(partition.ISRChanged{}, kerr.NotController)
 }
-func (noPeers) Add([]partition.FetchFrom)         {}
-func (noPeers) Remove([]commitlog.TopicPartition) {}
+func (noPeers) Add([]partition.FetchFrom)        {}
+func (noPeers) Remove([]topicref.TopicPartition) {}
 
 func (b *oneBroker) applyState(leader int32, isNew bool) error {
 	b.epoch++

@@ -9,13 +9,13 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/peer/peerclient"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
-	"barnabas/internal/storage/commitlog"
 )
 
 // partitionError is an error that the leader returned for one partition, to be logged.
 type partitionError struct {
-	tp  commitlog.TopicPartition
+	tp  topicref.TopicPartition
 	err error
 }
 
@@ -52,7 +52,7 @@ func (c *core) handleFetch(now time.Time, req *fetchRequest, resp *kmsg.FetchRes
 			topic = c.topics[t.TopicID].name
 		}
 		for j := range t.Partitions {
-			tp := commitlog.TopicPartition{Topic: topic, Partition: t.Partitions[j].Partition}
+			tp := topicref.TopicPartition{Topic: topic, Partition: t.Partitions[j].Partition}
 			if resp.Version >= 13 && s.sent[tp].id != t.TopicID {
 				continue // the response is for another topic with the same name
 			}
@@ -78,7 +78,7 @@ func (c *core) delayAll(now time.Time, err error) []partitionError {
 }
 
 // handlePartition handles one partition of a fetch response.
-func (c *core) handlePartition(now time.Time, tp commitlog.TopicPartition, got *kmsg.FetchResponseTopicPartition) (*op, *partitionError) {
+func (c *core) handlePartition(now time.Time, tp topicref.TopicPartition, got *kmsg.FetchResponseTopicPartition) (*op, *partitionError) {
 	p := c.parts[tp]
 	sent, in := c.session.sent[tp]
 	if p == nil || !in || sent.epoch != p.leaderEpoch || sent.offset != p.offset || !p.ready() {
@@ -144,10 +144,10 @@ func (c *core) epochRequest(ps []*followedPartition) *kmsg.OffsetForLeaderEpochR
 // handleEpochs handles an OffsetForLeaderEpoch response.
 func (c *core) handleEpochs(now time.Time, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse, err error) ([]op, []partitionError) {
 	type key struct{ epoch, last int32 }
-	sent := map[commitlog.TopicPartition]key{}
+	sent := map[topicref.TopicPartition]key{}
 	for i := range req.Topics {
 		for _, q := range req.Topics[i].Partitions {
-			sent[commitlog.TopicPartition{Topic: req.Topics[i].Topic, Partition: q.Partition}] = key{q.CurrentLeaderEpoch, q.LeaderEpoch}
+			sent[topicref.TopicPartition{Topic: req.Topics[i].Topic, Partition: q.Partition}] = key{q.CurrentLeaderEpoch, q.LeaderEpoch}
 		}
 	}
 	current := func(p *followedPartition) bool {
@@ -156,12 +156,12 @@ func (c *core) handleEpochs(now time.Time, req *kmsg.OffsetForLeaderEpochRequest
 	}
 	var ops []op
 	var errs []partitionError
-	responded := map[commitlog.TopicPartition]bool{}
+	responded := map[topicref.TopicPartition]bool{}
 	if err == nil {
 		for i := range resp.Topics {
 			for j := range resp.Topics[i].Partitions {
 				got := &resp.Topics[i].Partitions[j]
-				p := c.parts[commitlog.TopicPartition{Topic: resp.Topics[i].Topic, Partition: got.Partition}]
+				p := c.parts[topicref.TopicPartition{Topic: resp.Topics[i].Topic, Partition: got.Partition}]
 				if p == nil || !current(p) || responded[p.tp] {
 					continue
 				}
@@ -211,10 +211,10 @@ func (c *core) handleOffsets(now time.Time, req *kmsg.ListOffsetsRequest, ends b
 	if ends {
 		want = locatingEnd
 	}
-	sent := map[commitlog.TopicPartition]int32{}
+	sent := map[topicref.TopicPartition]int32{}
 	for i := range req.Topics {
 		for _, q := range req.Topics[i].Partitions {
-			sent[commitlog.TopicPartition{Topic: req.Topics[i].Topic, Partition: q.Partition}] = q.CurrentLeaderEpoch
+			sent[topicref.TopicPartition{Topic: req.Topics[i].Topic, Partition: q.Partition}] = q.CurrentLeaderEpoch
 		}
 	}
 	current := func(p *followedPartition) bool {
@@ -223,12 +223,12 @@ func (c *core) handleOffsets(now time.Time, req *kmsg.ListOffsetsRequest, ends b
 	}
 	var ops []op
 	var errs []partitionError
-	responded := map[commitlog.TopicPartition]bool{}
+	responded := map[topicref.TopicPartition]bool{}
 	if err == nil {
 		for i := range resp.Topics {
 			for j := range resp.Topics[i].Partitions {
 				got := &resp.Topics[i].Partitions[j]
-				p := c.parts[commitlog.TopicPartition{Topic: resp.Topics[i].Topic, Partition: got.Partition}]
+				p := c.parts[topicref.TopicPartition{Topic: resp.Topics[i].Topic, Partition: got.Partition}]
 				if p == nil || responded[p.tp] || !current(p) {
 					continue
 				}

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // replicaStateVersion is the first Fetch version that carries the replica id in a tagged field
@@ -22,7 +21,7 @@ type session struct {
 	epoch int32 // session epoch of the next request; 0 requests a new session
 
 	byID bool // the session names topics by id (Fetch v13 and later)
-	sent map[commitlog.TopicPartition]fetchParams
+	sent map[topicref.TopicPartition]fetchParams
 
 	changed []*followedPartition // partitions whose parameters may differ from those in sent
 	gone    []fetchParams        // partitions that are still in the session but no longer followed
@@ -30,7 +29,7 @@ type session struct {
 
 // fetchParams are the parameters last sent for a partition.
 type fetchParams struct {
-	tp        commitlog.TopicPartition
+	tp        topicref.TopicPartition
 	id        topicref.TopicID
 	epoch     int32
 	offset    int64
@@ -38,7 +37,7 @@ type fetchParams struct {
 	logStart  int64
 }
 
-func newSession() session { return session{sent: map[commitlog.TopicPartition]fetchParams{}} }
+func newSession() session { return session{sent: map[topicref.TopicPartition]fetchParams{}} }
 
 // noSession is the session epoch that closes a session or fetches without one.
 const noSession = int32(-1)

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -82,7 +83,7 @@ func (l *loop) add(from []partition.FetchFrom) {
 }
 
 // remove removes partitions, and reports how many are left.
-func (l *loop) remove(tps []commitlog.TopicPartition) int {
+func (l *loop) remove(tps []topicref.TopicPartition) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, tp := range tps {
@@ -107,7 +108,7 @@ func (l *loop) maxLag() (lag int64, partitions int) {
 	return lag, len(l.mu.core.parts)
 }
 
-func (l *loop) logFor(tp commitlog.TopicPartition) *logrus.Entry {
+func (l *loop) logFor(tp topicref.TopicPartition) *logrus.Entry {
 	return l.log.WithField("partition", tp.String())
 }
 

@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
-func (f *fixture) fallBehind(tp commitlog.TopicPartition) {
+func (f *fixture) fallBehind(tp topicref.TopicPartition) {
 	f.c.parts[tp].lag = 10
 	f.c.markChanged(f.c.parts[tp])
 }

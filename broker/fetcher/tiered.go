@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // restartStep is the next step of a restart.
@@ -106,19 +106,19 @@ type epochOffset struct {
 	offset int64
 }
 
-func epochOffsets(response kmsg.Response) map[commitlog.TopicPartition]epochOffset {
-	all := map[commitlog.TopicPartition]epochOffset{}
+func epochOffsets(response kmsg.Response) map[topicref.TopicPartition]epochOffset {
+	all := map[topicref.TopicPartition]epochOffset{}
 	switch resp := response.(type) {
 	case *kmsg.ListOffsetsResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				all[commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = epochOffset{p.ErrorCode, p.LeaderEpoch, p.Offset}
+				all[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = epochOffset{p.ErrorCode, p.LeaderEpoch, p.Offset}
 			}
 		}
 	case *kmsg.OffsetForLeaderEpochResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				all[commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = epochOffset{p.ErrorCode, p.LeaderEpoch, p.EndOffset}
+				all[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = epochOffset{p.ErrorCode, p.LeaderEpoch, p.EndOffset}
 			}
 		}
 	}
@@ -127,7 +127,7 @@ func epochOffsets(response kmsg.Response) map[commitlog.TopicPartition]epochOffs
 
 // handleRestarts handles the response to a restartRequest.
 func (c *core) handleRestarts(now time.Time, rs []*restart, resp kmsg.Response, failure error) (errs []partitionError) {
-	var all map[commitlog.TopicPartition]epochOffset
+	var all map[topicref.TopicPartition]epochOffset
 	if failure == nil {
 		all, failure = epochOffsets(resp), errNoResponse
 	}

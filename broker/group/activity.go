@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/verdict"
 )
 
@@ -18,7 +19,9 @@ type History struct {
 	Report      *verdict.Report // nil if the group does not exist
 }
 
-func keyOf(tp TopicPartition) verdict.Key { return verdict.Key{Topic: tp.Topic, ID: tp.Partition} }
+func keyOf(tp topicref.TopicPartition) verdict.Key {
+	return verdict.Key{Topic: tp.Topic, ID: tp.Partition}
+}
 
 // recorded returns the activity, to record something in it. A group that is unused since it was
 // loaded has none.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 )
 
@@ -72,7 +73,7 @@ func (c *Core) DeleteGroup(nowMs int64, name string) error {
 
 // DeleteOffsets removes the committed offsets of partitions. The offsets of a topic that the
 // group's members consume are kept, with the error GROUP_SUBSCRIBED_TO_TOPIC.
-func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []TopicPartition) DeleteOffsetsResult {
+func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []topicref.TopicPartition) DeleteOffsetsResult {
 	g := c.groups[name]
 	switch {
 	case g == nil, g.isShare():
@@ -81,7 +82,7 @@ func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []TopicPartiti
 		return DeleteOffsetsResult{Err: kerr.NonEmptyGroup}
 	}
 	r := DeleteOffsetsResult{Errs: make([]error, len(partitions))}
-	var free []TopicPartition
+	var free []topicref.TopicPartition
 	var consumed map[string]bool
 	if g.consumer != nil {
 		consumed = g.consumer.Subscribed()
@@ -100,14 +101,14 @@ func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []TopicPartiti
 }
 
 // TopicsDeleted removes the committed offsets of deleted partitions.
-func (c *Core) TopicsDeleted(nowMs int64, partitions []TopicPartition) {
+func (c *Core) TopicsDeleted(nowMs int64, partitions []topicref.TopicPartition) {
 	c.takeOffsets(nowMs, partitions)
 }
 
 // takeOffsets returns the offsets that it removes, by topic.
-func (c *Core) takeOffsets(nowMs int64, partitions []TopicPartition) map[string][]undelete.Offset {
+func (c *Core) takeOffsets(nowMs int64, partitions []topicref.TopicPartition) map[string][]undelete.Offset {
 	taken := map[string][]undelete.Offset{}
-	places := make(map[TopicPartition]int, len(partitions))
+	places := make(map[topicref.TopicPartition]int, len(partitions))
 	for i, tp := range slices.Backward(partitions) {
 		places[tp] = i
 	}
@@ -161,7 +162,7 @@ func (g *group) isUnused() bool {
 // is left of the group, it writes the group's tombstone too, unless the group never had a
 // generation and so has no record. The write is not awaited: after a failure, the offsets expire
 // again.
-func (c *Core) deleteOffsetsWithTombstones(g *group, nowMs int64, partitions []TopicPartition, whole bool) {
+func (c *Core) deleteOffsetsWithTombstones(g *group, nowMs int64, partitions []topicref.TopicPartition, whole bool) {
 	if len(partitions) > 0 {
 		c.activate(g)
 	}

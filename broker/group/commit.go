@@ -9,10 +9,11 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/senders"
+	"barnabas/internal/base/topicref"
 )
 
-func sortPartitions(list []TopicPartition) {
-	slices.SortFunc(list, func(a, b TopicPartition) int {
+func sortPartitions(list []topicref.TopicPartition) {
+	slices.SortFunc(list, func(a, b topicref.TopicPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }
@@ -147,7 +148,7 @@ func (g *group) compareWithStoredOffset(in *Commit) (*senders.Origin, int) {
 
 // inFlightCommit is one offset of a commit whose append is in flight.
 type inFlightCommit struct {
-	tp    TopicPartition
+	tp    topicref.TopicPartition
 	value *offset
 }
 
@@ -213,7 +214,7 @@ func (c *Core) EndTransaction(producerID int64, commit bool) {
 	delete(c.openTxnGroups, producerID)
 }
 
-func (c *Core) beginTxnOffset(g *group, producer int64, tp TopicPartition, v *offset) {
+func (c *Core) beginTxnOffset(g *group, producer int64, tp topicref.TopicPartition, v *offset) {
 	g.beginTxnOffset(producer, tp, v)
 	if !slices.Contains(c.openTxnGroups[producer], g.name) {
 		c.openTxnGroups[producer] = append(c.openTxnGroups[producer], g.name)

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/base/topicref"
 )
 
 // oneTopic is a cluster with the topic "t" of two partitions.
@@ -93,7 +94,7 @@ func TestOffsetsOfAConsumerGroup(t *testing.T) {
 	require.ErrorIs(t, commit(epoch+1, "a", "t"), kerr.StaleMemberEpoch)
 	require.ErrorIs(t, commit(NoGeneration, "", "t"), kerr.UnknownMemberID)
 	require.ErrorIs(t, d.core.DeleteGroup(d.nowMs, "g"), kerr.NonEmptyGroup)
-	require.ErrorIs(t, d.core.DeleteOffsets(d.nowMs, "g", []TopicPartition{{"t", 0}}).Errs[0], kerr.GroupSubscribedToTopic)
+	require.ErrorIs(t, d.core.DeleteOffsets(d.nowMs, "g", []topicref.TopicPartition{{Topic: "t", Partition: 0}}).Errs[0], kerr.GroupSubscribedToTopic)
 	d.core.Expire(d.nowMs + 120_000)
 	require.EqualValues(t, 7, d.fetch("g", "t", false).Offset)
 	require.Equal(t, NoOffset, d.fetch("g", "other", false).Offset)
@@ -140,9 +141,11 @@ func TestDisablingTheConsumerProtocolKeepsOldOffsets(t *testing.T) {
 // Regression test for KAFKA-19164.
 func TestDeletedOffsetsOfAnOpenTransactionStayDeleted(t *testing.T) {
 	for name, remove := range map[string]func(d *harness){
-		"topic":   func(d *harness) { d.core.TopicsDeleted(d.nowMs, []TopicPartition{{"t", 0}}) },
-		"offsets": func(d *harness) { d.core.DeleteOffsets(d.nowMs, "g", []TopicPartition{{"t", 0}}) },
-		"group":   func(d *harness) { require.NoError(t, d.core.DeleteGroup(d.nowMs, "g")) },
+		"topic": func(d *harness) { d.core.TopicsDeleted(d.nowMs, []topicref.TopicPartition{{Topic: "t", Partition: 0}}) },
+		"offsets": func(d *harness) {
+			d.core.DeleteOffsets(d.nowMs, "g", []topicref.TopicPartition{{Topic: "t", Partition: 0}})
+		},
+		"group": func(d *harness) { require.NoError(t, d.core.DeleteGroup(d.nowMs, "g")) },
 	} {
 		d := newConsumerHarness(t)
 		req := commitOne("g", NoGeneration, "", "t", 7)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -133,7 +134,7 @@ func commitTo(c *Coordinator, group string, offset int64) <-chan error {
 
 func fetchFrom(c *Coordinator, group string) (int64, error) {
 	gotResponse := make(chan FetchOffsetsResult, 1)
-	c.FetchOffsets(&FetchOffsetsRequest{Group: group, Partitions: []TopicPartition{{"t", 0}}}, func(r FetchOffsetsResult) { gotResponse <- r })
+	c.FetchOffsets(&FetchOffsetsRequest{Group: group, Partitions: []topicref.TopicPartition{{Topic: "t", Partition: 0}}}, func(r FetchOffsetsResult) { gotResponse <- r })
 	r := <-gotResponse
 	if r.Err != nil {
 		return 0, r.Err

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/verdict"
 )
 
@@ -482,7 +483,7 @@ func TestBR062_UnusedOffsetsExpire(t *testing.T) {
 // ISR. The earlier commit must still take effect.
 func TestAnOffsetCommitTakesEffectThoughALaterOneFailedFirst(t *testing.T) {
 	var o offsets
-	tp, first, second := TopicPartition{"t", 0}, &offset{offset: 1}, &offset{offset: 2}
+	tp, first, second := topicref.TopicPartition{Topic: "t", Partition: 0}, &offset{offset: 1}, &offset{offset: 2}
 	o.begin(tp, first)
 	o.begin(tp, second)
 	o.end(tp, second, false)
@@ -499,7 +500,7 @@ func TestOffsetsOfDeletedTopicsAreRemoved(t *testing.T) {
 	d.commit(commitOne("g", gen, a, "u", 1))
 	d.hold = true
 	inFlight := d.commit(commitOne("g", gen, a, "t", 2))
-	d.core.TopicsDeleted(d.nowMs, []TopicPartition{{"t", 0}})
+	d.core.TopicsDeleted(d.nowMs, []topicref.TopicPartition{{Topic: "t", Partition: 0}})
 	d.runEffects()
 	d.hold = false
 	d.release(nil)
@@ -511,9 +512,9 @@ func TestOffsetsOfDeletedTopicsAreRemoved(t *testing.T) {
 func TestOffsetsOfDeletedPartitionsAreRemovedInTheGivenOrder(t *testing.T) {
 	c, g := NewCore(harnessConfig()), newGroup("g", 0)
 	c.groups["g"] = g
-	deleted := []TopicPartition{{"t", 5}, {"t", 4}, {"t", 3}, {"t", 2}, {"t", 1}, {"t", 5}}
-	kept := TopicPartition{"u", 0}
-	for _, tp := range []TopicPartition{deleted[0], deleted[1], kept} {
+	deleted := []topicref.TopicPartition{{Topic: "t", Partition: 5}, {Topic: "t", Partition: 4}, {Topic: "t", Partition: 3}, {Topic: "t", Partition: 2}, {Topic: "t", Partition: 1}, {Topic: "t", Partition: 5}}
+	kept := topicref.TopicPartition{Topic: "u", Partition: 0}
+	for _, tp := range []topicref.TopicPartition{deleted[0], deleted[1], kept} {
 		g.put(tp, &offset{})
 	}
 	g.begin(deleted[2], &offset{})
@@ -525,7 +526,7 @@ func TestOffsetsOfDeletedPartitionsAreRemovedInTheGivenOrder(t *testing.T) {
 		keys = append(keys, r.Key)
 	}
 	assert.Equal(t, [][]byte{offsetKey("g", deleted[0]), offsetKey("g", deleted[1]), offsetKey("g", deleted[2]), offsetKey("g", deleted[3])}, keys)
-	assert.Equal(t, []TopicPartition{kept}, g.sorted(matchAllOffsets))
+	assert.Equal(t, []topicref.TopicPartition{kept}, g.sorted(matchAllOffsets))
 	assert.Empty(t, g.inFlight)
 	assert.Empty(t, g.pendingTxnOffsets)
 }
@@ -535,7 +536,7 @@ func TestOnlyUnusedOffsetsAndGroupsCanBeDeleted(t *testing.T) {
 	a, gen := d.makeStableGroup("g", "t")
 	d.commit(commitOne("g", gen, a, "t", 1))
 	d.commit(commitOne("g", gen, a, "u", 1))
-	r := d.core.DeleteOffsets(d.nowMs, "g", []TopicPartition{{"t", 0}, {"u", 0}, {"v", 0}})
+	r := d.core.DeleteOffsets(d.nowMs, "g", []topicref.TopicPartition{{Topic: "t", Partition: 0}, {Topic: "u", Partition: 0}, {Topic: "v", Partition: 0}})
 	d.runEffects()
 	assert.Equal(t, []error{kerr.GroupSubscribedToTopic, nil, nil}, r.Errs)
 	assert.Equal(t, NoOffset, d.fetch("g", "u", false).Offset)
@@ -617,7 +618,7 @@ func TestMembersSurviveACoordinatorMove(t *testing.T) {
 	assert.Equal(t, before, d.core.Describe("g"))
 	require.NoError(t, d.heartbeat("g", gen, a))
 	require.NoError(t, d.commit(commitOne("g", gen, a, "t", 4)).value.Errs[0])
-	assert.Equal(t, FetchedOffset{TopicPartition: TopicPartition{"t", 0}, Offset: 4, LeaderEpoch: 2, Metadata: "m"}, d.fetch("g", "t", true))
+	assert.Equal(t, FetchedOffset{TopicPartition: topicref.TopicPartition{Topic: "t", Partition: 0}, Offset: 4, LeaderEpoch: 2, Metadata: "m"}, d.fetch("g", "t", true))
 	d.advanceClock(10_000)
 	assert.ErrorIs(t, d.heartbeat("g", gen, a), kerr.UnknownMemberID, "sessions go on")
 }

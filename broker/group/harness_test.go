@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -194,13 +195,13 @@ func (d *harness) commit(req *CommitRequest) *futureResponse[CommitResult] {
 
 func commitOne(group string, generation int32, member, topic string, offset int64) *CommitRequest {
 	return &CommitRequest{Group: group, Generation: generation, MemberID: member, Offsets: []Commit{{
-		TopicPartition: TopicPartition{topic, 0}, Offset: offset, LeaderEpoch: 2, Metadata: "m", TimeMs: NoTime, RetentionMs: NoTime,
+		TopicPartition: topicref.TopicPartition{Topic: topic, Partition: 0}, Offset: offset, LeaderEpoch: 2, Metadata: "m", TimeMs: NoTime, RetentionMs: NoTime,
 	}}}
 }
 
 func (d *harness) fetch(group, topic string, stable bool) FetchedOffset {
 	var l futureResponse[FetchOffsetsResult]
-	d.core.FetchOffsets(&FetchOffsetsRequest{Group: group, Partitions: []TopicPartition{{topic, 0}}, RequireStable: stable}, l.take)
+	d.core.FetchOffsets(&FetchOffsetsRequest{Group: group, Partitions: []topicref.TopicPartition{{Topic: topic, Partition: 0}}, RequireStable: stable}, l.take)
 	d.runEffects()
 	return l.value.Offsets[0]
 }

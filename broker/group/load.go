@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/group/consumergroup"
 	"barnabas/internal/base/leanmap"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -27,7 +28,7 @@ type Loader struct {
 	spare       []byte // the buffer of a record that was replaced
 	decoded     kmsg.GroupMetadataValue
 
-	open      map[int64]map[string]map[TopicPartition]*offset
+	open      map[int64]map[string]map[topicref.TopicPartition]*offset
 	consumers map[string]*loadedConsumer
 	shares    map[string]map[consumergroup.Key][]byte
 	topics    map[string]string // interned names
@@ -44,7 +45,7 @@ type Loader struct {
 func NewLoader(l record.Limits) *Loader {
 	return &Loader{
 		limits: l, groups: map[string]*group{}, withMembers: map[*group][]byte{},
-		open: map[int64]map[string]map[TopicPartition]*offset{}, topics: map[string]string{},
+		open: map[int64]map[string]map[topicref.TopicPartition]*offset{}, topics: map[string]string{},
 		consumers: map[string]*loadedConsumer{}, shares: map[string]map[consumergroup.Key][]byte{},
 	}
 }
@@ -182,10 +183,10 @@ func (l *Loader) remove(producer int64, k key) {
 
 func (l *Loader) putTxnOffset(producer int64, k key, v offset) {
 	if l.open[producer] == nil {
-		l.open[producer] = map[string]map[TopicPartition]*offset{}
+		l.open[producer] = map[string]map[topicref.TopicPartition]*offset{}
 	}
 	if l.open[producer][k.group] == nil {
-		l.open[producer][strings.Clone(k.group)] = map[TopicPartition]*offset{}
+		l.open[producer][strings.Clone(k.group)] = map[topicref.TopicPartition]*offset{}
 	}
 	l.open[producer][k.group][k.tp] = &v
 }

@@ -5,6 +5,7 @@ import (
 
 	"barnabas/broker/senders"
 	"barnabas/internal/base/leanmap"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/verdict"
 )
 
@@ -33,11 +34,11 @@ type offset struct {
 //     fail
 //   - pendingTxnCount counts, for each partition, the producers that have a commit for it in open
 type offsets struct {
-	committed         leanmap.Small[TopicPartition, offset]
+	committed         leanmap.Small[topicref.TopicPartition, offset]
 	metadataBytes     int64 // of the offsets in committed
-	inFlight          map[TopicPartition][]*offset
-	pendingTxnOffsets map[int64]map[TopicPartition][]*offset
-	pendingTxnCount   map[TopicPartition]int
+	inFlight          map[topicref.TopicPartition][]*offset
+	pendingTxnOffsets map[int64]map[topicref.TopicPartition][]*offset
+	pendingTxnCount   map[topicref.TopicPartition]int
 
 	activity *verdict.Activity // nil until something is recorded
 }
@@ -52,16 +53,16 @@ func (o *offsets) hasOffsets() bool {
 	return o.committed.Len() > 0 || len(o.inFlight) > 0 || len(o.pendingTxnOffsets) > 0
 }
 
-func (o *offsets) begin(tp TopicPartition, v *offset) {
+func (o *offsets) begin(tp topicref.TopicPartition, v *offset) {
 	if o.inFlight == nil {
-		o.inFlight = map[TopicPartition][]*offset{}
+		o.inFlight = map[topicref.TopicPartition][]*offset{}
 	}
 	o.inFlight[tp] = append(o.inFlight[tp], v)
 }
 
 // end records the outcome of a commit that was passed to begin. It does nothing if the commit's
 // topic was deleted meanwhile.
-func (o *offsets) end(tp TopicPartition, v *offset, ok bool) {
+func (o *offsets) end(tp topicref.TopicPartition, v *offset, ok bool) {
 	list := o.inFlight[tp]
 	i := slices.Index(list, v)
 	if i < 0 {
@@ -78,7 +79,7 @@ func (o *offsets) end(tp TopicPartition, v *offset, ok bool) {
 	}
 }
 
-func (o *offsets) put(tp TopicPartition, v *offset) {
+func (o *offsets) put(tp topicref.TopicPartition, v *offset) {
 	known, found := o.committed.Get(tp)
 	if found && known.at > v.at {
 		return
@@ -91,22 +92,22 @@ func (o *offsets) put(tp TopicPartition, v *offset) {
 	o.setCommitted(tp, *v)
 }
 
-func (o *offsets) setCommitted(tp TopicPartition, v offset) {
+func (o *offsets) setCommitted(tp topicref.TopicPartition, v offset) {
 	o.metadataBytes += int64(len(v.metadata) - len(o.committed.At(tp).metadata))
 	o.committed.Set(tp, v)
 }
 
-func (o *offsets) deleteCommitted(tp TopicPartition) {
+func (o *offsets) deleteCommitted(tp topicref.TopicPartition) {
 	o.metadataBytes -= int64(len(o.committed.At(tp).metadata))
 	o.committed.Delete(tp)
 }
 
-func (o *offsets) beginTxnOffset(producer int64, tp TopicPartition, v *offset) {
+func (o *offsets) beginTxnOffset(producer int64, tp topicref.TopicPartition, v *offset) {
 	if o.pendingTxnOffsets == nil {
-		o.pendingTxnOffsets, o.pendingTxnCount = map[int64]map[TopicPartition][]*offset{}, map[TopicPartition]int{}
+		o.pendingTxnOffsets, o.pendingTxnCount = map[int64]map[topicref.TopicPartition][]*offset{}, map[topicref.TopicPartition]int{}
 	}
 	if o.pendingTxnOffsets[producer] == nil {
-		o.pendingTxnOffsets[producer] = map[TopicPartition][]*offset{}
+		o.pendingTxnOffsets[producer] = map[topicref.TopicPartition][]*offset{}
 	}
 	list := o.pendingTxnOffsets[producer][tp]
 	if list == nil {
@@ -119,7 +120,7 @@ func (o *offsets) beginTxnOffset(producer int64, tp TopicPartition, v *offset) {
 }
 
 // failTxnOffset removes a transactional commit whose append failed.
-func (o *offsets) failTxnOffset(producer int64, tp TopicPartition, v *offset) {
+func (o *offsets) failTxnOffset(producer int64, tp topicref.TopicPartition, v *offset) {
 	pending := o.pendingTxnOffsets[producer]
 	if left := slices.DeleteFunc(pending[tp], func(other *offset) bool { return other == v }); len(left) > 0 {
 		pending[tp] = left
@@ -128,7 +129,7 @@ func (o *offsets) failTxnOffset(producer int64, tp TopicPartition, v *offset) {
 	}
 }
 
-func (o *offsets) dropTxnOffset(producer int64, tp TopicPartition) {
+func (o *offsets) dropTxnOffset(producer int64, tp topicref.TopicPartition) {
 	pending := o.pendingTxnOffsets[producer]
 	if pending[tp] == nil {
 		return
@@ -160,14 +161,14 @@ func (o *offsets) endTxnOffsets(producer int64, commit bool) {
 
 // unstable reports whether a partition has a pending commit: one whose append is in flight, or one
 // of an open transaction.
-func (o *offsets) unstable(tp TopicPartition) bool {
+func (o *offsets) unstable(tp topicref.TopicPartition) bool {
 	return o.inFlight[tp] != nil || o.pendingTxnCount[tp] > 0
 }
 
 // drop removes all offset state of a partition. It reports whether the log may have an offset for
 // the partition. In that case the caller must write a tombstone, or the offset would reappear at
 // the next load.
-func (o *offsets) drop(tp TopicPartition) bool {
+func (o *offsets) drop(tp topicref.TopicPartition) bool {
 	_, found := o.committed.Get(tp)
 	found = found || o.unstable(tp)
 	if o.pendingTxnCount[tp] > 0 {
@@ -185,7 +186,7 @@ func (o *offsets) drop(tp TopicPartition) bool {
 }
 
 // all returns the partitions with a committed or an unstable offset, sorted.
-func (o *offsets) all() []TopicPartition {
+func (o *offsets) all() []topicref.TopicPartition {
 	list := o.sorted(matchAllOffsets)
 	//purecore:anyorder they are sorted
 	for tp := range o.inFlight {
@@ -201,8 +202,8 @@ func (o *offsets) all() []TopicPartition {
 
 // partitionsWithOffsets returns those keys of places for which the group has a committed or pending
 // offset, sorted by their values in places.
-func (o *offsets) partitionsWithOffsets(places map[TopicPartition]int) []TopicPartition {
-	var list []TopicPartition
+func (o *offsets) partitionsWithOffsets(places map[topicref.TopicPartition]int) []topicref.TopicPartition {
+	var list []topicref.TopicPartition
 	for tp := range o.committed.Unordered() {
 		if _, found := places[tp]; found {
 			list = append(list, tp)
@@ -210,11 +211,11 @@ func (o *offsets) partitionsWithOffsets(places map[TopicPartition]int) []TopicPa
 	}
 	list = appendKeysAlsoIn(list, o.inFlight, places)
 	list = appendKeysAlsoIn(list, o.pendingTxnCount, places)
-	slices.SortFunc(list, func(a, b TopicPartition) int { return places[a] - places[b] })
+	slices.SortFunc(list, func(a, b topicref.TopicPartition) int { return places[a] - places[b] })
 	return slices.Compact(list)
 }
 
-func appendKeysAlsoIn[V any](list []TopicPartition, from map[TopicPartition]V, places map[TopicPartition]int) []TopicPartition {
+func appendKeysAlsoIn[V any](list []topicref.TopicPartition, from map[topicref.TopicPartition]V, places map[topicref.TopicPartition]int) []topicref.TopicPartition {
 	//purecore:anyorder the caller sorts them
 	for tp := range from {
 		if _, found := places[tp]; found {
@@ -225,8 +226,8 @@ func appendKeysAlsoIn[V any](list []TopicPartition, from map[TopicPartition]V, p
 }
 
 // sorted returns the partitions whose committed offset passes the filter, in sorted order.
-func (o *offsets) sorted(which func(TopicPartition, offset) bool) []TopicPartition {
-	var list []TopicPartition
+func (o *offsets) sorted(which func(topicref.TopicPartition, offset) bool) []topicref.TopicPartition {
+	var list []topicref.TopicPartition
 	for tp, v := range o.committed.Unordered() {
 		if which(tp, v) {
 			list = append(list, tp)
@@ -236,13 +237,13 @@ func (o *offsets) sorted(which func(TopicPartition, offset) bool) []TopicPartiti
 	return list
 }
 
-func matchAllOffsets(TopicPartition, offset) bool { return true }
+func matchAllOffsets(topicref.TopicPartition, offset) bool { return true }
 
 // expired returns the partitions whose offsets have passed retention (KIP-211). For an empty group,
 // retention counts from when it became empty. It counts from the commit for topics that a stable
 // consumer group no longer subscribes to, and for standalone consumers. Other offsets do not
 // expire.
-func (g *group) expired(nowMs, retentionMs int64) []TopicPartition {
+func (g *group) expired(nowMs, retentionMs int64) []topicref.TopicPartition {
 	var since func(offset) int64
 	wanted := map[string]bool(nil)
 	byCommit := func(v offset) int64 { return v.commitMs }
@@ -260,7 +261,7 @@ func (g *group) expired(nowMs, retentionMs int64) []TopicPartition {
 	default:
 		return nil
 	}
-	return g.sorted(func(tp TopicPartition, v offset) bool {
+	return g.sorted(func(tp topicref.TopicPartition, v offset) bool {
 		switch {
 		case wanted[tp.Topic] || g.unstable(tp):
 			return false

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -78,7 +79,7 @@ func TestALogWrittenByManyKafkaVersionsIsLoaded(t *testing.T) {
 			assert.NoError(t, d.heartbeat(name, d.core.groups[name].generation, g.Members[0].MemberID), name)
 		}
 		for p, want := range []int64{3, 13, 23} {
-			o := d.core.groups[name].committed.At(TopicPartition{"t", int32(p)})
+			o := d.core.groups[name].committed.At(topicref.TopicPartition{Topic: "t", Partition: int32(p)})
 			assert.Equal(t, want, o.offset, name)
 			assert.Equal(t, int64(-1), int64(o.leaderEpoch))
 		}
@@ -89,7 +90,7 @@ func TestALogWrittenByManyKafkaVersionsIsLoaded(t *testing.T) {
 // Kafka 0.8.2 wrote version 0 of an offset's key and value.
 func TestOffsetsOfTheFirstVersionAreLoaded(t *testing.T) {
 	o := &offset{offset: 7, leaderEpoch: -1, metadata: "m", commitMs: startMs, expireMs: NoTime}
-	k := offsetKey("g", TopicPartition{"t", 0})
+	k := offsetKey("g", topicref.TopicPartition{Topic: "t", Partition: 0})
 	k[1] = 0
 	value := Format{OffsetVersion: 0}.offsetValue(o)
 	require.Equal(t, []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 7, 0, 1, 'm'}, value[:13])
@@ -102,7 +103,7 @@ func TestOffsetsOfTheFirstVersionAreLoaded(t *testing.T) {
 	f := d.fetch("g", "t", true)
 	assert.Equal(t, int64(7), f.Offset)
 	assert.Equal(t, "m", f.Metadata)
-	got := d.core.groups["g"].committed.At(TopicPartition{"t", 0})
+	got := d.core.groups["g"].committed.At(topicref.TopicPartition{Topic: "t", Partition: 0})
 	assert.Equal(t, int64(5), got.at)
 	assert.Equal(t, int64(startMs), got.commitMs)
 }

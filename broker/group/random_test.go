@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 )
 
 // TestRandomMembersNeverShareAPartition lets clients of one group join, assign,
@@ -128,7 +129,7 @@ func (w *randomWorld) failOverCoordinator() {
 func (w *randomWorld) check() {
 	for p := range int32(randomPartitions) {
 		var l futureResponse[FetchOffsetsResult]
-		w.core.FetchOffsets(&FetchOffsetsRequest{Group: "g", Partitions: []TopicPartition{{"t", p}}}, l.take)
+		w.core.FetchOffsets(&FetchOffsetsRequest{Group: "g", Partitions: []topicref.TopicPartition{{Topic: "t", Partition: p}}}, l.take)
 		w.runEffects()
 		got := l.value.Offsets[0].Offset
 		// This check runs half a million times, so the message is built only on failure.
@@ -285,7 +286,7 @@ func (c *randomClient) commit() {
 	offset := c.w.tried[p] + 1
 	c.w.tried[p] = offset
 	req := &CommitRequest{Group: "g", Generation: c.generation, MemberID: c.id, InstanceID: c.instance, Offsets: []Commit{{
-		TopicPartition: TopicPartition{"t", p}, Offset: offset, LeaderEpoch: -1, TimeMs: NoTime, RetentionMs: NoTime}}}
+		TopicPartition: topicref.TopicPartition{Topic: "t", Partition: p}, Offset: offset, LeaderEpoch: -1, TimeMs: NoTime, RetentionMs: NoTime}}}
 	generation, latestSeen := c.generation, slices.Max(append(slices.Collect(maps.Keys(c.w.owners)), 0))
 	acked := guardedReply(c, func(r CommitResult) {
 		switch r.Errs[0] {

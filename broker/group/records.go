@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 )
 
 // Format holds the versions of the record values that are written to the offsets topic. They depend
@@ -31,7 +32,7 @@ const (
 // brokers may write it.
 const maxValueVersion = 4
 
-func offsetKey(group string, tp TopicPartition) []byte {
+func offsetKey(group string, tp topicref.TopicPartition) []byte {
 	k := kmsg.OffsetCommitKey{Version: offsetKeyVersion, Group: group, Topic: tp.Topic, Partition: tp.Partition}
 	return coordinator.Encoded(k.AppendTo(make([]byte, 0, 10+len(group)+len(tp.Topic))))
 }
@@ -82,7 +83,7 @@ func (f Format) groupValue(g *group, assignments map[string][]byte) []byte {
 type key struct {
 	group    string
 	isOffset bool
-	tp       TopicPartition
+	tp       topicref.TopicPartition
 }
 
 // unknownKeyError is a key of a version that this broker does not know.
@@ -101,7 +102,7 @@ func readKey(b []byte) (key, error) {
 		if err := k.UnsafeReadFrom(b); err != nil {
 			return key{}, fmt.Errorf("offset commit key: %w", err)
 		}
-		return key{group: k.Group, isOffset: true, tp: TopicPartition{k.Topic, k.Partition}}, nil
+		return key{group: k.Group, isOffset: true, tp: topicref.TopicPartition{Topic: k.Topic, Partition: k.Partition}}, nil
 	case groupKeyVersion:
 		var k kmsg.GroupMetadataKey
 		if err := k.UnsafeReadFrom(b); err != nil {

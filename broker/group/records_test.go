@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -113,7 +114,7 @@ func TestBadRecordsAreLeftOut(t *testing.T) {
 	d := newHarness(t, harnessConfig())
 	d.commit(commitOne("g", NoGeneration, "", "t", 1))
 	b := record.NewBuilder(record.BuilderOptions{BaseOffset: d.next})
-	for _, kv := range [][2][]byte{{{0, 9, 1}, {1}}, {{0}, {1}}, {nil, {1}}, {offsetKey("g", TopicPartition{"u", 0}), {0, 7}}, {groupKey("g"), {0, 3, 0xff}}} {
+	for _, kv := range [][2][]byte{{{0, 9, 1}, {1}}, {{0}, {1}}, {nil, {1}}, {offsetKey("g", topicref.TopicPartition{Topic: "u", Partition: 0}), {0, 7}}, {groupKey("g"), {0, 3, 0xff}}} {
 		b.Append(d.nowMs, kv[0], kv[1])
 	}
 	bad, err := b.Build()
@@ -182,7 +183,7 @@ func BenchmarkLoad(b *testing.B) {
 		next := record.NewBuilder(record.BuilderOptions{BaseOffset: int64(g * partitions)})
 		for p := range int32(partitions) {
 			v := &offset{offset: int64(g), leaderEpoch: -1, commitMs: startMs, expireMs: NoTime}
-			next.Append(startMs, offsetKey(fmt.Sprint("holder-", g), TopicPartition{"topic", p}), FormatSince23.offsetValue(v))
+			next.Append(startMs, offsetKey(fmt.Sprint("holder-", g), topicref.TopicPartition{Topic: "topic", Partition: p}), FormatSince23.offsetValue(v))
 		}
 		batch, err := next.Build()
 		require.NoError(b, err)

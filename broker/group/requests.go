@@ -3,6 +3,7 @@ package group
 import (
 	"barnabas/broker/coordinator"
 	"barnabas/broker/senders"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -14,12 +15,6 @@ const NoGeneration = int32(-1)
 
 // NoTime stands for an absent timestamp.
 const NoTime = int64(-1)
-
-// TopicPartition identifies the partition that an offset is committed for.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
 
 // Protocol is a protocol that a member supports, such as a consumer's assignor, with the member's
 // metadata for it.
@@ -154,7 +149,7 @@ type Producer = coordinator.Producer
 
 // Commit is an offset to store.
 type Commit struct {
-	TopicPartition
+	topicref.TopicPartition
 	Offset      int64
 	LeaderEpoch int32 // -1: not known
 	Metadata    string
@@ -169,7 +164,7 @@ type CommitResult struct{ Errs []error }
 type FetchOffsetsRequest struct {
 	Group         string
 	All           bool // fetch every partition that has an offset
-	Partitions    []TopicPartition
+	Partitions    []topicref.TopicPartition
 	RequireStable bool // refuse offsets that a transaction may still change (KIP-447)
 
 	// MemberID and MemberEpoch identify the sender if it is a member that uses the consumer
@@ -186,7 +181,7 @@ type FetchOffsetsResult struct {
 
 // FetchedOffset is the committed offset of one partition. Offset is -1 if the partition has none.
 type FetchedOffset struct {
-	TopicPartition
+	topicref.TopicPartition
 	Err         error
 	Offset      int64
 	LeaderEpoch int32

@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/coordinator"
 	"barnabas/broker/coordinator/footprint"
 	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/refusal"
 	"barnabas/internal/protocol/undelete"
 )
@@ -128,7 +129,7 @@ func (c *Coordinator) DeleteGroup(group string, reply func(error)) {
 }
 
 // DeleteOffsets is [Core.DeleteOffsets] on the group's shard.
-func (c *Coordinator) DeleteOffsets(group string, partitions []TopicPartition, reply func(DeleteOffsetsResult)) {
+func (c *Coordinator) DeleteOffsets(group string, partitions []topicref.TopicPartition, reply func(DeleteOffsetsResult)) {
 	refuse := func(err error) { reply(DeleteOffsetsResult{Err: err}) }
 	if group == "" {
 		refuse(kerr.InvalidGroupID)
@@ -141,13 +142,13 @@ func (c *Coordinator) DeleteOffsets(group string, partitions []TopicPartition, r
 }
 
 // TopicsDeleted removes the committed offsets of deleted partitions.
-func (c *Coordinator) TopicsDeleted(partitions []TopicPartition) {
+func (c *Coordinator) TopicsDeleted(partitions []topicref.TopicPartition) {
 	c.Each(func(core *Core, nowMs int64) { core.TopicsDeleted(nowMs, partitions) })
 }
 
 // TakeOffsets is TopicsDeleted, and passes the offsets that each shard removes to taken, by topic.
 // The shard writes their tombstones when taken has returned.
-func (c *Coordinator) TakeOffsets(partitions []TopicPartition, taken func(offsetsPartition int32, byTopic map[string][]undelete.Offset)) {
+func (c *Coordinator) TakeOffsets(partitions []topicref.TopicPartition, taken func(offsetsPartition int32, byTopic map[string][]undelete.Offset)) {
 	c.EachPartition(func(partition int32, core *Core, nowMs int64) { taken(partition, core.takeOffsets(nowMs, partitions)) })
 }
 

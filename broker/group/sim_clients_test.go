@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/base/topicref"
 )
 
 type simPartition = consumergroup.Partition
@@ -120,7 +121,7 @@ func (c *simClient) retry() {
 
 func (c *simClient) commit() {
 	s, p := c.s, c.owned[c.s.rng.IntN(len(c.owned))]
-	tp := TopicPartition{s.topics.Name(p.Topic), p.Index}
+	tp := topicref.TopicPartition{Topic: s.topics.Name(p.Topic), Partition: p.Index}
 	req := &CommitRequest{Group: simGroup, MemberID: c.id, InstanceID: c.instance, Generation: c.epoch, BeforeV9: c.classic}
 	call(c, simRequestTimeoutMs, func(core *Core, reply func(CommitResult)) {
 		s.lastOffset++ // offsets rise in the order in which the coordinator handles them

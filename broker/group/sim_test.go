@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/base/topicref"
 )
 
 // A seeded simulation of one group: the real Core and Loader, a replicated log, and members of both
@@ -92,7 +93,7 @@ type sim struct {
 	serial           int
 
 	lastOffset int64
-	acked      map[TopicPartition]int64
+	acked      map[topicref.TopicPartition]int64
 
 	counts map[string]int
 	trace  []string // nil if tracing is off
@@ -102,7 +103,7 @@ type sim struct {
 func newSim(seed uint64, planted plantedFault) *sim {
 	s := &sim{
 		rng: rand.New(rand.NewPCG(seed, 848)), planted: planted, nowMs: startMs, faulty: true, cfg: harnessConfig(),
-		open: map[*bool]*Core{}, acked: map[TopicPartition]int64{}, counts: map[string]int{},
+		open: map[*bool]*Core{}, acked: map[topicref.TopicPartition]int64{}, counts: map[string]int{},
 		topics:   &simTopics{ids: [4][16]byte{{1}, {2}}, counts: [4]int32{4, 3}},
 		assignor: []string{consumergroup.Uniform, consumergroup.Range}[seed%2],
 	}

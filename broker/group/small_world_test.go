@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/coordinator"
 	"barnabas/integration/lane"
 	"barnabas/integration/smallworld"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -47,7 +48,7 @@ const (
 	worldProducer = 7
 )
 
-var worldPartition = TopicPartition{"t", 0}
+var worldPartition = topicref.TopicPartition{Topic: "t", Partition: 0}
 
 // modelEntry is one record of the offsets partition.
 type modelEntry struct {
@@ -343,7 +344,7 @@ func (w *smallWorld) pass(until int64) {
 
 // fetch returns the committed offset that a consumer would get.
 func (w *smallWorld) fetch(core *Core, stable bool) (offset int64, err error) {
-	core.FetchOffsets(&FetchOffsetsRequest{Group: "g", Partitions: []TopicPartition{worldPartition}, RequireStable: stable}, func(r FetchOffsetsResult) {
+	core.FetchOffsets(&FetchOffsetsRequest{Group: "g", Partitions: []topicref.TopicPartition{worldPartition}, RequireStable: stable}, func(r FetchOffsetsResult) {
 		offset, err = r.Offsets[0].Offset, r.Offsets[0].Err
 	})
 	w.runEffects()

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/storage/commitlog"
 )
 
 func TestLossesAreCountedByPartitionAndCertainty(t *testing.T) {
@@ -29,9 +29,9 @@ func TestOnlyAHighWatermarkThatStaysIsStuck(t *testing.T) {
 	var w watermarks
 	now := time.Now()
 	scrape := func(marks ...watermark) int {
-		waiting := map[commitlog.TopicPartition]watermark{}
+		waiting := map[topicref.TopicPartition]watermark{}
 		for _, mark := range marks {
-			waiting[commitlog.TopicPartition{Topic: "orders"}] = mark
+			waiting[topicref.TopicPartition{Topic: "orders"}] = mark
 		}
 		now = now.Add(stuckAfter)
 		return w.stuck(waiting, now)

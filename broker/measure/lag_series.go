@@ -85,7 +85,7 @@ func (s groupSeries) setLag(g groupOffsets, ends map[topicref.TopicPartition]int
 		if o.Err != nil || o.Offset < 0 {
 			continue
 		}
-		end, known := ends[topicref.TopicPartition(o.TopicPartition)]
+		end, known := ends[o.TopicPartition]
 		lag := max(0, end-o.Offset)
 		sum := topics[o.Topic]
 		topics[o.Topic] = sums{sum.offsets + o.Offset, sum.lag + lag, sum.incomplete || !known}

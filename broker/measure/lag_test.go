@@ -52,7 +52,7 @@ func (f *fakeGroups) History(name string, reply func(group.History)) {
 	assigned := kmsg.ConsumerMemberAssignmentTopic{Topic: "t"}
 	for p := range int32(testPartitions) {
 		assigned.Partitions = append(assigned.Partitions, p)
-		h.Offsets = append(h.Offsets, group.FetchedOffset{TopicPartition: group.TopicPartition{Topic: "t", Partition: p}, Offset: offset})
+		h.Offsets = append(h.Offsets, group.FetchedOffset{TopicPartition: topicref.TopicPartition{Topic: "t", Partition: p}, Offset: offset})
 		h.Report.Partitions = append(h.Report.Partitions, verdict.Commits{Key: verdict.Key{Topic: "t", ID: p}, Seen: true, LastMs: agoMs, ChangedMs: agoMs})
 	}
 	if stateOf(name) == group.Stable {

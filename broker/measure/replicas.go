@@ -8,6 +8,7 @@ import (
 	"barnabas/broker/fetcher"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -49,14 +50,14 @@ func (c *Collector) measureReplicas(s *metrics.Scrape) {
 // partitionStates holds the values that a metrics scrape reads under the partitions' locks.
 type partitionStates struct {
 	logs     []*commitlog.Log
-	statuses []partition.Status                     // statuses[i] belongs to logs[i]
-	waiting  map[commitlog.TopicPartition]watermark // the partitions with records that are not committed
-	late     int                                    // number of partitions with a transaction open past its timeout
+	statuses []partition.Status                    // statuses[i] belongs to logs[i]
+	waiting  map[topicref.TopicPartition]watermark // the partitions with records that are not committed
+	late     int                                   // number of partitions with a transaction open past its timeout
 	lags     []fetcher.Lag
 }
 
 func (c *Collector) partitionStates() partitionStates {
-	read := partitionStates{lags: c.src.Fetchers.Lags(), waiting: map[commitlog.TopicPartition]watermark{}}
+	read := partitionStates{lags: c.src.Fetchers.Lags(), waiting: map[topicref.TopicPartition]watermark{}}
 	lateBefore := time.Now().Add(-c.src.MaxTransactionTimeout - lateTransactionPadding)
 	for _, p := range c.src.Replicas.All() {
 		log := p.Log()

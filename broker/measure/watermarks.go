@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // stuckAfter is the limit of the finding writes_stuck.
@@ -26,7 +26,7 @@ func awaitsFollowers(s partition.Status, end int64) bool {
 // watermarks compares the high watermarks of successive scrapes, so appends pay nothing for it.
 type watermarks struct {
 	mu   sync.Mutex
-	seen map[commitlog.TopicPartition]datedWatermark
+	seen map[topicref.TopicPartition]datedWatermark
 }
 
 type datedWatermark struct {
@@ -35,10 +35,10 @@ type datedWatermark struct {
 }
 
 // stuck counts the waiting partitions that have had the same high watermark for stuckAfter.
-func (w *watermarks) stuck(waiting map[commitlog.TopicPartition]watermark, now time.Time) (n int) {
+func (w *watermarks) stuck(waiting map[topicref.TopicPartition]watermark, now time.Time) (n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := make(map[commitlog.TopicPartition]datedWatermark, len(waiting))
+	next := make(map[topicref.TopicPartition]datedWatermark, len(waiting))
 	for tp, mark := range waiting {
 		dated, known := w.seen[tp]
 		if !known || dated.watermark != mark {

@@ -63,7 +63,7 @@ func (c *Cache) KeepStateAt(brokerEpoch int64) {
 //
 // It fails with STALE_CONTROLLER_EPOCH, and changes nothing, if a controller with a higher epoch
 // has sent an update. The request is not kept.
-func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) ([]TopicPartition, error) {
+func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) ([]topicref.TopicPartition, error) {
 	c.updateMu.Lock()
 	defer c.updateMu.Unlock()
 	old := c.Load()
@@ -126,8 +126,8 @@ type update struct {
 	copiedNameShards [shardCount]bool
 	copiedIDShards   [shardCount]bool
 	ownedTopics      map[string]*Topic
-	deleted          []TopicPartition
-	deletedIndex     map[TopicPartition]int
+	deleted          []topicref.TopicPartition
+	deletedIndex     map[topicref.TopicPartition]int
 	// removing holds the partitions to delete. The finish method removes them in one pass per
 	// topic.
 	removing map[*Topic]map[int32]bool
@@ -142,7 +142,7 @@ func newUpdate(old *Snapshot) *update {
 			topics: old.topics,
 		},
 		ownedTopics:  make(map[string]*Topic),
-		deletedIndex: make(map[TopicPartition]int),
+		deletedIndex: make(map[topicref.TopicPartition]int),
 		removing:     make(map[*Topic]map[int32]bool),
 	}
 }
@@ -220,7 +220,7 @@ func (u *update) forgetID(t *Topic) {
 }
 
 func (u *update) set(name string, id topicref.TopicID, p *kmsg.UpdateMetadataRequestTopicPartition) {
-	tp := TopicPartition{Topic: name, Partition: p.Partition}
+	tp := topicref.TopicPartition{Topic: name, Partition: p.Partition}
 	if p.Leader == LeaderDuringDelete {
 		u.remove(tp)
 		return
@@ -276,7 +276,7 @@ func (u *update) hasOlderLeaderEpoch(name string, id topicref.TopicID, p *kmsg.U
 	return old != nil && old.LeaderEpoch > p.LeaderEpoch
 }
 
-func (u *update) remove(tp TopicPartition) {
+func (u *update) remove(tp topicref.TopicPartition) {
 	if _, found := u.deletedIndex[tp]; !found {
 		u.deletedIndex[tp] = len(u.deleted)
 		u.deleted = append(u.deleted, tp)
@@ -305,11 +305,11 @@ func (u *update) dropTopic(t *Topic) {
 	u.removed = true
 }
 
-func (u *update) finish() (*Snapshot, []TopicPartition) {
+func (u *update) finish() (*Snapshot, []topicref.TopicPartition) {
 	for t, ids := range u.removing {
 		t.Partitions = slices.DeleteFunc(t.Partitions, func(p *Partition) bool { return ids[p.ID] })
 	}
-	deleted := slices.DeleteFunc(u.deleted, func(tp TopicPartition) bool { return tp.Partition < 0 })
+	deleted := slices.DeleteFunc(u.deleted, func(tp topicref.TopicPartition) bool { return tp.Partition < 0 })
 	return u.next, deleted
 }
 

@@ -44,7 +44,7 @@ func request(epoch int32, topics ...kmsg.UpdateMetadataRequestTopicState) *kmsg.
 	return req
 }
 
-func apply(t *testing.T, c *Cache, req *kmsg.UpdateMetadataRequest) []TopicPartition {
+func apply(t *testing.T, c *Cache, req *kmsg.UpdateMetadataRequest) []topicref.TopicPartition {
 	t.Helper()
 	deleted, err := c.Apply(req)
 	require.NoError(t, err)
@@ -125,11 +125,11 @@ func TestAnUpdateCopiesOnlyWhatItTouches(t *testing.T) {
 func TestLastPartitionDeletedTakesTheTopicAndItsIDWithIt(t *testing.T) {
 	c := NewCache()
 	apply(t, c, request(1, topic("a", 1, partitionState(0, 1, 0), partitionState(1, 1, 0))))
-	require.Equal(t, []TopicPartition{{"a", 0}}, apply(t, c, request(1, topic("a", 1, partitionState(0, LeaderDuringDelete, 0)))))
+	require.Equal(t, []topicref.TopicPartition{{Topic: "a", Partition: 0}}, apply(t, c, request(1, topic("a", 1, partitionState(0, LeaderDuringDelete, 0)))))
 	require.NotNil(t, c.Load().Topic("a"))
 	require.Nil(t, c.Load().Partition("a", 0))
 	require.NotNil(t, c.Load().Partition("a", 1), "found although there is a gap below")
-	require.Equal(t, []TopicPartition{{"a", 1}}, apply(t, c, request(1, topic("a", 1, partitionState(1, LeaderDuringDelete, 0)))))
+	require.Equal(t, []topicref.TopicPartition{{Topic: "a", Partition: 1}}, apply(t, c, request(1, topic("a", 1, partitionState(1, LeaderDuringDelete, 0)))))
 	require.Nil(t, c.Load().Topic("a"))
 	require.Nil(t, c.Load().TopicByID(topicref.TopicID{1}))
 	require.Zero(t, c.Load().TopicCount())
@@ -137,7 +137,7 @@ func TestLastPartitionDeletedTakesTheTopicAndItsIDWithIt(t *testing.T) {
 
 func TestDeletionOfAnUnknownPartitionIsReported(t *testing.T) {
 	c := NewCache()
-	require.Equal(t, []TopicPartition{{"a", 3}}, apply(t, c, request(1, topic("a", 1, partitionState(3, LeaderDuringDelete, 0)))))
+	require.Equal(t, []topicref.TopicPartition{{Topic: "a", Partition: 3}}, apply(t, c, request(1, topic("a", 1, partitionState(3, LeaderDuringDelete, 0)))))
 	require.Nil(t, c.Load().Topic("a"))
 }
 
@@ -194,7 +194,7 @@ func TestAnOlderLeaderEpochFromTheSameControllerIsIgnored(t *testing.T) {
 // only a reset removes the topic from the cache.
 func TestANewBrokerEpochResetsTheCache(t *testing.T) {
 	c := NewCache()
-	tell := func(brokerEpoch int64, topics ...kmsg.UpdateMetadataRequestTopicState) []TopicPartition {
+	tell := func(brokerEpoch int64, topics ...kmsg.UpdateMetadataRequestTopicState) []topicref.TopicPartition {
 		req := request(1, topics...)
 		req.BrokerEpoch = brokerEpoch
 		return apply(t, c, req)
@@ -387,7 +387,7 @@ func TestSomePartitionsAreDeletedAndOneReturnsInOneUpdate(t *testing.T) {
 	before := c.Load()
 	deleted := apply(t, c, request(1, topic("a", 1,
 		partitionState(0, LeaderDuringDelete, 0), partitionState(2, LeaderDuringDelete, 0), partitionState(2, LeaderDuringDelete, 0), partitionState(3, LeaderDuringDelete, 0), partitionState(3, 2, 1))))
-	require.Equal(t, []TopicPartition{{"a", 0}, {"a", 2}}, deleted)
+	require.Equal(t, []topicref.TopicPartition{{Topic: "a", Partition: 0}, {Topic: "a", Partition: 2}}, deleted)
 	left := c.Load().Topic("a").Partitions
 	require.Len(t, left, 2)
 	require.Equal(t, []int32{1, 3, 2}, []int32{left[0].ID, left[1].ID, left[1].Leader})

@@ -25,12 +25,6 @@ const LeaderDuringDelete int32 = -2
 // NoController is the controller id while no controller is known.
 const NoController int32 = -1
 
-// TopicPartition names a partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
 // Endpoint is one advertised listener of a broker.
 type Endpoint struct {
 	Listener         string

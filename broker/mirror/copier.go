@@ -15,8 +15,8 @@ import (
 
 	"barnabas/broker/fetcher"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/commitlog/freeze"
 )
 
@@ -51,9 +51,9 @@ type Copier struct {
 	// mu guards the fields below, those of all lines, and the progress of all replicas. It is not held
 	// during disk I/O.
 	mu        sync.Mutex
-	replicas  map[commitlog.TopicPartition]*replica
-	unlocated map[commitlog.TopicPartition]*replica // on no line
-	lateStart map[commitlog.TopicPartition]*replica // the log start offset is below the source's
+	replicas  map[topicref.TopicPartition]*replica
+	unlocated map[topicref.TopicPartition]*replica // on no line
+	lateStart map[topicref.TopicPartition]*replica // the log start offset is below the source's
 	lines     Lines
 	requested []*replica // by the Metadata request in flight
 	refreshAt time.Time
@@ -63,7 +63,7 @@ type Copier struct {
 
 // NewCopier returns a Copier without partitions.
 func NewCopier(cfg Config) *Copier {
-	type set = map[commitlog.TopicPartition]*replica
+	type set = map[topicref.TopicPartition]*replica
 	c := &Copier{cfg: cfg, replicas: set{}, unlocated: set{}, lateStart: set{}}
 	c.lines = Lines{Mu: &c.mu, Fetch: cfg.Fetch}
 	return c
@@ -103,7 +103,7 @@ func (c *Copier) Lead(l *partition.MirroredLeader) {
 }
 
 // Remove stops copying a partition, and returns how many are left.
-func (c *Copier) Remove(tp commitlog.TopicPartition) int {
+func (c *Copier) Remove(tp topicref.TopicPartition) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r := c.replicas[tp]; r != nil {
@@ -132,7 +132,7 @@ func (c *Copier) Close() {
 }
 
 // sortedReplicas returns the replicas of a set, ordered by topic and partition.
-func sortedReplicas(set map[commitlog.TopicPartition]*replica) []*replica {
+func sortedReplicas(set map[topicref.TopicPartition]*replica) []*replica {
 	return slices.SortedFunc(maps.Values(set), func(a, b *replica) int { return a.tp.Compare(b.tp) })
 }
 

@@ -16,7 +16,7 @@ import (
 
 // replica is a mirrored partition in one leader epoch of this broker.
 type replica struct {
-	tp     commitlog.TopicPartition
+	tp     topicref.TopicPartition
 	leader *partition.MirroredLeader
 
 	// changing is held while the log is compared with a response and changed, because a line may still

@@ -280,7 +280,7 @@ func TestAClosedCopierTakesNoPartition(t *testing.T) {
 	b := newTwoBrokers(t, 13)
 	b.copier.Close()
 	b.sendZnode()
-	assert.Zero(t, b.copier.Remove(commitlog.TopicPartition{Topic: "another"}))
+	assert.Zero(t, b.copier.Remove(topicref.TopicPartition{Topic: "another"}))
 	_, sleep := b.copier.Next()
 	assert.Negative(t, sleep)
 	var none *mirror.Copier
@@ -319,7 +319,7 @@ func TestPartitionsOfOneLeaderShareALineUntilTheLastLeaves(t *testing.T) {
 		started++
 		l.Wake = func() { wakes++ }
 	}
-	first, second := commitlog.TopicPartition{Topic: "a"}, commitlog.TopicPartition{Topic: "b"}
+	first, second := topicref.TopicPartition{Topic: "a"}, topicref.TopicPartition{Topic: "b"}
 	line := lines.AddLocked(first, nil, partition.Endpoint{ID: 1}, 0, start)
 	assert.Same(t, line, lines.AddLocked(second, nil, partition.Endpoint{ID: 1}, 0, start))
 	assert.Equal(t, 1, started)
@@ -630,7 +630,7 @@ func TestALineStopsFetchingAPartitionThatHasLeft(t *testing.T) {
 	b := newTwoBrokers(t, 13)
 	b.copyOf("a")
 	line := b.line()
-	line.SinksLocked()[commitlog.TopicPartition{Topic: "keeps the line open"}] = nil
+	line.SinksLocked()[topicref.TopicPartition{Topic: "keeps the line open"}] = nil
 	b.copier.Remove(copiedTP)
 	req, sleep := line.Next()
 	assert.Nil(t, req)

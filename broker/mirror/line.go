@@ -16,7 +16,6 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/apis/ibp"
-	"barnabas/internal/storage/commitlog"
 )
 
 // Sink takes the batches of a partition from one leader of the source.
@@ -44,14 +43,14 @@ type lineKey struct {
 
 // AddLocked puts a partition on the line (connection) with an index among those to a leader, and
 // returns that line. If there is none yet, it creates one and passes it to start.
-func (ls *Lines) AddLocked(tp commitlog.TopicPartition, to Sink, leader partition.Endpoint, index int, start func(*Line)) *Line {
+func (ls *Lines) AddLocked(tp topicref.TopicPartition, to Sink, leader partition.Endpoint, index int, start func(*Line)) *Line {
 	key := lineKey{leader, index}
 	if ls.open == nil {
 		ls.open = map[lineKey]*Line{}
 	}
 	l := ls.open[key]
 	if l == nil {
-		l = &Line{Leader: leader, all: ls, key: key, sinks: map[commitlog.TopicPartition]Sink{}}
+		l = &Line{Leader: leader, all: ls, key: key, sinks: map[topicref.TopicPartition]Sink{}}
 		ls.open[key] = l
 		start(l)
 	}
@@ -75,14 +74,14 @@ type Line struct {
 	// source as of that time at least. Its arrival shows nothing, since the link may have stalled.
 	sentAt time.Time
 
-	sinks   map[commitlog.TopicPartition]Sink
-	changed []commitlog.TopicPartition // added to or removed from sinks since the last Next
+	sinks   map[topicref.TopicPartition]Sink
+	changed []topicref.TopicPartition // added to or removed from sinks since the last Next
 	// confirmedAt is the sentAt of the last fetch without a top-level error.
 	confirmedAt time.Time
 }
 
 // RemoveLocked takes a partition off the line. A line without partitions ends at its next call of Next.
-func (l *Line) RemoveLocked(tp commitlog.TopicPartition) {
+func (l *Line) RemoveLocked(tp topicref.TopicPartition) {
 	delete(l.sinks, tp)
 	if len(l.sinks) == 0 {
 		delete(l.all.open, l.key)
@@ -91,11 +90,11 @@ func (l *Line) RemoveLocked(tp commitlog.TopicPartition) {
 }
 
 // SinksLocked returns the line's partitions. The caller must not change the map.
-func (l *Line) SinksLocked() map[commitlog.TopicPartition]Sink { return l.sinks }
+func (l *Line) SinksLocked() map[topicref.TopicPartition]Sink { return l.sinks }
 
 // noteChangeLocked records that a partition was added or removed, for Next to apply. The first change
 // since the last Next wakes the line's caller.
-func (l *Line) noteChangeLocked(tp commitlog.TopicPartition) {
+func (l *Line) noteChangeLocked(tp topicref.TopicPartition) {
 	l.changed = append(l.changed, tp)
 	if len(l.changed) == 1 && l.Wake != nil {
 		l.Wake()
@@ -146,7 +145,7 @@ func (l *Line) Answer(response kmsg.Response, err error) {
 	l.all.Mu.Lock()
 	defer l.all.Mu.Unlock()
 	if err != nil {
-		for _, tp := range slices.SortedFunc(maps.Keys(l.sinks), commitlog.TopicPartition.Compare) {
+		for _, tp := range slices.SortedFunc(maps.Keys(l.sinks), topicref.TopicPartition.Compare) {
 			l.sinks[tp].FailLocked(err, false)
 		}
 		return
@@ -174,7 +173,7 @@ func (l *Line) deliver(response kmsg.Response) error {
 
 // partitionFailed passes the error of one partition to its sink, if that is still on the line. Only
 // OFFSET_OUT_OF_RANGE is retried on the line, where the fetcher asks for the source's offsets next.
-func (l *Line) partitionFailed(tp commitlog.TopicPartition, err error) {
+func (l *Line) partitionFailed(tp topicref.TopicPartition, err error) {
 	l.all.Mu.Lock()
 	defer l.all.Mu.Unlock()
 	if sink := l.sinks[tp]; sink != nil {

@@ -13,7 +13,6 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // location is where the source has a partition.
@@ -78,8 +77,8 @@ func isOtherTopic(sourceID string, found topicref.TopicID) bool {
 
 // metadata is a Metadata response of the source, indexed.
 type metadata struct {
-	locations  map[commitlog.TopicPartition]location // of the partitions with a live leader
-	errors     map[string]error                      // by topic
+	locations  map[topicref.TopicPartition]location // of the partitions with a live leader
+	errors     map[string]error                     // by topic
 	ids        map[string]topicref.TopicID
 	hasBrokers bool
 }
@@ -88,7 +87,7 @@ type metadata struct {
 // clusterID, since another cluster may have taken over the source's address.
 func readMetadata(resp *kmsg.MetadataResponse, clusterID string) (metadata, error) {
 	m := metadata{
-		locations:  map[commitlog.TopicPartition]location{},
+		locations:  map[topicref.TopicPartition]location{},
 		errors:     map[string]error{},
 		ids:        map[string]topicref.TopicID{},
 		hasBrokers: len(resp.Brokers) > 0,
@@ -106,7 +105,7 @@ func readMetadata(resp *kmsg.MetadataResponse, clusterID string) (metadata, erro
 		m.ids[name] = t.TopicID
 		for _, p := range t.Partitions {
 			if leader, live := brokers[p.Leader]; live {
-				tp := commitlog.TopicPartition{Topic: name, Partition: p.Partition}
+				tp := topicref.TopicPartition{Topic: name, Partition: p.Partition}
 				m.locations[tp] = location{topicID: t.TopicID, leader: leader, epoch: p.LeaderEpoch}
 			}
 		}
@@ -132,7 +131,7 @@ var errNoLeader = errors.New("the partition has no leader at the source")
 // locate returns where the source has a partition of the topic with sourceID. A missing topic is an
 // error like any other, since absence does not show that it was deleted. For a recreated topic the
 // location has only the new id, because that topic may have fewer partitions.
-func (m metadata) locate(tp commitlog.TopicPartition, sourceID string) (location, error) {
+func (m metadata) locate(tp topicref.TopicPartition, sourceID string) (location, error) {
 	if id := m.ids[tp.Topic]; isOtherTopic(sourceID, id) {
 		return location{topicID: id}, nil
 	}

@@ -10,7 +10,6 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 var (
@@ -66,12 +65,12 @@ func TestWhatMetadataShows(t *testing.T) {
 	m, err := readMetadata(resp, "east")
 	require.NoError(t, err)
 
-	at, err := m.locate(commitlog.TopicPartition{Topic: "orders"}, copiedID.String())
+	at, err := m.locate(topicref.TopicPartition{Topic: "orders"}, copiedID.String())
 	require.NoError(t, err)
 	assert.Equal(t, *ledBy(1, 7), at)
-	_, err = m.locate(commitlog.TopicPartition{Topic: "orders", Partition: 1}, copiedID.String())
+	_, err = m.locate(topicref.TopicPartition{Topic: "orders", Partition: 1}, copiedID.String())
 	assert.ErrorIs(t, err, errNoLeader)
-	at, err = m.locate(commitlog.TopicPartition{Topic: "orders", Partition: 5}, otherID.String())
+	at, err = m.locate(topicref.TopicPartition{Topic: "orders", Partition: 5}, otherID.String())
 	require.NoError(t, err, "a recreated topic may have fewer partitions")
 	assert.Equal(t, location{topicID: copiedID}, at)
 	assert.True(t, m.saysAbsent("deleted"))
@@ -90,9 +89,9 @@ func TestWhatMetadataShows(t *testing.T) {
 
 func TestAMetadataRequestNamesEachTopicOnceAndCreatesNone(t *testing.T) {
 	req := metadataRequest([]*replica{
-		{tp: commitlog.TopicPartition{Topic: "a", Partition: 0}},
-		{tp: commitlog.TopicPartition{Topic: "a", Partition: 1}},
-		{tp: commitlog.TopicPartition{Topic: "b", Partition: 0}},
+		{tp: topicref.TopicPartition{Topic: "a", Partition: 0}},
+		{tp: topicref.TopicPartition{Topic: "a", Partition: 1}},
+		{tp: topicref.TopicPartition{Topic: "b", Partition: 0}},
 	})
 	assert.Equal(t, []kmsg.MetadataRequestTopic{{Topic: new("a")}, {Topic: new("b")}}, req.Topics)
 	assert.False(t, req.AllowAutoTopicCreation)

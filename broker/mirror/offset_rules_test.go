@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/group"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 )
 
@@ -163,6 +164,6 @@ func TestOnlyTheCommitsOfConsumerGroupsAreSplit(t *testing.T) {
 func TestACommitIsConditionalAndHasNoLeaderEpoch(t *testing.T) {
 	req := CommitRequest(mirrorstate.GroupOffsets{Group: "g", Offsets: []mirrorstate.Offset{{Topic: "t", Partition: 1, Offset: 50, Metadata: "m", Expected: 40}}})
 	assert.Equal(t, &group.CommitRequest{Group: "g", Generation: group.NoGeneration, Expected: []int64{40}, Offsets: []group.Commit{{
-		TopicPartition: group.TopicPartition{Topic: "t", Partition: 1}, Offset: 50, LeaderEpoch: -1, Metadata: "m", TimeMs: group.NoTime, RetentionMs: group.NoTime,
+		TopicPartition: topicref.TopicPartition{Topic: "t", Partition: 1}, Offset: 50, LeaderEpoch: -1, Metadata: "m", TimeMs: group.NoTime, RetentionMs: group.NoTime,
 	}}}, req)
 }

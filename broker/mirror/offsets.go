@@ -340,7 +340,7 @@ func CommitRequest(g mirrorstate.GroupOffsets) *group.CommitRequest {
 	req := &group.CommitRequest{Group: g.Group, Generation: group.NoGeneration}
 	for _, o := range g.Offsets {
 		req.Expected = append(req.Expected, o.Expected)
-		req.Offsets = append(req.Offsets, group.Commit{TopicPartition: group.TopicPartition{Topic: o.Topic, Partition: o.Partition},
+		req.Offsets = append(req.Offsets, group.Commit{TopicPartition: topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition},
 			Offset: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata, TimeMs: group.NoTime, RetentionMs: group.NoTime})
 	}
 	return req

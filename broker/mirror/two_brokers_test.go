@@ -22,7 +22,7 @@ import (
 	"barnabas/internal/storage/record"
 )
 
-var copiedTP = commitlog.TopicPartition{Topic: "t"}
+var copiedTP = topicref.TopicPartition{Topic: "t"}
 
 // replicaHost is a broker with one replica of copiedTP. Its follower, if any, is broker 2.
 type replicaHost struct {
@@ -39,7 +39,7 @@ type replicaHost struct {
 type noPeers struct{}
 
 func (noPeers) Add([]partition.FetchFrom)                                        {}
-func (noPeers) Remove([]commitlog.TopicPartition)                                {}
+func (noPeers) Remove([]topicref.TopicPartition)                                 {}
 func (noPeers) ChangeISR(partition.ISRChange, func(partition.ISRChanged, error)) {}
 
 func silentLog() *logrus.Entry {

@@ -72,7 +72,7 @@ type Config struct {
 	// InMetadata reports whether a partition exists in the cluster although this broker has no
 	// replica of it. Clients then get NOT_LEADER_OR_FOLLOWER instead of UNKNOWN_TOPIC_OR_PARTITION.
 	// It may be nil.
-	InMetadata func(commitlog.TopicPartition) bool
+	InMetadata func(topicref.TopicPartition) bool
 
 	// OnRoles, if set, is called after each controller request with the partitions that this broker
 	// now leads or follows. Coordinators use it to load and unload. It must not block or apply a
@@ -109,7 +109,7 @@ type Config struct {
 
 	// OnState, if set, is told of each new leader epoch and smaller ISR, with the first offset that
 	// depends on it and the log end offset. It must not block.
-	OnState func(tp commitlog.TopicPartition, from, end int64)
+	OnState func(tp topicref.TopicPartition, from, end int64)
 
 	// Movers copy replicas between log directories. If it is nil, nothing is copied.
 	Movers Movers
@@ -132,7 +132,7 @@ type Config struct {
 
 // Role is a change of this broker's role for a partition.
 type Role struct {
-	TP          commitlog.TopicPartition
+	TP          topicref.TopicPartition
 	Leader      bool // false if the replica is a follower or was stopped
 	LeaderEpoch int32
 	Stopped     bool
@@ -141,7 +141,7 @@ type Role struct {
 
 // ISRChange requests a new ISR for a partition that this broker leads.
 type ISRChange struct {
-	TP              commitlog.TopicPartition
+	TP              topicref.TopicPartition
 	TopicID         topicref.TopicID
 	LeaderID        int32
 	LeaderEpoch     int32
@@ -218,7 +218,7 @@ type Fetchers interface {
 	Add(from []FetchFrom)
 	// Remove stops fetching. It does not wait for an append or truncation that has begun: a role
 	// change waits for that, or makes it fail with ErrStale.
-	Remove(tps []commitlog.TopicPartition)
+	Remove(tps []topicref.TopicPartition)
 }
 
 // ProduceRequest is one client's records for some partitions.
@@ -353,7 +353,7 @@ type LogDirDescription struct {
 
 // LogDirPartition is one log of a directory.
 type LogDirPartition struct {
-	TP        commitlog.TopicPartition
+	TP        topicref.TopicPartition
 	Size      int64
 	OffsetLag int64
 	IsFuture  bool
@@ -424,7 +424,7 @@ type LeaderAndISRPartition struct {
 
 // PartitionError is the outcome for one partition of a controller request; Err nil is success.
 type PartitionError struct {
-	TP      commitlog.TopicPartition
+	TP      topicref.TopicPartition
 	TopicID topicref.TopicID
 	Err     error
 	Log     *logreport.Log // describes the log of a leaderless replica or a short leader, if the request has ComparesLogs

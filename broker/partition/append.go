@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -174,7 +175,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 // produceOne appends to one partition. The returned pendingAppend has no
 // partition when nothing was appended.
 func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *ProduceResult, requestBytes int64) pendingAppend {
-	p, err := m.hostedPartition(commitlog.TopicPartition{Topic: in.Topic, Partition: in.Partition})
+	p, err := m.hostedPartition(topicref.TopicPartition{Topic: in.Topic, Partition: in.Partition})
 	if err != nil {
 		out.Err = err
 		return pendingAppend{}

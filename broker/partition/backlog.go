@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/verdict"
 	"barnabas/internal/storage/commitlog"
 )
@@ -67,7 +68,7 @@ func lsoAndHighWatermark(log *commitlog.Log) (stable, end int64) {
 // Backlog describes the records after a group's committed offset, or returns nil unless this broker
 // leads the partition. If read is set, it reads the log to find the first record to consume.
 func (m *Manager) Backlog(topic string, partition int32, offset int64, read bool) *verdict.Backlog {
-	p, err := m.hostedPartition(commitlog.TopicPartition{Topic: topic, Partition: partition})
+	p, err := m.hostedPartition(topicref.TopicPartition{Topic: topic, Partition: partition})
 	if err != nil {
 		return nil
 	}

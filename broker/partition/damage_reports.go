@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -19,7 +20,7 @@ const damageReportInterval = time.Second
 // damageReports is what the controller has been told about damage, or is about to be.
 type damageReports struct {
 	sync.Mutex
-	damaged     map[commitlog.TopicPartition]bool // nil until a controller has asked for log reports
+	damaged     map[topicref.TopicPartition]bool // nil until a controller has asked for log reports
 	requestedAt time.Time
 }
 
@@ -38,7 +39,7 @@ func (m *Manager) reportDamage(each []PartitionError) {
 	r.Lock()
 	defer r.Unlock()
 	if r.damaged == nil {
-		r.damaged = map[commitlog.TopicPartition]bool{}
+		r.damaged = map[topicref.TopicPartition]bool{}
 	}
 	for i := range each {
 		if each[i].Damaged = lacksRecords(m.logs.Get(each[i].TP)); each[i].Damaged {
@@ -58,7 +59,7 @@ func (m *Manager) reportChangedDamage() {
 	if r.damaged == nil || now.Sub(r.requestedAt) < damageReportInterval {
 		return
 	}
-	damaged := map[commitlog.TopicPartition]bool{}
+	damaged := map[topicref.TopicPartition]bool{}
 	for _, log := range m.logs.ToRepair() {
 		if !log.IsFuture() && lacksRecords(log) {
 			damaged[log.TP()] = true

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
-	"barnabas/internal/storage/commitlog"
 )
 
 // A role change whose step hangs (steps.go) is delayed: its request goes on without it, and it is
@@ -27,7 +27,7 @@ type delayedChange struct {
 // mustAwaitResult reports whether the response for a partition has to tell how its role change
 // ended: the replica may refuse its role, or the controller elects by the description of its log.
 // The caller holds Manager.requests.
-func (m *Manager) mustAwaitResult(o *LeaderAndISRPartition, tp commitlog.TopicPartition) bool {
+func (m *Manager) mustAwaitResult(o *LeaderAndISRPartition, tp topicref.TopicPartition) bool {
 	if d := m.requests.delayed[tp]; d != nil && (m.lookup(tp) != d.p || o.TopicID != d.request.TopicID) {
 		return true
 	}
@@ -75,7 +75,7 @@ func (m *Manager) completeWhenDone(d *delayedChange) {
 
 // awaitDelayed returns when all earlier requests for a partition are applied. The caller holds
 // Manager.requests.
-func (m *Manager) awaitDelayed(tp commitlog.TopicPartition) {
+func (m *Manager) awaitDelayed(tp topicref.TopicPartition) {
 	for d := m.requests.delayed[tp]; d != nil; d = m.requests.delayed[tp] {
 		d.step.finish()
 		m.completeDelayed()
@@ -128,7 +128,7 @@ func (m *Manager) completeDelayed() {
 	}
 }
 
-func (m *Manager) isOffline(tp commitlog.TopicPartition) bool {
+func (m *Manager) isOffline(tp topicref.TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	p, known := m.mu.partitions[tp]

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // states returns the next leader epoch of some partitions, with one leader for all.
@@ -171,7 +170,7 @@ func TestADeletionWaitsForTheDiskAndShowsNoProgress(t *testing.T) {
 	w.resume()
 	require.NoError(t, responseOf(t, deleted).Err)
 	require.Nil(t, w.m.Partition("a", 1), "no queued request brings the replica back")
-	require.Nil(t, w.logs.Get(commitlog.TopicPartition{Topic: "a", Partition: 1}))
+	require.Nil(t, w.logs.Get(topicref.TopicPartition{Topic: "a", Partition: 1}))
 }
 
 func TestALongRequestShowsProgressAfterEachPartition(t *testing.T) {

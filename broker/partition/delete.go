@@ -8,7 +8,6 @@ import (
 
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // DeleteToHighWatermark is the DeleteRecords offset that deletes all committed records.
@@ -22,10 +21,10 @@ const DeleteToHighWatermark = int64(-1)
 // cleanup.policy lacks delete, INVALID_TOPIC_EXCEPTION for internal and mirrored topics,
 // NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR. done is called exactly once.
 func (m *Manager) DeleteRecords(
-	offsets map[commitlog.TopicPartition]int64, timeout time.Duration,
-	done func(map[commitlog.TopicPartition]DeleteRecordsResult),
+	offsets map[topicref.TopicPartition]int64, timeout time.Duration,
+	done func(map[topicref.TopicPartition]DeleteRecordsResult),
 ) {
-	w := &deleteWait{results: make(map[commitlog.TopicPartition]DeleteRecordsResult, len(offsets)), done: done}
+	w := &deleteWait{results: make(map[topicref.TopicPartition]DeleteRecordsResult, len(offsets)), done: done}
 	var lists []*purgatory.List
 	for tp, offset := range offsets {
 		p, wanted, low, err := m.deleteOne(tp, offset)
@@ -46,7 +45,7 @@ func (m *Manager) DeleteRecords(
 }
 
 // deleteOne moves the leader's log start.
-func (m *Manager) deleteOne(tp commitlog.TopicPartition, offset int64) (p *Partition, wanted, low int64, err error) {
+func (m *Manager) deleteOne(tp topicref.TopicPartition, offset int64) (p *Partition, wanted, low int64, err error) {
 	if topicref.OfBrokers(tp.Topic) && !topicref.Lookup(tp.Topic).Pruned {
 		return nil, None, None, fmt.Errorf("cannot delete records of internal topic %s: %w", tp.Topic, kerr.InvalidTopicException)
 	}
@@ -82,9 +81,9 @@ func (m *Manager) deleteOne(tp commitlog.TopicPartition, offset int64) (p *Parti
 // deleteWait is a DeleteRecords that waits for followers.
 type deleteWait struct {
 	purgatory.Wait
-	results map[commitlog.TopicPartition]DeleteRecordsResult
+	results map[topicref.TopicPartition]DeleteRecordsResult
 	pending []pendingDelete
-	done    func(map[commitlog.TopicPartition]DeleteRecordsResult)
+	done    func(map[topicref.TopicPartition]DeleteRecordsResult)
 }
 
 type pendingDelete struct {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition/logends"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 )
@@ -23,7 +24,7 @@ func doubtOfA(doubt logreport.Doubt) *lossDoubts {
 func TestTheStateOfALogDirectoryDecidesTheDoubts(t *testing.T) {
 	type dir = commitlog.DirAtStart
 	type state = commitlog.ReplicaState
-	current, onlyA := state{Generation: 5}, []commitlog.TopicPartition{topicA}
+	current, onlyA := state{Generation: 5}, []topicref.TopicPartition{topicA}
 	known := Recorded{Generation: 5, HasTopics: true}
 	for name, c := range map[string]struct {
 		dir                    dir
@@ -50,7 +51,7 @@ func TestTheStateOfALogDirectoryDecidesTheDoubts(t *testing.T) {
 		"lost commits":        {dir: dir{Clean: true, State: current}, recorded: known, recovery: commitlog.Recovery{Ran: true, KnownCommitted: 1}, ofLog: logreport.Suspect},
 		"moved, not missing":  {dir: dir{Clean: true, State: current, Missing: onlyA}, recorded: known},
 		"stored doubts": {
-			dir:   dir{Clean: true, State: state{Generation: 5, LostWrites: true, Absent: int8(logreport.Suspect), Doubts: map[commitlog.TopicPartition]int8{topicA: int8(logreport.Unverified)}}},
+			dir:   dir{Clean: true, State: state{Generation: 5, LostWrites: true, Absent: int8(logreport.Suspect), Doubts: map[topicref.TopicPartition]int8{topicA: int8(logreport.Unverified)}}},
 			ofLog: logreport.Unverified, ofMissingLogs: logreport.Suspect, lostWrites: true, lostMemory: true,
 		},
 	} {
@@ -65,10 +66,10 @@ func TestTheStateOfALogDirectoryDecidesTheDoubts(t *testing.T) {
 // A directory that was offline has missed the later changes.
 func TestTheNewestDirectoryHasTheDoubtsAndAllMustHaveAFlushRecord(t *testing.T) {
 	stale := commitlog.DirAtStart{Path: "/stale", Clean: true, State: commitlog.ReplicaState{
-		Generation: 4, Flushed: []commitlog.TopicPartition{topicA}, AllFlushed: true,
+		Generation: 4, Flushed: []topicref.TopicPartition{topicA}, AllFlushed: true,
 	}}
 	newest := commitlog.DirAtStart{Path: "/newest", Clean: true, State: commitlog.ReplicaState{
-		Generation: 5, Doubts: map[commitlog.TopicPartition]int8{topicA: int8(logreport.Suspect)},
+		Generation: 5, Doubts: map[topicref.TopicPartition]int8{topicA: int8(logreport.Suspect)},
 	}}
 	for _, dirs := range [][]commitlog.DirAtStart{{stale, newest}, {newest, stale}} {
 		d := doubtsAtStart(dirs, nil, Recorded{})
@@ -116,16 +117,16 @@ func TestACrashIsADoubtOnlyForAControllerThatComparesLogs(t *testing.T) {
 func TestADoubtThatDoesNotChangeCostsNoWrite(t *testing.T) {
 	d := doubtOfA(logreport.Suspect)
 	d.raise(topicA, logreport.Unverified)
-	d.drop(commitlog.TopicPartition{Topic: "other"})
-	d.finishRequest(nil, func(commitlog.TopicPartition) bool { return true })
+	d.drop(topicref.TopicPartition{Topic: "other"})
+	d.finishRequest(nil, func(topicref.TopicPartition) bool { return true })
 	require.Equal(t, logreport.Suspect, d.byPartition[topicA])
 	require.False(t, d.unsaved)
 }
 
 func TestADoubtEndsWithItsReplica(t *testing.T) {
-	gone := func(commitlog.TopicPartition) bool { return false }
+	gone := func(topicref.TopicPartition) bool { return false }
 	d := doubtOfA(logreport.Suspect)
-	d.finishRequest(map[commitlog.TopicPartition]logreport.Doubt{topicA: logreport.Suspect}, gone)
+	d.finishRequest(map[topicref.TopicPartition]logreport.Doubt{topicA: logreport.Suspect}, gone)
 	require.Len(t, d.byPartition, 1, "its log is about to be created")
 	d.finishRequest(nil, gone)
 	require.Empty(t, d.byPartition)
@@ -251,7 +252,7 @@ func TestTheLogEndsOfAKilledProcessDecideTheDoubts(t *testing.T) {
 }
 
 func TestOneKnownLogEndShowsThatTheHostKeptItsMemory(t *testing.T) {
-	logs := []foundLog{{tp: topicA, end: 10}, {tp: commitlog.TopicPartition{Topic: "a", Partition: 1}}}
+	logs := []foundLog{{tp: topicA, end: 10}, {tp: topicref.TopicPartition{Topic: "a", Partition: 1}}}
 	d := doubtsAtStart([]commitlog.DirAtStart{{State: commitlog.ReplicaState{Generation: 5}}}, logs, Recorded{Generation: 5, LogEnds: logEndsOf(0)})
 	assert.True(t, d.lostWrites)
 	assert.False(t, d.lostMemory)

@@ -14,24 +14,25 @@ import (
 	"slices"
 
 	"barnabas/broker/partition/logends"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 )
 
 // lossDoubts records which of this broker's replicas may lack committed records.
 type lossDoubts struct {
-	byPartition map[commitlog.TopicPartition]logreport.Doubt // has no entries with logreport.None
+	byPartition map[topicref.TopicPartition]logreport.Doubt // has no entries with logreport.None
 	// forMissingLogs is the doubt that applies to replicas without a log. It is cleared by the
 	// first LeaderAndIsr request, which names all replicas of the broker.
 	forMissingLogs logreport.Doubt
 	// flushed has the replicas with a flush record. A false entry is a revoked record that may still
 	// be on disk.
-	flushed    map[commitlog.TopicPartition]bool
+	flushed    map[topicref.TopicPartition]bool
 	allFlushed bool
 	// lostWrites is set if a log may have lost unflushed records, even uncommitted ones. The first
 	// LeaderAndIsr request clears it, and leaves in resuming the replicas for which it still matters.
 	lostWrites bool
-	resuming   map[commitlog.TopicPartition]bool
+	resuming   map[topicref.TopicPartition]bool
 	// lostMemory narrows lostWrites to a crash that also took the log ends, as a power loss does.
 	lostMemory bool
 	unsaved    bool
@@ -39,7 +40,7 @@ type lossDoubts struct {
 
 // foundLog describes a log found at startup.
 type foundLog struct {
-	tp       commitlog.TopicPartition
+	tp       topicref.TopicPartition
 	dir      string
 	end      int64
 	recovery commitlog.Recovery
@@ -57,7 +58,7 @@ type Recorded struct {
 
 // doubtsAtStart derives the doubts from the state of the log directories at startup.
 func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Recorded) lossDoubts {
-	d := lossDoubts{byPartition: map[commitlog.TopicPartition]logreport.Doubt{}}
+	d := lossDoubts{byPartition: map[topicref.TopicPartition]logreport.Doubt{}}
 	d.flushed, d.allFlushed = flushRecordsIn(dirs)
 	ofDir, generations := map[string]logreport.Doubt{}, map[string]int64{}
 	var newest commitlog.ReplicaState
@@ -77,10 +78,10 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 		}
 	}
 	d.forMissingLogs, d.lostWrites = max(d.forMissingLogs, logreport.Doubt(newest.Absent)), newest.LostWrites
-	for _, tp := range slices.SortedFunc(maps.Keys(newest.Doubts), commitlog.TopicPartition.Compare) {
+	for _, tp := range slices.SortedFunc(maps.Keys(newest.Doubts), topicref.TopicPartition.Compare) {
 		d.raise(tp, logreport.Doubt(newest.Doubts[tp]))
 	}
-	hosted, anyKnown := make(map[commitlog.TopicPartition]bool, len(logs)), false
+	hosted, anyKnown := make(map[topicref.TopicPartition]bool, len(logs)), false
 	for _, l := range logs {
 		hosted[l.tp] = true
 		if recorded.OlderZooKeeper {
@@ -118,12 +119,12 @@ func doubtsAtStart(dirs []commitlog.DirAtStart, logs []foundLog, recorded Record
 
 // flushRecordsIn returns the flush records on which all directories agree. One that was offline has
 // missed the later changes.
-func flushRecordsIn(dirs []commitlog.DirAtStart) (flushed map[commitlog.TopicPartition]bool, all bool) {
-	flushed = map[commitlog.TopicPartition]bool{}
+func flushRecordsIn(dirs []commitlog.DirAtStart) (flushed map[topicref.TopicPartition]bool, all bool) {
+	flushed = map[topicref.TopicPartition]bool{}
 	for _, dir := range dirs {
 		for _, tp := range dir.State.Flushed {
 			flushed[tp] = !slices.ContainsFunc(dirs, func(o commitlog.DirAtStart) bool {
-				_, found := slices.BinarySearchFunc(o.State.Flushed, tp, commitlog.TopicPartition.Compare)
+				_, found := slices.BinarySearchFunc(o.State.Flushed, tp, topicref.TopicPartition.Compare)
 				return !found
 			})
 		}
@@ -132,7 +133,7 @@ func flushRecordsIn(dirs []commitlog.DirAtStart) (flushed map[commitlog.TopicPar
 }
 
 // setFlushed adds or revokes a replica's flush record.
-func (d *lossDoubts) setFlushed(tp commitlog.TopicPartition, flushed bool) {
+func (d *lossDoubts) setFlushed(tp topicref.TopicPartition, flushed bool) {
 	if _, recorded := d.flushed[tp]; recorded || flushed {
 		d.flushed[tp] = flushed
 	}
@@ -141,7 +142,7 @@ func (d *lossDoubts) setFlushed(tp commitlog.TopicPartition, flushed bool) {
 // reviewFlushRecord precedes each role change. It revokes the flush record of a replica that is to
 // follow.
 func (d *lossDoubts) reviewFlushRecord(self int32, o *LeaderAndISRPartition) {
-	tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+	tp := topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 	if _, o.flushRecorded = d.flushed[tp]; o.flushRecorded && o.Leader != self && o.Leader != None {
 		d.flushed[tp], d.unsaved = false, true
 	}
@@ -155,7 +156,7 @@ func (d *lossDoubts) reviewFlushRecord(self int32, o *LeaderAndISRPartition) {
 // The controller itself starts a new epoch for the last ISR member, unless that is the only replica.
 // That one needs it too: a mirror or a consumer may have the lost records, and compares by epoch.
 func (d *lossDoubts) reviewResumption(self, controllerEpoch int32, o *LeaderAndISRPartition) {
-	tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+	tp := topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 	only := len(o.Replicas) == 1 && d.lostMemory && o.controllerComparesLogs // Kafka's would not elect it again
 	o.mayResume = (d.lostWrites || d.resuming[tp]) && o.Leader == self && (len(o.ISR) > 1 || only) && o.ControllerEpoch < controllerEpoch
 	if !o.mayResume {
@@ -163,7 +164,7 @@ func (d *lossDoubts) reviewResumption(self, controllerEpoch int32, o *LeaderAndI
 		return
 	}
 	if d.resuming == nil {
-		d.resuming = map[commitlog.TopicPartition]bool{}
+		d.resuming = map[topicref.TopicPartition]bool{}
 	}
 	d.resuming[tp] = true
 }
@@ -172,19 +173,19 @@ func (d *lossDoubts) reviewResumption(self, controllerEpoch int32, o *LeaderAndI
 func (d *lossDoubts) forgetRevoked(saved commitlog.ReplicaState) {
 	//purecore:anyorder each entry is judged by itself
 	for tp, flushed := range d.flushed {
-		if _, onDisk := slices.BinarySearchFunc(saved.Flushed, tp, commitlog.TopicPartition.Compare); !flushed && !onDisk {
+		if _, onDisk := slices.BinarySearchFunc(saved.Flushed, tp, topicref.TopicPartition.Compare); !flushed && !onDisk {
 			delete(d.flushed, tp)
 		}
 	}
 }
 
-func (d *lossDoubts) raise(tp commitlog.TopicPartition, to logreport.Doubt) {
+func (d *lossDoubts) raise(tp topicref.TopicPartition, to logreport.Doubt) {
 	if to = to.And(d.byPartition[tp]); to != d.byPartition[tp] {
 		d.byPartition[tp], d.unsaved = to, true
 	}
 }
 
-func (d *lossDoubts) drop(tp commitlog.TopicPartition) {
+func (d *lossDoubts) drop(tp topicref.TopicPartition) {
 	if d.byPartition[tp] != logreport.None {
 		delete(d.byPartition, tp)
 		d.unsaved = true
@@ -193,7 +194,7 @@ func (d *lossDoubts) drop(tp commitlog.TopicPartition) {
 
 // applyState updates the doubt about a partition from a LeaderAndIsr request.
 func (d *lossDoubts) applyState(self int32, o *LeaderAndISRPartition, hasLog bool) {
-	tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+	tp := topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 	if !hasLog {
 		d.raise(tp, d.forMissingLogs)
 	}
@@ -217,7 +218,7 @@ func isOnlyCopy(self int32, o *LeaderAndISRPartition) bool {
 
 // finishRequest is called after the last partition of a LeaderAndIsr request, and drops the doubts
 // about replicas that no longer exist. named holds the request's partitions that are in doubt.
-func (d *lossDoubts) finishRequest(named map[commitlog.TopicPartition]logreport.Doubt, mayExist func(commitlog.TopicPartition) bool) {
+func (d *lossDoubts) finishRequest(named map[topicref.TopicPartition]logreport.Doubt, mayExist func(topicref.TopicPartition) bool) {
 	if d.forMissingLogs != logreport.None || d.lostWrites {
 		d.forMissingLogs, d.lostWrites, d.unsaved = logreport.None, false, true
 	}
@@ -231,13 +232,13 @@ func (d *lossDoubts) finishRequest(named map[commitlog.TopicPartition]logreport.
 
 // toReplicaState returns the state to write to the log directories.
 func (d *lossDoubts) toReplicaState(generation int64) commitlog.ReplicaState {
-	s := commitlog.ReplicaState{Generation: generation, Absent: int8(d.forMissingLogs), Doubts: make(map[commitlog.TopicPartition]int8, len(d.byPartition))}
+	s := commitlog.ReplicaState{Generation: generation, Absent: int8(d.forMissingLogs), Doubts: make(map[topicref.TopicPartition]int8, len(d.byPartition))}
 	//purecore:anyorder a copy
 	for tp, doubt := range d.byPartition {
 		s.Doubts[tp] = int8(doubt)
 	}
 	s.AllFlushed, s.LostWrites = d.allFlushed, d.lostWrites || len(d.resuming) > 0
-	s.Flushed = slices.DeleteFunc(slices.SortedFunc(maps.Keys(d.flushed), commitlog.TopicPartition.Compare),
-		func(tp commitlog.TopicPartition) bool { return !d.flushed[tp] })
+	s.Flushed = slices.DeleteFunc(slices.SortedFunc(maps.Keys(d.flushed), topicref.TopicPartition.Compare),
+		func(tp topicref.TopicPartition) bool { return !d.flushed[tp] })
 	return s
 }

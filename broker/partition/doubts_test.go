@@ -13,7 +13,6 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension/logreport"
-	"barnabas/internal/storage/commitlog"
 )
 
 func TestDoubtsAreDecidedWithoutIO(t *testing.T) {
@@ -312,7 +311,7 @@ func TestARequestForOtherPartitionsEndsADoubtOnlyIfItsLogCannotExist(t *testing.
 		"a log":                  {prepare: func(w *drivenWorld) { w.store(0) }, stays: true},
 		"the replica is offline": {prepare: func(w *drivenWorld) { w.m.setLocked(topicA, nil) }, stays: true},
 		"a directory is offline": {stays: true, prepare: func(w *drivenWorld) {
-			other, err := w.logs.GetOrCreate(commitlog.TopicPartition{Topic: "other"}, topicref.TopicID{}, false)
+			other, err := w.logs.GetOrCreate(topicref.TopicPartition{Topic: "other"}, topicref.TopicID{}, false)
 			require.NoError(t, err)
 			w.failDir(other)
 		}},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -17,7 +18,7 @@ type Driven struct{ *Manager }
 // NewDriven is like NewManager, but for a Driven.
 func NewDriven(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fetchers) Driven {
 	m := newManager(cfg, logs, isr, fetchers)
-	m.driven = &drivenSteps{hangs: func(commitlog.TopicPartition) bool { return false }}
+	m.driven = &drivenSteps{hangs: func(topicref.TopicPartition) bool { return false }}
 	m.newEpochs.wait = math.MaxInt64
 	m.removalWait = 24 * time.Hour // an overdue write fails when it is woken, by Config.Now
 	close(m.stopped)               // Manager.housekeep does not run, so Close must not wait for it
@@ -30,16 +31,16 @@ func (d Driven) PauseLimitsFor(pause time.Duration) { d.lowAcksPause = pause }
 
 // drivenSteps replaces the goroutines and the clock of Manager.runSteps.
 type drivenSteps struct {
-	hangs func(commitlog.TopicPartition) bool
+	hangs func(topicref.TopicPartition) bool
 }
 
 // HangRoleChanges makes the role changes of some partitions hang, as on a stalled disk, and lets
 // those that have hung so far end. So does a request that has to wait for one.
-func (d Driven) HangRoleChanges(hangs func(commitlog.TopicPartition) bool) {
+func (d Driven) HangRoleChanges(hangs func(topicref.TopicPartition) bool) {
 	d.requests.Lock()
 	defer d.requests.Unlock()
 	d.driven.hangs = hangs
-	for _, tp := range slices.SortedFunc(maps.Keys(d.requests.delayed), commitlog.TopicPartition.Compare) {
+	for _, tp := range slices.SortedFunc(maps.Keys(d.requests.delayed), topicref.TopicPartition.Compare) {
 		d.awaitDelayed(tp)
 	}
 }

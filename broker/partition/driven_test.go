@@ -40,7 +40,7 @@ type drivenWorld struct {
 	noted    []notedOffset // from OnState
 	requests int           // calls of OnReturn, which ask for a LeaderAndIsr request
 	alone    int           // calls of OnAlone
-	moving   map[commitlog.TopicPartition]bool
+	moving   map[topicref.TopicPartition]bool
 	logged   strings.Builder
 }
 
@@ -52,7 +52,7 @@ type heldChange struct {
 type notedOffset struct{ from, end int64 }
 
 func newDrivenWorld(t *testing.T, options ...func(*Config)) *drivenWorld {
-	w := &drivenWorld{disk: vfs.NewCrashFS(), options: options, now: time.Unix(1000, 0), moving: map[commitlog.TopicPartition]bool{}}
+	w := &drivenWorld{disk: vfs.NewCrashFS(), options: options, now: time.Unix(1000, 0), moving: map[topicref.TopicPartition]bool{}}
 	w.world = openWorld(&world{t: t, fs: hookedFS{w.disk, w}, dir: "/a", extraDirs: []string{"/b"}, openLogs: openDrivenLogs})
 	require.NoError(t, w.logs.PreferDir(topicA, "/a"))
 	w.drive()
@@ -121,7 +121,7 @@ func (w *drivenWorld) drive() {
 		require.NotEmpty(w.t, roles)
 		w.roles = append(w.roles, roles...)
 	}
-	cfg.OnState = func(_ commitlog.TopicPartition, from, end int64) { w.noted = append(w.noted, notedOffset{from, end}) }
+	cfg.OnState = func(_ topicref.TopicPartition, from, end int64) { w.noted = append(w.noted, notedOffset{from, end}) }
 	cfg.OnReturn = func() { w.requests++ }
 	cfg.OnAlone = func() { w.alone++ }
 	for _, option := range w.options {
@@ -170,7 +170,7 @@ func (w *drivenWorld) Start(ps []*Partition) {
 }
 
 // Stop implements Movers.
-func (w *drivenWorld) Stop(tps []commitlog.TopicPartition) {
+func (w *drivenWorld) Stop(tps []topicref.TopicPartition) {
 	for _, tp := range tps {
 		delete(w.moving, tp)
 	}
@@ -356,5 +356,5 @@ func (w *drivenWorld) hasLogged(text string) bool { return strings.Contains(w.lo
 
 // hangRoleChanges delays every role change, as a stalled disk would.
 func (w *drivenWorld) hangRoleChanges() {
-	w.driven.HangRoleChanges(func(commitlog.TopicPartition) bool { return true })
+	w.driven.HangRoleChanges(func(topicref.TopicPartition) bool { return true })
 }

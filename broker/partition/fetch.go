@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 )
@@ -140,7 +141,7 @@ func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool
 		out.Topic, out.TopicID, out.Partition = in.Topic, in.TopicID, in.Partition
 		out.clear(in.Err)
 		if out.Err == nil {
-			out.replica, out.Err = w.m.hostedPartition(commitlog.TopicPartition{Topic: in.Topic, Partition: in.Partition})
+			out.replica, out.Err = w.m.hostedPartition(topicref.TopicPartition{Topic: in.Topic, Partition: in.Partition})
 		}
 		if out.Err == nil {
 			w.starts[i].at = out.replica.read(now, w.req, w.reader, in, out, min(left, in.MaxBytes), oneBatch, first)

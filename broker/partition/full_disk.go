@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/diskspace"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -118,7 +119,7 @@ func (p *Partition) leadsOnFullDisk() bool {
 //
 // When a directory fills, that is all its leaders. One that is elected later, as the preferred
 // leader, stays until it has refused an append. So idle partitions do not move back and forth.
-func (m *Manager) FullLeaders() map[int32][]commitlog.TopicPartition {
+func (m *Manager) FullLeaders() map[int32][]topicref.TopicPartition {
 	f, fills, anyFull := &m.full, m.cfg.Space.Fills(), m.cfg.Space.AnyFull()
 	f.Lock()
 	leaders, filled := sortedReplicas(f.leaders), f.fills != fills
@@ -129,7 +130,7 @@ func (m *Manager) FullLeaders() map[int32][]commitlog.TopicPartition {
 	if filled {
 		leaders = m.All()
 	}
-	byFollower := map[int32][]commitlog.TopicPartition{}
+	byFollower := map[int32][]topicref.TopicPartition{}
 	for _, p := range leaders {
 		full := p.leadsOnFullDisk()
 		f.Lock()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/diskspace"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 )
@@ -36,7 +37,7 @@ func TestH46AFullLeaderResignsOnlyForAFollowerWithSpaceAndAllRecords(t *testing.
 	require.NoError(t, w.produceAndWait(1, batch(5, 100)).Err)
 	w.leaveFree(90 << 20)
 	require.ErrorIs(t, w.produceAndWait(1, batch(5, 100)).Err, kerr.KafkaStorageError)
-	require.Equal(t, map[int32][]commitlog.TopicPartition{2: {topicA}, 3: {topicA}}, w.m.FullLeaders())
+	require.Equal(t, map[int32][]topicref.TopicPartition{2: {topicA}, 3: {topicA}}, w.m.FullLeaders())
 	p := w.m.lookup(topicA)
 	thirdHasSpace := map[int32]diskspace.Peer{3: withSpace()}
 	w.m.ResignFullLeaders(thirdHasSpace)
@@ -133,7 +134,7 @@ func TestH46AllLeadersOfADiskThatFillsLookForASuccessorButLaterOnesOnlyAfterAWri
 	w := newDrivenWorld(t)
 	w.lead(everyReplica, []int32{1, 2})
 	w.fillDisk()
-	looking := map[int32][]commitlog.TopicPartition{2: {topicA}}
+	looking := map[int32][]topicref.TopicPartition{2: {topicA}}
 	for range 2 {
 		require.Equal(t, looking, w.m.FullLeaders())
 	}
@@ -200,13 +201,13 @@ func TestH46WhichFullFollowersStayInTheISR(t *testing.T) {
 
 func TestH46EveryLeaderThatRefusesAWriteLooksForASuccessor(t *testing.T) {
 	w := newDrivenWorld(t)
-	second := commitlog.TopicPartition{Topic: "a", Partition: 1}
+	second := topicref.TopicPartition{Topic: "a", Partition: 1}
 	require.NoError(t, w.logs.PreferDir(second, "/a"))
 	w.lead(everyReplica, []int32{1, 2})
 	w.leadAlso(1, 1, 2)
 	w.fillDisk()
 	for range 2 {
-		require.Equal(t, map[int32][]commitlog.TopicPartition{2: {topicA, second}}, w.m.FullLeaders())
+		require.Equal(t, map[int32][]topicref.TopicPartition{2: {topicA, second}}, w.m.FullLeaders())
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var topicA = commitlog.TopicPartition{Topic: "a", Partition: 0}
+var topicA = topicref.TopicPartition{Topic: "a", Partition: 0}
 
 func quiet() *logrus.Entry {
 	l := logrus.New()
@@ -32,7 +32,7 @@ func quiet() *logrus.Entry {
 type recordingFetchers struct {
 	mu      sync.Mutex
 	added   []FetchFrom
-	removed []commitlog.TopicPartition
+	removed []topicref.TopicPartition
 }
 
 func (f *recordingFetchers) Add(from []FetchFrom) {
@@ -41,7 +41,7 @@ func (f *recordingFetchers) Add(from []FetchFrom) {
 	f.added = append(f.added, from...)
 }
 
-func (f *recordingFetchers) Remove(tps []commitlog.TopicPartition) {
+func (f *recordingFetchers) Remove(tps []topicref.TopicPartition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.removed = append(f.removed, tps...)

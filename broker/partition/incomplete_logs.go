@@ -25,6 +25,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 )
@@ -157,7 +158,7 @@ func describeLogUpTo(log *commitlog.Log, doubt logreport.Doubt, end int64) *logr
 }
 
 // markIncomplete records that a replica went offline because it may lack committed records.
-func (m *Manager) markIncomplete(tp commitlog.TopicPartition, leaderEpoch int32) {
+func (m *Manager) markIncomplete(tp topicref.TopicPartition, leaderEpoch int32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.offline[tp] = offlineReplica{endOffset: None, incomplete: true, refusedEpoch: leaderEpoch}
@@ -166,8 +167,8 @@ func (m *Manager) markIncomplete(tp commitlog.TopicPartition, leaderEpoch int32)
 // releaseIncomplete lets replicas that may lack committed records come back online once an operator
 // has decided, and asks the controller for their state. decided returns the reason to release a
 // replica, or "" to keep it offline.
-func (m *Manager) releaseIncomplete(decided func(commitlog.TopicPartition, offlineReplica) string) {
-	var waiting []commitlog.TopicPartition
+func (m *Manager) releaseIncomplete(decided func(topicref.TopicPartition, offlineReplica) string) {
+	var waiting []topicref.TopicPartition
 	m.mu.RLock()
 	for tp, o := range m.mu.offline {
 		if o.incomplete && !o.recovered {
@@ -175,7 +176,7 @@ func (m *Manager) releaseIncomplete(decided func(commitlog.TopicPartition, offli
 		}
 	}
 	m.mu.RUnlock()
-	slices.SortFunc(waiting, commitlog.TopicPartition.Compare)
+	slices.SortFunc(waiting, topicref.TopicPartition.Compare)
 	released := false
 	for _, tp := range waiting {
 		m.mu.RLock()
@@ -200,7 +201,7 @@ func (m *Manager) releaseIncomplete(decided func(commitlog.TopicPartition, offli
 // releaseIfUncleanAllowed lets replicas that may lack committed records come back online if their
 // topic allows unclean elections.
 func (m *Manager) releaseIfUncleanAllowed() {
-	m.releaseIncomplete(func(tp commitlog.TopicPartition, _ offlineReplica) string {
+	m.releaseIncomplete(func(tp topicref.TopicPartition, _ offlineReplica) string {
 		if log := m.logs.Get(tp); log != nil && log.Config().UncleanElection {
 			return "unclean.leader.election.enable is true"
 		}
@@ -211,7 +212,7 @@ func (m *Manager) releaseIfUncleanAllowed() {
 // releaseIfReplacedOrDeleted lets replicas that may lack committed records come back online if
 // their partition has another leader or is being deleted.
 func (m *Manager) releaseIfReplacedOrDeleted(assignments []Assigned) {
-	m.releaseIncomplete(func(tp commitlog.TopicPartition, o offlineReplica) string {
+	m.releaseIncomplete(func(tp topicref.TopicPartition, o offlineReplica) string {
 		i := slices.IndexFunc(assignments, func(a Assigned) bool { return a.TP == tp })
 		if i < 0 {
 			return ""

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
@@ -54,7 +55,7 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 	each = make([]PartitionError, len(req.Partitions))
 	for i := range req.Partitions {
 		o := &req.Partitions[i]
-		each[i] = PartitionError{TP: commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}, TopicID: o.TopicID}
+		each[i] = PartitionError{TP: topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}, TopicID: o.TopicID}
 		if o.controllerComparesLogs && o.doubt != logreport.None {
 			o.Leader = None
 		}
@@ -156,7 +157,7 @@ func (m *Manager) ControllerSeen(controllerEpoch int32) error {
 
 // replicaForTransition finds or creates the replica for one partition of a LeaderAndIsr request. It
 // returns nil and the partition's result if there is nothing more to do.
-func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp commitlog.TopicPartition) (*Partition, error) {
+func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp topicref.TopicPartition) (*Partition, error) {
 	m.mu.RLock()
 	p, known := m.mu.partitions[tp]
 	m.mu.RUnlock()
@@ -257,7 +258,7 @@ func (m *Manager) isOnlyLiveBrokerOf(ids []int32) bool {
 }
 
 // refetchWithID returns the fetcher update for a partition whose topic gained or lost its id.
-func (m *Manager) refetchWithID(o *LeaderAndISRPartition, tp commitlog.TopicPartition, endpoint func(int32) (Endpoint, bool)) []FetchFrom {
+func (m *Manager) refetchWithID(o *LeaderAndISRPartition, tp topicref.TopicPartition, endpoint func(int32) (Endpoint, bool)) []FetchFrom {
 	leader, alive := endpoint(o.Leader)
 	p := m.lookup(tp)
 	if p == nil || !alive || o.Leader == m.cfg.BrokerID || m.requests.closed {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 )
@@ -153,11 +154,11 @@ func (m *Manager) updateAndSaveDoubts(change func(*lossDoubts)) {
 // that remain in doubt. The doubts must be stored before a log is created or written to, which
 // would erase the evidence.
 func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
-	remaining := map[commitlog.TopicPartition]logreport.Doubt{}
+	remaining := map[topicref.TopicPartition]logreport.Doubt{}
 	for i := range req.Partitions {
 		o := &req.Partitions[i]
 		o.controllerComparesLogs, o.topicHasLosses = req.ComparesLogs, req.TopicsWithLosses[o.Topic]
-		tp := commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+		tp := topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 		log := m.logs.Get(tp)
 		// LacksCommitted can also become true after startup, when a log directory is reopened.
 		if log != nil && log.LacksCommitted() || log == nil && m.lostLogWhileOffline(tp) {
@@ -177,7 +178,7 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 		}
 	}
 	anyOffline := m.logs.OfflineDir() != ""
-	d.finishRequest(remaining, func(tp commitlog.TopicPartition) bool { return anyOffline || m.logs.Get(tp) != nil || m.isOffline(tp) })
+	d.finishRequest(remaining, func(tp topicref.TopicPartition) bool { return anyOffline || m.logs.Get(tp) != nil || m.isOffline(tp) })
 }
 
 // dropAccepted clears the doubts about replicas that the configs allowed to lead or follow anyway:

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 )
@@ -60,19 +61,19 @@ type Manager struct {
 		// strayLogs are the logs that the current request renamed as stray and that OnRoles has not
 		// been told about yet.
 		strayLogs []Role
-		delayed   map[commitlog.TopicPartition]*delayedChange
-		taken     map[commitlog.TopicPartition]takenRole // see isOvertaken
+		delayed   map[topicref.TopicPartition]*delayedChange
+		taken     map[topicref.TopicPartition]takenRole // see isOvertaken
 		// unassigned has the last leader epochs of the replicas that StopUnassigned has stopped.
-		unassigned map[commitlog.TopicPartition]int32
+		unassigned map[topicref.TopicPartition]int32
 		handovers  handovers
 	}
 
 	mu struct {
 		sync.RWMutex
-		partitions map[commitlog.TopicPartition]*Partition // the value is nil for an offline replica
+		partitions map[topicref.TopicPartition]*Partition // the value is nil for an offline replica
 		// sorted caches the result of All. It is nil after partitions has changed.
 		sorted  atomic.Pointer[[]*Partition]
-		offline map[commitlog.TopicPartition]offlineReplica
+		offline map[topicref.TopicPartition]offlineReplica
 		traffic map[string]*traffic // by topic
 	}
 
@@ -149,10 +150,10 @@ func newManager(cfg Config, logs *commitlog.Manager, isr ISRChanger, fetchers Fe
 	m.brokerEpoch.Store(None)
 	m.newEpochs.wait = newEpochMaxFetchWait
 	m.lowAcksPause, m.removalWait = lowAcksPause, removalWait
-	m.mu.partitions = map[commitlog.TopicPartition]*Partition{}
-	m.mu.offline = map[commitlog.TopicPartition]offlineReplica{}
+	m.mu.partitions = map[topicref.TopicPartition]*Partition{}
+	m.mu.offline = map[topicref.TopicPartition]offlineReplica{}
 	m.brokers.Store(new(map[int32]BrokerInfo{}))
-	m.requests.delayed = map[commitlog.TopicPartition]*delayedChange{}
+	m.requests.delayed = map[topicref.TopicPartition]*delayedChange{}
 	m.mu.traffic = map[string]*traffic{}
 	m.waiting.produces = purgatory.New(cfg.MaxWaiting)
 	m.waiting.fetches = purgatory.New(cfg.MaxWaiting)
@@ -268,13 +269,13 @@ func (m *Manager) All() []*Partition {
 }
 
 // setLocked adds a replica, or marks it as offline if p is nil.
-func (m *Manager) setLocked(tp commitlog.TopicPartition, p *Partition) {
+func (m *Manager) setLocked(tp topicref.TopicPartition, p *Partition) {
 	m.mu.partitions[tp] = p
 	m.mu.sorted.Store(nil)
 }
 
 // dropLocked forgets a replica, online or offline.
-func (m *Manager) dropLocked(tp commitlog.TopicPartition) {
+func (m *Manager) dropLocked(tp topicref.TopicPartition) {
 	delete(m.mu.partitions, tp)
 	delete(m.mu.offline, tp)
 	m.mu.sorted.Store(nil)
@@ -283,10 +284,10 @@ func (m *Manager) dropLocked(tp commitlog.TopicPartition) {
 // Partition returns a replica of this broker, or nil if it has none or it is
 // offline.
 func (m *Manager) Partition(topic string, partition int32) *Partition {
-	return m.lookup(commitlog.TopicPartition{Topic: topic, Partition: partition})
+	return m.lookup(topicref.TopicPartition{Topic: topic, Partition: partition})
 }
 
-func (m *Manager) lookup(tp commitlog.TopicPartition) *Partition {
+func (m *Manager) lookup(tp topicref.TopicPartition) *Partition {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.partitions[tp]
@@ -294,7 +295,7 @@ func (m *Manager) lookup(tp commitlog.TopicPartition) *Partition {
 
 // hostedPartition returns the replica that a client's request is for, or the error to send to the
 // client.
-func (m *Manager) hostedPartition(tp commitlog.TopicPartition) (*Partition, error) {
+func (m *Manager) hostedPartition(tp topicref.TopicPartition) (*Partition, error) {
 	m.mu.RLock()
 	p, known := m.mu.partitions[tp]
 	m.mu.RUnlock()
@@ -380,7 +381,7 @@ func (m *Manager) aliveBrokers() map[int32]BrokerInfo { return *m.brokers.Load()
 // transaction (KIP-890). It returns a nil guard and no error if the transaction is already open
 // here.
 func (m *Manager) VerifyTransaction(topic string, partition int32, producerID int64, sequence int32, epoch int16) (*commitlog.VerificationGuard, error) {
-	p, err := m.hostedPartition(commitlog.TopicPartition{Topic: topic, Partition: partition})
+	p, err := m.hostedPartition(topicref.TopicPartition{Topic: topic, Partition: partition})
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"barnabas/broker/diskspace"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 )
@@ -22,7 +23,7 @@ type MirroredLeader struct {
 }
 
 // MirroredLeader returns nil unless the partition is mirrored and this broker leads it.
-func (m *Manager) MirroredLeader(tp commitlog.TopicPartition) *MirroredLeader {
+func (m *Manager) MirroredLeader(tp topicref.TopicPartition) *MirroredLeader {
 	p := m.lookup(tp)
 	if p == nil {
 		return nil

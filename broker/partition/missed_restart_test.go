@@ -11,7 +11,6 @@ import (
 
 	"barnabas/broker/partition/logends"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // These tests cover restarts that the controller misses, because the broker's ZooKeeper session
@@ -157,7 +156,7 @@ func TestH34_ReplicaReassignedWithoutStopReplicaStopsLeading(t *testing.T) {
 	assignments = nil
 	wait := w.produce(-1, time.Minute, batch(1, 1))
 	metadata := func(epoch int32, replicas ...int32) {
-		w.m.StopUnassigned([]Assigned{{TP: topicA, LeaderEpoch: epoch, Replicas: replicas}, {TP: commitlog.TopicPartition{Topic: "no"}, LeaderEpoch: epoch, Replicas: replicas}})
+		w.m.StopUnassigned([]Assigned{{TP: topicA, LeaderEpoch: epoch, Replicas: replicas}, {TP: topicref.TopicPartition{Topic: "no"}, LeaderEpoch: epoch, Replicas: replicas}})
 	}
 	metadata(w.epoch, 2, 3)
 	metadata(w.epoch+1, 2, 1)

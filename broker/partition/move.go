@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -25,14 +26,14 @@ type Movers interface {
 	// Start begins or resumes copying to the future logs of these partitions.
 	Start(ps []*Partition)
 	// Stop ends the copying. It does not wait for a call of Partition.Move that has begun.
-	Stop(tps []commitlog.TopicPartition)
+	Stop(tps []topicref.TopicPartition)
 }
 
 // noMovers is used when Config.Movers is nil. It copies nothing.
 type noMovers struct{}
 
-func (noMovers) Start([]*Partition)              {}
-func (noMovers) Stop([]commitlog.TopicPartition) {}
+func (noMovers) Start([]*Partition)             {}
+func (noMovers) Stop([]topicref.TopicPartition) {}
 
 // ErrNotMoving is returned to a mover whose partition has no future log (any more).
 var ErrNotMoving = errors.New("the replica is not being moved to another log directory")
@@ -46,7 +47,7 @@ const (
 
 // LogDirChange asks for a replica to be in a log directory.
 type LogDirChange struct {
-	TP  commitlog.TopicPartition
+	TP  topicref.TopicPartition
 	Dir string
 }
 
@@ -146,7 +147,7 @@ func (m *Manager) endMove(p *Partition) {
 
 // forgetFuture stops the mover, detaches the future log and returns it, or nil if there is none.
 func (p *Partition) forgetFuture() *commitlog.Log {
-	p.m.cfg.Movers.Stop([]commitlog.TopicPartition{p.tp})
+	p.m.cfg.Movers.Stop([]topicref.TopicPartition{p.tp})
 	p.role.Lock()
 	future := p.role.future
 	p.role.future = nil

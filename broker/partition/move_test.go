@@ -84,8 +84,8 @@ func TestAMoveIsCancelledOnlyByAnotherTarget(t *testing.T) {
 
 func TestTheDirectoryOfAReplicaThatDoesNotExistYetIsRemembered(t *testing.T) {
 	require.ErrorIs(t, newDrivenWorld(t).moveTo("/b"), kerr.UnknownTopicOrPartition)
-	w := newDrivenWorld(t, func(c *Config) { c.InMetadata = func(tp commitlog.TopicPartition) bool { return tp == topicA } })
-	_, err := w.m.hostedPartition(commitlog.TopicPartition{Topic: "other"})
+	w := newDrivenWorld(t, func(c *Config) { c.InMetadata = func(tp topicref.TopicPartition) bool { return tp == topicA } })
+	_, err := w.m.hostedPartition(topicref.TopicPartition{Topic: "other"})
 	require.ErrorIs(t, err, kerr.UnknownTopicOrPartition)
 	require.ErrorIs(t, w.moveTo("/b"), kerr.ReplicaNotAvailable)
 	w.follow(everyReplica)

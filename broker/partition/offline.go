@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -140,7 +141,7 @@ func (m *Manager) onlineDir(dir string) {
 
 // tryClearOffline reports whether a LeaderAndIsr request may bring an offline replica back. If so,
 // it clears the offline state.
-func (m *Manager) tryClearOffline(o *LeaderAndISRPartition, tp commitlog.TopicPartition) bool {
+func (m *Manager) tryClearOffline(o *LeaderAndISRPartition, tp topicref.TopicPartition) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	known := m.mu.offline[tp]
@@ -161,7 +162,7 @@ func (o offlineReplica) hasAllRecords(log *commitlog.Log) bool {
 
 // mayReturnWithLoss reports whether a replica is about to come back online and may have lost
 // records.
-func (m *Manager) mayReturnWithLoss(tp commitlog.TopicPartition) bool {
+func (m *Manager) mayReturnWithLoss(tp topicref.TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	known := m.mu.offline[tp]
@@ -170,7 +171,7 @@ func (m *Manager) mayReturnWithLoss(tp commitlog.TopicPartition) bool {
 
 // lostLogWhileOffline reports whether a replica without a log had records when it went offline, and
 // its log directory is back: an operator has removed the log to free space.
-func (m *Manager) lostLogWhileOffline(tp commitlog.TopicPartition) bool {
+func (m *Manager) lostLogWhileOffline(tp topicref.TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	known := m.mu.offline[tp]
@@ -184,7 +185,7 @@ func (m *Manager) lostLogWhileOffline(tp commitlog.TopicPartition) bool {
 // same epoch. So the replica stays offline until it is told to follow, or is elected again. A new
 // partition is exempt: it was recreated over this log, and its ISR lists the live brokers, not those
 // that have the records.
-func (m *Manager) controllerMissedCrash(o *LeaderAndISRPartition, tp commitlog.TopicPartition) bool {
+func (m *Manager) controllerMissedCrash(o *LeaderAndISRPartition, tp topicref.TopicPartition) bool {
 	log := m.logs.Get(tp)
 	if log == nil || o.IsNew || o.Leader != m.cfg.BrokerID {
 		return false
@@ -203,7 +204,7 @@ func (o *LeaderAndISRPartition) assumesCompleteLog(id int32) bool {
 
 // mayDelete reports whether an offline replica's log directory works, so that its log can be
 // deleted.
-func (m *Manager) mayDelete(tp commitlog.TopicPartition) bool {
+func (m *Manager) mayDelete(tp topicref.TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.offline[tp].deletable()
@@ -211,7 +212,7 @@ func (m *Manager) mayDelete(tp commitlog.TopicPartition) bool {
 
 // awaitsLeaderAndISR reports whether an offline replica's log directory has recovered, so that the
 // next LeaderAndIsr request brings the replica online.
-func (m *Manager) awaitsLeaderAndISR(tp commitlog.TopicPartition) bool {
+func (m *Manager) awaitsLeaderAndISR(tp topicref.TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.offline[tp].recovered
@@ -290,7 +291,7 @@ func (m *Manager) failInvariant(p *Partition, err error) {
 	m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Error("Internal error (invariant broken): the replica is offline until the broker restarts")
 	m.markOffline(p)
 	p.shutDown(kerr.KafkaStorageError)
-	m.cfg.Movers.Stop([]commitlog.TopicPartition{p.tp})
+	m.cfg.Movers.Stop([]topicref.TopicPartition{p.tp})
 }
 
 // markOffline keeps a nil entry for the partition, so that requests get KAFKA_STORAGE_ERROR.
@@ -309,7 +310,7 @@ func (m *Manager) markOffline(p *Partition) {
 }
 
 func (m *Manager) takeOffline(gone []*Partition) {
-	tps := make([]commitlog.TopicPartition, len(gone))
+	tps := make([]topicref.TopicPartition, len(gone))
 	for i, p := range gone {
 		tps[i] = p.tp
 		m.markOffline(p)

@@ -7,11 +7,11 @@ package partition
 import (
 	"slices"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // markDamaged records that a replica went offline because of damage in its log.
-func (m *Manager) markDamaged(tp commitlog.TopicPartition) {
+func (m *Manager) markDamaged(tp topicref.TopicPartition) {
 	if m.logs.Get(tp) == nil {
 		return // nothing repairs a log that could not be opened
 	}
@@ -23,7 +23,7 @@ func (m *Manager) markDamaged(tp commitlog.TopicPartition) {
 // releaseRepaired lets the replicas of markDamaged come back online once their logs are found intact
 // or are repaired, and asks the controller for their state.
 func (m *Manager) releaseRepaired() {
-	var waiting []commitlog.TopicPartition
+	var waiting []topicref.TopicPartition
 	m.mu.RLock()
 	for tp, o := range m.mu.offline {
 		if o.damaged {
@@ -31,7 +31,7 @@ func (m *Manager) releaseRepaired() {
 		}
 	}
 	m.mu.RUnlock()
-	slices.SortFunc(waiting, commitlog.TopicPartition.Compare)
+	slices.SortFunc(waiting, topicref.TopicPartition.Compare)
 	released := false
 	for _, tp := range waiting {
 		log := m.logs.Get(tp)

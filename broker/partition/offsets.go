@@ -3,6 +3,7 @@ package partition
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -45,7 +46,7 @@ func (m *Manager) ListOffset(
 	if timestamp < 0 && (timestamp < lowestTimestampSentinel || version < minVersionForTimestamp[-timestamp]) {
 		return noTimestamp, None, None, kerr.UnsupportedVersion
 	}
-	p, err := m.hostedPartition(commitlog.TopicPartition{Topic: topic, Partition: partition})
+	p, err := m.hostedPartition(topicref.TopicPartition{Topic: topic, Partition: partition})
 	if err != nil {
 		return noTimestamp, None, None, err
 	}
@@ -131,7 +132,7 @@ func (p *Partition) listOffset(
 // (replicaID -1) gets no offset above the high watermark. Errors: NOT_LEADER_OR_FOLLOWER,
 // UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR.
 func (m *Manager) OffsetsBefore(topic string, partition int32, timestamp int64, limit int, replicaID int32) ([]int64, error) {
-	p, err := m.hostedPartition(commitlog.TopicPartition{Topic: topic, Partition: partition})
+	p, err := m.hostedPartition(topicref.TopicPartition{Topic: topic, Partition: partition})
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +163,7 @@ func (m *Manager) OffsetsBefore(topic string, partition int32, timestamp int64, 
 // Errors: FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH (KIP-320),
 // NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR.
 func (m *Manager) OffsetForLeaderEpoch(topic string, partition, currentLeaderEpoch, leaderEpoch int32) (epoch int32, endOffset int64, err error) {
-	p, err := m.hostedPartition(commitlog.TopicPartition{Topic: topic, Partition: partition})
+	p, err := m.hostedPartition(topicref.TopicPartition{Topic: topic, Partition: partition})
 	if err != nil {
 		return None, None, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -125,7 +126,7 @@ func TestH04_OffsetForLeaderEpochRejectsOlderAndNewerCurrentEpochs(t *testing.T)
 
 func (w *world) deleteRecords(timeout time.Duration, offset int64) <-chan DeleteRecordsResult {
 	out := make(chan DeleteRecordsResult, 2)
-	w.m.DeleteRecords(map[commitlog.TopicPartition]int64{topicA: offset}, timeout, func(r map[commitlog.TopicPartition]DeleteRecordsResult) { out <- r[topicA] })
+	w.m.DeleteRecords(map[topicref.TopicPartition]int64{topicA: offset}, timeout, func(r map[topicref.TopicPartition]DeleteRecordsResult) { out <- r[topicA] })
 	return out
 }
 
@@ -166,8 +167,8 @@ func TestDeleteRecordsErrors(t *testing.T) {
 	require.ErrorIs(t, (<-w.deleteRecords(time.Minute, 1)).Err, kerr.PolicyViolation)
 	w.follow([]int32{1, 2})
 	require.ErrorIs(t, (<-w.deleteRecords(time.Minute, 1)).Err, kerr.NotLeaderForPartition)
-	internal := commitlog.TopicPartition{Topic: "__consumer_offsets"}
-	w.m.DeleteRecords(map[commitlog.TopicPartition]int64{internal: 1}, time.Minute, func(r map[commitlog.TopicPartition]DeleteRecordsResult) {
+	internal := topicref.TopicPartition{Topic: "__consumer_offsets"}
+	w.m.DeleteRecords(map[topicref.TopicPartition]int64{internal: 1}, time.Minute, func(r map[topicref.TopicPartition]DeleteRecordsResult) {
 		require.ErrorIs(t, r[internal].Err, kerr.InvalidTopicException)
 	})
 }

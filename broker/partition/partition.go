@@ -10,13 +10,14 @@ import (
 
 	"barnabas/broker/partition/logends"
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
 // Partition is one replica on this broker: its state machine (core), its log and its waiting
 // requests.
 type Partition struct {
-	tp      commitlog.TopicPartition
+	tp      topicref.TopicPartition
 	m       *Manager
 	traffic *traffic // counters shared by the topic's replicas
 
@@ -98,7 +99,7 @@ type Partition struct {
 }
 
 // newPartition creates a replica without a role or log. The caller holds Manager.mu.
-func newPartition(m *Manager, tp commitlog.TopicPartition) *Partition {
+func newPartition(m *Manager, tp topicref.TopicPartition) *Partition {
 	p := &Partition{tp: tp, m: m}
 	m.attachTrafficLocked(p)
 	p.state.core = newCore(m.cfg.BrokerID, m.cfg.ReplicaLagTimeMax)
@@ -109,7 +110,7 @@ func newPartition(m *Manager, tp commitlog.TopicPartition) *Partition {
 }
 
 // TP names the partition.
-func (p *Partition) TP() commitlog.TopicPartition { return p.tp }
+func (p *Partition) TP() topicref.TopicPartition { return p.tp }
 
 // Log returns the replica's log: nil before the first LeaderAndIsr request, and once the replica is
 // offline or removed.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 )
@@ -82,7 +83,7 @@ func newTwoDisks(t *testing.T, flush FlushPolicy) *twoDisks {
 	t.Cleanup(func() { w.resume(); w.background.Wait(); w.close() })
 	o := w.partitionState(1, []int32{1}, []int32{1})
 	for dir := "/healthy"; o.Partition <= stalledPartitions; dir = disk.dir {
-		tp := commitlog.TopicPartition{Topic: "a", Partition: o.Partition}
+		tp := topicref.TopicPartition{Topic: "a", Partition: o.Partition}
 		require.NoError(t, w.logs.PreferDir(tp, dir))
 		require.NoError(t, w.apply(o)[0].Err)
 		require.Equal(t, dir, filepath.Dir(w.logs.Get(tp).Dir()))

@@ -462,18 +462,18 @@ func TestAFetchIsNotRecordedIfItsFollowerRestartedDuringTheRead(t *testing.T) {
 
 func TestEachPartitionOfDeleteRecordsHasItsOwnResult(t *testing.T) {
 	w := newTransactionWorld(t)
-	alone := commitlog.TopicPartition{Topic: "a", Partition: 1}
-	lagging := commitlog.TopicPartition{Topic: "a", Partition: 2}
+	alone := topicref.TopicPartition{Topic: "a", Partition: 1}
+	lagging := topicref.TopicPartition{Topic: "a", Partition: 2}
 	w.leadAlso(1, 1)
 	w.leadAlso(2, 1, 2)
-	var results map[commitlog.TopicPartition]DeleteRecordsResult
-	w.m.DeleteRecords(map[commitlog.TopicPartition]int64{topicA: 2, alone: 0, lagging: 0}, time.Minute,
-		func(r map[commitlog.TopicPartition]DeleteRecordsResult) { results = r })
+	var results map[topicref.TopicPartition]DeleteRecordsResult
+	w.m.DeleteRecords(map[topicref.TopicPartition]int64{topicA: 2, alone: 0, lagging: 0}, time.Minute,
+		func(r map[topicref.TopicPartition]DeleteRecordsResult) { results = r })
 	w.follow(everyReplica)
 	w.lead(everyReplica, everyReplica)
 	require.Nil(t, results)
 	w.m.Close() // the request expires
-	require.Equal(t, map[commitlog.TopicPartition]DeleteRecordsResult{
+	require.Equal(t, map[topicref.TopicPartition]DeleteRecordsResult{
 		topicA:  {LowWatermark: None, Err: kerr.NotLeaderForPartition},
 		alone:   {},
 		lagging: {LowWatermark: None, Err: kerr.RequestTimedOut},
@@ -483,7 +483,7 @@ func TestEachPartitionOfDeleteRecordsHasItsOwnResult(t *testing.T) {
 func TestTheRecordsOfAnInternalTopicAreDeletedOnlyIfItsOwnerDoesThat(t *testing.T) {
 	w := newDrivenWorld(t)
 	for topic, want := range map[string]error{"__consumer_offsets": kerr.InvalidTopicException, "__share_group_state": kerr.UnknownTopicOrPartition} {
-		_, _, _, err := w.m.deleteOne(commitlog.TopicPartition{Topic: topic}, 0)
+		_, _, _, err := w.m.deleteOne(topicref.TopicPartition{Topic: topic}, 0)
 		assert.ErrorIs(t, err, want, topic)
 	}
 }
@@ -627,7 +627,7 @@ func TestDeleteRecordsWaitsForEveryPartition(t *testing.T) {
 	w := newTransactionWorld(t)
 	w.leadAlso(1, 1)
 	wait := deleteWait{
-		results: map[commitlog.TopicPartition]DeleteRecordsResult{},
+		results: map[topicref.TopicPartition]DeleteRecordsResult{},
 		pending: []pendingDelete{{p: w.replica(), wanted: 2}, {p: w.m.Partition("a", 1)}},
 	}
 	require.False(t, wait.TryComplete(purgatory.Everywhere))

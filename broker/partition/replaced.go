@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // A leader that the controller cannot reach, or whose disk hangs, gets no LeaderAndIsr request when
@@ -14,7 +14,7 @@ import (
 
 // Leadership identifies a replica's leadership in one leader epoch.
 type Leadership struct {
-	TP      commitlog.TopicPartition
+	TP      topicref.TopicPartition
 	Epoch   int32
 	replica *Partition
 }

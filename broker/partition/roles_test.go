@@ -343,7 +343,7 @@ func TestWhatAReplicaWithoutCommittedRecordsMayDo(t *testing.T) {
 }
 
 func TestWhatReleasesAReplicaThatMayLackRecords(t *testing.T) {
-	other := commitlog.TopicPartition{Topic: "other"}
+	other := topicref.TopicPartition{Topic: "other"}
 	for name, c := range map[string]struct {
 		metadata Assigned
 		released bool
@@ -558,7 +558,7 @@ func TestHungRoleChangesEndInTheirOrder(t *testing.T) {
 	w.lead(everyReplica, everyReplica)
 	w.follow(everyReplica)
 	require.Empty(t, w.roles)
-	w.driven.HangRoleChanges(func(commitlog.TopicPartition) bool { return false })
+	w.driven.HangRoleChanges(func(topicref.TopicPartition) bool { return false })
 	require.Equal(t, []Role{{TP: topicA, Leader: true, LeaderEpoch: 1}, {TP: topicA, LeaderEpoch: 2}}, w.roles)
 	require.Len(t, w.fetchers.added, 1)
 	require.Zero(t, w.requests)
@@ -624,7 +624,7 @@ func TestWhichRequestsARoleFromZooKeeperHasOvertaken(t *testing.T) {
 	var m Manager
 	require.False(t, m.isOvertaken(&LeaderAndISRPartition{LeaderEpoch: None}, topicA))
 	id := topicref.TopicID{1}
-	m.requests.taken = map[commitlog.TopicPartition]takenRole{topicA: {topicID: id, epoch: 5}}
+	m.requests.taken = map[topicref.TopicPartition]takenRole{topicA: {topicID: id, epoch: 5}}
 	assert.True(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: id, LeaderEpoch: 4}, topicA))
 	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: id, LeaderEpoch: 5}, topicA))
 	assert.False(t, m.isOvertaken(&LeaderAndISRPartition{TopicID: topicref.TopicID{2}, LeaderEpoch: 4}, topicA))
@@ -760,7 +760,7 @@ func TestAFollowerWhoseRoleChangeHangsStopsFetching(t *testing.T) {
 	w.hangRoleChanges()
 	w.forgetCalls()
 	w.follow(everyReplica)
-	require.Equal(t, []commitlog.TopicPartition{topicA}, w.fetchers.removed)
+	require.Equal(t, []topicref.TopicPartition{topicA}, w.fetchers.removed)
 	w.m.Close()
 	w.hangRoleChanges()
 	require.Empty(t, w.roles, "the change is dropped")
@@ -795,7 +795,7 @@ func TestANewRoleStopsTheFetcherOfTheOldOne(t *testing.T) {
 		w.follow(everyReplica)
 		w.forgetCalls()
 		require.NoError(t, w.apply(w.state(leader, everyReplica...))[0].Err)
-		require.Equal(t, []commitlog.TopicPartition{topicA}, w.fetchers.removed)
+		require.Equal(t, []topicref.TopicPartition{topicA}, w.fetchers.removed)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // StopReplicas applies a StopReplica request: it stops fetching, and deletes replicas where
@@ -29,7 +29,7 @@ func (m *Manager) stopReplicas(req StopReplicas) []PartitionError {
 	var stop []int
 	returned := false
 	for i, r := range req.Partitions {
-		tp := commitlog.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+		tp := topicref.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 		each[i].TP = tp
 		if d := m.requests.delayed[tp]; d != nil && !r.Delete {
 			d.later = append(d.later, func() { m.stopReplicas(StopReplicas{ControllerID: req.ControllerID, Partitions: []StopReplica{r}}) })
@@ -45,7 +45,7 @@ func (m *Manager) stopReplicas(req StopReplicas) []PartitionError {
 	}
 
 	// Stop the fetchers first: they append to logs that may be deleted.
-	tps := make([]commitlog.TopicPartition, len(stop))
+	tps := make([]topicref.TopicPartition, len(stop))
 	for j, i := range stop {
 		tps[j] = each[i].TP
 	}
@@ -85,7 +85,7 @@ func (m *Manager) stopReplicas(req StopReplicas) []PartitionError {
 
 // mayStop compares the request's leader epoch with the replica's. A topic deletion does not raise
 // the epoch and carries EpochDuringDelete. Request versions without the field carry EpochNotGiven.
-func (m *Manager) mayStop(tp commitlog.TopicPartition, r StopReplica) error {
+func (m *Manager) mayStop(tp topicref.TopicPartition, r StopReplica) error {
 	m.mu.RLock()
 	p, known := m.mu.partitions[tp]
 	m.mu.RUnlock()
@@ -109,7 +109,7 @@ func (m *Manager) mayStop(tp commitlog.TopicPartition, r StopReplica) error {
 }
 
 // removeReplica stops a replica and calls do to dispose of its log.
-func (m *Manager) removeReplica(tp commitlog.TopicPartition, do func(commitlog.TopicPartition) error) error {
+func (m *Manager) removeReplica(tp topicref.TopicPartition, do func(topicref.TopicPartition) error) error {
 	delete(m.requests.taken, tp)
 	delete(m.requests.unassigned, tp)
 	m.mu.Lock()
@@ -131,8 +131,8 @@ func (m *Manager) removeReplica(tp commitlog.TopicPartition, do func(commitlog.T
 
 // markStray stops a replica and renames its log as stray. A future log is only a copy of it, and is
 // deleted, unless it is all that is left.
-func (m *Manager) markStray(tp commitlog.TopicPartition) error {
-	m.fetchers.Remove([]commitlog.TopicPartition{tp})
+func (m *Manager) markStray(tp topicref.TopicPartition) error {
+	m.fetchers.Remove([]topicref.TopicPartition{tp})
 	m.requests.strayLogs = append(m.requests.strayLogs, Role{TP: tp, Stopped: true, Deleted: true})
 	if m.logs.Get(tp) == nil {
 		return m.removeReplica(tp, m.logs.MarkFutureStray)
@@ -153,11 +153,11 @@ func (m *Manager) notifyStrayLogs() {
 // markStrayLogs renames every log that a full LeaderAndIsr request does not assign to this broker:
 // topics deleted or replicas reassigned while the broker was away (hazard H34).
 func (m *Manager) markStrayLogs(req *LeaderAndISR) {
-	named := make(map[commitlog.TopicPartition]bool, len(req.Partitions))
+	named := make(map[topicref.TopicPartition]bool, len(req.Partitions))
 	for i := range req.Partitions {
 		o := &req.Partitions[i]
 		if slices.Contains(o.Replicas, m.cfg.BrokerID) {
-			named[commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = true
+			named[topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = true
 		}
 	}
 	// Future logs come first: once its current log is renamed, one would look as if it had none.

@@ -32,7 +32,7 @@ func TestWhichEpochsStopAReplica(t *testing.T) {
 				continue
 			}
 			assert.NoError(t, err)
-			assert.Equal(t, []commitlog.TopicPartition{topicA}, w.fetchers.removed)
+			assert.Equal(t, []topicref.TopicPartition{topicA}, w.fetchers.removed)
 			assert.Equal(t, []Role{{TP: topicA, LeaderEpoch: epoch, Stopped: true, Deleted: deletes}}, w.roles)
 		}
 	}
@@ -141,7 +141,7 @@ func TestWhichRequestsBringAnOfflineReplicaBack(t *testing.T) {
 
 func TestARecoveredDirectoryBringsBackOnlyItsOwnReplicas(t *testing.T) {
 	w := newDrivenWorld(t)
-	second := commitlog.TopicPartition{Topic: "a", Partition: 1}
+	second := topicref.TopicPartition{Topic: "a", Partition: 1}
 	require.NoError(t, w.logs.PreferDir(second, "/b"))
 	w.lead(everyReplica, everyReplica)
 	w.leadAlso(1, 1)
@@ -173,8 +173,8 @@ func TestARequestForLeaderAndIsrIsRepeatedOnlyIfItIsStillNeeded(t *testing.T) {
 
 func TestAReplicaWithoutALogComesBackOnlyOnceNoDirectoryIsOffline(t *testing.T) {
 	w := newDrivenWorld(t)
-	second := commitlog.TopicPartition{Topic: "a", Partition: 1}
-	missing := commitlog.TopicPartition{Topic: "a", Partition: 2}
+	second := topicref.TopicPartition{Topic: "a", Partition: 1}
+	missing := topicref.TopicPartition{Topic: "a", Partition: 2}
 	require.NoError(t, w.logs.PreferDir(second, "/b"))
 	w.lead(everyReplica, everyReplica)
 	w.leadAlso(1, 1)
@@ -254,7 +254,7 @@ func TestWhichPartitionsGetALogWhileADirectoryIsOffline(t *testing.T) {
 		if c.hasLog {
 			w.store(0)
 		}
-		other := commitlog.TopicPartition{Topic: "other"}
+		other := topicref.TopicPartition{Topic: "other"}
 		require.NoError(t, w.logs.PreferDir(other, "/b"))
 		log, err := w.logs.GetOrCreate(other, topicref.TopicID{}, false)
 		require.NoError(t, err)
@@ -305,7 +305,7 @@ func TestEveryUnassignedReplicaIsProtectedFromALateStop(t *testing.T) {
 	w := newDrivenWorld(t)
 	w.lead(everyReplica, everyReplica)
 	w.leadAlso(1, 1)
-	second := commitlog.TopicPartition{Topic: "a", Partition: 1}
+	second := topicref.TopicPartition{Topic: "a", Partition: 1}
 	w.m.StopUnassigned([]Assigned{{TP: topicA, LeaderEpoch: 9}, {TP: second, LeaderEpoch: 9}})
 	require.ErrorIs(t, w.stop(StopReplica{Delete: true}), kerr.FencedLeaderEpoch)
 	require.ErrorIs(t, w.stop(StopReplica{Partition: 1, Delete: true}), kerr.FencedLeaderEpoch)

@@ -5,7 +5,6 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
-	"barnabas/internal/storage/commitlog"
 )
 
 // TakeRoles applies partition states that were read from ZooKeeper because the controller cannot
@@ -24,9 +23,9 @@ func (m *Manager) TakeRoles(states []LeaderAndISRPartition) {
 	m.stateChanges.Warnf("Taking the roles of %s from ZooKeeper, because the controller cannot reach this broker", countPartitions(len(states)))
 	results := make([]PartitionError, len(states))
 	for i, o := range states {
-		results[i].TP = commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+		results[i].TP = topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 		if m.requests.taken == nil {
-			m.requests.taken = map[commitlog.TopicPartition]takenRole{}
+			m.requests.taken = map[topicref.TopicPartition]takenRole{}
 		}
 		m.requests.taken[results[i].TP], states[i].fromZooKeeper = takenRole{o.TopicID, o.LeaderEpoch}, true
 		// An election that loses records follows an epoch without a leader, which this replica missed.
@@ -52,7 +51,7 @@ type takenRole struct {
 // isOvertaken reports whether a role from ZooKeeper is newer than a request, which was still on its
 // way. A replica that has gone offline since no longer knows its leader epoch, and would go back to
 // the older one. The caller holds m.requests.
-func (m *Manager) isOvertaken(o *LeaderAndISRPartition, tp commitlog.TopicPartition) bool {
+func (m *Manager) isOvertaken(o *LeaderAndISRPartition, tp topicref.TopicPartition) bool {
 	taken, found := m.requests.taken[tp]
 	return found && o.TopicID == taken.topicID && o.LeaderEpoch < taken.epoch && !o.IsNew
 }
@@ -81,7 +80,7 @@ func (p *Partition) dropRemovedReplicas(o *LeaderAndISRPartition) {
 }
 
 func (m *Manager) mayTakeRole(o *LeaderAndISRPartition) bool {
-	self, tp := m.cfg.BrokerID, commitlog.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+	self, tp := m.cfg.BrokerID, topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}
 	p := m.lookup(tp)
 	if p == nil || m.requests.delayed[tp] != nil {
 		return false

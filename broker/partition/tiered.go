@@ -13,13 +13,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
 var errTiered = fmt.Errorf("the topic has remote.storage.enable=true and tiered storage is off on this broker; "+
 	"set remote.log.storage.system.enable=true and the rsm.config.* keys of the other brokers, or reassign the replica: %w", kerr.KafkaStorageError)
 
-func (m *Manager) refusesTiered(tp commitlog.TopicPartition) bool {
+func (m *Manager) refusesTiered(tp topicref.TopicPartition) bool {
 	if m.cfg.Remote != nil {
 		return false
 	}
@@ -30,7 +31,7 @@ func (m *Manager) refusesTiered(tp commitlog.TopicPartition) bool {
 }
 
 // markTiered lets StopReplica delete a replica that went offline with errTiered.
-func (m *Manager) markTiered(tp commitlog.TopicPartition, cause error) {
+func (m *Manager) markTiered(tp topicref.TopicPartition, cause error) {
 	if !errors.Is(cause, errTiered) {
 		return
 	}

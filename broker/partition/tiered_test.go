@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -17,7 +18,7 @@ func TestATieredFollowerStopsFetchingNeverLeadsAndCanBeDeleted(t *testing.T) {
 	require.Zero(t, w.m.Counts().Offline)
 
 	w.m.StopTiered(map[string]commitlog.Config{"a": {Tiered: true}})
-	require.Equal(t, []commitlog.TopicPartition{topicA}, w.fetchers.removed)
+	require.Equal(t, []topicref.TopicPartition{topicA}, w.fetchers.removed)
 	require.ErrorIs(t, w.apply(w.partitionState(1, []int32{1, 2}, []int32{1}))[0].Err, kerr.KafkaStorageError)
 
 	all, each := w.m.StopReplicas(StopReplicas{ControllerID: 1, ControllerEpoch: 1, BrokerEpoch: 100, Version: 3,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 )
@@ -151,8 +152,8 @@ func replicasOf(ts []transition) []*Partition {
 	return ps
 }
 
-func topicPartitions(ts []transition) []commitlog.TopicPartition {
-	tps := make([]commitlog.TopicPartition, len(ts))
+func topicPartitions(ts []transition) []topicref.TopicPartition {
+	tps := make([]topicref.TopicPartition, len(ts))
 	for i, t := range ts {
 		tps[i] = t.p.tp
 	}

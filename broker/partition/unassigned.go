@@ -9,7 +9,7 @@ import (
 
 // Assigned is a partition's assignment in an UpdateMetadata request.
 type Assigned struct {
-	TP          commitlog.TopicPartition
+	TP          topicref.TopicPartition
 	TopicID     topicref.TopicID // zero: not known
 	LeaderEpoch int32
 	Replicas    []int32
@@ -55,13 +55,13 @@ func (m *Manager) StopUnassigned(assignments []Assigned) {
 		default:
 			continue
 		}
-		m.fetchers.Remove([]commitlog.TopicPartition{a.TP})
-		if err := m.removeReplica(a.TP, func(commitlog.TopicPartition) error { return nil }); err != nil {
+		m.fetchers.Remove([]topicref.TopicPartition{a.TP})
+		if err := m.removeReplica(a.TP, func(topicref.TopicPartition) error { return nil }); err != nil {
 			entry.WithError(err).Error("Cannot cancel the move to another log directory")
 		}
 		if epoch < a.LeaderEpoch {
 			if m.requests.unassigned == nil {
-				m.requests.unassigned = map[commitlog.TopicPartition]int32{}
+				m.requests.unassigned = map[topicref.TopicPartition]int32{}
 			}
 			m.requests.unassigned[a.TP] = epoch
 		}
@@ -80,7 +80,7 @@ func (p *Partition) ofAnotherTopic(id topicref.TopicID) bool {
 
 // Hosts reports whether the controller has given this broker a replica of the partition, online or
 // offline.
-func (m *Manager) Hosts(tp commitlog.TopicPartition) bool {
+func (m *Manager) Hosts(tp topicref.TopicPartition) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	_, known := m.mu.partitions[tp]

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/internal/storage/commitlog"
@@ -13,7 +14,7 @@ import (
 // A broker's part in undeleting a topic. The controller decides; see controller/internal/undeletion.
 
 // disposal returns what a StopReplica request does with the log of a replica that it deletes.
-func (m *Manager) disposal(tp commitlog.TopicPartition, topicDeleted bool, keep undelete.Keep) func(commitlog.TopicPartition) error {
+func (m *Manager) disposal(tp topicref.TopicPartition, topicDeleted bool, keep undelete.Keep) func(topicref.TopicPartition) error {
 	if !topicDeleted && keep.ForMs <= 0 {
 		return m.logs.DeleteMoved
 	}
@@ -21,11 +22,11 @@ func (m *Manager) disposal(tp commitlog.TopicPartition, topicDeleted bool, keep 
 		return m.logs.Delete
 	}
 	sound := m.isSound(tp) && !keep.Doubted
-	return func(tp commitlog.TopicPartition) error { return m.logs.Keep(tp, keep.Deletion, keep.ForMs, sound) }
+	return func(tp topicref.TopicPartition) error { return m.logs.Keep(tp, keep.Deletion, keep.ForMs, sound) }
 }
 
 // isSound reports whether nothing suggests that a log has lost records.
-func (m *Manager) isSound(tp commitlog.TopicPartition) bool {
+func (m *Manager) isSound(tp topicref.TopicPartition) bool {
 	log := m.logs.Get(tp)
 	m.doubtState.mu.Lock()
 	doubt := m.doubtState.doubts.byPartition[tp]
@@ -61,7 +62,7 @@ func (m *Manager) restoreLogs(step *undelete.Step) (logs []undelete.Log, err err
 	id := step.TopicID
 	var absent []int32
 	for _, partition := range step.Restore {
-		tp := commitlog.TopicPartition{Topic: step.Topic, Partition: partition}
+		tp := topicref.TopicPartition{Topic: step.Topic, Partition: partition}
 		m.awaitDelayed(tp)
 		switch log := m.logs.Get(tp); {
 		case log == nil:
@@ -70,9 +71,9 @@ func (m *Manager) restoreLogs(step *undelete.Step) (logs []undelete.Log, err err
 			absent, err = append(absent, partition), errors.Join(err, m.markStray(tp))
 		case log.Err() == nil: // of an earlier attempt, or the broker has missed the deletion
 			sound := m.isSound(tp)
-			m.fetchers.Remove([]commitlog.TopicPartition{tp})
+			m.fetchers.Remove([]topicref.TopicPartition{tp})
 			m.requests.strayLogs = append(m.requests.strayLogs, Role{TP: tp, Stopped: true})
-			err = errors.Join(err, m.removeReplica(tp, func(commitlog.TopicPartition) error { return log.MarkRestored(sound) }))
+			err = errors.Join(err, m.removeReplica(tp, func(topicref.TopicPartition) error { return log.MarkRestored(sound) }))
 		}
 	}
 	if m.notifyStrayLogs(); err != nil {
@@ -83,14 +84,14 @@ func (m *Manager) restoreLogs(step *undelete.Step) (logs []undelete.Log, err err
 	}
 	for _, partition := range step.Restore {
 		m.requests.progress.Add(1)
-		if log := m.logs.Get(commitlog.TopicPartition{Topic: step.Topic, Partition: partition}); log != nil && log.Err() == nil {
+		if log := m.logs.Get(topicref.TopicPartition{Topic: step.Topic, Partition: partition}); log != nil && log.Err() == nil {
 			logs = append(logs, describeRestored(log))
 		}
 	}
 	// The doubt outlasts a restart, and makes the controller compare the logs if this one is to lead.
 	m.updateAndSaveDoubts(func(d *lossDoubts) {
 		for _, l := range logs {
-			if tp := (commitlog.TopicPartition{Topic: step.Topic, Partition: l.Partition}); l.Whole {
+			if tp := (topicref.TopicPartition{Topic: step.Topic, Partition: l.Partition}); l.Whole {
 				d.drop(tp)
 			} else {
 				d.raise(tp, logreport.Suspect)
@@ -117,7 +118,7 @@ func describeRestored(log *commitlog.Log) undelete.Log {
 // endOpenTransactions appends the markers that the coordinators have left out or would never send.
 // The log has no role yet, and is going to lead.
 func (m *Manager) endOpenTransactions(step *undelete.Step, markers undelete.Markers) error {
-	tp := commitlog.TopicPartition{Topic: step.Topic, Partition: markers.Partition}
+	tp := topicref.TopicPartition{Topic: step.Topic, Partition: markers.Partition}
 	log := m.logs.Get(tp)
 	if log == nil || log.TopicID() != step.TopicID || m.Hosts(tp) {
 		return fmt.Errorf("%s has no restored log", tp)

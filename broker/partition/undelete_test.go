@@ -111,7 +111,7 @@ func TestARestoreStopsAReplicaThatMissedTheDeletion(t *testing.T) {
 	w.forgetCalls()
 	require.EqualValues(t, 3, w.undelete(restoreFirst).Logs[0].End)
 	assert.False(t, w.m.Hosts(topicA))
-	assert.Equal(t, []commitlog.TopicPartition{topicA}, w.fetchers.removed)
+	assert.Equal(t, []topicref.TopicPartition{topicA}, w.fetchers.removed)
 	assert.Equal(t, []Role{{TP: topicA, Stopped: true}}, w.roles)
 }
 

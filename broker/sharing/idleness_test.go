@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 func TestIdlenessIsNeverOverstated(t *testing.T) {
-	i, tp := idleness{}, commitlog.TopicPartition{Topic: "jobs"}
+	i, tp := idleness{}, topicref.TopicPartition{Topic: "jobs"}
 	i.setRole(tp, true, 100)
 	i.setRole(tp, true, 200) // a new leader epoch
 	i.unloaded(tp, "a", 500)

@@ -23,9 +23,9 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/sharing/delivery"
 	"barnabas/internal/base/purgatory"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/groupconfig"
 	"barnabas/internal/protocol/sharestate"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
 
@@ -187,7 +187,7 @@ func (s *Service) Sizes() (sessions, partitions, waiting int) {
 // loads or unloads the share coordinator. It tells each queue the new role in its partition, which
 // closes the queues of former leaderships.
 func (s *Service) RolesChanged(roles []partition.Role) {
-	changed := make(map[commitlog.TopicPartition]partition.Role, len(roles))
+	changed := make(map[topicref.TopicPartition]partition.Role, len(roles))
 	for _, r := range roles {
 		changed[r.TP] = r
 		if r.TP.Topic != sharestate.Topic {

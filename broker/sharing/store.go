@@ -15,8 +15,8 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/peer/peerclient"
 	"barnabas/broker/sharing/sharestore"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
 
@@ -78,7 +78,7 @@ func (s *Store) takeEffects(shard *coordinator.Shard[*sharestore.Core], core *sh
 	effects, pruneBelow := core.Take()
 	if pruneBelow > 0 {
 		shard.Go(func(ctx context.Context) func(*sharestore.Core, int64) {
-			s.prune(ctx, commitlog.TopicPartition{Topic: sharestate.Topic, Partition: shard.Partition()}, pruneBelow)
+			s.prune(ctx, topicref.TopicPartition{Topic: sharestate.Topic, Partition: shard.Partition()}, pruneBelow)
 			return func(*sharestore.Core, int64) {} // the core does not need the outcome
 		})
 	}
@@ -88,7 +88,7 @@ func (s *Store) takeEffects(shard *coordinator.Shard[*sharestore.Core], core *sh
 // prune deletes the records below an offset from a partition of __share_group_state. It flushes the log
 // first, or a power cut could lose the new snapshots after the old ones are deleted. Failures are
 // ignored, since the next prune covers these records too.
-func (s *Store) prune(ctx context.Context, tp commitlog.TopicPartition, below int64) {
+func (s *Store) prune(ctx context.Context, tp topicref.TopicPartition, below int64) {
 	replica := s.cfg.Replicas.Partition(tp.Topic, tp.Partition)
 	if replica == nil {
 		return
@@ -103,8 +103,8 @@ func (s *Store) prune(ctx context.Context, tp commitlog.TopicPartition, below in
 	if ctx.Err() != nil {
 		return // the coordinator was unloaded during the flush
 	}
-	ignoreResult := func(map[commitlog.TopicPartition]partition.DeleteRecordsResult) {}
-	s.cfg.Replicas.DeleteRecords(map[commitlog.TopicPartition]int64{tp: below}, 0, ignoreResult)
+	ignoreResult := func(map[topicref.TopicPartition]partition.DeleteRecordsResult) {}
+	s.cfg.Replicas.DeleteRecords(map[topicref.TopicPartition]int64{tp: below}, 0, ignoreResult)
 }
 
 // leaderEpochOf returns the leader epoch that this broker's metadata has for a key's partition, or

@@ -8,8 +8,8 @@ import (
 
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/remotesegment"
 )
 
@@ -153,7 +153,7 @@ func (m *Manager) taskOf(topic string, partition int32) *task {
 }
 
 // Scrub downloads and checks all remote segments of a partition, if this broker leads it.
-func (m *Manager) Scrub(ctx context.Context, tp commitlog.TopicPartition, pace func(bytes int) error) error {
+func (m *Manager) Scrub(ctx context.Context, tp topicref.TopicPartition, pace func(bytes int) error) error {
 	t := m.taskOf(tp.Topic, tp.Partition)
 	if t == nil || !t.leader {
 		return nil

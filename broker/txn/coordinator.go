@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -24,10 +25,10 @@ const NoBroker = int32(-1)
 type Cluster interface {
 	// Leader returns the broker that leads a partition. exists is false if the metadata cache does
 	// not know the partition.
-	Leader(tp TopicPartition) (broker int32, exists bool)
+	Leader(tp topicref.TopicPartition) (broker int32, exists bool)
 	// Deleted reports whether a partition is missing from ZooKeeper, or its topic is marked for
 	// deletion there. It returns false if ZooKeeper is unreachable.
-	Deleted(ctx context.Context, tp TopicPartition) bool
+	Deleted(ctx context.Context, tp topicref.TopicPartition) bool
 	// Coordinator is the leader of a partition of __transaction_state, or NoBroker.
 	Coordinator(partition int32) int32
 	// WriteMarkers sends WriteTxnMarkers to the leader of the markers' partitions. There is an

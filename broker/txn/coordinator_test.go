@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -54,11 +55,11 @@ func (m *fakeCluster) Next(context.Context) (int64, error) {
 	return m.next, nil
 }
 
-func (m *fakeCluster) Leader(tp TopicPartition) (int32, bool) {
+func (m *fakeCluster) Leader(tp topicref.TopicPartition) (int32, bool) {
 	return 2, tp.Topic != "deleted" && tp.Topic != "untold"
 }
 
-func (m *fakeCluster) Deleted(_ context.Context, tp TopicPartition) bool {
+func (m *fakeCluster) Deleted(_ context.Context, tp topicref.TopicPartition) bool {
 	return tp.Topic == "deleted"
 }
 
@@ -168,7 +169,7 @@ func TestAReelectedCoordinatorResumesFromItsLog(t *testing.T) {
 	p := initProducer(t, c, "id", 60_000)
 	require.NoError(t, p.Err)
 	require.NoError(t, awaitResponse(t, func(reply func(error)) {
-		c.AddPartitions(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []TopicPartition{p0}}, reply)
+		c.AddPartitions(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []topicref.TopicPartition{p0}}, reply)
 	}))
 	require.NoError(t, awaitResponse(t, func(reply func(error)) {
 		c.End(&EndRequest{ID: "id", Producer: p.Producer, Commit: true}, reply)
@@ -205,7 +206,7 @@ func TestAReplacedCoordinatorRefusesEndTxnAndVerification(t *testing.T) {
 	c := d.coordinatorOver(t, d)
 	leadAll(t, c, 0)
 	p := initProducer(t, c, "id", 60_000)
-	req := &PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []TopicPartition{p0}}
+	req := &PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []topicref.TopicPartition{p0}}
 	end := func() error {
 		return awaitResponse(t, func(reply func(error)) { c.End(&EndRequest{ID: "id", Producer: p.Producer, Commit: true}, reply) })
 	}
@@ -226,7 +227,7 @@ func TestTheCoordinatorAbortsTimedOutTransactionsInTheBackground(t *testing.T) {
 	leadAll(t, c, 0)
 	p := initProducer(t, c, "id", 20)
 	require.NoError(t, awaitResponse(t, func(reply func(error)) {
-		c.AddPartitions(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []TopicPartition{p0}}, reply)
+		c.AddPartitions(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []topicref.TopicPartition{p0}}, reply)
 	}))
 	require.Eventually(t, func() bool { return stateOf(t, c, "id") == "CompleteAbort" }, time.Minute, time.Millisecond)
 }
@@ -238,7 +239,7 @@ func TestOneRequestToABrokerIsUnderwayAtATime(t *testing.T) {
 	const n = 50
 	answers := make(chan error, 2*n)
 	ask := func(id string) {
-		c.Confirm(&PartitionsRequest{ID: id, Partitions: []TopicPartition{p0}}, func(errs []error) { answers <- errs[0] })
+		c.Confirm(&PartitionsRequest{ID: id, Partitions: []topicref.TopicPartition{p0}}, func(errs []error) { answers <- errs[0] })
 	}
 	for i := range n {
 		ask(fmt.Sprint("id", i))
@@ -267,12 +268,12 @@ func TestVerificationReportsFencingAsInvalidProducerEpoch(t *testing.T) {
 	p := initProducer(t, c, "id", 60_000)
 	p.Producer.Epoch++
 	errs := awaitResponse(t, func(reply func([]error)) {
-		c.Confirm(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []TopicPartition{p0}}, reply)
+		c.Confirm(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []topicref.TopicPartition{p0}}, reply)
 	})
 	assert.ErrorIs(t, errs[0], kerr.InvalidProducerEpoch)
 	m.coord = NoBroker
 	errs = awaitResponse(t, func(reply func([]error)) {
-		c.Confirm(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []TopicPartition{p0}}, reply)
+		c.Confirm(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []topicref.TopicPartition{p0}}, reply)
 	})
 	assert.ErrorIs(t, errs[0], kerr.CoordinatorNotAvailable)
 }
@@ -284,11 +285,11 @@ func TestCloseCompletesWhatIsUnderway(t *testing.T) {
 	leadAll(t, c, 0)
 	p := initProducer(t, c, "id", 60_000)
 	require.NoError(t, awaitResponse(t, func(reply func(error)) {
-		c.AddPartitions(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []TopicPartition{p0, {"deleted", 0}}}, reply)
+		c.AddPartitions(&PartitionsRequest{ID: "id", Producer: p.Producer, Partitions: []topicref.TopicPartition{p0, {Topic: "deleted", Partition: 0}}}, reply)
 	}))
 	require.NoError(t, awaitResponse(t, func(reply func(error)) { c.End(&EndRequest{ID: "id", Producer: p.Producer}, reply) }))
 	asked := make(chan []error, 1)
-	c.Confirm(&PartitionsRequest{ID: "id", Partitions: []TopicPartition{p0}}, func(errs []error) { asked <- errs })
+	c.Confirm(&PartitionsRequest{ID: "id", Partitions: []topicref.TopicPartition{p0}}, func(errs []error) { asked <- errs })
 	c.Close()
 	assert.Error(t, (<-asked)[0])
 	assert.ErrorIs(t, initProducer(t, c, "id", 60_000).Err, kerr.NotCoordinator)
@@ -301,7 +302,7 @@ func TestAMarkerIsLeftOutOnlyForAPartitionThatZooKeeperDoesNotHave(t *testing.T)
 		for topic, state := range map[string]string{"deleted": "CompleteCommit", "untold": "PrepareCommit"} {
 			p := initProducer(t, c, topic, 60_000).Producer
 			require.NoError(t, awaitResponse(t, func(reply func(error)) {
-				c.AddPartitions(&PartitionsRequest{ID: topic, Producer: p, Partitions: []TopicPartition{{Topic: topic}}}, reply)
+				c.AddPartitions(&PartitionsRequest{ID: topic, Producer: p, Partitions: []topicref.TopicPartition{{Topic: topic}}}, reply)
 			}))
 			require.NoError(t, awaitResponse(t, func(reply func(error)) { c.End(&EndRequest{ID: topic, Producer: p, Commit: true}, reply) }))
 			time.Sleep(3 * assumeDeletedAfterMs * time.Millisecond)

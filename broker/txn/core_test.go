@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -78,7 +79,7 @@ func (s *fixture) init(id string, present *Producer) (r InitResult) {
 
 var errNotAnswered = errors.New("not answered")
 
-func (s *fixture) add(id string, p Producer, partitions ...TopicPartition) error {
+func (s *fixture) add(id string, p Producer, partitions ...topicref.TopicPartition) error {
 	err := errNotAnswered
 	s.core.AddPartitions(s.nowMs, &PartitionsRequest{ID: id, Producer: p, Partitions: partitions}, func(e error) { err = e })
 	s.runEffects()
@@ -92,7 +93,7 @@ func (s *fixture) end(id string, p Producer, commit bool) error {
 	return err
 }
 
-func (s *fixture) verify(id string, p Producer, partitions ...TopicPartition) (errs []error) {
+func (s *fixture) verify(id string, p Producer, partitions ...topicref.TopicPartition) (errs []error) {
 	s.core.Verify(&PartitionsRequest{ID: id, Producer: p, Partitions: partitions}, func(e []error) { errs = e })
 	s.runEffects()
 	return errs
@@ -132,9 +133,9 @@ func (s *fixture) restart() {
 }
 
 var (
-	p0 = TopicPartition{"a", 0}
-	p1 = TopicPartition{"a", 1}
-	q0 = TopicPartition{"b", 0}
+	p0 = topicref.TopicPartition{Topic: "a", Partition: 0}
+	p1 = topicref.TopicPartition{Topic: "a", Partition: 1}
+	q0 = topicref.TopicPartition{Topic: "b", Partition: 0}
 )
 
 func TestATransactionIsCommittedWhenAllMarkersAreWritten(t *testing.T) {
@@ -145,11 +146,11 @@ func TestATransactionIsCommittedWhenAllMarkersAreWritten(t *testing.T) {
 	assert.Equal(t, Empty, s.state("id"))
 	require.NoError(t, s.add("id", r.Producer, p1, p0))
 	require.NoError(t, s.add("id", r.Producer, q0, p0))
-	assert.Equal(t, []TopicPartition{p0, p1, q0}, s.core.Describe("id").Partitions)
+	assert.Equal(t, []topicref.TopicPartition{p0, p1, q0}, s.core.Describe("id").Partitions)
 	require.NoError(t, s.end("id", r.Producer, true))
 	assert.Equal(t, PrepareCommit, s.state("id"))
 	require.Len(t, s.markers, 1)
-	assert.Equal(t, &Marker{ID: "id", Producer: r.Producer, CoordinatorEpoch: 5, Commit: true, Partitions: []TopicPartition{p0, p1, q0}}, s.markers[0])
+	assert.Equal(t, &Marker{ID: "id", Producer: r.Producer, CoordinatorEpoch: 5, Commit: true, Partitions: []topicref.TopicPartition{p0, p1, q0}}, s.markers[0])
 	assert.ErrorIs(t, s.end("id", r.Producer, true), kerr.ConcurrentTransactions)
 	assert.ErrorIs(t, s.add("id", r.Producer, p0), kerr.ConcurrentTransactions)
 	assert.ErrorIs(t, s.init("id", nil).Err, kerr.ConcurrentTransactions)
@@ -159,13 +160,13 @@ func TestATransactionIsCommittedWhenAllMarkersAreWritten(t *testing.T) {
 	s.core.Marked(s.nowMs, m, []error{nil, kerr.NotLeaderForPartition, nil})
 	s.runEffects()
 	assert.Equal(t, PrepareCommit, s.state("id"))
-	assert.Equal(t, []TopicPartition{p1}, s.core.Describe("id").Partitions, "those that wait for their marker")
+	assert.Equal(t, []topicref.TopicPartition{p1}, s.core.Describe("id").Partitions, "those that wait for their marker")
 	at, any := s.core.Next()
 	require.True(t, any)
 	s.core.Tick(at)
 	s.runEffects()
 	require.Len(t, s.markers, 1)
-	assert.Equal(t, []TopicPartition{p1}, s.markers[0].Partitions)
+	assert.Equal(t, []topicref.TopicPartition{p1}, s.markers[0].Partitions)
 	s.completeMarkers(nil)
 	assert.Equal(t, CompleteCommit, s.state("id"))
 	assert.NoError(t, s.end("id", r.Producer, true), "a repeated request")
@@ -496,7 +497,7 @@ func TestANewCoordinatorCompletesPreparedTransactions(t *testing.T) {
 		s.restart()
 		assert.ErrorIs(t, s.add("id", p, p0), kerr.ConcurrentTransactions)
 		require.Len(t, s.markers, 1)
-		assert.Equal(t, &Marker{ID: "id", Producer: p, CoordinatorEpoch: 6, Commit: commit, Partitions: []TopicPartition{p0, q0}}, s.markers[0])
+		assert.Equal(t, &Marker{ID: "id", Producer: p, CoordinatorEpoch: 6, Commit: commit, Partitions: []topicref.TopicPartition{p0, q0}}, s.markers[0])
 		s.completeMarkers(nil)
 		assert.True(t, s.state("id") == CompleteCommit == commit)
 	}
@@ -507,7 +508,7 @@ func TestAnUnloadedCoreCompletesPendingRequests(t *testing.T) {
 	p := s.init("id", nil).Producer
 	s.held = true
 	err := errNotAnswered
-	s.core.AddPartitions(s.nowMs, &PartitionsRequest{ID: "id", Producer: p, Partitions: []TopicPartition{p0}}, func(e error) { err = e })
+	s.core.AddPartitions(s.nowMs, &PartitionsRequest{ID: "id", Producer: p, Partitions: []topicref.TopicPartition{p0}}, func(e error) { err = e })
 	var r InitResult
 	s.core.Init(s.nowMs, &InitRequest{ID: "new", TimeoutMs: 1}, func(x InitResult) { r = x })
 	s.runEffects()

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/topicref"
 )
 
 // Describe describes one transactional id. It fails with INVALID_REQUEST if the id is empty, and
@@ -21,7 +23,7 @@ func (c *Core) Describe(id string) Description {
 		d.StartMs, d.Partitions = t.current.startMs, t.current.partitions
 		if t.pendingMarkers != nil {
 			d.Partitions = slices.Clone(t.current.partitions)
-			d.Partitions = slices.DeleteFunc(d.Partitions, func(tp TopicPartition) bool { _, left := t.pendingMarkers[tp]; return !left })
+			d.Partitions = slices.DeleteFunc(d.Partitions, func(tp topicref.TopicPartition) bool { _, left := t.pendingMarkers[tp]; return !left })
 		}
 	}
 	return d

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -74,7 +75,7 @@ func TestRecordsOfKafkaAreReadAndWrittenTheSame(t *testing.T) {
 }
 
 func FuzzRecordsOfTheTransactionTopic(f *testing.F) {
-	s := status{producer: Producer{1, 2}, state: Ongoing, partitions: []TopicPartition{{"a", 0}, {"a", 1}, {"b", 0}}}
+	s := status{producer: Producer{1, 2}, state: Ongoing, partitions: []topicref.TopicPartition{{Topic: "a", Partition: 0}, {Topic: "a", Partition: 1}, {Topic: "b", Partition: 0}}}
 	f.Add(recordKey("id"), recordValue(&s))
 	f.Add([]byte{0, 1}, []byte{0, 1, 0})
 	f.Fuzz(func(t *testing.T, key, value []byte) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/topicref"
 )
 
 // ErrNoPartition is the outcome of a marker for a partition that neither the
@@ -19,7 +21,7 @@ const assumeDeletedAfterMs = 5000
 // startMarkers starts writing a transaction's markers, once its PrepareCommit or PrepareAbort
 // record is committed.
 func (c *Core) startMarkers(nowMs int64, t *transaction) {
-	t.pendingMarkers = make(map[TopicPartition]int64, len(t.current.partitions))
+	t.pendingMarkers = make(map[topicref.TopicPartition]int64, len(t.current.partitions))
 	for _, tp := range t.current.partitions {
 		t.pendingMarkers[tp] = NoTime
 	}
@@ -30,7 +32,7 @@ func (c *Core) startMarkers(nowMs int64, t *transaction) {
 	c.queueMarkers(t, t.current.partitions)
 }
 
-func (c *Core) queueMarkers(t *transaction, partitions []TopicPartition) {
+func (c *Core) queueMarkers(t *transaction, partitions []topicref.TopicPartition) {
 	c.out.Markers = append(c.out.Markers, &Marker{
 		ID: t.id, Producer: t.current.producer, CoordinatorEpoch: c.epoch, Commit: t.current.state == PrepareCommit, Partitions: slices.Clone(partitions),
 	})
@@ -44,7 +46,7 @@ func (c *Core) Marked(nowMs int64, m *Marker, errs []error) {
 	if t == nil || t.pendingMarkers == nil || t.next != nil || t.current.producer != m.Producer {
 		return // the marker belongs to an earlier transaction
 	}
-	var again []TopicPartition
+	var again []topicref.TopicPartition
 	for i, tp := range m.Partitions {
 		if _, left := t.pendingMarkers[tp]; !left {
 			continue
@@ -72,7 +74,7 @@ func (c *Core) Marked(nowMs int64, m *Marker, errs []error) {
 }
 
 // applyMarkerResult handles the marker result for one partition.
-func (t *transaction) applyMarkerResult(nowMs int64, tp TopicPartition, err error) (done, fenced bool) {
+func (t *transaction) applyMarkerResult(nowMs int64, tp topicref.TopicPartition, err error) (done, fenced bool) {
 	switch {
 	case errors.Is(err, kerr.TransactionCoordinatorFenced):
 		return false, true

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -53,7 +54,7 @@ func leakIDs(t *testing.T) *fixture {
 	for i := range manyIDs {
 		id := leakedID(i)
 		p := s.init(id, nil).Producer
-		require.NoError(t, s.add(id, p, TopicPartition{"t", 0}))
+		require.NoError(t, s.add(id, p, topicref.TopicPartition{Topic: "t", Partition: 0}))
 		require.NoError(t, s.end(id, p, true))
 		s.completeMarkers(nil)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -29,7 +30,7 @@ type attempt struct {
 
 // write is one record.
 type write struct {
-	tp     TopicPartition
+	tp     topicref.TopicPartition
 	serial int // serial number of the attempt that wrote the record
 	number int
 }
@@ -118,7 +119,7 @@ type actor struct {
 	waiting        bool
 	incarnation    int // responses to an earlier incarnation are ignored
 	currentAttempt *attempt
-	added          map[TopicPartition]bool
+	added          map[topicref.TopicPartition]bool
 	ending         bool
 	commit         bool
 }
@@ -136,12 +137,12 @@ type world struct {
 	markers            []*Marker
 	staleMarkers       []*Marker // undelivered markers from coordinators that were replaced
 	nextID             int64
-	fakePartitions     map[TopicPartition]*fakePartition
-	parts              []TopicPartition
+	fakePartitions     map[topicref.TopicPartition]*fakePartition
+	parts              []topicref.TopicPartition
 	actors             []*actor
 	attempts           []*attempt
 	delayed            []func()
-	seen               map[TopicPartition][]write
+	seen               map[topicref.TopicPartition][]write
 	moves              int
 	faultsStopped      bool
 }
@@ -152,9 +153,9 @@ type pendingAppend struct {
 }
 
 func newTestWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), nowMs: 1_000_000, fakePartitions: map[TopicPartition]*fakePartition{}, seen: map[TopicPartition][]write{}}
+	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), nowMs: 1_000_000, fakePartitions: map[topicref.TopicPartition]*fakePartition{}, seen: map[topicref.TopicPartition][]write{}}
 	for i := range 4 {
-		tp := TopicPartition{"t", int32(i)}
+		tp := topicref.TopicPartition{Topic: "t", Partition: int32(i)}
 		w.parts = append(w.parts, tp)
 		w.fakePartitions[tp] = newFakePartition()
 	}
@@ -292,7 +293,7 @@ func (w *world) act(a *actor) {
 	case w.chance(3):
 		w.crash(a)
 	case a.currentAttempt == nil:
-		a.currentAttempt, a.added, a.ending = &attempt{serial: len(w.attempts)}, map[TopicPartition]bool{}, false
+		a.currentAttempt, a.added, a.ending = &attempt{serial: len(w.attempts)}, map[topicref.TopicPartition]bool{}, false
 		w.attempts = append(w.attempts, a.currentAttempt)
 	case a.ending:
 		w.endAttempt(a)
@@ -321,10 +322,10 @@ func (w *world) crash(a *actor) {
 	a.waiting, a.ready, a.currentAttempt = false, false, nil
 }
 
-func (w *world) write(a *actor, tp TopicPartition) {
+func (w *world) write(a *actor, tp topicref.TopicPartition) {
 	if !a.added[tp] {
 		sendRequest(w, a, func(reply func(error)) {
-			w.core.AddPartitions(w.nowMs, &PartitionsRequest{ID: a.id, Producer: a.producer, Partitions: []TopicPartition{tp}}, reply)
+			w.core.AddPartitions(w.nowMs, &PartitionsRequest{ID: a.id, Producer: a.producer, Partitions: []topicref.TopicPartition{tp}}, reply)
 		}, func(err error) {
 			switch {
 			case err == nil:
@@ -344,7 +345,7 @@ func (w *world) write(a *actor, tp TopicPartition) {
 		}
 		guard = fakeLog.guards[by.ID]
 		refused := errNotAnswered
-		w.core.Verify(&PartitionsRequest{ID: a.id, Producer: by, Partitions: []TopicPartition{tp}}, func(errs []error) { refused = errs[0] })
+		w.core.Verify(&PartitionsRequest{ID: a.id, Producer: by, Partitions: []topicref.TopicPartition{tp}}, func(errs []error) { refused = errs[0] })
 		w.takeEffects()
 		if refused != nil {
 			return

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 )
 
 // Versions of the records of __transaction_state. Values of version 1 have tagged
@@ -64,7 +65,7 @@ func readKey(b []byte) (id string, err error) {
 type valueReader struct {
 	decoded []kmsg.TxnMetadataValueTopic
 	topics  map[string]string
-	spare   [][]TopicPartition // the partitions of statuses that were replaced
+	spare   [][]topicref.TopicPartition // the partitions of statuses that were replaced
 }
 
 func (r *valueReader) topic(aliased string) string {
@@ -106,13 +107,13 @@ func (r *valueReader) read(b []byte) (status, error) {
 		return s, nil
 	}
 	r.decoded = v.Topics
-	var all []TopicPartition
+	var all []topicref.TopicPartition
 	if last := len(r.spare) - 1; last >= 0 {
 		all, r.spare = r.spare[last][:0], r.spare[:last]
 	}
 	for i := range v.Topics {
 		for _, p := range v.Topics[i].Partitions {
-			all = append(all, TopicPartition{r.topic(v.Topics[i].Topic), p})
+			all = append(all, topicref.TopicPartition{Topic: r.topic(v.Topics[i].Topic), Partition: p})
 		}
 	}
 	sortPartitions(all)

@@ -1,6 +1,9 @@
 package txn
 
-import "barnabas/broker/senders"
+import (
+	"barnabas/broker/senders"
+	"barnabas/internal/base/topicref"
+)
 
 // Requests and results of the coordinator. An error in a result is, or wraps, a
 // *kerr.Error; nil is success.
@@ -11,12 +14,6 @@ const (
 	NoProducerEpoch = int16(-1)
 	NoTime          = int64(-1)
 )
-
-// TopicPartition names a partition of a transaction.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
 
 // Producer is a producer id and its epoch.
 type Producer struct {
@@ -45,7 +42,7 @@ type InitResult struct {
 type PartitionsRequest struct {
 	ID         string
 	Producer   Producer
-	Partitions []TopicPartition
+	Partitions []topicref.TopicPartition
 	// From identifies the request, to detect that its client has given up on it; nil: no check.
 	From *senders.Request
 }
@@ -67,7 +64,7 @@ type Description struct {
 	State      State
 	TimeoutMs  int32
 	StartMs    int64
-	Partitions []TopicPartition // sorted
+	Partitions []topicref.TopicPartition // sorted
 }
 
 // Listed describes a transactional id for ListTransactions.
@@ -91,6 +88,6 @@ type Marker struct {
 	Producer         Producer
 	CoordinatorEpoch int32
 	Commit           bool
-	Partitions       []TopicPartition
+	Partitions       []topicref.TopicPartition
 	From             *senders.Request // the WriteTxnMarkers request that the marker came in, or nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 )
 
 // outgoingMarker is a marker that is queued for one broker. It lists only the partitions that this
@@ -53,7 +54,7 @@ func (c *Coordinator) sendMarker(s *shard, m *Marker) {
 // registered knows no partitions until the controller sends them, however long that takes. Wrongly
 // skipping a marker would leave a transaction open forever.
 func (c *Coordinator) checkUnknownPartitions(ctx context.Context, items []outgoingMarker) {
-	outcomes := map[TopicPartition]error{}
+	outcomes := map[topicref.TopicPartition]error{}
 	for _, m := range items {
 		errs := make([]error, len(m.Partitions))
 		for i, tp := range m.Partitions {

@@ -4,6 +4,8 @@ package txn
 
 import (
 	"slices"
+
+	"barnabas/internal/base/topicref"
 )
 
 // modelApp is a simulated application. All applications share one transactional id.
@@ -108,7 +110,7 @@ func (w *smallWorld) write(a *modelApp) bool {
 	}
 	a.inFlightWrite.guard = fakeLog.guards[a.producer.ID]
 	var refused error
-	w.core.Verify(&PartitionsRequest{ID: "x", Producer: a.producer, Partitions: []TopicPartition{tp}}, func(errs []error) { refused = errs[0] })
+	w.core.Verify(&PartitionsRequest{ID: "x", Producer: a.producer, Partitions: []topicref.TopicPartition{tp}}, func(errs []error) { refused = errs[0] })
 	w.takeEffects()
 	if refused != nil {
 		a.inFlightWrite = nil

@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/coordinator"
 	"barnabas/integration/lane"
 	"barnabas/integration/smallworld"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -45,7 +46,7 @@ const (
 	maxLostMarkers      = 2 // markers or marker responses that may be lost
 )
 
-var worldPartitions = []TopicPartition{{"t", 0}, {"t", 1}}
+var worldPartitions = []topicref.TopicPartition{{Topic: "t", Partition: 0}, {Topic: "t", Partition: 1}}
 
 // modelMarker is a marker on its way to one partition.
 type modelMarker struct {
@@ -69,8 +70,8 @@ type smallWorld struct {
 	nextID         int64
 	failures       int
 	lost           int
-	refused        []TopicPartition // markers that failed and will be sent again
-	waited         bool             // a transaction has timed out
+	refused        []topicref.TopicPartition // markers that failed and will be sent again
+	waited         bool                      // a transaction has timed out
 	plantedFault   string
 	err            error
 }
@@ -108,7 +109,7 @@ func (w *smallWorld) takeEffects() {
 		for _, m := range out.Markers {
 			for _, tp := range m.Partitions {
 				one := *m
-				one.Partitions = []TopicPartition{tp}
+				one.Partitions = []topicref.TopicPartition{tp}
 				w.markers = append(w.markers, modelMarker{&one, w.moves})
 			}
 		}

@@ -1,11 +1,12 @@
 package txn
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/topicref"
 )
 
 // lastUsableEpoch is the highest producer epoch that a client gets. The epoch above it is reserved,
@@ -21,7 +22,7 @@ type status struct {
 	previousProducer Producer
 	timeoutMs        int32
 	state            State
-	partitions       []TopicPartition // sorted, each once; never changed in place
+	partitions       []topicref.TopicPartition // sorted, each once; never changed in place
 	startMs          int64
 	updateMs         int64
 }
@@ -43,7 +44,7 @@ type transaction struct {
 
 	// pendingMarkers are the partitions whose marker is not known to be written. Each maps to the
 	// time since which the partition has been missing, or NoTime.
-	pendingMarkers map[TopicPartition]int64
+	pendingMarkers map[topicref.TopicPartition]int64
 }
 
 // mayBumpEpoch reports whether the producer that requests the next epoch has the current producer
@@ -85,21 +86,17 @@ func (t *transaction) needsNewProducerID(req *InitRequest) bool {
 	return isEpochExhausted(t.current.producer.Epoch) && (req.Present == nil || req.Present.Epoch == t.current.producer.Epoch)
 }
 
-func sortPartitions(list []TopicPartition) {
-	slices.SortFunc(list, comparePartitions)
+func sortPartitions(list []topicref.TopicPartition) {
+	slices.SortFunc(list, topicref.TopicPartition.Compare)
 }
 
-func comparePartitions(a, b TopicPartition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}
-
-func (s *status) has(tp TopicPartition) bool {
-	_, found := slices.BinarySearchFunc(s.partitions, tp, comparePartitions)
+func (s *status) has(tp topicref.TopicPartition) bool {
+	_, found := slices.BinarySearchFunc(s.partitions, tp, topicref.TopicPartition.Compare)
 	return found
 }
 
 // with returns the sorted union of the status's partitions and list.
-func (s *status) with(list []TopicPartition) []TopicPartition {
+func (s *status) with(list []topicref.TopicPartition) []topicref.TopicPartition {
 	all := append(slices.Clone(s.partitions), list...)
 	sortPartitions(all)
 	return slices.Compact(all)

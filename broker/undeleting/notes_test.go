@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -75,7 +76,7 @@ func TestAShutdownDoesNotWaitTwiceForZooKeeper(t *testing.T) {
 }
 
 func markerOf(producer int64, commit bool) *txn.Marker {
-	return &txn.Marker{Producer: txn.Producer{ID: producer}, Commit: commit, Partitions: []txn.TopicPartition{{Topic: "orders"}, {Topic: "other"}}}
+	return &txn.Marker{Producer: txn.Producer{ID: producer}, Commit: commit, Partitions: []topicref.TopicPartition{{Topic: "orders"}, {Topic: "other"}}}
 }
 
 func TestAnOutcomeIsSavedForTheTopicsThatWereDeletedDuringItsTransaction(t *testing.T) {

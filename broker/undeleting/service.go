@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/internal/storage/commitlog"
 )
@@ -27,7 +28,7 @@ func (s *Service) Step(req partition.StopReplicas, step *undelete.Step, done fun
 	commits := map[string][]group.Commit{}
 	for _, o := range step.Offsets {
 		commits[string(o.Group)] = append(commits[string(o.Group)], group.Commit{
-			TopicPartition: group.TopicPartition{Topic: step.Topic, Partition: o.Partition},
+			TopicPartition: topicref.TopicPartition{Topic: step.Topic, Partition: o.Partition},
 			Offset:         o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: string(o.Metadata), TimeMs: group.NoTime, RetentionMs: group.NoTime,
 		})
 	}
@@ -75,7 +76,7 @@ type DeletedTopic struct {
 }
 
 // TopicsDeleted removes the committed offsets of deleted partitions, and saves them.
-func (s *Service) TopicsDeleted(partitions []group.TopicPartition, topics map[string]DeletedTopic) {
+func (s *Service) TopicsDeleted(partitions []topicref.TopicPartition, topics map[string]DeletedTopic) {
 	s.deletions.remember(topics, time.Now())
 	ids := map[string]bool{}
 	for _, t := range topics {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -14,8 +15,8 @@ import (
 // fields of a batch's header that its CRC leaves out, and the digits of the broker's small files.
 
 // aimedFiles returns the files to choose from, and the logs that depend on them.
-func (s *Sim) aimedFiles(n *node, log *commitlog.Log) (names []string, logs []commitlog.TopicPartition) {
-	dir, logs := log.Dir(), []commitlog.TopicPartition{log.TP()}
+func (s *Sim) aimedFiles(n *node, log *commitlog.Log) (names []string, logs []topicref.TopicPartition) {
+	dir, logs := log.Dir(), []topicref.TopicPartition{log.TP()}
 	if s.w.chance(0.5) {
 		return filesOf(n.disk, dir, ".log"), logs
 	}

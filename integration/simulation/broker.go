@@ -18,7 +18,6 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/partition/logends"
 	"barnabas/broker/senders"
-	"barnabas/controller"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
@@ -34,7 +33,7 @@ type broker struct {
 	epoch               int64 // the broker epoch; 0 until the broker has registered
 	newestEpoch         int64 // the newest broker epoch seen
 	controllerEpochSeen int32 // the highest controller epoch of the applied requests
-	metadata            map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition
+	metadata            map[topicref.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition
 	topicNamesByID      map[topicref.TopicID]string
 	topicIDs            map[string]topicref.TopicID // of the topics in metadata
 	controllerID        int32
@@ -49,7 +48,7 @@ type broker struct {
 	fetchers     map[int32]*follower // the broker's fetchers, by the id of their leader
 	sessions     *api.DrivenSessions // the fetch session cache, created by fetchSessions
 	coordinators *coordinators
-	queues       map[controller.TopicPartition]*queue
+	queues       map[topicref.TopicPartition]*queue
 	senders      *senders.Table
 	toBrokers    connections // the connections that carry WriteTxnMarkers requests
 	isr          *isrChanges
@@ -84,15 +83,15 @@ const (
 )
 
 func newBroker(n *node) *broker {
-	b := &broker{n: n, controllerID: -1, lastSequence: map[int32]int{}, metadata: map[controller.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
+	b := &broker{n: n, controllerID: -1, lastSequence: map[int32]int{}, metadata: map[topicref.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
 		topicNamesByID: map[topicref.TopicID]string{}, fetchers: map[int32]*follower{}, inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
-	b.coordinators = &coordinators{b: b, shards: map[controller.TopicPartition]*shard{}}
+	b.coordinators = &coordinators{b: b, shards: map[topicref.TopicPartition]*shard{}}
 	b.topicIDs = map[string]topicref.TopicID{}
-	b.queues = map[controller.TopicPartition]*queue{}
+	b.queues = map[topicref.TopicPartition]*queue{}
 	b.lowAcks = map[*partition.Partition]*lowAcks{}
 	b.mirroring = newMirroring(b)
 	b.senders = senders.NewTable(1024)
-	b.isr = &isrChanges{b: b, waiting: map[commitlog.TopicPartition]isrItem{}}
+	b.isr = &isrChanges{b: b, waiting: map[topicref.TopicPartition]isrItem{}}
 	if n.logEnds == nil {
 		n.logEnds = &logends.Heap{}
 	}
@@ -305,8 +304,8 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 		request.Partitions = append(request.Partitions, partition.LeaderAndISRPartition{
 			Topic: topic, TopicID: id, Partition: p.Partition, ControllerEpoch: p.ControllerEpoch, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
 			ISR: p.ISR, PartitionEpoch: p.ZKVersion, Replicas: p.Replicas, Adding: p.AddingReplicas, Removing: p.RemovingReplicas, IsNew: p.IsNew,
-			LeaderRecovery: p.LeaderRecoveryState, Compared: compared[logreport.Partition{Topic: topic, Partition: p.Partition}],
-			ComparedAll: comparedAll[logreport.Partition{Topic: topic, Partition: p.Partition}], Limit: elr.InTags(&p.UnknownTags),
+			LeaderRecovery: p.LeaderRecoveryState, Compared: compared[topicref.TopicPartition{Topic: topic, Partition: p.Partition}],
+			ComparedAll: comparedAll[topicref.TopicPartition{Topic: topic, Partition: p.Partition}], Limit: elr.InTags(&p.UnknownTags),
 		})
 	}
 	for i := range req.PartitionStates {
@@ -330,11 +329,11 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 	}
 	at := map[topicref.TopicID]int{}
 	var reports []logreport.Report
-	var damaged []logreport.Partition
+	var damaged []topicref.TopicPartition
 	for i, e := range each {
 		if e.Log != nil {
-			reports = append(reports, logreport.Report{Partition: logreport.Partition(e.TP), Log: *e.Log})
-			if in := b.n.s.incarnation(controller.TopicPartition(e.TP)); e.Log.Doubt.Level() == logreport.Unverified && !e.Log.Returned && b.n.stopped > 0 {
+			reports = append(reports, logreport.Report{TopicPartition: e.TP, Log: *e.Log})
+			if in := b.n.s.incarnation(e.TP); e.Log.Doubt.Level() == logreport.Unverified && !e.Log.Returned && b.n.stopped > 0 {
 				b.n.incompleteLogs[in] = max(b.n.incompleteLogs[in], unverified)
 			} else if e.Log.Doubt.Level() == logreport.Suspect && !e.Log.Returned && b.n.lostGeneration {
 				// The log directory's generation counter (see generations.go) was lost, so the
@@ -343,7 +342,7 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 			}
 		}
 		if e.Damaged && !b.n.s.hasPlantedBug("damage is not reported to the controller") {
-			damaged = append(damaged, logreport.Partition(e.TP))
+			damaged = append(damaged, e.TP)
 		}
 		part := kmsg.LeaderAndISRResponseTopicPartition{Topic: e.TP.Topic, Partition: e.TP.Partition, ErrorCode: codeOf(e.Err)}
 		resp.Partitions = append(resp.Partitions, part)
@@ -406,7 +405,7 @@ func (b *broker) stopReplica(req *kmsg.StopReplicaRequest) kmsg.Response {
 	b.n.s.bugInjector.alterStopReplica(&request)
 	ids := make([]*topicref.TopicID, len(request.Partitions))
 	for i, p := range request.Partitions {
-		if log := b.logs.Get(commitlog.TopicPartition{Topic: p.Topic, Partition: p.Partition}); log != nil {
+		if log := b.logs.Get(topicref.TopicPartition{Topic: p.Topic, Partition: p.Partition}); log != nil {
 			id := log.TopicID()
 			ids[i] = &id
 		}
@@ -421,7 +420,7 @@ func (b *broker) stopReplica(req *kmsg.StopReplicaRequest) kmsg.Response {
 	for i, e := range each {
 		resp.Partitions = append(resp.Partitions, kmsg.StopReplicaResponsePartition{Topic: e.TP.Topic, Partition: e.TP.Partition, ErrorCode: codeOf(e.Err)})
 		if e.Err == nil && request.Partitions[i].Delete && ids[i] != nil {
-			b.n.s.checkDeletion(b.n, controller.TopicPartition(e.TP), *ids[i])
+			b.n.s.checkDeletion(b.n, e.TP, *ids[i])
 		}
 	}
 	return resp
@@ -446,10 +445,10 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 		b.topicIDs[t.Topic] = t.TopicID
 		for _, p := range t.PartitionStates {
 			assigned = append(assigned, partition.Assigned{
-				TP: commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}, TopicID: t.TopicID,
+				TP: topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}, TopicID: t.TopicID,
 				LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, Leader: p.Leader,
 			})
-			tp := controller.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			tp := topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			if p.Leader == -2 {
 				delete(b.metadata, tp)
 			} else {
@@ -476,14 +475,14 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 func (b *broker) onRolesChanged(roles []partition.Role) {
 	for _, r := range roles {
 		if !r.Stopped && !b.failed {
-			delete(b.n.incompleteLogs, b.n.s.incarnation(controller.TopicPartition(r.TP)))
+			delete(b.n.incompleteLogs, b.n.s.incarnation(r.TP))
 		}
 		b.mirroring.onRoleChanged(r)
 		if log := b.logs.Get(r.TP); r.Leader && log != nil {
 			b.n.s.checkNewLeader(b.n, r.TP, log, r.LeaderEpoch)
 		}
 		b.coordinators.onRoleChanged(r)
-		b.queues[controller.TopicPartition(r.TP)].followRole(r.Leader, r.LeaderEpoch)
+		b.queues[r.TP].followRole(r.Leader, r.LeaderEpoch)
 		b.tiering.noteDeletion(r)
 	}
 }
@@ -538,7 +537,7 @@ func (b *broker) everyPartition() []*partition.Partition {
 }
 
 // status returns the broker's view of a replica that it hosts.
-func (b *broker) status(tp controller.TopicPartition) (partition.Status, bool) {
+func (b *broker) status(tp topicref.TopicPartition) (partition.Status, bool) {
 	if b.replicas.Manager == nil {
 		return partition.Status{}, false
 	}
@@ -550,11 +549,11 @@ func (b *broker) status(tp controller.TopicPartition) (partition.Status, bool) {
 }
 
 // logOf returns the partition's log, or nil if the log belongs to a deleted topic of the same name.
-func (b *broker) logOf(tp controller.TopicPartition, id topicref.TopicID) *commitlog.Log {
+func (b *broker) logOf(tp topicref.TopicPartition, id topicref.TopicID) *commitlog.Log {
 	if b.logs == nil {
 		return nil
 	}
-	log := b.logs.Get(commitlog.TopicPartition(tp))
+	log := b.logs.Get(tp)
 	if log != nil && id == (topicref.TopicID{}) && !log.TopicID().IsZero() {
 		return nil // the topic is new and has no id yet, so the log belongs to an earlier topic
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/broker/group"
+	"barnabas/internal/base/topicref"
 )
 
 // mustLoseNoRecords reports whether groups, transactions or a keyModel depend on a topic, which
@@ -180,7 +180,7 @@ func (s *Sim) clientsConverged() error {
 // settled returns an error unless all members are in one generation and all partitions are
 // assigned.
 func (c *consumerGroup) settled() error {
-	owned := map[group.TopicPartition]string{}
+	owned := map[topicref.TopicPartition]string{}
 	for _, m := range c.members {
 		if m.gone || m.coordinator == nil {
 			return fmt.Errorf("%s is not in group %s", m, c.name)

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -94,7 +94,7 @@ func (p *producer) scheduleWrite() {
 // batch in flight.
 func (p *producer) endTransactions() {
 	for partition := range int32(durablePartitions) {
-		in := p.s.incarnation(controller.TopicPartition{Topic: tableTopic, Partition: partition})
+		in := p.s.incarnation(topicref.TopicPartition{Topic: tableTopic, Partition: partition})
 		if st := p.to[in]; st != nil && st.open {
 			p.writeTo(in)
 		}
@@ -307,7 +307,7 @@ func (s *Sim) checkMinISR(n *node, in incarnation) {
 }
 
 // leaderFor returns the partition's leader according to the metadata of a random broker.
-func (s *Sim) leaderFor(tp controller.TopicPartition) *node {
+func (s *Sim) leaderFor(tp topicref.TopicPartition) *node {
 	n := pick(s.w, s.nodes)
 	if !n.up || n.paused {
 		return nil
@@ -363,7 +363,7 @@ func (c *consumer) fetch(n *node, in incarnation) {
 	wanted := partition.FetchPartition{Topic: in.tp.Topic, Partition: in.tp.Partition, FetchOffset: c.at[in], LogStartOffset: -1,
 		MaxBytes: 4 << 10, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}
 	if s.hasPlantedBug("consumers read to the log end") {
-		if log := n.broker.logs.Get(commitlog.TopicPartition(in.tp)); log != nil {
+		if log := n.broker.logs.Get(in.tp); log != nil {
 			if r, err := log.Read(c.at[in], commitlog.ReadOptions{MaxBytes: 4 << 10, MinOneBatch: true, UpTo: log.EndOffset()}); err == nil {
 				buf, _ := r.Range.ReadAll()
 				r.Range.Release()
@@ -377,7 +377,7 @@ func (c *consumer) fetch(n *node, in incarnation) {
 		r := &rs[0]
 		defer r.Records.Release()
 		if errors.Is(r.Err, kerr.OffsetOutOfRange) {
-			if log := n.broker.logs.Get(commitlog.TopicPartition(in.tp)); log != nil && c.at[in] < log.StartOffset() {
+			if log := n.broker.logs.Get(in.tp); log != nil && c.at[in] < log.StartOffset() {
 				c.at[in] = log.StartOffset()
 			} else if log != nil && c.at[in] < log.LocalStartOffset() {
 				s.check(false, "I21: node %d responds to offset %d of %s with OFFSET_OUT_OF_RANGE: %s", n.id, c.at[in], in.tp, logOffsets{log})
@@ -453,7 +453,7 @@ func deleteRecords(s *Sim) {
 	}
 }
 
-func (s *Sim) deleteRecordsOf(tp controller.TopicPartition) {
+func (s *Sim) deleteRecordsOf(tp topicref.TopicPartition) {
 	in := s.incarnation(tp)
 	if _, exists := s.exists(in); !exists {
 		return
@@ -478,7 +478,7 @@ func (s *Sim) deleteRecordsBelow(n *node, in incarnation, offset int64) {
 	h, tp := s.history(in), in.tp
 	h.deleted = max(h.deleted, offset)
 	s.w.tracef("records of %s below %d are deleted", tp, offset)
-	n.broker.replicas.DeleteRecords(map[commitlog.TopicPartition]int64{commitlog.TopicPartition(tp): offset}, noTimeout,
-		func(map[commitlog.TopicPartition]partition.DeleteRecordsResult) {})
+	n.broker.replicas.DeleteRecords(map[topicref.TopicPartition]int64{tp: offset}, noTimeout,
+		func(map[topicref.TopicPartition]partition.DeleteRecordsResult) {})
 	n.broker.afterStep()
 }

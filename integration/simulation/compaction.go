@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -45,8 +45,8 @@ func (s *Sim) drawCompaction(seed uint64) {
 	}
 	for _, topic := range []string{tableTopic, offsetsTopic, transactionTopic} {
 		for p := range int32(durablePartitions) {
-			tp := controller.TopicPartition{Topic: topic, Partition: p}
-			c.models[commitlog.TopicPartition(tp).String()] = newKeyModel(s, tp)
+			tp := topicref.TopicPartition{Topic: topic, Partition: p}
+			c.models[tp.String()] = newKeyModel(s, tp)
 		}
 	}
 	s.compaction = c
@@ -57,11 +57,11 @@ func (s *Sim) isCompacted(topic string) bool {
 }
 
 // modelOf returns the model of a partition, or nil if it is not compacted.
-func (s *Sim) modelOf(tp controller.TopicPartition) *keyModel {
+func (s *Sim) modelOf(tp topicref.TopicPartition) *keyModel {
 	if !s.isCompacted(tp.Topic) {
 		return nil
 	}
-	return s.compaction.models[commitlog.TopicPartition(tp).String()]
+	return s.compaction.models[tp.String()]
 }
 
 // startCleaner starts the cleaner of a broker process. Each has its own pace and buffer size, so
@@ -86,8 +86,8 @@ func (n *node) planCleaning(cfg commitlog.CleanerConfig) {
 
 func (n *node) clean(cfg commitlog.CleanerConfig) {
 	s, b, before := n.s, n.broker, n.disk.Ops()
-	logs := slices.DeleteFunc(b.sortedLogs(), func(l *commitlog.Log) bool { return s.modelOf(controller.TopicPartition(l.TP())) == nil })
-	if slices.ContainsFunc(logs, func(l *commitlog.Log) bool { return s.modelOf(controller.TopicPartition(l.TP())).followerIsOverdue(n) }) {
+	logs := slices.DeleteFunc(b.sortedLogs(), func(l *commitlog.Log) bool { return s.modelOf(l.TP()) == nil })
+	if slices.ContainsFunc(logs, func(l *commitlog.Log) bool { return s.modelOf(l.TP()).followerIsOverdue(n) }) {
 		s.avoid(lagWithinDeleteRetention)
 		return
 	}
@@ -100,7 +100,7 @@ func (n *node) clean(cfg commitlog.CleanerConfig) {
 		s.check(err == nil || errors.Is(err, errDisk), "H48: node %d cannot clean %s: %v", n.id, log.TP(), err)
 		for _, op := range n.disk.History(before) {
 			if path.Dir(op.Name) == log.Dir() {
-				s.modelOf(controller.TopicPartition(log.TP())).noteCleaning(n, log)
+				s.modelOf(log.TP()).noteCleaning(n, log)
 				break
 			}
 		}
@@ -149,7 +149,7 @@ func (n *node) endAtUnlistedLoss() {
 		return
 	}
 	for _, c := range n.broker.logs.GapChecks() {
-		m := n.s.modelOf(controller.TopicPartition(c.Log.TP()))
+		m := n.s.modelOf(c.Log.TP())
 		for _, d := range n.damagedRecords[c.Log.TP()] {
 			if slices.ContainsFunc(c.Gaps, func(gap commitlog.OffsetRange) bool { return m.mustKeepAny(max(gap.From, d.from), min(gap.To, d.to)) }) {
 				n.s.w.tracef("node %d: takes the lost offsets %d to %d of %s for a gap", n.id, d.from, d.to-1, c.Log.TP())

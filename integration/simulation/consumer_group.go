@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/senders"
+	"barnabas/internal/base/topicref"
 )
 
 // consumerGroup is the client side of a consumer group. Its members join, share the partitions of a
@@ -32,9 +33,9 @@ type member struct {
 	id          string // empty until the coordinator assigns it
 	generation  int32
 	coordinator *node // the node from which the member got its assignment
-	assigned    []group.TopicPartition
-	at          map[group.TopicPartition]int64 // the position in each partition
-	known       map[group.TopicPartition]bool  // whether the committed offset has been fetched
+	assigned    []topicref.TopicPartition
+	at          map[topicref.TopicPartition]int64 // the position in each partition
+	known       map[topicref.TopicPartition]bool  // whether the committed offset has been fetched
 	// joinCount counts the member's joins. Callbacks from an earlier join are ignored.
 	joinCount int
 	gone      bool
@@ -149,7 +150,7 @@ func (m *member) rejoin(why string) {
 		m.s.w.tracef("%s of %s joins again: %s", m, m.group.name, why)
 	}
 	m.assigned, m.coordinator = nil, nil
-	m.at, m.known = map[group.TopicPartition]int64{}, map[group.TopicPartition]bool{}
+	m.at, m.known = map[topicref.TopicPartition]int64{}, map[topicref.TopicPartition]bool{}
 	m.schedule(m.s.w.between(20*time.Millisecond, 120*time.Millisecond), func() {
 		if m.joinCount == turn {
 			m.join(turn)
@@ -254,10 +255,10 @@ func (m *member) sync(turn int, to *node, list []group.Assignment) {
 	})
 }
 
-func parseAssignment(data []byte) []group.TopicPartition {
-	var list []group.TopicPartition
+func parseAssignment(data []byte) []topicref.TopicPartition {
+	var list []topicref.TopicPartition
 	for part := range strings.SplitSeq(string(data), ",") {
-		var tp group.TopicPartition
+		var tp topicref.TopicPartition
 		if _, err := fmt.Sscanf(part, "%s %d", &tp.Topic, &tp.Partition); err == nil {
 			list = append(list, tp)
 		}
@@ -314,8 +315,8 @@ func (m *member) scheduleProcessing(turn int) {
 
 // fetchOffset fetches the committed offset of a partition from the coordinator. It waits for
 // offsets that an open transaction may still change.
-func (m *member) fetchOffset(turn int, tp group.TopicPartition, next func()) {
-	req := &group.FetchOffsetsRequest{Group: m.group.name, Partitions: []group.TopicPartition{tp}, RequireStable: true}
+func (m *member) fetchOffset(turn int, tp topicref.TopicPartition, next func()) {
+	req := &group.FetchOffsetsRequest{Group: m.group.name, Partitions: []topicref.TopicPartition{tp}, RequireStable: true}
 	if m.s.hasPlantedBug("open offsets are taken for stable") {
 		req.RequireStable = false
 	}
@@ -343,7 +344,7 @@ func (m *member) fetchOffset(turn int, tp group.TopicPartition, next func()) {
 }
 
 // commit advances the offset of a non-transactional member and commits it.
-func (m *member) commit(turn int, tp group.TopicPartition, next func()) {
+func (m *member) commit(turn int, tp topicref.TopicPartition, next func()) {
 	offset := m.at[tp] + int64(1+m.s.w.rand.IntN(3))
 	a := m.group.offsets.newCommitAttempt(m, tp, offset)
 	req := &group.CommitRequest{Group: m.group.name, Generation: m.generation, MemberID: m.id, InstanceID: m.instance,

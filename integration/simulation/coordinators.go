@@ -10,7 +10,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
 	"barnabas/broker/txn"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -31,7 +31,7 @@ func isCoordinatorTopic(topic string) bool {
 // state machines step by step, where the product uses a goroutine for each partition.
 type coordinators struct {
 	b      *broker
-	shards map[controller.TopicPartition]*shard
+	shards map[topicref.TopicPartition]*shard
 }
 
 // coreDriver is a coordinator state machine with the code that carries out its output.
@@ -47,7 +47,7 @@ type coreDriver interface {
 // together with the coordinator state machine for that partition.
 type shard struct {
 	b           *broker
-	tp          controller.TopicPartition
+	tp          topicref.TopicPartition
 	epoch       int32
 	driver      coreDriver
 	loaded      bool
@@ -70,7 +70,7 @@ func groupConfig(s *Sim) group.CoreConfig {
 
 // onRoleChanged loads or unloads the coordinator of a partition when its leadership changes.
 func (c *coordinators) onRoleChanged(r partition.Role) {
-	tp := controller.TopicPartition(r.TP)
+	tp := r.TP
 	if !isCoordinatorTopic(tp.Topic) {
 		return
 	}
@@ -118,7 +118,7 @@ func (s *shard) depose() {
 // load reads the partition's log into the coordinator. Loading finishes only once none of the
 // records that were read can be lost (see safe).
 func (s *shard) load() {
-	log := s.b.logs.Get(commitlog.TopicPartition(s.tp))
+	log := s.b.logs.Get(s.tp)
 	if s.deposed || log == nil || s.b.failed {
 		return
 	}
@@ -276,12 +276,12 @@ func (c *coordinators) shardFor(topic, name string) (*shard, error) {
 }
 
 // coordinatorPartition returns the partition that a group or a transactional id belongs to.
-func coordinatorPartition(topic, name string) controller.TopicPartition {
+func coordinatorPartition(topic, name string) topicref.TopicPartition {
 	sum := int32(0)
 	for _, b := range []byte(name) {
 		sum += int32(b)
 	}
-	return controller.TopicPartition{Topic: topic, Partition: sum % coordinatorPartitions}
+	return topicref.TopicPartition{Topic: topic, Partition: sum % coordinatorPartitions}
 }
 
 // atGroupCoordinator applies an event to the coordinator of a group, or calls refuse with the
@@ -318,7 +318,7 @@ func (c *coordinators) tick() {
 // endTransaction tells the group coordinator of partition p of __consumer_offsets that a producer's
 // transaction marker has been committed there.
 func (c *coordinators) endTransaction(p int32, producer int64, commit bool) {
-	s := c.shards[controller.TopicPartition{Topic: offsetsTopic, Partition: p}]
+	s := c.shards[topicref.TopicPartition{Topic: offsetsTopic, Partition: p}]
 	if s == nil {
 		return
 	}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/controller"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -35,9 +34,9 @@ var (
 // damageTarget is a file chosen for damage. Only its leading bytes, those in data, may be damaged.
 type damageTarget struct {
 	name string
-	data []byte                     // the part of the file that may be damaged
-	logs []commitlog.TopicPartition // the logs that depend on the file
-	id   topicref.TopicID           // the topic id in the file, if it is partition.metadata
+	data []byte                    // the part of the file that may be damaged
+	logs []topicref.TopicPartition // the logs that depend on the file
+	id   topicref.TopicID          // the topic id in the file, if it is partition.metadata
 }
 
 // damageFile damages a file of a running broker.
@@ -97,7 +96,7 @@ func (s *Sim) damageStoppedBroker(n *node, clean bool) restriction {
 	}
 	var of []incarnation
 	for _, tp := range t.logs {
-		of = append(of, s.incarnation(controller.TopicPartition(tp)))
+		of = append(of, s.incarnation(tp))
 	}
 	if strings.HasSuffix(t.name, ".log") {
 		// Recovery may truncate the log at the damaged position.
@@ -125,7 +124,7 @@ func (s *Sim) pickTarget(n *node, segmentOf *commitlog.Log) (t damageTarget, _ r
 	}
 	if segmentOf != nil {
 		log = segmentOf
-		names, t.logs = filesOf(n.disk, log.Dir(), ".log"), []commitlog.TopicPartition{log.TP()}
+		names, t.logs = filesOf(n.disk, log.Dir(), ".log"), []topicref.TopicPartition{log.TP()}
 	} else if s.only.aims {
 		names, t.logs = s.aimedFiles(n, log)
 	} else if s.w.chance(0.15) {
@@ -138,7 +137,7 @@ func (s *Sim) pickTarget(n *node, segmentOf *commitlog.Log) (t damageTarget, _ r
 		if s.only.overlaps && s.w.chance(0.1) {
 			suffix = ledgerFile
 		}
-		names, t.logs = filesOf(n.disk, log.Dir(), suffix), []commitlog.TopicPartition{log.TP()}
+		names, t.logs = filesOf(n.disk, log.Dir(), suffix), []topicref.TopicPartition{log.TP()}
 	}
 	if len(names) == 0 {
 		return t, noTarget
@@ -166,7 +165,7 @@ func (s *Sim) pickTarget(n *node, segmentOf *commitlog.Log) (t damageTarget, _ r
 
 // offsetServedBy is the offset below which another node can serve the records of a node's log.
 func (s *Sim) offsetServedBy(o, n *node, log *commitlog.Log) int64 {
-	in := s.incarnation(controller.TopicPartition(log.TP()))
+	in := s.incarnation(log.TP())
 	a, exists := s.exists(in)
 	r, other := a.Partitions[in.tp.Partition], o.broker.logOf(in.tp, a.ID)
 	switch {
@@ -194,9 +193,9 @@ func batchesBelow(segment []byte, bound int64) []byte {
 
 // restrictionOnDamage forbids damage while a replica of the partitions has lost files or, in a run
 // without overlaps, has any fault.
-func (s *Sim) restrictionOnDamage(n *node, tps []commitlog.TopicPartition) restriction {
+func (s *Sim) restrictionOnDamage(n *node, tps []topicref.TopicPartition) restriction {
 	for _, tp := range tps {
-		in := s.incarnation(controller.TopicPartition(tp))
+		in := s.incarnation(tp)
 		for _, o := range s.nodes {
 			if s.only.overlaps {
 				if o.incompleteLogs[in] == lostFiles {
@@ -329,10 +328,10 @@ func (n *node) damageBytes(t damageTarget, kind damageKind, at, size int) (what 
 
 // storedLog is logOf, but also finds a log that was loaded with a damaged topic id. The broker
 // restores that id only at the next LeaderAndIsr request.
-func (n *node) storedLog(tp controller.TopicPartition, id topicref.TopicID) *commitlog.Log {
-	before, damaged := n.idsBeforeDamage[commitlog.TopicPartition(tp)]
+func (n *node) storedLog(tp topicref.TopicPartition, id topicref.TopicID) *commitlog.Log {
+	before, damaged := n.idsBeforeDamage[tp]
 	if damaged && before == id && n.broker.logs != nil {
-		return n.broker.logs.Get(commitlog.TopicPartition(tp))
+		return n.broker.logs.Get(tp)
 	}
 	return n.broker.logOf(tp, id)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -24,7 +23,7 @@ func TestH47_ADamagedReplicaLeadsOnlyIfNoWholeOneCan(t *testing.T) {
 		_, err = segment.WriteAt([]byte("damage"), segment.Size()/9*ninth+30)
 		require.NoError(t, err)
 		require.NoError(t, segment.Close())
-		n.damaged[commitlog.TopicPartition(shortTP)], n.filesWereDamaged = true, true
+		n.damaged[shortTP], n.filesWereDamaged = true, true
 		c.runFor(2 * scrubEvery)
 		require.NoError(t, c.log(n).Contain())
 		require.NotEmpty(t, c.log(n).Damage())

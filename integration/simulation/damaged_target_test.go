@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -26,11 +25,11 @@ func TestH47_AReassignmentToADamagedReplicaWaitsForItsRepair(t *testing.T) {
 		_, err = segment.WriteAt([]byte("damage"), segment.Size()/2)
 		require.NoError(t, err)
 		require.NoError(t, segment.Close())
-		c.follower.damaged[commitlog.TopicPartition(shortTP)], c.follower.filesWereDamaged = true, true
+		c.follower.damaged[shortTP], c.follower.filesWereDamaged = true, true
 		c.runFor(2 * scrubEvery)
 		require.NotEmpty(t, c.log(c.follower).Damage())
 
-		plan := []zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition(shortTP), Replicas: []int32{c.follower.id}}}
+		plan := []zkstate.Reassignment{{TopicPartition: shortTP, Replicas: []int32{c.follower.id}}}
 		c.create(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments(plan))
 		c.runFor(2 * time.Second)
 		if plant != "" {

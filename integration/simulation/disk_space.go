@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/diskspace"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/storage/commitlog"
 )
 
 // minFree is barnabas.disk.min.free.bytes, and the size of the reserve file.
@@ -151,7 +151,7 @@ func (b *broker) resignFullLeaders() {
 }
 
 // describeLogDirs models DescribeLogDirs. It returns nil if the broker does not listen.
-func (b *broker) describeLogDirs(tps []commitlog.TopicPartition) kmsg.Response {
+func (b *broker) describeLogDirs(tps []topicref.TopicPartition) kmsg.Response {
 	if b.epoch == 0 || b.logs == nil || b.closed {
 		return nil
 	}

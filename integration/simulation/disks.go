@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"barnabas/broker/partition"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -79,7 +79,7 @@ func (s *Sim) allowSingleReplicaLoss(n *node) {
 	for _, name := range s.topicNames() {
 		a, _, _ := s.topicNode(name)
 		for p := range int32(len(a.Partitions)) {
-			tp := controller.TopicPartition{Topic: name, Partition: p}
+			tp := topicref.TopicPartition{Topic: name, Partition: p}
 			status, _ := n.broker.status(tp)
 			if onlyReplica(a.Partitions[p], n.id) || slices.Equal(status.Replicas, []int32{n.id}) {
 				h := s.history(s.incarnation(tp))
@@ -238,7 +238,7 @@ func (s *Sim) replaceDamaged(n *node) {
 		s.avoid(operatorRemovesOldTopic)
 		s.w.tracef("node %d: the operator removes the damaged replica of %s", n.id, log.TP())
 		dir := log.Dir()
-		in := s.incarnation(controller.TopicPartition(log.TP()))
+		in := s.incarnation(log.TP())
 		n.incompleteLogs[in] = lostFiles
 		s.history(in).forgetFlushed(n)
 		n.crash(processCrash)

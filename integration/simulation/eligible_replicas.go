@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/zkstate"
 )
@@ -81,7 +81,7 @@ func (b *broker) lowAcksOf(p *partition.Partition) *lowAcks {
 }
 
 // watchLowAcks is called before a write. It returns the function that checks the write's result.
-func (b *broker) watchLowAcks(tp controller.TopicPartition, acks int16) func(error) {
+func (b *broker) watchLowAcks(tp topicref.TopicPartition, acks int16) func(error) {
 	s, p := b.n.s, b.replicas.Partition(tp.Topic, tp.Partition)
 	if acks != 1 || p == nil || p.Log() == nil {
 		return func(error) {}
@@ -153,6 +153,6 @@ func (c *isrChanges) skipsLimitRemoval(req partition.ISRChange) bool {
 	if !c.b.n.s.hasPlantedBug(plantedKeptLimit) {
 		return false
 	}
-	status, _ := c.b.status(controller.TopicPartition(req.TP))
+	status, _ := c.b.status(req.TP)
 	return req.Limit == nil && len(req.ISR) == len(status.ISR)
 }

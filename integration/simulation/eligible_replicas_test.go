@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/elr"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 	"barnabas/zkstate/losses"
 )
@@ -75,8 +75,8 @@ func TestAnEligibleReplicaLeadsAtOnce(t *testing.T) {
 		c.runFor(2 * time.Second)
 	}
 	c.history(c.incarnation(shortTP)).deleted = 3
-	c.nodes[0].broker.replicas.DeleteRecords(map[commitlog.TopicPartition]int64{commitlog.TopicPartition(shortTP): 3}, noTimeout,
-		func(map[commitlog.TopicPartition]partition.DeleteRecordsResult) {})
+	c.nodes[0].broker.replicas.DeleteRecords(map[topicref.TopicPartition]int64{shortTP: 3}, noTimeout,
+		func(map[topicref.TopicPartition]partition.DeleteRecordsResult) {})
 	c.replaceLeader()
 	require.Equal(t, []int32{2, 3}, c.state().ISR)
 	c.produceWithAcks(c.nodes[1], -1)
@@ -253,7 +253,7 @@ func TestAReplicaThatMayLackRecordsIsNotEligible(t *testing.T) {
 			segment := filesOf(disk, c.log(c.nodes[0]).Dir(), ".log")[0]
 			data := readFile(disk, segment)
 			writeFile(disk, segment, data[:len(data)*9/10])
-			c.nodes[1].damaged[commitlog.TopicPartition(shortTP)] = true
+			c.nodes[1].damaged[shortTP] = true
 		},
 		"a state that Kafka wrote": func(c *shortReplicaCluster) { set(c, c.statePath(shortTP.Topic, 0), c.state().Encode()) },
 		"a controller in between, which may have been Kafka's": func(c *shortReplicaCluster) {

@@ -13,7 +13,6 @@ import (
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
-	"barnabas/internal/storage/commitlog"
 )
 
 // This file is the leader's side of a follower's fetch. It uses the real fetch sessions and delayed
@@ -101,7 +100,7 @@ func fetchedTopic(r *partition.FetchResult) kmsg.FetchResponseTopic {
 
 // fetchPositions holds the partitions and offsets of a follower's fetch session, built from its
 // requests.
-type fetchPositions map[commitlog.TopicPartition]kmsg.FetchRequestTopicPartition
+type fetchPositions map[topicref.TopicPartition]kmsg.FetchRequestTopicPartition
 
 func (ps fetchPositions) apply(req *kmsg.FetchRequest) {
 	if req.SessionEpoch <= 0 {
@@ -109,12 +108,12 @@ func (ps fetchPositions) apply(req *kmsg.FetchRequest) {
 	}
 	for _, t := range req.ForgottenTopics {
 		for _, p := range t.Partitions {
-			delete(ps, commitlog.TopicPartition{Topic: t.Topic, Partition: p})
+			delete(ps, topicref.TopicPartition{Topic: t.Topic, Partition: p})
 		}
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			ps[commitlog.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p
+			ps[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p
 		}
 	}
 }
@@ -126,7 +125,7 @@ func (ps fetchPositions) checkNoMissedWakeup(leader *broker) {
 	if leader.failed {
 		return
 	}
-	for _, tp := range slices.SortedFunc(maps.Keys(ps), commitlog.TopicPartition.Compare) {
+	for _, tp := range slices.SortedFunc(maps.Keys(ps), topicref.TopicPartition.Compare) {
 		asked, p := ps[tp], leader.replicas.Partition(tp.Topic, tp.Partition)
 		if p == nil || p.Log() == nil {
 			leader.n.s.check(false, "missed wake-up: a fetch waits at node %d for %s, which has no replica there", leader.n.id, tp)

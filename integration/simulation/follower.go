@@ -10,7 +10,7 @@ import (
 
 	"barnabas/broker/fetcher"
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // follower is a fetcher of the product that reaches its leader over the simulated network.
@@ -37,7 +37,7 @@ func (fs *brokerFetchers) Add(from []partition.FetchFrom) {
 	for _, f := range from {
 		for _, id := range sortedKeys(b.fetchers) {
 			if id != f.Leader.ID {
-				b.fetchers[id].f.Remove([]commitlog.TopicPartition{f.Partition.TP()})
+				b.fetchers[id].f.Remove([]topicref.TopicPartition{f.Partition.TP()})
 			}
 		}
 		fo := b.fetchers[f.Leader.ID]
@@ -60,7 +60,7 @@ func (fs *brokerFetchers) Add(from []partition.FetchFrom) {
 }
 
 // Remove implements partition.Fetchers.
-func (fs *brokerFetchers) Remove(tps []commitlog.TopicPartition) {
+func (fs *brokerFetchers) Remove(tps []topicref.TopicPartition) {
 	for _, id := range sortedKeys(fs.fetchers) {
 		fs.fetchers[id].f.Remove(tps)
 	}

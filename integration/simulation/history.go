@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -15,7 +15,7 @@ import (
 // incarnation identifies a partition of one particular topic. If a topic is deleted and recreated
 // under the same name, its partitions are new incarnations.
 type incarnation struct {
-	tp            controller.TopicPartition
+	tp            topicref.TopicPartition
 	topicCreation int
 }
 
@@ -60,7 +60,7 @@ type history struct {
 	loaded          loadedEnd // what a coordinator has last loaded and served, committed or not
 }
 
-func (s *Sim) incarnation(tp controller.TopicPartition) incarnation {
+func (s *Sim) incarnation(tp topicref.TopicPartition) incarnation {
 	return incarnation{tp, s.facts.topicCreations[tp.Topic]}
 }
 
@@ -82,7 +82,7 @@ func (s *Sim) exists(in incarnation) (zkstate.TopicAssignment, bool) {
 }
 
 // epochAt returns a partition's leader epoch as this node knows it.
-func (n *node) epochAt(tp controller.TopicPartition) int32 {
+func (n *node) epochAt(tp topicref.TopicPartition) int32 {
 	status, _ := n.broker.status(tp)
 	return status.LeaderEpoch
 }
@@ -150,8 +150,8 @@ func (e logOffsets) String() string {
 }
 
 // checkNewLeader checks that the log of a new leader has all committed records (I1).
-func (s *Sim) checkNewLeader(n *node, tp commitlog.TopicPartition, log *commitlog.Log, epoch int32) {
-	in := s.incarnation(controller.TopicPartition(tp))
+func (s *Sim) checkNewLeader(n *node, tp topicref.TopicPartition, log *commitlog.Log, epoch int32) {
+	in := s.incarnation(tp)
 	a, ok := s.exists(in)
 	if h := s.history(in); ok && h.uncleanLeaderUnseen && epoch >= h.uncleanEpoch && n.broker.logOf(in.tp, a.ID) == log {
 		r, _ := n.broker.read(log) // checkLeaderLog reports errors
@@ -332,7 +332,7 @@ func (s *Sim) checkReplicas() {
 				last = &inspected{high: -1}
 				n.broker.inspectedOffsets[log] = last
 			}
-			model, seen := s.modelOf(controller.TopicPartition(p.TP())), last.high >= 0
+			model, seen := s.modelOf(p.TP()), last.high >= 0
 			if model != nil {
 				model.commit(n, log)
 				if seen && end > last.end {
@@ -341,13 +341,13 @@ func (s *Sim) checkReplicas() {
 			}
 			if hw > last.high && s.noteHighWatermark(n, log) {
 				if seen {
-					s.noteCommitByOnlyMember(n, p, s.incarnation(controller.TopicPartition(p.TP())))
+					s.noteCommitByOnlyMember(n, p, s.incarnation(p.TP()))
 				}
 				last.high = hw
 			}
 			if start != last.start || local != last.local || end != last.end {
 				last.start, last.local, last.end = start, local, end
-				s.inspectPartition(s.incarnation(controller.TopicPartition(p.TP())))
+				s.inspectPartition(s.incarnation(p.TP()))
 			}
 		}
 	}
@@ -373,7 +373,7 @@ func (s *Sim) compareAllReplicas() {
 			continue
 		}
 		for p := range int32(len(a.Partitions)) {
-			s.inspectPartition(s.incarnation(controller.TopicPartition{Topic: name, Partition: p}))
+			s.inspectPartition(s.incarnation(topicref.TopicPartition{Topic: name, Partition: p}))
 		}
 	}
 }

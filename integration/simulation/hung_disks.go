@@ -7,8 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/controller"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 )
 
 // Disk calls that hang. A Fetch whose read hangs runs the product's code as a coroutine, which is
@@ -55,7 +54,7 @@ func (s *Sim) hangRead(n *node) restriction {
 	if status := p.Status(); status.IsLeader && len(status.ISR) > 1 && s.w.chance(0.5) {
 		return permitted
 	}
-	tp := controller.TopicPartition(p.TP())
+	tp := p.TP()
 	in := s.incarnation(tp)
 	if a, exists := s.exists(in); exists && b.logOf(tp, a.ID) != nil {
 		c := &consumer{s, map[incarnation]int64{in: b.logOf(tp, a.ID).LocalStartOffset()}}
@@ -152,7 +151,7 @@ func (s *Sim) hangRoleChanges(n *node) restriction {
 	s.w.tracef("node %d: role changes of partition number %d hang for %v", n.id, only, long)
 	b.hung.writes = s.w.now + long
 	s.tookEffectWhile(hangRoleChanges, func() bool { return s.w.now < b.hung.writes })
-	b.replicas.HangRoleChanges(func(tp commitlog.TopicPartition) bool {
+	b.replicas.HangRoleChanges(func(tp topicref.TopicPartition) bool {
 		hangs := only < 0 || tp.Partition == only
 		if hangs {
 			s.Done.HungRoleChanges++
@@ -160,7 +159,7 @@ func (s *Sim) hangRoleChanges(n *node) restriction {
 		return hangs
 	})
 	n.later(long, func() {
-		b.replicas.HangRoleChanges(func(commitlog.TopicPartition) bool { return false })
+		b.replicas.HangRoleChanges(func(topicref.TopicPartition) bool { return false })
 		b.afterStep()
 	})
 	return permitted

@@ -43,7 +43,7 @@ func (f *invariantHistory) noteTopicCreated(name string) { f.topicCreations[name
 
 // statePath returns zkstate.PartitionStatePath from a cache, to avoid an allocation at each step.
 func (s *Sim) statePath(topic string, partition int32) string {
-	tp := controller.TopicPartition{Topic: topic, Partition: partition}
+	tp := topicref.TopicPartition{Topic: topic, Partition: partition}
 	path, known := s.statePaths[tp]
 	if !known {
 		path = zkstate.PartitionStatePath(topic, partition)
@@ -160,7 +160,7 @@ func (s *Sim) checkPartitionStateChange(c change) {
 	common := slices.ContainsFunc(now.ISR, func(id int32) bool { return slices.Contains(before.ISR, id) })
 	number, err := strconv.Atoi(partition)
 	s.check(err == nil, "I19: %s", c.path)
-	in := s.incarnation(controller.TopicPartition{Topic: topic[0], Partition: int32(number)})
+	in := s.incarnation(topicref.TopicPartition{Topic: topic[0], Partition: int32(number)})
 	eligible := s.noteCommitLimit(in, before, now, elr.InState(c.data))
 	s.noteElection(in, before, now, eligible)
 	if eligible {
@@ -209,7 +209,7 @@ func (s *Sim) checkOneLeaderPerEpoch(path, topic string, epoch, leader int32) {
 
 // checkDeletion checks that a broker does not delete a replica that is in the ISR in ZooKeeper (I6,
 // H27).
-func (s *Sim) checkDeletion(n *node, tp controller.TopicPartition, id topicref.TopicID) {
+func (s *Sim) checkDeletion(n *node, tp topicref.TopicPartition, id topicref.TopicID) {
 	a, _, ok := s.topicNode(tp.Topic)
 	if !ok || s.zk.leader.nodes[zkstate.DeleteTopicPath(tp.Topic)] != nil || id != a.ID {
 		return
@@ -253,14 +253,14 @@ func (s *Sim) converged() error {
 			return fmt.Errorf("%s is left over: %s", path, n.data)
 		}
 	}
-	known := map[controller.TopicPartition]bool{}
+	known := map[topicref.TopicPartition]bool{}
 	for _, name := range s.topicNames() {
 		a, _, ok := s.topicNode(name)
 		if !ok {
 			continue // writeMalformedZnodes made this znode invalid on purpose
 		}
 		for p := range int32(len(a.Partitions)) {
-			tp := controller.TopicPartition{Topic: name, Partition: p}
+			tp := topicref.TopicPartition{Topic: name, Partition: p}
 			known[tp] = true
 			if err := s.partitionConverged(tp, a); err != nil {
 				return err
@@ -292,7 +292,7 @@ func (s *Sim) hostsStray(n *node) bool {
 	return false
 }
 
-func (s *Sim) partitionConverged(tp controller.TopicPartition, a zkstate.TopicAssignment) error {
+func (s *Sim) partitionConverged(tp topicref.TopicPartition, a zkstate.TopicAssignment) error {
 	r := a.Partitions[tp.Partition]
 	if r.Reassigning() {
 		return fmt.Errorf("%s is still being reassigned: %+v", tp, r)
@@ -332,7 +332,7 @@ func (s *Sim) partitionConverged(tp controller.TopicPartition, a zkstate.TopicAs
 
 // logsConverged returns an error unless all replicas end at the same offset and all records are
 // committed.
-func (s *Sim) logsConverged(tp controller.TopicPartition, a zkstate.TopicAssignment) error {
+func (s *Sim) logsConverged(tp topicref.TopicPartition, a zkstate.TopicAssignment) error {
 	in := s.incarnation(tp)
 	for _, p := range s.producers {
 		if st := p.to[in]; st != nil && st.values != nil {
@@ -358,12 +358,12 @@ func (s *Sim) logsConverged(tp controller.TopicPartition, a zkstate.TopicAssignm
 	return nil
 }
 
-func sortedPartitions[V any](m map[controller.TopicPartition]V) []controller.TopicPartition {
-	keys := make([]controller.TopicPartition, 0, len(m))
+func sortedPartitions[V any](m map[topicref.TopicPartition]V) []topicref.TopicPartition {
+	keys := make([]topicref.TopicPartition, 0, len(m))
 	for tp := range m {
 		keys = append(keys, tp)
 	}
-	slices.SortFunc(keys, func(a, b controller.TopicPartition) int {
+	slices.SortFunc(keys, func(a, b topicref.TopicPartition) int {
 		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
 			return c
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -19,7 +19,7 @@ import (
 // Without it, the leader writes the state znode, and reads it back if the response is lost.
 type isrChanges struct {
 	b       *broker
-	waiting map[commitlog.TopicPartition]isrItem
+	waiting map[topicref.TopicPartition]isrItem
 	busy    bool
 	attempt int
 }
@@ -198,7 +198,7 @@ func (c *isrChanges) writeStateZnode(i isrItem) {
 		c.b.afterStep()
 	}
 	written := func(version int32) {
-		n.notifyISR(zkstate.EncodeISRChange([]zkstate.TopicPartition{{Topic: i.TP.Topic, Partition: i.TP.Partition}}))
+		n.notifyISR(zkstate.EncodeISRChange([]topicref.TopicPartition{{Topic: i.TP.Topic, Partition: i.TP.Partition}}))
 		done(partition.ISRChanged{LeaderID: want.Leader, LeaderEpoch: want.LeaderEpoch, ISR: want.ISR, PartitionEpoch: version}, nil)
 	}
 	n.zk.submit(&zkRequest{ops: []zkstate.Op{zkstate.Set(path, want.Encode(), i.PartitionEpoch)}, done: func(rs []zkstate.Result, err error) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -15,7 +15,7 @@ import (
 // replica is compared with it (I23).
 type keyModel struct {
 	s         *Sim
-	tp        controller.TopicPartition
+	tp        topicref.TopicPartition
 	written   map[recordID]entry
 	writtenBy map[replicaOffset]entry // what each replica last wrote at an offset
 	writes    map[int64]int           // the number of leader epochs in which each offset was written
@@ -46,7 +46,7 @@ type replicaOffset struct {
 	offset int64
 }
 
-func newKeyModel(s *Sim, tp controller.TopicPartition) *keyModel {
+func newKeyModel(s *Sim, tp topicref.TopicPartition) *keyModel {
 	return &keyModel{s: s, tp: tp, writes: map[int64]int{}, writtenBy: map[replicaOffset]entry{},
 		written: map[recordID]entry{}, appended: map[*node][]int64{}, open: map[int64][]int64{},
 		txnStart: map[int64]int64{}, latest: map[string]int64{}, lastOf: map[int64]int64{}}
@@ -56,7 +56,7 @@ func (m *keyModel) end() int64 { return int64(len(m.records)) }
 
 // update extends the model within a step, for a node that may have advanced its high watermark.
 func (m *keyModel) update(n *node) {
-	if log := n.broker.logs.Get(commitlog.TopicPartition(m.tp)); log != nil {
+	if log := n.broker.logs.Get(m.tp); log != nil {
 		m.commit(n, log)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/controller"
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -79,7 +78,7 @@ func TestH59_AnAlterPartitionAfterItsRejectedRetryAddsNoFollower(t *testing.T) {
 			var delayed *kmsg.AlterPartitionRequest
 			for changes := c.leader.broker.isr; delayed == nil; c.runFor(10 * time.Millisecond) {
 				require.Less(t, c.w.now, time.Minute)
-				if item, timedOut := changes.waiting[commitlog.TopicPartition(shortTP)]; timedOut {
+				if item, timedOut := changes.waiting[shortTP]; timedOut {
 					delayed = changes.request([]isrItem{item})
 				}
 			}

@@ -7,7 +7,7 @@ import (
 
 	"barnabas/broker/senders"
 	"barnabas/broker/txn"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 )
 
 // lateRequestConfig holds the settings for late requests: transaction requests, markers and offset
@@ -170,7 +170,7 @@ func (c *connection) requestOrigin(sender senders.Sender, stream senders.Stream)
 
 // coordinatorRequestOrigin is like connection.from, but for a request to the coordinator of a
 // partition.
-func (c *connection) coordinatorRequestOrigin(sender senders.Sender, stream senders.Stream, tp controller.TopicPartition) *senders.Request {
+func (c *connection) coordinatorRequestOrigin(sender senders.Sender, stream senders.Stream, tp topicref.TopicPartition) *senders.Request {
 	r := c.requestOrigin(sender, stream)
 	if r != nil {
 		b := c.n.broker

@@ -8,7 +8,7 @@ import (
 
 	"barnabas/broker/detector/roles"
 	"barnabas/broker/partition"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/liveness"
 )
@@ -160,11 +160,11 @@ func (w *failureDetector) readStates() {
 	if c, _ := roles.Controller(w.read); c < 0 || !w.fencing.Uninformed(n.id, c) || b.logs == nil || b.failed || b.closed {
 		return
 	}
-	var tps []commitlog.TopicPartition
+	var tps []topicref.TopicPartition
 	for _, p := range b.replicas.All() {
 		tps = append(tps, p.TP())
 	}
-	slices.SortFunc(tps, commitlog.TopicPartition.Compare)
+	slices.SortFunc(tps, topicref.TopicPartition.Compare)
 	states := roles.Read(w.read, tps)
 	if w.fencing.Down(n.id) {
 		for _, l := range b.replicas.Leaderships() {

@@ -9,7 +9,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/partition/logends"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -24,7 +24,7 @@ import (
 type diskCopy struct {
 	disk       *vfs.CrashFS
 	generation int64
-	ends       map[commitlog.TopicPartition]int64
+	ends       map[topicref.TopicPartition]int64
 }
 
 // lossReason is why a replica may have fewer records than its ISR membership implies. It lasts
@@ -50,7 +50,7 @@ func (s *Sim) copyDisk(n *node) restriction {
 	if len(n.damaged) > 0 {
 		return oneDamagedReplica
 	}
-	n.olderDiskCopy = &diskCopy{disk: imageOf(n.disk), generation: n.generation, ends: map[commitlog.TopicPartition]int64{}}
+	n.olderDiskCopy = &diskCopy{disk: imageOf(n.disk), generation: n.generation, ends: map[topicref.TopicPartition]int64{}}
 	for _, log := range n.broker.logs.All() {
 		n.olderDiskCopy.ends[log.TP()] = log.EndOffset()
 	}
@@ -159,7 +159,7 @@ func (n *node) copyLacksCommitted(in incarnation) bool {
 
 func (s *Sim) damageLog(n *node, log *commitlog.Log, kind int, clean bool) restriction {
 	tp := log.TP()
-	one := []incarnation{s.incarnation(controller.TopicPartition(tp))}
+	one := []incarnation{s.incarnation(tp)}
 	segments := filesOf(n.disk, log.Dir(), ".log")
 	switch {
 	case len(segments) == 0:
@@ -243,7 +243,7 @@ func (s *Sim) replicasOn(n *node) (found []incarnation) {
 		a, _, _ := s.topicNode(name)
 		for p := range int32(len(a.Partitions)) {
 			if slices.Contains(a.Partitions[p].Replicas, n.id) {
-				found = append(found, s.incarnation(controller.TopicPartition{Topic: name, Partition: p}))
+				found = append(found, s.incarnation(topicref.TopicPartition{Topic: name, Partition: p}))
 			}
 		}
 	}
@@ -262,7 +262,7 @@ func (s *Sim) filesAreLost() bool {
 func (s *Sim) restrictionOnLoss(n *node, in incarnation, detectable bool) restriction {
 	a, exists := s.exists(in)
 	damaged := slices.ContainsFunc(s.nodes, func(o *node) bool {
-		return o.damaged[commitlog.TopicPartition(in.tp)] && !(o == n && n.up)
+		return o.damaged[in.tp] && !(o == n && n.up)
 	})
 	// The deletion of a topic waits for its reassignments, which need a good copy of each record.
 	if !exists && !(damaged && a.Partitions[in.tp.Partition].Reassigning()) {
@@ -323,7 +323,7 @@ func (s *Sim) othersHaveCommittedRecords(n *node, in incarnation, a zkstate.Topi
 // noteHighWatermark adds a log's high watermark to its partition's history. It returns false if the
 // log belongs to no existing partition.
 func (s *Sim) noteHighWatermark(n *node, log *commitlog.Log) bool {
-	in := s.incarnation(controller.TopicPartition(log.TP()))
+	in := s.incarnation(log.TP())
 	if a, exists := s.exists(in); exists && n.broker.logOf(in.tp, a.ID) == log {
 		h := s.history(in)
 		h.maxHighWatermark = max(h.maxHighWatermark, log.HighWatermark())
@@ -342,7 +342,7 @@ func (b *broker) soleISRWatermarks() map[incarnation]int64 {
 	}
 	alone := map[incarnation]int64{}
 	for _, p := range b.everyPartition() {
-		in := s.incarnation(controller.TopicPartition(p.TP()))
+		in := s.incarnation(p.TP())
 		if st := p.Status(); st.IsLeader && len(st.ISR) == 1 {
 			alone[in] = st.HighWatermark
 		}

@@ -12,7 +12,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/senders"
 	"barnabas/broker/txn"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -34,10 +34,10 @@ func (s *shard) sendMarker(m *txn.Marker) {
 		})
 	}
 	for _, tp := range m.Partitions {
-		known, exists := s.b.metadata[controller.TopicPartition(tp)]
+		known, exists := s.b.metadata[tp]
 		part := *m
-		part.Partitions = []txn.TopicPartition{tp}
-		_, inZooKeeper := n.s.exists(n.s.incarnation(controller.TopicPartition(tp)))
+		part.Partitions = []topicref.TopicPartition{tp}
+		_, inZooKeeper := n.s.exists(n.s.incarnation(tp))
 		switch {
 		case !exists && !inZooKeeper:
 			report(&part, txn.ErrNoPartition)
@@ -159,8 +159,8 @@ func (s *Sim) verifiesTransactions() bool {
 
 // verifyPartitionInTxn asks the transaction coordinator, according to this broker's metadata,
 // whether a partition is part of the producer's transaction.
-func (b *broker) verifyPartitionInTxn(id string, p txn.Producer, tp txn.TopicPartition, onResponse func(error)) {
-	req := &txn.PartitionsRequest{ID: id, Producer: p, Partitions: []txn.TopicPartition{tp}}
+func (b *broker) verifyPartitionInTxn(id string, p txn.Producer, tp topicref.TopicPartition, onResponse func(error)) {
+	req := &txn.PartitionsRequest{ID: id, Producer: p, Partitions: []topicref.TopicPartition{tp}}
 	known, exists := b.metadata[coordinatorPartition(transactionTopic, id)]
 	if !exists || known.Leader <= 0 {
 		onResponse(kerr.CoordinatorNotAvailable)
@@ -206,7 +206,7 @@ func (b *broker) produceInTransaction(id string, p txn.Producer, sequence int32,
 		if err != nil || guard != nil {
 			in.Err, in.Verification = err, guard
 			if err == nil {
-				b.verifyPartitionInTxn(id, p, txn.TopicPartition{Topic: in.Topic, Partition: in.Partition}, func(err error) {
+				b.verifyPartitionInTxn(id, p, topicref.TopicPartition{Topic: in.Topic, Partition: in.Partition}, func(err error) {
 					in.Err = err
 					if !b.failed {
 						write(in)
@@ -239,7 +239,7 @@ func (b *broker) commitInTransaction(id string, req *group.CommitRequest, reply 
 		commit()
 	default:
 		req.Producer.Guard = guard
-		b.verifyPartitionInTxn(id, txn.Producer{ID: req.Producer.ID, Epoch: req.Producer.Epoch}, txn.TopicPartition(tp), func(err error) {
+		b.verifyPartitionInTxn(id, txn.Producer{ID: req.Producer.ID, Epoch: req.Producer.Epoch}, tp, func(err error) {
 			if err != nil {
 				reply(err)
 			} else if !b.failed {

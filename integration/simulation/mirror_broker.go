@@ -12,7 +12,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 )
@@ -110,7 +110,7 @@ func (m *mirroring) onRoleChanged(r partition.Role) {
 	m.b.n.later(m.w.between(0, 5*time.Millisecond), func() { m.follow(r.TP) })
 }
 
-func (m *mirroring) follow(tp commitlog.TopicPartition) {
+func (m *mirroring) follow(tp topicref.TopicPartition) {
 	switch l := m.b.replicas.MirroredLeader(tp); {
 	case m.copier == nil:
 	case l != nil && l.Topic.StateAt(l.Epoch) == mirrorstate.Following:
@@ -196,7 +196,7 @@ func (m *mirroring) metadata() *kmsg.MetadataResponse {
 	for _, name := range m.pair.topics {
 		t := kmsg.MetadataResponseTopic{Topic: &name}
 		for i := int32(0); ; i++ {
-			p, known := m.b.metadata[controller.TopicPartition{Topic: name, Partition: i}]
+			p, known := m.b.metadata[topicref.TopicPartition{Topic: name, Partition: i}]
 			if !known {
 				break
 			}
@@ -225,7 +225,7 @@ func (m *mirroring) respondToPeer(req mirrorstate.PeerRequest) *mirrorstate.Peer
 		}
 	}
 	for p := range int32(coordinatorPartitions) {
-		if m.b.coordinators.shards[controller.TopicPartition{Topic: offsetsTopic, Partition: p}] != nil {
+		if m.b.coordinators.shards[topicref.TopicPartition{Topic: offsetsTopic, Partition: p}] != nil {
 			resp.Coordinated = append(resp.Coordinated, p)
 		}
 	}

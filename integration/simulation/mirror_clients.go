@@ -9,7 +9,7 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -164,7 +164,7 @@ func (r *groupReader) commit(offset int64) {
 	r.at, r.attempted = offset, offset
 	r.request(func(_ *broker, core *group.Core, nowMs int64, reply func(error)) {
 		core.Commit(nowMs, &group.CommitRequest{Group: movingGroup, Generation: group.NoGeneration, Offsets: []group.Commit{{
-			TopicPartition: group.TopicPartition(r.in.tp), Offset: offset, LeaderEpoch: -1, Metadata: r.metadata(), TimeMs: group.NoTime, RetentionMs: group.NoTime,
+			TopicPartition: r.in.tp, Offset: offset, LeaderEpoch: -1, Metadata: r.metadata(), TimeMs: group.NoTime, RetentionMs: group.NoTime,
 		}}}, func(result group.CommitResult) {
 			if result.Errs[0] == nil {
 				r.acked = max(r.acked, offset)
@@ -176,7 +176,7 @@ func (r *groupReader) commit(offset int64) {
 
 func (r *groupReader) fetch() {
 	r.request(func(b *broker, core *group.Core, _ int64, reply func(error)) {
-		req := &group.FetchOffsetsRequest{Group: movingGroup, Partitions: []group.TopicPartition{group.TopicPartition(r.in.tp)}}
+		req := &group.FetchOffsetsRequest{Group: movingGroup, Partitions: []topicref.TopicPartition{r.in.tp}}
 		core.FetchOffsets(req, func(result group.FetchOffsetsResult) {
 			if result.Err == nil && r.leadsNow(b.n, r.incarnation(coordinatorPartition(offsetsTopic, movingGroup))) {
 				r.checkFetched(result.Offsets[0])
@@ -217,7 +217,7 @@ func writeToCopy(s *Sim) {
 			a, _, _ := s.topicNode(topic)
 			status := p.Status()
 			if c == nil || p.TP().Topic != topic || n.paused || !n.broker.isReady() || !status.IsLeader || !c.copiesIn(p.TP().Partition, status.LeaderEpoch) ||
-				n.broker.logOf(controller.TopicPartition(p.TP()), a.ID) == nil {
+				n.broker.logOf(p.TP(), a.ID) == nil {
 				continue
 			}
 			batch := record.NewBuilder(record.BuilderOptions{})
@@ -232,8 +232,8 @@ func writeToCopy(s *Sim) {
 					s.site.pair.done[refusedWrite] = true
 				}
 			})
-			n.broker.replicas.DeleteRecords(map[commitlog.TopicPartition]int64{p.TP(): partition.DeleteToHighWatermark}, noTimeout,
-				func(rs map[commitlog.TopicPartition]partition.DeleteRecordsResult) {
+			n.broker.replicas.DeleteRecords(map[topicref.TopicPartition]int64{p.TP(): partition.DeleteToHighWatermark}, noTimeout,
+				func(rs map[topicref.TopicPartition]partition.DeleteRecordsResult) {
 					s.check(rs[p.TP()].Err != nil, "I26: node %d deletes records of the copy %s", n.id, p.TP())
 				})
 			n.broker.afterStep()

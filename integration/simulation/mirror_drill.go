@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"barnabas/broker/partition"
-	"barnabas/controller"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 )
@@ -68,7 +67,7 @@ func (s *site) noteDrill(topic string, c *copyState) {
 
 // checkDiscarded checks that a leader has none of a drill's batches, and all that was copied before (I29).
 func (m *mirroring) checkDiscarded(l *partition.MirroredLeader) {
-	in, discarded := m.incarnation(controller.TopicPartition(l.Log.TP())), l.Topic.Discarded
+	in, discarded := m.incarnation(l.Log.TP()), l.Topic.Discarded
 	c := m.copies[in.tp.Topic]
 	if c == nil || c.ID != l.Topic.ID || discarded.To == 0 || l.Epoch < discarded.To {
 		return

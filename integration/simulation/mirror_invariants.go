@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"barnabas/broker/partition"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -25,7 +25,7 @@ import (
 
 // writtenRecord is a record that a broker of either site has appended.
 type writtenRecord struct {
-	tp controller.TopicPartition
+	tp topicref.TopicPartition
 	entry
 }
 
@@ -37,7 +37,7 @@ type origin struct {
 }
 
 type partitionEpoch struct {
-	tp    controller.TopicPartition
+	tp    topicref.TopicPartition
 	epoch int32
 }
 
@@ -104,7 +104,7 @@ func (s *site) noteCopy(topic string, znode *mirrorstate.Topic) {
 	c.Topic = *znode
 	s.checkDenials(topic)
 	for _, r := range c.Realignments {
-		if in := s.incarnation(controller.TopicPartition{Topic: topic, Partition: r.Partition}); !slices.Contains(before.Realignments, r) {
+		if in := s.incarnation(topicref.TopicPartition{Topic: topic, Partition: r.Partition}); !slices.Contains(before.Realignments, r) {
 			s.allowRealignment(in, s.stateOf(in).LeaderEpoch+1)
 			c.realigned = append(c.realigned, r)
 			s.checkSkip(c, in.tp, r)
@@ -134,7 +134,7 @@ func (s *site) noteCopy(topic string, znode *mirrorstate.Topic) {
 }
 
 // checkSkip checks that a mirror skips only what the source has deleted (I24, I29).
-func (s *site) checkSkip(c *copyState, tp controller.TopicPartition, r mirrorstate.Realignment) {
+func (s *site) checkSkip(c *copyState, tp topicref.TopicPartition, r mirrorstate.Realignment) {
 	if r.To <= r.End || c.isOfEarlierTopic(s.other, tp.Topic) {
 		return
 	}
@@ -169,14 +169,14 @@ func (s *site) mayStartAnew(n *node, in incarnation) bool {
 	if s == nil || s.copies[in.tp.Topic] == nil {
 		return false
 	}
-	log := n.broker.logs.Get(commitlog.TopicPartition(in.tp))
+	log := n.broker.logs.Get(in.tp)
 	return s.history(in).realigning || log == nil || log.StartOffset() == log.HighWatermark()
 }
 
 // noteServed is called when a broker responds to the other site.
 func (m *mirroring) noteServed() {
 	for _, p := range m.b.everyPartition() {
-		tp, log := controller.TopicPartition(p.TP()), p.Log()
+		tp, log := p.TP(), p.Log()
 		if log == nil || !isMirrored(tp.Topic) {
 			continue
 		}
@@ -202,7 +202,7 @@ func (s *site) noteAppend(n *node, file string, pieces [][]byte) {
 	if err != nil || !isMirrored(topic) {
 		return
 	}
-	tp := controller.TopicPartition{Topic: topic, Partition: int32(index)}
+	tp := topicref.TopicPartition{Topic: topic, Partition: int32(index)}
 	for rest := slices.Concat(pieces...); ; {
 		b, after, err := record.Next(rest)
 		if err != nil {
@@ -262,7 +262,7 @@ type seenCopy struct {
 
 // noteLeader is called when a mirrored partition gets a leader, which may have carried out a realignment.
 func (m *mirroring) noteLeader(l *partition.MirroredLeader) {
-	log, in := l.Log, m.incarnation(controller.TopicPartition(l.Log.TP()))
+	log, in := l.Log, m.incarnation(l.Log.TP())
 	i := slices.IndexFunc(l.Topic.Realignments, func(r mirrorstate.Realignment) bool {
 		return r.Partition == in.tp.Partition && log.EndOffset() <= r.To
 	})
@@ -349,7 +349,7 @@ func (m *mirroring) checkCopy(log *commitlog.Log) {
 	if now.start == before.start && now.high == before.high && now.end == before.end {
 		return
 	}
-	in := m.incarnation(controller.TopicPartition(log.TP()))
+	in := m.incarnation(log.TP())
 	h, was := m.history(in), *before
 	now.epoch = n.epochAt(in.tp)
 	*before = now
@@ -412,7 +412,7 @@ func (s *site) planCopyInspection() {
 }
 
 // leaderEntries returns the records of a partition's leader, if they can be read.
-func (s *site) leaderEntries(tp controller.TopicPartition) (*commitlog.Log, []entry) {
+func (s *site) leaderEntries(tp topicref.TopicPartition) (*commitlog.Log, []entry) {
 	if n, log := s.leaderOf(tp); log != nil && !n.awaitsRepair(log) {
 		if r, err := n.broker.read(log); err == nil {
 			return log, r.entries
@@ -531,7 +531,7 @@ func (s *site) copyConverged(in incarnation) error {
 
 // differOnlyInUncopiedKeys reports whether each key in which two replicas differ has a value that a
 // failover left behind, and only earlier ones in those replicas.
-func (p *pair) differOnlyInUncopiedKeys(tp controller.TopicPartition, a, b map[string]string) bool {
+func (p *pair) differOnlyInUncopiedKeys(tp topicref.TopicPartition, a, b map[string]string) bool {
 	return slices.ContainsFunc([]*site{p.a, p.b}, func(s *site) bool {
 		c := s.copies[tp.Topic]
 		if c == nil || c.State != mirrorstate.Promoted || c.Report.Planned {
@@ -551,7 +551,7 @@ func (p *pair) differOnlyInUncopiedKeys(tp controller.TopicPartition, a, b map[s
 }
 
 // keysOf returns what a read_committed consumer makes of each replica of a compacted partition.
-func (s *site) keysOf(tp controller.TopicPartition) (views []map[string]string) {
+func (s *site) keysOf(tp topicref.TopicPartition) (views []map[string]string) {
 	a, _, _ := s.topicNode(tp.Topic)
 	for _, id := range a.Partitions[tp.Partition].Replicas {
 		n, view := s.nodes[id-1], map[string]string{}

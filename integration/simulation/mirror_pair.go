@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -175,7 +175,7 @@ func (s *site) holdsFollowersBack() bool { return s != nil && s.w.now < s.slowUn
 func (s *site) partitionsOf(topic string) (all []incarnation) {
 	a, _, _ := s.topicNode(topic)
 	for i := range int32(len(a.Partitions)) {
-		in := s.incarnation(controller.TopicPartition{Topic: topic, Partition: i})
+		in := s.incarnation(topicref.TopicPartition{Topic: topic, Partition: i})
 		if _, exists := s.exists(in); exists {
 			all = append(all, in)
 		}

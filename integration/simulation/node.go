@@ -64,11 +64,11 @@ type node struct {
 	generation, generationInZK int64
 	olderDiskCopy              *diskCopy
 	incompleteLogs             map[incarnation]lossReason
-	damaged                    map[commitlog.TopicPartition]bool // logs that count as damaged until a scrub passes
-	damagedRecords             map[commitlog.TopicPartition][]damagedRecords
+	damaged                    map[topicref.TopicPartition]bool // logs that count as damaged until a scrub passes
+	damagedRecords             map[topicref.TopicPartition][]damagedRecords
 	badBlocks                  []badBlock
 	// idsBeforeDamage holds the topic id of each log whose partition.metadata was damaged.
-	idsBeforeDamage map[commitlog.TopicPartition]topicref.TopicID
+	idsBeforeDamage map[topicref.TopicPartition]topicref.TopicID
 	// filesWereDamaged is set once any of the node's files were lost or damaged.
 	filesWereDamaged bool
 	// lostGeneration is set if the log directory's generation was lost and no LeaderAndIsr request

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"barnabas/broker/group"
+	"barnabas/internal/base/topicref"
 )
 
 // offsetHistory records the offset commits of one group (I15, I16, H53, H54, H56), in their order
@@ -16,14 +17,14 @@ type offsetHistory struct {
 	group           string
 	attempts        []*commitAttempt
 	arrivals        int
-	oldestFetchable map[group.TopicPartition]*commitAttempt
+	oldestFetchable map[topicref.TopicPartition]*commitAttempt
 	owners          map[ownership]string // the owner of each partition in each generation
-	latest          map[group.TopicPartition]owner
+	latest          map[topicref.TopicPartition]owner
 }
 
 type commitAttempt struct {
 	number       int
-	tp           group.TopicPartition
+	tp           topicref.TopicPartition
 	offset       int64
 	generation   int32
 	memberName   string
@@ -35,7 +36,7 @@ type commitAttempt struct {
 
 type ownership struct {
 	generation int32
-	tp         group.TopicPartition
+	tp         topicref.TopicPartition
 }
 
 type owner struct {
@@ -45,7 +46,7 @@ type owner struct {
 }
 
 func newOffsetHistory(s *Sim, name string) *offsetHistory {
-	return &offsetHistory{s: s, group: name, oldestFetchable: map[group.TopicPartition]*commitAttempt{}, owners: map[ownership]string{}, latest: map[group.TopicPartition]owner{}}
+	return &offsetHistory{s: s, group: name, oldestFetchable: map[topicref.TopicPartition]*commitAttempt{}, owners: map[ownership]string{}, latest: map[topicref.TopicPartition]owner{}}
 }
 
 // identity returns the instance id of a static member, and otherwise the member id.
@@ -58,7 +59,7 @@ func (m *member) identity(id string) string {
 
 // recordAssignment records an assignment, and checks that a partition has one owner in a generation
 // (H56).
-func (b *offsetHistory) recordAssignment(m *member, id string, generation int32, list []group.TopicPartition) {
+func (b *offsetHistory) recordAssignment(m *member, id string, generation int32, list []topicref.TopicPartition) {
 	memberName := m.identity(id)
 	for _, tp := range list {
 		in := ownership{generation, tp}
@@ -74,7 +75,7 @@ func (b *offsetHistory) recordAssignment(m *member, id string, generation int32,
 	}
 }
 
-func (b *offsetHistory) newCommitAttempt(m *member, tp group.TopicPartition, offset int64) *commitAttempt {
+func (b *offsetHistory) newCommitAttempt(m *member, tp topicref.TopicPartition, offset int64) *commitAttempt {
 	a := &commitAttempt{number: len(b.attempts), tp: tp, offset: offset, generation: m.generation, memberName: m.identity(m.id)}
 	b.attempts = append(b.attempts, a)
 	return a

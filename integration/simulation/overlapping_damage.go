@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"barnabas/broker/partition"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -44,22 +44,22 @@ func offsetsIn(t damageTarget, at, size int) (from, to int64) {
 
 // isStillDamaged reports whether a segment has not been written anew since it was damaged. Its
 // offsets then cannot be told from its bytes.
-func (n *node) isStillDamaged(tp commitlog.TopicPartition, file string, data []byte) bool {
+func (n *node) isStillDamaged(tp topicref.TopicPartition, file string, data []byte) bool {
 	return slices.ContainsFunc(n.damagedRecords[tp], func(d damagedRecords) bool { return d.file == file && bytes.HasPrefix(data, d.after) })
 }
 
 // hasUnnoticedDamage reports whether a replica has damaged records that its broker does not know of.
-func (n *node) hasUnnoticedDamage(tp controller.TopicPartition) bool {
-	if len(n.damagedRecords[commitlog.TopicPartition(tp)]) == 0 || n.broker.logs == nil {
+func (n *node) hasUnnoticedDamage(tp topicref.TopicPartition) bool {
+	if len(n.damagedRecords[tp]) == 0 || n.broker.logs == nil {
 		return false
 	}
-	log := n.broker.logs.Get(commitlog.TopicPartition(tp))
+	log := n.broker.logs.Get(tp)
 	return log != nil && !log.NeedsRepair()
 }
 
 // keepGoodCopy returns what forbids damage to a range of offsets. Otherwise it makes sure that no
 // power cut takes another replica's copy, as the kernel's writeback does within seconds.
-func (s *Sim) keepGoodCopy(n *node, tp commitlog.TopicPartition, from, to int64) restriction {
+func (s *Sim) keepGoodCopy(n *node, tp topicref.TopicPartition, from, to int64) restriction {
 	for _, o := range s.nodes {
 		if o != n && slices.ContainsFunc(o.damagedRecords[tp], func(d damagedRecords) bool { return d.from < to && from < d.to }) {
 			return lastGoodRecord
@@ -83,14 +83,14 @@ func (s *Sim) keepGoodCopy(n *node, tp commitlog.TopicPartition, from, to int64)
 
 // followDamage aims a second fault at a damaged partition. By chance alone, few would come before the
 // repair has ended.
-func (s *Sim) followDamage(n *node, tp commitlog.TopicPartition) {
+func (s *Sim) followDamage(n *node, tp topicref.TopicPartition) {
 	other := pick(s.w, s.nodes)
 	switch s.w.rand.IntN(4) {
 	case 0:
 		s.duringFaults(s.w.between(0, scrubEvery), func() { s.inject(crash, pick(s.w, []*node{n, other})) })
 	case 1:
-		if _, exists := s.exists(s.incarnation(controller.TopicPartition(tp))); exists {
-			s.alterReassignment(controller.TopicPartition(tp), s.replicasFor(tp.Topic))
+		if _, exists := s.exists(s.incarnation(tp)); exists {
+			s.alterReassignment(tp, s.replicasFor(tp.Topic))
 		}
 		fallthrough
 	default:
@@ -104,7 +104,7 @@ func (s *Sim) followDamage(n *node, tp commitlog.TopicPartition) {
 	}
 }
 
-func (s *Sim) countOverlaps(tp commitlog.TopicPartition) {
+func (s *Sim) countOverlaps(tp topicref.TopicPartition) {
 	if slices.ContainsFunc(s.nodes, func(n *node) bool { return len(n.damagedRecords[tp]) > 0 }) {
 		s.Done.DamagedTwice++
 	}
@@ -131,7 +131,7 @@ func (n *node) stopWithDamage() {
 		if !n.damaged[log.TP()] {
 			continue
 		}
-		in := s.incarnation(controller.TopicPartition(log.TP()))
+		in := s.incarnation(log.TP())
 		n.incompleteLogs[in] = max(n.incompleteLogs[in], tornTail) // a damaged checkpoint can look like a torn tail
 		delete(n.checkpointedWatermarks, in)
 		switch {

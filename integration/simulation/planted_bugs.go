@@ -87,7 +87,7 @@ func (p bugInjector) fakeLeaderAndISRResponse(n *node, e controller.Send) {
 		topic := kmsg.LeaderAndISRResponseTopic{TopicID: t.TopicID}
 		for _, q := range t.PartitionStates {
 			topic.Partitions = append(topic.Partitions, kmsg.LeaderAndISRResponseTopicPartition{Partition: q.Partition})
-			reports = append(reports, logreport.Report{Partition: logreport.Partition{Topic: t.Topic, Partition: q.Partition}})
+			reports = append(reports, logreport.Report{TopicPartition: topicref.TopicPartition{Topic: t.Topic, Partition: q.Partition}})
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
@@ -278,8 +278,8 @@ func (p bugInjector) alterLeaderResponse(f *follower, req kmsg.Request, resp kms
 				if r.Version >= 13 {
 					topic = f.n.broker.topicNamesByID[r.Topics[i].TopicID]
 				}
-				if log := f.n.broker.logs.Get(commitlog.TopicPartition{Topic: topic, Partition: e.Partition}); log != nil && e.HighWatermark > log.HighWatermark() {
-					in := f.n.s.incarnation(controller.TopicPartition{Topic: topic, Partition: e.Partition})
+				if log := f.n.broker.logs.Get(topicref.TopicPartition{Topic: topic, Partition: e.Partition}); log != nil && e.HighWatermark > log.HighWatermark() {
+					in := f.n.s.incarnation(topicref.TopicPartition{Topic: topic, Partition: e.Partition})
 					at := log.HighWatermark()
 					log.SetHighWatermark(min(e.HighWatermark, log.EndOffset()))
 					c := &consumer{s: f.n.s, at: map[incarnation]int64{in: at}}

@@ -8,9 +8,9 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
 )
@@ -82,7 +82,7 @@ func (m *mirroring) alterSourceResponse(resp kmsg.Response) {
 	}
 	for _, t := range fetched.Topics {
 		name, p := t.Topic, &t.Partitions[0]
-		l := m.b.replicas.MirroredLeader(commitlog.TopicPartition{Topic: name, Partition: p.Partition})
+		l := m.b.replicas.MirroredLeader(topicref.TopicPartition{Topic: name, Partition: p.Partition})
 		switch {
 		case l == nil || p.LogStartOffset <= 0:
 		case m.pair.plant == plantedStartTooFar:

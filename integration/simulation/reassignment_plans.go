@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -26,7 +26,7 @@ func (s *Sim) choosesPlan() bool { return s.only.plans && s.w.chance(0.6) }
 // somePlan gives random replicas to up to eight partitions.
 func (s *Sim) somePlan() []zkstate.Reassignment {
 	var plan []zkstate.Reassignment
-	taken := map[controller.TopicPartition]bool{}
+	taken := map[topicref.TopicPartition]bool{}
 	for range 8 {
 		tp, ok := s.somePartition()
 		if !ok || taken[tp] {
@@ -34,7 +34,7 @@ func (s *Sim) somePlan() []zkstate.Reassignment {
 		}
 		taken[tp] = true
 		if target := s.replicasFor(tp.Topic); s.mayReassign(tp, target) {
-			plan = append(plan, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition(tp), Replicas: target})
+			plan = append(plan, zkstate.Reassignment{TopicPartition: tp, Replicas: target})
 		}
 	}
 	return plan
@@ -46,7 +46,7 @@ func (s *Sim) cancellationOfAll() []zkstate.Reassignment {
 	for _, name := range s.topicNames() {
 		a, _, _ := s.topicNode(name)
 		for p := range int32(len(a.Partitions)) {
-			plan = append(plan, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition{Topic: name, Partition: p}})
+			plan = append(plan, zkstate.Reassignment{TopicPartition: topicref.TopicPartition{Topic: name, Partition: p}})
 		}
 	}
 	return plan
@@ -59,7 +59,7 @@ func (s *Sim) sendPlan(plan []zkstate.Reassignment) {
 		p := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: r.Partition, Replicas: r.Replicas}
 		req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: r.Topic,
 			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p}})
-		s.w.tracef("partition %s is to be reassigned to %v", controller.TopicPartition(r.TopicPartition), r.Replicas)
+		s.w.tracef("partition %s is to be reassigned to %v", r.TopicPartition, r.Replicas)
 	}
 	s.sendAdminRequest(req, func(kmsg.Response) {
 		s.Done.Reassignments++
@@ -106,12 +106,12 @@ func (s *Sim) isLatestController(n *node) bool {
 	return n.status.Active && !replaced
 }
 
-func listedTargets(resp *kmsg.ListPartitionReassignmentsResponse) map[controller.TopicPartition][]int32 {
-	targets := map[controller.TopicPartition][]int32{}
+func listedTargets(resp *kmsg.ListPartitionReassignmentsResponse) map[topicref.TopicPartition][]int32 {
+	targets := map[topicref.TopicPartition][]int32{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			removed := func(id int32) bool { return slices.Contains(p.RemovingReplicas, id) }
-			targets[controller.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = slices.DeleteFunc(slices.Clone(p.Replicas), removed)
+			targets[topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = slices.DeleteFunc(slices.Clone(p.Replicas), removed)
 		}
 	}
 	return targets
@@ -130,16 +130,16 @@ func (s *Sim) planInZnode() (plan []zkstate.Reassignment, czxid int64) {
 
 // checkPlanIsListed checks that a controller that has read the znode lists each entry that changes a
 // partition, also those that it has not started (H38).
-func (s *Sim) checkPlanIsListed(listed map[controller.TopicPartition][]int32) {
+func (s *Sim) checkPlanIsListed(listed map[topicref.TopicPartition][]int32) {
 	plan, _ := s.planInZnode()
 	isListed := func(r zkstate.Reassignment) bool {
-		return slices.Equal(listed[controller.TopicPartition(r.TopicPartition)], r.Replicas)
+		return slices.Equal(listed[r.TopicPartition], r.Replicas)
 	}
 	if !slices.ContainsFunc(plan, isListed) {
 		return // the controller's watch may not have fired yet
 	}
 	for _, r := range plan {
-		tp := controller.TopicPartition(r.TopicPartition)
+		tp := r.TopicPartition
 		a, _, _ := s.topicNode(tp.Topic)
 		stored := a.Partitions[tp.Partition]
 		_, led := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
@@ -153,7 +153,7 @@ func (s *Sim) checkPlanIsListed(listed map[controller.TopicPartition][]int32) {
 
 // cancelListed cancels reassignments, and checks that none of those that the controller calls
 // cancelled can still start or complete (H38).
-func (s *Sim) cancelListed(listed map[controller.TopicPartition][]int32) {
+func (s *Sim) cancelListed(listed map[topicref.TopicPartition][]int32) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	for _, tp := range sortedPartitions(listed) {
 		req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: tp.Topic,
@@ -168,10 +168,10 @@ func (s *Sim) cancelListed(listed map[controller.TopicPartition][]int32) {
 		for _, t := range resp.(*kmsg.AlterPartitionAssignmentsResponse).Topics {
 			a, _, _ := s.topicNode(t.Topic)
 			for _, p := range t.Partitions {
-				tp := zkstate.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+				tp := topicref.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 				planned := slices.ContainsFunc(plan, func(r zkstate.Reassignment) bool { return r.TopicPartition == tp })
 				goesOn := planned || a.Partitions[p.Partition].Reassigning()
-				s.check(p.ErrorCode != 0 || !goesOn, "H38: the reassignment of %s goes on after its cancellation", controller.TopicPartition(tp))
+				s.check(p.ErrorCode != 0 || !goesOn, "H38: the reassignment of %s goes on after its cancellation", tp)
 			}
 		}
 	})

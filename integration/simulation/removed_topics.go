@@ -9,11 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/controller"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/removal"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -111,8 +109,8 @@ func (s *Sim) deleteRemovedTopic(topic string) {
 
 // hasLogOfRemovedTopic reports whether a broker's log under a partition's name belongs to a topic whose
 // znodes were removed. Unlike a deletion, that removal frees the name before the brokers know of it.
-func (s *Sim) hasLogOfRemovedTopic(n *node, tp controller.TopicPartition) bool {
-	log := n.broker.logs.Get(commitlog.TopicPartition(tp))
+func (s *Sim) hasLogOfRemovedTopic(n *node, tp topicref.TopicPartition) bool {
+	log := n.broker.logs.Get(tp)
 	return log != nil && s.facts.removals.ids[log.TopicID()]
 }
 
@@ -127,7 +125,7 @@ func (s *Sim) deletesOf(path string) (ops []zkstate.Op) {
 // dropReplacedTopic models how the metadata cache treats another topic id under a name that it has.
 func (b *broker) dropReplacedTopic(name string, id topicref.TopicID) {
 	if old := b.topicIDs[name]; old != id && !old.IsZero() && !id.IsZero() {
-		maps.DeleteFunc(b.metadata, func(tp controller.TopicPartition, _ kmsg.UpdateMetadataRequestTopicPartition) bool {
+		maps.DeleteFunc(b.metadata, func(tp topicref.TopicPartition, _ kmsg.UpdateMetadataRequestTopicPartition) bool {
 			return tp.Topic == name
 		})
 	}
@@ -146,7 +144,7 @@ func (b *broker) dropRemovedTopics(req *kmsg.UpdateMetadataRequest, resp *kmsg.U
 		if slices.ContainsFunc(field.Removed, func(t removal.Topic) bool { return t.Name == tp.Topic && t.Matches(id) }) {
 			b.n.s.check(b.n.s.facts.removals.requested[tp.Topic], "H37: broker %d drops %s, whose deletion nobody has requested", b.n.id, tp)
 			delete(b.metadata, tp)
-			stopped = append(stopped, partition.Assigned{TP: commitlog.TopicPartition(tp), TopicID: id, Leader: partition.None, Removed: true})
+			stopped = append(stopped, partition.Assigned{TP: tp, TopicID: id, Leader: partition.None, Removed: true})
 			continue
 		}
 		if len(cached) == 0 || cached[len(cached)-1].Name != tp.Topic {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/damage/repair"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -22,7 +22,7 @@ const scrubEvery = 2 * time.Second
 func (b *broker) newRepairer() *repair.Repairer {
 	return repair.New(repair.Config{
 		BrokerID: b.n.id, Logs: b.logs.Manager, Log: b.n.s.logger(b.n),
-		Replicas: func(tp commitlog.TopicPartition) []int32 { return b.metadata[controller.TopicPartition(tp)].Replicas },
+		Replicas: func(tp topicref.TopicPartition) []int32 { return b.metadata[tp].Replicas },
 		HandOver: func(log *commitlog.Log) {
 			if b.n.zk.connected {
 				b.replicas.HandOver(log)
@@ -115,7 +115,7 @@ func (n *node) scrub(which func(*commitlog.Log) bool) {
 	b.afterStep()
 }
 
-func (n *node) forgetDamage(tp commitlog.TopicPartition) {
+func (n *node) forgetDamage(tp topicref.TopicPartition) {
 	delete(n.damaged, tp)
 	delete(n.damagedRecords, tp)
 }
@@ -151,7 +151,7 @@ func (s *Sim) allRepaired() error {
 	for _, n := range s.nodes {
 		b := n.broker
 		for _, log := range b.sortedLogs() {
-			if a, exists := s.exists(s.incarnation(controller.TopicPartition(log.TP()))); !exists || !slices.Contains(a.Partitions[log.TP().Partition].Replicas, n.id) {
+			if a, exists := s.exists(s.incarnation(log.TP())); !exists || !slices.Contains(a.Partitions[log.TP().Partition].Replicas, n.id) {
 				continue // a stray log is never served
 			}
 			if n.damaged[log.TP()] || log.NeedsRepair() {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
@@ -51,7 +51,7 @@ func TestH64_BrokersAcceptTheControllerAfterAnOutageThatFollowsAPurgeOrAnUndelet
 		c.runFor(time.Second)
 		c.createReplicated(freshTopic)
 		for _, n := range c.nodes {
-			require.Contains(t, n.broker.metadata, controller.TopicPartition{Topic: freshTopic})
+			require.Contains(t, n.broker.metadata, topicref.TopicPartition{Topic: freshTopic})
 		}
 		require.Same(t, before, c.activeController())
 	}

@@ -7,9 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/sharing/sharestore"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
 
@@ -53,7 +52,7 @@ func (k *shareDriver) applyOutput(s *shard) {
 		return
 	}
 	n.later(n.s.w.between(0, shareBackoff), func() {
-		if log := s.b.logs.Get(commitlog.TopicPartition(s.tp)); log != nil && !s.b.failed && log.Flush() == nil && !s.deposed {
+		if log := s.b.logs.Get(s.tp); log != nil && !s.b.failed && log.Flush() == nil && !s.deposed {
 			if n.s.hasPlantedBug(plantedPrunedSnapshots) {
 				below = log.HighWatermark()
 			}
@@ -63,7 +62,7 @@ func (k *shareDriver) applyOutput(s *shard) {
 	})
 }
 
-func (p *sharePartition) statePartition() controller.TopicPartition {
+func (p *sharePartition) statePartition() topicref.TopicPartition {
 	return coordinatorPartition(sharestate.Topic, p.key.String())
 }
 
@@ -97,7 +96,7 @@ func (b *broker) callShareCoordinator(p *sharePartition, action sharestate.Actio
 var errNoShareResponse = errors.New("no response")
 
 // callLeader calls done once. The leader of tp may serve the request twice, and after its timeout.
-func (b *broker) callLeader(tp controller.TopicPartition, serve func(*broker, func(sharestate.Result)), done func(sharestate.Result)) {
+func (b *broker) callLeader(tp topicref.TopicPartition, serve func(*broker, func(sharestate.Result)), done func(sharestate.Result)) {
 	s, ended, timeout := b.n.s, false, shareBackoff
 	end := func(r sharestate.Result) {
 		if !ended && !b.dead {

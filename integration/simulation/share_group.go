@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/sharing/delivery"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
 )
 
@@ -58,15 +58,15 @@ func (s *Sim) createShareGroup() {
 	s.writeTopic(deadLetterTopic, 1)
 	s.writeTopic(jobsTopic, durablePartitions)
 	for index := range int32(durablePartitions) {
-		g.consume(controller.TopicPartition{Topic: jobsTopic, Partition: index})
+		g.consume(topicref.TopicPartition{Topic: jobsTopic, Partition: index})
 	}
 	if s.compaction != nil {
-		g.consume(controller.TopicPartition{Topic: tableTopic})
+		g.consume(topicref.TopicPartition{Topic: tableTopic})
 	}
 	g.planJob()
 }
 
-func (g *shareGroup) consume(tp controller.TopicPartition) {
+func (g *shareGroup) consume(tp topicref.TopicPartition) {
 	p := &sharePartition{shareGroup: g, tp: tp, key: sharestate.Key{Group: "workers", Partition: tp.Partition}, jobs: map[int64][]*job{}}
 	copy(p.key.TopicID[:], tp.Topic)
 	g.partitions = append(g.partitions, p)

@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"barnabas/broker/sharing/delivery"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
-	"barnabas/internal/storage/commitlog"
 )
 
 // This file checks share groups (I31 to I33). mayBeFinished and mayRedeliver have all exceptions.
@@ -30,7 +29,7 @@ const (
 // sharePartition is the history of one partition in the share group.
 type sharePartition struct {
 	*shareGroup
-	tp                 controller.TopicPartition
+	tp                 topicref.TopicPartition
 	key                sharestate.Key
 	created, delivered bool
 	resets             bool // an operator creates the state, by a reset to the end
@@ -247,7 +246,7 @@ func (g *shareGroup) converged() error {
 		read := &sharestate.Operation{Action: sharestate.Read, Key: p.key}
 		g.s.leaderFor(p.statePartition()).broker.serveShareState(read, func(r sharestate.Result) { stored = r.State })
 		leader := g.s.leaderFor(p.tp).broker
-		log, err := leader.read(leader.logs.Get(commitlog.TopicPartition(p.tp)))
+		log, err := leader.read(leader.logs.Get(p.tp))
 		if err != nil {
 			return err
 		}

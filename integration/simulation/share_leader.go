@@ -11,7 +11,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/sharing/delivery"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -325,7 +325,7 @@ func (q *queue) sendDeadLetters() {
 		q.later(shareBackoff, q.sendDeadLetters)
 		return
 	}
-	tp, builder := controller.TopicPartition{Topic: deadLetterTopic}, record.NewBuilder(record.BuilderOptions{})
+	tp, builder := topicref.TopicPartition{Topic: deadLetterTopic}, record.NewBuilder(record.BuilderOptions{})
 	for offset := d.First; offset <= d.Last; offset++ {
 		value := fmt.Sprint(q.tp, "@", offset)
 		q.s.history(q.s.incarnation(tp)).sent[value] = true

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
@@ -28,7 +29,7 @@ type shortReplicaCluster struct {
 	processID   int // the process id of the broker with the short log
 }
 
-var shortTP = controller.TopicPartition{Topic: "short"}
+var shortTP = topicref.TopicPartition{Topic: "short"}
 
 func newShortCluster(t *testing.T, seed uint64) *shortReplicaCluster {
 	c := &shortReplicaCluster{t: t}
@@ -79,7 +80,7 @@ func (c *shortReplicaCluster) create(path string, data []byte) {
 }
 
 func (c *shortReplicaCluster) log(n *node) *commitlog.Log {
-	return n.broker.logs.Get(commitlog.TopicPartition(shortTP))
+	return n.broker.logs.Get(shortTP)
 }
 
 func (c *shortReplicaCluster) state() zkstate.PartitionState {

@@ -66,7 +66,7 @@ type Sim struct {
 	site             *site              // nil in a run with one cluster
 	// assignments caches the decoded topic znodes.
 	assignments     map[string]*cachedAssignment
-	statePaths      map[controller.TopicPartition]string
+	statePaths      map[topicref.TopicPartition]string
 	lastMemberID    int
 	drop            map[int]bool // faults and admin operations that shrinking left out, by number
 	actionCount     int          // the number of faults and admin operations so far
@@ -127,7 +127,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s.bugInjector = bugInjector{s, plant}
 	s.only.skips = only.skips || plant != ""
 	s.txns = newTxnHistory(s)
-	s.statePaths = map[controller.TopicPartition]string{}
+	s.statePaths = map[topicref.TopicPartition]string{}
 	s.w.trace, s.w.digests = trace, only.digests
 	s.zk = newEnsemble(s.w)
 	s.zk.onCommit = s.checkZKTransaction
@@ -154,8 +154,8 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s.planRestores()
 	for id := range int32(3 + s.w.rand.IntN(3)) {
 		s.nodes = append(s.nodes, &node{s: s, id: id + 1, core: controller.NewCore(controller.CoreConfig{}), broker: &broker{}, disk: vfs.NewCrashFS(),
-			incompleteLogs: map[incarnation]lossReason{}, damaged: map[commitlog.TopicPartition]bool{},
-			damagedRecords: map[commitlog.TopicPartition][]damagedRecords{}, idsBeforeDamage: map[commitlog.TopicPartition]topicref.TopicID{}})
+			incompleteLogs: map[incarnation]lossReason{}, damaged: map[topicref.TopicPartition]bool{},
+			damagedRecords: map[topicref.TopicPartition][]damagedRecords{}, idsBeforeDamage: map[topicref.TopicPartition]topicref.TopicID{}})
 	}
 	s.createGroups()
 	if s.compaction != nil && s.site == nil {

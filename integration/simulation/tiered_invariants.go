@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"barnabas/broker/tiering/tier"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -15,8 +15,8 @@ import (
 // remote records, so the invariants on committed records, leader epochs and producer state cover
 // these too.
 
-func (p *remotePartition) tp() controller.TopicPartition {
-	return controller.TopicPartition{Topic: p.id.Topic, Partition: p.id.Index}
+func (p *remotePartition) tp() topicref.TopicPartition {
+	return topicref.TopicPartition{Topic: p.id.Topic, Partition: p.id.Index}
 }
 
 func (t *tiers) topicIsGone(p *remotePartition) bool {
@@ -68,7 +68,7 @@ func (s *Sim) firstRequired(log *commitlog.Log) int64 {
 	if local == start {
 		return start
 	}
-	return max(start, min(local, s.history(s.incarnation(controller.TopicPartition(log.TP()))).deleted))
+	return max(start, min(local, s.history(s.incarnation(log.TP())).deleted))
 }
 
 // readRemote returns the next batches of a log below its local start offset, which must exist

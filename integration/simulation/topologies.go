@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 )
 
 // A run with failure detection ends with links that break one after the other and stay broken.
@@ -35,7 +35,7 @@ func (s *Sim) drawBrokenLinks() (links [][2]int32) {
 
 // kafkaCommits tells whether Kafka takes acks=all writes for a partition with a full ISR once the
 // links are broken. Its leader stays, and needs the controller to remove a follower.
-func (s *Sim) kafkaCommits(tp controller.TopicPartition, controllerID int32, broken [][2]int32) bool {
+func (s *Sim) kafkaCommits(tp topicref.TopicPartition, controllerID int32, broken [][2]int32) bool {
 	state := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
 	cut := func(id int32) bool {
 		return slices.Contains(broken, [2]int32{min(id, state.Leader), max(id, state.Leader)})
@@ -51,7 +51,7 @@ func (s *Sim) checkBrokenLinks() error {
 	for _, name := range s.writableTopics() {
 		a, _, _ := s.topicNode(name)
 		for p := range int32(len(a.Partitions)) {
-			if tp := (controller.TopicPartition{Topic: name, Partition: p}); s.kafkaCommits(tp, s.activeController().id, broken) {
+			if tp := (topicref.TopicPartition{Topic: name, Partition: p}); s.kafkaCommits(tp, s.activeController().id, broken) {
 				served = append(served, s.incarnation(tp))
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/senders"
 	"barnabas/broker/txn"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -45,7 +45,7 @@ func (t *transformer) forget() {
 }
 
 // transform runs one transaction on an input partition.
-func (t *transformer) transform(turn int, tp group.TopicPartition, next func()) {
+func (t *transformer) transform(turn int, tp topicref.TopicPartition, next func()) {
 	if t.busy { // a transaction from an earlier generation is still running
 		next()
 		return
@@ -109,8 +109,8 @@ func (t *transformer) init(processID int, over func()) {
 }
 
 // read fetches the next input records as a consumer would, and passes them to the callback.
-func (t *transformer) read(processID int, tp group.TopicPartition, then func([]entry)) {
-	s, in, from := t.m.s, controller.TopicPartition(tp), t.m.at[tp]
+func (t *transformer) read(processID int, tp topicref.TopicPartition, then func([]entry)) {
+	s, in, from := t.m.s, tp, t.m.at[tp]
 	sendRequest(t.m, s.leaderFor(in), requestTimeout, true, func(b *broker, reply func([]entry)) {
 		wanted := partition.FetchPartition{Topic: tp.Topic, Partition: tp.Partition, FetchOffset: from, LogStartOffset: -1,
 			MaxBytes: 4 << 10, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}
@@ -169,14 +169,14 @@ func (w *runningTxn) producer() txn.Producer {
 func (w *runningTxn) write(entries []entry) {
 	records := func(then func()) {
 		parts := w.info.split(entries)
-		var list []txn.TopicPartition
+		var list []topicref.TopicPartition
 		for _, p := range sortedKeys(parts) {
-			list = append(list, txn.TopicPartition{Topic: outputTopic, Partition: p})
+			list = append(list, topicref.TopicPartition{Topic: outputTopic, Partition: p})
 		}
 		w.addPartitionsToTxn(list, func() { w.produce(sortedKeys(parts), parts, then) })
 	}
 	offset := func(then func()) {
-		w.addPartitionsToTxn([]txn.TopicPartition{txn.TopicPartition(coordinatorPartition(offsetsTopic, w.t.m.group.name))}, func() { w.commitOffset(then) })
+		w.addPartitionsToTxn([]topicref.TopicPartition{coordinatorPartition(offsetsTopic, w.t.m.group.name)}, func() { w.commitOffset(then) })
 	}
 	s := w.t.m.s
 	end := func() { w.end(s.faultsOver || s.w.chance(0.85)) }
@@ -235,7 +235,7 @@ func (w *runningTxn) coordinatorOfTransactions() *node {
 	return w.t.m.s.leaderFor(coordinatorPartition(transactionTopic, w.t.id))
 }
 
-func (w *runningTxn) addPartitionsToTxn(list []txn.TopicPartition, then func()) {
+func (w *runningTxn) addPartitionsToTxn(list []topicref.TopicPartition, then func()) {
 	t := w.t
 	w.retry(maxAttempts, w.coordinatorOfTransactions, true, func(b *broker, c *connection, reply func(error)) {
 		req := &txn.PartitionsRequest{ID: t.id, Producer: w.producer(), Partitions: list, From: c.txnRequestOrigin(t.id, w.producer())}
@@ -256,7 +256,7 @@ func (w *runningTxn) produce(left []int32, parts map[int32][]string, then func()
 		return
 	}
 	t, p := w.t, left[0]
-	in := t.m.s.incarnation(controller.TopicPartition{Topic: outputTopic, Partition: p})
+	in := t.m.s.incarnation(topicref.TopicPartition{Topic: outputTopic, Partition: p})
 	values, seq := parts[p], t.seq[p]
 	for _, v := range values {
 		t.m.s.history(in).sent[v], t.m.s.history(in).idempotentValues[v] = true, true
@@ -403,7 +403,7 @@ func (w *runningTxn) fail(err error, certain bool) {
 // one record for each.
 type txnInfo struct {
 	number         int
-	input          group.TopicPartition
+	input          topicref.TopicPartition
 	from, upTo     int64
 	outputs        int
 	records        int
@@ -425,7 +425,7 @@ func (d *txnInfo) split(entries []entry) map[int32][]string {
 
 // leaderOf returns a partition's leader and its log, or nil if no running node leads in the current
 // epoch.
-func (s *Sim) leaderOf(tp controller.TopicPartition) (*node, *commitlog.Log) {
+func (s *Sim) leaderOf(tp topicref.TopicPartition) (*node, *commitlog.Log) {
 	in := s.incarnation(tp)
 	a, ok := s.exists(in)
 	for _, n := range s.nodes {

@@ -7,10 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"barnabas/broker/group"
 	"barnabas/broker/partition"
 	"barnabas/broker/txn"
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -36,12 +35,12 @@ type inputRecord struct {
 func newTxnHistory(s *Sim) *txnHistory {
 	d := &txnHistory{s: s, newest: map[string]txn.Producer{}, initCounts: map[string]int{}, txnByInput: map[inputRecord]int{}}
 	for p := range int32(durablePartitions) {
-		d.readers = append(d.readers, &reader{tp: controller.TopicPartition{Topic: outputTopic, Partition: p}})
+		d.readers = append(d.readers, &reader{tp: topicref.TopicPartition{Topic: outputTopic, Partition: p}})
 	}
 	return d
 }
 
-func (d *txnHistory) begin(input group.TopicPartition, entries []entry, outputs int) *txnInfo {
+func (d *txnHistory) begin(input topicref.TopicPartition, entries []entry, outputs int) *txnInfo {
 	n := &txnInfo{number: len(d.all), input: input, from: entries[0].offset, upTo: entries[len(entries)-1].offset + 1, outputs: outputs, records: len(entries)}
 	d.all = append(d.all, n)
 	return n
@@ -80,7 +79,7 @@ func (d *txnHistory) checkFenced(t *transformer, p txn.Producer, initCounts int,
 }
 
 // checkVisibleRecord checks a record that a read_committed consumer received.
-func (d *txnHistory) checkVisibleRecord(n *node, tp controller.TopicPartition, e entry) {
+func (d *txnHistory) checkVisibleRecord(n *node, tp topicref.TopicPartition, e entry) {
 	var number int
 	var of inputRecord
 	if _, err := fmt.Sscanf(e.value, "x%d:%d:%d", &number, &of.partition, &of.offset); err != nil || number >= len(d.all) {
@@ -97,7 +96,7 @@ func (d *txnHistory) checkVisibleRecord(n *node, tp controller.TopicPartition, e
 
 // reader is a read_committed consumer that checks every record.
 type reader struct {
-	tp controller.TopicPartition
+	tp topicref.TopicPartition
 	at int64
 }
 
@@ -111,7 +110,7 @@ func (d *txnHistory) read() {
 }
 
 // readFrom fetches with read_committed and returns the next offset.
-func (d *txnHistory) readFrom(n *node, tp controller.TopicPartition, from int64, each func(entry)) int64 {
+func (d *txnHistory) readFrom(n *node, tp topicref.TopicPartition, from int64, each func(entry)) int64 {
 	for {
 		before := from
 		wanted := partition.FetchPartition{Topic: tp.Topic, Partition: tp.Partition, FetchOffset: from, LogStartOffset: -1,
@@ -174,7 +173,7 @@ func (d *txnHistory) settled() error {
 		}
 	}
 	for p := range int32(durablePartitions) {
-		n, log := d.s.leaderOf(controller.TopicPartition{Topic: inputTopic, Partition: p})
+		n, log := d.s.leaderOf(topicref.TopicPartition{Topic: inputTopic, Partition: p})
 		if n == nil {
 			return errors.New("the input partition has no leader")
 		}

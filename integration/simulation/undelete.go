@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/controller"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/internal/storage/commitlog"
@@ -116,7 +115,7 @@ func (u *undeletes) plan() {
 			} else if u.commands%2 == 1 && s.tiers == nil && s.site == nil { // tiered topics and copies keep their names
 				command.As = fmt.Sprintf("r%d", u.commands)
 			}
-			u.names[a.ID] = s.incarnation(controller.TopicPartition{Topic: name})
+			u.names[a.ID] = s.incarnation(topicref.TopicPartition{Topic: name})
 			creation := s.facts.topicCreations[name]
 			s.w.schedule(s.w.between(0, 2*time.Second), func() { u.send(command, creation, 40) })
 		})
@@ -201,7 +200,7 @@ func (u *undeletes) followName(name string) {
 	s := u.s
 	a, _, _ := s.topicNode(name)
 	from, deleted := u.names[a.ID]
-	to := s.incarnation(controller.TopicPartition{Topic: name})
+	to := s.incarnation(topicref.TopicPartition{Topic: name})
 	if !deleted || from == to {
 		return
 	}
@@ -213,9 +212,9 @@ func (u *undeletes) followName(name string) {
 		for _, n := range s.nodes {
 			carry(n.incompleteLogs, from, to)
 			carry(n.checkpointedWatermarks, from, to)
-			carry(n.damaged, commitlog.TopicPartition(from.tp), commitlog.TopicPartition(to.tp))
-			carry(n.damagedRecords, commitlog.TopicPartition(from.tp), commitlog.TopicPartition(to.tp))
-			carry(n.idsBeforeDamage, commitlog.TopicPartition(from.tp), commitlog.TopicPartition(to.tp))
+			carry(n.damaged, from.tp, to.tp)
+			carry(n.damagedRecords, from.tp, to.tp)
+			carry(n.idsBeforeDamage, from.tp, to.tp)
 		}
 		for _, producer := range s.producers { // a client starts at sequence number 0 under a new name
 			if old := producer.to[from]; old != nil && producer.to[to] == nil && isNew {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/controller"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -145,12 +145,12 @@ func addPartitions(s *Sim) {
 }
 
 // somePartition returns a random partition of any topic.
-func (s *Sim) somePartition() (controller.TopicPartition, bool) {
+func (s *Sim) somePartition() (topicref.TopicPartition, bool) {
 	return s.partitionAmong(s.topicNames())
 }
 
 // somePlainPartition returns a partition of a topic that groups and transactions do not use.
-func (s *Sim) somePlainPartition() (controller.TopicPartition, bool) {
+func (s *Sim) somePlainPartition() (topicref.TopicPartition, bool) {
 	return s.partitionAmong(s.plainTopics())
 }
 
@@ -158,16 +158,16 @@ func (s *Sim) plainTopics() []string {
 	return slices.DeleteFunc(s.topicNames(), func(name string) bool { return mustLoseNoRecords(name) || name == jobsTopic })
 }
 
-func (s *Sim) partitionAmong(names []string) (controller.TopicPartition, bool) {
+func (s *Sim) partitionAmong(names []string) (topicref.TopicPartition, bool) {
 	if len(names) == 0 {
-		return controller.TopicPartition{}, false
+		return topicref.TopicPartition{}, false
 	}
 	name := pick(s.w, names)
 	a, _, ok := s.topicNode(name)
 	if !ok {
-		return controller.TopicPartition{}, false
+		return topicref.TopicPartition{}, false
 	}
-	return controller.TopicPartition{Topic: name, Partition: int32(s.w.rand.IntN(len(a.Partitions)))}, true
+	return topicref.TopicPartition{Topic: name, Partition: int32(s.w.rand.IntN(len(a.Partitions)))}, true
 }
 
 // sendAdminRequest sends an admin request, usually to the controller and otherwise to a random
@@ -183,7 +183,7 @@ func (s *Sim) sendAdminRequest(req kmsg.Request, done func(kmsg.Response)) {
 }
 
 // mayReassign reports whether a target has a replica without unnoticed damage, or is a cancellation.
-func (s *Sim) mayReassign(tp controller.TopicPartition, target []int32) bool {
+func (s *Sim) mayReassign(tp topicref.TopicPartition, target []int32) bool {
 	if len(target) > 0 && !slices.ContainsFunc(target, func(id int32) bool { return !s.nodes[id-1].hasUnnoticedDamage(tp) }) {
 		s.avoid(scrubBeforeReassignment)
 		return false
@@ -191,9 +191,9 @@ func (s *Sim) mayReassign(tp controller.TopicPartition, target []int32) bool {
 	return true
 }
 
-func (s *Sim) alterReassignment(tp controller.TopicPartition, target []int32) {
+func (s *Sim) alterReassignment(tp topicref.TopicPartition, target []int32) {
 	if s.mayReassign(tp, target) {
-		s.sendPlan([]zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition(tp), Replicas: target}})
+		s.sendPlan([]zkstate.Reassignment{{TopicPartition: tp, Replicas: target}})
 	}
 }
 
@@ -274,12 +274,12 @@ func reassignByZnode(s *Sim) {
 	if !ok {
 		return
 	}
-	s.writePlan([]zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition(tp), Replicas: s.replicasFor(tp.Topic)}})
+	s.writePlan([]zkstate.Reassignment{{TopicPartition: tp, Replicas: s.replicasFor(tp.Topic)}})
 }
 
 func electByZnode(s *Sim) {
 	if tp, ok := s.somePartition(); ok {
-		data := zkstate.EncodePreferredReplicaElection([]zkstate.TopicPartition{zkstate.TopicPartition(tp)})
+		data := zkstate.EncodePreferredReplicaElection([]topicref.TopicPartition{tp})
 		_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(zkstate.PreferredReplicaElectionPath, data)})
 	}
 }
@@ -300,7 +300,7 @@ func flipTxnCoordinator(s *Sim) {
 	}
 }
 
-func (s *Sim) flipLeaderFor(tp controller.TopicPartition, least, most time.Duration) {
+func (s *Sim) flipLeaderFor(tp topicref.TopicPartition, least, most time.Duration) {
 	a, _, _ := s.topicNode(tp.Topic)
 	replicas := a.Partitions[tp.Partition].Replicas
 	if len(replicas) < 2 {
@@ -310,7 +310,7 @@ func (s *Sim) flipLeaderFor(tp controller.TopicPartition, least, most time.Durat
 	prefer := func(order []int32) {
 		s.alterReassignment(tp, order)
 		s.duringFaults(s.w.between(20*time.Millisecond, 100*time.Millisecond), func() {
-			data := zkstate.EncodePreferredReplicaElection([]zkstate.TopicPartition{zkstate.TopicPartition(tp)})
+			data := zkstate.EncodePreferredReplicaElection([]topicref.TopicPartition{tp})
 			_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(zkstate.PreferredReplicaElectionPath, data)})
 		})
 	}

@@ -3,6 +3,7 @@ package zkstamp
 import (
 	"sync"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -18,7 +19,7 @@ type Needs struct {
 	certain     int64 // the stamp after the last change that is known to matter
 	possible    int64 // the stamp after the last change of a partition's state
 	definitions uint64
-	states      map[commitlog.TopicPartition]state
+	states      map[topicref.TopicPartition]state
 }
 
 // state is a partition's current leader epoch and ISR.
@@ -29,12 +30,12 @@ type state struct {
 
 // NewNeeds continues from the copy that the previous process has left.
 func NewNeeds(c Copy) *Needs {
-	return &Needs{upcoming: max(c.Count+1, c.Needed), certain: c.Needed, definitions: c.Definitions, states: map[commitlog.TopicPartition]state{}}
+	return &Needs{upcoming: max(c.Count+1, c.Needed), certain: c.Needed, definitions: c.Definitions, states: map[topicref.TopicPartition]state{}}
 }
 
 // StateChanged notes a partition's new leader epoch or smaller ISR. end is its log end offset, and
 // from the first offset that depends on the new state. A nil Needs ignores it.
-func (n *Needs) StateChanged(tp commitlog.TopicPartition, from, end int64) {
+func (n *Needs) StateChanged(tp topicref.TopicPartition, from, end int64) {
 	if n == nil {
 		return
 	}
@@ -45,13 +46,13 @@ func (n *Needs) StateChanged(tp commitlog.TopicPartition, from, end int64) {
 }
 
 // Deleted forgets a replica.
-func (n *Needs) Deleted(tp commitlog.TopicPartition) {
+func (n *Needs) Deleted(tp topicref.TopicPartition) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closeState(tp, -1)
 }
 
-func (n *Needs) closeState(tp commitlog.TopicPartition, end int64) {
+func (n *Needs) closeState(tp topicref.TopicPartition, end int64) {
 	if s := n.states[tp]; s.from != end {
 		n.certain = max(n.certain, s.stamp)
 	}
@@ -59,7 +60,7 @@ func (n *Needs) closeState(tp commitlog.TopicPartition, end int64) {
 }
 
 // Stopped is called after the last append. end returns a log end offset, or -1 if it is unknown.
-func (n *Needs) Stopped(end func(commitlog.TopicPartition) int64) {
+func (n *Needs) Stopped(end func(topicref.TopicPartition) int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for tp := range n.states {
@@ -69,8 +70,8 @@ func (n *Needs) Stopped(end func(commitlog.TopicPartition) int64) {
 }
 
 // EndsOf returns the argument of Stopped for a broker's logs.
-func EndsOf(logs *commitlog.Manager) func(commitlog.TopicPartition) int64 {
-	return func(tp commitlog.TopicPartition) int64 {
+func EndsOf(logs *commitlog.Manager) func(topicref.TopicPartition) int64 {
+	return func(tp topicref.TopicPartition) int64 {
 		if l := logs.Get(tp); l != nil {
 			return l.EndOffset()
 		}

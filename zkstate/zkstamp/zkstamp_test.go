@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/storage/commitlog"
 )
 
 func stamp(cluster string, count int64) Stamp {
@@ -33,7 +33,7 @@ func TestOnlyAZooKeeperThatLacksTheNeededStampIsBehind(t *testing.T) {
 }
 
 func TestAStampIsNeededOnlyAfterAChangeThatMatters(t *testing.T) {
-	tp := commitlog.TopicPartition{Topic: "t"}
+	tp := topicref.TopicPartition{Topic: "t"}
 	for name, c := range map[string]struct {
 		states           [][2]int64 // from and end; the stamps 6, 7 and so on follow them
 		definitions      uint64
@@ -55,7 +55,7 @@ func TestAStampIsNeededOnlyAfterAChangeThatMatters(t *testing.T) {
 			s = n.Next(s, s.Encode(), c.definitions)
 		}
 		assert.Equal(t, c.running, n.Copy(s).Needed, name)
-		n.Stopped(func(commitlog.TopicPartition) int64 { return 10 })
+		n.Stopped(func(topicref.TopicPartition) int64 { return 10 })
 		assert.Equal(t, c.stopped, n.Copy(s).Needed, name)
 	}
 }

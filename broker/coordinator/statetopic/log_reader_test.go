@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // openLog returns a log of the offsets topic whose only segment has the given content.
 func openLog(t *testing.T, segment []byte) *commitlog.Log {
-	return openLogs(t, segment).Get(commitlog.TopicPartition{Topic: offsetsTopic})
+	return openLogs(t, segment).Get(topicref.TopicPartition{Topic: offsetsTopic})
 }
 
 // openLogs opens a directory with one log, of __consumer_offsets-0.
@@ -41,7 +41,7 @@ func openLogs(t *testing.T, segment []byte) *commitlog.Manager {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, logs.Close()) })
-	_, err = logs.GetOrCreate(commitlog.TopicPartition{Topic: offsetsTopic}, topicref.TopicID{}, false)
+	_, err = logs.GetOrCreate(topicref.TopicPartition{Topic: offsetsTopic}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	return logs
 }
@@ -62,7 +62,7 @@ func addBatch(t *testing.T, log *commitlog.Log, size int, last int64) {
 // coordinator does not have.
 func TestLoadWaitsUntilRecordsAreCommitted(t *testing.T) {
 	logs := openLogs(t, nil)
-	log := logs.Get(commitlog.TopicPartition{Topic: offsetsTopic})
+	log := logs.Get(topicref.TopicPartition{Topic: offsetsTopic})
 	for last := range int64(3) {
 		addBatch(t, log, 10, last)
 	}

@@ -26,7 +26,7 @@ import (
 	"barnabas/internal/storage/record"
 )
 
-var tp = commitlog.TopicPartition{Topic: "t"}
+var tp = topicref.TopicPartition{Topic: "t"}
 
 const dir = "/data/t-0/"
 
@@ -134,7 +134,7 @@ func (c *cluster) open(r *replica) {
 	require.NoError(c.t, err)
 	r.repairer = New(Config{
 		BrokerID: r.id, Logs: r.logs.Manager, Log: logrus.NewEntry(logger),
-		Replicas: func(commitlog.TopicPartition) []int32 { return []int32{0, 1, 2}[:len(c.replicas)] },
+		Replicas: func(topicref.TopicPartition) []int32 { return []int32{0, 1, 2}[:len(c.replicas)] },
 		HandOver: func(l *commitlog.Log) {
 			if l.TakeHandover() {
 				r.handOver++

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -21,7 +22,7 @@ type Config struct {
 	Logs     *commitlog.Manager
 	Dir      string // only the logs of this log directory are repaired; "" for all
 	// Replicas returns a partition's assignment; nil while the metadata does not have it.
-	Replicas func(commitlog.TopicPartition) []int32
+	Replicas func(topicref.TopicPartition) []int32
 	// HandOver is called for a log whose damage another replica may not have.
 	HandOver func(*commitlog.Log)
 	Log      *logrus.Entry

@@ -34,14 +34,14 @@ func TestARepairThatHangsDoesNotDelayAnotherLogDir(t *testing.T) {
 	}
 	cfg := Config{
 		Logs: logs.Manager, Log: logrus.NewEntry(logger), HandOver: func(*commitlog.Log) {},
-		Replicas: func(commitlog.TopicPartition) []int32 { return []int32{0, 1} },
+		Replicas: func(topicref.TopicPartition) []int32 { return []int32{0, 1} },
 	}
 	var running sync.WaitGroup
 	running.Go(func() { Run(t.Context(), cfg, func() (Ask, func()) { return hang, func() {} }) })
 	t.Cleanup(running.Wait)
 
 	for partition := range int32(2) { // one in each directory
-		l, err := logs.GetOrCreate(commitlog.TopicPartition{Topic: "t", Partition: partition}, topicref.TopicID{1}, false)
+		l, err := logs.GetOrCreate(topicref.TopicPartition{Topic: "t", Partition: partition}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		b := record.NewBuilder(record.BuilderOptions{})
 		b.Append(1, nil, []byte("value"))

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 )
@@ -43,7 +44,7 @@ type fakeLogs struct {
 // fakeLog is a Log in which each segment holds exactly one offset.
 type fakeLog struct {
 	owner       *fakeLogs
-	tp          commitlog.TopicPartition
+	tp          topicref.TopicPartition
 	dir         string
 	segmentSize int64
 
@@ -71,7 +72,7 @@ func (f *fakeLogs) withLock(change func()) {
 
 func (f *fakeLogs) add(dir, topic string, partitions, segments int, segmentSize int64) (added []*fakeLog) {
 	for i := range int32(partitions) {
-		added = append(added, &fakeLog{owner: f, tp: commitlog.TopicPartition{Topic: topic, Partition: i}, dir: dir,
+		added = append(added, &fakeLog{owner: f, tp: topicref.TopicPartition{Topic: topic, Partition: i}, dir: dir,
 			segments: segments, segmentSize: segmentSize, checked: map[int64][]time.Time{}})
 	}
 	f.withLock(func() { f.logs = append(f.logs, added...) })
@@ -135,7 +136,7 @@ func (f *fakeLogs) ToRepair() []Log {
 	return f.matching(func(l *fakeLog) bool { return l.damage != nil })
 }
 
-func (f *fakeLogs) Get(tp commitlog.TopicPartition) Log {
+func (f *fakeLogs) Get(tp topicref.TopicPartition) Log {
 	if found := f.matching(func(l *fakeLog) bool { return l.tp == tp }); found != nil {
 		return found[0]
 	}
@@ -155,11 +156,11 @@ func (f *fakeLogs) ScrubCheckpoints() error {
 	return nil
 }
 
-func (l *fakeLog) TP() commitlog.TopicPartition { return l.tp }
-func (l *fakeLog) ParentDir() string            { return l.dir }
-func (l *fakeLog) Size() int64                  { return l.EndOffset() * l.segmentSize }
-func (l *fakeLog) EndOffset() int64             { return int64(l.Segments()) }
-func (l *fakeLog) Damage() []commitlog.Damage   { return l.damage }
+func (l *fakeLog) TP() topicref.TopicPartition { return l.tp }
+func (l *fakeLog) ParentDir() string           { return l.dir }
+func (l *fakeLog) Size() int64                 { return l.EndOffset() * l.segmentSize }
+func (l *fakeLog) EndOffset() int64            { return int64(l.Segments()) }
+func (l *fakeLog) Damage() []commitlog.Damage  { return l.damage }
 
 func (l *fakeLog) Segments() (n int) {
 	l.owner.withLock(func() { n = l.segments })

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -127,8 +128,8 @@ func (d *dirScrubber) runRound(c Config, now time.Time) {
 // remaining returns the logs that the pass has yet to check, starting at the cursor, and the cost
 // of checking them in bytes.
 func (d *dirScrubber) remaining(at *cursor) (logs []Log, cost int64) {
-	first := commitlog.TopicPartition{Topic: at.Topic, Partition: at.Partition}
-	logs = filterAndSortLogs(d.s.logs.All(), func(l Log) bool { return l.ParentDir() == d.path && compareTP(l.TP(), first) >= 0 })
+	first := topicref.TopicPartition{Topic: at.Topic, Partition: at.Partition}
+	logs = filterAndSortLogs(d.s.logs.All(), func(l Log) bool { return l.ParentDir() == d.path && l.TP().Compare(first) >= 0 })
 	for _, l := range logs {
 		all := l.Size() + int64(l.Segments())*segmentOverheadBytes
 		if l.TP() == first {

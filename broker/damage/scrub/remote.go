@@ -5,14 +5,14 @@ import (
 	"context"
 	"slices"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/storage/commitlog"
 )
 
 // Remote is the remote segments of the broker's tiered replicas. Tiered storage checks them in the
 // background itself, so only requested scrubs read them here.
 type Remote interface {
-	Scrub(ctx context.Context, tp commitlog.TopicPartition, pace func(bytes int) error) error
+	Scrub(ctx context.Context, tp topicref.TopicPartition, pace func(bytes int) error) error
 	ScrubBytes(extension.Scope) int64
 	Damage(extension.Scope) []extension.DamagedRange
 	DamageFound() int64

@@ -6,22 +6,21 @@
 package scrub
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 )
 
 // Log is the part of *commitlog.Log that is used here.
 type Log interface {
-	TP() commitlog.TopicPartition
+	TP() topicref.TopicPartition
 	ParentDir() string
 	Size() int64
 	Segments() int
@@ -35,7 +34,7 @@ type Log interface {
 type Logs interface {
 	Dirs() []commitlog.DirInfo
 	All() []Log
-	Get(tp commitlog.TopicPartition) Log
+	Get(tp topicref.TopicPartition) Log
 	ToRepair() []Log
 	DamageCounts() commitlog.DamageCounts
 	ScrubCheckpoints() error
@@ -49,7 +48,7 @@ type logManagerAdapter struct{ *commitlog.Manager }
 func (m logManagerAdapter) All() []Log      { return asLogs(m.Manager.All()) }
 func (m logManagerAdapter) ToRepair() []Log { return asLogs(m.Manager.ToRepair()) }
 
-func (m logManagerAdapter) Get(tp commitlog.TopicPartition) Log {
+func (m logManagerAdapter) Get(tp topicref.TopicPartition) Log {
 	if l := m.Manager.Get(tp); l != nil {
 		return l
 	}
@@ -170,14 +169,10 @@ func notify(c chan struct{}) {
 	}
 }
 
-func compareTP(a, b commitlog.TopicPartition) int {
-	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}
-
 // filterAndSortLogs returns the logs that match, sorted by topic and partition.
 func filterAndSortLogs(logs []Log, match func(Log) bool) []Log {
 	logs = slices.DeleteFunc(logs, func(l Log) bool { return !match(l) })
-	slices.SortFunc(logs, func(a, b Log) int { return compareTP(a.TP(), b.TP()) })
+	slices.SortFunc(logs, func(a, b Log) int { return a.TP().Compare(b.TP()) })
 	return logs
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/commitlog"
 )
@@ -85,7 +86,7 @@ func (s *Scrubber) BytesRead() int64 {
 // Skip accepts the loss of the records in a damaged offset range. Unless req.Force is set, it
 // refuses a range that may still be repaired from another replica.
 func (s *Scrubber) Skip(req extension.Skip) error {
-	tp := commitlog.TopicPartition{Topic: req.Topic, Partition: req.Partition}
+	tp := topicref.TopicPartition{Topic: req.Topic, Partition: req.Partition}
 	l := s.logs.Get(tp)
 	if l == nil {
 		return fmt.Errorf("this broker has no replica of %s", tp)

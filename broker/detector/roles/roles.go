@@ -7,9 +7,9 @@ import (
 	"errors"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 	"barnabas/zkstate/liveness"
 )
@@ -30,7 +30,7 @@ func Controller(read liveness.ReadFunc) (id, epoch int32) {
 }
 
 // Read returns the states of partitions. It leaves out those that it cannot read.
-func Read(read liveness.ReadFunc, tps []commitlog.TopicPartition) (states []partition.LeaderAndISRPartition) {
+func Read(read liveness.ReadFunc, tps []topicref.TopicPartition) (states []partition.LeaderAndISRPartition) {
 	ops := make([]zkstate.Op, len(tps))
 	topicAt := map[string]int{}
 	// The assignments are read last. The controller writes one before the leader epoch that goes with

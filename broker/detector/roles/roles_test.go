@@ -7,7 +7,6 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -30,7 +29,7 @@ func TestOnlyCompleteStatesOfThePresentTopicAreRead(t *testing.T) {
 		}
 		return results, nil
 	}
-	tps := []commitlog.TopicPartition{{Topic: "b"}, {Topic: "a"}, {Topic: "a", Partition: 1}, {Topic: "a", Partition: 2}, {Topic: "a", Partition: 3}}
+	tps := []topicref.TopicPartition{{Topic: "b"}, {Topic: "a"}, {Topic: "a", Partition: 1}, {Topic: "a", Partition: 2}, {Topic: "a", Partition: 3}}
 	got := Read(read, tps)
 	require.Len(t, got, 1)
 	got[0].Removing = nil

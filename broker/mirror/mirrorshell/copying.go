@@ -19,9 +19,9 @@ import (
 	"barnabas/broker/mirror/sourceclient"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/sockets/sockbuf"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog"
 )
 
 const (
@@ -39,7 +39,7 @@ const (
 type copying struct {
 	s    *Service
 	name string
-	led  map[commitlog.TopicPartition]*partition.MirroredLeader
+	led  map[topicref.TopicPartition]*partition.MirroredLeader
 	run  *run // nil while nothing is fetched
 	// ended is closed when the last run has ended. Two must not append to a log at once.
 	ended chan struct{}
@@ -52,7 +52,7 @@ type copying struct {
 // copier fills the logs of the partitions that this broker leads, from a cluster or from a backup.
 type copier interface {
 	Lead(*partition.MirroredLeader)
-	Remove(commitlog.TopicPartition) int
+	Remove(topicref.TopicPartition) int
 	Status(*partition.MirroredLeader, time.Time) mirrorstate.PartitionStatus
 	Close()
 }
@@ -69,7 +69,7 @@ type run struct {
 }
 
 func newCopying(s *Service, name string) *copying {
-	c := &copying{s: s, name: name, led: map[commitlog.TopicPartition]*partition.MirroredLeader{}, ended: make(chan struct{})}
+	c := &copying{s: s, name: name, led: map[topicref.TopicPartition]*partition.MirroredLeader{}, ended: make(chan struct{})}
 	close(c.ended)
 	return c
 }
@@ -87,7 +87,7 @@ func (c *copying) lead(l *partition.MirroredLeader) {
 	}
 }
 
-func (c *copying) resign(tp commitlog.TopicPartition) {
+func (c *copying) resign(tp topicref.TopicPartition) {
 	delete(c.led, tp)
 	if c.run != nil {
 		c.run.copier.Remove(tp)
@@ -248,7 +248,7 @@ func (r *run) charge(size int64) {
 // report returns the status of a mirror's partitions that this broker leads, by topic id.
 func (s *Service) report(name string) map[string][]mirrorstate.PartitionStatus {
 	status := mirror.LogStatus
-	var led []commitlog.TopicPartition
+	var led []topicref.TopicPartition
 	s.mu.Lock()
 	if c := s.copying[name]; c != nil {
 		led = slices.Collect(maps.Keys(c.led))
@@ -257,7 +257,7 @@ func (s *Service) report(name string) map[string][]mirrorstate.PartitionStatus {
 		}
 	}
 	s.mu.Unlock()
-	slices.SortFunc(led, commitlog.TopicPartition.Compare)
+	slices.SortFunc(led, topicref.TopicPartition.Compare)
 	byTopic, now := map[string][]mirrorstate.PartitionStatus{}, time.Now()
 	keptLimits := sync.OnceValue(s.cfg.Logs.KeptLimits)
 	for _, tp := range led {

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/group"
 	"barnabas/broker/mirror"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 )
@@ -69,10 +70,10 @@ func (s *Service) serve(ctx context.Context, req mirrorstate.PeerRequest) *mirro
 // A failure does no harm: consumers take -1 for no offset.
 func (s *Service) deleteRemoved(ctx context.Context, commits []mirrorstate.GroupOffsets, codes []int16) {
 	for i, code := range codes {
-		var removed []group.TopicPartition
+		var removed []topicref.TopicPartition
 		for _, o := range commits[i].Offsets {
 			if code == 0 && commits[i].Share == nil && o.Offset == group.NoOffset {
-				removed = append(removed, group.TopicPartition{Topic: o.Topic, Partition: o.Partition})
+				removed = append(removed, topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition})
 			}
 		}
 		if len(removed) > 0 {

@@ -12,9 +12,9 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
-	"barnabas/internal/storage/commitlog"
 )
 
 // Config configures a Copier.
@@ -36,7 +36,7 @@ type Copier struct {
 	renewing sync.Mutex       // guards hold among the appends of a pass
 
 	mu       sync.Mutex
-	replicas map[commitlog.TopicPartition]*replica
+	replicas map[topicref.TopicPartition]*replica
 	added    bool // since the last pass began
 }
 
@@ -51,7 +51,7 @@ type replica struct {
 
 // NewCopier returns a Copier without partitions.
 func NewCopier(cfg Config) *Copier {
-	return &Copier{cfg: cfg, wake: make(chan struct{}, 1), replicas: map[commitlog.TopicPartition]*replica{}}
+	return &Copier{cfg: cfg, wake: make(chan struct{}, 1), replicas: map[topicref.TopicPartition]*replica{}}
 }
 
 // Lead starts restoring a partition that this broker leads, and wakes Run. It does nothing if the Copier
@@ -71,7 +71,7 @@ func (c *Copier) Lead(l *partition.MirroredLeader) {
 }
 
 // Remove stops copying a partition, and returns how many are left.
-func (c *Copier) Remove(tp commitlog.TopicPartition) int {
+func (c *Copier) Remove(tp topicref.TopicPartition) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.replicas, tp)

@@ -22,12 +22,12 @@ import (
 	"barnabas/internal/storage/record"
 )
 
-var orders = commitlog.TopicPartition{Topic: "orders"}
+var orders = topicref.TopicPartition{Topic: "orders"}
 
 type noPeers struct{}
 
 func (noPeers) Add([]partition.FetchFrom)                                        {}
-func (noPeers) Remove([]commitlog.TopicPartition)                                {}
+func (noPeers) Remove([]topicref.TopicPartition)                                 {}
 func (noPeers) ChangeISR(partition.ISRChange, func(partition.ISRChanged, error)) {}
 
 // restoreFixture is a broker that leads orders-0, and a backup whose point has its offsets 2 to 4. The

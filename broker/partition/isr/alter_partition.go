@@ -12,7 +12,6 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 // AlterPartition changes ISRs by AlterPartition requests to the controller (KIP-497).
@@ -34,7 +33,7 @@ type AlterPartition struct {
 
 	mu struct {
 		sync.Mutex
-		pending map[commitlog.TopicPartition]pendingChange
+		pending map[topicref.TopicPartition]pendingChange
 	}
 }
 
@@ -52,7 +51,7 @@ type RequestFunc func(ctx context.Context, req kmsg.Request, maxVersion int16) (
 // NewAlterPartition starts the goroutine that sends the requests.
 func NewAlterPartition(request RequestFunc, brokerID int32, brokerEpoch func() int64, topicIDs bool, log *logrus.Entry) *AlterPartition {
 	c := &AlterPartition{request: request, brokerID: brokerID, brokerEpoch: brokerEpoch, useTopicIDs: topicIDs, log: log, wake: make(chan struct{}, 1)}
-	c.mu.pending = map[commitlog.TopicPartition]pendingChange{}
+	c.mu.pending = map[topicref.TopicPartition]pendingChange{}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.done.Go(c.run)
 	return c
@@ -186,7 +185,7 @@ func (c *AlterPartition) send(items []pendingChange) error {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return err
 	}
-	requested := map[commitlog.TopicPartition]pendingChange{}
+	requested := map[topicref.TopicPartition]pendingChange{}
 	for _, i := range items {
 		requested[i.TP] = i
 	}
@@ -196,7 +195,7 @@ func (c *AlterPartition) send(items []pendingChange) error {
 			name = names[t.TopidID] // kmsg misspells TopicID as TopidID
 		}
 		for _, p := range t.Partitions {
-			tp := commitlog.TopicPartition{Topic: name, Partition: p.Partition}
+			tp := topicref.TopicPartition{Topic: name, Partition: p.Partition}
 			i, ok := requested[tp]
 			if !ok {
 				continue

@@ -14,7 +14,6 @@ import (
 	"barnabas/broker/brokertest"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -32,7 +31,7 @@ func submit(c partition.ISRChanger, req partition.ISRChange) chan outcome {
 }
 
 func change(topic string, id byte) partition.ISRChange {
-	return partition.ISRChange{TP: commitlog.TopicPartition{Topic: topic}, TopicID: topicref.TopicID{id}, LeaderID: 1, LeaderEpoch: 4, PartitionEpoch: 7,
+	return partition.ISRChange{TP: topicref.TopicPartition{Topic: topic}, TopicID: topicref.TopicID{id}, LeaderID: 1, LeaderEpoch: 4, PartitionEpoch: 7,
 		ISR: []partition.ISRMember{{ID: 1, BrokerEpoch: 11}, {ID: 2, BrokerEpoch: -1}}}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -27,7 +28,7 @@ type ZooKeeper struct {
 
 	mu struct {
 		sync.Mutex
-		changed                  []zkstate.TopicPartition
+		changed                  []topicref.TopicPartition
 		lastChange, lastNotified time.Time
 	}
 }
@@ -92,7 +93,7 @@ func (c *ZooKeeper) change(req partition.ISRChange) (partition.ISRChanged, error
 		return refused, err
 	}
 	c.mu.Lock()
-	c.mu.changed = append(c.mu.changed, zkstate.TopicPartition{Topic: req.TP.Topic, Partition: req.TP.Partition})
+	c.mu.changed = append(c.mu.changed, topicref.TopicPartition{Topic: req.TP.Topic, Partition: req.TP.Partition})
 	c.mu.lastChange = time.Now()
 	c.mu.Unlock()
 	return partition.ISRChanged{LeaderID: want.Leader, LeaderEpoch: want.LeaderEpoch, ISR: want.ISR, PartitionEpoch: version}, nil

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/storage/commitlog"
 )
 
 const (
@@ -51,7 +51,7 @@ type cache struct {
 // segment is what the cache knows of a remote segment.
 type segment struct {
 	Segment
-	tp     commitlog.TopicPartition
+	tp     topicref.TopicPartition
 	wake   func()
 	usedAt time.Time
 	cost   int64

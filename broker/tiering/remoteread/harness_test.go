@@ -126,7 +126,7 @@ type node struct {
 type noPeers struct{}
 
 func (noPeers) Add([]partition.FetchFrom)                                        {}
-func (noPeers) Remove([]commitlog.TopicPartition)                                {}
+func (noPeers) Remove([]topicref.TopicPartition)                                 {}
 func (noPeers) ChangeISR(partition.ISRChange, func(partition.ISRChanged, error)) {}
 
 var began = time.UnixMilli(1_700_000_000_000)

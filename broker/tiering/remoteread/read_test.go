@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -191,8 +192,8 @@ func TestWhileTheStoreIsDownAFetchWaitsAndGetsARetriableError(t *testing.T) {
 
 func TestOffsetsBelowTheStartAndFetchesOfReplicas(t *testing.T) {
 	n := tieredLeader(t, history(1, 0, 0, 50, 100, false), 40, nil)
-	tp := commitlog.TopicPartition{Topic: "t"}
-	n.m.DeleteRecords(map[commitlog.TopicPartition]int64{tp: 10}, time.Hour, func(r map[commitlog.TopicPartition]partition.DeleteRecordsResult) {
+	tp := topicref.TopicPartition{Topic: "t"}
+	n.m.DeleteRecords(map[topicref.TopicPartition]int64{tp: 10}, time.Hour, func(r map[topicref.TopicPartition]partition.DeleteRecordsResult) {
 		require.Equal(t, partition.DeleteRecordsResult{LowWatermark: 10}, r[tp])
 	})
 	_, err := n.poll(9)

@@ -27,6 +27,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/partition"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -262,7 +263,7 @@ func run[T any](r *Reader, w *workers, timeout time.Duration, task func(context.
 }
 
 // logFailure logs at most one failure per minute, because clients retry continuously.
-func (r *Reader) logFailure(tp commitlog.TopicPartition, err error) {
+func (r *Reader) logFailure(tp topicref.TopicPartition, err error) {
 	r.mu.Lock()
 	now := r.cfg.Now()
 	due := !r.closed && (r.loggedAt.IsZero() || now.Sub(r.loggedAt) >= time.Minute)

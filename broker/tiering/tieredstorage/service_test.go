@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/peer/peerclient"
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/remotesegment"
@@ -35,7 +36,7 @@ func TestAStoreThatHangsDoesNotHoldUpTheShutdown(t *testing.T) {
 type noReplication struct{}
 
 func (noReplication) Add([]partition.FetchFrom)                                        {}
-func (noReplication) Remove([]commitlog.TopicPartition)                                {}
+func (noReplication) Remove([]topicref.TopicPartition)                                 {}
 func (noReplication) ChangeISR(partition.ISRChange, func(partition.ISRChanged, error)) {}
 
 func TestTheMetadataTopicIsReplicatedLikeATieredTopicWhileBrokersAreDown(t *testing.T) {

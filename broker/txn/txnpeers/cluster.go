@@ -18,6 +18,7 @@ import (
 	"barnabas/broker/peer/peerclient"
 	"barnabas/broker/txn"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -46,7 +47,7 @@ const (
 )
 
 // Leader implements txn.Cluster.
-func (c Cluster) Leader(tp txn.TopicPartition) (int32, bool) {
+func (c Cluster) Leader(tp topicref.TopicPartition) (int32, bool) {
 	snapshot := c.Metadata.Load()
 	p := snapshot.Partition(tp.Topic, tp.Partition)
 	if p == nil {
@@ -116,13 +117,13 @@ func failedMarkers(markers []*txn.Marker, err error) [][]error {
 func markerResults(markers []*txn.Marker, resp *kmsg.WriteTxnMarkersResponse) [][]error {
 	type row struct {
 		producer int64
-		tp       txn.TopicPartition
+		tp       topicref.TopicPartition
 	}
 	codes := map[row]int16{}
 	for _, m := range resp.Markers {
 		for _, topic := range m.Topics {
 			for _, p := range topic.Partitions {
-				codes[row{m.ProducerID, txn.TopicPartition{Topic: topic.Topic, Partition: p.Partition}}] = p.ErrorCode
+				codes[row{m.ProducerID, topicref.TopicPartition{Topic: topic.Topic, Partition: p.Partition}}] = p.ErrorCode
 			}
 		}
 	}
@@ -154,10 +155,10 @@ func (c Cluster) Verify(ctx context.Context, broker int32, reqs []*txn.Partition
 	reply, err := c.sendVerification(ctx, broker, req)
 	switch {
 	case errors.Is(err, kerr.UnsupportedVersion):
-		return verifyResults(reqs, func(*txn.PartitionsRequest, txn.TopicPartition) error { return nil })
+		return verifyResults(reqs, func(*txn.PartitionsRequest, topicref.TopicPartition) error { return nil })
 	case err != nil:
 		c.logVerifyFailure(ctx, broker, err)
-		return verifyResults(reqs, func(*txn.PartitionsRequest, txn.TopicPartition) error { return kerr.NetworkException })
+		return verifyResults(reqs, func(*txn.PartitionsRequest, topicref.TopicPartition) error { return kerr.NetworkException })
 	}
 	resp := reply.(*kmsg.AddPartitionsToTxnResponse)
 	if resp.ErrorCode != 0 {
@@ -168,19 +169,19 @@ func (c Cluster) Verify(ctx context.Context, broker int32, reqs []*txn.Partition
 			c.logVerifyFailure(ctx, broker, fmt.Errorf("this broker's principal lacks ClusterAction on the cluster: %w", err))
 			err = kerr.InvalidTxnState
 		}
-		return verifyResults(reqs, func(*txn.PartitionsRequest, txn.TopicPartition) error { return err })
+		return verifyResults(reqs, func(*txn.PartitionsRequest, topicref.TopicPartition) error { return err })
 	}
-	codes := map[string]map[txn.TopicPartition]int16{}
+	codes := map[string]map[topicref.TopicPartition]int16{}
 	for i := range resp.Transactions {
 		row := &resp.Transactions[i]
-		codes[row.TransactionalID] = map[txn.TopicPartition]int16{}
+		codes[row.TransactionalID] = map[topicref.TopicPartition]int16{}
 		for _, topic := range row.Topics {
 			for _, p := range topic.Partitions {
-				codes[row.TransactionalID][txn.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.ErrorCode
+				codes[row.TransactionalID][topicref.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.ErrorCode
 			}
 		}
 	}
-	return verifyResults(reqs, func(r *txn.PartitionsRequest, tp txn.TopicPartition) error {
+	return verifyResults(reqs, func(r *txn.PartitionsRequest, tp topicref.TopicPartition) error {
 		code, responded := codes[r.ID][tp]
 		if !responded {
 			return kerr.UnknownServerError
@@ -197,7 +198,7 @@ func (c Cluster) logVerifyFailure(ctx context.Context, broker int32, err error) 
 	}
 }
 
-func verifyResults(reqs []*txn.PartitionsRequest, of func(*txn.PartitionsRequest, txn.TopicPartition) error) [][]error {
+func verifyResults(reqs []*txn.PartitionsRequest, of func(*txn.PartitionsRequest, topicref.TopicPartition) error) [][]error {
 	results := make([][]error, len(reqs))
 	for i, r := range reqs {
 		for _, tp := range r.Partitions {
@@ -223,7 +224,7 @@ func (c Cluster) sendVerification(ctx context.Context, broker int32, req *kmsg.A
 }
 
 // eachTopic groups partitions by topic, in the order of their first appearance.
-func eachTopic(list []txn.TopicPartition, f func(topic string, partitions []int32)) {
+func eachTopic(list []topicref.TopicPartition, f func(topic string, partitions []int32)) {
 	var topics []string
 	byTopic := map[string][]int32{}
 	for _, tp := range list {
@@ -238,7 +239,7 @@ func eachTopic(list []txn.TopicPartition, f func(topic string, partitions []int3
 }
 
 // Deleted implements txn.Cluster.
-func (c Cluster) Deleted(ctx context.Context, tp txn.TopicPartition) bool {
+func (c Cluster) Deleted(ctx context.Context, tp topicref.TopicPartition) bool {
 	found, err := c.ZK.Do(ctx, []zkstate.Op{zkstate.Exists(zkstate.DeleteTopicPath(tp.Topic)),
 		zkstate.Exists(zkstate.PartitionStatePath(tp.Topic, tp.Partition))})
 	return err == nil && (found[0].Err == nil || errors.Is(found[1].Err, zkstate.ErrNoNode))

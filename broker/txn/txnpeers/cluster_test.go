@@ -7,14 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/brokertest"
-	"barnabas/broker/txn"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
 
 func TestTransactionPeersAskZooKeeperWhetherAPartitionIsDeleted(t *testing.T) {
 	zk, ctx := brokertest.Connect(t, zktest.Embedded(t)), brokertest.Context(t, time.Minute)
-	deleted := func() bool { return Cluster{ZK: zk}.Deleted(ctx, txn.TopicPartition{Topic: "a"}) }
+	deleted := func() bool { return Cluster{ZK: zk}.Deleted(ctx, topicref.TopicPartition{Topic: "a"}) }
 	require.True(t, deleted())
 	require.NoError(t, zk.CreateRecursive(ctx, zkstate.PartitionStatePath("a", 0), nil))
 	require.False(t, deleted())

@@ -21,7 +21,7 @@ import (
 
 // Replicas is the part of *partition.Manager that knows which logs are in use.
 type Replicas interface {
-	Hosts(commitlog.TopicPartition) bool
+	Hosts(topicref.TopicPartition) bool
 	DeleteUnhosted(*commitlog.Log) (deleted bool, err error)
 }
 
@@ -37,7 +37,7 @@ type Source struct {
 // candidate is a partition directory that no replica uses.
 type candidate struct {
 	path string
-	tp   commitlog.TopicPartition
+	tp   topicref.TopicPartition
 	id   topicref.TopicID
 	log  *commitlog.Log // nil for a stray log, which is not loaded
 	// hasQuarantine means that it may have records that the partition's replicas never got.
@@ -137,7 +137,7 @@ func (s Source) describe(ctx context.Context, c candidate) (item extension.Unref
 }
 
 // read returns a partition's znodes. topic and state are nil if theirs is missing.
-func (s Source) read(ctx context.Context, tp commitlog.TopicPartition) (topic *zkstate.TopicAssignment, state *zkstate.PartitionState, _ error) {
+func (s Source) read(ctx context.Context, tp topicref.TopicPartition) (topic *zkstate.TopicAssignment, state *zkstate.PartitionState, _ error) {
 	if _, err := s.ZK.One(ctx, zkstate.Sync(zkstate.TopicsPath)); err != nil {
 		return nil, nil, err
 	}
@@ -162,7 +162,7 @@ func (s Source) read(ctx context.Context, tp commitlog.TopicPartition) (topic *z
 }
 
 // hasLoss reports whether a finding says that the partition has lost records, or may have.
-func (s Source) hasLoss(ctx context.Context, tp commitlog.TopicPartition) (bool, error) {
+func (s Source) hasLoss(ctx context.Context, tp topicref.TopicPartition) (bool, error) {
 	r, err := s.ZK.One(ctx, zkstate.Get(losses.Path(tp.Topic)))
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return false, nil

@@ -18,6 +18,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -137,7 +138,7 @@ func (m *mixed) reassignsByRequest(t *testing.T) {
 
 func (m *mixed) reassignsByZnode(t *testing.T) {
 	for _, target := range [][]int32{{2, 1}, {3, 2}, {3, 1, 2}} {
-		data := zkstate.EncodeReassignments([]zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition{Topic: "first", Partition: 1}, Replicas: target}})
+		data := zkstate.EncodeReassignments([]zkstate.Reassignment{{TopicPartition: topicref.TopicPartition{Topic: "first", Partition: 1}, Replicas: target}})
 		_, err := m.zk.One(lane.Patience(t), zkstate.Create(zkstate.ReassignPartitionsPath, data))
 		require.NoError(t, err)
 		m.waitReplicas(t, "first", 1, target...)
@@ -242,7 +243,7 @@ func (m *mixed) electsPreferred(t *testing.T) {
 		require.NoError(t, responses.Error())
 		m.waitReplicas(t, "first", 2, replicas...)
 		if i%2 == 0 {
-			data := zkstate.EncodePreferredReplicaElection([]zkstate.TopicPartition{{Topic: "first", Partition: 2}})
+			data := zkstate.EncodePreferredReplicaElection([]topicref.TopicPartition{{Topic: "first", Partition: 2}})
 			_, err := m.zk.One(ctx, zkstate.Create(zkstate.PreferredReplicaElectionPath, data))
 			require.NoError(t, err)
 			m.waitGone(t, zkstate.PreferredReplicaElectionPath)

@@ -20,6 +20,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
@@ -258,7 +259,7 @@ func (c *reconnectFixture) changeTopics(round int) []check {
 		topics := response.(*kmsg.MetadataResponse).Topics
 		return len(topics) == 1 && len(topics[0].Partitions) == 1 && topics[0].Partitions[0].Leader == 1
 	})
-	c.do(zkstate.Create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection([]zkstate.TopicPartition{{Topic: "steady"}})))
+	c.do(zkstate.Create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection([]topicref.TopicPartition{{Topic: "steady"}})))
 	checks = append(checks, c.addPartition(c.idleTopics[round]), check{"the election request", func() bool { return !c.exists(zkstate.PreferredReplicaElectionPath) }})
 	if round%2 == 1 {
 		old := fmt.Sprintf("new-%d", round-1)

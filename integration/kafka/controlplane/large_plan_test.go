@@ -12,6 +12,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -74,7 +75,7 @@ func (m *mixedCluster) startLargePlan() (topics []string) {
 		topics = append(topics, topic)
 		cluster.CreateTopicOn(m.t, m.recordClient, topic, slices.Repeat([][]int32{{2}}, planPartitions))
 		for p := range int32(planPartitions) {
-			plan = append(plan, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition{Topic: topic, Partition: p}, Replicas: []int32{3}})
+			plan = append(plan, zkstate.Reassignment{TopicPartition: topicref.TopicPartition{Topic: topic, Partition: p}, Replicas: []int32{3}})
 		}
 	}
 	for _, topic := range topics {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/cluster"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -28,7 +29,7 @@ func TestSkippedElectionsAndShutdownAttemptsAreLogged(t *testing.T) {
 	create("/brokers/topics/t", []byte(`{"version":1,"partitions":{"0":[1,2]}}`))
 	c.WaitWhole(t, "t", 1, 1)
 
-	create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection([]zkstate.TopicPartition{{Topic: "t"},
+	create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection([]topicref.TopicPartition{{Topic: "t"},
 		{Topic: "t", Partition: 1}, {Topic: "typo"}}))
 	assert.Eventually(t, func() bool {
 		return strings.Contains(b.LogTail(1<<20), "Skipping replica leader election for partitions that do not exist: t-1, typo-0")

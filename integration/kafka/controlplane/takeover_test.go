@@ -18,6 +18,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/internal/released"
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
 )
@@ -133,7 +134,7 @@ func (m *mixedCluster) submitTakeoverPlan() {
 	for _, topic := range takeoverTopics {
 		for p := int32(0); p < takeoverPartitions; p += 2 {
 			byAPI.Assign(topic, p, targetOf(p))
-			byZnode = append(byZnode, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition{Topic: topic, Partition: p + 1}, Replicas: targetOf(p + 1)})
+			byZnode = append(byZnode, zkstate.Reassignment{TopicPartition: topicref.TopicPartition{Topic: topic, Partition: p + 1}, Replicas: targetOf(p + 1)})
 		}
 	}
 	_, err := m.zk.One(lane.Patience(m.t), zkstate.Create(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments(byZnode)))

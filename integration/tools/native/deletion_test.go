@@ -14,6 +14,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
+	"barnabas/internal/base/topicref"
 	batches "barnabas/internal/storage/record"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -94,7 +95,7 @@ func TestATopicWithoutZnodesIsDroppedOnlyOnRequestAndKeepsItsData(t *testing.T) 
 	cluster.Eventually(t, settle, func() error { return admin.CommitAllOffsets(ctx, "billing", offsets) })
 
 	// The deletion of the topic stuck waits for a reassignment to the lost broker.
-	plan := []zkstate.Reassignment{{TopicPartition: zkstate.TopicPartition{Topic: "stuck"}, Replicas: []int32{1, 2}}}
+	plan := []zkstate.Reassignment{{TopicPartition: topicref.TopicPartition{Topic: "stuck"}, Replicas: []int32{1, 2}}}
 	_, err = zk.One(ctx, zkstate.Create(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments(plan)))
 	require.NoError(t, err)
 	cluster.Eventually(t, settle, func(try *assert.CollectT) { assert.Contains(try, m.run("reassign list").stdout, "stuck") })

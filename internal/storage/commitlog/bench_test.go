@@ -118,7 +118,7 @@ func BenchmarkCleanStart(b *testing.B) {
 	m := openManager(b, vfs.OS, benchConfig(), clk, dir)
 	batch := record.Batch(batchSpec{count: 10, size: 100, ts: 1}.build(b))
 	for p := range int32(partitions) {
-		l, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
+		l, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: p}, topicref.TopicID{1}, false)
 		require.NoError(b, err)
 		for range 10 {
 			batch.SetBaseOffset(0)

@@ -60,7 +60,7 @@ func (r *idleRig) advanceAndRunJobs(d time.Duration) {
 // logWithSegments returns a log with the given number of sealed segments, each with one committed
 // batch.
 func (r *idleRig) logWithSegments(partition int32, segments int) *Log {
-	l, err := r.GetOrCreate(TopicPartition{"topic", partition}, topicref.TopicID{}, false)
+	l, err := r.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: partition}, topicref.TopicID{}, false)
 	require.NoError(r.t, err)
 	for range segments {
 		produce(r.t, l, batchSpec{count: 2, size: 10, keys: true, ts: r.env.nowMs()})
@@ -249,7 +249,7 @@ func TestTasksThatNeverRunKeepNoDeletedLog(t *testing.T) {
 func TestPeriodicCheckpointsEqualTheLogs(t *testing.T) {
 	r, rng := newIdleRig(t, smallConfig()), rand.New(rand.NewPCG(1, 1))
 	for step := range 600 {
-		l, err := r.GetOrCreate(TopicPartition{"topic", rng.Int32N(5)}, topicref.TopicID{}, false)
+		l, err := r.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: rng.Int32N(5)}, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		switch within := l.StartOffset() + rng.Int64N(l.EndOffset()-l.StartOffset()+1); rng.IntN(14) {
 		case 0:
@@ -275,7 +275,7 @@ func TestPeriodicCheckpointsEqualTheLogs(t *testing.T) {
 		}
 		for _, f := range []offsetFile{highWatermarks, recoveryPoints, startOffsets} {
 			r.updateAllOffsets(f)
-			want := map[TopicPartition]int64{}
+			want := map[topicref.TopicPartition]int64{}
 			for _, l := range r.All() {
 				if offset, listed := f.value(l); listed {
 					want[l.tp] = offset

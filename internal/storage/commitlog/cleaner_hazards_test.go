@@ -90,7 +90,7 @@ func TestAnUncleanablePartitionDoesNotStopTheCleaningOfOthers(t *testing.T) {
 	dir := t.TempDir()
 	m := openManager(t, vfs.OS, compactedConfig(), newClock(), dir)
 	bad := m.log()
-	good, err := m.GetOrCreate(TopicPartition{"topic", 1}, topicref.TopicID{}, false)
+	good, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: 1}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	appendRepeatedKeys(t, bad, m.clock.at.UnixMilli(), 80)
 	appendRepeatedKeys(t, good, m.clock.at.UnixMilli(), 80)
@@ -222,7 +222,7 @@ func TestALogWrittenByKafkaIsCleaned(t *testing.T) {
 				c.CleanupDelete, c.MinCleanableDirtyRatio = false, 0
 				return c
 			}}, fixtureClock(t, dir))
-			l := m.Get(TopicPartition{"compacted", 0})
+			l := m.Get(topicref.TopicPartition{Topic: "compacted", Partition: 0})
 			require.NotNil(t, l)
 			require.NoError(t, roll(l))
 			l.SetHighWatermark(l.EndOffset())

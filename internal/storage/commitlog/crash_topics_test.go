@@ -18,7 +18,7 @@ import (
 // id that wrote them, the other partition has all its flushed records, and a completed deletion is
 // not undone.
 func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
-	neighbour := TopicPartition{"neighbour", 3}
+	neighbour := topicref.TopicPartition{Topic: "neighbour", Partition: 3}
 	ids := map[topicref.TopicID]byte{{1}: 'x', {2}: 'y', {3}: 'z'}
 	type guarantee struct {
 		ops              int
@@ -37,7 +37,7 @@ func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
 		now.ops, now.what = fs.Ops(), what
 		guarantees = append(guarantees, now)
 	}
-	appendTo := func(tp TopicPartition, id topicref.TopicID, value byte) *Log {
+	appendTo := func(tp topicref.TopicPartition, id topicref.TopicID, value byte) *Log {
 		l, err := m.GetOrCreate(tp, id, false)
 		require.NoError(t, err)
 		for i := range 5 {

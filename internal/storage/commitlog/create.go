@@ -12,7 +12,7 @@ import (
 // Creating a log. The new files are not synced when they are created, but before the first append.
 
 // newLog returns an empty log, without touching any file.
-func newLog(env *environment, parent *logDir, tp TopicPartition, dir string, c Config) *Log {
+func newLog(env *environment, parent *logDir, tp topicref.TopicPartition, dir string, c Config) *Log {
 	l := &Log{tp: tp, env: env, parent: parent}
 	l.ledger.Dir = &l.files.Dir
 	l.damage.Init(logView{l}, &env.damage.Counters)

@@ -11,11 +11,13 @@ import (
 
 // Delete unregisters the partition's log and renames its directory to NAME.UUID-delete. The files
 // are deleted after file.delete.delay.ms.
-func (m *Manager) Delete(tp TopicPartition) error { return m.remove(tp, fileformat.DeletedDir, false) }
+func (m *Manager) Delete(tp topicref.TopicPartition) error {
+	return m.remove(tp, fileformat.DeletedDir, false)
+}
 
 // DeleteMoved is Delete for a replica that was reassigned. The records in its quarantine were not
 // copied, so those that an operator may need stay as a stray log.
-func (m *Manager) DeleteMoved(tp TopicPartition) error {
+func (m *Manager) DeleteMoved(tp topicref.TopicPartition) error {
 	l := m.Get(tp)
 	if l == nil {
 		return nil
@@ -44,22 +46,24 @@ func (m *Manager) spareLastCopies(l *Log) fileformat.DirState {
 }
 
 // DeleteFuture deletes the partition's future log.
-func (m *Manager) DeleteFuture(tp TopicPartition) error {
+func (m *Manager) DeleteFuture(tp topicref.TopicPartition) error {
 	return m.remove(tp, fileformat.DeletedDir, true)
 }
 
 // MarkStray unregisters the partition's log and renames its directory to NAME.UUID-stray. The files
 // are kept.
-func (m *Manager) MarkStray(tp TopicPartition) error { return m.remove(tp, fileformat.StrayDir, false) }
+func (m *Manager) MarkStray(tp topicref.TopicPartition) error {
+	return m.remove(tp, fileformat.StrayDir, false)
+}
 
 // MarkFutureStray is MarkStray for the partition's future log.
-func (m *Manager) MarkFutureStray(tp TopicPartition) error {
+func (m *Manager) MarkFutureStray(tp topicref.TopicPartition) error {
 	return m.remove(tp, fileformat.StrayDir, true)
 }
 
 // StrayLog reports whether path is the directory of a stray log. The topic's name may be shortened,
 // and its id is zero if it cannot be read.
-func StrayLog(f vfs.FS, path string) (tp TopicPartition, id topicref.TopicID, ok bool) {
+func StrayLog(f vfs.FS, path string) (tp topicref.TopicPartition, id topicref.TopicID, ok bool) {
 	tp, state, ok := parseDirName(filepath.Base(path))
 	if !ok || state != fileformat.StrayDir {
 		return tp, id, false
@@ -68,7 +72,7 @@ func StrayLog(f vfs.FS, path string) (tp TopicPartition, id topicref.TopicID, ok
 	return tp, id, true
 }
 
-func (m *Manager) remove(tp TopicPartition, state fileformat.DirState, isFuture bool) error {
+func (m *Manager) remove(tp topicref.TopicPartition, state fileformat.DirState, isFuture bool) error {
 	l := m.forget(tp, isFuture)
 	if l == nil {
 		return nil
@@ -80,13 +84,13 @@ func (m *Manager) remove(tp TopicPartition, state fileformat.DirState, isFuture 
 }
 
 // forget unregisters the partition's current or future log and returns it.
-func (m *Manager) forget(tp TopicPartition, isFuture bool) *Log {
+func (m *Manager) forget(tp topicref.TopicPartition, isFuture bool) *Log {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.forgetLocked(tp, isFuture)
 }
 
-func (m *Manager) forgetLocked(tp TopicPartition, isFuture bool) *Log {
+func (m *Manager) forgetLocked(tp topicref.TopicPartition, isFuture bool) *Log {
 	logs := m.logs(isFuture)
 	l := logs[tp]
 	if l == nil {

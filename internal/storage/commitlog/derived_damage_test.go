@@ -414,7 +414,7 @@ func TestAnUndeletePutsNoOtherStartOffsetInDoubt(t *testing.T) {
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
-	deleted, err := d.GetOrCreate(TopicPartition{Topic: "deleted"}, topicref.TopicID{1}, false)
+	deleted, err := d.GetOrCreate(topicref.TopicPartition{Topic: "deleted"}, topicref.TopicID{1}, false)
 	require.NoError(t, err)
 	replicateAt(t, deleted, 0)
 	require.NoError(t, d.Keep(deleted.TP(), 1, 1e6, true))

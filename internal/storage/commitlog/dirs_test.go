@@ -19,7 +19,7 @@ func TestBR013TheLongestTopicNameCanBeDeletedAndCreatedAgain(t *testing.T) {
 	clk := newClock()
 	m := openManager(t, vfs.OS, smallConfig(), clk, dir, t.TempDir())
 	for _, partition := range []int32{0, 11, 123456} {
-		tp := TopicPartition{strings.Repeat("a", 242), partition}
+		tp := topicref.TopicPartition{Topic: strings.Repeat("a", 242), Partition: partition}
 		for range 2 {
 			require.NoError(t, m.PreferDir(tp, dir))
 			l, err := m.GetOrCreate(tp, topicref.TopicID{1}, false)
@@ -34,7 +34,7 @@ func TestBR013TheLongestTopicNameCanBeDeletedAndCreatedAgain(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, m.MarkStray(tp))
 	}
-	longest := TopicPartition{strings.Repeat("b", 249), 0}
+	longest := topicref.TopicPartition{Topic: strings.Repeat("b", 249), Partition: 0}
 	require.NoError(t, m.PreferDir(longest, dir))
 	_, err := m.GetOrCreate(longest, topicref.TopicID{}, false)
 	require.NoError(t, err)
@@ -79,7 +79,7 @@ func TestBR067ForeignNamesAreLeftAloneAndTwoLogsOfAPartitionAreRefused(t *testin
 	clk := newClock()
 	m := openManager(t, vfs.OS, smallConfig(), clk, a, b)
 	require.Empty(t, m.All())
-	require.NotNil(t, m.GetFuture(TopicPartition{"t", 1}))
+	require.NotNil(t, m.GetFuture(topicref.TopicPartition{Topic: "t", Partition: 1}))
 	clk.advance(time.Hour)
 	m.removeDue(clk.at)
 	_, err := os.Stat(filepath.Join(a, "t-0.0123-delete"))
@@ -158,10 +158,10 @@ func TestADeletedLogIsNotMissingAfterAKill(t *testing.T) {
 	m.checkpointRecoveryPoints()
 	m.CheckpointHighWatermarks()
 	require.NoError(t, m.Delete(l.tp))
-	missing := func() []TopicPartition {
+	missing := func() []topicref.TopicPartition {
 		return openManager(t, afterKill(disk), smallConfig(), m.clock, "/data").DirsAtStart()[0].Missing
 	}
-	require.Equal(t, []TopicPartition{l.tp}, missing())
+	require.Equal(t, []topicref.TopicPartition{l.tp}, missing())
 	m.CheckpointRemovals()
 	require.Empty(t, missing())
 }

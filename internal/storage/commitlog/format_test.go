@@ -67,17 +67,17 @@ func TestTheExamplesOfTheFormatPageDecodeToWhatItSays(t *testing.T) {
 	require.Equal(t, leaderepoch.List{{Epoch: 0, Start: 0}, {Epoch: 3, Start: 17}}, epochs)
 	offsets, err := parseOffsetCheckpoint([]byte(all["The offset checkpoints"]))
 	require.NoError(t, err)
-	require.Equal(t, map[TopicPartition]int64{{"compacted", 0}: 1200, {"txn", 0}: 493}, offsets)
+	require.Equal(t, map[topicref.TopicPartition]int64{{Topic: "compacted", Partition: 0}: 1200, {Topic: "txn", Partition: 0}: 493}, offsets)
 	id, err := fileformat.ParsePartitionMetadata([]byte(all["partition.metadata"]))
 	require.NoError(t, err)
 	require.Equal(t, "AfCbXWjdQMKqwpP2LxO3OQ", topicref.TopicID(id).String())
 }
 
 // parseOffsetCheckpoint parses an offset checkpoint.
-func parseOffsetCheckpoint(data []byte) (map[TopicPartition]int64, error) {
-	offsets := map[TopicPartition]int64{}
+func parseOffsetCheckpoint(data []byte) (map[topicref.TopicPartition]int64, error) {
+	offsets := map[topicref.TopicPartition]int64{}
 	err := fileformat.ParseOffsets(data, func(topic string, partition int32, offset int64) {
-		offsets[TopicPartition{topic, partition}] = offset
+		offsets[topicref.TopicPartition{Topic: topic, Partition: partition}] = offset
 	})
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"path/filepath"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/inspect"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
@@ -71,7 +72,7 @@ var ErrNoRoom = ErrNoSpace
 // SetAside is the former name of MarkStray.
 //
 // Deprecated: Use MarkStray.
-func (m *Manager) SetAside(tp TopicPartition) error { return m.MarkStray(tp) }
+func (m *Manager) SetAside(tp topicref.TopicPartition) error { return m.MarkStray(tp) }
 
 // CorrectedLastEpoch returns false.
 //

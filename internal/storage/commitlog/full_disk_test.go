@@ -72,7 +72,7 @@ func TestH46ANewLogAvoidsAFullDirectory(t *testing.T) {
 	cfg := ManagerConfig{Dirs: []string{"/a", "/b"}, FS: vfs.NewCrashFS(), Default: smallConfig(), DiskSpace: fullDirs{"/a": true}}
 	m := openWith(t, cfg, newClock())
 	for p := range int32(2) {
-		l, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{}, false)
+		l, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: p}, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		require.Equal(t, "/b", l.ParentDir())
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
@@ -141,7 +142,7 @@ func (f futureCopy) skipTo(offset int64) error {
 // PromoteFuture makes the partition's future log its current log, deletes the old one and returns
 // the new one. The caller has checked that both have the same records, and prevents appends and
 // truncations until it returns.
-func (m *Manager) PromoteFuture(tp TopicPartition) (*Log, error) {
+func (m *Manager) PromoteFuture(tp topicref.TopicPartition) (*Log, error) {
 	next, old := m.GetFuture(tp), m.Get(tp)
 	if next == nil || old == nil {
 		return nil, fmt.Errorf("%w: %s has no future log", kerr.ReplicaNotAvailable, tp)

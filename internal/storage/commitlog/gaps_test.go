@@ -112,7 +112,7 @@ func TestOnlyACompactedLogWrittenByKafkaKeepsGapsAboveTheRecoveryPoint(t *testin
 }
 
 func writeRecoveryPoint(t testing.TB, disk vfs.FS, point int64) {
-	require.NoError(t, logdir.ReplaceFile(disk, "/data", fileformat.RecoveryPointFile, linesOf(map[TopicPartition]int64{tp0: point}).encode()))
+	require.NoError(t, logdir.ReplaceFile(disk, "/data", fileformat.RecoveryPointFile, linesOf(map[topicref.TopicPartition]int64{tp0: point}).encode()))
 }
 
 // Operators move and copy replicas without their lines in the checkpoints, and delete those files.

@@ -95,7 +95,7 @@ func withoutPeriodicJobs(cfg ManagerConfig, clk *clock) ManagerConfig {
 	return cfg
 }
 
-var tp0 = TopicPartition{"topic", 0}
+var tp0 = topicref.TopicPartition{Topic: "topic", Partition: 0}
 
 func (o *testManager) log() *Log {
 	o.t.Helper()

@@ -212,7 +212,7 @@ func TestH43AfterAFailedSyncNothingIsAcknowledged(t *testing.T) {
 		OnDirFailure: func(dir string, err error) { failures, failed = failures+1, dir },
 	}, newClock())
 	l := m.log()
-	other, err := m.GetOrCreate(TopicPartition{"topic", 1}, topicref.TopicID{}, false)
+	other, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: 1}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	require.NotEqual(t, l.ParentDir(), other.ParentDir(), "the second log goes to the directory with fewer logs")
 	produce(t, l, batchSpec{ts: 1})
@@ -232,7 +232,7 @@ func TestH43AfterAFailedSyncNothingIsAcknowledged(t *testing.T) {
 	require.Equal(t, 1, failures)
 	require.Equal(t, l.ParentDir(), failed)
 	produce(t, other, batchSpec{ts: 1})
-	_, err = m.GetOrCreate(TopicPartition{"topic", 2}, topicref.TopicID{}, false)
+	_, err = m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: 2}, topicref.TopicID{}, false)
 	require.NoError(t, err, "new logs go to the directory that works")
 	require.NoError(t, m.Close())
 	_, err = fs.Stat(filepath.Join(other.ParentDir(), fileformat.CleanShutdownFile))

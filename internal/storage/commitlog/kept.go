@@ -115,7 +115,7 @@ func (m *Manager) Kept() (all []KeptLog) {
 
 // Keep is like Delete, but keeps the files for keepMs. It syncs only leader epochs that have just
 // changed, and the sweep the rest. A log whose description cannot be written is deleted.
-func (m *Manager) Keep(tp TopicPartition, deletion, keepMs int64, sound bool) error {
+func (m *Manager) Keep(tp topicref.TopicPartition, deletion, keepMs int64, sound bool) error {
 	l := m.forget(tp, false)
 	if l == nil {
 		return nil
@@ -266,7 +266,7 @@ func (m *Manager) Restore(id topicref.TopicID, deletion int64, topic string, par
 	var loaded []*Log
 	for _, partition := range partitions {
 		if k := newest[partition]; k != nil {
-			l, err := m.loadKept(k, TopicPartition{Topic: topic, Partition: partition})
+			l, err := m.loadKept(k, topicref.TopicPartition{Topic: topic, Partition: partition})
 			if failed = errors.Join(failed, err); l != nil {
 				loaded = append(loaded, l)
 			} else {
@@ -290,12 +290,14 @@ func (m *Manager) Restore(id topicref.TopicID, deletion int64, topic string, par
 	return failed
 }
 
-func (m *Manager) loadKept(k *KeptLog, tp TopicPartition) (*Log, error) {
+func (m *Manager) loadKept(k *KeptLog, tp topicref.TopicPartition) (*Log, error) {
 	if _, err := m.cfg.FS.Stat(filepath.Join(k.path(), keptFile)); err != nil {
 		return nil, nil // removed by hand
 	}
 	defer m.trackCreation(tp)()
-	only := func(offset int64) map[TopicPartition]int64 { return map[TopicPartition]int64{tp: offset} }
+	only := func(offset int64) map[topicref.TopicPartition]int64 {
+		return map[topicref.TopicPartition]int64{tp: offset}
+	}
 	found := foundDir{recoveryPoints: only(k.RecoveryPoint), starts: only(k.Start), checkpointedHWs: only(k.HighWatermark), cleaned: only(k.Cleaned)}
 	l := m.loadLog(k.parent, foundLog{tp: tp, name: k.Name}, &found)
 	if l == nil || l.corrupt.Load() != nil {

@@ -53,14 +53,14 @@ func TestKeptLogsGiveUpNoMoreSpaceThanTheirVolumeLacks(t *testing.T) {
 		m := openWith(t, ManagerConfig{Dirs: []string{"/a", "/b"}, FS: disks, Default: smallConfig(), KeptMinFreePercent: 30}, newClock())
 		var size int64
 		for p := range int32(4) {
-			l, err := m.GetOrCreate(TopicPartition{"t", p}, topicref.TopicID{1}, false)
+			l, err := m.GetOrCreate(topicref.TopicPartition{Topic: "t", Partition: p}, topicref.TopicID{1}, false)
 			require.NoError(t, err)
 			require.Equal(t, []string{"/a", "/b"}[p%2], l.parent.Path)
 			produce(t, l, batchSpec{size: 5000})
 			size = l.Size()
 		}
 		for p, keepMs := range []int64{1e6, 1e6, 1e6, c.lastMs} {
-			require.NoError(t, m.Keep(TopicPartition{"t", int32(p)}, 1, keepMs, true))
+			require.NoError(t, m.Keep(topicref.TopicPartition{Topic: "t", Partition: int32(p)}, 1, keepMs, true))
 		}
 		require.NoError(t, m.Close())
 

@@ -296,7 +296,7 @@ func TestTheScrubberFindsAMovedCompressedMessage(t *testing.T) {
 
 func TestNoReplicaCountsAsFlushedAfterKafkaHasRun(t *testing.T) {
 	disk, m, _ := openFilledLog(t)
-	require.True(t, m.SaveReplicaState(ReplicaState{Generation: 3, Flushed: []TopicPartition{tp0}}))
+	require.True(t, m.SaveReplicaState(ReplicaState{Generation: 3, Flushed: []topicref.TopicPartition{tp0}}))
 	d, _ := openWithoutGoroutines(t, afterKill(disk), smallConfig(), m.clock)
 	require.NotEmpty(t, d.DirsAtStart()[0].State.Flushed)
 	voidLedger(t, disk, m.log().Dir())

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/logrecovery"
@@ -89,14 +90,14 @@ func (m *Manager) forEachFoundLog(d *logDir, found foundDir, all *logrecovery.Pr
 type foundDir struct {
 	clean           bool // the clean shutdown marker was there
 	logs            []foundLog
-	recoveryPoints  map[TopicPartition]int64
-	starts          map[TopicPartition]int64
-	checkpointedHWs map[TopicPartition]int64
-	cleaned         map[TopicPartition]int64
+	recoveryPoints  map[topicref.TopicPartition]int64
+	starts          map[topicref.TopicPartition]int64
+	checkpointedHWs map[topicref.TopicPartition]int64
+	cleaned         map[topicref.TopicPartition]int64
 }
 
 type foundLog struct {
-	tp       TopicPartition
+	tp       topicref.TopicPartition
 	name     string
 	future   bool
 	progress *logrecovery.Thread // of the thread that loads it; may be nil
@@ -110,7 +111,7 @@ func (m *Manager) scanLogDir(d *managedDir, instance *logDir) (foundDir, error) 
 	if found.clean, err = logdir.TakeCleanShutdown(m.cfg.FS, d.path); err != nil {
 		return found, err
 	}
-	read := func(name string) map[TopicPartition]int64 {
+	read := func(name string) map[topicref.TopicPartition]int64 {
 		offsets, e := readOffsetCheckpoint(m.cfg.FS, d.path, name)
 		if corrupt := (*CorruptionError)(nil); errors.As(e, &corrupt) {
 			m.env.damage.Rebuilt.Add(1)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/logrecovery"
@@ -101,7 +102,7 @@ func (p *progressSaver) checkpoint(logs []*Log) {
 	if d.err() != nil {
 		return
 	}
-	offsets := map[TopicPartition]int64{}
+	offsets := map[topicref.TopicPartition]int64{}
 	for _, line := range d.written[fileformat.RecoveryPointFile].lines {
 		offsets[line.tp] = line.offset
 	}

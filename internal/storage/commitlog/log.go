@@ -34,7 +34,7 @@ type Log struct {
 	restored   atomic.Pointer[KeptLog] // see Restored
 	frozenFlag                         //lint:ignore U1000 package freeze reads it through an unexported method
 
-	tp     TopicPartition
+	tp     topicref.TopicPartition
 	env    *environment
 	parent *logDir
 	files  segment.Files
@@ -120,7 +120,7 @@ type Log struct {
 }
 
 // TP returns the log's topic and partition.
-func (l *Log) TP() TopicPartition { return l.tp }
+func (l *Log) TP() topicref.TopicPartition { return l.tp }
 
 // Dir returns the partition's directory.
 func (l *Log) Dir() string { return *l.files.Path.Load() }

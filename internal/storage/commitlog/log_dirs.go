@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/invariants"
@@ -53,7 +54,7 @@ type managedDir struct {
 	atStart             DirAtStart
 	// committedAtFailure has the high watermarks of the logs that Reopen has closed, which the
 	// checkpoints of a full disk may lack. Manager.reopening guards it.
-	committedAtFailure map[TopicPartition]int64
+	committedAtFailure map[topicref.TopicPartition]int64
 }
 
 // err is why the directory is offline, nil while it works.

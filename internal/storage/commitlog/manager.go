@@ -35,17 +35,17 @@ type Manager struct {
 
 	mu struct {
 		sync.Mutex
-		current map[TopicPartition]*Log
-		future  map[TopicPartition]*Log
-		ordered map[*logDir][]*Log        // cached results of logsIn, reset when the logs change
-		prefer  map[TopicPartition]string // the preferred directory for a partition's next log
+		current map[topicref.TopicPartition]*Log
+		future  map[topicref.TopicPartition]*Log
+		ordered map[*logDir][]*Log                 // cached results of logsIn, reset when the logs change
+		prefer  map[topicref.TopicPartition]string // the preferred directory for a partition's next log
 		// Old logs that startup found next to the moved copy that replaced them. deleteReplacedLogs
 		// deletes them.
 		replaced []*Log
 		closed   bool
 		// The logs that are being created. The value is a config update that arrived meanwhile, or
 		// nil.
-		pendingConfigs map[TopicPartition]*Config
+		pendingConfigs map[topicref.TopicPartition]*Config
 		// Config updates that arrived while a directory is being reopened, by topic. It is nil at
 		// other times.
 		configsDuringReopen map[string]Config
@@ -142,11 +142,11 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	cfg.FS = filecache.RetryFS{FS: cfg.FS, Cache: files}
 	m := &Manager{cfg: cfg, log: cfg.Log, stop: make(chan struct{})}
 	m.dirSet.m, m.cleaner.m, m.cleaner.dirty = m, m, map[*Log]float64{}
-	m.mu.pendingConfigs = map[TopicPartition]*Config{}
-	m.mu.current = map[TopicPartition]*Log{}
-	m.mu.future = map[TopicPartition]*Log{}
+	m.mu.pendingConfigs = map[topicref.TopicPartition]*Config{}
+	m.mu.current = map[topicref.TopicPartition]*Log{}
+	m.mu.future = map[topicref.TopicPartition]*Log{}
 	m.logsChangedLocked()
-	m.mu.prefer = map[TopicPartition]string{}
+	m.mu.prefer = map[topicref.TopicPartition]string{}
 	m.env = &environment{
 		fs: cfg.FS, space: cfg.DiskSpace, now: cfg.Now, log: cfg.Log, files: files,
 		limits: record.Limits{MaxDecompressed: cfg.MaxDecompressed}, storedLimits: storedLimits(cfg.MaxDecompressed),
@@ -197,11 +197,11 @@ func load(cfg ManagerConfig) (*Manager, error) {
 }
 
 // Get returns the current log of a partition, or nil.
-func (m *Manager) Get(tp TopicPartition) *Log { return m.lookup(tp, false) }
+func (m *Manager) Get(tp topicref.TopicPartition) *Log { return m.lookup(tp, false) }
 
 // GetFuture returns the partition's future log, which exists during a move between log directories,
 // or nil.
-func (m *Manager) GetFuture(tp TopicPartition) *Log { return m.lookup(tp, true) }
+func (m *Manager) GetFuture(tp topicref.TopicPartition) *Log { return m.lookup(tp, true) }
 
 // GetOrCreate returns the partition's log. If there is none, it creates one in the log directory
 // with the fewest logs; a zero id creates no partition.metadata. An existing log is returned
@@ -209,11 +209,11 @@ func (m *Manager) GetFuture(tp TopicPartition) *Log { return m.lookup(tp, true) 
 // partition's log, so while one is offline the caller must know that the partition is new. If the
 // partition's directory cannot be created, that log directory goes offline and the next one is
 // tried.
-func (m *Manager) GetOrCreate(tp TopicPartition, id topicref.TopicID, isFuture bool) (*Log, error) {
+func (m *Manager) GetOrCreate(tp topicref.TopicPartition, id topicref.TopicID, isFuture bool) (*Log, error) {
 	if l := m.lookup(tp, isFuture); l != nil {
 		return l, l.parent.Err()
 	}
-	one := &m.creating[tp.hash()%uint32(len(m.creating))]
+	one := &m.creating[partitionHash(tp)%uint32(len(m.creating))]
 	one.Lock() // different logs are created in parallel, but each only once
 	defer one.Unlock()
 	if l := m.lookup(tp, isFuture); l != nil {
@@ -260,7 +260,7 @@ func (m *Manager) GetOrCreate(tp TopicPartition, id topicref.TopicID, isFuture b
 
 // configOfNew returns the config for a new log. A future log copies the current log's config:
 // TopicConfig may wait for ZooKeeper, and an online replica is waiting for this call.
-func (m *Manager) configOfNew(tp TopicPartition) Config {
+func (m *Manager) configOfNew(tp topicref.TopicPartition) Config {
 	if current := m.Get(tp); current != nil {
 		return *current.Config()
 	}
@@ -270,7 +270,7 @@ func (m *Manager) configOfNew(tp TopicPartition) Config {
 // trackCreation makes UpdateTopicConfigs save config updates for a log that is not registered yet,
 // until the returned function is called. This matters because a topic is often altered right after
 // its creation.
-func (m *Manager) trackCreation(tp TopicPartition) (over func()) {
+func (m *Manager) trackCreation(tp topicref.TopicPartition) (over func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.pendingConfigs[tp] = nil
@@ -316,14 +316,14 @@ func (m *Manager) register(l *Log) error {
 }
 
 // logs is the map of the current logs or of the future ones. It is read and changed under mu.
-func (m *Manager) logs(future bool) map[TopicPartition]*Log {
+func (m *Manager) logs(future bool) map[topicref.TopicPartition]*Log {
 	if future {
 		return m.mu.future
 	}
 	return m.mu.current
 }
 
-func (m *Manager) lookup(tp TopicPartition, future bool) *Log {
+func (m *Manager) lookup(tp topicref.TopicPartition, future bool) *Log {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.logs(future)[tp]
@@ -394,7 +394,7 @@ func (m *Manager) UpdateTopicConfigs(byTopic map[string]Config) {
 	for topic, c := range byTopic {
 		shared[topic] = m.env.configs.share(c)
 	}
-	for _, logs := range []map[TopicPartition]*Log{m.mu.current, m.mu.future} {
+	for _, logs := range []map[topicref.TopicPartition]*Log{m.mu.current, m.mu.future} {
 		for tp, l := range logs {
 			if c := shared[tp.Topic]; c != nil {
 				l.setConfig(c)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -44,7 +45,7 @@ var (
 )
 
 type offsetLine struct {
-	tp     TopicPartition
+	tp     topicref.TopicPartition
 	offset int64
 }
 
@@ -52,12 +53,12 @@ type offsetLine struct {
 // them.
 type offsetLines []offsetLine
 
-func linesOf(offsets map[TopicPartition]int64) offsetLines {
-	tps := make([]TopicPartition, 0, len(offsets))
+func linesOf(offsets map[topicref.TopicPartition]int64) offsetLines {
+	tps := make([]topicref.TopicPartition, 0, len(offsets))
 	for tp := range offsets {
 		tps = append(tps, tp)
 	}
-	slices.SortFunc(tps, TopicPartition.Compare)
+	slices.SortFunc(tps, topicref.TopicPartition.Compare)
 	lines := make(offsetLines, len(tps))
 	for i, tp := range tps {
 		lines[i] = offsetLine{tp, offsets[tp]}
@@ -65,7 +66,7 @@ func linesOf(offsets map[TopicPartition]int64) offsetLines {
 	return lines
 }
 
-func (s offsetLines) find(tp TopicPartition) *offsetLine {
+func (s offsetLines) find(tp topicref.TopicPartition) *offsetLine {
 	i := sort.Search(len(s), func(i int) bool { return s[i].tp.Compare(tp) >= 0 })
 	if i == len(s) || s[i].tp != tp {
 		return nil
@@ -96,7 +97,7 @@ type writtenFile struct {
 
 // writtenOffset returns a partition's line in a checkpoint on disk. read is false if the content of
 // the file is not known.
-func (d *managedDir) writtenOffset(name string, tp TopicPartition) (offset int64, listed, read bool) {
+func (d *managedDir) writtenOffset(name string, tp topicref.TopicPartition) (offset int64, listed, read bool) {
 	d.checkpoint.Lock()
 	defer d.checkpoint.Unlock()
 	file, read := d.written[name]
@@ -108,7 +109,7 @@ func (d *managedDir) writtenOffset(name string, tp TopicPartition) (offset int64
 
 // writtenAbove reports whether a checkpoint on disk may have an offset above the given one for the
 // partition.
-func (d *managedDir) writtenAbove(name string, tp TopicPartition, offset int64) bool {
+func (d *managedDir) writtenAbove(name string, tp topicref.TopicPartition, offset int64) bool {
 	written, _, read := d.writtenOffset(name, tp)
 	return !read || written > offset
 }
@@ -275,6 +276,8 @@ func (s dirSet) checkpointAfterRolls() {
 	}
 }
 
-func readOffsetCheckpoint(f vfs.FS, dir, name string) (map[TopicPartition]int64, error) {
-	return logdir.ReadOffsets(f, dir, name, func(topic string, partition int32) TopicPartition { return TopicPartition{topic, partition} })
+func readOffsetCheckpoint(f vfs.FS, dir, name string) (map[topicref.TopicPartition]int64, error) {
+	return logdir.ReadOffsets(f, dir, name, func(topic string, partition int32) topicref.TopicPartition {
+		return topicref.TopicPartition{Topic: topic, Partition: partition}
+	})
 }

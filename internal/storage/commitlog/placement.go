@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/topicref"
 )
 
 // Choosing the log directory for a new log.
@@ -12,7 +14,7 @@ import (
 // reserveDir picks the directory for a new log and counts the log in it: the preferred directory,
 // or else the one with the fewest logs, a full one last. A future log never shares the current log's
 // directory.
-func (m *Manager) reserveDir(tp TopicPartition, isFuture bool) (*logDir, error) {
+func (m *Manager) reserveDir(tp topicref.TopicPartition, isFuture bool) (*logDir, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.mu.closed {
@@ -31,7 +33,7 @@ func (m *Manager) releaseDir(d *logDir) {
 	d.logs--
 }
 
-func (m *Manager) chooseDirLocked(tp TopicPartition, isFuture bool) (*logDir, error) {
+func (m *Manager) chooseDirLocked(tp topicref.TopicPartition, isFuture bool) (*logDir, error) {
 	prefer := m.mu.prefer[tp]
 	var best *logDir
 	for _, managed := range m.dirs {
@@ -64,7 +66,7 @@ func (m *Manager) isBetterDir(d, than *logDir) bool {
 
 // PreferDir sets the directory in which the next log of tp is created. It returns the errors of
 // CheckDir, and does nothing if that directory already has a log of tp.
-func (m *Manager) PreferDir(tp TopicPartition, dir string) error {
+func (m *Manager) PreferDir(tp topicref.TopicPartition, dir string) error {
 	d, err := m.dirNamed(dir)
 	if err != nil {
 		return err

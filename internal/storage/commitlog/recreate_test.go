@@ -20,7 +20,7 @@ func TestH36CheckpointsOfADeletedLogDoNotApplyToARecreatedOne(t *testing.T) {
 		require.NoError(t, err)
 		return m
 	}
-	tp := TopicPartition{"t", 0}
+	tp := topicref.TopicPartition{Topic: "t", Partition: 0}
 	write := func(m *Driven, n int) *Log {
 		l, err := m.GetOrCreate(tp, topicref.TopicID{}, false)
 		require.NoError(t, err)

@@ -103,7 +103,7 @@ func TestLogsAreCreatedAndDeletedWhilePeriodicJobsRun(t *testing.T) {
 	for owner := range works {
 		owners.Go(func() {
 			rng := rand.New(rand.NewPCG(1, uint64(owner)))
-			tp := TopicPartition{"topic", int32(owner)}
+			tp := topicref.TopicPartition{Topic: "topic", Partition: int32(owner)}
 			for instance := range 40 {
 				if !createUseAndDelete(t, o, tp, rng) {
 					t.Errorf("in instance %d of %s", instance, tp)
@@ -121,7 +121,7 @@ func TestLogsAreCreatedAndDeletedWhilePeriodicJobsRun(t *testing.T) {
 }
 
 // createUseAndDelete creates a log, runs random operations on it and deletes it.
-func createUseAndDelete(t *testing.T, o *testManager, tp TopicPartition, rng *rand.Rand) bool {
+func createUseAndDelete(t *testing.T, o *testManager, tp topicref.TopicPartition, rng *rand.Rand) bool {
 	l, err := o.GetOrCreate(tp, topicref.TopicID{}, false)
 	for epoch := int32(0); err == nil && rng.IntN(8) != 0; epoch++ {
 		switch rng.IntN(6) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/logrecovery"
@@ -128,7 +129,7 @@ func (m *Manager) closeFailedLogs(d *managedDir, instance *logDir) error {
 	}
 	m.cleaner.mu.Unlock() // the cleaner does not choose failed logs, so none becomes busy now
 	if d.committedAtFailure == nil {
-		d.committedAtFailure = map[TopicPartition]int64{}
+		d.committedAtFailure = map[topicref.TopicPartition]int64{}
 	}
 	for _, l := range logs {
 		if !l.IsFuture() && l.HighWatermark() > l.StartOffset() {

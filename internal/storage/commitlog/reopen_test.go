@@ -57,7 +57,7 @@ func TestH46AFullDirectoryIsReopenedWhenItHasSpace(t *testing.T) {
 		l := m.log()
 		id := topicref.TopicID{7}
 		require.NoError(t, l.SetTopicID(id))
-		other, err := m.GetOrCreate(TopicPartition{"topic", 1}, topicref.TopicID{}, false)
+		other, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: 1}, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		for i := range int64(40) {
 			produce(t, l, batchSpec{size: 1000, ts: i, pid: 5, seq: int32(i)})
@@ -89,7 +89,7 @@ func TestH46AFullDirectoryIsReopenedWhenItHasSpace(t *testing.T) {
 		require.ErrorIs(t, err, kerr.KafkaStorageError, "the log from before the failure stays closed")
 		require.ErrorIs(t, l.TruncateTo(0), kerr.KafkaStorageError)
 		require.ErrorIs(t, l.Flush(), kerr.KafkaStorageError)
-		require.Same(t, other, m.Get(TopicPartition{"topic", 1}), "the other directory is unaffected")
+		require.Same(t, other, m.Get(topicref.TopicPartition{Topic: "topic", Partition: 1}), "the other directory is unaffected")
 		requireNoProblems(t, disk, back)
 		require.NoError(t, m.Reopen("/a"), "it is online")
 
@@ -242,7 +242,7 @@ func TestDeletedLogsAreRemovedFromAFullDirectory(t *testing.T) {
 	disk, clk := vfs.NewCrashFS(), newClock()
 	m := openManager(t, disk, smallConfig(), clk, "/a")
 	l := m.log()
-	gone, err := m.GetOrCreate(TopicPartition{"gone", 0}, topicref.TopicID{}, false)
+	gone, err := m.GetOrCreate(topicref.TopicPartition{Topic: "gone", Partition: 0}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	produce(t, gone, batchSpec{ts: 1})
 	require.NoError(t, m.Delete(gone.TP()))
@@ -377,7 +377,7 @@ func TestAReadErrorTakesOneDirectoryOffline(t *testing.T) {
 		Dirs: []string{"/a", "/b"}, FS: v, Default: smallConfig(), OnDirFailure: func(dir string, err error) { failed[dir] = err },
 	}, newClock())
 	l := m.log()
-	other, err := m.GetOrCreate(TopicPartition{"topic", 1}, topicref.TopicID{}, false)
+	other, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: 1}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	for range 40 {
 		produce(t, l, batchSpec{size: 1000, ts: 1})
@@ -411,7 +411,7 @@ func TestAReadOnlyDiskTakesOneDirectoryOffline(t *testing.T) {
 	disk := vfs.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/a", "/b")
 	l := m.log()
-	other, err := m.GetOrCreate(TopicPartition{"topic", 1}, topicref.TopicID{}, false)
+	other, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: 1}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	produce(t, l, batchSpec{ts: 1})
 	everything := []vfs.OpKind{vfs.OpCreate, vfs.OpMkdir, vfs.OpWrite, vfs.OpTruncate, vfs.OpRename, vfs.OpRemove}
@@ -420,7 +420,7 @@ func TestAReadOnlyDiskTakesOneDirectoryOffline(t *testing.T) {
 	require.ErrorIs(t, err, kerr.KafkaStorageError)
 	require.ErrorIs(t, err, syscall.EROFS)
 	produce(t, other, batchSpec{ts: 1})
-	fresh, err := m.GetOrCreate(TopicPartition{"topic", 2}, topicref.TopicID{}, false)
+	fresh, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: 2}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	require.Equal(t, "/b", fresh.ParentDir())
 	require.NoError(t, m.Close())

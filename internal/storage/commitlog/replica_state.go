@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 )
@@ -26,11 +27,11 @@ const replicaStateFile = "barnabas-replica-state"
 // (suspect), plus 4 for a variant of the last two. See FORMAT.md.
 type ReplicaState struct {
 	Generation int64
-	Absent     int8                    // the doubt for replicas that have no log on this broker
-	Doubts     map[TopicPartition]int8 // the doubt per replica; those with doubt 0 are omitted
+	Absent     int8                             // the doubt for replicas that have no log on this broker
+	Doubts     map[topicref.TopicPartition]int8 // the doubt per replica; those with doubt 0 are omitted
 	// Flushed lists, in order, the replicas that have flushed every committed record. AllFlushed says
 	// that of all replicas.
-	Flushed    []TopicPartition
+	Flushed    []topicref.TopicPartition
 	AllFlushed bool
 	// LostWrites says that the broker may have lost unflushed records of leader epochs that are still
 	// the current ones.
@@ -39,8 +40,8 @@ type ReplicaState struct {
 
 // The entries of the replica state file for ReplicaState.AllFlushed and ReplicaState.LostWrites.
 var (
-	everyReplica = TopicPartition{Topic: "*"}
-	lostWrites   = TopicPartition{Topic: "!"}
+	everyReplica = topicref.TopicPartition{Topic: "*"}
+	lostWrites   = topicref.TopicPartition{Topic: "!"}
 )
 
 // Releases before 1.2.0 accept no doubt above 3, so a variant gets a second entry that they ignore.
@@ -62,15 +63,15 @@ type DirAtStart struct {
 	Clean bool // the directory had the clean shutdown marker
 	Blank bool // the directory had no log and no line in any checkpoint
 	// Partitions that had records according to the checkpoints, but have no log.
-	Missing []TopicPartition
+	Missing []topicref.TopicPartition
 	State   ReplicaState // zero if the file is missing or invalid
 }
 
 // recordStateAtStart saves what Manager.scanLogDir found in the directory, before the checkpoints
 // are rewritten.
 func (d *managedDir) recordStateAtStart(found *foundDir) {
-	listed := map[TopicPartition]bool{}
-	for _, offsets := range []map[TopicPartition]int64{found.recoveryPoints, found.checkpointedHWs} {
+	listed := map[topicref.TopicPartition]bool{}
+	for _, offsets := range []map[topicref.TopicPartition]int64{found.recoveryPoints, found.checkpointedHWs} {
 		for tp, offset := range offsets {
 			listed[tp] = listed[tp] || offset > 0
 		}
@@ -79,8 +80,8 @@ func (d *managedDir) recordStateAtStart(found *foundDir) {
 	for _, f := range found.logs {
 		delete(listed, f.tp)
 	}
-	maps.DeleteFunc(listed, func(_ TopicPartition, hadRecords bool) bool { return !hadRecords })
-	d.atStart.Missing = slices.SortedFunc(maps.Keys(listed), TopicPartition.Compare)
+	maps.DeleteFunc(listed, func(_ topicref.TopicPartition, hadRecords bool) bool { return !hadRecords })
+	d.atStart.Missing = slices.SortedFunc(maps.Keys(listed), topicref.TopicPartition.Compare)
 }
 
 // DirsAtStart describes the log directories. Call it before the first SaveReplicaState.
@@ -157,16 +158,16 @@ func (m *Manager) CheckpointRecoveryPoints() { m.checkpointRecoveryPoints() }
 func (s ReplicaState) encode() []byte {
 	flushed := s.Flushed
 	if s.AllFlushed {
-		flushed = []TopicPartition{everyReplica}
+		flushed = []topicref.TopicPartition{everyReplica}
 	}
 	if s.LostWrites {
-		flushed = append([]TopicPartition{lostWrites}, flushed...)
+		flushed = append([]topicref.TopicPartition{lostWrites}, flushed...)
 	}
 	entries := fmt.Appendf(nil, "%d %d\n", s.Generation, s.Absent)
 	for _, tp := range flushed {
 		entries = fmt.Appendf(entries, "%s %d 0\n", tp.Topic, tp.Partition)
 	}
-	for _, tp := range slices.SortedFunc(maps.Keys(s.Doubts), TopicPartition.Compare) {
+	for _, tp := range slices.SortedFunc(maps.Keys(s.Doubts), topicref.TopicPartition.Compare) {
 		entries = fmt.Appendf(entries, "%s %d %d\n", tp.Topic, tp.Partition, s.Doubts[tp]&^doubtVariant)
 		if s.Doubts[tp]&doubtVariant != 0 {
 			entries = fmt.Appendf(entries, "%s%s %d 0\n", variantPrefix, tp.Topic, tp.Partition)
@@ -188,9 +189,9 @@ func parseReplicaState(data []byte) (ReplicaState, error) {
 			return err
 		}
 		doubt, err := strconv.ParseUint(fields[len(fields)-1], 10, 2)
-		switch tp := (TopicPartition{fields[0], int32(number)}); {
+		switch tp := (topicref.TopicPartition{Topic: fields[0], Partition: int32(number)}); {
 		case first:
-			s = ReplicaState{Generation: int64(number), Absent: int8(doubt), Doubts: map[TopicPartition]int8{}}
+			s = ReplicaState{Generation: int64(number), Absent: int8(doubt), Doubts: map[topicref.TopicPartition]int8{}}
 		case tp.Topic == checksumEntry:
 			last := bytes.LastIndexByte(data[:len(data)-1], '\n') + 1
 			if !bytes.Equal(data[last:], checksumLine(data[:last])) {
@@ -214,6 +215,6 @@ func parseReplicaState(data []byte) (ReplicaState, error) {
 	if err != nil {
 		return ReplicaState{}, err
 	}
-	slices.SortFunc(s.Flushed, TopicPartition.Compare)
+	slices.SortFunc(s.Flushed, topicref.TopicPartition.Compare)
 	return s, nil
 }

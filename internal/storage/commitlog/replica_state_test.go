@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/internal/base/topicref"
 )
 
 func TestNoFlippedBitChangesADoubtInTheReplicaState(t *testing.T) {
-	want := ReplicaState{Generation: 12, Doubts: map[TopicPartition]int8{{"orders", 4}: 3}}
+	want := ReplicaState{Generation: 12, Doubts: map[topicref.TopicPartition]int8{{Topic: "orders", Partition: 4}: 3}}
 	data := want.encode()
 	require.Equal(t, "0\n3\n12 0\norders 4 3\n# 2054171790 0\n", string(data))
 	for _, file := range []string{string(data), "0\n2\n12 0\norders 4 3\n"} {

@@ -321,7 +321,7 @@ func TestARoundSyncsFewLogsAndTheLargestFirst(t *testing.T) {
 	r := newIdleRig(t, DefaultConfig())
 	var logs []*Log
 	for p := range 2*resumeRoundLogs + 1 {
-		l, err := r.GetOrCreate(TopicPartition{"topic", int32(p)}, topicref.TopicID{1}, false)
+		l, err := r.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: int32(p)}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		produce(t, l, batchSpec{size: defaultResumeBytes - 1000 + 1000*p, ts: r.env.nowMs()})
 		logs = append(logs, l)
@@ -424,14 +424,14 @@ func TestAKilledRecoveryKeepsItsProgress(t *testing.T) {
 	const logs = 4
 	r := newIdleRig(t, DefaultConfig())
 	for p := range int32(logs) {
-		l, err := r.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
+		l, err := r.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: p}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		produce(t, l, batchSpec{ts: r.env.nowMs(), pid: 1})
 		require.NoError(t, l.Flush())
 		produce(t, l, batchSpec{size: 5000, ts: r.env.nowMs(), pid: 1, seq: 1})
 		produce(t, l, batchSpec{ts: r.env.nowMs(), pid: 1, seq: 2})
 	}
-	require.NoError(t, r.Get(TopicPartition{"topic", logs - 1}).Flush())
+	require.NoError(t, r.Get(topicref.TopicPartition{Topic: "topic", Partition: logs - 1}).Flush())
 	r.checkpointRecoveryPoints()
 
 	disk := r.disk.Image(r.disk.Ops(), vfs.Everything, 1)

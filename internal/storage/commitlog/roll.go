@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/internal/segment"
@@ -78,7 +79,7 @@ func (c *Config) maxSegmentMs() int64 {
 
 // jitter spreads the rolls of partitions that began together. It depends on the partition and
 // segment only, so that it needs no random source and stays the same over a restart.
-func jitter(tp TopicPartition, base int64, c *Config) int64 {
+func jitter(tp topicref.TopicPartition, base int64, c *Config) int64 {
 	bound := min(c.SegmentJitterMs, c.maxSegmentMs())
 	if bound <= 0 {
 		return 0

@@ -33,7 +33,7 @@ func TestAHungDiskDoesNotDelayTheCheckpointsOfAnother(t *testing.T) {
 	defer func() { close(release); require.NoError(t, m.Close()) }()
 	var logs [2]*Log
 	for i := range logs {
-		logs[i], err = m.GetOrCreate(TopicPartition{"topic", int32(i)}, topicref.TopicID{}, false)
+		logs[i], err = m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: int32(i)}, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		appendInEpochs(t, logs[i], 0)
 	}

@@ -78,7 +78,7 @@ func TestAStartDoesNotReadOldSegments(t *testing.T) {
 		m, err := load(cfg)
 		require.NoError(t, err)
 		for p := range int32(logs) {
-			l, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
+			l, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: p}, topicref.TopicID{1}, false)
 			require.NoError(t, err)
 			for range old {
 				produce(t, l, batchSpec{size: 100, ts: 1})
@@ -138,7 +138,7 @@ func TestAStartDoesNotReadOldSegments(t *testing.T) {
 
 // One pass over the active segment yields both its indexes and the producer state.
 func TestRecoveryReadsTheActiveSegmentOnce(t *testing.T) {
-	meter, clk, tp := &countingFS{FS: vfs.OS}, newClock(), TopicPartition{"topic", 0}
+	meter, clk, tp := &countingFS{FS: vfs.OS}, newClock(), topicref.TopicPartition{Topic: "topic", Partition: 0}
 	cfg := withoutPeriodicJobs(ManagerConfig{Dirs: []string{t.TempDir()}, FS: meter, Default: DefaultConfig()}, clk)
 	m, err := load(cfg)
 	require.NoError(t, err)
@@ -202,7 +202,7 @@ func TestAStartOfManyLogsOpensNoOldSegment(t *testing.T) {
 	// All logs exist before the first roll, as with a real topic, so that one checkpoint lists
 	// them.
 	for p := range int32(logs) {
-		_, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
+		_, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: p}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 	}
 	for _, l := range m.All() {
@@ -241,7 +241,7 @@ func TestARecoveryOfManyLogsKeepsFewFilesOpen(t *testing.T) {
 	m, err := load(cfg)
 	require.NoError(t, err)
 	for p := range int32(logs) {
-		l, err := m.GetOrCreate(TopicPartition{"topic", p}, topicref.TopicID{1}, false)
+		l, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: p}, topicref.TopicID{1}, false)
 		require.NoError(t, err)
 		produce(t, l, batchSpec{size: 100, ts: 1})
 	}

@@ -494,7 +494,7 @@ func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 	driven, _ := openWithoutGoroutines(t, disk, tieredConfig(), clk)
 	m := &testManager{driven.Manager, t, clk}
 	l := fillTieredLog(t, m)
-	other, err := m.GetOrCreate(TopicPartition{Topic: "other"}, topicref.TopicID{}, false)
+	other, err := m.GetOrCreate(topicref.TopicPartition{Topic: "other"}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	_, err = l.AdvanceStartOffset(5, "a test")
 	require.NoError(t, err)

@@ -2,10 +2,8 @@ package commitlog
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"path/filepath"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,24 +14,8 @@ import (
 	"barnabas/internal/storage/commitlog/internal/logdir"
 )
 
-// TopicPartition names one partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
-// String is the name Kafka gives the partition and its directory: topic-partition.
-func (tp TopicPartition) String() string {
-	return tp.Topic + "-" + strconv.Itoa(int(tp.Partition))
-}
-
-// Compare orders by topic, then by partition.
-func (tp TopicPartition) Compare(other TopicPartition) int {
-	return cmp.Or(cmp.Compare(tp.Topic, other.Topic), cmp.Compare(tp.Partition, other.Partition))
-}
-
-// hash spreads partitions evenly (FNV-1a).
-func (tp TopicPartition) hash() uint32 {
+// partitionHash spreads partitions evenly (FNV-1a).
+func partitionHash(tp topicref.TopicPartition) uint32 {
 	h := uint32(2166136261)
 	for i := range len(tp.Topic) {
 		h = (h ^ uint32(tp.Topic[i])) * 16777619
@@ -129,12 +111,12 @@ func (l *Log) recordTopicID() {
 
 // PartitionOfDir returns the partition that a directory name belongs to, and whether it is a future
 // replica. ok is false for deleted and stray replicas, and for other names.
-func PartitionOfDir(name string) (tp TopicPartition, future, ok bool) {
+func PartitionOfDir(name string) (tp topicref.TopicPartition, future, ok bool) {
 	tp, state, ok := parseDirName(name)
 	return tp, state == fileformat.FutureDir, ok && (state == fileformat.CurrentDir || state == fileformat.FutureDir)
 }
 
-func parseDirName(name string) (TopicPartition, fileformat.DirState, bool) {
+func parseDirName(name string) (topicref.TopicPartition, fileformat.DirState, bool) {
 	topic, partition, state, ok := fileformat.ParseDirName(name)
-	return TopicPartition{topic, partition}, state, ok
+	return topicref.TopicPartition{Topic: topic, Partition: partition}, state, ok
 }

@@ -105,7 +105,7 @@ func TestANewLogDoesNotAdoptASegmentThatWasInItsFolder(t *testing.T) {
 func TestLogsWithEqualConfigsShareOneCopy(t *testing.T) {
 	m := openManager(t, vfs.OS, smallConfig(), newClock(), t.TempDir())
 	a := m.log()
-	b, err := m.GetOrCreate(TopicPartition{"other", 0}, topicref.TopicID{}, false)
+	b, err := m.GetOrCreate(topicref.TopicPartition{Topic: "other", Partition: 0}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	require.Same(t, a.Config(), b.Config())
 	m.UpdateTopicConfigs(map[string]Config{"other": DefaultConfig()})

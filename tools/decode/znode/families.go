@@ -120,7 +120,7 @@ type replicasOf struct {
 	Replicas []int32 `json:"replicas"`
 }
 
-func partitions(list []zkstate.TopicPartition, err error) (any, error) {
+func partitions(list []topicref.TopicPartition, err error) (any, error) {
 	out := []partitionOf{}
 	for _, tp := range list {
 		out = append(out, partitionOf{tp.Topic, tp.Partition})

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
@@ -104,9 +105,9 @@ func preferredElectionByZooKeeper(cmd cli.Command, zk *zkstate.Client, requested
 			}
 		}
 	}
-	list := make([]zkstate.TopicPartition, len(elected))
+	list := make([]topicref.TopicPartition, len(elected))
 	for i, p := range elected {
-		list[i] = zkstate.TopicPartition{Topic: p.Topic, Partition: p.ID}
+		list[i] = topicref.TopicPartition{Topic: p.Topic, Partition: p.ID}
 	}
 	_, err = zk.One(ctx, zkstate.Create(zkstate.PreferredReplicaElectionPath, zkstate.EncodePreferredReplicaElection(list)))
 	if errors.Is(err, zkstate.ErrNodeExists) {

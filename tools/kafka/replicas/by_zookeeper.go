@@ -9,6 +9,7 @@ import (
 	"sort"
 	"strconv"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/plan"
@@ -148,7 +149,7 @@ func (d *ByZooKeeper) active() (cluster.Moves, error) {
 func (d *ByZooKeeper) start(targets plan.Assignment) (map[plan.Partition]error, error) {
 	var list []zkstate.Reassignment
 	for _, p := range targets.Partitions() {
-		list = append(list, zkstate.Reassignment{TopicPartition: zkstate.TopicPartition{Topic: p.Topic, Partition: p.ID}, Replicas: targets[p]})
+		list = append(list, zkstate.Reassignment{TopicPartition: topicref.TopicPartition{Topic: p.Topic, Partition: p.ID}, Replicas: targets[p]})
 	}
 	_, err := d.ZK.One(context.Background(), zkstate.Create(zkstate.ReassignPartitionsPath, zkstate.EncodeReassignments(list)))
 	if errors.Is(err, zkstate.ErrNodeExists) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 )
@@ -21,7 +22,7 @@ import (
 // Log is a partition's log in a log directory.
 type Log struct {
 	Dir       string
-	Partition commitlog.TopicPartition
+	Partition topicref.TopicPartition
 	Future    bool // a future log, which will replace the current one
 }
 

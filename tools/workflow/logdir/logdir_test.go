@@ -34,7 +34,7 @@ func writeLogDir(t *testing.T, clean bool) string {
 	m, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dir}, FS: vfs.OS, Default: c, Now: time.Now, Log: logrus.NewEntry(quiet)}, time.Now())
 	require.NoError(t, err)
 	for _, topic := range []string{"orders", "payments"} {
-		l, err := m.GetOrCreate(commitlog.TopicPartition{Topic: topic}, topicref.TopicID{}, false)
+		l, err := m.GetOrCreate(topicref.TopicPartition{Topic: topic}, topicref.TopicID{}, false)
 		require.NoError(t, err)
 		for i := range 10 {
 			b := record.NewBuilder(record.BuilderOptions{})
@@ -171,7 +171,7 @@ func TestALogDirectoryWhoseNameLooksLikeAPartitionsIsNoLog(t *testing.T) {
 	assert.Empty(t, logs)
 	logs, err = Find(filepath.Join(above, "broker-1"))
 	require.NoError(t, err)
-	assert.Equal(t, []Log{{Dir: filepath.Join(above, "broker-1", "orders-0"), Partition: commitlog.TopicPartition{Topic: "orders"}}}, logs)
+	assert.Equal(t, []Log{{Dir: filepath.Join(above, "broker-1", "orders-0"), Partition: topicref.TopicPartition{Topic: "orders"}}}, logs)
 }
 
 func TestALockedLogDirectoryIsInUse(t *testing.T) {
@@ -210,7 +210,7 @@ func TestALogWithoutSegmentsIsFoundByItsOwnDirectory(t *testing.T) {
 	dir := filepath.Join(writeLogDir(t, true), "unused-0")
 	require.NoError(t, os.Mkdir(dir, 0o755))
 	r, logs := rehearsed(t, dir)
-	require.Equal(t, []Log{{Dir: dir, Partition: commitlog.TopicPartition{Topic: "unused"}}}, logs)
+	require.Equal(t, []Log{{Dir: dir, Partition: topicref.TopicPartition{Topic: "unused"}}}, logs)
 	require.Equal(t, map[string]Outcome{dir: {}}, r.Logs)
 }
 
@@ -220,5 +220,5 @@ func TestALogWithoutSegmentsIsFoundOutsideALogDirectory(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "partition.metadata"), nil, 0o644))
 	logs, err := Find(dir)
 	require.NoError(t, err)
-	require.Equal(t, []Log{{Dir: dir, Partition: commitlog.TopicPartition{Topic: "unused"}}}, logs)
+	require.Equal(t, []Log{{Dir: dir, Partition: topicref.TopicPartition{Topic: "unused"}}}, logs)
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"barnabas/config/textfile"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zkstamp"
 )
@@ -24,8 +24,8 @@ type Choices struct {
 
 	Chroot string // that the plan is written to
 
-	TopicIDs map[string]string                  // which of several topics with one name stays
-	Leaders  map[commitlog.TopicPartition]int32 // which of several diverged logs stays
+	TopicIDs map[string]string                 // which of several topics with one name stays
+	Leaders  map[topicref.TopicPartition]int32 // which of several diverged logs stays
 
 	AllowEmpty  bool // log directories may be empty, and partitions without a log start empty
 	KeepConfigs bool // the topic configs in ZooKeeper are current

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -119,7 +119,7 @@ func (p *planner) planPartition(topic string, index int32, logs []brokerLog, bef
 		return part
 	}
 	best, safe := mostComplete(logs)
-	if leader, given := p.Leaders[commitlog.TopicPartition{Topic: topic, Partition: index}]; given {
+	if leader, given := p.Leaders[topicref.TopicPartition{Topic: topic, Partition: index}]; given {
 		if i := slices.IndexFunc(logs, func(l brokerLog) bool { return l.broker == leader }); i >= 0 {
 			best = logs[i]
 		} else {

@@ -18,7 +18,6 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 	"barnabas/zkstate/losses"
 	"barnabas/zkstate/zkstamp"
@@ -157,7 +156,7 @@ func TestALossIsRecordedUnlessTheReportsRuleItOut(t *testing.T) {
 		"one that was no replica":   {other: chosen, lost: []int32{3}, assigned: []int32{1, 2}},
 	} {
 		reports, choices := reportsOf([]Replica{chosen}, []Replica{c.other})
-		choices.Lost, choices.Leaders = c.lost, map[commitlog.TopicPartition]int32{{Topic: "t"}: 1}
+		choices.Lost, choices.Leaders = c.lost, map[topicref.TopicPartition]int32{{Topic: "t"}: 1}
 		backup := map[string][]byte{}
 		if c.assigned != nil {
 			backup[zkstate.TopicPath("t")] = topicZnode(idA, on(c.assigned...))
@@ -277,7 +276,7 @@ func TestAGuessIsRefusedUntilTheOperatorChooses(t *testing.T) {
 		{"deleted and created again", func(in *input) { in.reports[1].Replicas[0].TopicID = idB.String() },
 			func(in *input) { in.TopicIDs = map[string]string{"t": idB.String()} }},
 		{"different committed records", func(in *input) { in.reports[1].Replicas[0] = replica(0, 7, 7, 1, 0, 2, 4) },
-			func(in *input) { in.Leaders = map[commitlog.TopicPartition]int32{{Topic: "t"}: 2} }},
+			func(in *input) { in.Leaders = map[topicref.TopicPartition]int32{{Topic: "t"}: 2} }},
 		{"these partitions of topic t: 1", func(in *input) { in.reports[0].Replicas = append(in.reports[0].Replicas, replica(2, 0, 0)) },
 			func(in *input) { in.AllowEmpty = true }},
 		{"these partitions of topic __consumer_offsets: 1", func(in *input) {

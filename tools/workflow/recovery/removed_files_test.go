@@ -21,7 +21,7 @@ func TestTheIDsSurviveTheRemovalOfMetaPropertiesAndPartitionMetadata(t *testing.
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dir}, FS: vfs.OS, Default: commitlog.DefaultConfig(),
 		TopicConfig: func(string) commitlog.Config { return commitlog.DefaultConfig() }, Now: time.Now, Log: logrus.NewEntry(logrus.New())}, time.Now())
 	require.NoError(t, err)
-	_, err = logs.GetOrCreate(commitlog.TopicPartition{Topic: "orders"}, id, false)
+	_, err = logs.GetOrCreate(topicref.TopicPartition{Topic: "orders"}, id, false)
 	require.NoError(t, err)
 	require.NoError(t, logs.Close())
 	require.NoError(t, zkstamp.Write(vfs.OS, dir, zkstamp.Copy{Stamp: zkstamp.Stamp{Cluster: "first", Broker: 1001, Count: 5}}))

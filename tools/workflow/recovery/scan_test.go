@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/config"
-	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 	"barnabas/zkstate/zkstamp"
 )
@@ -25,7 +25,7 @@ func TestAScanReportsEveryLogAfterRecoveryAndChangesNoFile(t *testing.T) {
 	require.NoError(t, err)
 	var want []Replica
 	for i := range int32(2 * logsPerRound) {
-		log := filepath.Join(dir, commitlog.TopicPartition{Topic: "t", Partition: i}.String())
+		log := filepath.Join(dir, topicref.TopicPartition{Topic: "t", Partition: i}.String())
 		require.NoError(t, os.Mkdir(log, 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(log, "00000000000000000000.log"), append(batch, batch[:20]...), 0o644))
 		require.NoError(t, os.WriteFile(filepath.Join(log, "leader-epoch-checkpoint"), []byte("0\n2\n3 0\n9 1\n"), 0o644))

@@ -3,6 +3,8 @@ package logreport
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 const damageTag = 0x4243
@@ -16,7 +18,7 @@ func AskedForDamage(req *kmsg.LeaderAndISRRequest) bool {
 }
 
 // NameDamaged names the partitions of a response, if there are any, whose logs wait for a repair.
-func NameDamaged(resp *kmsg.LeaderAndISRResponse, damaged []Partition) {
+func NameDamaged(resp *kmsg.LeaderAndISRResponse, damaged []topicref.TopicPartition) {
 	if len(damaged) == 0 {
 		return
 	}
@@ -28,9 +30,9 @@ func NameDamaged(resp *kmsg.LeaderAndISRResponse, damaged []Partition) {
 }
 
 // NamedDamaged reads what NameDamaged wrote. A malformed field counts as absent.
-func NamedDamaged(resp *kmsg.LeaderAndISRResponse) map[Partition]bool {
+func NamedDamaged(resp *kmsg.LeaderAndISRResponse) map[topicref.TopicPartition]bool {
 	r := readerOf(&resp.UnknownTags, damageTag)
-	damaged := map[Partition]bool{}
+	damaged := map[topicref.TopicPartition]bool{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		damaged[readPartition(r)] = true
 	}

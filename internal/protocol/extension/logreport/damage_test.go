@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 func TestDamagedPartitionsAreEncodedAsTheFormatPageSays(t *testing.T) {
@@ -18,12 +20,12 @@ func TestDamagedPartitionsAreEncodedAsTheFormatPageSays(t *testing.T) {
 	field, err := hex.DecodeString(example)
 	require.NoError(t, err)
 
-	p := Partition{"orders", 3}
+	p := topicref.TopicPartition{Topic: "orders", Partition: 3}
 	var want, got kmsg.LeaderAndISRResponse
 	want.UnknownTags.Set(damageTag, field)
-	NameDamaged(&got, []Partition{p})
+	NameDamaged(&got, []topicref.TopicPartition{p})
 	require.Equal(t, want, got)
-	require.Equal(t, map[Partition]bool{p: true}, NamedDamaged(&got))
+	require.Equal(t, map[topicref.TopicPartition]bool{p: true}, NamedDamaged(&got))
 	for n := range field {
 		got.UnknownTags.Set(damageTag, field[:n])
 		require.Nil(t, NamedDamaged(&got), "%d bytes", n)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/topicref"
 )
 
 // tag is far above those that Kafka assigns, which count up from 0. Another layout needs another
@@ -72,12 +74,6 @@ func (d Doubt) And(other Doubt) Doubt {
 	return both
 }
 
-// Partition names a partition.
-type Partition struct {
-	Topic     string
-	Partition int32
-}
-
 // Epoch is a leader epoch with the first offset that was written in it.
 type Epoch struct {
 	Epoch int32
@@ -122,35 +118,35 @@ func (l Log) LastEpoch() (epoch int32, known bool) { return l.EpochAt(l.End - 1)
 
 // Report is the log of one partition in a response.
 type Report struct {
-	Partition
+	topicref.TopicPartition
 	Log
 }
 
 // Ask marks a request as that of a controller that compares logs. compared are the partitions whose
 // leader and ISR result from a comparison.
-func Ask(req *kmsg.LeaderAndISRRequest, compared []Partition) {
+func Ask(req *kmsg.LeaderAndISRRequest, compared []topicref.TopicPartition) {
 	setPartitions(&req.UnknownTags, tag, compared)
 }
 
 // Asked reads what Ask wrote. A malformed field counts as absent.
-func Asked(req *kmsg.LeaderAndISRRequest) (compared map[Partition]bool, asked bool) {
+func Asked(req *kmsg.LeaderAndISRRequest) (compared map[topicref.TopicPartition]bool, asked bool) {
 	return partitionsIn(&req.UnknownTags, tag)
 }
 
 // NameComparedAll names the partitions, if there are any, whose comparison had every replica's log.
-func NameComparedAll(req *kmsg.LeaderAndISRRequest, partitions []Partition) {
+func NameComparedAll(req *kmsg.LeaderAndISRRequest, partitions []topicref.TopicPartition) {
 	if len(partitions) > 0 {
 		setPartitions(&req.UnknownTags, comparedAllTag, partitions)
 	}
 }
 
 // ComparedAll reads what NameComparedAll wrote. A malformed field counts as absent.
-func ComparedAll(req *kmsg.LeaderAndISRRequest) map[Partition]bool {
+func ComparedAll(req *kmsg.LeaderAndISRRequest) map[topicref.TopicPartition]bool {
 	partitions, _ := partitionsIn(&req.UnknownTags, comparedAllTag)
 	return partitions
 }
 
-func setPartitions(tags *kmsg.Tags, tag uint32, partitions []Partition) {
+func setPartitions(tags *kmsg.Tags, tag uint32, partitions []topicref.TopicPartition) {
 	out := kbin.AppendInt32(nil, int32(len(partitions)))
 	for _, p := range partitions {
 		out = appendPartition(out, p)
@@ -158,9 +154,9 @@ func setPartitions(tags *kmsg.Tags, tag uint32, partitions []Partition) {
 	tags.Set(tag, out)
 }
 
-func partitionsIn(tags *kmsg.Tags, tag uint32) (map[Partition]bool, bool) {
+func partitionsIn(tags *kmsg.Tags, tag uint32) (map[topicref.TopicPartition]bool, bool) {
 	r := readerOf(tags, tag)
-	partitions := map[Partition]bool{}
+	partitions := map[topicref.TopicPartition]bool{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		partitions[readPartition(r)] = true
 	}
@@ -206,10 +202,10 @@ func Attach(resp *kmsg.LeaderAndISRResponse, reports []Report) {
 
 // flag names the partitions, if there are any, whose reports have a flag that their layout lacks.
 func flag(resp *kmsg.LeaderAndISRResponse, tag uint32, reports []Report, isSet func(Report) bool) {
-	var flagged []Partition
+	var flagged []topicref.TopicPartition
 	for _, r := range reports {
 		if isSet(r) {
-			flagged = append(flagged, r.Partition)
+			flagged = append(flagged, r.TopicPartition)
 		}
 	}
 	if len(flagged) > 0 {
@@ -223,7 +219,7 @@ func attach(resp *kmsg.LeaderAndISRResponse, tag uint32, reports []Report) {
 	}
 	out := kbin.AppendInt32(nil, int32(len(reports)))
 	for _, r := range reports {
-		out = kbin.AppendInt8(appendPartition(out, r.Partition), int8(r.Doubt))
+		out = kbin.AppendInt8(appendPartition(out, r.TopicPartition), int8(r.Doubt))
 		out = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(out, r.End), r.HighWatermark), r.Committed)
 		out = kbin.AppendInt32(out, int32(len(r.Epochs)))
 		for _, e := range r.Epochs {
@@ -234,16 +230,20 @@ func attach(resp *kmsg.LeaderAndISRResponse, tag uint32, reports []Report) {
 }
 
 // Attached reads the reports for elections that Attach wrote. A malformed field counts as absent.
-func Attached(resp *kmsg.LeaderAndISRResponse) map[Partition]Log { return attached(resp, tag) }
+func Attached(resp *kmsg.LeaderAndISRResponse) map[topicref.TopicPartition]Log {
+	return attached(resp, tag)
+}
 
 // Returned reads the other reports.
-func Returned(resp *kmsg.LeaderAndISRResponse) map[Partition]Log { return attached(resp, returnedTag) }
+func Returned(resp *kmsg.LeaderAndISRResponse) map[topicref.TopicPartition]Log {
+	return attached(resp, returnedTag)
+}
 
-func attached(resp *kmsg.LeaderAndISRResponse, tag uint32) map[Partition]Log {
+func attached(resp *kmsg.LeaderAndISRResponse, tag uint32) map[topicref.TopicPartition]Log {
 	r := readerOf(&resp.UnknownTags, tag)
 	sameBoot, _ := partitionsIn(&resp.UnknownTags, sameBootTag)
 	eligible, _ := partitionsIn(&resp.UnknownTags, eligibleTag)
-	logs := map[Partition]Log{}
+	logs := map[topicref.TopicPartition]Log{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		p := readPartition(r)
 		l := Log{Doubt: Doubt(r.Int8()), End: r.Int64(), HighWatermark: r.Int64(), Committed: r.Int64(), Returned: tag == returnedTag}
@@ -259,12 +259,12 @@ func attached(resp *kmsg.LeaderAndISRResponse, tag uint32) map[Partition]Log {
 	return logs
 }
 
-func appendPartition(out []byte, p Partition) []byte {
+func appendPartition(out []byte, p topicref.TopicPartition) []byte {
 	return kbin.AppendInt32(kbin.AppendString(out, p.Topic), p.Partition)
 }
 
-func readPartition(r *kbin.Reader) Partition {
-	return Partition{Topic: r.String(), Partition: r.Int32()}
+func readPartition(r *kbin.Reader) topicref.TopicPartition {
+	return topicref.TopicPartition{Topic: r.String(), Partition: r.Int32()}
 }
 
 // readerOf reads the field; without one, the first read fails.

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -186,7 +187,7 @@ func (d *dump) path(path string) error {
 var straySuffix = regexp.MustCompile(`\.[^./]+-stray$`)
 
 // partitionOf returns the partition of a log's directory, which may be a stray one.
-func partitionOf(dir string) (commitlog.TopicPartition, bool) {
+func partitionOf(dir string) (topicref.TopicPartition, bool) {
 	tp, _, ok := commitlog.PartitionOfDir(straySuffix.ReplaceAllString(filepath.Base(dir), ""))
 	return tp, ok
 }
@@ -275,7 +276,7 @@ func (d *dump) one(doc output.Document) error {
 }
 
 // recordRow is a record of a log as consume prints it.
-func recordRow(tp commitlog.TopicPartition, b dumplog.Batch, r record.Record) *recordrow.Row {
+func recordRow(tp topicref.TopicPartition, b dumplog.Batch, r record.Record) *recordrow.Row {
 	var headers []kgo.RecordHeader
 	for _, h := range r.Headers {
 		headers = append(headers, kgo.RecordHeader(h))

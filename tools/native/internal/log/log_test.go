@@ -31,7 +31,7 @@ func writeLog(t *testing.T) (dir, segment string) {
 	quiet.SetOutput(io.Discard)
 	m, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dir}, FS: vfs.OS, Default: commitlog.DefaultConfig(), Now: time.Now, Log: logrus.NewEntry(quiet)}, time.Now())
 	require.NoError(t, err)
-	l, err := m.GetOrCreate(commitlog.TopicPartition{Topic: "orders", Partition: 4}, topicref.TopicID{}, false)
+	l, err := m.GetOrCreate(topicref.TopicPartition{Topic: "orders", Partition: 4}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	for i := range 3 {
 		o := record.BuilderOptions{Codec: record.Codec(i)}

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/dumplog"
@@ -45,7 +45,7 @@ func TestEachFigureOfABatchHasItsOwnColumnAndField(t *testing.T) {
 	assert.JSONEq(t, `{"version":1,"file":"d/05.log","position":100,"size_bytes":70,"base_offset":10,"last_offset":14,"count":3,
 		"magic":2,"codec":"lz4","max_timestamp":5000,"timestamp_type":"append","leader_epoch":6,"producer_id":7,"producer_epoch":8,
 		"base_sequence":9,"transactional":true,"marker":null,"valid":true}`, encoded(t, line))
-	assert.Contains(t, encoded(t, recordRow(commitlog.TopicPartition{}, b, record.Record{Timestamp: 1})), `"timestamp":5000,"timestamp_type":"append"`)
+	assert.Contains(t, encoded(t, recordRow(topicref.TopicPartition{}, b, record.Record{Timestamp: 1})), `"timestamp":5000,"timestamp_type":"append"`)
 	assert.Contains(t, encoded(t, batchLineOf("", dumplog.Batch{MaxTimestamp: -1})), `"max_timestamp":null,"timestamp_type":"none"`)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/tools/documents"
 	"barnabas/tools/kafka/connect"
@@ -48,7 +49,7 @@ Fields: dry_run, cluster_id, controller_epoch, next_producer_id, topics (name, i
 }
 
 func recoveryChoices(c *command.Call) (ch recovery.Choices, _ error) {
-	ch = recovery.Choices{TopicIDs: map[string]string{}, Leaders: map[commitlog.TopicPartition]int32{},
+	ch = recovery.Choices{TopicIDs: map[string]string{}, Leaders: map[topicref.TopicPartition]int32{},
 		AllowEmpty: c.Bool("allow-empty"), KeepConfigs: c.Bool("keep-configs"), KeepACLs: c.Bool("keep-acls")}
 	for flag, list := range map[string]*[]int32{"brokers": &ch.Brokers, "lost": &ch.Lost} {
 		for _, text := range strings.FieldsFunc(c.String(flag), func(r rune) bool { return r == ',' || r == ' ' }) {
