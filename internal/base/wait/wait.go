@@ -1,4 +1,4 @@
-// Package wait has the sleep of the broker's background loops, which a shutdown interrupts.
+// Package wait has the sleep that a context interrupts, and the signal that ends it early.
 package wait
 
 import (
@@ -17,14 +17,28 @@ func UntilNext(period time.Duration) time.Duration {
 	return period - (time.Since(started)%period+period)%period // a test's clock may be before started
 }
 
-// For sleeps for d. It returns false if ctx ends first.
-func For(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
+// For sleeps for d, or until ctx ends. It returns false if ctx has ended.
+func For(ctx context.Context, d time.Duration) bool { return OrSignal(ctx, d, nil) }
+
+// OrSignal is like For, but also returns when it receives from wake.
+func OrSignal(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	if d > 0 {
+		t := time.NewTimer(d)
+		defer t.Stop()
+		select {
+		case <-t.C:
+		case <-wake:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// Signal sends on wake unless that would block. With a buffer of one, a signal stays pending until
+// it is received, and further signals merge with it.
+func Signal(wake chan<- struct{}) {
 	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
+	case wake <- struct{}{}:
+	default:
 	}
 }

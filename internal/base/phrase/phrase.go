@@ -1,0 +1,39 @@
+// Package phrase formats the lists, counts and durations in messages and logs.
+package phrase
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Join is strings.Join for items of any type, such as broker ids.
+func Join[T any](items []T, separator string) string {
+	texts := make([]string, len(items))
+	for i, item := range items {
+		texts[i] = fmt.Sprint(item)
+	}
+	return strings.Join(texts, separator)
+}
+
+// Brokers returns "broker 1" or "brokers 1, 2".
+func Brokers(ids []int32) string { return "broker" + Plural(len(ids)) + " " + Join(ids, ", ") }
+
+// FirstFew joins the first names and counts the rest: "a, b and 3 more".
+func FirstFew(names []string, shown int) string {
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+}
+
+// Plural returns the ending of a regular noun that counts n things.
+func Plural(n int) string {
+	if n == 1 {
+		return ""
+	}
+	return "s"
+}
+
+// Count returns "1 topic" or "2 topics".
+func Count(n int, noun string) string { return strconv.Itoa(n) + " " + noun + Plural(n) }
