@@ -4,14 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 )
 
@@ -70,21 +69,13 @@ func (c *Core) checkTargetReplicas(tp topicref.TopicPartition, target []int32, a
 }
 
 // scalaBuffer and scalaSet format ids as the Scala collections in Kafka's error messages.
-func scalaBuffer(ids []int32) string { return "ArrayBuffer(" + joinedIDs(ids) + ")" }
+func scalaBuffer(ids []int32) string { return "ArrayBuffer(" + phrase.Join(ids, ", ") + ")" }
 
 func scalaSet(ids []int32) string {
 	if len(ids) > 4 {
-		return "HashSet(" + joinedIDs(ids) + ")"
+		return "HashSet(" + phrase.Join(ids, ", ") + ")"
 	}
-	return "Set(" + joinedIDs(ids) + ")"
-}
-
-func joinedIDs(ids []int32) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = strconv.Itoa(int(id))
-	}
-	return strings.Join(texts, ", ")
+	return "Set(" + phrase.Join(ids, ", ") + ")"
 }
 
 // wantedAssignments returns the partitions of a request in order, and their target replicas. If a

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 )
@@ -23,13 +24,6 @@ const uncleanElectionsPerLine = 100
 type reports struct {
 	previousController []int32 // the last other broker seen as the controller, if any
 	uncleanElections   int
-}
-
-func countPartitions(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
 }
 
 // storedElection describes an election whose result was written to ZooKeeper.
@@ -62,7 +56,7 @@ func (c *Core) reportElections(elected []storedElection, s strategy) {
 		}
 	}
 	if clean > 0 {
-		c.stateChangef(LogInfo, "Elected leaders for %s (%s): %s", countPartitions(clean), s, lists.AbbreviateFirst(shown, clean))
+		c.stateChangef(LogInfo, "Elected leaders for %s (%s): %s", phrase.Count(clean, "partition"), s, lists.AbbreviateFirst(shown, clean))
 	}
 }
 
@@ -142,7 +136,7 @@ func (c *Core) reportFailedElections(outcomes map[topicref.TopicPartition]error,
 		if more := len(tps) - len(shown); more > 0 {
 			shown = append(shown, fmt.Sprintf("and %d more", more))
 		}
-		c.stateChangef(LogWarn, "No leader elected for %s (%s): %s: %s", countPartitions(len(tps)), s, cause, strings.Join(shown, ", "))
+		c.stateChangef(LogWarn, "No leader elected for %s (%s): %s: %s", phrase.Count(len(tps), "partition"), s, cause, strings.Join(shown, ", "))
 	}
 }
 
@@ -186,16 +180,16 @@ func (c *Core) reportComparisons(elected []storedElection, s strategy) {
 		byCause[cause] = append(byCause[cause], fmt.Sprintf("%s (leader %d, ISR was %s)", e.tp, leader, lists.Join(e.before.isr)))
 	}
 	if len(compared) > 0 {
-		c.logf(LogInfo, "Compared the logs of %s and elected the most complete: %s", countPartitions(len(compared)), lists.Abbreviate(compared))
+		c.logf(LogInfo, "Compared the logs of %s and elected the most complete: %s", phrase.Count(len(compared), "partition"), lists.Abbreviate(compared))
 	}
 	for line := range slices.Chunk(timed, uncleanElectionsPerLine) {
 		c.logf(LogWarn, "Stopped waiting for offline replicas of %s after %v (barnabas.election.wait.ms), committed records may be lost: %s",
-			countPartitions(len(line)), c.cfg.ElectionWait, strings.Join(line, ", "))
+			phrase.Count(len(line), "partition"), c.cfg.ElectionWait, strings.Join(line, ", "))
 	}
 	for _, cause := range lists.SortedKeys(byCause) {
 		for line := range slices.Chunk(byCause[cause], uncleanElectionsPerLine) {
 			c.logf(LogWarn, "Unclean leader election for %s, committed records may be lost: %s: %s",
-				countPartitions(len(line)), cause, strings.Join(line, ", "))
+				phrase.Count(len(line), "partition"), cause, strings.Join(line, ", "))
 		}
 	}
 }

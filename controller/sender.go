@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/wait"
 )
 
 // Sender delivers controller requests. Package broker implements it with its connections to other
@@ -72,10 +74,7 @@ func (l *brokerChannel) add(req kmsg.Request) {
 		l.mu.queue = append(l.mu.queue, req)
 	}
 	l.mu.Unlock()
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(l.wake)
 }
 
 // close drops the queued requests. Call wait to wait for the goroutine to end.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/zkstate"
 )
 
@@ -34,10 +35,7 @@ func (c *Controller) queue(it item, first bool) bool {
 		c.mu.inbox = append(c.mu.inbox, it)
 	}
 	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(c.wake)
 	return true
 }
 

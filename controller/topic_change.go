@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
@@ -164,7 +165,7 @@ func (c *Core) topicsChanged() error {
 		return err
 	}
 	if len(partitions) > 0 {
-		c.logf(LogInfo, "New topics: %s (%s)", lists.Abbreviate(created), countPartitions(len(partitions)))
+		c.logf(LogInfo, "New topics: %s (%s)", lists.Abbreviate(created), phrase.Count(len(partitions), "partition"))
 	}
 	// A topic whose znodes were put back may be in the middle of a reassignment.
 	for _, tp := range partitions {
@@ -258,10 +259,10 @@ func (c *Core) partitionsChanged(name string) error {
 		return nil
 	}
 	if t.queuedForDeletion {
-		c.logf(LogWarn, "Not adding %s to topic %s: the topic is being deleted", countPartitions(len(added)), name)
+		c.logf(LogWarn, "Not adding %s to topic %s: the topic is being deleted", phrase.Count(len(added), "partition"), name)
 		return c.writeAssignment(t)
 	}
-	c.logf(LogInfo, "Added %s to topic %s", countPartitions(len(added)), name)
+	c.logf(LogInfo, "Added %s to topic %s", phrase.Count(len(added), "partition"), name)
 	var tps []topicref.TopicPartition
 	for _, id := range added {
 		t.addPartition(id, toAssignment(node.Partitions[id]))

@@ -6,6 +6,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"barnabas/internal/base/lists"
 )
 
 // Broker registrations: one ephemeral znode per live broker. Its czxid is the broker epoch
@@ -72,7 +74,7 @@ func (b Broker) Encode() []byte {
 	if b.Version >= 5 {
 		w.key("features")
 		w.open('{')
-		for _, name := range scalaOrder(keysOf(b.Features)) {
+		for _, name := range scalaOrder(lists.SortedKeys(b.Features)) {
 			w.key(name)
 			w.open('{')
 			w.key("min_version")

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"barnabas/internal/base/lists"
 )
 
 // Dynamic configs. A change is one multi that writes the entity's znode and a sequential
@@ -66,7 +68,7 @@ func (c EntityConfig) Keys(first ...string) []string {
 			delete(rest, k)
 		}
 	}
-	return append(keys, keysOf(rest)...)
+	return append(keys, lists.SortedKeys(rest)...)
 }
 
 // Encode returns the znode data, with the keys in the order that Kafka would write. Kafka writes

@@ -1,6 +1,10 @@
 package zkstate
 
-import "errors"
+import (
+	"errors"
+
+	"barnabas/internal/base/lists"
+)
 
 // The cluster's finalised features (KIP-584). The controller maintains their znode when
 // inter.broker.protocol.version is at least 2.7.
@@ -23,7 +27,7 @@ func (f Features) Encode() []byte {
 	w.open('{')
 	w.key("features")
 	w.open('{')
-	for _, name := range scalaOrder(keysOf(f.Levels)) {
+	for _, name := range scalaOrder(lists.SortedKeys(f.Levels)) {
 		w.key(name)
 		w.open('{')
 		w.key("max_version_level")

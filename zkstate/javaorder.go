@@ -58,14 +58,6 @@ func javaHash(s string) int32 {
 	return h
 }
 
-func keysOf[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	return sortedStrings(keys)
-}
-
 // scalaOrder is how Scala's immutable Map iterates keys that were inserted in the given order: up
 // to four in insertion order, more in the order of its hash trie. A trie node has 32 slots, indexed
 // by five bits of the mixed hash. It yields first the keys that are alone in their slot, then its

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"barnabas/internal/base/wait"
 )
 
 // sessionRetryPause is the pause before RetryOnSessionLoss tries again.
@@ -20,9 +22,7 @@ func (c *Client) RetryOnSessionLoss(ctx context.Context, what string, op func() 
 			return err
 		}
 		c.log.WithError(err).Warnf("Lost the ZooKeeper connection or session while %s; retrying", what)
-		select {
-		case <-time.After(sessionRetryPause):
-		case <-ctx.Done():
+		if !wait.For(ctx, sessionRetryPause) {
 			return err
 		}
 	}

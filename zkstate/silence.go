@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+
+	"barnabas/internal/base/wait"
 )
 
 // A server whose host dies does not close its connections, and go-zookeeper gives up on it only
@@ -30,19 +32,17 @@ const probeWait = time.Second
 // watchSilence closes the connection if its server has stopped responding and another server is
 // serving requests.
 func (h *serverConn) watchSilence(ctx context.Context) {
-	for wait := probeWait; ; {
-		select {
-		case <-ctx.Done():
+	for delay := probeWait; ; {
+		if !wait.For(ctx, delay) {
 			return
-		case <-time.After(wait):
 		}
 		since, waiting := h.requests.silentSince()
 		if !waiting {
-			wait = probeWait
+			delay = probeWait
 			continue
 		}
-		wait = probeWait - time.Since(since)
-		if wait > 0 {
+		delay = probeWait - time.Since(since)
+		if delay > 0 {
 			continue
 		}
 		other := h.findReplacementServer(ctx)
@@ -53,7 +53,7 @@ func (h *serverConn) watchSilence(ctx context.Context) {
 			_ = h.Close()
 			return
 		}
-		wait = time.Since(since) // a slow server is probed less and less often
+		delay = time.Since(since) // a slow server is probed less and less often
 	}
 }
 

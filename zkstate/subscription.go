@@ -1,6 +1,10 @@
 package zkstate
 
-import "sync"
+import (
+	"sync"
+
+	"barnabas/internal/base/wait"
+)
 
 // Subscription is one consumer's queue of events.
 type Subscription struct {
@@ -57,10 +61,7 @@ func (s *Subscription) push(e Event) {
 		s.mu.waiting[e] = struct{}{}
 	}
 	s.mu.queue = append(s.mu.queue, e)
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(s.wake)
 }
 
 func (s *Subscription) pop() (Event, bool) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 )
 
@@ -78,7 +79,7 @@ func (t TopicAssignment) Encode() []byte {
 		}
 		w.key(key)
 		w.open('{')
-		for _, p := range scalaMutableOrder(keysOf(chosen)) {
+		for _, p := range scalaMutableOrder(lists.SortedKeys(chosen)) {
 			w.key(p)
 			w.ints(chosen[p])
 		}

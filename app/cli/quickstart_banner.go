@@ -11,6 +11,7 @@ import (
 
 	"barnabas/app/demo"
 	"barnabas/app/faultcontrol"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/documents"
 	"barnabas/tools/input/quickstartfile"
 )
@@ -137,7 +138,7 @@ func (q quickstart) unaskedNote() string {
 	last := slices.Max(q.unasked)
 	return fmt.Sprintf("%d brokers run despite --brokers %d, because these have data: %s.\n"+
 		"To remove one, run '%s', press Ctrl-C, and delete %s.\n",
-		q.brokers, q.brokers-len(q.unasked), joinIDs(q.unasked), q.nativeHint(fmt.Sprint("broker drain --wait ", last)), brokerDir(q.data, last))
+		q.brokers, q.brokers-len(q.unasked), phrase.Join(q.unasked, ", "), q.nativeHint(fmt.Sprint("broker drain --wait ", last)), brokerDir(q.data, last))
 }
 
 // isDefault reports whether commands without an address reach this cluster.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/phrase"
 )
 
 // This file words the quickstart's warning about partitions that clients cannot use.
@@ -62,7 +64,7 @@ func (o *outage) add(awaited []int32) {
 	}
 }
 
-func (o outage) brokers() string { return joinIDs(slices.Sorted(maps.Keys(o.awaited))) }
+func (o outage) brokers() string { return phrase.Join(slices.Sorted(maps.Keys(o.awaited)), ", ") }
 
 // mostAwaited returns the stopped broker that most partitions wait for, or 0.
 func (o outage) mostAwaited(stopped []int) (best int) {
@@ -124,12 +126,4 @@ func (seen observation) problem(stopped []int, restart func(id int) string, doct
 		parts = append(parts, fmt.Sprintf("after %v, %v; '%s' looks for the cause", clusterWait, seen.late, doctor))
 	}
 	return strings.Join(parts, "; ")
-}
-
-func joinIDs(ids []int) string {
-	var words []string
-	for _, id := range ids {
-		words = append(words, strconv.Itoa(id))
-	}
-	return strings.Join(words, ", ")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/app/faultcontrol"
+	"barnabas/internal/base/phrase"
 	"barnabas/zkstate/embedded"
 )
 
@@ -190,7 +191,7 @@ func (s *supervisor) handle(ctx context.Context, req faultcontrol.Request) (resu
 	}
 	id := req.ID
 	if _, known := s.q.layout.member(id); !known && req.Action != faultcontrol.AddBroker {
-		return result, fmt.Errorf("there is no broker %d; the ids are %s", id, joinIDs(s.q.layout.ids()))
+		return result, fmt.Errorf("there is no broker %d; the ids are %s", id, phrase.Join(s.q.layout.ids(), ", "))
 	}
 	var event string
 	switch req.Action {

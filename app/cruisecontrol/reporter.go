@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/broker/metrics/mbean"
+	"barnabas/internal/base/wait"
 )
 
 const (
@@ -41,9 +42,7 @@ func (r *Reporter) Run(ctx context.Context) {
 		if r.prepareTopic(ctx) == nil {
 			break
 		}
-		select {
-		case <-time.After(min(createBackoff, r.Interval)):
-		case <-ctx.Done():
+		if !wait.For(ctx, min(createBackoff, r.Interval)) {
 			return
 		}
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/base/wait"
 )
 
 // topicIDFile has the id of the topic that the demo has created. A name proves nothing, since a user
@@ -72,7 +74,7 @@ func notCreated(kind, name string) error {
 // application has used since.
 func checkGroups(ctx context.Context, admin *kadm.Client, ranBefore bool) error {
 	listed, err := admin.ListGroups(ctx)
-	for isLoading(err) && sleep(ctx, retryPause) {
+	for isLoading(err) && wait.For(ctx, retryPause) {
 		listed, err = admin.ListGroups(ctx)
 	}
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/internal/base/wait"
 )
 
 const (
@@ -43,7 +45,7 @@ func (d *Demo) startConsumer(ctx context.Context, group string, behind delay) er
 func (d *Demo) consume(ctx context.Context, client *kgo.Client, behind delay) {
 	began := time.Now()
 	var waiting []*kgo.Record
-	for sleep(ctx, pollInterval) {
+	for wait.For(ctx, pollInterval) {
 		if len(waiting) < maxWaiting {
 			waiting = append(waiting, d.poll(ctx, client)...)
 		}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/internal/base/wait"
 )
 
 const (
@@ -31,7 +33,7 @@ func (d *Demo) awaitWrites(ctx context.Context, began time.Time) string {
 		if resumed {
 			return fmt.Sprintf("Writes to %s paused for %.1f s; the demo writes every %.1f s.", Topic, pause.Seconds(), writeInterval.Seconds())
 		}
-		if !sleep(ctx, writeInterval/4) {
+		if !wait.For(ctx, writeInterval/4) {
 			return fmt.Sprintf("Writes to %s have been paused for %.1f s, and have not resumed on every partition.", Topic, pause.Seconds())
 		}
 	}

@@ -124,13 +124,3 @@ func (d *Demo) clearLag(ctx context.Context) {
 		_, _ = admin.CommitOffsets(ctx, group, ends.Offsets()) // the lag does no harm
 	}
 }
-
-// sleep reports whether the time has passed before ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

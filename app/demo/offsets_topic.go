@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/wait"
 )
 
 // The groups' commits would fill a segment of __consumer_offsets for days before compaction could
@@ -20,7 +22,7 @@ const (
 func shortenOffsetsRoll(ctx context.Context, admin *kadm.Client) error {
 	for {
 		err := alterOffsetsRoll(ctx, admin, kadm.SetConfig)
-		if !kerr.IsRetriable(err) || !sleep(ctx, retryPause) {
+		if !kerr.IsRetriable(err) || !wait.For(ctx, retryPause) {
 			return err
 		}
 	}

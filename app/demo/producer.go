@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"barnabas/internal/base/wait"
 )
 
 const (
@@ -44,7 +46,7 @@ func (d *Demo) produce(ctx context.Context, client *kgo.Client) {
 		}
 	}
 	began, number := time.Now(), 0
-	for sleep(ctx, writeInterval) {
+	for wait.For(ctx, writeInterval) {
 		if client.BufferedProduceRecords() >= maxWaiting {
 			continue
 		}

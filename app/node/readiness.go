@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog/logrecovery"
 	"barnabas/zkstate"
 )
@@ -39,10 +40,8 @@ func (n *Node) AwaitStarted(ctx context.Context) bool {
 			n.log.Warnf("Clients cannot use this broker %v after it registered: %v. Check that the controller can reach its advertised.listeners", readyWait, err)
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, min(time.Millisecond+waited/10, 100*time.Millisecond)) {
 			return false
-		case <-time.After(min(time.Millisecond+waited/10, 100*time.Millisecond)):
 		}
 	}
 	n.logState("started")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/wait"
 	"barnabas/zkstate"
 )
 
@@ -124,9 +125,7 @@ func (r registration) run(ctx context.Context) bool {
 			logged = cause
 			r.log.WithError(err).Errorf("Cannot register broker %d in ZooKeeper; retrying every %v", r.brokerID, r.backoff)
 		}
-		select {
-		case <-time.After(r.backoff):
-		case <-ctx.Done():
+		if !wait.For(ctx, r.backoff) {
 			return false
 		}
 	}

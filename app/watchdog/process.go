@@ -16,6 +16,7 @@ import (
 
 	"barnabas/app/node"
 	"barnabas/config"
+	"barnabas/internal/base/wait"
 	"barnabas/zkstate"
 )
 
@@ -79,9 +80,7 @@ func (m message) closeSession() error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(retryBackoff):
-		case <-ctx.Done():
+		if !wait.For(ctx, retryBackoff) {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/backupstore"
 )
 
@@ -109,7 +110,7 @@ func (l *lease) acquire(ctx context.Context, id string, own map[string]bool) err
 		if err := l.release(ctx); err != nil {
 			return err
 		}
-		sleep(ctx, mathrand.N(l.duration/20), nil)
+		wait.For(ctx, mathrand.N(l.duration/20))
 	}
 	l.writer.Acquired = true
 	if err := l.put(ctx); err != nil {
@@ -127,7 +128,7 @@ func (l *lease) awaitOthers(ctx context.Context, own map[string]bool) ([]backups
 		backupstore.Writer
 		at time.Time
 	}
-	for seen := map[string]sighting{}; ; sleep(ctx, l.duration/20, nil) {
+	for seen := map[string]sighting{}; ; wait.For(ctx, l.duration/20) {
 		asked, waiting := time.Now(), false
 		writers, err := l.store.Writers(ctx)
 		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
@@ -222,14 +223,14 @@ func (l *lease) keep(ctx context.Context, end context.CancelCauseFunc) {
 	})
 	defer timer.Stop()
 	stored := l.writer.Lease()
-	for wait := l.duration/3 - age; sleep(ctx, wait, nil); {
+	for delay := l.duration/3 - age; wait.For(ctx, delay); {
 		began := time.Now()
 		err := l.confirm(ctx)
 		if err == nil {
 			l.writer.Renewals++
 			err = l.put(ctx)
 		}
-		switch wait = l.duration / 20; {
+		switch delay = l.duration / 20; {
 		case errors.Is(err, errLeaseLost):
 			end(err)
 		case err != nil:
@@ -237,7 +238,7 @@ func (l *lease) keep(ctx context.Context, end context.CancelCauseFunc) {
 		default:
 			timer.Reset(limit - time.Since(began))
 			_ = l.store.Delete(ctx, backupstore.Entry{Key: stored.Key()}) // or else it is a leftover
-			stored, wait = l.writer.Lease(), l.duration/3-time.Since(began)
+			stored, delay = l.writer.Lease(), l.duration/3-time.Since(began)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/mirror"
 	"barnabas/broker/mirror/sourceclient"
 	"barnabas/broker/peer"
+	"barnabas/internal/base/wait"
 )
 
 const (
@@ -112,7 +113,7 @@ func (s *session) abandon(f *fetch, err error) {
 	s.detach(f)
 	f.fail(err, time.Now())
 	s.loginFailed = s.loginFailed || errors.Is(err, kerr.SaslAuthenticationFailed)
-	signal(s.sourceWake)
+	wait.Signal(s.sourceWake)
 }
 
 func (s *session) fetchConfig() fetcher.Config {
@@ -158,5 +159,5 @@ func (l *line) Fetched(size int64, throttled bool) {
 		pause = s.connections.Fetch.MaxWait / 4
 	}
 	s.throttle.Take(now, size)
-	sleep(l.ctx, max(pause, s.throttle.Wait(now)), nil)
+	wait.For(l.ctx, max(pause, s.throttle.Wait(now)))
 }

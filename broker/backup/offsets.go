@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/mirror"
+	"barnabas/internal/base/wait"
 )
 
 // offsetSource is what an offsetReader needs of the source. An offset that is unknown is -1.
@@ -64,9 +65,9 @@ func (r *offsetReader) read(ctx context.Context) (o offsets) {
 		case err == nil:
 			return o
 		case errors.Is(err, errCommitted), errors.Is(err, kerr.UnstableOffsetCommit):
-			sleep(ctx, markerSpread/10, nil)
+			wait.For(ctx, markerSpread/10)
 		default:
-			sleep(ctx, r.patience/8, nil)
+			wait.For(ctx, r.patience/8)
 		}
 	}
 	// Records outside transactions advance the last stable offsets too, so now only the markers decide.
@@ -121,7 +122,7 @@ func (r *offsetReader) commitsHaveEnded(ctx context.Context, advanced func() boo
 		return n == 0 && err == nil
 	}
 	for began := time.Now(); time.Since(began) < markerSpread; {
-		if advanced() || !sleep(ctx, markerSpread/4, nil) {
+		if advanced() || !wait.For(ctx, markerSpread/4) {
 			return false
 		}
 	}

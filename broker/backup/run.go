@@ -12,6 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/peer"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
 )
@@ -134,7 +135,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		r.ended = err
 		r.mu.Unlock()
 		r.cfg.Log.WithError(err).Warnf("The backup was interrupted, and resumes from the store in %s", backoff)
-		if !sleep(ctx, backoff, nil) {
+		if !wait.For(ctx, backoff) {
 			return nil
 		}
 	}
@@ -201,25 +202,4 @@ func (r *Runner) Stats() Stats {
 	}
 	stats.Problem = cmp.Or(ended, stats.Problem)
 	return stats
-}
-
-// sleep returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	if d > 0 {
-		timer := time.NewTimer(d)
-		defer timer.Stop()
-		select {
-		case <-ctx.Done():
-		case <-wake:
-		case <-timer.C:
-		}
-	}
-	return ctx.Err() == nil
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/backupstore"
 )
 
@@ -189,7 +190,7 @@ func (s *session) copy(stop context.Context, src *source) error {
 	var workers sync.WaitGroup
 	workers.Go(func() { s.followSource(ctx, src, &workers) })
 	workers.Go(func() { s.tidy(ctx) })
-	for sleep(ctx, min(s.cfg.Interval, time.Second), nil) {
+	for wait.For(ctx, min(s.cfg.Interval, time.Second)) {
 		s.locked(func() {
 			if s.tracker.tick(time.Now()); s.tracker.changed {
 				s.tracker.checkpoint(nil, nil)
@@ -212,7 +213,7 @@ func (s *session) locked(change func()) {
 	change()
 	if s.tracker.complete() {
 		s.beginNow = true
-		signal(s.sourceWake)
+		wait.Signal(s.sourceWake)
 	}
 	for _, j := range s.tracker.jobs {
 		q := queued{job: j}
@@ -221,7 +222,7 @@ func (s *session) locked(change func()) {
 			s.running.Go(func() { q.uploaded <- s.upload(j.object) })
 		}
 		s.queue = append(s.queue, q)
-		signal(s.commitWake)
+		wait.Signal(s.commitWake)
 	}
 	s.tracker.jobs = nil
 }
@@ -263,7 +264,7 @@ func (s *session) flush(ctx context.Context, change func()) (backupstore.State, 
 
 // commitJobs commits the queue in order. A failure ends the session.
 func (s *session) commitJobs() {
-	for sleep(s.ctx, time.Hour, s.commitWake) {
+	for wait.OrSignal(s.ctx, time.Hour, s.commitWake) {
 		s.mu.Lock()
 		queue := s.queue
 		s.queue = nil
@@ -308,7 +309,7 @@ func (s *session) stored(p *backupstore.Point) {
 			s.cfg.Log.Warnf("Restore point %s: %s", p.Name(), d.Text)
 		}
 	}
-	signal(s.tidyWake)
+	wait.Signal(s.tidyWake)
 }
 
 // note records a problem, or with nil its end.

@@ -16,6 +16,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 )
 
 const (
@@ -165,13 +166,13 @@ func (s *session) followSource(ctx context.Context, src *source, workers *sync.W
 		if s.note(ofSource, err); err != nil && s.cfg.Once && backoff >= refreshInterval {
 			s.finish(err)
 		}
-		wait := min(refreshInterval, max(time.Until(pointDue), min(s.cfg.Interval/4, time.Second)))
+		delay := min(refreshInterval, max(time.Until(pointDue), min(s.cfg.Interval/4, time.Second)))
 		if err != nil || unplaced {
-			wait, backoff = min(wait, backoff), min(2*backoff, refreshInterval)
+			delay, backoff = min(delay, backoff), min(2*backoff, refreshInterval)
 		} else {
 			backoff = minBackoff
 		}
-		sleep(ctx, min(wait, backoff), nil) // failures wake it, and must not make it spin
-		sleep(ctx, wait-backoff, s.sourceWake)
+		wait.For(ctx, min(delay, backoff)) // failures wake it, and must not make it spin
+		wait.OrSignal(ctx, delay-backoff, s.sourceWake)
 	}
 }

@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"time"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/backupstore"
 )
 
 // tidy carries out erasures, and after each new point removes what has expired and stores locators.
 func (s *session) tidy(ctx context.Context) {
 	swept, points := false, int64(-1)
-	for more := true; more; more = sleep(ctx, s.cfg.Lease/3, s.tidyWake) {
+	for more := true; more; more = wait.OrSignal(ctx, s.cfg.Lease/3, s.tidyWake) {
 		err := s.eraseRequested(ctx)
 		s.mu.Lock()
 		hasPoint := s.hasPoint
@@ -94,7 +95,7 @@ func (s *session) eraseRequested(ctx context.Context) (first error) {
 
 func (s *session) erase(ctx context.Context, topic string) error {
 	state, err := s.flush(ctx, func() { s.tracker.erase(topic, time.Now()) })
-	signal(s.sourceWake)
+	wait.Signal(s.sourceWake)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/printable"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/record"
 )
 
@@ -116,10 +117,7 @@ func (s *Shard[C]) submit(e event[C]) {
 }
 
 func (s *Shard[C]) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(s.wake)
 }
 
 // take removes and returns the queued events. The queue reuses the slice from the previous call.
@@ -235,10 +233,8 @@ func (s *Shard[C]) load() bool {
 			return true
 		}
 		s.log.WithError(err).Error("Cannot load the coordinator's partition; retrying")
-		select {
-		case <-s.ctx.Done():
+		if !wait.For(s.ctx, loadRetryBackoff) {
 			return false
-		case <-time.After(loadRetryBackoff):
 		}
 	}
 }

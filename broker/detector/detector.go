@@ -122,13 +122,6 @@ func (d *Detector) fencing() liveness.Fencing {
 	return d.mu.fencing
 }
 
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // Start starts the goroutines, which run until ctx ends.
 func (d *Detector) Start(ctx context.Context) {
 	if d.off() {
@@ -193,7 +186,7 @@ func (d *Detector) run(ctx context.Context) {
 			d.cfg.Go(func() { d.probe(ctx, to) })
 		}
 		if !exists || !published.Equal(report) {
-			signal(d.due)
+			wait.Signal(d.due)
 		}
 		if before := logged; !before.Equal(report) {
 			logged = report
@@ -332,7 +325,7 @@ func (d *Detector) readReports(ctx context.Context, events <-chan zkstate.Event)
 		d.mu.reports, d.mu.fencing = reports, fencing
 		d.mu.SetReports(reports)
 		d.mu.Unlock()
-		signal(d.reportsChanged)
+		wait.Signal(d.reportsChanged)
 	}
 	refresh(liveness.Dir)
 	for {

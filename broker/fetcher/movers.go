@@ -12,6 +12,7 @@ import (
 	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 )
 
 // MoversConfig configures Movers. Zero sizes and times take Kafka's defaults.
@@ -144,10 +145,7 @@ func (m *mover) find(tp topicref.TopicPartition) int {
 }
 
 func (m *mover) wake() {
-	select {
-	case m.wakeup <- struct{}{}:
-	default:
-	}
+	wait.Signal(m.wakeup)
 }
 
 func (m *mover) close() {

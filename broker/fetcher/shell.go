@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -113,10 +114,7 @@ func (l *loop) logFor(tp topicref.TopicPartition) *logrus.Entry {
 }
 
 func (l *loop) wake() {
-	select {
-	case l.wakeup <- struct{}{}:
-	default:
-	}
+	wait.Signal(l.wakeup)
 }
 
 // stop makes the goroutine end after the log operation that it may be in.

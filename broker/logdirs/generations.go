@@ -86,10 +86,7 @@ func (g *Generations) begin(ctx context.Context, store GenerationStore) error {
 
 // Request asks Run for a new generation. It does not block.
 func (g *Generations) Request() {
-	select {
-	case g.wanted <- struct{}{}:
-	default:
-	}
+	wait.Signal(g.wanted)
 }
 
 // Run starts a new generation of the log directories after each Request, until ctx ends.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -122,7 +123,7 @@ func (p *pass) notCopiedWarnings() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("%d topics were promoted or failed over, and this mirror does not copy them again", n))
 	case n > 0:
 		promoted := setOf(p.mirror.Promoted)
-		for _, name := range sortedKeys(p.metadata.Topics) {
+		for _, name := range slices.Sorted(maps.Keys(p.metadata.Topics)) {
 			if promoted[mirrorstate.Digest(name)] && p.filter.Topic(name) {
 				warnings = append(warnings, fmt.Sprintf("topic %s was promoted or failed over, so only another mirror can copy it again%s", name, advice))
 			}
@@ -325,7 +326,7 @@ func (p *pass) countBrokers(live []admin.BrokerRack) int {
 		ids[b.ID] = true
 	}
 	for _, t := range p.topics {
-		for _, i := range sortedKeys(t.assignment.Partitions) {
+		for _, i := range slices.Sorted(maps.Keys(t.assignment.Partitions)) {
 			for _, id := range t.assignment.Partitions[i].Replicas {
 				ids[id] = true
 			}
@@ -366,7 +367,7 @@ func (p *pass) checkTopics(topics []*topicCopy, r *mirrorstate.Result) {
 		p.fail("", fmt.Errorf("cannot read the source's topic configs: %w", err))
 	}
 	p.warnOfMinISR(configs, r)
-	for _, name := range sortedKeys(configs) {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		_, err := p.cfg.copyConfigs(configs[name], nil, false)
 		p.fail(name, err)
 	}

@@ -113,15 +113,15 @@ func (p *pass) sourceSide(topics []*topicCopy, groups []SourceGroup, groupsErr e
 	}
 	starts, _ := p.source.Starts(counts)
 	ends, _ := p.source.Ends(counts)
-	configs, _ := p.source.Configs(sortedKeys(counts))
-	for _, name := range sortedKeys(counts) {
+	configs, _ := p.source.Configs(slices.Sorted(maps.Keys(counts)))
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		var to comparison.Topic
 		for i := range counts[name] {
 			to.Partitions = append(to.Partitions, comparison.Range{Start: offsetAt(starts[name], i), End: offsetAt(ends[name], i)})
 		}
 		if c, found := configs[name]; found && c.Err == nil {
 			to.Configs = map[string]string{}
-			for _, key := range sortedKeys(c.Values) {
+			for _, key := range slices.Sorted(maps.Keys(c.Values)) {
 				to.Configs[key] = mirrorstate.LocalValue(key, c.Values[key])
 			}
 		}
@@ -146,7 +146,7 @@ func (p *pass) addOffsets(s *comparison.Side, groups []SourceGroup) {
 func (p *pass) addFirstRetained(s *sides) {
 	counts := map[int64]map[string]int{} // by timestamp, so that topics with one retention share a request
 	now := p.Now()
-	for _, name := range sortedKeys(s.source.Topics) {
+	for _, name := range slices.Sorted(maps.Keys(s.source.Topics)) {
 		source := s.source.Topics[name]
 		since, known := retainedSince(source.Configs, now)
 		if !known || !startsLater(s.here.Topics[name], source) {
@@ -157,9 +157,9 @@ func (p *pass) addFirstRetained(s *sides) {
 		}
 		counts[since][name] = len(source.Partitions)
 	}
-	for _, since := range sortedKeys(counts) {
+	for _, since := range slices.Sorted(maps.Keys(counts)) {
 		offsets, _ := p.source.FirstSince(counts[since], since) // the start offsets are listed in any case
-		for _, name := range sortedKeys(counts[since]) {
+		for _, name := range slices.Sorted(maps.Keys(counts[since])) {
 			source := s.source.Topics[name]
 			source.FirstRetained = offsets[name]
 			s.source.Topics[name] = source

@@ -5,6 +5,7 @@ package mirror
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"barnabas/internal/protocol/mirrorstate"
@@ -66,7 +67,7 @@ func (c *CoordinatorConfig) copyConfigs(source SourceConfigs, stored zkstate.Ent
 	defaults := c.Defaults()
 	configs := zkstate.EntityConfig{}
 	maps.Copy(configs, stored)
-	for _, name := range sortedKeys(source.Values) {
+	for _, name := range slices.Sorted(maps.Keys(source.Values)) {
 		if _, known := c.Configs.TopicKey(name); !known {
 			continue // of another release or product
 		}

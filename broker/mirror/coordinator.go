@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -201,7 +202,7 @@ func (p *pass) collectReports(offsetsOf []*topicCopy) {
 	p.localErr = nil
 	p.covered = nil
 	p.withoutDrills = nil
-	for _, id := range sortedKeys(responses) {
+	for _, id := range slices.Sorted(maps.Keys(responses)) {
 		p.noteBrokerReport(id, responses[id])
 	}
 	for _, t := range p.inState(mirrorstate.Following) {

@@ -5,6 +5,7 @@ package mirror
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"barnabas/config"
@@ -19,7 +20,7 @@ import (
 func deadLetterTopicsToAdd(named []string, served map[string][]string, stays func(topic string) bool) (added []string) {
 	isNamed := func(topic string) bool { return slices.Contains(named, topic) }
 	isLeft := func(topic string) bool { return !isNamed(topic) && stays(topic) }
-	for _, name := range sortedKeys(served) {
+	for _, name := range slices.Sorted(maps.Keys(served)) {
 		switch {
 		case isNamed(name):
 			// The command has it already.
@@ -48,7 +49,7 @@ func (p *pass) deadLetterTopics() (map[string][]string, error) {
 			consumed[key.group] = slices.Compact(append(consumed[key.group], key.topic))
 		}
 	}
-	groups := sortedKeys(consumed)
+	groups := slices.Sorted(maps.Keys(consumed))
 	stored, err := readEach(p, groups, groupConfigPath)
 	served := map[string][]string{}
 	for i, znode := range stored {

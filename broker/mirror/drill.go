@@ -6,6 +6,7 @@ package mirror
 import (
 	"cmp"
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -271,7 +272,7 @@ func (p *pass) offsetsBeforeDrill(topics []*topicCopy) map[groupPartition]mirror
 		}
 	}
 	for _, t := range topics {
-		for _, name := range sortedKeys(t.Drill.Offsets) {
+		for _, name := range slices.Sorted(maps.Keys(t.Drill.Offsets)) {
 			for _, o := range t.Drill.Offsets[name] {
 				saved[groupPartition{name, t.name, o.Partition, o.Share}] = mirrorstate.Offset{Offset: o.Offset, Metadata: o.Metadata}
 			}

@@ -6,6 +6,7 @@ package mirror
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -48,7 +49,7 @@ func (p *pass) unjudged(t *topicCopy, partition int32) *mirrorstate.Missed {
 
 // hasUnjudged reports whether any partition of a topic has missed records that need a verdict.
 func (p *pass) hasUnjudged(t *topicCopy) bool {
-	for _, partition := range sortedKeys(t.assignment.Partitions) {
+	for _, partition := range slices.Sorted(maps.Keys(t.assignment.Partitions)) {
 		if p.unjudged(t, partition) != nil {
 			return true
 		}

@@ -4,6 +4,7 @@ package mirror
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -155,7 +156,7 @@ func (p *pass) addClients(s *sides, topics []*topicCopy, groups []SourceGroup) {
 		s.here.Access = comparison.Access{ACLs: acls.List(), AllowUnlisted: &p.cfg.AllowUnlisted, SuperUsers: p.cfg.SuperUsers}
 	}
 	if p.cfg.Users != nil {
-		s.here.Users = p.cfg.Users(sortedKeys(s.source.Users.Mechanisms))
+		s.here.Users = p.cfg.Users(slices.Sorted(maps.Keys(s.source.Users.Mechanisms)))
 	}
 	selected := setOf(namesOf(topics))
 	for _, g := range shareGroupsOf(groups, selected) {

@@ -227,7 +227,7 @@ func (p *pass) checkAllGroupsSeen() error {
 		return nil // without that topic there are no groups
 	}
 	a, err := zkstate.DecodeTopicAssignment(found[0].Data)
-	for _, partition := range sortedKeys(a.Partitions) {
+	for _, partition := range slices.Sorted(maps.Keys(a.Partitions)) {
 		if !slices.Contains(p.covered, partition) {
 			return fmt.Errorf("%s-%d has no group coordinator", topicref.Offsets, partition)
 		}
@@ -251,7 +251,7 @@ func (p *pass) lowerOffsetsToEnds(topics []*topicCopy) {
 			truncations[t.name] = append(truncations[t.name], mirrorstate.Realignment{Partition: key.partition, End: reached, To: s.HighWatermark})
 		}
 	}
-	for _, name := range sortedKeys(truncations) {
+	for _, name := range slices.Sorted(maps.Keys(truncations)) {
 		p.fail(name, p.lowerOffsets(p.topic(name), truncations[name]))
 	}
 	if len(truncations) > 0 {

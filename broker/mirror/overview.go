@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"maps"
 	"slices"
 
 	"barnabas/internal/base/topicref"
@@ -116,7 +117,7 @@ func describeMirror(c Cluster, name string, znode []byte, topics []*topicCopy) m
 // earlier topic of the same name.
 func latestStatuses(topics []*topicCopy, responses map[int32]mirrorstate.PeerResponse) map[topicref.TopicPartition]mirrorstate.PartitionStatus {
 	latest := map[topicref.TopicPartition]mirrorstate.PartitionStatus{}
-	for _, broker := range sortedKeys(responses) {
+	for _, broker := range slices.Sorted(maps.Keys(responses)) {
 		for _, t := range topics {
 			for _, s := range responses[broker].Partitions[t.ID] {
 				tp := topicref.TopicPartition{Topic: t.name, Partition: s.Partition}

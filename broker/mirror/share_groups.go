@@ -5,6 +5,7 @@ package mirror
 import (
 	"fmt"
 	"maps"
+	"slices"
 
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
@@ -37,7 +38,7 @@ func shareGroupsOf(groups []SourceGroup, topics map[string]bool) (list []SourceG
 func (p *pass) validConfigs(g SourceGroup) (valid zkstate.EntityConfig, refused []string) {
 	valid = zkstate.EntityConfig{}
 	allValid := p.cfg.CheckGroupConfigs(g.Share.Configs) == nil
-	for _, key := range sortedKeys(g.Share.Configs) {
+	for _, key := range slices.Sorted(maps.Keys(g.Share.Configs)) {
 		valid[key] = g.Share.Configs[key]
 		if !allValid && p.cfg.CheckGroupConfigs(valid) != nil {
 			refused = append(refused, key+"="+valid[key])

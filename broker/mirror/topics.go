@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -77,7 +78,7 @@ func (p *pass) newTopicsAtSource() (topics []*topicCopy) {
 		return nil
 	}
 	promoted := setOf(p.mirror.Promoted)
-	for _, name := range sortedKeys(p.metadata.Topics) {
+	for _, name := range slices.Sorted(maps.Keys(p.metadata.Topics)) {
 		if p.topic(name) != nil || promoted[mirrorstate.Digest(name)] {
 			continue
 		}
@@ -331,7 +332,7 @@ func assign(t *topicCopy, targets targetBrokers, count, replicas int) (warning s
 	n := max(len(brokers), 1)
 	start := admin.AssignmentStart{Index: int(id[15]) % n, Shift: int(id[14]) % n}
 	added, err := admin.AssignReplicas(brokers, count-t.partitions(), replicas, t.partitions(), start)
-	for _, p := range sortedKeys(added) {
+	for _, p := range slices.Sorted(maps.Keys(added)) {
 		t.assignment.Partitions[p] = zkstate.ReplicaAssignment{Replicas: added[p]}
 	}
 	warning = brokerstate.Warning(t.name, added, targets.drained, false)
@@ -345,7 +346,7 @@ func assign(t *topicCopy, targets targetBrokers, count, replicas int) (warning s
 // partition 0 has, and returns the change that stores it. It fails during a reassignment of the topic.
 func (p *pass) growth(t *topicCopy, brokers targetBrokers) (change, error) {
 	count := p.metadata.Topics[t.name].Partitions
-	for _, i := range sortedKeys(t.assignment.Partitions) {
+	for _, i := range slices.Sorted(maps.Keys(t.assignment.Partitions)) {
 		if t.assignment.Partitions[i].Reassigning() {
 			return change{}, fmt.Errorf("it gets the source's %d partitions once its reassignment has ended", count)
 		}

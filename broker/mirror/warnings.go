@@ -4,6 +4,7 @@ package mirror
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,7 +39,7 @@ func (p *pass) warnOfUnmatched(groups []SourceGroup, r *mirrorstate.Result) {
 	for _, g := range groups {
 		names = append(names, g.Group)
 	}
-	warnOf(r, "these patterns match no topic that the source lists", unmatched(p.mirror.Topics.Include, sortedKeys(p.metadata.Topics)))
+	warnOf(r, "these patterns match no topic that the source lists", unmatched(p.mirror.Topics.Include, slices.Sorted(maps.Keys(p.metadata.Topics))))
 	warnOf(r, "these patterns match no group that the source lists", unmatched(p.mirror.Groups.Include, names))
 }
 
@@ -64,7 +65,7 @@ func (p *pass) warnOfMinISR(source map[string]SourceConfigs, r *mirrorstate.Resu
 	if p.cfg.MinISR == nil || p.restoresBackup() {
 		return
 	}
-	names := sortedKeys(source)
+	names := slices.Sorted(maps.Keys(source))
 	stored, err := readEach(p, names, func(name string) string { return zkstate.EntityPath(zkstate.TopicEntity, name) })
 	p.fail("", err)
 	var lower []string

@@ -29,9 +29,6 @@ type topicCopy struct {
 // partitions returns the number of partitions that the topic has in this cluster.
 func (t *topicCopy) partitions() int { return len(t.assignment.Partitions) }
 
-// sortedKeys returns the keys of a map in ascending order.
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
-
 // read sends reads to ZooKeeper, and returns a result for each. A missing znode is no error: its result
 // has Err set. Any other failure of a read fails the whole call.
 func read(zk ZooKeeper, ops ...zkstate.Op) ([]zkstate.Result, error) {
@@ -192,7 +189,7 @@ func liveBrokers(zk ZooKeeper) (brokers []admin.BrokerRack, err error) {
 func highestEpochs(zk ZooKeeper, topics []*topicCopy) (map[string]int32, error) {
 	var names, paths []string
 	for _, t := range topics {
-		for _, p := range sortedKeys(t.assignment.Partitions) {
+		for _, p := range slices.Sorted(maps.Keys(t.assignment.Partitions)) {
 			names = append(names, t.name)
 			paths = append(paths, zkstate.PartitionStatePath(t.name, p))
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -356,7 +357,7 @@ func (c *core) checkStateInvariants() error {
 		return fmt.Errorf("leader role with leader id %d", c.leader)
 	}
 	if !slices.Contains(c.isr, c.self) {
-		return fmt.Errorf("leader %d is not in its ISR %s", c.self, joinIDs(c.isr))
+		return fmt.Errorf("leader %d is not in its ISR %s", c.self, lists.Join(c.isr))
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 )
@@ -54,7 +56,7 @@ func (m *Manager) delay(ts []transition) {
 		}
 	}
 	m.stateChanges.Warnf("The role change of %s takes long, probably because of the disk, and goes on in the background: %s",
-		countPartitions(len(ts)), abbreviateList(names))
+		phrase.Count(len(ts), "partition"), lists.Abbreviate(names))
 }
 
 // stopLeadingEarly sends clients to the new leader while this replica's role change is delayed.

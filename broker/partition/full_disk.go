@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/diskspace"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
@@ -215,7 +217,7 @@ func (m *Manager) resignForSpace(ps []*Partition, format string) {
 		_, epoch := p.leaderHint()
 		names[i], roles[i] = p.tp.String(), Role{TP: p.tp, LeaderEpoch: epoch, Stopped: true}
 	}
-	m.cfg.Log.Warnf(format, countPartitions(len(ps)), abbreviateList(names))
+	m.cfg.Log.Warnf(format, phrase.Count(len(ps), "partition"), lists.Abbreviate(names))
 	m.takeOffline(ps)
 	m.mu.Lock()
 	for _, p := range ps {

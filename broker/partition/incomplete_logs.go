@@ -25,6 +25,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
@@ -103,7 +105,7 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 	}
 	if len(doubted) > 0 {
 		m.cfg.Log.Warnf("The replicas of %s may have lost committed records, and do not lead before the controller has compared logs: %s",
-			countPartitions(len(doubted)), abbreviateList(doubted))
+			phrase.Count(len(doubted), "partition"), lists.Abbreviate(doubted))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/logreport"
@@ -167,7 +168,7 @@ func (m *Manager) replicaForTransition(o *LeaderAndISRPartition, tp topicref.Top
 	}
 	if !slices.Contains(o.Replicas, m.cfg.BrokerID) {
 		m.stateChanges.WithField("partition", tp.String()).Warnf(
-			"Ignoring LeaderAndIsr: this broker is not among the assigned replicas %s", joinIDs(o.Replicas))
+			"Ignoring LeaderAndIsr: this broker is not among the assigned replicas %s", lists.Join(o.Replicas))
 		return nil, kerr.UnknownTopicOrPartition
 	}
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
@@ -53,7 +54,7 @@ func SaveDoubts(logs *commitlog.Manager, recorded Recorded, log *logrus.Entry) {
 			}
 		}
 		if len(missing) > 0 {
-			log.WithField("dir", dir.Path).Warnf("The checkpoints list %s without a directory: %s", countPartitions(len(missing)), strings.Join(missing, ", "))
+			log.WithField("dir", dir.Path).Warnf("The checkpoints list %s without a directory: %s", phrase.Count(len(missing), "partition"), strings.Join(missing, ", "))
 		}
 	}
 	d, generation := checkDirs(logs, dirs, recorded, log)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -66,10 +67,7 @@ func (m *Manager) queueDirEvent(e dirEvent) {
 	m.dirs.Lock()
 	m.dirs.events = append(m.dirs.events, e)
 	m.dirs.Unlock()
-	select {
-	case m.dirs.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(m.dirs.wake)
 }
 
 // handleDirEvents handles the events that LogDirFailed and LogDirReturned have queued.

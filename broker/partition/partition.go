@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition/logends"
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
@@ -363,13 +364,13 @@ func (p *Partition) handleISRResponse(serial int64, keepsISR bool, got ISRChange
 		if retry {
 			next = "retrying"
 		}
-		entry.WithError(err).Warnf("Failed to update the ISR, %s; the ISR is %s in partition epoch %d", next, joinIDs(isr), epoch)
+		entry.WithError(err).Warnf("Failed to update the ISR, %s; the ISR is %s in partition epoch %d", next, lists.Join(isr), epoch)
 	case len(isr) > len(before):
 		p.m.counts.isrExpanded.Add(1)
-		entry.Infof(isrUpdated, joinIDs(isr), joinIDs(before), epoch)
+		entry.Infof(isrUpdated, lists.Join(isr), lists.Join(before), epoch)
 	case len(isr) < len(before):
 		p.m.counts.isrShrunk.Add(1)
-		entry.Infof(isrUpdated, joinIDs(isr), joinIDs(before), epoch)
+		entry.Infof(isrUpdated, lists.Join(isr), lists.Join(before), epoch)
 	}
 	// A smaller ISR can fail a waiting append without moving the high watermark, so producers are
 	// always woken.

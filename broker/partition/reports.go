@@ -5,33 +5,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 )
 
-const partitionsShown = 10
-
 const isrUpdated = "ISR updated to %s (was %s), partition epoch %d"
-
-func joinIDs(ids []int32) string {
-	if len(ids) == 0 {
-		return "none"
-	}
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
-}
-
-func countPartitions(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
-}
-
-func abbreviateList(names []string) string {
-	shown := strings.Join(names[:min(len(names), partitionsShown)], ", ")
-	if len(names) > partitionsShown {
-		shown += fmt.Sprintf(", and %d more", len(names)-partitionsShown)
-	}
-	return shown
-}
 
 // reportRoles logs the roles taken for one LeaderAndIsr request. Each partition also has a line at
 // debug level.
@@ -42,7 +21,7 @@ func (m *Manager) reportRoles(leaders, followers []transition) {
 			t.p.state.Lock()
 			start := t.p.state.epochStart
 			t.p.state.Unlock()
-			led = append(led, fmt.Sprintf("%s (leader epoch %d from offset %d, ISR %s)", t.p.tp, t.request.LeaderEpoch, start, joinIDs(t.request.ISR)))
+			led = append(led, fmt.Sprintf("%s (leader epoch %d from offset %d, ISR %s)", t.p.tp, t.request.LeaderEpoch, start, lists.Join(t.request.ISR)))
 		}
 	}
 	for _, t := range followers {
@@ -51,10 +30,10 @@ func (m *Manager) reportRoles(leaders, followers []transition) {
 		}
 	}
 	if len(led) > 0 {
-		m.stateChanges.Infof("Leader of %s: %s", countPartitions(len(led)), abbreviateList(led))
+		m.stateChanges.Infof("Leader of %s: %s", phrase.Count(len(led), "partition"), lists.Abbreviate(led))
 	}
 	if len(followed) > 0 {
-		m.stateChanges.Infof("Follower of %s: %s", countPartitions(len(followed)), abbreviateList(followed))
+		m.stateChanges.Infof("Follower of %s: %s", phrase.Count(len(followed), "partition"), lists.Abbreviate(followed))
 	}
 }
 
@@ -85,10 +64,10 @@ func (c *core) describeChange(serial int64) string {
 		want[i] = member.ID
 	}
 	if f.withdrawing {
-		return fmt.Sprintf("Withdrawing the rejected change of the ISR from %s to %s: an earlier attempt got no response", joinIDs(c.isr), joinIDs(want))
+		return fmt.Sprintf("Withdrawing the rejected change of the ISR from %s to %s: an earlier attempt got no response", lists.Join(c.isr), lists.Join(want))
 	}
 	if f.adds != None {
-		return fmt.Sprintf("Expanding ISR from %s to %s: broker %d has caught up", joinIDs(c.isr), joinIDs(want), f.adds)
+		return fmt.Sprintf("Expanding ISR from %s to %s: broker %d has caught up", lists.Join(c.isr), lists.Join(want), f.adds)
 	}
 	var causes []string
 	for _, id := range c.isr {
@@ -104,7 +83,7 @@ func (c *core) describeChange(serial int64) string {
 			causes = append(causes, fmt.Sprintf("broker %d has not caught up for %v (replica.lag.time.max.ms)", id, c.maxLag))
 		}
 	}
-	return fmt.Sprintf("Shrinking ISR from %s to %s: %s", joinIDs(c.isr), joinIDs(want), strings.Join(causes, "; "))
+	return fmt.Sprintf("Shrinking ISR from %s to %s: %s", lists.Join(c.isr), lists.Join(want), strings.Join(causes, "; "))
 }
 
 // logWithoutLiveLeader logs the partitions of one LeaderAndIsr request that have no live leader to
@@ -118,7 +97,7 @@ func (m *Manager) logWithoutLiveLeader(ts []transition) {
 	}
 	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
 		names := byLeader[leader]
-		shown := abbreviateList(names)
+		shown := lists.Abbreviate(names)
 		entry := m.stateChanges.WithField("partitions", len(names))
 		if leader == None {
 			// A new controller sends leaderless states before it elects leaders, so this is no

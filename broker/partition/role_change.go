@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -103,7 +104,7 @@ func (p *Partition) lead(log *commitlog.Log, o *LeaderAndISRPartition, end commi
 	p.applyStep(log, &s)
 	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf(
 		"Leader in leader epoch %d from offset %d, partition epoch %d, high watermark %d, ISR %s, replicas %s",
-		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, joinIDs(o.ISR), joinIDs(o.Replicas))
+		o.LeaderEpoch, end.Offset, o.PartitionEpoch, p.state.hw.Offset, lists.Join(o.ISR), lists.Join(o.Replicas))
 	return s
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/partition/logends"
+	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension/logreport"
@@ -58,9 +60,9 @@ func TestALongListOfPartitionsIsAbbreviated(t *testing.T) {
 	for i := range 12 {
 		names = append(names, fmt.Sprint(i))
 	}
-	assert.Equal(t, "0, 1, 2, 3, 4, 5, 6, 7, 8, 9", abbreviateList(names[:10]))
-	assert.Equal(t, "0, 1, 2, 3, 4, 5, 6, 7, 8, 9, and 2 more", abbreviateList(names))
-	assert.Equal(t, "12 partitions", countPartitions(12))
+	assert.Equal(t, "0, 1, 2, 3, 4, 5, 6, 7, 8, 9", lists.Abbreviate(names[:10]))
+	assert.Equal(t, "0, 1, 2, 3, 4, 5, 6, 7, 8, 9, and 2 more", lists.Abbreviate(names))
+	assert.Equal(t, "12 partitions", phrase.Count(12, "partition"))
 }
 
 func TestALeaderKnowsSinceWhenAnotherMayHaveLed(t *testing.T) {

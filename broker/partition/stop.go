@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 )
 
@@ -72,7 +74,7 @@ func (m *Manager) stopReplicas(req StopReplicas) []PartitionError {
 	}
 	if len(deleted) > 0 {
 		m.logs.CheckpointRemovals() // before the response, which lets the topic be created again
-		m.cfg.Log.Infof("Deleted the replicas of %s at the request of controller %d: %s", countPartitions(len(deleted)), req.ControllerID, abbreviateList(deleted))
+		m.cfg.Log.Infof("Deleted the replicas of %s at the request of controller %d: %s", phrase.Count(len(deleted), "partition"), req.ControllerID, lists.Abbreviate(deleted))
 	}
 	if m.cfg.OnRoles != nil && len(roles) > 0 {
 		m.cfg.OnRoles(roles)

@@ -3,6 +3,7 @@ package partition
 import (
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 )
@@ -20,7 +21,7 @@ func (m *Manager) TakeRoles(states []LeaderAndISRPartition) {
 	if len(states) == 0 {
 		return
 	}
-	m.stateChanges.Warnf("Taking the roles of %s from ZooKeeper, because the controller cannot reach this broker", countPartitions(len(states)))
+	m.stateChanges.Warnf("Taking the roles of %s from ZooKeeper, because the controller cannot reach this broker", phrase.Count(len(states), "partition"))
 	results := make([]PartitionError, len(states))
 	for i, o := range states {
 		results[i].TP = topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}

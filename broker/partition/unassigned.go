@@ -3,6 +3,7 @@ package partition
 import (
 	"slices"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog"
 )
@@ -49,9 +50,9 @@ func (m *Manager) StopUnassigned(assignments []Assigned) {
 		case a.Removed:
 			entry.Warn("Stopped the replica and kept its log: the topic was deleted, and its znodes were removed by hand")
 		case p.ofAnotherTopic(a.TopicID):
-			entry.Infof("The replica belongs to a deleted topic: the replicas of the new topic with its name are %s", joinIDs(a.Replicas))
+			entry.Infof("The replica belongs to a deleted topic: the replicas of the new topic with its name are %s", lists.Join(a.Replicas))
 		case epoch < a.LeaderEpoch:
-			entry.Infof("The replica was reassigned to another broker: the replicas in leader epoch %d are %s", a.LeaderEpoch, joinIDs(a.Replicas))
+			entry.Infof("The replica was reassigned to another broker: the replicas in leader epoch %d are %s", a.LeaderEpoch, lists.Join(a.Replicas))
 		default:
 			continue
 		}

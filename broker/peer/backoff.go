@@ -3,6 +3,8 @@ package peer
 import (
 	"context"
 	"time"
+
+	"barnabas/internal/base/wait"
 )
 
 // backoff is the wait between connection attempts. It doubles with each failure, from minWait to
@@ -24,16 +26,8 @@ func (p *backoff) reset() { p.last, p.until = 0, time.Time{} }
 
 // sleepUntil returns at until, or with the error of ctx.
 func sleepUntil(ctx context.Context, until time.Time) error {
-	wait := time.Until(until)
-	if wait <= 0 {
-		return nil
-	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
+	if d := time.Until(until); d > 0 && !wait.For(ctx, d) {
 		return ctx.Err()
 	}
+	return nil
 }

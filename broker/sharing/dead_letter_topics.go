@@ -14,6 +14,7 @@ import (
 	"barnabas/broker/peer/peerclient"
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/groupconfig"
 	"barnabas/internal/storage/record"
 	"barnabas/zkstate"
@@ -169,10 +170,7 @@ func (d *DeadLetterTopics) wakeups() chan struct{} {
 
 // checkSoon makes checkAhead look for new topics now, and not at its next tick. It never blocks.
 func (d *DeadLetterTopics) checkSoon() {
-	select {
-	case d.wakeups() <- struct{}{}:
-	default:
-	}
+	wait.Signal(d.wakeups())
 }
 
 // produce writes a batch to a dead-letter topic once, with acks=all. The partition is the source

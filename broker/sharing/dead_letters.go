@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/sharing/delivery"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/internal/storage/record"
 )
@@ -43,7 +44,7 @@ func (q *queue) sendDeadLetters() {
 			q.update(func() {
 				q.report(deadLetterProblem, "cannot write dead letters to "+group.DeadLetterTopic, attempt.err)
 			})
-			pause(q.ctx)
+			wait.For(q.ctx, retryBackoff)
 		case retrySmaller:
 			// The next iteration has the new limits.
 		}

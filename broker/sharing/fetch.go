@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"barnabas/broker/sharing/delivery"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/sharestate"
 )
 
@@ -41,10 +42,7 @@ func (f *fetch) signal() {
 	if f == nil {
 		return
 	}
-	select {
-	case f.wake <- struct{}{}:
-	default: // a signal is already pending
-	}
+	wait.Signal(f.wake)
 }
 
 // expire ends the fetch's wait: it tries once more, and responds with what it has.

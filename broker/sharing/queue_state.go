@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/sharing/delivery"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/groupconfig"
 	"barnabas/internal/protocol/refusal"
 	"barnabas/internal/protocol/sharestate"
@@ -44,7 +45,7 @@ func (q *queue) load() {
 		if err == nil {
 			return
 		}
-		stillOpen := pause(q.ctx)
+		stillOpen := wait.For(q.ctx, retryBackoff)
 		if !stillOpen {
 			return
 		}

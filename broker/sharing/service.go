@@ -289,13 +289,3 @@ func (s *Service) awaitRemoteLookup(lookup *partition.RemoteLookup) (int64, erro
 
 // retryBackoff is the pause after a failed request to another broker.
 const retryBackoff = 100 * time.Millisecond
-
-// pause waits for retryBackoff and returns true, or returns false as soon as ctx ends.
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(retryBackoff):
-		return true
-	}
-}

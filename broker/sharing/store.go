@@ -16,6 +16,7 @@ import (
 	"barnabas/broker/peer/peerclient"
 	"barnabas/broker/sharing/sharestore"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/internal/storage/record"
 )
@@ -241,7 +242,7 @@ func (s *Store) Do(ctx context.Context, ops []sharestate.Operation, retryFor tim
 		if len(again) == 0 || time.Now().After(deadline) {
 			return results
 		}
-		mayRetry := pause(ctx)
+		mayRetry := wait.For(ctx, retryBackoff)
 		if !mayRetry {
 			return results
 		}

@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/remotesegment"
 )
@@ -104,7 +105,7 @@ func New(cfg Config) *Manager {
 }
 
 // ReplicasChanged makes the Manager look at the roles and configs of the replicas again.
-func (m *Manager) ReplicasChanged() { signal(m.changed) }
+func (m *Manager) ReplicasChanged() { wait.Signal(m.changed) }
 
 // SetCopyRate limits the uploads of all partitions together.
 func (m *Manager) SetCopyRate(bytesPerSecond int64) { m.quota.SetRate(time.Now(), bytesPerSecond) }
@@ -117,7 +118,7 @@ func (m *Manager) Run(ctx context.Context) {
 	running.Go(func() { m.emptyUntiered(ctx) })
 	running.Go(func() { m.repeat(ctx, m.cfg.Interval, nil, m.saveSnapshots) })
 	running.Go(func() {
-		for ok := true; ok; ok = sleep(ctx, max(m.cfg.Interval, time.Second), nil) {
+		for ok := true; ok; ok = wait.For(ctx, max(m.cfg.Interval, time.Second)) {
 			m.probe(ctx, probeTimeout)
 		}
 	})
@@ -218,36 +219,17 @@ func (m *Manager) reconcile(ctx context.Context, running *sync.WaitGroup) map[*c
 // repeat calls round at each interval and when woken, and with backoff after an error.
 func (m *Manager) repeat(ctx context.Context, interval time.Duration, wake chan struct{}, round func(context.Context) error) {
 	for backoff := m.cfg.Backoff; ; {
-		wait, early := interval, wake
+		delay, early := interval, wake
 		if err := round(ctx); err == nil {
 			backoff = m.cfg.Backoff
 		} else {
 			m.cfg.Log.WithError(err).Debug("A task of tiered storage failed and will be retried")
-			wait = time.Duration(float64(min(backoff, m.cfg.MaxBackoff)) * (1 + m.cfg.Jitter*(2*rand.Float64()-1)))
+			delay = time.Duration(float64(min(backoff, m.cfg.MaxBackoff)) * (1 + m.cfg.Jitter*(2*rand.Float64()-1)))
 			backoff, early = min(2*backoff, m.cfg.MaxBackoff), nil
 		}
-		if !sleep(ctx, wait, early) {
+		if !wait.OrSignal(ctx, delay, early) {
 			return
 		}
-	}
-}
-
-// sleep waits for a duration or for wake. It returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration, wake chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	case <-wake:
-	}
-	return ctx.Err() == nil
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

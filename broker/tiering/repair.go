@@ -9,6 +9,7 @@ import (
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/remotesegment"
 )
@@ -88,8 +89,8 @@ func (t *task) repair(ctx context.Context) error {
 
 func (m *Manager) paceScrub(ctx context.Context, bytes int) error {
 	m.scrubQuota.Take(time.Now(), int64(bytes))
-	if wait := m.scrubQuota.Wait(time.Now()); wait > 0 {
-		sleep(ctx, wait, nil)
+	if delay := m.scrubQuota.Wait(time.Now()); delay > 0 {
+		wait.For(ctx, delay)
 	}
 	return ctx.Err()
 }
@@ -172,7 +173,7 @@ func (m *Manager) Scrub(ctx context.Context, tp topicref.TopicPartition, pace fu
 	if err != nil {
 		return fmt.Errorf("remote segments: %w", err)
 	}
-	signal(t.wakeRepair)
+	wait.Signal(t.wakeRepair)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/remotesegment"
 )
@@ -43,7 +44,7 @@ func (m *Manager) Skip(req extension.Skip) (found bool, err error) {
 	done := make(chan error, 1)
 	select {
 	case t.skips <- skip{all[i], done}:
-		signal(t.wakeRepair)
+		wait.Signal(t.wakeRepair)
 	default:
 		return true, errors.New("another skip of the partition is waiting; try again when it is done")
 	}

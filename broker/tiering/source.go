@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/remotesegment"
 )
@@ -34,7 +35,7 @@ func (m *Manager) find(log *commitlog.Log, offset int64, lookup func(*tier.Segme
 	if !found {
 		// The metadata may be outdated, so the caller's retry should find it read again.
 		if t := m.tasks()[log]; t != nil {
-			signal(t.wake)
+			wait.Signal(t.wake)
 		}
 		if err == nil {
 			err = fmt.Errorf("%s names no segment of %s with offset %d", tier.MetadataTopic, id, offset)

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/commitlog/freeze"
 )
@@ -201,7 +202,7 @@ func (t *task) release(ctx context.Context) error {
 	}
 	t.log.SetRemoteEnd(f, bound)
 	if isDamage(err) {
-		signal(t.wakeRepair)
+		wait.Signal(t.wakeRepair)
 		err = nil
 	}
 	return t.m.storeHealth.note(ctx, operation{t.id, tier.Confirm}, err)

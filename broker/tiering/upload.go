@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/remotesegment"
 )
@@ -47,7 +48,7 @@ func (t *task) uploadAll(ctx context.Context, choose func(*tier.Segments, tier.L
 			return err
 		}
 		t.logger.Infof("Copied %020d.log to remote storage with segment-id: %s", next.Start, next.ID)
-		signal(t.wake)
+		wait.Signal(t.wake)
 	}
 }
 
@@ -55,9 +56,9 @@ func (t *task) uploadAll(ctx context.Context, choose func(*tier.Segments, tier.L
 func (m *Manager) awaitQuota(ctx context.Context, size int64) error {
 	return holding(ctx, m.quotaTurn, func() error {
 		// The wait is taken in slices, so that a changed quota applies soon.
-		for wait := m.quota.Wait(time.Now()); wait > 0; wait = m.quota.Wait(time.Now()) {
-			m.throttles.Add(time.Now(), wait)
-			if !sleep(ctx, min(wait, time.Second), nil) {
+		for delay := m.quota.Wait(time.Now()); delay > 0; delay = m.quota.Wait(time.Now()) {
+			m.throttles.Add(time.Now(), delay)
+			if !wait.For(ctx, min(delay, time.Second)) {
 				return ctx.Err()
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
@@ -56,7 +57,7 @@ func (n *Notes) add(id string, more undelete.Note) (tried <-chan struct{}) {
 	n.pending[id] = undelete.Note{
 		Complete: append(note.Complete, more.Complete...), Offsets: append(note.Offsets, more.Offsets...), Outcomes: append(note.Outcomes, more.Outcomes...),
 	}
-	signal(n.added)
+	wait.Signal(n.added)
 	return n.tried
 }
 
@@ -65,18 +66,11 @@ func (n *Notes) await(tried <-chan struct{}) {
 	if n.slow.Load() {
 		return
 	}
-	signal(n.urgent)
+	wait.Signal(n.urgent)
 	select {
 	case <-tried:
 	case <-time.After(maxSaveWait):
 		n.slow.Store(true)
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

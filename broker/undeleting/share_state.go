@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
 )
@@ -19,10 +20,8 @@ import (
 // longer be undeleted.
 func (n *Notes) PurgeShareState(ctx context.Context, groups *group.Coordinator, cluster *metadata.Cache, interval time.Duration) {
 	for {
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, interval) {
 			return
-		case <-time.After(interval):
 		}
 		keys, _ := groups.SharePartitions(ctx, true) // the next round finds the rest
 		if len(keys) == 0 {

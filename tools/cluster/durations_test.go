@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"barnabas/internal/base/phrase"
 )
 
 func TestDurationsAreReadInBothFormsAndWrittenShort(t *testing.T) {
@@ -14,7 +16,7 @@ func TestDurationsAreReadInBothFormsAndWrittenShort(t *testing.T) {
 	} {
 		d, err := ParseAnyDuration(text)
 		assert.NoError(t, err, text)
-		assert.Equal(t, want, FormatDuration(d), text)
+		assert.Equal(t, want, phrase.Duration(d), text)
 	}
 	d, _ := ParseAnyDuration("1h")
 	assert.Equal(t, time.Hour, d)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/plan"
 )
 
@@ -25,7 +26,7 @@ func (c *Cluster) applyReassignments(ctx context.Context, topics []Topic, moves 
 			asked = append(asked, kmsg.MetadataRequestTopic{Topic: &t.Name})
 		}
 	}
-	if moves == nil || asked == nil || sleep(ctx, updateMetadataTime) != nil {
+	if moves == nil || asked == nil || !wait.For(ctx, updateMetadataTime) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleTime)

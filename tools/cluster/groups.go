@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster/coordinatorretry"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/plan"
@@ -102,9 +103,7 @@ func awaitCoordinator(ctx context.Context, limit, pause time.Duration, request f
 		if !moving || !time.Now().Before(until) {
 			return reported, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !wait.For(ctx, pause) {
 			return reported, err
 		}
 	}

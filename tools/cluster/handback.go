@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster/coordinatorretry"
 	"barnabas/tools/plan"
 )
@@ -188,10 +189,8 @@ func (c *Cluster) CompactConsumerRecords(ctx context.Context, left []int32, prog
 	}
 	for len(left) > 0 {
 		progress(left)
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, 2*time.Second) {
 			return ctx.Err()
-		case <-time.After(2 * time.Second):
 		}
 		partitions, err := c.offsetsPartitions(ctx)
 		if err != nil {

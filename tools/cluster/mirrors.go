@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 )
@@ -140,7 +141,7 @@ func (c *Cluster) ChangeMirrorWithProgress(ctx context.Context, command mirrorst
 		if time.Since(began) > electionTime && !errors.Is(err, kerr.RequestTimedOut) && ctx.Err() == nil {
 			explain()
 		}
-		if sleep(ctx, 500*time.Millisecond) != nil {
+		if !wait.For(ctx, 500*time.Millisecond) {
 			return nil, fmt.Errorf("the controller has not completed the command, which may still take effect, and may be repeated: %s", Explain(err))
 		}
 		if _, current, err := c.Brokers(ctx); err == nil {

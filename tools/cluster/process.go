@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
-	"barnabas/tools/cluster/clients"
 )
 
 // FillState is the kind of forecast that a broker gives for when its disk will be full.
@@ -81,13 +81,13 @@ func (p BrokerProcess) VersionText() string {
 }
 
 // UptimeText returns the broker's uptime for display, or the reason why it is unknown.
-func (p BrokerProcess) UptimeText() string { return p.textOrUnknownReason(clients.Span(p.Uptime)) }
+func (p BrokerProcess) UptimeText() string { return p.textOrUnknownReason(phrase.Span(p.Uptime)) }
 
 // FullText says when the disk will be full.
 func (p BrokerProcess) FullText() string {
 	switch p.Fill {
 	case Filling:
-		return "in about " + clients.Span(p.FullIn)
+		return "in about " + phrase.Span(p.FullIn)
 	case NotFilling:
 		return "not filling"
 	}
@@ -100,5 +100,5 @@ func (p BrokerProcess) FullBasis() string {
 	if p.Window == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s, at the rate of the last %s", p.Dir, clients.Span(p.Window))
+	return fmt.Sprintf("%s, at the rate of the last %s", p.Dir, phrase.Span(p.Window))
 }

@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 	"maps"
-	"time"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/plan"
 )
 
@@ -25,9 +25,7 @@ func (c *Cluster) awaitPropagation(ctx context.Context, s *Snapshot) error {
 	}
 	first := s.disputedLeaders()
 	for range min(1+len(first)/partitionsPerSettleTime, maxSettleTimes) {
-		select {
-		case <-time.After(settleTime):
-		case <-ctx.Done():
+		if !wait.For(ctx, settleTime) {
 			return ctx.Err()
 		}
 		if err := c.readMetadata(ctx, s); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/plan"
 )
 
@@ -185,10 +186,8 @@ func (c *Cluster) awaitReassignments(ctx context.Context, partitions []plan.Part
 		if !slices.ContainsFunc(partitions, func(p plan.Partition) bool { _, moving := active[p]; return moving }) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, reassignmentPollInterval) {
 			return ctx.Err()
-		case <-time.After(reassignmentPollInterval):
 		}
 	}
 }
@@ -236,10 +235,8 @@ func (c *Cluster) AwaitReplicas(ctx context.Context, targets plan.Assignment) (p
 		if late {
 			return different, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, reassignmentPollInterval) {
 			return nil, ctx.Err()
-		case <-time.After(reassignmentPollInterval):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/tools/cluster/coordinatorretry"
 	"barnabas/tools/cluster/queues"
@@ -170,7 +171,7 @@ func (c *Cluster) changeShareGroup(ctx context.Context, group string, request fu
 		if isUnsupported(err) {
 			return errors.New("the brokers do not serve share groups: group.coordinator.rebalance.protocols must include share")
 		}
-		if !kerr.IsRetriable(err) || time.Now().After(until) || sleep(ctx, coordinatorPause) != nil {
+		if !kerr.IsRetriable(err) || time.Now().After(until) || !wait.For(ctx, coordinatorPause) {
 			return err
 		}
 		_, _, _ = c.WithShareGroups().shareGroup(ctx, group) // makes kgo look the coordinator up again

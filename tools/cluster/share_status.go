@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster/queues"
@@ -89,12 +90,12 @@ func (g GroupPartition) shareStatus(empty bool) (verdict.Status, string) {
 		return verdict.NoMembers, "no members"
 	case held && b.WaitedMs >= limitMs:
 		return verdict.Blocked, fmt.Sprintf("blocked by %s on %v for %s",
-			cmp.Or(in.Transaction, "an open transaction"), g.Partition, verdict.FormatDuration(time.Duration(b.WaitedMs)*time.Millisecond))
+			cmp.Or(in.Transaction, "an open transaction"), g.Partition, phrase.Estimate(time.Duration(b.WaitedMs)*time.Millisecond))
 	case held:
 		return verdict.Steady, "steady, and waiting for a transaction to end"
 	case q.Status != nil && q.Status.WindowFull && q.Status.StalledMs >= 30_000:
 		return verdict.Steady, fmt.Sprintf("waiting for the oldest record of %v, unfinished for %s",
-			g.Partition, verdict.FormatDuration(time.Duration(q.Status.StalledMs)*time.Millisecond))
+			g.Partition, phrase.Estimate(time.Duration(q.Status.StalledMs)*time.Millisecond))
 	case q.Status != nil && q.Status.InFlight > 0, in.Commits.Seen && in.Commits.ChangedMs < limitMs:
 		return verdict.Steady, "delivering records"
 	case in.Recent, b.Exact && b.WaitedMs < limitMs:

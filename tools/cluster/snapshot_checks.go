@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster/groupsample"
 	"barnabas/tools/cluster/members"
@@ -108,7 +109,7 @@ func (c *Cluster) readReassignments(ctx context.Context, s *Snapshot) {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	moves, err := listReassignments(ctx, retryOnceRequestor{c.client.Broker(int(s.Controller))})
-	if errors.Is(err, kerr.NotController) && sleep(ctx, settleTime) == nil { // an election may be under way
+	if errors.Is(err, kerr.NotController) && wait.For(ctx, settleTime) { // an election may be under way
 		if _, controller, failed := c.Brokers(ctx); failed == nil && controller >= 0 {
 			moves, err = listReassignments(ctx, retryOnceRequestor{c.client.Broker(int(controller))})
 		}
@@ -117,14 +118,6 @@ func (c *Cluster) readReassignments(ctx context.Context, s *Snapshot) {
 	s.recordFetchFailure(what, err)
 	s.Moves = moves
 	c.applyReassignments(ctx, s.Topics, moves)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }
 
 func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
@@ -340,7 +333,7 @@ func (c *Cluster) detectStalls(ctx context.Context, s *Snapshot, sized time.Time
 		if len(groups)+len(left) == 0 || time.Now().After(end.Add(time.Second)) {
 			return
 		}
-		if limited && time.Until(deadline) < brokerTimeout || sleep(ctx, min(time.Second, c.StallTime)) != nil {
+		if limited && time.Until(deadline) < brokerTimeout || !wait.For(ctx, min(time.Second, c.StallTime)) {
 			s.recordFetchFailure("the progress of consumers and reassignments", errors.New("the timeout is too short to observe it"))
 			return
 		}

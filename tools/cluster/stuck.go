@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/plan"
 )
 
@@ -144,8 +145,8 @@ func watchWatermarks(ctx context.Context, partitions []plan.Partition, before ma
 		if decided {
 			break
 		}
-		if err := sleep(ctx, pause); err != nil {
-			return nil, err
+		if !wait.For(ctx, pause) {
+			return nil, ctx.Err()
 		}
 	}
 	return waiting, nil

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
-	"barnabas/tools/cluster/clients"
 	"barnabas/tools/plan"
 )
 
@@ -78,7 +78,7 @@ func (t Tier) LagText() string {
 	case t.LagSegments == 0:
 		return "none"
 	}
-	return fmt.Sprintf("%s for %s", ByteCount(t.LagBytes), clients.Span(t.LagAge))
+	return fmt.Sprintf("%s for %s", ByteCount(t.LagBytes), phrase.Span(t.LagAge))
 }
 
 // Tiers has an entry for each tiered partition.

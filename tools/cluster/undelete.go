@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/undelete"
 )
@@ -166,7 +167,7 @@ func (c *Cluster) UndeleteCommand(ctx context.Context, command undelete.Command,
 				return nil, fmt.Errorf("brokers respond, but no controller does; try again when one is elected: %w", notController(err))
 			}
 		}
-		if sleep(ctx, 100*time.Millisecond) != nil {
+		if !wait.For(ctx, 100*time.Millisecond) {
 			return nil, fmt.Errorf("the controller has not completed the command, which may still take effect, and may be repeated: %w", errors.Join(err, ctx.Err()))
 		}
 	}

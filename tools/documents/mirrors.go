@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/tools/cluster/clients"
 )
 
 // Mirrors is the document of `mirror list` and `mirror status`.
@@ -86,7 +86,7 @@ func (l MirrorLag) BehindText() string {
 		if ms < 1000 {
 			return "<1s"
 		}
-		return clients.Span(time.Duration(ms) * time.Millisecond)
+		return phrase.Span(time.Duration(ms) * time.Millisecond)
 	})
 }
 

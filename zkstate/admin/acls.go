@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/acl"
 	"barnabas/zkstate"
 )
@@ -285,9 +286,7 @@ func (a *ACLs) updateLocked(ctx context.Context, p acl.Pattern, change func([]ac
 		case !isConflict(err):
 			return asRetriableError(err)
 		}
-		select {
-		case <-time.After(updatePause + rand.N(updatePauseBound-updatePause)):
-		case <-ctx.Done():
+		if !wait.For(ctx, updatePause+rand.N(updatePauseBound-updatePause)) {
 			return asRetriableError(ctx.Err())
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -151,7 +152,7 @@ func validateGivenAssignment(spec PartitionsSpec, have int32, replicationFactor 
 		}
 	}
 	if len(unknown) > 0 {
-		return nil, newError(kerr.InvalidReplicaAssignment, "Unknown broker(s) in replica assignment: %s.", joinIDs(unknown, ", "))
+		return nil, newError(kerr.InvalidReplicaAssignment, "Unknown broker(s) in replica assignment: %s.", phrase.Join(unknown, ", "))
 	}
 	if int32(len(spec.Assignment)) != spec.Count-have {
 		return nil, newError(kerr.InvalidReplicaAssignment,
@@ -166,7 +167,7 @@ func validateGivenAssignment(spec PartitionsSpec, have int32, replicationFactor 
 			return nil, newError(kerr.InvalidReplicaAssignment, "Cannot have replication factor of 0 for partition id %d.", p)
 		case hasDuplicateIDs(replicas):
 			return nil, newError(kerr.InvalidReplicaAssignment,
-				"Duplicate brokers not allowed in replica assignment: %s for partition id %d.", joinIDs(replicas, ", "), p)
+				"Duplicate brokers not allowed in replica assignment: %s for partition id %d.", phrase.Join(replicas, ", "), p)
 		case len(replicas) != replicationFactor:
 			badPartitions = append(badPartitions, fmt.Sprint(p))
 			badFactors = append(badFactors, fmt.Sprint(len(replicas)))

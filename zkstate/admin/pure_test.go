@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/zkstate"
 )
 
@@ -38,7 +39,7 @@ func TestReplicasAreAssignedAsKafkaAssignsThem(t *testing.T) {
 		require.NoError(t, err, line)
 		var parts []string
 		for _, p := range sortedPartitions(got) {
-			parts = append(parts, fmt.Sprintf("%d=%s", p, joinIDs(got[p], ",")))
+			parts = append(parts, fmt.Sprintf("%d=%s", p, phrase.Join(got[p], ",")))
 		}
 		require.Equal(t, f[5], strings.Join(parts, " "), line)
 	}

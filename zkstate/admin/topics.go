@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin/audit"
@@ -263,17 +264,9 @@ func hasDuplicateIDs(ids []int32) bool {
 func showAssignment(partitions []int32, assignment map[int32][]int32) string {
 	parts := make([]string, len(partitions))
 	for i, p := range partitions {
-		parts[i] = fmt.Sprintf("%d -> ArrayBuffer(%s)", p, joinIDs(assignment[p], ", "))
+		parts[i] = fmt.Sprintf("%d -> ArrayBuffer(%s)", p, phrase.Join(assignment[p], ", "))
 	}
 	return "HashMap(" + strings.Join(parts, ", ") + ")"
-}
-
-func joinIDs(ids []int32, separator string) string {
-	parts := make([]string, len(ids))
-	for i, id := range ids {
-		parts[i] = fmt.Sprint(id)
-	}
-	return strings.Join(parts, separator)
 }
 
 // writeTopic writes the config and the assignment in one multi. Brokers that learn of the topic

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/wait"
 	"barnabas/zkstate/embedded/core"
 	"barnabas/zkstate/embedded/internal/dbfile"
 	"barnabas/zkstate/embedded/quorum"
@@ -132,10 +133,7 @@ func (en *ensemble) onRole(r quorum.Role) {
 	en.mu.Lock()
 	en.mu.role = r
 	en.mu.Unlock()
-	select {
-	case en.changed <- struct{}{}:
-	default:
-	}
+	wait.Signal(en.changed)
 }
 
 func (en *ensemble) role() quorum.Role {

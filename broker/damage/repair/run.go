@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/wait"
 )
 
 // Ask sends a request to a broker at the highest version that both know, up to the request's own.
@@ -34,10 +36,7 @@ func Run(ctx context.Context, cfg Config, connect func() (ask Ask, disconnect fu
 		case <-cfg.Logs.RepairSignal():
 		}
 		for _, signal := range signals {
-			select {
-			case signal <- struct{}{}:
-			default:
-			}
+			wait.Signal(signal)
 		}
 	}
 }

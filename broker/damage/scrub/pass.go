@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -90,7 +91,7 @@ func (d *dirScrubber) runRound(c Config, now time.Time) {
 	}
 	if due {
 		p = d.update(func(p progress) progress { return p.begin(now) })
-		notify(d.s.checkpoints)
+		wait.Signal(d.s.checkpoints)
 	}
 	at := *p.Pass
 	logs, left := d.remaining(&at)

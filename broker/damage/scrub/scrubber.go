@@ -14,6 +14,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 )
@@ -131,7 +132,7 @@ func (s *Scrubber) Configure(c Config) {
 	}
 	s.config = c
 	for _, d := range s.dirs {
-		notify(d.reconfigured)
+		wait.Signal(d.reconfigured)
 	}
 }
 
@@ -160,13 +161,6 @@ func (s *Scrubber) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-}
-
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // filterAndSortLogs returns the logs that match, sorted by topic and partition.

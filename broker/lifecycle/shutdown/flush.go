@@ -2,7 +2,8 @@ package shutdown
 
 import (
 	"context"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"barnabas/internal/storage/commitlog"
 )
@@ -15,18 +16,17 @@ const flushWorkers = 4
 // controlled shutdown, so that a kill or a power cut during that finds the records on disk, and
 // closing the logs has little left to write.
 func FlushLogs(ctx context.Context, logs *commitlog.Manager) {
-	var running sync.WaitGroup
-	slots := make(chan struct{}, flushWorkers)
+	var running errgroup.Group
+	running.SetLimit(flushWorkers)
 	for _, l := range logs.All() {
 		if ctx.Err() == nil && l.RecoveryPoint() < l.EndOffset() {
-			slots <- struct{}{}
-			running.Go(func() {
+			running.Go(func() error {
 				_ = l.Flush() // an error takes the directory offline, unless the log was deleted
-				<-slots
+				return nil
 			})
 		}
 	}
-	running.Wait()
+	_ = running.Wait()
 	if ctx.Err() == nil {
 		logs.CheckpointRecoveryPoints()
 		logs.CheckpointHighWatermarks()

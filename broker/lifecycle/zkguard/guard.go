@@ -149,10 +149,7 @@ func (g *Guard) Begin(ctx context.Context, cluster string, broker int32, logs *c
 // Changed asks Run for a new stamp, because the broker has learned of a change in ZooKeeper. It does
 // not block.
 func (g *Guard) Changed() {
-	select {
-	case g.wanted <- struct{}{}:
-	default:
-	}
+	wait.Signal(g.wanted)
 }
 
 // Run writes a stamp after each change and at least every minute, until ctx ends.

@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/mirror/restore"
 	"barnabas/broker/mirror/sourceclient"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
@@ -141,7 +142,7 @@ func (c *cluster) Commit(commits []mirrorstate.GroupOffsets) []error {
 				}
 			}
 		}
-		if !slices.ContainsFunc(errs, moving) || time.Now().After(until) || !sleep(s.ctx, commitRetries/20, nil) {
+		if !slices.ContainsFunc(errs, moving) || time.Now().After(until) || !wait.For(s.ctx, commitRetries/20) {
 			return errs
 		}
 	}

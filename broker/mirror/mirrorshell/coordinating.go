@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/config"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
@@ -97,7 +98,7 @@ func (s *Service) coordinate(name string, w *coordinating) {
 			cancel()
 			return
 		case time.Now().Before(due):
-			sleep(s.ctx, time.Until(due), w.wake)
+			wait.OrSignal(s.ctx, time.Until(due), w.wake)
 		default:
 			due = time.Now().Add(max(c.Sync(), time.Second))
 			if now, before := c.LastSync(), w.last.Load(); ctx.Err() == nil {
@@ -204,7 +205,7 @@ func (s *Service) enqueue(cmd mirrorstate.Command) (*command, *admin.Error) {
 	}
 	c := &command{Command: cmd, done: make(chan struct{})}
 	s.commands[cmd.ID], w.queue = c, append(w.queue, c)
-	signal(w.wake)
+	wait.Signal(w.wake)
 	// A failover must not wait for requests to a source that is gone.
 	if w.interrupt != nil && !asksSourceAgain(cmd.Verb) {
 		time.AfterFunc(syncPatience, w.interrupt)

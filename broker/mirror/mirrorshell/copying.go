@@ -20,6 +20,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/host/sockets/sockbuf"
 	"barnabas/internal/protocol/mirrorstate"
 )
@@ -142,7 +143,7 @@ func (c *copying) start(m *mirrorstate.Mirror) {
 		defer close(ended)
 		<-previous
 		r.lines.Go(func() {
-			for sleep(r.ctx, refreshInterval/2, nil) {
+			for wait.For(r.ctx, refreshInterval/2) {
 				r.followMoves()
 			}
 		})
@@ -158,7 +159,7 @@ func (r *run) fromCluster() (drive func()) {
 		ClusterID: r.stored.SourceCluster, Lines: max(minLines, int(r.s.cfg.Values.Int("num.replica.fetchers"))), Refresh: refreshInterval,
 		Fetch: fetcher.Config{MaxBytes: fetchBytes, PartitionMax: fetchBytes, MinBytes: 1, MaxWait: fetchWait, Backoff: time.Second,
 			Log: r.s.cfg.Log.WithField("mirror", r.name), Now: time.Now},
-		Wake: func() { signal(wake) },
+		Wake: func() { wait.Signal(wake) },
 		OnLine: func(l *mirror.Line) {
 			r.lines.Go(sourceclient.Driver(r.ctx, l, peer.Config{ClientID: r.s.clientID(r.name), Security: *r.security.Load(), Log: r.s.cfg.Log,
 				BoundFetches:  true,
@@ -169,26 +170,12 @@ func (r *run) fromCluster() (drive func()) {
 	return func() { r.locate(copier, wake) }
 }
 
-// sleep returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	if d > 0 {
-		timer := time.NewTimer(d)
-		defer timer.Stop()
-		select {
-		case <-ctx.Done():
-		case <-wake:
-		case <-timer.C:
-		}
-	}
-	return ctx.Err() == nil
-}
-
 // locate sends the Copier's Metadata requests.
 func (r *run) locate(copier *mirror.Copier, wake <-chan struct{}) {
 	b := bootstrap{s: r.s, clientID: r.s.clientID(r.name), stored: r.stored.Source, clusterID: r.stored.SourceCluster}
 	defer b.close()
 	for {
-		req, wait := copier.Next()
+		req, delay := copier.Next()
 		if req != nil {
 			resp, err := b.metadata(r.ctx, req.(*kmsg.MetadataRequest))
 			if r.ctx.Err() != nil {
@@ -198,7 +185,7 @@ func (r *run) locate(copier *mirror.Copier, wake <-chan struct{}) {
 				r.security.Store(new(b.security))
 			}
 			copier.Answer(resp, err)
-		} else if wait < 0 || !sleep(r.ctx, wait, wake) {
+		} else if delay < 0 || !wait.OrSignal(r.ctx, delay, wake) {
 			return
 		}
 	}
@@ -241,7 +228,7 @@ func (r *run) charge(size int64) {
 	now, rate := time.Now(), r.rate.Load()
 	r.throttle.Take(now, size)
 	until := now.Add(r.throttle.Wait(now))
-	for rate == r.rate.Load() && time.Now().Before(until) && sleep(r.ctx, min(time.Until(until), time.Second), nil) {
+	for rate == r.rate.Load() && time.Now().Before(until) && wait.For(r.ctx, min(time.Until(until), time.Second)) {
 	}
 }
 

@@ -27,6 +27,7 @@ import (
 	"barnabas/broker/txn/producerids"
 	"barnabas/broker/zkwatch/registrations"
 	"barnabas/config"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -165,14 +166,7 @@ func (s *Service) readTopics(ctx context.Context) error {
 }
 
 // Registered is called after each registration of the broker.
-func (s *Service) Registered() { signal(s.registered) }
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (s *Service) Registered() { wait.Signal(s.registered) }
 
 // Follow applies the changes of the mirrors' znodes until ctx ends.
 func (s *Service) Follow(ctx context.Context, events <-chan zkstate.Event) {

@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
 )
@@ -64,10 +65,7 @@ func (c *Copier) Lead(l *partition.MirroredLeader) {
 	}
 	c.replicas[l.Log.TP()] = &replica{leader: l, end: -1}
 	c.added = true
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(c.wake)
 }
 
 // Remove stops copying a partition, and returns how many are left.

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/broker/peer"
+	"barnabas/internal/base/wait"
 )
 
 const fetchTimeout = time.Minute
@@ -28,22 +29,19 @@ func Driver(ctx context.Context, l *mirror.Line, cfg peer.Config, pacer Pacer) f
 	cfg.ID, cfg.Addr, cfg.Timeout = l.Leader.ID, net.JoinHostPort(l.Leader.Host, strconv.Itoa(int(l.Leader.Port))), fetchTimeout
 	wake := make(chan struct{}, 1)
 	l.Wake = func() {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
+		wait.Signal(wake)
 	}
 	return func() {
 		conn := peer.NewLine(cfg)
 		defer conn.Close()
 		for ctx.Err() == nil {
-			next, wait := l.Next()
+			next, delay := l.Next()
 			switch req := next.(type) {
 			case nil:
-				if wait < 0 {
+				if delay < 0 {
 					return
 				}
-				sleep(ctx, wait, wake)
+				wait.OrSignal(ctx, delay, wake)
 			case *kmsg.FetchRequest:
 				fetch(ctx, l, conn, req, pacer)
 			default:
@@ -66,7 +64,7 @@ func fetch(ctx context.Context, l *mirror.Line, conn *peer.Line, req *kmsg.Fetch
 	l.Answer(resp, nil)
 	release()
 	pacer.Fetched(size, throttle > 0)
-	sleep(ctx, time.Until(until), nil)
+	wait.For(ctx, time.Until(until))
 }
 
 func recordBytes(resp *kmsg.FetchResponse) (n int64) {
@@ -76,14 +74,4 @@ func recordBytes(resp *kmsg.FetchResponse) (n int64) {
 		}
 	}
 	return n
-}
-
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
-	if d > 0 {
-		select {
-		case <-ctx.Done():
-		case <-wake:
-		case <-time.After(d):
-		}
-	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 )
 
 // AlterPartition changes ISRs by AlterPartition requests to the controller (KIP-497).
@@ -66,10 +67,7 @@ func (c *AlterPartition) ChangeISR(req partition.ISRChange, done func(partition.
 	if twice {
 		earlier.done(partition.ISRChanged{PartitionEpoch: partition.None}, partition.ErrSuperseded)
 	}
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(c.wake)
 }
 
 // Close implements Changer.
@@ -90,9 +88,7 @@ func (c *AlterPartition) run() {
 			if err := c.send(items); err != nil {
 				c.log.WithError(err).Debug("AlterPartition request to the controller failed; retrying")
 				c.requeue(items)
-				select {
-				case <-time.After(retryBackoff):
-				case <-c.ctx.Done():
+				if !wait.For(c.ctx, retryBackoff) {
 					return
 				}
 			}

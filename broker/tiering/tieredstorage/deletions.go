@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/tiering"
 	"barnabas/broker/tiering/tier"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
@@ -196,10 +197,7 @@ func (t *Service) NoteDeletions(ctx context.Context, roles []partition.Role) {
 		return
 	}
 	t.deletions.update(func() { t.deletions.merge(requested) })
-	select {
-	case t.deletions.added <- struct{}{}:
-	default:
-	}
+	wait.Signal(t.deletions.added)
 }
 
 // requestedDeletions returns those of the topics that may have remote segments, and whose deletion

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
@@ -166,10 +167,7 @@ func (m *Manager) markStale(topic string) {
 	m.mu.Lock()
 	m.mu.stale[topic] = true
 	m.mu.Unlock()
-	select {
-	case m.staleSignal <- struct{}{}:
-	default:
-	}
+	wait.Signal(m.staleSignal)
 }
 
 func (m *Manager) rereadStale(ctx context.Context) (err error) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin/audit"
@@ -83,10 +84,7 @@ func (o *Observer) end(r request, results []zkstate.Result) {
 	for _, c := range found {
 		o.queue = append(o.queue, queued{c, cluster})
 	}
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(o.wake)
 }
 
 // Claim returns those of the writes that this broker made.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"barnabas/internal/base/phrase"
 )
 
 // Without returns a new slice with the ids that are not in gone, in their original order.
@@ -58,10 +60,7 @@ func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 
 // Join formats broker ids for a message.
 func Join(ids []int32) string {
-	if len(ids) == 0 {
-		return "none"
-	}
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
+	return cmp.Or(phrase.Join(ids, ","), "none")
 }
 
 // Shown is the most partitions or topics that one message names.

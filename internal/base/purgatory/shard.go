@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"sync"
 	"time"
+
+	"barnabas/internal/base/wait"
 )
 
 // shard holds the deadlines of some waiting requests, and runs the goroutine that expires them.
@@ -54,10 +56,7 @@ func (s *shard) schedule(w *Wait) bool {
 }
 
 func (s *shard) signal() {
-	select {
-	case s.wakeup <- struct{}{}:
-	default:
-	}
+	wait.Signal(s.wakeup)
 }
 
 // close stops the goroutine, and returns the requests that have not expired, earliest first.

@@ -4,6 +4,7 @@ package comparison
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -58,11 +59,11 @@ func (c *comparer) compareReaders(subject Difference, original, copied acl.Patte
 	delete(hosts, acl.Wildcard)
 
 	resource := strings.ToLower(copied.Resource.String()) + " " + copied.Name
-	for _, name := range sortedKeys(principals) {
+	for _, name := range slices.Sorted(maps.Keys(principals)) {
 		principal, _ := acl.ParsePrincipal(name) // the tables have parsed it
 		fromAnyHost := c.readChangeOf(acl.Subject{Principal: principal, Host: acl.Wildcard}, original, copied).effect()
 		c.add(subject, describeReadChange(fromAnyHost, name, resource))
-		for _, host := range sortedKeys(hosts) {
+		for _, host := range slices.Sorted(maps.Keys(hosts)) {
 			fromHost := c.readChangeOf(acl.Subject{Principal: principal, Host: host}, original, copied).effect()
 			if fromHost != fromAnyHost { // otherwise the line for any host covers it
 				c.add(subject, describeReadChange(fromHost, name+" from "+host, resource))

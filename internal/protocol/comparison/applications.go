@@ -3,6 +3,7 @@ package comparison
 // This file infers from the original's ACLs which applications use its topics, and what they need.
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -64,7 +65,7 @@ func copiersOf(acls []acl.Binding, account string) map[string]bool {
 	if writesOrJoins[anyPrincipal.String()] {
 		return copiers // then any principal may be an application
 	}
-	for _, principal := range sortedKeys(readsConfigs) {
+	for _, principal := range slices.Sorted(maps.Keys(readsConfigs)) {
 		if describesGroups[principal] && !writesOrJoins[principal] {
 			copiers[principal] = true
 		}
@@ -84,7 +85,7 @@ func (c *comparer) findApplications() applications {
 		writers: map[acl.Principal]bool{},
 		members: c.groupMembers(),
 	}
-	for _, originalName := range sortedKeys(c.original.Topics) {
+	for _, originalName := range slices.Sorted(maps.Keys(c.original.Topics)) {
 		grants := c.topicGrants(originalName)
 		for _, g := range grants {
 			if g.op == read {

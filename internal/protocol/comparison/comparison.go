@@ -33,7 +33,7 @@ func Compare(original, copied Side, o Options) Differences {
 	c.addUnknownACLs()
 	c.addUnknownGroups()
 	copiedGroups := copied.groupsByTopic()
-	for _, originalName := range sortedKeys(original.Topics) {
+	for _, originalName := range slices.Sorted(maps.Keys(original.Topics)) {
 		name := c.nameOfCopy(originalName)
 		groups := sortedUnion(c.originalGroups[originalName], copiedGroups[name])
 		c.compareTopic(originalName, groups)
@@ -51,9 +51,6 @@ func Missing(original, copied Side, o Options) Differences {
 	c.addMissing()
 	return c.found.Sorted()
 }
-
-// sortedKeys returns the keys of a map in ascending order, so that results do not vary between runs.
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // sortedUnion returns the names that are in either list, sorted and each once.
 func sortedUnion(a, b []string) []string {
@@ -108,7 +105,7 @@ func (c *comparer) addUnknownGroups() {
 	if err := cmp.Or(c.original.GroupsErr, c.copied.GroupsErr); err != nil {
 		c.add(Difference{Kind: GroupOffset}, differs(Unknown, "not all group offsets could be read: %v", err))
 	}
-	for _, name := range sortedKeys(c.original.Groups) {
+	for _, name := range slices.Sorted(maps.Keys(c.original.Groups)) {
 		if err := cmp.Or(c.original.Groups[name].Err, c.copied.Groups[name].Err); err != nil {
 			v := differs(Unknown, "the offsets of group %s could not be read: %v", name, err)
 			c.add(Difference{Kind: GroupOffset, Group: name}, v)

@@ -2,7 +2,12 @@ package comparison
 
 // This file has the input of a comparison.
 
-import "barnabas/internal/base/topicref"
+import (
+	"maps"
+	"slices"
+
+	"barnabas/internal/base/topicref"
+)
 
 // Side is what applications find in the original, or in the copy.
 type Side struct {
@@ -65,7 +70,7 @@ func (s *Side) HasOffset(group, topic string, partition int32) bool {
 // groupsByTopic returns, for each topic, the sorted names of the groups that have an offset in it.
 func (s *Side) groupsByTopic() map[string][]string {
 	groups := map[string][]string{}
-	for _, name := range sortedKeys(s.Groups) {
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		//purecore:anyorder each topic's list gets the group once
 		for tp := range s.Groups[name].Offsets {
 			list := groups[tp.Topic]

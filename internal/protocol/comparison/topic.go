@@ -3,6 +3,8 @@ package comparison
 // This file decides whether a topic as a whole, and its configs, count as equal.
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"barnabas/internal/protocol/topiccopy"
@@ -44,7 +46,7 @@ func judgeConfigs(topic string, original, copied map[string]string) []verdict {
 		return []verdict{differs(Unknown, "the configs of topic %s could not be compared", topic)}
 	}
 	var verdicts []verdict
-	for _, key := range sortedKeys(original) {
+	for _, key := range slices.Sorted(maps.Keys(original)) {
 		value, known := copied[key]
 		switch {
 		case !known: // clusters of different versions have different keys

@@ -5,6 +5,7 @@ package comparison
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -40,7 +41,7 @@ func (c *comparer) addMissingUsers(apps applications) {
 		}
 		return
 	}
-	for _, name := range sortedKeys(original.Mechanisms) {
+	for _, name := range slices.Sorted(maps.Keys(original.Mechanisms)) {
 		principal := acl.Principal{Type: "User", Name: name}
 		u := user{
 			name:     name,

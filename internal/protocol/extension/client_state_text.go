@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/protocol/verdict"
+	"barnabas/internal/base/phrase"
 )
 
 // This file has the sentences about a ClientState that a broker's log and the tools' findings share.
@@ -64,12 +64,12 @@ func (a StateAmount) creatorText() string {
 	case a.Kind == Connections:
 		return fmt.Sprintf("%d connections belong to %s, which has opened %s", c.Count, c.Name(), c.rateText())
 	}
-	text := fmt.Sprintf("%d were created in %s by %s, %s", c.Count, verdict.FormatDuration(max((c.First-c.Last).Duration(), time.Second)), c.Name(), c.rateText())
+	text := fmt.Sprintf("%d were created in %s by %s, %s", c.Count, phrase.Estimate(max((c.First-c.Last).Duration(), time.Second)), c.Name(), c.rateText())
 	if c.Example != "" {
 		text += fmt.Sprintf(", with names such as %q", c.Example)
 	}
 	if !c.Last.Within(time.Minute) {
-		text += ", the last one " + verdict.FormatDuration(c.Last.Duration()) + " ago"
+		text += ", the last one " + phrase.Estimate(c.Last.Duration()) + " ago"
 	}
 	return text
 }
@@ -86,7 +86,7 @@ func (m MemoryUse) Text(a StateAmount) string {
 		role = "the largest kind of client state that grows"
 	}
 	if m.FullInMs > 0 && m.Live < m.Limit {
-		text += ", and will reach that in about " + verdict.FormatDuration(time.Duration(m.FullInMs)*time.Millisecond)
+		text += ", and will reach that in about " + phrase.Estimate(time.Duration(m.FullInMs)*time.Millisecond)
 	}
 	if !m.IsMuch(a) {
 		return text + ". Little of it is state that clients have created"

@@ -3,8 +3,9 @@ package extension
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
+
+	"barnabas/internal/base/phrase"
 )
 
 // Deletions lists the topics that are marked for deletion, and those whose znodes were removed by hand.
@@ -57,12 +58,12 @@ func (d PendingDeletion) Obstacle() string {
 	}
 	switch {
 	case len(d.Down) == 1:
-		parts = append(parts, brokerNames(d.Down)+", which is down")
+		parts = append(parts, phrase.Brokers(d.Down)+", which is down")
 	case len(d.Down) > 1:
-		parts = append(parts, brokerNames(d.Down)+", which are down")
+		parts = append(parts, phrase.Brokers(d.Down)+", which are down")
 	}
 	if len(d.Failing) > 0 {
-		parts = append(parts, brokerNames(d.Failing)+", where a replica is offline or could not be deleted")
+		parts = append(parts, phrase.Brokers(d.Failing)+", where a replica is offline or could not be deleted")
 	}
 	return strings.Join(parts, " and for ")
 }
@@ -81,7 +82,7 @@ func (d PendingDeletion) Remedy() string {
 		parts = append(parts, remedy)
 	}
 	if len(d.Failing) > 0 {
-		parts = append(parts, "check the log directories and the log of "+brokerNames(d.Failing)+", and repair or replace a failed disk")
+		parts = append(parts, "check the log directories and the log of "+phrase.Brokers(d.Failing)+", and repair or replace a failed disk")
 	}
 	return strings.Join(parts, "; ")
 }
@@ -115,14 +116,3 @@ type markedError struct {
 func (e *markedError) Error() string { return e.text }
 
 func (e *markedError) Unwrap() error { return e.missing }
-
-func brokerNames(ids []int32) string {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = strconv.Itoa(int(id))
-	}
-	if len(ids) == 1 {
-		return "broker " + names[0]
-	}
-	return "brokers " + strings.Join(names, ", ")
-}

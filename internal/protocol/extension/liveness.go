@@ -3,9 +3,10 @@ package extension
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
+
+	"barnabas/internal/base/phrase"
 )
 
 // Liveness is the response to LogDirsQuery.Liveness: what a broker knows of silent peers, broken
@@ -65,13 +66,9 @@ type Fence struct {
 
 // Reason completes "broker N is fenced:".
 func (f Fence) Reason() string {
-	var ids []string
-	for _, id := range f.Peers {
-		ids = append(ids, strconv.Itoa(int(id)))
-	}
-	peers := "broker " + strings.Join(ids, ",")
-	if len(ids) > 1 {
-		peers = "brokers " + strings.Join(ids, ",")
+	peers := "broker " + phrase.Join(f.Peers, ",")
+	if len(f.Peers) > 1 {
+		peers = "brokers " + phrase.Join(f.Peers, ",")
 	}
 	switch f.Cause {
 	case FenceSilent:

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"barnabas/internal/base/phrase"
 )
 
 const (
@@ -215,7 +217,7 @@ func (g *Group) trouble(s *survey, v *Verdict) bool {
 	case g.Err != nil:
 		v.set(Unknown, "unknown: %v", g.Err)
 	case s.unknownEnds > 0:
-		v.set(Unknown, "log end offset unknown for %s", count(s.unknownEnds, "partition"))
+		v.set(Unknown, "log end offset unknown for %s", phrase.Count(s.unknownEnds, "partition"))
 	case len(s.beyond) > 0:
 		v.Partitions = keysOf(s.beyond)
 		v.set(WrongOffset, "wrong offset, committed beyond the log end offset on %s", names(v.Partitions))
@@ -257,7 +259,7 @@ func (g *Group) progress(s *survey, v *Verdict) {
 	case g.Empty && !g.standalone() && (s.waiting != nil || s.held != nil):
 		v.set(NoMembers, "no members")
 	case s.uncommitted > 0:
-		pending("no committed offset for %s with records", count(s.uncommitted, "partition"))
+		pending("no committed offset for %s with records", phrase.Count(s.uncommitted, "partition"))
 		v.NeverCommits = !s.committed && g.History.JoinedMs >= firstCommitMs
 	case !s.committed:
 		v.set(Unknown, "no committed offsets")
@@ -275,7 +277,7 @@ func (g *Group) progress(s *survey, v *Verdict) {
 	case v.Trend < 0:
 		const year = 365 * 24 * 3600
 		v.CatchUp = time.Duration(min(float64(s.lag)/-*v.Growth, year) * float64(time.Second))
-		v.set(CatchingUp, "catching up, done in about %s", FormatDuration(v.CatchUp))
+		v.set(CatchingUp, "catching up, done in about %s", phrase.Estimate(v.CatchUp))
 	case s.behindMs > 0:
 		v.set(Steady, "committing, %s behind", formatMs(s.behindMs))
 	case s.waiting == nil:
@@ -288,7 +290,7 @@ func (g *Group) progress(s *survey, v *Verdict) {
 		v.set(Steady, "steady, its unconsumed records are recent")
 	}
 	if s.abandoned > 0 {
-		v.Reason += fmt.Sprintf("; it no longer consumes %s with lag", count(s.abandoned, "partition"))
+		v.Reason += fmt.Sprintf("; it no longer consumes %s with lag", phrase.Count(s.abandoned, "partition"))
 	}
 	if len(s.unread) > 0 {
 		v.Reason += "; it has never committed " + names(keysOf(s.unread))

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"barnabas/internal/base/phrase"
 )
 
 // Status is the kind of a verdict. The values appear in JSON and in metrics.
@@ -80,13 +82,6 @@ type Partition struct {
 	Transaction string // describes the open transaction at Backlog.Stable, if known
 }
 
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprint(n, " ", what, "s")
-}
-
 // names lists the first partitions.
 func names(keys []Key) string {
 	const shown = 3
@@ -107,20 +102,4 @@ func formatRate(perSecond float64) string {
 	return fmt.Sprintf("%.0f", perSecond)
 }
 
-func formatMs(ms int64) string { return FormatDuration(time.Duration(ms) * time.Millisecond) }
-
-// FormatDuration shows a duration in at most two units. A negative one is unknown.
-func FormatDuration(d time.Duration) string {
-	switch s := int64(d.Seconds()); {
-	case d < 0:
-		return "unknown"
-	case s < 120:
-		return fmt.Sprintf("%d s", s)
-	case s < 3600:
-		return fmt.Sprintf("%d min", s/60)
-	case s < 48*3600:
-		return fmt.Sprintf("%d h %d min", s/3600, s%3600/60)
-	default:
-		return fmt.Sprintf("%d d %d h", s/86400, s%86400/3600)
-	}
-}
+func formatMs(ms int64) string { return phrase.Estimate(time.Duration(ms) * time.Millisecond) }

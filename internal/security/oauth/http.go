@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"barnabas/internal/base/wait"
 )
 
 const (
@@ -119,13 +121,11 @@ func retry(ctx context.Context, first, all time.Duration, try func() error) erro
 		if err == nil || errors.As(err, &permanentError{}) {
 			return err
 		}
-		wait := min(pause, time.Until(end))
-		if wait <= 0 {
+		delay := min(pause, time.Until(end))
+		if delay <= 0 {
 			return err
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !wait.For(ctx, delay) {
 			return err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/wait"
 )
 
 // keyCheckFor maps each signature algorithm to a function that reports whether a key suits it. HMAC
@@ -144,10 +145,7 @@ func (k *Keys) find(algorithm jose.SignatureAlgorithm, id string) (any, error) {
 	if key, found := k.set.Load().find(algorithm, id); found {
 		return key, nil
 	}
-	select {
-	case k.refreshRequests <- struct{}{}:
-	default:
-	}
+	wait.Signal(k.refreshRequests)
 	return nil, fmt.Errorf("no key for %s with id %.100q", algorithm, id)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/wait"
 )
 
 // renewalPause is how long after a failed renewal the next one is tried.
@@ -123,12 +124,8 @@ func (l *Login) Token(ctx context.Context) (Bearer, error) {
 func (l *Login) Keep(ctx context.Context) {
 	for {
 		_, next, _ := l.state()
-		timer := time.NewTimer(time.Until(next))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !wait.For(ctx, time.Until(next)) {
 			return
-		case <-timer.C:
 		}
 		l.renewing.Lock()
 		_, _ = l.renew(ctx) // renew logs the error

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"barnabas/internal/storage/record"
 )
 
@@ -219,18 +221,17 @@ func applyAll(o Object, parts []part) {
 			p.apply(o)
 		}
 	}
-	var running sync.WaitGroup
-	slots := make(chan struct{}, appenders)
+	var running errgroup.Group
+	running.SetLimit(appenders)
 	for _, parts := range byReading {
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
+		running.Go(func() error {
 			for _, p := range parts {
 				p.apply(o)
 			}
+			return nil
 		})
 	}
-	running.Wait()
+	_ = running.Wait() // each Reading holds its own error
 }
 
 func (p *part) apply(o Object) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/host/objectstore"
 	"barnabas/internal/storage/remotesegment"
 )
@@ -80,10 +81,8 @@ const attempts = 6
 func (s *Store) retry(ctx context.Context, key string, try func() error) (err error) {
 	for i := range attempts {
 		if i > 0 {
-			select {
-			case <-ctx.Done():
+			if !wait.For(ctx, s.RetryDelay<<(i-1)) {
 				return context.Cause(ctx)
-			case <-time.After(s.RetryDelay << (i - 1)):
 			}
 		}
 		if err = try(); errors.Is(err, objectstore.ErrTooShort) {

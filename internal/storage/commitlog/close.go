@@ -2,8 +2,9 @@ package commitlog
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/internal/segment"
@@ -82,31 +83,16 @@ func (m *Manager) closeDir(d *managedDir) error {
 
 // inParallel calls work for 0..n-1 on a few goroutines and waits for all; the errors are joined.
 func inParallel(workers, n int, work func(i int) error) error {
-	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex
-		next int
-		errs []error
-	)
-	for range min(workers, n) {
-		wg.Go(func() {
-			for {
-				mu.Lock()
-				i := next
-				next++
-				mu.Unlock()
-				if i >= n {
-					return
-				}
-				if err := work(i); err != nil {
-					mu.Lock()
-					errs = append(errs, err)
-					mu.Unlock()
-				}
-			}
+	var running errgroup.Group
+	running.SetLimit(max(workers, 1))
+	errs := make([]error, n)
+	for i := range n {
+		running.Go(func() error {
+			errs[i] = work(i)
+			return nil
 		})
 	}
-	wg.Wait()
+	_ = running.Wait() // it would return only the first error
 	return errors.Join(errs...)
 }
 

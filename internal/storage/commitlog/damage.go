@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog/internal/damage"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -56,10 +57,7 @@ func (v logView) DamageChanged() {
 }
 
 func (r *damageRegistry) wake() {
-	select {
-	case r.signal <- struct{}{}:
-	default:
-	}
+	wait.Signal(r.signal)
 }
 
 // markStaleIfGapFollows is like damage.Tracker.MarkStaleIfBatchesMissing, but for a gap after

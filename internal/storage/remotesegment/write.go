@@ -11,6 +11,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"barnabas/internal/base/wait"
 )
 
 // Upload is a segment to be written. The offsets, times, broker id and epochs are those of its
@@ -172,10 +174,8 @@ type pacedReader struct {
 
 func (r *pacedReader) Read(p []byte) (int, error) {
 	n, err := r.r.Read(p[:min(len(p), 256<<10)])
-	if wait := r.pacer.reserve(time.Now(), n, r.rate); wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-r.ctx.Done():
+	if delay := r.pacer.reserve(time.Now(), n, r.rate); delay > 0 {
+		if !wait.For(r.ctx, delay) {
 			return 0, r.ctx.Err()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -68,32 +69,12 @@ func ErrorName(code int16) string {
 	return fmt.Sprintf("error %d", code)
 }
 
-// Span is a duration in at most two units, rounded down.
-func Span(d time.Duration) string {
-	two := func(large int64, unit string, small int64, smallUnit string) string {
-		if small == 0 {
-			return fmt.Sprint(large, unit)
-		}
-		return fmt.Sprint(large, unit, small, smallUnit)
-	}
-	switch s := int64(d / time.Second); {
-	case s < 60:
-		return fmt.Sprint(s, "s")
-	case s < 3600:
-		return fmt.Sprint(s/60, "m")
-	case s < 86400:
-		return two(s/3600, "h", s%3600/60, "m")
-	default:
-		return two(s/86400, "d", s%86400/3600, "h")
-	}
-}
-
 // Ago is an age for display.
 func Ago(a Age) string {
 	if a < 0 {
 		return "-"
 	}
-	return Span(a.Duration()) + " ago"
+	return phrase.Span(a.Duration()) + " ago"
 }
 
 // EpisodeText describes a series of failed logins, denials or throttled requests.
@@ -103,5 +84,5 @@ func timesText(e *extension.Episode) string {
 	if e.Count == 1 {
 		return "once, " + Ago(e.Last)
 	}
-	return fmt.Sprintf("%d times in %s, last %s", e.Count, Span(max((e.First-e.Last).Duration(), time.Second)), Ago(e.Last))
+	return fmt.Sprintf("%d times in %s, last %s", e.Count, phrase.Span(max((e.First-e.Last).Duration(), time.Second)), Ago(e.Last))
 }

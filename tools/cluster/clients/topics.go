@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -60,7 +61,7 @@ func (u Use) State(period time.Duration) (state State, reason string) {
 	case u.Unknown != "":
 		return UseUnknown, u.Unknown
 	case u.Observed < period:
-		return UseUnknown, fmt.Sprintf("observed for only %s, since a broker's start or the topic's creation or reassignment", Span(u.Observed))
+		return UseUnknown, fmt.Sprintf("observed for only %s, since a broker's start or the topic's creation or reassignment", phrase.Span(u.Observed))
 	}
 	return Unused, ""
 }
@@ -80,7 +81,7 @@ func (u Use) text(last Age) string {
 	case u.Unknown != "":
 		return "not available"
 	}
-	return "none in the last " + Span(u.Observed) + ", unknown before"
+	return "none in the last " + phrase.Span(u.Observed) + ", unknown before"
 }
 
 // User is a client with its use of one topic.

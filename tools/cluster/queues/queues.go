@@ -5,11 +5,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/sharestate"
-	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/plan"
 )
 
@@ -93,7 +92,7 @@ func (p *Partition) Stall(at plan.Partition) (sharestate.Stall, string) {
 	cause, forMs := s.Stuck(sharestate.Expectation{
 		Lag: p.Lag, HasMembers: len(g.Clients) > 0, ReadCommitted: g.ReadCommitted, RetriesMs: g.RetriesMs, StallMs: p.StallMs,
 	})
-	span := verdict.FormatDuration(time.Duration(forMs) * time.Millisecond)
+	span := phrase.Estimate(time.Duration(forMs) * time.Millisecond)
 	switch cause {
 	case sharestate.StateMissing:
 		return cause, "its delivery state is missing from " + sharestate.Topic
@@ -120,11 +119,8 @@ func (g *Group) assignees(p plan.Partition) string {
 		}
 	}
 	slices.Sort(clients)
-	switch {
-	case len(clients) == 0:
+	if len(clients) == 0 {
 		return ""
-	case len(clients) > shown:
-		return fmt.Sprintf("; it is assigned to %s and %d more", strings.Join(clients[:shown], ", "), len(clients)-shown)
 	}
-	return "; it is assigned to " + strings.Join(clients, ", ")
+	return "; it is assigned to " + phrase.FirstFew(clients, shown)
 }

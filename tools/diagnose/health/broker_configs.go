@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster/drift"
 	"barnabas/tools/diagnose/finding"
 )
@@ -40,7 +41,7 @@ func differenceText(d drift.Difference) (text string, odd []int32) {
 	slices.SortStableFunc(values, func(a, b string) int { return cmp.Compare(len(d.Brokers[a]), len(d.Brokers[b])) })
 	var parts []string
 	for i, value := range values {
-		parts = append(parts, cmp.Or(value, "none")+" on "+brokersText(d.Brokers[value]))
+		parts = append(parts, cmp.Or(value, "none")+" on "+phrase.Brokers(d.Brokers[value]))
 		if i < len(values)-1 {
 			odd = append(odd, d.Brokers[value]...)
 		}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -63,14 +64,14 @@ func symptom(s *cluster.Snapshot, f Finding) []Finding {
 	for _, fault := range slices.Sorted(maps.Keys(byFault)) {
 		ids := slices.Sorted(maps.Keys(byFault[fault]))
 		f.Cause = append(f.Cause, finding.Brokers(ids...)...)
-		causes = append(causes, brokersText(ids)+" "+faultTexts[fault][min(len(ids)-1, 1)])
+		causes = append(causes, phrase.Brokers(ids)+" "+faultTexts[fault][min(len(ids)-1, 1)])
 	}
 	causes = append(causes, slices.Sorted(maps.Keys(others))...)
 	if f.Cause != nil { // so that a finding about those brokers does not explain the other partitions
 		f.Cause = append(f.Cause, withoutFault...)
 	}
 	w := symptoms[rule]
-	f.Summary = fmt.Sprintf("%s, which leaves %s %s (%s)%s", strings.Join(causes, " and "), partitionCountText(len(names)), w.state, firstNamesAndRestCount(InternalLast(names)), w.effect)
+	f.Summary = fmt.Sprintf("%s, which leaves %s %s (%s)%s", strings.Join(causes, " and "), partitionCountText(len(names)), w.state, phrase.FirstFew(InternalLast(names), 3), w.effect)
 	return []Finding{f}
 }
 
@@ -217,7 +218,7 @@ func skippedChecks(s *cluster.Snapshot) []Finding {
 		}
 		f.Subjects, checks = append(f.Subjects, text), append(checks, what)
 	}
-	f.Summary = fmt.Sprintf("%s: %s skipped (%s)", firstNamesAndRestCount(reasons), countWithNoun(len(checks), "check"), firstNamesAndRestCount(checks))
+	f.Summary = fmt.Sprintf("%s: %s skipped (%s)", phrase.FirstFew(reasons, 3), phrase.Count(len(checks), "check"), phrase.FirstFew(checks, 3))
 	// Missing ACLs are a fault of their own, whatever else is broken.
 	if len(checks) == 0 || strings.Contains(strings.ToLower(strings.Join(reasons, " ")), "authoriz") {
 		return findingIfAffected(f)
@@ -235,7 +236,7 @@ func skippedChecks(s *cluster.Snapshot) []Finding {
 
 // countAndNames formats the number of partitions and the first few of their names.
 func countAndNames(names []string) string {
-	return partitionCountText(len(names)) + " (" + firstNamesAndRestCount(InternalLast(names)) + ")"
+	return partitionCountText(len(names)) + " (" + phrase.FirstFew(InternalLast(names), 3) + ")"
 }
 
 // InternalLast reorders partition names so that those of internal topics come last. In sorted order
@@ -250,13 +251,4 @@ func InternalLast(names []string) []string {
 		}
 	}
 	return append(own, internal...)
-}
-
-// firstNamesAndRestCount lists the first three names and counts the rest.
-func firstNamesAndRestCount(names []string) string {
-	const named = 3
-	if len(names) <= named {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
@@ -70,7 +71,7 @@ func (d doctor) clientFinding(hits []clientProblem) Finding {
 		f.Severity = Note
 	}
 	if len(hits) > 1 {
-		f.Summary += fmt.Sprintf("; also %s", countWithNoun(len(hits)-1, "other client"))
+		f.Summary += fmt.Sprintf("; also %s", phrase.Count(len(hits)-1, "other client"))
 	}
 	for _, h := range hits {
 		f.About = append(f.About, finding.ClientOf(h.ID, h.Principal, h.Host))

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
-	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/health/clocks"
 )
@@ -59,7 +59,7 @@ func (d doctor) wrongClocks() (found []Finding) {
 			direction, effect = "behind", "keeps records for too long, and the timestamps that it sets are too old"
 		}
 		f := Finding{Rule: "broker_clock_wrong", Summary: fmt.Sprintf("the clock of broker %d is %s %s %d other clocks, which agree: the broker %s",
-			id, clients.Span(v.Ahead.Abs()), direction, v.Others, effect)}
+			id, phrase.Span(v.Ahead.Abs()), direction, v.Others, effect)}
 		f.Add(brokerText(id), finding.Broker(id))
 		found = append(found, f)
 	}
@@ -90,7 +90,7 @@ func (d doctor) timestampRemedy(f *Finding, r extension.Refusal) {
 	producer, known := producerClock(d.s, r)
 	switch {
 	case len(doubted) > 0:
-		f.Advice = fmt.Sprintf("first check the clock of %s, which differs from other clocks. If it is right, %s", brokersText(doubted), f.Advice)
+		f.Advice = fmt.Sprintf("first check the clock of %s, which differs from other clocks. If it is right, %s", phrase.Brokers(doubted), f.Advice)
 	case known && r.Cause == extension.FutureTimestamps && clocks.Agree(producer, 0): // an older release reports no time
 		f.Advice = "check the clocks of the topic's leaders: the producer's timestamps agree with this machine's clock"
 	default:

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
@@ -36,7 +37,7 @@ func (d doctor) electionsAwaitingReplicas() []Finding {
 		found = append(found, Finding{
 			Rule: "election_waits_for_replicas", Subjects: byBrokers[brokers], About: partitionSubjects(byBrokers[brokers]), Cause: causes[brokers],
 			Summary: "the online ISR members may have lost committed records, so the controller has to compare the replicas' logs: " +
-				partitionCountText(len(byBrokers[brokers])) + " without a leader, waiting for " + brokers + ": " + firstNamesAndRestCount(byBrokers[brokers]),
+				partitionCountText(len(byBrokers[brokers])) + " without a leader, waiting for " + brokers + ": " + phrase.FirstFew(byBrokers[brokers], 3),
 			Inspect: []string{d.command("kafka-topics", "--describe", "--unavailable-partitions")},
 		})
 	}

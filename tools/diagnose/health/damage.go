@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -54,13 +55,13 @@ func damageFindings(s *cluster.Snapshot) []Finding {
 		// neither as repaired nor as unrepaired.
 		if status.Repaired+status.Rebuilt > 0 || status.Found > int64(status.Unrepaired) {
 			repaired.Add(fmt.Sprintf("broker %d (%s found, %d repaired, %s rebuilt)",
-				id, countWithNoun(int(status.Found), "range"), status.Repaired, countWithNoun(int(status.Rebuilt), "file")), finding.Broker(id))
+				id, phrase.Count(int(status.Found), "range"), status.Repaired, phrase.Count(int(status.Rebuilt), "file")), finding.Broker(id))
 		}
 	})
-	lost.Summary = countWithNoun(len(lost.Subjects), "damaged range") + " with no good copy on any replica: fetches of these offsets fail (" +
-		firstNamesAndRestCount(lost.Partitions) + ")" + unlisted
-	repairing.Summary = countWithNoun(len(repairing.Subjects), "damaged range") + " being repaired from other replicas (" + firstNamesAndRestCount(repairing.Partitions) + ")" + unlisted
-	repaired.Summary = countWithNoun(len(repaired.Subjects), "broker") + " had damaged files since starting: a disk may be failing"
+	lost.Summary = phrase.Count(len(lost.Subjects), "damaged range") + " with no good copy on any replica: fetches of these offsets fail (" +
+		phrase.FirstFew(lost.Partitions, 3) + ")" + unlisted
+	repairing.Summary = phrase.Count(len(repairing.Subjects), "damaged range") + " being repaired from other replicas (" + phrase.FirstFew(repairing.Partitions, 3) + ")" + unlisted
+	repaired.Summary = phrase.Count(len(repaired.Subjects), "broker") + " had damaged files since starting: a disk may be failing"
 	return slices.Concat(findingIfAffected(lost), findingIfAffected(repairing), findingIfAffected(repaired))
 }
 
@@ -109,11 +110,11 @@ func (d doctor) damageRemedy(f *Finding) {
 				"have the records. If it adds no segment, " + f.Advice
 		}
 		if len(kept) > 0 {
-			f.Advice = "if you have a good copy of the segment, put it at " + firstNamesAndRestCount(kept) +
+			f.Advice = "if you have a good copy of the segment, put it at " + phrase.FirstFew(kept, 3) +
 				", and the broker repairs the log from it. Otherwise " + f.Advice
 		}
 		if len(unreadable) > 0 {
-			f.Advice = "do not skip yet: the records may be intact, because there were only read errors in " + firstNamesAndRestCount(unreadable) +
+			f.Advice = "do not skip yet: the records may be intact, because there were only read errors in " + phrase.FirstFew(unreadable, 3) +
 				". Check the disk and the kernel log; the broker reads the file again about once a minute, and restores what it can read. " +
 				"If the errors stay: " + f.Advice
 		}
@@ -161,9 +162,9 @@ func (d doctor) scrubberFindings() []Finding {
 				slow.Add(fmt.Sprintf("%s (needs %s/s, has %s/s)", name, cluster.ByteCount(needed), cluster.ByteCount(status.MaxRate)), finding.Directory(id, dir.Path))
 				highest = max(highest, needed)
 			case dir.Unchecked > 0:
-				late.Add(fmt.Sprintf("%s (the last pass could not check %s)", name, countWithNoun(dir.Unchecked, "replica")), finding.Directory(id, dir.Path))
+				late.Add(fmt.Sprintf("%s (the last pass could not check %s)", name, phrase.Count(dir.Unchecked, "replica")), finding.Directory(id, dir.Path))
 			case dir.Started > dir.Completed && running > period+max(period/2, time.Hour):
-				late.Add(fmt.Sprintf("%s (the pass started %s ago)", name, cluster.FormatDuration(running.Round(time.Minute))), finding.Directory(id, dir.Path))
+				late.Add(fmt.Sprintf("%s (the pass started %s ago)", name, phrase.Duration(running.Round(time.Minute))), finding.Directory(id, dir.Path))
 			}
 		}
 		// Suggest a rate 50% above what is needed now, so that the logs can grow.

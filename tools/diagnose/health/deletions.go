@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -32,7 +33,7 @@ func deletionFindings(s *cluster.Snapshot) (found []Finding) {
 	for i, d := range obstacles {
 		f := &found[i]
 		f.Summary = fmt.Sprintf("the deletion of %s (%s) waits for %s; no topic can be created under such a name until then",
-			countWithNoun(len(f.Subjects), "topic"), firstNamesAndRestCount(f.Subjects), d.Obstacle())
+			phrase.Count(len(f.Subjects), "topic"), phrase.FirstFew(f.Subjects, 3), d.Obstacle())
 		if !d.WaitsForBroker() {
 			f.Severity = Note
 		}
@@ -57,6 +58,6 @@ func removedTopicFindings(s *cluster.Snapshot) []Finding {
 	}
 	f.Summary = fmt.Sprintf("the znodes of %s (%s) were removed from ZooKeeper; each broker serves such a topic only until it restarts, and no leaders "+
 		"are elected. To keep it, restart no broker, and put its znodes back in one transaction; to get rid of it, run 'barnabas topic delete'",
-		countWithNoun(len(f.Subjects), "topic"), firstNamesAndRestCount(f.Subjects))
+		phrase.Count(len(f.Subjects), "topic"), phrase.FirstFew(f.Subjects, 3))
 	return []Finding{f}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/mirrorstate"
@@ -112,7 +113,7 @@ func hangingTransactions(s *cluster.Snapshot) []Finding {
 		f.Add(h.Partition.String(), subjectOf(h.Partition))
 	}
 	f.Summary = fmt.Sprintf("%s left hanging transactions in %s: no coordinator will end them, and read_committed consumers cannot get past them",
-		firstNamesAndRestCount(producers), firstNamesAndRestCount(f.Subjects))
+		phrase.FirstFew(producers, 3), phrase.FirstFew(f.Subjects, 3))
 	return findingIfAffected(f)
 }
 

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
@@ -60,9 +61,9 @@ func (d doctor) enlargementFinding(e enlargement) Finding {
 	}
 	if len(e.waiting) > 0 {
 		f.Summary = fmt.Sprintf("%s has grown from %d to %d partitions, and %s will use the new number after a restart: then %s",
-			name, e.formerly, e.partitions, brokersText(e.waiting), e.topic.Loss)
+			name, e.formerly, e.partitions, phrase.Brokers(e.waiting), e.topic.Loss)
 		if e.misplaced > 0 {
-			f.Summary += fmt.Sprintf(". That affects %s", countWithNoun(e.misplaced, noun))
+			f.Summary += fmt.Sprintf(". That affects %s", phrase.Count(e.misplaced, noun))
 		}
 		f.Advice = "partitions cannot be removed, so " + e.topic.AfterEnlarging
 		if len(e.waiting) < len(d.s.Placements) {
@@ -70,14 +71,14 @@ func (d doctor) enlargementFinding(e enlargement) Finding {
 		}
 		return f
 	}
-	f.Summary = fmt.Sprintf("partitions were added to %s, so the coordinators no longer find the state of %s", name, countWithNoun(e.misplaced, noun))
+	f.Summary = fmt.Sprintf("partitions were added to %s, so the coordinators no longer find the state of %s", name, phrase.Count(e.misplaced, noun))
 	if !ofGroups {
 		f.Advice = "restart these producers, and abort what the finding hanging_transactions names. The finding ends when the former state expires, " +
 			"after transactional.id.expiration.ms"
 		return f
 	}
 	f.Summary = fmt.Sprintf("partitions were added to %s, so the committed offsets of %s are in a partition where no coordinator looks for them",
-		name, countWithNoun(e.misplaced, noun))
+		name, phrase.Count(e.misplaced, noun))
 	f.Advice = "read each group's former offsets from the partition that stores them, stop its consumers, and set the offsets with 'barnabas group reset'. " +
 		"A group that has run since began at its auto.offset.reset. The former offsets expire after offsets.retention.minutes"
 	if len(e.names) > 0 {

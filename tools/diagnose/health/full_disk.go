@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
-	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
 )
 
@@ -56,14 +56,14 @@ func dirFindings(s *cluster.Snapshot) (found []Finding) {
 				in, _ := forecast.FullIn()
 				f.Rule, f.Severity = "disk_filling", Severity(forecast.Filling)
 				f.Summary = fmt.Sprintf("the disk of log directory %s of broker %d will be full in about %s (an estimate): it grew by %s/s "+
-					"in the last %s, and refuses produce requests after %s more", d.Path, id, clients.Span(in), cluster.ByteCount(int64(forecast.Growth)),
-					clients.Span(extension.Age(forecast.WindowMs).Duration()), cluster.ByteCount(forecast.Left()))
+					"in the last %s, and refuses produce requests after %s more", d.Path, id, phrase.Span(in), cluster.ByteCount(int64(forecast.Growth)),
+					phrase.Span(extension.Age(forecast.WindowMs).Duration()), cluster.ByteCount(forecast.Left()))
 			default:
 				continue
 			}
 			if d.Err == nil {
 				if f.Partitions = partitionsLargestFirst(d); len(f.Partitions) > 0 {
-					f.Summary += ". Its largest partitions are " + firstNamesAndRestCount(f.Partitions)
+					f.Summary += ". Its largest partitions are " + phrase.FirstFew(f.Partitions, 3)
 				}
 				f.Summary += otherFilesText(d)
 			}
@@ -134,9 +134,9 @@ func (d doctor) fullDisks() []Finding {
 			}
 		}
 	}
-	f.Summary = firstNamesAndRestCount(disks) + ": a full disk stops the writes to its replicas"
+	f.Summary = phrase.FirstFew(disks, 3) + ": a full disk stops the writes to its replicas"
 	if len(f.Partitions) > 0 {
-		f.Summary += ". The largest partitions are " + firstNamesAndRestCount(f.Partitions)
+		f.Summary += ". The largest partitions are " + phrase.FirstFew(f.Partitions, 3)
 	}
 	return findingIfAffected(f)
 }

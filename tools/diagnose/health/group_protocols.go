@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster/queues"
@@ -26,7 +27,7 @@ func (d doctor) missingGroupProtocols() (found []Finding) {
 	for _, protocol := range slices.Sorted(maps.Keys(lacking)) {
 		ids := slices.Compact(slices.Sorted(slices.Values(lacking[protocol])))
 		f := Finding{Rule: "group_protocol_missing",
-			Summary: fmt.Sprintf("no member can join or leave a %s group: group.coordinator.rebalance.protocols does not include %[1]s on %s", protocol, brokersText(ids))}
+			Summary: fmt.Sprintf("no member can join or leave a %s group: group.coordinator.rebalance.protocols does not include %[1]s on %s", protocol, phrase.Brokers(ids))}
 		for _, id := range ids {
 			f.Add(brokerText(id), finding.Broker(id))
 		}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/impact"
@@ -156,7 +157,7 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	for _, id := range slices.Sorted(maps.Keys(e.byUnregisteredBroker)) {
 		names := e.byUnregisteredBroker[id]
 		found = append(found, Finding{Rule: "broker_missing", Subjects: names, About: append(finding.Brokers(id), partitionSubjects(names)...),
-			Summary: fmt.Sprintf("broker %d is down: it is not registered and has %s (%s)", id, replicaCountText(len(names)), firstNamesAndRestCount(InternalLast(names)))})
+			Summary: fmt.Sprintf("broker %d is down: it is not registered and has %s (%s)", id, replicaCountText(len(names)), phrase.FirstFew(InternalLast(names), 3))})
 	}
 	if why := noControllerReason(s); why != "" {
 		f := aboutCluster("controller_missing", why+", so there is no active controller: no leader elections, and no topics are created or deleted")
@@ -176,7 +177,7 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 		lossFindings(s), damageFindings(s), tieringFindings(s), mirrorFindings(s), disagreements(s.Disagreements()), skippedChecks(s),
 		symptom(s, Finding{Rule: "leaders_not_preferred", Subjects: e.notPreferred}),
 		findingIfAffected(Finding{Rule: "reassignments", Subjects: moving, About: partitionSubjects(moving),
-			Summary: fmt.Sprintf("%s being reassigned (%s)", partitionCountText(len(moving)), firstNamesAndRestCount(moving))}),
+			Summary: fmt.Sprintf("%s being reassigned (%s)", partitionCountText(len(moving)), phrase.FirstFew(moving, 3))}),
 		hangingTransactions(s), certificateFindings(s), coordinatorFindings(s, true), topicIDFindings(s),
 		removedTopicFindings(s), deletionFindings(s), memoryFindings(s), nearLimitFindings(s),
 	)
@@ -239,14 +240,7 @@ func disagreementText(d cluster.Disagreement) string {
 
 func brokerText(id int32) string { return "broker " + strconv.Itoa(int(id)) }
 
-func partitionCountText(n int) string { return countWithNoun(n, "partition") }
-
-func countWithNoun(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.Itoa(n) + " " + noun
-}
+func partitionCountText(n int) string { return phrase.Count(n, "partition") }
 
 func replicaCountText(n int) string {
 	if n == 1 {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster/members"
 	"barnabas/tools/diagnose/finding"
 )
@@ -26,7 +27,7 @@ func (d doctor) idleMembers() (found []Finding) {
 		}
 		f := Finding{Rule: "group_members_idle", Inspect: d.describeGroup(name)}
 		f.Add(name, finding.Group(name))
-		f.Summary = fmt.Sprintf("group %s has %d members for %s of %s", name, idle.Subscribers, partitionCountText(idle.Partitions), firstNamesAndRestCount(idle.Topics))
+		f.Summary = fmt.Sprintf("group %s has %d members for %s of %s", name, idle.Subscribers, partitionCountText(idle.Partitions), phrase.FirstFew(idle.Topics, 3))
 		if idle.ByRange {
 			f.Summary += ", and the range assignor divides each topic by itself"
 			f.Advice = assignorAdvice(g, idle)
@@ -35,7 +36,7 @@ func (d doctor) idleMembers() (found []Finding) {
 		if len(idle.Clients) == 1 {
 			verb = "is"
 		}
-		f.Summary += fmt.Sprintf(", so %d %s idle: %s", len(idle.Clients), verb, firstNamesAndRestCount(slices.Compact(idle.Clients)))
+		f.Summary += fmt.Sprintf(", so %d %s idle: %s", len(idle.Clients), verb, phrase.FirstFew(slices.Compact(idle.Clients), 3))
 		found = append(found, f)
 	}
 	return found

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -157,10 +157,10 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 		reporters = append(slices.Clone(witnesses), id)
 	}
 	if runs := w.s.Liveness[id] != nil || len(w.reports[id].UnheardBy) > 0 || len(witnesses) == 0; !runs {
-		cause := fmt.Sprintf("broker %d does not respond to %s: its process, its host or its network has failed", id, brokersText(witnesses))
+		cause := fmt.Sprintf("broker %d does not respond to %s: its process, its host or its network has failed", id, phrase.Brokers(witnesses))
 		if _, responds := w.s.Views[id]; responds { // Apache Kafka has no report of its own that would tell
 			cause = fmt.Sprintf("broker %d responds to this tool, but not in time to %s: it is overloaded or pauses, or the network between them is broken",
-				id, brokersText(witnesses))
+				id, phrase.Brokers(witnesses))
 		}
 		return w.describe(Finding{Rule: "broker_silent", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)},
 			id, cause, w.fencingStatusText(id, witnesses, ""), nil)
@@ -168,15 +168,15 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 	f := Finding{Rule: "link_broken", About: finding.Brokers(id)}
 	var directions []string
 	if len(witnesses) > 0 {
-		directions = append(directions, fmt.Sprintf("from %s to broker %d", brokersText(witnesses), id))
+		directions = append(directions, fmt.Sprintf("from %s to broker %d", phrase.Brokers(witnesses), id))
 	}
 	if len(unreached) > 0 {
-		directions = append(directions, fmt.Sprintf("from broker %d to %s", id, brokersText(unreached)))
+		directions = append(directions, fmt.Sprintf("from broker %d to %s", id, phrase.Brokers(unreached)))
 	}
 	for _, peer := range peers {
 		f.Add(fmt.Sprintf("link between brokers %d and %d", min(id, peer), max(id, peer)), finding.Broker(peer))
 	}
-	cause := fmt.Sprintf("the network between broker %d and %s is broken: requests %s get no response", id, brokersText(peers), strings.Join(directions, " and "))
+	cause := fmt.Sprintf("the network between broker %d and %s is broken: requests %s get no response", id, phrase.Brokers(peers), strings.Join(directions, " and "))
 	if w.wrongAddress(id) != "" {
 		f.Cause, cause = finding.Brokers(id), "requests "+strings.Join(directions, " and ")+" get no response"
 	} else if err := w.s.Silent[id]; cluster.IsUnreachable(err) && len(unreached) == 0 {
@@ -243,7 +243,7 @@ func (w livenessReports) describe(f Finding, id int32, cause, state string, link
 	})
 	summary := cause + ". " + state
 	if len(waiting) > 0 {
-		summary += fmt.Sprintf(". Writes to %s may still wait for it: %s", partitionCountText(len(waiting)), firstNamesAndRestCount(InternalLast(waiting)))
+		summary += fmt.Sprintf(". Writes to %s may still wait for it: %s", partitionCountText(len(waiting)), phrase.FirstFew(InternalLast(waiting), 3))
 	}
 	f.Summary, f.Subjects, f.About = summary, append(f.Subjects, waiting...), append(f.About, partitionSubjects(waiting)...)
 	return f
@@ -257,25 +257,14 @@ func stuckWatermarkFindings(s *cluster.Snapshot) (found []Finding) {
 		cause := fmt.Sprintf("broker %d does not commit the records that its followers have fetched", p.Leader)
 		ids := []int32{p.Leader}
 		if len(p.Behind) > 0 {
-			cause, ids = fmt.Sprintf("replication from broker %d to %s has stopped", p.Leader, brokersText(p.Behind)), p.Behind
+			cause, ids = fmt.Sprintf("replication from broker %d to %s has stopped", p.Leader, phrase.Brokers(p.Behind)), p.Behind
 		}
 		byCause[cause], blamed[cause] = append(byCause[cause], p.Partition.String()), ids
 	}
 	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
 		found = append(found, Finding{Rule: "writes_stuck", Subjects: byCause[cause], About: partitionSubjects(byCause[cause]), Cause: finding.Brokers(blamed[cause]...),
 			Summary: fmt.Sprintf("%s: the high watermark of %s has not advanced for %v, and produce with acks=all waits (%s)",
-				cause, partitionCountText(len(byCause[cause])), cluster.StuckAfter, firstNamesAndRestCount(byCause[cause]))})
+				cause, partitionCountText(len(byCause[cause])), cluster.StuckAfter, phrase.FirstFew(byCause[cause], 3))})
 	}
 	return found
-}
-
-func brokersText(ids []int32) string {
-	if len(ids) == 1 {
-		return brokerText(ids[0])
-	}
-	var names []string
-	for _, id := range ids {
-		names = append(names, strconv.Itoa(int(id)))
-	}
-	return "brokers " + strings.Join(names, ", ")
 }

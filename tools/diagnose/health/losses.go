@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -29,11 +30,11 @@ func lossFindings(s *cluster.Snapshot) []Finding {
 			f.Subjects, f.Partitions = append(f.Subjects, fmt.Sprintf("%s (%v)", name, l)), append(f.Partitions, name)
 		}
 		if t.More > 0 {
-			possible.Add(fmt.Sprintf("%s (%s not listed)", t.Topic, countWithNoun(t.More, "election")), finding.Topic(t.Topic))
+			possible.Add(fmt.Sprintf("%s (%s not listed)", t.Topic, phrase.Count(t.More, "election")), finding.Topic(t.Topic))
 		}
 	}
 	if s.Losses.More > 0 {
-		possible.Subjects = append(possible.Subjects, countWithNoun(s.Losses.More, "topic")+" not listed")
+		possible.Subjects = append(possible.Subjects, phrase.Count(s.Losses.More, "topic")+" not listed")
 	}
 	// Replicas that lose power together lose the same records, so their agreement proves nothing.
 	return slices.Concat(summarizeLosses(known, "committed records were lost"), summarizeLosses(possible, "committed records may have been lost"),
@@ -45,7 +46,7 @@ func summarizeLosses(f Finding, what string) []Finding {
 	f.Partitions, f.Summary = slices.Compact(f.Partitions), what
 	f.About = append(f.About, partitionSubjects(f.Partitions)...)
 	if len(f.Partitions) > 0 {
-		f.Summary += fmt.Sprintf(" in %s (%s)", partitionCountText(len(f.Partitions)), firstNamesAndRestCount(InternalLast(f.Partitions)))
+		f.Summary += fmt.Sprintf(" in %s (%s)", partitionCountText(len(f.Partitions)), phrase.FirstFew(InternalLast(f.Partitions), 3))
 	}
 	return findingIfAffected(f)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -42,5 +43,5 @@ func shortageText(m extension.MemoryShortage) string {
 	if !known {
 		use = m.Kind
 	}
-	return fmt.Sprintf("up to %s waited up to %.1f s (%s: %d MiB)", countWithNoun(m.Waiting, "request"), float64(m.LongestMs)/1000, use, m.Bound>>20)
+	return fmt.Sprintf("up to %s waited up to %.1f s (%s: %d MiB)", phrase.Count(m.Waiting, "request"), float64(m.LongestMs)/1000, use, m.Bound>>20)
 }

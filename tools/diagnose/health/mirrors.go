@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
-	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
 )
@@ -62,7 +62,7 @@ func wholeMirrorFindings(m mirrorstate.Status) (found []Finding) {
 			unaware.Add(brokerText(id), finding.Broker(id))
 		}
 		unaware.Summary = fmt.Sprintf("mirror %s is unknown to %s: if such a broker leads a mirrored partition, it copies nothing and accepts writes to the copy",
-			m.Name, firstNamesAndRestCount(unaware.Subjects))
+			m.Name, phrase.FirstFew(unaware.Subjects, 3))
 		found = append(found, unaware)
 	}
 	return found
@@ -135,14 +135,14 @@ func copyFindings(s *cluster.Snapshot, m mirrorstate.Status) []Finding {
 	of := func(f Finding) string { return partitionCountText(len(f.Subjects)) + " of mirror " + m.Name }
 	stopped.Summary = "copying has stopped for " + of(stopped) + ", since going on would give up records"
 	recreated.Summary = "copying has stopped for " + of(recreated) + ", since the source has another topic of the same name"
-	stuck.Summary = fmt.Sprintf("the promotion of %s of mirror %s has not ended: writes may fail", countWithNoun(len(stuck.Subjects), "topic"), m.Name)
+	stuck.Summary = fmt.Sprintf("the promotion of %s of mirror %s has not ended: writes may fail", phrase.Count(len(stuck.Subjects), "topic"), m.Name)
 	failing.Summary = fmt.Sprintf("%s cannot be copied from %s, and the lag is unknown: %s", of(failing), strings.Join(m.Source.Names(), ","),
 		cmp.Or(failure, "the source does not respond"))
-	lagging.Summary = fmt.Sprintf("the copy of %s is behind by up to %s, which a failover would lose", of(lagging), clients.Span(behind))
+	lagging.Summary = fmt.Sprintf("the copy of %s is behind by up to %s, which a failover would lose", of(lagging), phrase.Span(behind))
 	unknown.Summary = "no leader has reported the lag of " + of(unknown)
 	tombstones.Summary = of(tombstones) + " may keep keys that the source has deleted: the copy was behind by more than delete.retention.ms"
 	gaps.Summary = "records are missing from " + of(gaps) + "; new records are copied"
-	deleted.Summary = fmt.Sprintf("mirror %s keeps %s that the source no longer has", m.Name, countWithNoun(len(deleted.Subjects), "topic"))
+	deleted.Summary = fmt.Sprintf("mirror %s keeps %s that the source no longer has", m.Name, phrase.Count(len(deleted.Subjects), "topic"))
 	return []Finding{stopped, recreated, stuck, failing, lagging, unknown, tombstones, gaps, deleted}
 }
 

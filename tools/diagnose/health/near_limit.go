@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
@@ -203,12 +203,12 @@ func (d doctor) producerIDRemedy(f *Finding, one nearLimit) {
 	if current <= expiration {
 		f.Advice = fmt.Sprintf("%s, or raise the broker's memory limit. producer.id.expiration.ms is only %s already, "+
 			"and must never be below the largest delivery.timeout.ms of your producers. The broker removes the expired ids only at its next check, "+
-			"which producer.id.expiration.check.interval.ms sets to every 10 minutes by default", reuse, verdict.FormatDuration(current))
+			"which producer.id.expiration.check.interval.ms sets to every 10 minutes by default", reuse, phrase.Estimate(current))
 		return
 	}
 	f.Advice = fmt.Sprintf("%s. Meanwhile, lower producer.id.expiration.ms from %s to %s, but never below the largest delivery.timeout.ms of your producers, "+
 		"or a retried batch can be stored twice. The lower value also expires the id of every other producer that has not written to a partition for so long, "+
-		"unless it has an open transaction", reuse, verdict.FormatDuration(current), verdict.FormatDuration(expiration))
+		"unless it has an open transaction", reuse, phrase.Estimate(current), phrase.Estimate(expiration))
 	f.Commands = []string{d.commandWithOperands("config set", nil, "broker", "default", fmt.Sprint("producer.id.expiration.ms=", expiration.Milliseconds()))}
 }
 

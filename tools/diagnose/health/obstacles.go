@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
@@ -71,7 +72,7 @@ func (o obstacles) unreadable(f *Finding, partitions []cluster.GroupPartition) b
 		}
 	}
 	if texts != nil {
-		f.Summary, f.Advice = f.Summary+". It waits at "+firstNamesAndRestCount(texts), remedyOf("group_waiting")
+		f.Summary, f.Advice = f.Summary+". It waits at "+phrase.FirstFew(texts, 3), remedyOf("group_waiting")
 	}
 	return texts != nil
 }
@@ -116,7 +117,7 @@ func (o obstacles) quota(f *Finding, group string) bool {
 		names, f.Cause = append(names, c.Name()), append(f.Cause, finding.ClientOf(c.ID, c.Principal, c.Host))
 	}
 	if names != nil {
-		f.Summary += ". A quota throttles its client " + firstNamesAndRestCount(names)
+		f.Summary += ". A quota throttles its client " + phrase.FirstFew(names, 3)
 		f.Advice = "raise the quota; more consumers with the same principal and client id would only share it"
 	}
 	return names != nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/protocol/mirrorstate"
@@ -94,7 +95,7 @@ func (d doctor) overdueFinding(list []overduePartition) Finding {
 	f := Finding{Rule: "log_not_shrinking", Inspect: []string{d.commandWithOperands("topic describe", nil, largest.Topic)}}
 	var brokers []int32
 	for _, p := range list {
-		text := fmt.Sprintf("%v (%s on %s)", p.name(), cluster.ByteCount(p.Bytes), brokersText(p.brokers))
+		text := fmt.Sprintf("%v (%s on %s)", p.name(), cluster.ByteCount(p.Bytes), phrase.Brokers(p.brokers))
 		if r := p.Deletable; r != nil {
 			text = fmt.Sprintf("%s; its command deletes offsets %d to %d)", strings.TrimSuffix(text, ")"), r.From, r.Before-1)
 			f.Commands = append(f.Commands, d.commandWithOperands("topic delete-records",
@@ -109,10 +110,10 @@ func (d doctor) overdueFinding(list []overduePartition) Finding {
 	}
 	f.Summary = fmt.Sprintf("%s of %v should have been %s, but %s", cluster.ByteCount(largest.Bytes), largest.name(), verb, oldestdata.Text(largest.Wait))
 	if len(list) > 1 {
-		f.Summary += "; also " + countWithNoun(len(list)-1, "other partition")
+		f.Summary += "; also " + phrase.Count(len(list)-1, "other partition")
 	}
 	slices.Sort(brokers)
-	f.Advice = overdueAdvice(largest, brokersText(slices.Compact(brokers)))
+	f.Advice = overdueAdvice(largest, phrase.Brokers(slices.Compact(brokers)))
 	return f
 }
 

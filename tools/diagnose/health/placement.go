@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/impact"
@@ -28,7 +29,7 @@ func (d doctor) duplicateReplicas() []Finding {
 			f.Add(name.String(), subjectOf(name))
 		}
 	})
-	f.Summary += " (" + firstNamesAndRestCount(f.Subjects) + ")"
+	f.Summary += " (" + phrase.FirstFew(f.Subjects, 3) + ")"
 	return findingIfAffected(f)
 }
 
@@ -82,7 +83,7 @@ func (d doctor) stalledReassignments() []Finding {
 	}
 	found := slices.Concat(findingIfAffected(blocked), findingIfAffected(needed), findingIfAffected(leaderless), findingIfAffected(damaged), findingIfAffected(throttled), findingIfAffected(idle))
 	for i, f := range found {
-		found[i].Summary += " (" + firstNamesAndRestCount(f.Subjects) + ")"
+		found[i].Summary += " (" + phrase.FirstFew(f.Subjects, 3) + ")"
 	}
 	return found
 }

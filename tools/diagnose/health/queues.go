@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/groupconfig"
 	"barnabas/internal/protocol/sharestate"
@@ -114,7 +115,7 @@ func (d doctor) lostRecords(name string, list []cluster.GroupPartition) (found [
 				f.Add(name+" "+p.Partition.String(), finding.Group(name))
 			}
 		}
-		f.Summary = fmt.Sprintf(kind.summary, name, countWithNoun(int(total.Records), kind.noun))
+		f.Summary = fmt.Sprintf(kind.summary, name, phrase.Count(int(total.Records), kind.noun))
 		if !total.Recent() {
 			f.Severity = Note
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -52,7 +53,7 @@ func remoteDamageFindings(s *cluster.Snapshot) []Finding {
 			}
 		}
 		if t.Replaced > 0 {
-			replaced.Add(fmt.Sprintf("broker %d (%s)", id, countWithNoun(int(t.Replaced), "segment")), finding.Broker(id))
+			replaced.Add(fmt.Sprintf("broker %d (%s)", id, phrase.Count(int(t.Replaced), "segment")), finding.Broker(id))
 		}
 	})
 	for _, r := range remoteRanges(s) {
@@ -66,13 +67,13 @@ func remoteDamageFindings(s *cluster.Snapshot) []Finding {
 		}
 		f.Add(fmt.Sprintf("%s offsets %s (%s)", name, r.Offsets(), r.Cause), finding.Partition(r.Topic, r.Partition))
 	}
-	hidden.Summary = "consumers do not get the earlier remote records of " + firstNamesAndRestCount(hidden.Subjects) +
+	hidden.Summary = "consumers do not get the earlier remote records of " + phrase.FirstFew(hidden.Subjects, 3) +
 		": the log has started again at their offsets, for example after the loss of all replicas"
-	wrong.Summary = "on " + firstNamesAndRestCount(wrong.Subjects) + ", " + why
-	repairing.Summary = countWithNoun(len(repairing.Subjects), "remote segment") + " with missing, changed or archived objects; " +
-		"replicas that still have the offsets upload them again (" + firstNamesAndRestCount(repairing.Partitions) + ")"
-	lost.Summary = countWithNoun(len(lost.Subjects), "remote segment") + " with missing, changed or archived objects, and no copy on a running replica: " +
-		"fetches of these offsets fail (" + firstNamesAndRestCount(lost.Partitions) + ")"
+	wrong.Summary = "on " + phrase.FirstFew(wrong.Subjects, 3) + ", " + why
+	repairing.Summary = phrase.Count(len(repairing.Subjects), "remote segment") + " with missing, changed or archived objects; " +
+		"replicas that still have the offsets upload them again (" + phrase.FirstFew(repairing.Partitions, 3) + ")"
+	lost.Summary = phrase.Count(len(lost.Subjects), "remote segment") + " with missing, changed or archived objects, and no copy on a running replica: " +
+		"fetches of these offsets fail (" + phrase.FirstFew(lost.Partitions, 3) + ")"
 	return slices.Concat(findingIfAffected(wrong), findingIfAffected(lost), findingIfAffected(repairing),
 		findingIfAffected(hidden), findingIfAffected(replaced))
 }

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
-	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
 )
@@ -72,7 +72,7 @@ func certificateFindings(s *cluster.Snapshot) (found []Finding) {
 		for _, c := range setup.Certificates {
 			until := time.UnixMilli(c.UntilMs).UTC()
 			f := Finding{Rule: "certificate_expiring", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)}
-			state := "expires in " + clients.Span(until.Sub(s.Taken))
+			state := "expires in " + phrase.Span(until.Sub(s.Taken))
 			if expired(s, c) {
 				f.Rule, state = "certificate_expired", "has expired, so new TLS connections fail"
 			}
@@ -133,7 +133,7 @@ func coordinatorFindings(s *cluster.Snapshot, wanted bool) (found []Finding) {
 			continue
 		}
 		f := aboutCluster("coordinator_cannot_start", fmt.Sprintf("no %s can start (COORDINATOR_NOT_AVAILABLE): %s cannot be created with %s=%d and %s",
-			internal.User, name, internal.FactorConfig, t.Factor, countWithNoun(len(s.Brokers), "broker")))
+			internal.User, name, internal.FactorConfig, t.Factor, phrase.Count(len(s.Brokers), "broker")))
 		if !wanted || !forGroups {
 			f.Severity = Warning
 		}
@@ -169,7 +169,7 @@ func topicIDFindings(s *cluster.Snapshot) (found []Finding) {
 		}
 		slices.Sort(inLogs)
 		f.Summary = fmt.Sprintf("topic %s has id %s in ZooKeeper, but %s in %s of %s: these replicas serve no produce or fetch requests",
-			topic, byTopic[topic][brokers[0]][0].InZooKeeper, firstNamesAndRestCount(slices.Compact(inLogs)), countWithNoun(len(f.Subjects), "log"), brokersText(brokers))
+			topic, byTopic[topic][brokers[0]][0].InZooKeeper, phrase.FirstFew(slices.Compact(inLogs), 3), phrase.Count(len(f.Subjects), "log"), phrase.Brokers(brokers))
 		found = append(found, f)
 	}
 	return found

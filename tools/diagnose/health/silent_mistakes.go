@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
@@ -189,7 +190,7 @@ func (d doctor) hotPartitions() []Finding {
 			f.Add(fmt.Sprintf("%v (%d %% of %s)", hottest, 100*size/total, partitionCountText(len(t.Partitions))), subjectOf(hottest))
 		}
 	}
-	f.Summary = "one partition has nearly all the records of its topic, as with a constant key: " + firstNamesAndRestCount(f.Subjects)
+	f.Summary = "one partition has nearly all the records of its topic, as with a constant key: " + phrase.FirstFew(f.Subjects, 3)
 	return findingIfAffected(f)
 }
 
@@ -210,7 +211,7 @@ func (d doctor) skippedRecords() []Finding {
 			}
 		}
 	}
-	f.Summary = "consumers asked for offsets outside the log (OFFSET_OUT_OF_RANGE), as when records expire unread: " + firstNamesAndRestCount(f.Subjects)
+	f.Summary = "consumers asked for offsets outside the log (OFFSET_OUT_OF_RANGE), as when records expire unread: " + phrase.FirstFew(f.Subjects, 3)
 	return findingIfAffected(f)
 }
 
@@ -239,9 +240,9 @@ func (d doctor) longTransactions() []Finding {
 			names = append(names, p.String())
 			f.About = append(f.About, subjectOf(p))
 		}
-		f.Add(fmt.Sprintf("%q on %s (transaction.timeout.ms=%d)", t.TransactionalID, firstNamesAndRestCount(names), t.TimeoutMillis))
+		f.Add(fmt.Sprintf("%q on %s (transaction.timeout.ms=%d)", t.TransactionalID, phrase.FirstFew(names, 3), t.TimeoutMillis))
 	}
-	f.Summary = "transactions have been open for over a minute, and read_committed consumers cannot get past them: " + firstNamesAndRestCount(f.Subjects)
+	f.Summary = "transactions have been open for over a minute, and read_committed consumers cannot get past them: " + phrase.FirstFew(f.Subjects, 3)
 	return findingIfAffected(f)
 }
 
@@ -257,11 +258,11 @@ func (d doctor) retentionInSeconds() []Finding {
 		odd := retention%time.Minute.Milliseconds() != 0
 		if wholeDays && odd && hasDeletePolicy(t) && mirrored[t.Name] == nil {
 			kept := (time.Duration(retention) * time.Millisecond).Round(time.Second)
-			f.Add(fmt.Sprintf("%s (%d is %s, not %s)", t.Name, retention, cluster.FormatDuration(kept),
-				countWithNoun(int(retention/secondsPerDay), "day")), finding.Topic(t.Name))
+			f.Add(fmt.Sprintf("%s (%d is %s, not %s)", t.Name, retention, phrase.Duration(kept),
+				phrase.Count(int(retention/secondsPerDay), "day")), finding.Topic(t.Name))
 		}
 	}
-	f.Summary = "topics whose retention.ms looks like a number of seconds: " + firstNamesAndRestCount(f.Subjects)
+	f.Summary = "topics whose retention.ms looks like a number of seconds: " + phrase.FirstFew(f.Subjects, 3)
 	return findingIfAffected(f)
 }
 

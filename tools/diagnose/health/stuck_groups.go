@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -28,7 +29,7 @@ func (d doctor) stuckGroup(group string, v verdict.Verdict, waits obstacles) (f 
 		f.Inspect = append(f.Inspect, d.commandWithOperands("consume", []string{"--from", fmt.Sprint(offset), "--max", "1", "-o", "json-rows"}, partition))
 		skips = append(skips, inAdvice(d.commandWithOperands("group reset", []string{"--topic", partition, "--to-offset", fmt.Sprint(offset + 1)}, group)))
 	}
-	places = firstNamesAndRestCount(at)
+	places = phrase.FirstFew(at, 3)
 	f.Summary = fmt.Sprintf("group %s is stuck at %s: its consumers keep restarting, and commit nothing beyond it", group, places)
 	if f.Advice = remedyOf(f.Rule); skips != nil {
 		f.Advice += " with " + strings.Join(skips, " or ")

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
-	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
 )
@@ -55,7 +55,7 @@ func tieringFindings(s *cluster.Snapshot) []Finding {
 		}
 	})
 	loading.Summary = "remote segments are unknown and cannot be read until " + cluster.RemoteMetadataTopic + " has been loaded by " +
-		firstNamesAndRestCount(loading.Subjects)
+		phrase.FirstFew(loading.Subjects, 3)
 	return slices.Concat(
 		failing(s, "remote_store_failing", func(t *extension.Tiering) (string, *extension.TieringFailure) {
 			if t.WrongStore != "" {
@@ -91,7 +91,7 @@ func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what
 		f.Severity = Warning
 	}
 	f.Summary = fmt.Sprintf("%s has been failing for %s on %s: remote reads may fail, and local segments stay until they are uploaded (%s)",
-		name, clients.Span(oldest.Since.Duration()), firstNamesAndRestCount(f.Subjects), oldest.Error)
+		name, phrase.Span(oldest.Since.Duration()), phrase.FirstFew(f.Subjects, 3), oldest.Error)
 	return []Finding{f}
 }
 
@@ -145,11 +145,11 @@ func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
 			lagging.Severity, risk = Critical, ", and "+atRisk
 		}
 	})
-	off.Summary = "replicas of tiered topics are offline on " + firstNamesAndRestCount(off.Subjects) + ", where remote.log.storage.system.enable is false"
+	off.Summary = "replicas of tiered topics are offline on " + phrase.FirstFew(off.Subjects, 3) + ", where remote.log.storage.system.enable is false"
 	lagging.Summary = fmt.Sprintf("uploads of %s are behind by %s; segments cannot be deleted locally until they are uploaded%s",
 		partitionCountText(len(lagging.Subjects)), sum.LagText(), risk)
-	unreported.Summary = "the upload lag of " + countWithNoun(len(unreported.Subjects), "tiered partition") +
-		" is not checked, since Apache Kafka leads them (" + firstNamesAndRestCount(unreported.Subjects) + ")"
+	unreported.Summary = "the upload lag of " + phrase.Count(len(unreported.Subjects), "tiered partition") +
+		" is not checked, since Apache Kafka leads them (" + phrase.FirstFew(unreported.Subjects, 3) + ")"
 	return slices.Concat(findingIfAffected(off), findingIfAffected(lagging), findingIfAffected(unreported))
 }
 
@@ -180,7 +180,7 @@ func (d doctor) tieringRisks() []Finding {
 	}
 	eachTiering(d.s, func(id int32, t *extension.Tiering) {
 		if t.Unreferenced > 0 {
-			stray.Add(fmt.Sprintf("broker %d (%s, %s)", id, countWithNoun(int(t.Unreferenced), "object"), cluster.ByteCount(t.UnreferencedBytes)), finding.Broker(id))
+			stray.Add(fmt.Sprintf("broker %d (%s, %s)", id, phrase.Count(int(t.Unreferenced), "object"), cluster.ByteCount(t.UnreferencedBytes)), finding.Broker(id))
 		}
 	})
 	expiring := d.eachTopic(newSplitFinding(Finding{Rule: "remote_metadata_expires",

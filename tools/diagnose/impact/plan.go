@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 	"barnabas/tools/plan/placement"
@@ -180,7 +181,7 @@ func (p Plan) cost() string {
 	}
 	duration := "more than a year"
 	if year := int64(365 * 24 * 3600); *p.Seconds <= year {
-		duration = "about " + cluster.FormatDuration(time.Duration(*p.Seconds)*time.Second)
+		duration = "about " + phrase.Duration(time.Duration(*p.Seconds)*time.Second)
 	}
 	format := "%s, which would take %s at a throttle of %s/s"
 	if p.throttled {

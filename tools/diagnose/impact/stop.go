@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/tools/cluster"
@@ -271,11 +272,7 @@ type Consequence struct {
 
 // Examples lists the first ten names, and counts the rest.
 func (c Consequence) Examples() string {
-	const shown = 10
-	if len(c.Names) <= shown {
-		return strings.Join(c.Names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(c.Names[:shown], ", "), len(c.Names)-shown)
+	return phrase.FirstFew(c.Names, 10)
 }
 
 func consequences(noun string, names map[Effect][]string, order ...Effect) (list []Consequence) {

@@ -2,8 +2,6 @@
 package lag
 
 import (
-	"time"
-
 	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 )
@@ -48,6 +46,3 @@ func UnknownEnds(partitions []cluster.GroupPartition) (n int) {
 
 // Judge gives the verdict.
 func Judge(g Group) Verdict { return cluster.JudgeGroup(g.State, g.Partitions, g.Err) }
-
-// FormatDuration shows a duration in at most two units. A negative one is unknown.
-func FormatDuration(d time.Duration) string { return verdict.FormatDuration(d) }

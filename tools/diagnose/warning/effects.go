@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 )
@@ -156,20 +157,13 @@ func onlinePartitions(topics []cluster.Topic) (all []plan.Partition) {
 	return all
 }
 
-func ageText(age time.Duration) string {
-	if day := 24 * time.Hour; age > 0 && age%day == 0 {
-		return fmt.Sprintf("%dd", age/day)
-	}
-	return cluster.FormatDuration(age)
-}
-
 func expiredByTime(ctx context.Context, src Source, topics []cluster.Topic, ms int64) Warning {
 	age, partitions := time.Duration(ms)*time.Millisecond, onlinePartitions(topics)
 	var offsets [3]map[plan.Partition]int64
 	for i, at := range []int64{cluster.Earliest, cluster.Latest, time.Now().UnixMilli() - ms} {
 		found, failed, err := src.Offsets(ctx, partitions, at)
 		if err != nil || len(failed) > 0 || partitions == nil {
-			return retentionTime.with(ageText(age), amountUnknown)
+			return retentionTime.with(phrase.Days(age), amountUnknown)
 		}
 		offsets[i] = found
 	}
@@ -182,7 +176,7 @@ func expiredByTime(ctx context.Context, src Source, topics []cluster.Topic, ms i
 		}
 		expired, total = expired+max(0, min(firstKept, end)-start), total+end-start
 	}
-	w := retentionTime.with(ageText(age), fmt.Sprintf("Offsets that are older now: %d of %d.", expired, total))
+	w := retentionTime.with(phrase.Days(age), fmt.Sprintf("Offsets that are older now: %d of %d.", expired, total))
 	// With less than an hour, the records expire before anyone notices a mistake.
 	if expired == 0 && age >= time.Hour {
 		w.Level = Note

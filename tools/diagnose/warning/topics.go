@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/tools/cluster"
 )
@@ -29,7 +30,7 @@ func CreateTopic(ctx context.Context, src Source, spec cluster.TopicSpec, contro
 	maps.DeleteFunc(c.Settings, func(name, _ string) bool { return name == minISR || name == retentionMs || name == retentionBytes })
 	list := c.warnings()
 	if ms, deletes := c.newRetention(retentionMs); deletes && ms < time.Hour.Milliseconds() {
-		list = append(list, shortRetention.with(cluster.FormatDuration(time.Duration(ms)*time.Millisecond)))
+		list = append(list, shortRetention.with(phrase.Duration(time.Duration(ms)*time.Millisecond)))
 	}
 	if spec.ReplicationFactor == 1 {
 		list = append(list, unreplicated.with())

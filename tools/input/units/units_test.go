@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
-	"barnabas/tools/diagnose/lag"
 	"barnabas/tools/input/units"
 )
 
@@ -147,15 +147,15 @@ func TestPrintedValuesAreReadBack(t *testing.T) {
 		require.Equal(t, n, count)
 
 		d := time.Duration(n)
-		for _, text := range []string{d.String(), cluster.FormatDuration(d)} {
+		for _, text := range []string{d.String(), phrase.Duration(d)} {
 			got, err := units.Duration(text)
 			require.NoError(t, err)
 			require.Equal(t, d, got, text)
 		}
-		rounded, err := units.Duration(lag.FormatDuration(d))
+		rounded, err := units.Duration(phrase.Estimate(d))
 		require.NoError(t, err)
 		require.InDelta(t, float64(d), float64(rounded), float64(max(time.Second, d/2)), d)
-		require.Equal(t, lag.FormatDuration(d), lag.FormatDuration(rounded))
+		require.Equal(t, phrase.Estimate(d), phrase.Estimate(rounded))
 
 		at := time.UnixMilli(1.5e12 + r.Int64N(5e11)).In(zones[r.IntN(len(zones))])
 		for _, printed := range []struct {

@@ -63,7 +63,7 @@ func describeFeatures(ctx context.Context, client *kgo.Client) (describedFeature
 func (d describedFeatures) names() []string {
 	all := maps.Clone(d.supported)
 	maps.Copy(all, d.finalized)
-	return cli.SortedKeys(all)
+	return slices.Sorted(maps.Keys(all))
 }
 
 // The kinds of change (KIP-584, KIP-778).
@@ -83,7 +83,7 @@ type featureUpdate struct {
 func updateFeatures(ctx context.Context, client *kgo.Client, updates map[string]featureUpdate, dryRun bool) (map[string]error, error) {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.ValidateOnly = dryRun
-	for _, name := range cli.SortedKeys(updates) {
+	for _, name := range slices.Sorted(maps.Keys(updates)) {
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		u.Feature, u.MaxVersionLevel, u.UpgradeType, u.AllowDowngrade = name, updates[name].level, updates[name].kind, updates[name].kind != featureUpgrade
 		req.FeatureUpdates = append(req.FeatureUpdates, u)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -88,7 +90,7 @@ func describeFeatureLevels(ctx context.Context, out io.Writer, client *kgo.Clien
 	if err != nil {
 		return err
 	}
-	for _, name := range cli.SortedKeys(d.supported) {
+	for _, name := range slices.Sorted(maps.Keys(d.supported)) {
 		fmt.Fprintf(out, "Feature: %s\tSupportedMinVersion: %s\tSupportedMaxVersion: %s\tFinalizedVersionLevel: %s\tEpoch: %s\n",
 			name, levelName(name, d.supported[name].low), levelName(name, d.supported[name].high), levelName(name, d.finalized[name].high), d.epoch)
 	}
@@ -147,7 +149,7 @@ func featureUpdates(call *subcommands.Call) (map[string]featureUpdate, error) {
 
 func printFeatureUpdates(out io.Writer, call *subcommands.Call, updates map[string]featureUpdate, results map[string]error) error {
 	failed := 0
-	for _, name := range cli.SortedKeys(results) {
+	for _, name := range slices.Sorted(maps.Keys(results)) {
 		what := fmt.Sprintf("%s %s to %d", call.Command, name, updates[name].level)
 		done := fmt.Sprintf("%sd to %d.", call.Command, updates[name].level)
 		if call.Command == "disable" {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -108,7 +110,7 @@ func deleteFeatures(ctx context.Context, cmd cli.Command, client *kgo.Client, d 
 	}
 	if dryRun {
 		fmt.Fprint(cmd.Stdout, "Expected feature updates:")
-		for i, name := range cli.SortedKeys(updates) {
+		for i, name := range slices.Sorted(maps.Keys(updates)) {
 			if i > 0 {
 				fmt.Fprintln(cmd.Stdout)
 			}
@@ -122,7 +124,7 @@ func deleteFeatures(ctx context.Context, cmd cli.Command, client *kgo.Client, d 
 		return err
 	}
 	var failed error
-	for _, name := range cli.SortedKeys(results) {
+	for _, name := range slices.Sorted(maps.Keys(results)) {
 		if err := results[name]; err != nil {
 			fmt.Fprintf(cmd.Stdout, "%s\tResult: FAILED due to %s: %s\n", line(name), cli.ExceptionClass(err), err)
 			failed = cli.ErrFailed

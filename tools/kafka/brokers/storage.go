@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -130,7 +131,7 @@ func showStorage(out io.Writer, paths []string) int {
 	listOf(out, "Found log directory:", "Found log directories:", found)
 	if first != nil {
 		var props []string
-		for _, name := range cli.SortedKeys(first) {
+		for _, name := range slices.Sorted(maps.Keys(first)) {
 			props = append(props, name+"="+first[name])
 		}
 		fmt.Fprintf(out, "Found metadata: {%s}\n\n", strings.Join(props, ", "))

@@ -1,13 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"encoding/base64"
 	"errors"
 	"io"
-	"maps"
-	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -29,14 +25,6 @@ func JoinPartitions(list []plan.Partition, separator string) string {
 
 // JavaList is a list as Java prints it.
 func JavaList(list []string) string { return "[" + strings.Join(list, ", ") + "]" }
-
-// Plural returns the plural suffix for a count.
-func Plural(n int) string {
-	if n == 1 {
-		return ""
-	}
-	return "s"
-}
 
 // RandomUUID returns a random id in Kafka's format: 22 base64 characters, never starting with a
 // dash.
@@ -78,22 +66,6 @@ func Duplicates[T comparable](list []T) []T {
 		}
 	}
 	return twice
-}
-
-// SortedKeys returns a map's keys in order.
-func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
-	keys := slices.Collect(maps.Keys(m))
-	slices.Sort(keys)
-	return keys
-}
-
-// JoinInts joins ids with commas.
-func JoinInts(ids []int32) string {
-	parts := make([]string, len(ids))
-	for i, id := range ids {
-		parts[i] = strconv.Itoa(int(id))
-	}
-	return strings.Join(parts, ",")
 }
 
 // SyncWriter serializes writes from several goroutines.

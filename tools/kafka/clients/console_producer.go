@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/wait"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
 	"barnabas/tools/kafka/options"
@@ -168,7 +169,7 @@ func untilStalled(ctx context.Context, results *atomic.Int64) (context.Context, 
 	sending, cancel := context.WithCancel(context.Background())
 	context.AfterFunc(ctx, func() {
 		defer cancel()
-		for seen := int64(-1); seen != results.Load(); pause(sending, patience) {
+		for seen := int64(-1); seen != results.Load(); wait.For(sending, patience) {
 			seen = results.Load()
 		}
 	})

@@ -3,7 +3,9 @@ package clients
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,7 +42,7 @@ func newFormatter(set *options.Set) (*formatter, error) {
 		delivery: props.boolean("print.delivery", false), epoch: props.boolean("print.epoch", false),
 		keySeparator: props.get("key.separator", "\t"), lineSeparator: props.get("line.separator", "\n"),
 		headersSeparator: props.get("headers.separator", ","), nullLiteral: props.get("null.literal", "null")}
-	for _, name := range cli.SortedKeys(props) {
+	for _, name := range slices.Sorted(maps.Keys(props)) {
 		if strings.HasSuffix(name, "deserializer.encoding") && !strings.EqualFold(strings.ReplaceAll(props[name], "-", ""), "UTF8") {
 			f.warnings = append(f.warnings, "The property '"+name+"' is ignored: the bytes are printed as they are.")
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/kafka/cli"
 )
 
@@ -60,10 +61,8 @@ func requireConsumerProtocol(ctx context.Context, client *kgo.Client) error {
 		default:
 			return errNoConsumerProtocol
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, time.Second) {
 			return nil
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/kafka/cli"
 )
 
@@ -54,7 +55,7 @@ func (c *positionCommits) start(client *kgo.Client, interval time.Duration) {
 	ctx, stop := context.WithCancel(context.Background())
 	c.stop = stop
 	c.periodic.Go(func() {
-		for pause(ctx, max(interval, shortest)); ctx.Err() == nil; pause(ctx, max(interval, shortest)) {
+		for wait.For(ctx, max(interval, shortest)); ctx.Err() == nil; wait.For(ctx, max(interval, shortest)) {
 			_ = c.commit(ctx, client) // the next commit covers these positions
 		}
 	})

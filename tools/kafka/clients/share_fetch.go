@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/kafka/cli"
 )
 
@@ -87,7 +89,7 @@ func (m *shareMember) await(wanted, timeoutMs int64) (err error) {
 			return fatal(err)
 		}
 		if m.sendAcks(false); err != nil || len(m.sessions) == 0 {
-			pause(ctx, shareBackoff)
+			wait.For(ctx, shareBackoff)
 		}
 	}
 	return context.Cause(ctx)
@@ -113,7 +115,7 @@ func (m *shareMember) route(ctx context.Context) error {
 		}
 	}
 	var sessions []*shareSession
-	for _, leader := range cli.SortedKeys(led) {
+	for _, leader := range slices.Sorted(maps.Keys(led)) {
 		s := &shareSession{leader: leader, partitions: slices.Sorted(slices.Values(led[leader]))}
 		for _, old := range m.sessions {
 			if old.leader == leader && m.topicID == topic.TopicID && slices.Equal(old.partitions, s.partitions) {

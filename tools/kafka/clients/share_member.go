@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
 	"barnabas/tools/kafka/options"
@@ -54,7 +56,7 @@ func newShareMember(ctx context.Context, cmd cli.Command, set *options.Set) (*sh
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range cli.SortedKeys(props) {
+	for _, name := range slices.Sorted(maps.Keys(props)) {
 		if instead, refused := notForShareGroups[name]; refused {
 			if instead != "" {
 				instead = " Set the group's " + instead + " with kafka-configs."
@@ -103,13 +105,6 @@ func fatal(err error) error {
 	return nil
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 // heartbeat keeps the membership until the member stops.
 func (m *shareMember) heartbeat() error {
 	if err := awaitBroker(m.ctx, m.cmd, m.client); err != nil {
@@ -133,7 +128,7 @@ func (m *shareMember) heartbeat() error {
 		case fatal(err) != nil:
 			return fatal(err)
 		}
-		pause(m.ctx, interval)
+		wait.For(m.ctx, interval)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
@@ -29,11 +30,11 @@ func awaitBroker(ctx context.Context, cmd cli.Command, client *kgo.Client) error
 // after a refused login.
 func awaitTopic(ctx context.Context, cmd cli.Command, client *kgo.Client, topic, notice string) error {
 	const backoff = 100 * time.Millisecond
-	wait := connect.Wait{Stderr: cmd.Stderr, ForRecords: true}
-	if err := wait.For(ctx, client); err != nil {
+	reachable := connect.Wait{Stderr: cmd.Stderr, ForRecords: true}
+	if err := reachable.For(ctx, client); err != nil {
 		return err
 	}
-	for lostBroker := false; ; pause(ctx, backoff) {
+	for lostBroker := false; ; wait.For(ctx, backoff) {
 		_, err := topicID(ctx, client, topic, client.OptValue(kgo.AllowAutoTopicCreation).(bool))
 		switch {
 		case err == nil || ctx.Err() != nil:
@@ -46,7 +47,7 @@ func awaitTopic(ctx context.Context, cmd cli.Command, client *kgo.Client, topic,
 		case kerr.IsRetriable(err):
 		case cluster.IsUnreachable(err) && !lostBroker: // only the wait can tell whether the broker has stopped
 			lostBroker = true
-			if err := wait.For(ctx, client); err != nil {
+			if err := reachable.For(ctx, client); err != nil {
 				return err
 			}
 			continue

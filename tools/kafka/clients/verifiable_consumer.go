@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -183,7 +184,7 @@ func newVerifiableConsumer(cmd cli.Command, call *subcommands.Call) (*verifiable
 
 func (v *verifiableConsumer) emitPartitions(name string, partitions map[string][]int32) {
 	list := []topicPartition{}
-	for _, topic := range cli.SortedKeys(partitions) {
+	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
 		for _, id := range slices.Sorted(slices.Values(partitions[topic])) {
 			list = append(list, topicPartition{topic, id})
 		}
@@ -267,8 +268,8 @@ func textOrNull(b []byte) *string {
 // commit commits offsets and prints the result. Only a fenced member has to stop.
 func (v *verifiableConsumer) commit(offsets map[string]map[int32]kgo.EpochOffset) error {
 	line := committedEvent{event: event{Name: "offsets_committed"}, Offsets: []committedOffset{}, Success: true}
-	for _, topic := range cli.SortedKeys(offsets) {
-		for _, id := range cli.SortedKeys(offsets[topic]) {
+	for _, topic := range slices.Sorted(maps.Keys(offsets)) {
+		for _, id := range slices.Sorted(maps.Keys(offsets[topic])) {
 			line.Offsets = append(line.Offsets, committedOffset{topicPartition{topic, id}, offsets[topic][id].Offset})
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"barnabas/internal/base/topicref"
@@ -152,6 +154,6 @@ func partitionsInZooKeeper(ctx context.Context, zk *zkstate.Client, requested []
 		}
 	}
 	svc := &replicas.ByZooKeeper{ZK: zk}
-	found, _, err := svc.Replicas(cli.SortedKeys(topics))
+	found, _, err := svc.Replicas(slices.Sorted(maps.Keys(topics)))
 	return found, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -369,7 +370,7 @@ func (g groupTool) deleteOffsets() error {
 	}
 	const row = "%-30s %-15s %-15s\n"
 	fmt.Fprintf(g.cmd.Stdout, "\n"+row, "TOPIC", "PARTITION", "STATUS")
-	for _, topic := range cli.SortedKeys(unknown) {
+	for _, topic := range slices.Sorted(maps.Keys(unknown)) {
 		fmt.Fprintf(g.cmd.Stdout, row, topic, "Not Provided", "Error: "+cli.ExecutionFailure(unknown[topic]))
 	}
 	for _, p := range partitions {

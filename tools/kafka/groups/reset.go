@@ -5,6 +5,8 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -79,7 +81,7 @@ func (g groupTool) onlyGroup() string {
 
 func (g groupTool) printReset(resets map[string]map[plan.Partition]int64) {
 	fmt.Fprintf(g.cmd.Stdout, "\n%-30s %-30s %-10s %-15s\n", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
-	for _, group := range cli.SortedKeys(resets) {
+	for _, group := range slices.Sorted(maps.Keys(resets)) {
 		for _, p := range cluster.PartitionsOf(resets[group]) {
 			fmt.Fprintf(g.cmd.Stdout, "%-30s %-30s %-10d %-15d\n", group, p.Topic, p.ID, resets[group][p])
 		}
@@ -91,7 +93,7 @@ func (g groupTool) printReset(resets map[string]map[plan.Partition]int64) {
 func exportedOffsets(resets map[string]map[plan.Partition]int64, one bool) string {
 	var out strings.Builder
 	w := csv.NewWriter(&out)
-	for _, group := range cli.SortedKeys(resets) {
+	for _, group := range slices.Sorted(maps.Keys(resets)) {
 		for _, p := range cluster.PartitionsOf(resets[group]) {
 			row := []string{group, p.Topic, strconv.Itoa(int(p.ID)), strconv.FormatInt(resets[group][p], 10)}
 			if one {

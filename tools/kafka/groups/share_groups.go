@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -131,7 +132,7 @@ func (s shareTool) groups() ([]string, error) {
 		return s.groupTool.groups()
 	}
 	states, err := s.states()
-	return cli.SortedKeys(states), err
+	return slices.Sorted(maps.Keys(states)), err
 }
 
 func (s shareTool) list() error {
@@ -145,7 +146,7 @@ func (s shareTool) list() error {
 		return err
 	}
 	var rows [][]string
-	for _, group := range cli.SortedKeys(states) {
+	for _, group := range slices.Sorted(maps.Keys(states)) {
 		if !s.set.Has("state") {
 			fmt.Fprintln(s.cmd.Stdout, group)
 		} else if len(wanted) == 0 || slices.Contains(wanted, strings.ToLower(states[group])) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/coordinatorretry"
 	"barnabas/tools/kafka/cli"
@@ -24,9 +25,7 @@ func (s shareTool) retry(request func() error) error {
 		if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) {
 			return err
 		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-s.ctx.Done():
+		if !wait.For(s.ctx, 250*time.Millisecond) {
 			return err
 		}
 	}

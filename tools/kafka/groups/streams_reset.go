@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -237,7 +238,7 @@ func (a streamsApplication) deleteInternalTopics() error {
 		if err != nil {
 			return err
 		}
-		for _, topic := range cli.SortedKeys(failed) {
+		for _, topic := range slices.Sorted(maps.Keys(failed)) {
 			fmt.Fprintf(a.cmd.Stderr, "ERROR: deleting topic %s\n%s", topic, cli.StackTrace(failed[topic]))
 		}
 		if len(failed) > 0 {

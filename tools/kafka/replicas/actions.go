@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/options"
@@ -121,7 +122,7 @@ func (r reassigner) admissible(requested reassignmentFile, additional bool) (clu
 	for _, b := range brokers {
 		delete(absent, b.ID)
 	}
-	unknown := cli.SortedKeys(absent)
+	unknown := slices.Sorted(maps.Keys(absent))
 	if len(unknown) > 0 && !r.byZooKeeper() {
 		return nil, nil, &cli.AdminCommandError{Reason: fmt.Sprintf("Unknown broker id %d", unknown[0])}
 	}
@@ -158,7 +159,7 @@ func (r reassigner) admissible(requested reassignmentFile, additional bool) (clu
 // brokers also the missing one.
 func (r reassigner) noteMissingTopics(failed map[string]error) {
 	const maxNotes = 10
-	missing := slices.DeleteFunc(cli.SortedKeys(failed), func(topic string) bool {
+	missing := slices.DeleteFunc(slices.Sorted(maps.Keys(failed)), func(topic string) bool {
 		err := failed[topic]
 		return !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.InvalidTopicException) && !errors.Is(err, zkstate.ErrNoNode)
 	})
@@ -177,7 +178,7 @@ func (r reassigner) noteMissingTopics(failed map[string]error) {
 
 // topicError is the error of the first topic that has one.
 func topicError(failed map[string]error) error {
-	topic := cli.SortedKeys(failed)[0]
+	topic := slices.Sorted(maps.Keys(failed))[0]
 	var e *cli.ResponseError
 	if cli.Compat39() && errors.As(failed[topic], &e) {
 		return &cli.ResponseError{Code: e.Code, Message: fmt.Sprintf("Topic %s not found.", topic)}
@@ -218,7 +219,7 @@ func (r reassigner) throttle(requested reassignmentFile, active cluster.Moves, n
 		for replica := range requested.dirs {
 			brokers[replica.Broker] = true
 		}
-		if err := r.setRates(cli.SortedKeys(brokers), map[string]string{logDirThrottleRate: strconv.FormatInt(dirRate, 10)}); err != nil {
+		if err := r.setRates(slices.Sorted(maps.Keys(brokers)), map[string]string{logDirThrottleRate: strconv.FormatInt(dirRate, 10)}); err != nil {
 			return err
 		}
 		r.printLine("The replica-alter-dir throttle limit was set to %d B/s", dirRate)
@@ -230,7 +231,7 @@ func (r reassigner) setRates(brokers []int32, rates map[string]string) error {
 	unreachable, err := r.svc.setRates(brokers, rates)
 	if len(unreachable) > 0 {
 		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached, so throttles there are unchanged. "+
-			"Use --zookeeper to change them.\n", cli.Plural(len(unreachable)), cli.JoinInts(unreachable))
+			"Use --zookeeper to change them.\n", phrase.Plural(len(unreachable)), phrase.Join(unreachable, ","))
 	}
 	return err
 }
@@ -244,7 +245,7 @@ func (r reassigner) start(requested reassignmentFile, timeout int64) error {
 	if len(failed) > 0 {
 		return &cli.BareError{Text: "Error reassigning partition(s):\n" + errorLines(failed)}
 	}
-	r.printLine("Successfully started partition reassignment%s for %s", cli.Plural(len(targets)), cli.JoinPartitions(targets.Partitions(), ","))
+	r.printLine("Successfully started partition reassignment%s for %s", phrase.Plural(len(targets)), cli.JoinPartitions(targets.Partitions(), ","))
 	if len(requested.dirs) == 0 {
 		return nil
 	}
@@ -295,14 +296,14 @@ func (r reassigner) alterLogDirs(dirs map[cluster.Replica]string, timeout int64)
 		if !time.Now().Before(deadline) {
 			left := sortedReplicas(pending)
 			return &cli.BareError{Text: fmt.Sprintf("Timed out before log directory move%s could be started for: %s",
-				cli.Plural(len(left)), joinReplicas(left))}
+				phrase.Plural(len(left)), joinReplicas(left))}
 		}
 	}
 }
 
 func (r reassigner) printMoved(taken []cluster.Replica, dirs map[cluster.Replica]string) {
 	if !cli.Compat39() {
-		r.printLine("Successfully started log directory move%s for: %s", cli.Plural(len(taken)), joinReplicas(taken))
+		r.printLine("Successfully started log directory move%s for: %s", phrase.Plural(len(taken)), joinReplicas(taken))
 		return
 	}
 	for _, replica := range taken {
@@ -355,9 +356,9 @@ func (r reassigner) cancel(set *options.Set) error {
 			return err
 		}
 		if len(failed) > 0 {
-			return &cli.BareError{Text: fmt.Sprintf("Error cancelling partition reassignment%s for:\n%s", cli.Plural(len(failed)), errorLines(failed))}
+			return &cli.BareError{Text: fmt.Sprintf("Error cancelling partition reassignment%s for:\n%s", phrase.Plural(len(failed)), errorLines(failed))}
 		}
-		r.printLine("Successfully cancelled partition reassignment%s for: %s", cli.Plural(len(running)),
+		r.printLine("Successfully cancelled partition reassignment%s for: %s", phrase.Plural(len(running)),
 			cli.JoinPartitions(slices.SortedFunc(maps.Keys(running), plan.Partition.Compare), ","))
 	} else {
 		r.printLine("None of the specified partition reassignments are active.")
@@ -405,12 +406,12 @@ func (r reassigner) list() error {
 	}
 	for _, p := range list.Partitions() {
 		m := active[p]
-		line := fmt.Sprintf("%v: replicas: %s.", p, cli.JoinInts(m.Replicas))
+		line := fmt.Sprintf("%v: replicas: %s.", p, phrase.Join(m.Replicas, ","))
 		if len(m.Adding) > 0 {
-			line += fmt.Sprintf(" adding: %s.", cli.JoinInts(m.Adding))
+			line += fmt.Sprintf(" adding: %s.", phrase.Join(m.Adding, ","))
 		}
 		if len(m.Removing) > 0 {
-			line += fmt.Sprintf(" removing: %s.", cli.JoinInts(m.Removing))
+			line += fmt.Sprintf(" removing: %s.", phrase.Join(m.Removing, ","))
 		}
 		r.printLine("%s", line)
 	}

@@ -129,12 +129,12 @@ func (d *byBroker) alterLogDirs(dirs map[cluster.Replica]string) ([]cluster.Repl
 		byBroker[r.Broker][dir][r.Partition.Topic] = append(byBroker[r.Broker][dir][r.Partition.Topic], r.Partition.ID)
 	}
 	var taken []cluster.Replica
-	for _, id := range cli.SortedKeys(byBroker) {
+	for _, id := range slices.Sorted(maps.Keys(byBroker)) {
 		req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-		for _, dir := range cli.SortedKeys(byBroker[id]) {
+		for _, dir := range slices.Sorted(maps.Keys(byBroker[id])) {
 			rd := kmsg.NewAlterReplicaLogDirsRequestDir()
 			rd.Dir = dir
-			for _, topic := range cli.SortedKeys(byBroker[id][dir]) {
+			for _, topic := range slices.Sorted(maps.Keys(byBroker[id][dir])) {
 				t := kmsg.NewAlterReplicaLogDirsRequestDirTopic()
 				t.Topic, t.Partitions = topic, byBroker[id][dir][topic]
 				rd.Topics = append(rd.Topics, t)

@@ -159,7 +159,7 @@ func (d *ByZooKeeper) start(targets plan.Assignment) (map[plan.Partition]error, 
 }
 
 func (d *ByZooKeeper) setThrottledReplicas(throttles cluster.Throttling) error {
-	for _, topic := range cli.SortedKeys(throttles.Topics) {
+	for _, topic := range slices.Sorted(maps.Keys(throttles.Topics)) {
 		t := throttles.Topics[topic]
 		if err := d.edit(zkstate.TopicEntity, topic, map[string]string{leaderThrottleReplicas: t.Leaders, followerThrottleReplicas: t.Followers}); err != nil {
 			return err
@@ -201,7 +201,7 @@ func (d *ByZooKeeper) edit(t zkstate.EntityType, name string, props map[string]s
 		order = zkstate.KeyOrder(r.Data)
 	}
 	before := maps.Clone(values)
-	for _, key := range cli.SortedKeys(props) {
+	for _, key := range slices.Sorted(maps.Keys(props)) {
 		if props[key] == "" {
 			delete(values, key)
 			continue

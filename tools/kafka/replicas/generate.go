@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/options"
 	"barnabas/tools/plan"
@@ -102,7 +103,7 @@ func (r reassigner) usableBrokers(wanted []int32, withoutRacks bool) ([]plan.Bro
 		usable, found = append(usable, b), append(found, b.ID)
 	}
 	if missing := plan.Without(wanted, found); len(missing) > 0 {
-		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached and will get no replicas.\n", cli.Plural(len(missing)), cli.JoinInts(missing))
+		fmt.Fprintf(r.cmd.Stderr, "Broker%s %s cannot be reached and will get no replicas.\n", phrase.Plural(len(missing)), phrase.Join(missing, ","))
 	}
 	if racked != 0 && racked != len(usable) {
 		return nil, &cli.AdminOperationError{Reason: noRacks}

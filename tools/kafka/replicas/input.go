@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/plan"
@@ -143,7 +144,7 @@ func readReassignmentToExecute(file cli.JSONValue) (reassignmentFile, error) {
 	var repeated []string
 	for i, p := range f.partitions {
 		if twice := cli.Duplicates(f.replicas[i]); len(twice) > 0 {
-			repeated = append(repeated, fmt.Sprintf("%v contains multiple entries for %s", p, cli.JoinInts(twice)))
+			repeated = append(repeated, fmt.Sprintf("%v contains multiple entries for %s", p, phrase.Join(twice, ",")))
 		}
 	}
 	if repeated != nil {
@@ -194,7 +195,7 @@ func readBrokerList(text string) ([]int32, error) {
 		list = append(list, int32(n))
 	}
 	if twice := cli.Duplicates(list); len(twice) > 0 {
-		return nil, &cli.AdminCommandError{Reason: "Broker list contains duplicate entries: " + cli.JoinInts(twice)}
+		return nil, &cli.AdminCommandError{Reason: "Broker list contains duplicate entries: " + phrase.Join(twice, ",")}
 	}
 	return list, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
@@ -78,7 +79,7 @@ func logDirs(cmd cli.Command, set *options.Set) error {
 		}
 		if missing := plan.Without(brokers, all); len(missing) > 0 {
 			return &cli.BareError{Text: fmt.Sprintf("ERROR: The given brokers do not exist from --broker-list: "+
-				"%s. Current existent brokers: %s", cli.JoinInts(missing), cli.JoinInts(all))}
+				"%s. Current existent brokers: %s", phrase.Join(missing, ","), phrase.Join(all, ","))}
 		}
 	}
 	fmt.Fprintln(cmd.Stdout, "Querying brokers for log directories information")
@@ -91,7 +92,7 @@ func logDirs(cmd cli.Command, set *options.Set) error {
 		}
 		described = append(described, dirs)
 	}
-	fmt.Fprintf(cmd.Stdout, "Received log directory information from brokers %s\n", cli.JoinInts(brokers))
+	fmt.Fprintf(cmd.Stdout, "Received log directory information from brokers %s\n", phrase.Join(brokers, ","))
 	fmt.Fprintln(cmd.Stdout, dirsJSON(described))
 	return nil
 }

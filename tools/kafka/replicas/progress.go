@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/plan"
@@ -138,7 +139,7 @@ func (r reassigner) downTargets(moves cluster.Moves) (down []int32) {
 }
 
 func (l remaining) line(pace *cluster.Pace) string {
-	text := fmt.Sprintf("%d partition%s moving", l.partitions, cli.Plural(l.partitions))
+	text := fmt.Sprintf("%d partition%s moving", l.partitions, phrase.Plural(l.partitions))
 	if l.dirMoves > 0 {
 		text += fmt.Sprintf(", %d between log directories", l.dirMoves)
 	}

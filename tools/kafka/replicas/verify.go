@@ -3,10 +3,13 @@ package replicas
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/options"
@@ -61,7 +64,7 @@ func (r reassigner) report(requested reassignmentFile, active cluster.Moves, res
 			r.printLine("Reassignment of partition %v is still in progress.", p)
 		case result.State != reassignment.Complete:
 			r.printLine("There is no active reassignment of partition %v, but replica set is %s rather than %s.",
-				p, cli.JoinInts(result.Replicas), cli.JoinInts(result.Target))
+				p, phrase.Join(result.Replicas, ","), phrase.Join(result.Target, ","))
 		case cli.Compat39():
 			r.printLine("Reassignment of partition %v is completed.", p)
 		default:
@@ -176,9 +179,9 @@ func (r reassigner) clear(requested reassignmentFile, active cluster.Moves) erro
 			involved[id] = true
 		}
 	}
-	topics, brokers := cluster.ThrottlesToEnd(requested.topics(), cli.SortedKeys(involved), active)
+	topics, brokers := cluster.ThrottlesToEnd(requested.topics(), slices.Sorted(maps.Keys(involved)), active)
 	if len(brokers) > 0 {
-		r.printLine("Clearing broker-level throttles on broker%s %s", cli.Plural(len(brokers)), cli.JoinInts(brokers))
+		r.printLine("Clearing broker-level throttles on broker%s %s", phrase.Plural(len(brokers)), phrase.Join(brokers, ","))
 		if err := r.setRates(brokers, map[string]string{leaderThrottleRate: "", followerThrottleRate: "", logDirThrottleRate: ""}); err != nil {
 			return err
 		}
@@ -186,6 +189,6 @@ func (r reassigner) clear(requested reassignmentFile, active cluster.Moves) erro
 	if len(topics) == 0 {
 		return nil
 	}
-	r.printLine("Clearing topic-level throttles on topic%s %s", cli.Plural(len(topics)), strings.Join(topics, ","))
+	r.printLine("Clearing topic-level throttles on topic%s %s", phrase.Plural(len(topics)), strings.Join(topics, ","))
 	return r.svc.clearThrottledReplicas(topics)
 }

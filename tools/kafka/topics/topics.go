@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"barnabas/config"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
@@ -250,7 +251,7 @@ func parseAssignment(text string) ([][]int32, error) {
 			replicas = append(replicas, int32(n))
 		}
 		if i > 0 && len(replicas) != len(assignment[0]) {
-			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Partition %d has different replication factor: [%s]", i, cli.JoinInts(replicas))}
+			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("Partition %d has different replication factor: [%s]", i, phrase.Join(replicas, ","))}
 		}
 		assignment = append(assignment, replicas)
 	}
@@ -451,12 +452,12 @@ func printPartition(w io.Writer, t topicDescription, p cluster.Partition) {
 	if !p.Unavailable() {
 		leader = strconv.Itoa(int(p.Leader))
 	}
-	fmt.Fprintf(w, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s", t.Name, p.ID, leader, cli.JoinInts(p.Replicas), cli.JoinInts(p.ISR))
+	fmt.Fprintf(w, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s", t.Name, p.ID, leader, phrase.Join(p.Replicas, ","), phrase.Join(p.ISR, ","))
 	if len(p.Adding) > 0 || len(p.Removing) > 0 {
-		fmt.Fprintf(w, "\tAdding Replicas: %s\tRemoving Replicas: %s", cli.JoinInts(p.Adding), cli.JoinInts(p.Removing))
+		fmt.Fprintf(w, "\tAdding Replicas: %s\tRemoving Replicas: %s", phrase.Join(p.Adding, ","), phrase.Join(p.Removing, ","))
 	}
 	if cli.Compat39() {
-		fmt.Fprintf(w, "\tElr: %s\tLastKnownElr: N/A", cmp.Or(cli.JoinInts(p.Eligible), "N/A"))
+		fmt.Fprintf(w, "\tElr: %s\tLastKnownElr: N/A", cmp.Or(phrase.Join(p.Eligible, ","), "N/A"))
 	}
 	if t.deleting {
 		fmt.Fprint(w, "\tMarkedForDeletion: true")

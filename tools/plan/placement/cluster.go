@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
+
+	"barnabas/internal/base/phrase"
 )
 
 // Partition names a partition.
@@ -41,14 +41,7 @@ type Broker struct {
 
 // BrokerList names brokers, as "broker 3" or "brokers 3, 6".
 func BrokerList(ids []int32) string {
-	var texts []string
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		texts = append(texts, strconv.Itoa(int(id)))
-	}
-	if len(texts) == 1 {
-		return "broker " + texts[0]
-	}
-	return "brokers " + strings.Join(texts, ", ")
+	return phrase.Brokers(slices.Compact(slices.Sorted(slices.Values(ids))))
 }
 
 // Assignment has the replicas of some partitions.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/storage/backupstore"
 	"barnabas/tools/cluster"
-	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
 )
 
@@ -168,7 +168,7 @@ func (c *Catalog) LastConsistent(upTo int64) *backupstore.PointName {
 func (c *Catalog) Inconsistency(p *backupstore.Point) string {
 	other := "No earlier point is known to be consistent."
 	if n := c.LastConsistent(p.Number); n != nil {
-		other = fmt.Sprintf("The last consistent point is %s older: --at %s", clients.Span(p.Name().Time.Sub(n.Time)), n)
+		other = fmt.Sprintf("The last consistent point is %s older: --at %s", phrase.Span(p.Name().Time.Sub(n.Time)), n)
 	}
 	return fmt.Sprintf("Restore point %s is not consistent for exactly-once applications. A transaction ended while it was read, "+
 		"so they may repeat or skip records. %s", p.Name(), other)
@@ -206,7 +206,7 @@ func (c *Catalog) Findings(newest *backupstore.Point, writer *backupstore.Writer
 	if n := c.NearestComplete(now); n == nil {
 		report("backup_too_old", []string{"the backup"}, "there is no complete restore point")
 	} else if age := now.Sub(n.Time); age > maxAge {
-		report("backup_too_old", []string{n.String()}, "the newest complete restore point is %s old, and the limit is %s", clients.Span(age), clients.Span(maxAge))
+		report("backup_too_old", []string{n.String()}, "the newest complete restore point is %s old, and the limit is %s", phrase.Span(age), phrase.Span(maxAge))
 	}
 	if n := len(c.Points); n > 0 && (newest == nil || newest.Number != c.Points[n-1].Number) {
 		report("backup_damaged", []string{c.Points[n-1].Key()}, "the newest restore point cannot be read")

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
-	"barnabas/tools/cluster"
 )
 
 const day = 24 * time.Hour
@@ -119,8 +119,8 @@ func OptionsText(o backupstore.Options) string {
 			args = append(args, fmt.Sprintf("--%s '%s'", option, strings.ReplaceAll(pattern, "'", `'\''`)))
 		}
 	}
-	add(o.RetentionMs > 0, "--retention "+DurationText(time.Duration(o.RetentionMs)*time.Millisecond))
-	add(o.IntervalMs > 0, "--interval "+DurationText(time.Duration(o.IntervalMs)*time.Millisecond))
+	add(o.RetentionMs > 0, "--retention "+phrase.Days(time.Duration(o.RetentionMs)*time.Millisecond))
+	add(o.IntervalMs > 0, "--interval "+phrase.Days(time.Duration(o.IntervalMs)*time.Millisecond))
 	if !slices.Equal(o.Scope.Topics.Include, []string{".*"}) {
 		patterns("match", o.Scope.Topics.Include)
 	}
@@ -130,12 +130,4 @@ func OptionsText(o backupstore.Options) string {
 	add(o.Scope.NoACLs, "--no-acls")
 	add(o.Scope.NoQuotas, "--no-quotas")
 	return strings.Join(args, " ")
-}
-
-// DurationText returns an exact duration, as an option takes it.
-func DurationText(d time.Duration) string {
-	if d%day == 0 {
-		return fmt.Sprintf("%dd", d/day)
-	}
-	return cluster.FormatDuration(d)
 }

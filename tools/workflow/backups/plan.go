@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
@@ -199,10 +200,7 @@ func (p *Plan) noteDeleted(r Request, c *Catalog, point *backupstore.Point) erro
 		return nil
 	}
 	const shown, advice = 10, "'barnabas backup list' shows their last restore points, for --at"
-	list := strings.Join(names[:min(len(names), shown)], ", ")
-	if len(names) > shown {
-		list += fmt.Sprintf(" and %d more", len(names)-shown)
-	}
+	list := phrase.FirstFew(names, shown)
 	if len(point.Topics) == 0 {
 		return fmt.Errorf("restore point %s has no topic, but earlier ones have %s; %s", p.Mirror.Source.Backup.Point, list, advice)
 	}

@@ -26,7 +26,7 @@ func (j *judge) static(id int32) map[string]string {
 }
 
 func (j *judge) brokerConfigs() {
-	for _, id := range sortedKeys(j.Unread) {
+	for _, id := range slices.Sorted(maps.Keys(j.Unread)) {
 		j.add(Finding{Rule: "broker_configs_not_read", Severity: Unknown, About: finding.Brokers(id),
 			Summary: "the broker's version or configs could not be read: " + j.Unread[id].Error(),
 			Advice:  "use a principal with DescribeConfigs on the cluster, and check that the broker responds"})
@@ -73,7 +73,7 @@ func (j *judge) examine(id int32, c Configs) {
 		visible := maps.Clone(layer)
 		maps.DeleteFunc(visible, func(name, _ string) bool { return c.Hidden[name] })
 		ignored := admin.IgnoredBrokerConfigs(visible)
-		for _, name := range sortedKeys(visible) {
+		for _, name := range slices.Sorted(maps.Keys(visible)) {
 			if preflight.ProviderReference.MatchString(visible[name]) {
 				j.dynamicReferences(id, name)
 			} else if err := ignored[name]; err != nil {
@@ -213,7 +213,7 @@ func (j *judge) ignored(id int32, c Configs, v *config.Values) {
 		}
 	}
 	unknown := slices.Clone(v.Unknown())
-	for _, name := range slices.Concat(sortedKeys(c.ClusterWide), sortedKeys(c.PerBroker)) {
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(c.ClusterWide)), slices.Sorted(maps.Keys(c.PerBroker))) {
 		if config.LookupBroker(name) == nil && !strings.Contains(name, ".throttled.") && !strings.HasSuffix(name, ".io.max.bytes.per.second") {
 			unknown = append(unknown, name)
 		}
@@ -229,7 +229,7 @@ func (j *judge) ignored(id int32, c Configs, v *config.Values) {
 // not that of Kafka 3.9, which Barnabas has.
 func (j *judge) changedDefaults(id int32, c Configs) {
 	var changes []string
-	for _, name := range sortedKeys(c.Defaults) {
+	for _, name := range slices.Sorted(maps.Keys(c.Defaults)) {
 		k := config.Broker.Lookup(name)
 		if _, set := j.static(id)[name]; set || k == nil || !k.Acted || k.Default == nil || slices.Contains(equivalentDefaults, name) {
 			continue

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -43,7 +44,7 @@ func (j *judge) drift(id int32) {
 		started = j.Host.Kafka.Configs
 	}
 	var hidden []string
-	for _, name := range union(sortedKeys(running.Static), sortedKeys(j.Host.File)) {
+	for _, name := range union(slices.Sorted(maps.Keys(running.Static)), slices.Sorted(maps.Keys(j.Host.File))) {
 		was, wasSet := running.Static[name]
 		is, isSet := j.Host.File[name]
 		known := !running.Hidden[name]
@@ -134,7 +135,7 @@ func (j *judge) processDrift(id int32) {
 	if kafka == nil {
 		return
 	}
-	for _, name := range union(sortedKeys(kafka.Java), sortedKeys(j.Host.Java)) {
+	for _, name := range union(slices.Sorted(maps.Keys(kafka.Java)), slices.Sorted(maps.Keys(j.Host.Java))) {
 		was, is := kafka.Java[name], j.Host.Java[name]
 		// Kafka's script sets authenticate and ssl to false if the environment has no JMX options.
 		guardsJMX := j.Host.Report.JMX && jmxAccessProperty.MatchString(name) && (was != "false" || is != "")

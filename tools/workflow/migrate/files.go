@@ -25,7 +25,7 @@ func accessFiles(layers ...map[string]string) (files []string) {
 	for _, layer := range layers {
 		maps.Copy(effective, layer)
 	}
-	for _, name := range sortedKeys(effective) {
+	for _, name := range slices.Sorted(maps.Keys(effective)) {
 		if !readOnce.MatchString(name) {
 			continue
 		}

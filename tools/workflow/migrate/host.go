@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -180,7 +181,7 @@ func (j *judge) hostProblems() {
 }
 
 func (j *judge) unbound(id int32) {
-	for _, name := range sortedKeys(j.Host.Unbound) {
+	for _, name := range slices.Sorted(maps.Keys(j.Host.Unbound)) {
 		f := Finding{Rule: "address_not_available", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{name},
 			Summary: fmt.Sprintf("Barnabas would not start: %s: %v", name, j.Host.Unbound[name]), Advice: "choose a free port and an address of this host"}
 		if j.Host.Kafka == nil && errors.Is(j.Host.Unbound[name], syscall.EADDRINUSE) {

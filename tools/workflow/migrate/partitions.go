@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,7 +51,7 @@ func (j *judge) shareGroups() {
 
 // mirroredTopics blocks while Kafka could not take a broker over, as each step's rollback has it do.
 func (j *judge) mirroredTopics() {
-	if names := sortedKeys(mirrorstate.ByTopic(j.Snapshot.Mirrors)); len(names) > 0 {
+	if names := slices.Sorted(maps.Keys(mirrorstate.ByTopic(j.Snapshot.Mirrors))); len(names) > 0 {
 		j.add(Finding{Rule: "mirrored_topics", Severity: Blocker, Subjects: names,
 			Summary: "these topics are mirrored: a broker that goes back to Apache Kafka would not copy them, and would accept writes to them",
 			Advice:  "promote or delete the topics, and delete the mirror, before any broker runs Kafka (docs/mirroring.md)"})
@@ -137,7 +138,7 @@ func (j *judge) topicConfigs() {
 			ignored[cause] = append(ignored[cause], t.Name)
 		}
 	}
-	for _, cause := range sortedKeys(ignored) {
+	for _, cause := range slices.Sorted(maps.Keys(ignored)) {
 		j.add(Finding{Rule: "topic_config_ignored", Severity: Warning, Subjects: ignored[cause], Summary: cause,
 			Advice: "make sure that nothing relies on it, and remove or correct the override"})
 	}
@@ -163,7 +164,7 @@ func (j *judge) hiddenTopics() {
 		}
 	}
 	if len(hidden) > 0 {
-		j.add(Finding{Rule: "topics_hidden", Severity: Unknown, Subjects: sortedKeys(hidden),
+		j.add(Finding{Rule: "topics_hidden", Severity: Unknown, Subjects: slices.Sorted(maps.Keys(hidden)),
 			Summary: "brokers have logs of these topics, but their metadata is not visible to this principal",
 			Advice:  "use a principal with Describe and DescribeConfigs on all topics; if a topic no longer exists, remove its directories"})
 	}

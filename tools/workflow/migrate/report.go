@@ -3,7 +3,6 @@ package migrate
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"barnabas/tools/diagnose/finding"
@@ -137,5 +136,3 @@ func union[T comparable](list, more []T) []T {
 func (j *judge) notChecked(format string, args ...any) {
 	j.report.NotChecked = append(j.report.NotChecked, fmt.Sprintf(format, args...))
 }
-
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

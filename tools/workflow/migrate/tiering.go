@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -71,7 +72,7 @@ func (j *judge) tiering() {
 // configs are visible.
 func (j *judge) hiddenBackEnd(id int32) {
 	named := func(parts ...string) []string {
-		return slices.DeleteFunc(sortedKeys(j.static(id)), func(name string) bool {
+		return slices.DeleteFunc(slices.Sorted(maps.Keys(j.static(id))), func(name string) bool {
 			return !isPluginConfig(j.static(id), name) ||
 				!slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
 		})

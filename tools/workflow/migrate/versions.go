@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -75,7 +76,7 @@ func (j *judge) protocolToSet(id int32) string {
 
 func (j *judge) versions() {
 	inUse := map[config.ProtocolVersion]bool{}
-	for _, id := range sortedKeys(j.Snapshot.Protocols) {
+	for _, id := range slices.Sorted(maps.Keys(j.Snapshot.Protocols)) {
 		p, brokers := j.Snapshot.Protocols[id], []int32{id}
 		if p.Version != nil {
 			inUse[*p.Version] = true
@@ -99,14 +100,14 @@ func (j *judge) versions() {
 	}
 	if len(inUse) > 1 {
 		var names []string
-		for _, v := range sortedKeys(inUse) {
+		for _, v := range slices.Sorted(maps.Keys(inUse)) {
 			names = append(names, ibp.Short(v))
 		}
 		j.add(Finding{Rule: "protocol_versions_differ", Severity: Warning, Subjects: []string{ibp.Key},
 			Summary: fmt.Sprintf("the brokers have different values of %s (%s), as during an upgrade", ibp.Key, strings.Join(names, ", ")),
 			Advice:  "finish that upgrade first, so that all brokers have the same value"})
 	}
-	for _, id := range sortedKeys(j.Snapshot.Protocols) {
+	for _, id := range slices.Sorted(maps.Keys(j.Snapshot.Protocols)) {
 		j.protocolTooNew(id)
 	}
 }
@@ -117,7 +118,7 @@ func (j *judge) protocolTooNew(id int32) {
 	if parsed, err := config.ParseProtocolVersion(config.Trim(j.static(id)[ibp.Key])); err == nil {
 		version = &parsed
 	}
-	for _, other := range sortedKeys(j.Snapshot.Protocols) {
+	for _, other := range slices.Sorted(maps.Keys(j.Snapshot.Protocols)) {
 		apis := j.Snapshot.Protocols[other].APIs
 		if version == nil || other == id || apis.Release() == "" {
 			continue
@@ -160,7 +161,7 @@ func (j *judge) jmx() {
 	if j.Znodes == nil {
 		return
 	}
-	for _, id := range sortedKeys(j.Znodes.JMXPorts) {
+	for _, id := range slices.Sorted(maps.Keys(j.Znodes.JMXPorts)) {
 		if !slices.Contains(j.kafkaBrokers(), id) {
 			continue
 		}

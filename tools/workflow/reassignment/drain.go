@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
@@ -92,7 +93,7 @@ func (d *Drain) Next(w *cluster.World) (*Round, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Round{To: to, Note: fmt.Sprintf("Replicas of %s were added meanwhile, and are moved too.", partitionCount(len(left)))}, nil
+	return &Round{To: to, Note: fmt.Sprintf("Replicas of %s were added meanwhile, and are moved too.", phrase.Count(len(left), "partition"))}, nil
 }
 
 // Verdict says what is left on a broker.
@@ -118,7 +119,7 @@ func verdictOn(w *cluster.World, id int32) Verdict {
 		return Verdict{Unknown: true, Text: fmt.Sprintf("Broker %d may still have replicas of topics that this user may not describe: "+
 			"do not stop it. Draining all replicas needs Describe on every topic.", id)}
 	case left > 0:
-		return Verdict{Left: true, Text: fmt.Sprintf("Broker %d still has replicas of %s: do not stop it yet.", id, partitionCount(left))}
+		return Verdict{Left: true, Text: fmt.Sprintf("Broker %d still has replicas of %s: do not stop it yet.", id, phrase.Count(left, "partition"))}
 	case len(waiting) > 0:
 		// The exit code stays 0: a drain cannot move these replicas, and their records are to be deleted.
 		return Verdict{Text: fmt.Sprintf("Broker %d has no replicas left to reassign, but the deletion of %s waits for it, and no topic "+
@@ -156,11 +157,4 @@ func topicsOf(deletions []extension.PendingDeletion) string {
 		return "topic " + names[0]
 	}
 	return "topics " + textfile.List(names, ", ")
-}
-
-func partitionCount(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 )
@@ -55,10 +56,8 @@ func MoveLeaders(ctx context.Context, c Client, orders plan.Assignment) (failed 
 		if len(Among(running, orders)) == 0 || time.Now().After(deadline) {
 			return Elect(ctx, c, cluster.ElectPreferred, orders.Partitions())
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, reorderPause) {
 			return nil, ctx.Err()
-		case <-time.After(reorderPause):
 		}
 	}
 }

@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zkstamp"
@@ -160,7 +159,7 @@ func (p *planner) checkReports() {
 	}
 	if len(p.Lost) > 0 {
 		p.note("Without the reports of %s, records and partitions that no other broker has are missing. "+
-			"If such a broker returns with its logs, stop all brokers and recover again with its report.", brokerList(p.Lost))
+			"If such a broker returns with its logs, stop all brokers and recover again with its report.", phrase.Brokers(p.Lost))
 	}
 }
 
@@ -271,16 +270,3 @@ func (p *planner) markLeftOut() {
 		}
 	}
 }
-
-func brokerList(ids []int32) string {
-	var words []string
-	for _, id := range ids {
-		words = append(words, strconv.Itoa(int(id)))
-	}
-	if len(ids) == 1 {
-		return "broker " + words[0]
-	}
-	return "brokers " + strings.Join(words, ", ")
-}
-
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -65,7 +65,7 @@ func (p *planner) planConfigs(t Topic, e evidence) []Override {
 	hasState := !known && !compacted && !tiered && stateTopic.MatchString(t.Name)
 	switch {
 	case isInternal && !known:
-		for _, name := range sortedKeys(internal.Configs) {
+		for _, name := range slices.Sorted(maps.Keys(internal.Configs)) {
 			set(name, internal.Configs[name], false)
 		}
 	case isInternal:

@@ -3,6 +3,7 @@ package recovery
 import (
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/zkstate/brokerstate"
 )
 
@@ -27,6 +28,6 @@ func (p *planner) planDrained() {
 		p.create(brokerstate.Mark(id, p.reports[0].ScannedMs))
 	}
 	if len(lost) > 0 {
-		p.note("The drained mark is set again for %s, as the log directories have it.", brokerList(lost))
+		p.note("The drained mark is set again for %s, as the log directories have it.", phrase.Brokers(lost))
 	}
 }

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"maps"
 	"slices"
 
 	"barnabas/config/textfile"
@@ -23,7 +24,7 @@ func (p *planner) noteMirrors() {
 	for _, name := range known {
 		delete(ended, name)
 	}
-	if p.EndedCopies = append([]string{}, sortedKeys(ended)...); len(ended) > 0 {
+	if p.EndedCopies = append([]string{}, slices.Sorted(maps.Keys(ended))...); len(ended) > 0 {
 		p.note("ZooKeeper has lost the mirrors of these topics, so they stop following their source and accept writes: %s. "+
 			"To mirror them again, delete them and run 'barnabas mirror create'. A backup of ZooKeeper that has the mirrors avoids this.",
 			textfile.List(p.EndedCopies, ", "))

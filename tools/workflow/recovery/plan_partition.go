@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/zkstate"
@@ -114,7 +115,7 @@ func (p *planner) planPartition(topic string, index int32, logs []brokerLog, bef
 		if len(part.ISR) == 0 {
 			part.ISR = part.Replicas
 		} else {
-			p.note("%s-%d has no log in a report. It is offline until %s is back.", topic, index, brokerList(part.ISR))
+			p.note("%s-%d has no log in a report. It is offline until %s is back.", topic, index, phrase.Brokers(part.ISR))
 		}
 		return part
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,7 +70,7 @@ func restore(t *testing.T, znodes map[string][]byte) ensemble {
 	zk, err := zkstate.Connect(zkstate.Config{Servers: zktest.Embedded(t).Addr(), Log: logrus.NewEntry(quiet)})
 	require.NoError(t, err)
 	t.Cleanup(zk.Close)
-	for _, path := range sortedKeys(znodes) {
+	for _, path := range slices.Sorted(maps.Keys(znodes)) {
 		require.NoError(t, zk.CreateRecursive(t.Context(), path, znodes[path]))
 	}
 	return ensemble{t, zk}

@@ -3,12 +3,14 @@ package recovery
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/groupconfig"
@@ -83,12 +85,12 @@ func (p *planner) planTopics() {
 			}
 		}
 	}
-	for _, name := range sortedKeys(p.TopicIDs) {
+	for _, name := range slices.Sorted(maps.Keys(p.TopicIDs)) {
 		if topics[name] == nil {
 			p.refuse("--topic-id names topic %s, which no report has", name)
 		}
 	}
-	for i, name := range sortedKeys(topics) {
+	for i, name := range slices.Sorted(maps.Keys(topics)) {
 		p.planTopic(name, *topics[name], i)
 	}
 	if topics[sharestate.Topic] != nil {
@@ -143,14 +145,14 @@ func (p *planner) chooseID(name, stored string, inZooKeeper bool, e evidence) (i
 		uploaded[r.TopicID] = true
 	}
 	chosen, given := p.TopicIDs[name]
-	switch ids := sortedKeys(holders); {
+	switch ids := slices.Sorted(maps.Keys(holders)); {
 	case given && holders[chosen] == nil && !uploaded[chosen]:
 		p.refuse("no log or remote segment of topic %s has the id %s of --topic-id", name, textfile.Excerpt(chosen))
 	case given:
 		return chosen, true
 	case len(ids) > 1:
 		for i, id := range ids {
-			ids[i] = fmt.Sprintf("%s on %s", id, brokerList(holders[id]))
+			ids[i] = fmt.Sprintf("%s on %s", id, phrase.Brokers(holders[id]))
 		}
 		p.refuse("topic %s was deleted and created again, and has logs with the ids %s. Choose one with --topic-id %[1]s=ID; "+
 			"the other logs stay on their disks", name, strings.Join(ids, " and "))
@@ -158,12 +160,12 @@ func (p *planner) chooseID(name, stored string, inZooKeeper bool, e evidence) (i
 		return ids[0], true
 	case stored == "" && len(e.logs) > 0 && len(uploaded) > 0:
 		p.refuse("the logs of topic %s have no topic id, and its remote segments have %s. Choose one with --topic-id %[1]s=ID",
-			name, strings.Join(sortedKeys(uploaded), " and "))
+			name, strings.Join(slices.Sorted(maps.Keys(uploaded)), " and "))
 	case inZooKeeper || len(e.logs) > 0:
 		return stored, true
 	default:
 		p.note("Topic %s has remote segments and no log, so it was deleted or all its replicas are lost. To create it, add --allow-empty "+
-			"--topic-id %[1]s=%s.", name, strings.Join(sortedKeys(uploaded), " or "))
+			"--topic-id %[1]s=%s.", name, strings.Join(slices.Sorted(maps.Keys(uploaded)), " or "))
 	}
 	return "", false
 }

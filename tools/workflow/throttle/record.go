@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 )
@@ -85,8 +86,8 @@ func (r *Record) Set(ctx context.Context, active, planned cluster.Moves, rate in
 		case result.Applied:
 			return skipped, start()
 		}
-		if err := pause(ctx); err != nil {
-			return skipped, fmt.Errorf("the brokers did not report the throttle: %w", err)
+		if !wait.For(ctx, stepPause) {
+			return skipped, fmt.Errorf("the brokers did not report the throttle: %w", ctx.Err())
 		}
 	}
 }
@@ -128,8 +129,8 @@ func (r *Record) Restore(ctx context.Context, ended cluster.Moves) error {
 			r.noteRest(result)
 			return failure
 		}
-		if err := pause(ctx); err != nil {
-			return errors.Join(failure, fmt.Errorf("the brokers did not report the restored throttle configs: %w", err))
+		if !wait.For(ctx, stepPause) {
+			return errors.Join(failure, fmt.Errorf("the brokers did not report the restored throttle configs: %w", ctx.Err()))
 		}
 	}
 }
@@ -244,14 +245,5 @@ func (r *Record) note(text string) {
 	if !r.noted[text] {
 		r.noted[text] = true
 		r.Note(text)
-	}
-}
-
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(stepPause):
-		return nil
 	}
 }

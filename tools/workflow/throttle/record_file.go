@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"barnabas/internal/base/wait"
 	"barnabas/internal/host/vfs"
 )
 
@@ -54,7 +55,7 @@ func (r *Record) open(ctx context.Context, create bool) (unlock func(), err erro
 	}
 	lock, err := vfs.OS.Lock(r.Path + ".lock")
 	for errors.Is(err, vfs.ErrLocked) {
-		if pause(ctx) != nil {
+		if !wait.For(ctx, stepPause) {
 			return nil, fmt.Errorf("another command is changing the throttle: %w", err)
 		}
 		lock, err = vfs.OS.Lock(r.Path + ".lock")

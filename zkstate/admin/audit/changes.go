@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"barnabas/config"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/groupconfig"
 )
@@ -45,11 +46,7 @@ func List[T any](items []T) Value {
 	if len(items) == 0 {
 		return None
 	}
-	texts := make([]string, len(items))
-	for i, item := range items {
-		texts[i] = fmt.Sprint(item)
-	}
-	return Text(strings.Join(texts, ","))
+	return Text(phrase.Join(items, ","))
 }
 
 // Change describes a value that replaces another.

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+
+	"barnabas/internal/base/phrase"
+	"barnabas/internal/base/wait"
 )
 
 // Bootstrap: how a new ensemble forms, and how a server learns that one already exists.
@@ -43,7 +46,7 @@ func decideJoin(mine hello, others map[uint64]hello) joinDecision {
 	for _, id := range slices.Sorted(maps.Keys(others)) {
 		if h := others[id]; !slices.Equal(h.Members, mine.Members) {
 			return joinDecision{refused: fmt.Sprintf("the server.N lines differ: server %d lists %s, and this server "+
-				"lists %s", id, joinIDs(h.Members), joinIDs(mine.Members))}
+				"lists %s", id, phrase.Join(h.Members, ","), phrase.Join(mine.Members, ","))}
 		}
 	}
 	full := []hello{}
@@ -146,7 +149,7 @@ func (m *Member) join(ctx context.Context) error {
 			}
 			continue
 		}
-		message := fmt.Sprintf("A new ensemble starts when all its servers are up; waiting for servers %s", joinIDs(v.missing))
+		message := fmt.Sprintf("A new ensemble starts when all its servers are up; waiting for servers %s", phrase.Join(v.missing, ","))
 		level := logrus.InfoLevel
 		switch {
 		case v.stuck:
@@ -154,16 +157,14 @@ func (m *Member) join(ctx context.Context) error {
 		case v.ensemble.ID != "":
 			message = "This server's dataDir was emptied or replaced; waiting for the leader to add it to the ensemble again"
 		case mine.Lost:
-			message = fmt.Sprintf("This server has lost its data; waiting for servers %s to rebuild it", joinIDs(v.missing))
+			message = fmt.Sprintf("This server has lost its data; waiting for servers %s to rebuild it", phrase.Join(v.missing, ","))
 		}
 		if message != logged {
 			m.cfg.Log.Log(level, message)
 			logged = message
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, queryInterval) {
 			return nil
-		case <-time.After(queryInterval):
 		}
 	}
 	return nil
@@ -212,8 +213,4 @@ func (m *Member) queryAll(mine hello) map[uint64]hello {
 		}
 	}
 	return others
-}
-
-func joinIDs(ids []uint64) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
 }

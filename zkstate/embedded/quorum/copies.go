@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"barnabas/internal/base/phrase"
 )
 
 // The members of a stopped Apache ZooKeeper ensemble may differ in their last transactions. When
@@ -38,7 +40,7 @@ func chooseSeedServer(members []uint64, full []hello) (first uint64, refused str
 	slices.Sort(ids)
 	if slices.ContainsFunc(full, func(h hello) bool { return h.Copy == nil }) {
 		return 0, fmt.Sprintf("servers %s each have their own data: only one server of a new ensemble may have data, "+
-			"and the others need an empty dataDir", joinIDs(ids))
+			"and the others need an empty dataDir", phrase.Join(ids, ","))
 	}
 	latest := slices.MaxFunc(full, func(a, b hello) int { return cmp.Or(a.Copy.compare(b.Copy), cmp.Compare(a.From, b.From)) })
 	for _, h := range full {

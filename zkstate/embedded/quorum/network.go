@@ -14,6 +14,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"barnabas/internal/base/wait"
 )
 
 // The transport of Raft messages. Each member dials every other member, and sends only on the
@@ -71,10 +73,7 @@ func (p *peer) seemsExited() bool { return p.refusing.Load() && p.inbound.Load()
 
 func (n *network) signalIfExited(p *peer) {
 	if p.seemsExited() {
-		select {
-		case n.closed <- struct{}{}:
-		default:
-		}
+		wait.Signal(n.closed)
 	}
 }
 
@@ -141,7 +140,7 @@ func (n *network) accept() {
 		}
 		if err != nil { // temporary, such as too many open files
 			n.m.cfg.Log.WithError(err).Warn("Cannot accept a connection on the quorum port")
-			if !n.pause(maxRedialDelay) {
+			if !wait.For(n.ctx, maxRedialDelay) {
 				return
 			}
 			continue
@@ -152,16 +151,6 @@ func (n *network) accept() {
 				n.receive(nc)
 			})
 		}
-	}
-}
-
-// pause sleeps for d. It returns false if the member stops first.
-func (n *network) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-n.ctx.Done():
-		return false
 	}
 }
 
@@ -314,7 +303,7 @@ func (n *network) reportToRaft(node *raft.RawNode) {
 // sendLoop keeps a connection to a peer open, and sends the peer's messages on it.
 func (n *network) sendLoop(p *peer) {
 	contacted := sync.OnceFunc(func() { n.uncontacted.Add(-1) })
-	for wait := maxRedialDelay; n.ctx.Err() == nil; wait = min(2*wait, maxRedialDelay) {
+	for delay := maxRedialDelay; n.ctx.Err() == nil; delay = min(2*delay, maxRedialDelay) {
 		mine := n.m.hello()
 		mine.To = p.id
 		nc, theirs, err := exchangeHellos(p.addr, mine)
@@ -341,11 +330,11 @@ func (n *network) sendLoop(p *peer) {
 			n.stream(p, nc, theirs.Disk)
 			n.closeConn(nc)
 			if time.Since(opened) > maxRedialDelay {
-				wait = firstRedialDelay
+				delay = firstRedialDelay
 			}
 		}
 		n.discard(p)
-		if !n.pause(wait) {
+		if !wait.For(n.ctx, delay) {
 			return
 		}
 	}

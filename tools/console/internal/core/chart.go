@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
-	"barnabas/tools/diagnose/lag"
 	"barnabas/tools/input/units"
 )
 
@@ -276,7 +276,7 @@ func (s chartSpec) format(v float64) string {
 	case "bytes":
 		return cluster.ByteCount(int64(v))
 	case "seconds":
-		return lag.FormatDuration(time.Duration(v) * time.Second)
+		return phrase.Estimate(time.Duration(v) * time.Second)
 	case "offset":
 		if v >= 1e7 {
 			return fmt.Sprintf("%.5g M", v/1e6)

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
 	"barnabas/tools/plan"
@@ -81,11 +81,7 @@ func (d *difference) addSubjects(kind string, bad bool, subjects []string, forma
 
 // few lists the first few items and counts the rest.
 func few(list []string) string {
-	const named = 3
-	if len(list) <= named {
-		return strings.Join(list, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:named], ", "), len(list)-named)
+	return phrase.FirstFew(list, 3)
 }
 
 func only[V any](in, notIn map[plan.Partition]V) []string {

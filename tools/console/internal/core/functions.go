@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
 )
@@ -94,11 +95,7 @@ func JoinIDs(list []int32) string {
 	if len(list) == 0 {
 		return "–"
 	}
-	var parts []string
-	for _, id := range list {
-		parts = append(parts, strconv.Itoa(int(id)))
-	}
-	return strings.Join(parts, ",")
+	return phrase.Join(list, ",")
 }
 
 // Link builds a URL from a path and alternating parameter names and values.
@@ -134,8 +131,5 @@ func Source(s kmsg.ConfigSource) string {
 func Fault(err error) string { return cluster.Explain(err) }
 
 func Plural(n int, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return Number(int64(n)) + " " + one + "s"
+	return Number(int64(n)) + " " + one + phrase.Plural(n)
 }

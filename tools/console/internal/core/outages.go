@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/health"
-	"barnabas/tools/diagnose/lag"
 )
 
 // outages finds the events that two consecutive snapshots do not show: a failed reading has no
@@ -45,7 +45,7 @@ func (o *outages) failed(at time.Time, err error) []Event {
 func (o *outages) observe(s *cluster.Snapshot) []Event {
 	d := difference{after: s}
 	if !o.since.IsZero() {
-		d.add("cluster", false, "the cluster responds again after %s", lag.FormatDuration(max(s.Taken.Sub(o.since), time.Second)))
+		d.add("cluster", false, "the cluster responds again after %s", phrase.Estimate(max(s.Taken.Sub(o.since), time.Second)))
 		o.since = time.Time{}
 	}
 	if len(s.Silent) > 0 || s.ZooKeeper.State == cluster.ZooKeeperUnavailable {

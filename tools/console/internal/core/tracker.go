@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/history"
-	"barnabas/tools/diagnose/lag"
 )
 
 // Tracker holds what is derived from several snapshots: events, rates, lag in time, and the
@@ -88,7 +88,7 @@ func (k *Tracker) Progress() (rate int64, remaining string, stalled bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if left, known := k.pace.Remaining(); known {
-		remaining = lag.FormatDuration(left)
+		remaining = phrase.Estimate(left)
 	}
 	return int64(k.pace.Rate()), remaining, k.pace.Stalled()
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/input/units"
 )
@@ -25,7 +26,7 @@ func millisText(ms int64) string {
 	case ms > 3*day: // also what a time.Duration cannot hold
 		return "about " + Plural(int(math.Round(float64(ms)/float64(day))), "day")
 	}
-	return cluster.FormatDuration(time.Duration(ms) * time.Millisecond)
+	return phrase.Duration(time.Duration(ms) * time.Millisecond)
 }
 
 // Retention says when a topic's records are deleted. Compaction alone ignores retention.ms and

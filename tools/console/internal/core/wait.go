@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster"
 )
 
@@ -57,9 +58,7 @@ func after(ctx context.Context, d time.Duration) <-chan struct{} {
 	go func() {
 		for d > 0 {
 			began := time.Now()
-			select {
-			case <-time.After(min(d, waitStep)):
-			case <-ctx.Done():
+			if !wait.For(ctx, min(d, waitStep)) {
 				return
 			}
 			d -= min(time.Since(began), longestStep)

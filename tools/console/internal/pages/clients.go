@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
@@ -230,7 +231,7 @@ var unusedPeriods = []time.Duration{time.Hour, 24 * time.Hour, 7 * 24 * time.Hou
 func unusedTopics(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	d := &unusedData{Period: cmp.Or(req.Get("for"), "7d")}
 	for _, p := range unusedPeriods {
-		d.Periods = append(d.Periods, clients.Span(p))
+		d.Periods = append(d.Periods, phrase.Span(p))
 	}
 	at := slices.Index(d.Periods, d.Period)
 	if at < 0 {

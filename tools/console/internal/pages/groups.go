@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/cluster/zkgroups"
@@ -127,7 +128,7 @@ func estimateText(mark string, d time.Duration) string {
 	case d == 0:
 		mark = ""
 	}
-	return mark + lag.FormatDuration(d)
+	return mark + phrase.Estimate(d)
 }
 
 // LagText marks a sum that leaves out partitions.

@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
 	"barnabas/tools/diagnose/impact"
-	"barnabas/tools/diagnose/lag"
 	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/plan"
 )
@@ -159,7 +159,7 @@ func timeToCopy(p *runner.Plan, bytes int64) string {
 	case d >= 10*time.Minute:
 		d = d.Round(time.Minute)
 	}
-	return "about " + lag.FormatDuration(max(time.Second, d.Round(time.Second)))
+	return "about " + phrase.Estimate(max(time.Second, d.Round(time.Second)))
 }
 
 func shareRows(w *cluster.World, shares []plan.Share) (rows []shareRow) {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
-	"barnabas/tools/diagnose/lag"
 	"barnabas/tools/diagnose/warning"
 )
 
@@ -41,7 +41,7 @@ func summarizePlan(p *runner.Plan) planSummary {
 		s.Bytes += m.Bytes
 	}
 	if p.Over() {
-		s.Took = lag.FormatDuration(p.Ended.Sub(p.Started).Round(time.Second))
+		s.Took = phrase.Estimate(p.Ended.Sub(p.Started).Round(time.Second))
 	}
 	return s
 }

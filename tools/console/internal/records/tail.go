@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/console/internal/core"
 )
 
@@ -97,10 +98,8 @@ func serveTail(c *core.Console, w http.ResponseWriter, r *http.Request, user cor
 		if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil || out.Flush() != nil {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, tailInterval) {
 			return
-		case <-time.After(tailInterval):
 		}
 		if t, event, err = tailRound(ctx, c, t, req); err != nil {
 			event = tailEvent{Faults: []string{err.Error()}}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/acl/topicaccess"
 	"barnabas/internal/protocol/comparison"
@@ -30,7 +31,7 @@ func planACLs(c *command.Call, d *restoration) error {
 		return here.Err
 	case here.NoAuthorizer && !renames:
 		d.problem("the backup has %s, and this cluster has no authorizer, so anyone could read the topics; set authorizer.class.name, or use --no-acls",
-			output.Count(len(d.plan.ACLs), "ACL"))
+			phrase.Count(len(d.plan.ACLs), "ACL"))
 	case here.NoAuthorizer:
 	case renames:
 		planRenamedACLs(c, d, here, d.revocations(here, id))

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/config"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/clientauth"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
@@ -146,7 +147,7 @@ func recallOptions(c *command.Call, place *backups.Place, job *backups.Job) erro
 	}
 	job.Recall(stored, c.IsSet)
 	if before := time.Duration(stored.RetentionMs) * time.Millisecond; job.Retention < before {
-		c.Note("Warning: --retention shortens the backup's retention from %s to %s", backups.DurationText(before), backups.DurationText(job.Retention))
+		c.Note("Warning: --retention shortens the backup's retention from %s to %s", phrase.Days(before), phrase.Days(job.Retention))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/coordinatorretry"
@@ -149,7 +150,7 @@ func awaitEmptyGroups(c *command.Call, d *restoration) (err error) {
 		return nil
 	}
 	c.Note("Waiting up to %s until these groups have no members: %s. A stopped consumer stays a member for its session.timeout.ms.",
-		cluster.FormatDuration(c.Duration("group-wait")), output.FirstFew(awaited))
+		phrase.Duration(c.Duration("group-wait")), output.FirstFew(awaited))
 	c.PollFor(c.Duration("group-wait"), func() bool {
 		err = findActiveGroups(c, d)
 		return err == nil && len(d.awaitedGroups()) == 0

@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/storage/backupstore"
 	"barnabas/tools/cluster"
-	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
@@ -45,7 +45,7 @@ func (p *pointLine) String() string {
 	if p == nil {
 		return "none"
 	}
-	return fmt.Sprintf("%s (%s, %s ago)", p.Name, output.FormatMillis(p.Time), clients.Span(time.Since(time.UnixMilli(p.Time))))
+	return fmt.Sprintf("%s (%s, %s ago)", p.Name, output.FormatMillis(p.Time), phrase.Span(time.Since(time.UnixMilli(p.Time))))
 }
 
 type backupTopic struct {
@@ -130,7 +130,7 @@ type backupListing struct {
 }
 
 func (d *backupListing) Show(w io.Writer) {
-	output.SafeLine(w, "Backup of cluster %s: %s, %s\nOldest: %s\nNewest: %s\n", output.OrDash(d.ClusterID), output.Count(d.Count, "restore point"), output.Size(&d.Bytes),
+	output.SafeLine(w, "Backup of cluster %s: %s, %s\nOldest: %s\nNewest: %s\n", output.OrDash(d.ClusterID), phrase.Count(d.Count, "restore point"), output.Size(&d.Bytes),
 		d.Oldest.String(), d.Newest.String())
 	if d.Points != nil {
 		rows := [][]string{{"POINT", "TIME", "COMPLETE", "CONSISTENT"}}
@@ -330,7 +330,7 @@ type backupProblem struct {
 }
 
 func (d *verifiedBackup) Show(w io.Writer) {
-	fmt.Fprintf(w, "Read %s with %s of records, and checked %s.\n", output.Count(int(d.Objects), "object"), output.Size(&d.Bytes), output.Count(d.Points, "restore point"))
+	fmt.Fprintf(w, "Read %s with %s of records, and checked %s.\n", phrase.Count(int(d.Objects), "object"), output.Size(&d.Bytes), phrase.Count(d.Points, "restore point"))
 	for _, p := range d.Problems {
 		output.SafeLine(w, "Problem: %s", p.Reason)
 	}
@@ -342,7 +342,7 @@ func (d *verifiedBackup) Show(w io.Writer) {
 		}
 	}
 	if len(d.Leftovers) > 0 {
-		fmt.Fprintf(w, "Not needed by any point: %s. The writer adopts or deletes them.\n", output.Count(len(d.Leftovers), "object"))
+		fmt.Fprintf(w, "Not needed by any point: %s. The writer adopts or deletes them.\n", phrase.Count(len(d.Leftovers), "object"))
 	}
 	if len(d.Problems)+len(d.Broken) == 0 {
 		fmt.Fprintln(w, "Nothing is missing or damaged.")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
@@ -105,7 +106,7 @@ func (d restorePlan) Show(w io.Writer) {
 		output.Columns(w, rows)
 		fmt.Fprintln(w)
 	}
-	output.SafeLine(w, "Groups: %s\nTo create: %s, %s", output.OrDash(output.FirstFew(d.Groups)), output.Count(d.ACLs, "ACL"), output.Count(d.Quotas, "quota"))
+	output.SafeLine(w, "Groups: %s\nTo create: %s, %s", output.OrDash(output.FirstFew(d.Groups)), phrase.Count(d.ACLs, "ACL"), phrase.Count(d.Quotas, "quota"))
 	if len(d.SkippedGroups) > 0 {
 		output.SafeLine(w, "While these groups have members here, their offsets are not restored: %s", strings.Join(d.SkippedGroups, ", "))
 	}
@@ -291,7 +292,7 @@ func planTopics(c *command.Call, d *restoration) error {
 		d.note("All records of tiered topics go to the brokers' disks, and stay there unless this cluster has tiered storage: %s.", output.FirstFew(tiered))
 	}
 	if n := len(d.RetentionCommands); n > 0 {
-		d.note("Retention, which would delete the old records at once, and unclean leader election are turned off for %s, unless you use --keep-retention.", output.Count(n, "topic"))
+		d.note("Retention, which would delete the old records at once, and unclean leader election are turned off for %s, unless you use --keep-retention.", phrase.Count(n, "topic"))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
@@ -118,7 +119,7 @@ func (d *restoration) warnOfUncreatableTopics(s *cluster.Snapshot) {
 			groups = "share groups"
 		}
 		d.warnOfBrokers("%s cannot be restored, so the restore cannot end, until you start %s: %s cannot be created with %s=%d and %s",
-			groups, output.Count(factor-len(s.Brokers), "more broker"), name, topicref.Lookup(name).FactorConfig, factor, output.Count(len(s.Brokers), "broker"))
+			groups, phrase.Count(factor-len(s.Brokers), "more broker"), name, topicref.Lookup(name).FactorConfig, factor, phrase.Count(len(s.Brokers), "broker"))
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
 	"barnabas/tools/cluster"
@@ -103,13 +105,13 @@ func (d *restoration) finish() error {
 }
 
 func (d *restoration) Show(w io.Writer) {
-	topics := output.Count(len(d.Topics), "topic")
+	topics := phrase.Count(len(d.Topics), "topic")
 	if !d.request.Wants(backups.Topics) {
-		topics = "the configs of " + output.Count(len(d.configs), "topic")
+		topics = "the configs of " + phrase.Count(len(d.configs), "topic")
 	}
 	if d.Earlier != finished {
-		output.SafeLine(w, "Restored %s, %s, %s and %s from restore point %s.", topics, output.Count(len(d.Groups), "group"),
-			output.Count(d.ACLs, "ACL"), output.Count(d.Quotas, "quota"), d.Point.Name)
+		output.SafeLine(w, "Restored %s, %s, %s and %s from restore point %s.", topics, phrase.Count(len(d.Groups), "group"),
+			phrase.Count(d.ACLs, "ACL"), phrase.Count(d.Quotas, "quota"), d.Point.Name)
 	} else if output.SafeLine(w, "This command has already restored %s from restore point %s. They were not changed.", topics, d.Point.String()); len(d.Groups) > 0 {
 		output.SafeLine(w, "Restored the missing offsets of these groups: %s", output.FirstFew(d.Groups))
 	}
@@ -232,15 +234,13 @@ func awaitRestore(c *command.Call, d *restoration) error {
 			if eta, known := pace.Remaining(); failure != "" || left == 0 || pace.Stalled() {
 				line += "; waiting: " + cmp.Or(failure, waiting)
 			} else if known && eta >= time.Second {
-				line += ", about " + cluster.FormatDuration(eta.Round(time.Second)) + " to go"
+				line += ", about " + phrase.Duration(eta.Round(time.Second)) + " to go"
 			}
 			printed = time.Now()
 			c.Note("%s", line)
 		}
-		select {
-		case <-c.Ctx.Done():
+		if !wait.For(c.Ctx, restorePause(time.Since(began))) {
 			return c.Ctx.Err()
-		case <-time.After(restorePause(time.Since(began))):
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
@@ -42,7 +43,7 @@ func backupUndelete() *cli.Command {
 			objects[path.Dir(h.Key)]++
 		}
 		for _, folder := range slices.Sorted(maps.Keys(objects)) {
-			_ = d.Result(command.Change{Kind: "folder", Name: folder, Action: "undelete", What: output.Count(objects[folder], "object")}, nil)
+			_ = d.Result(command.Change{Kind: "folder", Name: folder, Action: "undelete", What: phrase.Count(objects[folder], "object")}, nil)
 		}
 		return d, nil
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/documents"
@@ -45,7 +46,7 @@ func (d *brokersDocument) Show(w io.Writer) {
 	}
 	output.Columns(w, rows)
 	if d.Offline > 0 {
-		fmt.Fprintf(w, "\nWithout a leader: %d of %s.\n", d.Offline, output.Count(d.Partitions, "partition"))
+		fmt.Fprintf(w, "\nWithout a leader: %d of %s.\n", d.Offline, phrase.Count(d.Partitions, "partition"))
 	}
 	if d.ZooKeeper == cluster.ZooKeeperUnavailable {
 		fmt.Fprintln(w, "\nZooKeeper is unavailable: this list may be stale.")

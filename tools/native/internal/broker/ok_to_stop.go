@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/impact"
 	"barnabas/tools/documents"
@@ -146,7 +147,7 @@ func (d *stopDocument) Show(w io.Writer) {
 		output.SafeLine(w, "%s: %s", c.Summary, c.Examples())
 	}
 	if n := len(slices.DeleteFunc(slices.Clone(d.Partitions), func(p impact.HarmedPartition) bool { return !p.Unavoidable })); n > 0 {
-		output.SafeLine(w, "Waiting does not help %s with too few replicas on other brokers.", output.Count(n, "partition"))
+		output.SafeLine(w, "Waiting does not help %s with too few replicas on other brokers.", phrase.Count(n, "partition"))
 		if n == len(d.Partitions) && d.OK != nil && !*d.OK {
 			output.SafeLine(w, "Add replicas with 'barnabas topic rf', or accept this with --allow-unavoidable.")
 		}

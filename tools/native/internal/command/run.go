@@ -15,7 +15,7 @@ import (
 
 	"barnabas/config/textfile"
 	"barnabas/internal/base/logging"
-	"barnabas/tools/cluster"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster/requestfailure"
 	"barnabas/tools/documents"
 	"barnabas/tools/input/pasted"
@@ -115,7 +115,7 @@ func runWithin(parent context.Context, limit time.Duration, run func(context.Con
 	if timer.Stop() {
 		return err
 	}
-	message := fmt.Sprintf("after %s (--timeout)", cluster.FormatDuration(limit))
+	message := fmt.Sprintf("after %s (--timeout)", phrase.Duration(limit))
 	var interrupted *InterruptedError
 	switch {
 	case errors.As(err, &interrupted):

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"barnabas/tools/cluster"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/input/units/unitflags"
 	"barnabas/tools/native/internal/output"
 )
@@ -65,10 +65,10 @@ func (d Spec) Build() *cli.Command {
 	}, d.Backend.flags(), d.Backend.contextFlags())
 	timeout := TimeoutFlag(d.LongRunning)
 	if d.Timeout > 0 {
-		timeout.Value, timeout.DefaultText = d.Timeout, cluster.FormatDuration(d.Timeout)
+		timeout.Value, timeout.DefaultText = d.Timeout, phrase.Duration(d.Timeout)
 	}
 	if d.MayWait {
-		timeout.DefaultText = cluster.FormatDuration(timeout.Value) + ", or no limit if it waits"
+		timeout.DefaultText = phrase.Duration(timeout.Value) + ", or no limit if it waits"
 	}
 	flags = append(flags, timeout, d.YesFlag())
 	if d.Watchable {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/documents"
@@ -104,7 +105,7 @@ func (d *unreferencedDocument) Show(w io.Writer) {
 	if len(d.Items) > 0 {
 		output.Columns(w, rows)
 	}
-	fmt.Fprintf(w, "Unreferenced: %s, %s\n", output.Count(len(d.Items), "item"), cluster.ByteCount(d.Bytes))
+	fmt.Fprintf(w, "Unreferenced: %s, %s\n", phrase.Count(len(d.Items), "item"), cluster.ByteCount(d.Bytes))
 	for _, err := range d.Errors {
 		fmt.Fprintf(w, "Not listed: %s\n", strings.Map(output.Visible, err))
 	}
@@ -189,7 +190,7 @@ func deleteUnreferenced(c *command.Call) (output.Document, error) {
 		listed := len(items)
 		items = slices.DeleteFunc(items, func(r unreferencedRow) bool { return r.InQuarantine })
 		if len(items) < listed && c.String("output") == "table" {
-			c.Note("Keeping %s in quarantines; --quarantines includes those.", output.Count(listed-len(items), "item"))
+			c.Note("Keeping %s in quarantines; --quarantines includes those.", phrase.Count(listed-len(items), "item"))
 		}
 	}
 	var existing []cluster.Topic
@@ -206,7 +207,7 @@ func deleteUnreferenced(c *command.Call) (output.Document, error) {
 		bytes += r.Bytes
 	}
 	if len(items) > 0 {
-		if err := c.Confirm(fmt.Sprintf("deleting %s (%s)", output.Count(len(items), "item"), cluster.ByteCount(bytes)), "delete"); err != nil {
+		if err := c.Confirm(fmt.Sprintf("deleting %s (%s)", phrase.Count(len(items), "item"), cluster.ByteCount(bytes)), "delete"); err != nil {
 			return nil, err
 		}
 	}

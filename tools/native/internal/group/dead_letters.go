@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/diagnose/warning"
@@ -75,7 +76,7 @@ func showExpiredLetters(w io.Writer, topic string, atMost *int64) {
 	case atMost == nil:
 		output.SafeLine(w, "Whether %s has deleted letters that no redrive had reached is unknown: the redrive's position cannot be read, or is beyond the topic's end.", topic)
 	case *atMost > 0:
-		output.SafeLine(w, "Expired: %s has deleted up to %s that no redrive had reached. Check its retention.", topic, output.Count(int(*atMost), "letter"))
+		output.SafeLine(w, "Expired: %s has deleted up to %s that no redrive had reached. Check its retention.", topic, phrase.Count(int(*atMost), "letter"))
 	}
 }
 
@@ -146,9 +147,9 @@ func (d *redriveDocument) Show(w io.Writer) {
 		sent, skipped = "Would send", "Would not send"
 	}
 	for _, topic := range slices.Sorted(maps.Keys(d.Sent)) {
-		output.SafeLine(w, "%s %s from %s back to %s.", sent, output.Count(d.Sent[topic], "record"), d.Topic, topic)
+		output.SafeLine(w, "%s %s from %s back to %s.", sent, phrase.Count(d.Sent[topic], "record"), d.Topic, topic)
 		if n := d.Oversized[topic]; n > 0 {
-			output.SafeLine(w, "Topic %s may refuse %s: larger than its max.message.bytes before compression.", topic, output.Count(n, "record"))
+			output.SafeLine(w, "Topic %s may refuse %s: larger than its max.message.bytes before compression.", topic, phrase.Count(n, "record"))
 		}
 	}
 	if len(d.Sent) == 0 {
@@ -162,7 +163,7 @@ func (d *redriveDocument) Show(w io.Writer) {
 		for _, r := range d.SkippedLetters {
 			ranges = append(ranges, r.String())
 		}
-		output.SafeLine(w, "%s %s.", skipped, output.Count(d.Skipped, "letter"))
+		output.SafeLine(w, "%s %s.", skipped, phrase.Count(d.Skipped, "letter"))
 		fmt.Fprintf(w, "Not sent, as PARTITION:OFFSET for --letter: %s.\n", strings.Join(ranges, ", "))
 	}
 	for _, why := range slices.Sorted(maps.Keys(d.Doubtful)) {
@@ -231,7 +232,7 @@ func redrive(c *command.Call) (output.Document, error) {
 	}
 	if choice == "" && len(d.Doubtful) > 0 {
 		return d, fmt.Errorf("nothing was sent, because of %s: see 'barnabas group dead-letters', and add --doubtful send or --doubtful skip",
-			output.Count(d.Skipped, "doubtful letter"))
+			phrase.Count(d.Skipped, "doubtful letter"))
 	}
 	readers, missing := c.Cluster.KnownReaders(c.Ctx, s)
 	for _, topic := range slices.Sorted(maps.Keys(d.Sent)) {

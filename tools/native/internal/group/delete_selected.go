@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/coordinatorretry"
 	"barnabas/tools/documents"
@@ -86,12 +87,12 @@ func (d *selectedDeletion) Show(w io.Writer) {
 		fmt.Fprintf(w, "... and %d more; -o json lists all.\n", more)
 	}
 	if d.DryRun {
-		fmt.Fprintf(w, "Would delete %s without members.", output.Count(len(d.Changes), "group"))
+		fmt.Fprintf(w, "Would delete %s without members.", phrase.Count(len(d.Changes), "group"))
 	} else {
-		fmt.Fprintf(w, "Deleted %d of %s without members.", done, output.Count(len(d.Changes), "group"))
+		fmt.Fprintf(w, "Deleted %d of %s without members.", done, phrase.Count(len(d.Changes), "group"))
 	}
 	if len(d.Kept) > 0 {
-		fmt.Fprintf(w, " Not selected: %s with members.", output.Count(len(d.Kept), "group"))
+		fmt.Fprintf(w, " Not selected: %s with members.", phrase.Count(len(d.Kept), "group"))
 	}
 	fmt.Fprintln(w)
 	output.ShowIncomplete(w, d.Incomplete)
@@ -117,7 +118,7 @@ func deleteSelectedGroups(c *command.Call) (output.Document, error) {
 		return d, command.ExitIncomplete(d.Incomplete)
 	}
 	if c.Asks() {
-		what := fmt.Sprintf("deleting %s with the committed offsets", output.Count(len(d.Changes), "group"))
+		what := fmt.Sprintf("deleting %s with the committed offsets", phrase.Count(len(d.Changes), "group"))
 		if err := c.ConfirmPreview(d, what, strconv.Itoa(len(d.Changes))); err != nil {
 			return nil, err
 		}

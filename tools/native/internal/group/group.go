@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/cluster/zkgroups"
@@ -39,9 +40,9 @@ func lagText(s documents.LagSum) string {
 	case n <= 0:
 		return output.NumberOrDash(s.Lag)
 	case s.Lag == nil:
-		return fmt.Sprintf("unknown (%s)", output.Count(n, "partition"))
+		return fmt.Sprintf("unknown (%s)", phrase.Count(n, "partition"))
 	default:
-		return fmt.Sprintf(">=%d (%s unknown)", *s.Lag, output.Count(n, "partition"))
+		return fmt.Sprintf(">=%d (%s unknown)", *s.Lag, phrase.Count(n, "partition"))
 	}
 }
 
@@ -237,7 +238,7 @@ func (g describedGroup) showHead(w io.Writer) {
 	} else if g.Counts != nil {
 		fmt.Fprintln(w, "Type share")
 	}
-	output.SafeLine(w, "Status: %s; lag in time: %s", g.Reason, lag.FormatDuration(time.Duration(output.OrNone(g.LagSeconds))*time.Second))
+	output.SafeLine(w, "Status: %s; lag in time: %s", g.Reason, phrase.Estimate(time.Duration(output.OrNone(g.LagSeconds))*time.Second))
 }
 
 func groupDescribe() *cli.Command {
@@ -374,7 +375,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error); with
 					if err != nil {
 						return err
 					}
-					one.What = "offsets of " + output.Count(len(committed), "partition")
+					one.What = "offsets of " + phrase.Count(len(committed), "partition")
 					switch {
 					case cluster.Gone(described[name]):
 						err = &cluster.NotFoundError{Kind: "group", Name: name}

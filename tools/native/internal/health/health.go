@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/documents"
@@ -168,7 +169,7 @@ Each finding has advice. It has commands only if they can fix it now; they carry
 			stallTime := c.Duration("stall-time")
 			if stallTime <= 0 || c.IsSet("stall-time") && stallTime >= c.Duration("timeout") {
 				return nil, command.UsageErrorf("--stall-time %v must be positive and shorter than --timeout %v",
-					cluster.FormatDuration(stallTime), cluster.FormatDuration(c.Duration("timeout")))
+					phrase.Duration(stallTime), phrase.Duration(c.Duration("timeout")))
 			}
 			c.Cluster.StallTime = stallTime
 			if c.IsSet("stall-time") {

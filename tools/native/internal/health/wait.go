@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/health"
@@ -66,7 +67,7 @@ func awaitHealth(ctx context.Context, limit time.Duration, check func(context.Co
 		case <-time.After(pause):
 		}
 	}
-	note("The cluster is not healthy after %s (--timeout).", cluster.FormatDuration(limit))
+	note("The cluster is not healthy after %s (--timeout).", phrase.Duration(limit))
 	if last == nil && lastErr == nil {
 		return nil, ctx.Err()
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/documents"
@@ -52,7 +53,7 @@ func clearLosses(c *command.Call) (output.Document, error) {
 	} else if len(list.Topics) == 0 {
 		return d, nil
 	}
-	if err := c.Confirm("clearing the data losses of "+output.Count(len(list.Topics), "topic"), "clear"); err != nil {
+	if err := c.Confirm("clearing the data losses of "+phrase.Count(len(list.Topics), "topic"), "clear"); err != nil {
 		return nil, err
 	}
 	var errs []error
@@ -70,11 +71,11 @@ func clearLosses(c *command.Call) (output.Document, error) {
 			errs = append(errs, d.Result(command.Change{Kind: "partition", Name: plan.Partition{Topic: t.Topic, ID: l.Partition}.String(), Action: "clear", What: what}, err))
 		}
 		if t.More > 0 {
-			errs = append(errs, d.Result(command.Change{Kind: "topic", Name: t.Topic, Action: "clear", What: output.Count(t.More, "election") + " not listed"}, err))
+			errs = append(errs, d.Result(command.Change{Kind: "topic", Name: t.Topic, Action: "clear", What: phrase.Count(t.More, "election") + " not listed"}, err))
 		}
 	}
 	if list.More > 0 {
-		c.Note("%s more have losses: run the command again", output.Count(list.More, "topic"))
+		c.Note("%s more have losses: run the command again", phrase.Count(list.More, "topic"))
 	}
 	return d, command.ExitOfFirst(errs)
 }

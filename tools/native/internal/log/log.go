@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
@@ -253,7 +254,7 @@ func (d *dump) file(file string, of logdir.Log) error {
 	case err != nil && !errors.Is(err, recordrow.ErrEnough):
 		return fmt.Errorf("%s: %w", file, err)
 	case err == nil && rest > 0:
-		d.Note("%s: the last %s are not a complete batch", file, output.Count(int(rest), "byte"))
+		d.Note("%s: the last %s are not a complete batch", file, phrase.Count(int(rest), "byte"))
 	}
 	return err
 }
@@ -367,9 +368,9 @@ func (s *startupResult) startupText() string {
 	case s.OutOfUse != nil:
 		return "take it offline: " + *s.OutOfUse
 	case s.Committed != nil:
-		return fmt.Sprintf("truncate %s, losing committed records up to offset %d", output.Count(int(s.Cut), "byte"), *s.Committed)
+		return fmt.Sprintf("truncate %s, losing committed records up to offset %d", phrase.Count(int(s.Cut), "byte"), *s.Committed)
 	case s.Cut > 0:
-		return "truncate " + output.Count(int(s.Cut), "byte") + " of incomplete data"
+		return "truncate " + phrase.Count(int(s.Cut), "byte") + " of incomplete data"
 	case s.Recovers:
 		return "recover it without truncation"
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 	"barnabas/tools/native/internal/command"
-	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/recordrow"
 )
 
@@ -132,7 +132,7 @@ func TestDamageIsReportedWithItsPosition(t *testing.T) {
 	s := d.Logs[0].Start
 	assert.Equal(t, []any{false, true, int64(4)}, []any{s.Clean, s.Recovers, s.End})
 	assert.Positive(t, s.Cut)
-	assert.Equal(t, "truncate "+output.Count(int(s.Cut), "byte")+" of incomplete data", s.startupText())
+	assert.Equal(t, "truncate "+phrase.Count(int(s.Cut), "byte")+" of incomplete data", s.startupText())
 	after, err := os.ReadFile(segment)
 	require.NoError(t, err)
 	assert.Equal(t, data, after, "nothing was changed")

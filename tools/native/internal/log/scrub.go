@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/documents"
@@ -231,9 +232,9 @@ func (r *scrubRun) wait() error {
 		}
 		printed = time.Now()
 		if t.running == 0 && t.repairing > 0 {
-			r.Note("Waiting for %s", output.Count(t.repairing, "repair"))
+			r.Note("Waiting for %s", phrase.Count(t.repairing, "repair"))
 		} else {
-			r.Note("Checked %d of %s, %s of %s", t.checked, output.Count(t.replicas, "replica"), cluster.ByteCount(t.decodeBytes), cluster.ByteCount(t.bytes))
+			r.Note("Checked %d of %s, %s of %s", t.checked, phrase.Count(t.replicas, "replica"), cluster.ByteCount(t.decodeBytes), cluster.ByteCount(t.bytes))
 		}
 	}
 }

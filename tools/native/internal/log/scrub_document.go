@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/documents"
@@ -75,7 +76,7 @@ func scrubDocumentOf(statuses map[int32]*extension.StorageStatus, failed map[int
 				row.Errors = append(row.Errors, fmt.Sprintf("and %d more", j.Failed-len(j.Failures)))
 			}
 			if s.Suspect > 0 {
-				row.Errors = append(row.Errors, output.Count(s.Suspect, "replica")+" with a finding that is not settled yet; see the broker's log")
+				row.Errors = append(row.Errors, phrase.Count(s.Suspect, "replica")+" with a finding that is not settled yet; see the broker's log")
 			}
 		}
 		if err := failed[id]; err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/documents"
 	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
@@ -122,7 +123,7 @@ func (d *migration) Show(w io.Writer) {
 		found[f.Severity]++
 	}
 	line("%s: cluster %s; %s, %d unknown, %s, %s", strings.ToUpper(strings.ReplaceAll(string(d.Decision), "_", "-")), output.OrDash(d.ClusterID),
-		output.Count(found[migrate.Blocker], "blocker"), found[migrate.Unknown], output.Count(found[migrate.Warning], "warning"), output.Count(found[migrate.Note], "note"))
+		phrase.Count(found[migrate.Blocker], "blocker"), found[migrate.Unknown], phrase.Count(found[migrate.Warning], "warning"), phrase.Count(found[migrate.Note], "note"))
 	line("")
 	rows := [][]string{{"BROKER", "ADDRESS", "SOFTWARE", "RELEASE", "PROTOCOL", "CONTROLLER"}}
 	for _, b := range d.Brokers {

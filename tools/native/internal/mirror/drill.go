@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/diagnose/health"
@@ -142,8 +143,8 @@ func (d *drill) Show(w io.Writer) {
 	case d.DryRun:
 		fmt.Fprintln(w, "Nothing was changed.")
 	case d.Done && d.verb == mirrorstate.StartDrill:
-		output.SafeLine(w, "Writable for the drill: %s. Copying goes on after 'barnabas mirror drill end %s'.", output.Count(len(d.Topics), "topic"), d.Mirror)
+		output.SafeLine(w, "Writable for the drill: %s. Copying goes on after 'barnabas mirror drill end %s'.", phrase.Count(len(d.Topics), "topic"), d.Mirror)
 	case d.Done:
-		fmt.Fprintf(w, "Read-only, with no records or group offsets of a drill: %s.\n", output.Count(len(d.Topics), "topic"))
+		fmt.Fprintf(w, "Read-only, with no records or group offsets of a drill: %s.\n", phrase.Count(len(d.Topics), "topic"))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
@@ -75,7 +76,7 @@ func activeProducers(c *command.Call, topics []string) (warnings []string) {
 		}
 		if use := view.Use(t.Name, t.ReplicaBrokers()); use.Written >= 0 && use.Written.Duration() < activeWithin {
 			warnings = append(warnings, fmt.Sprintf("topic %s has active producers here, which the failback makes fail; the last write was %s ago",
-				t.Name, clients.Span(use.Written.Duration())))
+				t.Name, phrase.Span(use.Written.Duration())))
 		} else if use.Unknown != "" {
 			warnings = append(warnings, fmt.Sprintf("it is unknown whether producers still write to topic %s here: %s", t.Name, use.Unknown))
 		}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
@@ -47,7 +47,7 @@ Exits with 1 at the timeout, at once if waiting would not help, if a group would
 			if c.Bool("dry-run") {
 				quiet = 0
 			} else if quiet < 0 || quiet >= c.Duration("timeout") {
-				return nil, command.UsageErrorf("--quiet-time %s must be from 0 to below --timeout %s", cluster.FormatDuration(quiet), cluster.FormatDuration(c.Duration("timeout")))
+				return nil, command.UsageErrorf("--quiet-time %s must be from 0 to below --timeout %s", phrase.Duration(quiet), phrase.Duration(c.Duration("timeout")))
 			}
 			if err := c.Confirm("promoting the topics of mirror "+c.Args().First(), c.Args().First()); err != nil {
 				return nil, err
@@ -222,7 +222,7 @@ func (d *promotion) Show(w io.Writer) {
 		fmt.Fprintln(w, "SOURCE-END is the last known end. What the source has accepted since is missing too.")
 	}
 	if d.Done {
-		fmt.Fprintf(w, "Writable: %s.\n", output.Count(len(d.Topics), "topic"))
+		fmt.Fprintf(w, "Writable: %s.\n", phrase.Count(len(d.Topics), "topic"))
 	} else if d.DryRun {
 		fmt.Fprintln(w, "Nothing was changed.")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/health"
@@ -102,7 +103,7 @@ func showMirrorHead(w io.Writer, m documents.Mirror) {
 		output.SafeLine(w, "Rate limit: %s/s for each broker", cluster.ByteCount(*m.Rate))
 	}
 	if m.LastSync != nil {
-		output.SafeLine(w, "Last sync of topics, configs and %s: %s", output.Count(*m.Groups, "group"), output.FormatMillis(*m.LastSync))
+		output.SafeLine(w, "Last sync of topics, configs and %s: %s", phrase.Count(*m.Groups, "group"), output.FormatMillis(*m.LastSync))
 	} else if m.State == mirrorstate.Active {
 		fmt.Fprintln(w, "Last sync of topics, configs and groups: unknown")
 	}

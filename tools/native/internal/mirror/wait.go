@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )
@@ -39,7 +39,7 @@ func awaitMirror(c *command.Call, request mirrorstate.Command, unfinished string
 		case <-time.After(command.ProgressPause):
 		}
 	}
-	return last, fmt.Errorf("timed out after %s (--timeout), and %s%s; the command may be repeated", cluster.FormatDuration(c.Duration("timeout")), unfinished, reason)
+	return last, fmt.Errorf("timed out after %s (--timeout), and %s%s; the command may be repeated", phrase.Duration(c.Duration("timeout")), unfinished, reason)
 }
 
 // waitingOf leaves out the topics that only wait for others.

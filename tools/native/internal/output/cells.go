@@ -3,9 +3,9 @@ package output
 import (
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 )
 
@@ -60,11 +60,7 @@ func IDs(list []int32) string {
 	if len(list) == 0 {
 		return "-"
 	}
-	var parts []string
-	for _, id := range list {
-		parts = append(parts, strconv.Itoa(int(id)))
-	}
-	return strings.Join(parts, ",")
+	return phrase.Join(list, ",")
 }
 
 // Brokers formats ids with their noun, as "broker 3" or "brokers 1,2".
@@ -83,21 +79,9 @@ func FormatMillis(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// Count formats a number with its noun, in the plural if needed.
-func Count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.Itoa(n) + " " + noun
-}
-
 // FirstFew lists the first ten items and counts the rest.
 func FirstFew(list []string) string {
-	const shown = 10
-	if len(list) <= shown {
-		return strings.Join(list, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(list[:shown], ", "), len(list)-shown)
+	return phrase.FirstFew(list, 10)
 }
 
 // AndMore counts the items that a list leaves out.
@@ -129,7 +113,7 @@ func Seconds(n *int64) string {
 	if n == nil {
 		return "-"
 	}
-	return cluster.FormatDuration(time.Duration(*n) * time.Second)
+	return phrase.Duration(time.Duration(*n) * time.Second)
 }
 
 // OrNone returns -1 for an unknown number.

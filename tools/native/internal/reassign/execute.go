@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
@@ -70,7 +71,7 @@ func Start(c *command.Call, w *cluster.World, k reassignment.Work) (refused map[
 		return nil, nil
 	}
 	if len(k.Joined) > 0 && c.String("output") == "table" {
-		c.Note("Already being reassigned: %s.", output.Count(len(k.Joined), "partition"))
+		c.Note("Already being reassigned: %s.", phrase.Count(len(k.Joined), "partition"))
 	}
 	unreachable, err := startReassignments(c, w, k.Start, rate)
 	if len(unreachable) > 0 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/impact"
 	"barnabas/tools/documents"
@@ -121,8 +122,8 @@ func (d *PlanDocument) Show(w io.Writer) {
 		d.showWords(w)
 		return
 	}
-	fmt.Fprintf(w, "%s: %s, %s and %s copied, %s.\n\n", d.Goal, output.Count(len(d.Moves), "partition"),
-		output.Count(d.Moved, "replica"), cluster.ByteCount(d.MovedBytes), output.Count(d.Leaders, "new preferred leader"))
+	fmt.Fprintf(w, "%s: %s, %s and %s copied, %s.\n\n", d.Goal, phrase.Count(len(d.Moves), "partition"),
+		phrase.Count(d.Moved, "replica"), cluster.ByteCount(d.MovedBytes), phrase.Count(d.Leaders, "new preferred leader"))
 	rows := [][]string{{"PARTITION", "REPLICAS", "TO", "COPIES", "LEADER"}}
 	for _, m := range d.Moves {
 		leader := "-"

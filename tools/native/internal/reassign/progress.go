@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/documents"
@@ -127,7 +128,7 @@ func (d *progressDocument) Show(w io.Writer) {
 
 // line summarizes the progress in one line.
 func (d *progressDocument) line() string {
-	parts := []string{output.Count(len(d.Moves), "partition") + " moving"}
+	parts := []string{phrase.Count(len(d.Moves), "partition") + " moving"}
 	if d.Left != nil {
 		parts = append(parts, output.Size(d.Left)+" left")
 	}
@@ -143,7 +144,7 @@ func (d *progressDocument) line() string {
 	switch {
 	case d.writes > 0: // obstacles names the cause
 	case waiting > 0 && d.copying: // under a throttle, partitions take turns
-		parts = append(parts, output.Count(waiting, "partition")+" waiting")
+		parts = append(parts, phrase.Count(waiting, "partition")+" waiting")
 	case waiting > 0:
 		parts = append(parts, "stalled")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster"
 	"barnabas/tools/decode"
 	"barnabas/tools/input/units"
@@ -332,12 +333,8 @@ func (k *consumption) keep(r *kgo.Record) error {
 }
 
 func (k *consumption) pause() error {
-	select {
-	case <-k.Ctx.Done():
-		return k.Ctx.Err()
-	case <-time.After(idlePause):
-		return nil
-	}
+	wait.For(k.Ctx, idlePause)
+	return k.Ctx.Err()
 }
 
 // readAll reads a partition to its end offset.

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/documents"
 	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
@@ -42,7 +43,7 @@ func (d *producedDocument) Show(w io.Writer) {
 	if d.DryRun {
 		verb = "Would produce"
 	}
-	fmt.Fprintf(w, "%s %s to %s", verb, output.Count(d.Records, "record"), d.Topic)
+	fmt.Fprintf(w, "%s %s to %s", verb, phrase.Count(d.Records, "record"), d.Topic)
 	if d.Failed > 0 {
 		fmt.Fprintf(w, "; %d failed, first error: %s", d.Failed, *d.Error)
 	}

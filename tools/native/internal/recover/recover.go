@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/config"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
@@ -50,7 +51,7 @@ type scanDocument struct {
 }
 
 func (d *scanDocument) Show(w io.Writer) {
-	fmt.Fprintf(w, "Broker %d of cluster %s has %s. Saved the report as %s.\n", d.Broker, output.OrDash(d.ClusterID), output.Count(d.Replicas, "replica"), d.File)
+	fmt.Fprintf(w, "Broker %d of cluster %s has %s. Saved the report as %s.\n", d.Broker, output.OrDash(d.ClusterID), phrase.Count(d.Replicas, "replica"), d.File)
 }
 
 func recoverScan(tiering recovery.Tiering) *cli.Command {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/documents"
 	"barnabas/tools/kafka"
 	"barnabas/tools/native/internal/command"
@@ -40,9 +41,9 @@ func (d *rebuiltDocument) Show(w io.Writer) {
 	output.Columns(w, rows)
 	showNotes(w, unusable)
 	if d.DryRun {
-		fmt.Fprintf(w, "Would record %s. Nothing was changed.\n", output.Count(added, "remote segment"))
+		fmt.Fprintf(w, "Would record %s. Nothing was changed.\n", phrase.Count(added, "remote segment"))
 	} else {
-		fmt.Fprintf(w, "Recorded %s.\n", output.Count(added, "remote segment"))
+		fmt.Fprintf(w, "Recorded %s.\n", phrase.Count(added, "remote segment"))
 	}
 }
 
@@ -110,7 +111,7 @@ type attachedDocument struct {
 
 func (d *attachedDocument) Show(w io.Writer) {
 	showNotes(w, d.Notes)
-	what := fmt.Sprintf("%s with the offsets %d to %d", output.Count(d.Segments, "remote segment"), d.Start, d.End-1)
+	what := fmt.Sprintf("%s with the offsets %d to %d", phrase.Count(d.Segments, "remote segment"), d.Start, d.End-1)
 	switch {
 	case !d.Changed:
 		fmt.Fprintf(w, "%s already continues after %s.\n", d.Dir, what)

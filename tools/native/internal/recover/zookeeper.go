@@ -11,7 +11,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/tools/documents"
 	"barnabas/tools/kafka/connect"
@@ -159,10 +161,8 @@ func awaitUnregistered(c *command.Call) error {
 			}
 			c.Note("Waiting for the %s %s to expire", what, strings.Join(ids, ", "))
 		}
-		select {
-		case <-c.Ctx.Done():
+		if !wait.For(c.Ctx, command.ProgressPause) {
 			return c.Ctx.Err()
-		case <-time.After(command.ProgressPause):
 		}
 	}
 }
@@ -216,8 +216,8 @@ func (d *recoveryDocument) Show(w io.Writer) {
 	case d.Writes == 0:
 		fmt.Fprintln(w, "\nZooKeeper has all this already.")
 	case d.DryRun:
-		fmt.Fprintf(w, "\nThis would take %s. Nothing was changed.\n", output.Count(d.Writes, "write"))
+		fmt.Fprintf(w, "\nThis would take %s. Nothing was changed.\n", phrase.Count(d.Writes, "write"))
 	default:
-		fmt.Fprintf(w, "\nThis takes %s.\n", output.Count(d.Writes, "write"))
+		fmt.Fprintf(w, "\nThis takes %s.\n", phrase.Count(d.Writes, "write"))
 	}
 }

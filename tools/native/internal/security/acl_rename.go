@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/acl/topicaccess"
 	"barnabas/internal/protocol/comparison"
@@ -84,7 +85,7 @@ func checkEnforced(c *command.Call, broker int32, wanted []acl.Binding) error {
 		}
 	}
 	if len(missing) > 0 {
-		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("it lacks "+output.Count(len(missing), "ACL")))
+		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("it lacks "+phrase.Count(len(missing), "ACL")))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster/clients"
 	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/client"
@@ -55,9 +56,7 @@ func topClients(c *command.Call, last **clients.View) (output.Document, error) {
 	if err == nil && before == nil {
 		before = after
 		if before.Available() {
-			select {
-			case <-time.After(c.Duration("over")):
-			case <-c.Ctx.Done():
+			if !wait.For(c.Ctx, c.Duration("over")) {
 				return nil, c.Ctx.Err()
 			}
 			_, after, err = client.ReadClients(c, q)

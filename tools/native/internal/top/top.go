@@ -10,6 +10,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
 	"barnabas/tools/cluster/queues"
@@ -61,7 +63,7 @@ type topLine struct {
 func (l topLine) note() string {
 	var notes []string
 	if l.Unknown > 0 {
-		notes = append(notes, output.Count(l.Unknown, "partition")+" unknown")
+		notes = append(notes, phrase.Count(l.Unknown, "partition")+" unknown")
 	}
 	switch {
 	case l.SizePartial && l.noSizes:
@@ -225,9 +227,7 @@ Fields: by, over_seconds, bytes_out_estimated, rows (broker, topic, group, messa
 				if before, err = sample(c); err != nil {
 					return nil, err
 				}
-				select {
-				case <-time.After(c.Duration("over")):
-				case <-c.Ctx.Done():
+				if !wait.For(c.Ctx, c.Duration("over")) {
 					return nil, c.Ctx.Err()
 				}
 			}

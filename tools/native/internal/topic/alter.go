@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/wait"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/native/internal/command"
@@ -253,9 +254,7 @@ func (a alteration) world() (*cluster.World, error) {
 		if listed >= max(1, a.partitionCount) {
 			return w, nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-a.Ctx.Done():
+		if !wait.For(a.Ctx, pause) {
 			return nil, fmt.Errorf("waiting for the new partitions: %w", a.Ctx.Err())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/acl/topicaccess"
 	"barnabas/internal/protocol/comparison"
@@ -251,7 +252,7 @@ func previewUndelete(c *command.Call, request undelete.Command, t cluster.KeptTo
 	case slices.Contains(names, request.Name()):
 		err = fmt.Errorf("topic %s exists; choose another name with --as", request.Name())
 	case t.WithLog < t.Partitions && !t.Unknown && !request.AcceptLoss:
-		err = fmt.Errorf("live brokers have the logs of %d of %s; --accept-loss starts the others empty", t.WithLog, output.Count(t.Partitions, "partition"))
+		err = fmt.Errorf("live brokers have the logs of %d of %s; --accept-loss starts the others empty", t.WithLog, phrase.Count(t.Partitions, "partition"))
 	default:
 		c.Note("Your rights, missing records and open transactions are checked only by the undelete itself.")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
@@ -53,7 +54,7 @@ type unusedTopic struct {
 }
 
 func (d *unusedTopics) Show(w io.Writer) {
-	period := clients.Span(time.Duration(d.For) * time.Second)
+	period := phrase.Span(time.Duration(d.For) * time.Second)
 	rows := [][]string{{"TOPIC", "LAST-WRITE", "LAST-READ"}}
 	for _, t := range d.Unused {
 		rows = append(rows, []string{t.Topic, t.use.WrittenText(), t.use.ReadText()})
@@ -244,7 +245,7 @@ func previewDeletion(c *command.Call, names []string, kept *bool) (output.Docume
 		case groupsErr != nil:
 			users = "consumer groups unknown"
 		}
-		what := fmt.Sprintf("%s, %s, %s", output.Count(len(t.Partitions), "partition"), size, users)
+		what := fmt.Sprintf("%s, %s, %s", phrase.Count(len(t.Partitions), "partition"), size, users)
 		_ = d.Result(command.Change{Kind: "topic", Name: t.Name, Action: "delete", What: what}, nil)
 		d.Usage = append(d.Usage, topicUsageOf(t.Name, groups[t.Name], usage[i]))
 		d.Usage[i].Kept = kept
