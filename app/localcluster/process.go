@@ -136,6 +136,8 @@ type switchedSink struct {
 	killed  *atomic.Bool
 }
 
+var _ wire.FrameOwner = switchedSink{}
+
 func (s switchedSink) Freed(*wire.Request) { s.request.FreeFrame() }
 
 func (s switchedSink) Answered(_ *wire.Request, response wire.Response, failure error) {

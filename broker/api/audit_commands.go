@@ -86,12 +86,6 @@ func describeUndeleteCommand(c *undelete.Command) auditedCommand {
 			"wider.access": c.WiderAccess})}
 }
 
-// mirrorDefinitions is not part of mirrorService, whose methods a release has fixed.
-// *mirrorshell.Service implements it.
-type mirrorDefinitions interface {
-	Definition(name string) *mirrorstate.Definition
-}
-
 func (d *Dispatcher) describeMirrorCommand(c *mirrorstate.Command) auditedCommand {
 	if c.DryRun {
 		return auditedCommand{}
@@ -100,8 +94,8 @@ func (d *Dispatcher) describeMirrorCommand(c *mirrorstate.Command) auditedComman
 		commandOptions(map[string]any{"topics": strings.Join(c.Topics, ","), "accept.loss": c.AcceptLoss})...)
 	if c.Definition != nil || c.Verb == mirrorstate.Delete {
 		var old *mirrorstate.Definition
-		if defined, ok := d.deps.Mirrors.(mirrorDefinitions); ok && c.Verb != mirrorstate.Create {
-			old = defined.Definition(c.Name)
+		if d.deps.Mirrors != nil && c.Verb != mirrorstate.Create {
+			old = d.deps.Mirrors.Definition(c.Name)
 		}
 		changes = append(changes, audit.Diff(mirrorValues(old), mirrorValues(c.Definition), func(key, value string) audit.Value {
 			if strings.HasPrefix(key, mirrorPropertyPrefix) {

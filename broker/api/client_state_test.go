@@ -13,6 +13,8 @@ import (
 
 type describesOnlyGroups struct{ Authorizer }
 
+func (describesOnlyGroups) Generation() uint64 { return 0 }
+
 func (describesOnlyGroups) Allows(_ acl.Subject, _ kmsg.ACLOperation, resource kmsg.ACLResourceType, _ string) bool {
 	return resource == kmsg.ACLResourceTypeGroup
 }

@@ -20,6 +20,8 @@ type allowedNames struct {
 	names map[string]bool
 }
 
+func (allowedNames) Generation() uint64 { return 0 }
+
 func (a allowedNames) Allows(_ acl.Subject, _ kmsg.ACLOperation, _ kmsg.ACLResourceType, name string) bool {
 	return a.names[name]
 }

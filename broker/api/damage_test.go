@@ -38,6 +38,8 @@ type clusterOpAuthorizer struct {
 	op kmsg.ACLOperation
 }
 
+func (clusterOpAuthorizer) Generation() uint64 { return 0 }
+
 func (o clusterOpAuthorizer) Allows(_ acl.Subject, op kmsg.ACLOperation, resource kmsg.ACLResourceType, _ string) bool {
 	return op == o.op && resource == kmsg.ACLResourceTypeCluster
 }

@@ -15,6 +15,8 @@ import (
 
 type hidesTransactionalIDs struct{ Authorizer }
 
+func (hidesTransactionalIDs) Generation() uint64 { return 0 }
+
 func (hidesTransactionalIDs) Allows(_ acl.Subject, _ kmsg.ACLOperation, resource kmsg.ACLResourceType, _ string) bool {
 	return resource != kmsg.ACLResourceTypeTransactionalId
 }

@@ -40,6 +40,8 @@ type tableAuthorizer struct {
 	table *acl.Table
 }
 
+func (tableAuthorizer) Generation() uint64 { return 0 }
+
 func (a tableAuthorizer) Allows(s acl.Subject, op kmsg.ACLOperation, resource kmsg.ACLResourceType, name string) bool {
 	return acl.Policy{}.Allows(a.table, s, op, resource, name)
 }

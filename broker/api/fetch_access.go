@@ -59,10 +59,6 @@ func (op *fetchCall) checkReadable(request *partition.FetchPartition, snapshot *
 	return kerr.UnknownTopicOrPartition
 }
 
-// aclGenerations is an optional interface of an Authorizer. Generation changes whenever the ACLs
-// change, so decisions can be reused until then.
-type aclGenerations interface{ Generation() uint64 }
-
 // view returns the fetchResultInputs of this fetch. It must be called before any topic is
 // authorized, so that an ACL change in between is not missed.
 func (op *fetchCall) view(req *kmsg.FetchRequest, snapshot *metadata.Snapshot, permissions *topicPermissions) fetchResultInputs {
@@ -74,13 +70,7 @@ func (op *fetchCall) view(req *kmsg.FetchRequest, snapshot *metadata.Snapshot, p
 		v.mayCluster = permissions.allowed
 	default:
 		v.who = *op.subject
-		if g, ok := authorizer.(aclGenerations); ok {
-			v.acls = g.Generation()
-		} else {
-			// The authorizer cannot report ACL changes. The session epoch differs for each request,
-			// so every request is authorized again.
-			v.acls = uint64(req.SessionEpoch)
-		}
+		v.acls = authorizer.Generation()
 	}
 	return v
 }

@@ -390,6 +390,8 @@ func (d *downgradeReader) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
+var _ vfs.Lender = (*downgradeReader)(nil)
+
 // Lend implements vfs.Lender.
 func (d *downgradeReader) Lend(off int64, most int) ([]byte, error) {
 	if off != d.at || off >= d.length {

@@ -152,6 +152,8 @@ func newFakeWorld(t testing.TB) *world {
 // deterministically.
 type arbitraryAuthorizer struct{}
 
+func (arbitraryAuthorizer) Generation() uint64 { return 0 }
+
 func (arbitraryAuthorizer) Allows(_ acl.Subject, op kmsg.ACLOperation, _ kmsg.ACLResourceType, name string) bool {
 	return name == sampleName || (len(name)+int(op))%2 == 0
 }

@@ -16,6 +16,8 @@ type groupOpAuthorizer struct {
 	op kmsg.ACLOperation
 }
 
+func (groupOpAuthorizer) Generation() uint64 { return 0 }
+
 func (a groupOpAuthorizer) Allows(_ acl.Subject, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
 	return op == a.op && kind == kmsg.ACLResourceTypeGroup && name == "g"
 }

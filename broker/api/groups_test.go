@@ -23,6 +23,12 @@ func (p *fakeTopic) Append(_ int32, batch []byte, _ coordinator.Terms, done func
 	done(p.next.Add(n)-n, nil)
 }
 
+func (*fakeTopic) Began(int32)                         {}
+func (*fakeTopic) Ended(int32)                         {}
+func (*fakeTopic) Leads(int32) bool                    { return true }
+func (*fakeTopic) Confirm(context.Context, int32) bool { return true }
+func (*fakeTopic) Replaced(int32) bool                 { return false }
+
 func (p *fakeTopic) Read(context.Context, int32, func(record.Entry)) error { return nil }
 
 // fakeLegacy is an in-memory fake of the offsets that old clients store in ZooKeeper under

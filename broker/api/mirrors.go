@@ -16,6 +16,8 @@ type mirrorService interface {
 	Command(c mirrorstate.Command, reply func(*mirrorstate.Result))
 	Peer(req mirrorstate.PeerRequest, reply func(*mirrorstate.PeerResponse))
 
+	// Definition returns the current definition of a mirror, or nil. The audit log needs the old values.
+	Definition(name string) *mirrorstate.Definition
 	IsMirrored(topic string) bool
 	// CheckReplicas fails if one of these brokers must not get a replica of a mirrored topic.
 	CheckReplicas(ctx context.Context, brokers []int32) error

@@ -108,6 +108,8 @@ type Authorizer interface {
 	// AllowsAny reports whether the operation is allowed on at least one possible resource of the
 	// type (KIP-679).
 	AllowsAny(who acl.Subject, op kmsg.ACLOperation, resource kmsg.ACLResourceType) bool
+	// Generation changes whenever the ACLs change, so decisions can be reused until then.
+	Generation() uint64
 	Find(acl.Filter) []acl.Binding
 	Create(context.Context, []acl.Binding) []error
 	Delete(context.Context, []acl.Filter) [][]admin.DeletedACL

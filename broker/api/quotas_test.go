@@ -217,6 +217,8 @@ func TestOnlyTheProbesOfBrokersAreExemptFromTheRequestQuota(t *testing.T) {
 // denyAll is an authorizer that denies everything.
 type denyAll struct{ arbitraryAuthorizer }
 
+func (denyAll) Generation() uint64 { return 0 }
+
 func (denyAll) Allows(acl.Subject, kmsg.ACLOperation, kmsg.ACLResourceType, string) bool {
 	return false
 }

@@ -98,6 +98,8 @@ type allowedTypes struct {
 	denials *atomic.Int64
 }
 
+func (allowedTypes) Generation() uint64 { return 0 }
+
 func (a allowedTypes) Allows(s acl.Subject, op kmsg.ACLOperation, resource kmsg.ACLResourceType, _ string) bool {
 	return a.AllowsAny(s, op, resource)
 }

@@ -612,3 +612,5 @@ func TestEveryListedPointRestoresWhatTheSourceHad(t *testing.T) {
 		assert.Positive(t, tally[kind], kind)
 	}
 }
+
+func (*memoryStore) KeepsVersions(context.Context, string) (bool, error) { return true, nil }

@@ -109,6 +109,12 @@ func (m *memory) hold(on bool) {
 	}
 }
 
+func (*memory) Began(int32)                         {}
+func (*memory) Ended(int32)                         {}
+func (*memory) Leads(int32) bool                    { return true }
+func (*memory) Confirm(context.Context, int32) bool { return true }
+func (*memory) Replaced(int32) bool                 { return false }
+
 func (m *memory) Read(ctx context.Context, p int32, each func(record.Entry)) error {
 	m.mu.Lock()
 	batches, err, reading := m.batches[p], m.readErr, m.reading

@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// LeadershipChecker is an optional interface by which a Topic confirms this broker's leadership. A
-// broker that was isolated or paused may still consider itself the leader after another was
-// elected. Its appends then fail, but its in-memory state may be stale. A LeadershipChecker reports
-// whether that state can be trusted.
+// LeadershipChecker is the part of a Topic that confirms this broker's leadership. A broker that was
+// isolated or paused may still consider itself the leader after another was elected. Its appends
+// then fail, but its in-memory state may be stale. A LeadershipChecker reports whether that state
+// can be trusted.
 type LeadershipChecker interface {
 	// Began is called when this broker becomes a partition's leader, and again in each new leader
 	// epoch. Ended is called when it stops leading.
@@ -20,20 +20,23 @@ type LeadershipChecker interface {
 	// Confirm waits for proof that this broker was the only leader at some moment after the call.
 	// It returns false on a timeout or when ctx ends.
 	Confirm(ctx context.Context, partition int32) bool
+	// Replaced reports whether a new leader is known, although Resign has not been called yet. It
+	// does not block. Requests are then refused at once. Otherwise they could wait indefinitely in
+	// the queue of a shard whose append is blocked on the disk.
+	Replaced(partition int32) bool
 }
 
 // DoAsConfirmedLeader is like Do, but for requests that may be served from memory, without an
 // append. It first confirms the leadership, and refuses with NOT_COORDINATOR if it cannot.
 func (sh *Shell[C]) DoAsConfirmedLeader(name string, f func(core C, nowMs int64), refuse func(error)) {
-	w, canConfirm := sh.topic.(LeadershipChecker)
 	p := sh.PartitionFor(name)
 	s := sh.shard(p)
-	if !canConfirm || s == nil || !s.loaded.Load() || w.Leads(p) || sh.hasNewLeader(p) {
+	if s == nil || !s.loaded.Load() || sh.topic.Leads(p) || sh.topic.Replaced(p) {
 		sh.Do(name, f, refuse)
 		return
 	}
 	confirm := func() {
-		if w.Confirm(s.ctx, p) {
+		if sh.topic.Confirm(s.ctx, p) {
 			s.submit(event[C]{run: f, refuse: refuse})
 		} else {
 			refuse(kerr.NotCoordinator)
@@ -41,24 +44,5 @@ func (sh *Shell[C]) DoAsConfirmedLeader(name string, f func(core C, nowMs int64)
 	}
 	if !sh.start(confirm) {
 		refuse(kerr.NotCoordinator)
-	}
-}
-
-// hasNewLeader reports whether the Topic already knows of a new leader, although Resign has not
-// been called yet. Requests are then refused at once. Otherwise they could wait indefinitely in the
-// queue of a shard whose append is blocked on the disk.
-func (sh *Shell[C]) hasNewLeader(partition int32) bool {
-	t, knows := sh.topic.(interface{ Replaced(partition int32) bool })
-	return knows && t.Replaced(partition)
-}
-
-// notifyLeadership reports a leadership change to a LeadershipChecker.
-func (sh *Shell[C]) notifyLeadership(partition int32, leads bool) {
-	switch w, canConfirm := sh.topic.(LeadershipChecker); {
-	case !canConfirm:
-	case leads:
-		w.Began(partition)
-	default:
-		w.Ended(partition)
 	}
 }

@@ -24,6 +24,8 @@ type Topic interface {
 	// Read yields every entry from the start of the log to its end, in order. An entry is valid
 	// during the call. It ends early with ctx.
 	Read(ctx context.Context, partition int32, each func(record.Entry)) error
+
+	LeadershipChecker
 }
 
 // Terms are the options of an append.
@@ -130,7 +132,7 @@ func (sh *Shell[C]) Lead(partition int32, epoch int32) {
 func (sh *Shell[C]) replaceShard(partition int32, epoch int32) (s, old *Shard[C]) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	sh.notifyLeadership(partition, true)
+	sh.topic.Began(partition)
 	old = sh.mu.shards[partition]
 	if sh.mu.closed || old != nil && (!sh.cfg.Reload || old.epoch >= epoch) {
 		return nil, nil
@@ -155,7 +157,7 @@ func (sh *Shell[C]) start(f func()) bool {
 func (sh *Shell[C]) Resign(partition int32) {
 	sh.mu.Lock()
 	s := sh.mu.shards[partition]
-	sh.notifyLeadership(partition, false)
+	sh.topic.Ended(partition)
 	delete(sh.mu.shards, partition)
 	sh.mu.Unlock()
 	if s != nil {
@@ -192,7 +194,7 @@ func (sh *Shell[C]) partitions() int32 {
 func (sh *Shell[C]) Do(name string, f func(core C, nowMs int64), refuse func(error)) {
 	s := sh.shard(sh.PartitionFor(name))
 	switch {
-	case s == nil || sh.hasNewLeader(s.partition):
+	case s == nil || sh.topic.Replaced(s.partition):
 		refuse(kerr.NotCoordinator)
 	case !s.loaded.Load():
 		refuse(kerr.CoordinatorLoadInProgress)

@@ -79,6 +79,12 @@ func (l *heldLog) count(p int32) int {
 	return len(l.batches[p])
 }
 
+func (*heldLog) Began(int32)                         {}
+func (*heldLog) Ended(int32)                         {}
+func (*heldLog) Leads(int32) bool                    { return true }
+func (*heldLog) Confirm(context.Context, int32) bool { return true }
+func (*heldLog) Replaced(int32) bool                 { return false }
+
 func (l *heldLog) Read(ctx context.Context, p int32, each func(record.Entry)) error {
 	l.mu.Lock()
 	batches, err, reading := l.batches[p], l.readErr, l.reading
@@ -156,8 +162,6 @@ type deposedLog struct {
 	deposed atomic.Bool
 }
 
-func (*deposedLog) Began(int32)                         {}
-func (*deposedLog) Ended(int32)                         {}
 func (l *deposedLog) Leads(int32) bool                  { return !l.deposed.Load() }
 func (*deposedLog) Confirm(context.Context, int32) bool { return false }
 

@@ -48,6 +48,8 @@ func (x *exchange) Answered(r *wire.Request, response wire.Response, failure err
 	}
 }
 
+var _ wire.FrameOwner = (*exchange)(nil)
+
 // Freed releases the frame before the response is ready.
 func (x *exchange) Freed(*wire.Request) {
 	frame := x.freeFrame()

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/internal/host/sockets"
 	"barnabas/internal/protocol/wire"
+	"barnabas/internal/security/ssl"
 )
 
 const (
@@ -96,6 +97,8 @@ func (c *corkedConn) cork(size int) {
 		c.mu.held = wire.GetBuffer(size)
 	}
 }
+
+var _ ssl.WriteNotifier = (*corkedConn)(nil)
 
 // BeforeNextWrite arranges for f to be called once, just before the next write. In a handshake,
 // that is when the server has chosen its reply to the ClientHello. Package ssl uses this moment to

@@ -3,6 +3,8 @@ package partition
 import (
 	"sync"
 	"time"
+
+	"barnabas/internal/base/purgatory"
 )
 
 // Coalescing of replication rounds. On a fast network a follower fetches again as soon as it has
@@ -79,6 +81,8 @@ func (w *fetchWait) pipelinedBytes() (bytes int64) {
 	}
 	return bytes
 }
+
+var _ purgatory.Extender = (*fetchWait)(nil)
 
 // Extend implements purgatory.Extender. If no records arrived during the hold, the fetch waits on
 // like any other: an empty response would cost a round.

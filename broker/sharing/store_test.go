@@ -23,6 +23,12 @@ func (s stalledTopic) Append(_ int32, _ []byte, _ coordinator.Terms, done func(i
 	s <- done
 }
 
+func (stalledTopic) Began(int32)                         {}
+func (stalledTopic) Ended(int32)                         {}
+func (stalledTopic) Leads(int32) bool                    { return true }
+func (stalledTopic) Confirm(context.Context, int32) bool { return true }
+func (stalledTopic) Replaced(int32) bool                 { return false }
+
 func (stalledTopic) Read(context.Context, int32, func(record.Entry)) error { return nil }
 
 func TestAStopDoesNotWaitForFollowersOfTheStateTopic(t *testing.T) {

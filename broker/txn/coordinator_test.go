@@ -39,6 +39,12 @@ func (m *fakeCluster) Append(p int32, batch []byte, _ coordinator.Terms, done fu
 	done(0, nil)
 }
 
+func (*fakeCluster) Began(int32)                         {}
+func (*fakeCluster) Ended(int32)                         {}
+func (*fakeCluster) Leads(int32) bool                    { return true }
+func (*fakeCluster) Confirm(context.Context, int32) bool { return true }
+func (*fakeCluster) Replaced(int32) bool                 { return false }
+
 func (m *fakeCluster) Read(_ context.Context, p int32, each func(record.Entry)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -193,8 +199,6 @@ type deposedTopic struct {
 	since atomic.Bool
 }
 
-func (*deposedTopic) Began(int32)                         {}
-func (*deposedTopic) Ended(int32)                         {}
 func (d *deposedTopic) Leads(int32) bool                  { return !d.since.Load() }
 func (*deposedTopic) Confirm(context.Context, int32) bool { return false }
 

@@ -15,8 +15,7 @@ import (
 	"barnabas/internal/storage/record"
 )
 
-// Topic implements coordinator.Topic and coordinator.LeadershipChecker over the partitions of an
-// internal topic that this broker leads.
+// Topic implements coordinator.Topic over the partitions of an internal topic that this broker leads.
 type Topic struct {
 	Config
 	reader logReader

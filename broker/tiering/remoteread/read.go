@@ -205,6 +205,8 @@ type pieces [][]byte
 
 func (pieces) Name() string { return "remote segment" }
 
+var _ vfs.Lender = pieces{}
+
 func (p pieces) Lend(off int64, most int) ([]byte, error) {
 	for _, piece := range p {
 		if off < int64(len(piece)) {

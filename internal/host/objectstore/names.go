@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -13,23 +12,6 @@ import (
 
 // PageSize is the number of names that S3 lists in one response.
 const PageSize = 1000
-
-// Names returns the first names of List's finished objects that sort after one, in order and without
-// the prefix. For the stores of this package, its requests follow limit.
-func Names(ctx context.Context, s Store, prefix, after string, limit int) (names []string, _ error) {
-	if paged, ok := s.(interface {
-		Names(context.Context, string, string, int) ([]string, error)
-	}); ok {
-		return paged.Names(ctx, prefix, after, limit)
-	}
-	err := s.List(ctx, prefix, func(o Object) {
-		if name := strings.TrimPrefix(o.Key, prefix); !o.Unfinished && name > after {
-			names = append(names, name)
-		}
-	})
-	slices.Sort(names)
-	return names[:min(limit, len(names))], err
-}
 
 func (s *s3) Names(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
 	options := minio.ListObjectsOptions{Prefix: prefix, MaxKeys: min(limit, PageSize)}

@@ -49,13 +49,3 @@ func (s *s3) KeepsVersions(ctx context.Context, key string) (keeps bool, err err
 }
 
 func (Directory) KeepsVersions(context.Context, string) (bool, error) { return false, nil }
-
-// KeepsVersions reports whether deleted and replaced objects may remain as versions. key is a recent object.
-func KeepsVersions(ctx context.Context, s Store, key string) (bool, error) {
-	if known, ok := s.(interface {
-		KeepsVersions(context.Context, string) (bool, error)
-	}); ok {
-		return known.KeepsVersions(ctx, key)
-	}
-	return true, nil
-}

@@ -43,6 +43,12 @@ type Store interface {
 	Close()
 	// String names the store for operators, without secrets.
 	String() string
+	// Names returns the first names of List's finished objects that sort after one, in order and
+	// without the prefix. Its requests follow limit.
+	Names(ctx context.Context, prefix, after string, limit int) ([]string, error)
+	// KeepsVersions reports whether deleted and replaced objects may remain as versions. key is a
+	// recent object.
+	KeepsVersions(ctx context.Context, key string) (bool, error)
 }
 
 // Whole is the length with which Get reads a whole object.

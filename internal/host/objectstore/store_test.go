@@ -91,14 +91,14 @@ func checkStore(t *testing.T, s Store, sizes ...int) {
 		put(t, s, key, []byte("x"))
 	}
 	for after, want := range map[string][]string{"": {"1-a", "2-a"}, "2": {"2-a", "3-a"}, "2-a": {"3-a"}, "4": nil} {
-		names, err := Names(ctx, s, "x/paged/", after, 2)
+		names, err := s.Names(ctx, "x/paged/", after, 2)
 		require.NoError(t, err)
 		assert.Equal(t, want, names, after)
-		names, err = Names(ctx, s, "x/paged/", after, 1)
+		names, err = s.Names(ctx, "x/paged/", after, 1)
 		require.NoError(t, err)
 		assert.Equal(t, want[:min(1, len(want))], names, after)
 	}
-	versioned, err := KeepsVersions(ctx, s, paged[0])
+	versioned, err := s.KeepsVersions(ctx, paged[0])
 	require.NoError(t, err)
 	assert.False(t, versioned)
 	for _, key := range paged {

@@ -35,6 +35,8 @@ type Versioned interface {
 	Reveal(ctx context.Context, h Hidden) error
 }
 
+var _ Versioned = (*s3)(nil)
+
 func (s *s3) IsLocked(ctx context.Context, key, version string) (locked bool, _ error) {
 	err := s.call(ctx, 0, func(ctx context.Context) error {
 		info, err := s.client.StatObject(ctx, s.config.Bucket, key, minio.StatObjectOptions{VersionID: version})

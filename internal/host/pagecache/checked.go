@@ -54,9 +54,12 @@ type Checked struct {
 	loading []int64
 }
 
+// CheckedFile is a file that keeps its checked ranges.
+type CheckedFile interface{ CheckedRanges() *Checked }
+
 // Of returns a file's checked ranges, or nil if it keeps none.
 func Of(file any) *Checked {
-	if f, ok := file.(interface{ CheckedRanges() *Checked }); ok {
+	if f, ok := file.(CheckedFile); ok {
 		return f.CheckedRanges()
 	}
 	return nil

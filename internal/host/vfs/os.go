@@ -130,6 +130,8 @@ func newOSFile(file *os.File) *osFile {
 	return f
 }
 
+var _ pagecache.CheckedFile = (*osFile)(nil)
+
 // CheckedRanges is for pagecache.Of.
 func (f *osFile) CheckedRanges() *pagecache.Checked { return &f.checked }
 

@@ -41,6 +41,8 @@ func (p *Plain) Step(client []byte) (reply []byte, proven Identity, err error) {
 	return []byte{}, Identity{User: user}, nil
 }
 
+var _ claimedUserReporter = (*Plain)(nil)
+
 func (p *Plain) claimed(client []byte) string {
 	if fields := strings.SplitN(string(client), "\x00", 3); len(fields) == 3 {
 		if _, known := p.Passwords[fields[1]]; known {

@@ -109,6 +109,8 @@ func (x *scramExchange) Step(client []byte) (reply []byte, proven Identity, err 
 	return reply, proven, err
 }
 
+var _ claimedUserReporter = (*scramExchange)(nil)
+
 func (x *scramExchange) claimed([]byte) string { return x.identity.User }
 
 func (x *scramExchange) challengeTo(message string) ([]byte, error) {

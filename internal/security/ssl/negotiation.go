@@ -233,10 +233,16 @@ func (n negotiation) forceAllowedTLS13Suite(hello *tls.ClientHelloInfo) {
 			hello.CipherSuites[i] = 0 // TLS_NULL_WITH_NULL_NULL, which is never chosen
 		}
 	}
-	if conn, ok := hello.Conn.(interface{ BeforeNextWrite(func()) }); ok {
+	if conn, ok := hello.Conn.(WriteNotifier); ok {
 		conn.BeforeNextWrite(func() { copy(hello.CipherSuites, offered) })
 	}
 }
+
+// WriteNotifier is a server's connection that calls a function once, before its next write. The
+// cipher suites that a client has offered are restored then.
+type WriteNotifier interface{ BeforeNextWrite(func()) }
+
+var _ WriteNotifier = (*memoryConn)(nil)
 
 // hasSuiteForKeys tells whether a server with these keys can use any of the suites.
 func (n negotiation) hasSuiteForKeys(keys []Key) bool {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-
-	"barnabas/internal/host/objectstore"
 )
 
 // Erasure asks the writer to remove a topic from the backup. The writer deletes it when it has done so.
@@ -50,5 +48,5 @@ func (s *Store) EndErasure(ctx context.Context, name string, e Erasure) (err err
 
 // KeepsVersions reports whether the store may keep what is deleted or replaced. key is a recent object.
 func (s *Store) KeepsVersions(ctx context.Context, key string) (bool, error) {
-	return objectstore.KeepsVersions(ctx, s.Objects, s.prefix+key)
+	return s.Objects.KeepsVersions(ctx, s.prefix+key)
 }

@@ -20,7 +20,7 @@ func NumberOf(name string) int64 {
 
 func (s *Store) list(ctx context.Context, folder, after string, limit int) (names []string, err error) {
 	err = s.retry(ctx, folder, func() (err error) {
-		names, err = objectstore.Names(ctx, s.Objects, s.prefix+folder, after, limit)
+		names, err = s.Objects.Names(ctx, s.prefix+folder, after, limit)
 		return err
 	})
 	return names, err

@@ -16,6 +16,8 @@ type DiskSpace interface {
 	Full(dir string) bool
 	// Shortfall returns how many bytes must be freed before the owner appends again.
 	Shortfall(dir string) int64
+	// AnyFilling reports whether a directory is expected to be full soon.
+	AnyFilling() bool
 	// Fits reports whether a compaction or repair may write size bytes more.
 	Fits(dir string, size int64) bool
 }
@@ -44,7 +46,7 @@ func (s dirSet) freeSpace(now time.Time) {
 	if len(full) > 0 {
 		s.applyRetention(now)
 		s.m.env.files.Sweep() // an open file that was deleted by hand still takes its space
-	} else if forecast, ok := s.m.env.space.(interface{ AnyFilling() bool }); ok && forecast.AnyFilling() {
+	} else if s.m.env.space != nil && s.m.env.space.AnyFilling() {
 		s.applyRetention(now) // a lowered retention must not wait for the next check
 	}
 	for _, d := range full {

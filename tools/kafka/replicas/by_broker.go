@@ -113,6 +113,8 @@ func (d *byBroker) setRates(brokers []int32, rates map[string]string) (unreachab
 	return cluster.New(d.client).SetRates(context.Background(), brokers, rates)
 }
 
+var _ logDirService = (*byBroker)(nil)
+
 func (d *byBroker) stored(partitions []plan.Partition) ([]cluster.StoredReplica, error) {
 	return cluster.New(d.client).Stored(context.Background(), partitions)
 }
