@@ -1,10 +1,14 @@
 package compat
 
 import (
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -12,26 +16,26 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
-
-	"barnabas/integration/internal/released"
 )
 
-func TestExportedGoNamesAreStillThere(t *testing.T) {
+// barnabastest is the only Go API.
+func TestExportedNamesOfBarnabastestAreStillThere(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old *release, current tree) {
+		if _, err := os.Stat(filepath.Join(old.dir, "barnabastest")); errors.Is(err, fs.ErrNotExist) {
+			t.Skip("the release has no barnabastest")
+		}
 		was := mergePackages(old.loadPackages(t))
 		t.Logf("%d names", was.Scope().Len())
-		require.NotNil(t, was.Scope().Lookup("Barnabas/config.Broker"), "the release's packages were misread")
+		require.NotNil(t, was.Scope().Lookup("Barnabas/barnabastest.Start"), "the release's packages were misread")
 		for _, change := range breakingChanges(was, mergePackages(current.loadPackages(t))) {
 			t.Error(change)
 		}
 	})
 }
 
-// loadPackages loads the types of all packages but programs.
+// loadPackages loads the types of barnabastest.
 func (tr tree) loadPackages(t *testing.T) (all []*types.Package) {
-	paths, err := released.Output(tr.dir, "go", "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")
-	require.NoError(t, err)
-	loaded, err := packages.Load(&packages.Config{Dir: tr.dir, Mode: packages.NeedName | packages.NeedTypes}, strings.Fields(string(paths))...)
+	loaded, err := packages.Load(&packages.Config{Dir: tr.dir, Mode: packages.NeedName | packages.NeedTypes}, "./barnabastest")
 	require.NoError(t, err)
 	for _, p := range loaded {
 		require.Empty(t, p.Errors, "%s of %s", p.PkgPath, tr.name)
@@ -40,8 +44,8 @@ func (tr tree) loadPackages(t *testing.T) (all []*types.Package) {
 	return all
 }
 
-// mergePackages turns a module into one package, whose scope has the names that another module can
-// import, such as "Barnabas/config.Broker". The capital letter keeps them exported.
+// mergePackages turns packages into one package, whose scope has the names that another module can
+// import, such as "Barnabas/barnabastest.Start". The capital letter keeps them exported.
 //
 // apidiff compares a type of another package by its path and name alone. That is wrong for an
 // internal type in an exported signature: a program cannot name it, but can use its fields and
