@@ -163,12 +163,7 @@ type Broker struct {
 
 // Open determines the broker's identity, opens its logs, and binds its listeners once no previous
 // process is registered. Nothing is served before Serve.
-func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry) (*Broker, error) {
-	return OpenWith(ctx, v, zk, log, Options{JavaOptions: config.ServerJavaOptions()})
-}
-
-// OpenWith is like Open, but takes the JVM options from opts and not from the environment.
-func OpenWith(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry, opts Options) (*Broker, error) {
+func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus.Entry, opts Options) (*Broker, error) {
 	if err := startcheck.RefuseKRaft(ctx, zk, log); err != nil {
 		return nil, err
 	}

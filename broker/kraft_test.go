@@ -37,7 +37,7 @@ func TestABrokerRefusesAKRaftControllerUntilTheMigrationIsReverted(t *testing.T)
 
 	v, err := config.New(map[string]string{"zookeeper.connect": srv.Addr(), "log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0"})
 	require.NoError(t, err)
-	_, err = Open(ctx, v, zk, log)
+	_, err = Open(ctx, v, zk, log, Options{})
 	require.ErrorContains(t, err, "KRaft controller 3000")
 	require.ErrorContains(t, err, "hand the brokers back to Apache Kafka 3.9, then migrate")
 	require.NoFileExists(t, v.LogDirs()[0]+"/meta.properties")

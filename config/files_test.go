@@ -22,7 +22,7 @@ func TestPropertiesAreReadHoweverTheyWereSaved(t *testing.T) {
 }
 
 func TestAJAASFileMayBeginWithAByteOrderMark(t *testing.T) {
-	f, err := ReadJAASFile(writeTempFile(t, "jaas.conf", "\ufeffClient {\r\n a.Module required;\r\n};\r\n"))
+	f, err := Java{System: systemProperties(JavaOptions())}.readJAASFile(writeTempFile(t, "jaas.conf", "\ufeffClient {\r\n a.Module required;\r\n};\r\n"))
 	require.NoError(t, err)
 	assert.Contains(t, f, "Client")
 }

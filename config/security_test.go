@@ -54,7 +54,7 @@ func TestTheJAASFileIsWhereJavaLooksForIt(t *testing.T) {
 	assert.Empty(t, LoginFile("-Xmx1g"))
 	name := filepath.Join(t.TempDir(), "jaas.conf")
 	require.NoError(t, os.WriteFile(name, []byte("KafkaServer { "+plainModule+" };"), 0o600))
-	f, err := ReadJAASFile(name)
+	f, err := Java{System: systemProperties(JavaOptions())}.readJAASFile(name)
 	require.NoError(t, err)
 	assert.Len(t, f["KafkaServer"], 1)
 }

@@ -111,7 +111,7 @@ func (n *Node) start(v *config.Values) error {
 
 	// Metrics and probes are served before the logs are loaded: that can take long after a crash.
 	endpoint := findMetricsEndpoint(v, n.opts.Broker.JavaOptions, n.log)
-	registry := metrics.NewSpelled(endpoint.spelling)
+	registry := metrics.New(endpoint.spelling)
 	registry.Add(n.measureBroker)
 	if n.opts.OpenBeanReaders != nil {
 		n.readers = n.opts.OpenBeanReaders(v, registry, logging.Part(n.log, "metrics"))
@@ -123,7 +123,7 @@ func (n *Node) start(v *config.Values) error {
 	options := n.opts.Broker
 	options.Progress = &n.recovery
 	var err error
-	if n.broker, err = broker.OpenWith(ctx, v, n.zk, n.log, options); err != nil {
+	if n.broker, err = broker.Open(ctx, v, n.zk, n.log, options); err != nil {
 		cancel()
 		events.Close()
 		return errors.Join(err, n.closeMonitoring())

@@ -15,7 +15,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/metrics/mbean"
 	"barnabas/config"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 )
 
 // What the start and Check say of a part that is left out.
@@ -116,7 +116,7 @@ func (r *beanReaders) connectReporter(v *config.Values, brokerID int32) error {
 	if err != nil {
 		return err
 	}
-	client, err := kafka.ConnectWith(settings.Client, settings.Producer...)
+	client, err := connect.NewClient(settings.Client, settings.Producer...)
 	if err != nil {
 		return err
 	}

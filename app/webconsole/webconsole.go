@@ -10,7 +10,7 @@ import (
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/console"
 	"barnabas/tools/input/clusterfile"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 )
 
 // ClientID is the client.id of the console's requests.
@@ -60,7 +60,7 @@ func ServeClusters(base console.Config, clusters []clusterfile.Cluster, dataRoot
 			warn := func(err error) {
 				cfg.Log.Warnf("The console keeps the previous key store and trust store of %s: %v", c.CommandConfig, err)
 			}
-			client, err = kafka.ConnectRenewing(c.Bootstrap, c.CommandConfig, ClientID, warn, ClientOptions()...)
+			client, err = connect.FromFileRenewing(c.Bootstrap, c.CommandConfig, ClientID, warn, ClientOptions()...)
 		}
 		if err == nil {
 			s.clients = append(s.clients, client)

@@ -77,7 +77,7 @@ func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 		return err
 	}
 	d.forgetOffsets(deleted, req, before)
-	d.deps.Replicas.TakenAway(append(replicaAssignments(req), removedPartitions(req, before)...))
+	d.deps.Replicas.StopUnassigned(append(replicaAssignments(req), removedPartitions(req, before)...))
 	d.pendingTopics.removeTopicsIn(req)
 	d.RegistrationsChanged()
 	d.waits.changed()

@@ -88,7 +88,7 @@ func (fakeReplicas) StopReplicas(req partition.StopReplicas) (error, []partition
 
 func (fakeReplicas) ControllerSeen(int32) error { return nil }
 
-func (fakeReplicas) TakenAway([]partition.Assigned) {}
+func (fakeReplicas) StopUnassigned([]partition.Assigned) {}
 
 func (fakeReplicas) Partition(string, int32) *partition.Partition { return nil }
 

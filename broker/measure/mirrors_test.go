@@ -13,7 +13,7 @@ import (
 )
 
 func TestAMirrorsUnknownLagHasNoSeries(t *testing.T) {
-	r := metrics.New()
+	r := metrics.New(metrics.JMXExporter)
 	r.Add(func(s *metrics.Scrape) {
 		measureMirror(s, mirrorstate.Local{Name: "m", Bytes: 70, Sync: &mirrorstate.Sync{Errors: []string{"denied"}}, Partitions: []mirrorstate.PartitionStatus{
 			{Topic: "behind", SourceEnd: 5, BehindMs: 1500}, {Topic: "behind", SourceEnd: 2, BehindMs: 300, Gap: &mirrorstate.Gap{}},

@@ -14,7 +14,7 @@ import (
 const bytesIn = "kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec"
 
 func viewOf(t *testing.T, source Source) *BeanView {
-	r := New()
+	r := New(JMXExporter)
 	r.Add(source)
 	v := NewBeanView(r)
 	t.Cleanup(v.Close)

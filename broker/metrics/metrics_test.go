@@ -66,7 +66,7 @@ func valueOf(t *testing.T, families map[string]*dto.MetricFamily, name string, l
 }
 
 func TestAScrapeIsReadByPrometheusOwnParser(t *testing.T) {
-	r := New()
+	r := New(JMXExporter)
 	r.Add(func(s *Scrape) {
 		s.Set(&BytesIn, 1e12)
 		s.With(Label{"topic", `quo"te\`}).Set(&BytesIn, 3)
@@ -168,7 +168,7 @@ func TestRequestsAreCountedByVersionAndTimed(t *testing.T) {
 		q.Answered(bad[0], bad[1], time.Second)
 	}
 
-	r := New()
+	r := New(JMXExporter)
 	r.Add(func(s *Scrape) { q.Collect(s, time.Unix(1000, 0)) })
 	got := scrapeOverHTTP(t, r)
 	assert.Equal(t, 98.0, valueOf(t, got, RequestsTotal.Name, "request=Produce", "version=9"))
@@ -229,9 +229,9 @@ func TestQuantilesCoverTheLastMinutes(t *testing.T) {
 }
 
 func TestAClosedServerDoesNotRespondAndAnAddressIsBoundOnce(t *testing.T) {
-	s, err := Serve("127.0.0.1:0", New(), quietLog())
+	s, err := Serve("127.0.0.1:0", New(JMXExporter), quietLog())
 	require.NoError(t, err)
-	_, err = Serve(s.Addr().String(), New(), quietLog())
+	_, err = Serve(s.Addr().String(), New(JMXExporter), quietLog())
 	require.Error(t, err)
 	require.NoError(t, s.Close())
 	client := http.Client{Timeout: 5 * time.Second}
@@ -248,7 +248,7 @@ func BenchmarkAnsweredRequest(b *testing.B) {
 }
 
 func BenchmarkScrapeOfTenThousandPartitions(b *testing.B) {
-	r := New()
+	r := New(JMXExporter)
 	r.Add(func(s *Scrape) {
 		for i := range 10_000 {
 			at := s.With(Label{"topic", "topic-" + strconv.Itoa(i/10)}, Label{"partition", strconv.Itoa(i % 10)})

@@ -50,11 +50,9 @@ type Registry struct {
 	}
 }
 
-// New returns a Registry that shows the process and its runtime.
-func New() *Registry { return NewSpelled(JMXExporter) }
-
-// NewSpelled is like New, and sets the metric naming scheme for scrapes that request none.
-func NewSpelled(spelling Spelling) *Registry {
+// New returns a Registry that shows the process and its runtime. spelling is the metric naming
+// scheme for scrapes that request none.
+func New(spelling Spelling) *Registry {
 	r := &Registry{runtime: prometheus.NewRegistry(), spelling: spelling}
 	r.mu.sizes, r.mu.rates = map[string]int{}, scrapeRates{}
 	r.runtime.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

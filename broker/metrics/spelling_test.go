@@ -25,7 +25,7 @@ func get(r *Registry, target, encoding string) *httptest.ResponseRecorder {
 func TestAScrapeUsesOneMetricNamingScheme(t *testing.T) {
 	var timer Timer
 	timer.Add(7 * time.Microsecond)
-	r := NewSpelled(Strimzi)
+	r := New(Strimzi)
 	r.Add(func(s *Scrape) {
 		s.Set(&ISRShrinks, 1)
 		s.Set(&NetworkIdle, 0.5)
@@ -60,9 +60,9 @@ func TestAScrapeUsesOneMetricNamingScheme(t *testing.T) {
 
 func TestAScrapeIsCompressedOnlyOnRequest(t *testing.T) {
 	for _, refused := range []string{"", "br", "gzip;q=0", "gzip; q=0.0"} {
-		assert.Contains(t, get(New(), "/metrics", refused).Body.String(), "go_goroutines", refused)
+		assert.Contains(t, get(New(JMXExporter), "/metrics", refused).Body.String(), "go_goroutines", refused)
 	}
-	zipped, err := gzip.NewReader(get(New(), "/metrics", "br, gzip;q=0.5").Body)
+	zipped, err := gzip.NewReader(get(New(JMXExporter), "/metrics", "br, gzip;q=0.5").Body)
 	require.NoError(t, err)
 	text, err := io.ReadAll(zipped)
 	require.NoError(t, err)
@@ -70,7 +70,7 @@ func TestAScrapeIsCompressedOnlyOnRequest(t *testing.T) {
 }
 
 func TestSomeSeriesHaveASecondName(t *testing.T) {
-	r := New()
+	r := New(JMXExporter)
 	r.Add(func(s *Scrape) {
 		s.With(Label{"request", "Produce"}).Set(&RequestTimeCount, 7)
 		s.With(Label{"listener", "L"}, Label{"clientSoftwareName", "kgo"}, Label{"clientSoftwareVersion", "1"}).Set(&SoftwareConnections, 2)

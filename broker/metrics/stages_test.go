@@ -28,7 +28,7 @@ func TestEachStageOfARequestHasItsOwnTime(t *testing.T) {
 	})
 	q.CountErrors(1, 6, 2)
 	q.CountErrors(1, 30000, 1)
-	r := New()
+	r := New(JMXExporter)
 	r.Add(func(s *Scrape) { q.Collect(s, time.Now()) })
 	got := scrapeOverHTTP(t, r)
 	for i, family := range stageFamilies {

@@ -40,8 +40,7 @@ type Cluster struct {
 
 	shareGroups bool // see WithShareGroups
 
-	// The fields below are pointers so that Cluster values can still be compared with ==, as they
-	// could in earlier releases.
+	// The fields below are pointers, so that the copies of a Cluster share them.
 	zkProbes           *znodeReadProbes
 	ensemble           *ensemble
 	groupReadings      *groupReadingHistory

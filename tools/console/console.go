@@ -23,19 +23,13 @@ type (
 	Server = core.Server
 )
 
-// Console is one cluster's console. No function takes or returns it; use Serve.
-type Console struct{ Config }
-
-// Serve serves the console of one cluster until Close.
-func Serve(cfg Config) (*Server, error) { return ServeClusters(cfg) }
-
 // ServeClusters serves first at the root and each of more under /c/NAME. The listener, the path
 // prefix, the sign-in and the version are those of first. It does not wait for any cluster.
 func ServeClusters(first Config, more ...Config) (*Server, error) {
 	return core.ServeClusters(site.All(), first, more...)
 }
 
-// CheckProxy returns the error that Serve would for cfg's PathPrefix and Proxy.
+// CheckProxy returns the error that ServeClusters would for cfg's PathPrefix and Proxy.
 func CheckProxy(cfg Config) error { return core.CheckProxy(site.All(), cfg) }
 
 // UserLine returns a line for the users file with the password hashed. It asks for the password

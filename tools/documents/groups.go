@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/cluster/zkgroups"
@@ -60,10 +61,10 @@ func QueueCounts(partitions []cluster.GroupPartition) *queues.Counts {
 
 // GroupStatus is a group's verdict, as in the console and doctor.
 type GroupStatus struct {
-	Status  lag.Status `json:"status"`
-	Reason  string     `json:"reason"`
-	Bad     bool       `json:"needs_attention"`
-	CatchUp *int64     `json:"catch_up_seconds"`
+	Status  verdict.Status `json:"status"`
+	Reason  string         `json:"reason"`
+	Bad     bool           `json:"needs_attention"`
+	CatchUp *int64         `json:"catch_up_seconds"`
 }
 
 // GroupStatusOf returns the verdict on a group.

@@ -6,23 +6,24 @@ import (
 
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/health"
 )
 
 // Health is the document of `health` and `doctor`.
 type Health struct {
-	Version    int              `json:"version"`
-	Healthy    *bool            `json:"healthy"`
-	Status     health.Status    `json:"status"`
-	Controller *int64           `json:"controller"`
-	Registered []int32          `json:"brokers_registered"`
-	Answering  []int32          `json:"brokers_answering"`
-	Down       []int32          `json:"brokers_down"`
-	ZooKeeper  ZooKeeper        `json:"zookeeper"`
-	Counts     Counts           `json:"counts"`
-	Scrubs     []Scrub          `json:"last_scrubs"`
-	Findings   []health.Finding `json:"findings"`
-	NotJudged  []string         `json:"not_judged"` // what could not be fetched
+	Version    int               `json:"version"`
+	Healthy    *bool             `json:"healthy"`
+	Status     health.Status     `json:"status"`
+	Controller *int64            `json:"controller"`
+	Registered []int32           `json:"brokers_registered"`
+	Answering  []int32           `json:"brokers_answering"`
+	Down       []int32           `json:"brokers_down"`
+	ZooKeeper  ZooKeeper         `json:"zookeeper"`
+	Counts     Counts            `json:"counts"`
+	Scrubs     []Scrub           `json:"last_scrubs"`
+	Findings   []finding.Finding `json:"findings"`
+	NotJudged  []string          `json:"not_judged"` // what could not be fetched
 
 	ClientsIncomplete *string `json:"clients_incomplete,omitempty"` // the brokers whose clients doctor could not check
 	DeletionsUnknown  *string `json:"deletions_unknown,omitempty"`  // why doctor could not check the topics that are marked for deletion
@@ -60,7 +61,7 @@ type Scrub struct {
 }
 
 // HealthOf combines a snapshot with the result of its checks.
-func HealthOf(s *cluster.Snapshot, findings []health.Finding, counts health.Counts) *Health {
+func HealthOf(s *cluster.Snapshot, findings []finding.Finding, counts health.Counts) *Health {
 	c, n := counts.Known(s), func(count int) *int64 { return Known(int64(count)) }
 	v := &Health{Version: Version, Status: health.StatusOf(findings), Controller: Known(int64(s.Controller)),
 		Registered: []int32{}, Answering: List(s.Answering()), Down: []int32{},

@@ -22,7 +22,7 @@ import (
 	"barnabas/tools/input/clusterfile"
 	"barnabas/tools/input/quickstartfile"
 	"barnabas/tools/input/units/unitflags"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/security"
@@ -273,7 +273,7 @@ func fetchNames(ctx context.Context, w completion) []string {
 		}
 		server, file = c.Bootstrap, c.CommandConfig
 	}
-	client, err := kafka.Connect(cmp.Or(w.options["bootstrap-server"], server), cmp.Or(w.options["command-config"], file),
+	client, err := connect.FromFile(cmp.Or(w.options["bootstrap-server"], server), cmp.Or(w.options["command-config"], file),
 		"barnabas", kgo.RequestTimeoutOverhead(completionTimeout), kgo.RetryTimeout(completionTimeout))
 	if err != nil {
 		return nil

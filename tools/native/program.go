@@ -8,19 +8,6 @@ import (
 
 // The program's other commands use what follows, so that they behave like the native ones.
 
-// Exit is an error that only sets the exit code: the command has already printed its result.
-type Exit = command.Exit
-
-// The exit codes of all native commands.
-const (
-	Failed      = command.Failed
-	WrongUsage  = command.WrongUsage
-	NotFound    = command.NotFound
-	Unreachable = command.Unreachable
-	Unhealthy   = command.Unhealthy
-	Incomplete  = command.Incomplete
-)
-
 // Repeated is an option that may be given more than once. A comma is part of the value, as in
 // cleanup.policy=compact,delete.
 type Repeated = command.Repeated
@@ -29,7 +16,7 @@ type Repeated = command.Repeated
 // json` works. args begin with the program's name.
 func Arrange(args []string, commands []*cli.Command) []string { return command.Arrange(args, commands) }
 
-// Refuse prints a usage error with a suggestion, and returns WrongUsage. It is a
+// Refuse prints a usage error with a suggestion, and returns command.WrongUsage. It is a
 // cli.OnUsageErrorFunc.
 func Refuse(ctx *cli.Context, err error, _ bool) error { return command.Refuse(ctx, err, true) }
 

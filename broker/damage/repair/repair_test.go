@@ -87,7 +87,6 @@ func TestAnyOneFileIsRepaired(t *testing.T) {
 			require.LessOrEqual(t, victim.log().EndOffset(), c.end())
 			require.Equal(t, victim.log().EndOffset() < c.end(), victim.log().LacksCommitted(), &victim.output)
 
-			victim.log().DoubtEpochsAbove(c.batches[len(c.batches)-1].PartitionLeaderEpoch())
 			for range 5 {
 				c.lookUpTimes(victim, start, false)
 				_, _ = c.read(victim, start+c.rng.Int64N(c.end()-start)) // it may fail, but not be wrong

@@ -12,7 +12,7 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/pki"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 	"barnabas/zkstate/zktest"
 )
 
@@ -67,7 +67,7 @@ func TestAFailedCommandNamesTheFrozenController(t *testing.T) {
 func TestARequestToAFrozenControllerIsRepeatedToItsSuccessor(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, zktest.Embedded(t).Addr(), 3, nil)
-	client, err := kafka.Connect(c.Bootstrap(), "", "test", kgo.RequestTimeoutOverhead(2*time.Second))
+	client, err := connect.FromFile(c.Bootstrap(), "", "test", kgo.RequestTimeoutOverhead(2*time.Second))
 	require.NoError(t, err)
 	defer client.Close()
 	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client)

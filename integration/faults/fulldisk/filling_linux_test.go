@@ -19,16 +19,16 @@ import (
 
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
-	"barnabas/tools/diagnose/health"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/zkstate/zktest"
 )
 
 // doctorFindings returns what doctor reports for some rules.
-func doctorFindings(t *testing.T, c *cluster.Cluster, rules ...string) []health.Finding {
+func doctorFindings(t *testing.T, c *cluster.Cluster, rules ...string) []finding.Finding {
 	out, _ := exec.Command(cluster.Binary(t), "doctor", "--bootstrap-server", c.Bootstrap(), "-o", "json").Output() // it exits with 5
-	var report struct{ Findings []health.Finding }
+	var report struct{ Findings []finding.Finding }
 	require.NoError(t, json.Unmarshal(out, &report), "%s", out)
-	return slices.DeleteFunc(report.Findings, func(f health.Finding) bool { return !slices.Contains(rules, f.Rule) })
+	return slices.DeleteFunc(report.Findings, func(f finding.Finding) bool { return !slices.Contains(rules, f.Rule) })
 }
 
 // The topic has one segment, and retention is checked once an hour: the remedy must overcome both.
@@ -67,8 +67,8 @@ func TestAFillingDiskIsReportedAndThePrintedRemedyFreesIt(t *testing.T) {
 	critical := series("filling", `level="critical",`)
 
 	var metrics string
-	var found []health.Finding
-	for deadline := time.Now().Add(patience); len(found) == 0 || found[0].Severity != health.Critical; time.Sleep(time.Second) {
+	var found []finding.Finding
+	for deadline := time.Now().Add(patience); len(found) == 0 || found[0].Severity != finding.Critical; time.Sleep(time.Second) {
 		require.True(t, time.Now().Before(deadline), "no critical finding")
 		if metrics = scrape(t); strings.Contains(metrics, critical+"1\n") {
 			found = doctorFindings(t, c, "disk_filling", "disk_full")

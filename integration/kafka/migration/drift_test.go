@@ -24,6 +24,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/workflow/migrate"
 )
 
@@ -134,7 +135,7 @@ func (s *swap) eachEditedKeyBlocks(t *testing.T) {
 		// With another id, the file is not compared with this broker.
 		if name != "broker.id" && name != "node.id" {
 			assert.True(t, slices.ContainsFunc(report.Findings, func(f migrate.Entry) bool {
-				return f.Rule == "config_file_differs" && f.Severity == migrate.Blocker && slices.Equal(f.Subjects, []string{name})
+				return f.Rule == "config_file_differs" && f.Severity == finding.Blocker && slices.Equal(f.Subjects, []string{name})
 			}), "%s: %+v", name, report.Findings)
 		}
 	}
@@ -187,11 +188,11 @@ func (s *swap) eachEditedKeyBlocks(t *testing.T) {
 
 func (s *swap) whatTheStartNeedsIsTried(t *testing.T) {
 	s.requireBlocked(t, strings.Replace(s.file, `password="secret"`, `password="wrong"`, 1),
-		obstacle{migrate.Blocker, "inter_broker_login", "broker 1"}, obstacle{migrate.Blocker, "inter_broker_login", "broker 2"})
+		obstacle{finding.Blocker, "inter_broker_login", "broker 1"}, obstacle{finding.Blocker, "inter_broker_login", "broker 2"})
 
 	backup := filepath.Join(s.kafka.Dir, "backup")
 	require.NoError(t, os.Mkdir(backup, 0o700))
-	s.requireBlocked(t, s.file, obstacle{migrate.Blocker, "rollback_fails", backup})
+	s.requireBlocked(t, s.file, obstacle{finding.Blocker, "rollback_fails", backup})
 	require.NoError(t, os.Remove(backup))
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -199,13 +200,13 @@ func (s *swap) whatTheStartNeedsIsTried(t *testing.T) {
 	defer taken.Close()
 	s.requireBlocked(t, s.file+fmt.Sprintf("barnabas.metrics.listener=%s\nbarnabas.console.listener=%s\nbarnabas.console.data.dir=%s/console\n",
 		taken.Addr(), s.kafka.Addr, s.jaas),
-		obstacle{migrate.Blocker, "address_not_available", "barnabas.metrics.listener"},
-		obstacle{migrate.Blocker, "address_not_available", "listener PLAINTEXT has port"},
-		obstacle{migrate.Blocker, "config_problem", "barnabas.console.data.dir"})
+		obstacle{finding.Blocker, "address_not_available", "barnabas.metrics.listener"},
+		obstacle{finding.Blocker, "address_not_available", "listener PLAINTEXT has port"},
+		obstacle{finding.Blocker, "config_problem", "barnabas.console.data.dir"})
 
 	report, _ := s.check(t, s.file, "--env-file", pki.Write(t, "kafka.env", []byte("LOG_DIR="+s.jaas+"/logs\n")))
-	requireFindings(t, report, obstacle{migrate.Blocker, "log_files", s.jaas},
-		obstacle{migrate.Blocker, "java_options_differ", "-Djava.security.auth.login.config"})
+	requireFindings(t, report, obstacle{finding.Blocker, "log_files", s.jaas},
+		obstacle{finding.Blocker, "java_options_differ", "-Djava.security.auth.login.config"})
 }
 
 // Barnabas would take the reference for the password.
@@ -224,7 +225,7 @@ func (s *swap) aDynamicReferenceBlocks(t *testing.T) {
 		})
 	}
 	alter(kadm.SetConfig, 5)
-	s.requireBlocked(t, s.file, obstacle{migrate.Blocker, "dynamic_config_reference", name})
+	s.requireBlocked(t, s.file, obstacle{finding.Blocker, "dynamic_config_reference", name})
 	alter(kadm.DeleteConfig, 0)
 }
 
@@ -255,7 +256,7 @@ func (s *swap) rangesAreRefusedBesideKafka(t *testing.T) {
 	cluster.Eventually(t, patience, func() bool {
 		return strings.Contains(s.Brokers[1].LogTail(1<<20), "Brokers [1] ignore the ACLs for the CIDR ranges 127.0.0.0/8")
 	})
-	s.requireBlocked(t, s.file, obstacle{migrate.Blocker, "acl_ranges", "127.0.0.0/8"})
+	s.requireBlocked(t, s.file, obstacle{finding.Blocker, "acl_ranges", "127.0.0.0/8"})
 	_, err := kadm.NewClient(s.client).DeleteACLs(lane.Patience(t),
 		kadm.NewACLs().Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Deny().DenyHosts().Operations())
 	require.NoError(t, err)
@@ -268,8 +269,8 @@ func (s *swap) editsSinceTheStartAreUnknown(t *testing.T) {
 	require.NoError(t, os.Rename(pki.Root(t, "another principal").KeyStore(t), s.store))
 	report, code := runMigrateCheck(t, s.Bootstrap(), "--config", configFile(s.kafka))
 	assert.Equal(t, 6, code)
-	requireFindings(t, report, obstacle{migrate.Unknown, "config_not_compared", s.store})
-	requireFindings(t, report, obstacle{migrate.Unknown, "config_not_compared", "super.users"}, obstacle{migrate.Unknown, "config_not_compared", s.jaas})
+	requireFindings(t, report, obstacle{finding.Unknown, "config_not_compared", s.store})
+	requireFindings(t, report, obstacle{finding.Unknown, "config_not_compared", "super.users"}, obstacle{finding.Unknown, "config_not_compared", s.jaas})
 	require.NoError(t, os.WriteFile(configFile(s.kafka), []byte(s.file+harmlessEdits), 0o600))
 }
 

@@ -17,13 +17,14 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/integration/pki"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/workflow/migrate"
 	"barnabas/zkstate"
 )
 
 // obstacle is an expected finding of migrate check: its rule, its severity and a part of its text.
 type obstacle struct {
-	severity   migrate.Severity
+	severity   finding.Severity
 	rule, text string
 }
 
@@ -113,37 +114,37 @@ func TestMigrateCheckReportsEachObstacle(t *testing.T) {
 			report, _ = runMigrateCheck(t, c.Brokers[0].Addr)
 			return len(report.Brokers) == 1
 		}, patience, pace)
-		requireFindings(t, report, obstacle{migrate.Blocker, "broker_missing", "broker 2"}, obstacle{migrate.Blocker, "under_replicated_partitions", "rotten-0"})
+		requireFindings(t, report, obstacle{finding.Blocker, "broker_missing", "broker 2"}, obstacle{finding.Blocker, "under_replicated_partitions", "rotten-0"})
 	})
 }
 
 func clusterObstacles(version string) []obstacle {
 	planted := []obstacle{
-		{migrate.Blocker, "java_plugin_refused", "authorizer.class.name"},
-		{migrate.Blocker, "java_plugin_refused", "principal.builder.class"},
-		{migrate.Blocker, "java_plugin_refused", "create.topic.policy.class.name"},
-		{migrate.Blocker, "java_plugin_refused", "alter.config.policy.class.name"},
-		{migrate.Blocker, "java_plugin_refused", "client.quota.callback.class"},
-		{migrate.Blocker, "java_plugin_refused", "listener.name.inner.plain.sasl.server.callback.handler.class"},
-		{migrate.Blocker, "tiered_topics", "[tiered]"},
-		{migrate.Blocker, "offline_during_swap", "single-1"},
-		{migrate.Blocker, "under_min_isr_during_swap", "tight-0"},
-		{migrate.Warning, "java_plugin_ignored", "Plugins$Selector"},
-		{migrate.Warning, "java_plugin_ignored", "Plugins$Yammer"},
-		{migrate.Warning, "java_plugin_ignored", "Plugins$Reporter"},
-		{migrate.Warning, "config_unknown", "log.retention.hour"},
-		{migrate.Warning, "topic_config_ignored", "confluent.value.schema.validation"},
-		{migrate.Warning, "jmx_in_use", "JMX port"},
-		{migrate.Warning, "kraft_migration_reverted", "/migration"},
-		{migrate.Note, "config_without_effect", "num.network.threads"},
+		{finding.Blocker, "java_plugin_refused", "authorizer.class.name"},
+		{finding.Blocker, "java_plugin_refused", "principal.builder.class"},
+		{finding.Blocker, "java_plugin_refused", "create.topic.policy.class.name"},
+		{finding.Blocker, "java_plugin_refused", "alter.config.policy.class.name"},
+		{finding.Blocker, "java_plugin_refused", "client.quota.callback.class"},
+		{finding.Blocker, "java_plugin_refused", "listener.name.inner.plain.sasl.server.callback.handler.class"},
+		{finding.Blocker, "tiered_topics", "[tiered]"},
+		{finding.Blocker, "offline_during_swap", "single-1"},
+		{finding.Blocker, "under_min_isr_during_swap", "tight-0"},
+		{finding.Warning, "java_plugin_ignored", "Plugins$Selector"},
+		{finding.Warning, "java_plugin_ignored", "Plugins$Yammer"},
+		{finding.Warning, "java_plugin_ignored", "Plugins$Reporter"},
+		{finding.Warning, "config_unknown", "log.retention.hour"},
+		{finding.Warning, "topic_config_ignored", "confluent.value.schema.validation"},
+		{finding.Warning, "jmx_in_use", "JMX port"},
+		{finding.Warning, "kraft_migration_reverted", "/migration"},
+		{finding.Note, "config_without_effect", "num.network.threads"},
 	}
 	if version != "3.9.1" {
-		planted = append(planted, obstacle{migrate.Warning, "protocol_version_not_set", "Kafka uses " + version[:3]})
+		planted = append(planted, obstacle{finding.Warning, "protocol_version_not_set", "Kafka uses " + version[:3]})
 	}
 	if version == "2.4.1" {
-		return append(planted, obstacle{migrate.Note, "defaults_change", "replica.lag.time.max.ms (10000, then 30000)"})
+		return append(planted, obstacle{finding.Note, "defaults_change", "replica.lag.time.max.ms (10000, then 30000)"})
 	}
-	return append(planted, obstacle{migrate.Warning, "protocol_versions_differ", ibpKey})
+	return append(planted, obstacle{finding.Warning, "protocol_versions_differ", ibpKey})
 }
 
 // checkTheHost plants obstacles in a copy of broker 1's config, in its environment and in its logs.
@@ -179,22 +180,22 @@ func checkTheHost(t *testing.T, c *cluster.Cluster) {
 	t.Log(text)
 	assert.NotContains(t, text, "not-the-password")
 	requireFindings(t, report,
-		obstacle{migrate.Blocker, "security_setup", "/nonexistent/broker.jks"},
-		obstacle{migrate.Blocker, "security_setup", "listener LOCKED"},
-		obstacle{migrate.Blocker, "security_setup", "listener LDAP"},
-		obstacle{migrate.Blocker, "config_refused", "num.partitions"},
-		obstacle{migrate.Blocker, "config_problem", "com.example.Vault"},
-		obstacle{migrate.Blocker, "kraft_migration", "zookeeper.metadata.migration.enable"},
-		obstacle{migrate.Blocker, "tiered_storage", "com.example.Store"},
-		obstacle{migrate.Blocker, "replicas_not_in_log_dirs", "tight-0"},
-		obstacle{migrate.Blocker, "log_damaged", "rotten-0"},
-		obstacle{migrate.Blocker, "config_file_differs", "listeners"},
-		obstacle{migrate.Warning, "monitoring", "dd-java-agent.jar"},
-		obstacle{migrate.Warning, "monitoring", "Jolokia is not served"},
-		obstacle{migrate.Warning, "jmx_not_in_environment", "JMX_PORT"},
+		obstacle{finding.Blocker, "security_setup", "/nonexistent/broker.jks"},
+		obstacle{finding.Blocker, "security_setup", "listener LOCKED"},
+		obstacle{finding.Blocker, "security_setup", "listener LDAP"},
+		obstacle{finding.Blocker, "config_refused", "num.partitions"},
+		obstacle{finding.Blocker, "config_problem", "com.example.Vault"},
+		obstacle{finding.Blocker, "kraft_migration", "zookeeper.metadata.migration.enable"},
+		obstacle{finding.Blocker, "tiered_storage", "com.example.Store"},
+		obstacle{finding.Blocker, "replicas_not_in_log_dirs", "tight-0"},
+		obstacle{finding.Blocker, "log_damaged", "rotten-0"},
+		obstacle{finding.Blocker, "config_file_differs", "listeners"},
+		obstacle{finding.Warning, "monitoring", "dd-java-agent.jar"},
+		obstacle{finding.Warning, "monitoring", "Jolokia is not served"},
+		obstacle{finding.Warning, "jmx_not_in_environment", "JMX_PORT"},
 	)
 	report, _ = runMigrateCheck(t, c.Bootstrap(), "--config", edited("broker.id=2", "zookeeper.connect="+c.ZooKeeper+"/other"))
-	requireFindings(t, report, obstacle{migrate.Blocker, "zookeeper_other_cluster", "zookeeper.connect"}, obstacle{migrate.Blocker, "log_dirs", "belongs to broker 1"})
+	requireFindings(t, report, obstacle{finding.Blocker, "zookeeper_other_cluster", "zookeeper.connect"}, obstacle{finding.Blocker, "log_dirs", "belongs to broker 1"})
 }
 
 // checkWithoutACLs runs migrate check as a user that no ACL allows to see anything. The verdict
@@ -206,5 +207,5 @@ func checkWithoutACLs(t *testing.T, c *cluster.Cluster, full migrate.Report) {
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="guest" password="guest";`+"\n"))
 	report, code := runMigrateCheck(t, fmt.Sprint("127.0.0.1:", live[0].Endpoints[1].Port), "--command-config", client)
 	assert.Equal(t, []any{6, migrate.Undecided, full.ClusterID}, []any{code, report.Decision, report.ClusterID})
-	requireFindings(t, report, obstacle{migrate.Unknown, "broker_configs_not_read", "uthoriz"})
+	requireFindings(t, report, obstacle{finding.Unknown, "broker_configs_not_read", "uthoriz"})
 }

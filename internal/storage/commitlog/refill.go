@@ -157,3 +157,24 @@ func (rw *rewriter) refillLocked(parts []damagelist.Range, fill func(*refill.Ran
 	}
 	return err
 }
+
+// ErrBadCopy is wrapped by the errors of Refill.Add that blame the other replica's batches.
+var ErrBadCopy = refill.ErrBadCopy
+
+// Wanted returns the offsets to fetch next, or false if none are left.
+func (r *Refill) Wanted() (from, to int64, ok bool) { return r.ranges.Wanted() }
+
+// NeedsReplacement reports whether records need Replace instead of Add, since the log is compacted.
+func (r *Refill) NeedsReplacement(records []byte) bool { return r.ranges.NeedsReplacement(records) }
+
+// SameGap accepts a gap up to upTo that all replicas have, unless this log had records there.
+func (r *Refill) SameGap(upTo int64) bool { return r.ranges.SameGap(upTo) }
+
+// Leave gives up on the Wanted offsets below upTo. noCopy means that all replicas have responded.
+func (r *Refill) Leave(upTo int64, noCopy bool) { r.ranges.Leave(upTo, noCopy) }
+
+// AwaitCopy is Leave for known damage that another replica stores above its high watermark.
+func (r *Refill) AwaitCopy(upTo int64) bool { return r.ranges.AwaitCopy(upTo) }
+
+// Postpone leaves the Wanted range to a later repair, unless it has been reported as damage.
+func (r *Refill) Postpone() bool { return r.ranges.Postpone() }

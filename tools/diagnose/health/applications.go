@@ -47,7 +47,7 @@ func (d doctor) settled(r *extension.Refusal) bool {
 }
 
 // refusalRemedy completes the finding about a refusal.
-func (d doctor) refusalRemedy(f *Finding, r extension.Refusal) {
+func (d doctor) refusalRemedy(f *finding.Finding, r extension.Refusal) {
 	t, exists := topicNamed(d.s, r.Name)
 	switch resource := r.Cause.Resource(); {
 	case r.Hidden:
@@ -102,7 +102,7 @@ const (
 		"and check that the broker's certificate names the host that the client connects to"
 )
 
-func (d doctor) failedLoginRemedy(f *Finding, c *clients.Client) {
+func (d doctor) failedLoginRemedy(f *finding.Finding, c *clients.Client) {
 	if f.Cause = d.expiredCertificatesOf(c); f.Cause != nil {
 		f.Advice = "renew the broker's certificate"
 		return
@@ -127,7 +127,7 @@ func (d doctor) expiredCertificatesOf(c *clients.Client) (brokers []finding.Subj
 }
 
 // denialRemedy suggests the ACL for a client's last denial, such as "Write on Topic orders".
-func (d doctor) denialRemedy(f *Finding, c *clients.Client) {
+func (d doctor) denialRemedy(f *finding.Finding, c *clients.Client) {
 	words := strings.SplitN(c.Denials.Detail, " ", 4)
 	if len(words) < 4 || words[3] == "*" || strings.Contains(words[3], "`") {
 		return

@@ -13,13 +13,13 @@ import (
 )
 
 // differingBrokerConfigs returns one finding for the harmful differences, and one note for the others.
-func (d doctor) differingBrokerConfigs() (found []Finding) {
+func (d doctor) differingBrokerConfigs() (found []finding.Finding) {
 	all := drift.Find(d.s.ComparedConfigs)
-	for _, severity := range []Severity{Warning, Note} {
-		f := Finding{Rule: "broker_configs_differ", Severity: severity}
+	for _, severity := range []finding.Severity{finding.Warning, finding.Note} {
+		f := finding.Finding{Rule: "broker_configs_differ", Severity: severity}
 		var keys []string
 		for _, one := range all {
-			if one.Harmful != (severity == Warning) {
+			if one.Harmful != (severity == finding.Warning) {
 				continue
 			}
 			text, odd := differenceText(one)

@@ -31,7 +31,7 @@ var symptoms = map[string]struct{ state, effect string }{
 
 // symptom sets the summary, the typed subjects and the cause of a finding whose rule is in
 // symptoms, from the partitions in its Subjects.
-func symptom(s *cluster.Snapshot, f Finding) []Finding {
+func symptom(s *cluster.Snapshot, f finding.Finding) []finding.Finding {
 	rule, names := f.Rule, f.Subjects
 	if len(names) == 0 {
 		return nil
@@ -72,7 +72,7 @@ func symptom(s *cluster.Snapshot, f Finding) []Finding {
 	}
 	w := symptoms[rule]
 	f.Summary = fmt.Sprintf("%s, which leaves %s %s (%s)%s", strings.Join(causes, " and "), partitionCountText(len(names)), w.state, phrase.FirstFew(InternalLast(names), 3), w.effect)
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // replicaFaults finds out why replicas do not lead, or are not in the ISR.
@@ -164,13 +164,13 @@ func (r replicaFaults) of(p cluster.Partition, name plan.Partition, id int32) re
 }
 
 // brokerFindings reports the brokers that do not respond, with the partitions that they lead.
-func brokerFindings(s *cluster.Snapshot) (found []Finding) {
+func brokerFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	for _, b := range s.Brokers {
 		err := s.Silent[b.ID]
 		if err == nil || errors.Is(err, cluster.ErrOutdatedMetadata) {
 			continue
 		}
-		f := Finding{Rule: "broker_not_answering", Subjects: []string{brokerText(b.ID)}}
+		f := finding.Finding{Rule: "broker_not_answering", Subjects: []string{brokerText(b.ID)}}
 		f.Summary = fmt.Sprintf("broker %d is registered but does not respond at its advertised address %s: %s", b.ID, b.Address(), cluster.Explain(err))
 		f.Partitions = partitionsWith(s, func(p cluster.Partition) bool { return p.Leader == b.ID })
 		if len(f.Partitions) > 0 {
@@ -204,8 +204,8 @@ func partitionSubjects(names []string) (list []finding.Subject) {
 }
 
 // skippedChecks reports the checks that could not be made: first the reasons, then their names.
-func skippedChecks(s *cluster.Snapshot) []Finding {
-	f := Finding{Rule: "check_skipped", About: []finding.Subject{finding.Cluster()}}
+func skippedChecks(s *cluster.Snapshot) []finding.Finding {
+	f := finding.Finding{Rule: "check_skipped", About: []finding.Subject{finding.Cluster()}}
 	var checks, reasons []string
 	for _, text := range s.Unread { // each is "what: why"
 		if slices.Contains(s.Optional, text) {
@@ -231,7 +231,7 @@ func skippedChecks(s *cluster.Snapshot) []Finding {
 	if slices.Contains(reasons, cluster.ErrGroupsMissing.Error()) {
 		f.Cause = append(f.Cause, finding.Topic(cluster.GroupOffsetsTopic))
 	}
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // countAndNames formats the number of partitions and the first few of their names.

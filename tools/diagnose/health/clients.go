@@ -12,9 +12,6 @@ import (
 	"barnabas/tools/diagnose/finding"
 )
 
-// Client is a client that a finding is about.
-type Client = finding.Client
-
 // maxClients limits the clients of one finding, and maxPerRule the findings of one rule.
 const maxClients, maxPerRule = 50, 20
 
@@ -25,7 +22,7 @@ type clientProblem struct {
 
 // clientFindings returns one finding for each kind of client problem that the brokers report, and for
 // refusals one for each cause and resource. Each finding lists the worst client first.
-func (d doctor) clientFindings() (found []Finding) {
+func (d doctor) clientFindings() (found []finding.Finding) {
 	if d.s.Clients == nil {
 		return nil
 	}
@@ -64,11 +61,11 @@ func (d doctor) clientFindings() (found []Finding) {
 	return found
 }
 
-func (d doctor) clientFinding(hits []clientProblem) Finding {
+func (d doctor) clientFinding(hits []clientProblem) finding.Finding {
 	worst := hits[0]
-	f := Finding{Rule: string(worst.Rule), Summary: "client " + worst.Name() + " " + worst.Text, Advice: cmp.Or(worst.Advice, remedyOf(string(worst.Rule)))}
+	f := finding.Finding{Rule: string(worst.Rule), Summary: "client " + worst.Name() + " " + worst.Text, Advice: cmp.Or(worst.Advice, remedyOf(string(worst.Rule)))}
 	if worst.ReportsItself(worst.Rule) {
-		f.Severity = Note
+		f.Severity = finding.Note
 	}
 	if len(hits) > 1 {
 		f.Summary += fmt.Sprintf("; also %s", phrase.Count(len(hits)-1, "other client"))
@@ -78,7 +75,7 @@ func (d doctor) clientFinding(hits []clientProblem) Finding {
 	}
 	for _, h := range hits[:min(len(hits), maxClients)] {
 		f.Subjects = append(f.Subjects, h.Name())
-		f.Clients = append(f.Clients, Client{ID: h.ID, Principal: h.Principal, Host: h.Host, Name: h.Name(), Problem: h.Text})
+		f.Clients = append(f.Clients, finding.Client{ID: h.ID, Principal: h.Principal, Host: h.Host, Name: h.Name(), Problem: h.Text})
 	}
 	flags := []string{"--host", worst.Host}
 	if strings.HasPrefix(worst.Principal, "User:") {

@@ -48,7 +48,7 @@ func doubtedClocks(s *cluster.Snapshot) map[int32]clocks.Verdict {
 	return doubted
 }
 
-func (d doctor) wrongClocks() (found []Finding) {
+func (d doctor) wrongClocks() (found []finding.Finding) {
 	for _, id := range slices.Sorted(maps.Keys(d.doubtedClocks)) {
 		v := d.doubtedClocks[id]
 		if !v.Wrong {
@@ -58,7 +58,7 @@ func (d doctor) wrongClocks() (found []Finding) {
 		if v.Ahead < 0 {
 			direction, effect = "behind", "keeps records for too long, and the timestamps that it sets are too old"
 		}
-		f := Finding{Rule: "broker_clock_wrong", Summary: fmt.Sprintf("the clock of broker %d is %s %s %d other clocks, which agree: the broker %s",
+		f := finding.Finding{Rule: "broker_clock_wrong", Summary: fmt.Sprintf("the clock of broker %d is %s %s %d other clocks, which agree: the broker %s",
 			id, phrase.Span(v.Ahead.Abs()), direction, v.Others, effect)}
 		f.Add(brokerText(id), finding.Broker(id))
 		found = append(found, f)
@@ -85,7 +85,7 @@ func (d doctor) blamesBrokerClock(r *extension.Refusal) bool {
 
 // timestampRemedy lets the brokers set a topic's timestamps, unless their clocks may be wrong: retention
 // would delete those records once the clock is corrected.
-func (d doctor) timestampRemedy(f *Finding, r extension.Refusal) {
+func (d doctor) timestampRemedy(f *finding.Finding, r extension.Refusal) {
 	doubted := slices.Sorted(maps.Keys(d.doubtedClocks))
 	producer, known := producerClock(d.s, r)
 	switch {

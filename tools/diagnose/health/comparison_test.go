@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"barnabas/tools/diagnose/finding"
 )
 
 func TestDoctorNamesTheBrokersThatAnElectionWaitsFor(t *testing.T) {
@@ -17,7 +19,7 @@ func TestDoctorNamesTheBrokersThatAnElectionWaitsFor(t *testing.T) {
 	// Partition 1 is offline for the usual reason: its only ISR member is down.
 	orders[1].Leader, orders[1].LeaderAlive, orders[1].ISR = -1, false, []int32{2}
 	found, _ := Doctor(s, "h:9092")
-	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Rule != "election_waits_for_replicas" })
+	found = slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Rule != "election_waits_for_replicas" })
 	require.Len(t, found, 1)
 	assert.Equal(t, []string{"orders-0"}, found[0].Subjects)
 	assert.Contains(t, found[0].Summary, "waiting for broker 2, broker 3:")

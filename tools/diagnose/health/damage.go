@@ -25,10 +25,10 @@ func eachScrubber(s *cluster.Snapshot, visit func(id int32, status *extension.St
 }
 
 // damageFindings reports unrepaired log damage, and the brokers that had damage in the past.
-func damageFindings(s *cluster.Snapshot) []Finding {
-	repairing := Finding{Rule: "damaged_records"}
-	lost := Finding{Rule: "damaged_records_no_copy"}
-	repaired := Finding{Rule: "damage_repaired"}
+func damageFindings(s *cluster.Snapshot) []finding.Finding {
+	repairing := finding.Finding{Rule: "damaged_records"}
+	lost := finding.Finding{Rule: "damaged_records_no_copy"}
+	repaired := finding.Finding{Rule: "damage_repaired"}
 	unlisted := ""
 	eachScrubber(s, func(id int32, status *extension.StorageStatus) {
 		for _, r := range status.Ranges {
@@ -72,7 +72,7 @@ func (d doctor) isDamaged(p plan.Partition, broker int32) bool {
 }
 
 // damageRemedy adds advice and commands to a finding of damageFindings.
-func (d doctor) damageRemedy(f *Finding) {
+func (d doctor) damageRemedy(f *finding.Finding) {
 	switch f.Rule {
 	case "damaged_records":
 		eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
@@ -122,8 +122,8 @@ func (d doctor) damageRemedy(f *Finding) {
 }
 
 // quarantineFindings reports the log directories that keep damaged segments or truncated records.
-func (d doctor) quarantineFindings() []Finding {
-	f := Finding{Rule: "quarantine_not_empty"}
+func (d doctor) quarantineFindings() []finding.Finding {
+	f := finding.Finding{Rule: "quarantine_not_empty"}
 	total := int64(0)
 	eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 		for _, dir := range status.Dirs {
@@ -142,11 +142,11 @@ func (d doctor) quarantineFindings() []Finding {
 
 // scrubberFindings reports the brokers whose background check for corrupt log segments is disabled,
 // too slow or overdue.
-func (d doctor) scrubberFindings() []Finding {
-	disabled := Finding{Rule: "scrub_disabled", Summary: "brokers with barnabas.scrub.enable=false: damage is found only when a record is read"}
-	slow := Finding{Rule: "scrub_rate_too_low",
+func (d doctor) scrubberFindings() []finding.Finding {
+	disabled := finding.Finding{Rule: "scrub_disabled", Summary: "brokers with barnabas.scrub.enable=false: damage is found only when a record is read"}
+	slow := finding.Finding{Rule: "scrub_rate_too_low",
 		Summary: "log directories too large to be scrubbed within barnabas.scrub.period.ms at barnabas.scrub.max.bytes.per.second"}
-	late := Finding{Rule: "scrub_incomplete", Summary: "log directories that the scrubber has not covered: damage there may be unnoticed"}
+	late := finding.Finding{Rule: "scrub_incomplete", Summary: "log directories that the scrubber has not covered: damage there may be unnoticed"}
 	eachScrubber(d.s, func(id int32, status *extension.StorageStatus) {
 		if !status.Enabled {
 			disabled.Add(brokerText(id), finding.Broker(id))

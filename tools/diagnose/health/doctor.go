@@ -21,21 +21,21 @@ import (
 
 // Doctor calls Diagnose for a cluster whose commands need no connection flag other than
 // --bootstrap-server.
-func Doctor(s *cluster.Snapshot, server string) ([]Finding, Counts) {
+func Doctor(s *cluster.Snapshot, server string) ([]finding.Finding, Counts) {
 	return Diagnose(s, Connection{Bootstrap: server})
 }
 
 // Diagnose returns the current problems that Examine finds, plus risks such as topics with a single
 // replica. It adds advice to each finding, and commands if they can fix it in the cluster's present
 // state.
-func Diagnose(s *cluster.Snapshot, c Connection) ([]Finding, Counts) {
+func Diagnose(s *cluster.Snapshot, c Connection) ([]finding.Finding, Counts) {
 	examined, counts := Examine(s)
 	d := doctor{s: withoutSyncedGroups(s), Connection: c, doubtedClocks: doubtedClocks(s)}
-	var found []Finding
+	var found []finding.Finding
 	for _, f := range examined {
 		found = append(found, d.remedy(f)...)
 	}
-	for _, rule := range []func() []Finding{
+	for _, rule := range []func() []finding.Finding{
 		d.protocolMismatches, d.electionsAwaitingReplicas, d.duplicateReplicas, d.fullDisks,
 		d.groupStatuses, d.offsetsOutOfRange, d.unconsumedLagFindings, d.internalTopicsNotCompacted, d.stalledReassignments, d.clientFindings,
 		d.leftoverThrottles, d.minISRAboveReplicas, d.singleReplicas, d.minISRToleratesNoFailure, d.rackFindings, d.unevenLeaders,
@@ -65,10 +65,10 @@ type doctor struct {
 
 // withholdCommands removes the suggested commands from all findings if one finding shows that admin
 // requests would fail or hang, as when ZooKeeper is unavailable.
-func withholdCommands(found []Finding) {
+func withholdCommands(found []finding.Finding) {
 	blocking := []string{"zookeeper_unavailable", "zookeeper_disconnected", "controller_missing", "controller_disagreement", "broker_not_answering",
 		"disk_stalled", "broker_silent", "link_broken", "metadata_outdated", "advertised_address_wrong"}
-	at := slices.IndexFunc(found, func(f Finding) bool { return slices.Contains(blocking, f.Rule) })
+	at := slices.IndexFunc(found, func(f finding.Finding) bool { return slices.Contains(blocking, f.Rule) })
 	for i, f := range found {
 		if at >= 0 && len(f.Commands) > 0 {
 			found[i].Commands, found[i].Advice = nil, f.Advice+". Fix "+found[at].Rule+" first, then run doctor again for the command"
@@ -78,16 +78,16 @@ func withholdCommands(found []Finding) {
 
 // findingIfAffected returns f in a list of one, or nil if f has no subjects (no topic, partition or
 // broker is affected).
-func findingIfAffected(f Finding) []Finding {
+func findingIfAffected(f finding.Finding) []finding.Finding {
 	if len(f.Subjects) == 0 {
 		return nil
 	}
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // eachTopic adds each topic that matches to the finding h, with the command that fixes that topic,
 // and returns the resulting findings.
-func (d doctor) eachTopic(h *splitFinding, matches func(t cluster.Topic) bool, command func(t cluster.Topic) string) []Finding {
+func (d doctor) eachTopic(h *splitFinding, matches func(t cluster.Topic) bool, command func(t cluster.Topic) string) []finding.Finding {
 	for _, t := range d.s.Topics {
 		if matches(t) {
 			h.add(t.Name, command(t), finding.Topic(t.Name))
@@ -99,12 +99,12 @@ func (d doctor) eachTopic(h *splitFinding, matches func(t cluster.Topic) bool, c
 // suggestTopicOverride reports the matching topics, each with a command that sets config on the
 // topic. A topic-level override fixes the problem whether the bad value was set on the topic or is
 // the broker's default.
-func (d doctor) suggestTopicOverride(f Finding, matches func(t cluster.Topic) bool, config string) []Finding {
+func (d doctor) suggestTopicOverride(f finding.Finding, matches func(t cluster.Topic) bool, config string) []finding.Finding {
 	return d.eachTopic(newSplitFinding(f, ""), matches, func(t cluster.Topic) string { return d.alterTopic(t.Name, "--config", config) })
 }
 
-func hangingTransactions(s *cluster.Snapshot) []Finding {
-	f := Finding{Rule: "hanging_transactions"}
+func hangingTransactions(s *cluster.Snapshot) []finding.Finding {
+	f := finding.Finding{Rule: "hanging_transactions"}
 	var producers []string
 	for _, h := range s.Hanging {
 		if name := fmt.Sprint("producer id ", h.ProducerID); !slices.Contains(producers, name) {
@@ -117,15 +117,15 @@ func hangingTransactions(s *cluster.Snapshot) []Finding {
 	return findingIfAffected(f)
 }
 
-func (d doctor) internalTopicsNotCompacted() []Finding {
-	return d.suggestTopicOverride(Finding{Rule: "internal_topic_not_compacted",
+func (d doctor) internalTopicsNotCompacted() []finding.Finding {
+	return d.suggestTopicOverride(finding.Finding{Rule: "internal_topic_not_compacted",
 		Summary: "internal topics whose cleanup.policy is not compact: retention deletes offsets and transaction state that are in use"}, func(t cluster.Topic) bool {
 		return topicref.Lookup(t.Name).Compacted() && t.Settings != nil && t.Settings["cleanup.policy"] != "compact"
 	}, "cleanup.policy=compact")
 }
 
-func (d doctor) minISRToleratesNoFailure() []Finding {
-	return d.eachTopic(newSplitFinding(Finding{Rule: "min_isr_leaves_no_room",
+func (d doctor) minISRToleratesNoFailure() []finding.Finding {
+	return d.eachTopic(newSplitFinding(finding.Finding{Rule: "min_isr_leaves_no_room",
 		Summary: "topics whose min.insync.replicas is not below the replication factor: produce with acks=all fails when one broker stops"}, ""), func(t cluster.Topic) bool {
 		// A higher value is min_isr_above_replicas, whose command adds replicas instead.
 		return t.ReplicationFactor > 1 && t.MinISR == t.ReplicationFactor
@@ -133,8 +133,8 @@ func (d doctor) minISRToleratesNoFailure() []Finding {
 }
 
 // minISRAboveReplicas leaves out the topics of older Kafka brokers, which are under min ISR.
-func (d doctor) minISRAboveReplicas() []Finding {
-	h := newSplitFinding(Finding{Rule: "min_isr_above_replicas", Summary: "topics whose min.insync.replicas is above the replication factor: " +
+func (d doctor) minISRAboveReplicas() []finding.Finding {
+	h := newSplitFinding(finding.Finding{Rule: "min_isr_above_replicas", Summary: "topics whose min.insync.replicas is above the replication factor: " +
 		"produce with acks=all succeeds with fewer copies than that, but only while every replica is in the ISR"}, "")
 	return d.eachTopic(h, func(t cluster.Topic) bool {
 		return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return p.UnderMinISR(t.MinISR) && !impact.UnderMinISR(d.s, t, p) })
@@ -154,8 +154,8 @@ func hasDeletePolicy(t cluster.Topic) bool {
 	return strings.Contains(t.Settings["cleanup.policy"], "delete")
 }
 
-func (d doctor) retentionBelowSegment() []Finding {
-	h := newSplitFinding(Finding{Rule: "retention_below_segment", Summary: "topics whose retention.bytes " +
+func (d doctor) retentionBelowSegment() []finding.Finding {
+	h := newSplitFinding(finding.Finding{Rule: "retention_below_segment", Summary: "topics whose retention.bytes " +
 		"is below segment.bytes: only whole segments are deleted, so a partition keeps up to segment.bytes more"}, "raise retention.bytes: a segment this small would reject batches that max.message.bytes allows")
 	mirrored := mirrorstate.ByTopic(d.s.Mirrors) // their retention is the source's
 	return d.eachTopic(h, func(t cluster.Topic) bool {
@@ -173,17 +173,17 @@ func (d doctor) retentionBelowSegment() []Finding {
 	})
 }
 
-func (d doctor) shortRetention() []Finding {
+func (d doctor) shortRetention() []finding.Finding {
 	mirrored := mirrorstate.ByTopic(d.s.Mirrors)
-	return d.suggestTopicOverride(Finding{Rule: "retention_very_short",
+	return d.suggestTopicOverride(finding.Finding{Rule: "retention_very_short",
 		Summary: "topics whose retention.ms is under a minute: a consumer that restarts misses records"}, func(t cluster.Topic) bool {
 		retention := numericTopicConfig(t, "retention.ms")
 		return mirrored[t.Name] == nil && hasDeletePolicy(t) && retention >= 0 && retention < time.Minute.Milliseconds()
 	}, "retention.ms=604800000")
 }
 
-func (d doctor) uncleanElections() []Finding {
-	return d.suggestTopicOverride(Finding{Rule: "unclean_elections",
+func (d doctor) uncleanElections() []finding.Finding {
+	return d.suggestTopicOverride(finding.Finding{Rule: "unclean_elections",
 		Summary: "topics with unclean.leader.election.enable=true: a replica outside the ISR can become leader and lose acknowledged records"}, func(t cluster.Topic) bool {
 		return t.Settings["unclean.leader.election.enable"] == "true"
 	}, "unclean.leader.election.enable=false")
@@ -192,8 +192,8 @@ func (d doctor) uncleanElections() []Finding {
 // pausedRetention finds the topics that still have the overrides with which "barnabas recover" or a
 // restore keeps their records. An operator may choose such overrides too, so the leader epochs must also
 // show a recovery or a promotion.
-func (d doctor) pausedRetention() []Finding {
-	f := Finding{Rule: "retention_paused"}
+func (d doctor) pausedRetention() []finding.Finding {
+	f := finding.Finding{Rule: "retention_paused"}
 	for _, t := range d.s.Topics {
 		overrides := func(name, value string) bool {
 			return slices.Contains(t.Overrides, cluster.Setting{Name: name, Value: value})

@@ -13,7 +13,7 @@ import (
 
 // drainedBrokersWithReplicas finds the running brokers that an operator may take for empty. A drain
 // that is still running is no finding, and a broker that is down is broker_missing.
-func (d doctor) drainedBrokersWithReplicas() (found []Finding) {
+func (d doctor) drainedBrokersWithReplicas() (found []finding.Finding) {
 	if d.s.Moves == nil {
 		return nil // it is unknown whether a drain is running
 	}
@@ -33,7 +33,7 @@ func (d doctor) drainedBrokersWithReplicas() (found []Finding) {
 		if draining[id] {
 			continue
 		}
-		f := Finding{Rule: "drained_broker_has_replicas",
+		f := finding.Finding{Rule: "drained_broker_has_replicas",
 			Summary:  fmt.Sprintf("broker %d is marked as drained, but has replicas of %s", id, countAndNames(kept[id])),
 			Commands: []string{d.commandWithOperands("broker drain", []string{"--wait"}, strconv.Itoa(int(id)))}}
 		if !d.fitsWithoutDrainedBrokers(id) {

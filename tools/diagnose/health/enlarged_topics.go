@@ -23,7 +23,7 @@ type enlargement struct {
 }
 
 // enlargedTopics finds the coordinators' topics that have got more partitions.
-func (d doctor) enlargedTopics() (found []Finding) {
+func (d doctor) enlargedTopics() (found []finding.Finding) {
 	for _, topic := range topicref.CoordinatorTopics() {
 		e := enlargement{topic: &topic}
 		for _, id := range slices.Sorted(maps.Keys(d.s.Placements)) {
@@ -45,9 +45,9 @@ func (d doctor) enlargedTopics() (found []Finding) {
 	return found
 }
 
-func (d doctor) enlargementFinding(e enlargement) Finding {
+func (d doctor) enlargementFinding(e enlargement) finding.Finding {
 	name, ofGroups := e.topic.Name, e.topic.Name == topicref.Offsets
-	f := Finding{Rule: "coordinator_topic_enlarged"}
+	f := finding.Finding{Rule: "coordinator_topic_enlarged"}
 	f.Add(name, finding.Topic(name))
 	noun := "transactional id"
 	if ofGroups {
@@ -85,7 +85,7 @@ func (d doctor) enlargementFinding(e enlargement) Finding {
 		f.Inspect = []string{d.commandWithOperands("consume", []string{"--key-as", "auto", "--value-as", "auto"}, fmt.Sprint(name, ":", e.names[0].Partition))}
 	}
 	if len(e.names) == e.misplaced && !slices.ContainsFunc(e.names, d.lacksOffsets) {
-		f.Severity, f.Summary = Note, f.Summary+". Each of them has new offsets by now"
+		f.Severity, f.Summary = finding.Note, f.Summary+". Each of them has new offsets by now"
 	}
 	return f
 }

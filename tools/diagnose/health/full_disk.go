@@ -26,10 +26,10 @@ func diskFull(d cluster.Dir) bool {
 const defaultMaxMessageBytes = 1<<20 + 12
 
 // dirFindings reports log directories that are offline, full or filling.
-func dirFindings(s *cluster.Snapshot) (found []Finding) {
+func dirFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	for _, id := range slices.Sorted(maps.Keys(s.Dirs)) {
 		for _, d := range s.Dirs[id] {
-			f := Finding{Severity: Critical, Subjects: []string{brokerText(id) + ":" + d.Path}, About: []finding.Subject{finding.Directory(id, d.Path)}}
+			f := finding.Finding{Severity: finding.Critical, Subjects: []string{brokerText(id) + ":" + d.Path}, About: []finding.Subject{finding.Directory(id, d.Path)}}
 			switch forecast := forecastOf(s, id, d.Path); {
 			case d.Err != nil:
 				why := "after a failed read or write" // Kafka reports a full disk like a broken one
@@ -54,7 +54,7 @@ func dirFindings(s *cluster.Snapshot) (found []Finding) {
 				}
 			case forecast.Filling != "":
 				in, _ := forecast.FullIn()
-				f.Rule, f.Severity = "disk_filling", Severity(forecast.Filling)
+				f.Rule, f.Severity = "disk_filling", finding.Severity(forecast.Filling)
 				f.Summary = fmt.Sprintf("the disk of log directory %s of broker %d will be full in about %s (an estimate): it grew by %s/s "+
 					"in the last %s, and refuses produce requests after %s more", d.Path, id, phrase.Span(in), cluster.ByteCount(int64(forecast.Growth)),
 					phrase.Span(extension.Age(forecast.WindowMs).Duration()), cluster.ByteCount(forecast.Left()))
@@ -110,8 +110,8 @@ func diskLow(d cluster.Dir) bool {
 	return d.Err == nil && d.Total > 0 && d.Usable >= 0 && float64(d.Usable) < 0.15*float64(d.Total)
 }
 
-func (d doctor) fullDisks() []Finding {
-	f := Finding{Rule: "disk_nearly_full", Severity: Warning,
+func (d doctor) fullDisks() []finding.Finding {
+	f := finding.Finding{Rule: "disk_nearly_full", Severity: finding.Warning,
 		Advice: "lower the retention of the largest topics, reassign partitions, or grow the disk", Inspect: []string{d.command("disk", "--by", "topic")}}
 	if slices.ContainsFunc(d.s.Topics, cluster.Topic.Tiered) {
 		f.Advice += "; for a tiered topic, lower only the local retention"
@@ -142,7 +142,7 @@ func (d doctor) fullDisks() []Finding {
 }
 
 // fullDiskRemedy suggests a lower retention for the largest topic in a full or filling log directory.
-func (d doctor) fullDiskRemedy(f *Finding) {
+func (d doctor) fullDiskRemedy(f *finding.Finding) {
 	at := f.About[0]
 	dirs := d.s.Dirs[at.Broker]
 	dir := dirs[slices.IndexFunc(dirs, func(dir cluster.Dir) bool { return dir.Path == at.Dir })]

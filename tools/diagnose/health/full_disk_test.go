@@ -9,6 +9,7 @@ import (
 
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
 )
 
@@ -46,12 +47,12 @@ func TestAFillingDiskIsAFindingWithAnEstimate(t *testing.T) {
 		Replicas: []cluster.DirReplica{{Partition: plan.Partition{Topic: "orders"}, Size: 30 << 20}}}}
 	process := &extension.Process{Disks: []extension.Disk{{Path: "/d", Usable: 61 << 20, Headroom: new(int64(60 << 20)), Growth: 1 << 19, WindowMs: 30_000}}}
 	s.Liveness = map[int32]*extension.Liveness{1: {Process: process}}
-	filling := func() []Finding {
+	filling := func() []finding.Finding {
 		found, _ := Doctor(s, "h:9092")
-		return slices.DeleteFunc(found, func(f Finding) bool { return f.Rule != "disk_filling" })
+		return slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Rule != "disk_filling" })
 	}
 	require.Empty(t, filling(), "growth that has not lasted")
-	for level, severity := range map[extension.FillLevel]Severity{extension.FillWarning: Warning, extension.FillCritical: Critical} {
+	for level, severity := range map[extension.FillLevel]finding.Severity{extension.FillWarning: finding.Warning, extension.FillCritical: finding.Critical} {
 		process.Disks[0].Filling = level
 		f := filling()[0]
 		require.Equal(t, severity, f.Severity)
@@ -90,7 +91,7 @@ func TestNoRecordsOfASmallTopicAreDeletedForALargeCompactedOne(t *testing.T) {
 	s := healthyCluster()
 	s.Topics[1].Settings = map[string]string{"cleanup.policy": "delete", "segment.bytes": "1000000"}
 	s.Topics = append(s.Topics, cluster.Topic{Name: "state", Settings: map[string]string{"cleanup.policy": "compact"}})
-	diagnose := func(orders, state int64) Finding {
+	diagnose := func(orders, state int64) finding.Finding {
 		s.Dirs[1] = []cluster.Dir{{Path: "/d", Total: 10e9, Usable: 1e8, Full: true, Replicas: []cluster.DirReplica{
 			{Partition: plan.Partition{Topic: "orders"}, Size: orders}, {Partition: plan.Partition{Topic: "state"}, Size: state}}}}
 		found, _ := Doctor(s, "h:9092")

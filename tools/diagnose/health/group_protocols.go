@@ -15,7 +15,7 @@ import (
 // missingGroupProtocols reports the brokers that lack a group protocol which is in use. Brokers
 // differ in that for the whole of a migration or a rolling restart, which alone is no fault. It is
 // never critical, since health would then stop the rolling restart that fixes it.
-func (d doctor) missingGroupProtocols() (found []Finding) {
+func (d doctor) missingGroupProtocols() (found []finding.Finding) {
 	lacking, wanted := map[string][]int32{}, map[string]bool{}
 	eachSetup(d.s, func(_ int32, setup extension.Setup) {
 		for _, p := range setup.Lacking {
@@ -26,7 +26,7 @@ func (d doctor) missingGroupProtocols() (found []Finding) {
 	_, hadShareGroups := topicNamed(d.s, topicref.ShareState)
 	for _, protocol := range slices.Sorted(maps.Keys(lacking)) {
 		ids := slices.Compact(slices.Sorted(slices.Values(lacking[protocol])))
-		f := Finding{Rule: "group_protocol_missing",
+		f := finding.Finding{Rule: "group_protocol_missing",
 			Summary: fmt.Sprintf("no member can join or leave a %s group: group.coordinator.rebalance.protocols does not include %[1]s on %s", protocol, phrase.Brokers(ids))}
 		for _, id := range ids {
 			f.Add(brokerText(id), finding.Broker(id))
@@ -38,7 +38,7 @@ func (d doctor) missingGroupProtocols() (found []Finding) {
 		switch {
 		case wanted[protocol], len(groups) > 0:
 		case protocol == queues.Type && hadShareGroups:
-			f.Severity = Note // a coordinator without the protocol does not list its share groups
+			f.Severity = finding.Note // a coordinator without the protocol does not list its share groups
 		default:
 			continue
 		}
@@ -55,11 +55,11 @@ func (d doctor) groupsOfProtocol(protocol string) []string {
 }
 
 // expiringShareState is internalTopicsNotCompacted for share groups, whose topic is not compacted.
-func (d doctor) expiringShareState() []Finding {
+func (d doctor) expiringShareState() []finding.Finding {
 	t, exists := topicNamed(d.s, topicref.ShareState)
 	if !exists || max(numericTopicConfig(t, "retention.ms"), numericTopicConfig(t, "retention.bytes")) < 0 {
 		return nil
 	}
-	return []Finding{{Rule: "share_state_expires", Subjects: []string{t.Name}, About: []finding.Subject{finding.Topic(t.Name)},
+	return []finding.Finding{{Rule: "share_state_expires", Subjects: []string{t.Name}, About: []finding.Subject{finding.Topic(t.Name)},
 		Summary: t.Name + " has a limited retention: share groups can lose their start offsets and acknowledgements"}}
 }

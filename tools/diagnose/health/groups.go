@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/lag"
@@ -25,21 +26,21 @@ func (d doctor) describeGroup(name string) []string {
 	return []string{d.commandWithOperands("group describe", nil, name)}
 }
 
-func (d doctor) groupStatus(name string) lag.Verdict {
+func (d doctor) groupStatus(name string) verdict.Verdict {
 	return lag.Judge(lag.Group{State: d.s.GroupStates[name], Partitions: d.s.Groups[name]})
 }
 
 // groupStatuses finds the groups whose consumers need attention, and those whose progress is not
 // known yet.
-func (d doctor) groupStatuses() (found []Finding) {
-	pending := Finding{Rule: "group_progress_unknown", Summary: "groups with records to consume whose progress is not known yet",
+func (d doctor) groupStatuses() (found []finding.Finding) {
+	pending := finding.Finding{Rule: "group_progress_unknown", Summary: "groups with records to consume whose progress is not known yet",
 		Inspect: []string{d.command("group list")}}
-	uncommitted := Finding{Rule: "group_never_commits", Inspect: pending.Inspect,
+	uncommitted := finding.Finding{Rule: "group_never_commits", Inspect: pending.Inspect,
 		Summary: "groups that have had members for over a minute and no commit: after a restart they begin at auto.offset.reset, and repeat or skip records"}
 	waits := obstaclesOf(d.s)
 	for _, name := range d.groupNames() {
 		v := d.groupStatus(name)
-		f := Finding{Summary: fmt.Sprintf("group %s is %s", name, v.Reason), Inspect: d.describeGroup(name)}
+		f := finding.Finding{Summary: fmt.Sprintf("group %s is %s", name, v.Reason), Inspect: d.describeGroup(name)}
 		named := d.partitionsInVerdict(name, v)
 		for _, p := range named {
 			f.Add(groupPartitionText(name, p), finding.Group(name), subjectOf(p.Partition))
@@ -54,25 +55,25 @@ func (d doctor) groupStatuses() (found []Finding) {
 		switch {
 		case d.s.GroupsTooLarge[name] != "":
 			d.explainTooLarge(&f, name)
-		case v.Status == lag.Stalled && isShareGroup(named):
+		case v.Status == verdict.Stalled && isShareGroup(named):
 			continue // see stuckQueue
-		case v.Status == lag.Stalled:
+		case v.Status == verdict.Stalled:
 			f.Rule, f.Summary = "group_stalled", f.Summary+", with "+backlogText(named)+"; "+consumersText(d.s.GroupStates[name], named)
 			if waits.explain(&f, name, named); places != "" && f.Advice == "" {
 				f.Summary, f.Inspect = f.Summary+". It is at "+places, append(f.Inspect, stuck.Inspect...)
 				f.Advice = remedyOf(f.Rule) + ". If it fails on a record, " + stuck.Advice
 			}
-		case v.Status == lag.Blocked:
+		case v.Status == verdict.Blocked:
 			f.Rule, f.Cause = "group_blocked", slices.DeleteFunc(slices.Clone(f.About), finding.Group(name).Contains)
-		case v.Status == lag.Rebalancing && v.Bad:
+		case v.Status == verdict.Rebalancing && v.Bad:
 			f.Rule = "group_rebalancing"
-		case v.Status == lag.Growing:
+		case v.Status == verdict.Growing:
 			total, _ := cluster.TotalLag(d.s.Groups[name])
 			f.Rule, f.Summary = "group_lag_growing", fmt.Sprintf("the lag of group %s is %s and %s", name, lagText(total, d.s.Groups[name]), v.Reason)
 			if !waits.unreadable(&f, d.s.Groups[name]) && !waits.quota(&f, name) {
 				blameOnePartition(&f, d.s.Groups[name])
 			}
-		case v.Undecided() || v.Status == lag.NoMembers: // a consumer may exit when its fetch fails
+		case v.Undecided() || v.Status == verdict.NoMembers: // a consumer may exit when its fetch fails
 			f.Rule, f.Summary = "group_waiting", "group "+name+" is held back"
 			if !waits.unreadable(&f, d.s.Groups[name]) && !(v.Pending && waits.beforeFirstCommit(&f, name, d.s.Groups[name])) {
 				if v.NeverCommits {
@@ -93,7 +94,7 @@ func (d doctor) groupStatuses() (found []Finding) {
 
 // explainTooLarge makes f the finding for a group whose rebalances fail, because the coordinator
 // cannot write the members' subscriptions and assignments.
-func (d doctor) explainTooLarge(f *Finding, name string) {
+func (d doctor) explainTooLarge(f *finding.Finding, name string) {
 	f.Rule = "group_rebalancing"
 	f.Summary = fmt.Sprintf("group %s cannot complete a rebalance, because %s", name, d.s.GroupsTooLarge[name])
 	f.Advice = "raise that config of __consumer_offsets well above the batch's size with `barnabas topic alter`, " +
@@ -102,7 +103,7 @@ func (d doctor) explainTooLarge(f *Finding, name string) {
 
 // blameOnePartition corrects the advice on a growing lag that is nearly all in one of a topic's partitions.
 // The members of a share group do divide one partition.
-func blameOnePartition(f *Finding, list []cluster.GroupPartition) {
+func blameOnePartition(f *finding.Finding, list []cluster.GroupPartition) {
 	total, _ := cluster.TotalLag(list)
 	for _, p := range list {
 		sibling := func(o cluster.GroupPartition) bool {
@@ -117,9 +118,9 @@ func blameOnePartition(f *Finding, list []cluster.GroupPartition) {
 }
 
 // sortByLag orders the findings of each rule among themselves, the group with the largest lag first.
-func (d doctor) sortByLag(found []Finding) {
+func (d doctor) sortByLag(found []finding.Finding) {
 	type lagging struct {
-		Finding
+		finding.Finding
 		lag int64
 	}
 	byRule := map[string][]lagging{}
@@ -137,7 +138,7 @@ func (d doctor) sortByLag(found []Finding) {
 }
 
 // partitionsInVerdict returns those of a group's partitions that v names, such as the stalled ones.
-func (d doctor) partitionsInVerdict(group string, v lag.Verdict) (list []cluster.GroupPartition) {
+func (d doctor) partitionsInVerdict(group string, v verdict.Verdict) (list []cluster.GroupPartition) {
 	named := map[plan.Partition]bool{}
 	for _, k := range v.Partitions {
 		named[plan.Partition{Topic: k.Topic, ID: k.ID}] = true
@@ -187,11 +188,11 @@ func lagText(total int64, list []cluster.GroupPartition) string {
 
 // consumerProtocolGroups finds the KIP-848 groups and records that prevent a return to Apache
 // Kafka.
-func (d doctor) consumerProtocolGroups() []Finding {
+func (d doctor) consumerProtocolGroups() []finding.Finding {
 	inspect := []string{d.command("group prepare-handback", "--dry-run")}
-	groups := Finding{Rule: "consumer_protocol_groups", Inspect: inspect,
+	groups := finding.Finding{Rule: "consumer_protocol_groups", Inspect: inspect,
 		Summary: "groups that use the consumer protocol (KIP-848), which Apache Kafka on ZooKeeper cannot serve"}
-	records := Finding{Rule: "consumer_protocol_records", Inspect: inspect,
+	records := finding.Finding{Rule: "consumer_protocol_records", Inspect: inspect,
 		Summary: "partitions with records of former consumer protocol groups (KIP-848) or share groups, which Apache Kafka 2.x cannot load"}
 	for _, name := range d.s.ConsumerProtocolGroups {
 		groups.Add(name, finding.Group(name))
@@ -203,10 +204,10 @@ func (d doctor) consumerProtocolGroups() []Finding {
 }
 
 // unconsumedLagFindings finds lag that no member consumes, and lag that is not known.
-func (d doctor) unconsumedLagFindings() []Finding {
-	empty := Finding{Rule: "group_without_members", Summary: "groups with lag and no members",
+func (d doctor) unconsumedLagFindings() []finding.Finding {
+	empty := finding.Finding{Rule: "group_without_members", Summary: "groups with lag and no members",
 		Inspect: []string{d.command("group list", "--state", "empty")}}
-	unknown := Finding{Rule: "lag_unknown", Summary: "groups whose lag is unknown: the log end offset could not be fetched", Inspect: []string{d.command("group list")}}
+	unknown := finding.Finding{Rule: "lag_unknown", Summary: "groups whose lag is unknown: the log end offset could not be fetched", Inspect: []string{d.command("group list")}}
 	offline := unknown
 	offline.Summary = "groups that wait for an offline partition, and whose lag is therefore unknown"
 	newLeader := unknown
@@ -214,7 +215,7 @@ func (d doctor) unconsumedLagFindings() []Finding {
 	newLeader.Advice = "wait a moment or, if the partitions are under min ISR, bring their other replicas back"
 	for _, name := range d.groupNames() {
 		list := d.s.Groups[name]
-		if total, _ := cluster.TotalLag(list); d.groupStatus(name).Status == lag.NoMembers {
+		if total, _ := cluster.TotalLag(list); d.groupStatus(name).Status == verdict.NoMembers {
 			empty.Add(fmt.Sprintf("%s (lag %s)", name, lagText(total, list)), finding.Group(name))
 		}
 		for _, p := range list {
@@ -232,17 +233,17 @@ func (d doctor) unconsumedLagFindings() []Finding {
 	return slices.Concat(findingIfAffected(empty), findingIfAffected(offline), findingIfAffected(newLeader), findingIfAffected(unknown))
 }
 
-func (d doctor) offsetsOutOfRange() []Finding {
+func (d doctor) offsetsOutOfRange() []finding.Finding {
 	const active = "offsets can be reset only while the group has no members; " +
 		"its consumers continue from auto.offset.reset and clear this with their next commit"
-	lost := newSplitFinding(Finding{Rule: "offsets_before_start",
+	lost := newSplitFinding(finding.Finding{Rule: "offsets_before_start",
 		Summary: "groups whose committed offset is below the log start offset: records were deleted before they were consumed"}, active)
-	beyond := newSplitFinding(Finding{Rule: "offsets_beyond_end",
+	beyond := newSplitFinding(finding.Finding{Rule: "offsets_beyond_end",
 		Summary: "groups whose committed offset is beyond the log end offset: the partition was truncated or the topic re-created"}, active)
-	expired := Finding{Rule: "offsets_before_start", Severity: Note,
+	expired := finding.Finding{Rule: "offsets_before_start", Severity: finding.Note,
 		Summary: "groups whose committed offset is below the log start offset of a partition with nothing left to consume",
 		Advice:  "nothing is needed if only transaction markers followed the committed offset; otherwise records were deleted before they were consumed, so consider a longer retention"}
-	gone := Finding{Rule: "offsets_of_missing_topics",
+	gone := finding.Finding{Rule: "offsets_of_missing_topics",
 		Summary: "groups with offsets for partitions that do not exist"}
 	for _, group := range d.groupNames() {
 		state := d.s.GroupStates[group]

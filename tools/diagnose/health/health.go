@@ -18,23 +18,6 @@ import (
 	"barnabas/tools/plan"
 )
 
-// Severity is how much a finding matters.
-type Severity = finding.Severity
-
-// The severities of a finding. Critical makes a cluster unhealthy: clients fail, or the next
-// failure loses records. Unknown marks a check that could not be made, so the cluster cannot be
-// called healthy. Warning and Note do not change the cluster's status, except during a restart.
-const (
-	Critical = finding.Critical
-	Unknown  = finding.Unknown
-	Warning  = finding.Warning
-	Note     = finding.Note
-)
-
-// Finding is a problem or risk that one health rule has found. Only Diagnose sets its
-// advice and commands.
-type Finding = finding.Finding
-
 // Counts are a cluster's totals, such as its numbers of topics and of offline partitions.
 type Counts struct {
 	Topics              int `json:"topics"`
@@ -77,21 +60,21 @@ const (
 )
 
 // StatusOf derives the cluster's status from findings.
-func StatusOf(findings []Finding) Status {
-	has := func(s Severity) bool {
-		return slices.ContainsFunc(findings, func(f Finding) bool { return f.Severity == s })
+func StatusOf(findings []finding.Finding) Status {
+	has := func(s finding.Severity) bool {
+		return slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Severity == s })
 	}
 	switch {
-	case has(Critical), slices.ContainsFunc(findings, Finding.PartOfRestart):
+	case has(finding.Critical), slices.ContainsFunc(findings, finding.Finding.PartOfRestart):
 		return StatusUnhealthy
-	case has(Unknown):
+	case has(finding.Unknown):
 		return StatusUnknown
 	}
 	return StatusHealthy
 }
 
 // Healthy tells whether every check was made and none found anything critical.
-func Healthy(findings []Finding) bool { return StatusOf(findings) == StatusHealthy }
+func Healthy(findings []finding.Finding) bool { return StatusOf(findings) == StatusHealthy }
 
 // problemPartitions holds the partition lists that one pass over the topics collects.
 type problemPartitions struct {
@@ -150,13 +133,13 @@ func registered(s *cluster.Snapshot, id int32) bool {
 
 // Examine finds what is wrong now. The most urgent fault is first, and each fault is followed by
 // its effects.
-func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
+func Examine(s *cluster.Snapshot) ([]finding.Finding, Counts) {
 	e, counts := classifyPartitions(s)
 	found := slices.Concat(zooKeeperFindings(s.ZooKeeper), livenessFindings(s), brokerFindings(s), metadataRefusalFindings(s))
 	found = blameConnectionLimits(s, found)
 	for _, id := range slices.Sorted(maps.Keys(e.byUnregisteredBroker)) {
 		names := e.byUnregisteredBroker[id]
-		found = append(found, Finding{Rule: "broker_missing", Subjects: names, About: append(finding.Brokers(id), partitionSubjects(names)...),
+		found = append(found, finding.Finding{Rule: "broker_missing", Subjects: names, About: append(finding.Brokers(id), partitionSubjects(names)...),
 			Summary: fmt.Sprintf("broker %d is down: it is not registered and has %s (%s)", id, replicaCountText(len(names)), phrase.FirstFew(InternalLast(names), 3))})
 	}
 	if why := noControllerReason(s); why != "" {
@@ -171,12 +154,12 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 		moving = append(moving, p.String())
 	}
 	found = slices.Concat(found, dirFindings(s), stuckWatermarkFindings(s),
-		symptom(s, Finding{Rule: "offline_partitions", Subjects: e.offline}),
-		symptom(s, Finding{Rule: "under_min_isr_partitions", Subjects: e.underMinISR}),
-		symptom(s, Finding{Rule: "under_replicated_partitions", Subjects: e.underReplicated}),
+		symptom(s, finding.Finding{Rule: "offline_partitions", Subjects: e.offline}),
+		symptom(s, finding.Finding{Rule: "under_min_isr_partitions", Subjects: e.underMinISR}),
+		symptom(s, finding.Finding{Rule: "under_replicated_partitions", Subjects: e.underReplicated}),
 		lossFindings(s), damageFindings(s), tieringFindings(s), mirrorFindings(s), disagreements(s.Disagreements()), skippedChecks(s),
-		symptom(s, Finding{Rule: "leaders_not_preferred", Subjects: e.notPreferred}),
-		findingIfAffected(Finding{Rule: "reassignments", Subjects: moving, About: partitionSubjects(moving),
+		symptom(s, finding.Finding{Rule: "leaders_not_preferred", Subjects: e.notPreferred}),
+		findingIfAffected(finding.Finding{Rule: "reassignments", Subjects: moving, About: partitionSubjects(moving),
 			Summary: fmt.Sprintf("%s being reassigned (%s)", partitionCountText(len(moving)), phrase.FirstFew(moving, 3))}),
 		hangingTransactions(s), certificateFindings(s), coordinatorFindings(s, true), topicIDFindings(s),
 		removedTopicFindings(s), deletionFindings(s), memoryFindings(s), nearLimitFindings(s),
@@ -184,8 +167,8 @@ func Examine(s *cluster.Snapshot) ([]Finding, Counts) {
 	return finding.Join(excuseRestarts(s, found)), counts
 }
 
-func aboutCluster(rule, summary string) Finding {
-	return Finding{Rule: rule, Summary: summary, Subjects: []string{"cluster"}, About: []finding.Subject{finding.Cluster()}}
+func aboutCluster(rule, summary string) finding.Finding {
+	return finding.Finding{Rule: rule, Summary: summary, Subjects: []string{"cluster"}, About: []finding.Subject{finding.Cluster()}}
 }
 
 // noControllerReason returns why the cluster appears to have no active controller, or "".
@@ -207,8 +190,8 @@ func noControllerReason(s *cluster.Snapshot) string {
 
 // disagreements returns one finding each for the controller and the broker list, and one for all
 // partition leaders.
-func disagreements(list []cluster.Disagreement) []Finding {
-	var found []Finding
+func disagreements(list []cluster.Disagreement) []finding.Finding {
+	var found []finding.Finding
 	var leaders []string
 	example := ""
 	for _, d := range list {
@@ -224,7 +207,7 @@ func disagreements(list []cluster.Disagreement) []Finding {
 			fmt.Sprintf("brokers disagree on the %s: %s", strings.Replace(d.What, "brokers", "live brokers", 1), text)))
 	}
 	if leaders != nil {
-		found = append(found, Finding{Rule: "metadata_disagreement", Subjects: leaders, About: partitionSubjects(leaders),
+		found = append(found, finding.Finding{Rule: "metadata_disagreement", Subjects: leaders, About: partitionSubjects(leaders),
 			Summary: fmt.Sprintf("brokers disagree on the leader of %s; for %s, %s", partitionCountText(len(leaders)), leaders[0], example)})
 	}
 	return found

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/integration/purecore"
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
 )
 
@@ -33,7 +34,7 @@ func healthyCluster() *cluster.Snapshot {
 	}
 }
 
-func rules(found []Finding) (names []string) {
+func rules(found []finding.Finding) (names []string) {
 	for _, f := range found {
 		names = append(names, string(f.Severity)+" "+f.Rule)
 	}

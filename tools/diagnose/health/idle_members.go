@@ -11,7 +11,7 @@ import (
 )
 
 // idleMembers finds the consumers that have no partition. They may be spares, so it is a note.
-func (d doctor) idleMembers() (found []Finding) {
+func (d doctor) idleMembers() (found []finding.Finding) {
 	if len(d.s.IdleMembers) == 0 {
 		return nil
 	}
@@ -25,7 +25,7 @@ func (d doctor) idleMembers() (found []Finding) {
 		if !has {
 			continue
 		}
-		f := Finding{Rule: "group_members_idle", Inspect: d.describeGroup(name)}
+		f := finding.Finding{Rule: "group_members_idle", Inspect: d.describeGroup(name)}
 		f.Add(name, finding.Group(name))
 		f.Summary = fmt.Sprintf("group %s has %d members for %s of %s", name, idle.Subscribers, partitionCountText(idle.Partitions), phrase.FirstFew(idle.Topics, 3))
 		if idle.ByRange {

@@ -20,7 +20,7 @@ import (
 )
 
 // outline has one line for each fault: its rule, and those of its effects.
-func outline(found []Finding) (lines []string) {
+func outline(found []finding.Finding) (lines []string) {
 	for _, f := range finding.Roots(found) {
 		words := []string{f.Rule}
 		for _, e := range f.Effects {

@@ -54,7 +54,7 @@ func collectLiveness(s *cluster.Snapshot) livenessReports {
 
 // livenessFindings reports stalled disks, unresponsive brokers and broken network links between
 // brokers, whether or not the controller has already fenced the affected broker.
-func livenessFindings(s *cluster.Snapshot) []Finding {
+func livenessFindings(s *cluster.Snapshot) []finding.Finding {
 	w := collectLiveness(s)
 	found := slices.Concat(w.wrongAddresses(), w.stalledDisks(), w.unreachableBrokerFindings())
 	for _, id := range slices.Sorted(maps.Keys(s.Liveness)) {
@@ -64,13 +64,13 @@ func livenessFindings(s *cluster.Snapshot) []Finding {
 			if len(s.Brokers) == 0 {
 				summary += ". No other broker responds from here, so the rest of the cluster was not checked"
 			}
-			found = append(found, Finding{Rule: "metadata_outdated", Subjects: []string{brokerText(id)}, About: finding.Brokers(id), Summary: summary})
+			found = append(found, finding.Finding{Rule: "metadata_outdated", Subjects: []string{brokerText(id)}, About: finding.Brokers(id), Summary: summary})
 		}
 	}
 	return found
 }
 
-func (w livenessReports) stalledDisks() (found []Finding) {
+func (w livenessReports) stalledDisks() (found []finding.Finding) {
 	stalled := 0
 	for _, id := range slices.Sorted(maps.Keys(w.published)) {
 		stalled += min(len(w.published[id].Stalled), 1)
@@ -83,7 +83,7 @@ func (w livenessReports) stalledDisks() (found []Finding) {
 		if len(dirs) == 0 {
 			continue
 		}
-		f := Finding{Rule: "disk_stalled"}
+		f := finding.Finding{Rule: "disk_stalled"}
 		for _, dir := range dirs {
 			f.Add(brokerText(id)+":"+dir, finding.Directory(id, dir))
 		}
@@ -106,7 +106,7 @@ type unreachablePair struct{ from, to int32 }
 // unreachableBrokerFindings turns the pairs of brokers that cannot reach each other into findings,
 // each of which blames one broker for all its pairs. Fenced brokers are blamed first. After that it
 // repeatedly blames the broker that occurs in most of the remaining pairs.
-func (w livenessReports) unreachableBrokerFindings() (found []Finding) {
+func (w livenessReports) unreachableBrokerFindings() (found []finding.Finding) {
 	var left []unreachablePair
 	for _, from := range slices.Sorted(maps.Keys(w.reports)) {
 		for _, to := range w.reports[from].Silent {
@@ -150,7 +150,7 @@ func (w livenessReports) unreachableBrokerFindings() (found []Finding) {
 	return found
 }
 
-func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached []int32) Finding {
+func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached []int32) finding.Finding {
 	peers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(witnesses, unreached))))
 	reporters := witnesses
 	if len(unreached) > 0 {
@@ -162,10 +162,10 @@ func (w livenessReports) unreachableBrokerFinding(id int32, witnesses, unreached
 			cause = fmt.Sprintf("broker %d responds to this tool, but not in time to %s: it is overloaded or pauses, or the network between them is broken",
 				id, phrase.Brokers(witnesses))
 		}
-		return w.describe(Finding{Rule: "broker_silent", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)},
+		return w.describe(finding.Finding{Rule: "broker_silent", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)},
 			id, cause, w.fencingStatusText(id, witnesses, ""), nil)
 	}
-	f := Finding{Rule: "link_broken", About: finding.Brokers(id)}
+	f := finding.Finding{Rule: "link_broken", About: finding.Brokers(id)}
 	var directions []string
 	if len(witnesses) > 0 {
 		directions = append(directions, fmt.Sprintf("from %s to broker %d", phrase.Brokers(witnesses), id))
@@ -233,7 +233,7 @@ func (w livenessReports) fencingStatusText(id int32, reporters []int32, obstacle
 
 // describe completes a finding about broker id, with the partitions that have it in their ISR. If links
 // is set, it lists only partitions that replicate between id and one of those brokers.
-func (w livenessReports) describe(f Finding, id int32, cause, state string, links []int32) Finding {
+func (w livenessReports) describe(f finding.Finding, id int32, cause, state string, links []int32) finding.Finding {
 	var waiting []string
 	linked := func(peer int32) bool { return slices.Contains(links, peer) }
 	doctor{s: w.s}.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
@@ -251,7 +251,7 @@ func (w livenessReports) describe(f Finding, id int32, cause, state string, link
 
 // stuckWatermarkFindings groups the partitions whose high watermark does not advance by their
 // brokers.
-func stuckWatermarkFindings(s *cluster.Snapshot) (found []Finding) {
+func stuckWatermarkFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	byCause, blamed := map[string][]string{}, map[string][]int32{}
 	for _, p := range s.Stuck {
 		cause := fmt.Sprintf("broker %d does not commit the records that its followers have fetched", p.Leader)
@@ -262,7 +262,7 @@ func stuckWatermarkFindings(s *cluster.Snapshot) (found []Finding) {
 		byCause[cause], blamed[cause] = append(byCause[cause], p.Partition.String()), ids
 	}
 	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
-		found = append(found, Finding{Rule: "writes_stuck", Subjects: byCause[cause], About: partitionSubjects(byCause[cause]), Cause: finding.Brokers(blamed[cause]...),
+		found = append(found, finding.Finding{Rule: "writes_stuck", Subjects: byCause[cause], About: partitionSubjects(byCause[cause]), Cause: finding.Brokers(blamed[cause]...),
 			Summary: fmt.Sprintf("%s: the high watermark of %s has not advanced for %v, and produce with acks=all waits (%s)",
 				cause, partitionCountText(len(byCause[cause])), cluster.StuckAfter, phrase.FirstFew(byCause[cause], 3))})
 	}

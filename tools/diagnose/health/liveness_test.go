@@ -10,6 +10,7 @@ import (
 
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
 )
 
@@ -82,7 +83,7 @@ func TestFailuresAreNamedByTheirCause(t *testing.T) {
 			var names []string
 			for _, f := range found {
 				names = append(names, f.Rule)
-				assert.Equal(t, Critical, f.Severity)
+				assert.Equal(t, finding.Critical, f.Severity)
 				assert.NotEmpty(t, f.Advice)
 			}
 			require.Equal(t, c.rules, names)

@@ -12,13 +12,13 @@ import (
 )
 
 // lossFindings reports the elections that lost committed records, and those that may have.
-func lossFindings(s *cluster.Snapshot) []Finding {
+func lossFindings(s *cluster.Snapshot) []finding.Finding {
 	if s.Losses == nil {
 		return nil
 	}
-	known := Finding{Rule: "data_loss"}
-	possible := Finding{Rule: "possible_data_loss"}
-	agreed := Finding{Rule: "replicas_compared"}
+	known := finding.Finding{Rule: "data_loss"}
+	possible := finding.Finding{Rule: "possible_data_loss"}
+	agreed := finding.Finding{Rule: "replicas_compared"}
 	for _, t := range s.Losses.Topics {
 		for _, l := range t.Losses {
 			f, name := &possible, plan.Partition{Topic: t.Topic, ID: l.Partition}.String()
@@ -41,7 +41,7 @@ func lossFindings(s *cluster.Snapshot) []Finding {
 		summarizeLosses(agreed, "the replicas agree after a restart, but if they all lost power, their last records may be lost"))
 }
 
-func summarizeLosses(f Finding, what string) []Finding {
+func summarizeLosses(f finding.Finding, what string) []finding.Finding {
 	slices.Sort(f.Partitions)
 	f.Partitions, f.Summary = slices.Compact(f.Partitions), what
 	f.About = append(f.About, partitionSubjects(f.Partitions)...)
@@ -52,7 +52,7 @@ func summarizeLosses(f Finding, what string) []Finding {
 }
 
 // lossRemedy adds to a finding of lossFindings the command that clears each topic's losses.
-func (d doctor) lossRemedy(f *Finding) {
+func (d doctor) lossRemedy(f *finding.Finding) {
 	f.Inspect = []string{d.command("log clear-loss", "--all", "--dry-run")}
 	aboutKnownLoss := f.Rule == "data_loss"
 	needsClearing := func(l extension.Loss) bool {

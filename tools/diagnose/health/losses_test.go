@@ -18,8 +18,8 @@ func TestKnownAndPossibleLossesAreCritical(t *testing.T) {
 	}}}
 	found := finding.Join(lossFindings(s))
 	require.Len(t, found, 2)
-	assert.Equal(t, Finding{ID: "data_loss-1", About: []finding.Subject{finding.Partition("a", 1)},
-		Rule: "data_loss", Severity: Critical, Summary: "committed records were lost in 1 partition (a-1)", Partitions: []string{"a-1"},
+	assert.Equal(t, finding.Finding{ID: "data_loss-1", About: []finding.Subject{finding.Partition("a", 1)},
+		Rule: "data_loss", Severity: finding.Critical, Summary: "committed records were lost in 1 partition (a-1)", Partitions: []string{"a-1"},
 		Subjects: []string{"a-1 (offsets 5-8 are lost: broker 2 leads from epoch 4 after barnabas.election.wait.ms, without broker 3)"}}, found[0])
 	assert.Equal(t, []string{"b-0 (records from offset 5 on may be lost: broker 2 leads from epoch 0 after an unclean election)", "b (2 elections not listed)"},
 		found[1].Subjects)
@@ -33,7 +33,7 @@ func TestReplicasThatAgreedAreOnlyAWarning(t *testing.T) {
 	}}}
 	found := finding.Join(lossFindings(s))
 	require.Len(t, found, 1)
-	assert.Equal(t, []any{"replicas_compared", Warning}, []any{found[0].Rule, found[0].Severity})
+	assert.Equal(t, []any{"replicas_compared", finding.Warning}, []any{found[0].Rule, found[0].Severity})
 	assert.Equal(t, StatusHealthy, StatusOf(found))
 	assert.Equal(t, "the replicas agree after a restart, but if they all lost power, their last records may be lost in 1 partition (a-0)", found[0].Summary)
 }

@@ -21,7 +21,7 @@ var memoryUses = map[string]string{
 	"codecs":          "compression codecs",
 }
 
-func memoryFindings(s *cluster.Snapshot) (found []Finding) {
+func memoryFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	for _, id := range slices.Sorted(maps.Keys(s.Liveness)) {
 		l := s.Liveness[id]
 		// Requests pile up behind a stalled disk, and more memory would not help them.
@@ -32,7 +32,7 @@ func memoryFindings(s *cluster.Snapshot) (found []Finding) {
 		for _, m := range l.Memory {
 			kinds = append(kinds, shortageText(m))
 		}
-		found = append(found, Finding{Rule: "memory_short", Subjects: []string{brokerText(id)}, About: finding.Brokers(id),
+		found = append(found, finding.Finding{Rule: "memory_short", Subjects: []string{brokerText(id)}, About: finding.Brokers(id),
 			Summary: fmt.Sprintf("broker %d slows clients for lack of memory: in the last minute, %s", id, strings.Join(kinds, "; "))})
 	}
 	return found

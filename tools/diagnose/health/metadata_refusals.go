@@ -17,7 +17,7 @@ const metadataRefusalGrace = 30 * time.Second
 // metadataRefusalFindings returns a finding for each broker whose metadata is frozen. The summary has
 // the remedy, because health prints no advice. The controller does not repeat a refused request, so
 // every remedy includes a new controller, which sends the whole state.
-func metadataRefusalFindings(s *cluster.Snapshot) (found []Finding) {
+func metadataRefusalFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	if s.MetadataRefusals == nil {
 		return nil
 	}
@@ -30,7 +30,7 @@ func metadataRefusalFindings(s *cluster.Snapshot) (found []Finding) {
 		if r.Code == kerr.ClusterAuthorizationFailed.Code {
 			remedy = "allow the brokers' principal ClusterAction on the cluster, and then " + remedy
 		}
-		found = append(found, Finding{Rule: "metadata_refused", Subjects: []string{brokerText(r.Broker)}, About: finding.Brokers(r.Broker),
+		found = append(found, finding.Finding{Rule: "metadata_refused", Subjects: []string{brokerText(r.Broker)}, About: finding.Brokers(r.Broker),
 			Summary: fmt.Sprintf("broker %d has refused the controller's UpdateMetadata requests for %v (%s), so its metadata is frozen; %s",
 				r.Broker, lasted.Truncate(time.Second), errorName(r.Code), remedy)})
 	}

@@ -10,11 +10,12 @@ import (
 
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 )
 
 func TestABrokerThatRefusesMetadataFor30SecondsIsCritical(t *testing.T) {
 	s := &cluster.Snapshot{Controller: 1, Brokers: []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}}}
-	examine := func(refusals ...extension.MetadataRefusal) []Finding {
+	examine := func(refusals ...extension.MetadataRefusal) []finding.Finding {
 		s.MetadataRefusals = &extension.MetadataRefusals{Brokers: refusals}
 		found, _ := Examine(s)
 		return found

@@ -23,9 +23,9 @@ const (
 
 // mirrorFindings reports what keeps each mirror from being a current copy. A source that is down is only
 // a warning: this cluster is needed most then.
-func mirrorFindings(s *cluster.Snapshot) (found []Finding) {
+func mirrorFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	for _, m := range s.Mirrors {
-		for _, f := range slices.Concat(wholeMirrorFindings(m), copyFindings(s, m), missingFindings(m), []Finding{drillFinding(s, m)}) {
+		for _, f := range slices.Concat(wholeMirrorFindings(m), copyFindings(s, m), missingFindings(m), []finding.Finding{drillFinding(s, m)}) {
 			if len(f.Subjects) > 0 {
 				f.Cause = []finding.Subject{finding.Mirror(m.Name)}
 				found = append(found, f)
@@ -35,29 +35,29 @@ func mirrorFindings(s *cluster.Snapshot) (found []Finding) {
 	return found
 }
 
-func wholeMirrorFindings(m mirrorstate.Status) (found []Finding) {
-	report := func(f Finding) {
+func wholeMirrorFindings(m mirrorstate.Status) (found []finding.Finding) {
+	report := func(f finding.Finding) {
 		f.Add("mirror "+m.Name, finding.Mirror(m.Name))
 		found = append(found, f)
 	}
 	switch sync := m.Sync; {
 	case m.State == mirrorstate.Unreadable:
-		report(Finding{Rule: "mirror_unreadable", Summary: fmt.Sprintf("mirror %s copies nothing, since its znode cannot be read: %s", m.Name, m.Error)})
+		report(finding.Finding{Rule: "mirror_unreadable", Summary: fmt.Sprintf("mirror %s copies nothing, since its znode cannot be read: %s", m.Name, m.Error)})
 	case m.State == mirrorstate.Paused:
-		report(Finding{Rule: "mirror_paused", Summary: "mirror " + m.Name + " is paused: its copies get no new records or group offsets"})
+		report(finding.Finding{Rule: "mirror_paused", Summary: "mirror " + m.Name + " is paused: its copies get no new records or group offsets"})
 	case m.State == mirrorstate.Active && sync != nil:
 		// A topic that is created or deleted during a sync fails that one, and so does an election.
 		if len(sync.Errors) > 0 && (sync.Succeeded == 0 || sync.Attempted-sync.Succeeded >= failureGrace.Milliseconds()) {
-			report(Finding{Rule: "mirror_sync_failing", Summary: fmt.Sprintf("mirror %s cannot sync all topics, configs, group offsets and ACLs: %s", m.Name, sync.Errors[0])})
+			report(finding.Finding{Rule: "mirror_sync_failing", Summary: fmt.Sprintf("mirror %s cannot sync all topics, configs, group offsets and ACLs: %s", m.Name, sync.Errors[0])})
 		}
-		conflicts := Finding{Rule: "mirror_conflicts", Summary: "mirror " + m.Name + " does not copy some selected topics"}
+		conflicts := finding.Finding{Rule: "mirror_conflicts", Summary: "mirror " + m.Name + " does not copy some selected topics"}
 		for _, t := range sync.Conflicts {
 			conflicts.Add(t.Name+" ("+t.Reason+")", finding.Topic(t.Name))
 		}
 		found = append(found, conflicts)
 	}
 	if m.Unfinished() {
-		unaware := Finding{Rule: "mirror_unaware_brokers"}
+		unaware := finding.Finding{Rule: "mirror_unaware_brokers"}
 		for _, id := range m.UnawareBrokers {
 			unaware.Add(brokerText(id), finding.Broker(id))
 		}
@@ -69,8 +69,8 @@ func wholeMirrorFindings(m mirrorstate.Status) (found []Finding) {
 }
 
 // drillFinding reports a drill that may have been forgotten.
-func drillFinding(s *cluster.Snapshot, m mirrorstate.Status) Finding {
-	f := Finding{Rule: "mirror_long_drill", Summary: "a drill of mirror " + m.Name + " has run for over an hour: its topics get no new records or group offsets"}
+func drillFinding(s *cluster.Snapshot, m mirrorstate.Status) finding.Finding {
+	f := finding.Finding{Rule: "mirror_long_drill", Summary: "a drill of mirror " + m.Name + " has run for over an hour: its topics get no new records or group offsets"}
 	for _, t := range m.Copies {
 		if t.Drill && t.Report != nil && s.Taken.Sub(time.UnixMilli(t.Report.Time)) > drillLimit {
 			f.Add(t.Topic, finding.Topic(t.Topic))
@@ -79,14 +79,14 @@ func drillFinding(s *cluster.Snapshot, m mirrorstate.Status) Finding {
 	return f
 }
 
-func copyFindings(s *cluster.Snapshot, m mirrorstate.Status) []Finding {
-	stopped, recreated, stuck := Finding{Rule: "mirror_stopped"}, Finding{Rule: "mirror_source_recreated"}, Finding{Rule: "mirror_promotion_stuck"}
-	failing, lagging, unknown := Finding{Rule: "mirror_source_failing"}, Finding{Rule: "mirror_lagging"}, Finding{Rule: "mirror_lag_unknown"}
-	tombstones, gaps, deleted := Finding{Rule: "mirror_missed_tombstones"}, Finding{Rule: "mirror_gap"}, Finding{Rule: "mirror_source_deleted"}
+func copyFindings(s *cluster.Snapshot, m mirrorstate.Status) []finding.Finding {
+	stopped, recreated, stuck := finding.Finding{Rule: "mirror_stopped"}, finding.Finding{Rule: "mirror_source_recreated"}, finding.Finding{Rule: "mirror_promotion_stuck"}
+	failing, lagging, unknown := finding.Finding{Rule: "mirror_source_failing"}, finding.Finding{Rule: "mirror_lagging"}, finding.Finding{Rule: "mirror_lag_unknown"}
+	tombstones, gaps, deleted := finding.Finding{Rule: "mirror_missed_tombstones"}, finding.Finding{Rule: "mirror_gap"}, finding.Finding{Rule: "mirror_source_deleted"}
 	var failure string
 	var behind time.Duration
 	for _, t := range m.Copies {
-		add := func(f *Finding, id int32, detail string) {
+		add := func(f *finding.Finding, id int32, detail string) {
 			name := plan.Partition{Topic: t.Topic, ID: id}
 			if detail != "" {
 				detail = " (" + detail + ")"
@@ -132,7 +132,7 @@ func copyFindings(s *cluster.Snapshot, m mirrorstate.Status) []Finding {
 			}
 		}
 	}
-	of := func(f Finding) string { return partitionCountText(len(f.Subjects)) + " of mirror " + m.Name }
+	of := func(f finding.Finding) string { return partitionCountText(len(f.Subjects)) + " of mirror " + m.Name }
 	stopped.Summary = "copying has stopped for " + of(stopped) + ", since going on would give up records"
 	recreated.Summary = "copying has stopped for " + of(recreated) + ", since the source has another topic of the same name"
 	stuck.Summary = fmt.Sprintf("the promotion of %s of mirror %s has not ended: writes may fail", phrase.Count(len(stuck.Subjects), "topic"), m.Name)
@@ -143,11 +143,11 @@ func copyFindings(s *cluster.Snapshot, m mirrorstate.Status) []Finding {
 	tombstones.Summary = of(tombstones) + " may keep keys that the source has deleted: the copy was behind by more than delete.retention.ms"
 	gaps.Summary = "records are missing from " + of(gaps) + "; new records are copied"
 	deleted.Summary = fmt.Sprintf("mirror %s keeps %s that the source no longer has", m.Name, phrase.Count(len(deleted.Subjects), "topic"))
-	return []Finding{stopped, recreated, stuck, failing, lagging, unknown, tombstones, gaps, deleted}
+	return []finding.Finding{stopped, recreated, stuck, failing, lagging, unknown, tombstones, gaps, deleted}
 }
 
 // mirrorRemedy adds the commands to a finding of mirrorFindings.
-func (d doctor) mirrorRemedy(f *Finding) {
+func (d doctor) mirrorRemedy(f *finding.Finding) {
 	name := f.Cause[0].Mirror
 	f.Inspect = []string{d.command("mirror status", name)}
 	switch f.Rule {

@@ -34,11 +34,11 @@ func usersFirst(all comparison.Differences) comparison.Differences {
 }
 
 // missingFindings reports what would keep the source's applications from working after a failover.
-func missingFindings(m mirrorstate.Status) (found []Finding) {
+func missingFindings(m mirrorstate.Status) (found []finding.Finding) {
 	if m.Sync == nil {
 		return nil
 	}
-	for _, f := range []Finding{
+	for _, f := range []finding.Finding{
 		{Rule: "mirror_not_ready", Summary: "after a failover of mirror " + m.Name + ", its applications would lack users, ACLs or parts of their queues"},
 		{Rule: "mirror_access_unknown", Summary: "it is unknown whether the applications of mirror " + m.Name + " have their users and ACLs here"},
 		{Rule: "mirror_access_differs", Summary: "this cluster allows less than the source of mirror " + m.Name + ", which may be intended"},

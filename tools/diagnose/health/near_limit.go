@@ -22,7 +22,7 @@ const nearLimitRule = "broker_near_limit"
 
 // nearLimit is a finding with the state that it blames.
 type nearLimit struct {
-	Finding
+	finding.Finding
 	state  *extension.ClientState
 	amount extension.StateAmount // the zero value if no kind of state is to blame
 	// hostShare is how many connections one address may keep, if the amount is of connections.
@@ -46,7 +46,7 @@ func nearLimits(s *cluster.Snapshot) (found []nearLimit) {
 				one.amount = amount
 			}
 			if !use.Level.Warns() {
-				one.Severity = Note
+				one.Severity = finding.Note
 			}
 			found = append(found, one)
 		}
@@ -58,8 +58,8 @@ func nearLimits(s *cluster.Snapshot) (found []nearLimit) {
 	return found
 }
 
-func aboutLimit(id int32, text string) Finding {
-	return Finding{Rule: nearLimitRule, Subjects: []string{brokerText(id)}, About: finding.Brokers(id), Summary: brokerText(id) + " " + text}
+func aboutLimit(id int32, text string) finding.Finding {
+	return finding.Finding{Rule: nearLimitRule, Subjects: []string{brokerText(id)}, About: finding.Brokers(id), Summary: brokerText(id) + " " + text}
 }
 
 // memoryAmount returns the kind of state that a broker blames for its memory. A follower stores
@@ -83,9 +83,9 @@ func memoryAmount(s *cluster.Snapshot, state *extension.ClientState) extension.S
 }
 
 // nearLimitFindings returns the warnings, without advice.
-func nearLimitFindings(s *cluster.Snapshot) (found []Finding) {
+func nearLimitFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	for _, one := range nearLimits(s) {
-		if one.Severity != Note {
+		if one.Severity != finding.Note {
 			found = append(found, one.Finding)
 		}
 	}
@@ -94,7 +94,7 @@ func nearLimitFindings(s *cluster.Snapshot) (found []Finding) {
 
 // blameConnectionLimits corrects the findings about brokers that run and have stopped accepting
 // connections. Such a broker looks hung to a tool, and to a peer that has to connect again.
-func blameConnectionLimits(s *cluster.Snapshot, found []Finding) []Finding {
+func blameConnectionLimits(s *cluster.Snapshot, found []finding.Finding) []finding.Finding {
 	w := collectLiveness(s)
 	for i, f := range found {
 		if f.Rule != "broker_not_answering" && f.Rule != "link_broken" {
@@ -103,7 +103,7 @@ func blameConnectionLimits(s *cluster.Snapshot, found []Finding) []Finding {
 		id := f.About[0].Broker
 		full := w.published[id].ConnectionsFull
 		// The report of a broker that has stopped running stays in ZooKeeper until its session ends.
-		stopped := slices.ContainsFunc(found, func(other Finding) bool {
+		stopped := slices.ContainsFunc(found, func(other finding.Finding) bool {
 			return other.Rule == "broker_silent" && other.About[0] == finding.Broker(id)
 		})
 		if full.Limit == 0 || stopped {
@@ -113,7 +113,7 @@ func blameConnectionLimits(s *cluster.Snapshot, found []Finding) []Finding {
 			found[i].Cause = finding.Brokers(id)
 			continue
 		}
-		found[i].Rule, found[i].Severity = nearLimitRule, Critical
+		found[i].Rule, found[i].Severity = nearLimitRule, finding.Critical
 		found[i].Summary = fmt.Sprintf("broker %d runs, but has reached %s: new connections wait until others close", id, full.Text())
 		if full.Holder != "" {
 			found[i].Summary += ". The most connections belong to " + full.Holder
@@ -123,7 +123,7 @@ func blameConnectionLimits(s *cluster.Snapshot, found []Finding) []Finding {
 }
 
 // limitRemedy adds the remedy to a finding of nearLimitFindings or blameConnectionLimits.
-func (d doctor) limitRemedy(f Finding) Finding {
+func (d doctor) limitRemedy(f finding.Finding) finding.Finding {
 	for _, one := range nearLimits(d.s) {
 		if one.Summary == f.Summary {
 			return d.withLimitRemedy(one)
@@ -138,9 +138,9 @@ func (d doctor) limitRemedy(f Finding) Finding {
 
 // largeStateNotes reports the state that takes much of a broker's memory and does not grow, as after
 // a leak has ended or the broker has restarted.
-func (d doctor) largeStateNotes() (found []Finding) {
+func (d doctor) largeStateNotes() (found []finding.Finding) {
 	for _, one := range nearLimits(d.s) {
-		if one.Severity == Note {
+		if one.Severity == finding.Note {
 			f := d.withLimitRemedy(one)
 			f.Advice = "nothing, if the applications need this state, which does not grow now. Otherwise " + f.Advice
 			// Each remedy discards something, and no fault calls for that.
@@ -151,10 +151,10 @@ func (d doctor) largeStateNotes() (found []Finding) {
 	return found
 }
 
-func (d doctor) withLimitRemedy(one nearLimit) Finding {
+func (d doctor) withLimitRemedy(one nearLimit) finding.Finding {
 	f, creator := one.Finding, one.amount.Creator
 	if creator != nil {
-		f.Clients = []Client{{ID: creator.ID, Principal: creator.Principal, Host: creator.Host, Name: creator.Name(), Problem: "creates " + one.amount.Kind.Noun()}}
+		f.Clients = []finding.Client{{ID: creator.ID, Principal: creator.Principal, Host: creator.Host, Name: creator.Name(), Problem: "creates " + one.amount.Kind.Noun()}}
 		f.Inspect = []string{d.command("client list")}
 	}
 	switch one.amount.Kind {
@@ -196,7 +196,7 @@ func producerIDExpiration(a extension.StateAmount) time.Duration {
 	return max((time.Duration(seconds) * time.Second).Truncate(time.Minute), shortestProducerIDExpiration)
 }
 
-func (d doctor) producerIDRemedy(f *Finding, one nearLimit) {
+func (d doctor) producerIDRemedy(f *finding.Finding, one nearLimit) {
 	const reuse = "make the application reuse one producer instead of creating one for each record"
 	expiration := producerIDExpiration(one.amount)
 	current := time.Duration(one.state.ProducerIDExpirationMs) * time.Millisecond
@@ -212,7 +212,7 @@ func (d doctor) producerIDRemedy(f *Finding, one nearLimit) {
 	f.Commands = []string{d.commandWithOperands("config set", nil, "broker", "default", fmt.Sprint("producer.id.expiration.ms=", expiration.Milliseconds()))}
 }
 
-func (d doctor) emptyGroupRemedy(f *Finding, creator *extension.Creator) {
+func (d doctor) emptyGroupRemedy(f *finding.Finding, creator *extension.Creator) {
 	f.Advice = "give the application a fixed group.id, and delete its empty groups. Deleting a group deletes its committed offsets, " +
 		"so check first that no stopped application is among them"
 	// Without a prefix, the names cannot be told from those of other applications.
@@ -233,7 +233,7 @@ func leakedNames(creator *extension.Creator) string {
 	return regexp.QuoteMeta(creator.Prefix) + strings.ReplaceAll(regexp.QuoteMeta(rest), `\*`, "[-0-9a-fA-F]*[0-9][-0-9a-fA-F]*")
 }
 
-func (d doctor) connectionRemedy(f *Finding, one nearLimit) {
+func (d doctor) connectionRemedy(f *finding.Finding, one nearLimit) {
 	const leastShare = 10
 	f.Advice = "make the application close its clients, and restart it. The broker closes an idle connection only after connections.max.idle.ms. " +
 		"Meanwhile, max.connections.per.ip.overrides keeps an address from opening more, which affects all clients at that address, " +

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 )
 
 func leaker(count int64) *extension.Creator {
@@ -34,7 +35,7 @@ func reporting(states ...*extension.ClientState) *cluster.Snapshot {
 	return s
 }
 
-func onlyFinding(t *testing.T, s *cluster.Snapshot, want string) Finding {
+func onlyFinding(t *testing.T, s *cluster.Snapshot, want string) finding.Finding {
 	t.Helper()
 	found, _ := Doctor(s, "h:1")
 	require.Equal(t, []string{want}, rules(found))

@@ -64,7 +64,7 @@ func (o obstacles) at(p cluster.GroupPartition) string {
 
 // unreadable blames the partitions whose next record cannot be fetched, and reports whether there
 // are any.
-func (o obstacles) unreadable(f *Finding, partitions []cluster.GroupPartition) bool {
+func (o obstacles) unreadable(f *finding.Finding, partitions []cluster.GroupPartition) bool {
 	var texts []string
 	for _, p := range partitions {
 		if text := o.at(p); text != "" {
@@ -78,7 +78,7 @@ func (o obstacles) unreadable(f *Finding, partitions []cluster.GroupPartition) b
 }
 
 // explain adds the obstacles of a group that is stalled on these partitions.
-func (o obstacles) explain(f *Finding, group string, stalled []cluster.GroupPartition) {
+func (o obstacles) explain(f *finding.Finding, group string, stalled []cluster.GroupPartition) {
 	if o.unreadable(f, stalled) {
 		if len(f.Cause) < len(stalled) {
 			f.Cause, f.Advice = append(f.Cause, finding.Group(group)), f.Advice+". For its other partitions, "+remedyOf(f.Rule)
@@ -98,7 +98,7 @@ func (o obstacles) explain(f *Finding, group string, stalled []cluster.GroupPart
 
 // beforeFirstCommit blames what can hold back a group whose position is unknown, and reports
 // whether there is anything.
-func (o obstacles) beforeFirstCommit(f *Finding, group string, partitions []cluster.GroupPartition) bool {
+func (o obstacles) beforeFirstCommit(f *finding.Finding, group string, partitions []cluster.GroupPartition) bool {
 	for _, p := range partitions {
 		if p.Current < 0 && o.localFrom[p.Partition] > 0 {
 			f.Summary = fmt.Sprintf("group %s has not committed, and may wait for the failing remote store: it does if it reads %v below offset %d",
@@ -111,7 +111,7 @@ func (o obstacles) beforeFirstCommit(f *Finding, group string, partitions []clus
 }
 
 // quota blames the group's clients whose reads are throttled, and reports whether there are any.
-func (o obstacles) quota(f *Finding, group string) bool {
+func (o obstacles) quota(f *finding.Finding, group string) bool {
 	var names []string
 	for _, c := range o.throttled[clients.Text(group)] {
 		names, f.Cause = append(names, c.Name()), append(f.Cause, finding.ClientOf(c.ID, c.Principal, c.Host))

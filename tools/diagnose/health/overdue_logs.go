@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/oldestdata"
 	"barnabas/tools/plan"
 )
@@ -65,7 +66,7 @@ func (d doctor) overduePartitions() (list []overduePartition) {
 }
 
 // overdueLogs returns one finding for each remedy.
-func (d doctor) overdueLogs() (found []Finding) {
+func (d doctor) overdueLogs() (found []finding.Finding) {
 	type remedy struct {
 		cleanup.Policy
 		cleanup.Reason
@@ -90,9 +91,9 @@ func (d doctor) overdueLogs() (found []Finding) {
 	return found
 }
 
-func (d doctor) overdueFinding(list []overduePartition) Finding {
+func (d doctor) overdueFinding(list []overduePartition) finding.Finding {
 	largest := list[0]
-	f := Finding{Rule: "log_not_shrinking", Inspect: []string{d.commandWithOperands("topic describe", nil, largest.Topic)}}
+	f := finding.Finding{Rule: "log_not_shrinking", Inspect: []string{d.commandWithOperands("topic describe", nil, largest.Topic)}}
 	var brokers []int32
 	for _, p := range list {
 		text := fmt.Sprintf("%v (%s on %s)", p.name(), cluster.ByteCount(p.Bytes), phrase.Brokers(p.brokers))

@@ -21,8 +21,8 @@ const notReassignableAdvice = "fix the critical findings and let running reassig
 // duplicateReplicas finds partitions whose assignment lists a broker twice. It suggests no command,
 // since a reassignment would be unsafe: only Apache Kafka's controller keeps a duplicate, and it
 // treats a reassignment that drops the duplicate as the removal of that broker's replica.
-func (d doctor) duplicateReplicas() []Finding {
-	f := Finding{Rule: "duplicate_replicas",
+func (d doctor) duplicateReplicas() []finding.Finding {
+	f := finding.Finding{Rule: "duplicate_replicas",
 		Summary: "partitions whose assignment names a broker twice: they have fewer copies than their replication factor"}
 	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
 		if sorted := slices.Sorted(slices.Values(p.Replicas)); len(slices.Compact(sorted)) < len(p.Replicas) {
@@ -34,9 +34,9 @@ func (d doctor) duplicateReplicas() []Finding {
 }
 
 // stalledReassignments finds reassignments that will not finish by themselves.
-func (d doctor) stalledReassignments() []Finding {
-	stalled := func(summary, advice string) Finding {
-		return Finding{Rule: "reassignment_stalled", Summary: summary, Advice: advice, Inspect: []string{d.command("reassign list")}}
+func (d doctor) stalledReassignments() []finding.Finding {
+	stalled := func(summary, advice string) finding.Finding {
+		return finding.Finding{Rule: "reassignment_stalled", Summary: summary, Advice: advice, Inspect: []string{d.command("reassign list")}}
 	}
 	blocked := stalled("a target replica is offline, so reassignments cannot finish", "")
 	needed := stalled("a target replica is offline, so reassignments cannot finish, and their new replicas are needed in the ISR",
@@ -117,11 +117,11 @@ func throttledReplicas(t cluster.Topic) (names []string) {
 	return names
 }
 
-func (d doctor) leftoverThrottles() []Finding {
+func (d doctor) leftoverThrottles() []finding.Finding {
 	if d.s.Moves == nil || len(d.s.Moves) > 0 || d.movesBetweenDirs() {
 		return nil // the reassignments are unknown, or some still need the throttles
 	}
-	h := newSplitFinding(Finding{Rule: "leftover_throttles",
+	h := newSplitFinding(finding.Finding{Rule: "leftover_throttles",
 		Summary: "replication throttles without a reassignment: a replica that falls out of the ISR may never catch up"}, "")
 	unset := func(subject string, about finding.Subject, throttles []cluster.Setting, entity ...string) {
 		var names []string
@@ -149,7 +149,7 @@ func (d doctor) leftoverThrottles() []Finding {
 	// Operators throttle the replicas of a replaced broker in this way, so that its copying does not
 	// starve the clients.
 	if slices.ContainsFunc(d.s.Topics, hasThrottledReplicaBehind) {
-		h.fixable.Severity = Note
+		h.fixable.Severity = finding.Note
 		h.fixable.Summary = "replication throttles without a reassignment limit how fast the replicas outside the ISR catch up"
 		h.fixable.Advice = "keep them if that is intended, for example while a broker is replaced, and remove them once all replicas are in the ISR. " +
 			"If the replicas do not catch up, the rate is too low: raise or remove it"
@@ -182,11 +182,11 @@ func (d doctor) movesBetweenDirs() bool {
 	return false
 }
 
-func (d doctor) singleReplicas() []Finding {
+func (d doctor) singleReplicas() []finding.Finding {
 	if len(d.s.Brokers) < 2 {
 		return nil // no other broker could hold a replica
 	}
-	return d.eachTopic(newSplitFinding(Finding{Rule: "single_replica",
+	return d.eachTopic(newSplitFinding(finding.Finding{Rule: "single_replica",
 		Summary: "topics with replication factor 1: they go offline with their broker and are lost with its disk"}, notReassignableAdvice), func(t cluster.Topic) bool {
 		return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.Replicas) == 1 })
 	}, d.addReplicasCommand)
@@ -210,9 +210,9 @@ func (d doctor) placementCluster() placement.Cluster {
 }
 
 // brokersWithoutRack finds the brokers that keep Kafka's algorithm from placing new partitions.
-func (d doctor) brokersWithoutRack() []Finding {
+func (d doctor) brokersWithoutRack() []finding.Finding {
 	lacking := d.s.WithoutRack()
-	f := Finding{Rule: "broker_without_rack", Summary: "broker.rack is missing on " + placement.BrokerList(lacking) +
+	f := finding.Finding{Rule: "broker_without_rack", Summary: "broker.rack is missing on " + placement.BrokerList(lacking) +
 		" and set on others: creating topics and partitions fails unless their replicas are given"}
 	for _, id := range lacking {
 		f.Add(brokerText(id), finding.Broker(id))
@@ -237,7 +237,7 @@ func rackRule(racks placement.Racks, minISR int, replicas []int32) string {
 }
 
 // rackFindings skips partitions with a replica whose rack is unknown.
-func (d doctor) rackFindings() []Finding {
+func (d doctor) rackFindings() []finding.Finding {
 	racks := d.placementCluster().Racks()
 	if !racks.InUse() {
 		return nil
@@ -248,8 +248,8 @@ func (d doctor) rackFindings() []Finding {
 		}
 		return d.planAndRunCommand("racks", "--topic", t.Name)
 	}
-	find := func(rule, summary, manualAdvice string, command func(cluster.Topic) string) []Finding {
-		return d.eachTopic(newSplitFinding(Finding{Rule: rule, Summary: summary}, manualAdvice), func(t cluster.Topic) bool {
+	find := func(rule, summary, manualAdvice string, command func(cluster.Topic) string) []finding.Finding {
+		return d.eachTopic(newSplitFinding(finding.Finding{Rule: rule, Summary: summary}, manualAdvice), func(t cluster.Topic) bool {
 			return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool {
 				return rackRule(racks, t.MinISR, plan.Without(p.Replicas, p.Removing)) == rule
 			})
@@ -264,7 +264,7 @@ func (d doctor) rackFindings() []Finding {
 
 // unevenLeaders reports an uneven spread of preferred leaders. The rule leaders_not_preferred
 // covers the actual leaders.
-func (d doctor) unevenLeaders() []Finding {
+func (d doctor) unevenLeaders() []finding.Finding {
 	w, reassignable := d.placementCluster(), true
 	// A broker that is down or drained is not expected to have its share.
 	w.Brokers = slices.DeleteFunc(w.Brokers, func(b placement.Broker) bool {
@@ -298,12 +298,12 @@ func (d doctor) unevenLeaders() []Finding {
 
 // unevenBrokers returns, as subjects, the brokers that would be far from the average number of preferred leaders
 // after applying changes.
-func unevenBrokers(w placement.Cluster, changes plan.Assignment) Finding {
+func unevenBrokers(w placement.Cluster, changes plan.Assignment) finding.Finding {
 	loads := w.After(changes).Loads()
 	// A broker must also differ from the average by more than this many leaders, so that clusters
 	// with few partitions are not reported.
 	const tolerated = 5
-	var most, least Finding
+	var most, least finding.Finding
 	for _, b := range w.Brokers {
 		average, n := float64(len(w.Partitions))/float64(len(w.Brokers)), float64(loads[b.ID].Leaders)
 		subject := fmt.Sprintf("broker %d (%d of %d)", b.ID, loads[b.ID].Leaders, len(w.Partitions))
@@ -314,5 +314,5 @@ func unevenBrokers(w placement.Cluster, changes plan.Assignment) Finding {
 			least.Add(subject, finding.Broker(b.ID))
 		}
 	}
-	return Finding{Subjects: append(most.Subjects, least.Subjects...), About: append(most.About, least.About...)}
+	return finding.Finding{Subjects: append(most.Subjects, least.Subjects...), About: append(most.About, least.About...)}
 }

@@ -25,7 +25,7 @@ func tooOldPeer(s *cluster.Snapshot, version config.ProtocolVersion) (reason err
 	return reason
 }
 
-func (d doctor) protocolMismatches() (found []Finding) {
+func (d doctor) protocolMismatches() (found []finding.Finding) {
 	for _, id := range slices.Sorted(maps.Keys(d.s.Protocols)) {
 		p := d.s.Protocols[id]
 		// Skip a broker that appears too old for its own inter.broker.protocol.version. Its release
@@ -34,7 +34,7 @@ func (d doctor) protocolMismatches() (found []Finding) {
 			continue
 		}
 		if err := tooOldPeer(d.s, *p.Version); err != nil {
-			found = append(found, Finding{Rule: "protocol_version_mismatch", Subjects: []string{brokerText(id)}, About: finding.Brokers(id),
+			found = append(found, finding.Finding{Rule: "protocol_version_mismatch", Subjects: []string{brokerText(id)}, About: finding.Brokers(id),
 				Summary: fmt.Sprintf("broker %d has %s %s and cannot replicate from older brokers", id, ibp.Key, ibp.Short(*p.Version)),
 				Advice:  fmt.Sprintf("%v, in the config file of broker %d, and restart it", err, id)})
 		}

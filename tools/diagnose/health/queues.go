@@ -16,7 +16,7 @@ import (
 func isShareGroup(list []cluster.GroupPartition) bool { return len(list) > 0 && list[0].Queue != nil }
 
 // queueFindings has what only share groups have. groupStatuses reports an open transaction.
-func (d doctor) queueFindings() (found []Finding) {
+func (d doctor) queueFindings() (found []finding.Finding) {
 	for _, name := range d.groupNames() {
 		if list := d.s.Groups[name]; isShareGroup(list) {
 			found = slices.Concat(found, d.stuckQueue(name, list), d.unreadableQueue(name, list),
@@ -37,16 +37,16 @@ var stuckRemedies = map[sharestate.Stall]string{
 }
 
 // stuckQueue returns one finding for each cause.
-func (d doctor) stuckQueue(name string, list []cluster.GroupPartition) (found []Finding) {
+func (d doctor) stuckQueue(name string, list []cluster.GroupPartition) (found []finding.Finding) {
 	for _, p := range list {
 		cause, why := p.Queue.Stall(p.Partition)
 		if cause == sharestate.NotStuck {
 			continue
 		}
-		at := slices.IndexFunc(found, func(f Finding) bool { return f.Advice == stuckRemedies[cause] })
+		at := slices.IndexFunc(found, func(f finding.Finding) bool { return f.Advice == stuckRemedies[cause] })
 		if at < 0 {
 			at = len(found)
-			found = append(found, Finding{Rule: "queue_stuck", Advice: stuckRemedies[cause], Inspect: d.describeGroup(name),
+			found = append(found, finding.Finding{Rule: "queue_stuck", Advice: stuckRemedies[cause], Inspect: d.describeGroup(name),
 				Summary: fmt.Sprintf("share group %s is stuck on %v: %s", name, p.Partition, why)})
 		}
 		found[at].Add(name+" "+p.Partition.String(), finding.Group(name), subjectOf(p.Partition))
@@ -54,8 +54,8 @@ func (d doctor) stuckQueue(name string, list []cluster.GroupPartition) (found []
 	return found
 }
 
-func (d doctor) unreadableQueue(name string, list []cluster.GroupPartition) []Finding {
-	f := Finding{Rule: "lag_unknown", Inspect: d.describeGroup(name), Cause: []finding.Subject{finding.Topic(topicref.ShareState)},
+func (d doctor) unreadableQueue(name string, list []cluster.GroupPartition) []finding.Finding {
+	f := finding.Finding{Rule: "lag_unknown", Inspect: d.describeGroup(name), Cause: []finding.Subject{finding.Topic(topicref.ShareState)},
 		Advice: "check that the partitions of " + topicref.ShareState + " have leaders. If that topic cannot be created, the brokers' logs say why; " +
 			"if it was deleted, stop the group's members and reset it"}
 	for _, p := range list {
@@ -67,8 +67,8 @@ func (d doctor) unreadableQueue(name string, list []cluster.GroupPartition) []Fi
 	return findingIfAffected(f)
 }
 
-func (d doctor) deadLetterTopic(g *queues.Group) []Finding {
-	f := Finding{Rule: "dead_letter_topic_unusable",
+func (d doctor) deadLetterTopic(g *queues.Group) []finding.Finding {
+	f := finding.Finding{Rule: "dead_letter_topic_unusable",
 		Summary: fmt.Sprintf("share group %s drops failed records without dead letters: topic %s %s", g.Name, g.DeadLetterTopic, g.Refusal)}
 	f.Add(g.Name, finding.Group(g.Name))
 	enable := []string{"--config", groupconfig.AcceptsDeadLetters + "=true"}
@@ -87,7 +87,7 @@ func (d doctor) deadLetterTopic(g *queues.Group) []Finding {
 	default:
 		return nil
 	}
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // queueLosses are the kinds of loss. A summary has the group and the number of its nouns.
@@ -104,9 +104,9 @@ var queueLosses = []struct {
 }
 
 // lostRecords returns one finding for each kind of loss. An old loss is only a note.
-func (d doctor) lostRecords(name string, list []cluster.GroupPartition) (found []Finding) {
+func (d doctor) lostRecords(name string, list []cluster.GroupPartition) (found []finding.Finding) {
 	for _, kind := range queueLosses {
-		f := Finding{Rule: kind.rule, Inspect: d.describeGroup(name)}
+		f := finding.Finding{Rule: kind.rule, Inspect: d.describeGroup(name)}
 		var total queues.Loss
 		for _, p := range list {
 			loss := kind.of(p.Queue.Losses())
@@ -117,7 +117,7 @@ func (d doctor) lostRecords(name string, list []cluster.GroupPartition) (found [
 		}
 		f.Summary = fmt.Sprintf(kind.summary, name, phrase.Count(int(total.Records), kind.noun))
 		if !total.Recent() {
-			f.Severity = Note
+			f.Severity = finding.Note
 		}
 		found = append(found, findingIfAffected(f)...)
 	}

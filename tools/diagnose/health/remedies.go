@@ -16,7 +16,7 @@ import (
 
 // remedy adds advice and commands to a finding of Examine. If commands can fix only some of the
 // affected topics or partitions, it returns a second finding for the others.
-func (d doctor) remedy(f Finding) []Finding {
+func (d doctor) remedy(f finding.Finding) []finding.Finding {
 	f.Advice = remedyOf(f.Rule)
 	switch f.Rule {
 	case "controller_missing", "controller_disagreement", "broker_not_answering":
@@ -67,11 +67,11 @@ func (d doctor) remedy(f Finding) []Finding {
 	if len(f.Cause) > 0 && f.Cause[0].Kind == finding.KindMirror {
 		d.mirrorRemedy(&f)
 	}
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // lastCopyWarning names the partitions whose ISR has only the broker that f is about.
-func (d doctor) lastCopyWarning(f Finding) string {
+func (d doctor) lastCopyWarning(f finding.Finding) string {
 	id := f.About[0].Broker
 	names := partitionsWith(d.s, func(p cluster.Partition) bool { return !d.online(p, id) && slices.Equal(p.ISR, []int32{id}) })
 	if len(names) == 0 {
@@ -102,9 +102,9 @@ func (d doctor) reassignable(p cluster.Partition, name plan.Partition) bool {
 
 // splitFinding divides the subjects of a finding (its topics, partitions or groups) in two: fixable
 // has those that a suggested command fixes, and manual those that the operator has to deal with.
-type splitFinding struct{ fixable, manual Finding }
+type splitFinding struct{ fixable, manual finding.Finding }
 
-func newSplitFinding(f Finding, manualAdvice string) *splitFinding {
+func newSplitFinding(f finding.Finding, manualAdvice string) *splitFinding {
 	f.Subjects, f.About = nil, nil
 	h := &splitFinding{f, f}
 	h.manual.Advice = manualAdvice
@@ -123,21 +123,21 @@ func (h *splitFinding) add(subject, command string, about ...finding.Subject) {
 	}
 }
 
-func (h *splitFinding) findings() []Finding {
+func (h *splitFinding) findings() []finding.Finding {
 	return slices.Concat(findingIfAffected(h.fixable), findingIfAffected(h.manual))
 }
 
 // symptomFindings is like splitFinding.findings, but for a rule in symptoms, such as
 // offline_partitions. It gives the fixable and the manual finding each a summary of its own
 // partitions and their causes.
-func (h *splitFinding) symptomFindings(s *cluster.Snapshot) []Finding {
+func (h *splitFinding) symptomFindings(s *cluster.Snapshot) []finding.Finding {
 	return slices.Concat(symptom(s, h.fixable), symptom(s, h.manual))
 }
 
 // addReplaceBrokersCommand adds a command that moves the replicas off the brokers that are down.
 // One reassignment has to cover all those brokers, since a reassignment whose target includes a
 // dead replica never finishes.
-func (d doctor) addReplaceBrokersCommand(f *Finding) {
+func (d doctor) addReplaceBrokersCommand(f *finding.Finding) {
 	down, obstacle := map[int32]bool{}, ""
 	d.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
 		factor := len(p.Replicas) - len(d.s.Moves[name].Removing)
@@ -186,7 +186,7 @@ func startOrReplaceAdvice(down map[int32]bool) string {
 	return advice
 }
 
-func (d doctor) uncleanElectionRemedy(f Finding) []Finding {
+func (d doctor) uncleanElectionRemedy(f finding.Finding) []finding.Finding {
 	f.Inspect = []string{d.command("kafka-topics", "--describe", "--unavailable-partitions")}
 	h := newSplitFinding(f, "start a broker that has a replica, or repair its log directory; no replica is online, so no election can help")
 	var eligible []string
@@ -211,7 +211,7 @@ func (d doctor) uncleanElectionRemedy(f Finding) []Finding {
 	return h.symptomFindings(d.s)
 }
 
-func (d doctor) underMinISRRemedy(f Finding) []Finding {
+func (d doctor) underMinISRRemedy(f finding.Finding) []finding.Finding {
 	f.Advice = "the replication factor is below min.insync.replicas: add replicas or, with too few brokers for that, lower min.insync.replicas"
 	f.Inspect = []string{d.command("kafka-topics", "--describe", "--under-min-isr-partitions")}
 	h := newSplitFinding(f, remedyOf(f.Rule))
@@ -283,7 +283,7 @@ func (d doctor) addReplicasCommand(t cluster.Topic) string {
 	return d.alterTopic(t.Name, "--replication-factor", strconv.Itoa(factor))
 }
 
-func (d doctor) preferredElectionRemedy(f Finding) []Finding {
+func (d doctor) preferredElectionRemedy(f finding.Finding) []finding.Finding {
 	h := newSplitFinding(f, "the preferred replica is down, fenced, not in the ISR, damaged or on a full disk; it can be elected once that has ended")
 	faults := replicaFaults{d, Fenced(d.s), replicasOnFullDisks(d.s)}
 	// everywhere stays true if a preferred leader election for all partitions would fail for none,

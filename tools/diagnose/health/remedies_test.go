@@ -13,6 +13,7 @@ import (
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
 )
 
@@ -43,7 +44,7 @@ func TestTheAdvisedACLLetsTheApplicationWork(t *testing.T) {
 		"Describe on Topic t":           "a consumer needs --op read instead",
 		"Delete on Group g":             "--op delete User:a group:g`",
 	} {
-		var f Finding
+		var f finding.Finding
 		var c clients.Client
 		c.Principal, c.Denials = "User:a", &extension.Episode{Detail: denial}
 		doctor{}.denialRemedy(&f, &c)
@@ -55,7 +56,7 @@ func TestAnEligibleReplicaIsAdvisedBeforeAnUncleanElection(t *testing.T) {
 	s := snapshotWithDeadBroker(-1, []int32{3, 4, 1}, []int32{3})
 	s.Topics[0].Partitions[0].Eligible = []int32{4}
 	found, _ := Doctor(s, "h:1")
-	i := slices.IndexFunc(found, func(f Finding) bool { return f.Rule == "offline_partitions" })
+	i := slices.IndexFunc(found, func(f finding.Finding) bool { return f.Rule == "offline_partitions" })
 	assert.Regexp(t, `^first start .* eligible leader replicas \(broker 4\).* unclean election`, found[i].Advice)
 }
 
@@ -186,6 +187,6 @@ func TestALostBrokerCanBeDrainedWhileAReassignmentWaitsForIt(t *testing.T) {
 	s := snapshotWithDeadBroker(1, []int32{3, 2, 1}, []int32{1, 2})
 	s.Moves = cluster.Moves{{Topic: "t"}: {Replicas: []int32{3, 2, 1}, Adding: []int32{2}, Removing: []int32{1}}}
 	found, _ := Doctor(s, "h:1")
-	i := slices.IndexFunc(found, func(f Finding) bool { return f.Rule == "broker_missing" })
+	i := slices.IndexFunc(found, func(f finding.Finding) bool { return f.Rule == "broker_missing" })
 	assert.Contains(t, found[i].Advice, "'barnabas broker drain 3 --wait'")
 }

@@ -33,13 +33,13 @@ func remoteRanges(s *cluster.Snapshot) (ranges []extension.DamagedRange) {
 }
 
 // remoteDamageFindings reports a store that is not the cluster's, and objects that cannot be read.
-func remoteDamageFindings(s *cluster.Snapshot) []Finding {
-	wrong := Finding{Rule: "remote_store_wrong"}
-	repairing := Finding{Rule: "remote_segments_damaged"}
-	lost := Finding{Rule: "remote_segments_no_copy"}
-	replaced := Finding{Rule: "remote_segments_replaced",
+func remoteDamageFindings(s *cluster.Snapshot) []finding.Finding {
+	wrong := finding.Finding{Rule: "remote_store_wrong"}
+	repairing := finding.Finding{Rule: "remote_segments_damaged"}
+	lost := finding.Finding{Rule: "remote_segments_no_copy"}
+	replaced := finding.Finding{Rule: "remote_segments_replaced",
 		Summary: "damaged remote segments were uploaded again or skipped: something deletes, changes or archives objects"}
-	hidden := Finding{Rule: "remote_history_hidden"}
+	hidden := finding.Finding{Rule: "remote_history_hidden"}
 	why := ""
 	eachTiering(s, func(id int32, t *extension.Tiering) {
 		if t.WrongStore != "" {

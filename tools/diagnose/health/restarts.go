@@ -11,7 +11,7 @@ import (
 
 // excuseRestarts lowers the findings that every restart causes to warnings, if all their brokers were
 // stopped on purpose. What clients suffer from, such as an offline partition, stays critical.
-func excuseRestarts(s *cluster.Snapshot, found []Finding) []Finding {
+func excuseRestarts(s *cluster.Snapshot, found []finding.Finding) []finding.Finding {
 	var restarting []finding.Subject
 	for _, b := range s.Brokers {
 		if l := s.Liveness[b.ID]; l != nil {
@@ -28,7 +28,7 @@ func excuseRestarts(s *cluster.Snapshot, found []Finding) []Finding {
 		if len(blamed) == 0 || slices.ContainsFunc(blamed, unexplained) {
 			continue
 		}
-		found[i].Severity = Warning
+		found[i].Severity = finding.Warning
 		found[i].Summary += fmt.Sprintf(". This is expected for up to %.0f minutes after a controlled shutdown", extension.RestartTime.Minutes())
 	}
 	return found

@@ -41,7 +41,7 @@ func (w livenessReports) wrongAddress(id int32) string {
 	return ""
 }
 
-func (w livenessReports) wrongAddresses() (found []Finding) {
+func (w livenessReports) wrongAddresses() (found []finding.Finding) {
 	addresses := map[int32]string{}
 	eachSetup(w.s, func(id int32, setup extension.Setup) { addresses[id] = setup.Advertised[setup.Listener] })
 	for _, b := range w.s.Brokers {
@@ -52,7 +52,7 @@ func (w livenessReports) wrongAddresses() (found []Finding) {
 		if evidence == "" {
 			continue
 		}
-		f := Finding{Rule: "advertised_address_wrong", Summary: fmt.Sprintf("broker %d advertises %s, but %s", id, addresses[id], evidence),
+		f := finding.Finding{Rule: "advertised_address_wrong", Summary: fmt.Sprintf("broker %d advertises %s, but %s", id, addresses[id], evidence),
 			Partitions: partitionsWith(w.s, func(p cluster.Partition) bool { return p.Leader == id })}
 		f.Add(brokerText(id), append(finding.Brokers(id), partitionSubjects(f.Partitions)...)...)
 		if len(w.s.Views) == 0 { // nothing else could be checked
@@ -67,11 +67,11 @@ func expired(s *cluster.Snapshot, c extension.Certificate) bool {
 	return c.UntilMs < s.Taken.UnixMilli()
 }
 
-func certificateFindings(s *cluster.Snapshot) (found []Finding) {
+func certificateFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	eachSetup(s, func(id int32, setup extension.Setup) {
 		for _, c := range setup.Certificates {
 			until := time.UnixMilli(c.UntilMs).UTC()
-			f := Finding{Rule: "certificate_expiring", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)}
+			f := finding.Finding{Rule: "certificate_expiring", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)}
 			state := "expires in " + phrase.Span(until.Sub(s.Taken))
 			if expired(s, c) {
 				f.Rule, state = "certificate_expired", "has expired, so new TLS connections fail"
@@ -85,7 +85,7 @@ func certificateFindings(s *cluster.Snapshot) (found []Finding) {
 	return found
 }
 
-func (d doctor) certificateRemedy(f *Finding) {
+func (d doctor) certificateRemedy(f *finding.Finding) {
 	id := f.About[0].Broker
 	for _, c := range d.s.Liveness[id].Setup.Certificates {
 		if strings.Contains(f.Summary, " listener "+c.Listener+" ") {
@@ -114,7 +114,7 @@ func expectedBrokers(s *cluster.Snapshot) int {
 
 // coordinatorFindings reports the internal topics that need more brokers than the cluster has: those
 // that a client waits for, or else the offsets topic, which nearly every cluster will need.
-func coordinatorFindings(s *cluster.Snapshot, wanted bool) (found []Finding) {
+func coordinatorFindings(s *cluster.Snapshot, wanted bool) (found []finding.Finding) {
 	topics := map[string]extension.InternalTopic{}
 	eachSetup(s, func(_ int32, setup extension.Setup) {
 		for _, t := range setup.Uncreatable {
@@ -135,7 +135,7 @@ func coordinatorFindings(s *cluster.Snapshot, wanted bool) (found []Finding) {
 		f := aboutCluster("coordinator_cannot_start", fmt.Sprintf("no %s can start (COORDINATOR_NOT_AVAILABLE): %s cannot be created with %s=%d and %s",
 			internal.User, name, internal.FactorConfig, t.Factor, phrase.Count(len(s.Brokers), "broker")))
 		if !wanted || !forGroups {
-			f.Severity = Warning
+			f.Severity = finding.Warning
 		}
 		found = append(found, f)
 	}
@@ -155,11 +155,11 @@ func wrongTopicIDs(s *cluster.Snapshot) map[string]map[int32][]extension.TopicID
 	return byTopic
 }
 
-func topicIDFindings(s *cluster.Snapshot) (found []Finding) {
+func topicIDFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	byTopic := wrongTopicIDs(s)
 	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
 		brokers := slices.Sorted(maps.Keys(byTopic[topic]))
-		f := Finding{Rule: "topic_id_mismatch", Cause: finding.Brokers(brokers...)}
+		f := finding.Finding{Rule: "topic_id_mismatch", Cause: finding.Brokers(brokers...)}
 		var inLogs []string
 		for _, id := range brokers {
 			for _, m := range byTopic[topic][id] {
@@ -176,7 +176,7 @@ func topicIDFindings(s *cluster.Snapshot) (found []Finding) {
 }
 
 // topicIDRemedy offers the easier remedy where the topic's id is known to name no remote segments.
-func (d doctor) topicIDRemedy(f *Finding) {
+func (d doctor) topicIDRemedy(f *finding.Finding) {
 	t, _ := topicNamed(d.s, f.About[0].Topic)
 	f.Advice = strings.ReplaceAll(f.Advice, "TOPIC", f.About[0].Topic)
 	if t.Settings["remote.storage.enable"] == "false" {

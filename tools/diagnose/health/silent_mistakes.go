@@ -12,10 +12,10 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
 	"barnabas/tools/diagnose/finding"
-	"barnabas/tools/diagnose/lag"
 	"barnabas/tools/plan"
 )
 
@@ -73,7 +73,7 @@ func (d doctor) clientsByTopic() map[string]*topicClients {
 }
 
 // misspeltTopics finds the topics that a producer's or a consumer's typo has created.
-func (d doctor) misspeltTopics() (found []Finding) {
+func (d doctor) misspeltTopics() (found []finding.Finding) {
 	const maxSuspects = 1000 // each is compared with all topics
 	use, sizes := d.clientsByTopic(), d.partitionSizes()
 	names := slices.Sorted(maps.Keys(use))
@@ -96,7 +96,7 @@ func (d doctor) misspeltTopics() (found []Finding) {
 		if at < 0 {
 			continue
 		}
-		f := Finding{Rule: "topic_maybe_misspelt", Inspect: []string{d.command("topic list")}}
+		f := finding.Finding{Rule: "topic_maybe_misspelt", Inspect: []string{d.command("topic list")}}
 		if unread {
 			f.Summary = fmt.Sprintf("client %s writes to topic %s, which has no consumers, while topic %s has consumers", u.writer.Name(), name, names[at])
 		} else {
@@ -165,10 +165,10 @@ func (d doctor) partitionSizes() map[plan.Partition]int64 {
 	return sizes
 }
 
-func (d doctor) hotPartitions() []Finding {
+func (d doctor) hotPartitions() []finding.Finding {
 	// Without keys, clients fill one partition for up to 64 KiB before they choose another.
 	const leastBytes = 64 << 10
-	f := Finding{Rule: "partition_hot"}
+	f := finding.Finding{Rule: "partition_hot"}
 	use, sizes := d.clientsByTopic(), d.partitionSizes()
 	for _, t := range d.s.Topics {
 		if len(t.Partitions) < 2 || use[t.Name] == nil || use[t.Name].writer == nil {
@@ -196,11 +196,11 @@ func (d doctor) hotPartitions() []Finding {
 
 // skippedRecords finds the consumers that have reset an offset by themselves. Their next commit removes
 // the evidence for offsets_before_start.
-func (d doctor) skippedRecords() []Finding {
+func (d doctor) skippedRecords() []finding.Finding {
 	if d.s.Clients == nil {
 		return nil
 	}
-	f := Finding{Rule: "records_skipped"}
+	f := finding.Finding{Rule: "records_skipped"}
 	for _, c := range d.s.Clients.Clients {
 		if c.Broker || c.IsPartOfBarnabas() || c.Has(clients.OutOfRange) {
 			continue
@@ -217,19 +217,19 @@ func (d doctor) skippedRecords() []Finding {
 
 // longTransactions finds what holds back the consumers that have no group, or have not waited for long
 // enough to be blocked.
-func (d doctor) longTransactions() []Finding {
+func (d doctor) longTransactions() []finding.Finding {
 	if len(d.s.LongTransactions) == 0 {
 		return nil
 	}
 	blocked := map[plan.Partition]bool{} // group_blocked names their transaction
 	for _, name := range d.groupNames() {
-		if v := d.groupStatus(name); v.Status == lag.Blocked {
+		if v := d.groupStatus(name); v.Status == verdict.Blocked {
 			for _, p := range d.partitionsInVerdict(name, v) {
 				blocked[p.Partition] = true
 			}
 		}
 	}
-	f := Finding{Rule: "transaction_open_long"}
+	f := finding.Finding{Rule: "transaction_open_long"}
 	for _, t := range d.s.LongTransactions {
 		partitions := cluster.PartitionsOfTransaction(t)
 		if len(partitions) == 0 || slices.ContainsFunc(partitions, func(p plan.Partition) bool { return blocked[p] }) {
@@ -248,9 +248,9 @@ func (d doctor) longTransactions() []Finding {
 
 // retentionInSeconds finds a retention.ms that is a whole number of days if read as seconds, and
 // an odd duration otherwise.
-func (d doctor) retentionInSeconds() []Finding {
+func (d doctor) retentionInSeconds() []finding.Finding {
 	const secondsPerDay = 24 * 60 * 60
-	f := Finding{Rule: "retention_maybe_in_seconds"}
+	f := finding.Finding{Rule: "retention_maybe_in_seconds"}
 	mirrored := mirrorstate.ByTopic(d.s.Mirrors) // their retention is the source's
 	for _, t := range d.s.Topics {
 		retention := numericTopicConfig(t, "retention.ms")
@@ -267,10 +267,10 @@ func (d doctor) retentionInSeconds() []Finding {
 }
 
 // sharedGroupIDs finds the groups in which two applications seem to divide a topic's partitions.
-func (d doctor) sharedGroupIDs() (found []Finding) {
+func (d doctor) sharedGroupIDs() (found []finding.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(d.s.SharedGroups)) {
 		shared := d.s.SharedGroups[name]
-		f := Finding{Rule: "group_maybe_shared", Inspect: d.describeGroup(name)}
+		f := finding.Finding{Rule: "group_maybe_shared", Inspect: d.describeGroup(name)}
 		f.Add(name, finding.Group(name))
 		f.Summary = fmt.Sprintf("two applications may share the group id %s, so that each gets only some partitions of %s: %s and %s have %s",
 			name, shared.Topic, shared.Clients[0], shared.Clients[1], shared.Difference)

@@ -11,6 +11,7 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/drift"
 	"barnabas/tools/cluster/members"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
 )
 
@@ -107,7 +108,7 @@ func TestBrokersWithDifferentConfigs(t *testing.T) {
 
 func TestMoreConsumersAreNotAdvisedForOnePartition(t *testing.T) {
 	advice := func(lags ...int64) string {
-		var f Finding
+		var f finding.Finding
 		var list []cluster.GroupPartition
 		for id, n := range lags {
 			list = append(list, cluster.GroupPartition{Partition: plan.Partition{Topic: "orders", ID: int32(id)}, End: n})

@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
+	"barnabas/tools/diagnose/finding"
 )
 
 func blockedByTheFuture(topic string, before ...int64) *cluster.Snapshot {
@@ -102,7 +103,7 @@ func TestLogAppendTimeIsAdvisedOnlyIfTheBrokersClocksAreRight(t *testing.T) {
 }
 
 func TestAnEnlargedOffsetsTopicIsReportedBeforeAndAfterTheRestarts(t *testing.T) {
-	only := func(group string, inUse ...int32) Finding {
+	only := func(group string, inUse ...int32) finding.Finding {
 		s := healthyCluster()
 		s.Placements = map[int32][]extension.Placement{}
 		for i, count := range inUse {
@@ -114,11 +115,11 @@ func TestAnEnlargedOffsetsTopicIsReportedBeforeAndAfterTheRestarts(t *testing.T)
 		return found[0]
 	}
 	before := only("g", 3, 3)
-	assert.Equal(t, Warning, before.Severity)
+	assert.Equal(t, finding.Warning, before.Severity)
 	assert.Contains(t, before.Summary, "from 3 to 7 partitions, and brokers 1, 2 will")
 	assert.Contains(t, only("g", 7, 3).Summary, "disagree")
 	after := only("lost", 7, 7)
-	assert.Equal(t, Warning, after.Severity)
+	assert.Equal(t, finding.Warning, after.Severity)
 	assert.Contains(t, after.Subjects, "group lost (stored in partition 2)")
-	assert.Equal(t, Note, only("g", 7, 7).Severity, "it has offsets again")
+	assert.Equal(t, finding.Note, only("g", 7, 7).Severity, "it has offsets again")
 }

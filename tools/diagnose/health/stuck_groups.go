@@ -12,9 +12,9 @@ import (
 
 // stuckGroup returns the finding about the records at which a group has stopped. It has no subjects
 // if there are none, or the brokers cannot serve them.
-func (d doctor) stuckGroup(group string, v verdict.Verdict, waits obstacles) (f Finding, places string) {
+func (d doctor) stuckGroup(group string, v verdict.Verdict, waits obstacles) (f finding.Finding, places string) {
 	const shown = 3
-	f = Finding{Rule: "group_stuck_at_offset", Cause: []finding.Subject{finding.Group(group)}}
+	f = finding.Finding{Rule: "group_stuck_at_offset", Cause: []finding.Subject{finding.Group(group)}}
 	var at, skips []string
 	for _, p := range d.s.Groups[group] {
 		offset, stuck := v.Stuck[verdict.Key{Topic: p.Partition.Topic, ID: p.Partition.ID}]

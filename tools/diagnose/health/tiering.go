@@ -47,8 +47,8 @@ func tieredOn(id int32, t *extension.Tiering) []finding.Subject {
 }
 
 // tieringFindings reports what keeps segments from being uploaded or read back.
-func tieringFindings(s *cluster.Snapshot) []Finding {
-	loading := Finding{Rule: "remote_metadata_loading"}
+func tieringFindings(s *cluster.Snapshot) []finding.Finding {
+	loading := finding.Finding{Rule: "remote_metadata_loading"}
 	eachTiering(s, func(id int32, t *extension.Tiering) {
 		if t.MetadataFailure == nil && slices.ContainsFunc(t.Replicas, func(r extension.TieredReplica) bool { return !r.Known }) {
 			loading.Add(brokerText(id), tieredOn(id, t)...)
@@ -70,8 +70,8 @@ func tieringFindings(s *cluster.Snapshot) []Finding {
 }
 
 // failing returns one finding for all brokers with a kind of failure. It quotes the oldest failure.
-func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what string, f *extension.TieringFailure)) []Finding {
-	f := Finding{Rule: rule}
+func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what string, f *extension.TieringFailure)) []finding.Finding {
+	f := finding.Finding{Rule: rule}
 	var oldest *extension.TieringFailure
 	var name string
 	eachTiering(s, func(id int32, t *extension.Tiering) {
@@ -88,16 +88,16 @@ func failing(s *cluster.Snapshot, rule string, of func(*extension.Tiering) (what
 		return nil
 	}
 	if oldest.Since.Duration() < failureGrace {
-		f.Severity = Warning
+		f.Severity = finding.Warning
 	}
 	f.Summary = fmt.Sprintf("%s has been failing for %s on %s: remote reads may fail, and local segments stay until they are uploaded (%s)",
 		name, phrase.Span(oldest.Since.Duration()), phrase.FirstFew(f.Subjects, 3), oldest.Error)
-	return []Finding{f}
+	return []finding.Finding{f}
 }
 
 // tieredReplicaFindings checks the upload lag of each tiered partition, and that its brokers have
 // tiered storage.
-func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
+func tieredReplicaFindings(s *cluster.Snapshot) []finding.Finding {
 	tiers := s.Tiers()
 	if len(tiers) == 0 {
 		return nil
@@ -110,9 +110,9 @@ func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
 			}
 		}
 	})
-	off := Finding{Rule: "tiered_storage_off"}
-	lagging := Finding{Rule: "upload_lagging"}
-	unreported := Finding{Rule: "upload_lag_not_reported"}
+	off := finding.Finding{Rule: "tiered_storage_off"}
+	lagging := finding.Finding{Rule: "upload_lagging"}
+	unreported := finding.Finding{Rule: "upload_lag_not_reported"}
 	var sum cluster.Tier
 	risks, risk := diskRisks(s), ""
 	doctor{s: s}.eachPartition(func(_ cluster.Topic, p cluster.Partition, name plan.Partition) {
@@ -142,7 +142,7 @@ func tieredReplicaFindings(s *cluster.Snapshot) []Finding {
 		sum = sum.Plus(tier)
 		lagging.Add(subject, subjectOf(name))
 		if atRisk != "" {
-			lagging.Severity, risk = Critical, ", and "+atRisk
+			lagging.Severity, risk = finding.Critical, ", and "+atRisk
 		}
 	})
 	off.Summary = "replicas of tiered topics are offline on " + phrase.FirstFew(off.Subjects, 3) + ", where remote.log.storage.system.enable is false"
@@ -171,8 +171,8 @@ func copyDisabled(t cluster.Topic) bool {
 }
 
 // tieringRisks reports tiered storage that works, but not as it was probably meant to.
-func (d doctor) tieringRisks() []Finding {
-	stray := Finding{Rule: "remote_objects_unreferenced",
+func (d doctor) tieringRisks() []finding.Finding {
+	stray := finding.Finding{Rule: "remote_objects_unreferenced",
 		Summary: "the remote store has objects that no topic or no metadata refers to: ZooKeeper's data or " + cluster.RemoteMetadataTopic + " may have been lost",
 		Inspect: []string{d.command("unreferenced list", "--kind", "remote")}}
 	if len(wrongTopicIDs(d.s)) > 0 {
@@ -183,13 +183,13 @@ func (d doctor) tieringRisks() []Finding {
 			stray.Add(fmt.Sprintf("broker %d (%s, %s)", id, phrase.Count(int(t.Unreferenced), "object"), cluster.ByteCount(t.UnreferencedBytes)), finding.Broker(id))
 		}
 	})
-	expiring := d.eachTopic(newSplitFinding(Finding{Rule: "remote_metadata_expires",
+	expiring := d.eachTopic(newSplitFinding(finding.Finding{Rule: "remote_metadata_expires",
 		Summary: cluster.RemoteMetadataTopic + " has a limited retention: remote segments become unreadable when a broker applies it"}, ""), func(t cluster.Topic) bool {
 		return t.Name == cluster.RemoteMetadataTopic && max(numericTopicConfig(t, "retention.ms"), numericTopicConfig(t, "retention.bytes")) >= 0
 	}, func(t cluster.Topic) string {
 		return d.alterTopic(t.Name, "--config", "retention.ms=-1", "--config", "retention.bytes=-1")
 	})
-	internal := d.suggestTopicOverride(Finding{Rule: "internal_topic_tiered",
+	internal := d.suggestTopicOverride(finding.Finding{Rule: "internal_topic_tiered",
 		Summary: "internal topics have remote.storage.enable=true: Barnabas 1.0.0 tiers them, and cannot load them after a restart"}, func(t cluster.Topic) bool {
 		return topicref.OfBrokers(t.Name) && strings.EqualFold(strings.TrimSpace(t.Settings["remote.storage.enable"]), "true")
 	}, "remote.storage.enable=false")
@@ -199,11 +199,11 @@ func (d doctor) tieringRisks() []Finding {
 			wanted = max(wanted, min(t.ReplicationFactor, 3))
 		}
 	}
-	fewReplicas := d.eachTopic(newSplitFinding(Finding{Rule: "remote_metadata_few_replicas",
+	fewReplicas := d.eachTopic(newSplitFinding(finding.Finding{Rule: "remote_metadata_few_replicas",
 		Summary: cluster.RemoteMetadataTopic + " has fewer replicas than a tiered topic: losing them makes the remote segments unreadable"}, ""), func(t cluster.Topic) bool {
 		return t.Name == cluster.RemoteMetadataTopic && t.ReplicationFactor < wanted
 	}, func(t cluster.Topic) string { return d.alterTopic(t.Name, "--replication-factor", fmt.Sprint(wanted)) })
-	allLocal := Finding{Rule: "local_retention_not_set",
+	allLocal := finding.Finding{Rule: "local_retention_not_set",
 		Summary: "tiered topics without a local retention: brokers keep every segment that they upload, so no disk space is saved"}
 	for _, t := range d.s.Topics {
 		if t.Tiered() && !copyDisabled(t) && numericTopicConfig(t, "local.retention.ms") < 0 && numericTopicConfig(t, "local.retention.bytes") < 0 {

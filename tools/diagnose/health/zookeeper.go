@@ -12,7 +12,7 @@ import (
 
 // zooKeeperFindings reports ZooKeeper problems. It trusts the brokers over the direct check, since
 // a server that is unreachable from here may only be behind a firewall.
-func zooKeeperFindings(z cluster.ZooKeeper) []Finding {
+func zooKeeperFindings(z cluster.ZooKeeper) []finding.Finding {
 	var troubled []string
 	for _, s := range z.Servers {
 		if s.State != cluster.ServerServing && s.State != cluster.ServerUnknown {
@@ -24,7 +24,7 @@ func zooKeeperFindings(z cluster.ZooKeeper) []Finding {
 		if serving+z.Count(cluster.ServerNoQuorum) == 0 {
 			return nil
 		}
-		return findingIfAffected(Finding{Rule: "zookeeper_servers_down", Subjects: troubled, About: []finding.Subject{finding.ZooKeeper()},
+		return findingIfAffected(finding.Finding{Rule: "zookeeper_servers_down", Subjects: troubled, About: []finding.Subject{finding.ZooKeeper()},
 			Summary: fmt.Sprintf("%d of %d ZooKeeper servers down, out of the quorum or not reachable from here: "+
 				"the ensemble tolerates fewer failures", len(troubled), len(z.Servers))})
 	}
@@ -37,7 +37,7 @@ func zooKeeperFindings(z cluster.ZooKeeper) []Finding {
 		}
 	}
 	if len(z.Reached) > 0 || serving > 0 {
-		return []Finding{{Rule: "zookeeper_disconnected", Subjects: slices.Concat(brokers, troubled), About: finding.Brokers(slices.Sorted(maps.Keys(z.Failed))...),
+		return []finding.Finding{{Rule: "zookeeper_disconnected", Subjects: slices.Concat(brokers, troubled), About: finding.Brokers(slices.Sorted(maps.Keys(z.Failed))...),
 			Summary: fmt.Sprintf("%s cannot reach ZooKeeper, although ZooKeeper serves other clients%s", strings.Join(brokers, ", "), evidence)}}
 	}
 	cause := "ZooKeeper is unavailable"
@@ -52,6 +52,6 @@ func zooKeeperFindings(z cluster.ZooKeeper) []Finding {
 	if troubled == nil {
 		troubled = []string{"ZooKeeper"}
 	}
-	return []Finding{{Rule: "zookeeper_unavailable", Subjects: troubled, About: []finding.Subject{finding.ZooKeeper(), finding.Cluster()},
+	return []finding.Finding{{Rule: "zookeeper_unavailable", Subjects: troubled, About: []finding.Subject{finding.ZooKeeper(), finding.Cluster()},
 		Summary: cause + evidence + ": no leader elections, ISR changes or admin requests, and the brokers' metadata may be stale"}}
 }

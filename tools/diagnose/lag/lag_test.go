@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 )
@@ -24,7 +25,7 @@ func moved(currentBefore, endBefore, current, end int64) cluster.GroupPartition 
 }
 
 type summary struct {
-	status  Status
+	status  verdict.Status
 	reason  string
 	bad     bool
 	trend   int
@@ -39,15 +40,15 @@ func TestVerdicts(t *testing.T) {
 		group Group
 		want  summary
 	}{
-		{stable(moved(0, 0, 9, 9)), summary{CaughtUp, "caught up", false, 0, 0}},
-		{stable(moved(990, 1000, 50_000, 55_000)), summary{Steady, "steady, and committing", false, 0, -1}}, // only between commits
-		{stable(moved(0, 5000, 1000, 7000)), summary{Growing, "growing, 20 records/s produced and 10 consumed", true, 1, -1}},
-		{stable(moved(0, 8000, 3000, 9000)), summary{CatchingUp, "catching up, done in about 5 min", false, -1, 5 * time.Minute}},
-		{stable(stalled), summary{Stalled, "stalled, no progress on t-0 for 3 h 0 min", true, 1, -1}},
-		{Group{State: "Empty", Partitions: []cluster.GroupPartition{{End: 7}}}, summary{NoMembers, "no members", true, 0, -1}},
-		{stable(cluster.GroupPartition{End: 7, Member: stalled.Member}), summary{Unknown, "not known yet: no commit seen for 0 s", false, 0, -1}},
-		{stable(moved(0, 0, 9, 9), cluster.GroupPartition{End: -1}), summary{Unknown, "log end offset unknown for 1 partition", true, 0, -1}},
-		{Group{Err: errors.New("denied")}, summary{Unknown, "unknown: denied", true, 0, -1}},
+		{stable(moved(0, 0, 9, 9)), summary{verdict.CaughtUp, "caught up", false, 0, 0}},
+		{stable(moved(990, 1000, 50_000, 55_000)), summary{verdict.Steady, "steady, and committing", false, 0, -1}}, // only between commits
+		{stable(moved(0, 5000, 1000, 7000)), summary{verdict.Growing, "growing, 20 records/s produced and 10 consumed", true, 1, -1}},
+		{stable(moved(0, 8000, 3000, 9000)), summary{verdict.CatchingUp, "catching up, done in about 5 min", false, -1, 5 * time.Minute}},
+		{stable(stalled), summary{verdict.Stalled, "stalled, no progress on t-0 for 3 h 0 min", true, 1, -1}},
+		{Group{State: "Empty", Partitions: []cluster.GroupPartition{{End: 7}}}, summary{verdict.NoMembers, "no members", true, 0, -1}},
+		{stable(cluster.GroupPartition{End: 7, Member: stalled.Member}), summary{verdict.Unknown, "not known yet: no commit seen for 0 s", false, 0, -1}},
+		{stable(moved(0, 0, 9, 9), cluster.GroupPartition{End: -1}), summary{verdict.Unknown, "log end offset unknown for 1 partition", true, 0, -1}},
+		{Group{Err: errors.New("denied")}, summary{verdict.Unknown, "unknown: denied", true, 0, -1}},
 	} {
 		v := Judge(c.group)
 		assert.Equal(t, c.want, summary{v.Status, v.Reason, v.Bad, v.Trend, v.CatchUp})

@@ -6,27 +6,6 @@ import (
 	"barnabas/tools/cluster"
 )
 
-// Status is the kind of a Verdict.
-type Status = verdict.Status
-
-// Verdict is the state of a group's consumption.
-type Verdict = verdict.Verdict
-
-// The statuses.
-const (
-	CaughtUp    = verdict.CaughtUp
-	Steady      = verdict.Steady
-	CatchingUp  = verdict.CatchingUp
-	Growing     = verdict.Growing
-	Stalled     = verdict.Stalled
-	Blocked     = verdict.Blocked
-	WrongOffset = verdict.WrongOffset
-	LostRecords = verdict.LostRecords
-	NoMembers   = verdict.NoMembers
-	Rebalancing = verdict.Rebalancing
-	Unknown     = verdict.Unknown
-)
-
 // Group is what a verdict is based on.
 type Group struct {
 	State      string
@@ -45,4 +24,4 @@ func UnknownEnds(partitions []cluster.GroupPartition) (n int) {
 }
 
 // Judge gives the verdict.
-func Judge(g Group) Verdict { return cluster.JudgeGroup(g.State, g.Partitions, g.Err) }
+func Judge(g Group) verdict.Verdict { return cluster.JudgeGroup(g.State, g.Partitions, g.Err) }

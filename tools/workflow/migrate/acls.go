@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/acl/cidr"
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 )
 
 // readRangeACLs returns the ACLs whose host is a valid CIDR range.
@@ -34,10 +35,10 @@ func (j *judge) rangeACLs() {
 		return
 	}
 	if j.RangeACLsErr != nil {
-		j.add(Finding{Rule: "acls_not_read", Severity: Unknown, Summary: "the ACLs could not be read: " + j.RangeACLsErr.Error(),
+		j.add(finding.Finding{Rule: "acls_not_read", Severity: finding.Unknown, Summary: "the ACLs could not be read: " + j.RangeACLsErr.Error(),
 			Advice: "use a principal with Describe on the cluster"})
 	}
-	f := Finding{Rule: "acl_ranges", Severity: Blocker,
+	f := finding.Finding{Rule: "acl_ranges", Severity: finding.Blocker,
 		Summary: "these ACLs have a CIDR range as their host; Kafka ignores them and Barnabas enforces them, so the swap would change who has access",
 		Advice:  "remove them, and create those that are meant after the last broker is replaced"}
 	for _, b := range j.RangeACLs {

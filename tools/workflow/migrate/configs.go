@@ -27,7 +27,7 @@ func (j *judge) static(id int32) map[string]string {
 
 func (j *judge) brokerConfigs() {
 	for _, id := range slices.Sorted(maps.Keys(j.Unread)) {
-		j.add(Finding{Rule: "broker_configs_not_read", Severity: Unknown, About: finding.Brokers(id),
+		j.add(finding.Finding{Rule: "broker_configs_not_read", Severity: finding.Unknown, About: finding.Brokers(id),
 			Summary: "the broker's version or configs could not be read: " + j.Unread[id].Error(),
 			Advice:  "use a principal with DescribeConfigs on the cluster, and check that the broker responds"})
 	}
@@ -77,7 +77,7 @@ func (j *judge) examine(id int32, c Configs) {
 			if preflight.ProviderReference.MatchString(visible[name]) {
 				j.dynamicReferences(id, name)
 			} else if err := ignored[name]; err != nil {
-				j.add(Finding{Rule: "dynamic_config_ignored", Severity: Warning, About: finding.Brokers(id), Subjects: []string{name},
+				j.add(finding.Finding{Rule: "dynamic_config_ignored", Severity: finding.Warning, About: finding.Brokers(id), Subjects: []string{name},
 					Summary: "Barnabas would ignore a dynamic config: " + err.Error(), Advice: "remove or correct it", Commands: j.unset(id, c, name)})
 			} else if config.LookupBroker(name) != nil {
 				set[name] = visible[name]
@@ -100,7 +100,7 @@ func (j *judge) cleanerOff(id int32, set map[string]string) {
 	if !strings.EqualFold(strings.TrimSpace(set[name]), "false") {
 		return
 	}
-	f := Finding{Rule: "log_cleaner_off", Severity: Warning, Subjects: []string{name},
+	f := finding.Finding{Rule: "log_cleaner_off", Severity: finding.Warning, Subjects: []string{name},
 		Summary: "the log cleaner is off, so __consumer_offsets and all other compacted topics grow without a limit",
 		Advice:  "remove " + name + "=false from server.properties"}
 	if id >= 0 {
@@ -111,7 +111,7 @@ func (j *judge) cleanerOff(id int32, set map[string]string) {
 
 func (j *judge) dynamicReferences(id int32, names ...string) {
 	if len(names) > 0 {
-		j.add(Finding{Rule: "dynamic_config_reference", Severity: Blocker, About: finding.Brokers(id), Subjects: names,
+		j.add(finding.Finding{Rule: "dynamic_config_reference", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: names,
 			Summary: "these dynamic configs refer to a config provider, which Barnabas resolves only in server.properties",
 			Advice:  "set the values themselves, or move the configs into server.properties and restart Kafka"})
 	}
@@ -155,7 +155,7 @@ func pluginRemedy(name string) string {
 
 // refused reports an error of the config's validation. dynamic is empty if the file alone has it.
 func (j *judge) refused(id int32, dynamic Configs, err error) {
-	f := Finding{Rule: "config_refused", Severity: Blocker, Summary: err.Error(), Advice: "change the config"}
+	f := finding.Finding{Rule: "config_refused", Severity: finding.Blocker, Summary: err.Error(), Advice: "change the config"}
 	if id >= 0 {
 		f.About = finding.Brokers(id)
 	}
@@ -190,13 +190,13 @@ func (j *judge) ignored(id int32, c Configs, v *config.Values) {
 		brokers = []int32{id}
 	}
 	plugin := func(name, classes string) {
-		j.add(Finding{Rule: "java_plugin_ignored", Severity: Warning, About: finding.Brokers(brokers...), Subjects: []string{name},
+		j.add(finding.Finding{Rule: "java_plugin_ignored", Severity: finding.Warning, About: finding.Brokers(brokers...), Subjects: []string{name},
 			Summary: fmt.Sprintf("%s names %s, and Barnabas loads no Java classes", name, classes), Advice: pluginRemedy(name)})
 	}
 	const reporters = "metric.reporters"
 	classes := v.OtherReporters()
 	if len(j.unset(id, c, reporters)) > 0 && v.ReportsToCruiseControl() && !strings.Contains(j.static(id)[reporters], "CruiseControl") {
-		j.add(Finding{Rule: "dynamic_config_ignored", Severity: Warning, About: finding.Brokers(brokers...), Subjects: []string{reporters},
+		j.add(finding.Finding{Rule: "dynamic_config_ignored", Severity: finding.Warning, About: finding.Brokers(brokers...), Subjects: []string{reporters},
 			Summary: "Cruise Control's reporter is in a dynamic " + reporters + ", which has no effect", Advice: "add it to server.properties"})
 	}
 	if len(classes) > 0 {
@@ -208,7 +208,7 @@ func (j *judge) ignored(id int32, c Configs, v *config.Values) {
 		case pluginRemedy(name) != "":
 			plugin(name, v.String(name))
 		default:
-			j.add(Finding{Rule: "config_without_effect", Severity: Note, About: finding.Brokers(brokers...), Subjects: []string{name},
+			j.add(finding.Finding{Rule: "config_without_effect", Severity: finding.Note, About: finding.Brokers(brokers...), Subjects: []string{name},
 				Summary: "these configs are accepted and have no effect", Advice: "nothing; `barnabas broker --help-config` describes them"})
 		}
 	}
@@ -219,7 +219,7 @@ func (j *judge) ignored(id int32, c Configs, v *config.Values) {
 		}
 	}
 	if len(unknown) > 0 {
-		j.add(Finding{Rule: "config_unknown", Severity: Warning, About: finding.Brokers(brokers...), Subjects: unknown,
+		j.add(finding.Finding{Rule: "config_unknown", Severity: finding.Warning, About: finding.Brokers(brokers...), Subjects: unknown,
 			Summary: "Barnabas does not know these configs and ignores them; they may be misspelt, or belong to a plug-in or to a vendor's Kafka",
 			Advice:  "make sure that nothing relies on them"})
 	}
@@ -241,7 +241,7 @@ func (j *judge) changedDefaults(id int32, c Configs) {
 		}
 	}
 	if len(changes) > 0 {
-		j.add(Finding{Rule: "defaults_change", Severity: Note, About: finding.Brokers(id), Subjects: changes,
+		j.add(finding.Finding{Rule: "defaults_change", Severity: finding.Note, About: finding.Brokers(id), Subjects: changes,
 			Summary: "these configs are not set, and Barnabas has the defaults of Kafka 3.9", Advice: "to keep a value, set it in server.properties"})
 	}
 }

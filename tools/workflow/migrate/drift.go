@@ -93,11 +93,11 @@ func sameValue(name, a, b string) bool {
 }
 
 func (j *judge) differs(id int32, name string) {
-	f := Finding{Rule: "config_file_differs", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{name},
+	f := finding.Finding{Rule: "config_file_differs", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: []string{name},
 		Summary: "these configs differ between the file and the running broker, so the swap would also change them",
 		Advice:  "if Kafka was started with --override, pass the same to the check and to the start; if the edits are meant, restart Kafka with them first"}
 	if harmless.MatchString(name) {
-		f.Severity, f.Advice = Warning, "make sure that the edits are meant; they concern only Kafka's thread pools or its metrics reporters"
+		f.Severity, f.Advice = finding.Warning, "make sure that the edits are meant; they concern only Kafka's thread pools or its metrics reporters"
 	}
 	j.add(f)
 }
@@ -105,11 +105,11 @@ func (j *judge) differs(id int32, name string) {
 // notCompared reports the values and files of which nothing shows that Kafka runs with them.
 func (j *judge) notCompared(id int32, hidden []string) {
 	add := func(subjects []string, cause string) {
-		f := Finding{Rule: "config_not_compared", Severity: Unknown, About: finding.Brokers(id), Subjects: subjects, Summary: cause,
+		f := finding.Finding{Rule: "config_not_compared", Severity: finding.Unknown, About: finding.Brokers(id), Subjects: subjects, Summary: cause,
 			Advice: "run the check on the broker's host as Kafka's user; after an edit, restart Kafka first. " +
 				"If you know that these are what Kafka runs with, pass --assume-unchanged"}
 		if j.AssumeUnchanged {
-			f.Severity, f.Advice = Warning, "nothing, if --assume-unchanged is right"
+			f.Severity, f.Advice = finding.Warning, "nothing, if --assume-unchanged is right"
 		}
 		if len(subjects) > 0 {
 			j.add(f)
@@ -140,19 +140,19 @@ func (j *judge) processDrift(id int32) {
 		// Kafka's script sets authenticate and ssl to false if the environment has no JMX options.
 		guardsJMX := j.Host.Report.JMX && jmxAccessProperty.MatchString(name) && (was != "false" || is != "")
 		if was != is && (securityProperty.MatchString(name) || guardsJMX) {
-			j.add(Finding{Rule: "java_options_differ", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{"-D" + name},
+			j.add(finding.Finding{Rule: "java_options_differ", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: []string{"-D" + name},
 				Summary: "these Java options differ between Kafka and the environment that was checked, so the swap would also change them",
 				Advice:  useKafkasEnvironment})
 		}
 	}
 	for _, jar := range kafka.Agents {
 		if !slices.Contains(j.Host.Agents, jar) {
-			j.add(Finding{Rule: "monitoring", Severity: Warning, About: finding.Brokers(id), Subjects: []string{jar}, Advice: useKafkasEnvironment,
+			j.add(finding.Finding{Rule: "monitoring", Severity: finding.Warning, About: finding.Brokers(id), Subjects: []string{jar}, Advice: useKafkasEnvironment,
 				Summary: "Kafka has these Java agents and the environment that was checked does not, so nothing would serve their ports"})
 		}
 	}
 	if kafka.UID != os.Geteuid() {
-		j.add(Finding{Rule: "other_user", Severity: Unknown, About: finding.Brokers(id),
+		j.add(finding.Finding{Rule: "other_user", Severity: finding.Unknown, About: finding.Brokers(id),
 			Summary: fmt.Sprintf("Kafka runs as user %d, but file permissions were checked for user %d", kafka.UID, os.Geteuid()),
 			Advice:  "check and start Barnabas as Kafka's user; Kafka may be unable to open the files that another user creates"})
 	}

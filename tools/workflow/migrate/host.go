@@ -144,25 +144,25 @@ func (j *judge) hostProblems() {
 		brokers = []int32{id}
 	}
 	for _, p := range j.Host.Report.Problems {
-		f := Finding{Rule: hostRules[p.Area].rule, Severity: Warning, About: finding.Brokers(brokers...), Summary: p.Text, Advice: hostRules[p.Area].remedy}
+		f := finding.Finding{Rule: hostRules[p.Area].rule, Severity: finding.Warning, About: finding.Brokers(brokers...), Summary: p.Text, Advice: hostRules[p.Area].remedy}
 		switch {
 		case p.Level == preflight.Refused:
-			f.Severity, f.Summary = Blocker, "Barnabas would not start: "+p.Text
+			f.Severity, f.Summary = finding.Blocker, "Barnabas would not start: "+p.Text
 		case p.Area == preflight.Config && j.Host.Refused:
 			continue // dynamic configs cannot be applied to such a file
 		case p.Level == preflight.Unknown:
-			f.Severity = Unknown
+			f.Severity = finding.Unknown
 		case p.Area == preflight.LogDirs && p.Level == preflight.Warning, p.Area == preflight.Config && strings.Contains(p.Text, "cannot be decrypted"):
-			f.Severity = Blocker // the broker would run without some replicas, or without a password
+			f.Severity = finding.Blocker // the broker would run without some replicas, or without a password
 		case p.Area == preflight.Peers:
-			f.Severity = Blocker // the broker would run, but not replicate
+			f.Severity = finding.Blocker // the broker would run, but not replicate
 		case p.Level == preflight.Info:
-			f.Severity, f.Advice = Note, "nothing"
+			f.Severity, f.Advice = finding.Note, "nothing"
 		}
 		j.add(f)
 	}
 	if _, responds := j.Snapshot.Views[id]; !responds {
-		j.add(Finding{Rule: "config_of_other_broker", Severity: Blocker, Subjects: []string{"broker.id"},
+		j.add(finding.Finding{Rule: "config_of_other_broker", Severity: finding.Blocker, Subjects: []string{"broker.id"},
 			Summary: fmt.Sprintf("the config file is for broker.id %d, which is not a live broker of this cluster", id),
 			Advice:  "pass the file, and any --override, that a broker of this cluster was started with"})
 		return
@@ -173,7 +173,7 @@ func (j *judge) hostProblems() {
 		j.dynamicReferences(id, j.Host.Report.DynamicReferences...)
 		j.unbound(id)
 		if len(j.Host.Foreign) > 0 {
-			j.add(Finding{Rule: "rollback_fails", Severity: Blocker, About: finding.Brokers(id), Subjects: j.Host.Foreign,
+			j.add(finding.Finding{Rule: "rollback_fails", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: j.Host.Foreign,
 				Summary: "Kafka does not start with these in its log directories, so it could not be brought back",
 				Advice:  "move them out of the log directories"})
 		}
@@ -182,10 +182,10 @@ func (j *judge) hostProblems() {
 
 func (j *judge) unbound(id int32) {
 	for _, name := range slices.Sorted(maps.Keys(j.Host.Unbound)) {
-		f := Finding{Rule: "address_not_available", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{name},
+		f := finding.Finding{Rule: "address_not_available", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: []string{name},
 			Summary: fmt.Sprintf("Barnabas would not start: %s: %v", name, j.Host.Unbound[name]), Advice: "choose a free port and an address of this host"}
 		if j.Host.Kafka == nil && errors.Is(j.Host.Unbound[name], syscall.EADDRINUSE) {
-			f.Severity, f.Summary = Unknown, fmt.Sprintf("the address of %s is in use, perhaps by Kafka", name)
+			f.Severity, f.Summary = finding.Unknown, fmt.Sprintf("the address of %s is in use, perhaps by Kafka", name)
 			f.Advice += ", or run the check as Kafka's user"
 		}
 		j.add(f)
@@ -203,7 +203,7 @@ func (j *judge) missingReplicas(id int32) {
 		}
 	}
 	if len(missing) > 0 {
-		j.add(Finding{Rule: "replicas_not_in_log_dirs", Severity: Blocker, About: finding.Brokers(id), Subjects: missing,
+		j.add(finding.Finding{Rule: "replicas_not_in_log_dirs", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: missing,
 			Summary: "the broker has these replicas, but the log directories of the config file do not; Barnabas would start without them",
 			Advice:  hostRules[preflight.LogDirs].remedy})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/workflow/logdir"
 )
 
@@ -92,19 +93,19 @@ func (j *judge) logs() {
 	for _, l := range j.Logs {
 		switch {
 		case l.Err != nil:
-			j.add(Finding{Rule: "logs_not_read", Severity: Unknown, Subjects: []string{l.Dir},
+			j.add(finding.Finding{Rule: "logs_not_read", Severity: finding.Unknown, Subjects: []string{l.Dir},
 				Summary: "the log directory could not be verified: " + l.Err.Error(),
 				Advice:  "pass a directory of log.dirs, as a user that may read it"})
 		case l.Meta.ClusterID != "" && l.Meta.ClusterID != j.Snapshot.ClusterID:
-			j.add(Finding{Rule: "logs_of_other_cluster", Severity: Blocker, Subjects: []string{l.Dir},
+			j.add(finding.Finding{Rule: "logs_of_other_cluster", Severity: finding.Blocker, Subjects: []string{l.Dir},
 				Summary: fmt.Sprintf("the log directory belongs to cluster %s, and the brokers are cluster %s", l.Meta.ClusterID, j.Snapshot.ClusterID),
 				Advice:  "correct --log-dir or --bootstrap-server"})
 		case l.InUse:
 			j.notChecked("the active segments in %s, which a broker is writing", l.Dir)
 		}
-		records := Finding{Rule: "log_damaged", Severity: Blocker, Summary: "these segments are damaged; Kafka does not notice that until they are read",
+		records := finding.Finding{Rule: "log_damaged", Severity: finding.Blocker, Summary: "these segments are damaged; Kafka does not notice that until they are read",
 			Advice: "if the partition has another in-sync replica, stop the broker, move the partition's directory away, and let Kafka copy it again"}
-		derived := Finding{Rule: "log_index_damaged", Severity: Warning, Summary: "these indexes, snapshots or checkpoints do not match the records",
+		derived := finding.Finding{Rule: "log_index_damaged", Severity: finding.Warning, Summary: "these indexes, snapshots or checkpoints do not match the records",
 			Advice: "check the disk; Barnabas rebuilds such files when it finds them"}
 		for _, p := range l.Problems {
 			f := &derived
@@ -113,7 +114,7 @@ func (j *judge) logs() {
 			}
 			f.Subjects = append(f.Subjects, p.String())
 		}
-		for _, f := range []Finding{records, derived} {
+		for _, f := range []finding.Finding{records, derived} {
 			if len(f.Subjects) > 0 {
 				j.add(f)
 			}

@@ -23,12 +23,12 @@ func (j *judge) health() {
 	examined, _ := health.Examine(j.Snapshot)
 	diagnosed, _ := health.Diagnose(j.Snapshot, j.Connection)
 	for _, f := range diagnosed {
-		severity := map[health.Severity]Severity{health.Critical: Blocker, health.Unknown: Unknown}[f.Severity]
+		severity := map[finding.Severity]finding.Severity{finding.Critical: finding.Blocker, finding.Unknown: finding.Unknown}[f.Severity]
 		if f.PartOfRestart() || f.Rule == "reassignments" { // a stopped broker stalls reassignments
-			severity = Blocker
+			severity = finding.Blocker
 		}
-		if severity != "" && slices.ContainsFunc(examined, func(e health.Finding) bool { return e.Rule == f.Rule }) {
-			j.add(Finding{Rule: f.Rule, Severity: severity, Subjects: f.Subjects, Summary: f.Summary, Advice: f.Advice, Commands: f.Commands})
+		if severity != "" && slices.ContainsFunc(examined, func(e finding.Finding) bool { return e.Rule == f.Rule }) {
+			j.add(finding.Finding{Rule: f.Rule, Severity: severity, Subjects: f.Subjects, Summary: f.Summary, Advice: f.Advice, Commands: f.Commands})
 		}
 	}
 	for _, what := range j.Snapshot.Optional {
@@ -42,7 +42,7 @@ func (j *judge) health() {
 func (j *judge) shareGroups() {
 	for _, t := range j.Snapshot.Topics {
 		if t.Name == topicref.ShareState {
-			j.add(Finding{Rule: "share_groups_used", Severity: Warning, Subjects: []string{t.Name},
+			j.add(finding.Finding{Rule: "share_groups_used", Severity: finding.Warning, Subjects: []string{t.Name},
 				Summary: "share groups were used: Apache Kafka 2.x cannot load a partition of __consumer_offsets that has their records",
 				Advice:  "run 'barnabas group prepare-handback' before any broker runs Kafka (docs/upgrade.md)"})
 		}
@@ -52,7 +52,7 @@ func (j *judge) shareGroups() {
 // mirroredTopics blocks while Kafka could not take a broker over, as each step's rollback has it do.
 func (j *judge) mirroredTopics() {
 	if names := slices.Sorted(maps.Keys(mirrorstate.ByTopic(j.Snapshot.Mirrors))); len(names) > 0 {
-		j.add(Finding{Rule: "mirrored_topics", Severity: Blocker, Subjects: names,
+		j.add(finding.Finding{Rule: "mirrored_topics", Severity: finding.Blocker, Subjects: names,
 			Summary: "these topics are mirrored: a broker that goes back to Apache Kafka would not copy them, and would accept writes to them",
 			Advice:  "promote or delete the topics, and delete the mirror, before any broker runs Kafka (docs/mirroring.md)"})
 	}
@@ -62,21 +62,21 @@ func (j *judge) mirroredTopics() {
 // min.insync.replicas.
 func (j *judge) availability() {
 	brokers := len(j.Snapshot.Brokers)
-	offline := Finding{Rule: "offline_during_swap", Severity: Blocker,
+	offline := finding.Finding{Rule: "offline_during_swap", Severity: finding.Blocker,
 		Summary: "these partitions have one replica in the ISR, and are offline while that broker is replaced",
 		Advice:  "add replicas and wait until they are in sync, or accept the downtime with --allow-downtime"}
-	below := Finding{Rule: "under_min_isr_during_swap", Severity: Blocker,
+	below := finding.Finding{Rule: "under_min_isr_during_swap", Severity: finding.Blocker,
 		Summary: "these partitions fall below min.insync.replicas while a broker is replaced, so produce with acks=all fails",
 		Advice:  "add replicas or lower min.insync.replicas, or accept the downtime with --allow-downtime"}
 	if brokers == 1 {
 		offline.Advice = "the cluster has one broker: plan for the downtime, or add a broker and replicas first"
 	}
 	if j.AllowDowntime || brokers == 1 {
-		offline.Severity, below.Severity = Warning, Warning
+		offline.Severity, below.Severity = finding.Warning, finding.Warning
 	}
 	remaining := j.kafkaBrokers()
 	for _, t := range j.Snapshot.Topics {
-		var hit *Finding
+		var hit *finding.Finding
 		for _, p := range t.Partitions {
 			stopped := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return !slices.Contains(remaining, id) })
 			switch {
@@ -96,7 +96,7 @@ func (j *judge) availability() {
 			hit.Commands = append(hit.Commands, j.surviveOneStop(t)...)
 		}
 	}
-	for _, f := range []Finding{offline, below} {
+	for _, f := range []finding.Finding{offline, below} {
 		if len(f.Subjects) > 0 {
 			j.add(f)
 		}
@@ -139,7 +139,7 @@ func (j *judge) topicConfigs() {
 		}
 	}
 	for _, cause := range slices.Sorted(maps.Keys(ignored)) {
-		j.add(Finding{Rule: "topic_config_ignored", Severity: Warning, Subjects: ignored[cause], Summary: cause,
+		j.add(finding.Finding{Rule: "topic_config_ignored", Severity: finding.Warning, Subjects: ignored[cause], Summary: cause,
 			Advice: "make sure that nothing relies on it, and remove or correct the override"})
 	}
 }
@@ -164,7 +164,7 @@ func (j *judge) hiddenTopics() {
 		}
 	}
 	if len(hidden) > 0 {
-		j.add(Finding{Rule: "topics_hidden", Severity: Unknown, Subjects: slices.Sorted(maps.Keys(hidden)),
+		j.add(finding.Finding{Rule: "topics_hidden", Severity: finding.Unknown, Subjects: slices.Sorted(maps.Keys(hidden)),
 			Summary: "brokers have logs of these topics, but their metadata is not visible to this principal",
 			Advice:  "use a principal with Describe and DescribeConfigs on all topics; if a topic no longer exists, remove its directories"})
 	}

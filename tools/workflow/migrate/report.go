@@ -9,17 +9,6 @@ import (
 	"barnabas/tools/diagnose/health"
 )
 
-// Severity is how a finding affects the decision.
-type Severity = finding.Severity
-
-// The severities, from the highest.
-const (
-	Blocker = finding.Blocker // makes the decision NoGo
-	Unknown = finding.Unknown // a check that the decision needs could not be made
-	Warning = finding.Warning // something stops working, or changes
-	Note    = finding.Note
-)
-
 // Decision says whether brokers can be replaced now.
 type Decision string
 
@@ -30,18 +19,15 @@ const (
 	Undecided Decision = "unknown"
 )
 
-// Finding is one obstacle, or one thing to know.
-type Finding = finding.Finding
-
 // Entry is a finding as the JSON of migrate check has it.
 type Entry struct {
-	Rule     string   `json:"rule"`
-	Severity Severity `json:"severity"`
-	Brokers  []int32  `json:"brokers"`  // empty if it concerns the cluster
-	Subjects []string `json:"subjects"` // configs, topics, partitions or files
-	Cause    string   `json:"cause"`
-	Remedy   string   `json:"remedy"`
-	Commands []string `json:"commands"`
+	Rule     string           `json:"rule"`
+	Severity finding.Severity `json:"severity"`
+	Brokers  []int32          `json:"brokers"`  // empty if it concerns the cluster
+	Subjects []string         `json:"subjects"` // configs, topics, partitions or files
+	Cause    string           `json:"cause"`
+	Remedy   string           `json:"remedy"`
+	Commands []string         `json:"commands"`
 }
 
 // Broker is a registered broker. What could not be read is nil.
@@ -85,7 +71,7 @@ func Judge(f *Facts, o Options) *Report {
 	j := &judge{f, o, r}
 	j.listBrokers()
 	if j.isKRaft() {
-		j.add(Finding{Rule: "kraft_cluster", Severity: Blocker, Summary: "the cluster runs in KRaft mode, and Barnabas needs ZooKeeper",
+		j.add(finding.Finding{Rule: "kraft_cluster", Severity: finding.Blocker, Summary: "the cluster runs in KRaft mode, and Barnabas needs ZooKeeper",
 			Advice: "brokers cannot be replaced one by one; copy the cluster, or revert a migration that is not finalized (docs/migration.md)"})
 		r.Decision, r.Steps = NoGo, copySteps()
 		return r
@@ -96,18 +82,18 @@ func Judge(f *Facts, o Options) *Report {
 	} {
 		rule()
 	}
-	rank := map[Severity]int{Blocker: 0, Unknown: 1, Warning: 2, Note: 3}
+	rank := map[finding.Severity]int{finding.Blocker: 0, finding.Unknown: 1, finding.Warning: 2, finding.Note: 3}
 	slices.SortStableFunc(r.Findings, func(a, b Entry) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
 	r.Decision = Go
 	if len(r.Findings) > 0 {
-		r.Decision = cmp.Or(map[Severity]Decision{Blocker: NoGo, Unknown: Undecided}[r.Findings[0].Severity], Go)
+		r.Decision = cmp.Or(map[finding.Severity]Decision{finding.Blocker: NoGo, finding.Unknown: Undecided}[r.Findings[0].Severity], Go)
 	}
 	r.Steps = withEmptyLists(j.steps())
 	return r
 }
 
 // add records a finding. Those with the same text become one, with the brokers and subjects of all.
-func (j *judge) add(f Finding) {
+func (j *judge) add(f finding.Finding) {
 	at := slices.IndexFunc(j.report.Findings, func(o Entry) bool {
 		return o.Rule == f.Rule && o.Severity == f.Severity && o.Cause == f.Summary && o.Remedy == f.Advice
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/health"
 )
 
@@ -38,7 +39,7 @@ func withEmptyLists(steps []Step) []Step {
 
 func (j *judge) steps() []Step {
 	steps := []Step{}
-	if rules := j.rules(Blocker, Unknown); len(rules) > 0 {
+	if rules := j.rules(finding.Blocker, finding.Unknown); len(rules) > 0 {
 		steps = append(steps, Step{Title: "Resolve " + strings.Join(rules, ", "),
 			Detail: "Then run this check again, and follow the steps that it prints."})
 	}
@@ -46,7 +47,7 @@ func (j *judge) steps() []Step {
 	if len(order) == 0 {
 		return steps
 	}
-	if rules := slices.DeleteFunc(j.rules(Warning), func(rule string) bool { return rule == "protocol_version_not_set" }); len(rules) > 0 {
+	if rules := slices.DeleteFunc(j.rules(finding.Warning), func(rule string) bool { return rule == "protocol_version_not_set" }); len(rules) > 0 {
 		steps = append(steps, Step{Title: "Decide on the warnings " + strings.Join(rules, ", ")})
 	}
 	// The controller goes last, so that it moves only once.
@@ -61,7 +62,7 @@ func (j *judge) steps() []Step {
 		Commands: []string{j.Command("elect", []string{"--all"}), j.Command("health", nil)}})
 }
 
-func (j *judge) rules(severities ...Severity) (rules []string) {
+func (j *judge) rules(severities ...finding.Severity) (rules []string) {
 	for _, f := range j.report.Findings {
 		if slices.Contains(severities, f.Severity) {
 			rules = union(rules, []string{f.Rule})

@@ -38,10 +38,10 @@ func isPluginConfig(set map[string]string, name string) bool {
 // tiering checks that Barnabas could read the remote segments of the tiered topics. The plug-in's
 // class and its configs are checked with the other broker configs.
 func (j *judge) tiering() {
-	vendor := Finding{Rule: "tiered_topics", Severity: Blocker,
+	vendor := finding.Finding{Rule: "tiered_topics", Severity: finding.Blocker,
 		Summary: "these topics use Confluent Server's tiered storage, whose objects Barnabas cannot read",
 		Advice:  "copy them to topics without it, and delete them through Confluent Server (docs/migration.md#tiered-topics)"}
-	off := Finding{Rule: "tiered_topics", Severity: Blocker,
+	off := finding.Finding{Rule: "tiered_topics", Severity: finding.Blocker,
 		Summary: "these topics are configured for tiered storage, and Barnabas refuses their replicas without " + tieringKey + "=true",
 		Advice:  "configure tiered storage on these brokers (docs/tiered-storage.md), or delete the topics"}
 	for _, t := range j.Snapshot.Topics {
@@ -56,7 +56,7 @@ func (j *judge) tiering() {
 			}
 		}
 	}
-	for _, f := range []Finding{vendor, off} {
+	for _, f := range []finding.Finding{vendor, off} {
 		if len(f.Subjects) > 0 {
 			j.add(f)
 		}
@@ -78,11 +78,11 @@ func (j *judge) hiddenBackEnd(id int32) {
 		})
 	}
 	if other := named("storage.gcs.", "storage.azure."); len(other) > 0 && len(named("storage.s3.", "storage.root")) == 0 {
-		j.add(Finding{Rule: "tiered_storage", Severity: Blocker, About: finding.Brokers(id), Subjects: other,
+		j.add(finding.Finding{Rule: "tiered_storage", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: other,
 			Summary: "the remote store is Google Cloud Storage or Azure Blob Storage, which Barnabas does not have", Advice: otherStore})
 		return
 	}
-	j.add(Finding{Rule: "tiered_storage_not_checked", Severity: Warning, About: finding.Brokers(id),
+	j.add(finding.Finding{Rule: "tiered_storage_not_checked", Severity: finding.Warning, About: finding.Brokers(id),
 		Summary: "Kafka hides the configs of its storage plug-in, so the back end, the format and the encryption were not checked",
 		Advice:  "run the check with --config on each broker's host before you replace the first one"})
 }

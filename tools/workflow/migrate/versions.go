@@ -85,15 +85,15 @@ func (j *judge) versions() {
 		case p.APIs.KRaft():
 			j.add(kraftMigration("the broker runs in KRaft mode", brokers))
 		case p.APIs.Release() == "":
-			j.add(Finding{Rule: "kafka_too_old", Severity: Blocker, About: finding.Brokers(brokers...),
+			j.add(finding.Finding{Rule: "kafka_too_old", Severity: finding.Blocker, About: finding.Brokers(brokers...),
 				Summary: "the broker is older than Kafka 2.4, the oldest release that Barnabas can replicate with",
 				Advice:  "upgrade Kafka to 2.4 or later and raise " + ibp.Key + "; or stop the whole cluster and start Barnabas on its log directories"})
 		case p.Version != nil && *p.Version < ibp.Oldest:
-			j.add(Finding{Rule: "protocol_version_too_old", Severity: Blocker, About: finding.Brokers(brokers...), Subjects: []string{ibp.Key},
+			j.add(finding.Finding{Rule: "protocol_version_too_old", Severity: finding.Blocker, About: finding.Brokers(brokers...), Subjects: []string{ibp.Key},
 				Summary: fmt.Sprintf("%s is %s, and Barnabas supports 2.4 and later", ibp.Key, ibp.Short(*p.Version)),
 				Advice:  "set it to 2.4 or later, and restart the Kafka brokers one at a time"})
 		case value != "":
-			j.add(Finding{Rule: "protocol_version_not_set", Severity: Warning, About: finding.Brokers(brokers...), Subjects: []string{ibp.Key},
+			j.add(finding.Finding{Rule: "protocol_version_not_set", Severity: finding.Warning, About: finding.Brokers(brokers...), Subjects: []string{ibp.Key},
 				Summary: fmt.Sprintf("%s is not set: Kafka uses %s, but Barnabas would use 3.9 and does not start beside older brokers", ibp.Key, value),
 				Advice:  fmt.Sprintf("add %s=%s to server.properties, as the steps do; Kafka needs no restart for it", ibp.Key, value)})
 		}
@@ -103,7 +103,7 @@ func (j *judge) versions() {
 		for _, v := range slices.Sorted(maps.Keys(inUse)) {
 			names = append(names, ibp.Short(v))
 		}
-		j.add(Finding{Rule: "protocol_versions_differ", Severity: Warning, Subjects: []string{ibp.Key},
+		j.add(finding.Finding{Rule: "protocol_versions_differ", Severity: finding.Warning, Subjects: []string{ibp.Key},
 			Summary: fmt.Sprintf("the brokers have different values of %s (%s), as during an upgrade", ibp.Key, strings.Join(names, ", ")),
 			Advice:  "finish that upgrade first, so that all brokers have the same value"})
 	}
@@ -124,33 +124,33 @@ func (j *judge) protocolTooNew(id int32) {
 			continue
 		}
 		if err := apis.Check(other, *version); err != nil {
-			j.add(Finding{Rule: "protocol_version_mismatch", Severity: Blocker, About: finding.Brokers(id), Subjects: []string{ibp.Key},
+			j.add(finding.Finding{Rule: "protocol_version_mismatch", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: []string{ibp.Key},
 				Summary: fmt.Sprintf("%s is %s, which is too high for other brokers", ibp.Key, ibp.Short(*version)), Advice: err.Error()})
 			return
 		}
 	}
 }
 
-func kraftMigration(cause string, brokers []int32, subjects ...string) Finding {
-	return Finding{Rule: "kraft_migration", Severity: Blocker, About: finding.Brokers(brokers...), Subjects: subjects, Summary: cause,
+func kraftMigration(cause string, brokers []int32, subjects ...string) finding.Finding {
+	return finding.Finding{Rule: "kraft_migration", Severity: finding.Blocker, About: finding.Brokers(brokers...), Subjects: subjects, Summary: cause,
 		Advice: "Barnabas cannot follow a KRaft controller: revert the migration and remove its configs (docs/migration.md#reverting-a-migration)"}
 }
 
 func (j *judge) znodes() {
 	switch z := j.Znodes; {
 	case z == nil && j.ZnodesErr != nil:
-		j.add(Finding{Rule: "zookeeper_not_read", Severity: Unknown, Summary: "ZooKeeper could not be read: " + j.ZnodesErr.Error(),
+		j.add(finding.Finding{Rule: "zookeeper_not_read", Severity: finding.Unknown, Summary: "ZooKeeper could not be read: " + j.ZnodesErr.Error(),
 			Advice: "correct --zookeeper, --zk-tls-config-file or the JAAS file in KAFKA_OPTS"})
 	case z == nil:
 		j.notChecked("ZooKeeper's znodes (JMX ports, a KRaft controller, what a reverted migration left): pass --zookeeper or --config")
 	case z.ClusterID != j.Snapshot.ClusterID:
-		j.add(Finding{Rule: "zookeeper_other_cluster", Severity: Blocker, Subjects: []string{"zookeeper.connect"},
+		j.add(finding.Finding{Rule: "zookeeper_other_cluster", Severity: finding.Blocker, Subjects: []string{"zookeeper.connect"},
 			Summary: fmt.Sprintf("the brokers are cluster %s, but ZooKeeper has cluster id %q", j.Snapshot.ClusterID, z.ClusterID),
 			Advice:  "correct zookeeper.connect or --zookeeper, with its chroot, or --bootstrap-server"})
 	case z.KRaft != nil:
 		j.add(kraftMigration(zkstate.ControllerPath+" in ZooKeeper names a KRaft controller", nil, zkstate.ControllerPath))
 	case z.Migration:
-		j.add(Finding{Rule: "kraft_migration_reverted", Severity: Warning, Subjects: []string{zkstate.MigrationPath},
+		j.add(finding.Finding{Rule: "kraft_migration_reverted", Severity: finding.Warning, Subjects: []string{zkstate.MigrationPath},
 			Summary: zkstate.MigrationPath + " in ZooKeeper is left from a migration to KRaft; another one would skip copying the metadata",
 			Advice:  "if no KRaft controller runs, delete it with zookeeper-shell"})
 	}
@@ -165,12 +165,12 @@ func (j *judge) jmx() {
 		if !slices.Contains(j.kafkaBrokers(), id) {
 			continue
 		}
-		j.add(Finding{Rule: "jmx_in_use", Severity: Warning, About: finding.Brokers(id),
+		j.add(finding.Finding{Rule: "jmx_in_use", Severity: finding.Warning, About: finding.Brokers(id),
 			Summary: "the broker has a JMX port. Barnabas serves it read-only, without the JVM's GC, thread and memory pool MBeans and some of Kafka's",
 			Advice: "keep JMX_PORT and KAFKA_JMX_OPTS, and compare the MBeans that your dashboards and alerts read with " +
 				"docs/monitoring.md#what-is-missing: an alert on a missing one never fires"})
 		if j.Host != nil && j.Host.Report.BrokerID == id && !j.Host.Report.JMX {
-			j.add(Finding{Rule: "jmx_not_in_environment", Severity: Warning, About: finding.Brokers(id), Subjects: []string{"JMX_PORT"},
+			j.add(finding.Finding{Rule: "jmx_not_in_environment", Severity: finding.Warning, About: finding.Brokers(id), Subjects: []string{"JMX_PORT"},
 				Summary: fmt.Sprintf("Kafka serves JMX on port %d, but the environment that was checked names no JMX port", j.Znodes.JMXPorts[id]),
 				Advice:  useKafkasEnvironment})
 		}

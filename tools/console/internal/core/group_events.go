@@ -3,7 +3,7 @@ package core
 import (
 	"time"
 
-	"barnabas/tools/diagnose/lag"
+	"barnabas/internal/protocol/verdict"
 )
 
 // recoveryTime is how long a group must be healthy before its recovery is reported, so that a
@@ -11,27 +11,27 @@ import (
 const recoveryTime = 2 * time.Minute
 
 type reportedGroup struct {
-	status    lag.Status
+	status    verdict.Status
 	fineSince time.Time
 }
 
 var groupEventKinds = []struct {
-	status lag.Status
+	status verdict.Status
 	text   string
 }{
-	{lag.Stalled, "stalled: "}, {lag.Blocked, "blocked by an open transaction: "}, {lag.Rebalancing, "keeps rebalancing: "},
-	{lag.WrongOffset, "committed beyond the log end offset: "}, {lag.Growing, "lag is growing: "},
-	{lag.LostRecords, "lost records: "}, {lag.NoMembers, "lag and no members: "}, {lag.Steady, "recovered: "},
+	{verdict.Stalled, "stalled: "}, {verdict.Blocked, "blocked by an open transaction: "}, {verdict.Rebalancing, "keeps rebalancing: "},
+	{verdict.WrongOffset, "committed beyond the log end offset: "}, {verdict.Growing, "lag is growing: "},
+	{verdict.LostRecords, "lost records: "}, {verdict.NoMembers, "lag and no members: "}, {verdict.Steady, "recovered: "},
 }
 
 // groupEvents reports groups that come to need attention, and their recovery. The first sample
 // reports nothing, since it does not know when that happened.
 func (r *Recorder) groupEvents(g *GroupsSnapshot) (found []Event) {
-	reported, changed := map[string]reportedGroup{}, map[lag.Status][]string{}
+	reported, changed := map[string]reportedGroup{}, map[verdict.Status][]string{}
 	for _, one := range g.Listed {
 		was, open := r.reported[one.Name]
 		switch v := g.Verdict(one); {
-		case v.Bad && v.Status != lag.Unknown:
+		case v.Bad && v.Status != verdict.Unknown:
 			if was.status != v.Status && r.reported != nil {
 				changed[v.Status] = append(changed[v.Status], GroupName(one))
 			}
@@ -44,13 +44,13 @@ func (r *Recorder) groupEvents(g *GroupsSnapshot) (found []Event) {
 		case g.taken.Sub(was.fineSince) < recoveryTime:
 			reported[one.Name] = was
 		default:
-			changed[lag.Steady] = append(changed[lag.Steady], GroupName(one))
+			changed[verdict.Steady] = append(changed[verdict.Steady], GroupName(one))
 		}
 	}
 	r.reported = reported
 	for _, kind := range groupEventKinds {
 		if names := changed[kind.status]; len(names) > 0 {
-			found = append(found, Event{At: g.taken, Kind: "group", Text: kind.text + few(names), Bad: kind.status != lag.Steady})
+			found = append(found, Event{At: g.taken, Kind: "group", Text: kind.text + few(names), Bad: kind.status != verdict.Steady})
 		}
 	}
 	return found

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/groupsample"
 	"barnabas/tools/cluster/queues"
@@ -164,6 +165,6 @@ func (g *GroupsSnapshot) StateOf(one cluster.ListedGroup) string {
 	return cmp.Or(g.Described[one.Name].State, one.State)
 }
 
-func (g *GroupsSnapshot) Verdict(one cluster.ListedGroup) lag.Verdict {
+func (g *GroupsSnapshot) Verdict(one cluster.ListedGroup) verdict.Verdict {
 	return lag.Judge(lag.Group{State: g.StateOf(one), Partitions: g.Partitions[one.Name], Err: g.Failures[one.Name]})
 }

@@ -13,12 +13,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/diagnose/finding"
-	"barnabas/tools/diagnose/lag"
 	"barnabas/tools/plan"
 )
 
@@ -104,7 +104,7 @@ func group(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 		row := groupPartitionRowOf(p)
 		if named[p.Partition] {
 			row.Status = strings.ReplaceAll(string(v.Status), "_", " ")
-			if v.Status == lag.Blocked {
+			if v.Status == verdict.Blocked {
 				row.Transactions = transactionsAddress(row.Topic)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/phrase"
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/cluster/zkgroups"
@@ -32,7 +33,7 @@ type groupsData struct {
 
 var groupChips = []core.Chip[groupRow]{
 	{Name: "attention", Title: "Need attention", Is: func(g groupRow) bool { return g.Bad }},
-	{Name: "behind", Title: "Behind", Is: func(g groupRow) bool { return g.Lag > 0 && g.Status != lag.CaughtUp }},
+	{Name: "behind", Title: "Behind", Is: func(g groupRow) bool { return g.Lag > 0 && g.Status != verdict.CaughtUp }},
 	{Name: "empty", Title: "Without members", Is: func(g groupRow) bool { return g.Members == 0 }},
 	{Name: "unknown", Title: "Lag unknown", Is: func(g groupRow) bool { return !g.Known || g.Unknown > 0 }},
 	{Name: "zookeeper", Title: "Offsets in ZooKeeper", Is: groupRow.InZooKeeper},
@@ -81,7 +82,7 @@ type groupRow struct {
 	Known             bool // whether Lag is known
 	Unknown           int  // partitions that Lag leaves out
 	Trend             int  // of the lag over the last minutes: 1 grows, -1 shrinks
-	Status            lag.Status
+	Status            verdict.Status
 	Verdict           string
 	Bad               bool
 	Undecided         bool // neither shown to be fine nor Bad
@@ -164,7 +165,7 @@ func groupRows(g *core.GroupsSnapshot, k *core.Tracker) []groupRow {
 		if len(topics) == 1 { // also on a topic's page, which leaves out the others
 			topic = partitions[0].Partition.Topic
 		}
-		if age, measured := ages[one.Name][topic]; v.Status == lag.CaughtUp {
+		if age, measured := ages[one.Name][topic]; v.Status == verdict.CaughtUp {
 			row.Age = 0
 		} else if measured && age != 0 { // 0 is from before this lag
 			row.Age = age

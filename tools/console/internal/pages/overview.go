@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/history"
 	"barnabas/tools/diagnose/health"
-	"barnabas/tools/diagnose/lag"
 )
 
 func OverviewPage() core.Page {
@@ -65,7 +65,7 @@ func overview(ctx context.Context, c *core.Console, req core.Request) (any, erro
 	}
 	d.MissingGroups = c.MissingGroups(ctx)
 	d.Worst = groupRows(groups, &c.Tracker)
-	d.Worst = slices.DeleteFunc(d.Worst, func(g groupRow) bool { return !g.Bad && g.Unknown == 0 && (g.Lag == 0 || g.Status == lag.CaughtUp) })
+	d.Worst = slices.DeleteFunc(d.Worst, func(g groupRow) bool { return !g.Bad && g.Unknown == 0 && (g.Lag == 0 || g.Status == verdict.CaughtUp) })
 	d.Worst = d.Worst[:min(worstShown, len(d.Worst))]
 	tagGroups(d.Worst, Findings{diagnosis: diagnosis})
 	return d, nil

@@ -12,7 +12,7 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/input/clusterfile"
 	"barnabas/tools/input/quickstartfile"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 )
 
 // backend is what a command reads from or changes.
@@ -61,7 +61,7 @@ func (a backend) connect(c *Call) (release func(), err error) {
 	}
 	// The client tries a hung broker twice before it tries another.
 	const perRequest, perRetry = 4 * time.Second, 25 * time.Second
-	client, err := kafka.Connect(c.String("bootstrap-server"), c.String("command-config"),
+	client, err := connect.FromFile(c.String("bootstrap-server"), c.String("command-config"),
 		"barnabas", kgo.RequestTimeoutOverhead(perRequest), kgo.RetryTimeout(perRetry))
 	if err != nil {
 		return nil, err

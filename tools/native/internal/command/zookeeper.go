@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 	"barnabas/zkstate"
 )
 
@@ -21,7 +21,7 @@ const MaxConnectTime = 10 * time.Second
 // Do runs reads, and opens the session first if needed.
 func (t *ZKTree) Do(ctx context.Context, ops ...zkstate.Op) (results []zkstate.Result, err error) {
 	if t.ZK == nil {
-		if t.ZK, err = kafka.ConnectZooKeeper(t.Servers, t.TLSFile, t.Within); err != nil {
+		if t.ZK, err = connect.ReadOnlyZooKeeper(t.Servers, t.TLSFile, t.Within); err != nil {
 			return nil, err
 		}
 	}

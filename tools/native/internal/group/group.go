@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/base/phrase"
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/cluster/zkgroups"
@@ -294,7 +295,7 @@ func describeGroups(c *command.Call) (output.Document, error) {
 			}
 		}
 		d.Groups, failed = append(d.Groups, one), append(failed, all.Failures[g.Name])
-		if keepsUp := []lag.Status{lag.CaughtUp, lag.Steady, lag.CatchingUp}; one.Coordinator != nil && !slices.Contains(keepsUp, one.Status) || one.losesRecords {
+		if keepsUp := []verdict.Status{verdict.CaughtUp, verdict.Steady, verdict.CatchingUp}; one.Coordinator != nil && !slices.Contains(keepsUp, one.Status) || one.losesRecords {
 			troubled[g.Name], states[g.Name] = partitions[g.Name], one.State
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/tools/diagnose/health"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 )
@@ -50,7 +50,7 @@ func TestOnlyDoctorReportsARiskAndItsCommandRemovesIt(t *testing.T) {
 
 	var d healthDocument
 	c.Must(0, "doctor -o json").Decode(&d)
-	at := slices.IndexFunc(d.Findings, func(f health.Finding) bool { return f.Rule == "single_replica" })
+	at := slices.IndexFunc(d.Findings, func(f finding.Finding) bool { return f.Rule == "single_replica" })
 	require.GreaterOrEqual(t, at, 0, "%+v", d.Findings)
 	fix := d.Findings[at].Commands[0]
 	require.Contains(t, fix, "--bootstrap-server "+c.Bootstrap)

@@ -12,15 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/tools/cluster"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/plan/placement"
 )
 
 func TestHealthWaitsAndSaysForWhat(t *testing.T) {
-	down := &healthDocument{Status: health.StatusUnhealthy, Findings: []health.Finding{
-		{Rule: "broker_missing", Severity: health.Warning, Summary: "broker 3 is down"},
-		{Rule: "leaders_not_preferred", Severity: health.Warning},
+	down := &healthDocument{Status: health.StatusUnhealthy, Findings: []finding.Finding{
+		{Rule: "broker_missing", Severity: finding.Warning, Summary: "broker 3 is down"},
+		{Rule: "leaders_not_preferred", Severity: finding.Warning},
 	}}
 	healthy := &healthDocument{Status: health.StatusHealthy}
 	synctest.Test(t, func(t *testing.T) {
@@ -94,8 +95,8 @@ func TestHealthWaitsForTheTopicsOfBrokersWithLogs(t *testing.T) {
 }
 
 func TestHealthDoesNotWaitForAnOperator(t *testing.T) {
-	loss, down := health.Finding{Rule: "data_loss", Severity: health.Critical}, health.Finding{Rule: "broker_missing", Severity: health.Critical}
-	for waited, findings := range map[time.Duration][]health.Finding{operatorWait: {loss}, defaultHealthWait: {loss, down}} {
+	loss, down := finding.Finding{Rule: "data_loss", Severity: finding.Critical}, finding.Finding{Rule: "broker_missing", Severity: finding.Critical}
+	for waited, findings := range map[time.Duration][]finding.Finding{operatorWait: {loss}, defaultHealthWait: {loss, down}} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			v, err := awaitHealth(t.Context(), defaultHealthWait, func(context.Context) (*healthDocument, error) {
@@ -125,8 +126,8 @@ func TestAWaitEndsAtItsTimeout(t *testing.T) {
 }
 
 func TestAWaitGoesOnWhileTheStatusIsUnknownOrAFaultMayEnd(t *testing.T) {
-	loss := &healthDocument{Status: health.StatusUnhealthy, Findings: []health.Finding{{Rule: "data_loss", Severity: health.Critical}}}
-	down := []health.Finding{{Rule: "broker_missing", Severity: health.Critical}}
+	loss := &healthDocument{Status: health.StatusUnhealthy, Findings: []finding.Finding{{Rule: "data_loss", Severity: finding.Critical}}}
+	down := []finding.Finding{{Rule: "broker_missing", Severity: finding.Critical}}
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		v, err := awaitHealth(t.Context(), defaultHealthWait, func(context.Context) (*healthDocument, error) {

@@ -13,8 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/base/phrase"
+	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/documents"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
@@ -98,7 +99,7 @@ func readZnodes(c *command.Call, ctx context.Context, facts *migrate.Facts) {
 	if servers == "" {
 		return
 	}
-	zk, err := kafka.ConnectZooKeeper(servers, c.String("zk-tls-config-file"), command.MaxConnectTime)
+	zk, err := connect.ReadOnlyZooKeeper(servers, c.String("zk-tls-config-file"), command.MaxConnectTime)
 	facts.ZnodesErr = err
 	if err == nil {
 		defer zk.Close()
@@ -118,12 +119,12 @@ func (d *migration) Show(w io.Writer) {
 	line := func(format string, args ...any) {
 		fmt.Fprintln(w, strings.Map(output.Visible, fmt.Sprintf(format, args...)))
 	}
-	found := map[migrate.Severity]int{}
+	found := map[finding.Severity]int{}
 	for _, f := range d.Findings {
 		found[f.Severity]++
 	}
 	line("%s: cluster %s; %s, %d unknown, %s, %s", strings.ToUpper(strings.ReplaceAll(string(d.Decision), "_", "-")), output.OrDash(d.ClusterID),
-		phrase.Count(found[migrate.Blocker], "blocker"), found[migrate.Unknown], phrase.Count(found[migrate.Warning], "warning"), phrase.Count(found[migrate.Note], "note"))
+		phrase.Count(found[finding.Blocker], "blocker"), found[finding.Unknown], phrase.Count(found[finding.Warning], "warning"), phrase.Count(found[finding.Note], "note"))
 	line("")
 	rows := [][]string{{"BROKER", "ADDRESS", "SOFTWARE", "RELEASE", "PROTOCOL", "CONTROLLER"}}
 	for _, b := range d.Brokers {

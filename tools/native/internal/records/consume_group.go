@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/tools/cluster"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/plan"
 )
@@ -99,7 +99,7 @@ func (k *consumption) readInGroup() (err error) {
 		}
 	}
 	// Both assignors are eager: every rebalance revokes all partitions.
-	m.member, err = kafka.Connect(k.String("bootstrap-server"), k.String("command-config"), memberClientID,
+	m.member, err = connect.FromFile(k.String("bootstrap-server"), k.String("command-config"), memberClientID,
 		kgo.ConsumerGroup(k.String("group")), kgo.ConsumeTopics(k.topic), kgo.DisableAutoCommit(), kgo.WithHooks(m),
 		kgo.Balancers(kgo.RangeBalancer(), kgo.RoundRobinBalancer()),
 		kgo.OnPartitionsAssigned(assignment(true)), kgo.OnPartitionsRevoked(assignment(false)), kgo.OnPartitionsLost(assignment(false)))

@@ -21,7 +21,7 @@ import (
 	"barnabas/config/textfile"
 	"barnabas/internal/base/phrase"
 	"barnabas/tools/documents"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/producer"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
@@ -90,7 +90,7 @@ func produce(c *command.Call) (output.Document, error) {
 	if c.IsSet("partition") || c.Bool("keep-partition") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	client, err := kafka.NewProducer(c.String("bootstrap-server"), c.String("command-config"), "barnabas", opts...)
+	client, err := producer.FromFile(c.String("bootstrap-server"), c.String("command-config"), "barnabas", opts...)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"barnabas/internal/base/phrase"
 	"barnabas/tools/documents"
-	"barnabas/tools/kafka"
+	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
@@ -87,7 +87,7 @@ Fields: dry_run, partitions (topic, partition, known, added, expired, unusable).
 			partitions, err := tiering.RebuildMetadata(c.Ctx, recovery.MetadataRequest{
 				Config: v, Topics: topics, DryRun: c.Bool("dry-run"), Progress: c.StepProgress(),
 				Connect: func(more ...kgo.Opt) (*kgo.Client, error) {
-					return kafka.Connect(c.String("bootstrap-server"), c.String("command-config"), "barnabas", more...)
+					return connect.FromFile(c.String("bootstrap-server"), c.String("command-config"), "barnabas", more...)
 				},
 			})
 			if err != nil {

@@ -12,10 +12,10 @@ import (
 
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/wait"
+	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
 	"barnabas/tools/cluster/queues"
-	"barnabas/tools/diagnose/lag"
 	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/group"
@@ -47,9 +47,9 @@ type topLine struct {
 	LagRate  *float64 `json:"lag_per_second"`
 	Clears   *int64   `json:"clear_in_seconds"`
 
-	Status *lag.Status `json:"status"` // a group's verdict
-	Reason *string     `json:"reason"`
-	Bad    *bool       `json:"needs_attention"`
+	Status *verdict.Status `json:"status"` // a group's verdict
+	Reason *string         `json:"reason"`
+	Bad    *bool           `json:"needs_attention"`
 
 	*queues.Counts // only of a share group
 

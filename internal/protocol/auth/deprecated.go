@@ -1,6 +1,0 @@
-package auth
-
-// Verdict is the former name of Action.
-//
-// Deprecated: Use Action.
-type Verdict = Action
