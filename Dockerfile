@@ -32,8 +32,7 @@ COPY --from=build --chown=65532:65532 /data /var/lib/barnabas
 # Copied through its parent, /tmp keeps its mode.
 COPY --from=build /empty /
 # The console keeps its history under HOME. Brokers ignore the hidden directories there.
-# The images before 1.3.0 had / as their home, so /.aws and /.config are still read.
-ENV HOME=/var/lib/barnabas BARNABAS_FORMER_HOME=/ BARNABAS_PROBE_SOCKET=/dev/shm/barnabas-probe
+ENV HOME=/var/lib/barnabas BARNABAS_PROBE_SOCKET=/dev/shm/barnabas-probe
 USER 65532:65532
 VOLUME /var/lib/barnabas
 EXPOSE 9092

@@ -6,7 +6,6 @@ import (
 	"os"
 
 	"barnabas/app/cli"
-	"barnabas/app/container"
 	release "barnabas/internal/base/version"
 )
 
@@ -14,6 +13,5 @@ import (
 var version = release.Number
 
 func main() {
-	container.UseFormerHome()
 	os.Exit(cli.Run(version, os.Args))
 }

@@ -28,7 +28,7 @@ func (c *cluster) proposedLimit(tags *kmsg.Tags, brokerEpoch int64) *elr.Limit {
 
 // mayIgnoreLimit reports whether the leader in a state that a new controller has found may commit
 // beyond its limit. A controller in between may have been Kafka's, which hides limits from leaders. And
-// a leader that goes on after a restart may be Kafka or an earlier release now, unless it is self.
+// a leader that goes on after a restart may be Kafka now, unless it is self.
 func (c *cluster) mayIgnoreLimit(l leadership, self int32) bool {
 	if l.limit == nil || l.leader == noLeader {
 		return false

@@ -3,8 +3,8 @@ package zkstate
 import "context"
 
 // ACLRangesPath has a child for each broker that has enforced ACLs whose host is a CIDR range
-// (KIP-1276), with the broker epoch of that registration. Kafka 3.9 and Barnabas 1.0.0 store such
-// ACLs and ignore them. A registration cannot say this itself: it has no features below
+// (KIP-1276), with the broker epoch of that registration. Kafka 3.9 stores such
+// ACLs and ignores them. A registration cannot say this itself: it has no features below
 // inter.broker.protocol.version 2.7, and is gone while the broker is down.
 const ACLRangesPath = "/cluster/barnabas_acl_ranges"
 

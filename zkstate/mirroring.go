@@ -5,7 +5,7 @@ import "context"
 // mirrorsPath has a child for each mirror, with its encrypted secrets.
 const mirrorsPath = "/cluster/barnabas_mirrors"
 
-// mirroringPath has a child for each broker that has known mirrors. Kafka and Barnabas 1.0.0 would
+// mirroringPath has a child for each broker that has known mirrors. Kafka would
 // accept writes to a mirrored topic.
 const mirroringPath = "/cluster/barnabas_mirroring"
 

@@ -3,8 +3,8 @@ package zkstate
 import "context"
 
 // tieringOffPath has a child for each broker that has applied remote.log.copy.disable and
-// remote.log.delete.on.disable (KIP-950). Barnabas 1.0.0 ignores these topic configs, and Kafka 3.9
-// does not start while ZooKeeper has one.
+// remote.log.delete.on.disable (KIP-950). Kafka 3.9 does not start while ZooKeeper has one of
+// these topic configs.
 const tieringOffPath = "/cluster/barnabas_tiering_off"
 
 // DeclareTieringOff records that the broker with this registration can turn off tiered storage for

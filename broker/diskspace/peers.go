@@ -28,8 +28,8 @@ type Peer struct {
 	hasSpace    map[topicref.TopicPartition]bool
 }
 
-// PeerOf reads the response to a Request. Kafka and Barnabas 1.0.0 mark no directory as full, but
-// take a full one offline.
+// PeerOf reads the response to a Request. Kafka marks no directory as full, but
+// takes a full one offline.
 func PeerOf(resp *kmsg.DescribeLogDirsResponse) Peer {
 	p := Peer{hasSpace: map[topicref.TopicPartition]bool{}}
 	// Before version 3, a denied request gets no error, only no directories.

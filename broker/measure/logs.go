@@ -90,7 +90,7 @@ func measureFreeSpace(s *metrics.Scrape, disks []extension.Disk) {
 		at := s.With(dir)
 		at.Set(&metrics.DirectoryTotalBytes, float64(d.Total))
 		at.Set(&metrics.DirectoryUsableBytes, float64(d.Usable))
-		at.Set(&metrics.DirectoryHeadroom, float64(d.Left()))
+		at.Set(&metrics.DirectoryHeadroom, float64(d.Headroom))
 		if in, filling := d.FullIn(); filling {
 			at.Set(&metrics.DirectoryFullIn, float64(in/time.Second))
 		}

@@ -75,7 +75,7 @@ func (p *pass) startDrills(command mirrorstate.Command, w waitReasons) error {
 	if topics := p.followingAmong(command.Topics); len(topics) > 0 {
 		p.collectReports(topics)
 		if len(p.withoutDrills) > 0 {
-			return refusal(kerr.InvalidRequest, "brokers %v would keep the records of a drill; they need Barnabas 1.2.0 or later", p.withoutDrills)
+			return refusal(kerr.InvalidRequest, "brokers %v do not support drills, and would keep the records of one", p.withoutDrills)
 		}
 		p.finalizeOffsets(topics, w)
 		// The drill's end would remove the offsets of a group that was not saved.

@@ -37,7 +37,7 @@ func decideSkip(t *mirrorstate.Topic, s mirrorstate.PartitionStatus, isLoss bool
 		// The source lacks both these records and those after them, so a failover may be better.
 		return awaitOperator
 	case !s.KeepsCopy:
-		// Remote segments cannot be set aside, and a leader before 1.3.0 deletes what it has set aside.
+		// Remote segments cannot be set aside.
 		return awaitOperator
 	}
 	return setAside

@@ -181,7 +181,7 @@ func (p *pass) checkBrokers() error {
 	case err != nil:
 		return err
 	case len(live) > 0:
-		return fmt.Errorf("brokers %v do not know mirrors, and would accept writes to a copy; they need Barnabas 1.1.0 or later", live)
+		return fmt.Errorf("brokers %v do not know mirrors, and would accept writes to a copy", live)
 	case len(down) > 0:
 		return fmt.Errorf("brokers %v are down, have replicas, and may not know mirrors when they return", down)
 	}

@@ -40,7 +40,7 @@ type commitLimit struct {
 	// waits for an ISR member, since an eligible replica would lose them. It is not stored, so a new
 	// leader counts its whole log.
 	exposedEnd int64
-	// noReviewUntil is the backoff after a rejected change of the limit, as by Barnabas 1.0.0.
+	// noReviewUntil is the backoff after a rejected change of the limit.
 	noReviewUntil time.Time
 
 	pause time.Duration // lowAcksPause, except in a simulation

@@ -8,7 +8,7 @@ import (
 	"barnabas/internal/storage/commitlog"
 )
 
-// Kafka's controller and that of Barnabas 1.0.0 know nothing of damage, and may elect a damaged
+// Kafka's controller knows nothing of damage, and may elect a damaged
 // replica again at any time. Nor does the replica know whether its successor is whole. So it hands
 // over again, but stays the leader once leadership has come straight back a few times.
 const (

@@ -203,7 +203,7 @@ func (c *core) handleISRResponse(now time.Time, serial int64, got ISRChanged, er
 			f.rejected, f.withdrawing, f.tries = true, true, 0
 			return actions{change: c.pendingISRRequest()}
 		}
-		// Only the controllers of Kafka and Barnabas 1.0.0 reject a withdrawal, if an ISR member is
+		// Only Kafka's controller rejects a withdrawal, if an ISR member is
 		// down or stopping. Holding up writes for that would be worse than Kafka.
 		c.inFlight = nil
 	case f.rejected && errors.Is(err, kerr.InvalidUpdateVersion):

@@ -37,7 +37,7 @@ type Config struct {
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
 	Security Security // the zero value uses neither TLS nor SASL
 	// VerifyID refuses a connection on which another broker than ID responds, as after a change of
-	// addresses that DNS has yet to follow. Kafka and Barnabas 1.0.0 do not give their id.
+	// addresses that DNS has yet to follow. Kafka does not give its id.
 	VerifyID bool
 	// BoundFetches makes a Line ask for fewer bytes than a fetch names, if all such lines together
 	// would otherwise exceed their share of the memory limit.

@@ -79,7 +79,7 @@ func (d *sampledDisk) report(now time.Time) (extension.Disk, bool) {
 	defer d.mu.Unlock()
 	disk, known := d.trend.Disk(now, d.path)
 	if known && d.guarded.Refuses(diskspace.Records) { // it resumes only well above its limit
-		disk.Headroom, disk.Filling = new(int64), ""
+		disk.Headroom, disk.Filling = 0, ""
 	}
 	return disk, known
 }

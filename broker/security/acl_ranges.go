@@ -56,7 +56,7 @@ func (a *Authorizer) reportRanges(ctx context.Context) {
 		}
 		if len(live) > 0 {
 			warnings = append(warnings, fmt.Sprintf("Brokers %v ignore the ACLs for the CIDR ranges %s, which this broker enforces; "+
-				"upgrade them to Barnabas 1.1.0 or later, or use single addresses", live, list(valid)))
+				"replace them by brokers that support ranges, or use single addresses", live, list(valid)))
 		}
 	}
 	for _, warning := range warnings {

@@ -102,7 +102,7 @@ func (t *task) runSkip(ctx context.Context) {
 }
 
 // replace uploads a segment with the readable batches of a damaged one. Deleting that one instead
-// would leave a gap, at which Kafka's consumers stop and which 1.0.0 takes for retention.
+// would leave a gap, at which Kafka's consumers stop.
 func (t *task) replace(ctx context.Context, d tier.Damage) error {
 	h := historyOf(t.log)
 	salvage := remoteread.Salvage{Source: t.m, Segment: readable(t.id, d.Piece), From: d.From, To: d.Until, Epochs: h.Epochs.At, IsDamage: isDamage}

@@ -34,7 +34,7 @@ func (c *Cluster) checkRangesAreEnforced(ctx context.Context) error {
 		return nil
 	}
 	return ErrorOf(kerr.UnsupportedVersion.Code, new(fmt.Sprintf(
-		"CIDR-based ACL host patterns require Barnabas 1.1.0 or Kafka 4.4 on every broker; brokers %v would ignore this ACL", slices.Sorted(maps.Keys(ignores)))))
+		"CIDR-based ACL host patterns require support for ranges on every broker; brokers %v would ignore this ACL", slices.Sorted(maps.Keys(ignores)))))
 }
 
 func (c *Cluster) ignoresRanges(ctx context.Context, id int32) (bool, error) {

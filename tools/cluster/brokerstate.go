@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoBrokerStates means that no running broker remembers racks or drained brokers.
-var ErrNoBrokerStates = errors.New("not supported: the brokers are Apache Kafka or Barnabas before 1.3.0")
+var ErrNoBrokerStates = errors.New("not supported: the brokers are Apache Kafka, or lack this feature")
 
 // BrokerRecord is what the cluster remembers of a broker, also while the broker is down.
 type BrokerRecord struct {
@@ -68,7 +68,7 @@ func (c *Cluster) SetDrained(ctx context.Context, brokers []int32, drained bool)
 	return c.DamageCommand(ctx, []int32{via}, command)[via]
 }
 
-// BrokersIgnoringDrains returns the running brokers that are Apache Kafka or an older release. The
+// BrokersIgnoringDrains returns the running brokers that lack drained marks, as Kafka does. The
 // topics and partitions that such a broker creates may get replicas on drained brokers. A broker that
 // does not respond is left out.
 func (c *Cluster) BrokersIgnoringDrains(ctx context.Context) ([]int32, error) {

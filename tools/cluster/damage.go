@@ -14,7 +14,7 @@ import (
 
 // ErrNoScrubber means that a broker has no scrubber, the background check for corrupt log segments,
 // and so reports no damage.
-var ErrNoScrubber = errors.New("not available: the broker is Apache Kafka or an older Barnabas release")
+var ErrNoScrubber = errors.New("not available: the broker is Apache Kafka, or lacks this feature")
 
 // callLogDirs sends a subject that DescribeLogDirs carries. It returns the error code of the response
 // as an error.

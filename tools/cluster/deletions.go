@@ -9,7 +9,7 @@ import (
 	"barnabas/internal/protocol/extension"
 )
 
-var errDeletionsUnknown = errors.New("the controller does not list them: it is Apache Kafka, or Barnabas before 1.4.0")
+var errDeletionsUnknown = errors.New("the controller does not list them: it is Apache Kafka, or lacks this feature")
 
 // PendingDeletions returns the topics that are marked for deletion, with what each deletion waits for.
 // It needs Describe on the cluster, and fails with a controller that does not list them.

@@ -20,7 +20,7 @@ var ErrOutdatedMetadata = errors.New("it refuses Metadata requests because its m
 var errStalled = errors.New("a log directory is stalled")
 
 // livenessOf fetches a broker's failure detection report: the stalled disks and unresponsive
-// brokers that it has noticed. It returns nil for Apache Kafka and older Barnabas releases.
+// brokers that it has noticed. It returns nil for Apache Kafka.
 func livenessOf(ctx context.Context, via kmsg.Requestor) (*extension.Liveness, error) {
 	return callLogDirs(ctx, via, extension.LivenessSubject, extension.LogDirsQuery{Liveness: true})
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNoLosses means that no broker can report data losses.
-var ErrNoLosses = errors.New("not available: the brokers are Apache Kafka or Barnabas before 1.1.0")
+var ErrNoLosses = errors.New("not available: the brokers are Apache Kafka, or lack this feature")
 
 // maxLossFailures is how many brokers may fail before Losses gives up. Each can take brokerTimeout.
 const maxLossFailures = 2

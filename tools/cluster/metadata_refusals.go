@@ -7,7 +7,7 @@ import (
 	"barnabas/internal/protocol/extension"
 )
 
-var errMetadataRefusalsUnknown = errors.New("the controller does not report it: it is Apache Kafka, or Barnabas before 1.5.0")
+var errMetadataRefusalsUnknown = errors.New("the controller does not report it: it is Apache Kafka, or lacks this feature")
 
 // readMetadataRefusals asks the controller which brokers refuse its UpdateMetadata requests. Like
 // readDeletions, it keeps a failure out of s.Unread, so that neither a rolling upgrade nor a failover

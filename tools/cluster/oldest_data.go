@@ -89,7 +89,7 @@ func whyUnexplained(p Partition, report *extension.Cleanup, err error) string {
 	case err != nil && !isUnsupported(err):
 		return "the request to the leader has failed: " + Explain(err)
 	case report == nil:
-		return "the leader runs Apache Kafka, or a Barnabas release before 1.5.0"
+		return "the leader runs Apache Kafka, or lacks this feature"
 	}
 	return "the leader's log is offline"
 }

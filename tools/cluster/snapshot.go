@@ -76,8 +76,8 @@ type Snapshot struct {
 	Mirrors    []mirrorstate.Status
 	MirrorsErr error
 
-	// Liveness holds the failure detection report of each broker that responded. Apache Kafka and
-	// older Barnabas releases have none.
+	// Liveness holds the failure detection report of each broker that responded. Apache Kafka
+	// has none.
 	Liveness map[int32]*extension.Liveness
 	Stuck    []StuckPartition
 	Hanging  []OpenTransaction

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNoUndelete means that the controller keeps no deleted topics.
-var ErrNoUndelete = errors.New("the controller keeps no deleted topics: it is Apache Kafka, or Barnabas before 1.1.0")
+var ErrNoUndelete = errors.New("the controller keeps no deleted topics: it is Apache Kafka, or lacks this feature")
 
 // KeptTopic is a deleted topic that the controller has a record of, with what the brokers keep.
 type KeptTopic struct {

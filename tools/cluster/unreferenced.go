@@ -11,7 +11,7 @@ import (
 	"barnabas/internal/protocol/extension"
 )
 
-var errNoUnreferenced = errors.New("not available: the broker is Apache Kafka or Barnabas before 1.1.0")
+var errNoUnreferenced = errors.New("not available: the broker is Apache Kafka, or lacks this feature")
 
 // repeatWhilePending repeats a request until it fails or the broker has finished the work.
 func repeatWhilePending(ctx context.Context, request func(context.Context) (pending bool, err error)) error {

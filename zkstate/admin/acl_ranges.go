@@ -24,7 +24,7 @@ func checkACLHost(host string, enforced func() error) error {
 // checkRangesAreEnforced fails if a broker would ignore a CIDR range. The error code is that of
 // Kafka 4.4 below the metadata version that has ranges.
 func (a *ACLs) checkRangesAreEnforced(ctx context.Context) error {
-	const needs = "CIDR-based ACL host patterns require Barnabas 1.1.0 or later with an authorizer on every broker; "
+	const needs = "CIDR-based ACL host patterns require support for ranges and an authorizer on every broker; "
 	live, down, err := a.zk.BrokersIgnoringACLRanges(ctx)
 	switch {
 	case err != nil:

@@ -73,7 +73,7 @@ func (a *Admin) checkRemoteIsDeleted(ctx context.Context, topic string) error {
 
 // checkBrokersTurnOffTiering fails if a broker would not apply the configs of KIP-950.
 func (a *Admin) checkBrokersTurnOffTiering(ctx context.Context) error {
-	const needs = invalidInZooKeeperMode + " They require Barnabas 1.1.0 or later with tiered storage on every broker; "
+	const needs = invalidInZooKeeperMode + " They require support for turning off tiered storage on every broker; "
 	switch live, down, err := a.zk.BrokersIgnoringTieringOff(ctx); {
 	case err != nil:
 		return fmt.Errorf("reading which brokers can turn off tiered storage: %w", err)

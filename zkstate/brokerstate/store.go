@@ -130,7 +130,7 @@ func (s Store) read(ctx context.Context, root string) (map[int32]zkstate.Result,
 	return found, nil
 }
 
-// RememberRacks stores the rack of each registered broker, since Kafka and older releases do not store
+// RememberRacks stores the rack of each registered broker, since Kafka does not store
 // their own. It writes only what has changed.
 func (s Store) RememberRacks(ctx context.Context) error {
 	for {

@@ -11,7 +11,7 @@ import (
 
 // Ensemble members replicate core.Changes, encoded with the client protocol's primitives. A
 // snapshot holds the secret from which session passwords are derived, the whole state as one
-// change, and the ids of imported sessions. Older releases neither send nor read those ids.
+// change, and the ids of imported sessions.
 
 func appendChanges(dst []byte, ch core.Changes) []byte {
 	dst = proto.AppendInt32(proto.AppendInt64(dst, ch.Zxid), int32(len(ch.Nodes)))

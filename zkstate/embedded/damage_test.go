@@ -175,10 +175,9 @@ func buildRelease(t *testing.T, commit string) string {
 	return filepath.Join(dir, "server")
 }
 
-// Servers are upgraded, rolled back and upgraded again, one at a time and with writes in between.
-// Then a damaged member rebuilds itself from members that run the old release. Building a release
-// is slow, so the old releases are rotated between test runs. The race detector stage skips this
-// test, since it would compile everything again.
+// All servers stop, and start on the files of a release without checksums. They add the checksums, so
+// later damage is found. Building a release is slow, so the old releases are rotated between test
+// runs. The race detector stage skips this test, since it would compile everything again.
 func TestReleasesWithoutChecksums(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a release")
@@ -190,48 +189,26 @@ func TestReleasesWithoutChecksums(t *testing.T) {
 			for _, size := range []int{1, 3} {
 				e := asProcesses(newServers(t, size))
 				w := newWorkload(e.servers)
-				run := func(program string, indexes ...int) {
-					for _, i := range indexes {
-						e.kill(i)
+				for _, program := range []string{release, os.Args[0]} {
+					e.kill(e.all()...)
+					for i := range size {
 						e.programs[i] = program
-						e.start(i)
 					}
+					e.start(e.all()...)
 					w.round()
 					w.awaitApplied()
-					w.verify(indexes[0])
-				}
-				run(release, e.all()...)
-				for _, program := range []string{os.Args[0], release, os.Args[0]} {
-					for i := range size {
-						run(program, i)
-					}
+					w.verify(0)
 				}
 				require.Zero(t, e.damageReports(e.all()...))
-				if size == 3 {
-					run(release, 1, 2)
-				}
 				e.kill(0)
 				flipIn("value")(e.dataDir(0))
 				e.start(0)
 				awaitLog(e, 0, "checksum mismatch")
 				if size == 3 {
 					e.awaitSynced()
-					emptyAndRejoin(e, w, release)
+					w.verify(0)
 				}
 			}
 		})
 	}
-}
-
-// emptyAndRejoin makes a server on an older release rejoin with an empty dataDir, so that it gets a
-// snapshot from a leader on the current code.
-func emptyAndRejoin(e *processEnsemble, w *workload, release string) {
-	e.kill(1, 2)
-	require.NoError(e.t, os.Remove(filepath.Join(e.cfg[2].DataDir, dbFile)))
-	e.programs[1], e.programs[2] = os.Args[0], release
-	e.start(1, 2)
-	e.awaitSynced()
-	w.round()
-	w.awaitApplied()
-	w.verify(2)
 }

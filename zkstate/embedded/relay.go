@@ -16,8 +16,8 @@ import (
 
 const (
 	relayProtocol = "barnabas-relay-1"
-	// relayWithAuth is the protocol name of a header that sets Required. An older leader would
-	// ignore that field, so the new name makes it reject the connection instead.
+	// relayWithAuth is the protocol name of a header that sets Required. A leader that lacks
+	// that field rejects the name, and so cannot serve the client without authentication.
 	relayWithAuth = "barnabas-relay-2"
 	relayWait     = 3 * time.Second
 	maxRelayHello = 16 << 10

@@ -52,7 +52,7 @@ func (t *Trend) Add(now time.Time, space Space) {
 		t.samples = nil
 	}
 	t.samples = within(append(t.samples, sample{now, space}), history)
-	t.disk = extension.Disk{Total: space.Total, Usable: space.Usable, Headroom: new(max(space.Headroom+space.Kept, 0))}
+	t.disk = extension.Disk{Total: space.Total, Usable: space.Usable, Headroom: max(space.Headroom+space.Kept, 0)}
 	if f := t.sustained(); f.level != "" {
 		t.disk.Filling, t.disk.Growth, t.disk.WindowMs = f.level, f.growth, f.window.Milliseconds()
 		return

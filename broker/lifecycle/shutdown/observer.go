@@ -83,8 +83,8 @@ func shareISR(cluster *metadata.Snapshot, a, b int32) bool {
 	return false
 }
 
-// keepsRunning reports whether a broker responds, and is not shutting down. Kafka and the releases
-// before 1.3.0 do not say so, and count as running until they close their listeners.
+// keepsRunning reports whether a broker responds, and is not shutting down. Kafka does not say so,
+// and counts as running until it closes its listeners.
 func keepsRunning(ctx context.Context, peers *peerclient.Pool, id int32) bool {
 	broker := extension.RequestorFunc(func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return peers.Request(ctx, id, req, peerProbeVersion)

@@ -20,7 +20,7 @@ func (s *Service) topicDefaults() mirrorstate.Defaults {
 }
 
 // defaultsReader returns a mirror.CoordinatorConfig.Defaults. A broker that is down counts with its last
-// response. Barnabas 1.1.0 responds without defaults, so none is known while it runs.
+// response.
 func (c *cluster) defaultsReader() func() mirrorstate.Defaults {
 	brokers := map[int32]mirrorstate.Defaults{}
 	var common mirrorstate.Defaults

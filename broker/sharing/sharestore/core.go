@@ -175,7 +175,7 @@ func resetState(nowMs int64, old, arg *sharestate.State) *sharestate.State {
 		LeaderEpoch: sharestate.None, LogEpoch: sharestate.None,
 	}
 	switch {
-	case arg.LeaderEpoch == sharestate.None: // Barnabas 1.2 sends zeros, which are no epochs
+	case arg.LeaderEpoch == sharestate.None: // a request without epochs has zeros, and matches no case
 		s.LogEpoch = arg.LogEpoch
 		s.Floor = arg.Floor
 	case arg.LeaderEpoch > 0:

@@ -145,7 +145,7 @@ func TestLossesAreDatedAndOutlastAllButAnOperatorsReset(t *testing.T) {
 func TestAResetStoresOnlyAnEpochThatItsSenderKnows(t *testing.T) {
 	type state = sharestate.State
 	f := newFixture()
-	f.do("g", sharestate.Reset, state{StateEpoch: 1, Start: 9}) // as Barnabas 1.2 sends it
+	f.do("g", sharestate.Reset, state{StateEpoch: 1, Start: 9}) // without epochs
 	assert.EqualValues(t, sharestate.None, f.read("g").LogEpoch)
 	f.do("g", sharestate.Reset, state{StateEpoch: 2, Start: 9, LeaderEpoch: sharestate.None, Losses: sharestate.Losses{Floor: 12}})
 	f.reload()

@@ -248,7 +248,7 @@ func TestClientsBesideKafkaAndWithACoordinatorDown(t *testing.T) {
 	s.mustRun("topic create orders idle --partitions 2 --replication-factor 2", "")
 	s.produceAndCommit()
 
-	const notAvailable = "broker 2: not available (Apache Kafka or an older Barnabas release)"
+	const notAvailable = "broker 2: not available (the broker is Apache Kafka, or lacks this feature)"
 	var list struct {
 		Clients    []listedClient
 		Incomplete string

@@ -128,7 +128,7 @@ func WithoutClientState(responses map[int32]*Liveness) string {
 	case 0:
 		return ""
 	case 1:
-		return "broker " + ids[0] + ": not reported before Barnabas 1.4.0"
+		return "broker " + ids[0] + ": reporting them is not supported"
 	}
-	return "brokers " + strings.Join(ids, ", ") + ": not reported before Barnabas 1.4.0"
+	return "brokers " + strings.Join(ids, ", ") + ": reporting them is not supported"
 }

@@ -20,7 +20,7 @@ type ClientsQuery struct {
 
 // Clients is the response to LogDirsQuery.Clients.
 type Clients struct {
-	UptimeMs *int64     `json:"clients_uptime_ms"` // nil if an older release has responded
+	UptimeMs *int64     `json:"clients_uptime_ms"` // nil if the broker lacks this subject
 	Clients  []Client   `json:"clients"`
 	Topics   []TopicUse `json:"topic_use"`
 	Dropped  Dropped    `json:"dropped"`

@@ -12,7 +12,7 @@ import (
 // Liveness is the response to LogDirsQuery.Liveness: what a broker knows of silent peers, broken
 // links and stalled disks. The broker serves it from memory.
 type Liveness struct {
-	// Broker is nil if an older release has responded, with a StorageStatus.
+	// Broker is nil if the broker lacks this subject, and has responded with a StorageStatus.
 	Broker    *int32         `json:"broker"`
 	TimeoutMs int64          `json:"timeout_ms"` // 0: failure detection is off, and the other fields are empty
 	Outdated  bool           `json:"outdated"`   // it refuses some Metadata requests for topics
@@ -22,7 +22,7 @@ type Liveness struct {
 	Published map[int32]LivenessReport `json:"published,omitempty"`
 	Fences    []Fence                  `json:"fences,omitempty"`
 
-	Process *Process `json:"process,omitempty"` // nil from an older release
+	Process *Process `json:"process,omitempty"`
 
 	// Restarting are the brokers that were stopped on purpose within RestartTime, and have not failed since.
 	Restarting []int32 `json:"restarting,omitempty"`
@@ -33,7 +33,7 @@ type Liveness struct {
 
 	Memory []MemoryShortage `json:"memory_short,omitempty"`
 
-	ClientState *ClientState `json:"client_state,omitempty"` // nil from a release before 1.4.0
+	ClientState *ClientState `json:"client_state,omitempty"`
 }
 
 // RestartTime is how long a broker may take from its shutdown until it is back in the ISRs, before
@@ -83,7 +83,7 @@ func (f Fence) Reason() string {
 type Process struct {
 	Version  string `json:"version"`
 	UptimeMs int64  `json:"uptime_ms"`
-	TimeMs   int64  `json:"time_ms,omitempty"` // by the broker's clock; 0 from a release before 1.5.0
+	TimeMs   int64  `json:"time_ms,omitempty"` // by the broker's clock; 0 if it is not reported
 	Disks    []Disk `json:"disks"`             // of the log directories that have a recent sample
 }
 
@@ -95,9 +95,8 @@ type Disk struct {
 	Growth   float64 `json:"growth"`    // of the used bytes, per second
 	WindowMs int64   `json:"window_ms"` // over which Growth was measured; 0: it is not known yet
 
-	// Headroom is what may still be written before produce requests are refused. Releases before
-	// 1.1.0 report neither it nor Filling.
-	Headroom *int64    `json:"headroom,omitempty"`
+	// Headroom is what may still be written before produce requests are refused.
+	Headroom int64     `json:"headroom"`
 	Filling  FillLevel `json:"filling,omitempty"` // empty unless Growth has lasted, and fills the disk within hours
 }
 
@@ -110,22 +109,14 @@ const (
 	FillCritical FillLevel = "critical"
 )
 
-// Left returns the bytes until the disk counts as full.
-func (d Disk) Left() int64 {
-	if d.Headroom != nil {
-		return *d.Headroom
-	}
-	return d.Usable
-}
-
 // FullIn estimates when the disk will be full. It returns false if the growth is not known yet, or
 // would take over a year.
 func (d Disk) FullIn() (time.Duration, bool) {
 	const year = 365 * 24 * time.Hour
-	if d.WindowMs == 0 || d.Growth*year.Seconds() <= float64(d.Left()) {
+	if d.WindowMs == 0 || d.Growth*year.Seconds() <= float64(d.Headroom) {
 		return 0, false
 	}
-	return time.Duration(float64(d.Left()) / d.Growth * float64(time.Second)), true
+	return time.Duration(float64(d.Headroom) / d.Growth * float64(time.Second)), true
 }
 
 // LivenessReport is what one broker has noticed, without entries about a peer's earlier session.

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNoMirrors means that a broker does not know mirrors.
-var ErrNoMirrors = errors.New("the broker does not know mirrors: it is Apache Kafka, or Barnabas before 1.1.0")
+var ErrNoMirrors = errors.New("the broker does not know mirrors: it is Apache Kafka, or lacks this feature")
 
 // RunMirrorCommand sends a command with a new id to the active controller's broker, and repeats it until
 // it has a result. No request takes much longer than 3 s.

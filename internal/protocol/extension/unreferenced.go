@@ -16,7 +16,7 @@ const MaxUnreferenced = 10000
 type UnreferencedQuery struct {
 	ID   string `json:"id"`
 	Kind string `json:"kind"`
-	// Quarantines adds the items with InQuarantine. Tools before 1.3.0 would delete them with all others.
+	// Quarantines adds the items with InQuarantine. A tool that lacks that field would delete them with all others.
 	Quarantines bool `json:"quarantines,omitempty"`
 }
 

@@ -136,7 +136,7 @@ type Report struct {
 	AbortedUnknown []int32 `json:"aborted_unknown,omitempty"`
 	// SourceDeleted means that the source had deleted the topic, so that Promote took the copy as it was.
 	SourceDeleted bool `json:"source_deleted,omitempty"`
-	// Differences is the comparison with the source. It is nil for a restore, and from Barnabas 1.1.0.
+	// Differences is the comparison with the source. It is nil for a restore.
 	Differences comparison.Differences `json:"differences,omitzero"`
 }
 

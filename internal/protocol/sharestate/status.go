@@ -37,7 +37,7 @@ type Status struct {
 	Dead      int64 `json:"dead"`
 	Unsent    int64 `json:"unsent"`
 
-	Losses *LossReport `json:"losses,omitempty"` // nil: unknown, as with Barnabas 1.2
+	Losses *LossReport `json:"losses,omitempty"` // nil: unknown
 }
 
 // InMemory is what the leader has counted in a loaded state.

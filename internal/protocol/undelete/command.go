@@ -91,7 +91,7 @@ type Result struct {
 	Incomplete []string `json:"incomplete,omitempty"`
 	// Detached means that a mirror's copy has come back as an ordinary topic.
 	Detached bool `json:"detached,omitempty"`
-	// Saved is for the tool's comparison. Barnabas 1.1.0 does not send it.
+	// Saved is for the tool's comparison.
 	Saved *Saved `json:"saved,omitempty"`
 }
 

@@ -64,7 +64,7 @@ type Report struct {
 // Log describes a restored log.
 type Log struct {
 	Partition     int32   `json:"partition"`
-	Start         *int64  `json:"start,omitempty"` // nil from Barnabas 1.1.0
+	Start         *int64  `json:"start,omitempty"` // nil: unknown
 	End           int64   `json:"end"`
 	HighWatermark int64   `json:"high_watermark"` // above End after a loss
 	Epochs        []Epoch `json:"epochs,omitempty"`

@@ -17,7 +17,7 @@ import (
 
 // Reasons why a broker has no report.
 var (
-	ErrNotAvailable = errors.New("not available (Apache Kafka or an older Barnabas release)")
+	ErrNotAvailable = errors.New("not available (the broker is Apache Kafka, or lacks this feature)")
 	ErrDown         = errors.New("down")
 	ErrSilent       = errors.New("does not respond")
 	ErrDenied       = errors.New("not authorized (it needs Describe on the cluster)")

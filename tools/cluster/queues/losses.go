@@ -40,11 +40,8 @@ type Losses struct {
 // Losses returns those that the brokers have reported.
 func (p *Partition) Losses() Losses {
 	s := p.Status
-	switch {
-	case s == nil:
+	if s == nil || s.Losses == nil {
 		return Losses{}
-	case s.Losses == nil: // Barnabas 1.2 has no times
-		return Losses{Refused: Loss{s.Unsent, recentLoss}}
 	}
 	died := time.Duration(s.Losses.DroppedAgoMs) * time.Millisecond
 	return Losses{

@@ -27,5 +27,5 @@ func TestUnknownCountsStayUnknownInASum(t *testing.T) {
 	known := (&Partition{Lag: 9, Status: status}).Counts()
 	assert.Equal(t, Counts{new(int64(12)), new(int64(4)), new(int64(6)), new(int64(8)), new(int64(6)), new(int64(10))}, known.Plus(known))
 	assert.Zero(t, known.Plus((&Partition{Lag: 9}).Counts()))
-	assert.Nil(t, known.Plus((&Partition{Lag: 9, Status: &sharestate.Status{}}).Counts()).Expired, "Barnabas 1.2 does not count them")
+	assert.Nil(t, known.Plus((&Partition{Lag: 9, Status: &sharestate.Status{}}).Counts()).Expired, "the leader has not loaded the state")
 }

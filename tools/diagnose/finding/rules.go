@@ -100,7 +100,7 @@ var Table = []Section{
 		rule("controller_missing", Critical, Now, "No broker is the active controller.", checkController, "check_skipped").
 			alerts("KafkaControllerCount"),
 		rule("metadata_refused", Critical, Now, "A broker has refused the active controller's latest UpdateMetadata request, and has accepted none for 30 s. "+
-			"Its clients learn of no new topic or leader. This is not checked if the controller is Apache Kafka or a release before 1.5.0.",
+			"Its clients learn of no new topic or leader. This is not checked if the controller is Apache Kafka.",
 			"if the error is CLUSTER_AUTHORIZATION_FAILED, first allow the brokers' principal ClusterAction on the cluster. "+
 				"Run 'delete /controller' in 'barnabas zookeeper-shell': the next controller sends all metadata again. "+
 				"If the finding returns, read the reason in the broker's log, and restart the broker", "controller_missing").
@@ -219,11 +219,11 @@ var Table = []Section{
 		rule("uneven_leaders", Warning, Standing, "A broker is the preferred leader of far more, or fewer, partitions than the average.",
 			"reorder the replicas; no data is copied"),
 		rule("topic_not_in_zookeeper", Warning, Soon, "A topic's znodes were removed by hand, and running brokers still serve the topic. Its partitions get no "+
-			"leader elections or ISR changes, and a broker stops serving it when that broker restarts or loses its ZooKeeper session. A controller of Kafka or before 1.5.0 does not report it.",
+			"leader elections or ISR changes, and a broker stops serving it when that broker restarts or loses its ZooKeeper session. A controller of Kafka does not report it.",
 			"to keep the topic, restart no broker, and put its znodes back in one ZooKeeper transaction (docs/disasters.md#the-znodes-of-a-topic-were-removed); "+
 				"to get rid of it, run 'barnabas topic delete'"),
 		rule("deletion_waiting", Warning, Contained, "A topic is marked for deletion, and a broker with replicas is down or cannot delete them. "+
-			"The name cannot be used meanwhile. A note if the deletion waits only for a reassignment. A controller of Kafka or before 1.4.0 does not report it.",
+			"The name cannot be used meanwhile. A note if the deletion waits only for a reassignment. A controller of Kafka does not report it.",
 			"start that broker or, if it is gone for good, an empty broker with its broker.id"),
 		rule("reassignments", Note, Now, "Partitions are being reassigned.", "wait for them to finish"),
 		rule("reassignment_stalled", Warning, Contained, "A reassignment cannot finish: a target replica is offline, all target replicas are damaged, the partition has no leader, or nothing is being copied. A reassignment is also reported if its throttle makes it take over a week.",
@@ -288,7 +288,7 @@ var Table = []Section{
 		rule("remote_metadata_expires", Critical, Standing, "`__remote_log_metadata` has a limited retention.", "remove the retention limits of that topic").
 			alerts("BarnabasInternalTopicExpires"),
 		rule("remote_metadata_few_replicas", Warning, Standing, "`__remote_log_metadata` has fewer replicas than a tiered topic.", "raise its replication factor"),
-		rule("internal_topic_tiered", Warning, Standing, "An internal topic has `remote.storage.enable=true`.", "upgrade all brokers, then turn off remote.storage.enable for these topics"),
+		rule("internal_topic_tiered", Warning, Standing, "An internal topic has `remote.storage.enable=true`.", "turn off remote.storage.enable for these topics"),
 		rule("local_retention_not_set", Note, Standing, "A tiered topic has no local retention, so the brokers keep every segment that they have uploaded.", "set local.retention.ms or local.retention.bytes"),
 	}},
 	{"Mirrors", mirrorRules},

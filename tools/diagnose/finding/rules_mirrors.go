@@ -8,7 +8,7 @@ var mirrorRules = []Rule{
 	rule("mirror_source_recreated", Critical, Soon, "The source has deleted a topic and created another of that name. The mirror cannot replace the copy safely.",
 		"keep the old topic with 'barnabas mirror failover MIRROR --topic TOPIC', or delete it here; the mirror then copies the new one").
 		alerts("BarnabasMirrorStopped"),
-	rule("mirror_unaware_brokers", Critical, Soon, "A broker is Apache Kafka, or Barnabas before 1.1.0, while the cluster has a mirror.",
+	rule("mirror_unaware_brokers", Critical, Soon, "A broker does not support mirrors, for example because it is Apache Kafka, while the cluster has a mirror.",
 		"upgrade or stop these brokers. To keep them, promote the mirrored topics and delete the mirror").
 		alerts("BarnabasMirrorUnawareBrokers"),
 	rule("mirror_unreadable", Critical, Soon, "A mirror's znode is malformed, or of a later release.",

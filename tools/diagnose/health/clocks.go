@@ -91,7 +91,7 @@ func (d doctor) timestampRemedy(f *finding.Finding, r extension.Refusal) {
 	switch {
 	case len(doubted) > 0:
 		f.Advice = fmt.Sprintf("first check the clock of %s, which differs from other clocks. If it is right, %s", phrase.Brokers(doubted), f.Advice)
-	case known && r.Cause == extension.FutureTimestamps && clocks.Agree(producer, 0): // an older release reports no time
+	case known && r.Cause == extension.FutureTimestamps && clocks.Agree(producer, 0):
 		f.Advice = "check the clocks of the topic's leaders: the producer's timestamps agree with this machine's clock"
 	default:
 		f.Advice += ". Or let the broker set the timestamps; records that are already written keep theirs"

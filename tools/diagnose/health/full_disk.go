@@ -57,7 +57,7 @@ func dirFindings(s *cluster.Snapshot) (found []finding.Finding) {
 				f.Rule, f.Severity = "disk_filling", finding.Severity(forecast.Filling)
 				f.Summary = fmt.Sprintf("the disk of log directory %s of broker %d will be full in about %s (an estimate): it grew by %s/s "+
 					"in the last %s, and refuses produce requests after %s more", d.Path, id, phrase.Span(in), cluster.ByteCount(int64(forecast.Growth)),
-					phrase.Span(extension.Age(forecast.WindowMs).Duration()), cluster.ByteCount(forecast.Left()))
+					phrase.Span(extension.Age(forecast.WindowMs).Duration()), cluster.ByteCount(forecast.Headroom))
 			default:
 				continue
 			}
@@ -153,7 +153,7 @@ func (d doctor) fullDiskRemedy(f *finding.Finding) {
 	keep, configs := min(size/2, size-segment), []string{}
 	if keep <= 0 && f.Rule == "disk_filling" {
 		// A small segment.bytes rolls the only segment, which is deleted when keep bytes have followed.
-		share := forecastOf(d.s, at.Broker, at.Dir).Left() / 8 / int64(max(len(topic.Partitions), 1))
+		share := forecastOf(d.s, at.Broker, at.Dir).Headroom / 8 / int64(max(len(topic.Partitions), 1))
 		keep = max(min(size/2, share), numericTopicConfig(topic, "max.message.bytes"), defaultMaxMessageBytes)
 		configs = []string{"--config", fmt.Sprint("segment.bytes=", keep)}
 	}

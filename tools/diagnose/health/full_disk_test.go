@@ -45,7 +45,7 @@ func TestAFillingDiskIsAFindingWithAnEstimate(t *testing.T) {
 	s.Topics[1].Settings = map[string]string{"cleanup.policy": "delete", "segment.bytes": "1073741824", "max.message.bytes": "5000000"}
 	s.Dirs[1] = []cluster.Dir{{Path: "/d", Total: 100 << 20, Usable: 61 << 20,
 		Replicas: []cluster.DirReplica{{Partition: plan.Partition{Topic: "orders"}, Size: 30 << 20}}}}
-	process := &extension.Process{Disks: []extension.Disk{{Path: "/d", Usable: 61 << 20, Headroom: new(int64(60 << 20)), Growth: 1 << 19, WindowMs: 30_000}}}
+	process := &extension.Process{Disks: []extension.Disk{{Path: "/d", Usable: 61 << 20, Headroom: 60 << 20, Growth: 1 << 19, WindowMs: 30_000}}}
 	s.Liveness = map[int32]*extension.Liveness{1: {Process: process}}
 	filling := func() []finding.Finding {
 		found, _ := Doctor(s, "h:9092")

@@ -220,7 +220,7 @@ func (w livenessReports) fencingStatusText(id int32, reporters []int32, obstacle
 	unpublished := func(id int32) bool { return w.s.Liveness[id] != nil && len(w.s.Liveness[id].Published) == 0 }
 	switch {
 	case w.controllerIgnoresReports():
-		obstacle = fmt.Sprintf("the controller, broker %d, is Apache Kafka or an older release", w.s.Controller)
+		obstacle = fmt.Sprintf("the controller, broker %d, is Apache Kafka, or lacks failure detection", w.s.Controller)
 	case fenced:
 		return fmt.Sprintf("Broker %d is fenced", id)
 	case len(w.published) == 0 || slices.ContainsFunc(reporters, unpublished):

@@ -64,7 +64,7 @@ func TestAFollowerWithLeakedProducerIDsNamesTheClientOfTheLeader(t *testing.T) {
 	examined, _ := Examine(s)
 	assert.Equal(t, []string{"warning broker_near_limit"}, rules(examined))
 	assert.True(t, Healthy(examined), "a leak must not stop a rolling restart")
-	assert.Equal(t, "broker 3: not reported before Barnabas 1.4.0", extension.WithoutClientState(s.Liveness))
+	assert.Equal(t, "broker 3: reporting them is not supported", extension.WithoutClientState(s.Liveness))
 }
 
 func TestTheSuggestedExpirationIsNeverShortAndNeverLonger(t *testing.T) {

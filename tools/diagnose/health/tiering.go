@@ -190,7 +190,7 @@ func (d doctor) tieringRisks() []finding.Finding {
 		return d.alterTopic(t.Name, "--config", "retention.ms=-1", "--config", "retention.bytes=-1")
 	})
 	internal := d.suggestTopicOverride(finding.Finding{Rule: "internal_topic_tiered",
-		Summary: "internal topics have remote.storage.enable=true: Barnabas 1.0.0 tiers them, and cannot load them after a restart"}, func(t cluster.Topic) bool {
+		Summary: "internal topics have remote.storage.enable=true, which the brokers ignore: an internal topic must stay on their disks"}, func(t cluster.Topic) bool {
 		return topicref.OfBrokers(t.Name) && strings.EqualFold(strings.TrimSpace(t.Settings["remote.storage.enable"]), "true")
 	}, "remote.storage.enable=false")
 	wanted := 0

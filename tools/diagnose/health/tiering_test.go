@@ -44,7 +44,7 @@ func TestTieringFindings(t *testing.T) {
 			"warning upload_lagging", "orders-1 (5.0 kB for 11m: damage)"},
 		"a follower's disk fills": {func(s *cluster.Snapshot) {
 			lag(s, 0, 2*minute)
-			s.Liveness = map[int32]*extension.Liveness{1: {Process: &extension.Process{Disks: []extension.Disk{{Path: "/d", Total: 9000, Usable: 7200, Growth: 1, WindowMs: 1}}}}}
+			s.Liveness = map[int32]*extension.Liveness{1: {Process: &extension.Process{Disks: []extension.Disk{{Path: "/d", Total: 9000, Usable: 7200, Headroom: 7200, Growth: 1, WindowMs: 1}}}}}
 		}, "critical upload_lagging", "a disk of broker 1 will be full in about 2h"},
 		"one failed request": {func(s *cluster.Snapshot) {
 			s.Damage[1].Tiering.StoreFailure = &extension.TieringFailure{Error: "503", Since: 900}

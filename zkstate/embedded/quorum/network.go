@@ -206,10 +206,9 @@ func (n *network) receive(nc net.Conn) {
 // decodeMessage decodes a frame from the member that from describes. It also returns the number of
 // that member's last durable commit.
 func decodeMessage(frame []byte, from hello) (msg *raftpb.Message, commit uint64, err error) {
-	if from.Process != "" {
-		if frame, commit, err = stripTrailer(frame); err != nil {
-			return nil, 0, err
-		}
+	frame, commit, err = stripTrailer(frame)
+	if err != nil {
+		return nil, 0, err
 	}
 	msg = &raftpb.Message{}
 	if err = proto.Unmarshal(frame, msg); err == nil && (msg.GetFrom() != from.From || msg.GetTo() != from.To) {

@@ -64,11 +64,10 @@ func (s *reportedCommits) takeUnsaved() []byte {
 }
 
 // outdatedReason returns the reason why the dialling member's dataDir is an older copy, or "" if it
-// is not. It is always "" for a member on a release without checksums, which sends no hello.Process
-// and would ignore the result.
+// is not.
 func outdatedReason(mine, theirs hello, reported reportedCommit) string {
 	switch {
-	case theirs.Process == "" || theirs.To != mine.From || mine.Of.ID == "" || mine.Of.ID != theirs.Of.ID:
+	case theirs.To != mine.From || mine.Of.ID == "" || mine.Of.ID != theirs.Of.ID:
 	case reported.Disk == theirs.Disk && reported.Process != theirs.Process && theirs.Opened < reported.Commit:
 		return fmt.Sprintf("it is an older copy: it was opened at commit %d, and server %d has seen commit %d", theirs.Opened, mine.From, reported.Commit)
 	case theirs.Applied > 0 && mine.Applied > theirs.Applied && mine.Of.Disks[theirs.From] != theirs.Disk:

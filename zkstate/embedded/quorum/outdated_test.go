@@ -23,7 +23,6 @@ func TestOtherMembersDetectAnOlderCopy(t *testing.T) {
 	for name, h := range map[string]hello{
 		"a restart":                    theirs(func(*hello) {}),
 		"the process that was seen":    theirs(func(h *hello) { h.Process, h.Opened = "before", 7 }),
-		"a release without checksums":  theirs(func(h *hello) { h.Process, h.Opened = "", 0 }),
 		"a new dataDir":                theirs(func(h *hello) { h.Disk, h.Opened, h.Applied = "new", 1, 0 }),
 		"a new dataDir, not heard of":  theirs(func(h *hello) { h.Disk, h.Opened, h.Applied = "new", 1, 60 }),
 		"a server of another ensemble": theirs(func(h *hello) { h.Opened, h.Of = 1, ensemble{ID: "other"} }),
@@ -146,11 +145,4 @@ func TestASnapshotCorruptedInTransitIsRejected(t *testing.T) {
 	}
 	_, _, err = decodeMessage(body, from)
 	require.Error(t, err, "without its trailer")
-
-	from.Process = "" // a release without checksums sends no Process
-	for _, frame := range [][]byte{body, frame} {
-		msg, _, err = decodeMessage(frame, from)
-		require.NoError(t, err)
-		require.Equal(t, snap.GetData(), msg.GetSnapshot().GetData())
-	}
 }

@@ -41,10 +41,7 @@ type hello struct {
 	Ask     bool   `json:"ask,omitempty"`
 	Refused string `json:"refused,omitempty"` // why the responder rejects the dialler's messages
 
-	// Older releases without checksums neither send nor read the fields below.
-	//
-	// Process is a random id that is new at each process start. If it is set, each of the sender's
-	// messages ends with a checksum trailer.
+	// Process is a random id that is new at each process start.
 	Process string `json:"process,omitempty"`
 	Opened  uint64 `json:"opened,omitempty"` // the commit at which the process opened its file
 	Commit  uint64 `json:"commit,omitempty"` // the last durable commit of the sender's file
@@ -58,8 +55,7 @@ type hello struct {
 }
 
 // A message ends with a trailer: the sender's last durable commit, and a CRC-32C of all bytes
-// before the CRC. It has the form of a protobuf field that Raft's messages lack, so older releases
-// skip it.
+// before the CRC. It has the form of a protobuf field that Raft's messages lack.
 const (
 	trailerField = 2000
 	trailerBytes = 8 + 4

@@ -1,6 +1,6 @@
 // Package opentxns is the tagged field that limits DescribeProducers to the producers with an open
 // transaction. A partition can have millions of others, which a search for hanging transactions
-// would make the broker send. Kafka and releases before 1.4.0 ignore the field.
+// would make the broker send. Kafka ignores the field.
 package opentxns
 
 import "github.com/twmb/franz-go/pkg/kmsg"

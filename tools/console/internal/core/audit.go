@@ -82,7 +82,7 @@ func (k *Tracker) storeAudit(broker int32, from extension.AuditQuery, found *ext
 	return k.Store.AddEvents(slices.DeleteFunc(events, func(e Event) bool { return stored[e.Audit] })...)
 }
 
-// auditEvent has the kind of the console's own actions, which older consoles too hide from users
+// auditEvent has the kind of the console's own actions, which are hidden from users
 // that are not signed in.
 func auditEvent(process string, e audit.Entry) Event {
 	text := e.Operation + " " + audit.ResourceOf(&e)

@@ -143,7 +143,7 @@ func markDrained(c *command.Call, leaving []int32) (marked bool) {
 		return err == nil
 	}
 	if older, _ := c.Cluster.BrokersIgnoringDrains(c.Ctx); len(older) > 0 { // only a hint
-		c.Note("Topics that are created by %s, of Apache Kafka or an older release, may still get replicas on drained brokers.", placement.BrokerList(older))
+		c.Note("Topics that are created by %s may still get replicas on drained brokers: Apache Kafka and brokers without this feature ignore the mark.", placement.BrokerList(older))
 	}
 	return true
 }

@@ -43,7 +43,7 @@ func TestAScrubIsSoundOnlyIfEverythingWasChecked(t *testing.T) {
 	assert.Equal(t, `BROKER  REPLICAS  READ    FOUND  REPAIRED  REBUILT-FILES  LEFT
 1       3         2.0 kB  1      1         0              0
 2       -         -       -      -         -              -
-Not checked on broker 2: not available: the broker is Apache Kafka or an older Barnabas release
+Not checked on broker 2: not available: the broker is Apache Kafka, or lacks this feature
 `, out.String())
 
 	status.Suspect = 1

@@ -96,10 +96,7 @@ func (d *definedMirror) with(e takeOverEffects) *definedMirror {
 func awaitFailback(c *command.Call, d *definedMirror) error {
 	r, err := awaitMirror(c, mirrorstate.Command{Verb: mirrorstate.CheckFailback, Name: d.Mirror, DryRun: true}, "the failback is not complete",
 		func(r *mirrorstate.Result) bool { return r.Done })
-	if err != nil && strings.Contains(err.Error(), "unknown mirror command") {
-		d.Warnings = append(d.Warnings, "the clusters were not compared, since the controller is older than Barnabas 1.2.0")
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	d.Differences = r.Differences
