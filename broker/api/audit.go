@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
@@ -141,9 +142,7 @@ func (a *auditedCall) write() {
 			if refusals++; refusals > maxRefusalLines {
 				continue
 			}
-			if shown := audit.ChangesPerLine - 1; len(e.Changes) > shown {
-				e.Changes = append(e.Changes[:shown], fmt.Sprintf("and %d more", len(e.Changes)-shown))
-			}
+			e.Changes = phrase.Shorten(e.Changes, audit.ChangesPerLine-1)
 		}
 		a.d.deps.Audit.Add(e)
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -17,11 +18,8 @@ import (
 // warnOf adds one warning to r that has a text and the first five names, unless there are no names.
 func warnOf(r *mirrorstate.Result, text string, names []string) {
 	const most = 5
-	if len(names) > most {
-		names = append(names[:most:most], fmt.Sprintf("and %d more", len(names)-most))
-	}
 	if len(names) > 0 {
-		r.Warnings = append(r.Warnings, extension.Clip(text+": "+strings.Join(names, ", ")))
+		r.Warnings = append(r.Warnings, extension.Clip(text+": "+strings.Join(phrase.Shorten(names, most), ", ")))
 	}
 }
 

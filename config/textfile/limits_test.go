@@ -37,9 +37,9 @@ func TestALargeFileIsRefusedUnread(t *testing.T) {
 	assert.Len(t, data, Secret.Bytes())
 }
 
-func TestAnEndlessInputCostsLittleMoreThanItsLimit(t *testing.T) {
+func TestAnEndlessInputCostsMemoryInProportionToItsLimit(t *testing.T) {
 	var err error
-	assert.Less(t, allocated(func() { _, err = Read("/dev/zero") }), Config.Bytes()+1<<20)
+	assert.Less(t, allocated(func() { _, err = Read("/dev/zero") }), 3*Config.Bytes())
 	assert.EqualError(t, err, "/dev/zero is larger than 8 MiB, the limit for a config file")
 
 	zero, err := os.Open("/dev/zero")

@@ -7,6 +7,8 @@ import (
 	"io"
 )
 
+const chunkBytes = 64 << 10
+
 // Lines reads a stream line by line. It refuses a line that exceeds the limit without buffering the
 // rest of that line.
 type Lines struct {
@@ -51,4 +53,11 @@ func (l *Lines) Next() ([]byte, error) {
 	}
 	l.err = l.limit.exceeded(fmt.Sprintf("line %d", l.number))
 	return nil, l.err
+}
+
+func join(chunks [][]byte) []byte {
+	if len(chunks) == 1 {
+		return chunks[0]
+	}
+	return bytes.Join(chunks, nil)
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
 )
 
 const propertySpace = " \t\f"
@@ -17,7 +19,10 @@ func ReadProperties(path string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	set, err := parseProperties(fromLatin1(data))
+	if !utf8.Valid(data) {
+		data, _ = charmap.ISO8859_1.NewDecoder().Bytes(data) // every byte is a character
+	}
+	set, err := parseProperties(string(data))
 	if err != nil {
 		return nil, fmt.Errorf("%s, %w", path, err)
 	}
@@ -26,17 +31,6 @@ func ReadProperties(path string) (map[string]string, error) {
 
 // ParseProperties is ReadProperties for a text with Unix line ends.
 func ParseProperties(text string) (map[string]string, error) { return parseProperties(text) }
-
-func fromLatin1(data []byte) string {
-	if utf8.Valid(data) {
-		return string(data)
-	}
-	text := make([]byte, 0, len(data))
-	for _, b := range data {
-		text = utf8.AppendRune(text, rune(b))
-	}
-	return string(text)
-}
 
 func parseProperties(text string) (map[string]string, error) {
 	set := map[string]string{}

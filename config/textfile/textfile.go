@@ -5,18 +5,20 @@ package textfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Read returns the text of a config file; see [Limit.Read].
 func Read(path string) ([]byte, error) { return Config.Read(path) }
 
-// Read returns a file's text with \n at the ends of lines. UTF-16 is converted to UTF-8 and a byte
-// order mark is removed; other encodings are left as they are.
+// Read returns a file's text with \n at the ends of lines. A byte order mark is removed, and UTF-16
+// that has one is converted to UTF-8; other encodings are left as they are. A NUL is refused.
 func (l Limit) Read(path string) ([]byte, error) {
 	data, err := l.ReadBytes(path)
 	if err != nil {
@@ -51,52 +53,29 @@ func (l Limit) readAll(path string, f *os.File) ([]byte, error) {
 	if info.Size() > int64(l.bytes) {
 		return nil, l.exceeded(path)
 	}
-	// The file is read in separate chunks: a growing slice would use twice the limit before the
-	// file is refused.
-	var chunks [][]byte
-	for total, size := 0, int(info.Size())+1; ; size = chunkBytes {
-		chunk := make([]byte, size)
-		n, err := io.ReadFull(f, chunk)
-		total += n
-		if total > l.bytes {
-			return nil, l.exceeded(path)
-		}
-		chunks = append(chunks, chunk[:n])
-		if err == io.EOF || err == io.ErrUnexpectedEOF {
-			return join(chunks), nil
-		}
-		if err != nil {
-			return nil, err
-		}
+	data, err := io.ReadAll(io.LimitReader(f, int64(l.bytes)+1))
+	if err != nil {
+		return nil, err
 	}
+	if len(data) > l.bytes {
+		return nil, l.exceeded(path)
+	}
+	return data, nil
 }
 
-const chunkBytes = 64 << 10
-
-func join(chunks [][]byte) []byte {
-	if len(chunks) == 1 {
-		return chunks[0]
-	}
-	return bytes.Join(chunks, nil)
-}
-
-// decode recognises UTF-16 by its byte order mark, or by two ASCII characters at the start.
 func decode(data []byte) ([]byte, error) {
-	alternates := func(zero, other int) bool {
-		return len(data) >= 4 && data[zero] == 0 && data[zero+2] == 0 && data[other] != 0 && data[other+2] != 0
-	}
-	order := unicode.LittleEndian
-	switch {
-	case bytes.HasPrefix(data, []byte("\xff\xfe")), alternates(1, 0):
-	case bytes.HasPrefix(data, []byte("\xfe\xff")), alternates(0, 1):
-		order = unicode.BigEndian
-	default:
-		return bytes.TrimPrefix(data, []byte("\ufeff")), nil
-	}
-	if len(data)%2 != 0 {
+	// The decoder would silently replace half a character by U+FFFD.
+	if len(data)%2 != 0 && (bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff"))) {
 		return nil, fmt.Errorf("it begins as UTF-16 but has an odd number of bytes (%d); save it as UTF-8", len(data))
 	}
-	return unicode.UTF16(order, unicode.UseBOM).NewDecoder().Bytes(data)
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.IndexByte(text, 0) >= 0 {
+		return nil, errors.New("it has a NUL byte, so it is binary, or UTF-16 without a byte order mark; save it as UTF-8 text")
+	}
+	return text, nil
 }
 
 // unixLineEnds replaces CR LF and CR by LF, in place.

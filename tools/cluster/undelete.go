@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/undelete"
@@ -203,7 +204,7 @@ func (t KeptTopic) KeptText() string {
 		return "kept until " + until + ", on the brokers that have the disk space"
 	case len(t.Down) > 0:
 		return fmt.Sprintf("kept until %s; live brokers have %d of %d partitions, and these brokers are down: %s",
-			until, t.WithLog, t.Partitions, strings.Trim(fmt.Sprint(t.Down), "[]"))
+			until, t.WithLog, t.Partitions, phrase.Join(t.Down, " "))
 	case t.WithLog == 0:
 		return "no live broker keeps its logs, as when short of disk space (barnabas.deleted.topic.min.free.percent) or on Apache Kafka"
 	}

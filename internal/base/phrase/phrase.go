@@ -27,6 +27,14 @@ func FirstFew(names []string, shown int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
+// Shorten returns the first items and, if there are others, a last item "and 3 more".
+func Shorten(items []string, shown int) []string {
+	if len(items) <= shown {
+		return items
+	}
+	return append(items[:shown:shown], fmt.Sprintf("and %d more", len(items)-shown))
+}
+
 // Plural returns the ending of a regular noun that counts n things.
 func Plural(n int) string {
 	if n == 1 {

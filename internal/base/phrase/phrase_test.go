@@ -14,6 +14,9 @@ func TestListsAndCounts(t *testing.T) {
 	assert.Equal(t, "brokers 3, 1", Brokers([]int32{3, 1}))
 	assert.Equal(t, "a, b", FirstFew([]string{"a", "b"}, 2))
 	assert.Equal(t, "a, b and 1 more", FirstFew([]string{"a", "b", "c"}, 2))
+	items := []string{"a", "b", "c"}
+	assert.Equal(t, []string{"a", "and 2 more"}, Shorten(items, 1))
+	assert.Equal(t, []string{"a", "b", "c"}, Shorten(items, 3))
 	assert.Equal(t, "0 topics", Count(0, "topic"))
 	assert.Equal(t, "1 topic", Count(1, "topic"))
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -260,17 +261,13 @@ func (v *View) Counted() time.Duration {
 func (v *View) Incomplete() string { return explain(v.Missing) }
 
 func explain(missing map[int32]error) string {
-	byReason := map[string][]string{}
+	byReason := map[string][]int32{}
 	for _, id := range slices.Sorted(maps.Keys(missing)) {
-		byReason[missing[id].Error()] = append(byReason[missing[id].Error()], strconv.Itoa(int(id)))
+		byReason[missing[id].Error()] = append(byReason[missing[id].Error()], id)
 	}
 	var parts []string
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
-		noun := "broker"
-		if len(byReason[reason]) > 1 {
-			noun += "s"
-		}
-		parts = append(parts, fmt.Sprintf("%s %s: %s", noun, strings.Join(byReason[reason], ", "), reason))
+		parts = append(parts, phrase.Brokers(byReason[reason])+": "+reason)
 	}
 	return strings.Join(parts, "; ")
 }

@@ -70,10 +70,7 @@ func (p *planner) note(format string, args ...any) {
 
 func (p *planner) refused() error {
 	const shown = 20
-	if more := len(p.refusals) - shown; more > 0 {
-		p.refusals = append(p.refusals[:shown], fmt.Sprintf("and %d more", more))
-	}
-	return errors.New(strings.Join(p.refusals, "\n"))
+	return errors.New(strings.Join(phrase.Shorten(p.refusals, shown), "\n"))
 }
 
 // NewPlan decides which znodes to write. It refuses where it would have to guess which records to

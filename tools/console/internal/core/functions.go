@@ -30,12 +30,7 @@ var functions = template.FuncMap{
 		}
 		return Number(int64(n))
 	},
-	"count": func(n int, one string) string {
-		if n != 1 {
-			one += "s"
-		}
-		return Number(int64(n)) + " " + one
-	},
+	"count":   Plural,
 	"ids":     func(list []int32) string { return JoinIDs(list) },
 	"time":    func(t time.Time) string { return t.Format(time.DateTime + " MST") },
 	"clock":   func(t time.Time) string { return t.Format(clockFormat) },
