@@ -19,7 +19,6 @@ import (
 	"barnabas/tools/cluster/members"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 var (
@@ -151,7 +150,7 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 		s.recordFetchFailure(fmt.Sprintf("log directories of broker %d", id), failures[id])
 	}
 	if !c.SkipReplicaSizes && c.hidesTopics(ctx, s.Topics, s.Dirs, failures) {
-		s.Unread, s.Optional = append(s.Unread, placement.HiddenTopics), append(s.Optional, placement.HiddenTopics)
+		s.Unread, s.Optional = append(s.Unread, plan.HiddenTopics), append(s.Optional, plan.HiddenTopics)
 	}
 }
 

@@ -10,14 +10,16 @@ import (
 
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 // World is the cluster's brokers, partitions and sizes, as input for the reassignment planner. A
 // partition that is being reassigned appears with its target replicas. Plan with Placement, which
 // also knows the brokers that are down or drained.
 type World struct {
-	plan.World
+	Partitions []plan.Placed
+	Brokers    []plan.Broker             // the brokers that may get replicas
+	Moves      func(plan.Partition) bool // whether a partition may be moved; nil: all may
+
 	Alive  []Broker
 	InSync map[plan.Partition]int
 	Free   map[int32]int64 // free bytes on each broker's volumes (Kafka 3.3 and later)
@@ -79,7 +81,7 @@ func (c *Cluster) World(ctx context.Context) (*World, error) {
 }
 
 // SetBrokers derives Brokers from Alive. If only some have a rack, it leaves out all racks, since
-// the methods of plan.World refuse a mix.
+// the planner refuses a mix.
 func (w *World) SetBrokers() {
 	mixed := len(w.WithoutRack()) > 0
 	w.Brokers = nil
@@ -144,7 +146,7 @@ func (c *Cluster) sizes(ctx context.Context, w *World, topics []Topic) map[plan.
 		w.Notes = append(w.Notes, fmt.Sprintf("the replica sizes on broker %d are unknown: %v", id, failures[id]))
 	}
 	if c.hidesTopics(ctx, topics, stored.dirs, failures) {
-		w.Notes = append(w.Notes, placement.HiddenTopics)
+		w.Notes = append(w.Notes, plan.HiddenTopics)
 		w.MayHide = mayHide(slices.Concat(w.Alive, w.Down), topics, stored.dirs)
 	}
 	sizes := map[plan.Partition]int64{}
@@ -173,7 +175,7 @@ func (c *Cluster) sizes(ctx context.Context, w *World, topics []Topic) map[plan.
 // remove its last ISR member.
 func (w *World) Factor(n int) (plan.Assignment, error) {
 	for _, p := range w.Partitions {
-		if w.World.Moves != nil && !w.World.Moves(p.Partition) || len(p.Replicas) == n {
+		if w.Moves != nil && !w.Moves(p.Partition) || len(p.Replicas) == n {
 			continue
 		}
 		if _, moving := w.Moving[p.Partition]; moving {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 // This file says what a World that is not whole means for a plan.
@@ -62,8 +61,8 @@ func (w *World) IgnoresRacks() bool {
 }
 
 // Placement returns the planner's view of the cluster.
-func (w *World) Placement() placement.Cluster {
-	c := placement.Cluster{Partitions: w.Partitions, Brokers: slices.Clone(w.Brokers), Selected: w.Moves, Free: w.Free}
+func (w *World) Placement() plan.Cluster {
+	c := plan.Cluster{Partitions: w.Partitions, Brokers: slices.Clone(w.Brokers), Selected: w.Moves, Free: w.Free}
 	if len(w.WithoutRack()) > 0 && !w.IgnoresRacks() {
 		c.Brokers = nil
 		for _, b := range w.Alive {
@@ -91,7 +90,7 @@ func (w *World) Placement() placement.Cluster {
 // Preview computes the effect of an assignment, with all the racks that are known.
 func (w *World) Preview(to plan.Assignment) plan.Preview {
 	c := w.Placement()
-	preview := plan.PreviewOf(plan.World{Partitions: c.Partitions, Brokers: c.Brokers}, to, w.InSync)
+	preview := plan.PreviewOf(c, to, w.InSync)
 	if c.UnknownRacks {
 		preview.Crowded = c.Measure().Crowded
 		preview.CrowdedAfter = c.After(to).Measure().Crowded
@@ -104,16 +103,16 @@ func (w *World) Caveats() []string {
 	notes, c := slices.Clone(w.Notes), w.Placement()
 	if len(c.Down) > 0 {
 		notes = append(notes, fmt.Sprintf("down: %s. A broker that is down gets no replica, and keeps its own unless it is drained or replaced",
-			placement.BrokerList(c.Down)))
+			plan.BrokerList(c.Down)))
 	}
 	if len(c.Drained) > 0 {
 		notes = append(notes, fmt.Sprintf("drained: %s. A drained broker gets no replica unless it is named or needed; 'barnabas broker undrain' ends that",
-			placement.BrokerList(c.Drained)))
+			plan.BrokerList(c.Drained)))
 	}
 	if w.recordsErr != nil && !errors.Is(w.recordsErr, ErrNoBrokerStates) {
 		notes = append(notes, fmt.Sprintf("it is unknown which brokers are drained: %v", w.recordsErr))
 	}
-	switch lacking := placement.BrokerList(w.WithoutRack()); {
+	switch lacking := plan.BrokerList(w.WithoutRack()); {
 	case w.IgnoresRacks():
 		notes = append(notes, fmt.Sprintf("only some brokers have broker.rack, so racks are ignored; it is missing on %s", lacking))
 	case len(w.WithoutRack()) > 0:

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"barnabas/tools/cluster"
-	"barnabas/tools/plan/placement"
+	"barnabas/tools/plan"
 )
 
 // Brokers is the document of `broker list`.
@@ -114,8 +114,8 @@ func (b *Broker) addDirs(dirs []cluster.Dir) {
 // brokerNotes names what the rows leave out: the replicas of hidden topics, and drained brokers that
 // have no row because they are empty and stopped.
 func brokerNotes(s *cluster.Snapshot) (notes []string) {
-	if slices.Contains(s.Unread, placement.HiddenTopics) {
-		notes = append(notes, placement.HiddenTopics)
+	if slices.Contains(s.Unread, plan.HiddenTopics) {
+		notes = append(notes, plan.HiddenTopics)
 	}
 	listed := s.BrokerStatuses()
 	var stopped []int32
@@ -125,7 +125,7 @@ func brokerNotes(s *cluster.Snapshot) (notes []string) {
 		}
 	}
 	if len(stopped) > 0 {
-		notes = append(notes, "drained and not running: "+placement.BrokerList(stopped)+". Run 'barnabas broker undrain' before you use such an id again")
+		notes = append(notes, "drained and not running: "+plan.BrokerList(stopped)+". Run 'barnabas broker undrain' before you use such an id again")
 	}
 	return notes
 }

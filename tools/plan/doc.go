@@ -1,4 +1,4 @@
-// Package plan has the types of a reassignment plan, its file format, and a Preview of its effect on
-// each broker. Its planning functions call tools/plan/placement, and give the same plan for
-// the same cluster. docs/design/placement.md says what they optimize.
+// Package plan measures where a cluster's replicas are, and plans where they should be. It also has
+// the file format of a reassignment plan, and a Preview of its effect on each broker. It is pure: the
+// same cluster gives the same plan. docs/design/placement.md explains the measure and the search.
 package plan

@@ -1,111 +1,206 @@
 package plan
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
-
-	"barnabas/tools/plan/placement"
 )
 
-// LeastMovement is World.Spread, but also returns the partitions that do not change.
-func LeastMovement(partitions []Placed, brokers []Broker) (Assignment, error) {
-	to, err := World{Partitions: partitions, Brokers: brokers}.Spread()
-	if err != nil {
-		return nil, err
-	}
-	return withUnchanged(partitions, to), nil
+// A goal says what a plan may change. The measure decides the rest.
+type goal struct {
+	// slots has one entry for each replica that the partition is to have.
+	slots    func(p Placed) []slot
+	receives func(id int32) bool // whether a broker may get new replicas; nil: all may
+	counts   weights
+	racks    rackPolicy
+	leaders  leaderPolicy
+	// anticipates plans the unselected partitions too, and then drops them from the plan. Plans for
+	// single topics are then parts of one plan, and fit together even if none of them has run yet.
+	anticipates bool
+	// acceptsUnknownRacks is for a goal that is pointless unless its receivers get replicas.
+	acceptsUnknownRacks bool
 }
 
-// WithFactor changes the replication factor of partitions, and no preferred leader. load is the
-// cluster's replica count by broker, and is not modified.
-func WithFactor(partitions []Placed, brokers []Broker, load map[int32]int, factor int) (Assignment, error) {
-	c := placement.Cluster{Partitions: partitions, Brokers: brokers, Unlisted: map[int32]int{}}
-	for id, listed := range c.Loads() {
-		c.Unlisted[id] = max(0, load[id]-int(listed.Replicas))
-	}
-	to, err := c.Factor(factor)
-	if err != nil {
-		return nil, err
-	}
-	return withUnchanged(partitions, to), nil
-}
+// slot is what may happen to one position of a replica list.
+type slot int8
 
-func withUnchanged(partitions []Placed, changes Assignment) Assignment {
-	all := Assignment{}
-	for _, p := range partitions {
-		all[p.Partition] = slices.Clone(p.Replicas)
-	}
-	maps.Copy(all, changes)
-	return all
-}
+const (
+	pinned  slot = iota // keeps its broker
+	movable             // may get another broker
+	vacant              // needs a broker
+)
 
-// World is the cluster to plan for: its partitions and brokers. Its planning methods count all
-// partitions as load, and return those that change.
-type World struct {
-	Partitions []Placed
-	Brokers    []Broker             // the brokers that may get replicas
-	Moves      func(Partition) bool // whether a partition may be moved; nil: all may
-}
+type rackPolicy int8
 
-func (w World) cluster() placement.Cluster {
-	return placement.Cluster{Partitions: w.Partitions, Brokers: w.Brokers, Selected: w.Moves}
-}
+const (
+	improveRacks     rackPolicy = iota
+	onlyImproveRacks            // nothing is copied for another reason
+	preserveRacks               // the spread may not get worse, but is no reason to copy
+)
 
-// Changes returns the part of an assignment that differs from the current one.
-func (w World) Changes(to Assignment) Assignment {
-	out := Assignment{}
-	for _, p := range w.Partitions {
-		if replicas, planned := to[p.Partition]; planned && !slices.Equal(replicas, p.Replicas) {
-			out[p.Partition] = replicas
+// leaderPolicy says which partitions may get another preferred leader.
+type leaderPolicy int8
+
+const (
+	allLeaders     leaderPolicy = iota
+	leadersOfMoved              // those with a replica that moves
+	lostLeaders                 // those whose preferred leader loses its replica
+	noLeaders                   // the goal pins each first replica
+)
+
+func eachReplica(of func(p Placed, i int) slot) func(Placed) []slot {
+	return func(p Placed) []slot {
+		slots := make([]slot, len(p.Replicas))
+		for i := range slots {
+			slots[i] = of(p, i)
 		}
+		return slots
 	}
-	return out
 }
 
-// Spread balances racks first, then replicas, bytes and leaders, and copies few bytes.
-func (w World) Spread() (Assignment, error) { return w.cluster().Spread() }
+// movableIfListed makes the replicas on c.Brokers movable, unless their broker is down. The others,
+// and duplicates, get otherwise.
+func (c Cluster) movableIfListed(otherwise slot) func(Placed) []slot {
+	listed := map[int32]bool{}
+	for _, b := range c.Brokers {
+		listed[b.ID] = true
+	}
+	return eachReplica(func(p Placed, i int) slot {
+		switch id := p.Replicas[i]; {
+		case !listed[id] || slices.Contains(p.Replicas[:i], id):
+			return otherwise
+		case slices.Contains(c.Down, id):
+			return pinned
+		}
+		return movable
+	})
+}
+
+// Spread improves every part of the measure, and leaves replicas only on c.Brokers.
+func (c Cluster) Spread() (Assignment, error) {
+	return c.plan(goal{slots: c.movableIfListed(vacant), counts: groupsFirst, anticipates: true})
+}
 
 // Vacate moves all replicas off the leaving brokers, which may be down, and moves no other replica.
 // The replicas go to the brokers in to, or to any other broker if to is nil.
-func (w World) Vacate(leaving, to []int32) (Assignment, error) {
-	return w.cluster().Vacate(leaving, to)
+func (c Cluster) Vacate(leaving, to []int32) (Assignment, error) {
+	out, err := c.naming(to...).plan(goal{
+		slots: eachReplica(func(p Placed, i int) slot {
+			if slices.Contains(leaving, p.Replicas[i]) {
+				return vacant
+			}
+			return pinned
+		}),
+		receives: func(id int32) bool { return !slices.Contains(leaving, id) && (to == nil || slices.Contains(to, id)) },
+		counts:   groupsFirst, leaders: lostLeaders, anticipates: true,
+	})
+	if few, ok := errors.AsType[*TooFewBrokersError](err); ok {
+		err = fmt.Errorf("partition %v: %w", few.Partition, err)
+	}
+	return out, err
 }
 
-// Replace moves a broker's replicas to another broker, at the same positions. If a partition already
-// has a replica on the new broker, a third broker takes the old one's replica.
-func (w World) Replace(old, by int32) (Assignment, error) { return w.cluster().Replace(old, by) }
-
-// Fill moves replicas to the brokers in ids, such as newly added ones, until they have as many as
-// the other brokers. Nothing moves between the other brokers.
-func (w World) Fill(ids []int32) (Assignment, error) { return w.cluster().Fill(ids) }
-
-// SpreadRacks moves replicas only of partitions with more replicas in one rack than necessary.
-func (w World) SpreadRacks() (Assignment, error) { return w.cluster().SpreadRacks() }
-
-// EvenLeaders reorders replicas to balance preferred leaders. No data moves.
-func (w World) EvenLeaders() (Assignment, error) { return w.cluster().EvenLeaders() }
-
-// EvenBytes moves replicas from the brokers that store most to those that store least. It stops when
-// little would be gained.
-func (w World) EvenBytes() (Assignment, error) { return w.cluster().EvenBytes() }
-
-// StepDown takes the preferred leadership away from the leaving brokers without moving data, by
-// putting them last in the replica lists. The new preferred leader is the one that to plans, if
-// that broker already has a replica, or else the first replica that stays. Partitions with replicas
-// only on leaving brokers are unchanged.
-func (w World) StepDown(leaving []int32, to Assignment) Assignment {
-	out := Assignment{}
-	for _, p := range w.Partitions {
-		target, changes := to[p.Partition]
-		kept := Without(p.Replicas, leaving)
-		if !changes || w.Moves != nil && !w.Moves(p.Partition) || len(kept) == 0 || !slices.Contains(leaving, p.Replicas[0]) {
-			continue
+// Replace moves a broker's replicas to another broker, at the same positions, so that the new
+// broker leads the same partitions. The old broker need not be alive. If a partition already has a
+// replica on the new broker, a third broker takes the old one's replica.
+func (c Cluster) Replace(old, by int32) (Assignment, error) {
+	to := Assignment{}
+	for _, p := range c.Partitions {
+		if at := slices.Index(p.Replicas, old); at >= 0 && !slices.Contains(p.Replicas, by) {
+			to[p.Partition] = slices.Clone(p.Replicas)
+			to[p.Partition][at] = by
 		}
-		leader := kept[0]
-		if slices.Contains(kept, target[0]) {
-			leader = target[0]
-		}
-		out[p.Partition] = slices.Concat([]int32{leader}, Without(kept, []int32{leader}), Without(p.Replicas, kept))
 	}
-	return out
+	rest, err := c.After(to).Vacate([]int32{old}, nil)
+	maps.DeleteFunc(to, func(p Partition, _ []int32) bool { return !c.selects(p) })
+	maps.Copy(to, rest)
+	return to, err
+}
+
+// Fill moves replicas to the brokers in ids until they have as many as the others. Nothing moves
+// between the others.
+func (c Cluster) Fill(ids []int32) (Assignment, error) {
+	return c.naming(ids...).plan(goal{slots: c.movableIfListed(pinned), receives: func(id int32) bool { return slices.Contains(ids, id) },
+		counts: totalsFirst, racks: preserveRacks, leaders: leadersOfMoved, acceptsUnknownRacks: true})
+}
+
+// EvenBytes balances the brokers' bytes, whatever that does to their numbers of replicas.
+func (c Cluster) EvenBytes() (Assignment, error) {
+	return c.plan(goal{slots: c.movableIfListed(pinned), counts: noCounts, racks: preserveRacks, leaders: leadersOfMoved})
+}
+
+// EvenLeaders only reorders replicas.
+func (c Cluster) EvenLeaders() (Assignment, error) {
+	return c.plan(goal{slots: eachReplica(func(Placed, int) slot { return pinned })})
+}
+
+// SpreadRacks moves followers only of partitions with more replicas in one rack than necessary.
+func (c Cluster) SpreadRacks() (Assignment, error) {
+	racks := c.Racks()
+	return c.plan(goal{
+		slots: eachReplica(func(p Placed, i int) slot {
+			if i > 0 && racks.Crowded(p.Replicas) && !slices.Contains(c.Down, p.Replicas[i]) {
+				return movable
+			}
+			return pinned
+		}),
+		counts: groupsFirst, racks: onlyImproveRacks, leaders: noLeaders, anticipates: true,
+	})
+}
+
+// Factor adds or removes followers until each partition has n replicas. No replica moves.
+func (c Cluster) Factor(n int) (Assignment, error) {
+	if n < 1 {
+		return nil, fmt.Errorf("the replication factor must be at least 1, not %d", n)
+	}
+	// Other topics are expected to follow only in the direction of the selected ones.
+	raises := slices.ContainsFunc(c.Partitions, func(p Placed) bool { return len(p.Replicas) < n && c.selects(p.Partition) })
+	lowers := slices.ContainsFunc(c.Partitions, func(p Placed) bool { return len(p.Replicas) > n && c.selects(p.Partition) })
+	for _, p := range c.Partitions {
+		if n > len(c.Brokers) && len(p.Replicas) != n && c.selects(p.Partition) {
+			return nil, c.namingDown(&TooFewBrokersError{p.Partition, n, len(c.Brokers) - len(c.Down)})
+		}
+	}
+	return c.plan(goal{
+		slots: func(p Placed) []slot {
+			kept, open := len(p.Replicas), 0
+			switch {
+			case raises && kept < n:
+				open = n - kept
+			case lowers && kept > n:
+				kept, open = 1, n-1
+			}
+			return append(slices.Repeat([]slot{pinned}, kept), slices.Repeat([]slot{vacant}, open)...)
+		},
+		counts: groupsFirst, leaders: noLeaders, anticipates: true,
+	})
+}
+
+// namingDown adds the brokers that are down to the error that there are too few.
+func (c Cluster) namingDown(tooFew error) error {
+	if len(c.Down) == 0 {
+		return tooFew
+	}
+	return fmt.Errorf("%w Down: %s", tooFew, BrokerList(c.Down))
+}
+
+// plan chooses the brokers of each partition, then its preferred leader, then its second replica.
+func (c Cluster) plan(g goal) (Assignment, error) {
+	c, err := c.sorted()
+	if err != nil {
+		return nil, err
+	}
+	d, err := newDraft(c, g)
+	if err != nil {
+		return nil, c.namingDown(err)
+	}
+	if fits := d.chooseReplicas(); !fits && g.anticipates && c.Selected != nil {
+		// Topics that may never be reassigned must not take the space that the selected ones need.
+		g.anticipates = false
+		return c.plan(g)
+	}
+	d.chooseLeaders()
+	d.chooseSuccessors()
+	return d.changes(), nil
 }

@@ -4,25 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
-
-	"barnabas/tools/plan/placement"
 )
-
-// Partition names a partition by its Topic and ID.
-type Partition = placement.Partition
-
-// Placed is a Partition with its Replicas in their order, the preferred leader first, and the Bytes
-// that a new replica has to copy; 0 where that is not known.
-type Placed = placement.Placed
-
-// Broker has the ID of a broker that may hold replicas. Its Rack is "" when racks are ignored.
-type Broker = placement.Broker
-
-// TooFewBrokersError tells that a Partition has more Replicas than there are Brokers to hold them.
-type TooFewBrokersError = placement.TooFewBrokersError
-
-// ErrRacks means that only some brokers have a rack, so no rack-aware plan is possible.
-var ErrRacks = placement.ErrRacks
 
 // Assignment is what a plan proposes: the replicas of each partition.
 type Assignment map[Partition][]int32
@@ -65,4 +47,36 @@ func (a Assignment) Partitions() []Partition {
 // Without returns the ids in list that are not in other.
 func Without(list, other []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(other, id) })
+}
+
+// Changes returns the part of an assignment that differs from the current one.
+func (c Cluster) Changes(to Assignment) Assignment {
+	out := Assignment{}
+	for _, p := range c.Partitions {
+		if replicas, planned := to[p.Partition]; planned && !slices.Equal(replicas, p.Replicas) {
+			out[p.Partition] = replicas
+		}
+	}
+	return out
+}
+
+// StepDown takes the preferred leadership away from the leaving brokers without moving data, by
+// putting them last in the replica lists. The new preferred leader is the one that to plans, if
+// that broker already has a replica, or else the first replica that stays. Partitions with replicas
+// only on leaving brokers are unchanged.
+func (c Cluster) StepDown(leaving []int32, to Assignment) Assignment {
+	out := Assignment{}
+	for _, p := range c.Partitions {
+		target, changes := to[p.Partition]
+		kept := Without(p.Replicas, leaving)
+		if !changes || !c.selects(p.Partition) || len(kept) == 0 || !slices.Contains(leaving, p.Replicas[0]) {
+			continue
+		}
+		leader := kept[0]
+		if slices.Contains(kept, target[0]) {
+			leader = target[0]
+		}
+		out[p.Partition] = slices.Concat([]int32{leader}, Without(kept, []int32{leader}), Without(p.Replicas, kept))
+	}
+	return out
 }

@@ -97,7 +97,7 @@ func requireValid(t *testing.T, partitions []Placed, brokers []Broker, to Assign
 func TestEveryPlanIsValidAndEven(t *testing.T) {
 	for seed := range uint64(600) {
 		partitions, brokers := randomCluster(rand.New(rand.NewPCG(seed, 1)), 7, 14, 4)
-		to, err := LeastMovement(partitions, brokers)
+		to, err := spreadOf(partitions, brokers)
 		require.NoError(t, err, "seed %d", seed)
 		requireValid(t, partitions, brokers, to)
 		if brokers[0].Rack != "" {
@@ -123,7 +123,7 @@ func TestEveryPlanIsValidAndEven(t *testing.T) {
 func TestPlansOfSmallClustersAreOptimal(t *testing.T) {
 	for seed := range uint64(250) {
 		partitions, brokers := randomCluster(rand.New(rand.NewPCG(seed, 2)), 4, 2, 3)
-		to, err := LeastMovement(partitions, brokers)
+		to, err := spreadOf(partitions, brokers)
 		require.NoError(t, err)
 		got, best := scoreOf(partitions, brokers, to), score{1 << 62}
 		everyAssignment(partitions, brokers, Assignment{}, func(a Assignment) {
@@ -158,12 +158,12 @@ func everyAssignment(partitions []Placed, brokers []Broker, a Assignment, visit 
 func TestReplanningAPlannedClusterMovesNothing(t *testing.T) {
 	for seed := range uint64(200) {
 		partitions, brokers := randomCluster(rand.New(rand.NewPCG(seed, 3)), 7, 10, 4)
-		to, err := LeastMovement(partitions, brokers)
+		to, err := spreadOf(partitions, brokers)
 		require.NoError(t, err)
 		for i := range partitions {
 			partitions[i].Replicas = to[partitions[i].Partition]
 		}
-		again, err := LeastMovement(partitions, brokers)
+		again, err := spreadOf(partitions, brokers)
 		require.NoError(t, err)
 		require.Zero(t, Summarize(partitions, again).Moved, "seed %d", seed)
 	}
@@ -173,11 +173,11 @@ func TestAPlanDoesNotDependOnInputOrder(t *testing.T) {
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		partitions, brokers := randomCluster(r, 7, 10, 4)
-		first, err := LeastMovement(partitions, brokers)
+		first, err := spreadOf(partitions, brokers)
 		require.NoError(t, err)
 		r.Shuffle(len(partitions), func(i, j int) { partitions[i], partitions[j] = partitions[j], partitions[i] })
 		r.Shuffle(len(brokers), func(i, j int) { brokers[i], brokers[j] = brokers[j], brokers[i] })
-		second, err := LeastMovement(partitions, brokers)
+		second, err := spreadOf(partitions, brokers)
 		require.NoError(t, err)
 		require.True(t, maps.EqualFunc(first, second, slices.Equal), "seed %d", seed)
 	}
@@ -188,7 +188,7 @@ func TestANewBrokerGetsItsShareAndNothingElseMoves(t *testing.T) {
 	for id := range int32(12) {
 		partitions = append(partitions, placedPartition("orders", id, 10, id%3+1, (id+1)%3+1))
 	}
-	to, err := LeastMovement(partitions, []Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}})
+	to, err := spreadOf(partitions, []Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}})
 	require.NoError(t, err)
 	s := Summarize(partitions, to)
 	assert.Equal(t, 6, s.Moved)
@@ -215,7 +215,7 @@ func TestALargeClusterGetsEvenWithFewMoves(t *testing.T) {
 			// broker 1 is removed and a new broker is added
 			brokers = append(brokers, Broker{ID: int32(id + 2)})
 		}
-		to, err := LeastMovement(partitions, brokers)
+		to, err := spreadOf(partitions, brokers)
 		require.NoError(t, err)
 		requireValid(t, partitions, brokers, to)
 		s := Summarize(partitions, to)
@@ -236,14 +236,21 @@ func TestALargeClusterGetsEvenWithFewMoves(t *testing.T) {
 
 func TestWhatCannotBePlannedIsRefused(t *testing.T) {
 	p := []Placed{placedPartition("a", 0, 0, 1, 2)}
-	_, err := LeastMovement(p, []Broker{{ID: 1}})
+	_, err := spreadOf(p, []Broker{{ID: 1}})
 	assert.EqualError(t, err, "Replication factor: 2 larger than available brokers: 1.")
-	_, err = LeastMovement(p, []Broker{{ID: 1, Rack: "a"}, {ID: 2}})
+	_, err = spreadOf(p, []Broker{{ID: 1, Rack: "a"}, {ID: 2}})
 	assert.ErrorIs(t, err, ErrRacks)
-	_, err = LeastMovement(p, []Broker{{ID: 1}, {ID: 1}})
+	_, err = spreadOf(p, []Broker{{ID: 1}, {ID: 1}})
 	assert.ErrorContains(t, err, "twice")
-	_, err = LeastMovement(append(p, p...), []Broker{{ID: 1}, {ID: 2}})
+	_, err = spreadOf(append(p, p...), []Broker{{ID: 1}, {ID: 2}})
 	assert.ErrorContains(t, err, "twice")
-	_, err = LeastMovement([]Placed{placedPartition("a", 0, 0)}, []Broker{{ID: 1}})
+	_, err = spreadOf([]Placed{placedPartition("a", 0, 0)}, []Broker{{ID: 1}})
 	assert.ErrorContains(t, err, "no replicas")
+}
+
+// spreadOf returns the replicas of all partitions after Spread.
+func spreadOf(partitions []Placed, brokers []Broker) (Assignment, error) {
+	c := Cluster{Partitions: partitions, Brokers: brokers}
+	to, err := c.Spread()
+	return c.After(to).currentAssignment(), err
 }

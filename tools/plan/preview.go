@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-
-	"barnabas/tools/plan/placement"
 )
 
 // Change is what a plan does to one partition.
@@ -43,20 +41,20 @@ type Preview struct {
 // PreviewOf computes the effect of an assignment. inSync is each partition's current ISR size. The
 // ISR does not shrink during a reassignment, since replicas are removed only after the added ones
 // are in sync.
-func PreviewOf(w World, to Assignment, inSync map[Partition]int) Preview {
+func PreviewOf(cluster Cluster, to Assignment, inSync map[Partition]int) Preview {
 	var changed []Placed
 	preview := Preview{SmallestISR: -1}
-	shares, racks := map[int32]*Share{}, placement.RacksOf(w.Brokers)
+	shares, racks := map[int32]*Share{}, RacksOf(cluster.Brokers)
 	share := func(id int32) *Share {
 		if shares[id] == nil {
 			shares[id] = &Share{Broker: Broker{ID: id}}
 		}
 		return shares[id]
 	}
-	for _, b := range w.Brokers {
+	for _, b := range cluster.Brokers {
 		share(b.ID).Rack = b.Rack
 	}
-	for _, p := range w.Partitions {
+	for _, p := range cluster.Partitions {
 		after := p.Replicas
 		if target, changes := to[p.Partition]; changes {
 			after = target

@@ -13,7 +13,6 @@ import (
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/impact"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 const notReassignableAdvice = "fix the critical findings and let running reassignments finish, then run doctor again for the command"
@@ -194,7 +193,7 @@ func (d doctor) singleReplicas() []finding.Finding {
 
 // placementCluster has the brokers as the planner sees them, so that a finding agrees with the plan
 // that it advises. A broker that is drained and empty has left.
-func (d doctor) placementCluster() placement.Cluster {
+func (d doctor) placementCluster() plan.Cluster {
 	w := cluster.World{Records: d.s.Records}
 	for _, b := range d.s.BrokerStatuses() {
 		switch {
@@ -212,7 +211,7 @@ func (d doctor) placementCluster() placement.Cluster {
 // brokersWithoutRack finds the brokers that keep Kafka's algorithm from placing new partitions.
 func (d doctor) brokersWithoutRack() []finding.Finding {
 	lacking := d.s.WithoutRack()
-	f := finding.Finding{Rule: "broker_without_rack", Summary: "broker.rack is missing on " + placement.BrokerList(lacking) +
+	f := finding.Finding{Rule: "broker_without_rack", Summary: "broker.rack is missing on " + plan.BrokerList(lacking) +
 		" and set on others: creating topics and partitions fails unless their replicas are given"}
 	for _, id := range lacking {
 		f.Add(brokerText(id), finding.Broker(id))
@@ -222,7 +221,7 @@ func (d doctor) brokersWithoutRack() []finding.Finding {
 
 // rackRule returns the rule for what the loss of a rack would do to a partition, or "". Other rules
 // report the partitions that do not even tolerate the loss of one broker.
-func rackRule(racks placement.Racks, minISR int, replicas []int32) string {
+func rackRule(racks plan.Racks, minISR int, replicas []int32) string {
 	switch left := racks.Survivors(replicas); {
 	case len(replicas) < 2:
 		return ""
@@ -267,7 +266,7 @@ func (d doctor) rackFindings() []finding.Finding {
 func (d doctor) unevenLeaders() []finding.Finding {
 	w, reassignable := d.placementCluster(), true
 	// A broker that is down or drained is not expected to have its share.
-	w.Brokers = slices.DeleteFunc(w.Brokers, func(b placement.Broker) bool {
+	w.Brokers = slices.DeleteFunc(w.Brokers, func(b plan.Broker) bool {
 		return slices.Contains(w.Down, b.ID) || slices.Contains(w.Drained, b.ID)
 	})
 	w.Down = nil
@@ -298,7 +297,7 @@ func (d doctor) unevenLeaders() []finding.Finding {
 
 // unevenBrokers returns, as subjects, the brokers that would be far from the average number of preferred leaders
 // after applying changes.
-func unevenBrokers(w placement.Cluster, changes plan.Assignment) finding.Finding {
+func unevenBrokers(w plan.Cluster, changes plan.Assignment) finding.Finding {
 	loads := w.After(changes).Loads()
 	// A broker must also differ from the average by more than this many leaders, so that clusters
 	// with few partitions are not reported.

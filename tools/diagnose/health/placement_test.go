@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"barnabas/tools/cluster"
-	"barnabas/tools/plan/placement"
+	"barnabas/tools/plan"
 )
 
 func TestAThrottleAndADemotionStayWhileAReplacedBrokerCatchesUp(t *testing.T) {
@@ -53,11 +53,11 @@ func TestTheLossOfARackIsAWarningOnlyIfAReassignmentHelps(t *testing.T) {
 		{"ab", []int32{1, 2, 3}, 2, ""},
 		{"aaa", []int32{1, 2, 3}, 2, ""},
 	} {
-		var brokers []placement.Broker
+		var brokers []plan.Broker
 		for i, rack := range c.racks {
-			brokers = append(brokers, placement.Broker{ID: int32(i + 1), Rack: string(rack)})
+			brokers = append(brokers, plan.Broker{ID: int32(i + 1), Rack: string(rack)})
 		}
-		assert.Equal(t, c.rule, rackRule(placement.RacksOf(brokers), c.minISR, c.replicas), "%+v", c)
+		assert.Equal(t, c.rule, rackRule(plan.RacksOf(brokers), c.minISR, c.replicas), "%+v", c)
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 // ReadTopics reads the configs that OfPlan needs, which are none without racks. A plan must not
@@ -65,7 +64,7 @@ type Plan struct {
 	racks, throttled bool
 }
 
-// Measure is a placement.Measure. The ranges are the smallest and largest value of the brokers.
+// Measure is a plan.Measure. The ranges are the smallest and largest value of the brokers.
 type Measure struct {
 	RackLoss         *int      `json:"below_min_isr_after_rack_loss"`
 	Crowded          int       `json:"crowded_in_racks"`
@@ -104,8 +103,8 @@ func OfPlan(w *cluster.World, topics []cluster.Topic, to plan.Assignment, thrott
 	return p
 }
 
-func measureOf(c placement.Cluster, sized bool) Measure {
-	m, pair := c.Measure(), func(r placement.Range) [2]int64 { return [2]int64{r.Min, r.Max} }
+func measureOf(c plan.Cluster, sized bool) Measure {
+	m, pair := c.Measure(), func(r plan.Range) [2]int64 { return [2]int64{r.Min, r.Max} }
 	out := Measure{m.RackLoss, m.Crowded, m.Unjudged, pair(m.Replicas), nil, pair(m.Leaders), m.LeadersAfterStop}
 	if sized {
 		out.Bytes = new(pair(m.Bytes))

@@ -5,7 +5,6 @@ import (
 
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 // Transition is the moment at which a reassignment starts, is replaced or is cancelled. The
@@ -38,8 +37,8 @@ func (t Transition) keptISR() int { return len(t.ISR) - len(plan.Without(t.ISR, 
 // StopsWrites reports whether the partition accepts acks=all before the transition, and not after it.
 // Brokers cap min.insync.replicas at the number of replicas, so a new replica can raise the requirement.
 func (t Transition) StopsWrites(minISR int) bool {
-	accepted := len(t.ISR) >= placement.RequiredISR(minISR, len(t.Before))
-	return accepted && t.keptISR() < placement.RequiredISR(minISR, len(t.After))
+	accepted := len(t.ISR) >= plan.RequiredISR(minISR, len(t.Before))
+	return accepted && t.keptISR() < plan.RequiredISR(minISR, len(t.After))
 }
 
 // LosesInSyncReplica reports whether an ISR member is deleted although a remaining replica is not in

@@ -13,7 +13,6 @@ import (
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 // Effect is what a stop does to a partition or a group.
@@ -127,7 +126,7 @@ func (stop *Stop) addPartition(t cluster.Topic, p cluster.Partition, stays map[i
 		return !registered
 	})
 	alive := slices.DeleteFunc(slices.Clone(online), stops)
-	required := placement.RequiredISR(t.MinISR, len(p.Replicas))
+	required := plan.RequiredISR(t.MinISR, len(p.Replicas))
 	// A replica outside the ISR matters if the others are too few to bring back acks=all.
 	needed := len(alive) < required && len(online) >= required
 	if p.Unavailable() || !slices.ContainsFunc(p.ISR, stops) && !needed {
@@ -191,7 +190,7 @@ func doubt(s *cluster.Snapshot, stopping []int32) string {
 		return fmt.Sprintf("the znodes of topic %s were removed, so it gets no new leaders, and a broker that restarts stops serving it", s.Deletions.Removed[0])
 	case len(plan.Without(slices.Collect(maps.Keys(s.Silent)), stopping)) > 0:
 		return "a broker that does not respond may still be listed in ISRs"
-	case slices.Contains(s.Unread, placement.HiddenTopics):
+	case slices.Contains(s.Unread, plan.HiddenTopics):
 		return "ACLs may hide topics from a user without Describe on the cluster and on every topic"
 	case slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.MinISR == 0 }):
 		return "min.insync.replicas could not be fetched"

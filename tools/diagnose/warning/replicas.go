@@ -7,7 +7,6 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/impact"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 // hits collects the partitions that each rule applies to.
@@ -100,7 +99,7 @@ func rackRisks(w *cluster.World, changed []plan.Placed, to plan.Assignment) List
 	}
 	list := found.warnings(fewerRacks)
 	if len(unracked) > 0 {
-		list = append(list, unknownRacks.with(placement.BrokerList(unracked), found.names(unknownRacks)))
+		list = append(list, unknownRacks.with(plan.BrokerList(unracked), found.names(unknownRacks)))
 	}
 	return list
 }
@@ -129,7 +128,7 @@ func whileRunning(w *cluster.World, changed []plan.Placed, to plan.Assignment, m
 	}
 	list := found.warnings(writesPause, writesMayPause, inSyncReplicaLost, noLeaderToCopy)
 	if len(awaited) > 0 {
-		list = append(list, waitsForBroker.with(found.names(waitsForBroker), placement.BrokerList(awaited)))
+		list = append(list, waitsForBroker.with(found.names(waitsForBroker), plan.BrokerList(awaited)))
 	}
 	return list
 }
@@ -146,7 +145,7 @@ func OnDrained(w *cluster.World, to plan.Assignment) List {
 	if len(brokers) == 0 {
 		return nil
 	}
-	return List{drainedTarget.with(placement.BrokerList(brokers), found.names(drainedTarget))}
+	return List{drainedTarget.with(plan.BrokerList(brokers), found.names(drainedTarget))}
 }
 
 // Cancel checks the cancellation of reassignments. topics has the ISRs, and the min.insync.replicas

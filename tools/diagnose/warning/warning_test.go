@@ -35,7 +35,7 @@ func (f fake) Offsets(_ context.Context, partitions []plan.Partition, at int64) 
 }
 
 func (f fake) World(context.Context) (*cluster.World, error) {
-	return &cluster.World{World: plan.World{Partitions: []plan.Placed{{Partition: orders0, Bytes: 5000}}}}, f.err
+	return &cluster.World{Partitions: []plan.Placed{{Partition: orders0, Bytes: 5000}}}, f.err
 }
 
 func (f fake) TopicConfig(context.Context, string) ([]cluster.DescribedSetting, error) {
@@ -130,9 +130,9 @@ func TestABrokerConfigReachesTheTopicsWithoutAnOverride(t *testing.T) {
 }
 
 func TestLessRedundancyIsWarnedOf(t *testing.T) {
-	w := &cluster.World{World: plan.World{Partitions: []plan.Placed{{Partition: orders0, Replicas: []int32{1, 2, 3}}},
-		Brokers: []plan.Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}, {ID: 4, Rack: "a"}}},
-		Alive: []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 9}}}
+	w := &cluster.World{Partitions: []plan.Placed{{Partition: orders0, Replicas: []int32{1, 2, 3}}},
+		Brokers: []plan.Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}, {ID: 4, Rack: "a"}},
+		Alive:   []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 9}}}
 	for want, to := range map[string][]int32{
 		"replicas_below_min_isr one_replica": {1},
 		"replicas_at_min_isr fewer_replicas": {1, 3},

@@ -74,7 +74,7 @@ func (r reassigner) execute(set *options.Set) error {
 		}
 	}
 	betweenDirs := r.betweenDirs(requested)
-	if whole, err := r.survey(now); err == nil && (len(whole.Changes(requested.targets())) > 0 || betweenDirs != "") {
+	if whole, err := r.survey(now); err == nil && (len(whole.Placement().Changes(requested.targets())) > 0 || betweenDirs != "") {
 		fmt.Fprintln(r.cmd.Stderr, whole.summary(requested.targets(), rate, betweenDirs))
 	}
 	r.printLine("Current partition replica assignment\n\n%s\n\nSave this to use as the --reassignment-json-file option during rollback", reassignmentJSON(now))

@@ -10,7 +10,6 @@ import (
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/options"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/zkstate/admin"
 )
 
@@ -114,7 +113,7 @@ func (r reassigner) usableBrokers(wanted []int32, withoutRacks bool) ([]plan.Bro
 // spread plans the named partitions onto the brokers. Like Kafka's tool, it lists all of them.
 func spread(whole survey, named plan.Assignment, brokers []plan.Broker) (plan.Assignment, error) {
 	// --broker-list says which brokers get replicas, whether or not they are drained.
-	c := placement.Cluster{Partitions: whole.Partitions, Brokers: brokers, Free: whole.Free,
+	c := plan.Cluster{Partitions: whole.Partitions, Brokers: brokers, Free: whole.Free,
 		Selected: func(p plan.Partition) bool { return named[p] != nil }}
 	changes, err := c.Spread()
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -144,7 +143,7 @@ func (l remaining) line(pace *cluster.Pace) string {
 		text += fmt.Sprintf(", %d between log directories", l.dirMoves)
 	}
 	if len(l.down) > 0 {
-		text += ", waiting for offline replicas on " + placement.BrokerList(l.down)
+		text += ", waiting for offline replicas on " + plan.BrokerList(l.down)
 	}
 	if l.bytes < 0 {
 		return text

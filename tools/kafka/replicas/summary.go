@@ -42,7 +42,7 @@ func (r reassigner) survey(named plan.Assignment) (survey, error) {
 // surveyOf has the brokers and the given replicas, but no sizes or configs.
 func surveyOf(svc service, replicas plan.Assignment) (survey, error) {
 	brokers, err := svc.brokers()
-	return survey{World: &cluster.World{World: plan.World{Brokers: brokers, Partitions: unsized(replicas)}}}, err
+	return survey{World: &cluster.World{Brokers: brokers, Partitions: unsized(replicas)}}, err
 }
 
 // targetsOf returns the replicas of the named partitions once the running reassignments are complete.
@@ -106,7 +106,7 @@ func BetweenDirs(dirs map[cluster.Replica]string, read func([]plan.Partition) ([
 
 // summary describes a plan. It is printed before Kafka's output, whose last line scripts take.
 func (s survey) summary(to plan.Assignment, throttle int64, betweenDirs string) string {
-	if len(s.Changes(to)) == 0 && betweenDirs == "" {
+	if len(s.Placement().Changes(to)) == 0 && betweenDirs == "" {
 		return "No reassignment needed: the partitions keep their replicas."
 	}
 	listed := slices.DeleteFunc(slices.Clone(s.Partitions), func(p plan.Placed) bool { return to[p.Partition] == nil })

@@ -9,7 +9,6 @@ import (
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 // Drain moves the selected partitions of a World off brokers. It runs in rounds, because topics can be
@@ -60,7 +59,7 @@ func (d Drain) LeadersFirst(w *cluster.World, to plan.Assignment) plan.Assignmen
 	if len(w.Moving) > 0 || !slices.ContainsFunc(d.Brokers, w.IsAlive) {
 		return nil
 	}
-	orders := w.StepDown(d.Brokers, to)
+	orders := w.Placement().StepDown(d.Brokers, to)
 	for _, p := range orders.Partitions() {
 		order := orders[p]
 		// Only a member of the ISR can be elected.
@@ -87,7 +86,7 @@ func (d *Drain) Next(w *cluster.World) (*Round, error) {
 	case len(left) == 0:
 		return nil, nil
 	case d.Rounds >= maxRounds:
-		return nil, fmt.Errorf("replicas keep being added to %s, now of %s", placement.BrokerList(d.Brokers), textfile.List(left, ", "))
+		return nil, fmt.Errorf("replicas keep being added to %s, now of %s", plan.BrokerList(d.Brokers), textfile.List(left, ", "))
 	}
 	to, err := d.vacate(w)
 	if err != nil {

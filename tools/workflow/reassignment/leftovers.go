@@ -7,7 +7,6 @@ import (
 	"barnabas/config/textfile"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 )
 
 // LeftoverNote names the logs that stay on brokers that are down, or is "" if there are none. dropped
@@ -27,7 +26,7 @@ func LeftoverNote(dropped plan.Assignment, alive []int32) string {
 	}
 	return fmt.Sprintf("A broker that is down does not delete the replicas that it loses, so logs of %s may stay on %s. "+
 		"Once the broker is back, 'barnabas unreferenced list' shows them, and 'barnabas unreferenced delete' removes them.",
-		textfile.List(partitions, ", "), placement.BrokerList(brokers))
+		textfile.List(partitions, ", "), plan.BrokerList(brokers))
 }
 
 // DroppedByCancelling returns the replicas that the cancellation of reassignments removes.

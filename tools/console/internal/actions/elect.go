@@ -13,7 +13,6 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -45,7 +44,7 @@ func electable(ctx context.Context, c *core.Console, topic string) (e election, 
 		return e, err
 	}
 	listed := slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.Name == topic })
-	e.hidden = !listed && slices.Contains(s.Unread, placement.HiddenTopics)
+	e.hidden = !listed && slices.Contains(s.Unread, plan.HiddenTopics)
 	if topic != "" && !listed && !e.hidden {
 		return e, &cluster.NotFoundError{Kind: "topic", Name: topic}
 	}

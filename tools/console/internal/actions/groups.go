@@ -16,7 +16,6 @@ import (
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/input/units"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/offsetreset"
 )
 
@@ -220,5 +219,5 @@ func DeleteGroupAction() core.Action {
 // mayHideTopics reports whether ACLs are known to keep topics from the console.
 func mayHideTopics(ctx context.Context, c *core.Console) bool {
 	s, err := c.Snapshot(ctx, time.Minute)
-	return err == nil && slices.Contains(s.Unread, placement.HiddenTopics)
+	return err == nil && slices.Contains(s.Unread, plan.HiddenTopics)
 }

@@ -20,7 +20,6 @@ import (
 	"barnabas/tools/console/internal/runner"
 	"barnabas/tools/input/units"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -108,7 +107,7 @@ func planForm(ctx context.Context, c *core.Console, req core.Request) (*planForm
 
 // emptyBrokers returns the running brokers that have no replica, and were not drained on purpose.
 func emptyBrokers(s *cluster.Snapshot) (ids []int32) {
-	if slices.Contains(s.Unread, placement.HiddenTopics) { // these may have replicas on any broker
+	if slices.Contains(s.Unread, plan.HiddenTopics) { // these may have replicas on any broker
 		return nil
 	}
 	for _, b := range s.BrokerStatuses() {
@@ -143,10 +142,10 @@ func draftPlan(ctx context.Context, c *core.Console, in url.Values, _ core.User)
 	if g.Name == "drain" {
 		drain, _ := drainIn(w, in) // solve has checked it
 		d.drain, d.marks = &drain, w.Moves == nil && w.Records != nil
-		d.notes = []string{"The plan moves leaders first. It also moves the replicas that are created on " + placement.BrokerList(drain.Brokers) + " before it ends."}
+		d.notes = []string{"The plan moves leaders first. It also moves the replicas that are created on " + plan.BrokerList(drain.Brokers) + " before it ends."}
 	}
 	if d.marks {
-		d.notes = append(d.notes, "Starting the plan marks "+placement.BrokerList(d.drain.Brokers)+
+		d.notes = append(d.notes, "Starting the plan marks "+plan.BrokerList(d.drain.Brokers)+
 			" as drained: plans and new topics put no replicas there until 'barnabas broker undrain'.")
 	}
 	return previewDraft(c, d, "")
@@ -215,9 +214,9 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 
 // markDrained records its outcome in the plan's log. The plan can run without the mark.
 func markDrained(ctx context.Context, c *core.Console, id int, brokers []int32, user core.User) {
-	text := "Marked " + placement.BrokerList(brokers) + " as drained"
+	text := "Marked " + plan.BrokerList(brokers) + " as drained"
 	if err := c.Cluster.SetDrained(ctx, brokers, true); err != nil {
-		text = fmt.Sprintf("Could not mark %s as drained: %v", placement.BrokerList(brokers), err)
+		text = fmt.Sprintf("Could not mark %s as drained: %v", plan.BrokerList(brokers), err)
 	}
 	_ = planRegistryOf(c).update(id, func(p *runner.Plan) error { // the runner reports a store that fails
 		p.Log = append(p.Log, runner.Entry{At: time.Now(), User: user.Name, Text: text})

@@ -16,7 +16,6 @@ import (
 	"barnabas/tools/console/internal/runner"
 	"barnabas/tools/input/pasted"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -37,7 +36,7 @@ func planGoals() []planGoal {
 	brokers := func(name, label, help string) core.Field {
 		return core.Field{Name: name, Label: label, Kind: "text", Help: help}
 	}
-	plain := func(solve func(placement.Cluster) (placement.Assignment, error)) func(*cluster.World, url.Values) (plan.Assignment, error) {
+	plain := func(solve func(plan.Cluster) (plan.Assignment, error)) func(*cluster.World, url.Values) (plan.Assignment, error) {
 		return func(w *cluster.World, _ url.Values) (plan.Assignment, error) { return solve(w.Placement()) }
 	}
 	return []planGoal{
@@ -49,10 +48,10 @@ func planGoals() []planGoal {
 			scoped(brokers("brokers", "Old broker", ""), brokers("to", "New broker", "")), solveReplace},
 		{"rf", "Replication factor", "Adds or removes followers so that racks and brokers stay even.",
 			scoped(core.Field{Name: "factor", Label: "Replication factor", Kind: "number"}), solveFactor},
-		{"racks", "Spread over racks", "Moves only partitions with more replicas in one rack than necessary.", scoped(), plain(placement.Cluster.SpreadRacks)},
-		{"spread", "Balance replicas", "Balances racks, replicas, bytes and leaders, and copies few bytes.", scoped(), plain(placement.Cluster.Spread)},
-		{"leaders", "Balance leaders", "Changes only the order of replicas. No data is copied.", scoped(), plain(placement.Cluster.EvenLeaders)},
-		{"bytes", "Balance disk usage", "Moves replicas from the fullest brokers to the emptiest.", scoped(), plain(placement.Cluster.EvenBytes)},
+		{"racks", "Spread over racks", "Moves only partitions with more replicas in one rack than necessary.", scoped(), plain(plan.Cluster.SpreadRacks)},
+		{"spread", "Balance replicas", "Balances racks, replicas, bytes and leaders, and copies few bytes.", scoped(), plain(plan.Cluster.Spread)},
+		{"leaders", "Balance leaders", "Changes only the order of replicas. No data is copied.", scoped(), plain(plan.Cluster.EvenLeaders)},
+		{"bytes", "Balance disk usage", "Moves replicas from the fullest brokers to the emptiest.", scoped(), plain(plan.Cluster.EvenBytes)},
 		{"edit", "Edit replicas", "Lists the partitions of topics, with replica lists that you can change.", scoped(), solveEdit},
 		{"json", "Paste a JSON plan", "Takes the file format of kafka-reassign-partitions and of barnabas plan.",
 			[]core.Field{{Name: "json", Label: "Plan", Kind: "lines", Help: `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2,3]}]}`}}, solveJSON},
@@ -196,19 +195,19 @@ func solveFactor(w *cluster.World, in url.Values) (plan.Assignment, error) {
 	if err != nil || n < 1 {
 		return nil, fmt.Errorf("%.80q is not a replication factor", in.Get("factor"))
 	}
-	if w.World.Moves == nil {
+	if w.Moves == nil {
 		return nil, errNoScope
 	}
 	return w.Factor(int(n))
 }
 
 func solveEdit(w *cluster.World, _ url.Values) (plan.Assignment, error) {
-	if w.World.Moves == nil {
+	if w.Moves == nil {
 		return nil, errNoScope
 	}
 	to := plan.Assignment{}
 	for _, p := range w.Partitions {
-		if w.World.Moves(p.Partition) {
+		if w.Moves(p.Partition) {
 			to[p.Partition] = p.Replicas
 		}
 	}

@@ -15,10 +15,8 @@ import (
 )
 
 func smallWorld() *cluster.World {
-	return &cluster.World{Alive: []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}}, InSync: map[plan.Partition]int{{Topic: "orders"}: 2, {Topic: "orders", ID: 1}: 2}, World: plan.World{
-		Brokers:    []plan.Broker{{ID: 1}, {ID: 2}, {ID: 3}},
-		Partitions: []plan.Placed{{Partition: plan.Partition{Topic: "orders"}, Replicas: []int32{1, 2}, Bytes: 100}, {Partition: plan.Partition{Topic: "orders", ID: 1}, Replicas: []int32{1, 2}, Bytes: 100}},
-	}}
+	return &cluster.World{Alive: []cluster.Broker{{ID: 1}, {ID: 2}, {ID: 3}}, InSync: map[plan.Partition]int{{Topic: "orders"}: 2, {Topic: "orders", ID: 1}: 2}, Brokers: []plan.Broker{{ID: 1}, {ID: 2}, {ID: 3}},
+		Partitions: []plan.Placed{{Partition: plan.Partition{Topic: "orders"}, Replicas: []int32{1, 2}, Bytes: 100}, {Partition: plan.Partition{Topic: "orders", ID: 1}, Replicas: []int32{1, 2}, Bytes: 100}}}
 }
 
 func TestTheThrottleFieldTakesUnits(t *testing.T) {
@@ -43,7 +41,7 @@ func TestEveryGoalMakesAValidPlan(t *testing.T) {
 		require.NoError(t, err, g.Name)
 		assert.NoError(t, reassignment.CheckTargets(w, to), g.Name)
 		if want, exact := changes[g.Name]; exact {
-			assert.Len(t, w.Changes(to), want, g.Name)
+			assert.Len(t, w.Placement().Changes(to), want, g.Name)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (d *draft) plan() *runner.Plan {
 }
 
 func (d *draft) preview() plan.Preview {
-	return d.world.Preview(d.world.Changes(d.targets))
+	return d.world.Preview(d.world.Placement().Changes(d.targets))
 }
 
 func PlanPreviewPage() core.Page {

@@ -97,7 +97,7 @@ type Entry struct {
 // change replaces the partition's entry of an earlier round.
 func (p *Plan) Add(w *cluster.World, targets plan.Assignment) {
 	var added []Reassignment
-	changes := w.Changes(targets)
+	changes := w.Placement().Changes(targets)
 	for _, c := range w.Preview(changes).Changes {
 		added = append(added, Reassignment{Topic: c.Topic, ID: c.ID, From: c.From, To: c.To, Bytes: c.Bytes, State: Pending})
 	}

@@ -13,7 +13,7 @@ import (
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/native/internal/reassign"
-	"barnabas/tools/plan/placement"
+	"barnabas/tools/plan"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -64,7 +64,7 @@ func drain(c *command.Call) (output.Document, error) {
 	out := &command.Changes{Version: documents.Version, DryRun: false, Changes: []command.Change{}}
 	err = runRounds(c, d, w, k, out)
 	if err != nil && marked && c.String("output") == "table" {
-		c.Note("Still marked as drained: %s. 'barnabas broker undrain' removes the mark.", placement.BrokerList(d.Brokers))
+		c.Note("Still marked as drained: %s. 'barnabas broker undrain' removes the mark.", plan.BrokerList(d.Brokers))
 	}
 	return out.UnlessEmpty(err), err
 }
@@ -137,13 +137,13 @@ func markDrained(c *command.Call, leaving []int32) (marked bool) {
 	const consequence = "new topics and later plans may put replicas there again"
 	err := c.Cluster.SetDrained(c.Ctx, leaving, true)
 	if err != nil && (c.String("output") == "table" || !errors.Is(err, cluster.ErrNoBrokerStates)) {
-		c.Note("Could not mark %s as drained, so %s: %v", placement.BrokerList(leaving), consequence, err)
+		c.Note("Could not mark %s as drained, so %s: %v", plan.BrokerList(leaving), consequence, err)
 	}
 	if err != nil || c.String("output") != "table" {
 		return err == nil
 	}
 	if older, _ := c.Cluster.BrokersIgnoringDrains(c.Ctx); len(older) > 0 { // only a hint
-		c.Note("Topics that are created by %s may still get replicas on drained brokers: Apache Kafka and brokers without this feature ignore the mark.", placement.BrokerList(older))
+		c.Note("Topics that are created by %s may still get replicas on drained brokers: Apache Kafka and brokers without this feature ignore the mark.", plan.BrokerList(older))
 	}
 	return true
 }

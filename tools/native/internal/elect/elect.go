@@ -17,7 +17,6 @@ import (
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -146,7 +145,7 @@ func undoneElections(c *command.Call, due []election, failed map[plan.Partition]
 		return nil
 	}
 	if c.String("output") == "table" {
-		c.Note("Warning: there is no response from the newly elected %s.", placement.BrokerList(silent))
+		c.Note("Warning: there is no response from the newly elected %s.", plan.BrokerList(silent))
 	}
 	// The brokers may only be out of this host's reach, so the metadata decides.
 	leaders := readLeaders(c)

@@ -13,7 +13,7 @@ import (
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
-	"barnabas/tools/plan/placement"
+	"barnabas/tools/plan"
 )
 
 const (
@@ -131,7 +131,7 @@ func blocking(v *healthDocument) []finding.Finding {
 }
 
 func noteMissingTopics(s *cluster.Snapshot) {
-	if len(s.Topics) == 0 && len(cluster.SizesByTopic(s.Dirs)) > 0 && !slices.Contains(s.Optional, placement.HiddenTopics) {
+	if len(s.Topics) == 0 && len(cluster.SizesByTopic(s.Dirs)) > 0 && !slices.Contains(s.Optional, plan.HiddenTopics) {
 		s.Unread = append(s.Unread, "topics: the brokers have logs, but list no topics yet")
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
-	"barnabas/tools/plan/placement"
+	"barnabas/tools/plan"
 )
 
 func TestHealthWaitsAndSaysForWhat(t *testing.T) {
@@ -69,7 +69,7 @@ func TestHealthWaitsForTheTopicsOfBrokersWithLogs(t *testing.T) {
 	}{
 		"starting":       {logs, nil, 10 * time.Second, 10 * time.Second},
 		"empty":          {nil, nil, time.Hour, 0},
-		"hidden by ACLs": {logs, []string{placement.HiddenTopics}, time.Hour, 0},
+		"hidden by ACLs": {logs, []string{plan.HiddenTopics}, time.Hour, 0},
 		"stray logs":     {logs, nil, time.Hour, topicsWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {

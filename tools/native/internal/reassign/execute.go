@@ -14,7 +14,6 @@ import (
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -75,7 +74,7 @@ func Start(c *command.Call, w *cluster.World, k reassignment.Work) (refused map[
 	}
 	unreachable, err := startReassignments(c, w, k.Start, rate)
 	if len(unreachable) > 0 {
-		c.Note("Only registered brokers can be throttled, so %s cannot.", placement.BrokerList(unreachable))
+		c.Note("Only registered brokers can be throttled, so %s cannot.", plan.BrokerList(unreachable))
 	}
 	if partly, is := errors.AsType[*cluster.RefusedError](err); is {
 		refused = partly.Partitions

@@ -62,7 +62,7 @@ var goals = []goal{
 				return nil, command.UsageErrorf("--topic or --match is required")
 			}
 			to, err := w.Factor(int(n))
-			return w.Changes(to), err
+			return w.Placement().Changes(to), err
 		}},
 	{"racks", "spread the replicas of partitions over the racks", "", 0, 0, "Reassigns only partitions with more replicas in one rack than necessary.", nil,
 		func(c *command.Call, w *cluster.World) (plan.Assignment, error) { return w.Placement().SpreadRacks() }},

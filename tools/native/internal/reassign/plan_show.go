@@ -28,7 +28,7 @@ func planShow(c *command.Call) (*PlanDocument, error) {
 		if err := reassignment.CheckTargets(w, to); err != nil {
 			return nil, err
 		}
-		return w.Changes(to), nil
+		return w.Placement().Changes(to), nil
 	})
 	if err != nil || len(dirs) == 0 {
 		return d, err

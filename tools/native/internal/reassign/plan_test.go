@@ -30,7 +30,7 @@ func smallWorld() *cluster.World {
 
 func TestAPlanShowsItsCostAndItsRollback(t *testing.T) {
 	w := smallWorld()
-	to, err := w.Vacate([]int32{1}, nil)
+	to, err := w.Placement().Vacate([]int32{1}, nil)
 	require.NoError(t, err)
 	d := PlanOf("drain 1", w, to, impact.OfPlan(w, nil, to, 20))
 	var out strings.Builder
@@ -61,7 +61,7 @@ Warning: broker 3 would receive 3.0 kB but has only 1.5 kB free.
 
 func TestAPlanFileWorksWithKafkasToolAndTheNativeOne(t *testing.T) {
 	w := smallWorld()
-	to, err := w.Vacate([]int32{1}, nil)
+	to, err := w.Placement().Vacate([]int32{1}, nil)
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "plan.json")
 	require.NoError(t, save(path, PlanOf("drain 1", w, to, impact.Plan{})))

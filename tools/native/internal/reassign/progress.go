@@ -19,7 +19,6 @@ import (
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -61,7 +60,7 @@ func (l progressLine) state() string {
 	case l.NoLeader:
 		return "waits for a leader"
 	case len(l.Offline) > 0:
-		return "waits for " + placement.BrokerList(l.Offline)
+		return "waits for " + plan.BrokerList(l.Offline)
 	case l.Stalled:
 		return "stalled"
 	}
@@ -166,14 +165,14 @@ func (d *progressDocument) obstacles() (texts []string) {
 		texts = append(texts, "waiting for a leader of "+textfile.List(leaderless, ", "))
 	}
 	if len(offline) > 0 {
-		texts = append(texts, "waiting for offline replicas on "+placement.BrokerList(offline)+" (start or repair a broker, or drain it if it is lost)")
+		texts = append(texts, "waiting for offline replicas on "+plan.BrokerList(offline)+" (start or repair a broker, or drain it if it is lost)")
 	}
 	if len(texts) == 0 && d.writes > 0 {
 		texts = append(texts, d.outrunText())
 	}
 	nothingToCopy := d.Left == nil || *d.Left == 0
 	if len(texts) == 0 && len(behind) > 0 && (nothingToCopy || d.Stalled && !d.copying) {
-		texts = append(texts, "waiting for replicas on "+placement.BrokerList(behind)+" to join the ISR")
+		texts = append(texts, "waiting for replicas on "+plan.BrokerList(behind)+" to join the ISR")
 	}
 	return texts
 }

@@ -16,7 +16,6 @@ import (
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/plan"
-	"barnabas/tools/plan/placement"
 	"barnabas/tools/workflow/reassignment"
 )
 
@@ -76,7 +75,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err := Admit(c, d, k); err != nil {
 				return nil, err
 			}
-			if err := saveOnce(c, c.String("rollback"), d.Rollback, len(w.Changes(targets)) == 0); err != nil {
+			if err := saveOnce(c, c.String("rollback"), d.Rollback, len(w.Placement().Changes(targets)) == 0); err != nil {
 				return nil, err
 			}
 			out := &command.Changes{Version: documents.Version, DryRun: c.Bool("dry-run"), Changes: []command.Change{}}
@@ -223,6 +222,6 @@ func noteStillDrained(c *command.Call, cancelled cluster.Moves) {
 	}
 	if len(drained) > 0 {
 		c.Note("Still marked as drained: %s. 'barnabas broker undrain' removes the mark. "+
-			"The preferred leaders that the drain has changed stay changed until its rollback plan is run.", placement.BrokerList(drained))
+			"The preferred leaders that the drain has changed stay changed until its rollback plan is run.", plan.BrokerList(drained))
 	}
 }

@@ -108,7 +108,7 @@ func TestAPlanBesideOthersNeedsAdditional(t *testing.T) {
 func TestAPlanThatOverfillsABrokerNeedsYes(t *testing.T) {
 	t.Parallel()
 	w := smallWorld()
-	to, err := w.Vacate([]int32{1}, nil)
+	to, err := w.Placement().Vacate([]int32{1}, nil)
 	require.NoError(t, err)
 	admit := command.Spec{Name: "admit", Alters: true, Risky: true, Run: func(c *command.Call) (output.Document, error) {
 		return nil, Admit(c, PlanOf("drain 1", w, to, impact.Plan{}), reassignment.Work{Start: to})

@@ -21,5 +21,5 @@ func topicStates(c *command.Call, partitions plan.Assignment) []cluster.Topic {
 }
 
 func ReplicaWarnings(c *command.Call, w *cluster.World, targets plan.Assignment) warning.List {
-	return warning.Replicas(w, targets, topicStates(c, w.Changes(targets)))
+	return warning.Replicas(w, targets, topicStates(c, w.Placement().Changes(targets)))
 }

@@ -243,7 +243,7 @@ func (a alteration) world() (*cluster.World, error) {
 		if err != nil {
 			return nil, err
 		}
-		w.World.Moves = func(p plan.Partition) bool { return p.Topic == a.topic.Name }
+		w.Moves = func(p plan.Partition) bool { return p.Topic == a.topic.Name }
 		listed := 0
 		for _, p := range w.Partitions {
 			if p.Topic == a.topic.Name {

@@ -1,7 +1,4 @@
-// Package placement measures where a cluster's replicas are, and plans where they should be. It is
-// pure: the same cluster gives the same plan. docs/design/placement.md explains the measure and the
-// search.
-package placement
+package plan
 
 import (
 	"cmp"
@@ -43,9 +40,6 @@ type Broker struct {
 func BrokerList(ids []int32) string {
 	return phrase.Brokers(slices.Compact(slices.Sorted(slices.Values(ids))))
 }
-
-// Assignment has the replicas of some partitions.
-type Assignment = map[Partition][]int32
 
 // Cluster is what is measured and planned. Its plans list only the partitions that change.
 type Cluster struct {
