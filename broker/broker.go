@@ -13,7 +13,6 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/accounting"
-	"barnabas/broker/accounting/nearlimit"
 	"barnabas/broker/api"
 	"barnabas/broker/coordinator/statetopic"
 	"barnabas/broker/damage/scrub"
@@ -34,7 +33,6 @@ import (
 	"barnabas/broker/partition/isr"
 	"barnabas/broker/partition/logends"
 	"barnabas/broker/peer"
-	"barnabas/broker/peer/peerclient"
 	"barnabas/broker/process"
 	"barnabas/broker/security"
 	"barnabas/broker/tiering/tieredstorage"
@@ -91,17 +89,17 @@ type Broker struct {
 	startup    startupProgress
 
 	// Requests to other brokers.
-	peers *peerclient.Pool
+	peers *peer.Pool
 	// txnMarkerPeers sends transaction markers. It is separate from peers, because a marker waits
 	// for replication and blocks its connection meanwhile.
-	txnMarkerPeers *peerclient.Pool
+	txnMarkerPeers *peer.Pool
 	// lagPeers sends the requests that measure consumer lag. It is separate, so that a metrics
 	// scrape does not delay ISR changes or transaction markers.
-	lagPeers *peerclient.Pool
+	lagPeers *peer.Pool
 	znodes   *znodeaudit.Observer
 	// controlPlanePeers connects over the control plane listener. If there is no such listener, it
 	// equals peers.
-	controlPlanePeers *peerclient.Pool
+	controlPlanePeers *peer.Pool
 
 	// Storage.
 	disks          *vfs.Bounded
@@ -138,7 +136,7 @@ type Broker struct {
 	rebalances measure.Rebalances
 	process    *process.Sampler
 	clients    *accounting.Table
-	limits     *nearlimit.Monitor
+	limits     *accounting.LimitMonitor
 
 	registration struct {
 		sync.Mutex

@@ -3,15 +3,15 @@ package broker
 import (
 	"context"
 
-	"barnabas/broker/accounting/nearlimit"
+	"barnabas/broker/accounting"
 	"barnabas/broker/coordinator/footprint"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/host/memory"
 	"barnabas/internal/protocol/extension"
 )
 
-func (b *Broker) newLimitMonitor() *nearlimit.Monitor {
-	return nearlimit.New(nearlimit.Sources{
+func (b *Broker) newLimitMonitor() *accounting.LimitMonitor {
+	return accounting.NewLimitMonitor(accounting.LimitSources{
 		State:         b.measureClientState,
 		Buffers:       b.bufferBytes,
 		ConnectionUse: b.listeners.Server.ConnectionUse,
@@ -23,7 +23,7 @@ func (b *Broker) newLimitMonitor() *nearlimit.Monitor {
 
 // measureClientState returns the count and the bytes of each kind of state that clients create. It
 // fails if a coordinator does not respond before ctx ends.
-func (b *Broker) measureClientState(ctx context.Context) (map[extension.StateKind]nearlimit.Amount, error) {
+func (b *Broker) measureClientState(ctx context.Context) (map[extension.StateKind]accounting.Amount, error) {
 	groups, err := b.groups.Footprint(ctx)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (b *Broker) measureClientState(ctx context.Context) (map[extension.StateKin
 		sessions.Add(footprint.ShareSessions(count, partitions), 1)
 	}
 	producers, server := b.logs.ProducerIDs(), b.listeners.Server
-	return map[extension.StateKind]nearlimit.Amount{
+	return map[extension.StateKind]accounting.Amount{
 		extension.ProducerIDs:      {Count: int64(producers.Count), Bytes: producers.Bytes},
 		extension.TransactionalIDs: {Count: transactions.Count, Bytes: transactions.Bytes},
 		extension.Groups:           {Count: groups.Groups.Count, Bytes: groups.Groups.Bytes + groups.Offsets.Bytes},

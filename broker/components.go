@@ -14,13 +14,12 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/partition/isr"
 	"barnabas/broker/peer"
-	"barnabas/broker/peer/peerclient"
 	"barnabas/broker/txn/producerids"
 	"barnabas/broker/undeleting"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/sockets/sockbuf"
+	"barnabas/internal/host/sockets"
 )
 
 // connectComponents creates the components that depend on each other.
@@ -130,7 +129,7 @@ func (b *Broker) newFailureDetector() *detector.Detector {
 		FlushAlways:  v.String("barnabas.flush.policy") == "always",
 		Listener:     v.InterBrokerListener(),
 		Security:     b.security.InterBroker(),
-		Pools:        []*peerclient.Pool{b.peers, b.controlPlanePeers, b.txnMarkerPeers, b.lagPeers, b.shares.statePeers, b.shares.deadLetterPeers},
+		Pools:        []*peer.Pool{b.peers, b.controlPlanePeers, b.txnMarkerPeers, b.lagPeers, b.shares.statePeers, b.shares.deadLetterPeers},
 		LimitedSince: b.listeners.Server.LimitedSince,
 		Disconnect:   b.listeners.Server.Disconnect,
 		Go:           b.background.Go,
@@ -140,14 +139,14 @@ func (b *Broker) newFailureDetector() *detector.Detector {
 	})
 }
 
-func (b *Broker) newPool(listener string, secured peer.Security) *peerclient.Pool {
-	return peerclient.NewPool(peerclient.Config{
+func (b *Broker) newPool(listener string, secured peer.Security) *peer.Pool {
+	return peer.NewPool(peer.PoolConfig{
 		BrokerID: b.brokerID, Cluster: b.cluster, Listener: listener,
 		Timeout: b.values.Millis("request.timeout.ms"), Security: secured, Log: logging.Part(b.log, "peer"),
 	})
 }
 
-func (b *Broker) newInterBrokerPool() *peerclient.Pool {
+func (b *Broker) newInterBrokerPool() *peer.Pool {
 	return b.newPool(b.values.InterBrokerListener(), b.security.InterBroker())
 }
 
@@ -174,7 +173,7 @@ func (b *Broker) dialLeader(leader partition.Endpoint, _ int) fetcher.Transport 
 		Addr:          net.JoinHostPort(leader.Host, strconv.Itoa(int(leader.Port))),
 		ClientID:      fmt.Sprintf("broker-%d-fetcher", b.brokerID),
 		Timeout:       b.values.Millis("replica.socket.timeout.ms"),
-		ReceiveBuffer: sockbuf.Receive(int(b.values.Int("replica.socket.receive.buffer.bytes"))),
+		ReceiveBuffer: sockets.ReceiveBufferToSet(int(b.values.Int("replica.socket.receive.buffer.bytes"))),
 		Security:      b.security.InterBroker(),
 		BoundFetches:  true,
 		Log:           logging.Part(b.log, "fetcher"),

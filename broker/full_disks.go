@@ -9,7 +9,7 @@ import (
 
 	"barnabas/broker/diskspace"
 	"barnabas/broker/logdirs"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
@@ -62,7 +62,7 @@ func (b *Broker) watchDiskSpace() {
 	})
 }
 
-func (b *Broker) resignFullLeaders(others *peerclient.Pool) {
+func (b *Broker) resignFullLeaders(others *peer.Pool) {
 	ctx, cancel := context.WithTimeout(b.ctx, peerSpaceTimeout)
 	defer cancel()
 	var mu sync.Mutex

@@ -18,7 +18,6 @@ import (
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/host/vfs/volume"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -91,7 +90,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		Cleaner:                       cleanerConfig(b.configs.Values()),
 		QuarantineBytes:               func() int64 { return b.configs.Values().Int("barnabas.quarantine.max.bytes") },
 		KeptMinFreePercent:            int(v.Int("barnabas.deleted.topic.min.free.percent")),
-		Volumes:                       volume.OS{},
+		Volumes:                       vfs.OSVolumes{},
 		BrokerEpoch:                   b.BrokerEpoch,
 		Now:                           time.Now,
 		Log:                           logging.Part(b.log, "log"),

@@ -5,7 +5,7 @@ import (
 	"barnabas/broker/partition/logends"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/storage/commitlog/logrecovery"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Options are what a broker takes from its process, beside its config. All are optional.
@@ -13,7 +13,7 @@ type Options struct {
 	// JavaOptions are JVM options as in KAFKA_OPTS, which can name a JAAS file and a krb5.conf.
 	JavaOptions string
 	// Progress shows what is left of loading the logs.
-	Progress *logrecovery.Progress
+	Progress *commitlog.RecoveryProgress
 
 	// The other fields are for a broker that shares its process, as in a test. No config, flag or
 	// variable sets them.

@@ -12,13 +12,11 @@ import (
 	"barnabas/broker/process"
 	"barnabas/broker/undeleting"
 	"barnabas/broker/unreferenced"
-	"barnabas/broker/unreferenced/leftovers"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/protocol/wire/ordering"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
 	"barnabas/zkstate/brokerstate"
@@ -67,7 +65,7 @@ func (b *Broker) Serve(controller Controller) {
 		b.background.Go(func() { b.deletedNotes.PurgeShareState(b.ctx, b.groups, b.cluster, interval) })
 	}
 	b.detector.Start(b.ctx)
-	b.listeners.Server.Serve(ordering.Kafka{Handler: b.gate})
+	b.listeners.Server.Serve(wire.KafkaOrder{Handler: b.gate})
 }
 
 func (b *Broker) newAdmin() *admin.Admin {
@@ -148,7 +146,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		Undelete: &undeleting.Service{Notes: b.deletedNotes, Logs: b.logs, Replicas: b.replicas, Groups: b.groups},
 		Unreferenced: unreferenced.New(b.ctx, map[string]unreferenced.Source{
 			extension.RemoteData: b.tiered.Unreferenced(),
-			extension.LocalData:  leftovers.Source{BrokerID: b.brokerID, ZK: b.zk, FS: b.files, Logs: b.logs, Replicas: b.replicas},
+			extension.LocalData:  unreferenced.LocalData{BrokerID: b.brokerID, ZK: b.zk, FS: b.files, Logs: b.logs, Replicas: b.replicas},
 		}),
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"barnabas/broker/coordinator/statetopic"
 	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/lifecycle/listeners/budget"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/broker/sharing"
 	"barnabas/broker/zkwatch/registrations"
 	"barnabas/internal/base/logging"
@@ -18,7 +18,7 @@ type shareGroups struct {
 	store   *sharing.Store
 	service *sharing.Service
 	// Both kinds of request wait for replication, and would delay others on their connections.
-	statePeers, deadLetterPeers *peerclient.Pool
+	statePeers, deadLetterPeers *peer.Pool
 }
 
 func (b *Broker) connectShareGroups() {

@@ -8,12 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/peer/peerclient"
 	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/wire"
 )
 
 // This file connects package logcheck to the brokers and the timers. A Barnabas broker adds a report
@@ -245,13 +245,13 @@ func (p *partition) setLeadership(l leadership) {
 // reports, such as Apache Kafka, for their log end offsets.
 func (o *outbox) flushListOffsets(c *Core) {
 	for _, id := range lists.SortedKeys(o.lengths) {
-		var targets []peerclient.Target
+		var targets []wire.Target
 		for _, name := range o.lengths[id].topics() {
 			for number := range o.lengths[id].of(name) {
-				targets = append(targets, peerclient.NewTarget(name, number, peerclient.AnyEpoch))
+				targets = append(targets, wire.NewTarget(name, number, wire.AnyLeaderEpoch))
 			}
 		}
-		req := peerclient.ListOffsets(peerclient.DebuggingConsumer, peerclient.Latest, targets...)
+		req := wire.NewListOffsets(wire.DebuggingReplicaID, wire.LatestTimestamp, targets...)
 		req.Version = listOffsetsVersion
 		c.send(id, req)
 	}

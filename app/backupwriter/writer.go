@@ -48,7 +48,7 @@ func (Writer) Run(ctx context.Context, job backups.Job) error {
 	if err != nil {
 		return err
 	}
-	memlimit.AtMost(softLimit)
+	limits.AtMost(softLimit)
 	if job.MetricsAddress != "" {
 		paths := http.NewServeMux()
 		paths.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {

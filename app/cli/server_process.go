@@ -74,8 +74,8 @@ func logFailure(log *logrus.Entry, err error) error {
 // within its cgroup's memory. Native commands do not call it, so that they end quietly in a pipe.
 func runAsServer(log *logrus.Entry) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // child processes would inherit Ignore
-	memlimit.Follow(log)
-	memlimit.ReleaseWhenQuiet()
+	limits.Follow(log)
+	limits.ReleaseWhenQuiet()
 	if err := relaxTimers(); err != nil {
 		log.Debugf("Cannot set the timer slack: %v", err)
 	}

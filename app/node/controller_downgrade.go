@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/peer"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 )
 
 // A broker that is too old for the controller's inter.broker.protocol.version may register after
@@ -19,25 +19,25 @@ import (
 func (s *controllerSender) learnVersions(p *brokerChannel, req kmsg.Request) {
 	line := peer.NewLine(p.config)
 	defer line.Close()
-	apis, err := line.APIs(s.ctx)
-	if highest, serves := apis[kmsg.Key(req.Key())]; err != nil || !serves || highest >= req.GetVersion() {
+	served, err := line.APIs(s.ctx)
+	if highest, serves := served[kmsg.Key(req.Key())]; err != nil || !serves || highest >= req.GetVersion() {
 		return
 	}
 	s.log.Errorf("The controller's %s is too high: %v. Until then that broker gets controller requests at lower versions, "+
-		"and this one cannot replicate from it", ibp.Key, apis.TooOld(p.config.ID))
-	if apis.Release() != "" {
-		p.older.Store(&apis)
+		"and this one cannot replicate from it", apis.IBPKey, served.TooOld(p.config.ID))
+	if served.Release() != "" {
+		p.older.Store(&served)
 	}
 }
 
 // send sends req at a version that the broker serves, as far as that is known.
 func (p *brokerChannel) send(ctx context.Context, req kmsg.Request, done func(kmsg.Response, error)) {
-	apis := p.older.Load()
-	if apis == nil {
+	served := p.older.Load()
+	if served == nil {
 		p.Send(ctx, req, done)
 		return
 	}
-	parts := downgrade(req, (*apis)[kmsg.Key(req.Key())])
+	parts := downgrade(req, (*served)[kmsg.Key(req.Key())])
 	p.Send(ctx, parts[0], func(first kmsg.Response, err error) {
 		if err != nil || len(parts) == 1 {
 			done(first, err)

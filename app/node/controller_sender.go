@@ -14,7 +14,7 @@ import (
 
 	"barnabas/broker/peer"
 	"barnabas/controller"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 )
 
 // controllerSender sends controller requests to brokers, this one included, over one connection
@@ -38,7 +38,7 @@ type controllerSender struct {
 type brokerChannel struct {
 	*peer.Peer
 	config peer.Config
-	older  atomic.Pointer[ibp.APIs] // set if the broker does not serve the controller's request versions
+	older  atomic.Pointer[apis.MaxVersions] // set if the broker does not serve the controller's request versions
 
 	mu     sync.Mutex
 	outage outage

@@ -18,7 +18,7 @@ import (
 	"barnabas/config"
 	"barnabas/controller"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/storage/commitlog/logrecovery"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -70,7 +70,7 @@ type Node struct {
 	console    io.Closer       // nil without barnabas.console.listener
 	ballast    []byte
 
-	recovery logrecovery.Progress
+	recovery commitlog.RecoveryProgress
 	serving  atomic.Bool // set once scrapes and probes may use the broker
 
 	cancel   context.CancelFunc

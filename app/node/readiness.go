@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/wait"
-	"barnabas/internal/storage/commitlog/logrecovery"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
@@ -64,7 +64,7 @@ func (n *Node) serveProbes() {
 }
 
 // startupReason says why a broker that does not serve yet is not ready.
-func startupReason(loading []*logrecovery.Dir) error {
+func startupReason(loading []*commitlog.DirProgress) error {
 	if len(loading) == 0 {
 		return errors.New("the broker is starting")
 	}

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"barnabas/broker/metrics"
-	"barnabas/internal/storage/commitlog/logrecovery"
+	"barnabas/internal/storage/commitlog"
 )
 
 // States of a broker that does not serve yet, as Kafka numbers them.
@@ -24,7 +24,7 @@ func (n *Node) measureBroker(s *metrics.Scrape) {
 
 // measureStartup shows the log directories that are being loaded. As in Kafka, their series exist only
 // meanwhile.
-func measureStartup(s *metrics.Scrape, loading []*logrecovery.Dir) {
+func measureStartup(s *metrics.Scrape, loading []*commitlog.DirProgress) {
 	if len(loading) == 0 {
 		s.Set(&metrics.BrokerState, stateStarting)
 		return

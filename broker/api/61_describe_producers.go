@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/extension/opentxns"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate/admin"
@@ -19,7 +19,7 @@ import (
 // transactional producers of a partition, as this broker's replica has it. Clients usually send it
 // to the leader.
 func (d *Dispatcher) describeProducers(c *call, req *kmsg.DescribeProducersRequest) {
-	resp := producersResponse{DescribeProducersResponse: kmsg.NewPtrDescribeProducersResponse(), onlyOpen: opentxns.IsLimited(req)}
+	resp := producersResponse{DescribeProducersResponse: kmsg.NewPtrDescribeProducersResponse(), onlyOpen: extension.IsLimitedToOpenTxns(req)}
 	for i := range req.Topics {
 		t := kmsg.NewDescribeProducersResponseTopic()
 		t.Topic = req.Topics[i].Topic

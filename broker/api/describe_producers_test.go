@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/extension/opentxns"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -35,7 +35,7 @@ func TestDescribeProducersListsAllProducersOrOnlyTheOpenTransactions(t *testing.
 	require.Len(t, rows[1].ActiveProducers, producers)
 	require.Equal(t, open, rows[1].ActiveProducers[inTransaction])
 
-	opentxns.Limit(req)
+	extension.LimitToOpenTxns(req)
 	rows = w.request(req).(*kmsg.DescribeProducersResponse).Topics[0].Partitions
 	require.Len(t, rows[1].ActiveProducers, 1)
 	require.Equal(t, open, rows[1].ActiveProducers[0])

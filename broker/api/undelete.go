@@ -14,7 +14,6 @@ import (
 	"barnabas/broker/undeleting"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/topicaccess"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/undelete"
 )
@@ -97,14 +96,14 @@ func (d *Dispatcher) missingACL(c *call, command *undelete.Command) string {
 func (d *Dispatcher) widensAccess(old, name string) bool {
 	var policy acl.Policy
 	entries := func(topic string) []acl.Entry {
-		found := d.deps.Authorizer.Find(topicaccess.Filter(topic))
+		found := d.deps.Authorizer.Find(acl.TopicFilter(topic))
 		if len(found) == 0 {
 			policy.AllowUnlisted = d.allows(&acl.Subject{}, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic)
 		}
-		return topicaccess.Entries(found, topic)
+		return acl.TopicEntries(found, topic)
 	}
 	before, after := entries(old), entries(name)
-	gains, err := topicaccess.Gains(policy, before, after)
+	gains, err := acl.Gains(policy, before, after)
 	return err != nil || len(gains) > 0
 }
 

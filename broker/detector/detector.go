@@ -17,7 +17,6 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/broker/peer"
-	"barnabas/broker/peer/peerclient"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension"
@@ -59,7 +58,7 @@ type Config struct {
 	// ConnectionsFull returns the connection limit that this broker has reached, or the zero value.
 	ConnectionsFull func() extension.ConnectionsFull
 	// Pools have the broker's other connections to its peers. Those to a silent peer are closed.
-	Pools []*peerclient.Pool
+	Pools []*peer.Pool
 	// Disconnect closes all connections to this broker.
 	Disconnect func(reason error)
 
@@ -81,7 +80,7 @@ type Replicas interface {
 // since the log file may be on the disk that hangs.
 type Detector struct {
 	cfg    Config
-	probes *peerclient.Pool
+	probes *peer.Pool
 
 	due             chan struct{} // signals that this broker's report must be published again
 	reportsChanged  chan struct{}
@@ -105,7 +104,7 @@ func New(cfg Config) *Detector {
 	if d.off() {
 		return d
 	}
-	d.probes = peerclient.NewPool(peerclient.Config{
+	d.probes = peer.NewPool(peer.PoolConfig{
 		BrokerID: cfg.BrokerID, Cluster: cfg.Cluster, Listener: cfg.Listener,
 		Timeout: cfg.Timeout, Security: cfg.Security, Log: cfg.Log,
 	})

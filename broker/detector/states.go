@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"barnabas/broker/detector/roles"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
@@ -63,7 +62,7 @@ func (d *Detector) pollStates(ctx context.Context) {
 // controller reaches this broker.
 func (d *Detector) readStates(ctx context.Context, fencing liveness.Fencing) []partition.LeaderAndISRPartition {
 	read := func(ops ...zkstate.Op) ([]zkstate.Result, error) { return d.cfg.ZK.Do(ctx, ops) }
-	controller, epoch := roles.Controller(read)
+	controller, epoch := ReadController(read)
 	// If this broker is not registered, another process may own its id.
 	if controller < 0 || !fencing.Uninformed(d.cfg.BrokerID, controller) || !d.cfg.Registered() {
 		return nil
@@ -74,7 +73,7 @@ func (d *Detector) readStates(ctx context.Context, fencing liveness.Fencing) []p
 			tps = append(tps, topicref.TopicPartition{Topic: t.Name, Partition: p.ID})
 		}
 	}
-	states := roles.Read(read, tps)
+	states := ReadRoles(read, tps)
 	var topics []metadata.Topic
 	for _, s := range states {
 		if len(topics) == 0 || topics[len(topics)-1].Name != s.Topic {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"barnabas/internal/host/vfs/volume"
+	"barnabas/internal/host/vfs"
 )
 
 // isRoot is false for the root of a user namespace, which has no privilege on the host's disks.
@@ -27,5 +27,5 @@ func ReservedForRoot(dir string) int64 {
 	// ext4 keeps 2 % of its device, at most 4096 blocks, even from root. st.Blocks omits the journal
 	// and the inode tables, hence 2.5 %.
 	kept := min(int64(st.Blocks)/40, 4096)
-	return max(int64(st.Bfree)-kept-int64(st.Bavail), 0) * volume.BlockSize(&st)
+	return max(int64(st.Bfree)-kept-int64(st.Bavail), 0) * vfs.BlockSize(&st)
 }

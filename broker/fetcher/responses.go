@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/partition"
-	"barnabas/broker/peer/peerclient"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/wire"
 )
 
 // partitionError is an error that the leader returned for one partition, to be logged.
@@ -188,15 +188,15 @@ var errNoResponse = errors.New("the partition is missing from the leader's respo
 
 // offsetsRequest builds the ListOffsets request for the leader's log end or log start offsets.
 func (c *core) offsetsRequest(ps []*followedPartition, ends bool) *kmsg.ListOffsetsRequest {
-	targets := make([]peerclient.Target, len(ps))
+	targets := make([]wire.Target, len(ps))
 	for i, p := range ps {
-		targets[i] = peerclient.NewTarget(p.tp.Topic, p.tp.Partition, p.leaderEpoch)
+		targets[i] = wire.NewTarget(p.tp.Topic, p.tp.Partition, p.leaderEpoch)
 	}
-	timestamp := peerclient.Earliest
+	timestamp := wire.EarliestTimestamp
 	if ends {
-		timestamp = peerclient.Latest
+		timestamp = wire.LatestTimestamp
 	}
-	req := peerclient.ListOffsets(c.self, timestamp, targets...)
+	req := wire.NewListOffsets(c.self, timestamp, targets...)
 	req.Version = c.listOffsets
 	return req
 }

@@ -17,7 +17,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/netserver"
 	"barnabas/broker/partition"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/broker/quota"
 	"barnabas/broker/sharing"
 	"barnabas/broker/txn"
@@ -63,7 +63,7 @@ type Sources struct {
 
 	ConsumerLag bool // barnabas.metrics.consumer.lag.enable
 	LagLimits   LagLimits
-	LagPeers    *peerclient.Pool // sends the requests that measure consumer lag
+	LagPeers    *peer.Pool // sends the requests that measure consumer lag
 	Log         *logrus.Entry
 }
 

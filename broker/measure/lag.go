@@ -14,9 +14,10 @@ import (
 	"barnabas/broker/group"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/verdict"
+	"barnabas/internal/protocol/wire"
 )
 
 // lagScrapeTimeout is how long a scrape waits for the committed offsets, and then for the end
@@ -54,7 +55,7 @@ type lagCollector struct {
 	replicas        leaderLogs
 	localEndOffsets func([]topicref.TopicPartition) map[topicref.TopicPartition]int64
 	readingReplicas *atomic.Bool // the Collector's
-	peers           *peerclient.Pool
+	peers           *peer.Pool
 	log             *logrus.Entry
 	now             func() time.Time
 
@@ -242,7 +243,7 @@ func receive[T any](ctx context.Context, from <-chan T) (value T, ok bool) {
 // endOffsets gets the high watermarks of the groups' partitions, with one request to each leader.
 func (s *lagScrape) endOffsets(ctx context.Context, groups []groupOffsets) map[topicref.TopicPartition]int64 {
 	ends, requested := map[topicref.TopicPartition]int64{}, map[topicref.TopicPartition]bool{}
-	byLeader := map[int32][]peerclient.Target{}
+	byLeader := map[int32][]wire.Target{}
 	var local []topicref.TopicPartition
 	for _, g := range groups {
 		for _, of := range g.facts.Partitions {
@@ -256,7 +257,7 @@ func (s *lagScrape) endOffsets(ctx context.Context, groups []groupOffsets) map[t
 				local = append(local, o)
 				continue
 			}
-			byLeader[p.Leader] = append(byLeader[p.Leader], peerclient.Target{TopicPartition: o, LeaderEpoch: peerclient.AnyEpoch})
+			byLeader[p.Leader] = append(byLeader[p.Leader], wire.Target{TopicPartition: o, LeaderEpoch: wire.AnyLeaderEpoch})
 		}
 	}
 	if own, ok := readReplicasWithTimeout(s.readingReplicas, func() map[topicref.TopicPartition]int64 { return s.localEndOffsets(local) }); ok {
@@ -294,9 +295,9 @@ func localEndOffsets(replicas *partition.Manager, partitions []topicref.TopicPar
 	return ends
 }
 
-func (l *lagCollector) listEndOffsets(ctx context.Context, leader int32, targets []peerclient.Target) []kmsg.ListOffsetsResponseTopic {
-	slices.SortStableFunc(targets, func(a, b peerclient.Target) int { return cmp.Compare(a.Topic, b.Topic) })
-	req := peerclient.ListOffsets(peerclient.Consumer, peerclient.Latest, targets...)
+func (l *lagCollector) listEndOffsets(ctx context.Context, leader int32, targets []wire.Target) []kmsg.ListOffsetsResponseTopic {
+	slices.SortStableFunc(targets, func(a, b wire.Target) int { return cmp.Compare(a.Topic, b.Topic) })
+	req := wire.NewListOffsets(wire.ConsumerReplicaID, wire.LatestTimestamp, targets...)
 	resp, err := l.peers.Request(ctx, leader, req, lagListOffsetsVersion)
 	if err != nil {
 		l.log.WithError(err).Debugf("Could not get end offsets from broker %d for the consumer lag metrics", leader)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"barnabas/broker/metrics"
-	"barnabas/internal/host/limits/cpulimit"
+	"barnabas/internal/host/limits"
 	"barnabas/internal/protocol/apis"
 )
 
@@ -64,7 +64,7 @@ func (c *Collector) measureIdleRatios(now time.Time, set func(*metrics.Family, f
 	}
 	threads := runtime.GOMAXPROCS(0)
 	if idle, ok := c.meters.processors.Read(now, time.Duration(usage.Utime.Nano()+usage.Stime.Nano()), threads); ok {
-		set(&metrics.NetworkIdle, idleWithin(cpulimit.Usable(), idle, threads))
+		set(&metrics.NetworkIdle, idleWithin(limits.UsableCPUs(), idle, threads))
 	}
 }
 

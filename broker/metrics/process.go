@@ -14,7 +14,7 @@ import (
 
 	"barnabas/broker/metrics/mbean"
 	"barnabas/internal/base/version"
-	"barnabas/internal/host/limits/cpulimit"
+	"barnabas/internal/host/limits"
 )
 
 var started = time.Now()
@@ -63,7 +63,7 @@ func (p *process) measure(s *Scrape) {
 	s.Set(&appStartTime, float64(started.UnixMilli()))
 	s.SetText(&runtimeName, p.name)
 	s.beans.beans = append(s.beans.beans, p.delegate)
-	s.Set(&processors, math.Ceil(cpulimit.OfCgroup()))
+	s.Set(&processors, math.Ceil(limits.CgroupCPUs()))
 	if text, err := os.ReadFile("/proc/loadavg"); err == nil {
 		first, _, _ := strings.Cut(string(text), " ")
 		if load, err := strconv.ParseFloat(first, 64); err == nil {
@@ -80,7 +80,7 @@ func (p *process) measureCPU(now time.Time, set func(*Family, float64)) {
 		used := time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 		set(&processCPUTime, float64(used))
 		if idle, ok := p.own.Read(now, used, runtime.NumCPU()); ok {
-			set(&processCPULoad, min(1, (1-idle)*float64(runtime.NumCPU())/cpulimit.OfCgroup()))
+			set(&processCPULoad, min(1, (1-idle)*float64(runtime.NumCPU())/limits.CgroupCPUs()))
 		}
 	}
 	if busy, cpus := systemBusy(); cpus > 0 {

@@ -17,7 +17,6 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog/freeze"
 )
 
 // Requester has one request to the source in flight at a time. One goroutine calls it.
@@ -261,7 +260,7 @@ func (c *Copier) noteLookupLocked(r *replica, m metadata) {
 		c.logFor(r).Info("The source no longer has the topic. The copy is kept")
 	}
 	r.absent = absent
-	freeze.SetSourceDeleted(r.leader.Log, absent)
+	r.leader.Log.SetSourceDeleted(absent)
 	if absent {
 		r.stoppedLookups = 0
 	} else if r.stop != nil {

@@ -15,7 +15,7 @@ import (
 	"barnabas/broker/fetcher"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 )
 
 // Sink takes the batches of a partition from one leader of the source.
@@ -158,16 +158,16 @@ func (l *Line) Answer(response kmsg.Response, err error) {
 // deliver creates the line's consumer from an ApiVersions response, and passes any other response to
 // that consumer. It fails only for ApiVersions, if that has an error or no usable versions.
 func (l *Line) deliver(response kmsg.Response) error {
-	apis, isAPIVersions := response.(*kmsg.ApiVersionsResponse)
+	versions, isAPIVersions := response.(*kmsg.ApiVersionsResponse)
 	if !isAPIVersions {
 		l.consumer.Answer(response, l.partitionFailed)
 		return nil
 	}
-	err := kerr.ErrorForCode(apis.ErrorCode)
+	err := kerr.ErrorForCode(versions.ErrorCode)
 	if err != nil {
 		return err
 	}
-	l.consumer, err = fetcher.NewConsumer(l.all.Fetch, l.Leader, ibp.Served(apis))
+	l.consumer, err = fetcher.NewConsumer(l.all.Fetch, l.Leader, apis.ServedBy(versions))
 	return err
 }
 

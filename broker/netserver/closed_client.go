@@ -28,7 +28,7 @@ var (
 // endInput notes that the client has closed the connection, or only its sending side.
 func (c *conn) endInput() {
 	wasEnded := c.inputEnded.Swap(true)
-	if !wasEnded && c.server.rules != nil && c.inProgress.Load() > 0 {
+	if !wasEnded && c.inProgress.Load() > 0 {
 		time.AfterFunc(probeInterval, c.probeClient)
 	}
 }
@@ -40,7 +40,7 @@ func (c *conn) probeClient() {
 	// Only a response that is next and still missing can be begun.
 	waiting := c.mu.broken == nil && x != nil && !x.responded && !c.mu.writing
 	probed := waiting && x.sentFirstByte
-	begin := waiting && !probed && c.server.rules.WaitsForOtherClients(x.kind)
+	begin := waiting && !probed && c.server.handler.WaitsForOtherClients(x.kind)
 	if begin {
 		x.sentFirstByte = true
 		c.mu.writing = true

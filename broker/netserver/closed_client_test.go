@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/protocol/wire/ordering"
 )
 
 // withWaitingJoin runs a test over plaintext and TLS, with a client whose JoinGroup has no response.
@@ -16,7 +15,7 @@ func withWaitingJoin(t *testing.T, test func(t *testing.T, w *turns, join *wire.
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := &turns{handled: make(chan *wire.Request, 10)}
-			h := ordering.Kafka{Handler: handler{handle: func(r *wire.Request) { w.handled <- r }}}
+			h := wire.KafkaOrder{Handler: handler{handle: func(r *wire.Request) { w.handled <- r }}}
 			if secure {
 				var err error
 				w.server = start(t, tlsConfig(t, "none"), h)

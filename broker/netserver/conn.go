@@ -18,7 +18,6 @@ import (
 	"barnabas/internal/host/memory"
 	"barnabas/internal/host/sockets"
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/protocol/wire/ordering"
 )
 
 const (
@@ -61,7 +60,7 @@ type conn struct {
 	from       netip.Addr
 	in         frameReader
 	out        sender
-	queues     *sockqueue.Socket
+	queues     *sockets.Socket
 	killed     chan struct{} // closed by kill
 	// pipelinedFor is how many more requests count as pipelined. Only the connection's goroutine
 	// uses it.
@@ -99,9 +98,9 @@ type conn struct {
 type exchange struct {
 	wire.Request
 	conn      *conn
-	claim     claim         // for the frame
-	reserved  claim         // for the response, until there is one
-	kind      ordering.Kind // set if the server has rules
+	claim     claim // for the frame
+	reserved  claim // for the response, until there is one
+	kind      wire.RequestKind
 	frameSize int64
 	freed     atomic.Bool  // the frame is back in its pool
 	charged   *memory.Pool // for the response, or nil; it changes under conn.mu

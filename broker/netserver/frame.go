@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/protocol/wire/ordering"
 )
 
 const (
@@ -26,10 +25,10 @@ type frameReader struct {
 	conn        *conn
 	from        io.Reader // the TLS connection, or else a socketReader
 	buf         []byte
-	start, end  int           // buf[start:end] is read but not yet consumed
-	lastKind    ordering.Kind // of the last frame
-	trustedSize int           // frames up to this size are expected to arrive quickly
-	waited      time.Duration // how long the last large frame has waited for memory
+	start, end  int              // buf[start:end] is read but not yet consumed
+	lastKind    wire.RequestKind // of the last frame
+	trustedSize int              // frames up to this size are expected to arrive quickly
+	waited      time.Duration    // how long the last large frame has waited for memory
 
 	// progressAt is when the frame that is being read began, or last gained stallBytes (Unix ns). It is
 	// 0 if there is no frame, or it waits for memory. progressBytes have arrived since.

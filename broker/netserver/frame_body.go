@@ -62,7 +62,7 @@ func (r *frameReader) readCharged(held *claim, size int, quick bool) ([]byte, er
 		r.sharedBytes.Store(int64(size))
 		return r.readRest(wire.GetBuffer(size), size)
 	}
-	replicates := r.conn.server.rules != nil && r.conn.server.rules.BetweenBrokers(r.lastKind)
+	replicates := r.conn.server.handler.BetweenBrokers(r.lastKind)
 	reserve := requests.reserves[requests.laneOf(size, replicates, quick)]
 	var head framePieces
 	defer head.release()

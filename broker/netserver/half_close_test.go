@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/protocol/wire/ordering"
 )
 
 func (c *client) closeWrite() {
@@ -18,7 +17,7 @@ func (c *client) closeWrite() {
 func TestAHalfClosedConnectionGetsItsDelayedResponses(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		w := &turns{handled: make(chan *wire.Request, 10), gone: make(chan struct{})}
-		h := ordering.Kafka{Handler: handler{
+		h := wire.KafkaOrder{Handler: handler{
 			handle:       func(r *wire.Request) { w.handled <- r },
 			disconnected: func(*wire.Conn) { close(w.gone) },
 		}}

@@ -53,6 +53,13 @@ func (h handler) Disconnected(c *wire.Conn) {
 	}
 }
 
+// The frames of most tests are not Kafka's, so all of them may be in progress together.
+func (handler) Overlaps(_, _ wire.RequestKind) bool        { return true }
+func (handler) EndsFetchWait(wire.RequestKind) bool        { return false }
+func (handler) MayLackResponse(wire.RequestKind) bool      { return false }
+func (handler) WaitsForOtherClients(wire.RequestKind) bool { return false }
+func (handler) BetweenBrokers(wire.RequestKind) bool       { return false }
+
 // echo responds with the request's bytes.
 func echo(r *wire.Request) { r.Reply(framed(r.Frame)) }
 
@@ -79,7 +86,7 @@ func testConfig() Config {
 }
 
 // start starts a server that runs until the test ends.
-func start(t testing.TB, cfg Config, h wire.Handler) *Server {
+func start(t testing.TB, cfg Config, h wire.OrderedHandler) *Server {
 	t.Helper()
 	s, err := Listen(cfg)
 	require.NoError(t, err)

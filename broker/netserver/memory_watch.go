@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"barnabas/internal/host/limits"
-	"barnabas/internal/host/limits/cpulimit"
 	"barnabas/internal/host/memory"
 )
 
@@ -38,7 +37,7 @@ func (w *memoryWatch) tick(now time.Time) {
 	if waiting == 0 {
 		return
 	}
-	share := w.cpu.share(now, cpulimit.Usable())
+	share := w.cpu.share(now, limits.UsableCPUs())
 	for i, kind := range memory.ClientFacing {
 		s.shortages.Observe(now, kind, readings[i], share)
 	}
@@ -74,7 +73,7 @@ func (s *Server) stoppedBytes(now time.Time) (bytes int64) {
 }
 
 func (w *memoryWatch) reportSockets(bytes int64) {
-	memlimit.AddSocketBytes(bytes - w.sockets)
+	limits.AddSocketBytes(bytes - w.sockets)
 	w.sockets = bytes
 }
 

@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/protocol/wire/ordering"
 )
 
 func (m *requestMemory) held() int64 { return m.read().Used }
@@ -50,7 +49,7 @@ func TestOnlySlowSendersWaitBehindSlowSenders(t *testing.T) {
 	const size, sent = 1_000_000, 60_000 // larger than the shared memory
 	cfg := testConfig()
 	cfg.QueuedMaxBytes = 1 << 20
-	s := start(t, cfg, ordering.Kafka{Handler: handler{handle: acknowledge}})
+	s := start(t, cfg, wire.KafkaOrder{Handler: handler{handle: acknowledge}})
 	var slow []*client
 	for range 12 {
 		c := dial(t, s)
@@ -450,7 +449,7 @@ func runSenders(t *testing.T, random *rand.Rand) {
 	limit := 64 << 10 << random.IntN(4)
 	largest := max(2*limit, maxSmallFrame) + kindBytes
 	s := unstarted(Config{MaxRequestBytes: 1 << 30, QueuedMaxBytes: int64(limit)})
-	s.rules = ordering.Kafka{}
+	s.handler = wire.KafkaOrder{}
 	// Each of the four reserves may be exceeded by one frame.
 	most := int64(limit + 4*largest)
 

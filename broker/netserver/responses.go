@@ -127,7 +127,7 @@ func (c *conn) writeFrom(ready *exchange, end error) {
 
 func (c *conn) send(list *exchange) error {
 	bytes, ofFiles := responseSizes(list)
-	if bytes+ofFiles <= sockqueue.SendAllowance {
+	if bytes+ofFiles <= sockets.SendAllowance {
 		return c.out.send(list)
 	}
 	c.queues.WillSend(bytes + ofFiles)

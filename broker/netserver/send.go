@@ -27,11 +27,11 @@ const maxScratch = 64 << 10
 
 // scratchBytes returns how much a send may gather now. A slow client keeps that memory for long, so it
 // gets little unless its socket has a grant.
-func scratchBytes(queues *sockqueue.Socket) int {
+func scratchBytes(queues *sockets.Socket) int {
 	if queues.Roomy() {
 		return maxScratch
 	}
-	return sockqueue.SendAllowance
+	return sockets.SendAllowance
 }
 
 // responseSizes returns how many bytes of the responses are in memory, and how many are in files.
@@ -50,7 +50,7 @@ func responseSizes(list *exchange) (bytes, ofFiles int64) {
 type copySender struct {
 	socket   net.Conn
 	touch    func()
-	queues   *sockqueue.Socket
+	queues   *sockets.Socket
 	gathered []byte // a pooled buffer with the bytes collected during one send
 }
 

@@ -9,7 +9,7 @@ import (
 	"barnabas/internal/host/sockets"
 )
 
-func newSender(socket net.Conn, touch func(), queues *sockqueue.Socket) sender {
+func newSender(socket net.Conn, touch func(), queues *sockets.Socket) sender {
 	return &copySender{socket: socket, touch: touch, queues: queues}
 }
 

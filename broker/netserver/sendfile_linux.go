@@ -28,7 +28,7 @@ const pageSize = 4096
 // maxPieces is the most buffers that the kernel accepts in one sendmsg call (UIO_MAXIOV).
 const maxPieces = 1024
 
-func newSender(socket net.Conn, touch func(), queues *sockqueue.Socket) sender {
+func newSender(socket net.Conn, touch func(), queues *sockets.Socket) sender {
 	if tcp, ok := socket.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			return newSocketSender(raw, touch, queues)
@@ -67,7 +67,7 @@ func newNonBlockingWrite(socket net.Conn) func([]byte) (int, error) {
 type socketSender struct {
 	raw    syscall.RawConn
 	touch  func()
-	queues *sockqueue.Socket
+	queues *sockets.Socket
 
 	// The arguments and result of the next system call. The methods are bound to func values once,
 	// to avoid allocating a closure per write.
@@ -83,7 +83,7 @@ type socketSender struct {
 	scratch  []byte // a pooled buffer for the small file ranges that are copied into gathered
 }
 
-func newSocketSender(raw syscall.RawConn, touch func(), queues *sockqueue.Socket) *socketSender {
+func newSocketSender(raw syscall.RawConn, touch func(), queues *sockets.Socket) *socketSender {
 	s := &socketSender{raw: raw, touch: touch, queues: queues}
 	s.sendmsgStep, s.sendfileStep = s.sendmsg, s.sendfile
 	s.offerStep = func(fd uintptr) bool { s.sendmsg(fd); return true }

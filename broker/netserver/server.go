@@ -20,7 +20,6 @@ import (
 	"barnabas/internal/host/memory"
 	"barnabas/internal/host/sockets"
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/protocol/wire/ordering"
 )
 
 // Listener is one address to listen on.
@@ -73,15 +72,14 @@ type Config struct {
 // Server accepts connections and exchanges frames with a handler.
 type Server struct {
 	cfg      Config
-	handler  wire.Handler
-	rules    ordering.Rules // nil: all requests of a connection may be in progress together
+	handler  wire.OrderedHandler
 	limiter  *connLimiter
 	rejected *delayedCloser
 	stopped  chan struct{} // closed when Close begins
 
 	memory           *requestMemory
 	responses        responseMemory
-	queues           *sockqueue.Account
+	queues           *sockets.Account
 	connectionMemory atomic.Int64
 	largeWrites      atomic.Int64 // writes in progress that may fill their socket
 	shortages        memory.Shortages
@@ -139,8 +137,8 @@ func Listen(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-func newSocketQueues(cfg Config) *sockqueue.Account {
-	return sockqueue.New(sockqueue.Config{
+func newSocketQueues(cfg Config) *sockets.Account {
+	return sockets.New(sockets.Config{
 		Send: memory.SendQueues.Pool(), Receive: memory.ReceiveQueues.Pool(),
 		MinReceive: int64(cfg.MinReceiveBuffer), FixedReceive: cfg.ReceiveBuffer > 0,
 	})
@@ -240,9 +238,8 @@ func (s *Server) LimitedSince(listener string, since time.Time) bool {
 }
 
 // Serve starts to accept connections and returns at once. It is called once.
-func (s *Server) Serve(h wire.Handler) {
+func (s *Server) Serve(h wire.OrderedHandler) {
 	s.handler = h
-	s.rules, _ = h.(ordering.Rules)
 	s.listening.Lock()
 	defer s.listening.Unlock()
 	s.listening.serving = true

@@ -27,7 +27,7 @@ var errUnreadKeyUpdates = errors.New("the client requests TLS key updates and do
 type tlsConn struct {
 	*tls.Conn
 	underlying corkedConn
-	queues     *sockqueue.Socket
+	queues     *sockets.Socket
 }
 
 func newTLSConn(socket net.Conn, reader io.Reader, cfg *tls.Config) *tlsConn {

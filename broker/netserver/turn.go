@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"barnabas/internal/protocol/wire/ordering"
+	"barnabas/internal/protocol/wire"
 )
 
 const (
@@ -19,8 +19,8 @@ const (
 // before the frame is charged: an earlier acks=all produce may need that memory
 // for the followers' fetches.
 func (r *frameReader) awaitTurn(size int) error {
-	c, rules := r.conn, r.conn.server.rules
-	if rules == nil || size < kindBytes {
+	c, rules := r.conn, r.conn.server.handler
+	if size < kindBytes {
 		return nil
 	}
 	if err := r.fillTo(kindBytes); err != nil {
@@ -68,8 +68,8 @@ func (r *frameReader) awaitEarlierRequests(size int) error {
 	return c.endedLocked()
 }
 
-func kindOf(frame []byte) ordering.Kind {
-	return ordering.Kind{Key: int16(binary.BigEndian.Uint16(frame)), Version: int16(binary.BigEndian.Uint16(frame[2:]))}
+func kindOf(frame []byte) wire.RequestKind {
+	return wire.RequestKind{Key: int16(binary.BigEndian.Uint16(frame)), Version: int16(binary.BigEndian.Uint16(frame[2:]))}
 }
 
 // holdsUnconfirmed reports whether the buffer, which begins with a frame of the given size, has a
@@ -77,7 +77,7 @@ func kindOf(frame []byte) ordering.Kind {
 // responses to a client that has gone would break the connection, and its records would be lost.
 func (r *frameReader) holdsUnconfirmed(size int) bool {
 	for rest := r.buf[r.start:r.end]; size >= kindBytes && size <= len(rest); {
-		if r.conn.server.rules.MayLackResponse(kindOf(rest)) {
+		if r.conn.server.handler.MayLackResponse(kindOf(rest)) {
 			return true
 		}
 		rest = rest[size:]

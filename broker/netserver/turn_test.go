@@ -11,7 +11,6 @@ import (
 
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/protocol/wire"
-	"barnabas/internal/protocol/wire/ordering"
 )
 
 // turns is a server with Kafka's rules whose requests the test completes, and one client.
@@ -24,7 +23,7 @@ type turns struct {
 
 func startTurns(t *testing.T) *turns {
 	w := &turns{handled: make(chan *wire.Request, 10), gone: make(chan struct{})}
-	w.server = start(t, testConfig(), ordering.Kafka{Handler: handler{
+	w.server = start(t, testConfig(), wire.KafkaOrder{Handler: handler{
 		handle:       func(r *wire.Request) { w.handled <- r },
 		disconnected: func(*wire.Conn) { close(w.gone) },
 	}})
@@ -84,7 +83,7 @@ func TestProduceAndFindCoordinatorEndTheWaitOfAFetch(t *testing.T) {
 
 func TestATLSConnectionGoesOnAfterARawReadAheadIsInterrupted(t *testing.T) {
 	w := &turns{handled: make(chan *wire.Request, 10)}
-	w.server = start(t, tlsConfig(t, "none"), ordering.Kafka{Handler: handler{handle: func(r *wire.Request) {
+	w.server = start(t, tlsConfig(t, "none"), wire.KafkaOrder{Handler: handler{handle: func(r *wire.Request) {
 		r.Conn.SetBrief(true)
 		w.handled <- r
 	}}})

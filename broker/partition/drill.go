@@ -11,7 +11,6 @@ import (
 
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
-	"barnabas/internal/storage/commitlog/freeze"
 )
 
 var errInDrill = fmt.Errorf("%.0wno records are deleted during a drill, since the copy needs them afterwards", kerr.PolicyViolation)
@@ -24,7 +23,7 @@ func (p *Partition) applyDrills(log *commitlog.Log, t *mirrorstate.Topic, o *Lea
 	case t.State == "":
 		return nil // the znode is unknown
 	case o.LeaderEpoch < t.Discarded.To:
-		freeze.Set(log, true) // the leader of this epoch may still accept writes
+		log.SetFrozen(true) // the leader of this epoch may still accept writes
 		return nil
 	default:
 		epochs := log.Epochs()
@@ -34,7 +33,7 @@ func (p *Partition) applyDrills(log *commitlog.Log, t *mirrorstate.Topic, o *Lea
 			}
 		}
 	}
-	freeze.Set(log, t.InDrill())
+	log.SetFrozen(t.InDrill())
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/commitlog/freeze"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
 
@@ -83,7 +83,7 @@ func TestALogIsProtectedByItsTopicsState(t *testing.T) {
 		reportedUntil time.Time
 	}{
 		"ordinary":        {},
-		"a recorded loss": {state: LeaderAndISRPartition{topicHasLosses: true}, reportedUntil: freeze.Forever},
+		"a recorded loss": {state: LeaderAndISRPartition{topicHasLosses: true}, reportedUntil: commitlog.Forever},
 		"a copy with a gap": {state: LeaderAndISRPartition{Mirror: &mirrorstate.Topic{State: mirrorstate.Following, Gaps: gap}},
 			followsSource: true, reportedSince: time.UnixMilli(5), reportedUntil: time.UnixMilli(5).Add(mirrorstate.GapLifetime)},
 		"a drill":  {state: LeaderAndISRPartition{Mirror: &mirrorstate.Topic{State: mirrorstate.Promoting, Drill: &mirrorstate.Drill{}}}, followsSource: true},
@@ -92,10 +92,10 @@ func TestALogIsProtectedByItsTopicsState(t *testing.T) {
 		w := newWorld(t)
 		w.copyUnder(2)
 		log := w.logs.Get(topicA)
-		require.True(t, freeze.FollowsSource(log))
+		require.True(t, log.FollowsSource())
 		protect(log, &c.state)
-		require.Equal(t, c.followsSource, freeze.FollowsSource(log), name)
-		require.Equal(t, c.reportedSince, freeze.ReportedSince(log), name)
-		require.Equal(t, c.reportedUntil, freeze.ReportedUntil(log), name)
+		require.Equal(t, c.followsSource, log.FollowsSource(), name)
+		require.Equal(t, c.reportedSince, log.ReportedSince(), name)
+		require.Equal(t, c.reportedUntil, log.ReportedUntil(), name)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/record"
 )
 
@@ -144,7 +143,7 @@ func TestRecordsAreNotDeletedDuringADrill(t *testing.T) {
 	drill.Drill = &mirrorstate.Drill{}
 	w.sendMirrored(drill, promotedEpoch, 1, 1)
 	w.write(2)
-	require.True(t, freeze.Has(w.log()))
+	require.True(t, w.log().IsFrozen())
 	require.ErrorIs(t, (<-w.deleteRecords(time.Minute, 1)).Err, kerr.PolicyViolation)
 	require.Equal(t, offsets{committed: 5, end: 5}, w.offsets())
 }
@@ -170,7 +169,7 @@ func TestEveryReplicaDiscardsTheRecordsOfAnEndedDrill(t *testing.T) {
 			w.store(5, stored{epoch: 4, records: 3}.batch(), stored{offset: 3, epoch: promotedEpoch, records: 2}.batch())
 			w.sendMirrored(c.topic, c.epoch, c.leader, 1, 2)
 			assert.Equal(t, offsets{committed: c.end, end: c.end}, w.offsets())
-			assert.Equal(t, c.frozen, freeze.Has(w.log()))
+			assert.Equal(t, c.frozen, w.log().IsFrozen())
 			assert.Empty(t, w.log().LastCopies())
 			if c.end == 3 {
 				assert.Contains(t, w.logged.String(), "Truncating to offset 3, where the drill began")
@@ -226,7 +225,7 @@ func TestACopyThatWasCompactedDuringADrillIsSetAsideWhole(t *testing.T) {
 	log := w.store(5, stored{epoch: 4, records: 3}.batch(), stored{offset: 3, epoch: promotedEpoch, records: 2}.batch())
 	require.NoError(t, log.Roll())
 	require.NoError(t, log.Flush())
-	freeze.Set(log, false)
+	log.SetFrozen(false)
 	require.True(t, (&commitlog.Driven{Manager: w.logs}).Clean(commitlog.CleanerConfig{Threads: 1, DedupeBytes: 1 << 16, BufferBytes: 1 << 16, LoadFactor: 0.9}))
 	w.sendMirrored(&mirrorstate.Topic{State: mirrorstate.Following, Discarded: mirrorstate.Epochs{From: promotedEpoch, To: promotedEpoch + 1}}, promotedEpoch+1, 2, 2)
 	require.Zero(t, w.offsets())

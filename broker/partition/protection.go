@@ -6,20 +6,19 @@ import (
 	"time"
 
 	"barnabas/internal/storage/commitlog"
-	"barnabas/internal/storage/commitlog/freeze"
 )
 
 // protect marks a log for its role. The caller holds io for writing.
 func protect(log *commitlog.Log, o *LeaderAndISRPartition) {
-	freeze.SetIsCopy(log, o.copyRules().hasCopiedRecords(o.LeaderEpoch))
-	freeze.SetReportedSince(log, lossReportedSince(o))
-	freeze.SetReportedUntil(log, lossReportedUntil(o))
+	log.SetIsCopy(o.copyRules().hasCopiedRecords(o.LeaderEpoch))
+	log.SetReportedSince(lossReportedSince(o))
+	log.SetReportedUntil(lossReportedUntil(o))
 }
 
 // lossReportedUntil returns when the findings about lost records of a partition end, or the zero time.
 func lossReportedUntil(o *LeaderAndISRPartition) time.Time {
 	if o.topicHasLosses {
-		return freeze.Forever // until `barnabas log clear-loss`
+		return commitlog.Forever // until `barnabas log clear-loss`
 	}
 	_, until := o.copyRules().gapReported(o.Partition)
 	return until

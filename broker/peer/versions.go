@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -35,13 +35,13 @@ func (x *handshake) verifyID() error {
 }
 
 // APIs sends ApiVersions and returns the versions that the other broker supports.
-func (l *Line) APIs(ctx context.Context) (ibp.APIs, error) {
+func (l *Line) APIs(ctx context.Context) (apis.MaxVersions, error) {
 	resp, err := l.Do(ctx, kmsg.NewPtrApiVersionsRequest()) // version 0, which every release serves
 	if err != nil {
 		return nil, err
 	}
 	versions := resp.(*kmsg.ApiVersionsResponse)
-	return ibp.Served(versions), kerr.ErrorForCode(versions.ErrorCode)
+	return apis.ServedBy(versions), kerr.ErrorForCode(versions.ErrorCode)
 }
 
 // IsClose reports whether a request failed because the other broker closed the connection on it.
@@ -61,9 +61,9 @@ func (l *Line) explainClose(ctx context.Context, req kmsg.Request, err error) er
 	probe := NewLine(l.cfg) // use a separate Line, so that l's backoff is not reset
 	defer probe.Close()
 	defer context.AfterFunc(l.ctx, func() { _ = probe.Close() })()
-	apis, failed := probe.APIs(ctx)
-	if highest, serves := apis[kmsg.Key(req.Key())]; failed != nil || !serves || highest >= req.GetVersion() {
+	served, failed := probe.APIs(ctx)
+	if highest, serves := served[kmsg.Key(req.Key())]; failed != nil || !serves || highest >= req.GetVersion() {
 		return err
 	}
-	return fmt.Errorf("this broker's %s is too high: %w", ibp.Key, apis.TooOld(l.cfg.ID))
+	return fmt.Errorf("this broker's %s is too high: %w", apis.IBPKey, served.TooOld(l.cfg.ID))
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"barnabas/broker/diskspace"
-	"barnabas/broker/diskspace/diskfill"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension"
 )
@@ -28,7 +27,7 @@ type sampledDisk struct {
 	sampling atomic.Bool
 
 	mu    sync.Mutex
-	trend diskfill.Trend
+	trend diskspace.Trend
 }
 
 // NewSampler returns the Sampler of a broker that began to serve at started. kept returns what the
@@ -43,7 +42,7 @@ func NewSampler(started time.Time, space *diskspace.Guard, kept func(dir string)
 
 // Run samples the disks until ctx ends. It calls eachRound after it has started a round of samples.
 func (s *Sampler) Run(ctx context.Context, eachRound func()) {
-	tick := time.NewTicker(diskfill.Interval)
+	tick := time.NewTicker(diskspace.TrendInterval)
 	defer tick.Stop()
 	for {
 		for _, d := range s.disks {
@@ -67,7 +66,7 @@ func (d *sampledDisk) sample(appended int64) {
 	if total, usable, err := vfs.OS.Space(d.path); err == nil && total > 0 {
 		kept := d.kept(d.path)
 		d.mu.Lock()
-		d.trend.Add(time.Now(), diskfill.Space{Total: total, Usable: usable, Headroom: usable - d.guarded.Margin(), Appended: appended, Kept: kept})
+		d.trend.Add(time.Now(), diskspace.Usage{Total: total, Usable: usable, Headroom: usable - d.guarded.Margin(), Appended: appended, Kept: kept})
 		d.mu.Unlock()
 	}
 	disk, _ := d.report(time.Now())

@@ -10,7 +10,6 @@ import (
 
 	"barnabas/config/textfile"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/cidr"
 	"barnabas/zkstate"
 )
 
@@ -33,10 +32,10 @@ func (a *Authorizer) reportRanges(ctx context.Context) {
 	for _, b := range a.Find(acl.Filter{
 		Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny,
 	}) {
-		if !cidr.IsRange(b.Host) {
+		if !acl.IsRange(b.Host) {
 			continue
 		}
-		if _, err := cidr.Parse(b.Host); err == nil {
+		if _, err := acl.ParseRange(b.Host); err == nil {
 			valid = append(valid, b.Host)
 		} else {
 			invalid = append(invalid, b.Host)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/wait"
@@ -26,7 +26,7 @@ type DeadLetterTopics struct {
 	ZK      *zkstate.Client
 	Admin   *admin.Admin
 	Cluster *metadata.Cache
-	Peers   *peerclient.Pool
+	Peers   *peer.Pool
 	Values  func() *config.Values
 	Named   func() []string // the dead-letter topics in the configs of all groups
 

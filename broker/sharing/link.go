@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/internal/protocol/refusal"
 	"barnabas/internal/protocol/sharestate"
 )
@@ -17,7 +17,7 @@ import (
 // link sends operations to one broker. Those that arrive while maxInFlight requests wait for
 // replication share the next request, whatever their groups.
 type link struct {
-	peers  *peerclient.Pool
+	peers  *peer.Pool
 	broker int32
 
 	mu       sync.Mutex

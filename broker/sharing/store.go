@@ -13,7 +13,7 @@ import (
 	"barnabas/broker/coordinator"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/broker/sharing/sharestore"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/wait"
@@ -26,7 +26,7 @@ type StoreConfig struct {
 	BrokerID   int32
 	Replicas   *partition.Manager
 	Cluster    *metadata.Cache
-	Peers      *peerclient.Pool
+	Peers      *peer.Pool
 	Topic      coordinator.Topic
 	Partitions func() (count int32, exists bool)
 	// CreateTopic starts creating __share_group_state.

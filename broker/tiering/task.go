@@ -13,7 +13,6 @@ import (
 	"barnabas/broker/tiering/tier"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
-	"barnabas/internal/storage/commitlog/freeze"
 )
 
 // task serves one tiered replica during one leader epoch. Its first goroutine follows the metadata
@@ -104,7 +103,7 @@ func (t *task) facts() (commitlog.TierFacts, tier.Log) {
 	f, c := t.log.TierFacts(), t.log.Config()
 	l := tier.Log{History: tier.History{Start: f.Start, End: f.End, Epochs: epochsOf(f.Epochs)}, LocalStart: f.LocalStart,
 		Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable, LeaderEpoch: t.epoch, RetentionMs: -1, RetentionBytes: -1,
-		FollowsSource: freeze.FollowsSource(t.log),
+		FollowsSource: t.log.FollowsSource(),
 		CopyDisabled:  c.CopyDisabled}
 	if c.CleanupDelete {
 		l.RetentionMs, l.RetentionBytes = c.RetentionMs, c.RetentionBytes

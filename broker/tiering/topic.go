@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
-	"barnabas/broker/peer/peerclient"
 	"barnabas/broker/tiering/tier"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/record"
 )
 
@@ -169,7 +169,7 @@ func (m *Manager) readToEnd(ctx context.Context, s *shard) error {
 	if err != nil {
 		return err
 	}
-	end, err := m.listOffset(ctx, leader, peerclient.Latest)
+	end, err := m.listOffset(ctx, leader, wire.LatestTimestamp)
 	if err == nil && s.partitions == nil {
 		err = m.begin(ctx, s, leader)
 	}
@@ -193,7 +193,7 @@ func (m *Manager) readToEnd(ctx context.Context, s *shard) error {
 
 // begin prepares a shard that has no state for its first fetch.
 func (m *Manager) begin(ctx context.Context, s *shard, leader *metadata.Partition) error {
-	start, err := m.listOffset(ctx, leader, peerclient.Earliest)
+	start, err := m.listOffset(ctx, leader, wire.EarliestTimestamp)
 	if err != nil {
 		return err
 	}
@@ -231,12 +231,12 @@ func (m *Manager) leaderOf(s *shard) (*metadata.Partition, error) {
 var errMalformed = errors.New("the response lacks the partition")
 
 func (m *Manager) listOffset(ctx context.Context, leader *metadata.Partition, timestamp int64) (int64, error) {
-	req := peerclient.ListOffsets(peerclient.Consumer, timestamp, peerclient.NewTarget(tier.MetadataTopic, leader.ID, leader.LeaderEpoch))
+	req := wire.NewListOffsets(wire.ConsumerReplicaID, timestamp, wire.NewTarget(tier.MetadataTopic, leader.ID, leader.LeaderEpoch))
 	resp, err := m.cfg.Read(ctx, leader.Leader, req, 5)
 	if err != nil {
 		return 0, err
 	}
-	p := peerclient.OnlyOffset(resp)
+	p := wire.OnlyOffset(resp)
 	if p == nil {
 		return 0, errMalformed
 	}
@@ -255,13 +255,13 @@ func (m *Manager) fetch(ctx context.Context, s *shard, leader *metadata.Partitio
 	if recheck {
 		offset--
 	}
-	target := peerclient.NewTarget(tier.MetadataTopic, s.index, leader.LeaderEpoch)
-	req := peerclient.Fetch(peerclient.Consumer, target, s.topicID, offset, 1<<20)
+	target := wire.NewTarget(tier.MetadataTopic, s.index, leader.LeaderEpoch)
+	req := wire.NewFetch(wire.ConsumerReplicaID, target, s.topicID, offset, 1<<20)
 	resp, err := m.cfg.Read(ctx, leader.Leader, req, 10) // Later versions may redirect to a follower.
 	if err != nil {
 		return err
 	}
-	fetched := peerclient.OnlyFetched(resp)
+	fetched := wire.OnlyFetched(resp)
 	if fetched == nil {
 		return errMalformed
 	}

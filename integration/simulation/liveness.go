@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/broker/detector/roles"
+	"barnabas/broker/detector"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
@@ -157,7 +157,7 @@ func (w *failureDetector) publish() {
 // states can be outdated by the time that they are applied, and be overtaken by controller requests.
 func (w *failureDetector) readStates() {
 	n, b := w.n, w.n.broker
-	if c, _ := roles.Controller(w.read); c < 0 || !w.fencing.Uninformed(n.id, c) || b.logs == nil || b.failed || b.closed {
+	if c, _ := detector.ReadController(w.read); c < 0 || !w.fencing.Uninformed(n.id, c) || b.logs == nil || b.failed || b.closed {
 		return
 	}
 	var tps []topicref.TopicPartition
@@ -165,7 +165,7 @@ func (w *failureDetector) readStates() {
 		tps = append(tps, p.TP())
 	}
 	slices.SortFunc(tps, topicref.TopicPartition.Compare)
-	states := roles.Read(w.read, tps)
+	states := detector.ReadRoles(w.read, tps)
 	if w.fencing.Down(n.id) {
 		for _, l := range b.replicas.Leaderships() {
 			lost := func(s partition.LeaderAndISRPartition) bool {

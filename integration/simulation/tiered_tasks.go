@@ -9,7 +9,6 @@ import (
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
 	"barnabas/internal/storage/commitlog"
-	"barnabas/internal/storage/commitlog/freeze"
 )
 
 // orphanRounds is the number of a leader's rounds between its searches for orphaned objects.
@@ -86,7 +85,7 @@ func (k *tierTask) facts() (commitlog.TierFacts, tier.Log, error) {
 	f, c := k.log.TierFacts(), k.log.Config()
 	l := tier.Log{History: historyOf(k.log), LocalStart: f.LocalStart, Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable,
 		LeaderEpoch: k.epoch, RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, CopyDisabled: c.CopyDisabled,
-		FollowsSource: freeze.FollowsSource(k.log)}
+		FollowsSource: k.log.FollowsSource()}
 	for _, s := range f.Sealed {
 		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp})
 	}

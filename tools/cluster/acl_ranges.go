@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -43,7 +43,7 @@ func (c *Cluster) ignoresRanges(ctx context.Context, id int32) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if ibp.Served(resp).KRaft() {
+	if apis.ServedBy(resp).KRaft() {
 		return !slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == "metadata.version" && f.MaxVersionLevel >= rangesMetadataVersion
 		}), nil

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/cidr"
 )
 
 // ACLs returns the ACLs that match a filter, in the broker's order.
@@ -37,7 +36,7 @@ func (c *Cluster) ACLs(ctx context.Context, f acl.Filter) ([]acl.Binding, error)
 
 // AddACLs creates ACLs. failed has one error for each binding. An existing ACL is not an error.
 func (c *Cluster) AddACLs(ctx context.Context, bindings []acl.Binding) (failed []error, err error) {
-	if slices.ContainsFunc(bindings, func(b acl.Binding) bool { return cidr.IsRange(b.Host) }) {
+	if slices.ContainsFunc(bindings, func(b acl.Binding) bool { return acl.IsRange(b.Host) }) {
 		if err := c.checkRangesAreEnforced(ctx); err != nil {
 			return nil, err
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/groupconfig"
 	"barnabas/tools/cluster/queues"
 )
@@ -22,7 +22,7 @@ func (c *Cluster) TypeOfNewGroup(ctx context.Context, name string) string {
 	defer cancel()
 	// Kafka on ZooKeeper would log the request for a group's configs as an error.
 	versions, err := apiVersionsOf(ctx, c.client)
-	if err != nil || ibp.Served(versions)[kmsg.ShareGroupHeartbeat] < 1 {
+	if err != nil || apis.ServedBy(versions)[kmsg.ShareGroupHeartbeat] < 1 {
 		return ""
 	}
 	described, err := c.DescribeGroups(ctx, []string{name})

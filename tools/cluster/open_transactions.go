@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/extension/opentxns"
+	"barnabas/internal/protocol/extension"
 	"barnabas/tools/plan"
 )
 
@@ -47,7 +47,7 @@ func (c *Cluster) producersInTransactions(ctx context.Context, partitions []plan
 
 func (c *Cluster) describeOpenAt(ctx context.Context, partitions []plan.Partition, broker int32) (map[plan.Partition][]ActiveProducer, error) {
 	req := describeProducersRequest(partitions)
-	opentxns.Limit(req)
+	extension.LimitToOpenTxns(req)
 	return c.describeProducers(ctx, req, &broker)
 }
 

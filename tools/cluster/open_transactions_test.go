@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/extension/opentxns"
+	"barnabas/internal/protocol/extension"
 	"barnabas/tools/plan"
 )
 
@@ -37,7 +37,7 @@ func (b *producersBroker) respond(req kmsg.Request) kmsg.Response {
 			Topics:  []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)}},
 		}
 	case *kmsg.DescribeProducersRequest:
-		b.limited = append(b.limited, opentxns.IsLimited(req))
+		b.limited = append(b.limited, extension.IsLimitedToOpenTxns(req))
 		rows := []kmsg.DescribeProducersResponseTopicPartition{{ErrorCode: b.code}}
 		b.code = 0
 		return &kmsg.DescribeProducersResponse{Topics: []kmsg.DescribeProducersResponseTopic{{Topic: "t", Partitions: rows}}}

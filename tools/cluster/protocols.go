@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/config"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 )
 
 // Protocol describes a broker's inter-broker protocol: the version that it uses to send requests,
 // and the API versions that it accepts.
 type Protocol struct {
 	Version *config.ProtocolVersion // its inter.broker.protocol.version; nil if that cannot be read
-	APIs    ibp.APIs
+	APIs    apis.MaxVersions
 }
 
 // Protocols asks brokers for their Protocol, and returns the errors of those that do not respond.
@@ -26,12 +26,12 @@ func (c *Cluster) Protocols(ctx context.Context, brokers []int32) (map[int32]Pro
 		if err != nil {
 			return p, err
 		}
-		p.APIs = ibp.Served(resp)
+		p.APIs = apis.ServedBy(resp)
 		// If the configs cannot be read, the version stays unknown. The error is ignored here,
 		// since a snapshot reports it when it reads the broker's other configs.
-		configs, _ := c.brokerConfigs(ctx, id, ibp.Key)
+		configs, _ := c.brokerConfigs(ctx, id, apis.IBPKey)
 		for _, one := range configs {
-			if one.Name != ibp.Key || one.Value == nil {
+			if one.Name != apis.IBPKey || one.Value == nil {
 				continue
 			}
 			if version, err := config.ParseProtocolVersion(config.Trim(*one.Value)); err == nil {

@@ -6,16 +6,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/protocol/acl/cidr"
+	"barnabas/internal/protocol/acl"
 )
 
 // checkACLHost returns why an ACL for a host cannot be created, or nil. enforced returns the result
 // of checkRangesAreEnforced.
 func checkACLHost(host string, enforced func() error) error {
-	if !cidr.IsRange(host) {
+	if !acl.IsRange(host) {
 		return nil
 	}
-	if _, err := cidr.Parse(host); err != nil {
+	if _, err := acl.ParseRange(host); err != nil {
 		return newError(kerr.InvalidRequest, "Invalid CIDR notation '%.100s': %v", host, err)
 	}
 	return enforced()

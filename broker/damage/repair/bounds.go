@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/peer/peerclient"
+	"barnabas/internal/protocol/wire"
 )
 
 // An attempt first requests each other replica's log start offset. One that may conclude that there
@@ -13,9 +13,9 @@ import (
 
 func (a *attempt) boundsRequest() kmsg.Request {
 	if a.pending != nil {
-		return offsetRequest(a.log, peerclient.Latest)
+		return offsetRequest(a.log, wire.LatestTimestamp)
 	}
-	return offsetRequest(a.log, peerclient.Earliest)
+	return offsetRequest(a.log, wire.EarliestTimestamp)
 }
 
 // addBound takes the offset in the response to boundsRequest.

@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/peer/peerclient"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -213,7 +213,7 @@ func (c *cluster) respond(id int32, req kmsg.Request) (kmsg.Response, error) {
 	l := r.log()
 	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
 		p := kmsg.ListOffsetsResponseTopicPartition{Offset: l.FirstStored()}
-		if req.Topics[0].Partitions[0].Timestamp == peerclient.Latest {
+		if req.Topics[0].Partitions[0].Timestamp == wire.LatestTimestamp {
 			p.Offset = l.EndOffset()
 		}
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}, nil

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/peer/peerclient"
+	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -28,12 +28,12 @@ func (throttledError) Error() string {
 	return "a consumer quota throttles the repair; raise consumer_byte_rate for the brokers' principal"
 }
 
-func targetOf(log *commitlog.Log) peerclient.Target {
-	return peerclient.NewTarget(log.TP().Topic, log.TP().Partition, peerclient.AnyEpoch)
+func targetOf(log *commitlog.Log) wire.Target {
+	return wire.NewTarget(log.TP().Topic, log.TP().Partition, wire.AnyLeaderEpoch)
 }
 
 func offsetRequest(log *commitlog.Log, timestamp int64) *kmsg.ListOffsetsRequest {
-	req := peerclient.ListOffsets(peerclient.DebuggingConsumer, timestamp, targetOf(log))
+	req := wire.NewListOffsets(wire.DebuggingReplicaID, timestamp, targetOf(log))
 	req.Version = listOffsetsVersion
 	return req
 }
@@ -42,7 +42,7 @@ func offsetOf(resp kmsg.Response, err error) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	p := peerclient.OnlyOffset(resp)
+	p := wire.OnlyOffset(resp)
 	if p == nil {
 		return 0, errNoPartition
 	}
@@ -50,7 +50,7 @@ func offsetOf(resp kmsg.Response, err error) (int64, error) {
 }
 
 func fetchRequest(log *commitlog.Log, offset int64, bytes int32) *kmsg.FetchRequest {
-	req := peerclient.Fetch(peerclient.DebuggingConsumer, targetOf(log), log.TopicID(), offset, bytes)
+	req := wire.NewFetch(wire.DebuggingReplicaID, targetOf(log), log.TopicID(), offset, bytes)
 	req.Version, req.MaxBytes = fetchByID, bytes
 	if log.TopicID().IsZero() {
 		req.Version = fetchByName
@@ -69,7 +69,7 @@ func fetchedOf(resp kmsg.Response, err error) (none kmsg.FetchResponseTopicParti
 	if ok && r.ThrottleMillis > 0 && len(r.Topics) == 0 {
 		return none, throttledError{time.Duration(r.ThrottleMillis) * time.Millisecond}
 	}
-	p := peerclient.OnlyFetched(resp)
+	p := wire.OnlyFetched(resp)
 	if p == nil {
 		return none, errNoPartition
 	}

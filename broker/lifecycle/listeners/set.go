@@ -17,7 +17,7 @@ import (
 	"barnabas/broker/security"
 	"barnabas/config"
 	"barnabas/internal/base/logging"
-	"barnabas/internal/host/sockets/sockbuf"
+	"barnabas/internal/host/sockets"
 	"barnabas/internal/protocol/wire"
 	"barnabas/zkstate"
 )
@@ -60,8 +60,8 @@ func Bind(ctx context.Context, c Config) (*Set, error) {
 		Protected:       []string{c.Static.InterBrokerListener(), c.Static.ControlListener()},
 		Arrivals:        c.Arrivals,
 		IdleTimeout:     c.Static.Millis("connections.max.idle.ms"),
-		SendBuffer:      sockbuf.Send(int(c.Static.Int("socket.send.buffer.bytes"))),
-		ReceiveBuffer:   sockbuf.Receive(int(c.Static.Int("socket.receive.buffer.bytes"))),
+		SendBuffer:      sockets.SendBufferToSet(int(c.Static.Int("socket.send.buffer.bytes"))),
+		ReceiveBuffer:   sockets.ReceiveBufferToSet(int(c.Static.Int("socket.receive.buffer.bytes"))),
 		Log:             logging.Part(c.Log, "network"),
 		HandshakeFailed: c.HandshakeFailed,
 	}

@@ -12,7 +12,7 @@ import (
 
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate"
@@ -57,7 +57,7 @@ func isrsWith(cluster *metadata.Snapshot, brokerID int32) iter.Seq[[]int32] {
 
 // ProbePeers asks the brokers that share an ISR with this one whether they keep running, again and
 // again until ctx ends. Each has its own loop, so that a silent one does not hide the others.
-func (o *Observer) ProbePeers(ctx context.Context, cluster *metadata.Cache, brokerID int32, peers *peerclient.Pool) {
+func (o *Observer) ProbePeers(ctx context.Context, cluster *metadata.Cache, brokerID int32, peers *peer.Pool) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for _, id := range cluster.Load().BrokerIDs() {
@@ -85,7 +85,7 @@ func shareISR(cluster *metadata.Snapshot, a, b int32) bool {
 
 // keepsRunning reports whether a broker responds, and is not shutting down. Kafka does not say so,
 // and counts as running until it closes its listeners.
-func keepsRunning(ctx context.Context, peers *peerclient.Pool, id int32) bool {
+func keepsRunning(ctx context.Context, peers *peer.Pool, id int32) bool {
 	broker := extension.RequestorFunc(func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return peers.Request(ctx, id, req, peerProbeVersion)
 	})

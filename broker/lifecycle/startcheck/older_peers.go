@@ -13,7 +13,7 @@ import (
 
 	"barnabas/broker/peer"
 	"barnabas/config"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/zkstate"
 )
 
@@ -35,7 +35,7 @@ func RefuseOlderPeers(ctx context.Context, zk *zkstate.Client, v *config.Values,
 	if err != nil {
 		return err
 	}
-	protocol := v.ProtocolVersion(ibp.Key)
+	protocol := v.ProtocolVersion(apis.IBPKey)
 	others := slices.DeleteFunc(live, func(b zkstate.Broker) bool { return b.ID == brokerID })
 	cfg := peer.Config{ClientID: strconv.Itoa(int(brokerID)), Timeout: probeTimeout, Security: secured, Log: log}
 	for _, p := range probeBrokers(ctx, others, v.InterBrokerListener(), cfg) {
@@ -43,10 +43,10 @@ func RefuseOlderPeers(ctx context.Context, zk *zkstate.Client, v *config.Values,
 		if p.err != nil || err == nil {
 			continue
 		}
-		if _, set := v.Lookup(ibp.Key); !set {
-			return fmt.Errorf("%s is not set and defaults to %s, but %w", ibp.Key, ibp.Short(protocol), err)
+		if _, set := v.Lookup(apis.IBPKey); !set {
+			return fmt.Errorf("%s is not set and defaults to %s, but %w", apis.IBPKey, apis.ShortIBP(protocol), err)
 		}
-		return fmt.Errorf("%s is %s, but %w", ibp.Key, ibp.Short(protocol), err)
+		return fmt.Errorf("%s is %s, but %w", apis.IBPKey, apis.ShortIBP(protocol), err)
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func RefuseOlderPeers(ctx context.Context, zk *zkstate.Client, v *config.Values,
 // probe is one broker's response to ApiVersions.
 type probe struct {
 	broker int32
-	apis   ibp.APIs
+	apis   apis.MaxVersions
 	err    error
 }
 

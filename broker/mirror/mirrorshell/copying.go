@@ -21,7 +21,7 @@ import (
 	"barnabas/broker/peer"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/wait"
-	"barnabas/internal/host/sockets/sockbuf"
+	"barnabas/internal/host/sockets"
 	"barnabas/internal/protocol/mirrorstate"
 )
 
@@ -163,7 +163,7 @@ func (r *run) fromCluster() (drive func()) {
 		OnLine: func(l *mirror.Line) {
 			r.lines.Go(sourceclient.Driver(r.ctx, l, peer.Config{ClientID: r.s.clientID(r.name), Security: *r.security.Load(), Log: r.s.cfg.Log,
 				BoundFetches:  true,
-				ReceiveBuffer: sockbuf.Receive(int(r.s.cfg.Values.Int("replica.socket.receive.buffer.bytes")))}, r))
+				ReceiveBuffer: sockets.ReceiveBufferToSet(int(r.s.cfg.Values.Int("replica.socket.receive.buffer.bytes")))}, r))
 		},
 	})
 	r.copier = copier

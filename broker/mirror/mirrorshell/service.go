@@ -22,7 +22,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/broker/sharing"
 	"barnabas/broker/txn/producerids"
 	"barnabas/broker/zkwatch/registrations"
@@ -50,7 +50,7 @@ type Config struct {
 	ProducerIDs        *producerids.Allocator
 	Admin              *admin.Admin
 	ACLs               *admin.ACLs // nil without an authorizer
-	NewPool            func() *peerclient.Pool
+	NewPool            func() *peer.Pool
 	CreateOffsetsTopic func(context.Context) error
 	Log                *logrus.Entry
 }
@@ -59,7 +59,7 @@ type Config struct {
 type Service struct {
 	cfg     Config
 	secrets mirrorstate.Secrets
-	peers   *peerclient.Pool
+	peers   *peer.Pool
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup

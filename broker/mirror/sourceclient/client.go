@@ -24,7 +24,7 @@ import (
 	"barnabas/broker/peer"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate/admin"
@@ -384,7 +384,7 @@ func (c *Client) Users() (map[string][]string, error) {
 
 func (c *Client) serves(key kmsg.Key) (served bool, err error) {
 	err = send(c, kmsg.NewPtrApiVersionsRequest(), func(resp *kmsg.ApiVersionsResponse) error {
-		_, served = ibp.Served(resp)[key]
+		_, served = apis.ServedBy(resp)[key]
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 	return served, err

@@ -14,7 +14,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/broker/tiering"
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
@@ -42,7 +42,7 @@ type Service struct {
 	reader  *remoteread.Reader
 	// A write to the metadata topic blocks its connection until it is replicated, so reads have
 	// their own.
-	reads, writes *peerclient.Pool
+	reads, writes *peer.Pool
 	budget        tieringBudget
 	running       sync.WaitGroup
 	downloads     metrics.Timer
@@ -102,7 +102,7 @@ type Cluster struct {
 	ZK        *zkstate.Client
 	Metadata  *metadata.Cache
 	Replicas  func() []*partition.Partition
-	NewPool   func() *peerclient.Pool
+	NewPool   func() *peer.Pool
 	// CreateTopic creates the metadata topic, unless it exists.
 	CreateTopic func(context.Context) error
 }
@@ -138,7 +138,7 @@ func (t *Service) Connect(c Cluster) partition.Remote {
 		Log:            logging.Part(t.log, "log"),
 	})
 	t.reader = remoteread.New(remoteread.Config{Source: t.manager, CacheBytes: t.budget.cacheBytes, ChunkBytes: t.storage.Alignment(),
-		Workers: t.budget.readers, Freed: memlimit.Freed, Downloaded: t.downloads.Add,
+		Workers: t.budget.readers, Freed: limits.Freed, Downloaded: t.downloads.Add,
 		Throttled: func(d time.Duration) { t.throttles.Add(time.Now(), d) },
 		Observe:   t.manager.Observe, Corrupt: t.manager.Suspect, Log: logging.Part(t.log, "log"), Now: time.Now})
 	return t.reader

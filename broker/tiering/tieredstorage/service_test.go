@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
@@ -24,7 +24,7 @@ func TestAStoreThatHangsDoesNotHoldUpTheShutdown(t *testing.T) {
 	logger, logged := test.NewNullLogger()
 	tiered := &Service{
 		log: logrus.NewEntry(logger), storage: remotesegment.New(c), reader: remoteread.New(remoteread.Config{}),
-		reads: &peerclient.Pool{}, writes: &peerclient.Pool{},
+		reads: &peer.Pool{}, writes: &peer.Pool{},
 	}
 	hang := make(chan struct{})
 	defer close(hang)

@@ -15,7 +15,7 @@ import (
 
 	"barnabas/broker/coordinator/statetopic"
 	"barnabas/broker/metadata"
-	"barnabas/broker/peer/peerclient"
+	"barnabas/broker/peer"
 	"barnabas/broker/txn"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/topicref"
@@ -30,7 +30,7 @@ type Cluster struct {
 
 	// A marker waits for replication and blocks its connection meanwhile, so markers have
 	// connections of their own.
-	MarkerPeers, VerifyPeers *peerclient.Pool
+	MarkerPeers, VerifyPeers *peer.Pool
 	// WriteLocal writes the markers of partitions that this broker leads.
 	WriteLocal func(markers []*txn.Marker, done func([][]error))
 

@@ -1,7 +1,7 @@
-// Package memlimit keeps Go's soft memory limit below the cgroup's, so that a server collects
-// garbage before the kernel kills it, and resizes the account of memory with it. It also returns
-// garbage to the system when the server is quiet.
-package memlimit
+// Package limits reads the cgroup's limits on CPU time and memory. It keeps Go's soft memory limit
+// below the cgroup's, so that a server collects garbage before the kernel kills it, and resizes the
+// account of memory with it. It also returns garbage to the system when the server is quiet.
+package limits
 
 import (
 	"errors"

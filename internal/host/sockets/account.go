@@ -1,4 +1,4 @@
-package sockqueue
+package sockets
 
 import (
 	"maps"

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package sockqueue
+package sockets
 
 import "net"
 

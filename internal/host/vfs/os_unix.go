@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"os"
 	"syscall"
-
-	"barnabas/internal/host/vfs/volume"
 )
 
 // The errors that CrashFS shares with the operating system, so that a caller's errors.Is works over
@@ -21,7 +19,7 @@ const (
 )
 
 func diskSpace(dir string) (total, usable int64, err error) {
-	all, free, err := volume.OS{}.Stat(dir)
+	all, free, err := OSVolumes{}.Stat(dir)
 	return all.Bytes, free.Bytes, err
 }
 

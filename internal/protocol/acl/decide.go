@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"barnabas/internal/protocol/acl/cidr"
 )
 
 // Policy holds the authorizer's configs: super.users and allow.everyone.if.no.acl.found.
@@ -142,7 +140,7 @@ func (v *evaluation) addRules(rules []rule, pattern string, kind kmsg.ACLResourc
 
 func (r *rule) appliesTo(subject *Subject) bool {
 	return (r.principal == subject.Principal || r.principal == wildcardPrincipal) &&
-		(r.Host == subject.Host || r.Host == Wildcard || r.hosts != nil && cidr.Contains(*r.hosts, subject.Host))
+		(r.Host == subject.Host || r.Host == Wildcard || r.hosts != nil && RangeContains(*r.hosts, subject.Host))
 }
 
 func (r *rule) coversOperation(op kmsg.ACLOperation) bool {

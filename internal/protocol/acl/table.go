@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"barnabas/internal/protocol/acl/cidr"
 )
 
 // Table holds the ACL entries of each resource pattern. It is immutable: With returns a new Table,
@@ -88,8 +86,8 @@ func rulesOf(entries []Entry) ([]rule, error) {
 			return nil, err
 		}
 		rules[i] = rule{Entry: e, principal: principal}
-		if cidr.IsRange(e.Host) {
-			if hosts, err := cidr.Parse(e.Host); err == nil { // as in Kafka, an invalid range matches no client
+		if IsRange(e.Host) {
+			if hosts, err := ParseRange(e.Host); err == nil { // as in Kafka, an invalid range matches no client
 				rules[i].hosts = &hosts
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"barnabas/internal/base/logging"
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/compaction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
@@ -259,7 +258,7 @@ func (cs *cleaningState) cleanableScope(nowMs int64) (scope compaction.Scope, du
 	if !cfg.CleanupCompact || l.IsFuture() || l.CleanerError() != nil {
 		return compaction.Scope{}, never
 	}
-	if cs.busy || cs.retryAtMs > nowMs || l.damage.BlocksCleaning() || freeze.Has(l) {
+	if cs.busy || cs.retryAtMs > nowMs || l.damage.BlocksCleaning() || l.IsFrozen() {
 		return compaction.Scope{}, dueAtNextRun
 	}
 	facts, err := cs.compactionInputs(cfg, nowMs)

@@ -8,8 +8,6 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/host/vfs/volume"
-	"barnabas/internal/storage/commitlog/logrecovery"
 	"barnabas/internal/storage/record"
 )
 
@@ -165,7 +163,7 @@ type ManagerConfig struct {
 	ResumeBytes int64
 	ResumeDelay time.Duration
 	// Progress, if set, shows what is left to load while Open runs.
-	Progress *logrecovery.Progress
+	Progress *RecoveryProgress
 
 	// transaction.max.timeout.ms. The broker sets it, but this package does not read it.
 	MaxTransactionTimeout time.Duration
@@ -176,7 +174,7 @@ type ManagerConfig struct {
 	// KeptMinFreePercent is barnabas.deleted.topic.min.free.percent; see kept.go.
 	KeptMinFreePercent int
 	// Volumes, if set, measures the blocks and inodes of kept logs. Otherwise their segments' sizes count.
-	Volumes volume.Meter
+	Volumes vfs.VolumeMeter
 	// BrokerEpoch returns the epoch to write into the clean shutdown marker. If it is nil, -1 is
 	// written.
 	BrokerEpoch func() int64

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"barnabas/internal/protocol/cleanup"
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/compaction"
 	"barnabas/internal/storage/commitlog/internal/millis"
 	"barnabas/internal/storage/commitlog/internal/segment"
@@ -14,7 +13,7 @@ func (e explainer) compaction(l *Log) cleanup.Wait {
 	switch {
 	case l.Size() == 0:
 		return cleanup.Wait{Reason: cleanup.Empty}
-	case freeze.Has(l):
+	case l.IsFrozen():
 		return cleanup.Wait{Reason: cleanup.Drill}
 	case l.damage.BlocksCleaning():
 		return cleanup.Wait{Reason: cleanup.Damage}

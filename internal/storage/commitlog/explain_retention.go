@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"barnabas/internal/protocol/cleanup"
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/millis"
 	"barnabas/internal/storage/commitlog/internal/segment"
 )
@@ -49,7 +48,7 @@ func (e explainer) retention(l *Log) cleanup.Wait {
 	switch {
 	case l.Size() == 0:
 		return cleanup.Wait{Reason: cleanup.Empty}
-	case freeze.Has(l):
+	case l.IsFrozen():
 		return cleanup.Wait{Reason: cleanup.Drill}
 	case expiresWithSource(l, l.Config()):
 		return cleanup.Wait{Reason: cleanup.Mirror}
@@ -196,7 +195,7 @@ func (l *Log) appendExpiredLocked(c *Config, bytes int) bool {
 		t, err := s.RetentionTime()
 		return err == nil && nowMs-t > leastExpiredAgeMs && c.pastRetention(t, nowMs)
 	}
-	if !isExpired(s) || freeze.Has(l) {
+	if !isExpired(s) || l.IsFrozen() {
 		return false
 	}
 	// A late event among current ones may happen to begin a segment.

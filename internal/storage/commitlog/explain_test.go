@@ -13,7 +13,6 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/cleanup"
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/record"
 )
 
@@ -148,7 +147,7 @@ func TestEachReasonHoldsUntilItsRemedy(t *testing.T) {
 		}
 		require.NoError(x.t, x.Roll())
 	}
-	drill := func(on bool) func(*explainedLog) { return func(x *explainedLog) { freeze.Set(x.Log, on) } }
+	drill := func(on bool) func(*explainedLog) { return func(x *explainedLog) { x.Log.SetFrozen(on) } }
 	restart := func(x *explainedLog) { x.restart(1) }
 	current := func(x *explainedLog) { x.write(0) }
 	compacted := func(x *explainedLog) {
@@ -190,7 +189,7 @@ func TestEachReasonHoldsUntilItsRemedy(t *testing.T) {
 			stage: func(x *explainedLog) {
 				x.closeSegment(200 * dayMs)
 				expired(x)
-				freeze.SetIsCopy(x.Log, true)
+				x.Log.SetIsCopy(true)
 			},
 			reason: cleanup.Mirror,
 			remedy: func(x *explainedLog) { _, _ = x.AdvanceStartOffset(1, "the source has deleted it") },

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -169,7 +168,7 @@ func (m *Manager) PromoteFuture(tp topicref.TopicPartition) (*Log, error) {
 	if _, err := next.rename(tp.String(), false); err != nil {
 		return nil, err
 	}
-	freeze.Copy(next, old)
+	next.copyMarks(old)
 	next.future.Store(false)
 	m.mu.Lock()
 	delete(m.mu.future, tp)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs/volume"
+	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/internal/millis"
@@ -52,7 +52,7 @@ type KeptLog struct {
 	Dir string `json:"-"` // the log directory
 
 	parent *logDir
-	takes  volume.Amount
+	takes  vfs.Space
 	synced bool
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs/volume"
+	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/eviction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 )
@@ -14,7 +14,7 @@ import (
 // This file measures the kept logs and their volumes. Package eviction decides which logs stay.
 
 // smallestLog is about what the log of one record takes.
-var smallestLog = volume.Amount{Bytes: 32 << 10, Inodes: 10}
+var smallestLog = vfs.Space{Bytes: 32 << 10, Inodes: 10}
 
 // measured sets what a kept log takes. Its deleted segments do not count, since they go soon.
 func (m *Manager) measured(k *KeptLog) *KeptLog {
@@ -48,14 +48,14 @@ func (m *Manager) volumeOf(d *managedDir) string {
 
 // keptBudget measures the volume of a directory, which has the given kept logs.
 func (m *Manager) keptBudget(dir string, logs []*KeptLog) eviction.Budget {
-	var total, free volume.Amount
+	var total, free vfs.Space
 	var err error
 	// FS comes first, because it limits the threads that wait for a stalled disk.
 	if total.Bytes, free.Bytes, err = m.cfg.FS.Space(dir); err == nil && m.cfg.Volumes != nil {
 		total, free, err = m.cfg.Volumes.Stat(dir)
 	}
 	if err != nil {
-		total = volume.Amount{}
+		total = vfs.Space{}
 	}
 	for _, k := range logs {
 		free = free.Plus(k.takes)

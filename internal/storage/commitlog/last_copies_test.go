@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/eviction"
 )
 
@@ -23,7 +22,7 @@ func TestWhatAMirrorSetsAsideStaysUntilAnOperatorDeletesIt(t *testing.T) {
 
 	q.open(afterKill(q.CrashFS))
 	l := q.log()
-	freeze.SetReportedUntil(l, time.Time{})
+	l.SetReportedUntil(time.Time{})
 	q.limit = 0
 	q.usable = 0
 	q.clock.advance(10 * eviction.Grace)
@@ -53,10 +52,10 @@ func TestTruncatedRecordsOutlastTheirFinding(t *testing.T) {
 	q := newQuarantineTest(t, c).fill()
 	_, err := q.log().TruncateAndKeep(110)
 	require.NoError(t, err)
-	freeze.SetReportedUntil(q.log(), freeze.Forever)
+	q.log().SetReportedUntil(Forever)
 	q.clock.advance(2 * eviction.Grace)
 	require.NotZero(t, q.usage().LastCopyBytes)
-	freeze.SetReportedUntil(q.log(), time.Time{})
+	q.log().SetReportedUntil(time.Time{})
 	require.Zero(t, q.usage())
 }
 
@@ -66,7 +65,7 @@ func TestAReportedLastCopyOutlastsAReassignment(t *testing.T) {
 		kept, err := q.log().TruncateAndKeep(118)
 		require.NoError(t, err)
 		if !reported {
-			freeze.SetReportedUntil(q.log(), time.Time{})
+			q.log().SetReportedUntil(time.Time{})
 		}
 		require.NoError(t, q.DeleteMoved(q.log().TP()))
 		entries, err := q.ReadDir("/data")
@@ -93,7 +92,7 @@ func TestRetentionDeletesFromACopyOnlyWhatItsSourceHasDeleted(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, l.deleteExpired(e))
 	}
-	freeze.SetIsCopy(l, true)
+	l.SetIsCopy(true)
 	expire()
 	require.Len(t, q.records(), 120)
 
@@ -104,7 +103,7 @@ func TestRetentionDeletesFromACopyOnlyWhatItsSourceHasDeleted(t *testing.T) {
 
 	q.fill()
 	l.SetHighWatermark(240)
-	freeze.SetSourceDeleted(l, true)
+	l.SetSourceDeleted(true)
 	expire()
 	require.EqualValues(t, 240, l.StartOffset())
 }
@@ -115,8 +114,8 @@ func TestAGapProtectsOnlyItsOwnFiles(t *testing.T) {
 	q := newQuarantineTest(t, c).fill()
 	l := q.log()
 	setAsideForGap := func(offset int64, gapTime time.Time) string {
-		freeze.SetReportedSince(l, gapTime)
-		freeze.SetReportedUntil(l, gapTime.Add(eviction.Grace))
+		l.SetReportedSince(gapTime)
+		l.SetReportedUntil(gapTime.Add(eviction.Grace))
 		kept, err := l.SetAside(offset)
 		require.NoError(t, err)
 		return kept

@@ -11,7 +11,6 @@ import (
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/internal/producerstate"
 	"barnabas/internal/storage/commitlog/internal/recovery"
-	"barnabas/internal/storage/commitlog/logrecovery"
 )
 
 // Loading a log. After a clean shutdown, only the last few batches of the last segment are read.
@@ -52,8 +51,8 @@ type loader struct {
 	l *Log
 	c checkpoints
 
-	progress      *logrecovery.Thread // may be nil
-	wholeSegments bool                // recovery does not begin at a resume point
+	progress      *ThreadProgress // may be nil
+	wholeSegments bool            // recovery does not begin at a resume point
 
 	stored        ledger.Content
 	state         ledger.State

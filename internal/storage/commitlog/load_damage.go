@@ -13,7 +13,6 @@ import (
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/internal/recovery"
 	"barnabas/internal/storage/commitlog/internal/segment"
-	"barnabas/internal/storage/commitlog/logrecovery"
 )
 
 // Damage that startup can detect without reading old segments.
@@ -126,7 +125,7 @@ func (ld *loader) markLostSegmentsDamaged(plan *recovery.FilePlan, epochs leader
 
 // loadOrSalvage loads a log. If a damaged segment stops the load, it isolates the damage and loads
 // again.
-func loadOrSalvage(fresh func() *Log, c checkpoints, progress *logrecovery.Thread) (*Log, error) {
+func loadOrSalvage(fresh func() *Log, c checkpoints, progress *ThreadProgress) (*Log, error) {
 	salvaged, dropped := map[string]bool{}, int64(0)
 	for {
 		l := fresh()

@@ -12,7 +12,6 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
-	"barnabas/internal/storage/commitlog/logrecovery"
 )
 
 // loadAll loads the logs of all log directories in parallel.
@@ -63,7 +62,7 @@ func (m *Manager) loadDir(d *managedDir) error {
 }
 
 // forEachFoundLog calls load for each log of a directory, several in parallel.
-func (m *Manager) forEachFoundLog(d *logDir, found foundDir, all *logrecovery.Progress, load func(foundLog) error) error {
+func (m *Manager) forEachFoundLog(d *logDir, found foundDir, all *RecoveryProgress, load func(foundLog) error) error {
 	workers := m.cfg.RecoveryThreadsPerDir
 	if found.clean && !m.cfg.driven {
 		// After a clean shutdown, loading a log mostly waits for a few small reads, so use more
@@ -78,7 +77,7 @@ func (m *Manager) forEachFoundLog(d *logDir, found foundDir, all *logrecovery.Pr
 		}
 	}
 	return inParallel(workers, len(found.logs), func(i int) error {
-		return progress.Load(func(t *logrecovery.Thread) error {
+		return progress.Load(func(t *ThreadProgress) error {
 			f := found.logs[i]
 			f.progress = t
 			return load(f)
@@ -100,7 +99,7 @@ type foundLog struct {
 	tp       topicref.TopicPartition
 	name     string
 	future   bool
-	progress *logrecovery.Thread // of the thread that loads it; may be nil
+	progress *ThreadProgress // of the thread that loads it; may be nil
 }
 
 // scanLogDir removes the clean shutdown marker, reads the checkpoints and lists the logs. It

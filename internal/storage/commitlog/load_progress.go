@@ -8,7 +8,6 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
-	"barnabas/internal/storage/commitlog/logrecovery"
 )
 
 // Logging the progress of a log directory's recovery, and keeping it if the broker is killed again.
@@ -23,7 +22,7 @@ const (
 )
 
 // logProgress logs what is left of a recovery until stop is called, also while a single log takes long.
-func (m *Manager) logProgress(d *logDir, progress *logrecovery.Dir) (stop func()) {
+func (m *Manager) logProgress(d *logDir, progress *DirProgress) (stop func()) {
 	log, began := m.log.WithField("dir", d.Path), time.Now()
 	done := make(chan struct{})
 	var logging sync.WaitGroup

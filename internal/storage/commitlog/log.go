@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/damage"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/invariants"
@@ -31,8 +30,8 @@ import (
 // bytes, then the segment's size, then the log end offset. It publishes the first unstable offset
 // before it returns, and so before the high watermark can pass that offset.
 type Log struct {
-	restored   atomic.Pointer[KeptLog] // see Restored
-	frozenFlag                         //lint:ignore U1000 package freeze reads it through an unexported method
+	restored atomic.Pointer[KeptLog] // see Restored
+	marks    marks                   //lint:ignore U1000 package freeze reads it through an unexported method
 
 	tp     topicref.TopicPartition
 	env    *environment
@@ -133,9 +132,6 @@ func (l *Log) IsIn(dir string) bool { return l.parent.Path == filepath.Clean(dir
 
 // IsFuture reports whether this is a future replica, which will replace the current log.
 func (l *Log) IsFuture() bool { return l.future.Load() }
-
-// frozenFlag keeps the embedded field unexported.
-type frozenFlag = freeze.Flag
 
 // Config returns the log's config. The caller must not modify it; see SetConfig.
 func (l *Log) Config() *Config { return l.config.Load() }

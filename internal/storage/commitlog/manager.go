@@ -18,7 +18,6 @@ import (
 	"barnabas/internal/storage/commitlog/internal/filecache"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
-	"barnabas/internal/storage/commitlog/logrecovery"
 	"barnabas/internal/storage/record"
 )
 
@@ -88,7 +87,7 @@ func (cfg *ManagerConfig) setDefaults() {
 		cfg.ResumeBytes = defaultResumeBytes
 	}
 	if cfg.Progress == nil {
-		cfg.Progress = new(logrecovery.Progress)
+		cfg.Progress = new(RecoveryProgress)
 	}
 	if cfg.RecoveryThreadsPerDir <= 0 {
 		cfg.RecoveryThreadsPerDir = 1

@@ -6,7 +6,6 @@ import (
 	"syscall"
 	"time"
 
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/eviction"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/internal/quarantine"
@@ -53,7 +52,7 @@ func (v logView) Retention() eviction.Log {
 	c := v.Config()
 	state := eviction.Log{
 		Start: v.StartOffset(), Cleaned: v.cleanerCheckpoint.Load(), MaxAgeMs: never,
-		ReportedSince: freeze.ReportedSince(v.Log), ReportedUntil: freeze.ReportedUntil(v.Log),
+		ReportedSince: v.Log.ReportedSince(), ReportedUntil: v.Log.ReportedUntil(),
 	}
 	if c.CleanupCompact {
 		state.MaxAgeMs = c.MaxCompactionLagMs

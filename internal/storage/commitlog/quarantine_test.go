@@ -15,7 +15,6 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/eviction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -358,7 +357,7 @@ func TestTheQuarantineIsBoundedAndFollowsTheLogStartOffset(t *testing.T) {
 	q.usable = 1 << 20
 	require.Equal(t, truncated, q.usage().Bytes)
 
-	freeze.SetReportedUntil(q.log(), time.Time{})
+	q.log().SetReportedUntil(time.Time{})
 	q.clock.advance(eviction.Grace)
 	q.fill().log().SetHighWatermark(230)
 	for _, c := range [][2]int64{{119, truncated}, {120, 0}} {
@@ -403,7 +402,7 @@ func TestAFullDiskDelaysATruncationButDoesNotBlockIt(t *testing.T) {
 	require.Equal(t, offset, l.EndOffset())
 	require.Equal(t, []int64{last}, quarantined(t, l), "a whole segment needs no space")
 	require.Zero(t, q.trimQuarantine(l.parent, 1), "a finding may be open")
-	freeze.SetReportedUntil(l, time.Time{})
+	l.SetReportedUntil(time.Time{})
 	require.Equal(t, last, q.trimQuarantine(l.parent, 1))
 }
 

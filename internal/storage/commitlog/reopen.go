@@ -10,7 +10,6 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
-	"barnabas/internal/storage/commitlog/logrecovery"
 )
 
 // Bringing a log directory back online after a write has failed for lack of disk space (H46). Kafka
@@ -167,7 +166,7 @@ func (m *Manager) loadAgain(d *managedDir, instance *logDir) ([]*Log, error) {
 	}
 	var mu sync.Mutex
 	var logs []*Log
-	err = m.forEachFoundLog(instance, found, new(logrecovery.Progress), func(f foundLog) error {
+	err = m.forEachFoundLog(instance, found, new(RecoveryProgress), func(f foundLog) error {
 		l := m.loadLog(instance, f, &found)
 		if l == nil {
 			return nil

@@ -18,7 +18,6 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
-	"barnabas/internal/storage/commitlog/logrecovery"
 	"barnabas/internal/storage/record"
 )
 
@@ -435,7 +434,7 @@ func TestAKilledRecoveryKeepsItsProgress(t *testing.T) {
 	r.checkpointRecoveryPoints()
 
 	disk := r.disk.Image(r.disk.Ops(), vfs.Everything, 1)
-	var progress logrecovery.Progress
+	var progress RecoveryProgress
 	var shown []string
 	var lastLogBegins int
 	slow := watchedFS{disk, func(string) {

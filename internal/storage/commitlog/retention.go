@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/millis"
 	"barnabas/internal/storage/commitlog/internal/segment"
@@ -64,12 +63,12 @@ func (c *Config) pastRetention(timeMs, nowMs int64) bool {
 
 // expiresWithSource reports whether retention only frees what a mirror's source has deleted. The local
 // retention of a tiered log deletes no record, so it applies to a copy too.
-func expiresWithSource(l *Log, c *Config) bool { return freeze.FollowsSource(l) && !c.Tiered }
+func expiresWithSource(l *Log, c *Config) bool { return l.FollowsSource() && !c.Tiered }
 
 // retentionConfig returns the config by which the log's local segments expire.
 func (l *Log) retentionConfig() Config {
 	c := l.Config().localRetention()
-	if l.IsFuture() || freeze.Has(l) {
+	if l.IsFuture() || l.IsFrozen() {
 		c.CleanupDelete = false // a future log follows the start offset of the current log
 	}
 	return c
@@ -196,7 +195,7 @@ func (l *Log) retentionDue() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c, list := l.Config().localRetention(), l.segmentList()
-	if freeze.Has(l) {
+	if l.IsFrozen() {
 		return dueAtNextRun
 	}
 	if !c.CleanupDelete || c.RetentionMs < 0 || l.IsFuture() || len(list) == 1 && list[0].Size.Load() == 0 {

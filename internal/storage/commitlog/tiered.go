@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/storage/commitlog/freeze"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
@@ -129,7 +128,7 @@ func (l *Log) TierFacts() TierFacts {
 		Start: l.StartOffset(), LocalStart: l.LocalStartOffset(), LastStable: l.LastStableOffset(), HighWatermark: l.HighWatermark(),
 		End: l.EndOffset(), Size: l.Size(), Epochs: l.Epochs(), log: l, truncations: l.truncations.Load(),
 	}
-	if freeze.Has(l) {
+	if l.IsFrozen() {
 		f.LastStable = f.Start // nothing is uploaded
 	}
 	f.Active = describeSegment(l.active(), l.active().Base, f.End)

@@ -27,7 +27,7 @@ const (
 // Capacity returns how many groups without members can all be read, within the memory limits of this
 // process and of the brokers.
 func Capacity(brokers map[int32]*extension.Liveness) int64 {
-	return capacity(memlimit.Current(), brokers)
+	return capacity(limits.Current(), brokers)
 }
 
 func capacity(ownLimit int64, brokers map[int32]*extension.Liveness) int64 {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"barnabas/config"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 )
@@ -35,7 +35,7 @@ func (d doctor) protocolMismatches() (found []finding.Finding) {
 		}
 		if err := tooOldPeer(d.s, *p.Version); err != nil {
 			found = append(found, finding.Finding{Rule: "protocol_version_mismatch", Subjects: []string{brokerText(id)}, About: finding.Brokers(id),
-				Summary: fmt.Sprintf("broker %d has %s %s and cannot replicate from older brokers", id, ibp.Key, ibp.Short(*p.Version)),
+				Summary: fmt.Sprintf("broker %d has %s %s and cannot replicate from older brokers", id, apis.IBPKey, apis.ShortIBP(*p.Version)),
 				Advice:  fmt.Sprintf("%v, in the config file of broker %d, and restart it", err, id)})
 		}
 	}
@@ -51,7 +51,7 @@ func (d doctor) protocolHint() string {
 		}
 	}
 	if err := tooOldPeer(d.s, config.V3_9IV0); err != nil {
-		return fmt.Sprintf(". If it was just replaced by Barnabas, note that Barnabas does not start with its default %s: %v", ibp.Key, err)
+		return fmt.Sprintf(". If it was just replaced by Barnabas, note that Barnabas does not start with its default %s: %v", apis.IBPKey, err)
 	}
 	return ""
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"barnabas/config"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/cluster"
 )
 
 func TestAProtocolVersionThatABrokerLacksIsNamedWithTheLowestRelease(t *testing.T) {
 	of := func(release string, version config.ProtocolVersion) cluster.Protocol {
-		p := cluster.Protocol{Version: &version, APIs: ibp.APIs{}}
+		p := cluster.Protocol{Version: &version, APIs: apis.MaxVersions{}}
 		kversion.FromString(release).EachMaxKeyVersion(func(key, version int16) { p.APIs[kmsg.Key(key)] = version })
 		return p
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 )
@@ -71,7 +71,7 @@ func TestATieredTopicKeepsTheIDOfItsLogs(t *testing.T) {
 
 func TestMinISRAboveTheFactorFailsOnlyBeforeKafka37(t *testing.T) {
 	for produce, want := range map[int16]string{9: "critical under_min_isr_partitions", 10: "warning min_isr_above_replicas"} {
-		s, p := healthyCluster(), cluster.Protocol{APIs: ibp.APIs{kmsg.Produce: produce}}
+		s, p := healthyCluster(), cluster.Protocol{APIs: apis.MaxVersions{kmsg.Produce: produce}}
 		s.Topics[1].MinISR, s.Protocols = 4, map[int32]cluster.Protocol{1: p, 2: p, 3: p}
 		found, _ := Doctor(s, "h:1")
 		assert.Equal(t, []string{want}, rules(found))

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/topicaccess"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
 )
@@ -62,13 +61,13 @@ func (r Request) Select(point *backupstore.Point) (c Content, _ error) {
 			continue
 		}
 		if c.Topics = append(c.Topics, &point.Topics[i]); !r.whole() {
-			resources = append(resources, topicaccess.Filter(t.Name))
+			resources = append(resources, acl.TopicFilter(t.Name))
 		}
 	}
 	for _, g := range point.Groups {
 		g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o mirrorstate.Offset) bool { return !r.selects(o.Topic) })
 		if filter.Group(g.Group) && (len(g.Offsets) > 0 || r.whole()) {
-			ofGroup := topicaccess.Filter(g.Group)
+			ofGroup := acl.TopicFilter(g.Group)
 			ofGroup.Resource = kmsg.ACLResourceTypeGroup
 			c.Groups, resources = append(c.Groups, g), append(resources, ofGroup)
 		}
@@ -89,7 +88,7 @@ func Bindings(point *backupstore.Point) (all []acl.Binding) {
 			Entry:   acl.Entry{Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), Permission: kmsg.ACLPermissionType(a.Permission)},
 		})
 	}
-	return topicaccess.DenyFirst(all)
+	return acl.DenyFirst(all)
 }
 
 // Retain limits the plan to the topics whose new names pass keep, and returns the other names.

@@ -11,7 +11,6 @@ import (
 
 	"barnabas/config/textfile"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/topicaccess"
 )
 
 // authors is what is known of the principals that can have written the letters for one topic. A
@@ -35,7 +34,7 @@ func (t *Topic) authorsFor(ctx context.Context, topic string) (authors, error) {
 
 func (t *Topic) readAuthors(ctx context.Context, topic string) (authors, error) {
 	var all []acl.Binding
-	for _, filter := range []acl.Filter{topicaccess.Filter(topic), topicaccess.Filter(t.Name), clusterACLs} {
+	for _, filter := range []acl.Filter{acl.TopicFilter(topic), acl.TopicFilter(t.Name), clusterACLs} {
 		found, err := t.src.ACLs(ctx, filter)
 		switch {
 		case errors.Is(err, kerr.SecurityDisabled):
@@ -59,7 +58,7 @@ var clusterACLs = acl.Filter{Resource: kmsg.ACLResourceTypeCluster, Type: kmsg.A
 // outsiders returns the principals that may write to the dead-letter topic but not to the origin.
 // The brokers are not among them; they are those with ClusterAction.
 func outsiders(policy acl.Policy, all []acl.Binding, deadLetterTopic, origin string) (found []string, _ error) {
-	gained, err := topicaccess.GainedOperations(policy, topicaccess.Entries(all, origin), topicaccess.Entries(all, deadLetterTopic))
+	gained, err := acl.GainedOperations(policy, acl.TopicEntries(all, origin), acl.TopicEntries(all, deadLetterTopic))
 	for _, principal := range slices.Sorted(maps.Keys(gained)) {
 		isBroker := slices.ContainsFunc(all, func(b acl.Binding) bool {
 			return clusterACLs.Matches(b) && b.Principal == principal &&

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/cidr"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 )
@@ -24,7 +23,7 @@ func readRangeACLs(ctx context.Context, c *cluster.Cluster) ([]acl.Binding, erro
 		return nil, nil
 	}
 	return slices.DeleteFunc(all, func(b acl.Binding) bool {
-		_, err := cidr.Parse(b.Host)
+		_, err := acl.ParseRange(b.Host)
 		return err != nil
 	}), err
 }

@@ -11,7 +11,7 @@ import (
 
 	"barnabas/config"
 	"barnabas/internal/base/preflight"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/zkstate/admin"
 )
@@ -63,7 +63,7 @@ func (j *judge) examine(id int32, c Configs) {
 		}
 	}
 	if value := j.protocolToSet(id); value != "" {
-		set[ibp.Key] = value
+		set[apis.IBPKey] = value
 	}
 	_, ofFile := config.Examine(set)
 	for _, err := range ofFile {
@@ -164,7 +164,7 @@ func (j *judge) refused(id int32, dynamic Configs, err error) {
 		name := invalid.Name
 		f.Subjects, f.Commands = []string{name}, j.unset(id, dynamic, name)
 		switch version := j.Snapshot.Protocols[id].Version; {
-		case name == ibp.Key && version != nil && *version < ibp.Oldest:
+		case name == apis.IBPKey && version != nil && *version < apis.OldestIBP:
 			return // protocol_version_too_old
 		case name == "zookeeper.metadata.migration.enable", name == "process.roles", name == "controller.listener.names":
 			j.add(kraftMigration(f.Summary, f.BrokerIDs(), name))
@@ -249,5 +249,5 @@ func (j *judge) changedDefaults(id int32, c Configs) {
 // equivalentDefaults differ between releases without a change in behaviour, or have their own
 // finding.
 var equivalentDefaults = []string{
-	ibp.Key, "log.message.format.version", "broker.id", "node.id", "group.consumer.migration.policy", "group.share.partition.max.record.locks",
+	apis.IBPKey, "log.message.format.version", "broker.id", "node.id", "group.consumer.migration.policy", "group.share.partition.max.record.locks",
 }

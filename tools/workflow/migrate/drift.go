@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"barnabas/config"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/diagnose/finding"
 )
 
@@ -55,7 +55,7 @@ func (j *judge) drift(id int32) {
 		switch version := j.Snapshot.Protocols[id].Version; {
 		case comparedElsewhere.MatchString(name):
 			continue
-		case name == ibp.Key && version != nil && isSet: // the steps add it if Kafka runs without it
+		case name == apis.IBPKey && version != nil && isSet: // the steps add it if Kafka runs without it
 			parsed, err := config.ParseProtocolVersion(is)
 			same = err == nil && parsed == *version
 		case !wasSet:

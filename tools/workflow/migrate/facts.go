@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/cluster"
 	"barnabas/zkstate"
 )
@@ -81,8 +81,8 @@ func layersOf(list []cluster.DescribedSetting) Configs {
 		for _, from := range s.Synonyms {
 			layer := layers[from.Source]
 			switch {
-			case from.Source == kmsg.ConfigSourceDefaultConfig && from.Name == ibp.Key && from.Value != nil:
-				c.Defaults[ibp.Key] = *from.Value
+			case from.Source == kmsg.ConfigSourceDefaultConfig && from.Name == apis.IBPKey && from.Value != nil:
+				c.Defaults[apis.IBPKey] = *from.Value
 			case layer == nil:
 			case from.Value == nil:
 				layer[from.Name], c.Hidden[from.Name] = "", true

@@ -15,7 +15,7 @@ import (
 	"barnabas/config"
 	"barnabas/integration/lane"
 	"barnabas/internal/base/preflight"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/health"
@@ -25,7 +25,7 @@ import (
 
 func protocol(release, version string) cluster.Protocol {
 	parsed, _ := config.ParseProtocolVersion(version)
-	p := cluster.Protocol{Version: &parsed, APIs: ibp.APIs{}}
+	p := cluster.Protocol{Version: &parsed, APIs: apis.MaxVersions{}}
 	kversion.FromString(release).EachMaxKeyVersion(func(key, version int16) { p.APIs[kmsg.Key(key)] = version })
 	return p
 }
@@ -40,7 +40,7 @@ func clean() *Facts {
 	for id := int32(1); id <= 3; id++ {
 		s.Brokers = append(s.Brokers, cluster.Broker{ID: id, Host: "kafka", Port: 9090 + id})
 		s.Views[id], s.Protocols[id], f.Configs[id] = cluster.View{}, protocol("2.8", "2.8"), layersOf(nil)
-		f.Configs[id].Static[ibp.Key] = "2.8"
+		f.Configs[id].Static[apis.IBPKey] = "2.8"
 	}
 	return f
 }
@@ -69,7 +69,7 @@ func TestDecisions(t *testing.T) {
 	}
 	withProcess := func(p Process, jmx bool) func(*Facts) {
 		return func(f *Facts) {
-			withHost(f, map[string]string{ibp.Key: "2.8"})
+			withHost(f, map[string]string{apis.IBPKey: "2.8"})
 			f.Host.Kafka, f.Host.Report.JMX = &p, jmx
 		}
 	}
@@ -108,21 +108,21 @@ func TestDecisions(t *testing.T) {
 		},
 		"no_go [blocker protocol_version_too_old]": func(f *Facts) {
 			for id := range f.Configs {
-				f.Snapshot.Protocols[id], f.Configs[id].Static[ibp.Key] = protocol("2.8", "2.3"), "2.3"
+				f.Snapshot.Protocols[id], f.Configs[id].Static[apis.IBPKey] = protocol("2.8", "2.3"), "2.3"
 			}
 		},
-		"no_go [blocker protocol_version_mismatch blocker config_file_differs]": func(f *Facts) { withHost(f, map[string]string{ibp.Key: "3.9"}) },
+		"no_go [blocker protocol_version_mismatch blocker config_file_differs]": func(f *Facts) { withHost(f, map[string]string{apis.IBPKey: "3.9"}) },
 		"no_go [blocker config_file_differs]": func(f *Facts) {
 			f.Configs[2].Static["log.retention.ms"] = "-1" // by --override
-			withHost(f, map[string]string{ibp.Key: "2.8"})
+			withHost(f, map[string]string{apis.IBPKey: "2.8"})
 		},
 		"go [warning config_file_differs note config_without_effect]": func(f *Facts) {
 			f.Configs[2].Static["num.partitions"], f.Configs[2].Static["log.cleanup.policy"], f.Configs[2].Defaults["log.retention.hours"] = "1", "compact, delete", "168"
-			withHost(f, map[string]string{ibp.Key: "2.8", "num.network.threads": "9", "log.retention.hours": "168", "log.cleanup.policy": "compact,delete"})
+			withHost(f, map[string]string{apis.IBPKey: "2.8", "num.network.threads": "9", "log.retention.hours": "168", "log.cleanup.policy": "compact,delete"})
 		},
 		"unknown [unknown config_not_compared]": func(f *Facts) {
 			f.Configs[2].Static["super.users"], f.Configs[2].Hidden["super.users"] = "", true
-			withHost(f, map[string]string{ibp.Key: "2.8", "super.users": "User:admin"})
+			withHost(f, map[string]string{apis.IBPKey: "2.8", "super.users": "User:admin"})
 		},
 		"no_go [blocker config_file_differs warning protocol_version_not_set]": func(f *Facts) { withHost(f, map[string]string{}) },
 		"no_go [blocker dynamic_config_reference]":                             func(f *Facts) { f.Configs[1].ClusterWide["log.retention.ms"] = "${file:/etc/limits:retention}" },
@@ -131,7 +131,7 @@ func TestDecisions(t *testing.T) {
 		"no_go [blocker java_options_differ]": withProcess(Process{UID: os.Geteuid(), Java: map[string]string{
 			"com.sun.management.jmxremote.host": "127.0.0.1"}}, true),
 		"no_go [blocker log_dirs]": func(f *Facts) {
-			withHost(f, map[string]string{ibp.Key: "2.8"}, preflight.Problem{Area: preflight.LogDirs, Level: preflight.Warning, Text: "one of two is offline"})
+			withHost(f, map[string]string{apis.IBPKey: "2.8"}, preflight.Problem{Area: preflight.LogDirs, Level: preflight.Warning, Text: "one of two is offline"})
 		},
 		"no_go [blocker java_plugin_refused]": func(f *Facts) { f.Configs[1].PerBroker["listener.name.x.ssl.engine.factory.class"] = "a.B" },
 		"go [warning dynamic_config_ignored]": func(f *Facts) { f.Configs[1].ClusterWide["log.retention.ms"] = "long" },
@@ -170,7 +170,7 @@ func TestStepsSkipReplacedBrokersAndRepeatTheOptions(t *testing.T) {
 	f := clean()
 	f.Snapshot.Protocols[3] = protocol("3.9", "2.8")
 	delete(f.Snapshot.Protocols[3].APIs, kmsg.Envelope)
-	withHost(f, map[string]string{ibp.Key: "2.8"})
+	withHost(f, map[string]string{apis.IBPKey: "2.8"})
 	f.Host.Overrides = []string{"broker.rack=a b"}
 	steps := Judge(f, Options{health.Connection{Bootstrap: "kafka:9091", CommandConfig: "/etc/my admin"}, true, true}).Steps
 	require.Len(t, steps, 3)

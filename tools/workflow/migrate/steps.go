@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/health"
 )
@@ -58,7 +58,7 @@ func (j *judge) steps() []Step {
 		steps = append(steps, j.replace(id))
 	}
 	return append(steps, Step{Title: "Move the leaders back to the preferred replicas",
-		Detail:   "Leave " + ibp.Key + " as it is for as long as you may want to go back to this Kafka release.",
+		Detail:   "Leave " + apis.IBPKey + " as it is for as long as you may want to go back to this Kafka release.",
 		Commands: []string{j.Command("elect", []string{"--all"}), j.Command("health", nil)}})
 }
 
@@ -113,7 +113,7 @@ func (j *judge) replace(id int32) Step {
 	// BARNABAS_PID may be left from another broker on this host.
 	s.Commands = []string{"BARNABAS_PID=", j.Command("migrate check", flags) + " --config " + file}
 	if value := j.protocolToSet(id); value != "" { // after the check, which cannot compare all of an edited file
-		s.Commands = append(s.Commands, fmt.Sprintf(`printf '\n%s=%s\n' >>"$CONFIG"`, ibp.Key, value))
+		s.Commands = append(s.Commands, fmt.Sprintf(`printf '\n%s=%s\n' >>"$CONFIG"`, apis.IBPKey, value))
 	}
 	s.Commands = append(s.Commands, `kill "$KAFKA_PID"`, untilEnded("KAFKA_PID", "Kafka"))
 	var dirs []string

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/config"
-	"barnabas/internal/protocol/apis/ibp"
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/zkstate"
@@ -27,9 +27,9 @@ func (j *judge) isKRaft() bool {
 // isBarnabas recognizes a broker that was replaced already. Barnabas has the request versions of
 // Kafka 3.9, but not its Envelope API.
 func (j *judge) isBarnabas(id int32) bool {
-	apis := j.Snapshot.Protocols[id].APIs
-	_, envelope := apis[kmsg.Envelope]
-	return apis.Release() == "3.9" && !envelope
+	served := j.Snapshot.Protocols[id].APIs
+	_, envelope := served[kmsg.Envelope]
+	return served.Release() == "3.9" && !envelope
 }
 
 // kafkaBrokers are the registered brokers that remain to be replaced.
@@ -53,12 +53,12 @@ func (j *judge) listBrokers() {
 		default:
 			line.Software = new("kafka")
 			// The default protocol version is that of the release, and distinguishes 2.5 from 2.4.
-			if release, _, _ := strings.Cut(j.Configs[b.ID].Defaults[ibp.Key], "-"); release != "" {
+			if release, _, _ := strings.Cut(j.Configs[b.ID].Defaults[apis.IBPKey], "-"); release != "" {
 				line.Release = &release
 			}
 		}
 		if p.Version != nil && !p.APIs.KRaft() {
-			line.Protocol = new(ibp.Short(*p.Version))
+			line.Protocol = new(apis.ShortIBP(*p.Version))
 		}
 		j.report.Brokers = append(j.report.Brokers, line)
 	}
@@ -68,10 +68,10 @@ func (j *judge) listBrokers() {
 // Kafka's default is its own release, and Barnabas's is 3.9.
 func (j *judge) protocolToSet(id int32) string {
 	version := j.Snapshot.Protocols[id].Version
-	if _, set := j.static(id)[ibp.Key]; set || version == nil || *version == config.V3_9IV0 || *version < ibp.Oldest {
+	if _, set := j.static(id)[apis.IBPKey]; set || version == nil || *version == config.V3_9IV0 || *version < apis.OldestIBP {
 		return ""
 	}
-	return ibp.Short(*version)
+	return apis.ShortIBP(*version)
 }
 
 func (j *judge) versions() {
@@ -87,24 +87,24 @@ func (j *judge) versions() {
 		case p.APIs.Release() == "":
 			j.add(finding.Finding{Rule: "kafka_too_old", Severity: finding.Blocker, About: finding.Brokers(brokers...),
 				Summary: "the broker is older than Kafka 2.4, the oldest release that Barnabas can replicate with",
-				Advice:  "upgrade Kafka to 2.4 or later and raise " + ibp.Key + "; or stop the whole cluster and start Barnabas on its log directories"})
-		case p.Version != nil && *p.Version < ibp.Oldest:
-			j.add(finding.Finding{Rule: "protocol_version_too_old", Severity: finding.Blocker, About: finding.Brokers(brokers...), Subjects: []string{ibp.Key},
-				Summary: fmt.Sprintf("%s is %s, and Barnabas supports 2.4 and later", ibp.Key, ibp.Short(*p.Version)),
+				Advice:  "upgrade Kafka to 2.4 or later and raise " + apis.IBPKey + "; or stop the whole cluster and start Barnabas on its log directories"})
+		case p.Version != nil && *p.Version < apis.OldestIBP:
+			j.add(finding.Finding{Rule: "protocol_version_too_old", Severity: finding.Blocker, About: finding.Brokers(brokers...), Subjects: []string{apis.IBPKey},
+				Summary: fmt.Sprintf("%s is %s, and Barnabas supports 2.4 and later", apis.IBPKey, apis.ShortIBP(*p.Version)),
 				Advice:  "set it to 2.4 or later, and restart the Kafka brokers one at a time"})
 		case value != "":
-			j.add(finding.Finding{Rule: "protocol_version_not_set", Severity: finding.Warning, About: finding.Brokers(brokers...), Subjects: []string{ibp.Key},
-				Summary: fmt.Sprintf("%s is not set: Kafka uses %s, but Barnabas would use 3.9 and does not start beside older brokers", ibp.Key, value),
-				Advice:  fmt.Sprintf("add %s=%s to server.properties, as the steps do; Kafka needs no restart for it", ibp.Key, value)})
+			j.add(finding.Finding{Rule: "protocol_version_not_set", Severity: finding.Warning, About: finding.Brokers(brokers...), Subjects: []string{apis.IBPKey},
+				Summary: fmt.Sprintf("%s is not set: Kafka uses %s, but Barnabas would use 3.9 and does not start beside older brokers", apis.IBPKey, value),
+				Advice:  fmt.Sprintf("add %s=%s to server.properties, as the steps do; Kafka needs no restart for it", apis.IBPKey, value)})
 		}
 	}
 	if len(inUse) > 1 {
 		var names []string
 		for _, v := range slices.Sorted(maps.Keys(inUse)) {
-			names = append(names, ibp.Short(v))
+			names = append(names, apis.ShortIBP(v))
 		}
-		j.add(finding.Finding{Rule: "protocol_versions_differ", Severity: finding.Warning, Subjects: []string{ibp.Key},
-			Summary: fmt.Sprintf("the brokers have different values of %s (%s), as during an upgrade", ibp.Key, strings.Join(names, ", ")),
+		j.add(finding.Finding{Rule: "protocol_versions_differ", Severity: finding.Warning, Subjects: []string{apis.IBPKey},
+			Summary: fmt.Sprintf("the brokers have different values of %s (%s), as during an upgrade", apis.IBPKey, strings.Join(names, ", ")),
 			Advice:  "finish that upgrade first, so that all brokers have the same value"})
 	}
 	for _, id := range slices.Sorted(maps.Keys(j.Snapshot.Protocols)) {
@@ -115,17 +115,17 @@ func (j *judge) versions() {
 // protocolTooNew makes the comparison with which a broker refuses to start.
 func (j *judge) protocolTooNew(id int32) {
 	version := j.Snapshot.Protocols[id].Version
-	if parsed, err := config.ParseProtocolVersion(config.Trim(j.static(id)[ibp.Key])); err == nil {
+	if parsed, err := config.ParseProtocolVersion(config.Trim(j.static(id)[apis.IBPKey])); err == nil {
 		version = &parsed
 	}
 	for _, other := range slices.Sorted(maps.Keys(j.Snapshot.Protocols)) {
-		apis := j.Snapshot.Protocols[other].APIs
-		if version == nil || other == id || apis.Release() == "" {
+		served := j.Snapshot.Protocols[other].APIs
+		if version == nil || other == id || served.Release() == "" {
 			continue
 		}
-		if err := apis.Check(other, *version); err != nil {
-			j.add(finding.Finding{Rule: "protocol_version_mismatch", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: []string{ibp.Key},
-				Summary: fmt.Sprintf("%s is %s, which is too high for other brokers", ibp.Key, ibp.Short(*version)), Advice: err.Error()})
+		if err := served.Check(other, *version); err != nil {
+			j.add(finding.Finding{Rule: "protocol_version_mismatch", Severity: finding.Blocker, About: finding.Brokers(id), Subjects: []string{apis.IBPKey},
+				Summary: fmt.Sprintf("%s is %s, which is too high for other brokers", apis.IBPKey, apis.ShortIBP(*version)), Advice: err.Error()})
 			return
 		}
 	}

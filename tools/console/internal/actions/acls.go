@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/cidr"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/diagnose/warning"
 )
@@ -78,8 +77,8 @@ func readACLs(in url.Values, adding bool) (aclChange, error) {
 		if p, err := acl.ParsePrincipal(b.Principal); err != nil || p.Type == "" || p.Name == "" {
 			return change, fmt.Errorf("%.80q is not a principal such as User:alice", b.Principal)
 		}
-		if cidr.IsRange(b.Host) {
-			if _, err := cidr.Parse(b.Host); err != nil {
+		if acl.IsRange(b.Host) {
+			if _, err := acl.ParseRange(b.Host); err != nil {
 				return change, fmt.Errorf("the host %.80q is not a CIDR range: %w", b.Host, err)
 			}
 		} else if _, err := netip.ParseAddr(b.Host); err != nil && b.Host != "*" {

@@ -8,7 +8,6 @@ import (
 
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/topicaccess"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/differences"
@@ -90,10 +89,10 @@ func planRenamedACLs(c *command.Call, d *restoration, here comparison.Access, re
 	inPoint := backups.Bindings(d.point)
 	valid := slices.DeleteFunc(slices.Clone(inPoint), revoked)
 	for _, t := range d.plan.Topics {
-		before := topicaccess.Entries(here.ACLs, t.Name)
+		before := acl.TopicEntries(here.ACLs, t.Name)
 		if !d.exists(t.Name) {
-			before = append(before, topicaccess.Entries(valid, t.Name)...)
-			if len(before) == 0 && len(topicaccess.Entries(inPoint, t.Name)) > 0 && here.AllowUnlisted == nil && !c.Bool("allow-wider-access") {
+			before = append(before, acl.TopicEntries(valid, t.Name)...)
+			if len(before) == 0 && len(acl.TopicEntries(inPoint, t.Name)) > 0 && here.AllowUnlisted == nil && !c.Bool("allow-wider-access") {
 				d.problem("all ACLs of %s were removed after the restore point, so allow.everyone.if.no.acl.found may open %s to everyone; "+
 					"add an ACL for %[1]s, or use --allow-wider-access", t.Name, t.As)
 			}
@@ -103,7 +102,7 @@ func planRenamedACLs(c *command.Call, d *restoration, here comparison.Access, re
 			d.problem("%v", err)
 		}
 	}
-	if d.acls = topicaccess.DenyFirst(d.acls); len(d.acls) > 0 {
+	if d.acls = acl.DenyFirst(d.acls); len(d.acls) > 0 {
 		d.note("Each new name gets the ACLs of its old name. They stay when the topic is deleted.")
 	}
 }

@@ -14,7 +14,6 @@ import (
 
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/topicaccess"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
@@ -28,13 +27,13 @@ func WiderAccessFlag() cli.Flag {
 // ACLsForName returns the ACLs that give a new name the entries of the old one. It fails if the new name
 // would still allow more.
 func ACLsForName(c *command.Call, here comparison.Access, before []acl.Entry, old, name string) (copies []acl.Binding, _ error) {
-	after := topicaccess.Entries(here.ACLs, name)
+	after := acl.TopicEntries(here.ACLs, name)
 	if !c.Bool("no-acls") {
-		copies, after = topicaccess.Copies(name, before, after), slices.Concat(after, before)
+		copies, after = acl.Copies(name, before, after), slices.Concat(after, before)
 	}
 	// Brokers hide the value of allow.everyone.if.no.acl.found, so the worse one is assumed.
 	policy := acl.Policy{AllowUnlisted: *cmp.Or(here.AllowUnlisted, new(len(after) == 0))}
-	gains, err := topicaccess.Gains(policy, before, after)
+	gains, err := acl.Gains(policy, before, after)
 	if len(gains) > 0 && !c.Bool("allow-wider-access") {
 		err = fmt.Errorf("the name %s would allow more than the ACLs of %s do, to %s; choose another name, or use --allow-wider-access", name, old, output.FirstFew(gains))
 	}

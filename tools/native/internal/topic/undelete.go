@@ -15,7 +15,6 @@ import (
 
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/acl/topicaccess"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/tools/cluster"
@@ -217,7 +216,7 @@ func aclsForUndelete(c *command.Call, request undelete.Command) ([]acl.Binding, 
 	} else if here.Err != nil {
 		return nil, here.Err
 	}
-	return security.ACLsForName(c, here, topicaccess.Entries(here.ACLs, request.Topic), request.Topic, request.Name())
+	return security.ACLsForName(c, here, acl.TopicEntries(here.ACLs, request.Topic), request.Topic, request.Name())
 }
 
 func undeleteTopic(c *command.Call, request undelete.Command, acls []acl.Binding) (output.Document, error) {

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"barnabas/internal/host/vfs/volume"
+	"barnabas/internal/host/vfs"
 )
 
 // This file decides which logs of deleted topics a volume has space for.
@@ -22,15 +22,15 @@ const (
 
 // Budget is what the kept logs of a volume may take.
 type Budget struct {
-	All volume.Amount
+	All vfs.Space
 	// Short means that too few bytes are free for more than the small part. Otherwise a topic of any
 	// size is kept, since it takes no more than before its deletion.
 	Short bool
-	small volume.Amount // the part in which topics go before newer ones that are too large for it
+	small vfs.Space // the part in which topics go before newer ones that are too large for it
 }
 
 // NewBudget returns the budget of a volume on which free would be left without kept logs.
-func NewBudget(total, free volume.Amount, minFreePercent int64) (b Budget) {
+func NewBudget(total, free vfs.Space, minFreePercent int64) (b Budget) {
 	if minFreePercent >= 100 {
 		return b
 	}
@@ -49,7 +49,7 @@ func NewBudget(total, free volume.Amount, minFreePercent int64) (b Budget) {
 // KeptLog is the log of a deleted topic.
 type KeptLog struct {
 	Topic [16]byte
-	Takes volume.Amount
+	Takes vfs.Space
 }
 
 // Keeps tells which of a volume's logs stay. They are given the oldest first. Small topics go first,
@@ -63,8 +63,8 @@ func (b Budget) Keeps(logs []KeptLog) []bool {
 		}
 		topics[at[l.Topic]] = append(topics[at[l.Topic]], i)
 	}
-	stays, taken, count := make([]bool, len(logs)), volume.Amount{}, 0
-	admit := func(limit volume.Amount, group ...int) {
+	stays, taken, count := make([]bool, len(logs)), vfs.Space{}, 0
+	admit := func(limit vfs.Space, group ...int) {
 		sum := taken
 		for _, i := range group {
 			sum = sum.Plus(logs[i].Takes)
@@ -76,7 +76,7 @@ func (b Budget) Keeps(logs []KeptLog) []bool {
 			}
 		}
 	}
-	for _, limit := range []volume.Amount{b.small, b.All} {
+	for _, limit := range []vfs.Space{b.small, b.All} {
 		for _, topic := range topics {
 			admit(limit, topic...)
 		}
