@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,63 +20,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A layer imports only itself and the layers that it is built on.
-type layer struct {
-	name     string
-	packages []string // "a/..." is a and all below it; the longest pattern of all layers applies
-	on       []string
-	reason   string
+// layers are the rows of the tree, from the top. A folder imports only itself and the folders of
+// later rows.
+var layers = []struct {
+	folders []string
+	reason  string
+}{
+	{[]string{".", "barnabastest/...", "packaging/..."}, "each is a program or an API of its own"},
+	{[]string{"app/..."}, "it only puts the parts together"},
+	{[]string{"broker/...", "controller/...", "tools/..."}, "the other side may be Kafka's, so it is reached only by requests"},
+	{[]string{"zkstate/..."}, "brokers, the controller and tools all read and write znodes"},
+	{[]string{"internal/storage/..."}, "brokers and tools both read the files"},
+	{[]string{"internal/protocol/..."}, "brokers and tools both send requests"},
+	{[]string{"internal/security/...", "internal/host/...", "internal/base/..."}, "they know nothing of a cluster"},
+	{[]string{"config/..."}, "every other layer reads configs"},
 }
 
-var layers = []layer{
-	{
-		name:     "base",
-		packages: []string{"internal/base/...", "config/...", "textfile", "javaregexp", "ssl", "kerberos", "oauth"},
-		reason:   "every other layer uses it",
-	},
-	{
-		name: "formats",
-		packages: []string{
-			"zkstate/...", "admin", "internal/formats/...", "internal/protocol/wire", "internal/storage/record",
-			"internal/storage/commitlog/...", "internal/host/vfs", "internal/base/purgatory", "internal/protocol/acl", "internal/protocol/token", "internal/protocol/auth",
-			"internal/storage/backupstore", "internal/host/objectstore", "internal/storage/remotesegment",
-		},
-		on:     []string{"base"},
-		reason: "brokers and tools both read and write znodes, requests and files",
-	},
-	{
-		name:     "engine",
-		packages: []string{"broker/...", "controller/...", "internal/engine/..."},
-		on:       []string{"base", "formats"},
-		reason:   "what a broker does must not depend on how it is shown",
-	},
-	{
-		name: "diagnosis",
-		packages: []string{
-			"admin/...", "internal/diagnose/...", "tools/documents/...", "tools/workflow/logdir", "tools/input/spelling", "tools/decode/znode",
-		},
-		on:     []string{"base", "formats"},
-		reason: "it must work with Kafka's brokers too, and give the commands and the console the same results",
-	},
-	{
-		name:     "tools",
-		packages: []string{"tools/..."},
-		on:       []string{"base", "formats", "diagnosis"},
-		reason:   "tools are clients, and must work with Kafka's brokers too",
-	},
-	{
-		name:     "program",
-		packages: []string{".", "app/...", "packaging/...", "barnabastest"},
-		on:       []string{"base", "formats", "engine", "diagnosis", "tools"},
-		reason:   "the binary holds no test code",
-	},
-	{
-		name: "tests",
-		packages: []string{
-			"integration/...", "internal/examples/...", "zkstate/zktest", "broker/brokertest", "tools/native/internal/commandtest",
-		},
-		on: []string{"base", "formats", "engine", "diagnosis", "tools", "program"},
-	},
+// forTests are the packages that only tests use. They may import anything, and are in no layer.
+var forTests = []string{
+	"integration/...", "internal/examples/...", "zkstate/zktest", "broker/brokertest",
+	"tools/native/internal/commandtest", "tools/kafka/tooltest", "tools/console/internal/consoletest",
 }
 
 // bans are the rules that the layers do not imply. They apply to indirect imports too.
@@ -83,24 +47,23 @@ var bans = []struct {
 	from, to []string
 	reason   string
 }{
-	{[]string{"broker/..."}, []string{"controller/..."},
-		"a broker's controller may be Kafka's, so it is reached only by requests"},
-	{[]string{"controller/..."}, []string{"broker/partition", "internal/storage/commitlog/...", "broker/api"},
-		"a controller's brokers may be Kafka's, so they are reached only by requests"},
-	{[]string{"internal/storage/commitlog/...", "internal/storage/record", "internal/host/vfs"}, []string{"internal/protocol/wire", "zkstate/...", "config/..."},
+	{[]string{"controller/..."}, []string{"internal/storage/commitlog/..."},
+		"a controller's brokers may be Kafka's, so it reads no log"},
+	{[]string{"internal/storage/commitlog/...", "internal/storage/record", "internal/host/vfs"}, []string{"internal/protocol/wire", "config/..."},
 		"a log directory is read without a cluster or a broker's config"},
-	{[]string{"broker/netserver", "internal/protocol/wire", "broker/peer"}, []string{"broker/api", "broker/partition", "internal/storage/commitlog/..."},
+	{[]string{"broker/netserver", "broker/peer"}, []string{"broker/api", "broker/partition", "internal/storage/commitlog/..."},
 		"the network code knows no API"},
 	{[]string{"broker/partition", "broker/fetcher", "broker/group", "broker/txn", "broker/coordinator"},
 		[]string{"zkstate/...", "broker/api", "broker/netserver"},
 		"the simulation runs them, and supplies ZooKeeper and the network itself"},
 	{[]string{"broker/group", "broker/txn"}, []string{"broker/partition"},
 		"a coordinator reaches its topic only through the interface of broker/coordinator"},
-	{[]string{"broker/partition", "internal/storage/commitlog/...", "broker/api"}, []string{"broker/tiering/...", "broker/damage/repair", "broker/damage/scrub"},
+	{[]string{"broker/partition", "internal/storage/commitlog/...", "broker/api"},
+		[]string{"broker/tiering/...", "broker/damage/...", "internal/storage/remotesegment", "internal/host/objectstore"},
 		"these act on logs from outside, and the data path must work without them"},
 	{[]string{"broker/tiering/tier", "broker/tiering/remoteread"}, []string{"internal/host/objectstore"},
 		"the simulation runs them on a store of its own"},
-	{[]string{"broker/...", "controller/...", "admin/...", "tools/..."}, []string{"zkstate/embedded", "zkstate/embedded/core", "zkstate/embedded/quorum"},
+	{[]string{"broker/...", "controller/...", "zkstate/admin/...", "tools/..."}, []string{"zkstate/embedded", "zkstate/embedded/core", "zkstate/embedded/quorum"},
 		"production uses Apache ZooKeeper, so nothing may depend on the embedded server"},
 	{[]string{"zkstate/embedded/..."}, []string{"zkstate"},
 		"the embedded server knows nothing of Kafka's znodes"},
@@ -109,13 +72,16 @@ var bans = []struct {
 	{[]string{"barnabastest"}, []string{"app/cli", "app/watchdog", "app/standalone/profiles"},
 		"they handle signals, start processes or register HTTP routes, and the process is the user's"},
 	{[]string{"barnabastest"}, []string{
-		"tools", "tools/console/...", "tools/kafka/...", "tools/native/...", "tools/cluster", "internal/diagnose/...", "tools/documents/...",
-		"app/standalone", "app/jmx", "app/jolokia", "app/cruisecontrol",
+		"tools/console/...", "tools/kafka/...", "tools/native/...", "tools/cluster/...", "tools/diagnose/...", "tools/workflow/...",
+		"tools/documents", "tools/decode/...", "app/standalone", "app/jmx", "app/jolokia", "app/cruisecontrol",
 	}, "each user's tests would compile and link them"},
-	{[]string{"tools/console/..."}, []string{"tools/native/...", "tools"},
+	{[]string{"tools/console/..."}, []string{"tools/native/...", "tools/kafka"},
 		"what the console shares with the commands is in tools/documents"},
-	{[]string{"tools", "tools/kafka/..."}, []string{"tools/native/..."},
+	{[]string{"tools/kafka/..."}, []string{"tools/native/..."},
 		"the kafka-* tools print what Kafka's print"},
+	{[]string{"tools/workflow/...", "tools/documents", "tools/diagnose/...", "tools/cluster/...", "tools/plan", "tools/input/..."},
+		[]string{"tools/native/...", "tools/console/...", "tools/kafka/..."},
+		"they give the commands and the console the same results"},
 }
 
 // restricted lists the libraries that only certain packages may import, apart from tests.
@@ -128,14 +94,14 @@ var restricted = []struct {
 		"all access goes through zkstate; the shell shows raw znodes"},
 	{"github.com/prometheus/client_golang/prometheus", []string{"broker/metrics"},
 		"other packages only count, and use no registry"},
-	{"github.com/jcmturner/gokrb5/v8/messages", []string{"kerberos"},
+	{"github.com/jcmturner/gokrb5/v8/messages", []string{"internal/security/kerberos"},
 		"untrusted input reaches the library only behind a panic guard"},
-	{"github.com/jcmturner/gokrb5/v8/client", []string{"kerberos"}, "tickets are kept in one place"},
+	{"github.com/jcmturner/gokrb5/v8/client", []string{"internal/security/kerberos"}, "tickets are kept in one place"},
 	{"go.etcd.io/raft/v3", []string{"zkstate/embedded/quorum"}, "only an ensemble replicates by Raft"},
 	{"go.etcd.io/bbolt", []string{"zkstate/embedded/...", "tools/console/internal/history"},
 		"only the embedded ZooKeeper and the console's history keep a database"},
 	{"net/http", []string{
-		"broker/metrics", "app/jolokia", "app/standalone/profiles", "tools/console/internal/...", "oauth",
+		"broker/metrics", "app/jolokia", "app/standalone/profiles", "tools/console/internal/...", "internal/security/oauth",
 		"internal/host/objectstore", "app/backupwriter", "tools/decode/schemas",
 	}, "only metrics, profiles, the console, the schema registry, OAuth and S3 use HTTP"},
 	{"github.com/minio/minio-go/v7", []string{"internal/host/objectstore"},
@@ -144,15 +110,51 @@ var restricted = []struct {
 
 func TestNoImportRunsAgainstTheLayers(t *testing.T) {
 	for _, p := range packages(t) {
-		from, ok := layerOf(p.dir)
-		if !assert.True(t, ok, "%s is in no layer", p.dir) {
+		if isForTests(p.dir) {
+			continue
+		}
+		row, folder := layerOf(p.dir)
+		if !assert.GreaterOrEqual(t, row, 0, "%s is in no layer", p.dir) {
 			continue
 		}
 		for _, imported := range ours(p.Imports) {
-			if to, ok := layerOf(imported); ok && to.name != from.name && !slices.Contains(from.on, to.name) {
-				t.Errorf("%s (%s) may not import %s (%s): %s", p.dir, from.name, imported, to.name, from.reason)
+			if isForTests(imported) {
+				t.Errorf("%s may not import %s: the binary holds no test code", p.dir, imported)
+			} else if to, _ := layerOf(imported); to <= row && !matches(imported, folder) {
+				t.Errorf("%s may not import %s: %s", p.dir, imported, layers[row].reason)
 			}
 		}
+	}
+}
+
+// Go forbids a circle of packages, but not of folders. A folder's own package is left out, since it
+// may either put its subfolders together or serve them.
+func TestNoSubfoldersImportEachOtherInACircle(t *testing.T) {
+	imports := map[string][]string{} // between the subfolders of one folder
+	for _, p := range packages(t) {
+		if p.dir == "." || isForTests(p.dir) {
+			continue
+		}
+		for _, imported := range ours(p.Imports) {
+			from, to := strings.Split(p.dir, "/"), strings.Split(imported, "/")
+			for i := range min(len(from), len(to)) {
+				if from[i] != to[i] {
+					folder := path.Join(from[:i+1]...)
+					imports[folder] = append(imports[folder], path.Join(to[:i+1]...))
+					break
+				}
+			}
+		}
+	}
+	for folder := range imports {
+		reached := map[string]bool{}
+		for left := slices.Clone(imports[folder]); len(left) > 0; left = left[1:] {
+			if !reached[left[0]] {
+				reached[left[0]] = true
+				left = append(left, imports[left[0]]...)
+			}
+		}
+		assert.False(t, reached[folder], "%s imports a folder that imports it", folder)
 	}
 }
 
@@ -236,9 +238,9 @@ func TestTheMirrorStaysInItsFilesOfPartition(t *testing.T) {
 
 // A rule about a package that has moved would check nothing.
 func TestEveryRuleNamesExistingPackages(t *testing.T) {
-	var patterns []string
+	patterns := slices.Clone(forTests)
 	for _, l := range layers {
-		patterns = append(patterns, l.packages...)
+		patterns = append(patterns, l.folders...)
 	}
 	for _, ban := range bans {
 		patterns = slices.Concat(patterns, ban.from, ban.to)
@@ -252,30 +254,39 @@ func TestEveryRuleNamesExistingPackages(t *testing.T) {
 	}
 }
 
-// The map in ARCHITECTURE.md must name every package, by the last element of its path.
-func TestTheMapHasEveryPackage(t *testing.T) {
-	text, err := os.ReadFile("ARCHITECTURE.md")
-	require.NoError(t, err)
-	_, rest, found := strings.Cut(string(text), "## The map\n")
-	require.True(t, found)
-	folders, _, found := strings.Cut(rest, "\n## ")
-	require.True(t, found)
+// The map in ARCHITECTURE.md has only what a folder's name does not say, so each package has to say the rest.
+func TestEveryPackageHasAComment(t *testing.T) {
 	for _, p := range packages(t) {
-		if p.dir != "." && !strings.Contains(folders, path.Base(p.dir)+"/") {
-			t.Errorf("%s is not on the map", p.dir)
+		if len(p.GoFiles) > 0 {
+			assert.NotEmpty(t, p.Doc, p.dir)
 		}
 	}
 }
 
+func TestArchitectureNamesEveryTopFolderAndNoMissingPath(t *testing.T) {
+	text, err := os.ReadFile("ARCHITECTURE.md")
+	require.NoError(t, err)
+	for _, p := range packages(t) {
+		if top, _, _ := strings.Cut(p.dir, "/"); top != "." {
+			assert.True(t, strings.Contains(string(text), top+"/"), "%s is not in the tree", top)
+		}
+	}
+	paths := regexp.MustCompile("`((?:app|broker|config|controller|integration|internal|tools|zkstate)/[\\w/.]+)`")
+	for _, match := range paths.FindAllStringSubmatch(string(text), -1) {
+		_, err := os.Stat(match[1])
+		assert.NoError(t, err)
+	}
+}
+
 type listedPackage struct {
-	ImportPath    string
-	Imports, Deps []string
-	dir           string
+	ImportPath, Doc        string
+	GoFiles, Imports, Deps []string
+	dir                    string
 }
 
 func packages(t *testing.T) (all []listedPackage) {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Imports,Deps", "./...").Output()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Doc,GoFiles,Imports,Deps", "./...").Output()
 	require.NoError(t, err)
 	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
 		var p listedPackage
@@ -306,20 +317,16 @@ func matches(dir string, patterns ...string) bool {
 	})
 }
 
-func layerOf(dir string) (found layer, ok bool) {
-	best := 0
-	for _, l := range layers {
-		for _, pattern := range l.packages {
-			// "admin" is more specific than "admin/...".
-			if length := len(strings.ReplaceAll(pattern+"$", "/...$", "")); matches(dir, pattern) && length > best {
-				best, found = length, l
+// layerOf returns a package's row of the layers and its folder in that row. The row is -1 if it has none.
+func layerOf(dir string) (row int, folder string) {
+	for row, l := range layers {
+		for _, folder := range l.folders {
+			if matches(dir, folder) {
+				return row, folder
 			}
 		}
 	}
-	return found, best > 0
+	return -1, ""
 }
 
-func isForTests(dir string) bool {
-	l, _ := layerOf(dir)
-	return l.name == "tests"
-}
+func isForTests(dir string) bool { return matches(dir, forTests...) }
