@@ -15,7 +15,7 @@ type (
 	ProxyConfig = core.ProxyConfig
 	// SchemaRegistry is the address and the credentials of a schema registry.
 	SchemaRegistry = core.SchemaRegistry
-	// Cluster is the client of the brokers; *cluster.Cluster is one, and enables every page.
+	// Cluster is the client of the brokers; *cluster.Cluster is one.
 	Cluster = core.Cluster
 	// Users are the accounts that can sign in with a password, by name.
 	Users = core.Users

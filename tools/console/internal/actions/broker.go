@@ -25,7 +25,7 @@ var secretConfig = regexp.MustCompile(`(?i)password|jaas\.config|secret$|keystor
 
 // brokerChange is one config of one broker, or of the cluster-wide default if entity is "".
 type brokerChange struct {
-	editor         core.Client
+	editor         core.Cluster
 	entity, name   string
 	now            cluster.DescribedSetting
 	secret, remove bool

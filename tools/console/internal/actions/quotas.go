@@ -35,7 +35,7 @@ func quotaFields(_ context.Context, _ *core.Console, in url.Values) (fields []co
 }
 
 type quotaChange struct {
-	editor core.Client
+	editor core.Cluster
 	entity admin.QuotaEntity
 	now    map[string]float64
 	ops    []admin.QuotaOp

@@ -16,7 +16,6 @@ import (
 	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
-	"barnabas/tools/console/internal/core"
 	"barnabas/tools/plan"
 	"barnabas/zkstate/admin"
 	"barnabas/zkstate/admin/audit"
@@ -27,8 +26,6 @@ type Fake struct {
 	Kept  []cluster.KeptTopic
 	Audit *audit.Log     // of broker 1
 	Waits []cleanup.Wait // of one topic
-
-	core.Basic
 
 	Mu            sync.Mutex
 	State         *cluster.Snapshot
@@ -57,9 +54,9 @@ func (f *Fake) AuditEntries(_ context.Context, from map[int32]extension.AuditQue
 	return map[int32]*extension.AuditEntries{1: f.Audit.Read(from[1])}
 }
 
-func (f *Fake) OldestData(ctx context.Context, topics []cluster.Topic) map[string][]cleanup.Wait {
+func (f *Fake) OldestData(_ context.Context, topics []cluster.Topic) map[string][]cleanup.Wait {
 	if f.Waits == nil {
-		return f.Basic.OldestData(ctx, topics)
+		return unknownWaits(topics)
 	}
 	return map[string][]cleanup.Wait{f.Waits[0].Topic: f.Waits}
 }
@@ -212,10 +209,6 @@ func (f *Fake) DeleteTopics(_ context.Context, names []string) error {
 	return f.RecordCall("delete %v", names)
 }
 
-func (f *Fake) StartDeletion(ctx context.Context, topic string) (bool, error) {
-	return core.Basic{Cluster: f}.StartDeletion(ctx, topic)
-}
-
 func (f *Fake) WithCause(err error) error {
 	if f.Cause == "" {
 		return err
@@ -313,7 +306,6 @@ func Group3() kadm.DescribedGroup {
 
 func NewFake() *Fake {
 	f := &Fake{State: ThreeBrokers(), GroupsByName: map[string]kadm.DescribedGroup{"billing": Group3()}, Records: map[plan.Partition][]*kgo.Record{}}
-	f.Basic = core.Basic{Cluster: f}
 	var read []cluster.GroupPartition
 	f.Commits = map[plan.Partition]int64{}
 	for p := range int32(3) {

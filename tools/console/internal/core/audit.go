@@ -103,8 +103,3 @@ func auditEvent(process string, e audit.Entry) Event {
 		User: printable.Line(cmp.Or(e.Principal, "by znode")), Audit: fmt.Sprint(process, "-", e.Number),
 	}
 }
-
-// AuditEntries reports no broker's audit log.
-func (Basic) AuditEntries(context.Context, map[int32]extension.AuditQuery) map[int32]*extension.AuditEntries {
-	return nil
-}

@@ -85,6 +85,3 @@ func (r *Recorder) readBytesOut(ctx context.Context, s *cluster.Snapshot) map[in
 	defer cancel()
 	return r.Console.Cluster.BytesOut(ctx, s.Answering())
 }
-
-// BytesOut reports no broker's counters.
-func (Basic) BytesOut(context.Context, []int32) map[int32]cluster.BytesOut { return nil }

@@ -25,21 +25,6 @@ func (c *Console) Clients(ctx context.Context, maxAge time.Duration) (*clients.V
 	})
 }
 
-// Clients reports that no broker has any.
-func (Basic) Clients(_ context.Context, s *cluster.Snapshot, _ clients.Query) *clients.View {
-	missing := map[int32]error{}
-	for _, b := range s.Brokers {
-		missing[b.ID] = clients.ErrNotAvailable
-	}
-	return clients.Merge(time.Now(), nil, missing)
-}
-
-// TopicUsage reports that nothing is known.
-func (b Basic) TopicUsage(ctx context.Context, s *cluster.Snapshot, t cluster.Topic) *cluster.TopicUsage {
-	v := b.Clients(ctx, s, clients.Query{})
-	return &cluster.TopicUsage{Use: v.Use(t.Name, t.ReplicaBrokers()), View: v, TransactionsUnknown: ErrUnsupported}
-}
-
 // ClientAddress is the address of a client's page.
 func ClientAddress(id, principal, host string) string {
 	return Link("/client", "id", id, "principal", principal, "host", host)

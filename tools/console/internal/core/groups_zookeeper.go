@@ -33,9 +33,6 @@ func (c *Console) addZooKeeperGroups(ctx context.Context, g *GroupsSnapshot) {
 		return
 	}
 	groups, err := c.readZooKeeperGroups(ctx, c.Cluster)
-	if errors.Is(err, ErrUnsupported) {
-		return
-	}
 	if err == nil {
 		all := zkgroups.Groups{Listed: g.Listed, Described: g.Described, Partitions: g.Partitions, Failures: g.Failures}.With(groups)
 		g.Listed, g.Described, g.Partitions, g.Failures = all.Listed, all.Described, all.Partitions, all.Failures

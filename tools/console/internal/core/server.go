@@ -201,7 +201,6 @@ func (s *Server) Close() error {
 // Console is the state that one cluster's handlers share.
 type Console struct {
 	Config
-	Cluster Client // Config.Cluster, with the further methods
 
 	site     Site
 	states   sync.Map   // see StateOf
@@ -252,7 +251,7 @@ func (c *workers) shutdown() {
 
 func NewConsole(site Site, cfg Config) (*Console, error) {
 	cfg.Name = cmp.Or(cfg.Name, cfg.Bootstrap)
-	c := &Console{Config: cfg, Cluster: clientOf(cfg.Cluster), site: site,
+	c := &Console{Config: cfg, site: site,
 		Pages: map[string]Page{}, actions: map[string]Action{}, RequestSlots: make(chan struct{}, MaxConcurrentRequests)}
 	c.Running, c.Stop = context.WithCancel(context.Background())
 	for _, p := range c.site.Pages {

@@ -94,7 +94,7 @@ func (c *Console) clusterDown() bool {
 }
 
 // read reads the groups that brokers coordinate.
-func (g *GroupsSnapshot) read(ctx context.Context, from Client, s *cluster.Snapshot) (err error) {
+func (g *GroupsSnapshot) read(ctx context.Context, from Cluster, s *cluster.Snapshot) (err error) {
 	g.Listed, g.unlisted, err = from.ReachableGroups(ctx, s)
 	if err != nil || len(g.Listed) == 0 {
 		return err

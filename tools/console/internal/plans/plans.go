@@ -232,7 +232,7 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 }
 
 // planView reads what the plan's next step needs. unread is why some configs are missing.
-func planView(ctx context.Context, r core.Client, p *runner.Plan) (v runner.View, unread, err error) {
+func planView(ctx context.Context, r core.Cluster, p *runner.Plan) (v runner.View, unread, err error) {
 	running, err := r.Moves(ctx)
 	if err != nil {
 		return v, nil, err
@@ -277,7 +277,7 @@ func planView(ctx context.Context, r core.Client, p *runner.Plan) (v runner.View
 
 // drainedWorld reads the cluster for a drain. It first lets the brokers learn of the reassignments
 // that are done, or a lagging broker's metadata would ask for another round.
-func drainedWorld(ctx context.Context, r core.Client, p *runner.Plan) (*cluster.World, error) {
+func drainedWorld(ctx context.Context, r core.Cluster, p *runner.Plan) (*cluster.World, error) {
 	if _, done := p.Assignments(runner.Done); len(done) > 0 {
 		if _, err := r.AwaitReplicas(ctx, done); err != nil {
 			return nil, err
