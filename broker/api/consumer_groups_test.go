@@ -11,7 +11,7 @@ import (
 	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/metadata"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/apis"
 )
 
 // allowedNames allows every operation on the resources that it names.
@@ -52,7 +52,8 @@ func TestNewerVersionsAreServedOnlyWithTheConsumerProtocol(t *testing.T) {
 			w.d.deps.ConsumerGroups = &singleMemberCoordinator{}
 		}
 		for _, row := range w.requestAs("root", &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.4.0"}).(*kmsg.ApiVersionsResponse).ApiKeys {
-			api, _ := wire.Lookup(row.ApiKey)
+			api := *apis.Lookup(row.ApiKey)
+			api.Max = api.MaxWith(apis.Default)
 			version, gains := newer[kmsg.Key(row.ApiKey)]
 			if gains && enabled {
 				api.Max = version

@@ -147,8 +147,7 @@ func TestTheControllersAPIsGoToTheController(t *testing.T) {
 			return req.ResponseKind()
 		}
 		req := kmsg.RequestForKey(key)
-		api, _ := wire.Lookup(key)
-		req.SetVersion(api.Max)
+		req.SetVersion(apis.Lookup(key).MaxWith(apis.Default))
 		w.request(req)
 		require.NotNil(t, requested, kmsg.NameForKey(key))
 	}

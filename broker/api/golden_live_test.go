@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/apis"
 )
 
 // liveDifferences lists the responses of a complete broker that differ from Kafka's, each with the
@@ -63,7 +63,7 @@ func (c recordedCluster) clusterIndependentText(t *testing.T, e exchange) string
 		return "closed"
 	}
 	key, version := int16(binary.BigEndian.Uint16(e.request)), int16(binary.BigEndian.Uint16(e.request[2:]))
-	if api, served := wire.Lookup(key); served && !api.Serves(version) {
+	if api := apis.Lookup(key); api != nil && apis.Default.Has(api.Needs) && !api.Serves(apis.Default, version) {
 		version = 0
 	}
 	resp := decodeResponse(t, key, version, e.response)

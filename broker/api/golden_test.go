@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/apis"
 	"barnabas/zkstate/admin"
 )
 
@@ -64,7 +64,7 @@ func replay(t *testing.T, w *world, cluster recordedCluster, e exchange) {
 		return
 	}
 	responseVersion := version
-	if api, served := wire.Lookup(key); served && !api.Serves(version) {
+	if api := apis.Lookup(key); api != nil && apis.Default.Has(api.Needs) && !api.Serves(apis.Default, version) {
 		responseVersion = 0
 	}
 	want := decodeResponse(t, key, responseVersion, e.response)
@@ -100,8 +100,8 @@ func normalizedText(resp kmsg.Response) string {
 	switch r := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
 		r.ApiKeys = slices.DeleteFunc(r.ApiKeys, func(row kmsg.ApiVersionsResponseApiKey) bool {
-			_, served := wire.Lookup(row.ApiKey)
-			return !served
+			api := apis.Lookup(row.ApiKey)
+			return api == nil || !apis.Default.Has(api.Needs)
 		})
 	case *kmsg.MetadataResponse:
 		sortBy(r.Brokers, func(b kmsg.MetadataResponseBroker) int32 { return b.NodeID })

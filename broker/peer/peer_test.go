@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
 )
@@ -361,7 +362,7 @@ func TestApiVersionsIsSentOncePerConnection(t *testing.T) {
 			return respondEmpty(socket, h, req)
 		}
 		asked.Add(1)
-		return wire.AppendResponse(nil, h, wire.APIVersions(h.Version))
+		return wire.AppendResponse(nil, h, apiVersions(h.Version))
 	})
 	p := newPeer(t, b.addr(), nil)
 	for range 3 {
@@ -449,4 +450,14 @@ func isConnected(p *Peer) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.link != nil
+}
+
+// apiVersions lists what a broker serves by default.
+func apiVersions(version int16) *kmsg.ApiVersionsResponse {
+	resp := kmsg.NewPtrApiVersionsResponse()
+	resp.Version = version
+	for _, api := range apis.Served(apis.Default) {
+		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: api.Key, MinVersion: api.Min, MaxVersion: api.Max})
+	}
+	return resp
 }

@@ -11,19 +11,21 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/protocol/apis"
 )
 
 // kafkaAPIs reads what Kafka 3.9.1 advertises in ZooKeeper mode.
-func kafkaAPIs(t *testing.T) map[int16]API {
+func kafkaAPIs(t *testing.T) map[int16]apis.API {
 	t.Helper()
 	file, err := os.Open("testdata/api-versions.tsv")
 	require.NoError(t, err)
 	defer file.Close()
-	rows := make(map[int16]API)
+	rows := make(map[int16]apis.API)
 	lines := bufio.NewScanner(file)
 	for lines.Scan() {
 		columns := strings.Split(lines.Text(), "\t")
-		var row API
+		var row apis.API
 		if len(columns) < 3 {
 			continue
 		}
@@ -42,7 +44,7 @@ func TestTheTableServesTheRangesOfKafka(t *testing.T) {
 	kafka := kafkaAPIs(t)
 	forKafka4Tools := map[string]int16{"ListOffsets": 2, "AlterPartitionReassignments": 1, "DescribeCluster": 1, "ListTransactions": 1}
 	previous := int16(-1)
-	for _, api := range APIs {
+	for _, api := range apis.Served(apis.Default) {
 		require.Greater(t, api.Key, previous, "in the order of keys")
 		previous = api.Key
 		want, ok := kafka[api.Key]
@@ -60,18 +62,8 @@ func TestFlexibleVersionsAreThoseOfKmsg(t *testing.T) {
 		req := kmsg.RequestForKey(api.Key)
 		for version := api.Min; version <= api.Max; version++ {
 			req.SetVersion(version)
-			require.Equal(t, req.IsFlexible(), api.Flexible(version), "%s version %d", api.Name, version)
+			require.Equal(t, req.IsFlexible(), version >= api.FirstFlexible(), "%s version %d", api.Name, version)
 		}
-	}
-}
-
-func TestAPIVersionsResponseListsEverySupportedAPI(t *testing.T) {
-	resp := APIVersions(3)
-	require.EqualValues(t, 3, resp.Version)
-	require.Len(t, resp.ApiKeys, len(APIs))
-	for i, api := range APIs {
-		require.Equal(t, []int16{api.Key, api.Min, api.Max},
-			[]int16{resp.ApiKeys[i].ApiKey, resp.ApiKeys[i].MinVersion, resp.ApiKeys[i].MaxVersion})
 	}
 }
 

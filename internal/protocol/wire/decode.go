@@ -10,7 +10,7 @@ import (
 )
 
 // Decoder reads the requests that a broker with certain features serves. The functions ParseHeader
-// and DecodeRequest read only those of APIs.
+// and DecodeRequest read only those of apis.Default.
 type Decoder struct{ Features apis.Features }
 
 func (d Decoder) served(h Header) (*apis.API, error) {

@@ -224,7 +224,7 @@ func FuzzDecodeRequest(f *testing.F) {
 // Private tagged fields carry commands, and handlers read them after the frame is back in its pool.
 func TestUnknownTaggedFieldsDoNotAliasTheBody(t *testing.T) {
 	for _, api := range allAPIs {
-		if !api.Flexible(api.Max) {
+		if api.Max < api.FirstFlexible() {
 			continue
 		}
 		h, sent := Header{Key: api.Key, Version: api.Max}, kmsg.RequestForKey(api.Key)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/internal/protocol/apis"
 )
 
 // ErrMalformed is wrapped by every error for a request whose bytes do not match the layout of its
@@ -18,8 +20,8 @@ type UnsupportedError struct {
 }
 
 func (e *UnsupportedError) Error() string {
-	if api, ok := Lookup(e.Key); ok {
-		return fmt.Sprintf("%s version %d is not served (%d to %d are)", api.Name, e.Version, api.Min, api.Max)
+	if api := apis.Lookup(e.Key); api != nil && apis.Default.Has(api.Needs) {
+		return fmt.Sprintf("%s version %d is not served (%d to %d are)", api.Name, e.Version, api.Min, api.MaxWith(apis.Default))
 	}
 	return fmt.Sprintf("API key %d is not served (version %d was asked)", e.Key, e.Version)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/elr"
 )
 
@@ -126,8 +127,8 @@ func randomPartition(rnd *rand.Rand, version int16, file vfs.File, content []byt
 func TestFetchResponsesAreEqualToThoseOfKmsg(t *testing.T) {
 	file, content := recordFile(t)
 	rnd := rand.New(rand.NewPCG(5, 1))
-	api, _ := Lookup(1)
-	for version := api.Min; version <= api.Max; version++ {
+	api := apis.Lookup(1)
+	for version := api.Min; version <= api.MaxWith(apis.Default); version++ {
 		for range 200 {
 			pins := 0
 			ours, theirs := randomFetch(rnd, version, file, content, &pins)
@@ -146,8 +147,8 @@ func FuzzEncodeFetch(f *testing.F) {
 	}
 	file, content := recordFile(f)
 	f.Fuzz(func(t *testing.T, seed uint64, version int16) {
-		api, _ := Lookup(1)
-		if !api.Serves(version) {
+		api := apis.Lookup(1)
+		if !api.Serves(apis.Default, version) {
 			return
 		}
 		pins := 0

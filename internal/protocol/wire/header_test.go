@@ -81,7 +81,7 @@ func TestResponsesBeginWithTheirLengthAndCorrelation(t *testing.T) {
 			require.EqualValues(t, len(frame)-4, binary.BigEndian.Uint32(frame))
 			require.EqualValues(t, 77, binary.BigEndian.Uint32(frame[4:]))
 			rest := frame[8:]
-			if api.Flexible(version) && api.Key != 18 {
+			if version >= api.FirstFlexible() && api.Key != 18 {
 				require.Zero(t, rest[0])
 				rest = rest[1:]
 			}
@@ -94,7 +94,7 @@ func TestResponsesBeginWithTheirLengthAndCorrelation(t *testing.T) {
 func FuzzParseHeader(f *testing.F) {
 	for _, api := range allAPIs {
 		for version := api.Min; version <= api.Max; version++ {
-			f.Add(appendHeader(nil, api.Key, version, 5, kmsg.StringPtr("client"), api.Flexible(version)))
+			f.Add(appendHeader(nil, api.Key, version, 5, kmsg.StringPtr("client"), version >= api.FirstFlexible()))
 		}
 	}
 	f.Add(appendHeader(nil, 18, 99, 5, nil, true))

@@ -1,23 +1,11 @@
 package wire
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/protocol/apis"
 )
-
-// ShareAPIs are served beside APIs by a broker with share groups (KIP-932). All are flexible.
-var ShareAPIs = viewOf(slices.DeleteFunc(apis.Served(apis.ShareGroups), func(a apis.API) bool { return a.Needs != apis.ShareGroups }))
-
-// IsShare reports whether a request has an API and a version of ShareAPIs.
-func IsShare(h Header) bool {
-	api := apis.Lookup(h.Key)
-	return api != nil && api.Needs == apis.ShareGroups && api.Serves(apis.ShareGroups, h.Version)
-}
 
 // EncodeShareFetch is like EncodeFetch. records has a range for each partition of resp, in order.
 func EncodeShareFetch(h Header, resp *kmsg.ShareFetchResponse, records []vfs.FileRange) Response {

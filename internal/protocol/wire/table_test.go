@@ -15,7 +15,7 @@ import (
 // everything decodes all of allAPIs, which has each API with all its versions.
 var (
 	everything = Decoder{apis.All}
-	allAPIs    = viewOf(apis.Served(apis.All))
+	allAPIs    = apis.Served(apis.All)
 )
 
 func missingLayouts(table []apis.API) (missing []string) {
@@ -33,43 +33,47 @@ func TestEveryAPIHasALayout(t *testing.T) {
 		missingLayouts([]apis.API{{Key: kmsg.DescribeQuorum.Int16(), Name: "MadeUp"}}))
 }
 
-func TestTheReleasedViewsKeepTheirValues(t *testing.T) {
+func TestWhatTheFeaturesAdd(t *testing.T) {
 	var share []string
-	for _, api := range ShareAPIs {
-		share = append(share, fmt.Sprintf("%d:%d-%d", api.Key, api.Min, api.Max))
-		_, listed := Lookup(api.Key)
-		assert.False(t, listed, api.Name)
-		assert.True(t, api.Flexible(api.Min), api.Name)
-	}
-	assert.Equal(t, []string{"76:1-1", "77:1-1", "78:1-2", "79:1-2", "85:0-1", "90:0-1", "91:0-0", "92:0-0"}, share)
-
-	added := map[int16]int16{}
-	for key := range int16(kmsg.MaxKey) {
-		if version, ok := ConsumerProtocolVersion(key); ok {
-			added[key] = version
+	consumer := map[int16]int16{}
+	for _, api := range apis.Table {
+		if api.Needs == apis.ShareGroups {
+			share = append(share, fmt.Sprintf("%d:%d-%d", api.Key, api.Min, api.MaxWith(apis.ShareGroups)))
+			assert.GreaterOrEqual(t, api.Min, api.FirstFlexible(), api.Name)
+		}
+		if api.Later.Needs == apis.ConsumerProtocol {
+			consumer[api.Key] = api.Later.Max
 		}
 	}
-	assert.Equal(t, map[int16]int16{8: 10, 9: 10, 15: 6, 68: 1, 69: 1}, added)
+	assert.Equal(t, []string{"76:1-1", "77:1-1", "78:1-2", "79:1-2", "85:0-1", "90:0-1", "91:0-0", "92:0-0"}, share)
+	assert.Equal(t, map[int16]int16{8: 10, 9: 10, 15: 6, 68: 1, 69: 1}, consumer)
 }
 
-func TestTheReleasedFunctionsDecodeWhatAFeatureAdds(t *testing.T) {
+func TestOnlyADecoderWithAFeatureDecodesWhatItAdds(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
+	decode := func(frame []byte) (Header, kmsg.Request, error) {
+		h, body, err := everything.parseHeader(frame, nil)
+		if err != nil {
+			return h, nil, err
+		}
+		req, err := everything.DecodeRequest(h, body)
+		return h, req, err
+	}
 	for _, api := range apis.Table {
 		for _, version := range api.Versions() {
 			sent := randomRequest(rnd, api.Key, version)
 			frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("c")).AppendRequest(nil, sent, 1)[4:]
-			h, _, err := ParseHeader(frame)
+			_, _, err := ParseHeader(frame)
 			added := !api.Serves(apis.Default, version)
 			require.Equal(t, added, err != nil, api.Name)
-			require.Equal(t, added, IsShare(h) || IsConsumerProtocol(h), api.Name)
 			if !added {
 				continue
 			}
-			got, err := DecodeConsumerProtocol(&h, frame)
+			h, got, err := decode(frame)
 			require.NoError(t, err, api.Name)
 			require.Equal(t, sent.AppendTo(nil), got.AppendTo(nil), api.Name)
 			require.Equal(t, "c", *h.ClientID)
-			_, err = DecodeConsumerProtocol(&h, frame[:8+rnd.IntN(len(frame)-8)])
+			_, _, err = decode(frame[:8+rnd.IntN(len(frame)-8)])
 			require.ErrorIs(t, err, ErrMalformed, api.Name)
 		}
 	}

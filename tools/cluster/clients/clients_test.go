@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/integration/lane"
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/extension"
-	"barnabas/internal/protocol/wire"
 )
 
 const minute, day = Age(60_000), Age(86_400_000)
@@ -38,7 +38,7 @@ func TestKafka4Versions(t *testing.T) {
 			m := regexp.MustCompile(`(?s)"apiKey": *(\d+).*?"validVersions": *"(\d*)`).FindSubmatch(text)
 			key, _ := strconv.Atoi(string(m[1]))
 			version, _ := strconv.Atoi(string(m[2])) // "none" for the controller's requests
-			if api, served := wire.Lookup(int16(key)); served && version > 0 && api.Name != "AlterPartition" {
+			if api := apis.Lookup(int16(key)); api != nil && apis.Default.Has(api.Needs) && version > 0 && api.Name != "AlterPartition" {
 				lowest[int16(key)] = int16(version)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/protocol/wire"
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
 	"barnabas/tools/kafka/options"
@@ -119,7 +119,7 @@ func apiName(key int16) string {
 		45: "AlterPartitionReassignments", 50: "DescribeUserScramCredentials", 51: "AlterUserScramCredentials", 67: "AllocateProducerIds"}[key]; ok {
 		return name
 	}
-	if a, ok := wire.Lookup(key); ok {
+	if a := apis.Lookup(key); a != nil && apis.Default.Has(a.Needs) {
 		return a.Name
 	}
 	return kmsg.NameForKey(key)
