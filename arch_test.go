@@ -39,7 +39,7 @@ var layers = []struct {
 // forTests are the packages that only tests use. They may import anything, and are in no layer.
 var forTests = []string{
 	"integration/...", "internal/examples/...", "zkstate/zktest", "broker/brokertest",
-	"tools/native/internal/commandtest", "tools/kafka/tooltest", "tools/console/internal/consoletest",
+	"internal/host/vfs/vfstest", "tools/native/internal/commandtest", "tools/kafka/tooltest", "tools/console/internal/consoletest",
 }
 
 // bans are the rules that the layers do not imply. They apply to indirect imports too.

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -49,7 +49,7 @@ type cluster struct {
 
 type node struct {
 	id       int32
-	disk     *vfs.CrashFS
+	disk     *vfstest.CrashFS
 	logs     *commitlog.Manager
 	replicas *partition.Manager
 	fetchers *Manager
@@ -67,7 +67,7 @@ func newClusterWithLag(t testing.TB, ibp string, flush partition.FlushPolicy, la
 	c := &cluster{t: t, ibp: ibp, flush: flush, lag: lag, log: logrus.NewEntry(l), nodes: map[int32]*node{}, alive: map[int32]bool{}, epochs: map[int32]int64{},
 		replicas: ids, isr: slices.Clone(ids), leader: ids[0], leaderEpoch: 1, partitionEpoch: 1, minISR: minISR, registrations: 100}
 	for _, id := range ids {
-		c.start(id, vfs.NewCrashFS())
+		c.start(id, vfstest.NewCrashFS())
 	}
 	c.sendState()
 	t.Cleanup(func() {
@@ -81,7 +81,7 @@ func newClusterWithLag(t testing.TB, ibp string, flush partition.FlushPolicy, la
 	return c
 }
 
-func (c *cluster) start(id int32, disk *vfs.CrashFS) {
+func (c *cluster) start(id int32, disk *vfstest.CrashFS) {
 	config := commitlog.DefaultConfig()
 	config.MinInsync = c.minISR
 	config.SegmentBytes = 64 << 10
@@ -126,7 +126,7 @@ func (n *node) stop(testing.TB) {
 
 // die stops a node as kill -9 or a power failure does. how selects which unsynced writes survive on
 // its disk.
-func (c *cluster) die(id int32, how vfs.Adversary, seed uint64) *vfs.CrashFS {
+func (c *cluster) die(id int32, how vfstest.Adversary, seed uint64) *vfstest.CrashFS {
 	n := c.nodes[id]
 	c.note("%d dies: %s", id, how)
 	c.mu.Lock()
@@ -164,7 +164,7 @@ func (c *cluster) electLocked() {
 	}
 }
 
-func (c *cluster) revive(id int32, disk *vfs.CrashFS) {
+func (c *cluster) revive(id int32, disk *vfstest.CrashFS) {
 	c.start(id, disk)
 	c.mu.Lock()
 	if c.leader < 0 {

@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -85,7 +86,7 @@ type slowFollower struct {
 func newSlowFollower(t *testing.T, flush partition.FlushPolicy) *slowFollower {
 	logger := logrus.New()
 	logger.SetLevel(logrus.WarnLevel)
-	f := &slowFollower{t: t, log: logrus.NewEntry(logger), disk: &slowDisk{FS: vfs.NewCrashFS()}, writers: newDirWriters(8)}
+	f := &slowFollower{t: t, log: logrus.NewEntry(logger), disk: &slowDisk{FS: vfstest.NewCrashFS()}, writers: newDirWriters(8)}
 	config := commitlog.DefaultConfig()
 	logs, err := commitlog.Open(commitlog.ManagerConfig{
 		Dirs: []string{"/data"}, FS: f.disk, Default: config, TopicConfig: func(string) commitlog.Config { return config },

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 // produceAcknowledged writes n records and returns them by acknowledged offset.
@@ -59,12 +60,12 @@ func TestH20_PowerFailureOfTheLastISRMember(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			c := newCluster(t, "3.9", row.flush, 1, 1, 2, 3)
 			acked := c.produceAcknowledged(10)
-			second, third := c.die(2, vfs.Everything, 1), c.die(3, vfs.Everything, 1)
+			second, third := c.die(2, vfstest.Everything, 1), c.die(3, vfstest.Everything, 1)
 			c.awaitSoleISRMember()
 			for offset, value := range c.produceAcknowledged(10) {
 				acked[offset] = value
 			}
-			first := c.die(1, vfs.Synced, 1)
+			first := c.die(1, vfstest.Synced, 1)
 			c.revive(1, first)
 			c.revive(2, second)
 			c.revive(3, third)
@@ -84,12 +85,12 @@ func TestH21_EveryReplicaLosesItsPowerAtOnce(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			c := newCluster(t, "3.9", row.flush, 2, 1, 2, 3)
 			acked := c.produceAcknowledged(20)
-			images := map[int32]*vfs.CrashFS{}
+			images := map[int32]*vfstest.CrashFS{}
 			for id, n := range c.nodes {
-				images[id] = n.disk.Image(n.disk.Ops(), vfs.Synced, 1)
+				images[id] = n.disk.Image(n.disk.Ops(), vfstest.Synced, 1)
 			}
 			for id := range images {
-				c.die(id, vfs.Synced, 1)
+				c.die(id, vfstest.Synced, 1)
 			}
 			for id, disk := range images {
 				c.revive(id, disk)
@@ -113,9 +114,9 @@ func TestH20_AReplicaThatLostCommittedRecordsDoesNotLeadAlone(t *testing.T) {
 			c := newCluster(t, "3.9", partition.FlushAsKafka, 1, 1, 2)
 			acked := c.produceAcknowledged(10) // both replicas have these records
 			require.Eventually(t, func() bool { return checkpointedHighWatermark(c.nodes[1].disk) == 10 }, time.Minute, time.Millisecond)
-			second := c.die(2, vfs.Everything, 1)
+			second := c.die(2, vfstest.Everything, 1)
 			c.awaitSoleISRMember()
-			first := c.die(1, vfs.Synced, 1)
+			first := c.die(1, vfstest.Synced, 1)
 			c.flush = row.flush
 			c.revive(1, first)
 			if !row.loses {
@@ -157,16 +158,16 @@ func TestH20_ACancelledReassignmentLeavesAReplicaThatLostItsPower(t *testing.T) 
 			acked := c.produceAcknowledged(10)
 			c.adding = []int32{2}
 			c.moveLeadership(row.leader)
-			third := c.die(3, vfs.Everything, 1)
+			third := c.die(3, vfstest.Everything, 1)
 			maps.Copy(acked, c.produceAcknowledged(row.later))
 			if row.later == 0 {
 				log := c.nodes[1].logs.Get(tp0)
 				require.Eventually(t, func() bool { return log.RecoveryPoint() == 10 }, time.Minute, time.Millisecond)
 			}
 
-			first := c.nodes[1].disk.Image(c.nodes[1].disk.Ops(), vfs.Synced, 1)
-			c.die(2, vfs.Everything, 1)
-			c.die(1, vfs.Everything, 1)
+			first := c.nodes[1].disk.Image(c.nodes[1].disk.Ops(), vfstest.Synced, 1)
+			c.die(2, vfstest.Everything, 1)
+			c.die(1, vfstest.Everything, 1)
 			c.replicas, c.adding = []int32{1, 3}, nil
 			c.revive(1, first)
 			c.revive(3, third)

@@ -19,6 +19,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -280,7 +281,7 @@ func TestRequestingTheCurrentDirectoryCancelsAMove(t *testing.T) {
 func TestADirectoryFailsDuringAMove(t *testing.T) {
 	for _, failing := range []string{"/to", "/from"} {
 		t.Run(failing[1:], func(t *testing.T) {
-			fs := vfs.NewCrashFS()
+			fs := vfstest.NewCrashFS()
 			b := newOneBroker(t, fs, "/from", "/to")
 			require.ErrorIs(t, b.moveTo("/from"), kerr.UnknownTopicOrPartition)
 			require.NoError(t, b.applyState(1, true))
@@ -290,7 +291,7 @@ func TestADirectoryFailsDuringAMove(t *testing.T) {
 			b.throttle.SetRate(time.Now(), 1)
 			require.NoError(t, b.moveTo("/to"))
 			current := b.logs.Get(tp0)
-			fs.Inject(func(o vfs.Op) error {
+			fs.Inject(func(o vfstest.Op) error {
 				if strings.HasPrefix(o.Name, failing+"/") {
 					return syscall.EIO
 				}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 func TestFollowersCopyTheLeader(t *testing.T) {
@@ -39,8 +39,8 @@ func TestAFollowersHungAppendHoldsUpNoControllerRequest(t *testing.T) {
 	c := newCluster(t, "3.9", partition.FlushAsKafka, 1, 1, 2, 3)
 	hung, resumed := make(chan struct{}), make(chan struct{})
 	hang := sync.OnceFunc(func() { close(hung); <-resumed })
-	c.nodes[2].disk.Inject(func(o vfs.Op) error {
-		if o.Kind == vfs.OpWrite && strings.HasSuffix(o.Name, ".log") {
+	c.nodes[2].disk.Inject(func(o vfstest.Op) error {
+		if o.Kind == vfstest.OpWrite && strings.HasSuffix(o.Name, ".log") {
 			hang()
 		}
 		return nil
@@ -72,10 +72,10 @@ func TestH01_RestartedFollowerElectedAtOnceKeepsWhatIsCommitted(t *testing.T) {
 				require.True(t, ok)
 			}
 			c.awaitReplicasInSync()
-			disk := c.die(2, vfs.Everything, 1)
+			disk := c.die(2, vfstest.Everything, 1)
 			c.revive(2, disk)
 			c.awaitReplicasInSync()
-			c.die(1, vfs.Everything, 2)
+			c.die(1, vfstest.Everything, 2)
 			values, _ := c.nodes[2].values(t)
 			require.Len(t, values, 20)
 		})
@@ -133,7 +133,7 @@ func runRandomCrashes(t *testing.T, ibp string, flush partition.FlushPolicy, see
 		}()
 	}
 
-	dead := map[int32]*vfs.CrashFS{}
+	dead := map[int32]*vfstest.CrashFS{}
 	pause := func() { <-time.After(time.Duration(5+rng.IntN(60)) * time.Millisecond) }
 	for range 12 {
 		pause()
@@ -145,7 +145,7 @@ func runRandomCrashes(t *testing.T, ibp string, flush partition.FlushPolicy, see
 		case rng.IntN(4) == 0:
 			c.moveLeadership(id)
 		default:
-			how := vfs.Everything
+			how := vfstest.Everything
 			c.mu.Lock()
 			others := c.leader != id || slices.ContainsFunc(c.isr, func(m int32) bool { return m != id && c.alive[m] })
 			c.mu.Unlock()
@@ -153,7 +153,7 @@ func runRandomCrashes(t *testing.T, ibp string, flush partition.FlushPolicy, see
 				c.awaitSoleLeaderFlush(id)
 			}
 			if (others || thin) && rng.IntN(2) == 0 {
-				how = vfs.Adversaries[rng.IntN(len(vfs.Adversaries))]
+				how = vfstest.Adversaries[rng.IntN(len(vfstest.Adversaries))]
 			}
 			dead[id] = c.die(id, how, rng.Uint64())
 		}

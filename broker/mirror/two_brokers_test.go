@@ -16,7 +16,7 @@ import (
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -30,7 +30,7 @@ type replicaHost struct {
 
 	t        *testing.T
 	id       topicref.TopicID
-	disk     *vfs.CrashFS
+	disk     *vfstest.CrashFS
 	logs     *commitlog.Driven
 	replicas partition.Driven
 	epoch    int32
@@ -49,7 +49,7 @@ func silentLog() *logrus.Entry {
 }
 
 func newReplicaHost(t *testing.T, id byte, now func() time.Time) *replicaHost {
-	h := &replicaHost{t: t, id: topicref.TopicID{id}, disk: vfs.NewCrashFS()}
+	h := &replicaHost{t: t, id: topicref.TopicID{id}, disk: vfstest.NewCrashFS()}
 	var err error
 	h.logs, err = commitlog.OpenDriven(commitlog.ManagerConfig{
 		Dirs: []string{"/data"}, FS: h.disk, Default: commitlog.DefaultConfig(), Now: now, Log: silentLog(),

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 )
@@ -342,7 +342,7 @@ func TestAMirrorDoesNotWriteToALogThatWasMoved(t *testing.T) {
 func TestAFollowerDoesNotRestartIfItCannotKeepItsRecords(t *testing.T) {
 	w := newCopyWorld(t, 6)
 	w.sendMirrored(following(mirrorstate.Realignment{End: 6, To: 9}), copyEpoch, 2, 2)
-	w.disk.Inject(func(o vfs.Op) error {
+	w.disk.Inject(func(o vfstest.Op) error {
 		if strings.Contains(o.Name, commitlog.QuarantineDir) {
 			return errDiskFailure
 		}

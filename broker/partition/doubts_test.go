@@ -11,7 +11,7 @@ import (
 	"barnabas/broker/partition/logends"
 	"barnabas/integration/purecore"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/extension/logreport"
 )
 
@@ -297,7 +297,7 @@ func TestARequestWritesTheDoubtsOnlyUntilTheyAreStored(t *testing.T) {
 	w.m.updateAndSaveDoubts(raise)
 	require.Equal(t, written, w.disk.Ops(), "a stalled disk would hold up every request")
 
-	w.disk.Inject(func(vfs.Op) error { return errDiskFailure })
+	w.disk.Inject(func(vfstest.Op) error { return errDiskFailure })
 	w.m.updateAndSaveDoubts(func(d *lossDoubts) { d.drop(topicA) })
 	require.True(t, w.m.doubtState.doubts.unsaved)
 }

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -25,7 +26,7 @@ import (
 type drivenWorld struct {
 	*world
 	driven  Driven
-	disk    *vfs.CrashFS
+	disk    *vfstest.CrashFS
 	options []func(*Config)
 	now     time.Time
 
@@ -52,7 +53,7 @@ type heldChange struct {
 type notedOffset struct{ from, end int64 }
 
 func newDrivenWorld(t *testing.T, options ...func(*Config)) *drivenWorld {
-	w := &drivenWorld{disk: vfs.NewCrashFS(), options: options, now: time.Unix(1000, 0), moving: map[topicref.TopicPartition]bool{}}
+	w := &drivenWorld{disk: vfstest.NewCrashFS(), options: options, now: time.Unix(1000, 0), moving: map[topicref.TopicPartition]bool{}}
 	w.world = openWorld(&world{t: t, fs: hookedFS{w.disk, w}, dir: "/a", extraDirs: []string{"/b"}, openLogs: openDrivenLogs})
 	require.NoError(t, w.logs.PreferDir(topicA, "/a"))
 	w.drive()
@@ -292,7 +293,7 @@ const errDiskFailure = syscall.EIO
 
 // failWrites makes every change in a log directory fail.
 func (w *drivenWorld) failWrites(dir string, cause syscall.Errno) {
-	w.disk.Inject(func(o vfs.Op) error {
+	w.disk.Inject(func(o vfstest.Op) error {
 		if strings.HasPrefix(o.Name, dir+"/") {
 			return cause
 		}

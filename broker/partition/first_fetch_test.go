@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 // leadAlso makes broker 1 the leader of another partition of topic a.
@@ -37,7 +37,7 @@ func TestANewLeaderEpochOnAnotherPartitionEndsAFollowersFetchWait(t *testing.T) 
 			<-answer
 			return time.Since(start)
 		}
-		w := newWorldOn(t, vfs.NewCrashFS(), "/data")
+		w := newWorldOn(t, vfstest.NewCrashFS(), "/data")
 		w.leadAlso(0, 1, 2, 3)
 		expected, other, consumer := w.fetchAt(2, 0), w.fetchAt(3, 0), w.fetchAt(ConsumerReplica, 0)
 		w.leadAlso(1, 1, 2)

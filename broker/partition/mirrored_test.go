@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -28,7 +28,7 @@ func (w *world) copyUnder(leader int32) record.Batch {
 
 // Followers would truncate committed offsets if a crash left the leader with a lower end offset.
 func TestACopyKeepsItsEndAndEpochWhileItsRecordsAreDeleted(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	w := newWorldOn(t, disk, "/a")
 	b := w.copyUnder(1)
 	leader := w.m.MirroredLeader(topicA)
@@ -40,7 +40,7 @@ func TestACopyKeepsItsEndAndEpochWhileItsRecordsAreDeleted(t *testing.T) {
 	epoch, _ := leader.Log.LatestEpoch()
 	require.EqualValues(t, 4, epoch)
 	for op, last := first, disk.Ops(); op <= last; op++ {
-		after := newWorldOn(t, disk.Image(op, vfs.Everything, 0), "/a")
+		after := newWorldOn(t, disk.Image(op, vfstest.Everything, 0), "/a")
 		require.EqualValues(t, 3, after.logs.Get(topicA).EndOffset(), "a kill at operation %d", op)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 )
@@ -22,12 +22,12 @@ import (
 // fullDiskWorld is a broker with two log directories. The first holds a-0 and is about to fill up.
 type fullDiskWorld struct {
 	*world
-	disk    *vfs.CrashFS
+	disk    *vfstest.CrashFS
 	returns atomic.Int32
 }
 
 func newFullDiskWorld(t *testing.T) *fullDiskWorld {
-	w := &fullDiskWorld{disk: vfs.NewCrashFS()}
+	w := &fullDiskWorld{disk: vfstest.NewCrashFS()}
 	w.world = newWorldOn(t, w.disk, "/a", "/b")
 	w.m.cfg.OnReturn = func() { w.returns.Add(1) }
 	return w
@@ -36,8 +36,8 @@ func newFullDiskWorld(t *testing.T) *fullDiskWorld {
 // fill makes an append fail because /a is full.
 func (w *fullDiskWorld) fill() {
 	w.t.Helper()
-	w.disk.Inject(func(o vfs.Op) error {
-		if (o.Kind == vfs.OpWrite || o.Kind == vfs.OpCreate) && strings.HasPrefix(o.Name, "/a/") {
+	w.disk.Inject(func(o vfstest.Op) error {
+		if (o.Kind == vfstest.OpWrite || o.Kind == vfstest.OpCreate) && strings.HasPrefix(o.Name, "/a/") {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -176,8 +176,8 @@ func TestAReplicaRecoversFromASecondFailureBeforeLeaderAndIsr(t *testing.T) {
 	w.sendStopReplica(w.epoch)
 	for range 3 {
 		w.freeSpace()
-		w.disk.Inject(func(o vfs.Op) error {
-			if o.Kind == vfs.OpWrite && strings.HasPrefix(o.Name, "/a/") {
+		w.disk.Inject(func(o vfstest.Op) error {
+			if o.Kind == vfstest.OpWrite && strings.HasPrefix(o.Name, "/a/") {
 				return syscall.ENOSPC
 			}
 			return nil
@@ -242,8 +242,8 @@ func TestALogDirMoveResumesWhenItsFullTargetHasSpaceAgain(t *testing.T) {
 	require.NoError(t, w.m.AlterLogDirs([]LogDirChange{{topicA, "/b"}})[0].Err)
 	future := w.logs.GetFuture(topicA)
 	require.NotNil(t, future)
-	w.disk.Inject(func(o vfs.Op) error {
-		if (o.Kind == vfs.OpWrite || o.Kind == vfs.OpCreate) && strings.HasPrefix(o.Name, "/b/") {
+	w.disk.Inject(func(o vfstest.Op) error {
+		if (o.Kind == vfstest.OpWrite || o.Kind == vfstest.OpCreate) && strings.HasPrefix(o.Name, "/b/") {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -300,7 +300,7 @@ func TestADoubtOutlastsAFullDisk(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &fullDiskWorld{disk: vfs.NewCrashFS()}
+			w := &fullDiskWorld{disk: vfstest.NewCrashFS()}
 			w.world = newWorldOn(t, w.disk, "/a")
 			w.lead(everyReplica, []int32{1})
 			require.NoError(t, w.produceAndWait(-1, batch(3, 100)).Err)
@@ -308,8 +308,8 @@ func TestADoubtOutlastsAFullDisk(t *testing.T) {
 			require.NoError(t, w.disk.RemoveAll("/a/a-0"))
 			w.open()
 			w.m.cfg.OnReturn = func() { w.returns.Add(1) }
-			w.disk.Inject(func(o vfs.Op) error {
-				if o.Kind == vfs.OpWrite || o.Kind == vfs.OpCreate {
+			w.disk.Inject(func(o vfstest.Op) error {
+				if o.Kind == vfstest.OpWrite || o.Kind == vfstest.OpCreate {
 					return syscall.ENOSPC
 				}
 				return nil

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -70,7 +71,7 @@ const (
 )
 
 func newTwoDisks(t *testing.T, flush FlushPolicy) *twoDisks {
-	disk := &stallingFS{FS: vfs.NewCrashFS(), dir: "/stalled", resumed: make(chan struct{})}
+	disk := &stallingFS{FS: vfstest.NewCrashFS(), dir: "/stalled", resumed: make(chan struct{})}
 	w := &twoDisks{disk: disk, resume: sync.OnceFunc(func() { close(disk.resumed) }), world: &world{
 		openLogs: commitlog.Open, t: t, fs: disk, dir: disk.dir, extraDirs: []string{"/healthy"}, flush: flush,
 		config: commitlog.DefaultConfig(), isr: &acceptingChanger{}, fetchers: &recordingFetchers{},

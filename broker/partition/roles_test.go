@@ -15,7 +15,7 @@ import (
 	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 )
@@ -668,7 +668,7 @@ func TestALeaderCommitsOnlyFlushedRecordsWhileItsRevokedRecordIsOnDisk(t *testin
 	w.lead(everyReplica, []int32{1})
 	w.m.NextGeneration()
 	w.fetchAsFollower(2, 0)
-	w.disk.Inject(func(vfs.Op) error { return errDiskFailure })
+	w.disk.Inject(func(vfstest.Op) error { return errDiskFailure })
 	_, stored := w.m.NextGeneration()
 	require.False(t, stored)
 	require.True(t, w.replica().state.commitsFlushedOnly())

@@ -92,7 +92,7 @@ func (d *brokerFS) Space(dir string) (total, usable int64, err error) {
 	return total, usable, err
 }
 
-// reserveFS keeps the reserve file in the volume, since vfs.CrashFS does not model allocation.
+// reserveFS keeps the reserve file in the volume, since vfstest.CrashFS does not model allocation.
 type reserveFS struct{ *brokerFS }
 
 type reserveFile struct {

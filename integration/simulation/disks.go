@@ -10,15 +10,15 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
 
 // crashKind says what a crash does to data that was not synced.
-type crashKind vfs.Adversary
+type crashKind vfstest.Adversary
 
-const processCrash = crashKind(vfs.Everything)
+const processCrash = crashKind(vfstest.Everything)
 
 // maxDiskFault is the longest time for which a disk fails or is full.
 const maxDiskFault = 4 * time.Second
@@ -26,7 +26,7 @@ const maxDiskFault = 4 * time.Second
 var errDisk = errors.New("input/output error")
 
 // powerCuts lists the ways in which a power cut may lose data that was not synced.
-var powerCuts = slices.DeleteFunc(slices.Clone(vfs.Adversaries), func(a vfs.Adversary) bool { return a == vfs.Everything })
+var powerCuts = slices.DeleteFunc(slices.Clone(vfstest.Adversaries), func(a vfstest.Adversary) bool { return a == vfstest.Everything })
 
 // powerCut crashes a node and loses its unsynced data. losses.go says which records that may cost.
 func (s *Sim) powerCut(n *node) restriction {
@@ -134,13 +134,13 @@ func (s *Sim) breakDisk(n *node) restriction {
 	s.w.tracef("node %d: its disk is about to fail", n.id)
 	n.diskFailsUntil = s.w.now + maxDiskFault + time.Millisecond
 	left := s.w.rand.IntN(20)
-	kinds := pick(s.w, [][]vfs.OpKind{{vfs.OpSync}, {vfs.OpWrite}, {vfs.OpSync, vfs.OpWrite, vfs.OpCreate, vfs.OpRename, vfs.OpTruncate, vfs.OpSyncDir}})
+	kinds := pick(s.w, [][]vfstest.OpKind{{vfstest.OpSync}, {vfstest.OpWrite}, {vfstest.OpSync, vfstest.OpWrite, vfstest.OpCreate, vfstest.OpRename, vfstest.OpTruncate, vfstest.OpSyncDir}})
 	if s.flush == partition.FlushAsKafka {
 		// Fail only writes, because a failed sync loses pages as a power cut does.
 		s.avoid(kafkaFlushPolicy)
-		kinds = []vfs.OpKind{vfs.OpWrite}
+		kinds = []vfstest.OpKind{vfstest.OpWrite}
 	}
-	if !s.only.skips && slices.Equal(kinds, []vfs.OpKind{vfs.OpSync}) {
+	if !s.only.skips && slices.Equal(kinds, []vfstest.OpKind{vfstest.OpSync}) {
 		left /= 5 // syncs are rare, and the fault would often end before one fails
 	}
 	n.failDisk(breakDisk, kinds, left, errDisk, maxDiskFault)
@@ -165,7 +165,7 @@ func (s *Sim) fillDisk(n *node) restriction {
 	}
 	s.w.tracef("node %d: its disk is about to be full", n.id)
 	n.diskFailsUntil = s.w.now + maxDiskFault + time.Millisecond
-	n.failDisk(fillDisk, []vfs.OpKind{vfs.OpWrite, vfs.OpCreate}, left, syscall.ENOSPC, long)
+	n.failDisk(fillDisk, []vfstest.OpKind{vfstest.OpWrite, vfstest.OpCreate}, left, syscall.ENOSPC, long)
 	return permitted
 }
 
@@ -181,9 +181,9 @@ func (s *Sim) restrictionOnDiskFault(n *node) restriction {
 
 // failDisk lets the given number of operations of some kinds succeed, and fails the rest for a
 // while. If no operation has failed by then, the fault starts again.
-func (n *node) failDisk(fault faultKind, kinds []vfs.OpKind, succeed int, err error, long time.Duration) {
+func (n *node) failDisk(fault faultKind, kinds []vfstest.OpKind, succeed int, err error, long time.Duration) {
 	s, disk := n.s, n.disk
-	disk.Inject(func(o vfs.Op) error {
+	disk.Inject(func(o vfstest.Op) error {
 		if !slices.Contains(kinds, o.Kind) {
 			return nil
 		}
@@ -191,7 +191,7 @@ func (n *node) failDisk(fault faultKind, kinds []vfs.OpKind, succeed int, err er
 		if succeed >= 0 {
 			return nil
 		}
-		if o.Kind == vfs.OpSync {
+		if o.Kind == vfstest.OpSync {
 			s.beginLosingWrites(n)
 		}
 		if succeed == -1 {

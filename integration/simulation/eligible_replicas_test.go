@@ -11,7 +11,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/elr"
 	"barnabas/zkstate"
 	"barnabas/zkstate/losses"
@@ -219,7 +219,7 @@ func TestAnEligibleReplicaEndsTheWaitOfAnEmptiedLastMember(t *testing.T) {
 	c := newLimitedCluster(t)
 	last := c.nodes[0]
 	c.kill(last)
-	last.replaceDisk(vfs.NewCrashFS())
+	last.replaceDisk(vfstest.NewCrashFS())
 	c.runFor(2 * sessionTimeout)
 	last.start()
 	c.runFor(time.Second)
@@ -247,7 +247,7 @@ func TestAReplicaThatMayLackRecordsIsNotEligible(t *testing.T) {
 			c.runFor(100 * time.Millisecond)
 			require.EqualValues(c.t, 11, c.log(c.nodes[0]).HighWatermark())
 		},
-		"an empty disk": func(c *shortReplicaCluster) { c.nodes[1].replaceDisk(vfs.NewCrashFS()) },
+		"an empty disk": func(c *shortReplicaCluster) { c.nodes[1].replaceDisk(vfstest.NewCrashFS()) },
 		"a shortened segment": func(c *shortReplicaCluster) {
 			disk := c.nodes[1].disk
 			segment := filesOf(disk, c.log(c.nodes[0]).Dir(), ".log")[0]

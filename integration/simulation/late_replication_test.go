@@ -11,7 +11,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/controller"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/zkstate"
 )
 
@@ -113,7 +113,7 @@ func TestH59_AFetchFromBeforeARestartAddsNoFollower(t *testing.T) {
 			delayed.Topics = []kmsg.FetchRequestTopic{{Topic: shortTP.Topic, Partitions: []kmsg.FetchRequestTopicPartition{at}}}
 
 			c.follower.crash(processCrash)
-			c.follower.disk = vfs.NewCrashFS()
+			c.follower.disk = vfstest.NewCrashFS()
 			c.follower.start()
 			c.runFor(2 * sessionTimeout)
 			c.leader.broker.serve(delayed, 0, func() {}, func(kmsg.Response) {})

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -182,7 +182,7 @@ func (n *node) logOnDisk(in incarnation, a zkstate.TopicAssignment) *commitlog.L
 
 func (n *node) logsOnDisk() *commitlog.Driven {
 	s := n.s
-	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dataDir}, FS: n.disk.Image(n.disk.Ops()-n.undoneOps, vfs.Everything, 0),
+	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{dataDir}, FS: n.disk.Image(n.disk.Ops()-n.undoneOps, vfstest.Everything, 0),
 		Default:     s.topicConfig(offsetsTopic),
 		TopicConfig: s.topicConfig, Now: n.clock, Log: s.logger(n)}, s.wallClock())
 	must(err)

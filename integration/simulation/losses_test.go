@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/broker/partition"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -53,7 +53,7 @@ func newStoppedCluster(t *testing.T, how crashKind, flush partition.FlushPolicy,
 }
 
 func TestAReplicaThatLostNothingLeadsAtOnce(t *testing.T) {
-	for how, flush := range map[crashKind]partition.FlushPolicy{processCrash: partition.FlushThinISR, crashKind(vfs.Synced): partition.FlushAlways} {
+	for how, flush := range map[crashKind]partition.FlushPolicy{processCrash: partition.FlushThinISR, crashKind(vfstest.Synced): partition.FlushAlways} {
 		c := newStoppedCluster(t, how, flush, false)
 		c.nodes[1].start()
 		c.runFor(time.Second)
@@ -64,7 +64,7 @@ func TestAReplicaThatLostNothingLeadsAtOnce(t *testing.T) {
 }
 
 func TestAMajorityStopsWaitingAndTheLateReplicaKeepsItsRecords(t *testing.T) {
-	c := newStoppedCluster(t, crashKind(vfs.Synced), partition.FlushThinISR, false)
+	c := newStoppedCluster(t, crashKind(vfstest.Synced), partition.FlushThinISR, false)
 	c.nodes[0].start()
 	c.runFor(c.electionWait + time.Minute)
 	require.EqualValues(t, -1, c.state().Leader, "one of three is no majority")
@@ -102,7 +102,7 @@ func TestH20_KilledContainersLoseNothing(t *testing.T) {
 }
 
 func TestAKilledContainerLeadsAtOnceUnlessItLostRecords(t *testing.T) {
-	for how, leader := range map[crashKind]int32{processCrash: 2, crashKind(vfs.Synced): -1} {
+	for how, leader := range map[crashKind]int32{processCrash: 2, crashKind(vfstest.Synced): -1} {
 		c := newStoppedCluster(t, how, partition.FlushThinISR, true)
 		writeFile(c.nodes[0].disk, path.Join(c.log(c.nodes[0]).Dir(), "00000000000000000000.log"), nil)
 		c.nodes[0].start()

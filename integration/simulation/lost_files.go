@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/partition/logends"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
@@ -22,7 +23,7 @@ import (
 
 // diskCopy is a copy of a node's disk, taken while it ran.
 type diskCopy struct {
-	disk       *vfs.CrashFS
+	disk       *vfstest.CrashFS
 	generation int64
 	ends       map[topicref.TopicPartition]int64
 }
@@ -57,7 +58,9 @@ func (s *Sim) copyDisk(n *node) restriction {
 	return permitted
 }
 
-func imageOf(disk *vfs.CrashFS) *vfs.CrashFS { return disk.Image(disk.Ops(), vfs.Everything, 0) }
+func imageOf(disk *vfstest.CrashFS) *vfstest.CrashFS {
+	return disk.Image(disk.Ops(), vfstest.Everything, 0)
+}
 
 // loseFiles stops a node and damages its files. The node stops alone, or after all other nodes, or
 // at the same time as they do.
@@ -129,7 +132,7 @@ func (s *Sim) loseSomeFiles(n *node, clean bool) restriction {
 	}
 	switch {
 	case kind == 0:
-		r = s.loseReplicas(n, all, true, "its disk is replaced", func() { n.replaceDisk(vfs.NewCrashFS()) })
+		r = s.loseReplicas(n, all, true, "its disk is replaced", func() { n.replaceDisk(vfstest.NewCrashFS()) })
 	case kind == 1 && n.olderDiskCopy != nil:
 		r = s.loseReplicas(n, all, n.olderDiskCopy.generation < n.generationInZK, "an older copy of its disk is put back", func() {
 			n.replaceDisk(imageOf(n.olderDiskCopy.disk))
@@ -143,7 +146,7 @@ func (s *Sim) loseSomeFiles(n *node, clean bool) restriction {
 	return r
 }
 
-func (n *node) replaceDisk(disk *vfs.CrashFS) {
+func (n *node) replaceDisk(disk *vfstest.CrashFS) {
 	n.disk, n.lostGeneration, n.badBlocks = disk, true, nil
 	n.logEndsCopy.Remove()
 }

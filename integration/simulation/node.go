@@ -12,7 +12,7 @@ import (
 	"barnabas/broker/partition/logends"
 	"barnabas/controller"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
@@ -47,7 +47,7 @@ type node struct {
 	// requestSeq numbers the controller requests that the node has sent, across restarts.
 	requestSeq int
 	// disk keeps its content when the process ends.
-	disk   *vfs.CrashFS
+	disk   *vfstest.CrashFS
 	volume volume
 	// undoneOps is how many of the last disk operations a crash comes before; see mayDieSince.
 	undoneOps int
@@ -148,7 +148,7 @@ func (n *node) crash(how crashKind) {
 	}
 	n.processID++
 	n.disk.Inject(nil)
-	n.disk = n.disk.Image(n.disk.Ops()-n.undoneOps, vfs.Adversary(how), n.s.w.rand.Uint64())
+	n.disk = n.disk.Image(n.disk.Ops()-n.undoneOps, vfstest.Adversary(how), n.s.w.rand.Uint64())
 	n.s.bugInjector.fakeCleanShutdown(n, how)
 	n.broker.die()
 	n.core.Stop(n.s.wallClock()) // the effects that Stop returns are dropped, as in a crash

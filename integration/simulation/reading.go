@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -140,7 +140,7 @@ func (r *logCache) extend(added []byte) (next int64, err error) {
 func (b *broker) noteDiskChanges() {
 	for _, op := range b.n.disk.History(b.seenDiskOps) {
 		b.seenDiskOps++
-		if op.Kind != vfs.OpTruncate && op.Kind != vfs.OpRename && op.Kind != vfs.OpRemove {
+		if op.Kind != vfstest.OpTruncate && op.Kind != vfstest.OpRename && op.Kind != vfstest.OpRemove {
 			continue
 		}
 		for log, r := range b.logCaches {

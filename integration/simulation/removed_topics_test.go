@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate"
 )
@@ -35,7 +35,7 @@ func TestH37_ADeletionNamesTheLostBrokerUntilAnEmptyOneHasItsID(t *testing.T) {
 			require.Equal(t, []extension.PendingDeletion{{Topic: shortTP.Topic, Down: []int32{c.follower.id}}}, c.deletions().Pending)
 			c.deposeController(nil)
 		}
-		c.follower.disk = vfs.NewCrashFS()
+		c.follower.disk = vfstest.NewCrashFS()
 		c.follower.start()
 		c.runFor(2 * sessionTimeout)
 		require.Empty(t, c.deletions().Pending)

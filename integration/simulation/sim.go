@@ -10,7 +10,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/controller"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
@@ -153,7 +153,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	}
 	s.planRestores()
 	for id := range int32(3 + s.w.rand.IntN(3)) {
-		s.nodes = append(s.nodes, &node{s: s, id: id + 1, core: controller.NewCore(controller.CoreConfig{}), broker: &broker{}, disk: vfs.NewCrashFS(),
+		s.nodes = append(s.nodes, &node{s: s, id: id + 1, core: controller.NewCore(controller.CoreConfig{}), broker: &broker{}, disk: vfstest.NewCrashFS(),
 			incompleteLogs: map[incarnation]lossReason{}, damaged: map[topicref.TopicPartition]bool{},
 			damagedRecords: map[topicref.TopicPartition][]damagedRecords{}, idsBeforeDamage: map[topicref.TopicPartition]topicref.TopicID{}})
 	}

@@ -20,7 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"barnabas/integration/lane"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 var (
@@ -206,7 +206,7 @@ func TestAFailingSeedIsShrunkAndSaved(t *testing.T) {
 var randomInNames = regexp.MustCompile(`[0-9a-f]{32}`)
 
 // diskOps returns the operations on a disk. Their order decides which one a disk fault hits.
-func diskOps(disk *vfs.CrashFS) string {
+func diskOps(disk *vfstest.CrashFS) string {
 	var text strings.Builder
 	for _, op := range disk.History(0) {
 		// Skip logs that were renamed for deletion. Their names are random, and so is the order in

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 func stamp(cluster string, count int64) Stamp {
@@ -91,12 +91,12 @@ func TestNoFlippedBitGivesAnotherStamp(t *testing.T) {
 }
 
 func TestAPowerCutLeavesTheOldStampOrTheNew(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	require.NoError(t, Write(disk, "/", Copy{Stamp: stamp("c", 1)}))
 	first := disk.Ops()
 	require.NoError(t, Write(disk, "/", Copy{Stamp: stamp("c", 2)}))
 	for op := first; op <= disk.Ops(); op++ {
-		for _, a := range vfs.Adversaries {
+		for _, a := range vfstest.Adversaries {
 			s, found, err := Read(disk.Image(op, a, uint64(op)), "/")
 			require.NoError(t, err)
 			require.True(t, found && (s.Count == 2 || s.Count == 1 && op < disk.Ops()), "%v after %d operations", s, op)

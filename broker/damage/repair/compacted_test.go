@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -352,7 +352,7 @@ func cutPowerDuringReplacement(t *testing.T, free int64) {
 	c.repair(1)
 	require.False(t, victim.log().NeedsRepair())
 	for op, last := first, disk.Ops(); op <= last; op += 1 + c.rng.IntN(3) {
-		victim.disk = &badDisk{CrashFS: disk.Image(op, vfs.Adversaries[op%len(vfs.Adversaries)], uint64(op))}
+		victim.disk = &badDisk{CrashFS: disk.Image(op, vfstest.Adversaries[op%len(vfstest.Adversaries)], uint64(op))}
 		victim.output.Reset()
 		c.open(victim)
 		if keys, err := c.keys(victim); err == nil {

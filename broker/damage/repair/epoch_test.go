@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
@@ -52,7 +52,7 @@ func TestALeaderEpochThatIsWrongIsRestoredWithoutACopy(t *testing.T) {
 					r := c.fillEpochs(int64(1+variant&2), epochs...)
 					c.flipBatch(r, c.batches[i].BaseOffset(), flip.at, flip.bit)
 					if crash {
-						r.disk = &badDisk{CrashFS: r.disk.Image(r.disk.Ops(), vfs.Everything, 0)}
+						r.disk = &badDisk{CrashFS: r.disk.Image(r.disk.Ops(), vfstest.Everything, 0)}
 						c.open(r)
 					}
 					require.NoError(t, r.log().AssignEpochStart(12, c.end()))

@@ -21,6 +21,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -56,7 +57,7 @@ func (r *replica) log() *commitlog.Log { return r.logs.Get(tp) }
 
 // badDisk fails the reads of one block of a file, until another file takes its name.
 type badDisk struct {
-	*vfs.CrashFS
+	*vfstest.CrashFS
 	mu   sync.Mutex
 	name string
 	at   int64
@@ -113,7 +114,7 @@ func newCluster(t *testing.T, seed uint64, replicas int, compact bool) *cluster 
 	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_700_000_000_000), config: commitlog.DefaultConfig(), aborted: map[int64]bool{}}
 	c.config.CleanupCompact, c.config.CleanupDelete = compact, !compact
 	for id := range int32(replicas) {
-		r := &replica{id: id, disk: &badDisk{CrashFS: vfs.NewCrashFS()}}
+		r := &replica{id: id, disk: &badDisk{CrashFS: vfstest.NewCrashFS()}}
 		c.replicas = append(c.replicas, r)
 		c.open(r)
 		_, err := r.logs.GetOrCreate(tp, topicref.TopicID{1, 2, 3}, false)

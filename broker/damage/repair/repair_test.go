@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -77,7 +77,7 @@ func TestAnyOneFileIsRepaired(t *testing.T) {
 			case "stopped":
 				require.NoError(t, victim.logs.Close())
 			case "killed":
-				victim.disk = &badDisk{CrashFS: victim.disk.Image(victim.disk.Ops(), vfs.Everything, 0)}
+				victim.disk = &badDisk{CrashFS: victim.disk.Image(victim.disk.Ops(), vfstest.Everything, 0)}
 			}
 			t.Log(when, c.damage(victim), "start", start)
 			if when != "running" {
@@ -213,7 +213,7 @@ func TestProducersAreDerivedAgainAfterARepairWithALaterEpoch(t *testing.T) {
 			c.batches = append(c.batches, data)
 		}
 	}
-	victim.disk = &badDisk{CrashFS: victim.disk.Image(victim.disk.Ops(), vfs.Everything, 0)}
+	victim.disk = &badDisk{CrashFS: victim.disk.Image(victim.disk.Ops(), vfstest.Everything, 0)}
 	c.runKafka(victim)
 	c.open(victim)
 	c.flipBatch(victim, end, 70, 1)

@@ -14,13 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
 
 func TestARepairThatHangsDoesNotDelayAnotherLogDir(t *testing.T) {
-	disk, logger := vfs.NewCrashFS(), logrus.New()
+	disk, logger := vfstest.NewCrashFS(), logrus.New()
 	logger.SetOutput(io.Discard)
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
 		Dirs: []string{"/a", "/b"}, FS: disk, Default: commitlog.DefaultConfig(), Log: logrus.NewEntry(logger),

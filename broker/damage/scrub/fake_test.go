@@ -14,6 +14,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -56,7 +57,7 @@ type fakeLog struct {
 }
 
 func newLogs(t *testing.T, dirs ...string) *fakeLogs {
-	f := &fakeLogs{fs: vfs.NewCrashFS()}
+	f := &fakeLogs{fs: vfstest.NewCrashFS()}
 	for _, dir := range dirs {
 		require.NoError(t, f.fs.MkdirAll(dir, 0o755))
 		f.dirs = append(f.dirs, commitlog.DirInfo{Path: dir})

@@ -15,7 +15,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
 	"barnabas/internal/storage/commitlog"
@@ -49,7 +49,7 @@ func newRestoreFixture(t *testing.T) *restoreFixture {
 	logger := logrus.New()
 	logger.SetLevel(logrus.PanicLevel)
 	log := logrus.NewEntry(logger)
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
 		Dirs: []string{"/data"}, FS: disk, Default: commitlog.DefaultConfig(), Now: time.Now, Log: log,
 	}, time.Now())

@@ -18,7 +18,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -111,7 +111,7 @@ type node struct {
 	t       testing.TB
 	id      int32
 	store   *store
-	disk    *vfs.CrashFS
+	disk    *vfstest.CrashFS
 	logs    *commitlog.Driven
 	m       partition.Driven
 	r       *Reader
@@ -148,7 +148,7 @@ func newNode(t testing.TB, id int32, st *store, change func(*Config, *commitlog.
 	if change != nil {
 		change(&cfg, &c)
 	}
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	n.disk = disk
 	var err error
 	n.logs, err = commitlog.OpenDriven(commitlog.ManagerConfig{

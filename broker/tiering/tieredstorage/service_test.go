@@ -13,7 +13,7 @@ import (
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/remotesegment"
 )
@@ -41,7 +41,7 @@ func (noReplication) ChangeISR(partition.ISRChange, func(partition.ISRChanged, e
 
 func TestTheMetadataTopicIsReplicatedLikeATieredTopicWhileBrokersAreDown(t *testing.T) {
 	logger, _ := test.NewNullLogger()
-	log, disk, c := logrus.NewEntry(logger), vfs.NewCrashFS(), commitlog.DefaultConfig()
+	log, disk, c := logrus.NewEntry(logger), vfstest.NewCrashFS(), commitlog.DefaultConfig()
 	c.Tiered = true
 	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: []string{"/data"}, FS: disk, Default: c, Now: time.Now, Log: log}, time.Now())
 	require.NoError(t, err)

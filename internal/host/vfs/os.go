@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"barnabas/internal/host/pagecache"
@@ -15,7 +16,7 @@ import (
 type osFS struct{}
 
 func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
-	if flag&^openFlags != 0 {
+	if flag&^OpenFlags != 0 {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: ErrFlag}
 	}
 	f, err := openWithoutPoller(name, flag, perm)
@@ -30,7 +31,7 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	if st.IsDir() {
-		return nil, errors.Join(&fs.PathError{Op: "open", Path: name, Err: errIsDir}, f.Close())
+		return nil, errors.Join(&fs.PathError{Op: "open", Path: name, Err: syscall.EISDIR}, f.Close())
 	}
 	of := newOSFile(f)
 	of.end.Store(st.Size())

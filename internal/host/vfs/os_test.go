@@ -54,24 +54,6 @@ func TestH46AppendTruncatesAPartialWriteOnAFullDisk(t *testing.T) {
 	require.Equal(t, int64(940), st.Size(), "nothing of the refused appends is left behind the last one")
 }
 
-func TestLockHasOneHolder(t *testing.T) {
-	for _, fs := range []FS{OS, NewCrashFS()} {
-		dir := t.TempDir()
-		require.NoError(t, fs.MkdirAll(dir, 0o755))
-		name := filepath.Join(dir, ".lock")
-		l, err := fs.Lock(name)
-		require.NoError(t, err)
-		_, err = fs.Lock(name)
-		require.ErrorIs(t, err, ErrLocked)
-		_, err = fs.Lock(name)
-		require.ErrorIs(t, err, ErrLocked, "a failed attempt must not free it")
-		require.NoError(t, l.Close())
-		l, err = fs.Lock(name)
-		require.NoError(t, err)
-		require.NoError(t, l.Close())
-	}
-}
-
 func TestLockIdentityFollowsTheInodeNotThePath(t *testing.T) {
 	dir := t.TempDir()
 	name, copied := filepath.Join(dir, ".lock"), filepath.Join(dir, "copy")
@@ -161,7 +143,6 @@ func TestFileRangeReadAndRelease(t *testing.T) {
 	got, err = FileRange{}.ReadAll()
 	require.NoError(t, err)
 	require.Empty(t, got)
-	require.Nil(t, NewRange(open(t, NewCrashFS(), "/x"), 0, 0, nil).OSFile())
 }
 
 func TestSpaceOfAVolume(t *testing.T) {

@@ -8,16 +8,6 @@ import (
 	"syscall"
 )
 
-// The errors that CrashFS shares with the operating system, so that a caller's errors.Is works over
-// both.
-const (
-	errIsDir    = syscall.EISDIR
-	errNotDir   = syscall.ENOTDIR
-	errNotEmpty = syscall.ENOTEMPTY
-	errBadFile  = syscall.EBADF
-	errInvalid  = syscall.EINVAL
-)
-
 func diskSpace(dir string) (total, usable int64, err error) {
 	all, free, err := OSVolumes{}.Stat(dir)
 	return all.Bytes, free.Bytes, err

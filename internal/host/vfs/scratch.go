@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -95,7 +96,7 @@ func (s *Scratch) track(name string) (*scratchFile, error) {
 		return nil, err
 	}
 	if info.IsDir() {
-		return nil, &fs.PathError{Op: "open", Path: name, Err: errIsDir}
+		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.EISDIR}
 	}
 	f := &scratchFile{fs: s, underlyingName: name, kept: info.Size(), modified: info.ModTime()}
 	s.add(name, f)
@@ -104,7 +105,7 @@ func (s *Scratch) track(name string) (*scratchFile, error) {
 
 // OpenFile opens a file in the overlay. Writes to it are kept in memory.
 func (s *Scratch) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
-	if flag&^openFlags != 0 {
+	if flag&^OpenFlags != 0 {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: ErrFlag}
 	}
 	name = filepath.Clean(name)
@@ -140,7 +141,7 @@ func (s *Scratch) Rename(from, to string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f, err := s.track(from)
-	if errors.Is(err, errIsDir) {
+	if errors.Is(err, syscall.EISDIR) {
 		err = fmt.Errorf("rename %s: %w", from, errors.ErrUnsupported)
 	}
 	if err != nil {
@@ -312,7 +313,7 @@ func (h *scratchHandle) ReadAt(p []byte, off int64) (n int, err error) {
 		return 0, fs.ErrClosed
 	}
 	if off < 0 {
-		return 0, errInvalid
+		return 0, syscall.EINVAL
 	}
 	if off < h.kept && h.file != nil {
 		n, err = h.file.ReadAt(p[:min(int64(len(p)), h.kept-off)], off)
@@ -383,7 +384,7 @@ func (h *scratchHandle) WriteAt(p []byte, off int64) (int, error) {
 func (h *scratchHandle) Truncate(size int64) error {
 	more := size - h.Size()
 	if size < 0 {
-		return errInvalid
+		return syscall.EINVAL
 	}
 	if more > 0 {
 		return h.Append(make([]byte, min(more, maxScratch)))

@@ -2,7 +2,7 @@
 //
 // Everything the commit log does to a disk goes through FS and File, so that the same code runs
 // over the operating system (OS) and over a file system in memory that forgets what was never
-// synced (CrashFS).
+// synced (vfstest.CrashFS).
 //
 // # What a caller may rely on
 //
@@ -30,9 +30,9 @@ var ErrLocked = errors.New("locked by another process")
 // ErrFlag is returned by OpenFile for a flag that has no meaning here, such as os.O_APPEND.
 var ErrFlag = errors.New("open flag not supported")
 
-// openFlags are the flags that OpenFile understands. O_APPEND is not among them: the end of a file
+// OpenFlags are the flags that OpenFile understands. O_APPEND is not among them: the end of a file
 // is what its handle tracks, so that a failed append can be undone.
-const openFlags = os.O_RDONLY | os.O_WRONLY | os.O_RDWR | os.O_CREATE | os.O_EXCL | os.O_TRUNC
+const OpenFlags = os.O_RDONLY | os.O_WRONLY | os.O_RDWR | os.O_CREATE | os.O_EXCL | os.O_TRUNC
 
 // FS is a file system. Names are paths as the operating system writes them.
 type FS interface {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/host/memory"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
@@ -23,7 +23,7 @@ func zerosBatch(t *testing.T, c record.Codec, count, size int) []byte {
 }
 
 func logWithLimit(t *testing.T, c Config) *Log {
-	return openWith(t, ManagerConfig{Dirs: []string{"/data"}, FS: vfs.NewCrashFS(), Default: c, MaxDecompressed: 64 << 20}, newClock()).log()
+	return openWith(t, ManagerConfig{Dirs: []string{"/data"}, FS: vfstest.NewCrashFS(), Default: c, MaxDecompressed: 64 << 20}, newClock()).log()
 }
 
 func TestLargeConversionsWaitForMemoryAndSmallOnesPassThem(t *testing.T) {

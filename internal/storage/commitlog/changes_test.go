@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 )
 
@@ -33,12 +33,12 @@ func requireChangeQueuesLog(t *testing.T, l *Log, step func()) {
 type idleRig struct {
 	*Driven
 	t     *testing.T
-	disk  *vfs.CrashFS
+	disk  *vfstest.CrashFS
 	clock *clock
 }
 
 func newIdleRig(t *testing.T, c Config) *idleRig {
-	r := &idleRig{t: t, disk: vfs.NewCrashFS(), clock: newClock()}
+	r := &idleRig{t: t, disk: vfstest.NewCrashFS(), clock: newClock()}
 	var err error
 	r.Driven, err = OpenDriven(ManagerConfig{Dirs: []string{"/data"}, FS: r.disk, Default: c, Now: r.clock.now, Log: discardLogger()}, r.clock.now())
 	require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
 )
@@ -256,7 +257,7 @@ func (s *compactionScript) compareWithAppended(l *Log, got []record.Batch, all [
 	return nil
 }
 
-func (s *compactionScript) checkPowerFailure(cut int, a vfs.Adversary, imageSeed uint64, deep bool) {
+func (s *compactionScript) checkPowerFailure(cut int, a vfstest.Adversary, imageSeed uint64, deep bool) {
 	t := s.t
 	c := &crashCase{script: &s.crashScript, seed: imageSeed >> 32, cut: cut, adversary: a}
 	before, after := c.statesAroundFailure()
@@ -270,7 +271,7 @@ func (s *compactionScript) checkPowerFailure(cut int, a vfs.Adversary, imageSeed
 		return
 	}
 	if err := l.Err(); err != nil {
-		require.NotEqual(t, vfs.Everything, a, "%s: %v", c, err)
+		require.NotEqual(t, vfstest.Everything, a, "%s: %v", c, err)
 		require.Greater(t, max(before.maxCheckpointedHW, after.maxCheckpointedHW), min(before.flushed, after.flushed), "%s: %v", c, err)
 		return
 	}
@@ -315,7 +316,7 @@ func TestH48APowerFailureDuringACleaningKeepsTheLastRecordOfEachKey(t *testing.T
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprintf("seed-%d", seed), func(t *testing.T) {
 			s := &compactionScript{crashScript: crashScript{
-				t: t, rng: rand.New(rand.NewPCG(seed, 48)), fs: vfs.NewCrashFS(), clock: newClock(), next: map[int64]int32{},
+				t: t, rng: rand.New(rand.NewPCG(seed, 48)), fs: vfstest.NewCrashFS(), clock: newClock(), next: map[int64]int32{},
 			}}
 			s.boot()
 			s.recordState("create")
@@ -324,9 +325,9 @@ func TestH48APowerFailureDuringACleaningKeepsTheLastRecordOfEachKey(t *testing.T
 			}
 			cleanings += s.cleanings
 			for _, cut := range powerFailurePoints(s.fs) {
-				for k, a := range vfs.Adversaries {
+				for k, a := range vfstest.Adversaries {
 					if (cut+k)%3 != 0 {
-						// To save time, each kind of data loss (vfs.Adversary) is tried only at
+						// To save time, each kind of data loss (vfstest.Adversary) is tried only at
 						// every third failure point.
 						continue
 					}

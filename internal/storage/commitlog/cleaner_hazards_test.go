@@ -14,6 +14,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/compaction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
@@ -48,7 +49,7 @@ func TestH10TruncationAndDeletionDoNotWaitForTheCleaner(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := openManager(t, vfs.NewCrashFS(), compactedConfig(), newClock(), "/data")
+			m := openManager(t, vfstest.NewCrashFS(), compactedConfig(), newClock(), "/data")
 			appendRepeatedKeys(t, m.log(), m.clock.at.UnixMilli(), 80)
 			l, p := prepareNextCleanPass(t, m)
 			if name == "truncated" {
@@ -119,7 +120,7 @@ func TestAnUncleanablePartitionDoesNotStopTheCleaningOfOthers(t *testing.T) {
 }
 
 func TestH48SegmentsAreNotMergedIfTheirRelativeOffsetsWouldOverflow(t *testing.T) {
-	m := openManager(t, vfs.NewCrashFS(), compactedConfig(), newClock(), "/data")
+	m := openManager(t, vfstest.NewCrashFS(), compactedConfig(), newClock(), "/data")
 	l := m.log()
 	want := map[string]keyedRecord{}
 	for i, at := range []int64{0, 10, math.MaxInt32 - 1, math.MaxInt32 + 10, 3 * math.MaxInt32, 3*math.MaxInt32 + 1} {
@@ -148,7 +149,7 @@ func TestH48SegmentsAreNotMergedIfTheirRelativeOffsetsWouldOverflow(t *testing.T
 }
 
 func TestKeysThatDoNotFitTheOffsetMapAreCleanedInLaterRounds(t *testing.T) {
-	m := openManager(t, vfs.NewCrashFS(), compactedConfig(), newClock(), "/data")
+	m := openManager(t, vfstest.NewCrashFS(), compactedConfig(), newClock(), "/data")
 	l := m.log()
 	want := map[string]keyedRecord{}
 	for i := range 400 {
@@ -173,7 +174,7 @@ func TestKeysThatDoNotFitTheOffsetMapAreCleanedInLaterRounds(t *testing.T) {
 // their keys out of the offset map, a tombstone in such a transaction would not remove the key's
 // older value.
 func TestATransactionAbortedBeforeTheDirtyPartDoesNotHideALaterOne(t *testing.T) {
-	m := openManager(t, vfs.NewCrashFS(), compactedConfig(), newClock(), "/data")
+	m := openManager(t, vfstest.NewCrashFS(), compactedConfig(), newClock(), "/data")
 	l := m.log()
 	end := func(kind record.ControlType) {
 		_, err := l.AppendAsLeader(record.NewEndTxnBatch(record.EndTxnMarker{Type: kind}, 5, 0, m.clock.at.UnixMilli()), 0, AppendOptions{Origin: Coordinator})
@@ -201,7 +202,7 @@ func TestATransactionAbortedBeforeTheDirtyPartDoesNotHideALaterOne(t *testing.T)
 }
 
 func TestCleanerThreadsRunInTheBackgroundUntilStopped(t *testing.T) {
-	cfg := ManagerConfig{Dirs: []string{"/data"}, FS: vfs.NewCrashFS(), Default: compactedConfig()}
+	cfg := ManagerConfig{Dirs: []string{"/data"}, FS: vfstest.NewCrashFS(), Default: compactedConfig()}
 	cfg.Cleaner = CleanerConfig{Threads: 2, DedupeBytes: 1 << 16, Backoff: time.Millisecond, MaxBytesPerSecond: 1e9}
 	m := openWith(t, cfg, newClock())
 	l := m.log()
@@ -244,7 +245,7 @@ func TestALogWrittenByKafkaIsCleaned(t *testing.T) {
 
 // A producer snapshot does not say that a marker was above the high watermark.
 func TestAfterARestartTheCleanerWaitsUntilACommitMarkerIsReplicated(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, compactedConfig(), newClock(), "/data")
 	l, now := m.log(), m.clock.now().UnixMilli()
 	appendKeyed(t, l, record.BuilderOptions{}, now, keyedRecord{key: "k", value: "visible"})

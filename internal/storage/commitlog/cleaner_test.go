@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
@@ -78,7 +78,7 @@ func survivingRecords(t testing.TB, l *Log) (values map[string]keyedRecord, offs
 func TestCompactionKeepsTheLastRecordOfEachKey(t *testing.T) {
 	for _, codec := range []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
 		t.Run(codec.String(), func(t *testing.T) {
-			fs, clk := vfs.NewCrashFS(), newClock()
+			fs, clk := vfstest.NewCrashFS(), newClock()
 			m := openManager(t, fs, compactedConfig(), clk, "/data")
 			l := m.log()
 			rng := rand.New(rand.NewPCG(1, uint64(codec)))

@@ -13,6 +13,7 @@ import (
 
 	"barnabas/integration/lane"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 // copyOut writes the files of a directory of a CrashFS to the real disk.
@@ -41,13 +42,13 @@ func TestKafkasDumpToolFindsNoFaultInWhatWasRecovered(t *testing.T) {
 	dir := t.TempDir()
 	var names []string
 	for seed := uint64(1); seed <= 6; seed++ {
-		s := &crashScript{t: t, rng: rand.New(rand.NewPCG(seed, 9)), fs: vfs.NewCrashFS(), clock: newClock(), next: map[int64]int32{}, capHighWatermark: true}
+		s := &crashScript{t: t, rng: rand.New(rand.NewPCG(seed, 9)), fs: vfstest.NewCrashFS(), clock: newClock(), next: map[int64]int32{}, capHighWatermark: true}
 		s.boot()
 		s.recordState("create")
 		for range 80 {
 			s.step()
 		}
-		for k, a := range vfs.Adversaries {
+		for k, a := range vfstest.Adversaries {
 			c := &crashCase{script: s, seed: seed, cut: s.rng.IntN(s.fs.Ops() + 1), adversary: a}
 			clk := &clock{at: s.clock.at}
 			disk := s.fs.Image(c.cut, a, seed)

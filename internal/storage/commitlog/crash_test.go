@@ -15,11 +15,12 @@ import (
 	"barnabas/integration/lane"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
 // Power failures. A script of operations runs on a disk that records them. A power failure is then
-// simulated after each write, sync, rename and truncation, and each vfs.Adversary decides which
+// simulated after each write, sync, rename and truncation, and each vfstest.Adversary decides which
 // unsynced data survives. Every resulting disk is opened, and must have:
 //
 //   - everything that was flushed, and nothing but whole batches that were appended, in
@@ -50,7 +51,7 @@ type crashState struct {
 type crashScript struct {
 	t                *testing.T
 	rng              *rand.Rand
-	fs               *vfs.CrashFS
+	fs               *vfstest.CrashFS
 	clock            *clock
 	m                *Manager
 	log              *Log
@@ -262,7 +263,7 @@ type crashCase struct {
 	script    *crashScript
 	seed      uint64
 	cut       int
-	adversary vfs.Adversary
+	adversary vfstest.Adversary
 	again     string // describes a second power failure, during recovery
 }
 
@@ -319,7 +320,7 @@ func storedBatches(t *testing.T, l *Log, c *crashCase) []record.Batch {
 // recoverAndCheck opens the disk as the power failure left it, and checks the guarantees listed at
 // the top of this file. It returns a nil log if the log's creation was not durable yet, or if the
 // log is offline for a valid reason.
-func (c *crashCase) recoverAndCheck(disk *vfs.CrashFS, clk *clock) (*Manager, *Log) {
+func (c *crashCase) recoverAndCheck(disk *vfstest.CrashFS, clk *clock) (*Manager, *Log) {
 	t := c.script.t
 	before, after := c.statesAroundFailure()
 	m, err := bootOn(disk, clk)
@@ -336,7 +337,7 @@ func (c *crashCase) recoverAndCheck(disk *vfs.CrashFS, clk *clock) (*Manager, *L
 	if err := l.Err(); err != nil {
 		// The power failure left a hole in records that were committed but not flushed. The replica
 		// reports an error, and would have to be fetched again from the leader.
-		require.NotEqual(t, vfs.Everything, c.adversary, "%s: %v", c, err)
+		require.NotEqual(t, vfstest.Everything, c.adversary, "%s: %v", c, err)
 		require.Greater(t, max(before.maxCheckpointedHW, after.maxCheckpointedHW), flushed, "%s: %v", c, err)
 		return m, nil
 	}
@@ -355,7 +356,7 @@ func (c *crashCase) recoverAndCheck(disk *vfs.CrashFS, clk *clock) (*Manager, *L
 			"%s\nfound %s from %d to %d\nbefore %s to %d\nafter %s to %d", c,
 			offsetsOf(got), start, end, offsetsOf(before.batches), before.end, offsetsOf(after.batches), after.end)
 	}
-	if c.adversary == vfs.Everything && before.ops == c.cut {
+	if c.adversary == vfstest.Everything && before.ops == c.cut {
 		require.Equal(t, before.end, end, "a killed process loses nothing: %s", c)
 	}
 	return m, l
@@ -441,7 +442,7 @@ func (c *crashCase) checkDerivedState(l *Log) {
 }
 
 // checkUsable appends, closes and reopens the log, and runs Verify on the directory.
-func (c *crashCase) checkUsable(disk *vfs.CrashFS, clk *clock, m *Manager, l *Log) {
+func (c *crashCase) checkUsable(disk *vfstest.CrashFS, clk *clock, m *Manager, l *Log) {
 	t := c.script.t
 	info, err := l.AppendAsLeader(batchSpec{count: 2, size: 50, ts: 5}.build(t), 1<<20, AppendOptions{RequireV2: true})
 	require.NoError(t, err, "%s", c)
@@ -470,10 +471,10 @@ func (c *crashCase) run(imageSeed uint64, deep, twice bool) (opened int) {
 	recovery := disk.Ops()
 	if twice && recovery > 0 {
 		at := c.script.rng.IntN(recovery + 1)
-		a := vfs.Adversaries[c.script.rng.IntN(len(vfs.Adversaries))]
+		a := vfstest.Adversaries[c.script.rng.IntN(len(vfstest.Adversaries))]
 		c.again = fmt.Sprintf(", and again behind operation %d of its recovery, %s", at, a)
 		second := *c
-		if second.adversary == vfs.Everything {
+		if second.adversary == vfstest.Everything {
 			second.adversary = a
 		}
 		second.recoverAndCheck(disk.Image(at, a, imageSeed+1), clk)
@@ -499,7 +500,7 @@ func powerFailureStride() int {
 }
 
 // powerFailurePoints returns the disk operations after which a power failure is simulated.
-func powerFailurePoints(fs *vfs.CrashFS) (points []int) {
+func powerFailurePoints(fs *vfstest.CrashFS) (points []int) {
 	for cut := 0; cut <= fs.Ops(); cut += powerFailureStride() {
 		points = append(points, cut)
 	}
@@ -531,7 +532,7 @@ func TestRecoveryAfterAnyPowerFailureKeepsTheDurabilityGuarantees(t *testing.T) 
 	points, cuts, disks := 0, 0, 0
 	for _, seed := range seeds {
 		t.Run(fmt.Sprintf("seed-%d", seed), func(t *testing.T) {
-			s := &crashScript{t: t, rng: rand.New(rand.NewPCG(seed, 9)), fs: vfs.NewCrashFS(), clock: newClock(), next: map[int64]int32{}, capHighWatermark: seed%2 == 0}
+			s := &crashScript{t: t, rng: rand.New(rand.NewPCG(seed, 9)), fs: vfstest.NewCrashFS(), clock: newClock(), next: map[int64]int32{}, capHighWatermark: seed%2 == 0}
 			s.boot()
 			s.recordState("create")
 			for range 80 {
@@ -539,9 +540,9 @@ func TestRecoveryAfterAnyPowerFailureKeepsTheDurabilityGuarantees(t *testing.T) 
 			}
 			for _, cut := range powerFailurePoints(s.fs) {
 				points++
-				for k, a := range vfs.Adversaries {
-					if (cut+k)%2 == 1 && a != vfs.Synced {
-						// To save time, each kind of data loss (vfs.Adversary) is tried only at
+				for k, a := range vfstest.Adversaries {
+					if (cut+k)%2 == 1 && a != vfstest.Synced {
+						// To save time, each kind of data loss (vfstest.Adversary) is tried only at
 						// every other failure point.
 						continue
 					}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
@@ -28,7 +28,7 @@ func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
 		gone             topicref.TopicID // a topic id whose deletion is durable
 		neighbourFlushed int64            // the flushed offset of the neighbouring partition
 	}
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m, err := bootOn(fs, clk)
 	require.NoError(t, err)
 	var now guarantee
@@ -93,7 +93,7 @@ func TestRecordsAreNeverFoundUnderTheIDOfAnotherTopic(t *testing.T) {
 				before = p
 			}
 		}
-		for _, a := range vfs.Adversaries {
+		for _, a := range vfstest.Adversaries {
 			for seed := range uint64(2) {
 				where := fmt.Sprintf("cut behind operation %d, %s %d, after %q: %v", cut, a, seed, before.what, fs.History(max(0, cut-4))[:min(4, cut)])
 				disk := fs.Image(cut, a, seed)

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -41,8 +41,8 @@ func quarantined(t testing.TB, l *Log) (sizes []int64) {
 
 // openFilledLog returns a manager whose log has 60 batches of two records each, in five segments.
 // size is the size of one batch in bytes.
-func openFilledLog(t testing.TB) (disk *vfs.CrashFS, m *testManager, size int64) {
-	disk = vfs.NewCrashFS()
+func openFilledLog(t testing.TB) (disk *vfstest.CrashFS, m *testManager, size int64) {
+	disk = vfstest.NewCrashFS()
 	m = openManager(t, disk, smallConfig(), newClock(), "/data")
 	for range 60 {
 		size = int64(produce(t, m.log(), batchSpec{count: 2, size: 600, ts: m.clock.at.UnixMilli()}).Bytes)
@@ -135,7 +135,7 @@ func TestAFollowerQuarantinesTheCommittedRecordsThatItTruncates(t *testing.T) {
 }
 
 func TestBatchesInARecordsValueAreNotTakenForTheLogsOwn(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	l := m.log()
 	inner := string(batchAt(t, 1, 10)) + string(batchAt(t, 2, 10))
@@ -151,7 +151,7 @@ func TestBatchesInARecordsValueAreNotTakenForTheLogsOwn(t *testing.T) {
 }
 
 func TestDamageBlocksCompactionAndRetention(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, compactedConfig(), newClock(), "/data")
 	appendRepeatedKeys(t, m.log(), m.clock.at.UnixMilli(), 80)
 	corruptByte(t, disk, m.log().segmentPath(0, fileformat.LogSuffix), 100)
@@ -187,7 +187,7 @@ func TestDamageStaysRecordedOrDetectableAfterAPowerCutDuringItsIsolation(t *test
 	_, _, err = m.log().Scrub(0, nil, nil)
 	require.NoError(t, err)
 	for op := before; op <= disk.Ops(); op++ {
-		for _, mode := range vfs.Adversaries {
+		for _, mode := range vfstest.Adversaries {
 			l := openManager(t, disk.Image(op, mode, 1), smallConfig(), m.clock, "/data").log()
 			_, err := l.Read(6, ReadOptions{MaxBytes: 1 << 20, UpTo: 120})
 			require.ErrorIs(t, err, kerr.KafkaStorageError, "operation %d", op)
@@ -203,7 +203,7 @@ func TestATopicIDWithOneWrongCharacterIsRestored(t *testing.T) {
 	flipped, other := id, id
 	flipped[3] ^= 4
 	other[3], other[9] = 0xff, 0xff
-	l, err := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").GetOrCreate(tp0, flipped, false)
+	l, err := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").GetOrCreate(tp0, flipped, false)
 	require.NoError(t, err)
 	require.NoError(t, l.RestoreTopicID(other))
 	require.Equal(t, flipped, l.TopicID())
@@ -265,7 +265,7 @@ func copyFrom(t testing.TB, c *Replacement, other *Log) {
 }
 
 func TestABatchWithACorruptBaseOffsetInACompactionGapIsNeverServed(t *testing.T) {
-	source := vfs.NewCrashFS()
+	source := vfstest.NewCrashFS()
 	m := openManager(t, source, compactedConfig(), newClock(), "/data")
 	const records = 120
 	for i := range records {
@@ -347,7 +347,7 @@ func TestAfterAStartNoBatchIsServedWithAWrongOffsetOrEpoch(t *testing.T) {
 func damageLastBatches(t *testing.T, stopped bool) {
 	epochs := []int32{1, 1, 2, 2, 2, 2}
 	for _, batches := range []int{1, 2, 3, 6} {
-		source := vfs.NewCrashFS()
+		source := vfstest.NewCrashFS()
 		m := openManager(t, source, compactedConfig(), newClock(), "/data")
 		var size int64
 		for _, epoch := range epochs[:batches] {

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/record"
@@ -90,7 +91,7 @@ func TestAnEpochCheckpointThatIsMissingBelowTheRecoveryPointIsReportedAfterAKill
 
 // closeWithLaggingStart deletes a log's first segment and closes it. Then it sets one checkpoint
 // file back to its state before the deletion. It returns the new first segment's base offset.
-func closeWithLaggingStart(t *testing.T, lagging string) (disk *vfs.CrashFS, m *testManager, marker string, first int64) {
+func closeWithLaggingStart(t *testing.T, lagging string) (disk *vfstest.CrashFS, m *testManager, marker string, first int64) {
 	disk, m, _ = openFilledLog(t)
 	l := m.log()
 	first, epoch := l.segmentList()[1].Base, l.epochList()[0].Epoch
@@ -132,7 +133,7 @@ func TestAHighWatermarkBeyondACompactedLogIsOnlyPresumed(t *testing.T) {
 }
 
 func TestALeaderEpochThatStartsInsideABatchIsFoundAndDerivedAgain(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	for epoch := range int32(2) {
 		_, err := m.log().AppendAsLeader(batchSpec{ts: 1, count: 3}.build(t), epoch, AppendOptions{RequireV2: true})
@@ -176,7 +177,7 @@ func TestTheLeaderEpochOfTheBatchWithTheLogStartOffsetIsChecked(t *testing.T) {
 }
 
 func TestAHighWatermarkIsNotCheckpointedAheadOfItsLeaderEpoch(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	commit := func(epoch int32) {
 		info, err := m.log().AppendAsLeader(batchSpec{ts: 1}.build(t), epoch, AppendOptions{RequireV2: true})
@@ -201,7 +202,7 @@ func TestTheEndOfAnEpochIsNotServedFromACacheThatWasRebuiltWithoutItsBatches(t *
 	for _, checkpoint := range []string{"intact", "in the ledger", "corrupt", "missing"} {
 		for lost := range int64(2) {
 			t.Run(fmt.Sprint(checkpoint, lost), func(t *testing.T) {
-				disk := vfs.NewCrashFS()
+				disk := vfstest.NewCrashFS()
 				m := openManager(t, disk, smallConfig(), newClock(), "/data")
 				l := m.log()
 				for epoch := range int32(3) { // a segment for each of the epochs 1 to 3
@@ -242,7 +243,7 @@ func TestTheEndOfAnEpochIsNotServedFromACacheThatWasRebuiltWithoutItsBatches(t *
 }
 
 func TestAWrongEpochOfTheFirstBatchIsFoundWithoutACheckpoint(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	for range 2 {
 		_, err := m.log().AppendAsLeader(batchSpec{ts: 1}.build(t), 1, AppendOptions{RequireV2: true})
@@ -266,7 +267,7 @@ func TestAWrongEpochOfTheFirstBatchIsFoundWithoutACheckpoint(t *testing.T) {
 
 func TestTheEpochOfALeaderThatWroteNothingLeavesTheCheckpointWhenTheLogGrows(t *testing.T) {
 	for _, clean := range []bool{true, false} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		m := openManager(t, disk, smallConfig(), newClock(), "/data")
 		follow := func(offset int64) {
 			b := record.Batch(batchSpec{size: 100}.build(t))
@@ -282,7 +283,7 @@ func TestTheEpochOfALeaderThatWroteNothingLeavesTheCheckpointWhenTheLogGrows(t *
 		if clean {
 			require.NoError(t, m.Close())
 		}
-		disk = disk.Image(disk.Ops(), vfs.Everything, 0)
+		disk = disk.Image(disk.Ops(), vfstest.Everything, 0)
 		m = openManager(t, disk, smallConfig(), m.clock, "/data")
 		follow(1)
 		saved, err := logdir.ReadEpochs(disk, m.log().Dir())
@@ -292,7 +293,7 @@ func TestTheEpochOfALeaderThatWroteNothingLeavesTheCheckpointWhenTheLogGrows(t *
 }
 
 func TestAnOpenTransactionBeforeAnEmptyActiveSegmentSurvivesTheLossOfItsSnapshot(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	l := m.log()
 	_, err := l.AppendAsFollower(batchSpec{size: 100, pid: 7, txn: true}.build(t))
@@ -309,7 +310,7 @@ func TestAnOpenTransactionBeforeAnEmptyActiveSegmentSurvivesTheLossOfItsSnapshot
 
 func TestAWrongEpochStartIsNeverGivenAsAnEndOffset(t *testing.T) {
 	for _, start := range []int64{1, 2, 3, 6, 8, 9, 10, 12, 15} { // the right one is 9
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		m := openManager(t, disk, smallConfig(), newClock(), "/data")
 		for batch := range int32(6) {
 			_, err := m.log().AppendAsLeader(batchSpec{ts: 1, count: 3}.build(t), batch/3, AppendOptions{RequireV2: true})
@@ -334,7 +335,7 @@ func TestAWrongEpochStartIsNeverGivenAsAnEndOffset(t *testing.T) {
 
 func TestABatchWithItsNeighboursLeaderEpochDoesNotRebuildTheCache(t *testing.T) {
 	for _, damaged := range []int{2, 3} { // the last batch of epoch 0, and the first of epoch 1
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
 		var size int
 		for batch := range int32(6) {
@@ -359,7 +360,7 @@ func TestABatchWithItsNeighboursLeaderEpochDoesNotRebuildTheCache(t *testing.T) 
 }
 
 func TestAnEpochWithoutRecordsDoesNotHoldBackTheHighWatermarkCheckpoint(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
@@ -377,7 +378,7 @@ func TestAnEpochWithoutRecordsDoesNotHoldBackTheHighWatermarkCheckpoint(t *testi
 
 // A copy would hide from the truncation that the logs have diverged.
 func TestABatchWithADoubtfulEpochIsNotReplacedByOtherRecords(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	replicateAt(t, m.log(), 0)
 	_, err := m.log().AppendAsLeader(batchSpec{ts: 1}.build(t), 3, AppendOptions{})
@@ -399,7 +400,7 @@ func TestABatchWithADoubtfulEpochIsNotReplacedByOtherRecords(t *testing.T) {
 func TestAnIndexEntryBeyondTheLogEndDoesNotBlockATruncation(t *testing.T) {
 	c := compactedConfig()
 	c.SegmentBytes, c.IndexInterval = 1<<20, 1
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, c, newClock(), "/data")
 	replicateAt(t, m.log(), 0, 2, 4)
 	require.NoError(t, m.Close()) // writes the index
@@ -410,7 +411,7 @@ func TestAnIndexEntryBeyondTheLogEndDoesNotBlockATruncation(t *testing.T) {
 }
 
 func TestAnUndeletePutsNoOtherStartOffsetInDoubt(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
@@ -442,7 +443,7 @@ func (f fileWithHook) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func TestABatchWithAWrongEpochIsNotServedWhenItIsListedDuringTheRead(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
 	var size int64
 	for batch := range int32(6) {

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 // fileLimitFS limits the number of open files.
@@ -40,7 +41,7 @@ func (f fileLimitFile) Close() error {
 }
 
 func TestALogRecoversFromALackOfFileDescriptors(t *testing.T) {
-	disk, clk := &fileLimitFS{vfs.NewCrashFS(), 10}, newClock()
+	disk, clk := &fileLimitFS{vfstest.NewCrashFS(), 10}, newClock()
 	m, err := load(withoutPeriodicJobs(ManagerConfig{Dirs: []string{"/data"}, FS: disk, Default: compactedConfig()}, clk))
 	require.NoError(t, err)
 	l, err := m.GetOrCreate(tp0, topicref.TopicID{}, false)

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 func TestBR013TheLongestTopicNameCanBeDeletedAndCreatedAgain(t *testing.T) {
@@ -96,7 +97,7 @@ func TestBR067ForeignNamesAreLeftAloneAndTwoLogsOfAPartitionAreRefused(t *testin
 }
 
 func TestTopicIDsAreKeptAndCompared(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	l := m.log()
 	require.True(t, l.TopicID().IsZero())
@@ -131,7 +132,7 @@ func TestAConfigChangeDuringCreationAppliesToTheLog(t *testing.T) {
 	forEver := DefaultConfig()
 	forEver.RetentionMs = -1
 	var m *testManager
-	disk, asked := vfs.NewCrashFS(), 0
+	disk, asked := vfstest.NewCrashFS(), 0
 	m = openWith(t, ManagerConfig{Dirs: []string{"/a", "/b"}, FS: disk, Default: DefaultConfig(), TopicConfig: func(topic string) Config {
 		asked++
 		m.UpdateTopicConfigs(map[string]Config{topic: forEver})

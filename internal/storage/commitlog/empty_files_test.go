@@ -8,13 +8,13 @@ import (
 	logged "github.com/sirupsen/logrus/hooks/test"
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 // Kafka creates its checkpoints, and the leader epoch file of a log without records, as empty
 // files.
 func TestFilesThatKafkaLeavesEmptyCauseNoWarning(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	m.log()
 	require.NoError(t, m.Close())

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/storage/record"
 )
@@ -33,7 +34,7 @@ type explainedLog struct {
 }
 
 func newExplainedLog(t *testing.T, c Config) *explainedLog {
-	x := &explainedLog{t: t, disk: vfs.NewCrashFS(), clock: newClock()}
+	x := &explainedLog{t: t, disk: vfstest.NewCrashFS(), clock: newClock()}
 	x.open(c, 1)
 	return x
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -27,7 +27,7 @@ func (o *testManager) cleanAgain() {
 }
 
 func TestMaximumDelaysDoNotOverflow(t *testing.T) {
-	c, disk := compactedConfig(), vfs.NewCrashFS()
+	c, disk := compactedConfig(), vfstest.NewCrashFS()
 	c.DeleteRetentionMs, c.FileDeleteDelayMs = math.MaxInt64, math.MaxInt64
 	m := openManager(t, disk, c, newClock(), "/data")
 	l := m.log()
@@ -52,7 +52,7 @@ func TestMaximumDelaysDoNotOverflow(t *testing.T) {
 func TestABatchThatOutgrowsTheLimitForClientsIsStillCleaned(t *testing.T) {
 	tombstone := keyedRecord{key: "a key longer than the other", tombstone: true}
 	limit := len(keyedBatch(t, record.BuilderOptions{}, 1, tombstone).Payload())
-	m := openWith(t, ManagerConfig{Dirs: []string{"/data"}, FS: vfs.NewCrashFS(), Default: compactedConfig(), MaxDecompressed: limit}, newClock())
+	m := openWith(t, ManagerConfig{Dirs: []string{"/data"}, FS: vfstest.NewCrashFS(), Default: compactedConfig(), MaxDecompressed: limit}, newClock())
 	appendKeyed(t, m.log(), record.BuilderOptions{Codec: record.Gzip}, 1, tombstone)
 	m.cleanAgain()
 	m.cleanAgain()
@@ -101,7 +101,7 @@ func TestRestartedLeaderEpochsSurviveAKillAndAreReplicated(t *testing.T) {
 		b.SetPartitionLeaderEpoch(epoch)
 		data = append(data, b...)
 	}
-	follower := openManager(t, vfs.NewCrashFS(), compactedConfig(), newClock(), "/data").log()
+	follower := openManager(t, vfstest.NewCrashFS(), compactedConfig(), newClock(), "/data").log()
 	_, err := follower.AppendAsFollower(data)
 	require.NoError(t, err)
 	require.Equal(t, want, follower.epochList())
@@ -153,7 +153,7 @@ func TestSplittingAnOverflowedSegmentKeepsEachAbortedTxnWithItsMarker(t *testing
 }
 
 func TestACleanedSegmentEndsBeforeItsPositionsOverflow(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), compactedConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), compactedConfig(), newClock(), "/data").log()
 	out := segment.Output{Files: &l.files, Oldest: l.active(), Pace: func(int64) error { return nil }}
 	defer out.Discard()
 	require.NoError(t, out.Begin(0))
@@ -166,7 +166,7 @@ func TestACleanedSegmentEndsBeforeItsPositionsOverflow(t *testing.T) {
 // segment can.
 func TestAFollowerDoesNotReproduceTheLeadersSegmentOffsetOverflow(t *testing.T) {
 	for _, want := range [][]int64{{0, 1 << 31}, {1, 1 << 32}} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		l := openManager(t, disk, compactedConfig(), newClock(), "/data").log()
 		for rest := append(batchAt(t, want[0], 1), batchAt(t, want[1], 1)...); len(rest) > 0; {
 			info, err := l.AppendAsFollower(rest)

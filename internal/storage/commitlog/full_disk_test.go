@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 // fullDirs is a DiskSpace with the directories that are full.
@@ -35,7 +35,7 @@ func TestH46AFullDirectoryFreesSpaceWithoutDelay(t *testing.T) {
 		"deleted topic": func(m *Driven, _ *Log) error { return m.Delete(tp0) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk, full, clk, c := vfs.NewCrashFS(), fullDirs{}, newClock(), smallConfig()
+			disk, full, clk, c := vfstest.NewCrashFS(), fullDirs{}, newClock(), smallConfig()
 			c.RetentionMs, c.FileDeleteDelayMs = -1, 60_000
 			m, err := OpenDriven(ManagerConfig{Dirs: []string{"/a"}, FS: disk, Default: c, DiskSpace: full, Now: clk.now, Log: discardLogger()}, clk.now())
 			require.NoError(t, err)
@@ -70,7 +70,7 @@ func TestH46AFullDirectoryFreesSpaceWithoutDelay(t *testing.T) {
 }
 
 func TestH46ANewLogAvoidsAFullDirectory(t *testing.T) {
-	cfg := ManagerConfig{Dirs: []string{"/a", "/b"}, FS: vfs.NewCrashFS(), Default: smallConfig(), DiskSpace: fullDirs{"/a": true}}
+	cfg := ManagerConfig{Dirs: []string{"/a", "/b"}, FS: vfstest.NewCrashFS(), Default: smallConfig(), DiskSpace: fullDirs{"/a": true}}
 	m := openWith(t, cfg, newClock())
 	for p := range int32(2) {
 		l, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: p}, topicref.TopicID{}, false)
@@ -80,7 +80,7 @@ func TestH46ANewLogAvoidsAFullDirectory(t *testing.T) {
 }
 
 func TestH46OpenSucceedsIfNothingCanBeWritten(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	require.NoError(t, disk.MkdirAll("/a", 0o755))
 	disk.Inject(failingWith("/a", syscall.ENOSPC, spaceConsumingOps...))
 	m := openManager(t, disk, smallConfig(), newClock(), "/a")
@@ -91,7 +91,7 @@ func TestH46OpenSucceedsIfNothingCanBeWritten(t *testing.T) {
 }
 
 func TestH46ATopicIDIsRestoredFromItsCopyOnAFullDisk(t *testing.T) {
-	disk, id := vfs.NewCrashFS(), topicref.TopicID{7}
+	disk, id := vfstest.NewCrashFS(), topicref.TopicID{7}
 	m := openManager(t, disk, smallConfig(), newClock(), "/a")
 	l, err := m.GetOrCreate(tp0, id, false)
 	require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"barnabas/integration/lane"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
@@ -31,7 +32,7 @@ func copyTo(t testing.TB, next, l *Log) {
 }
 
 func TestAMoveBetweenDirectories(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/a", "/b")
 	require.NoError(t, m.PreferDir(tp0, "/b"))
 	require.ErrorIs(t, m.PreferDir(tp0, "/c"), kerr.LogDirNotFound)
@@ -76,7 +77,7 @@ func TestAPowerCutDuringAMoveLosesNothing(t *testing.T) {
 		moving  bool
 		dir     string // the log's directory after a completed move
 	}
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m, err := boot(fs, clk)
 	require.NoError(t, err)
 	var guarantees []guarantee
@@ -140,10 +141,10 @@ func TestAPowerCutDuringAMoveLosesNothing(t *testing.T) {
 				before = p
 			}
 		}
-		for k, a := range vfs.Adversaries {
-			if !lane.FullSize() && k != cut%len(vfs.Adversaries) {
+		for k, a := range vfstest.Adversaries {
+			if !lane.FullSize() && k != cut%len(vfstest.Adversaries) {
 				// A short run tests every failure point, since only a few lie between the two
-				// renames. To save time, it uses only one kind of data loss (vfs.Adversary) per
+				// renames. To save time, it uses only one kind of data loss (vfstest.Adversary) per
 				// point.
 				continue
 			}
@@ -207,7 +208,7 @@ func TestAPowerCutDuringAMoveLosesNothing(t *testing.T) {
 // The source directory of a move fails before the old log is renamed. When the directory is back,
 // the old log must be recognized as replaced, whatever was appended or moved meanwhile.
 func TestTheOldCopyOfAMovedLogIsRecognizedWhenItsLogDirReturns(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	open := func() *testManager { return openManager(t, fs, smallConfig(), clk, "/a", "/b", "/c") }
 	move := func(m *testManager, to string) *Log {
 		old := m.Get(tp0)
@@ -224,8 +225,8 @@ func TestTheOldCopyOfAMovedLogIsRecognizedWhenItsLogDirReturns(t *testing.T) {
 	m := open()
 	require.NoError(t, m.PreferDir(tp0, "/a"))
 	produce(t, m.log(), batchSpec{ts: 1})
-	fs.Inject(func(o vfs.Op) error {
-		if o.Kind == vfs.OpRename && strings.HasPrefix(o.Name, "/a/topic-0") {
+	fs.Inject(func(o vfstest.Op) error {
+		if o.Kind == vfstest.OpRename && strings.HasPrefix(o.Name, "/a/topic-0") {
 			return syscall.EIO
 		}
 		return nil
@@ -234,7 +235,7 @@ func TestTheOldCopyOfAMovedLogIsRecognizedWhenItsLogDirReturns(t *testing.T) {
 	require.ErrorIs(t, m.Dirs()[0].Err, kerr.KafkaStorageError)
 	require.NoError(t, m.Close())
 
-	fs.Inject(func(o vfs.Op) error {
+	fs.Inject(func(o vfstest.Op) error {
 		if strings.HasPrefix(o.Name, "/a/") {
 			return syscall.EIO
 		}
@@ -266,7 +267,7 @@ func TestTheOldCopyOfAMovedLogIsRecognizedWhenItsLogDirReturns(t *testing.T) {
 func TestAFutureLogFollowsWhateverHappensToTheCurrentOne(t *testing.T) {
 	for seed := range uint64(150) {
 		rng := rand.New(rand.NewPCG(seed, 5))
-		fs, clk := vfs.NewCrashFS(), newClock()
+		fs, clk := vfstest.NewCrashFS(), newClock()
 		c := crashConfig()
 		c.CleanupCompact, c.MinCleanableDirtyRatio = seed%3 == 0, 0
 		m, err := load(withoutPeriodicJobs(ManagerConfig{Dirs: []string{"/a", "/b"}, FS: fs, Default: c}, clk))
@@ -366,7 +367,7 @@ func TestAFutureLogFollowsWhateverHappensToTheCurrentOne(t *testing.T) {
 
 func TestRetentionSkipsAFutureLogUntilItIsPromoted(t *testing.T) {
 	clk := newClock()
-	m := openManager(t, vfs.NewCrashFS(), smallConfig(), clk, "/a", "/b")
+	m := openManager(t, vfstest.NewCrashFS(), smallConfig(), clk, "/a", "/b")
 	l := m.log()
 	produce(t, l, batchSpec{ts: 1})
 	next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
@@ -385,7 +386,7 @@ func TestRetentionSkipsAFutureLogUntilItIsPromoted(t *testing.T) {
 
 // After its directory has failed, a log's offsets may reflect a half-finished change.
 func TestAFailedLogIsNotReplacedByItsFutureLog(t *testing.T) {
-	fs := vfs.NewCrashFS()
+	fs := vfstest.NewCrashFS()
 	m := openManager(t, fs, DefaultConfig(), newClock(), "/a", "/b")
 	l := m.log()
 	for range 20 {
@@ -395,7 +396,7 @@ func TestAFailedLogIsNotReplacedByItsFutureLog(t *testing.T) {
 	require.NoError(t, err)
 	copyTo(t, next, l)
 	failing := l.ParentDir() + "/"
-	fs.Inject(func(o vfs.Op) error {
+	fs.Inject(func(o vfstest.Op) error {
 		if strings.HasPrefix(o.Name, failing) {
 			return syscall.EIO
 		}

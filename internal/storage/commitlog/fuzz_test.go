@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -144,7 +144,7 @@ func FuzzSegment(f *testing.F) {
 		f.Add(data[:min(len(data), 6000)], index, false)
 	}
 	f.Fuzz(func(t *testing.T, data, index []byte, clean bool) {
-		fs := vfs.NewCrashFS()
+		fs := vfstest.NewCrashFS()
 		require.NoError(t, fs.MkdirAll("/data/topic-0", 0o755))
 		for suffix, content := range map[string][]byte{fileformat.LogSuffix: data, fileformat.IndexSuffix: index, fileformat.TimeIndexSuffix: index} {
 			file, err := fs.OpenFile("/data/topic-0/"+fileformat.FileName(0, suffix), openCreate, 0o644)

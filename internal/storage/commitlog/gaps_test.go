@@ -7,6 +7,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/internal/segmentindex"
@@ -31,11 +32,13 @@ func replicateAt(t testing.TB, l *Log, offsets ...int64) {
 	l.SetHighWatermark(l.EndOffset())
 }
 
-func afterKill(disk *vfs.CrashFS) *vfs.CrashFS { return disk.Image(disk.Ops(), vfs.Everything, 0) }
+func afterKill(disk *vfstest.CrashFS) *vfstest.CrashFS {
+	return disk.Image(disk.Ops(), vfstest.Everything, 0)
+}
 
 // diskWith returns a disk that has these files in the directory of tp0.
-func diskWith(t testing.TB, files map[string][]byte) *vfs.CrashFS {
-	disk := vfs.NewCrashFS()
+func diskWith(t testing.TB, files map[string][]byte) *vfstest.CrashFS {
+	disk := vfstest.NewCrashFS()
 	require.NoError(t, disk.MkdirAll("/data/topic-0", 0o755))
 	for name, data := range files {
 		require.NoError(t, logdir.ReplaceFile(disk, "/data/topic-0", name, data))
@@ -45,7 +48,7 @@ func diskWith(t testing.TB, files map[string][]byte) *vfs.CrashFS {
 
 func TestAKilledFollowerKeepsRecordsAfterCompactionGaps(t *testing.T) {
 	for _, want := range [][]int64{{0, 10, 20}, {5, 1 << 32, 1<<32 + 10}, {1 << 32, 1 << 33}} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		replicateAt(t, openManager(t, disk, compactedConfig(), newClock(), "/data").log(), want...)
 		_, got := survivingRecords(t, openManager(t, afterKill(disk), compactedConfig(), newClock(), "/data").log())
 		require.Equal(t, want, got)
@@ -55,7 +58,7 @@ func TestAKilledFollowerKeepsRecordsAfterCompactionGaps(t *testing.T) {
 func TestAKilledFollowerKeepsItsLastBatchAfterTheFirstGapOfASegment(t *testing.T) {
 	for _, config := range []Config{compactedConfig(), smallConfig()} {
 		for _, want := range [][]int64{{0, 1, 5}, {0, 1, 5, 6, 9}, {3}} {
-			disk := vfs.NewCrashFS()
+			disk := vfstest.NewCrashFS()
 			l := openManager(t, disk, config, newClock(), "/data").log()
 			for _, offset := range want {
 				_, err := l.AppendAsFollower(batchAt(t, offset, 10))
@@ -73,7 +76,7 @@ func TestAKilledFollowerKeepsItsLastBatchAfterTheFirstGapOfASegment(t *testing.T
 }
 
 func TestAKillAfterAMoveKeepsRecordsAfterCompactionGaps(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, compactedConfig(), newClock(), "/a", "/b")
 	replicateAt(t, m.log(), 0, 10)
 	require.NoError(t, futureCopy{l: m.log()}.skipTo(20))
@@ -146,7 +149,7 @@ func TestALogKeepsItsGapsWithoutItsCheckpoints(t *testing.T) {
 }
 
 func TestALogNewerThanTheLastCheckpointIsTruncatedWhereASegmentLostItsEnd(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	replicateAt(t, openManager(t, disk, compactedConfig(), newClock(), "/data").log(), 0, 1, 2)
 	disk = afterKill(disk)
 	// The flusher may have synced and listed the segment by now. Its loss would then be damage.
@@ -170,7 +173,7 @@ func TestARecoveryFromTheStartLeavesOldSegmentsDurable(t *testing.T) {
 
 func TestALogTruncatedInAGapKeepsLaterAppends(t *testing.T) {
 	for _, flushed := range []bool{false, true} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		m := openManager(t, disk, compactedConfig(), newClock(), "/data")
 		l := m.log()
 		_, err := l.AppendAsFollower(append(batchAt(t, 0, 1500), batchAt(t, 10, 1)...))

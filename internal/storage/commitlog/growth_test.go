@@ -13,6 +13,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
 )
@@ -49,7 +50,7 @@ func logWithSegments(t *testing.T, fs vfs.FS, segments int) (*Driven, *Log) {
 
 func TestAStartIsLinearInTheKeptLogs(t *testing.T) {
 	assertLinear(t, 60, func(logs int) uint64 {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 		var names []string
 		for p := range int32(logs) {
@@ -67,7 +68,7 @@ func TestAStartIsLinearInTheKeptLogs(t *testing.T) {
 }
 
 func TestListingARolledSegmentLooksOnlyAtThatSegment(t *testing.T) {
-	_, l := logWithSegments(t, vfs.NewCrashFS(), 50)
+	_, l := logWithSegments(t, vfstest.NewCrashFS(), 50)
 	next := func() int { return l.firstToList(l.segmentList(), l.ledger.Segments(), l.StartOffset()) }
 	require.NoError(t, l.flushSealed())
 	assert.Equal(t, 0, next())
@@ -82,7 +83,7 @@ func TestListingARolledSegmentLooksOnlyAtThatSegment(t *testing.T) {
 
 func TestRollsAreLinearInTheSegments(t *testing.T) {
 	assertLinear(t, 500, func(segments int) uint64 {
-		_, l := logWithSegments(t, vfs.NewCrashFS(), 1)
+		_, l := logWithSegments(t, vfstest.NewCrashFS(), 1)
 		s := l.active()
 		return bytesAllocatedBy(func() {
 			for range segments {
@@ -100,7 +101,7 @@ func TestASurveyHasALimitedNumberOfSteps(t *testing.T) {
 
 func TestAReadCommittedFetchSkipsSegmentsWithoutAbortedTransactions(t *testing.T) {
 	for _, segments := range []int{20, 200} {
-		_, l := logWithSegments(t, vfs.NewCrashFS(), 0)
+		_, l := logWithSegments(t, vfstest.NewCrashFS(), 0)
 		produce(t, l, batchSpec{size: 1, pid: 7, txn: true})
 		for range segments {
 			require.NoError(t, roll(l))
@@ -145,7 +146,7 @@ func (f *observedFS) Rename(from, to string) error {
 
 func TestDeletingManySegmentsHoldsTheLockForFewAtATime(t *testing.T) {
 	assertLinear(t, 100, func(segments int) uint64 {
-		disk := &observedFS{FS: vfs.NewCrashFS()}
+		disk := &observedFS{FS: vfstest.NewCrashFS()}
 		_, l := logWithSegments(t, disk, segments)
 		// The list of segments changes once each time that the deletion takes the lock.
 		perHold := map[int]int{}

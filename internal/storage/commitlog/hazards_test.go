@@ -14,6 +14,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -21,7 +22,7 @@ import (
 )
 
 func TestH06AnEpochWithoutRecordsDoesNotBlockTheNext(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	require.NoError(t, l.AssignEpochStart(4, 0))
 	b := batchSpec{ts: 1}.build(t)
 	_, err := l.AppendAsLeader(b, 4, AppendOptions{})
@@ -68,7 +69,7 @@ func TestH06ASavedEpochWithoutRecordsIsNoDamageAfterAKill(t *testing.T) {
 
 func TestH07ABrokenEpochCheckpointIsRebuiltFromTheLog(t *testing.T) {
 	for _, content := range []string{"", "0\n3\n0 0\n", "garbage", "0\n2\n5 10\n4 20\n"} {
-		fs, clk := vfs.NewCrashFS(), newClock()
+		fs, clk := vfstest.NewCrashFS(), newClock()
 		m := openManager(t, fs, smallConfig(), clk, "/data")
 		l := m.log()
 		for epoch := range int32(5) {
@@ -85,7 +86,7 @@ func TestH07ABrokenEpochCheckpointIsRebuiltFromTheLog(t *testing.T) {
 }
 
 func TestH07APowerCutInATruncationLeavesTheOldEpochsOrTheNew(t *testing.T) {
-	fs := vfs.NewCrashFS()
+	fs := vfstest.NewCrashFS()
 	l := openManager(t, fs, smallConfig(), newClock(), "/data").log()
 	for epoch := range int32(5) {
 		_, err := l.AppendAsLeader(batchSpec{count: 2, ts: 1}.build(t), epoch, AppendOptions{})
@@ -96,7 +97,7 @@ func TestH07APowerCutInATruncationLeavesTheOldEpochsOrTheNew(t *testing.T) {
 	require.NoError(t, l.TruncateTo(4))
 	after, to := l.epochList(), fs.Ops()
 	require.Len(t, after, 2)
-	for _, adversary := range vfs.Adversaries {
+	for _, adversary := range vfstest.Adversaries {
 		for at := from; at <= to; at++ {
 			got, err := logdir.ReadEpochs(fs.Image(at, adversary, 1), l.Dir())
 			require.NoError(t, err, "%s at %d", adversary, at)
@@ -109,7 +110,7 @@ func TestH07APowerCutInATruncationLeavesTheOldEpochsOrTheNew(t *testing.T) {
 }
 
 func TestH09FullTruncationKeepsTheOffsetsInOrder(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	for range 10 {
 		produce(t, l, batchSpec{ts: 1})
 	}
@@ -129,7 +130,7 @@ func TestH41RetentionStopsAtTheHighWatermark(t *testing.T) {
 	clk := newClock()
 	c := smallConfig()
 	c.RetentionMs, c.RetentionBytes = 1, 0
-	l := openManager(t, vfs.NewCrashFS(), c, clk, "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), c, clk, "/data").log()
 	for range 100 {
 		produce(t, l, batchSpec{count: 2, size: 500, ts: 1000})
 	}
@@ -204,7 +205,7 @@ func TestH42NoReadPassesItsBoundDuringAppends(t *testing.T) {
 }
 
 func TestH43AfterAFailedSyncNothingIsAcknowledged(t *testing.T) {
-	fs := vfs.NewCrashFS()
+	fs := vfstest.NewCrashFS()
 	failures := 0
 	var failed string
 	m := openWith(t, ManagerConfig{
@@ -216,8 +217,8 @@ func TestH43AfterAFailedSyncNothingIsAcknowledged(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, l.ParentDir(), other.ParentDir(), "the second log goes to the directory with fewer logs")
 	produce(t, l, batchSpec{ts: 1})
-	fs.Inject(func(o vfs.Op) error {
-		if o.Kind == vfs.OpSync && strings.HasPrefix(o.Name, l.ParentDir()) {
+	fs.Inject(func(o vfstest.Op) error {
+		if o.Kind == vfstest.OpSync && strings.HasPrefix(o.Name, l.ParentDir()) {
 			return syscall.EIO
 		}
 		return nil
@@ -242,39 +243,39 @@ func TestH43AfterAFailedSyncNothingIsAcknowledged(t *testing.T) {
 }
 
 func TestH44TheCleanShutdownMarkerIsWrittenLastAndRemovedFirst(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	produce(t, m.log(), batchSpec{ts: 1})
 	before := fs.Ops()
 	require.NoError(t, m.Close())
 	history := fs.History(before)
 	last := history[len(history)-2:]
-	require.Equal(t, vfs.OpRename, last[0].Kind)
+	require.Equal(t, vfstest.OpRename, last[0].Kind)
 	require.Equal(t, "/data/"+fileformat.CleanShutdownFile, last[0].To)
-	require.Equal(t, vfs.OpSyncDir, last[1].Kind)
+	require.Equal(t, vfstest.OpSyncDir, last[1].Kind)
 	for cut := before; cut < fs.Ops(); cut++ {
-		crashed := openManager(t, fs.Image(cut, vfs.Synced, 1), smallConfig(), clk, "/data")
+		crashed := openManager(t, fs.Image(cut, vfstest.Synced, 1), smallConfig(), clk, "/data")
 		require.True(t, crashed.log().Recovery().Ran, "power cut during shutdown, before operation %d", cut)
 		require.NoError(t, crashed.Close())
 	}
 	at := fs.Ops()
 	m = openManager(t, fs, smallConfig(), clk, "/data")
 	require.False(t, m.log().Recovery().Ran)
-	again := openManager(t, fs.Image(fs.Ops(), vfs.Synced, 1), smallConfig(), clk, "/data")
+	again := openManager(t, fs.Image(fs.Ops(), vfstest.Synced, 1), smallConfig(), clk, "/data")
 	require.True(t, again.log().Recovery().Ran, "a crash after start must not find the marker")
-	require.Equal(t, vfs.OpRemove, fs.History(at)[0].Kind)
+	require.Equal(t, vfstest.OpRemove, fs.History(at)[0].Kind)
 }
 
 func TestH46AFullDiskRefusesAndLeavesNoHalfBatch(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	l := m.log()
 	for range 3 {
 		produce(t, l, batchSpec{size: 100, ts: 1})
 	}
 	size := l.Size()
-	fs.Inject(func(o vfs.Op) error {
-		if o.Kind == vfs.OpWrite {
+	fs.Inject(func(o vfstest.Op) error {
+		if o.Kind == vfstest.OpWrite {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -310,7 +311,7 @@ func corruptByte(t testing.TB, fs vfs.FS, path string, at int64) {
 }
 
 func TestH47AFollowerDoesNotCopyDamage(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	b := batchSpec{size: 100, ts: 1}.build(t)
 	b[100] ^= 0x40
 	_, err := l.AppendAsFollower(b)
@@ -340,7 +341,7 @@ func TestH47DamageInDurableDataIsNotTruncated(t *testing.T) {
 		{"not synced, the torn last one", 3, 6, 4, false, 8},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			fs, clk := vfs.NewCrashFS(), newClock()
+			fs, clk := vfstest.NewCrashFS(), newClock()
 			m := openManager(t, fs, smallConfig(), clk, "/data")
 			l := m.log()
 			var size int64
@@ -357,7 +358,7 @@ func TestH47DamageInDurableDataIsNotTruncated(t *testing.T) {
 			l.SetHighWatermark(c.high)
 			m.checkpointRecoveryPoints()
 			m.CheckpointHighWatermarks()
-			image := fs.Image(fs.Ops(), vfs.Everything, 1)
+			image := fs.Image(fs.Ops(), vfstest.Everything, 1)
 			corruptByte(t, image, file, int64(c.flipped)*size+100)
 			if !c.refused { // make the batch look torn: its last sector was not written
 				end := int64(c.flipped+1) * size
@@ -390,7 +391,7 @@ func TestH47DamageInDurableDataIsNotTruncated(t *testing.T) {
 }
 
 func TestRecoveryReportsLostCommittedRecords(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	l := m.log()
 	require.NoError(t, l.Flush())
@@ -399,7 +400,7 @@ func TestRecoveryReportsLostCommittedRecords(t *testing.T) {
 	}
 	l.SetHighWatermark(4)
 	m.CheckpointHighWatermarks()
-	l = openManager(t, fs.Image(fs.Ops(), vfs.Synced, 1), smallConfig(), clk, "/data").log()
+	l = openManager(t, fs.Image(fs.Ops(), vfstest.Synced, 1), smallConfig(), clk, "/data").log()
 	require.NoError(t, l.Err())
 	require.True(t, l.Recovery().LostCommitted())
 	require.EqualValues(t, 4, l.Recovery().KnownCommitted)
@@ -409,14 +410,14 @@ func TestRecoveryReportsLostCommittedRecords(t *testing.T) {
 // A replica that lost committed records and is not the leader must still report the loss after any
 // kind of restart. Only continuing from the shorter log accepts the loss.
 func TestH20LostCommittedRecordsAreReportedAcrossRestartsUntilTheNextAppend(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	for range 5 {
 		produce(t, m.log(), batchSpec{ts: 1})
 	}
 	m.log().SetHighWatermark(4)
 	m.CheckpointHighWatermarks()
-	disk := fs.Image(fs.Ops(), vfs.Synced, 1)
+	disk := fs.Image(fs.Ops(), vfstest.Synced, 1)
 	for _, clean := range []bool{true, false, true} {
 		m = openManager(t, disk, smallConfig(), clk, "/data")
 		require.True(t, m.log().Recovery().LostCommitted())
@@ -425,7 +426,7 @@ func TestH20LostCommittedRecordsAreReportedAcrossRestartsUntilTheNextAppend(t *t
 		if clean {
 			require.NoError(t, m.Close())
 		} else {
-			disk = disk.Image(disk.Ops(), vfs.Synced, 1)
+			disk = disk.Image(disk.Ops(), vfstest.Synced, 1)
 		}
 	}
 	m = openManager(t, disk, smallConfig(), clk, "/data")
@@ -437,7 +438,7 @@ func TestH20LostCommittedRecordsAreReportedAcrossRestartsUntilTheNextAppend(t *t
 }
 
 func TestBR034TheLastStableOffsetIsNotBelowTheLogStartOffset(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/follower").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/follower").log()
 	require.NoError(t, l.TruncateFullyAndStartAt(5, -1))
 	b := record.Batch(batchSpec{count: 10, ts: 1, pid: 7, txn: true}.build(t))
 	b.SetPartitionLeaderEpoch(0)
@@ -449,7 +450,7 @@ func TestBR034TheLastStableOffsetIsNotBelowTheLogStartOffset(t *testing.T) {
 }
 
 func TestBR034AFollowerTakesABatchThatBeginsBeforeItsStart(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	leader := openManager(t, fs, smallConfig(), clk, "/leader").log()
 	m := openManager(t, fs, smallConfig(), clk, "/follower")
 	follower := m.log()
@@ -486,7 +487,7 @@ func TestBR034AFollowerTakesABatchThatBeginsBeforeItsStart(t *testing.T) {
 	}
 	check(follower)
 	m.checkpointStartOffsets()
-	check(openManager(t, fs.Image(fs.Ops(), vfs.Everything, 1), smallConfig(), clk, "/follower").log())
+	check(openManager(t, fs.Image(fs.Ops(), vfstest.Everything, 1), smallConfig(), clk, "/follower").log())
 	_, err = follower.AppendAsFollower(data)
 	require.ErrorIs(t, err, kerr.OffsetOutOfRange, "batches that the log already has are not appended twice")
 }
@@ -494,7 +495,7 @@ func TestBR034AFollowerTakesABatchThatBeginsBeforeItsStart(t *testing.T) {
 func TestRefusedAppends(t *testing.T) {
 	c := smallConfig()
 	c.MaxMessageBytes = 20000
-	l := openManager(t, vfs.NewCrashFS(), c, newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), c, newClock(), "/data").log()
 	good := func() []byte { return batchSpec{size: 10, ts: 1}.build(t) }
 	for name, f := range map[string]struct {
 		records []byte
@@ -531,7 +532,7 @@ func TestATopicsOwnCompressionIsAppliedByTheBroker(t *testing.T) {
 		for sent := record.None; sent <= record.Zstd; sent++ {
 			c := smallConfig()
 			c.Compression = Compression{Codec: want}
-			l := openManager(t, vfs.NewCrashFS(), c, newClock(), "/data").log()
+			l := openManager(t, vfstest.NewCrashFS(), c, newClock(), "/data").log()
 			produce(t, l, batchSpec{count: 20, size: 40, ts: 5, step: 2, codec: sent, pid: 9, txn: true})
 			r, err := l.Read(0, ReadOptions{MaxBytes: 1 << 20, UpTo: 20})
 			require.NoError(t, err)
@@ -554,15 +555,15 @@ var errInjected = errors.New("injected")
 
 func TestAnAppendThatFailsAtAnyOperationIsNotAcknowledged(t *testing.T) {
 	for k := range 40 {
-		fs, clk := vfs.NewCrashFS(), newClock()
+		fs, clk := vfstest.NewCrashFS(), newClock()
 		m := openManager(t, fs, smallConfig(), clk, "/data")
 		l := m.log()
 		acked := int64(0)
 		first := fs.Ops() + k
-		fs.Inject(func(o vfs.Op) error {
+		fs.Inject(func(o vfstest.Op) error {
 			// Do not fail syncs: appends do not wait for a sync here, so a failed one would lose
 			// records that were already acknowledged.
-			if o.Index >= first && o.Kind != vfs.OpSync && o.Kind != vfs.OpSyncDir {
+			if o.Index >= first && o.Kind != vfstest.OpSync && o.Kind != vfstest.OpSyncDir {
 				return errInjected
 			}
 			return nil
@@ -576,7 +577,7 @@ func TestAnAppendThatFailsAtAnyOperationIsNotAcknowledged(t *testing.T) {
 			acked = info.LastOffset + 1
 		}
 		require.Equal(t, acked, l.EndOffset())
-		l = openManager(t, fs.Image(fs.Ops(), vfs.Everything, 1), smallConfig(), clk, "/data").log()
+		l = openManager(t, fs.Image(fs.Ops(), vfstest.Everything, 1), smallConfig(), clk, "/data").log()
 		require.NoError(t, l.Err())
 		require.GreaterOrEqual(t, l.EndOffset(), acked)
 	}

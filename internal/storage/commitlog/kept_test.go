@@ -12,6 +12,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 // devices puts each log directory on a device of a million bytes.
@@ -49,7 +50,7 @@ func TestKeptLogsGiveUpNoMoreSpaceThanTheirVolumeLacks(t *testing.T) {
 		"an expired log is too small": {"1", 1, 2, []int32{1, 2}},
 		"one on another volume":       {"2", 1, 1, []int32{1, 2}},
 	} {
-		disks := &devices{FS: vfs.NewCrashFS(), of: map[string]string{"/a": "1", "/b": c.second}, usable: 1e6}
+		disks := &devices{FS: vfstest.NewCrashFS(), of: map[string]string{"/a": "1", "/b": c.second}, usable: 1e6}
 		m := openWith(t, ManagerConfig{Dirs: []string{"/a", "/b"}, FS: disks, Default: smallConfig(), KeptMinFreePercent: 30}, newClock())
 		var size int64
 		for p := range int32(4) {
@@ -80,7 +81,7 @@ func TestKeptLogsGiveUpNoMoreSpaceThanTheirVolumeLacks(t *testing.T) {
 
 // A log whose saved leader epochs end below its saved high watermark counts as damaged.
 func TestALogThatIsKeptJustAfterALeaderChangeIsRestoredWhole(t *testing.T) {
-	d, _ := openWithoutGoroutines(t, vfs.NewCrashFS(), smallConfig(), newClock())
+	d, _ := openWithoutGoroutines(t, vfstest.NewCrashFS(), smallConfig(), newClock())
 	l, err := d.GetOrCreate(tp0, topicref.TopicID{1}, false)
 	require.NoError(t, err)
 	produce(t, l, batchSpec{size: 10})
@@ -103,7 +104,7 @@ func TestDeletedSegmentsAreRemovedFromARenamedDirectory(t *testing.T) {
 		"kept":  func(d *Driven) error { return d.Keep(tp0, 1, 1e9, true) },
 		"stray": func(d *Driven) error { return d.MarkStray(tp0) },
 	} {
-		disk, clock, config := vfs.NewCrashFS(), newClock(), smallConfig()
+		disk, clock, config := vfstest.NewCrashFS(), newClock(), smallConfig()
 		config.RetentionBytes = 1
 		d, _ := openWithoutGoroutines(t, disk, config, clock)
 		l, err := d.GetOrCreate(tp0, topicref.TopicID{1}, false)

@@ -14,6 +14,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -92,7 +93,7 @@ func TestARaisedCleanerOffsetIsNotUsed(t *testing.T) {
 }
 
 func TestTheLedgerRestoresATopicIDAfterAKill(t *testing.T) {
-	disk, id := vfs.NewCrashFS(), topicref.TopicID{1, 2, 3}
+	disk, id := vfstest.NewCrashFS(), topicref.TopicID{1, 2, 3}
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 	l, err := d.GetOrCreate(tp0, id, false)
 	require.NoError(t, err)
@@ -110,7 +111,7 @@ func TestTheLedgerRestoresATopicIDAfterAKill(t *testing.T) {
 // Each prefix of the file is a lost, a torn or a stale ledger.
 func TestALostTornOrStaleLedgerLosesNoRecord(t *testing.T) {
 	for _, clean := range []bool{false, true} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		m := openManager(t, disk, smallConfig(), newClock(), "/data")
 		l := m.log()
 		appendInEpochs(t, l, 0, 0, 2, 3, 3)
@@ -138,7 +139,7 @@ func TestALostTornOrStaleLedgerLosesNoRecord(t *testing.T) {
 
 func TestALastBatchWithAnUnrecordedEpochIsTornUnlessItIsCommitted(t *testing.T) {
 	for _, committed := range []bool{false, true} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		m := openManager(t, disk, smallConfig(), newClock(), "/data")
 		l := m.log()
 		appendInEpochs(t, l, 1, 1, 1)
@@ -168,7 +169,7 @@ func setBaseOffset(t testing.TB, disk vfs.FS, l *Log, pos int64, offset byte) {
 }
 
 func TestAReadDoesNotSkipAMovedBatchBeforeARecentOne(t *testing.T) {
-	disk, clock := vfs.NewCrashFS(), newClock()
+	disk, clock := vfstest.NewCrashFS(), newClock()
 	l := openManager(t, disk, smallConfig(), clock, "/data").log()
 	appendInEpochs(t, l, 0, 0)
 	clock.advance(time.Second)
@@ -179,7 +180,7 @@ func TestAReadDoesNotSkipAMovedBatchBeforeARecentOne(t *testing.T) {
 }
 
 func TestABatchDoesNotMoveIntoOffsetsThatARepairHasDropped(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
 	for range 3 {
 		produce(t, l, batchSpec{count: 3, ts: 1})
@@ -201,7 +202,7 @@ func TestABatchDoesNotMoveIntoOffsetsThatARepairHasDropped(t *testing.T) {
 }
 
 func TestTheGapOfAMovedBatchIsNotRestoredFromTheQuarantine(t *testing.T) {
-	disk, clock := vfs.NewCrashFS(), newClock()
+	disk, clock := vfstest.NewCrashFS(), newClock()
 	l := openManager(t, disk, smallConfig(), clock, "/data").log()
 	appendInEpochs(t, l, 0, 0, 0, 0)
 	second := l.Size() / 4
@@ -218,7 +219,7 @@ func TestTheGapOfAMovedBatchIsNotRestoredFromTheQuarantine(t *testing.T) {
 }
 
 func TestAFailedRepairDoesNotListOffsetsThatWereDeletedMeanwhile(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
 	produce(t, l, batchSpec{count: 3, ts: 1})
 	l.SetHighWatermark(3)
@@ -238,7 +239,7 @@ func TestAFailedRepairDoesNotListOffsetsThatWereDeletedMeanwhile(t *testing.T) {
 
 func TestANewEpochIsSyncedBeforeItsBatchesAreChecked(t *testing.T) {
 	clock := newClock()
-	d, _ := openWithoutGoroutines(t, vfs.NewCrashFS(), smallConfig(), clock)
+	d, _ := openWithoutGoroutines(t, vfstest.NewCrashFS(), smallConfig(), clock)
 	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	appendInEpochs(t, l, 3)
@@ -249,7 +250,7 @@ func TestANewEpochIsSyncedBeforeItsBatchesAreChecked(t *testing.T) {
 
 // A crash can leave a repaired batch in the damage list.
 func TestAConfirmedEpochIsStillChecked(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	l := openManager(t, disk, smallConfig(), newClock(), "/data").log()
 	appendInEpochs(t, l, 0)
 	path := l.segmentPath(0, fileformat.LogSuffix)
@@ -263,7 +264,7 @@ func TestAConfirmedEpochIsStillChecked(t *testing.T) {
 }
 
 func TestALeaderWithoutRecordsWritesNothing(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	appendInEpochs(t, m.log(), 0)
 	m.CheckpointHighWatermarks()
@@ -276,7 +277,7 @@ func TestALeaderWithoutRecordsWritesNothing(t *testing.T) {
 func TestTheScrubberFindsAMovedCompressedMessage(t *testing.T) {
 	for _, format := range []Format{FormatV0, FormatV1} {
 		for moved := range int64(4) {
-			c, disk := smallConfig(), vfs.NewCrashFS()
+			c, disk := smallConfig(), vfstest.NewCrashFS()
 			c.Format, c.Compression = format, Compression{Codec: record.Gzip, Level: record.DefaultLevel}
 			l := openManager(t, disk, c, newClock(), "/data").log()
 			var at []int64
@@ -324,7 +325,7 @@ func TestARepairComparesWithTheFileAndNotWithTheCachedAppend(t *testing.T) {
 }
 
 func TestAnIdleImportedLogGetsNoLedger(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	l := m.log()
 	appendInEpochs(t, l, 0)

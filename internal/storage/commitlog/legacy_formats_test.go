@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
 )
@@ -143,7 +144,7 @@ func (x *mixedLog) check(l *Log) {
 func TestALogOfManyFormatsIsReadAsOne(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			fs, clk := vfs.NewCrashFS(), newClock()
+			fs, clk := vfstest.NewCrashFS(), newClock()
 			x := &mixedLog{t: t, rng: rand.New(rand.NewPCG(seed, 0))}
 			x.m = openManager(t, fs, x.config(), clk, "/data")
 			l := x.m.log()
@@ -189,7 +190,7 @@ func TestALogOfManyFormatsIsReadAsOne(t *testing.T) {
 // Appending a v0 or v1 message clears the leader epoch cache. Otherwise the epochs of earlier
 // batches would seem to apply to the messages, and followers would truncate by them.
 func TestLegacyMessagesClearTheLeaderEpochs(t *testing.T) {
-	m := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data")
+	m := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data")
 	l := m.log()
 	require.NoError(t, l.AssignEpochStart(3, 0))
 	_, err := l.AppendAsLeader(batchSpec{}.build(t), 3, AppendOptions{RequireV2: true})
@@ -205,7 +206,7 @@ func TestLegacyMessagesClearTheLeaderEpochs(t *testing.T) {
 }
 
 func TestRecordsThatALegacyFormatCannotStoreAreRejected(t *testing.T) {
-	m := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data")
+	m := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data")
 	l := m.log()
 	c := *l.Config()
 	c.Format = FormatV1
@@ -233,7 +234,7 @@ func TestRecordsThatALegacyFormatCannotStoreAreRejected(t *testing.T) {
 // time.
 func TestListOffsetsV0ReturnsSegmentBaseOffsets(t *testing.T) {
 	clk := newClock()
-	m := openManager(t, vfs.NewCrashFS(), smallConfig(), clk, "/data")
+	m := openManager(t, vfstest.NewCrashFS(), smallConfig(), clk, "/data")
 	l := m.log()
 	require.Equal(t, []int64{0}, l.OffsetsBefore(OffsetsLatest, 5), "an empty log begins where it ends")
 	times := []int64{}
@@ -269,20 +270,20 @@ func logWithWrappers(t *testing.T, fs vfs.FS, f Format) *testManager {
 // The log end offset must be the same before and after a restart.
 func TestTruncationInsideAWrapperRemovesTheWholeWrapper(t *testing.T) {
 	for _, f := range []Format{FormatV0, FormatV1} {
-		fs := vfs.NewCrashFS()
+		fs := vfstest.NewCrashFS()
 		m := logWithWrappers(t, fs, f)
 		require.NoError(t, m.log().TruncateTo(8))
 		require.Equal(t, int64(5), m.log().EndOffset())
 		require.Equal(t, int64(0), m.log().RecoveryPoint())
 		require.NoError(t, m.log().Flush())
-		m = openManager(t, fs.Image(fs.Ops(), vfs.Synced, 1), *m.log().Config(), newClock(), "/data")
+		m = openManager(t, fs.Image(fs.Ops(), vfstest.Synced, 1), *m.log().Config(), newClock(), "/data")
 		require.Equal(t, int64(5), m.log().EndOffset())
 		require.False(t, m.log().Recovery().LostCommitted())
 	}
 }
 
 func TestLegacyMessagesClearTheLeaderEpochsInRecovery(t *testing.T) {
-	fs := vfs.NewCrashFS()
+	fs := vfstest.NewCrashFS()
 	m := openManager(t, fs, smallConfig(), newClock(), "/data")
 	l := m.log()
 	_, err := l.AppendAsLeader(batchSpec{}.build(t), 3, AppendOptions{RequireV2: true})
@@ -292,7 +293,7 @@ func TestLegacyMessagesClearTheLeaderEpochsInRecovery(t *testing.T) {
 	l.SetConfig(c)
 	_, err = l.AppendAsLeader(batchSpec{}.build(t), 3, AppendOptions{RequireV2: true})
 	require.NoError(t, err)
-	m = openManager(t, fs.Image(fs.Ops(), vfs.Everything, 1), c, newClock(), "/data")
+	m = openManager(t, fs.Image(fs.Ops(), vfstest.Everything, 1), c, newClock(), "/data")
 	require.Equal(t, int64(2), m.log().EndOffset())
 	_, known := m.log().LatestEpoch()
 	require.False(t, known)
@@ -303,7 +304,7 @@ func TestMinCompactionLagAppliesToMessagesWithoutTimestamps(t *testing.T) {
 	c := compactedConfig()
 	c.Format, c.MinCompactionLagMs = FormatV0, 60_000
 	clk := newClock()
-	m := openManager(t, vfs.NewCrashFS(), c, clk, "/data")
+	m := openManager(t, vfstest.NewCrashFS(), c, clk, "/data")
 	l := m.log()
 	for range 3 {
 		_, err := l.AppendAsLeader(batchSpec{count: 5, keys: true}.build(t), 0, AppendOptions{RequireV2: true})

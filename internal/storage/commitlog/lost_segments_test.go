@@ -8,6 +8,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 )
@@ -28,7 +29,7 @@ func removeByPrefix(t *testing.T, disk vfs.FS, dir string, prefixes ...string) {
 // An empty log can also be what a crash has left of a full truncation.
 func TestTheLossOfAllRecordsIsNoticedAfterACrash(t *testing.T) {
 	for _, evidence := range []string{"checkpoints", "snapshot"} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 		l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 		require.NoError(t, err)
@@ -99,7 +100,7 @@ func TestARepairRestoresTheEpochsThatAnEarlierProcessCouldNotRead(t *testing.T) 
 }
 
 func TestALogLoadsWithItsHighWatermarkInDamageBeforeTheLastBatch(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	l := m.log()
 	replicateAt(t, l, 0, 1, 2)

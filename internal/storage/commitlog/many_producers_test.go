@@ -10,6 +10,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/producerstate"
 	"barnabas/internal/storage/record"
@@ -46,7 +47,7 @@ func TestAResumePointWaitsForSeveralTimesTheSizeOfItsSnapshot(t *testing.T) {
 
 	// The snapshot is written in two pieces.
 	for cut := before; cut <= r.disk.Ops(); cut++ {
-		for _, a := range []vfs.Adversary{vfs.Everything, vfs.NamesOnly} {
+		for _, a := range []vfstest.Adversary{vfstest.Everything, vfstest.NamesOnly} {
 			m, l, _ := r.start(r.disk.Image(cut, a, 1))
 			require.Equal(t, min(producers, int(l.EndOffset())), l.ProducerIDs().Count, "%s after operation %d", a, cut)
 			require.Zero(t, m.env.damage.Rebuilt.Load())
@@ -99,7 +100,7 @@ func TestALogChangesWhileTheSnapshotOfAResumePointIsWritten(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk, clk := vfs.NewCrashFS(), newClock()
+			disk, clk := vfstest.NewCrashFS(), newClock()
 			hook := &snapshotHookFS{FS: disk}
 			m, _ := openWithoutGoroutines(t, hook, DefaultConfig(), clk)
 			l, err := m.GetOrCreate(tp0, topicref.TopicID{1}, false)
@@ -118,10 +119,10 @@ func TestALogChangesWhileTheSnapshotOfAResumePointIsWritten(t *testing.T) {
 			require.IsIncreasing(t, l.mu.snapshots)
 
 			for cut := changed; cut <= disk.Ops(); cut++ {
-				for _, a := range vfs.Adversaries {
+				for _, a := range vfstest.Adversaries {
 					image := disk.Image(cut, a, 1)
 					again, recovered := openWithoutGoroutines(t, image, DefaultConfig(), clk)
-					if a == vfs.Everything {
+					if a == vfstest.Everything {
 						require.Equal(t, l.ProducerStates(), recovered.ProducerStates(), "after operation %d", cut)
 					}
 					require.NoError(t, again.Close())

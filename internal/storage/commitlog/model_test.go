@@ -13,7 +13,7 @@ import (
 
 	"barnabas/integration/lane"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
@@ -32,7 +32,7 @@ const (
 type model struct {
 	t      *testing.T
 	rng    *rand.Rand
-	fs     *vfs.CrashFS
+	fs     *vfstest.CrashFS
 	clock  *clock
 	m      *testManager
 	log    *Log
@@ -59,7 +59,7 @@ type model struct {
 
 func newModel(t *testing.T, seed uint64) *model {
 	m := &model{
-		t: t, rng: rand.New(rand.NewPCG(seed, 0)), fs: vfs.NewCrashFS(), clock: newClock(), counts: map[string]int{},
+		t: t, rng: rand.New(rand.NewPCG(seed, 0)), fs: vfstest.NewCrashFS(), clock: newClock(), counts: map[string]int{},
 		sent: map[int64][]byte{}, plain: plainLog{dirty: -1},
 	}
 	// The limits are small, so that a few operations roll a segment.
@@ -307,7 +307,7 @@ func (m *model) crash() {
 // crashAt simulates a power failure after disk operation number cut. If that is during a
 // compaction, mixes are the partly compacted states that the log may be left in.
 func (m *model) crashAt(cut int, mixes []plainLog) {
-	a := vfs.Adversaries[m.rng.IntN(len(vfs.Adversaries))]
+	a := vfstest.Adversaries[m.rng.IntN(len(vfstest.Adversaries))]
 	m.note("crash: %s at %d of %d", a, cut, m.fs.Ops())
 	image := m.fs.Image(cut, a, m.rng.Uint64())
 	_ = m.m.Close()
@@ -316,7 +316,7 @@ func (m *model) crashAt(cut int, mixes []plainLog) {
 	if err := m.log.Err(); err != nil {
 		// The power failure left a hole in records that were committed but not synced. The whole
 		// replica is then fetched again from another one.
-		require.NotEqual(m.t, vfs.Everything, a, "%v: %v", err, m.trace)
+		require.NotEqual(m.t, vfstest.Everything, a, "%v: %v", err, m.trace)
 		require.Greater(m.t, m.plain.high, m.synced, "%v: %v", err, m.trace)
 		m.refetch()
 		return
@@ -324,7 +324,7 @@ func (m *model) crashAt(cut int, mixes []plainLog) {
 	end := m.log.EndOffset()
 	require.LessOrEqual(m.t, end, m.plain.end, "%v", m.trace)
 	require.GreaterOrEqual(m.t, end, m.synced, "flushed records are gone: %v", m.trace)
-	if a == vfs.Everything {
+	if a == vfstest.Everything {
 		require.Equal(m.t, m.plain.end, end, "%v", m.trace)
 	}
 	require.LessOrEqual(m.t, m.log.StartOffset(), m.plain.start, "%v", m.trace)
@@ -491,7 +491,7 @@ func TestRandomOperationsAgreeWithTheModel(t *testing.T) {
 }
 
 func TestASeedIsDeterministic(t *testing.T) {
-	run := func() (history []vfs.Op) {
+	run := func() (history []vfstest.Op) {
 		m := newModel(t, 1)
 		for range 150 {
 			m.step()

@@ -5,14 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
 // A second producer with the first one's id and sequence numbers must not be taken for a retry: by the
 // leader, by a follower that gets everything in one append, or after a restart.
 func TestAProducerResetForgetsTheEarlierProducers(t *testing.T) {
-	clk, disk := newClock(), vfs.NewCrashFS()
+	clk, disk := newClock(), vfstest.NewCrashFS()
 	now := clk.at.UnixMilli()
 	m := openManager(t, disk, DefaultConfig(), clk, "/data")
 	l := m.log()
@@ -35,7 +35,7 @@ func TestAProducerResetForgetsTheEarlierProducers(t *testing.T) {
 	batches, err := all.Range.ReadAll()
 	all.Range.Release()
 	require.NoError(t, err)
-	follower := openManager(t, vfs.NewCrashFS(), DefaultConfig(), clk, "/data").log()
+	follower := openManager(t, vfstest.NewCrashFS(), DefaultConfig(), clk, "/data").log()
 	_, err = follower.AppendAsFollower(batches)
 	require.NoError(t, err)
 	killed := openManager(t, afterKill(disk), DefaultConfig(), clk, "/data").log()
@@ -58,7 +58,7 @@ func TestAProducerResetForgetsTheEarlierProducers(t *testing.T) {
 // A replica that began at its leader's log start offset does not know the transactions before it.
 func TestAProducerResetEndsTheTransactionsThatItsWriterHadDeleted(t *testing.T) {
 	for retained, stable := range map[int64]int64{-1: 0, 1 << 40: 0, 3: 0, 2: 1, 1: 1, 0: 4} {
-		clk, disk := newClock(), vfs.NewCrashFS()
+		clk, disk := newClock(), vfstest.NewCrashFS()
 		now := clk.at.UnixMilli()
 		l := openManager(t, disk, DefaultConfig(), clk, "/data").log()
 		produce(t, l, batchSpec{pid: 7, txn: true, ts: now})

@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 func TestTheNumberOfProducerIDsFollowsAppendsRestartsTruncationAndExpiry(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	l := m.log()
 	require.Zero(t, m.ProducerIDs())

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/producerstate"
 	"barnabas/internal/storage/record"
@@ -26,7 +26,7 @@ func appendIdempotent(t testing.TB, l *Log, pid int64, epoch int16, seq int32, c
 func checkAcrossRestarts(t *testing.T, prepare func(l *Log), check func(t *testing.T, l *Log)) {
 	for _, how := range []string{"running", "restarted", "killed"} {
 		t.Run(how, func(t *testing.T) {
-			fs, clk := vfs.NewCrashFS(), newClock()
+			fs, clk := vfstest.NewCrashFS(), newClock()
 			m := openManager(t, fs, smallConfig(), clk, "/data")
 			prepare(m.log())
 			switch how {
@@ -34,7 +34,7 @@ func checkAcrossRestarts(t *testing.T, prepare func(l *Log), check func(t *testi
 				require.NoError(t, m.Close())
 				m = openManager(t, fs, smallConfig(), clk, "/data")
 			case "killed":
-				m = openManager(t, fs.Image(fs.Ops(), vfs.Everything, 1), smallConfig(), clk, "/data")
+				m = openManager(t, fs.Image(fs.Ops(), vfstest.Everything, 1), smallConfig(), clk, "/data")
 			}
 			check(t, m.log())
 		})
@@ -95,7 +95,7 @@ func TestBR043SequencesWrap(t *testing.T) {
 }
 
 func TestBR010AnExpiredProducerMayContinueWithAnySequence(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	cfg := ManagerConfig{FS: fs, Dirs: []string{"/data"}, Default: smallConfig(), ProducerIDExpiration: 10 * time.Second}
 	m := openWith(t, cfg, clk)
 	l := m.log()
@@ -124,7 +124,7 @@ func TestBR010AnExpiredProducerMayContinueWithAnySequence(t *testing.T) {
 }
 
 func TestAnOlderProducerEpochIsFencedAndANewOneBeginsAtZero(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	_, err := appendIdempotent(t, l, 7, 3, 0, 1)
 	require.NoError(t, err)
 	_, err = appendIdempotent(t, l, 7, 2, 1, 1)
@@ -136,12 +136,12 @@ func TestAnOlderProducerEpochIsFencedAndANewOneBeginsAtZero(t *testing.T) {
 }
 
 func TestAFailedAppendChangesNoProducerState(t *testing.T) {
-	fs := vfs.NewCrashFS()
+	fs := vfstest.NewCrashFS()
 	l := openManager(t, fs, smallConfig(), newClock(), "/data").log()
 	_, err := appendIdempotent(t, l, 7, 0, 0, 1)
 	require.NoError(t, err)
 	before := l.ProducerStates()
-	fs.Inject(vfs.FailAt(fs.Ops(), errors.New("broken")))
+	fs.Inject(vfstest.FailAt(fs.Ops(), errors.New("broken")))
 	_, err = appendIdempotent(t, l, 7, 0, 1, 1)
 	require.ErrorIs(t, err, kerr.KafkaStorageError)
 	require.Equal(t, before, l.ProducerStates())
@@ -191,7 +191,7 @@ func TestTheLastStableOffsetWaitsForTransactionsAndForTheirMarkersToBeCommitted(
 // Its last stable offset would then be too high, and a search would stop at the entry and miss
 // later aborted transactions.
 func TestAFollowerListsEveryAbortedTransactionOfOneFetch(t *testing.T) {
-	leader := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	leader := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	for seq := range int32(2) {
 		appendTransactional(t, leader, 1, seq) // offsets 0 and 2
 		require.NoError(t, endTxn(t, leader, 1, record.Abort, 0))
@@ -203,7 +203,7 @@ func TestAFollowerListsEveryAbortedTransactionOfOneFetch(t *testing.T) {
 	require.NoError(t, err)
 	r.Range.Release()
 
-	follower := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	follower := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	_, err = follower.AppendAsFollower(fetched)
 	require.NoError(t, err)
 	for _, l := range []*Log{leader, follower} {
@@ -223,7 +223,7 @@ func TestAFollowerListsEveryAbortedTransactionOfOneFetch(t *testing.T) {
 }
 
 func TestAMarkerOfAnOlderCoordinatorIsFenced(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	appendTransactional(t, l, 1, 0)
 	require.NoError(t, endTxn(t, l, 1, record.Commit, 5))
 	require.ErrorIs(t, endTxn(t, l, 1, record.Commit, 4), kerr.TransactionCoordinatorFenced)
@@ -231,7 +231,7 @@ func TestAMarkerOfAnOlderCoordinatorIsFenced(t *testing.T) {
 }
 
 func TestTheFirstWriteOfATransactionNeedsItsOwnVerification(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	write := func(seq int32, guard *VerificationGuard) error {
 		b := batchSpec{size: 5, ts: 1, pid: 1, seq: seq, txn: true}.build(t)
 		_, err := l.AppendAsLeader(b, 0, AppendOptions{Verification: guard, RequireVerification: true})
@@ -250,7 +250,7 @@ func TestTheFirstWriteOfATransactionNeedsItsOwnVerification(t *testing.T) {
 }
 
 func TestALateDuplicateDoesNotHoldBackTheNextTransaction(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	appendTransactional(t, l, 1, 0)
 	require.NoError(t, endTxn(t, l, 1, record.Commit, 0))
 	l.VerifyTransaction(1, 0, 0)
@@ -260,7 +260,7 @@ func TestALateDuplicateDoesNotHoldBackTheNextTransaction(t *testing.T) {
 }
 
 func TestAVerificationInALaterEpochRejectsSequencesOfAnEarlierOne(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	l.VerifyTransaction(1, 0, 1)
 	guard := l.VerifyTransaction(1, 1, 0)
 	b := batchSpec{size: 5, ts: 1, pid: 1, seq: 1, txn: true}.build(t)
@@ -269,7 +269,7 @@ func TestAVerificationInALaterEpochRejectsSequencesOfAnEarlierOne(t *testing.T) 
 }
 
 func TestH10TruncationInsideATransactionLeavesTheStateOfAReplay(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	appendTransactional(t, l, 1, 0)
 	appendTransactional(t, l, 1, 1)
 	require.NoError(t, endTxn(t, l, 1, record.Abort, 0))
@@ -289,13 +289,13 @@ func TestH10TruncationInsideATransactionLeavesTheStateOfAReplay(t *testing.T) {
 }
 
 func TestAFollowerKeepsTrackOfManyProducersInOneFetch(t *testing.T) {
-	leader := openManager(t, vfs.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
+	leader := openManager(t, vfstest.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
 	for seq := range int32(2) {
 		for pid := range int64(3 * producerstate.FewTouched) {
 			appendTransactional(t, leader, pid+1, seq)
 		}
 	}
-	follower := openManager(t, vfs.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
+	follower := openManager(t, vfstest.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
 	_, err := follower.CopyFrom(leader, 1<<20)
 	require.NoError(t, err)
 	require.Equal(t, leader.ProducerStates(), follower.ProducerStates())

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/eviction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -26,7 +27,7 @@ import (
 
 // quarantineTest is a log without background work, on a disk with read errors and little space.
 type quarantineTest struct {
-	*vfs.CrashFS
+	*vfstest.CrashFS
 	*testManager
 	config Config
 	limit  int64
@@ -42,7 +43,7 @@ type unreadableFile struct {
 }
 
 type quarantineDisk struct {
-	*vfs.CrashFS
+	*vfstest.CrashFS
 	q *quarantineTest
 }
 
@@ -76,11 +77,11 @@ var wholeFile = damagelist.Span{To: never}
 
 func newQuarantineTest(t *testing.T, c Config) *quarantineTest {
 	q := &quarantineTest{testManager: &testManager{t: t, clock: newClock()}, config: c, limit: -1, usable: 1 << 30}
-	q.open(vfs.NewCrashFS())
+	q.open(vfstest.NewCrashFS())
 	return q
 }
 
-func (q *quarantineTest) open(disk *vfs.CrashFS) {
+func (q *quarantineTest) open(disk *vfstest.CrashFS) {
 	q.CrashFS = disk
 	cfg := ManagerConfig{Dirs: []string{"/data"}, FS: quarantineDisk{disk, q}, Default: q.config, QuarantineBytes: func() int64 { return q.limit }}
 	cfg.Cleaner = CleanerConfig{DedupeBytes: 1 << 20, LoadFactor: 0.9, BufferBytes: 1 << 16}
@@ -296,7 +297,7 @@ func TestARestoreSurvivesACrashAtAnyPoint(t *testing.T) {
 	q.badPath = ""
 	q.run(20)
 	for op := from; op <= disk.Ops(); op++ {
-		q.open(disk.Image(op, vfs.Everything, 0))
+		q.open(disk.Image(op, vfstest.Everything, 0))
 		q.run(8)
 		require.Empty(t, q.log().Damage(), "after operation %d", op)
 		require.Equal(t, want, q.records())
@@ -440,7 +441,7 @@ func TestAScrubEndsAlthoughTheLogKeepsChanging(t *testing.T) {
 }
 
 func TestUnflushedSegmentsSurviveAPowerCutInTheQuarantine(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	d, _ := openWithoutGoroutines(t, disk, smallConfig(), newClock())
 	l, err := d.GetOrCreate(tp0, topicref.TopicID{}, false)
 	require.NoError(t, err)
@@ -452,6 +453,6 @@ func TestUnflushedSegmentsSurviveAPowerCutInTheQuarantine(t *testing.T) {
 	want := quarantined(t, l)
 	require.Len(t, want, 2)
 
-	_, l = openWithoutGoroutines(t, disk.Image(disk.Ops(), vfs.NamesOnly, 0), smallConfig(), newClock())
+	_, l = openWithoutGoroutines(t, disk.Image(disk.Ops(), vfstest.NamesOnly, 0), smallConfig(), newClock())
 	require.Equal(t, want, quarantined(t, l))
 }

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/internal/host/pagecache"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
 )
@@ -42,7 +43,7 @@ func (f readCountingFile) ReadAt(p []byte, off int64) (int, error) {
 func (f readCountingFile) CheckedRanges() *pagecache.Checked { return pagecache.Of(f.File) }
 
 func TestBatchesAreCheckedOnceUntilTheFileMayHaveChanged(t *testing.T) {
-	disk := readCountingFS{vfs.NewCrashFS(), new(atomic.Int64)}
+	disk := readCountingFS{vfstest.NewCrashFS(), new(atomic.Int64)}
 	m := openManager(t, disk, DefaultConfig(), newClock(), "/data")
 	l, size := m.log(), int64(0)
 	for range 100 {
@@ -77,7 +78,7 @@ func TestBatchesAreCheckedOnceUntilTheFileMayHaveChanged(t *testing.T) {
 }
 
 func TestTheCleanerReadsALargeBatchOnceInEachPhase(t *testing.T) {
-	disk, cfg := readCountingFS{vfs.NewCrashFS(), new(atomic.Int64)}, compactedConfig()
+	disk, cfg := readCountingFS{vfstest.NewCrashFS(), new(atomic.Int64)}, compactedConfig()
 	cfg.SegmentBytes = 24 << 20
 	m := openManager(t, disk, cfg, newClock(), "/data")
 	l := m.log()

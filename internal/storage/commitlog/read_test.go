@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 )
 
 func TestAReadOmitsALargeBatchThatMaxBytesWouldTruncate(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
 	var large, small int
 	for range 5 {
 		large = produce(t, l, batchSpec{size: 100_000}).Bytes

@@ -7,15 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
 // Checkpoints are written periodically. If the broker crashes before the next one, the lines of a
 // deleted log must not be applied to a new log with the same name.
 func TestH36CheckpointsOfADeletedLogDoNotApplyToARecreatedOne(t *testing.T) {
-	disk, clock := vfs.NewCrashFS(), newClock()
-	open := func(disk *vfs.CrashFS) *Driven {
+	disk, clock := vfstest.NewCrashFS(), newClock()
+	open := func(disk *vfstest.CrashFS) *Driven {
 		m, err := OpenDriven(ManagerConfig{Dirs: []string{"/data"}, FS: disk, Default: smallConfig(), Now: clock.now, Log: discardLogger()}, clock.now())
 		require.NoError(t, err)
 		return m
@@ -44,7 +44,7 @@ func TestH36CheckpointsOfADeletedLogDoNotApplyToARecreatedOne(t *testing.T) {
 	require.NoError(t, m.Delete(tp))
 	write(m, 3)
 
-	disk = disk.Image(disk.Ops(), vfs.Everything, 1)
+	disk = disk.Image(disk.Ops(), vfstest.Everything, 1)
 	l = open(disk).Get(tp)
 	require.Zero(t, l.StartOffset())
 	require.EqualValues(t, 3, l.EndOffset())

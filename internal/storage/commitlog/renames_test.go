@@ -14,6 +14,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 )
 
@@ -39,7 +40,7 @@ func TestALogThatIsDeletedWhileAFileOfItIsWrittenTakesNoDirectoryOffline(t *test
 		"the id of its topic":           func(_ *testManager, l *Log) { _ = l.SetTopicID(topicref.TopicID{1}) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk, clock := &renameFS{FS: vfs.NewCrashFS()}, newClock()
+			disk, clock := &renameFS{FS: vfstest.NewCrashFS()}, newClock()
 			o := openManager(t, disk, smallConfig(), clock, "/data")
 			l := o.log()
 			produce(t, l, batchSpec{count: 1, size: 10})

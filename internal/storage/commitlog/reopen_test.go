@@ -15,12 +15,13 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 )
 
 // failingWith returns a fault that fails the given kinds of operation below a directory.
-func failingWith(dir string, with error, kinds ...vfs.OpKind) func(vfs.Op) error {
-	return func(o vfs.Op) error {
+func failingWith(dir string, with error, kinds ...vfstest.OpKind) func(vfstest.Op) error {
+	return func(o vfstest.Op) error {
 		for _, k := range kinds {
 			if o.Kind == k && strings.HasPrefix(o.Name, dir) {
 				return with
@@ -30,10 +31,10 @@ func failingWith(dir string, with error, kinds ...vfs.OpKind) func(vfs.Op) error
 	}
 }
 
-var spaceConsumingOps = []vfs.OpKind{vfs.OpWrite, vfs.OpCreate, vfs.OpMkdir}
+var spaceConsumingOps = []vfstest.OpKind{vfstest.OpWrite, vfstest.OpCreate, vfstest.OpMkdir}
 
 // fillUp makes the log's disk full, and fails an append on it.
-func fillUp(t testing.TB, disk *vfs.CrashFS, l *Log) {
+func fillUp(t testing.TB, disk *vfstest.CrashFS, l *Log) {
 	t.Helper()
 	disk.Inject(failingWith(l.ParentDir(), syscall.ENOSPC, spaceConsumingOps...))
 	_, err := l.AppendAsLeader(batchSpec{size: 100, ts: 1}.build(t), 0, AppendOptions{})
@@ -49,7 +50,7 @@ func requireNoProblems(t testing.TB, disk vfs.FS, l *Log) {
 
 func TestH46AFullDirectoryIsReopenedWhenItHasSpace(t *testing.T) {
 	for _, lack := range []error{syscall.ENOSPC, syscall.EDQUOT} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		failures := 0
 		m := openWith(t, ManagerConfig{
 			Dirs: []string{"/a", "/b"}, FS: disk, Default: smallConfig(), OnDirFailure: func(string, error) { failures++ },
@@ -107,7 +108,7 @@ func TestH46AFullDirectoryIsReopenedWhenItHasSpace(t *testing.T) {
 
 func TestALogThatIsReopenedWithoutCommittedRecordsSaysSo(t *testing.T) {
 	for _, lost := range []bool{false, true} {
-		disk := vfs.NewCrashFS()
+		disk := vfstest.NewCrashFS()
 		m := openManager(t, disk, smallConfig(), newClock(), "/data")
 		l := m.log()
 		produce(t, l, batchSpec{count: 3, ts: 1})
@@ -123,19 +124,19 @@ func TestALogThatIsReopenedWithoutCommittedRecordsSaysSo(t *testing.T) {
 }
 
 func TestOnlyADirectoryThatWasMerelyFullIsReopened(t *testing.T) {
-	for name, fault := range map[string]func(vfs.Op) error{
-		"an I/O error":            failingWith("/a", syscall.EIO, vfs.OpWrite),
+	for name, fault := range map[string]func(vfstest.Op) error{
+		"an I/O error":            failingWith("/a", syscall.EIO, vfstest.OpWrite),
 		"read-only":               failingWith("/a", syscall.EROFS, spaceConsumingOps...),
-		"a sync that had no room": failingWith("/a", syscall.ENOSPC, vfs.OpSync),
-		"what came in could not be taken back": func(o vfs.Op) error {
-			if o.Kind == vfs.OpTruncate {
+		"a sync that had no room": failingWith("/a", syscall.ENOSPC, vfstest.OpSync),
+		"what came in could not be taken back": func(o vfstest.Op) error {
+			if o.Kind == vfstest.OpTruncate {
 				return syscall.EIO
 			}
 			return failingWith("/a", syscall.ENOSPC, spaceConsumingOps...)(o)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk := vfs.NewCrashFS()
+			disk := vfstest.NewCrashFS()
 			m := openManager(t, disk, smallConfig(), newClock(), "/a", "/b")
 			l := m.log()
 			require.Equal(t, "/a", l.ParentDir())
@@ -156,7 +157,7 @@ func TestOnlyADirectoryThatWasMerelyFullIsReopened(t *testing.T) {
 // A power failure at any point during Reopen loses no more records than it would have lost without
 // Reopen.
 func TestAPowerFailureDuringReopenLosesNoFlushedRecords(t *testing.T) {
-	disk, clk := vfs.NewCrashFS(), newClock()
+	disk, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, disk, smallConfig(), clk, "/a", "/b")
 	l := m.log()
 	for i := range int64(20) {
@@ -174,7 +175,7 @@ func TestAPowerFailureDuringReopenLosesNoFlushedRecords(t *testing.T) {
 	produce(t, m.Get(tp0), batchSpec{ts: 1})
 	cuts := 0
 	for cut := before; cut <= disk.Ops(); cut++ {
-		for _, a := range vfs.Adversaries {
+		for _, a := range vfstest.Adversaries {
 			image := disk.Image(cut, a, uint64(cut))
 			crashed := openManager(t, image, smallConfig(), clk, "/a", "/b")
 			found := crashed.Get(tp0)
@@ -193,7 +194,7 @@ func TestAPowerFailureDuringReopenLosesNoFlushedRecords(t *testing.T) {
 // Goroutines keep appending to and flushing whichever Log they hold, while its directory fills up
 // and is reopened.
 func TestLogsOfAFailedDirectoryAcceptNoWritesAfterReopen(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/a", "/b")
 	m.log()
 	stop := make(chan struct{})
@@ -239,7 +240,7 @@ func TestLogsOfAFailedDirectoryAcceptNoWritesAfterReopen(t *testing.T) {
 }
 
 func TestDeletedLogsAreRemovedFromAFullDirectory(t *testing.T) {
-	disk, clk := vfs.NewCrashFS(), newClock()
+	disk, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, disk, smallConfig(), clk, "/a")
 	l := m.log()
 	gone, err := m.GetOrCreate(topicref.TopicPartition{Topic: "gone", Partition: 0}, topicref.TopicID{}, false)
@@ -272,7 +273,7 @@ func TestRetentionFreesADiskThatIsTooFullForItsCheckpoint(t *testing.T) {
 }
 
 func TestReopenFailsWhileALogIsBeingCleaned(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/a", "/b")
 	l := m.log()
 	fillUp(t, disk, l)
@@ -287,7 +288,7 @@ func TestReopenFailsWhileALogIsBeingCleaned(t *testing.T) {
 // A directory is full at startup, so one of its partitions gets a new log in another directory.
 // When the full directory is reopened, its old log of that partition becomes a stray.
 func TestReopenMarksADuplicateLogAsStray(t *testing.T) {
-	disk, clk := vfs.NewCrashFS(), newClock()
+	disk, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, disk, smallConfig(), clk, "/a", "/b")
 	produce(t, m.log(), batchSpec{ts: 1})
 	require.NoError(t, m.Close())
@@ -348,7 +349,7 @@ func (f *volumeFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func TestReopenNeedsFreeSpaceForASegment(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	v := &sizedVolume{FS: disk}
 	m := openManager(t, v, smallConfig(), newClock(), "/a", "/b")
 	fillUp(t, disk, m.log())
@@ -371,7 +372,7 @@ func TestReopenNeedsFreeSpaceForASegment(t *testing.T) {
 // H45: an unreadable disk takes only its own logs offline, and is reported as a disk error. EIO,
 // which concerns single blocks, is damage; see the tests of package repair.
 func TestAReadErrorTakesOneDirectoryOffline(t *testing.T) {
-	v := &sizedVolume{FS: vfs.NewCrashFS()}
+	v := &sizedVolume{FS: vfstest.NewCrashFS()}
 	failed := map[string]error{}
 	m := openWith(t, ManagerConfig{
 		Dirs: []string{"/a", "/b"}, FS: v, Default: smallConfig(), OnDirFailure: func(dir string, err error) { failed[dir] = err },
@@ -408,13 +409,13 @@ func TestAReadErrorTakesOneDirectoryOffline(t *testing.T) {
 // H45: a disk that became read-only goes offline for reads too, since a replica that cannot append
 // cannot lead.
 func TestAReadOnlyDiskTakesOneDirectoryOffline(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/a", "/b")
 	l := m.log()
 	other, err := m.GetOrCreate(topicref.TopicPartition{Topic: "topic", Partition: 1}, topicref.TopicID{}, false)
 	require.NoError(t, err)
 	produce(t, l, batchSpec{ts: 1})
-	everything := []vfs.OpKind{vfs.OpCreate, vfs.OpMkdir, vfs.OpWrite, vfs.OpTruncate, vfs.OpRename, vfs.OpRemove}
+	everything := []vfstest.OpKind{vfstest.OpCreate, vfstest.OpMkdir, vfstest.OpWrite, vfstest.OpTruncate, vfstest.OpRename, vfstest.OpRemove}
 	disk.Inject(failingWith("/a", syscall.EROFS, everything...))
 	_, err = l.AppendAsLeader(batchSpec{ts: 1}.build(t), 0, AppendOptions{})
 	require.ErrorIs(t, err, kerr.KafkaStorageError)
@@ -431,6 +432,6 @@ func TestAReadOnlyDiskTakesOneDirectoryOffline(t *testing.T) {
 }
 
 func TestReopenRejectsAnUnknownDirectory(t *testing.T) {
-	m := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/a")
+	m := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/a")
 	require.ErrorIs(t, m.Reopen("/x"), kerr.LogDirNotFound)
 }

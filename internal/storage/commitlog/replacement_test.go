@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/compaction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -18,9 +19,9 @@ import (
 
 // twoCompactedReplicas returns two replicas of a compacted log with the same records, and the disk
 // of the first.
-func twoCompactedReplicas(t *testing.T, fill func(l *Log)) (disk *vfs.CrashFS, a, b *testManager) {
-	disk, clk := vfs.NewCrashFS(), newClock()
-	a, b = openManager(t, disk, compactedConfig(), clk, "/data"), openManager(t, vfs.NewCrashFS(), compactedConfig(), clk, "/data")
+func twoCompactedReplicas(t *testing.T, fill func(l *Log)) (disk *vfstest.CrashFS, a, b *testManager) {
+	disk, clk := vfstest.NewCrashFS(), newClock()
+	a, b = openManager(t, disk, compactedConfig(), clk, "/data"), openManager(t, vfstest.NewCrashFS(), compactedConfig(), clk, "/data")
 	fill(a.log())
 	fill(b.log())
 	clk.advance(time.Second)
@@ -159,7 +160,7 @@ func (f *afterSyncDir) SyncDir(dir string) error {
 }
 
 func TestTheScrubberWaitsForTheCleanersSwap(t *testing.T) {
-	disk := &afterSyncDir{FS: vfs.NewCrashFS(), call: func() {}}
+	disk := &afterSyncDir{FS: vfstest.NewCrashFS(), call: func() {}}
 	m := openManager(t, disk, compactedConfig(), newClock(), "/data")
 	l := m.log()
 	appendDistinct(t, l, "a", 5)
@@ -210,7 +211,7 @@ func TestStaleFilesAreNotMistakenForLostSegments(t *testing.T) {
 }
 
 func TestAFlushedBatchAfterAGapSurvivesAKill(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, compactedConfig(), newClock(), "/data")
 	for _, offset := range []int64{0, 1, 2, 10} {
 		_, err := m.log().AppendAsFollower(batchAt(t, offset, 1))

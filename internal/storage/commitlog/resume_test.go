@@ -17,6 +17,7 @@ import (
 	"barnabas/integration/lane"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
 )
@@ -78,7 +79,9 @@ func (r *resumeRig) wait() {
 	r.advanceAndRunJobs(30 * time.Second)
 }
 
-func (r *resumeRig) killed() *vfs.CrashFS { return r.disk.Image(r.disk.Ops(), vfs.Everything, 1) }
+func (r *resumeRig) killed() *vfstest.CrashFS {
+	return r.disk.Image(r.disk.Ops(), vfstest.Everything, 1)
+}
 
 // start opens a disk, and returns how many bytes of all files that has read.
 func (r *resumeRig) start(disk vfs.FS) (*Driven, *Log, int64) {
@@ -136,7 +139,7 @@ func TestACleanShutdownLeavesAResumePointThatOutlastsCrashes(t *testing.T) {
 	r := newResumeRig(t)
 	require.NoError(t, r.Close())
 	disk := r.killed()
-	for _, a := range vfs.Adversaries {
+	for _, a := range vfstest.Adversaries {
 		m, l, read := r.start(disk)
 		require.Less(t, read, int64(fewBytes), "%s", a)
 		require.Equal(t, r.log.ProducerStates(), l.ProducerStates())
@@ -164,7 +167,7 @@ func TestARollAtTheResumePointFindsTheIndexesComplete(t *testing.T) {
 	produce(t, r.log, batchSpec{ts: r.env.nowMs() + 2*time.Hour.Milliseconds()}) // gets no index entry
 	r.wait()
 	require.NoError(t, r.log.Roll())
-	m, l, _ := r.start(r.disk.Image(r.disk.Ops(), vfs.NamesOnly, 1))
+	m, l, _ := r.start(r.disk.Image(r.disk.Ops(), vfstest.NamesOnly, 1))
 	require.Equal(t, 2, l.Segments())
 	r.requireSame(l)
 	require.Zero(t, m.env.damage.Rebuilt.Load())
@@ -257,7 +260,7 @@ func TestIndexesThatRecoveryRebuildsBelowASnapshotAreSynced(t *testing.T) {
 	r.requireSame(l)
 	require.NoError(t, l.ledger.Sync())
 	for seed := range uint64(8) {
-		image := disk.Image(disk.Ops(), vfs.Pages, seed)
+		image := disk.Image(disk.Ops(), vfstest.Pages, seed)
 		problems, err := Verify(image, l.Dir())
 		require.NoError(t, err)
 		require.Empty(t, problems)
@@ -307,9 +310,9 @@ func TestAGapBelowTheResumePointExplainsOneBeforeTheLastBatch(t *testing.T) {
 	r.requireSame(l)
 }
 
-func countSyncs(disk *vfs.CrashFS, from int) (n int) {
+func countSyncs(disk *vfstest.CrashFS, from int) (n int) {
 	for _, o := range disk.History(from) {
-		if o.Kind == vfs.OpSync || o.Kind == vfs.OpSyncDir {
+		if o.Kind == vfstest.OpSync || o.Kind == vfstest.OpSyncDir {
 			n++
 		}
 	}
@@ -373,7 +376,7 @@ func TestAResumePointIsReplacedWithoutAMomentWithNone(t *testing.T) {
 	r.wait()
 	require.Len(t, snapshotsOf(t, r.log), 1)
 	for cut := before; cut <= r.disk.Ops(); cut++ {
-		for _, a := range []vfs.Adversary{vfs.Everything, vfs.Synced} {
+		for _, a := range []vfstest.Adversary{vfstest.Everything, vfstest.Synced} {
 			m, l, _ := r.start(r.disk.Image(cut, a, 1))
 			require.LessOrEqual(t, l.recoveredBytes, unsafe, "%s after operation %d", a, cut)
 			require.Zero(t, m.env.damage.Rebuilt.Load())
@@ -384,8 +387,8 @@ func TestAResumePointIsReplacedWithoutAMomentWithNone(t *testing.T) {
 func TestAFullDiskPostponesAResumePointAndAFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 	r := newResumeRig(t)
 	r.advanceAndRunJobs(0)
-	r.disk.Inject(func(o vfs.Op) error {
-		if o.Kind == vfs.OpWrite && strings.Contains(o.Name, fileformat.SnapshotSuffix) {
+	r.disk.Inject(func(o vfstest.Op) error {
+		if o.Kind == vfstest.OpWrite && strings.Contains(o.Name, fileformat.SnapshotSuffix) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -394,8 +397,8 @@ func TestAFullDiskPostponesAResumePointAndAFailedSyncTakesTheDirectoryOffline(t 
 	require.NoError(t, r.log.Err())
 	require.Empty(t, snapshotsOf(t, r.log))
 
-	r.disk.Inject(func(o vfs.Op) error {
-		if o.Kind == vfs.OpSync && strings.HasSuffix(o.Name, fileformat.TimeIndexSuffix) {
+	r.disk.Inject(func(o vfstest.Op) error {
+		if o.Kind == vfstest.OpSync && strings.HasSuffix(o.Name, fileformat.TimeIndexSuffix) {
 			return syscall.EIO
 		}
 		return nil
@@ -433,7 +436,7 @@ func TestAKilledRecoveryKeepsItsProgress(t *testing.T) {
 	require.NoError(t, r.Get(topicref.TopicPartition{Topic: "topic", Partition: logs - 1}).Flush())
 	r.checkpointRecoveryPoints()
 
-	disk := r.disk.Image(r.disk.Ops(), vfs.Everything, 1)
+	disk := r.disk.Image(r.disk.Ops(), vfstest.Everything, 1)
 	var progress RecoveryProgress
 	var shown []string
 	var lastLogBegins int
@@ -450,7 +453,7 @@ func TestAKilledRecoveryKeepsItsProgress(t *testing.T) {
 	require.Empty(t, progress.Dirs())
 
 	for cut := range disk.Ops() + 1 {
-		for _, a := range vfs.Adversaries {
+		for _, a := range vfstest.Adversaries {
 			m, _ := openWithoutGoroutines(t, disk.Image(cut, a, 1), DefaultConfig(), r.clock)
 			require.Zero(t, m.env.damage.Rebuilt.Load()+m.env.damage.Found.Load(), "%s after operation %d", a, cut)
 			for _, l := range m.All() {
@@ -475,7 +478,7 @@ func TestPowerFailuresAtEveryStepOfALogWithResumePoints(t *testing.T) {
 	}
 	resumed := 0
 	for seed := first; seed <= last; seed++ {
-		s := &crashScript{t: t, rng: rand.New(rand.NewPCG(seed, 9)), fs: vfs.NewCrashFS(), clock: newClock(), next: map[int64]int32{}, capHighWatermark: seed%2 == 0}
+		s := &crashScript{t: t, rng: rand.New(rand.NewPCG(seed, 9)), fs: vfstest.NewCrashFS(), clock: newClock(), next: map[int64]int32{}, capHighWatermark: seed%2 == 0}
 		s.boot()
 		s.recordState("create")
 		for range 60 {
@@ -487,7 +490,7 @@ func TestPowerFailuresAtEveryStepOfALogWithResumePoints(t *testing.T) {
 			}
 		}
 		for _, cut := range powerFailurePoints(s.fs) {
-			for k, a := range vfs.Adversaries {
+			for k, a := range vfstest.Adversaries {
 				if (cut+k)%2 == 0 {
 					c := &crashCase{script: s, seed: seed, cut: cut, adversary: a}
 					c.run(seed<<32|uint64(cut), true, (cut+k)%6 == 0)

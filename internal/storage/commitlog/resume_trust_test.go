@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/segmentindex"
 	"barnabas/internal/storage/record"
@@ -27,7 +27,7 @@ func newEmptyResumeRig(t *testing.T) *resumeRig {
 }
 
 // killedWithTimeEntries returns the disk after a kill, with only the first entries of the time index.
-func (r *resumeRig) killedWithTimeEntries(entries int) *vfs.CrashFS {
+func (r *resumeRig) killedWithTimeEntries(entries int) *vfstest.CrashFS {
 	disk := r.killed()
 	f, err := disk.OpenFile(r.log.segmentPath(0, fileformat.TimeIndexSuffix), os.O_RDWR, 0)
 	require.NoError(r.t, err)

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 
+	"barnabas/internal/host/vfs/vfstest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -23,7 +23,7 @@ func TestTheMaximumDeletionDelayDoesNotOverflow(t *testing.T) {
 func TestAHungDiskDoesNotDelayTheCheckpointsOfAnother(t *testing.T) {
 	var hangs atomic.Bool
 	release := make(chan struct{})
-	disk := &renameFS{FS: vfs.NewCrashFS(), before: func(from string) {
+	disk := &renameFS{FS: vfstest.NewCrashFS(), before: func(from string) {
 		if hangs.Load() && strings.HasPrefix(from, "/a/") {
 			<-release
 		}

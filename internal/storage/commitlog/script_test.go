@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/record"
 )
 
@@ -34,7 +34,7 @@ import (
 //	close, crash                crash: the power fails, nothing survives but what was synced
 type script struct {
 	t     *testing.T
-	fs    *vfs.CrashFS
+	fs    *vfstest.CrashFS
 	clock *clock
 	m     *Manager
 	log   *Log
@@ -50,7 +50,7 @@ func TestScripts(t *testing.T) {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
 			data, err := os.ReadFile(path)
 			require.NoError(t, err)
-			s := &script{t: t, fs: vfs.NewCrashFS(), clock: newClock(), c: smallConfig()}
+			s := &script{t: t, fs: vfstest.NewCrashFS(), clock: newClock(), c: smallConfig()}
 			var out strings.Builder
 			for _, line := range strings.Split(strings.TrimRight(string(data), "\n"), "\n") {
 				if strings.HasPrefix(line, "  ") {
@@ -118,7 +118,7 @@ func (s *script) run(command string, args []string) []string {
 		s.m = nil
 		return failure(err)
 	case "crash":
-		s.fs = s.fs.Image(s.fs.Ops(), vfs.Synced, 1)
+		s.fs = s.fs.Image(s.fs.Ops(), vfstest.Synced, 1)
 		require.NoError(s.t, s.m.Close())
 		s.m, s.seen = nil, 0
 	case "append":

@@ -14,6 +14,7 @@ import (
 	"barnabas/integration/lane"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/filecache"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
@@ -195,7 +196,7 @@ func TestAStartOfManyLogsOpensNoOldSegment(t *testing.T) {
 	if !lane.FullSize() {
 		logs = 2000
 	}
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	cfg := withoutPeriodicJobs(ManagerConfig{Dirs: []string{"/data"}, FS: disk, Default: smallConfig()}, newClock())
 	m, err := load(cfg)
 	require.NoError(t, err)
@@ -214,7 +215,7 @@ func TestAStartOfManyLogsOpensNoOldSegment(t *testing.T) {
 		produce(t, l, batchSpec{ts: 1})
 	}
 	m.checkpointRecoveryPoints()
-	killed := disk.Image(disk.Ops(), vfs.Everything, 1)
+	killed := disk.Image(disk.Ops(), vfstest.Everything, 1)
 	require.NoError(t, m.Close())
 	for after, left := range map[string]vfs.FS{"a kill": killed, "a clean shutdown": disk} {
 		meter := &oldSegmentCountingFS{FS: left, below: old}
@@ -236,7 +237,7 @@ func TestAStartOfManyLogsOpensNoOldSegment(t *testing.T) {
 // way: ten thousand partitions must not exceed the limit on file descriptors.
 func TestARecoveryOfManyLogsKeepsFewFilesOpen(t *testing.T) {
 	const logs = 1500
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	cfg := withoutPeriodicJobs(ManagerConfig{Dirs: []string{"/data"}, FS: fs, Default: smallConfig()}, clk)
 	m, err := load(cfg)
 	require.NoError(t, err)
@@ -245,7 +246,7 @@ func TestARecoveryOfManyLogsKeepsFewFilesOpen(t *testing.T) {
 		require.NoError(t, err)
 		produce(t, l, batchSpec{size: 100, ts: 1})
 	}
-	meter := &countingFS{FS: fs.Image(fs.Ops(), vfs.Everything, 1)}
+	meter := &countingFS{FS: fs.Image(fs.Ops(), vfstest.Everything, 1)}
 	cfg.FS = meter
 	m, err = load(cfg)
 	require.NoError(t, err)
@@ -258,7 +259,7 @@ func TestARecoveryOfManyLogsKeepsFewFilesOpen(t *testing.T) {
 }
 
 func TestAnEmptyLogDoesNotRestartAtAStartOffsetThatOnlyOneFileHas(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	m.log()
 	require.NoError(t, m.Close())

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
 )
@@ -125,7 +126,7 @@ func TestASlowReadDoesNotPassDamageThatWasDeletedMeanwhile(t *testing.T) {
 }
 
 func TestASlowLookupByTimeSkipsNoOffsetsThatWereRepairedMeanwhile(t *testing.T) {
-	disk, now := vfs.NewCrashFS(), newClock()
+	disk, now := vfstest.NewCrashFS(), newClock()
 	good, size := openManager(t, disk, smallConfig(), now, "/data").log(), int64(0)
 	began := now.now().UnixMilli()
 	for i := range int64(60) {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -27,8 +27,8 @@ func tieredConfig() Config {
 // tieredLog returns a log with segments at offsets 0, 10, 20 and 30, which ends at 40. Each segment
 // has its own leader epoch, from 0 on. Producer 7 has a transaction from offset 15 that is aborted
 // at 25. Record n has a timestamp n ms after the clock's start. All are past local retention.
-func tieredLog(t *testing.T, c Config) (*vfs.CrashFS, *testManager, *Log) {
-	disk := vfs.NewCrashFS()
+func tieredLog(t *testing.T, c Config) (*vfstest.CrashFS, *testManager, *Log) {
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, c, newClock(), "/data")
 	return disk, m, fillTieredLog(t, m)
 }
@@ -59,7 +59,7 @@ func fillTieredLog(t *testing.T, m *testManager) *Log {
 }
 
 func abortMarker(t *testing.T, ts int64) record.Batch {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), &clock{at: time.UnixMilli(ts)}, "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), &clock{at: time.UnixMilli(ts)}, "/data").log()
 	require.NoError(t, endTxn(t, l, 7, record.Abort, 0))
 	r, err := l.Read(0, ReadOptions{MaxBytes: 1000, UpTo: 1})
 	require.NoError(t, err)
@@ -95,9 +95,9 @@ func openUpload(t *testing.T, l *Log, i int) *Upload {
 
 // eachPowerCut calls check with the log after a power failure at every file operation from first
 // on.
-func eachPowerCut(t *testing.T, disk *vfs.CrashFS, m *testManager, first int, check func(l *Log)) {
+func eachPowerCut(t *testing.T, disk *vfstest.CrashFS, m *testManager, first int, check func(l *Log)) {
 	for op, last := first, disk.Ops(); op <= last; op++ {
-		for _, a := range vfs.Adversaries {
+		for _, a := range vfstest.Adversaries {
 			after := openManager(t, disk.Image(op, a, uint64(op)), tieredConfig(), m.clock, "/data")
 			check(after.log())
 			require.NoError(t, after.Close())
@@ -385,7 +385,7 @@ func TestTheProducersOfADamagedSegmentThatIsDeletedComeFromRemoteStorage(t *test
 		"a shutdown in between":     {truncated: true, closed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk := vfs.NewCrashFS()
+			disk := vfstest.NewCrashFS()
 			m := openManager(t, disk, tieredConfig(), newClock(), "/data")
 			l, size := m.log(), 0
 			for n := range int32(3) {
@@ -427,7 +427,7 @@ func TestTheProducersOfADamagedSegmentThatIsDeletedComeFromRemoteStorage(t *test
 func TestARestartFromRemoteIsAllOrNothing(t *testing.T) {
 	_, _, leader := tieredLog(t, tieredConfig())
 	u := openUpload(t, leader, 1)
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, tieredConfig(), newClock(), "/data")
 	l := m.log()
 	produce(t, l, batchSpec{ts: 1})
@@ -490,7 +490,7 @@ func TestAKillAfterALostFirstSegmentKeepsTheActiveSegment(t *testing.T) {
 
 func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 	// A flusher would sync the ledger at any time, and with it the new start offset.
-	disk, clk := vfs.NewCrashFS(), newClock()
+	disk, clk := vfstest.NewCrashFS(), newClock()
 	driven, _ := openWithoutGoroutines(t, disk, tieredConfig(), clk)
 	m := &testManager{driven.Manager, t, clk}
 	l := fillTieredLog(t, m)
@@ -508,7 +508,7 @@ func TestCheckpointingOneStartOffsetPutsNoOtherInDoubt(t *testing.T) {
 func TestLeaderEpochsAreUnsavedWhileTheyAreWritten(t *testing.T) {
 	disk, _, l := tieredLog(t, tieredConfig())
 	var writes, whileSaved atomic.Int32
-	disk.Inject(func(op vfs.Op) error {
+	disk.Inject(func(op vfstest.Op) error {
 		if strings.Contains(op.Name, fileformat.EpochFile) {
 			writes.Add(1)
 			if !l.ledger.Unsynced(l.EndOffset()) {
@@ -528,7 +528,7 @@ func TestLeaderEpochsAreUnsavedWhileTheyAreWritten(t *testing.T) {
 func TestAFutureLogOfATieredLogGetsItsRemoteState(t *testing.T) {
 	_, _, current := tieredLog(t, tieredConfig())
 	expireBelow(t, current, 20)
-	l := openManager(t, vfs.NewCrashFS(), tieredConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), tieredConfig(), newClock(), "/data").log()
 	for range 4 {
 		_, err := l.CopyFrom(current, 1<<20)
 		require.NoError(t, err)
@@ -571,7 +571,7 @@ func TestAPromotedFutureLogKeepsTheRemoteStateThroughAPowerCut(t *testing.T) {
 	require.Equal(t, "/other", l.ParentDir())
 	check(l)
 	for op, last := first, disk.Ops(); op <= last; op++ {
-		for _, a := range vfs.Adversaries {
+		for _, a := range vfstest.Adversaries {
 			after := openManager(t, disk.Image(op, a, uint64(op)), tieredConfig(), m.clock, "/data", "/other")
 			check(after.log())
 			require.NoError(t, after.Close())
@@ -618,7 +618,7 @@ func TestTheStartOffsetOfATieredLogIsCheckedAtStartup(t *testing.T) {
 func TestTieringIsTurnedOnAfterAKillThatFollowedAFullTruncation(t *testing.T) {
 	disk, m, l := tieredLog(t, smallConfig())
 	require.NoError(t, l.TruncateFullyAndStartAt(50, 50))
-	l = openManager(t, disk.Image(disk.Ops(), vfs.Everything, 0), tieredConfig(), m.clock, "/data").log()
+	l = openManager(t, disk.Image(disk.Ops(), vfstest.Everything, 0), tieredConfig(), m.clock, "/data").log()
 	requireOffsets(t, l, 50, 50, 50)
 }
 
@@ -688,7 +688,7 @@ func TestALogThatIsNoLongerTieredKeepsOrDropsItsRemoteOffsets(t *testing.T) {
 	requireOffsets(t, l, 20, 20, 40)
 	require.False(t, l.tiered() || l.tier.markedTiered())
 	for op, last := first, disk.Ops(); op <= last; op++ {
-		for _, a := range vfs.Adversaries {
+		for _, a := range vfstest.Adversaries {
 			after := openManager(t, disk.Image(op, a, uint64(op)), dropped, m.clock, "/data")
 			require.NoError(t, after.log().applyRetention(m.clock.at.UnixMilli()))
 			requireOffsets(t, after.log(), 20, 20, 40)
@@ -711,7 +711,7 @@ func TestARecordFromTheFutureDoesNotStopLocalRetention(t *testing.T) {
 	for tiered, want := range map[bool]int64{true: 1, false: 0} {
 		c := tieredConfig()
 		c.Tiered, c.RetentionMs = tiered, 1000
-		m := openManager(t, vfs.NewCrashFS(), c, newClock(), "/data")
+		m := openManager(t, vfstest.NewCrashFS(), c, newClock(), "/data")
 		l := m.log()
 		b := record.Batch(batchSpec{size: 100, ts: m.clock.at.AddDate(1, 0, 0).UnixMilli()}.build(t))
 		_, err := l.AppendAsFollower(b)

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/record"
 )
@@ -31,7 +31,7 @@ func TestBR050RetentionByRecordTime(t *testing.T) {
 			clk := &clock{at: clk.at}
 			cfg := smallConfig()
 			cfg.RetentionMs, cfg.SegmentMs = 60_000, 10_000
-			l := openManager(t, vfs.NewCrashFS(), cfg, clk, "/data").log()
+			l := openManager(t, vfstest.NewCrashFS(), cfg, clk, "/data").log()
 			produce(t, l, batchSpec{ts: c.ts})
 			require.NoError(t, roll(l))
 			produce(t, l, batchSpec{ts: now})
@@ -55,7 +55,7 @@ func TestBR050TimestampsOutOfBoundsAreRefusedRecordByRecord(t *testing.T) {
 	now := clk.at.UnixMilli()
 	c := smallConfig()
 	c.TimestampBefore, c.TimestampAfter = 3600_000, 3600_000
-	l := openManager(t, vfs.NewCrashFS(), c, clk, "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), c, clk, "/data").log()
 	b := record.NewBuilder(record.BuilderOptions{})
 	for _, ts := range []int64{now, now - 3600_001, now, now + 3600_001} {
 		b.Append(ts, nil, []byte("x"))
@@ -82,7 +82,7 @@ func TestBR005TimesAreFoundExactlyWhateverTheCodec(t *testing.T) {
 	for codec := record.None; codec <= record.Zstd; codec++ {
 		for _, damage := range []string{"", fileformat.IndexSuffix, fileformat.TimeIndexSuffix} {
 			t.Run(fmt.Sprintf("%s without %s", codec, damage), func(t *testing.T) {
-				fs, clk := vfs.NewCrashFS(), newClock()
+				fs, clk := vfstest.NewCrashFS(), newClock()
 				c := smallConfig()
 				c.IndexInterval = 100
 				c.RetentionMs = -1
@@ -114,7 +114,7 @@ func TestBR005TimesAreFoundExactlyWhateverTheCodec(t *testing.T) {
 
 func TestMaxTimestampLookupReturnsTheExactRecord(t *testing.T) {
 	for codec := record.None; codec <= record.Zstd; codec++ {
-		l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+		l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 		_, _, _, found, err := l.MaxTimestampOffset()
 		require.NoError(t, err)
 		require.False(t, found)

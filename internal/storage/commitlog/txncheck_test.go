@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/inspect"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -81,7 +82,7 @@ func TestMissingTxnIndexEntriesAreRebuiltBeforeTheirRecordsAreServed(t *testing.
 	for name, damage := range txnIndexDamages {
 		for _, clean := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, clean stop %v", name, clean), func(t *testing.T) {
-				disk := vfs.NewCrashFS()
+				disk := vfstest.NewCrashFS()
 				m := openManager(t, disk, smallConfig(), newClock(), "/data")
 				l := m.log()
 				aborted, end := writeInterleavedTxns(t, l), l.EndOffset()
@@ -128,7 +129,7 @@ func holdsRecordsOf(t *testing.T, l *Log, offset int64, a fileformat.AbortedTxn)
 }
 
 func TestTheTxnIndexCheckScansOnlyWhatIsRead(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	for seq := range int32(100) {
 		appendTransactional(t, m.log(), 1, seq)
@@ -149,7 +150,7 @@ func TestTheTxnIndexCheckScansOnlyWhatIsRead(t *testing.T) {
 }
 
 func TestTheCleanerDoesNotTakeAbortedRecordsForCommittedWhenTheTxnIndexIsLost(t *testing.T) {
-	disk := vfs.NewCrashFS()
+	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, smallConfig(), newClock(), "/data")
 	l := m.log()
 	write := func(pid int64, typ record.ControlType) {
@@ -185,7 +186,7 @@ func TestTheCleanerDoesNotTakeAbortedRecordsForCommittedWhenTheTxnIndexIsLost(t 
 func TestVerifyReportsMissingTxnIndexEntries(t *testing.T) {
 	for name, damage := range txnIndexDamages {
 		for _, start := range []int64{0, 60} {
-			disk := vfs.NewCrashFS()
+			disk := vfstest.NewCrashFS()
 			m := openManager(t, disk, smallConfig(), newClock(), "/data")
 			l := m.log()
 			writeInterleavedTxns(t, l)

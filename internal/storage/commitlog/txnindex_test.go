@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"barnabas/internal/host/vfs"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
 	"barnabas/internal/storage/commitlog/internal/segment"
@@ -15,7 +15,7 @@ import (
 )
 
 func TestALaggingReaderGetsOnlyTheAbortedTransactionsOfItsBatches(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), smallConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	// Producer 2's transaction stays open during half of producer 1's, across several segments.
 	appendTransactional(t, l, 2, 0)
 	for seq := range int32(600) {
@@ -45,7 +45,7 @@ func TestALaggingReaderGetsOnlyTheAbortedTransactionsOfItsBatches(t *testing.T) 
 }
 
 func TestAnAbortNeitherCopiesNorChangesTheListThatReadersHold(t *testing.T) {
-	l := openManager(t, vfs.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
+	l := openManager(t, vfstest.NewCrashFS(), DefaultConfig(), newClock(), "/data").log()
 	abort := func(pid int64) []fileformat.AbortedTxn {
 		appendTransactional(t, l, pid, 0)
 		require.NoError(t, endTxn(t, l, pid, record.Abort, 0))
@@ -65,7 +65,7 @@ func TestAnAbortNeitherCopiesNorChangesTheListThatReadersHold(t *testing.T) {
 }
 
 func TestAReaderOfADeletedSegmentGetsItsAbortedTransactions(t *testing.T) {
-	fs, clk := vfs.NewCrashFS(), newClock()
+	fs, clk := vfstest.NewCrashFS(), newClock()
 	m := openManager(t, fs, smallConfig(), clk, "/data")
 	appendTransactional(t, m.log(), 1, 0)
 	require.NoError(t, endTxn(t, m.log(), 1, record.Abort, 0))
@@ -101,7 +101,7 @@ func TestACorruptTransactionIndexIsRebuiltOnFirstUse(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fs := vfs.NewCrashFS()
+			fs := vfstest.NewCrashFS()
 			m := openManager(t, fs, smallConfig(), newClock(), "/data")
 			l := m.log()
 			appendTransactional(t, l, 1, 0)
@@ -130,7 +130,7 @@ func TestACorruptTransactionIndexIsRebuiltOnFirstUse(t *testing.T) {
 func TestAbortedTransactionsStayAbortedWhenAllIndexesAreDeleted(t *testing.T) {
 	for _, gone := range [][]string{{"index"}, {"index", fileformat.SnapshotSuffix}} {
 		for _, clean := range []bool{true, false} {
-			disk := vfs.NewCrashFS()
+			disk := vfstest.NewCrashFS()
 			m := openManager(t, disk, smallConfig(), newClock(), "/data")
 			l := m.log()
 			appendTransactional(t, l, 1, 0)

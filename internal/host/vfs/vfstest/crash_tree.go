@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"io/fs"
@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -68,7 +69,7 @@ func (t *tree) find(name string) (int, error) {
 	at := rootNode
 	for _, part := range split(name) {
 		if !t.nodes[at].dir {
-			return 0, errNotDir
+			return 0, syscall.ENOTDIR
 		}
 		id, ok := t.lookup(at, part)
 		if !ok {
@@ -82,10 +83,10 @@ func (t *tree) find(name string) (int, error) {
 // parent finds the directory that name lies in.
 func (t *tree) parent(name string) (dir int, base string, err error) {
 	if name == "/" {
-		return 0, "", errInvalid
+		return 0, "", syscall.EINVAL
 	}
 	if dir, err = t.find(path.Dir(name)); err == nil && !t.nodes[dir].dir {
-		err = errNotDir
+		err = syscall.ENOTDIR
 	}
 	return dir, path.Base(name), err
 }
@@ -100,13 +101,13 @@ func (t *tree) mayReplace(id, toDir int, toBase string) error {
 	old, ok := t.lookup(toDir, toBase)
 	switch {
 	case !ok && t.nodes[id].dir && t.contains(id, toDir):
-		return errInvalid
+		return syscall.EINVAL
 	case !ok:
 		return nil
 	case t.nodes[old].dir: // like package os, refuse to replace a directory even where the system allows it
 		return fs.ErrExist
 	case t.nodes[id].dir:
-		return errNotDir
+		return syscall.ENOTDIR
 	}
 	return nil
 }

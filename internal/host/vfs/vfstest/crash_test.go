@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/internal/host/vfs"
 )
 
 // dump lists a tree as text: directories, and files with their bytes.
@@ -31,7 +33,7 @@ func dump(t *testing.T, c *CrashFS, name string) string {
 	return s.String()
 }
 
-func write(t *testing.T, fs FS, name, data string) File {
+func write(t *testing.T, fs vfs.FS, name, data string) vfs.File {
 	t.Helper()
 	f := open(t, fs, name)
 	require.NoError(t, f.Append([]byte(data)))

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -8,7 +8,10 @@ import (
 	"path"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
+
+	"barnabas/internal/host/vfs"
 )
 
 // CrashFS is a file system in memory that models the page cache and the journal of a real one: what
@@ -148,12 +151,12 @@ func abs(name string) string {
 	return path.Clean(name) // it does not allocate for a clean path
 }
 
-func (c *CrashFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (c *CrashFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fail := func(err error) (File, error) { return nil, &fs.PathError{Op: "open", Path: name, Err: err} }
-	if flag&^openFlags != 0 {
-		return fail(ErrFlag)
+	fail := func(err error) (vfs.File, error) { return nil, &fs.PathError{Op: "open", Path: name, Err: err} }
+	if flag&^vfs.OpenFlags != 0 {
+		return fail(vfs.ErrFlag)
 	}
 	dir, base, err := c.now.parent(abs(name))
 	if err != nil {
@@ -166,7 +169,7 @@ func (c *CrashFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error
 	case exists && flag&(os.O_CREATE|os.O_EXCL) == os.O_CREATE|os.O_EXCL:
 		return fail(fs.ErrExist)
 	case exists && c.now.nodes[id].dir:
-		return fail(errIsDir)
+		return fail(syscall.EISDIR)
 	}
 	if !exists {
 		id = c.now.next
@@ -223,7 +226,7 @@ func (c *CrashFS) Remove(name string) error {
 		return &fs.PathError{Op: "remove", Path: name, Err: fs.ErrNotExist}
 	}
 	if len(c.now.nodes[id].entries) > 0 {
-		return &fs.PathError{Op: "remove", Path: name, Err: errNotEmpty}
+		return &fs.PathError{Op: "remove", Path: name, Err: syscall.ENOTEMPTY}
 	}
 	return c.do(change{Op: Op{Kind: OpRemove, Name: name}, dir: dir, base: base, node: id})
 }
@@ -269,7 +272,7 @@ func (c *CrashFS) MkdirAll(name string, perm fs.FileMode) error {
 			}
 		}
 		if !c.now.nodes[id].dir {
-			return &fs.PathError{Op: "mkdir", Path: walked, Err: errNotDir}
+			return &fs.PathError{Op: "mkdir", Path: walked, Err: syscall.ENOTDIR}
 		}
 		at = id
 	}
@@ -281,7 +284,7 @@ func (c *CrashFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	defer c.mu.Unlock()
 	id, err := c.now.find(abs(name))
 	if err == nil && !c.now.nodes[id].dir {
-		err = errNotDir
+		err = syscall.ENOTDIR
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
@@ -315,7 +318,7 @@ func (c *CrashFS) SyncDir(dir string) error {
 	defer c.mu.Unlock()
 	id, err := c.now.find(abs(dir))
 	if err == nil && !c.now.nodes[id].dir {
-		err = errNotDir
+		err = syscall.ENOTDIR
 	}
 	if err != nil {
 		return &fs.PathError{Op: "sync", Path: dir, Err: err}
@@ -323,7 +326,7 @@ func (c *CrashFS) SyncDir(dir string) error {
 	return c.do(change{Op: Op{Kind: OpSyncDir, Name: dir}, node: id})
 }
 
-func (c *CrashFS) Lock(name string) (Lock, error) {
+func (c *CrashFS) Lock(name string) (vfs.Lock, error) {
 	f, err := c.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return nil, err
@@ -331,7 +334,7 @@ func (c *CrashFS) Lock(name string) (Lock, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.locks[abs(name)] {
-		return nil, fmt.Errorf("%s: %w", name, ErrLocked)
+		return nil, fmt.Errorf("%s: %w", name, vfs.ErrLocked)
 	}
 	c.locks[abs(name)] = true
 	return &crashLock{c: c, name: abs(name), f: f}, nil
@@ -340,7 +343,7 @@ func (c *CrashFS) Lock(name string) (Lock, error) {
 type crashLock struct {
 	c    *CrashFS
 	name string
-	f    File
+	f    vfs.File
 }
 
 // Identity implements Lock: a simulated disk has no file identities.

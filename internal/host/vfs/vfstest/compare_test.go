@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"barnabas/internal/host/vfs"
 )
 
 // fsPair runs the same calls on a temporary directory of the real file system and on a CrashFS, and
@@ -25,7 +27,7 @@ type fsPair struct {
 	trace []string
 }
 
-type filePair struct{ os, crash File }
+type filePair struct{ os, crash vfs.File }
 
 // errorClass reduces an error to what a caller can act on, without file names or message text.
 func errorClass(err error) string {
@@ -39,7 +41,7 @@ func errorClass(err error) string {
 		return "exists"
 	case errors.Is(err, fs.ErrClosed):
 		return "closed"
-	case errors.Is(err, ErrFlag):
+	case errors.Is(err, vfs.ErrFlag):
 		return "flag"
 	case errors.As(err, &no):
 		return no.Error()
@@ -93,7 +95,7 @@ func (w *fsPair) step(rng *rand.Rand) {
 				flag |= extra
 			}
 		}
-		f1, err1 := OS.OpenFile(at, flag, 0o644)
+		f1, err1 := vfs.OS.OpenFile(at, flag, 0o644)
 		f2, err2 := w.crash.OpenFile(name, flag, 0o644)
 		w.requireSameError(fmt.Sprintf("open %s %x", name, flag), err1, err2)
 		if err1 == nil {
@@ -101,24 +103,24 @@ func (w *fsPair) step(rng *rand.Rand) {
 		}
 	case 3:
 		to := w.name(rng)
-		w.requireSameError("rename "+name+" "+to, OS.Rename(at, filepath.Join(w.root, to)), w.crash.Rename(name, to))
+		w.requireSameError("rename "+name+" "+to, vfs.OS.Rename(at, filepath.Join(w.root, to)), w.crash.Rename(name, to))
 	case 4:
-		w.requireSameError("remove "+name, OS.Remove(at), w.crash.Remove(name))
+		w.requireSameError("remove "+name, vfs.OS.Remove(at), w.crash.Remove(name))
 	case 5:
 		if rng.IntN(4) == 0 {
-			w.requireSameError("removeall "+name, OS.RemoveAll(at), w.crash.RemoveAll(name))
+			w.requireSameError("removeall "+name, vfs.OS.RemoveAll(at), w.crash.RemoveAll(name))
 		}
 	case 6:
-		w.requireSameError("mkdirall "+name, OS.MkdirAll(at, 0o755), w.crash.MkdirAll(name, 0o755))
+		w.requireSameError("mkdirall "+name, vfs.OS.MkdirAll(at, 0o755), w.crash.MkdirAll(name, 0o755))
 	case 7:
-		i1, err1 := OS.Stat(at)
+		i1, err1 := vfs.OS.Stat(at)
 		i2, err2 := w.crash.Stat(name)
 		w.requireSameError("stat "+name, err1, err2)
 		if err1 == nil {
 			w.sameInfo(i1, i2)
 		}
 	case 8:
-		_, err1 := OS.ReadDir(at)
+		_, err1 := vfs.OS.ReadDir(at)
 		_, err2 := w.crash.ReadDir(name)
 		w.requireSameError("readdir "+name, err1, err2)
 	}
@@ -168,7 +170,7 @@ func (w *fsPair) sameInfo(a, b fs.FileInfo) {
 }
 
 func (w *fsPair) compareTrees(name string) {
-	d1, err := OS.ReadDir(filepath.Join(w.root, name))
+	d1, err := vfs.OS.ReadDir(filepath.Join(w.root, name))
 	require.NoError(w.t, err)
 	d2, err := w.crash.ReadDir(name)
 	require.NoError(w.t, err)
@@ -188,12 +190,43 @@ func (w *fsPair) compareTrees(name string) {
 }
 
 // read returns the bytes of a file.
-func read(t *testing.T, fs FS, name string) string {
+func read(t *testing.T, fs vfs.FS, name string) string {
 	t.Helper()
 	f, err := fs.OpenFile(name, os.O_RDONLY, 0)
 	require.NoError(t, err)
 	defer f.Close()
-	p, err := NewRange(f, 0, f.Size(), nil).ReadAll()
+	p, err := vfs.NewRange(f, 0, f.Size(), nil).ReadAll()
 	require.NoError(t, err)
 	return string(p)
+}
+
+func TestLockHasOneHolder(t *testing.T) {
+	for _, fs := range []vfs.FS{vfs.OS, NewCrashFS()} {
+		dir := t.TempDir()
+		require.NoError(t, fs.MkdirAll(dir, 0o755))
+		name := filepath.Join(dir, ".lock")
+		l, err := fs.Lock(name)
+		require.NoError(t, err)
+		_, err = fs.Lock(name)
+		require.ErrorIs(t, err, vfs.ErrLocked)
+		_, err = fs.Lock(name)
+		require.ErrorIs(t, err, vfs.ErrLocked, "a failed attempt must not free it")
+		require.NoError(t, l.Close())
+		l, err = fs.Lock(name)
+		require.NoError(t, err)
+		require.NoError(t, l.Close())
+	}
+}
+
+func TestARangeOfACrashFSHasNoOSFile(t *testing.T) {
+	require.Nil(t, vfs.NewRange(open(t, NewCrashFS(), "/x"), 0, 0, nil).OSFile())
+}
+
+func open(t *testing.T, fs vfs.FS, name string) vfs.File {
+	t.Helper()
+	f, err := fs.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	require.NoError(t, err)
+	// the error is ignored, since some tests close the file themselves
+	t.Cleanup(func() { f.Close() })
+	return f
 }

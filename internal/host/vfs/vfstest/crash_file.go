@@ -1,14 +1,15 @@
-package vfs
+package vfstest
 
 import (
 	"fmt"
 	"io"
 	"io/fs"
+	"syscall"
 
 	"barnabas/internal/host/pagecache"
 )
 
-// crashFile is a handle. Like osFile it tracks the end of the file itself.
+// crashFile is a handle. Like a file of vfs.OS, it tracks the end of the file itself.
 type crashFile struct {
 	c             *CrashFS
 	name          string
@@ -59,7 +60,7 @@ func (f *crashFile) check(op string, allowed bool) error {
 	case f.closed:
 		return &fs.PathError{Op: op, Path: f.name, Err: fs.ErrClosed}
 	case !allowed:
-		return &fs.PathError{Op: op, Path: f.name, Err: errBadFile}
+		return &fs.PathError{Op: op, Path: f.name, Err: syscall.EBADF}
 	}
 	return nil
 }
@@ -82,7 +83,7 @@ func (f *crashFile) ReadAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	if off < 0 {
-		return 0, &fs.PathError{Op: "readat", Path: f.name, Err: errInvalid}
+		return 0, &fs.PathError{Op: "readat", Path: f.name, Err: syscall.EINVAL}
 	}
 	data := f.c.now.nodes[f.node].data
 	if off >= int64(len(data)) {
@@ -110,7 +111,7 @@ func (f *crashFile) write(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	if off < 0 {
-		return 0, &fs.PathError{Op: "writeat", Path: f.name, Err: errInvalid}
+		return 0, &fs.PathError{Op: "writeat", Path: f.name, Err: syscall.EINVAL}
 	}
 	if len(p) == 0 {
 		return 0, nil
@@ -158,7 +159,7 @@ func (f *crashFile) truncate(size int64) error {
 		return &fs.PathError{Op: "truncate", Path: f.name, Err: fs.ErrClosed}
 	}
 	if !f.writes || size < 0 {
-		return &fs.PathError{Op: "truncate", Path: f.name, Err: errInvalid}
+		return &fs.PathError{Op: "truncate", Path: f.name, Err: syscall.EINVAL}
 	}
 	if size != int64(len(f.c.now.nodes[f.node].data)) {
 		if err := f.c.do(change{Op: Op{Kind: OpTruncate, Name: f.name, Offset: size}, node: f.node}); err != nil {
