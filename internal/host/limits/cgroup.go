@@ -48,15 +48,32 @@ func memoryHigh(root fs.FS) uint64 {
 	}
 }
 
+// cgroupV2 is the key of cgroup v2 in cgroupPaths. Its line names no controller.
+const cgroupV2 = ""
+
+// cgroupPaths returns the path of the process's cgroup for each controller.
+func cgroupPaths(root fs.FS) map[string]string {
+	text, _ := fs.ReadFile(root, "proc/self/cgroup") // only Linux has it
+	paths := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		fields := strings.SplitN(strings.TrimSuffix(line, "\n"), ":", 3) // id, controllers, path
+		if len(fields) < 3 {
+			continue
+		}
+		for controller := range strings.SplitSeq(fields[1], ",") {
+			paths[controller] = fields[2]
+		}
+	}
+	return paths
+}
+
 var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
 // findCgroup returns where cgroup v2 is mounted, and the process's cgroup as an absolute path within
 // that mount. A container may have only a part of the hierarchy mounted.
 func findCgroup(root fs.FS) (mountPoint, own string, found bool) {
-	memberships, _ := fs.ReadFile(root, "proc/self/cgroup") // other systems have neither file
+	full, isV2 := cgroupPaths(root)[cgroupV2]
 	mounts, _ := fs.ReadFile(root, "proc/self/mountinfo")
-	_, after, isV2 := strings.Cut("\n"+string(memberships), "\n0::")
-	full, _, _ := strings.Cut(after, "\n")
 	// A cgroup outside the process's cgroup namespace is shown as "/..", and is not mounted.
 	if !isV2 || strings.HasPrefix(full, "/..") {
 		return "", "", false

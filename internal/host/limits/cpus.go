@@ -5,7 +5,6 @@ import (
 	"os"
 	"path"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -27,12 +26,13 @@ func usableCPUs(root fs.FS, cpus int) float64 {
 		return string(text) + " "
 	}
 	usable := float64(cpus)
-	for line := range strings.Lines(read("proc/self/cgroup")) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // id, controllers, path
-		if len(fields) < 3 || fields[1] != "" && !slices.Contains(strings.Split(fields[1], ","), "cpu") {
+	paths := cgroupPaths(root)
+	for _, controller := range []string{cgroupV2, "cpu"} {
+		own, found := paths[controller]
+		if !found {
 			continue
 		}
-		for group, more := path.Join("/", fields[2]), true; more; group, more = path.Dir(group), group != "/" {
+		for group, more := path.Join("/", own), true; more; group, more = path.Dir(group), group != "/" {
 			v1, v2 := path.Join("sys/fs/cgroup/cpu", group), path.Join("sys/fs/cgroup", group)
 			if limit := strings.Fields(read(v2, "cpu.max") + read(v1, "cpu.cfs_quota_us") + read(v1, "cpu.cfs_period_us")); len(limit) >= 2 {
 				quota, _ := strconv.ParseFloat(limit[0], 64) // "max" or -1 without a limit
