@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"barnabas/broker/lifecycle/startcheck"
-	"barnabas/broker/tiering/tieredstorage"
 	"barnabas/config"
 	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
@@ -15,7 +14,3 @@ import (
 func Check(ctx context.Context, v *config.Values, zk *zkstate.Client, r *preflight.Report) {
 	startcheck.DryRun(ctx, v, zk, r)
 }
-
-// CheckTiering validates the rsm.config.* keys if tiered storage is enabled. It reads the files that
-// they name, and sends no request.
-func CheckTiering(v *config.Values) error { return tieredstorage.CheckConfig(v) }

@@ -83,13 +83,6 @@ func dirsOf(resp *kmsg.DescribeLogDirsResponse) []Dir {
 	return dirs
 }
 
-// AllDirs describes the log directories of all registered brokers. It fails if a broker does not
-// respond, since its replicas would be missing.
-func (c *Cluster) AllDirs(ctx context.Context) (map[int32][]Dir, error) {
-	s, err := c.allStorage(ctx)
-	return s.dirs, err
-}
-
 func (c *Cluster) allStorage(ctx context.Context) (storage, error) {
 	brokers, _, err := c.Brokers(ctx)
 	if err != nil {
@@ -100,12 +93,6 @@ func (c *Cluster) allStorage(ctx context.Context) (storage, error) {
 		return storage{}, fmt.Errorf("the log directories of broker %d: %w", id, failures[id])
 	}
 	return s, nil
-}
-
-// TopicSizes returns each topic's size in bytes, summed over all replicas.
-func (c *Cluster) TopicSizes(ctx context.Context) (map[string]int64, error) {
-	all, err := c.AllDirs(ctx)
-	return SizesByTopic(all), err
 }
 
 // SizesByTopic sums the replicas in the brokers' log directories.

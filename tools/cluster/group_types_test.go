@@ -187,7 +187,7 @@ func (s *subject) results() (names []string) {
 	}
 	s.snapshot.Groups = map[string][]cluster.GroupPartition{"g": {p}}
 	s.snapshot.GroupStates = map[string]string{"g": s.state}
-	found, _ := health.Doctor(s.snapshot, "h:1")
+	found, _ := health.Diagnose(s.snapshot, health.Connection{Bootstrap: "h:1"})
 	for _, f := range found {
 		names = append(names, "finding "+f.Rule)
 	}

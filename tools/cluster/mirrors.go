@@ -113,17 +113,13 @@ func (c *Cluster) readMirrors(ctx context.Context, s *Snapshot) {
 	}
 }
 
-// ChangeMirror sends a command to the controller, and again while that changes or does not respond.
-// A refusal is an error, and comes with its result.
-func (c *Cluster) ChangeMirror(ctx context.Context, command mirrorstate.Command) (*mirrorstate.Result, error) {
-	return c.ChangeMirrorWithProgress(ctx, command, func(string) {})
-}
-
 // electionTime is how long a wait for a controller needs no explanation.
 const electionTime = 5 * time.Second
 
-// ChangeMirrorWithProgress is ChangeMirror, and says once that it waits if there is no controller.
-func (c *Cluster) ChangeMirrorWithProgress(ctx context.Context, command mirrorstate.Command, progress func(string)) (*mirrorstate.Result, error) {
+// ChangeMirror sends a command to the controller, and again while that changes or does not respond.
+// A refusal is an error, and comes with its result.
+// If there is no controller, it tells progress once that it waits.
+func (c *Cluster) ChangeMirror(ctx context.Context, command mirrorstate.Command, progress func(string)) (*mirrorstate.Result, error) {
 	if err := command.Validate(); err != nil {
 		return nil, err
 	}

@@ -193,15 +193,6 @@ func (t *Traffic) markPartialZerosUnknown() {
 	}
 }
 
-// Clears estimates the time until the lag is 0 at the current rate.
-func (t Traffic) Clears() (time.Duration, bool) {
-	if t.Lag <= 0 || !t.LagRate.Known || t.LagRate.PerSecond >= 0 {
-		return 0, t.Lag == 0
-	}
-	const longest = 365 * 24 * time.Hour
-	return time.Duration(min(float64(t.Lag)/-t.LagRate.PerSecond, longest.Seconds()) * float64(time.Second)), true
-}
-
 // partitionDeltas holds the per-partition rates between two readings.
 type partitionDeltas struct {
 	before, after *Reading

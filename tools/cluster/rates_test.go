@@ -32,12 +32,6 @@ func TestRatesAreComputedFromTwoReadings(t *testing.T) {
 	}, brokers)
 	require.Len(t, groups, 1)
 	assert.Equal(t, Traffic{Name: "g", Messages: known(6), BytesOut: known(60), Size: -1, Lag: 120, LagRate: known(4)}, groups[0])
-	_, clears := groups[0].Clears()
-	assert.False(t, clears, "it falls behind")
-	in, clears := Traffic{Lag: 100, LagRate: known(-5)}.Clears()
-	assert.Equal(t, []any{20 * time.Second, true}, []any{in, clears})
-	_, clears = Traffic{Lag: -1, LagRate: known(-5)}.Clears()
-	assert.False(t, clears)
 }
 
 func TestRatesAreUnknownWhereAReadingLacksData(t *testing.T) {

@@ -35,69 +35,6 @@ func (e *RefusedError) Error() string {
 // Unwrap returns the errors of the partitions.
 func (e *RefusedError) Unwrap() []error { return slices.Collect(maps.Values(e.Partitions)) }
 
-// StartMoves starts partition reassignments. Unless additional is set, it fails while other
-// reassignments are running. If it returns a RefusedError, the partitions that the error does not
-// list were started.
-//
-// rate throttles the new and the running reassignments, in bytes per second; a negative rate sets
-// no throttle. If no reassignment starts, StartMoves removes the throttle again; otherwise the
-// caller has to call Unthrottle when they end. unreachable lists the brokers that could not be
-// throttled because they are not registered.
-func (c *Cluster) StartMoves(ctx context.Context, targets plan.Assignment, rate int64, additional bool) (unreachable []int32, err error) {
-	active, err := c.Moves(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if len(active) > 0 && !additional {
-		return nil, fmt.Errorf("reassignments of %d partitions are already running", len(active))
-	}
-	now, err := c.Admissible(ctx, targets)
-	if err != nil {
-		return nil, err
-	}
-	if rate >= 0 {
-		unreachable, err = c.applyThrottle(ctx, ThrottlingOf(active, targets, now), rate)
-		if err != nil {
-			return unreachable, errors.Join(err, c.Unthrottle(ctx, topicsIn(targets)))
-		}
-	}
-	failed, err := c.Reassign(ctx, targets.Partitions(), targets)
-	if err == nil && len(failed) > 0 {
-		err = &RefusedError{failed}
-	}
-	if err != nil && rate >= 0 {
-		err = errors.Join(err, c.Unthrottle(ctx, topicsIn(targets)))
-	}
-	return unreachable, err
-}
-
-// Admissible checks that the partitions in targets and the brokers that they would move to exist.
-// It returns the partitions' current assignment.
-func (c *Cluster) Admissible(ctx context.Context, targets plan.Assignment) (plan.Assignment, error) {
-	alive, _, err := c.Brokers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	now, failed, err := c.Replicas(ctx, topicsIn(targets))
-	if err != nil {
-		return nil, err
-	}
-	for _, topic := range slices.Sorted(maps.Keys(failed)) {
-		return nil, fmt.Errorf("topic %s: %w", topic, failed[topic])
-	}
-	for _, p := range targets.Partitions() {
-		if _, there := now[p]; !there {
-			return nil, &NotFoundError{Kind: "partition", Name: p.String()}
-		}
-		for _, id := range targets[p] {
-			if !slices.Contains(now[p], id) && !slices.ContainsFunc(alive, func(b Broker) bool { return b.ID == id }) {
-				return nil, &NotFoundError{Kind: "broker", Name: strconv.Itoa(int(id))}
-			}
-		}
-	}
-	return now, nil
-}
-
 func topicsIn(targets plan.Assignment) []string {
 	var names []string
 	for _, p := range targets.Partitions() {

@@ -83,13 +83,6 @@ func WithoutEffect(report func(keys []string)) ParseOption {
 	return func(r *parseRules) { r.withoutEffect = report }
 }
 
-// SystemProperties looks up the keys that the file does not set in Java system properties. The
-// function of returns a property's value, or "" if it is unset. Unlike JavaOptions, this option
-// cannot list the properties, so it misses authProvider.N and superUser.
-func SystemProperties(of func(name string) string) ParseOption {
-	return func(r *parseRules) { r.property = of }
-}
-
 // Standalone runs the server standalone even if the file lists an ensemble. It is for test suites
 // that write such files. The listed servers then share no data.
 func Standalone() ParseOption { return func(r *parseRules) { r.standalone = true } }

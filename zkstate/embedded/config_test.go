@@ -129,8 +129,8 @@ func TestAConfigFileMayHaveABOMAndCRLF(t *testing.T) {
 }
 
 func TestSystemPropertiesApplyToKeysMissingFromTheFile(t *testing.T) {
-	set := map[string]string{"zookeeper.extendedTypesEnabled": "true", "zookeeper.4lw.commands.whitelist": "*"}
-	c, err := parse(t, "dataDir=d\nclientPort=1\n4lw.commands.whitelist=ruok", SystemProperties(func(name string) string { return set[name] }))
+	const options = "-Dzookeeper.extendedTypesEnabled=true -Dzookeeper.4lw.commands.whitelist=*"
+	c, err := parse(t, "dataDir=d\nclientPort=1\n4lw.commands.whitelist=ruok", JavaOptions(options))
 	require.NoError(t, err)
 	require.True(t, c.ExtendedTypes)
 	require.Equal(t, []string{"ruok"}, c.FourLetterWhitelist)

@@ -224,8 +224,9 @@ func checkTopicCommands(p *previewer, c *cluster.Cluster, topic string) {
 		for _, replicas := range swapped {
 			slices.Reverse(replicas)
 		}
-		_, err := p.admin.StartMoves(p.Context(), swapped, -1, true)
+		refusals, err := p.admin.Reassign(p.Context(), swapped.Partitions(), swapped)
 		require.NoError(p, err)
+		require.Empty(p, refusals)
 		awaitValue(p, swapped, func(ctx context.Context) (plan.Assignment, error) { return p.admin.AwaitReplicas(ctx, swapped) })
 		cluster.Eventually(p.T, patience, func(t *assert.CollectT) {
 			form := hiddenInputs(p.request("/do/create-topic", nil))

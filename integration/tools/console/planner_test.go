@@ -156,8 +156,9 @@ func TestRaiseAReplicationFactorFromOneToThree(t *testing.T) {
 	previewPlan(b, url, "rf", "factor", "3", "topics", "raised")
 	first := plan.Partition{Topic: "raised"}
 	moved := plan.Assignment{first: {replicasOf(t, a, "raised")[first][0]%3 + 1}}
-	_, err := a.StartMoves(t.Context(), moved, -1, true)
+	refusals, err := a.Reassign(t.Context(), moved.Partitions(), moved)
 	require.NoError(t, err)
+	require.Empty(t, refusals)
 	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		now, err := a.AwaitReplicas(context.Background(), moved)
 		require.NoError(t, err)

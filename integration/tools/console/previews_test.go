@@ -119,8 +119,9 @@ func fillForPreviews(t *testing.T, c *cluster.Cluster) {
 	for _, replicas := range swapped {
 		slices.Reverse(replicas)
 	}
-	_, err = a.StartMoves(ctx, swapped, -1, true)
+	refusals, err := a.Reassign(ctx, swapped.Partitions(), swapped)
 	require.NoError(t, err)
+	require.Empty(t, refusals)
 	cluster.Eventually(t, patience, func(t *assert.CollectT) {
 		now, err := a.AwaitReplicas(context.Background(), swapped)
 		require.NoError(t, err)

@@ -131,12 +131,6 @@ func (t *Topic) StateAt(leaderEpoch int32) State {
 	return t.State
 }
 
-// RealignmentOf returns the offset at which a log may end instead.
-func (t *Topic) RealignmentOf(partition int32, end int64, latestEpoch int32) (to int64, found bool) {
-	r, found := t.FindRealignment(partition, end, latestEpoch)
-	return r.To, found
-}
-
 // FindRealignment returns the realignment that applies to a log.
 func (t *Topic) FindRealignment(partition int32, end int64, latestEpoch int32) (_ Realignment, found bool) {
 	i := slices.IndexFunc(t.Realignments, func(r Realignment) bool {

@@ -78,8 +78,8 @@ func TestAFaultIsAsUrgentAsItsWorstEffect(t *testing.T) {
 	}
 	assert.Equal(t, []string{"failed_log_dirs-1", "offline_partitions-1 failed_log_dirs-1", "damaged_records-1", "single_replica-1"}, got)
 	assert.Len(t, Roots(list), 3)
-	assert.Equal(t, Critical, Worst(Roots(Of(list, Topic("t")))))
-	assert.Equal(t, Severity(""), Worst(Of(list, Broker(1))))
+	assert.Equal(t, Critical, Worst(Roots(NewIndex(list).Of(Topic("t")))))
+	assert.Equal(t, Severity(""), Worst(NewIndex(list).Of(Broker(1))))
 }
 
 func TestJoiningDoesNoIO(t *testing.T) { purecore.Check(t, ".") }

@@ -119,9 +119,6 @@ func (x Index) Of(subjects ...Subject) (found []Finding) {
 	return found
 }
 
-// Of is Index.Of for one lookup.
-func Of(list []Finding, subjects ...Subject) []Finding { return NewIndex(list).Of(subjects...) }
-
 // explanation returns the position of the first finding that explains the one at i, or -1. Everything
 // that the finding blames must be explained, or a second fault would hide beneath the first.
 func (x Index) explanation(i int) int {

@@ -69,7 +69,7 @@ func TestFindingsLeadWithTheCauseAndNameTheirPartitions(t *testing.T) {
 			s := healthyCluster()
 			s.Groups, s.Brokers = nil, slices.Clone(s.Brokers)
 			c.damage(s, s.Topics[1].Partitions)
-			found, _ := Doctor(s, "h:9092")
+			found, _ := diagnoseAt(s, "h:9092")
 			require.GreaterOrEqual(t, len(found), len(c.want))
 			for i, want := range c.want {
 				assert.Equal(t, want, found[i].Summary)

@@ -20,11 +20,11 @@ func TestOwnToolsGiveNoWarning(t *testing.T) {
 	}
 	s := healthyCluster()
 	s.Clients = viewOf(denied("barnabas"), denied("barnabas-console"), denied("barnabas-backup"))
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	assert.Equal(t, []string{"note client_denied"}, rules(found))
 
 	s.Clients = viewOf(denied("barnabas"), denied("shop"))
-	found, _ = Doctor(s, "h:1")
+	found, _ = diagnoseAt(s, "h:1")
 	assert.Equal(t, []string{"warning client_denied", "note client_denied"}, rules(found))
 	assert.Contains(t, found[0].Summary, "client shop")
 }

@@ -18,7 +18,7 @@ func TestDoctorNamesTheBrokersThatAnElectionWaitsFor(t *testing.T) {
 	orders[0].Adding = []int32{3}
 	// Partition 1 is offline for the usual reason: its only ISR member is down.
 	orders[1].Leader, orders[1].LeaderAlive, orders[1].ISR = -1, false, []int32{2}
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	found = slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Rule != "election_waits_for_replicas" })
 	require.Len(t, found, 1)
 	assert.Equal(t, []string{"orders-0"}, found[0].Subjects)

@@ -24,7 +24,7 @@ func snapshotWithScrubbers() *cluster.Snapshot {
 }
 
 func TestABrokerWithoutAScrubIsHealthy(t *testing.T) {
-	found, _ := Doctor(snapshotWithScrubbers(), "h:9092")
+	found, _ := diagnoseAt(snapshotWithScrubbers(), "h:9092")
 	assert.Empty(t, found)
 }
 
@@ -33,7 +33,7 @@ func TestDamageIsCriticalUntilItIsRepaired(t *testing.T) {
 	lost := extension.DamagedRange{Topic: "orders", Partition: 1, From: 100, To: 200, File: "/d/orders-1/0.log", Cause: "CRC mismatch", NoCopy: true}
 	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.DamagedRange{lost, {Topic: "orders", From: 5, To: 6, File: "f", Cause: "c"}}, 5
 	s.Damage[2].Ranges, s.Damage[2].Unrepaired = []extension.DamagedRange{lost}, 1
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	require.Equal(t, []string{"critical damaged_records_no_copy", "critical damaged_records"}, rules(found))
 	assert.Equal(t, []string{"orders-1 offsets 100-199 on broker 1 (/d/orders-1/0.log: CRC mismatch)", "orders-1 offsets 100-199 on broker 2 (/d/orders-1/0.log: CRC mismatch)"}, found[0].Subjects)
 	assert.Equal(t, []string{"barnabas log skip --bootstrap-server h:9092 --topic orders --partition 1 --offsets 100-199"}, found[0].Commands)
@@ -55,7 +55,7 @@ func TestDamageIsCriticalUntilItIsRepaired(t *testing.T) {
 func TestTheDoctorSaysThatARepairWaitsForSpace(t *testing.T) {
 	s := snapshotWithScrubbers()
 	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.DamagedRange{{Topic: "orders", From: 1, To: 2, NoSpace: true}}, 1
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	assert.Contains(t, found[0].Subjects[0], "the repair waits for disk space")
 	assert.Contains(t, found[0].Advice, "free disk space on broker 1")
 }
@@ -69,13 +69,13 @@ func TestTheDoctorSaysWhatTheQuarantineCanStillRepair(t *testing.T) {
 	} {
 		r.ReadError = readError
 		s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.DamagedRange{r}, 1
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		assert.Contains(t, found[0].Advice, advice)
 	}
 
 	s = snapshotWithScrubbers()
 	s.Damage[2].Dirs[0].Quarantine = extension.Quarantine{Bytes: 3000, LastCopyBytes: 1000, Largest: "/d/orders-0/quarantine"}
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	require.Equal(t, []string{"note quarantine_not_empty"}, rules(found))
 	assert.Equal(t, []string{"broker 2:/d (3.0 kB, of which 1.0 kB are truncated records that may exist on no replica; most in /d/orders-0/quarantine)"}, found[0].Subjects)
 }
@@ -95,7 +95,7 @@ func TestTheDoctorReportsAScrubberThatDoesNotCoverItsDisk(t *testing.T) {
 	} {
 		s := snapshotWithScrubbers()
 		c.change(s.Damage[2])
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		require.Equal(t, []string{c.rule}, rules(found))
 		assert.Equal(t, []string{c.subject}, found[0].Subjects)
 		assert.Equal(t, c.commands, found[0].Commands)
@@ -109,7 +109,7 @@ func TestAReassignmentToDamagedReplicasIsStalled(t *testing.T) {
 	s.Damage[1].Ranges, s.Damage[1].Unrepaired = []extension.DamagedRange{{Topic: "orders", From: 5, To: 6}}, 1
 	stalled := func(removing ...int32) string {
 		s.Moves = cluster.Moves{{Topic: "orders", ID: 0}: {Replicas: []int32{1, 2, 3}, Removing: removing}}
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		for _, f := range found {
 			if f.Rule == "reassignment_stalled" {
 				return f.Summary

@@ -19,12 +19,6 @@ import (
 	"barnabas/tools/diagnose/impact"
 )
 
-// Doctor calls Diagnose for a cluster whose commands need no connection flag other than
-// --bootstrap-server.
-func Doctor(s *cluster.Snapshot, server string) ([]finding.Finding, Counts) {
-	return Diagnose(s, Connection{Bootstrap: server})
-}
-
 // Diagnose returns the current problems that Examine finds, plus risks such as topics with a single
 // replica. It adds advice to each finding, and commands if they can fix it in the cluster's present
 // state.

@@ -30,7 +30,7 @@ func TestAFullDiskGetsACommandIfRetentionCanFreeIt(t *testing.T) {
 		s.Topics[1].Settings = map[string]string{"cleanup.policy": c.policy, "remote.storage.enable": c.tiered, "segment.bytes": "1073741824"}
 		s.Dirs[1] = []cluster.Dir{{Path: "/d", Total: 10 << 30, Usable: 100 << 20, Full: true,
 			Replicas: []cluster.DirReplica{{Partition: plan.Partition{Topic: "orders"}, Size: c.size}}}}
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		require.Equal(t, "disk_full", found[0].Rule, name)
 		require.Contains(t, found[0].Summary, "refuses produce requests", name)
 		require.Len(t, found[0].Commands, len(c.want), name)
@@ -48,7 +48,7 @@ func TestAFillingDiskIsAFindingWithAnEstimate(t *testing.T) {
 	process := &extension.Process{Disks: []extension.Disk{{Path: "/d", Usable: 61 << 20, Headroom: 60 << 20, Growth: 1 << 19, WindowMs: 30_000}}}
 	s.Liveness = map[int32]*extension.Liveness{1: {Process: process}}
 	filling := func() []finding.Finding {
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		return slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Rule != "disk_filling" })
 	}
 	require.Empty(t, filling(), "growth that has not lasted")
@@ -77,7 +77,7 @@ func TestNoElectionIsAdvisedForAFullOrDamagedPreferredReplica(t *testing.T) {
 	}
 	s.Dirs[1] = []cluster.Dir{{Path: "/d", Full: true, Replicas: []cluster.DirReplica{{Partition: plan.Partition{Topic: "orders"}}}}}
 	s.Damage = map[int32]*extension.StorageStatus{2: {Ranges: []extension.DamagedRange{{Topic: "orders", Partition: 1}}}}
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	var advised []string
 	for _, f := range found {
 		if f.Rule == "leaders_not_preferred" && len(f.Commands) > 0 {
@@ -94,7 +94,7 @@ func TestNoRecordsOfASmallTopicAreDeletedForALargeCompactedOne(t *testing.T) {
 	diagnose := func(orders, state int64) finding.Finding {
 		s.Dirs[1] = []cluster.Dir{{Path: "/d", Total: 10e9, Usable: 1e8, Full: true, Replicas: []cluster.DirReplica{
 			{Partition: plan.Partition{Topic: "orders"}, Size: orders}, {Partition: plan.Partition{Topic: "state"}, Size: state}}}}
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		return found[0]
 	}
 	f := diagnose(5e8, 9e9)

@@ -42,7 +42,7 @@ func rules(found []finding.Finding) (names []string) {
 }
 
 func TestAHealthyClusterHasNoFindings(t *testing.T) {
-	found, counts := Doctor(healthyCluster(), "h:9092")
+	found, counts := diagnoseAt(healthyCluster(), "h:9092")
 	assert.Empty(t, found)
 	assert.True(t, Healthy(found))
 	assert.Equal(t, Counts{Topics: 2, Partitions: 4}, counts)
@@ -153,7 +153,7 @@ func TestEachFaultHasItsFinding(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := healthyCluster()
 			c.damage(s)
-			found, _ := Doctor(s, "h:9092")
+			found, _ := diagnoseAt(s, "h:9092")
 			require.Equal(t, c.want, rules(found))
 			assert.Contains(t, found[0].Subjects, c.subject)
 			assert.Contains(t, strings.Join(slices.Concat(found[0].Commands, found[0].Inspect), "\n"), c.command)
@@ -170,7 +170,7 @@ func TestThrottlesOfARunningReassignmentAreNotLeftovers(t *testing.T) {
 	s.Throttles = map[int32][]cluster.Setting{2: {{Name: cluster.LeaderThrottleRate, Value: "1"}}}
 	for _, moves := range []cluster.Moves{nil, {{Topic: "orders", ID: 0}: {}}} {
 		s.Moves = moves
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		assert.NotContains(t, rules(found), "warning leftover_throttles")
 	}
 }
@@ -181,7 +181,7 @@ func TestOneBrokerCannotHaveTwoReplicas(t *testing.T) {
 	s.Views = map[int32]cluster.View{1: {Controller: 1, Brokers: s.Brokers}}
 	s.Topics = []cluster.Topic{{Name: "t", ReplicationFactor: 1, MinISR: 1, Partitions: []cluster.Partition{{Leader: 1, LeaderAlive: true, Replicas: []int32{1}, ISR: []int32{1}}}}}
 	s.Groups = nil
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	assert.Empty(t, found)
 }
 
@@ -190,14 +190,14 @@ func TestUnreadConfigsAreNotChecked(t *testing.T) {
 	for i := range s.Topics {
 		s.Topics[i].Settings, s.Topics[i].MinISR = nil, 0
 	}
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	assert.Empty(t, found)
 }
 
 func TestDoctorSuggestsMoreReplicasForTopicsBelowMinISR(t *testing.T) {
 	s := healthyCluster()
 	s.Topics[1].Partitions, s.Topics[1].ReplicationFactor = []cluster.Partition{{Leader: 1, LeaderAlive: true, Replicas: []int32{1}, ISR: []int32{1}}}, 1
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	require.Equal(t, []string{"critical under_min_isr_partitions", "warning single_replica"}, rules(found))
 	assert.Contains(t, found[0].Commands, "barnabas topic alter --bootstrap-server h:9092 --replication-factor 3 orders")
 }

@@ -44,7 +44,7 @@ func TestIdleMembersAreANote(t *testing.T) {
 		refunds.Name = "refunds"
 		s.Topics = append(s.Topics, refunds)
 		s.IdleMembers = map[string]members.Group{"g": c.group}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		require.Equal(t, []string{"note group_members_idle"}, rules(found))
 		assert.Contains(t, found[0].Summary, c.summary)
 		assert.Contains(t, found[0].Advice, c.advice)
@@ -58,7 +58,7 @@ func TestManyGroupsWithIdleMembersAreFolded(t *testing.T) {
 	for i := range 10 {
 		s.IdleMembers[fmt.Sprint("g", i)] = rangeGroup(4, "orders")
 	}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	folded := finding.Fold(finding.Roots(found))
 	require.Len(t, folded, 4)
 	assert.Equal(t, []string{"g3", "g4", "g5", "g6", "g7", "g8", "g9"}, folded[3].Subjects)

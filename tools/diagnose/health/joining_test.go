@@ -108,7 +108,7 @@ func TestOneFaultIsOneEntry(t *testing.T) {
 			for _, happen := range c.incidents {
 				happen(s)
 			}
-			found, _ := Doctor(s, "h:9092")
+			found, _ := diagnoseAt(s, "h:9092")
 			assert.Equal(t, c.want, outline(found))
 			for _, f := range found {
 				assert.NotEmpty(t, f.About, f.Rule)
@@ -125,12 +125,12 @@ func TestASubjectHasItsFindingsWithTheirCauses(t *testing.T) {
 	s := healthyCluster()
 	damageFrom(5)(s)
 	stallGroup(s)
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	both := []string{"damaged_records_no_copy group_stalled"}
-	assert.Equal(t, both, outline(finding.Of(found, finding.Group("g"))))
-	assert.Equal(t, both, outline(finding.Of(found, finding.Topic("orders"))))
-	assert.Equal(t, []string{"damaged_records_no_copy"}, outline(finding.Of(found, finding.Broker(1))))
-	assert.Empty(t, finding.Of(found, finding.Broker(2), finding.Partition("orders", 1), finding.Topic("__consumer_offsets")))
+	assert.Equal(t, both, outline(finding.NewIndex(found).Of(finding.Group("g"))))
+	assert.Equal(t, both, outline(finding.NewIndex(found).Of(finding.Topic("orders"))))
+	assert.Equal(t, []string{"damaged_records_no_copy"}, outline(finding.NewIndex(found).Of(finding.Broker(1))))
+	assert.Empty(t, finding.NewIndex(found).Of(finding.Broker(2), finding.Partition("orders", 1), finding.Topic("__consumer_offsets")))
 	assert.Contains(t, found[1].Summary, "It waits at the damaged offsets 5-6 of orders-0")
 }
 
@@ -138,7 +138,7 @@ func TestTheRemedyOfADeadBrokerWarnsOfItsLastCopies(t *testing.T) {
 	s := healthyCluster()
 	loseBroker3(s)
 	s.Moves = nil
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	assert.Contains(t, found[0].Advice, "could not be listed. Keep its data: it is the only ISR member of 1 partition (orders-2)")
 }
 
@@ -146,7 +146,7 @@ func TestPausedRetentionNeedsTheOverridesAndARecovery(t *testing.T) {
 	s := healthyCluster()
 	orders := &s.Topics[1]
 	paused := func() bool {
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		return slices.Contains(rules(found), "warning retention_paused")
 	}
 	orders.Overrides = []cluster.Setting{{Name: "retention.bytes", Value: "-1"}, {Name: "retention.ms", Value: "-1"},
@@ -166,7 +166,12 @@ func TestMinISRAboveTheReplicationFactorIsNotLoweredIfReplicasCanBeAdded(t *test
 		p := &orders.Partitions[i]
 		p.Replicas, p.ISR = p.Replicas[:2], p.Replicas[:2]
 	}
-	found, _ := Doctor(s, "h:9092")
+	found, _ := diagnoseAt(s, "h:9092")
 	require.Equal(t, []string{"under_min_isr_partitions"}, outline(found))
 	assert.Equal(t, []string{"barnabas topic alter --bootstrap-server h:9092 --replication-factor 3 orders"}, found[0].Commands)
+}
+
+// diagnoseAt diagnoses a cluster whose commands need no connection flag other than --bootstrap-server.
+func diagnoseAt(s *cluster.Snapshot, server string) ([]finding.Finding, Counts) {
+	return Diagnose(s, Connection{Bootstrap: server})
 }

@@ -38,7 +38,7 @@ func withSilentBroker(s *cluster.Snapshot, id int32, err error) *cluster.Snapsho
 }
 
 func TestEmptyLivenessReportsAreHealthy(t *testing.T) {
-	found, _ := Doctor(snapshotWithReports(reports{1: {}, 2: {}, 3: {}}), "h:9092")
+	found, _ := diagnoseAt(snapshotWithReports(reports{1: {}, 2: {}, 3: {}}), "h:9092")
 	assert.Empty(t, found)
 }
 
@@ -79,7 +79,7 @@ func TestFailuresAreNamedByTheirCause(t *testing.T) {
 		"not confirmed yet":                 {snapshotWithReports(reports{1: silent(2), 2: {}, 3: {}}), []string{"link_broken"}, "Broker 2 is not fenced: only the partitions that need this link", nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			found, _ := Doctor(c.s, "h:9092")
+			found, _ := diagnoseAt(c.s, "h:9092")
 			var names []string
 			for _, f := range found {
 				names = append(names, f.Rule)

@@ -15,7 +15,7 @@ func TestMemoryFindings(t *testing.T) {
 	require.Empty(t, memoryFindings(s))
 
 	report.Memory = []extension.MemoryShortage{{Kind: "requests", Bound: 92 << 20, Seconds: 9, Waiting: 90, LongestMs: 7400}}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	require.Equal(t, []string{"warning memory_short"}, rules(found))
 	require.Equal(t, "broker 1 slows clients for lack of memory: in the last minute, "+
 		"up to 90 requests waited up to 7.4 s (large requests, queued.max.request.bytes: 92 MiB)", found[0].Summary)

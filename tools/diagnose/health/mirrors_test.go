@@ -72,7 +72,7 @@ func TestMirrorFindings(t *testing.T) {
 	} {
 		s := mirroredCluster()
 		c.change(&s.Mirrors[0], &s.Mirrors[0].Copies[0].Partitions[0])
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		if c.want == nil {
 			assert.Empty(t, found, name)
 			continue
@@ -91,7 +91,7 @@ func TestWhatFollowsTheSourceIsNoFinding(t *testing.T) {
 	s.Groups = map[string][]cluster.GroupPartition{"billing": {{Partition: plan.Partition{Topic: "orders"}, Current: 100, End: 900}}}
 	s.GroupStates = map[string]string{"billing": "Empty"}
 	found := func() []string {
-		list, _ := Doctor(s, "h:9092")
+		list, _ := diagnoseAt(s, "h:9092")
 		return rules(list)
 	}
 	assert.Empty(t, found())

@@ -37,7 +37,7 @@ func reporting(states ...*extension.ClientState) *cluster.Snapshot {
 
 func onlyFinding(t *testing.T, s *cluster.Snapshot, want string) finding.Finding {
 	t.Helper()
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	require.Equal(t, []string{want}, rules(found))
 	return found[0]
 }
@@ -138,12 +138,12 @@ func TestABrokerAtItsConnectionLimitIsNotTakenForHung(t *testing.T) {
 	// A peer has lost its connection too, and broker 2 has confirmed that it runs.
 	s.Liveness[1].Current.Silent = []int32{2}
 	published[2] = extension.LivenessReport{ConnectionsFull: full, UnheardBy: []int32{1}}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	require.Equal(t, []string{"critical broker_near_limit", "critical link_broken"}, rules(found))
 	assert.Equal(t, found[0].ID, found[1].CausedBy)
 
 	// Without that confirmation, the broker may have stopped after it wrote its report.
 	published[2] = extension.LivenessReport{ConnectionsFull: full}
-	found, _ = Doctor(s, "h:1")
+	found, _ = diagnoseAt(s, "h:1")
 	assert.Equal(t, []string{"critical broker_silent", "critical broker_not_answering"}, rules(found))
 }

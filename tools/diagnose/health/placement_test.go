@@ -21,14 +21,14 @@ func TestAThrottleAndADemotionStayWhileAReplacedBrokerCatchesUp(t *testing.T) {
 		orders.Partitions = append(orders.Partitions,
 			cluster.Partition{ID: id, Leader: leader, LeaderAlive: true, Replicas: []int32{leader, 3 - leader, 3}, ISR: []int32{1, 2}})
 	}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	assert.Equal(t, []string{"critical under_replicated_partitions", "note leftover_throttles"}, rules(found))
 	assert.Empty(t, commands(s))
 
 	for i := range orders.Partitions {
 		orders.Partitions[i].ISR = []int32{1, 2, 3}
 	}
-	found, _ = Doctor(s, "h:1")
+	found, _ = diagnoseAt(s, "h:1")
 	assert.Equal(t, []string{"warning leftover_throttles", "warning uneven_leaders"}, rules(found))
 }
 
@@ -74,11 +74,11 @@ func TestACancellationIsNotAdvisedIfItDeletesANeededReplica(t *testing.T) {
 func TestABrokerWithoutARackIsFound(t *testing.T) {
 	s := healthyCluster()
 	s.Brokers[2].Rack = ""
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	assert.Contains(t, rules(found), "warning broker_without_rack")
 	s.Brokers[0].Rack = ""
 	s.Brokers[1].Rack = ""
-	found, _ = Doctor(s, "h:1")
+	found, _ = diagnoseAt(s, "h:1")
 	assert.NotContains(t, rules(found), "warning broker_without_rack")
 }
 

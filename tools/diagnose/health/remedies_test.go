@@ -30,7 +30,7 @@ func snapshotWithDeadBroker(leader int32, replicas, isr []int32) *cluster.Snapsh
 }
 
 func commands(s *cluster.Snapshot) (all []string) {
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	for _, f := range found {
 		all = append(all, f.Commands...)
 	}
@@ -55,7 +55,7 @@ func TestTheAdvisedACLLetsTheApplicationWork(t *testing.T) {
 func TestAnEligibleReplicaIsAdvisedBeforeAnUncleanElection(t *testing.T) {
 	s := snapshotWithDeadBroker(-1, []int32{3, 4, 1}, []int32{3})
 	s.Topics[0].Partitions[0].Eligible = []int32{4}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	i := slices.IndexFunc(found, func(f finding.Finding) bool { return f.Rule == "offline_partitions" })
 	assert.Regexp(t, `^first start .* eligible leader replicas \(broker 4\).* unclean election`, found[i].Advice)
 }
@@ -140,7 +140,7 @@ func TestZooKeeperStateComesFromBrokersAndItsCauseFromServers(t *testing.T) {
 		for _, state := range c.servers {
 			s.ZooKeeper.Servers = append(s.ZooKeeper.Servers, cluster.ZooKeeperServer{Address: "zk:2181", State: state})
 		}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		if c.want == "" {
 			assert.Empty(t, found)
 			continue
@@ -155,10 +155,10 @@ func TestAStalledGroupIsNamedWithItsMember(t *testing.T) {
 	s := healthyCluster()
 	p := &s.Groups["g"][0]
 	p.End, p.Progress = 705, cluster.Stalled
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	assert.Empty(t, found, "no member has the partition")
 	p.Member = &kadm.DescribedGroupMember{ClientID: "till", ClientHost: "/10.0.0.7"}
-	found, _ = Doctor(s, "h:1")
+	found, _ = diagnoseAt(s, "h:1")
 	require.Equal(t, []string{"warning group_stalled"}, rules(found))
 	assert.Contains(t, found[0].Summary, "with lag 700; its members heartbeat: till at 10.0.0.7")
 }
@@ -168,7 +168,7 @@ func TestAGroupThatFallsBehindIsReported(t *testing.T) {
 	p := &s.Groups["g"][0]
 	p.CurrentBefore, p.EndBefore, p.Current, p.End = 0, 500, 100, 900
 	p.Window, p.Progress, p.Member = cluster.DefaultStallTime, cluster.Advancing, &kadm.DescribedGroupMember{}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	require.Equal(t, []string{"warning group_lag_growing"}, rules(found))
 	assert.Equal(t, "the lag of group g is 800 and growing, 40 records/s produced and 10 consumed", found[0].Summary)
 }
@@ -186,7 +186,7 @@ func TestTheAdvisedFactorLeavesOutDrainedBrokers(t *testing.T) {
 func TestALostBrokerCanBeDrainedWhileAReassignmentWaitsForIt(t *testing.T) {
 	s := snapshotWithDeadBroker(1, []int32{3, 2, 1}, []int32{1, 2})
 	s.Moves = cluster.Moves{{Topic: "t"}: {Replicas: []int32{3, 2, 1}, Adding: []int32{2}, Removing: []int32{1}}}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	i := slices.IndexFunc(found, func(f finding.Finding) bool { return f.Rule == "broker_missing" })
 	assert.Contains(t, found[i].Advice, "'barnabas broker drain 3 --wait'")
 }

@@ -46,7 +46,7 @@ func TestSetupFindings(t *testing.T) {
 	} {
 		s := healthyCluster()
 		s.Taken, s.Topics, s.Liveness = time.UnixMilli(0), s.Topics[1:], map[int32]*extension.Liveness{1: &c.report}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		assert.Equal(t, c.want, rules(found), name)
 	}
 }
@@ -56,7 +56,7 @@ func TestAWrongAdvertisedPortIsOneFault(t *testing.T) {
 	delete(s.Views, 3)
 	s.Silent = map[int32]error{3: syscall.ECONNREFUSED}
 	s.Liveness = map[int32]*extension.Liveness{1: {Published: map[int32]extension.LivenessReport{1: {Silent: []int32{3}}, 3: {UnheardBy: []int32{1}}}}}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	assert.Equal(t, []string{"advertised_address_wrong link_broken broker_not_answering"}, outline(found))
 }
 
@@ -64,7 +64,7 @@ func TestATieredTopicKeepsTheIDOfItsLogs(t *testing.T) {
 	s := healthyCluster()
 	s.Topics[1].Settings["remote.storage.enable"] = "true"
 	s.Liveness = map[int32]*extension.Liveness{1: {Setup: extension.Setup{WrongIDs: []extension.TopicIDMismatch{{Topic: "orders"}}}}}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	require.Equal(t, "critical topic_id_mismatch", rules(found)[0])
 	assert.Contains(t, found[0].Advice, "set topic_id in /brokers/topics/orders")
 }
@@ -73,7 +73,7 @@ func TestMinISRAboveTheFactorFailsOnlyBeforeKafka37(t *testing.T) {
 	for produce, want := range map[int16]string{9: "critical under_min_isr_partitions", 10: "warning min_isr_above_replicas"} {
 		s, p := healthyCluster(), cluster.Protocol{APIs: apis.MaxVersions{kmsg.Produce: produce}}
 		s.Topics[1].MinISR, s.Protocols = 4, map[int32]cluster.Protocol{1: p, 2: p, 3: p}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		assert.Equal(t, []string{want}, rules(found))
 	}
 }
@@ -83,7 +83,7 @@ func TestTheShareStateTopicMustNotExpire(t *testing.T) {
 		s := healthyCluster()
 		s.Topics[0].Name = "__share_group_state"
 		s.Topics[0].Settings = map[string]string{"cleanup.policy": "delete", "retention.ms": retention, "retention.bytes": "-1"}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		assert.Equal(t, want, rules(found))
 	}
 }

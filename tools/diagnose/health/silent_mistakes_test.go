@@ -65,7 +65,7 @@ func TestMistakesWithoutAnError(t *testing.T) {
 		for id, size := range c.sizes {
 			s.Dirs[1][0].Replicas = append(s.Dirs[1][0].Replicas, cluster.DirReplica{Partition: plan.Partition{Topic: "orders", ID: int32(id)}, Size: size})
 		}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		if c.want == "" {
 			assert.Empty(t, found, name)
 		} else if assert.Len(t, found, 1, name) {
@@ -96,7 +96,7 @@ func TestBrokersWithDifferentConfigs(t *testing.T) {
 	} {
 		s := healthyCluster()
 		s.ComparedConfigs = drift.Configs{1: configs(c.most), 2: configs(c.most), 3: configs(c.third)}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		if c.want == "" {
 			assert.Empty(t, found, c.third)
 		} else if assert.Len(t, found, 1, c.third) {
@@ -157,7 +157,7 @@ func TestWhatMayBeADeploymentIsOnlyANote(t *testing.T) {
 		s := healthyCluster()
 		heartbeats := []extension.APIUse{{Key: kmsg.Heartbeat.Int16(), Version: 3}}
 		s.Clients = viewOf(extension.Client{ClientKey: extension.ClientKey{ID: "billing"}, Refusals: c.refusals, APIs: heartbeats})
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		if c.want == "" {
 			assert.Empty(t, found, name)
 		} else if assert.Equal(t, []string{c.want}, rules(found), name) {
@@ -172,7 +172,7 @@ func TestALongTransactionIsANote(t *testing.T) {
 		{TransactionalID: "ledger-1", TimeoutMillis: 900_000, Topics: []kmsg.DescribeTransactionsResponseTransactionStateTopic{{Topic: "orders", Partitions: []int32{0, 2}}}},
 		{TransactionalID: "whose topics ACLs hide"},
 	}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	if assert.Equal(t, []string{"note transaction_open_long"}, rules(found)) {
 		assert.Equal(t, []string{`"ledger-1" on orders-0, orders-2 (transaction.timeout.ms=900000)`}, found[0].Subjects)
 	}
@@ -182,7 +182,7 @@ func TestARetentionInSecondsIsANote(t *testing.T) {
 	for retention, noted := range map[string]bool{"604800": true, "86400": true, "2592000": true, "604800000": false, "86400000": false, "600000": false, "-1": false} {
 		s := healthyCluster()
 		s.Topics[1].Settings["retention.ms"] = retention
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		if !noted {
 			assert.Empty(t, found, retention)
 		} else if assert.Equal(t, []string{"note retention_maybe_in_seconds"}, rules(found), retention) && retention == "604800" {
@@ -194,7 +194,7 @@ func TestARetentionInSecondsIsANote(t *testing.T) {
 func TestASharedGroupIDIsANote(t *testing.T) {
 	s := healthyCluster()
 	s.SharedGroups = map[string]members.Shared{"g": {Topic: "orders", Clients: [2]string{"billing", "shipping"}, Difference: "unrelated client ids"}}
-	found, _ := Doctor(s, "h:1")
+	found, _ := diagnoseAt(s, "h:1")
 	if assert.Equal(t, []string{"note group_maybe_shared"}, rules(found)) {
 		assert.Contains(t, found[0].Summary, "only some partitions of orders: billing and shipping have unrelated client ids")
 	}

@@ -29,7 +29,7 @@ func blockedByTheFuture(topic string, before ...int64) *cluster.Snapshot {
 }
 
 func TestDeleteRecordsIsAdvisedUpToTheEndOfEveryReplicasSegment(t *testing.T) {
-	found, _ := Doctor(blockedByTheFuture("orders", 20, 25, 0), "h:1")
+	found, _ := diagnoseAt(blockedByTheFuture("orders", 20, 25, 0), "h:1")
 	require.Equal(t, []string{"warning log_not_shrinking"}, rules(found))
 	assert.Contains(t, found[0].Summary, "5.0 kB of orders-0 should have been deleted")
 	assert.Contains(t, found[0].Advice, "offsets 3 to 24")
@@ -45,7 +45,7 @@ func TestWhenDeleteRecordsIsNotAdvised(t *testing.T) {
 		"retention.bytes, which":      blockedByTheFuture("__consumer_offsets", 20),
 		"check the clock of broker 1": doubted,
 	} {
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		require.Equal(t, []string{"warning log_not_shrinking"}, rules(found))
 		assert.Contains(t, found[0].Advice, advice)
 		assert.NotContains(t, fmt.Sprint(found[0]), "delete-records")
@@ -60,7 +60,7 @@ func TestEveryObstacleHasItsOwnWordsAndAdvice(t *testing.T) {
 		}
 		s := healthyCluster()
 		s.Overdue = map[int32][]cleanup.Wait{1: {w}, 2: {w}}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		require.Len(t, found, 1)
 		assert.Equal(t, []string{"orders-0 (1 B on brokers 1, 2)"}, found[0].Subjects)
 		assert.NotContains(t, found[0].Summary, "but "+string(reason))
@@ -91,7 +91,7 @@ func TestLogAppendTimeIsAdvisedOnlyIfTheBrokersClocksAreRight(t *testing.T) {
 			{ClientKey: extension.ClientKey{ID: "shop"}, Refusals: []extension.Refusal{refusal}},
 		}}
 		s.Taken, s.ClockOffsets, s.Clients = now, c.brokers, clients.Merge(now, map[int32]*extension.Clients{1: report}, nil)
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		require.Equal(t, []string{"warning " + c.want}, rules(found), name)
 		if c.advised {
 			assert.Contains(t, found[0].Summary, "client shop", name)
@@ -110,7 +110,7 @@ func TestAnEnlargedOffsetsTopicIsReportedBeforeAndAfterTheRestarts(t *testing.T)
 			s.Placements[int32(i+1)] = []extension.Placement{{Topic: "__consumer_offsets", Partitions: 7, InUse: count}}
 		}
 		s.Placements[1][0].Misplaced, s.Placements[1][0].Names = 1, []extension.Misplaced{{Name: group, Partition: 2}}
-		found, _ := Doctor(s, "h:1")
+		found, _ := diagnoseAt(s, "h:1")
 		require.Len(t, found, 1)
 		return found[0]
 	}

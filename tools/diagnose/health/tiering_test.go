@@ -77,7 +77,7 @@ func TestTieringFindings(t *testing.T) {
 	} {
 		s := tieredCluster()
 		c.change(s)
-		found, _ := Doctor(s, "h:9092")
+		found, _ := diagnoseAt(s, "h:9092")
 		if c.want == "" {
 			assert.Empty(t, found, name)
 			continue

@@ -8,8 +8,8 @@ import (
 )
 
 // Notes has what one request changes, as the code that writes to ZooKeeper knows it: old values,
-// and the defaults that it has filled in. They travel in the request's context, since the results
-// of package admin are released types.
+// and the defaults that it has filled in. They travel in the request's context, since only an
+// audited request collects them.
 type Notes map[Resource][]string
 
 type notesKey struct{}

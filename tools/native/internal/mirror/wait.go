@@ -57,7 +57,7 @@ func waitingOf(r *mirrorstate.Result) (reasons []string) {
 // SendToMirror sends a mirror's command to the controller. Its note stays out of the standard error of a
 // script that reads documents there.
 func SendToMirror(c *command.Call, request mirrorstate.Command) (*mirrorstate.Result, error) {
-	return c.Cluster.ChangeMirrorWithProgress(c.Ctx, request, func(text string) {
+	return c.Cluster.ChangeMirror(c.Ctx, request, func(text string) {
 		if c.String("output") == "table" {
 			c.Note("%s", text)
 		}
