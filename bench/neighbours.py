@@ -65,7 +65,7 @@ def positive(kind: type):
 def releases() -> dict[str, str]:
     """Returns the commit of each release, oldest first."""
     lines = bench.read(ROOT + "/integration/shipping/compat/releases.txt")
-    return {version: commit for commit, version in re.findall(r"^([0-9a-f]+) (\d+\.\d+\.\d+) ", lines, re.M)}
+    return {version: commit for commit, version in re.findall(r"^([0-9a-f]+) (\d+\.\d+\.\d+)$", lines, re.M)}
 
 
 def arguments() -> argparse.Namespace:

@@ -22,12 +22,9 @@ func TestDaysBesideKafka(t *testing.T) {
 		t.Skip("the campaign runs only with -days")
 	}
 	images := newRegistry(t)
-	beside := cmp.Or(*besideFlag, apacheKafka+","+images.last())
+	beside := cmp.Or(*besideFlag, apacheKafka+","+images.last.Version)
 	names := append([]string{*onFlag}, strings.Split(beside, ",")...)
-	origins := []string{apacheKafka}
-	for _, r := range images {
-		origins = append(origins, r.Version)
-	}
+	origins := []string{apacheKafka, images.last.Version}
 	for seed := *seedFlag; seed < *seedFlag+*daysFlag; seed++ {
 		// Building happens here, before any day is measured.
 		from := cmp.Or(*fromFlag, origins[seed%uint64(len(origins))])

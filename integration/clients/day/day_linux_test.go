@@ -33,7 +33,7 @@ const (
 
 func TestAnOrdinaryDay(t *testing.T) {
 	images := newRegistry(t)
-	from := cmp.Or(*fromFlag, images.last())
+	from := cmp.Or(*fromFlag, images.last.Version)
 	d := &day{seed: *seedFlag, firstImage: images.pull(t, from), nextImage: images.pull(t, *onFlag), copied: *onFlag == thisTree}
 	d.sharesNext = images.hasQueues(*onFlag)
 	d.sharesFirst = d.sharesNext && images.hasQueues(from)

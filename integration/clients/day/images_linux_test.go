@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,25 +24,17 @@ const (
 type image func(*container) []string
 
 // registry finds the brokers' images by the names that the flags take.
-type registry []released.Release
+type registry struct{ last released.Release }
 
 func newRegistry(t *testing.T) registry {
-	releases, err := released.List("../../..", t.TempDir())
+	last, err := released.Last("../../..", t.TempDir())
 	require.NoError(t, err)
-	return slices.DeleteFunc(releases, func(r released.Release) bool { return r.Version == "dev" })
-}
-
-func (r registry) last() string { return r[len(r)-1].Version }
-
-func (r registry) index(version string) int {
-	return slices.IndexFunc(r, func(r released.Release) bool { return r.Version == version })
+	return registry{last}
 }
 
 // hasQueues reports whether an image is known to serve share groups. Those images also have mirrors
 // that go on after the purging of Kafka Streams.
-func (r registry) hasQueues(name string) bool {
-	return name == thisTree || r.index(name) >= r.index("1.2.0")
-}
+func (r registry) hasQueues(name string) bool { return name == thisTree || name == r.last.Version }
 
 func (r registry) pull(t *testing.T, name string) image {
 	switch {
@@ -55,10 +46,9 @@ func (r registry) pull(t *testing.T, name string) image {
 		require.FileExists(t, name)
 		return barnabasImage(name)
 	}
-	i := r.index(name)
-	require.NotEqual(t, -1, i, "the image %q is not tree, kafka, a release's version or an absolute path", name)
-	require.NoError(t, r[i].Build())
-	return barnabasImage(r[i].Binary)
+	require.Equal(t, r.last.Version, name, "the image is not tree, kafka, the last release's version or an absolute path")
+	require.NoError(t, r.last.Build())
+	return barnabasImage(r.last.Binary)
 }
 
 // barnabasImage has the variable and the command of the Dockerfile's minimal image.

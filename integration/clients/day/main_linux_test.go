@@ -17,8 +17,8 @@ import (
 var (
 	seedFlag   = flag.Uint64("seed", 1, "the seed of the day, or of a campaign's first day")
 	choresFlag = flag.String("chores", "", "the `names` of the chores to do, with commas, in place of the seed's")
-	onFlag     = flag.String("on", thisTree, "the `image` under test: tree, kafka, a release's version, or a binary's absolute path")
-	fromFlag   = flag.String("from", "", "the `image` that the day begins on (default: the last release; in a campaign, kafka and the releases in turn)")
+	onFlag     = flag.String("on", thisTree, "the `image` under test: tree, kafka, the last release's version, or a binary's absolute path")
+	fromFlag   = flag.String("from", "", "the `image` that the day begins on (default: the last release; in a campaign, kafka and that release in turn)")
 	besideFlag = flag.String("beside", "", "the `images` that a campaign also runs; the first limits unavailability, the last lost records (default: kafka and the last release)")
 	daysFlag   = flag.Uint64("days", 0, "the number of days in the campaign")
 	logsFlag   = flag.String("logs", "", "a `folder` that keeps the containers' logs")

@@ -210,7 +210,7 @@ func (s *scenario) restartWithout(damaged []string) {
 	}
 	cluster.Eventually(t, patience, func(try *assert.CollectT) {
 		s.checkTool(try, "log", "scrub", "--broker", "1", "--bootstrap-server", s.b.Addr)
-		// Since 1.1.0 a controller records the real loss of diverge. With others there is none to clear.
+		// A controller of Barnabas records the real loss of diverge. With Kafka's there is none to clear.
 		for _, topic := range topics("truncated") {
 			_ = exec.CommandContext(lane.Patience(t), cluster.Binary(t), "log", "clear-loss", "--topic", topic, "--yes", "--bootstrap-server", s.b.Addr).Run()
 		}

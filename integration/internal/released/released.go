@@ -15,9 +15,9 @@ import (
 
 // Release is a line of releases.txt.
 type Release struct {
-	Commit, Version, Format string
-	Source, Binary          string       // paths that exist after Extract and after Build
-	Extract, Build          func() error // each does its work once
+	Commit, Version string
+	Source, Binary  string       // paths that exist after Extract and after Build
+	Extract, Build  func() error // each does its work once
 }
 
 // List returns the releases of the clone at root, oldest first. Their files go to the folder work.
@@ -32,11 +32,11 @@ func List(root, work string) ([]Release, error) {
 		if len(fields) == 0 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if len(fields) != 3 {
-			return nil, fmt.Errorf("releases.txt: %q is not COMMIT VERSION FORMAT", line)
+		if len(fields) != 2 {
+			return nil, fmt.Errorf("releases.txt: %q is not COMMIT VERSION", line)
 		}
 		dir := filepath.Join(work, fields[0])
-		r := Release{Commit: fields[0], Version: fields[1], Format: fields[2], Source: dir, Binary: dir + ".bin"}
+		r := Release{Commit: fields[0], Version: fields[1], Source: dir, Binary: dir + ".bin"}
 		r.Extract = sync.OnceValue(func() error { return extract(root, r.Commit, dir) })
 		r.Build = sync.OnceValue(func() error {
 			if err := r.Extract(); err != nil {
@@ -51,6 +51,15 @@ func List(root, work string) ([]Release, error) {
 		return nil, errors.New("releases.txt lists no release")
 	}
 	return all, nil
+}
+
+// Last returns the newest release, the only one with which this tree shares a cluster.
+func Last(root, work string) (Release, error) {
+	all, err := List(root, work)
+	if err != nil {
+		return Release{}, err
+	}
+	return all[len(all)-1], nil
 }
 
 func extract(root, commit, dir string) error {

@@ -42,11 +42,11 @@ const (
 
 func TestAnotherControllerTakesOverAPlanAndHandsItBack(t *testing.T) {
 	type other struct{ name, version, ibp string }
-	for _, o := range lane.Sample(t, []other{{"Kafka", "2.8.2", "2.8"}, {"Kafka", "3.9.1", "3.9"}, {"Barnabas", "1.3.0", "3.9"}}, 1) {
+	for _, o := range lane.Sample(t, []other{{"Kafka", "2.8.2", "2.8"}, {"Kafka", "3.9.1", "3.9"}, {"Barnabas", "last", "3.9"}}, 1) {
 		t.Run(o.name+"-"+o.version, func(t *testing.T) {
 			program := cluster.Kafka(o.version)
 			if o.name == "Barnabas" {
-				program = release(t, o.version)
+				program = lastRelease(t)
 			} else {
 				lane.KafkaJars(t, o.version)
 			}
@@ -79,15 +79,13 @@ func TestAnotherControllerTakesOverAPlanAndHandsItBack(t *testing.T) {
 	}
 }
 
-// release returns the broker of a release in releases.txt.
-func release(t *testing.T, version string) cluster.Program {
-	releases, err := released.List("../../..", t.TempDir())
+// lastRelease returns the broker of the last release.
+func lastRelease(t *testing.T) cluster.Program {
+	last, err := released.Last("../../..", t.TempDir())
 	require.NoError(t, err)
-	at := slices.IndexFunc(releases, func(r released.Release) bool { return r.Version == version })
-	require.GreaterOrEqual(t, at, 0, "releases.txt lacks %s", version)
-	require.NoError(t, releases[at].Build())
+	require.NoError(t, last.Build())
 	return func(_ testing.TB, properties string) *exec.Cmd {
-		return exec.Command(releases[at].Binary, "broker", "--config", properties)
+		return exec.Command(last.Binary, "broker", "--config", properties)
 	}
 }
 

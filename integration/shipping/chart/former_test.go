@@ -15,15 +15,15 @@ import (
 	"barnabas/integration/pki"
 )
 
-// firstRelease returns the first release that has the chart, and that chart's folder.
-func firstRelease(t *testing.T) (released.Release, string) {
+// firstChart returns the folder of the chart in the first release that has one.
+func firstChart(t *testing.T) string {
 	lane.Helm(t)
 	all, err := released.List(root, t.TempDir())
 	require.NoError(t, err)
 	i := slices.IndexFunc(all, func(r released.Release) bool { return r.Version == "1.4.0" })
 	require.NotEqual(t, -1, i)
 	require.NoError(t, all[i].Extract())
-	return all[i], all[i].Source + "/packaging/helm/barnabas"
+	return all[i].Source + "/packaging/helm/barnabas"
 }
 
 // reusingValues returns this chart as --reuse-values renders it: with the former chart's defaults.
@@ -35,7 +35,7 @@ func reusingValues(t *testing.T, former string) string {
 }
 
 func TestAnInstallOfTheFirstChartUpgradesWithItsValues(t *testing.T) {
-	_, former := firstRelease(t)
+	former := firstChart(t)
 	reusing := reusingValues(t, former)
 	const tag = "image: {tag: 1.4.0}"
 	for name, values := range firstInstalls {
@@ -112,8 +112,10 @@ func requireSameCluster(t *testing.T, installed, upgraded objects) {
 	}
 }
 
-func TestTheChartRunsTheImageOfItsFirstRelease(t *testing.T) {
-	release, _ := firstRelease(t)
+func TestTheChartRunsTheImageOfTheLastRelease(t *testing.T) {
+	lane.Helm(t)
+	release, err := released.Last(root, t.TempDir())
+	require.NoError(t, err)
 	require.NoError(t, release.Build())
 	m := oneBroker(t, "{tls: {existingSecret: my-tls}, stableAddresses: {enabled: true}, brokers: {racks: [east]}}")
 	root := pki.Root(t, "root")

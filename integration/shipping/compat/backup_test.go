@@ -35,12 +35,16 @@ func TestABackupIsRestoredAndContinuedAfterASwap(t *testing.T) {
 			if s.to == current {
 				require.Contains(t, current.run(t, nil, "", "backup", "status", place).stdout, "--retention 30d", "the release's retention is kept")
 			}
-			restore(s.from)
+			tools := s.to
+			if old.isNewest() {
+				tools = s.from
+			}
+			restore(tools)
 			for name, end := range restored {
 				c.verifyCopy(t, name, end)
 			}
 			for _, command := range []string{"list", "status", "verify"} {
-				c.compareJSON(t, old.tree, current, "backup", command, place)
+				c.compareJSON(t, old, current, "backup", command, place)
 			}
 		}
 	})

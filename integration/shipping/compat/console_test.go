@@ -67,7 +67,7 @@ func TestTheConsoleFilesOfAReleaseOpen(t *testing.T) {
 		recordLag(5)
 		recordLag(0)
 
-		if old.rollback {
+		if old.isNewest() {
 			p.start(t, old.tree)
 			p.await(t, series, `"lag":31,`)
 			p.await(t, series, `"lag":5,`)

@@ -24,10 +24,8 @@ func TestAKeptTopicIsUndeletedOrPurgedAfterASwap(t *testing.T) {
 				c.must(t, s.from, "topic", "delete", topic, "--yes")
 				c.awaitDirectories(t, topic+"-0", 0)
 			}
-			for _, b := range c.Brokers {
-				c.restartAs(t, b, s.to)
-			}
-			c.compareJSON(t, old.tree, current, "topic", "deleted")
+			c.swapBrokers(t, old, s.to, func() {})
+			c.compareJSON(t, old, current, "topic", "deleted")
 			_, err := c.admin().FetchOffsets(t.Context(), "billing") // waits until the coordinator has loaded
 			require.NoError(t, err)
 

@@ -20,7 +20,7 @@ import (
 
 // All records are deleted at the source while the standby is down. Release 1.1.0 then stops the
 // partitions and keeps their copies, which exist nowhere else. The upgrade must not delete those,
-// whether the deletion is a gap or looks routine, and neither must a rollback.
+// whether the deletion is a gap or looks routine.
 func TestAMirrorThatAReleaseHasStoppedKeepsItsRecordsAfterAnUpgrade(t *testing.T) {
 	stopping := releases[slices.IndexFunc(releases, func(r *release) bool { return r.Version == "1.1.0" })]
 	runReleases(t, []*release{stopping}, nil, func(t *testing.T, old *release, current tree) {
@@ -85,19 +85,15 @@ func TestAMirrorThatAReleaseHasStoppedKeepsItsRecordsAfterAnUpgrade(t *testing.T
 		copyMore()
 		require.NoError(t, json.Unmarshal([]byte(run(current, "unreferenced", "list", "-o", "json").stdout), &kept))
 		require.Len(t, kept.Items, len(topics))
-		for _, version := range []tree{old.tree, current} {
-			target.restartAs(t, b, version)
-			copyMore()
-			// The finding has the size after a sweep, which is what would delete the files.
-			cluster.Eventually(t, patience, func() bool {
-				return strings.Contains(run(version, "doctor", "--stall-time", "1s", "-o", "json").stdout, "quarantine_not_empty")
-			}, "a sweep of the quarantine")
-			requireAllKept()
-		}
+		target.restartAs(t, b, current)
+		copyMore()
+		// The finding has the size after a sweep, which is what would delete the files.
+		cluster.Eventually(t, patience, func() bool {
+			return strings.Contains(run(current, "doctor", "--stall-time", "1s", "-o", "json").stdout, "quarantine_not_empty")
+		}, "a sweep of the quarantine")
+		requireAllKept()
 
-		for _, tool := range []tree{old.tree, current} { // as in a script for an earlier release
-			target.must(t, tool, "unreferenced", "delete", "--all", "--force", "--yes")
-		}
+		target.must(t, current, "unreferenced", "delete", "--all", "--force", "--yes") // as in a script for an earlier release
 		require.NotZero(t, run(current, "unreferenced", "delete", "--all", "--quarantines", "--yes").code)
 		requireAllKept()
 		target.must(t, current, "unreferenced", "delete", "--all", "--quarantines", "--force", "--yes")

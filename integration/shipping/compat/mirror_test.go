@@ -18,7 +18,7 @@ import (
 )
 
 // Before each swap, the running version creates a mirror. All mirrors go on copying through the
-// rolling restart, and then the next version promotes one of the two topics of that mirror.
+// restarts, and then the next version promotes one of the two topics of that mirror.
 func TestAMirrorIsContinuedAndPromotedAfterASwap(t *testing.T) {
 	eachReleaseWith(t, []string{"barnabas_mirror_lag_records"}, func(t *testing.T, old *release, current tree) {
 		source, target := startSmallCluster(t, old.tree, 1), startSmallCluster(t, old.tree, 2)
@@ -49,12 +49,9 @@ func TestAMirrorIsContinuedAndPromotedAfterASwap(t *testing.T) {
 			require.NoError(t, os.WriteFile(file, text, 0o600))
 			target.must(t, s.from, "mirror", "create", file)
 			copyMore()
-			for _, b := range target.Brokers {
-				target.restartAs(t, b, s.to)
-				copyMore()
-			}
-			target.compareJSON(t, old.tree, current, "mirror", "list")
-			target.compareJSON(t, old.tree, current, "mirror", "status", name)
+			target.swapBrokers(t, old, s.to, copyMore)
+			target.compareJSON(t, old, current, "mirror", "list")
+			target.compareJSON(t, old, current, "mirror", "status", name)
 
 			target.must(t, s.to, "mirror", "promote", name, "--topic", leaves, "--yes")
 			target.verifyCopy(t, leaves, mirrored[leaves])
@@ -104,7 +101,7 @@ func TestAMirrorThatMissedPurgedRecordsGoesOnAfterAnUpgrade(t *testing.T) {
 		source.produce(t, "orders", 5, 8)
 		target.must(t, current, "mirror", "drill", "end", "east", "--yes")
 		target.verifyRecords(t, "orders", 8, 0, 1, 2, 3)
-		if old.rollback {
+		if old.isNewest() {
 			target.restartAs(t, b, old.tree)
 			source.produce(t, "orders", 8, 9)
 			target.verifyRecords(t, "orders", 9, 0, 1, 2, 3)

@@ -70,6 +70,30 @@ func znode(t *testing.T, zk *zkstate.Client, path string) string {
 func (c mixedCluster) restartAs(t *testing.T, b *cluster.Broker, version tree) {
 	b.Stop(t)
 	startAs(t, b, version)
+	c.awaitFullISRs(t)
+}
+
+// swapBrokers gives all brokers another version, and calls after whenever the cluster is whole again.
+// That is a rolling restart for the newest release. The brokers of an older one all stop first.
+func (c mixedCluster) swapBrokers(t *testing.T, old *release, to tree, after func()) {
+	if old.isNewest() {
+		for _, b := range c.Brokers {
+			c.restartAs(t, b, to)
+			after()
+		}
+		return
+	}
+	for _, b := range c.Brokers {
+		b.Stop(t)
+	}
+	for _, b := range c.Brokers {
+		startAs(t, b, to)
+	}
+	c.awaitFullISRs(t)
+	after()
+}
+
+func (c mixedCluster) awaitFullISRs(t *testing.T) {
 	c.WaitTogether(t)
 	topics, err := kadm.NewClient(newClient(t, c.Seeds())).ListTopicsWithInternal(lane.Patience(t))
 	require.NoError(t, err)
@@ -114,8 +138,12 @@ func (c mixedCluster) must(t *testing.T, version tree, args ...string) {
 }
 
 // compareJSON expects a read-only command of this tree to print every field that the release's does.
-func (c mixedCluster) compareJSON(t *testing.T, old, current tree, args ...string) {
+// Only the newest release's tools have to work with this tree's brokers and files.
+func (c mixedCluster) compareJSON(t *testing.T, old *release, current tree, args ...string) {
 	t.Helper()
+	if !old.isNewest() {
+		return
+	}
 	env, args := []string{"BARNABAS_BOOTSTRAP=" + c.Bootstrap()}, append(args, "-o", "json")
 	cluster.Eventually(t, patience, func(try *assert.CollectT) {
 		before, after := old.run(t, env, "", args...), current.run(t, env, "", args...)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -49,12 +50,34 @@ func TestConfigKeysAreStillThere(t *testing.T) {
 	})
 }
 
+// removedNames have an upgrade step in the changelog.
+var removedNames = []string{"BARNABAS_FORMER_HOME"}
+
+// folderInTree returns the folder of this tree's source that has the code of a release's folder.
+func (r *release) folderInTree(t *testing.T, dir string, current source) string {
+	if !r.isBefore("1.5.0") && r.name != "1.5.0" {
+		return dir
+	}
+	from, to := "", ""
+	for line := range strings.Lines(contentOf(t, "testdata/moved.txt")) {
+		was, is, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if strings.HasPrefix(dir+"/", was+"/") && len(was) > len(from) {
+			from, to = was, is
+		}
+	}
+	moved := to + strings.TrimPrefix(dir, from)
+	if current[moved] == nil { // a small package was merged into the one above it
+		return filepath.Dir(moved)
+	}
+	return moved
+}
+
 // The source also contains names that appear only in rare cluster states. live_test.go checks that
 // a running cluster serves the common ones, and where.
 func TestNamesInTheSourceAreStillThere(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old *release, current tree) {
 		was, is := old.parse(t, "."), current.parse(t, ".")
-		literals := is.literals(`^\w+$`)
+		literals := append(is.literals(`^\w+$`), removedNames...)
 		for kind, names := range map[string][]string{
 			"metrics":               was.literals(`^(kafka|barnabas)_[a-z0-9_]+$`),
 			"metric labels":         was.fieldValues("Label", "Name"),
@@ -73,9 +96,10 @@ func TestNamesInTheSourceAreStillThere(t *testing.T) {
 		before, after := was.jsonObjects(), is.jsonObjects()
 		require.NotEmpty(t, before)
 		for _, o := range before {
-			// If the struct was renamed or moved, any struct that has all its fields counts as a
-			// match.
-			candidates := slices.DeleteFunc(slices.Clone(after), func(c jsonObject) bool { return c.dir != o.dir || c.name != o.name })
+			// If the struct was renamed or has left its package, any struct that has all its fields
+			// counts as a match.
+			dir := old.folderInTree(t, o.dir, is)
+			candidates := slices.DeleteFunc(slices.Clone(after), func(c jsonObject) bool { return c.dir != dir || c.name != o.name })
 			if len(candidates) == 0 || o.name == "" {
 				candidates = after
 			}

@@ -33,7 +33,6 @@ type tree struct{ name, dir, binary string }
 type release struct {
 	tree
 	released.Release
-	rollback bool // the release stores the same format as this tree, so a rollback is possible
 }
 
 // unnumbered is the version that builds before 1.0.0 print.
@@ -56,7 +55,7 @@ func TestMain(m *testing.M) {
 func readReleases(work string) (all []*release, err error) {
 	listed, err := released.List("../../..", work)
 	for _, l := range listed {
-		r := &release{tree{l.Version, l.Source, l.Binary}, l, l.Format == listed[len(listed)-1].Format}
+		r := &release{tree{l.Version, l.Source, l.Binary}, l}
 		if l.Version == unnumbered {
 			r.name = l.Commit
 		}
@@ -67,7 +66,10 @@ func readReleases(work string) (all []*release, err error) {
 
 func (r *release) String() string { return r.name }
 
-func (r *release) isNewest() bool { return r == releases[len(releases)-1] }
+func newest() *release { return releases[len(releases)-1] }
+
+// isNewest reports whether the release may share a cluster with this tree, and be rolled back to.
+func (r *release) isNewest() bool { return r == newest() }
 
 // isBefore reports whether the release is older than the one with a name.
 func (r *release) isBefore(name string) bool { return slices.Index(releases, r) < indexOf(name) }
@@ -104,6 +106,11 @@ func eachReleaseWith(t *testing.T, features []string, test func(t *testing.T, ol
 // of the others.
 func sampledReleasesWith(t *testing.T, features []string, test func(t *testing.T, old *release, current tree)) {
 	runReleases(t, newestAndOne(t, releases, 1), features, test)
+}
+
+// newestRelease runs a test of a mixed cluster or of a rollback.
+func newestRelease(t *testing.T, test func(t *testing.T, old *release, current tree)) {
+	runReleases(t, []*release{newest()}, nil, test)
 }
 
 // stopsSince runs a test for the newest release and one other from the first one on, once with clean
@@ -149,7 +156,7 @@ func (s swap) String() string { return s.from.name + " to " + s.to.name }
 
 // swaps returns the upgrade from the release, and then the rollback if there is one.
 func (r *release) swaps(current tree) []swap {
-	if !r.rollback {
+	if !r.isNewest() {
 		return []swap{{r.tree, current}}
 	}
 	return []swap{{r.tree, current}, {current, r.tree}}

@@ -14,8 +14,8 @@ import (
 
 // The last ISR member of two partitions loses one of them, and then changes its version. The file
 // barnabas-replica-state has to keep the loss, and the generation that vouches for the other
-// partition. The controller keeps its version, and compares the logs that the brokers describe in
-// the tagged field of LeaderAndIsr.
+// partition. The controller compares the logs that the brokers describe in the tagged field of
+// LeaderAndIsr. It keeps its version, unless that may not share a cluster with this tree.
 func TestAReplicaThatLostItsLogDoesNotLeadAfterASwap(t *testing.T) {
 	sampledReleasesWith(t, []string{"barnabas-replica-state"}, func(t *testing.T, old *release, current tree) {
 		for _, s := range old.swaps(current) {
@@ -40,6 +40,10 @@ func TestAReplicaThatLostItsLogDoesNotLeadAfterASwap(t *testing.T) {
 				for _, version := range []tree{s.from, s.to} {
 					if last.Running() {
 						last.Stop(t)
+					}
+					if version == s.to && !old.isNewest() {
+						controller.Stop(t)
+						startAs(t, controller, version)
 					}
 					doubts := timesLogged(last, "may have lost committed records")
 					startAs(t, last, version)

@@ -27,8 +27,7 @@ const (
 // The controller is restarted last in each direction. Until then it has the other version than both
 // of its peers, and the checks of the mixed cluster run.
 func TestRollingUpgradeAndRollbackWithDamageFencingAndTiering(t *testing.T) {
-	features := []string{"barnabas.scrub.enable", "barnabas.broker.failure.timeout.ms", "rsm.config.storage.root"}
-	sampledReleasesWith(t, features, func(t *testing.T, old *release, current tree) {
+	newestRelease(t, func(t *testing.T, old *release, current tree) {
 		c := startLoadedCluster(t, old.tree)
 		for _, s := range old.swaps(current) {
 			if !t.Run(s.String(), func(t *testing.T) { c.newRoll(t, s).run(t) }) {

@@ -14,7 +14,7 @@ import (
 // The controller is restarted too, so each version acts as the controller for brokers of the other
 // version.
 func TestRollingUpgradeAndRollbackUnderLoad(t *testing.T) {
-	sampledReleasesWith(t, nil, func(t *testing.T, old *release, current tree) {
+	newestRelease(t, func(t *testing.T, old *release, current tree) {
 		const topic, partitions = "loaded", 6
 		zk := startZooKeeper(t, old.tree, 3)
 		c := cluster.StartProgram(t, old.brokerCommand, zk.connectString(), 3,
@@ -45,10 +45,8 @@ func TestRollingUpgradeAndRollbackUnderLoad(t *testing.T) {
 		}
 		rollBrokers(current)
 		rollZooKeeper(current)
-		if old.rollback {
-			rollBrokers(old.tree)
-			rollZooKeeper(old.tree)
-		}
+		rollBrokers(old.tree)
+		rollZooKeeper(old.tree)
 
 		assert.Empty(t, load.Finish(t, history.Promise{Idempotent: true}))
 		assert.Empty(t, load.Refused())

@@ -34,7 +34,7 @@ func TestVersion1OfASavedThrottleIsRead(t *testing.T) {
 
 // The commands have no home directory, so only the cluster knows the earlier list.
 func TestEachVersionRestoresTheThrottleThatTheOtherHasSaved(t *testing.T) {
-	runReleases(t, newestAndOne(t, releases[indexOf("1.4.0"):], 1), nil, func(t *testing.T, old *release, current tree) {
+	newestRelease(t, func(t *testing.T, old *release, current tree) {
 		// Any further entry makes this list too long for the protocol.
 		var entries []string
 		for id := 10000; id < 14096; id++ {

@@ -17,39 +17,19 @@ import (
 )
 
 func TestNoFalseAlarmAfterAReleaseHasChangedTheSegments(t *testing.T) {
-	t.Parallel()
-	type run struct {
-		release string
-		killed  bool
-	}
-	var runs []run
-	for _, r := range newestAndOne(t, releases, 2) {
-		if r.rollback {
-			runs = append(runs, run{r.name, false}, run{r.name, true})
+	newestRelease(t, func(t *testing.T, old *release, _ tree) {
+		for _, killed := range lane.Sample(t, []bool{false, true}, 1) {
+			t.Run(fmt.Sprintf("killed=%t", killed), func(t *testing.T) {
+				handover.Run(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9", Killed: killed})
+			})
 		}
-	}
-	for _, r := range lane.Sample(t, runs, 1) {
-		old := releases[indexOf(r.release)]
-		t.Run(fmt.Sprintf("%s killed=%t", old.name, r.killed), func(t *testing.T) {
-			require.NoError(t, old.Build())
-			other := handover.Case{Program: old.brokerCommand, Protocol: "3.9", Killed: r.killed}
-			if old.isBefore("1.2.0") { // later releases maintain the ledger
-				other.Marker = ".ledger.tmp"
-			}
-			handover.Run(t, other)
-		})
-	}
+	})
 }
 
 func TestAReleaseOpensALogWithAResumePoint(t *testing.T) {
-	t.Parallel()
-	// Release 1.2.0 keeps the ledger, and knows no resume points. Later releases make their own.
-	for _, old := range newestAndOne(t, releases[indexOf("1.2.0"):], 1) {
-		t.Run(old.name, func(t *testing.T) {
-			require.NoError(t, old.Build())
-			handover.RunAfterKill(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9", ResumePoints: !old.isBefore("1.3.0")})
-		})
-	}
+	newestRelease(t, func(t *testing.T, old *release, _ tree) {
+		handover.RunAfterKill(t, handover.Case{Program: old.brokerCommand, Protocol: "3.9", ResumePoints: true})
+	})
 }
 
 // segmentListV1 is a file "segments" of format version 1, which every later release must read. A

@@ -88,9 +88,8 @@ func unhex(t *testing.T, text string) []byte {
 	return data
 }
 
-// The release skips the counts of losses, and reads the rest of a state that has them.
 func TestAQueueThatHasLostRecordsGoesOnInTheRelease(t *testing.T) {
-	stopsSince(t, "1.2.0", func(t *testing.T, old *release, current tree, signal syscall.Signal) {
+	stopsSince(t, newest().name, func(t *testing.T, old *release, current tree, signal syscall.Signal) {
 		q := startQueue(t, current)
 		q.produce(t, "jobs", 0, 2)
 		q.end = 2

@@ -45,7 +45,7 @@ func TestDataStoredByAReleaseIsReadIntact(t *testing.T) {
 					s.verify(t)
 					s.commitTransaction(t)
 
-					if old.rollback {
+					if old.isNewest() {
 						s.openTransaction(t)
 						s.restartAs(t, old.tree, signal)
 						s.verify(t)

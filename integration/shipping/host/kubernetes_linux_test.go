@@ -12,9 +12,6 @@ import (
 	"barnabas/integration/lane"
 )
 
-// formerRelease is the release whose chart and image are installed first.
-const formerRelease = "1.4.0"
-
 // kubernetes is a guest that is a whole Kubernetes.
 type kubernetes struct {
 	*guest
@@ -48,7 +45,7 @@ func TestKubernetes(t *testing.T) {
 	built := os.Getenv("BARNABAS_GUEST")
 	_, err := os.Stat(built + "/kubernetes/built-by")
 	lane.Need(t, built != "" && err == nil, "the Kubernetes that .ci/host installs with micromamba, in BARNABAS_GUEST")
-	k := bootKubernetes(t, buildRelease(t, formerRelease), buildBarnabas(t, "amd64"))
+	k := bootKubernetes(t, buildLastRelease(t), buildBarnabas(t, "amd64"))
 	k.step(t, "node")
 
 	t.Run("default", func(t *testing.T) {
@@ -81,16 +78,14 @@ func TestKubernetes(t *testing.T) {
 	})
 }
 
-// buildRelease builds a release's binary as its Dockerfile does.
-func buildRelease(t *testing.T, version string) released.Release {
-	all, err := released.List("../../..", t.TempDir())
+// buildLastRelease builds the last release's binary as its Dockerfile does.
+func buildLastRelease(t *testing.T) released.Release {
+	last, err := released.Last("../../..", t.TempDir())
 	require.NoError(t, err)
-	i := slices.IndexFunc(all, func(r released.Release) bool { return r.Version == version })
-	require.NotEqual(t, -1, i, "releases.txt lacks %s", version)
-	require.NoError(t, all[i].Extract())
-	_, err = released.Output(all[i].Source, "sh", "scripts/build-static.sh", all[i].Binary)
+	require.NoError(t, last.Extract())
+	_, err = released.Output(last.Source, "sh", "scripts/build-static.sh", last.Binary)
 	require.NoError(t, err)
-	return all[i]
+	return last
 }
 
 // bootKubernetes boots a guest with Kubernetes' programs and the images on /ext4, which is faster to
