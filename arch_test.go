@@ -32,7 +32,8 @@ var layers = []struct {
 	{[]string{"zkstate/..."}, "brokers, the controller and tools all read and write znodes"},
 	{[]string{"internal/storage/..."}, "brokers and tools both read the files"},
 	{[]string{"internal/protocol/..."}, "brokers and tools both send requests"},
-	{[]string{"internal/security/...", "internal/host/...", "internal/base/..."}, "they know nothing of a cluster"},
+	{[]string{"internal/security/...", "internal/host/..."}, "they know nothing of a cluster"},
+	{[]string{"internal/base/..."}, "nearly every package imports it"},
 	{[]string{"config/..."}, "every other layer reads configs"},
 }
 
