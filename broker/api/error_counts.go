@@ -3,8 +3,6 @@ package api
 import (
 	"errors"
 	"reflect"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -117,8 +115,7 @@ func (d *Dispatcher) RecordCounts() RecordCounts {
 	return RecordCounts{n.noKey.Load(), n.invalidCRC.Load(), n.invalidMagic.Load(), n.invalidOffsets.Load(), n.converted.Load()}
 }
 
-// countRejected counts a rejected append by its reason. It recognizes the reason by the error's
-// message, which is the same as Kafka's.
+// countRejected counts a rejected append by its reason.
 func (n *recordCounts) countRejected(err error) {
 	invalid, ok := errors.AsType[*record.Invalid](err)
 	if !ok {
@@ -128,26 +125,20 @@ func (n *recordCounts) countRejected(err error) {
 		return
 	}
 	for _, r := range invalid.Records {
-		if strings.HasPrefix(r.Message, missingKeyPrefix) {
-			n.noKey.Add(1)
-		} else if strings.Contains(r.Message, "does not match outer magic") {
-			n.invalidMagic.Add(1)
-		}
+		n.countReason(r.Reason)
 	}
-	begins := func(phrase string) bool { return strings.HasPrefix(invalid.Message, phrase) }
-	switch {
-	case begins("Batch magic"):
-		n.invalidMagic.Add(1)
-	case slices.ContainsFunc(invalidOffsetMessages, begins):
-		n.invalidOffsets.Add(1)
-	}
+	n.countReason(invalid.Reason)
 }
 
-const missingKeyPrefix = "Compacted topic cannot accept"
-
-var invalidOffsetMessages = []string{
-	"Batch has an invalid offset range", "Inconsistent batch offset range", "Offset deltas", "Invalid reported count",
-	"Invalid sequence number", "Clients are not allowed to write control records",
+func (n *recordCounts) countReason(reason record.Reason) {
+	switch reason {
+	case record.MissingKey:
+		n.noKey.Add(1)
+	case record.WrongMagic:
+		n.invalidMagic.Add(1)
+	case record.WrongOffsetOrSequence:
+		n.invalidOffsets.Add(1)
+	}
 }
 
 // countConverted counts the records of an entry that was down-converted. to is the target message

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +13,7 @@ import (
 	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/partition"
 	"barnabas/internal/protocol/extension"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
 
@@ -113,10 +112,6 @@ func (op *fetchCall) countOutOfRange(results []partition.FetchResult) {
 	}
 }
 
-// batchSize finds the size that exceeds max.message.bytes in the log's error. It differs from the size
-// that was sent if the broker has recompressed the batch.
-var batchSize = regexp.MustCompile(` is (\d+) bytes .*exceeds the maximum configured`)
-
 // countRefusedRecords counts a batch that was not appended.
 func (op *produceCall) countRefusedRecords(r *partition.ProduceResult, code int16) {
 	var size int64
@@ -126,12 +121,12 @@ func (op *produceCall) countRefusedRecords(r *partition.ProduceResult, code int1
 	}
 	switch code {
 	case kerr.MessageTooLarge.Code:
-		if m := batchSize.FindStringSubmatch(detail); m != nil {
-			cause = extension.TooLarge
-			size, _ = strconv.ParseInt(m[1], 10, 64)
+		if large, ok := errors.AsType[*commitlog.TooLargeError](r.Err); ok {
+			cause, size = extension.TooLarge, int64(large.Size)
 		}
 	case kerr.InvalidRecord.Code:
-		if strings.HasPrefix(detail, missingKeyPrefix) {
+		invalid, ok := errors.AsType[*record.Invalid](r.Err)
+		if ok && len(invalid.Records) > 0 && invalid.Records[0].Reason == record.MissingKey {
 			cause = extension.NoKey
 		}
 	case kerr.InvalidTopicException.Code:

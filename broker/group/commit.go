@@ -13,9 +13,7 @@ import (
 )
 
 func sortPartitions(list []topicref.TopicPartition) {
-	slices.SortFunc(list, func(a, b topicref.TopicPartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(list, topicref.TopicPartition.Compare)
 }
 
 // Commit stores offsets and responds when they are committed in the log.

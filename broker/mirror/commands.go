@@ -13,6 +13,7 @@ import (
 
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/storage/backupstore"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
 )
@@ -25,6 +26,7 @@ func (c *Coordinator) Do(command mirrorstate.Command) *mirrorstate.Result {
 	if err != nil {
 		r.Code = errorCode(err).Code
 		r.Message = extension.Clip(err.Error())
+		r.BackupIncomplete = errors.Is(err, backupstore.ErrDamaged)
 		r.Done = false
 	}
 	return r
@@ -160,6 +162,7 @@ func (p *pass) define(d mirrorstate.Definition, create bool, r *mirrorstate.Resu
 	}
 	for _, f := range capList(p.failures) {
 		r.Problems = append(r.Problems, f.String())
+		r.SourceUnusable = r.SourceUnusable || errors.Is(f.err, errSourceUnusable)
 	}
 	switch {
 	case len(r.Problems) > 0:
@@ -269,6 +272,8 @@ func (p *pass) noteOutage(err error, isNew bool, r *mirrorstate.Result) {
 	}
 }
 
+var errSourceUnusable = errors.New("cannot use the source")
+
 // probeSource has every live broker connect to the source with the mirror's definition. It notes each
 // that cannot, or that finds another cluster there than the coordinator has.
 func (p *pass) probeSource(brokers []admin.BrokerRack, isNew bool, r *mirrorstate.Result) {
@@ -281,7 +286,7 @@ func (p *pass) probeSource(brokers []admin.BrokerRack, isNew bool, r *mirrorstat
 			}
 			continue
 		}
-		err := fmt.Errorf("broker %d cannot use the source: %s", b.ID, cmp.Or(probe.Error, "it has only just registered"))
+		err := fmt.Errorf("broker %d %w: %s", b.ID, errSourceUnusable, cmp.Or(probe.Error, "it has only just registered"))
 		notProbed := probe.Silent() || probe.Error == ""
 		reachedPartly := probe.SourceCluster == r.SourceCluster // only some of the source's brokers have failed
 		if notProbed || reachedPartly {

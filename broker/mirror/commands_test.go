@@ -69,6 +69,7 @@ func TestAnOutageRefusesACreateButNotAnUpdate(t *testing.T) {
 		r := cluster.do(mirrorstate.Command{Verb: mirrorstate.Update, Definition: definitionOfAll()})
 		assert.Equal(t, c.isOutage, r.Code == 0, problem)
 		assert.Contains(t, fmt.Sprint(r.Warnings, r.Problems), problem)
+		assert.Equal(t, problem == "broker 2 cannot use the source: no secret", r.SourceUnusable, problem)
 	}
 }
 

@@ -132,7 +132,7 @@ func TestDisagreementsListEachBrokersValue(t *testing.T) {
 	s := &Snapshot{Views: map[int32]View{1: view(1, 1), 2: view(1, 1)}}
 	assert.Empty(t, s.Disagreements())
 	s.Views[2] = view(2, 2)
-	assert.Equal(t, []Disagreement{{"controller", map[int32]string{1: "1", 2: "2"}}, {"leader of t-0", map[int32]string{1: "1 (epoch 4)", 2: "2 (epoch 4)"}}}, s.Disagreements())
+	assert.Equal(t, []Disagreement{{"controller", map[int32]string{1: "1", 2: "2"}, ""}, {"leader of t-0", map[int32]string{1: "1 (epoch 4)", 2: "2 (epoch 4)"}, "t-0"}}, s.Disagreements())
 	s.Views[2] = View{Controller: 1, Brokers: []Broker{{ID: 2}}}
-	assert.Equal(t, []Disagreement{{"brokers", map[int32]string{1: "[1 2]", 2: "[2]"}}, {"leader of t-0", map[int32]string{1: "1 (epoch 4)", 2: "not known"}}}, s.Disagreements())
+	assert.Equal(t, []Disagreement{{"brokers", map[int32]string{1: "[1 2]", 2: "[2]"}, ""}, {"leader of t-0", map[int32]string{1: "1 (epoch 4)", 2: "not known"}, "t-0"}}, s.Disagreements())
 }

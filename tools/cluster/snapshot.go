@@ -295,29 +295,31 @@ func (c *Cluster) throttlesOf(ctx context.Context, brokers []int32) (map[int32][
 
 // Disagreement is a piece of metadata that brokers report differently.
 type Disagreement struct {
-	What string
-	Says map[int32]string // what each broker reports, by broker id
+	What      string
+	Says      map[int32]string // what each broker reports, by broker id
+	Partition string           // set if the brokers disagree on its leader
 }
 
 // Disagreements compares the metadata of the brokers that responded.
 func (s *Snapshot) Disagreements() []Disagreement {
 	var list []Disagreement
-	compare := func(what string, format func(v View) string) {
+	compare := func(d Disagreement, format func(v View) string) {
 		says, different := map[int32]string{}, map[string]bool{}
 		for id, v := range s.Views {
 			says[id] = format(v)
 			different[says[id]] = true
 		}
 		if len(different) > 1 {
-			list = append(list, Disagreement{what, says})
+			d.Says = says
+			list = append(list, d)
 		}
 	}
 	// Do not compare the controller in a KRaft cluster, whose brokers each report a random broker
 	// as the controller.
 	if s.ZooKeeper.State != ZooKeeperNotUsed {
-		compare("controller", func(v View) string { return fmt.Sprint(v.Controller) })
+		compare(Disagreement{What: "controller"}, func(v View) string { return fmt.Sprint(v.Controller) })
 	}
-	compare("brokers", func(v View) string {
+	compare(Disagreement{What: "brokers"}, func(v View) string {
 		var ids []int32
 		for _, b := range v.Brokers {
 			ids = append(ids, b.ID)
@@ -331,7 +333,7 @@ func (s *Snapshot) Disagreements() []Disagreement {
 		}
 	}
 	for _, p := range all.Partitions() {
-		compare("leader of "+p.String(), func(v View) string {
+		compare(Disagreement{What: "leader of " + p.String(), Partition: p.String()}, func(v View) string {
 			l, known := v.Leaders[p]
 			if !known {
 				return "not known"

@@ -26,6 +26,9 @@ type World struct {
 	Moving Moves
 	Notes  []string // what could not be read or taken into account
 
+	// Unsized are the live brokers that did not report the sizes of their replicas.
+	Unsized []int32
+
 	Tiers          Tiers   // the sizes in Partitions are only the local parts of these
 	WithoutTiering []int32 // the Barnabas brokers whose tiered storage is off
 
@@ -142,7 +145,8 @@ func (c *Cluster) sizes(ctx context.Context, w *World, topics []Topic) map[plan.
 			w.WithoutTiering = append(w.WithoutTiering, b.ID)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(failures)) {
+	w.Unsized = slices.Sorted(maps.Keys(failures))
+	for _, id := range w.Unsized {
 		w.Notes = append(w.Notes, fmt.Sprintf("the replica sizes on broker %d are unknown: %v", id, failures[id]))
 	}
 	if c.hidesTopics(ctx, topics, stored.dirs, failures) {

@@ -47,7 +47,7 @@ type replica struct {
 	reading *backupstore.Reading
 	end     int64 // of the point's partition, or -1
 	done    bool
-	err     string
+	err     error
 }
 
 // NewCopier returns a Copier without partitions.
@@ -94,8 +94,11 @@ func (c *Copier) Status(l *partition.MirroredLeader, now time.Time) mirrorstate.
 		return s
 	}
 	s.SourceEnd = r.end
-	s.Error = r.err
-	if isCurrent(s.End, r.end, r.err != "") {
+	if r.err != nil {
+		s.Error = r.err.Error()
+		s.BackupIncomplete = errors.Is(r.err, backupstore.ErrDamaged) || errors.Is(r.err, backupstore.ErrNoOffset)
+	}
+	if isCurrent(s.End, r.end, r.err != nil) {
 		s.BehindMs = 0
 	}
 	return s
@@ -233,11 +236,11 @@ func (c *Copier) recordResults(due []*replica, results []error) (first error) {
 	for i, r := range due {
 		tp := r.leader.Log.TP()
 		r.done = results[i] == nil
-		r.err = ""
+		r.err = nil
 		if r.done || c.replicas[tp] != r {
 			continue
 		}
-		r.err = results[i].Error()
+		r.err = results[i]
 		if first == nil {
 			first = fmt.Errorf("partition %s: %w", tp, results[i])
 		}
@@ -292,7 +295,7 @@ func (c *Copier) prepare(r *replica) error {
 func (c *Copier) append(r *replica, batches []byte, started time.Time, interrupt context.CancelCauseFunc) error {
 	c.mu.Lock()
 	current := c.replicas[r.leader.Log.TP()] == r
-	r.err = ""
+	r.err = nil
 	if c.added && time.Since(started) > joinInterval {
 		interrupt(errAdded)
 	}

@@ -152,6 +152,7 @@ func TestAFailedRestoreKeepsItsHoldAndGoesOnAtTheLogsEnd(t *testing.T) {
 		s := f.status()
 		assert.EqualValues(t, 3, s.End)
 		assert.Contains(t, s.Error, "no data object has offset 3")
+		assert.True(t, s.BackupIncomplete)
 		assert.Positive(t, s.BehindMs)
 		assert.Len(t, f.holds(), 1)
 

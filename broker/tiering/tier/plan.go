@@ -220,16 +220,21 @@ func (s *Segments) Cleanup(l Log, now int64, own func(ID) (running, givenUp bool
 			continue
 		}
 		p := l.Usable(e.Segment)
-		remove := e.State == DeleteStarted || e.End <= l.Start && e.LastEpoch() <= firstEpoch
+		belowStart := e.End <= l.Start
+		// Only its age can tell when to delete a segment of which this history uses no offset.
+		expiredUnused := !retained && p.From == p.Until && l.expired(e.Segment, now)
+		remove := e.State == DeleteStarted || belowStart && e.LastEpoch() <= firstEpoch
 		switch e.State {
 		case CopyStarted:
 			// An upload of another history may be that of a newer leader, which is about to rely on it.
 			running, givenUp := own(e.ID)
-			covered := checked && (p.Whole() || now-e.Time > staleUploadMs) && s.coveredUntil(l.History, p.From, p.Until) >= p.Until
-			givenUp = givenUp || l.CopyDisabled && now-e.Time > staleUploadMs // No later upload will cover it.
-			remove = !running && (givenUp || covered || e.End <= l.Start || !retained && p.From == p.Until && l.expired(e.Segment, now))
+			stale := now-e.Time > staleUploadMs
+			covered := checked && (p.Whole() || stale) && s.coveredUntil(l.History, p.From, p.Until) >= p.Until
+			abandoned := givenUp || l.CopyDisabled && stale // No later upload will cover it.
+			unneeded := covered || belowStart || expiredUnused
+			remove = !running && (abandoned || unneeded)
 		case CopyFinished:
-			remove = remove || !retained && p.From == p.Until && l.expired(e.Segment, now)
+			remove = remove || expiredUnused
 			retained = retained || !remove
 			if remove || !checked {
 				break

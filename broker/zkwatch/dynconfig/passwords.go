@@ -3,6 +3,7 @@ package dynconfig
 import (
 	"context"
 
+	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
 )
@@ -17,7 +18,7 @@ func (m *Manager) decrypt(c zkstate.EntityConfig) zkstate.EntityConfig {
 				continue
 			}
 		}
-		m.log.WithError(why).Errorf("Ignoring dynamic config %s: the password cannot be decrypted", name)
+		m.log.WithError(preflight.PasswordError{Cause: why}).Errorf("Ignoring dynamic config %s: the password cannot be decrypted", name)
 	}
 	return plain
 }

@@ -3,6 +3,7 @@
 package preflight
 
 import (
+	"errors"
 	"io"
 	"regexp"
 	"slices"
@@ -41,7 +42,14 @@ type Problem struct {
 	Area  Area
 	Level Level
 	Text  string
+
+	PasswordLost bool // the warning was logged with a PasswordError
 }
+
+// PasswordError is why a stored password cannot be decrypted, so that the broker runs without it.
+type PasswordError struct{ Cause error }
+
+func (e PasswordError) Error() string { return e.Cause.Error() }
 
 // Report is the result of a check. It is not safe for concurrent use.
 type Report struct {
@@ -58,7 +66,11 @@ var ProviderReference = regexp.MustCompile(`\$\{[^:}]*:[^}]*\}`)
 
 // Add records a problem once.
 func (r *Report) Add(area Area, level Level, text string) {
-	if p := (Problem{area, level, text}); !slices.Contains(r.Problems, p) {
+	r.add(Problem{Area: area, Level: level, Text: text})
+}
+
+func (r *Report) add(p Problem) {
+	if !slices.Contains(r.Problems, p) {
 		r.Problems = append(r.Problems, p)
 	}
 }
@@ -104,10 +116,11 @@ type hook struct {
 func (hook) Levels() []logrus.Level { return []logrus.Level{logrus.ErrorLevel, logrus.WarnLevel} }
 
 func (h hook) Fire(e *logrus.Entry) error {
-	text := e.Message
+	p := Problem{Area: h.area, Level: Warning, Text: e.Message}
 	if err, has := e.Data[logrus.ErrorKey].(error); has {
-		text += ": " + err.Error()
+		p.Text += ": " + err.Error()
+		_, p.PasswordLost = errors.AsType[PasswordError](err)
 	}
-	h.report.Add(h.area, Warning, text)
+	h.report.add(p)
 	return nil
 }

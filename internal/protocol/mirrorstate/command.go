@@ -86,6 +86,8 @@ type Result struct {
 	// respond). RESOURCE_NOT_FOUND is an unknown mirror, and INVALID_REQUEST any other refusal.
 	Code    int16  `json:"code"`
 	Message string `json:"message,omitempty"`
+	// BackupIncomplete is set if Message is that an object of the backup is damaged.
+	BackupIncomplete bool `json:"backup_incomplete,omitempty"`
 	// Verb repeats the command's. A broker that does not know mirrors leaves it out.
 	Verb    Verb `json:"verb,omitempty"`
 	Pending bool `json:"pending,omitempty"`
@@ -95,6 +97,8 @@ type Result struct {
 	Problems      []string  `json:"problems,omitempty"`
 	Conflicts     []Skipped `json:"conflicts,omitempty"`
 	Groups        []string  `json:"groups,omitempty"` // the first MaxListed that are selected
+	// SourceUnusable is set if one of the problems is that a broker cannot use the source.
+	SourceUnusable bool `json:"source_unusable,omitempty"`
 
 	// Warnings do not stop a command.
 	Warnings []string      `json:"warnings,omitempty"`

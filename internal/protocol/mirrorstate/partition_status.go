@@ -20,6 +20,8 @@ type PartitionStatus struct {
 	// Error is why the last attempt to copy failed. The leader tries again.
 	Error string `json:"error,omitempty"`
 	Stop  *Stop  `json:"stop,omitempty"`
+	// BackupIncomplete is set if Error is that an object of the backup is damaged or cannot be found.
+	BackupIncomplete bool `json:"backup_incomplete,omitempty"`
 	// Resolving is set while the coordinator is expected to end Stop without an operator.
 	Resolving bool `json:"resolving,omitempty"`
 	// NoSpaceToKeep is set with SourceRecreated if this broker could not keep the log after a deletion.

@@ -85,10 +85,13 @@ func (s *Store) Read(ctx context.Context, objects Objects, readings []*Reading) 
 			return context.Cause(ctx)
 		}
 		for _, left := range p.byLog {
-			left.Err = cmp.Or(left.Err, fmt.Errorf("no data object has offset %d: %w", left.position, cmp.Or(p.failure, p.missing, errNoExtent)))
+			left.Err = cmp.Or(left.Err, fmt.Errorf("%w %d: %w", ErrNoOffset, left.position, cmp.Or(p.failure, p.missing, errNoExtent)))
 		}
 	}
 }
+
+// ErrNoOffset is wrapped by the error of a log whose next offset was not found. The offset follows its text.
+var ErrNoOffset = errors.New("no data object has offset")
 
 var errNoExtent = errors.New("the point has expired, or the topic was erased")
 

@@ -177,8 +177,8 @@ func (ap *leaderAppend) parseSingleBatch(records []byte) (record.Batch, error) {
 	case len(rest) > 0:
 		return nil, invalidRecord("Produce requests are only allowed to contain exactly one record batch per partition")
 	case b.Size() > int(ap.c.MaxMessageBytes):
-		return nil, fmt.Errorf("%w: the record batch size in the append to %s is %d bytes which exceeds the maximum configured value of %d",
-			kerr.MessageTooLarge, ap.l.tp, b.Size(), ap.c.MaxMessageBytes)
+		return nil, tooLarge(b.Size(), "the record batch size in the append to %s is %d bytes which exceeds the maximum configured value of %d",
+			ap.l.tp, b.Size(), ap.c.MaxMessageBytes)
 	}
 	if err := b.CheckCRC(); err != nil {
 		return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, ap.l.tp, err)
@@ -190,11 +190,26 @@ func invalidRecord(message string) error {
 	return &record.Invalid{Err: kerr.InvalidRecord, Message: message}
 }
 
+// TooLargeError refuses a batch or message that exceeds max.message.bytes.
+type TooLargeError struct {
+	Size   int // differs from the size that was sent if the broker has recompressed the batch
+	detail string
+}
+
+func (e *TooLargeError) Error() string { return kerr.MessageTooLarge.Error() + ": " + e.detail }
+
+// Unwrap returns the error code for clients.
+func (e *TooLargeError) Unwrap() error { return kerr.MessageTooLarge }
+
+func tooLarge(size int, format string, args ...any) error {
+	return &TooLargeError{Size: size, detail: fmt.Sprintf(format, args...)}
+}
+
 // checkConvertedSize checks max.message.bytes for a batch or message that the broker has converted.
 func (ap *leaderAppend) checkConvertedSize(size int) error {
 	if size > int(ap.c.MaxMessageBytes) {
-		return fmt.Errorf("%w: message batch size is %d bytes in append to partition %s which exceeds the maximum configured size of %d",
-			kerr.MessageTooLarge, size, ap.l.tp, ap.c.MaxMessageBytes)
+		return tooLarge(size, "message batch size is %d bytes in append to partition %s which exceeds the maximum configured size of %d",
+			size, ap.l.tp, ap.c.MaxMessageBytes)
 	}
 	return nil
 }

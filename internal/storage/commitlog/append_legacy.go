@@ -72,8 +72,8 @@ func (ap *leaderAppend) parseLegacyMessages(records []byte) ([]record.Message, e
 		case err != nil:
 			return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, ap.l.tp, err)
 		case len(m) > int(ap.c.MaxMessageBytes):
-			return nil, fmt.Errorf("%w: the message size in the append to %s is %d bytes which exceeds the maximum configured value of %d",
-				kerr.MessageTooLarge, ap.l.tp, len(m), ap.c.MaxMessageBytes)
+			return nil, tooLarge(len(m), "the message size in the append to %s is %d bytes which exceeds the maximum configured value of %d",
+				ap.l.tp, len(m), ap.c.MaxMessageBytes)
 		}
 		if err := m.CheckCRC(); err != nil {
 			return nil, fmt.Errorf("%w: in the append to %s: %w", kerr.CorruptMessage, ap.l.tp, err)

@@ -24,6 +24,7 @@ func corruptf(format string, a ...any) error { return &Corrupt{Reason: fmt.Sprin
 type Invalid struct {
 	Err     *kerr.Error
 	Message string
+	Reason  Reason
 	// Records lists the invalid records (KIP-467), at most MaxRecordErrors. It is empty if the
 	// batch as a whole is invalid.
 	Records []RecordError
@@ -33,7 +34,18 @@ type Invalid struct {
 type RecordError struct {
 	Index   int32 // the record's position in the batch, from 0
 	Message string
+	Reason  Reason
 }
+
+// Reason is why a batch or record is invalid, as far as Kafka's metrics tell the reasons apart.
+type Reason uint8
+
+const (
+	OtherReason Reason = iota
+	MissingKey         // in a compacted topic
+	WrongMagic
+	WrongOffsetOrSequence
+)
 
 // MaxRecordErrors bounds Invalid.Records: a hundred-byte error for each seven-byte record would
 // make a huge response.
@@ -48,6 +60,11 @@ func invalid(message string) error { return &Invalid{Err: kerr.InvalidRecord, Me
 
 func invalidf(format string, a ...any) error {
 	return invalid(fmt.Sprintf(format, a...))
+}
+
+// errorf returns the error of a batch that is invalid as a whole.
+func (r Reason) errorf(format string, a ...any) error {
+	return &Invalid{Err: kerr.InvalidRecord, Message: fmt.Sprintf(format, a...), Reason: r}
 }
 
 // errDecompressedTooLarge has the code that lets a producer split the batch.

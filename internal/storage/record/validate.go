@@ -76,7 +76,7 @@ func Validate(b Batch, r Rules) (Result, error) {
 		err = v.rejectionError()
 	}
 	if err == nil && v.res.Gaps && !r.AllowGaps {
-		err = invalidf("Offset deltas of the records of the batch are not consecutive in topic partition %s", r.Partition)
+		err = WrongOffsetOrSequence.errorf("Offset deltas of the records of the batch are not consecutive in topic partition %s", r.Partition)
 	}
 	if err != nil {
 		return Result{}, err
@@ -90,7 +90,7 @@ func validateHeader(b Batch, r *Rules) error {
 	}
 	count := b.Count()
 	if count < 0 {
-		return invalidf("Invalid reported count for record batch: %d in topic partition %s", count, r.Partition)
+		return WrongOffsetOrSequence.errorf("Invalid reported count for record batch: %d in topic partition %s", count, r.Partition)
 	}
 	if r.AllowControl {
 		return nil
@@ -99,16 +99,16 @@ func validateHeader(b Batch, r *Rules) error {
 	case base != 0:
 		return invalidf("The baseOffset of the record batch in the append to %s should be 0, but it is %d", r.Partition, base)
 	case delta < 0:
-		return invalidf("Batch has an invalid offset range: [%d, %d] in topic partition %s", base, b.LastOffset(), r.Partition)
+		return WrongOffsetOrSequence.errorf("Batch has an invalid offset range: [%d, %d] in topic partition %s", base, b.LastOffset(), r.Partition)
 	case count == 0:
-		return invalidf("Invalid reported count for record batch: %d in topic partition %s", count, r.Partition)
+		return WrongOffsetOrSequence.errorf("Invalid reported count for record batch: %d in topic partition %s", count, r.Partition)
 	case int64(delta)+1 != int64(count):
-		return invalidf("Inconsistent batch offset range [%d, %d] and count of records %d in topic partition %s",
+		return WrongOffsetOrSequence.errorf("Inconsistent batch offset range [%d, %d] and count of records %d in topic partition %s",
 			base, b.LastOffset(), count, r.Partition)
 	case b.IsControl():
-		return invalidf("Clients are not allowed to write control records in topic partition %s", r.Partition)
+		return WrongOffsetOrSequence.errorf("Clients are not allowed to write control records in topic partition %s", r.Partition)
 	case b.HasProducerID() && b.BaseSequence() < 0:
-		return invalidf("Invalid sequence number %d in record batch with producerId %d in topic partition %s",
+		return WrongOffsetOrSequence.errorf("Invalid sequence number %d in record batch with producerId %d in topic partition %s",
 			b.BaseSequence(), b.ProducerID(), r.Partition)
 	}
 	return nil
@@ -276,7 +276,7 @@ func (v *validation) checkRecord(i int32, s *scannedRecord) {
 		v.res.MaxTimestamp, v.res.OffsetDeltaOfMax = ts, s.offsetDelta
 	}
 	if s.keyLen < 0 && v.rules.RequireKey {
-		v.rejectRecord(i, missingKeyMessage+v.rules.Partition)
+		v.rejectRecord(i, MissingKey, missingKeyMessage+v.rules.Partition)
 		return
 	}
 	if v.rules.CheckTimestamps && ts != NoTimestamp {
@@ -287,7 +287,7 @@ func (v *validation) checkRecord(i int32, s *scannedRecord) {
 		if v.batch.Codec() != None {
 			name = "PartialDefaultRecord"
 		}
-		v.rejectRecord(i, fmt.Sprintf("Invalid timestamp type in message %s(offset=%d, timestamp=%d, key=%d bytes, value=%d bytes). "+
+		v.rejectRecord(i, OtherReason, fmt.Sprintf("Invalid timestamp type in message %s(offset=%d, timestamp=%d, key=%d bytes, value=%d bytes). "+
 			"Producer should not set timestamp type to LogAppendTime.",
 			name, v.batch.BaseOffset()+int64(s.offsetDelta), ts, max(s.keyLen, 0), max(s.valueLen, 0)))
 	}
@@ -297,15 +297,15 @@ func (v *validation) checkRecord(i int32, s *scannedRecord) {
 func (v *validation) checkTime(i int32, ts, offset int64) {
 	if age := v.rules.Now - ts; age > v.rules.BeforeMax || -age > v.rules.AfterMax {
 		v.hasInvalidTimestamp = true
-		v.rejectRecord(i, fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
+		v.rejectRecord(i, OtherReason, fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
 			ts, offset, v.rules.Now-v.rules.BeforeMax, v.rules.Now+v.rules.AfterMax))
 	}
 }
 
-func (v *validation) rejectRecord(i int32, message string) {
+func (v *validation) rejectRecord(i int32, reason Reason, message string) {
 	v.rejectedRecords++
 	if len(v.records) < MaxRecordErrors {
-		v.records = append(v.records, RecordError{Index: i, Message: message})
+		v.records = append(v.records, RecordError{Index: i, Message: message, Reason: reason})
 	}
 }
 

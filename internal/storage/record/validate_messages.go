@@ -21,7 +21,7 @@ func ValidateMessages(set []Message, r Rules, step func(*Record)) (Result, error
 		case m.Codec() > Zstd:
 			return Result{}, unknownCodec(m.Codec())
 		case m.Magic() != set[0].Magic():
-			return Result{}, invalidf("Batch magic %d is not the same as the first batch's magic byte %d in topic partition %s",
+			return Result{}, WrongMagic.errorf("Batch magic %d is not the same as the first batch's magic byte %d in topic partition %s",
 				m.Magic(), set[0].Magic(), r.Partition)
 		}
 		if err := v.checkMessages(m, &rec, step); err != nil {
@@ -63,13 +63,13 @@ func (v *validation) checkMessages(m Message, rec *LegacyRecord, step func(*Reco
 func (v *validation) checkMessage(i int32, m Message, rec *LegacyRecord) {
 	switch {
 	case rec.Message.Magic() != m.Magic():
-		v.rejectRecord(i, fmt.Sprintf("Record %d's magic does not match outer magic %d in topic partition %s", i, m.Magic(), v.rules.Partition))
+		v.rejectRecord(i, WrongMagic, fmt.Sprintf("Record %d's magic does not match outer magic %d in topic partition %s", i, m.Magic(), v.rules.Partition))
 	case rec.Key == nil && v.rules.RequireKey:
-		v.rejectRecord(i, missingKeyMessage+v.rules.Partition)
+		v.rejectRecord(i, MissingKey, missingKeyMessage+v.rules.Partition)
 	case v.rules.CheckTimestamps && rec.Timestamp != NoTimestamp:
 		v.checkTime(i, rec.Timestamp, rec.Offset)
 	case m.IsLogAppendTime():
 		v.hasInvalidTimestamp = true
-		v.rejectRecord(i, fmt.Sprintf("Invalid timestamp type in message %d. Producer should not set timestamp type to LogAppendTime.", i))
+		v.rejectRecord(i, OtherReason, fmt.Sprintf("Invalid timestamp type in message %d. Producer should not set timestamp type to LogAppendTime.", i))
 	}
 }

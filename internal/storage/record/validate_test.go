@@ -75,14 +75,14 @@ func rejectedBatches(t *testing.T, codec Codec) []rejectedBatch {
 			"One or more records have been rejected due to 2 record errors in total, and only showing the first three errors at most: " +
 				"[RecordError(batchIndex=1, message='Compacted topic cannot accept message without key in topic partition t-3'), " +
 				"RecordError(batchIndex=3, message='Compacted topic cannot accept message without key in topic partition t-3')]",
-			[]RecordError{{1, "Compacted topic cannot accept message without key in topic partition t-3"}, {3, "Compacted topic cannot accept message without key in topic partition t-3"}}},
+			[]RecordError{{1, "Compacted topic cannot accept message without key in topic partition t-3", MissingKey}, {3, "Compacted topic cannot accept message without key in topic partition t-3", MissingKey}}},
 		{"too old and too new", build(t, BuilderOptions{Codec: codec}, kv(now-1001), kv(now), kv(now+501), kv(now-1000), kv(now+500)), createTime, kerr.InvalidTimestamp,
 			"One or more records have been rejected due to invalid timestamp",
-			[]RecordError{{0, "Timestamp 998999 of message with offset 0 is out of range. The timestamp should be within [999000, 1000500]"},
-				{2, "Timestamp 1000501 of message with offset 2 is out of range. The timestamp should be within [999000, 1000500]"}}},
+			[]RecordError{{0, "Timestamp 998999 of message with offset 0 is out of range. The timestamp should be within [999000, 1000500]", OtherReason},
+				{2, "Timestamp 1000501 of message with offset 2 is out of range. The timestamp should be within [999000, 1000500]", OtherReason}}},
 		{"the producer sets append time", build(t, BuilderOptions{Codec: codec, AppendTime: &appendTimestamp}, kv(now)), appendTime, kerr.InvalidTimestamp,
 			"One or more records have been rejected due to invalid timestamp",
-			[]RecordError{{0, "Invalid timestamp type in message " + name + "(offset=0, timestamp=999990, key=1 bytes, value=1 bytes). Producer should not set timestamp type to LogAppendTime."}}},
+			[]RecordError{{0, "Invalid timestamp type in message " + name + "(offset=0, timestamp=999990, key=1 bytes, value=1 bytes). Producer should not set timestamp type to LogAppendTime.", OtherReason}}},
 	}
 }
 

@@ -37,6 +37,12 @@ type Finding struct {
 	About []Subject `json:"about,omitempty"` // what is affected
 	Cause []Subject `json:"cause,omitempty"` // what is at fault, if that is not among About
 
+	Listener string `json:"-"` // the listener of the broker in About, if the finding is about only one
+
+	// Summary may begin with one of these, which a page omits if it shows the same facts elsewhere.
+	CauseText string `json:"-"` // names Cause
+	LagText   string `json:"-"` // has a group's lag and rates
+
 	ID       string    `json:"id,omitempty"`        // unique in a list; see Join
 	CausedBy string    `json:"caused_by,omitempty"` // the ID of the finding that explains this one
 	Effects  []Finding `json:"-"`                   // see Roots

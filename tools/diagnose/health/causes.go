@@ -71,7 +71,8 @@ func symptom(s *cluster.Snapshot, f finding.Finding) []finding.Finding {
 		f.Cause = append(f.Cause, withoutFault...)
 	}
 	w := symptoms[rule]
-	f.Summary = fmt.Sprintf("%s, which leaves %s %s (%s)%s", strings.Join(causes, " and "), partitionCountText(len(names)), w.state, phrase.FirstFew(InternalLast(names), 3), w.effect)
+	f.CauseText = strings.Join(causes, " and ") + ", which leaves "
+	f.Summary = f.CauseText + fmt.Sprintf("%s %s (%s)%s", partitionCountText(len(names)), w.state, phrase.FirstFew(InternalLast(names), 3), w.effect)
 	return []finding.Finding{f}
 }
 

@@ -58,8 +58,10 @@ func (d doctor) groupStatuses() (found []finding.Finding) {
 		case v.Status == verdict.Stalled && isShareGroup(named):
 			continue // see stuckQueue
 		case v.Status == verdict.Stalled:
-			f.Rule, f.Summary = "group_stalled", f.Summary+", with "+backlogText(named)+"; "+consumersText(d.s.GroupStates[name], named)
-			if waits.explain(&f, name, named); places != "" && f.Advice == "" {
+			f.LagText = f.Summary + ", with " + backlogText(named)
+			f.Rule, f.Summary = "group_stalled", f.LagText+"; "+consumersText(d.s.GroupStates[name], named)
+			waits.explain(&f, name, named)
+			if places != "" && f.Advice == "" {
 				f.Summary, f.Inspect = f.Summary+". It is at "+places, append(f.Inspect, stuck.Inspect...)
 				f.Advice = remedyOf(f.Rule) + ". If it fails on a record, " + stuck.Advice
 			}
@@ -69,7 +71,8 @@ func (d doctor) groupStatuses() (found []finding.Finding) {
 			f.Rule = "group_rebalancing"
 		case v.Status == verdict.Growing:
 			total, _ := cluster.TotalLag(d.s.Groups[name])
-			f.Rule, f.Summary = "group_lag_growing", fmt.Sprintf("the lag of group %s is %s and %s", name, lagText(total, d.s.Groups[name]), v.Reason)
+			f.LagText = fmt.Sprintf("the lag of group %s is %s and %s", name, lagText(total, d.s.Groups[name]), v.Reason)
+			f.Rule, f.Summary = "group_lag_growing", f.LagText
 			if !waits.unreadable(&f, d.s.Groups[name]) && !waits.quota(&f, name) {
 				blameOnePartition(&f, d.s.Groups[name])
 			}

@@ -196,8 +196,8 @@ func disagreements(list []cluster.Disagreement) []finding.Finding {
 	example := ""
 	for _, d := range list {
 		text := disagreementText(d)
-		if name, ok := strings.CutPrefix(d.What, "leader of "); ok {
-			leaders = append(leaders, name)
+		if d.Partition != "" {
+			leaders = append(leaders, d.Partition)
 			if example == "" {
 				example = text
 			}

@@ -1,10 +1,13 @@
 package health
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"barnabas/internal/base/phrase"
@@ -28,15 +31,16 @@ func eachSetup(s *cluster.Snapshot, visit func(id int32, setup extension.Setup))
 // wrongAddress returns the evidence that a broker runs, but not at its advertised address, or "".
 func (w livenessReports) wrongAddress(id int32) string {
 	l, err := w.s.Liveness[id], w.s.Silent[id]
-	switch reason := cluster.Explain(err); {
+	_, unresolved := errors.AsType[*net.DNSError](err)
+	switch {
 	case l != nil && l.Broker != nil && *l.Broker != id:
 		return fmt.Sprintf("broker %d responds there, so clients get NOT_LEADER_OR_FOLLOWER", *l.Broker)
 	case l != nil && l.Setup.OnlyAt != "":
 		return "it responds at " + l.Setup.OnlyAt + " and not there, so clients on this machine fail after their bootstrap"
 	// A broken network mostly drops packets, and in both directions.
 	case l == nil && len(w.reports[id].UnheardBy) > 0 && len(w.reports[id].Silent) == 0 &&
-		(reason == "connection refused" || strings.HasSuffix(reason, "does not resolve")):
-		return "neither this tool nor the other brokers can connect there (" + reason + "), although it runs and reaches them"
+		(unresolved || errors.Is(err, syscall.ECONNREFUSED)):
+		return "neither this tool nor the other brokers can connect there (" + cluster.Explain(err) + "), although it runs and reaches them"
 	}
 	return ""
 }
@@ -71,7 +75,7 @@ func certificateFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	eachSetup(s, func(id int32, setup extension.Setup) {
 		for _, c := range setup.Certificates {
 			until := time.UnixMilli(c.UntilMs).UTC()
-			f := finding.Finding{Rule: "certificate_expiring", Subjects: []string{brokerText(id)}, About: finding.Brokers(id)}
+			f := finding.Finding{Rule: "certificate_expiring", Subjects: []string{brokerText(id)}, About: finding.Brokers(id), Listener: c.Listener}
 			state := "expires in " + phrase.Span(until.Sub(s.Taken))
 			if expired(s, c) {
 				f.Rule, state = "certificate_expired", "has expired, so new TLS connections fail"
@@ -86,13 +90,8 @@ func certificateFindings(s *cluster.Snapshot) (found []finding.Finding) {
 }
 
 func (d doctor) certificateRemedy(f *finding.Finding) {
-	id := f.About[0].Broker
-	for _, c := range d.s.Liveness[id].Setup.Certificates {
-		if strings.Contains(f.Summary, " listener "+c.Listener+" ") {
-			key := "listener.name." + strings.ToLower(c.Listener) + ".ssl.keystore.location=FILE"
-			f.Advice += ", as with " + inAdvice(d.command("config set", "broker", fmt.Sprint(id), key))
-		}
-	}
+	key := "listener.name." + strings.ToLower(f.Listener) + ".ssl.keystore.location=FILE"
+	f.Advice += ", as with " + inAdvice(d.command("config set", "broker", fmt.Sprint(f.About[0].Broker), key))
 }
 
 // expectedBrokers counts the brokers that are registered, have replicas, or are restarting.

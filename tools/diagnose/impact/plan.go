@@ -43,9 +43,7 @@ func ReadTopics(ctx context.Context, c *cluster.Cluster, w *cluster.World) (topi
 // SizeKnown reports whether a broker has reported the partition's size.
 func SizeKnown(w *cluster.World, p plan.Placed) bool {
 	return p.Bytes > 0 || slices.ContainsFunc(w.Alive, func(b cluster.Broker) bool {
-		return slices.Contains(p.Replicas, b.ID) && !slices.ContainsFunc(w.Notes, func(note string) bool {
-			return strings.Contains(note, fmt.Sprintf("sizes on broker %d are unknown", b.ID))
-		})
+		return slices.Contains(p.Replicas, b.ID) && !slices.Contains(w.Unsized, b.ID)
 	})
 }
 

@@ -73,14 +73,19 @@ func nanoseconds(text string) (total *big.Rat, why string) {
 	return total, ""
 }
 
+const (
+	minutesOrMonthsHint = "M can mean minutes or months; write m, or a number of days"
+	calendarHint        = "months and years differ in length; write a number of days"
+)
+
 func lengthOf(unit string) (length time.Duration, why string) {
 	switch {
 	case unit == "":
 		return 0, "each number needs a unit: ms, s, m, h, d or w"
 	case unit == "M":
-		return 0, "M can mean minutes or months; write m, or a number of days"
+		return 0, minutesOrMonthsHint
 	case calendarUnit.MatchString(unit):
-		return 0, "months and years differ in length; write a number of days"
+		return 0, calendarHint
 	}
 	for _, u := range durationUnits {
 		if strings.Contains(" "+u.names+" ", " "+strings.ToLower(unit)+" ") {

@@ -78,7 +78,9 @@ func calendarTime(assumed *time.Location, text string, now time.Time) (_ *time.T
 	case localDate.MatchString(text):
 		return nil, "the order of day and month is ambiguous; write YYYY-MM-DD"
 	case m == nil || m[1]+m[2] == "":
-		if _, why := nanoseconds(strings.TrimSuffix(text, " ago")); strings.Contains(why, "write") {
+		// Only these hints show that a duration was meant.
+		switch _, why := nanoseconds(strings.TrimSuffix(text, " ago")); why {
+		case commaHint, minutesOrMonthsHint, calendarHint:
 			return nil, why
 		}
 		return nil, ""

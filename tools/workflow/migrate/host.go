@@ -152,7 +152,7 @@ func (j *judge) hostProblems() {
 			continue // dynamic configs cannot be applied to such a file
 		case p.Level == preflight.Unknown:
 			f.Severity = finding.Unknown
-		case p.Area == preflight.LogDirs && p.Level == preflight.Warning, p.Area == preflight.Config && strings.Contains(p.Text, "cannot be decrypted"):
+		case p.Area == preflight.LogDirs && p.Level == preflight.Warning, p.PasswordLost:
 			f.Severity = finding.Blocker // the broker would run without some replicas, or without a password
 		case p.Area == preflight.Peers:
 			f.Severity = finding.Blocker // the broker would run, but not replicate

@@ -65,14 +65,14 @@ func (f *findingRow) dropNamedLinks(brief bool, own []finding.Subject) {
 func (f *findingRow) dropCause(fault findingRow) {
 	brokers := finding.Brokers(fault.BrokerIDs()...)
 	isOther := func(s finding.Subject) bool { return !slices.Contains(brokers, s) }
-	if _, effect, found := strings.Cut(f.Summary, ", which leaves "); found && len(f.Cause) > 0 && !slices.ContainsFunc(f.Cause, isOther) {
-		f.Summary = effect
+	if len(f.Cause) > 0 && !slices.ContainsFunc(f.Cause, isOther) {
+		f.Summary, f.CauseText = strings.TrimPrefix(f.Summary, f.CauseText), ""
 	}
 	if names := namesInText.FindString(f.Summary); names != "" && strings.Contains(fault.Summary, names) {
 		f.Summary = strings.Replace(f.Summary, names, "", 1)
 	}
 	f.Links = slices.DeleteFunc(f.Links, func(l subjectLink) bool { return slices.Contains(fault.Links, l) })
-	if strings.Contains(f.Summary, ", which leaves ") { // a link after it would read as the sentence's end
+	if f.CauseText != "" { // a link after it would read as the sentence's end
 		f.Links = slices.DeleteFunc(f.Links, func(l subjectLink) bool {
 			return slices.ContainsFunc(f.Cause, func(s finding.Subject) bool { return s.Kind == finding.KindBroker && linkOf(s) == l })
 		})

@@ -20,7 +20,8 @@ func TestAnEffectLosesOnlyWhatItsFaultSays(t *testing.T) {
 		"broker 3 is down, which leaves 1 partition offline (a-1)":                  {[]int32{3}, "1 partition offline (a-1)"},
 		"brokers 2, 3 are down, which leaves 1 partition offline":                   {[]int32{2, 3}, "brokers 2, 3 are down, which leaves 1 partition offline"},
 	} {
-		effect := findingRow{Finding: finding.Finding{Summary: summary, Cause: finding.Brokers(c.cause...)}}
+		causeText := strings.SplitAfter(summary, "leaves ")[0]
+		effect := findingRow{Finding: finding.Finding{Summary: summary, CauseText: causeText, Cause: finding.Brokers(c.cause...)}}
 		effect.dropCause(fault)
 		assert.Equal(t, c.want, effect.Summary)
 	}
@@ -30,7 +31,8 @@ func TestAnEffectDoesNotRepeatItsBrokersAsLinks(t *testing.T) {
 	fault := findingRow{Finding: finding.Finding{Summary: "broker 1 is down", About: finding.Brokers(1)}}
 	group := linkOf(finding.Group("billing"))
 	effect := findingRow{Links: []subjectLink{linkOf(finding.Broker(2)), group},
-		Finding: finding.Finding{Summary: "brokers 1, 2 are down, which leaves 1 partition offline", Cause: finding.Brokers(1, 2)}}
+		Finding: finding.Finding{Summary: "brokers 1, 2 are down, which leaves 1 partition offline",
+			CauseText: "brokers 1, 2 are down, which leaves ", Cause: finding.Brokers(1, 2)}}
 	effect.dropCause(fault)
 	assert.Equal(t, []subjectLink{group}, effect.Links)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -129,7 +128,7 @@ func group(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 		}
 	} else {
 		d.Findings = currentDiagnosis(ctx, c).about(finding.Group(name))
-		leaveLagToVerdict(d.Findings.Rows, name)
+		leaveLagToVerdict(d.Findings.Rows)
 	}
 	if len(topics) > 2 {
 		d.TopicLinks = topicLinks(req, topics)
@@ -143,19 +142,14 @@ var lagHeadlines = map[string]string{"group_lag_growing": "the group's lag is gr
 
 // leaveLagToVerdict removes the lag and the rates from a group's findings, and keeps their causes and
 // advice. The page's verdict has those figures from a later reading, so the two would disagree.
-func leaveLagToVerdict(rows []findingRow, group string) {
+func leaveLagToVerdict(rows []findingRow) {
 	for i, row := range rows {
-		leaveLagToVerdict(row.Effects, group)
-		headline, hasLag := lagHeadlines[row.Rule]
-		_, rest, named := strings.Cut(row.Summary, "group "+group+" is ")
-		if !hasLag || !named {
-			continue
+		leaveLagToVerdict(row.Effects)
+		if row.LagText != "" {
+			rows[i].Summary = lagHeadlines[row.Rule] + strings.TrimPrefix(row.Summary, row.LagText)
 		}
-		rows[i].Summary = headline + laterClauses.FindString(rest)
 	}
 }
-
-var laterClauses = regexp.MustCompile(`(?s)[.;] .*`)
 
 // topicLinks select the topic that the charts show, and keep the period.
 func topicLinks(req core.Request, topics []string) (links []core.RangeLink) {

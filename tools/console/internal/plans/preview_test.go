@@ -1,7 +1,6 @@
 package plans
 
 import (
-	"fmt"
 	"net/url"
 	"regexp"
 	"testing"
@@ -16,9 +15,9 @@ import (
 
 func TestAPlanShowsUnknownSizesAsUnknown(t *testing.T) {
 	s := consoletest.Serve(t, consoletest.NewFake(), nil)
-	preview := func(alive int, notes ...string) *planPreviewData {
+	preview := func(alive int, unsized ...int32) *planPreviewData {
 		w := smallWorld()
-		w.Partitions[0].Bytes, w.Alive, w.Notes = 0, w.Alive[3-alive:], notes
+		w.Partitions[0].Bytes, w.Alive, w.Unsized = 0, w.Alive[3-alive:], unsized
 		id := planRegistryOf(s.Console).keep(draft{world: w, targets: plan.Assignment{{Topic: "orders"}: {3, 2}}, rate: 1000, batch: 1})
 		data, err := planPreview(t.Context(), s.Console, core.Request{Values: url.Values{"draft": {id}}})
 		require.NoError(t, err)
@@ -27,10 +26,9 @@ func TestAPlanShowsUnknownSizesAsUnknown(t *testing.T) {
 		assert.Equal(t, !d.Sized, unknown)
 		return d
 	}
-	denied := func(id int32) string { return fmt.Sprintf("the replica sizes on broker %d are unknown: denied", id) }
 	assert.Equal(t, "nothing to copy", preview(3).Time, "the partition is empty")
-	assert.Equal(t, "nothing to copy", preview(3, denied(1)).Time, "broker 2 reports it as empty")
-	assert.Equal(t, "unknown", preview(3, denied(1), denied(2)).Time)
-	assert.Equal(t, "unknown", preview(2, denied(2)).Time, "broker 1 is down")
+	assert.Equal(t, "nothing to copy", preview(3, 1).Time, "broker 2 reports it as empty")
+	assert.Equal(t, "unknown", preview(3, 1, 2).Time)
+	assert.Equal(t, "unknown", preview(2, 2).Time, "broker 1 is down")
 	assert.Equal(t, "unknown", preview(1).Time, "both replicas are down")
 }

@@ -280,7 +280,8 @@ func planTopics(c *command.Call, d *restoration) error {
 		if strings.EqualFold(t.Configs["remote.storage.enable"], "true") {
 			tiered = append(tiered, t.As)
 		}
-		if d.Topics = append(d.Topics, line); t.HasRetention() && !c.Bool("keep-retention") {
+		d.Topics = append(d.Topics, line)
+		if t.HasRetention() && !c.Bool("keep-retention") {
 			d.RetentionCommands = append(d.RetentionCommands, retentionCommand(c, t, d.defaults))
 		}
 	}
@@ -321,7 +322,8 @@ func planQuotas(c *command.Call, d *restoration) error {
 			}
 			spec.Ops, d.Changes = append(spec.Ops, admin.QuotaOp{Key: key, Value: q.Values[key]}), append(d.Changes, one)
 		}
-		if d.Quotas += len(spec.Ops); len(spec.Ops) > 0 {
+		d.Quotas += len(spec.Ops)
+		if len(spec.Ops) > 0 {
 			d.quotas = append(d.quotas, spec)
 		}
 	}
@@ -359,10 +361,11 @@ func checkRestore(c *command.Call, d *restoration, place *backups.Place, mirrore
 	if err == nil || len(r.Conflicts) > 0 {
 		return nil
 	}
-	if d.Problems = append(d.Problems, r.Problems...); len(r.Problems) == 0 {
+	d.Problems = append(d.Problems, r.Problems...)
+	if len(r.Problems) == 0 {
 		d.problem("%s", r.Message)
 	}
-	if r.SourceCluster == "" || slices.ContainsFunc(r.Problems, func(text string) bool { return strings.Contains(text, "cannot use the source") }) {
+	if r.SourceCluster == "" || r.SourceUnusable {
 		d.problem("the brokers read the backup themselves, so each needs %s", strings.Join(place.BrokerNeeds(), "; and "))
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +14,6 @@ import (
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/internal/storage/backupstore"
 	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/differences"
@@ -213,9 +211,9 @@ func awaitRestore(c *command.Call, d *restoration) error {
 			d.promoted(r)
 			return nil
 		}
-		left, failure, waiting := d.progress(r)
+		left, failure, lost, waiting := d.progress(r)
 		if err != nil { // as while a topic of the same name is being deleted
-			failure = r.Message
+			failure, lost = r.Message, r.BackupIncomplete
 		}
 		if failure == "" {
 			patience = lostObjectPatience
@@ -223,13 +221,13 @@ func awaitRestore(c *command.Call, d *restoration) error {
 		if failure == "" || left != before {
 			healthy, before = time.Now(), left
 		}
-		lost := strings.Contains(failure, backupstore.ErrDamaged.Error()) || strings.Contains(failure, "no data object has offset")
 		if lost && time.Since(healthy) > patience {
 			return fmt.Errorf("%s; 'barnabas backup verify' shows which restore points are intact", failure)
 		} else if time.Since(healthy) > storePatience {
 			return errors.New(failure)
 		}
-		if pace.See(time.Now(), left); time.Since(printed) >= command.ProgressEvery && c.String("output") == "table" {
+		pace.See(time.Now(), left)
+		if time.Since(printed) >= command.ProgressEvery && c.String("output") == "table" {
 			line := fmt.Sprintf("Restored %d of %d offsets", total-left, total)
 			if eta, known := pace.Remaining(); failure != "" || left == 0 || pace.Stalled() {
 				line += "; waiting: " + cmp.Or(failure, waiting)
@@ -245,8 +243,9 @@ func awaitRestore(c *command.Call, d *restoration) error {
 	}
 }
 
-// progress returns the offsets that are left, the first error of a partition, and a reason for waiting.
-func (d *restoration) progress(r *mirrorstate.Result) (left int64, failure, waiting string) {
+// progress returns the offsets that are left, the first error of a partition, whether that error
+// is a lost object of the backup, and a reason for waiting.
+func (d *restoration) progress(r *mirrorstate.Result) (left int64, failure string, lost bool, waiting string) {
 	planned := map[string]restoredTopic{}
 	for _, t := range d.Topics {
 		planned[t.As], left = t, left+t.offsets()
@@ -268,10 +267,11 @@ func (d *restoration) progress(r *mirrorstate.Result) (left int64, failure, wait
 			}
 			if failure == "" && p.Error != "" {
 				failure = fmt.Sprintf("partition %s-%d: %s", t.Topic, p.Partition, p.Error)
+				lost = p.BackupIncomplete
 			}
 		}
 	}
-	return left, failure, waiting
+	return left, failure, lost, waiting
 }
 
 // promoted compares the logs' ends with the plan, since someone may have failed over or deleted a topic.

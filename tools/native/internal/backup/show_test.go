@@ -40,12 +40,13 @@ func TestARestoreCountsWhatIsLeftAndChecksWhereItsTopicsEnd(t *testing.T) {
 		return &mirrorstate.Result{Topics: []mirrorstate.TopicResult{{TopicStatus: status, Waiting: []string{"lag"}}}}
 	}
 	d := &restoration{Topics: []restoredTopic{restoredOrders()}}
-	left, failure, waiting := d.progress(of(mirrorstate.TopicStatus{Partitions: []mirrorstate.PartitionStatus{{}, {Partition: 1, End: 7, HighWatermark: 7, Error: "refused"}}}))
+	left, failure, lost, waiting := d.progress(of(mirrorstate.TopicStatus{Partitions: []mirrorstate.PartitionStatus{{}, {Partition: 1, End: 7, HighWatermark: 7, Error: "refused", BackupIncomplete: true}}}))
+	assert.True(t, lost)
 	assert.Equal(t, []any{int64(6 + 13), "partition copy-1: refused", "copy: lag"}, []any{left, failure, waiting})
-	left, _, waiting = d.progress(of(mirrorstate.TopicStatus{Partitions: []mirrorstate.PartitionStatus{{End: 9, HighWatermark: 5}}}))
+	left, _, _, waiting = d.progress(of(mirrorstate.TopicStatus{Partitions: []mirrorstate.PartitionStatus{{End: 9, HighWatermark: 5}}}))
 	assert.EqualValues(t, 5+20, left)
 	assert.Contains(t, waiting, "copy-0 is not replicated")
-	left, _, _ = d.progress(of(mirrorstate.TopicStatus{State: mirrorstate.Promoted}))
+	left, _, _, _ = d.progress(of(mirrorstate.TopicStatus{State: mirrorstate.Promoted}))
 	assert.Zero(t, left)
 
 	d.promoted(of(mirrorstate.TopicStatus{Report: &mirrorstate.Report{Offsets: []int64{10, 20}, MoreAborted: 2,
