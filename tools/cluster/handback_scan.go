@@ -61,7 +61,7 @@ func (c *Cluster) readConsumerRecords(ctx context.Context, s *Snapshot, kraft bo
 		}
 	}
 	if len(s.ConsumerRecords) == 0 {
-		s.recordSkippedCheck("records of the consumer protocol in "+GroupOffsetsTopic, err, true)
+		s.recordSkippedCheck(OtherCheck, "records of the consumer protocol in "+GroupOffsetsTopic, err, true)
 	}
 }
 

@@ -61,7 +61,7 @@ func (c *Cluster) readLiveness(ctx context.Context, s *Snapshot) {
 		// Do not record a denied or unsupported request here. readDirs already does, since it sends
 		// the same kind of request.
 		if err := failures[id]; s.Silent[id] == nil && !isDenied(err) && !isUnsupported(err) {
-			s.recordFetchFailure(fmt.Sprintf("failure reports of broker %d", id), err)
+			s.recordFetchFailure(OtherCheck, fmt.Sprintf("failure reports of broker %d", id), err)
 		}
 	}
 }

@@ -39,8 +39,6 @@ func (c *Cluster) Losses(ctx context.Context, brokers []int32, topic string) (_ 
 	return nil, -1, append(failures, ErrNoLosses)[0]
 }
 
-const lossesCheck = "data losses"
-
 // readLosses asks the Barnabas brokers that reach ZooKeeper. If there is none, other findings say why.
 func (c *Cluster) readLosses(ctx context.Context, s *Snapshot) {
 	brokers := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Damage)), func(id int32) bool { return s.Damage[id] == nil || s.ZooKeeper.Failed[id] != nil })
@@ -49,6 +47,6 @@ func (c *Cluster) readLosses(ctx context.Context, s *Snapshot) {
 	}
 	var err error
 	if s.Losses, _, err = c.Losses(ctx, brokers, ""); err != nil && !errors.Is(err, ErrNoLosses) {
-		s.recordFetchFailure(lossesCheck, err)
+		s.recordFetchFailure(LossesCheck, "data losses", err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -102,13 +101,13 @@ func (c *Cluster) readMirrors(ctx context.Context, s *Snapshot) {
 		s.MirrorsErr = extension.ErrNoMirrors
 	case len(brokers) == 0:
 		s.MirrorsErr = errNoZooKeeper
-	case s.Losses == nil && slices.ContainsFunc(s.Unread, func(text string) bool { return strings.HasPrefix(text, lossesCheck) }):
+	case s.Losses == nil && s.Unread.Has(LossesCheck):
 		s.MirrorsErr = errors.New("the brokers cannot read ZooKeeper") // do not wait for them again
 	default:
 		all, err := c.mirrorsFrom(ctx, brokers, s.Controller, mirrorstate.Query{})
 		s.Mirrors, s.MirrorsErr = all.Mirrors, err
 		if !errors.Is(s.MirrorsErr, extension.ErrNoMirrors) && slices.ContainsFunc(s.Topics, mayBeMirrored) {
-			s.recordFetchFailure("mirrors", s.MirrorsErr)
+			s.recordFetchFailure(OtherCheck, "mirrors", s.MirrorsErr)
 		}
 	}
 }

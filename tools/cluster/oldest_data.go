@@ -35,7 +35,7 @@ func (c *Cluster) readOverdueLogs(ctx context.Context, s *Snapshot) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		s.recordSkippedCheck(fmt.Sprintf("retention and compaction on broker %d", id), failures[id], true)
+		s.recordSkippedCheck(OtherCheck, fmt.Sprintf("retention and compaction on broker %d", id), failures[id], true)
 	}
 }
 

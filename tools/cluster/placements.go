@@ -22,6 +22,6 @@ func (c *Cluster) readPlacements(ctx context.Context, s *Snapshot) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		s.recordSkippedCheck(fmt.Sprintf("the coordinators' partitions on broker %d", id), failures[id], true)
+		s.recordSkippedCheck(OtherCheck, fmt.Sprintf("the coordinators' partitions on broker %d", id), failures[id], true)
 	}
 }

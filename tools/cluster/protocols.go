@@ -57,7 +57,7 @@ func (c *Cluster) readProtocols(ctx context.Context, s *Snapshot) {
 	var failures map[int32]error
 	s.Protocols, failures = c.Protocols(ctx, s.Answering())
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		s.recordFetchFailure(fmt.Sprintf("request versions of broker %d", id), failures[id])
+		s.recordFetchFailure(OtherCheck, fmt.Sprintf("request versions of broker %d", id), failures[id])
 	}
 }
 

@@ -43,9 +43,8 @@ type Snapshot struct {
 	Moves      Moves           // the running reassignments; nil if they are unknown
 	Dirs       map[int32][]Dir // by broker
 	Throttles  map[int32][]Setting
-	Unread     []string // what could not be fetched, and why
+	Unread     SkippedChecks
 
-	Optional           []string // the entries of Unread that do not affect the health status
 	ZooKeeper          ZooKeeper
 	ControllerInactive bool // the broker named in Controller responds with NOT_CONTROLLER
 	// DefaultThrottles are the cluster-wide throttle rates. Throttles has the per-broker ones.

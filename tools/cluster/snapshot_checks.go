@@ -40,22 +40,19 @@ func isDenied(err error) bool {
 }
 
 // recordFetchFailure records in s.Unread that a part of the snapshot could not be fetched, and why.
-func (s *Snapshot) recordFetchFailure(what string, err error) {
-	s.recordSkippedCheck(what, err, isUnsupported(err))
+func (s *Snapshot) recordFetchFailure(kind CheckKind, what string, err error) {
+	s.recordSkippedCheck(kind, what, err, isUnsupported(err))
 }
 
-func (s *Snapshot) recordSkippedCheck(what string, err error, optional bool) {
+func (s *Snapshot) recordSkippedCheck(kind CheckKind, what string, err error, optional bool) {
 	if err == nil {
 		return
 	}
-	text := what + ": " + Explain(err)
+	why := Explain(err)
 	if isUnsupported(err) {
-		text = what + ": not supported by the broker's version"
+		why = "not supported by the broker's version"
 	}
-	s.Unread = append(s.Unread, text)
-	if optional {
-		s.Optional = append(s.Optional, text)
-	}
+	s.Unread = append(s.Unread, SkippedCheck{Kind: kind, What: what, Why: why, Optional: optional})
 }
 
 func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {
@@ -64,10 +61,10 @@ func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {
 	case len(s.Topics) == 0:
 		return
 	case len(ids) == 0:
-		s.recordFetchFailure("topic configs", errNoBroker)
+		s.recordFetchFailure(OtherCheck, "topic configs", errNoBroker)
 		return
 	case len(s.ZooKeeper.Failed) > 0:
-		s.recordFetchFailure("topic configs", errNoZooKeeper)
+		s.recordFetchFailure(OtherCheck, "topic configs", errNoZooKeeper)
 		return
 	}
 	names := snapshotTopicConfigs
@@ -80,7 +77,7 @@ func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {
 		failures, err := describeTopicConfigs(limited, retryOnceRequestor{c.client.Broker(int(ids[0]))}, some, names)
 		cancel()
 		if err != nil {
-			s.recordFetchFailure("topic configs", err)
+			s.recordFetchFailure(OtherCheck, "topic configs", err)
 			return
 		}
 		for _, err := range failures {
@@ -90,7 +87,7 @@ func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {
 			}
 		}
 	}
-	s.recordFetchFailure("topic configs", refused)
+	s.recordFetchFailure(OtherCheck, "topic configs", refused)
 }
 
 // readReassignments lists the reassignments. This also verifies the controller: Metadata names the
@@ -99,10 +96,10 @@ func (c *Cluster) readReassignments(ctx context.Context, s *Snapshot) {
 	const what = "reassignments"
 	switch _, responds := s.Views[s.Controller]; {
 	case !responds:
-		s.recordFetchFailure(what, errors.New("no controller responds"))
+		s.recordFetchFailure(OtherCheck, what, errors.New("no controller responds"))
 		return
 	case len(s.ZooKeeper.Failed) > 0:
-		s.recordFetchFailure(what, errNoZooKeeper)
+		s.recordFetchFailure(OtherCheck, what, errNoZooKeeper)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
@@ -114,7 +111,7 @@ func (c *Cluster) readReassignments(ctx context.Context, s *Snapshot) {
 		}
 	}
 	s.ControllerInactive = errors.Is(err, kerr.NotController)
-	s.recordFetchFailure(what, err)
+	s.recordFetchFailure(OtherCheck, what, err)
 	s.Moves = moves
 	c.applyReassignments(ctx, s.Topics, moves)
 }
@@ -147,10 +144,10 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 		s.Dirs[id], s.Damage[id] = r.dirs, r.damage
 	}
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		s.recordFetchFailure(fmt.Sprintf("log directories of broker %d", id), failures[id])
+		s.recordFetchFailure(OtherCheck, fmt.Sprintf("log directories of broker %d", id), failures[id])
 	}
 	if !c.SkipReplicaSizes && c.hidesTopics(ctx, s.Topics, s.Dirs, failures) {
-		s.Unread, s.Optional = append(s.Unread, plan.HiddenTopics), append(s.Optional, plan.HiddenTopics)
+		s.Unread = append(s.Unread, HiddenTopics)
 	}
 }
 
@@ -169,7 +166,7 @@ func (c *Cluster) brokerConfigs(ctx context.Context, id int32, names ...string) 
 // health status, which has no rule about throttles.
 func (c *Cluster) readThrottles(ctx context.Context, s *Snapshot, optional bool) {
 	if len(s.ZooKeeper.Failed) > 0 {
-		s.recordSkippedCheck("broker configs", errNoZooKeeper, optional)
+		s.recordSkippedCheck(OtherCheck, "broker configs", errNoZooKeeper, optional)
 		return
 	}
 	configs, failures := requestEachBroker(ctx, s.Answering(), func(ctx context.Context, id int32) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
@@ -193,7 +190,7 @@ func (c *Cluster) readThrottles(ctx context.Context, s *Snapshot, optional bool)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		s.recordSkippedCheck(fmt.Sprintf("configs of broker %d", id), failures[id], optional || isUnsupported(failures[id]))
+		s.recordSkippedCheck(BrokerConfigsCheck, fmt.Sprintf("configs of broker %d", id), failures[id], optional || isUnsupported(failures[id]))
 	}
 }
 
@@ -211,11 +208,11 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	const what = "consumer groups"
 	c = c.WithShareGroups()
 	if len(s.Silent) > 0 || len(s.Views) == 0 {
-		s.recordFetchFailure(what, errors.New("not every broker responds"))
+		s.recordFetchFailure(GroupsCheck, what, errors.New("not every broker responds"))
 		return
 	}
 	if s.OfflineCoordinators() > 0 {
-		s.recordFetchFailure(what, ErrGroupsMissing)
+		s.recordFetchFailure(GroupsCheck, what, ErrGroupsMissing)
 	}
 	began, left := time.Now(), time.Hour
 	if deadline, limited := ctx.Deadline(); limited {
@@ -225,7 +222,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	defer cancel()
 	listed, err := c.Groups(listing)
 	if err != nil || len(listed) == 0 {
-		s.recordFetchFailure(what, err)
+		s.recordFetchFailure(GroupsCheck, what, err)
 		return
 	}
 	for _, g := range listed {
@@ -237,7 +234,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 	ctx, cancel = context.WithDeadline(ctx, began.Add(timeForGroups(len(listed), left)))
 	defer cancel()
 	listed, omitted := groupsample.Of(listed, groupsample.Capacity(s.Liveness), func(g ListedGroup) (name, state string) { return g.Name, g.State })
-	s.recordSkippedCheck(what, omitted, true)
+	s.recordSkippedCheck(GroupsCheck, what, omitted, true)
 	var empty []ListedGroup
 	if omitted != nil || len(listed) > groupsample.Many {
 		isEmpty := func(g ListedGroup) bool { return g.State == "Empty" }
@@ -260,7 +257,7 @@ func (c *Cluster) readGroups(ctx context.Context, s *Snapshot) {
 		}
 	}
 	s.Starts, _, err = c.currentOffsets(ctx, all.Partitions(), Earliest)
-	s.recordFetchFailure("log start offsets", err)
+	s.recordFetchFailure(OtherCheck, "log start offsets", err)
 }
 
 // readManyEmptyGroups reads groups without members in a part of the remaining time. Running out of time
@@ -273,7 +270,7 @@ func (c *Cluster) readManyEmptyGroups(ctx context.Context, s *Snapshot, empty []
 	c.updateGroups(ctx, s, empty, c.idleGroups)
 	if ctx.Err() != nil {
 		s.Unread = s.Unread[:before]
-		s.recordSkippedCheck("the remaining groups without members", ctx.Err(), true)
+		s.recordSkippedCheck(GroupsCheck, "the remaining groups without members", ctx.Err(), true)
 	}
 }
 
@@ -290,15 +287,15 @@ func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []Listed
 			maps.Copy(groups, known)
 		}
 	}
-	s.recordFetchFailure("consumer groups", err)
+	s.recordFetchFailure(GroupsCheck, "consumer groups", err)
 	for _, g := range listed {
 		name := g.Name
 		var deleted *NotFoundError
 		if !errors.As(failures[name], &deleted) {
-			s.recordFetchFailure("group "+name, failures[name])
+			s.recordFetchFailure(GroupsCheck, "group "+name, failures[name])
 		}
 		if share := described.Share[name]; share != nil {
-			s.recordSkippedCheck("the dead-letter topic of group "+name, share.ConfigErr, true)
+			s.recordSkippedCheck(GroupsCheck, "the dead-letter topic of group "+name, share.ConfigErr, true)
 		}
 		delete(s.Groups, name)
 		delete(s.IdleMembers, name)
@@ -333,7 +330,7 @@ func (c *Cluster) detectStalls(ctx context.Context, s *Snapshot, sized time.Time
 			return
 		}
 		if limited && time.Until(deadline) < brokerTimeout || !wait.For(ctx, min(time.Second, c.StallTime)) {
-			s.recordFetchFailure("the progress of consumers and reassignments", errors.New("the timeout is too short to observe it"))
+			s.recordFetchFailure(OtherCheck, "the progress of consumers and reassignments", errors.New("the timeout is too short to observe it"))
 			return
 		}
 		if len(groups) > 0 {
@@ -346,7 +343,7 @@ func (c *Cluster) detectStalls(ctx context.Context, s *Snapshot, sized time.Time
 		}
 		stored, err := c.Stored(ctx, PartitionsOf(left))
 		if err != nil {
-			s.recordFetchFailure("the progress of reassignments", err)
+			s.recordFetchFailure(OtherCheck, "the progress of reassignments", err)
 			clear(left)
 		}
 		now := addingReplicaBytes(stored, s.Moves)

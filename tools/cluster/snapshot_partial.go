@@ -23,14 +23,10 @@ func (s *Snapshot) WithChecksOf(thorough *Snapshot) *Snapshot {
 	m.MetadataRefusals, m.MetadataRefusalsErr = s.MetadataRefusals, s.MetadataRefusalsErr
 	m.Records, m.ClockOffsets, m.Overdue = s.Records, s.ClockOffsets, s.Overdue
 	m.Deletions, m.DeletionsErr = s.Deletions, s.DeletionsErr
-	m.Unread, m.Optional = slices.Clone(s.Unread), slices.Clone(s.Optional)
-	for _, text := range thorough.Unread[thorough.unreadBeforeThoroughChecks:] {
-		if slices.Contains(m.Unread, text) {
-			continue
-		}
-		m.Unread = append(m.Unread, text)
-		if slices.Contains(thorough.Optional, text) {
-			m.Optional = append(m.Optional, text)
+	m.Unread = slices.Clone(s.Unread)
+	for _, check := range thorough.Unread[thorough.unreadBeforeThoroughChecks:] {
+		if !slices.Contains(m.Unread, check) {
+			m.Unread = append(m.Unread, check)
 		}
 	}
 	return &m

@@ -28,7 +28,7 @@ func (c *Cluster) readHangingTransactions(ctx context.Context, s *Snapshot, long
 		all := slices.Concat(slices.Collect(maps.Values(s.partitionsByLeader()))...)
 		s.Hanging, err = c.confirmedHanging(ctx, s, all, longestTxn)
 	}
-	s.recordFetchFailure(transactionsCheck, err)
+	s.recordFetchFailure(OtherCheck, transactionsCheck, err)
 }
 
 // readHangingTransactionsQuickly describes only the producers of partitions with an open transaction.
@@ -45,10 +45,10 @@ func (c *Cluster) readHangingTransactionsQuickly(ctx context.Context, s *Snapsho
 	open, err := c.withOpenTransactions(ctx, s)
 	if len(open) > 0 {
 		readable, denied := c.readablePartitions(ctx, open)
-		s.recordSkippedCheck(transactionsCheck, denied, true)
+		s.recordSkippedCheck(OtherCheck, transactionsCheck, denied, true)
 		s.Hanging, err = c.confirmedHanging(ctx, s, readable, longestTxn)
 	}
-	s.recordSkippedCheck(transactionsCheck, err, true)
+	s.recordSkippedCheck(OtherCheck, transactionsCheck, err, true)
 	if len(s.Unread) == skipped && len(s.Hanging) == 0 {
 		c.noneHangingAt.Store(new(time.Now()))
 	}

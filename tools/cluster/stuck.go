@@ -81,7 +81,7 @@ func (c *Cluster) readStuckPartitions(ctx context.Context, s *Snapshot) {
 	}
 	leaders.Wait()
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		s.recordFetchFailure(fmt.Sprintf("high watermarks of broker %d", id), failures[id])
+		s.recordFetchFailure(OtherCheck, fmt.Sprintf("high watermarks of broker %d", id), failures[id])
 	}
 	s.Stuck = c.findLaggingFollowers(ctx, all, partitions)
 

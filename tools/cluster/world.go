@@ -39,6 +39,8 @@ type World struct {
 	// Records is what the cluster remembers of its brokers. It is nil if the brokers remember nothing,
 	// or if that could not be read.
 	Records map[int32]BrokerRecord
+	// HidesTopics is set if ACLs may keep topics out of Partitions.
+	HidesTopics bool
 	// MayHide are the brokers that may have replicas of topics that ACLs keep out of Partitions.
 	MayHide []int32
 	// Deletions are the topics that are marked for deletion, most of which Partitions lacks. They are
@@ -150,7 +152,8 @@ func (c *Cluster) sizes(ctx context.Context, w *World, topics []Topic) map[plan.
 		w.Notes = append(w.Notes, fmt.Sprintf("the replica sizes on broker %d are unknown: %v", id, failures[id]))
 	}
 	if c.hidesTopics(ctx, topics, stored.dirs, failures) {
-		w.Notes = append(w.Notes, plan.HiddenTopics)
+		w.Notes = append(w.Notes, HiddenTopics.String())
+		w.HidesTopics = true
 		w.MayHide = mayHide(slices.Concat(w.Alive, w.Down), topics, stored.dirs)
 	}
 	sizes := map[plan.Partition]int64{}

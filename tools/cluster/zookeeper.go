@@ -72,7 +72,7 @@ func (c *Cluster) readZooKeeper(ctx context.Context, s *Snapshot, static staticC
 		z.State = ZooKeeperUnavailable
 	default:
 		z.State = ZooKeeperUnknown
-		s.recordSkippedCheck("ZooKeeper's state", skipped, false)
+		s.recordSkippedCheck(OtherCheck, "ZooKeeper's state", skipped, false)
 	}
 	s.ZooKeeper = z
 }

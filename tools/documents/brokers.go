@@ -114,8 +114,8 @@ func (b *Broker) addDirs(dirs []cluster.Dir) {
 // brokerNotes names what the rows leave out: the replicas of hidden topics, and drained brokers that
 // have no row because they are empty and stopped.
 func brokerNotes(s *cluster.Snapshot) (notes []string) {
-	if slices.Contains(s.Unread, plan.HiddenTopics) {
-		notes = append(notes, plan.HiddenTopics)
+	if s.Unread.Has(cluster.HiddenTopicsCheck) {
+		notes = append(notes, cluster.HiddenTopics.String())
 	}
 	listed := s.BrokerStatuses()
 	var stopped []int32

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"barnabas/tools/cluster"
-	"barnabas/tools/plan"
 )
 
 func TestTheBrokerListNamesWhatItsRowsLeaveOut(t *testing.T) {
@@ -14,11 +13,11 @@ func TestTheBrokerListNamesWhatItsRowsLeaveOut(t *testing.T) {
 	s.Brokers = []cluster.Broker{{ID: 1}}
 	assert.Empty(t, BrokersOf(s).Notes)
 
-	s.Unread = []string{plan.HiddenTopics}
+	s.Unread = cluster.SkippedChecks{cluster.HiddenTopics}
 	s.Records[3] = cluster.BrokerRecord{Drained: true}
 	notes := BrokersOf(s).Notes
 	if assert.Len(t, notes, 2) {
-		assert.Equal(t, plan.HiddenTopics, notes[0])
+		assert.Equal(t, cluster.HiddenTopics.String(), notes[0])
 		assert.Contains(t, notes[1], "drained and not running: broker 3.")
 	}
 }

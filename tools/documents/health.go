@@ -66,7 +66,7 @@ func HealthOf(s *cluster.Snapshot, findings []finding.Finding, counts health.Cou
 	v := &Health{Version: Version, Status: health.StatusOf(findings), Controller: Known(int64(s.Controller)),
 		Registered: []int32{}, Answering: List(s.Answering()), Down: []int32{},
 		ZooKeeper: ZooKeeper{zooKeeperState(s), List(s.ZooKeeper.Servers)}, Findings: List(findings),
-		NotJudged: List(s.Unread), Optional: s.Optional, Scrubs: ScrubsOf(s),
+		NotJudged: List(s.Unread.Texts()), Optional: s.Unread.Optional().Texts(), Scrubs: ScrubsOf(s),
 		Counts: Counts{n(c.Topics), n(c.Partitions), n(c.Offline), n(c.UnderReplicated),
 			n(c.UnderMinISR), n(c.NotPreferred), n(c.Reassigning), n(c.FailedDirs), n(c.BrokersNotAnswering)}}
 	if v.Status != health.StatusUnknown {

@@ -122,6 +122,3 @@ func (c Cluster) sorted() (Cluster, error) {
 	}
 	return c, nil
 }
-
-// HiddenTopics is the remark on a snapshot or a planner's input that may lack topics.
-const HiddenTopics = "hidden topics: seeing all replicas needs Describe on the cluster and on every topic"

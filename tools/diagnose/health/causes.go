@@ -208,16 +208,15 @@ func partitionSubjects(names []string) (list []finding.Subject) {
 func skippedChecks(s *cluster.Snapshot) []finding.Finding {
 	f := finding.Finding{Rule: "check_skipped", About: []finding.Subject{finding.Cluster()}}
 	var checks, reasons []string
-	for _, text := range s.Unread { // each is "what: why"
-		if slices.Contains(s.Optional, text) {
+	for _, check := range s.Unread {
+		if check.Optional {
 			continue
 		}
-		what, why, _ := strings.Cut(text, ": ")
-		why = strings.TrimSuffix(cmp.Or(why, "the data could not be fetched"), ".")
+		why := strings.TrimSuffix(cmp.Or(check.Why, "the data could not be fetched"), ".")
 		if !slices.Contains(reasons, why) {
 			reasons = append(reasons, why)
 		}
-		f.Subjects, checks = append(f.Subjects, text), append(checks, what)
+		f.Subjects, checks = append(f.Subjects, check.String()), append(checks, check.What)
 	}
 	f.Summary = fmt.Sprintf("%s: %s skipped (%s)", phrase.FirstFew(reasons, 3), phrase.Count(len(checks), "check"), phrase.FirstFew(checks, 3))
 	// Missing ACLs are a fault of their own, whatever else is broken.

@@ -62,7 +62,7 @@ func TestFindingsLeadWithTheCauseAndNameTheirPartitions(t *testing.T) {
 		}, []string{"the disk of log directory /e of broker 1 has only 36.0 GB of 252.0 GB (14%) free: a full disk stops the writes to its replicas. " +
 			"The largest partitions are orders-1, orders-0"}},
 		"skipped checks": {func(s *cluster.Snapshot, _ []cluster.Partition) {
-			s.Unread = []string{"topic configs: ZooKeeper is unavailable", "reassignments: ZooKeeper is unavailable"}
+			s.Unread = cluster.SkippedChecks{{What: "topic configs", Why: "ZooKeeper is unavailable"}, {What: "reassignments", Why: "ZooKeeper is unavailable"}}
 		}, []string{"ZooKeeper is unavailable: 2 checks skipped (topic configs, reassignments)"}},
 	} {
 		t.Run(name, func(t *testing.T) {

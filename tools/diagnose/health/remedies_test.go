@@ -101,11 +101,10 @@ func TestCommandsAreQuotedAndCarryTheConnectionFlags(t *testing.T) {
 
 func TestASkippedCheckIsNotAPassUnlessItIsOptional(t *testing.T) {
 	s := healthyCluster()
-	s.Unread = []string{"reassignments: not supported by the broker's version"}
-	s.Optional = slices.Clone(s.Unread)
+	s.Unread = cluster.SkippedChecks{{What: "reassignments", Why: "not supported by the broker's version", Optional: true}}
 	found, _ := Examine(s)
 	assert.Equal(t, StatusHealthy, StatusOf(found))
-	s.Unread = append(s.Unread, "topic configs: denied")
+	s.Unread = append(s.Unread, cluster.SkippedCheck{What: "topic configs", Why: "denied"})
 	found, _ = Examine(s)
 	assert.Equal(t, StatusUnknown, StatusOf(found))
 	assert.False(t, Healthy(found))

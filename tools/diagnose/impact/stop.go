@@ -190,7 +190,7 @@ func doubt(s *cluster.Snapshot, stopping []int32) string {
 		return fmt.Sprintf("the znodes of topic %s were removed, so it gets no new leaders, and a broker that restarts stops serving it", s.Deletions.Removed[0])
 	case len(plan.Without(slices.Collect(maps.Keys(s.Silent)), stopping)) > 0:
 		return "a broker that does not respond may still be listed in ISRs"
-	case slices.Contains(s.Unread, plan.HiddenTopics):
+	case s.Unread.Has(cluster.HiddenTopicsCheck):
 		return "ACLs may hide topics from a user without Describe on the cluster and on every topic"
 	case slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.MinISR == 0 }):
 		return "min.insync.replicas could not be fetched"

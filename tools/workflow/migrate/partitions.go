@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"barnabas/config"
 	"barnabas/internal/base/topicref"
@@ -31,9 +30,9 @@ func (j *judge) health() {
 			j.add(finding.Finding{Rule: f.Rule, Severity: severity, Subjects: f.Subjects, Summary: f.Summary, Advice: f.Advice, Commands: f.Commands})
 		}
 	}
-	for _, what := range j.Snapshot.Optional {
-		if !strings.HasPrefix(what, "configs of broker") { // a finding of brokerConfigs
-			j.notChecked("%s", what)
+	for _, check := range j.Snapshot.Unread.Optional() {
+		if check.Kind != cluster.BrokerConfigsCheck { // a finding of brokerConfigs
+			j.notChecked("%s", check)
 		}
 	}
 }

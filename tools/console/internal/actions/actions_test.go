@@ -16,7 +16,6 @@ import (
 
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
-	"barnabas/tools/plan"
 )
 
 func TestAPreviewDoesNothingAndShowsTheCommandLine(t *testing.T) {
@@ -150,7 +149,7 @@ func TestAnElectionDoesNotVouchForPartitionsThatItCannotSee(t *testing.T) {
 	f := consoletest.NewFake()
 	assert.Contains(t, consoletest.Serve(t, f, nil).Post("/do/elect", url.Values{"topic": {"nope"}}).Body, "topic nope does not exist")
 	state := consoletest.ThreeBrokers()
-	state.Unread = []string{plan.HiddenTopics}
+	state.Unread = cluster.SkippedChecks{cluster.HiddenTopics}
 	f.Set(state, nil)
 	s := consoletest.Serve(t, f, nil)
 	assert.Contains(t, s.Post("/do/elect", url.Values{}).Body, "ACLs may hide partitions")
@@ -209,7 +208,7 @@ func TestATopicThatWasCreatedAgainAfterThePreviewIsNotDeleted(t *testing.T) {
 
 func TestAResetOfAllTopicsSaysThatACLsMayHideSome(t *testing.T) {
 	f := consoletest.NewFake()
-	f.State.Unread = []string{plan.HiddenTopics}
+	f.State.Unread = cluster.SkippedChecks{cluster.HiddenTopics}
 	form := url.Values{"group": {"billing"}, "way": {"shift-by"}, "value": {"-4"}, "step": {"preview"}}
 	assert.Contains(t, consoletest.Serve(t, f, nil).Post("/do/reset-offsets", form).Body, "ACLs may hide topics from this user")
 }

@@ -44,7 +44,7 @@ func electable(ctx context.Context, c *core.Console, topic string) (e election, 
 		return e, err
 	}
 	listed := slices.ContainsFunc(s.Topics, func(t cluster.Topic) bool { return t.Name == topic })
-	e.hidden = !listed && slices.Contains(s.Unread, plan.HiddenTopics)
+	e.hidden = !listed && s.Unread.Has(cluster.HiddenTopicsCheck)
 	if topic != "" && !listed && !e.hidden {
 		return e, &cluster.NotFoundError{Kind: "topic", Name: topic}
 	}

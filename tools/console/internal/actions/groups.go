@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -219,5 +218,5 @@ func DeleteGroupAction() core.Action {
 // mayHideTopics reports whether ACLs are known to keep topics from the console.
 func mayHideTopics(ctx context.Context, c *core.Console) bool {
 	s, err := c.Snapshot(ctx, time.Minute)
-	return err == nil && slices.Contains(s.Unread, plan.HiddenTopics)
+	return err == nil && s.Unread.Has(cluster.HiddenTopicsCheck)
 }

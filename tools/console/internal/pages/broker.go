@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"barnabas/tools/cluster"
@@ -169,8 +168,7 @@ func dirRows(dirs []cluster.Dir) []dirRow {
 func forecast(d core.Diagnosis, brokers ...int32) *impact.Stop {
 	s := d.Snapshot
 	stop := impact.OfStop(s, brokers)
-	unread := slices.ContainsFunc(s.Unread, func(what string) bool { return strings.Contains(what, "group") })
-	if d.Unchecked == "" && !unread {
+	if d.Unchecked == "" && !s.Unread.Has(cluster.GroupsCheck) {
 		stop.AddGroups(s.Groups)
 	}
 	slices.SortStableFunc(stop.Partitions, func(a, b impact.HarmedPartition) int { return core.CompareInternal(a.Topic, b.Topic) })

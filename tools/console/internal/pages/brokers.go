@@ -34,7 +34,7 @@ func brokers(ctx context.Context, c *core.Console, _ core.Request) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	d := &brokersData{Brokers: brokerRows(s), Stale: impact.Staleness(s), Disagree: s.Disagreements(), NotJudged: s.Unread}
+	d := &brokersData{Brokers: brokerRows(s), Stale: impact.Staleness(s), Disagree: s.Disagreements(), NotJudged: s.Unread.Texts()}
 	d.Findings = diagnosisFor(ctx, c, s).aboutAny(finding.KindBroker, finding.KindDirectory)
 	tagBrokers(d.Brokers, d.Findings)
 	rates := c.Rates()

@@ -34,7 +34,7 @@ func TestNothingIsGreenWithoutZooKeeper(t *testing.T) {
 func TestASkippedCheckIsUnknownAndItsCountIsNotZero(t *testing.T) {
 	f := consoletest.NewFake()
 	f.State.Topics[0].Settings, f.State.Topics[0].MinISR = nil, 0
-	f.State.Unread = []string{"topic configs: Topic authorization failed."}
+	f.State.Unread = cluster.SkippedChecks{{What: "topic configs", Why: "Topic authorization failed."}}
 	s := consoletest.Serve(t, f, nil)
 	for _, path := range []string{"/", "/doctor", "/broker?id=2", "/topic?name=orders"} {
 		assert.Contains(t, s.Page(path), `class="verdict unknown"`, path)

@@ -26,7 +26,7 @@ type healthSummary struct {
 
 func healthSummaryOf(d core.Diagnosis, events []core.Event, linksShown int) healthSummary {
 	v := healthSummary{Status: d.Status, Tone: toneOf(d), Sentence: sentence(d, events), Findings: findingRows(d.Findings, linksShown),
-		NotJudged: d.Snapshot.Optional, Checked: oldCheck(d)}
+		NotJudged: d.Snapshot.Unread.Optional().Texts(), Checked: oldCheck(d)}
 	v.Headlined = len(v.Findings) > 0 && strings.Contains(v.Sentence, v.Findings[0].Summary)
 	if all := d.Snapshot.Clients; all != nil && all.Incomplete() != "" && !allDown(d.Snapshot, all.Missing) {
 		v.NotJudged = append(slices.Clip(v.NotJudged), "clients of "+all.Incomplete())

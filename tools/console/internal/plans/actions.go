@@ -107,7 +107,7 @@ func planForm(ctx context.Context, c *core.Console, req core.Request) (*planForm
 
 // emptyBrokers returns the running brokers that have no replica, and were not drained on purpose.
 func emptyBrokers(s *cluster.Snapshot) (ids []int32) {
-	if slices.Contains(s.Unread, plan.HiddenTopics) { // these may have replicas on any broker
+	if s.Unread.Has(cluster.HiddenTopicsCheck) { // these may have replicas on any broker
 		return nil
 	}
 	for _, b := range s.BrokerStatuses() {

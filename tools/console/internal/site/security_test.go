@@ -35,7 +35,7 @@ func TestUntrustedTextIsEscaped(t *testing.T) {
 	f.Configs[0].Doc = consoletest.Hostile
 	f.Records[at] = []*kgo.Record{{Topic: "orders", Key: []byte(consoletest.Hostile), Value: []byte(consoletest.Hostile), Headers: []kgo.RecordHeader{{Key: consoletest.Hostile, Value: []byte(consoletest.Hostile)}}, Timestamp: time.Unix(1, 0)}}
 	f.State.Silent[3] = assert.AnError
-	f.State.Unread = []string{consoletest.Hostile}
+	f.State.Unread = cluster.SkippedChecks{{What: consoletest.Hostile, Why: consoletest.Hostile}}
 	s := consoletest.Serve(t, f, nil)
 	seen := 0
 	for _, path := range []string{"/", "/brokers", "/broker?id=1", "/topics", "/topics?q=" + url.QueryEscape(consoletest.Hostile), "/topic?name=orders", "/topic/config?name=orders", "/topic/groups?name=orders",

@@ -13,7 +13,6 @@ import (
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
-	"barnabas/tools/plan"
 )
 
 const (
@@ -131,8 +130,8 @@ func blocking(v *healthDocument) []finding.Finding {
 }
 
 func noteMissingTopics(s *cluster.Snapshot) {
-	if len(s.Topics) == 0 && len(cluster.SizesByTopic(s.Dirs)) > 0 && !slices.Contains(s.Optional, plan.HiddenTopics) {
-		s.Unread = append(s.Unread, "topics: the brokers have logs, but list no topics yet")
+	if len(s.Topics) == 0 && len(cluster.SizesByTopic(s.Dirs)) > 0 && !s.Unread.Has(cluster.HiddenTopicsCheck) {
+		s.Unread = append(s.Unread, cluster.SkippedCheck{What: "topics", Why: "the brokers have logs, but list no topics yet"})
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/native/internal/command"
-	"barnabas/tools/plan"
 )
 
 func TestHealthWaitsAndSaysForWhat(t *testing.T) {
@@ -64,12 +63,12 @@ func TestHealthWaitsForTheTopicsOfBrokersWithLogs(t *testing.T) {
 	logs := []cluster.DirReplica{{}}
 	for name, c := range map[string]struct {
 		logs                []cluster.DirReplica
-		optional            []string
+		optional            cluster.SkippedChecks
 		topicsAfter, waited time.Duration
 	}{
 		"starting":       {logs, nil, 10 * time.Second, 10 * time.Second},
 		"empty":          {nil, nil, time.Hour, 0},
-		"hidden by ACLs": {logs, []string{plan.HiddenTopics}, time.Hour, 0},
+		"hidden by ACLs": {logs, cluster.SkippedChecks{cluster.HiddenTopics}, time.Hour, 0},
 		"stray logs":     {logs, nil, time.Hour, topicsWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -77,7 +76,7 @@ func TestHealthWaitsForTheTopicsOfBrokersWithLogs(t *testing.T) {
 			check := startupCheck(func(_ context.Context, listLogs bool) (*cluster.Snapshot, error) {
 				s := &cluster.Snapshot{Controller: 1, Brokers: []cluster.Broker{{ID: 1}}, Views: map[int32]cluster.View{1: {Controller: 1}}}
 				if listLogs {
-					s.Dirs, s.Unread, s.Optional = map[int32][]cluster.Dir{1: {{Replicas: c.logs}}}, c.optional, c.optional
+					s.Dirs, s.Unread = map[int32][]cluster.Dir{1: {{Replicas: c.logs}}}, c.optional
 				}
 				if time.Since(began) >= c.topicsAfter {
 					s.Topics = []cluster.Topic{{Name: "orders"}}

@@ -177,7 +177,7 @@ func noteThrottlesOutOfReach(c *command.Call) {
 	for _, id := range slices.Sorted(maps.Keys(down)) {
 		c.Note("Broker %d is down, and keeps any throttle rates that it has. Run 'barnabas reassign throttle off' again when it is back.", id)
 	}
-	if slices.Contains(w.Notes, plan.HiddenTopics) {
+	if w.HidesTopics {
 		c.Note("ACLs may hide topics from this user, and those keep any lists of throttled replicas that they have.")
 	}
 }
