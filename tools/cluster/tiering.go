@@ -267,7 +267,7 @@ func (c *Cluster) tiersIn(ctx context.Context, s storage) Tiers {
 	return all
 }
 
-// DiskUsage is AllDirs together with the remote parts of tiered partitions.
+// DiskUsage reads the log directories of all brokers, and the remote parts of tiered partitions.
 func (c *Cluster) DiskUsage(ctx context.Context) (map[int32][]Dir, Tiers, error) {
 	s, err := c.allStorage(ctx)
 	if err != nil {
