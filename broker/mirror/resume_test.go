@@ -114,7 +114,7 @@ func TestADrillEndsWithoutTheSourceAndItsController(t *testing.T) {
 	before := maps.Clone(c.znodes)
 	c.must(mirrorstate.Command{Verb: mirrorstate.StartDrill, DryRun: true})
 	c.oldBroker = true
-	assert.Contains(t, c.do(startDrill).Message, "brokers [2] would keep")
+	assert.Contains(t, c.do(startDrill).Message, "brokers [2] do not support drills")
 	assert.Equal(t, before, c.znodes)
 
 	c.oldBroker = false

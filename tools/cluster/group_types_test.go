@@ -234,10 +234,10 @@ func rulesAboutGroups(t *testing.T) (rules []string) {
 		}
 	}
 	for _, source := range []struct{ kind, path, block, name string }{
-		{"verdict", "base/verdict/verdict.go", `(?s)// The statuses\..*?\n\)`, `Status = "(\w+)"`},
-		{"warning", "diagnose/warning/rules.go", `(?s)// Groups\..*?\n\n`, `rule\{"(\w+)"`},
+		{"verdict", "../../internal/protocol/verdict/verdict.go", `(?s)// The statuses\..*?\n\)`, `Status = "(\w+)"`},
+		{"warning", "../diagnose/warning/rules.go", `(?s)// Groups\..*?\n\n`, `rule\{"(\w+)"`},
 	} {
-		text, err := os.ReadFile("../../internal/" + source.path)
+		text, err := os.ReadFile(source.path)
 		require.NoError(t, err)
 		names := regexp.MustCompile(source.name).FindAllSubmatch(regexp.MustCompile(source.block).Find(text), -1)
 		require.NotEmpty(t, names, source.path)

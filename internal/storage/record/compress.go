@@ -172,7 +172,8 @@ func encoderKind(c Codec, level int) stateKind {
 	case c == Zstd && (level == 0 || level == DefaultLevel):
 		kind.variant = int(zstd.EncoderLevelFromZstd(zstdDefaultLevel))
 	case c == Zstd:
-		kind.variant = int(zstd.EncoderLevelFromZstd(level))
+		// zstdEncoderBytes has no size for the library's higher levels, and memory is reserved by it.
+		kind.variant = int(min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression))
 	}
 	return kind
 }
