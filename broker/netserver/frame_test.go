@@ -77,7 +77,7 @@ func TestInvalidLengthErrorNamesTLSOrHTTP(t *testing.T) {
 
 // unstarted returns a server with enough state to read frames.
 func unstarted(cfg Config) *Server {
-	return &Server{cfg: cfg, memory: newRequestMemory(cfg.QueuedMaxBytes), queues: newSocketQueues(cfg)}
+	return &Server{cfg: cfg, handler: handler{}, memory: newRequestMemory(cfg.QueuedMaxBytes), queues: newSocketQueues(cfg)}
 }
 
 func TestMemoryForAFrameThatHasPartlyArrived(t *testing.T) {

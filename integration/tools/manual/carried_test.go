@@ -79,7 +79,7 @@ func stringOf(node ast.Node) (value string) {
 
 // storesInCode finds the znodes, config entity types, internal topics and record types of the brokers.
 func storesInCode(t *testing.T) (stores []string) {
-	for _, top := range []string{"zkstate", "broker", "controller", "admin", "internal"} {
+	for _, top := range []string{"zkstate", "broker", "controller", "internal", "app", "tools/cluster", "tools/diagnose", "tools/workflow"} {
 		require.NoError(t, fs.WalkDir(os.DirFS(root), top, func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") && !strings.Contains(path, "/testdata/") {
 				stores = append(stores, storesOfFile(t, path, nil)...)
