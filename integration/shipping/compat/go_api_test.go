@@ -58,7 +58,10 @@ func mergePackages(all []*types.Package) *types.Package {
 		for _, name := range p.Scope().Names() {
 			object := p.Scope().Lookup(name)
 			importable := object.Exported() && !strings.Contains(p.Path()+"/", "/internal/")
-			name = strings.ToUpper(p.Path()[:1]) + p.Path()[1:] + "." + name
+			name = p.Path() + "." + name
+			if importable {
+				name = strings.ToUpper(name[:1]) + name[1:]
+			}
 			switch o := object.(type) {
 			case *types.TypeName:
 				*o = *types.NewTypeName(o.Pos(), merged, name, o.Type()) // in place, for the signatures that use it
