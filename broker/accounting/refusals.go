@@ -10,7 +10,7 @@ import (
 
 const (
 	maxRefusals = 16 // for one client
-	refusalSize = 96 + episodeSize + extension.MaxClientText
+	refusalSize = 128 + 16*maxUnresolved + episodeSize + extension.MaxClientText
 )
 
 type refusal struct {
@@ -18,11 +18,47 @@ type refusal struct {
 	name  string
 	eventBurst
 	seconds, value int64
+
+	// The series is no problem if the client has sent all of its batches again, in a form that was stored.
+	unresolved []BatchStart // at most one of a partition
+	lost       bool         // a request cannot be sent again like that
 }
+
+// BatchStart identifies a batch, and the first of the batches into which a client splits it.
+type BatchStart struct {
+	Partition int32
+	Timestamp int64 // of the first record
+}
+
+const maxUnresolved = 8 // of one series; these stand for the other partitions
 
 // Refused counts a request that failed for a cause, and reports whether it begins a series. name is
 // the topic, group or transactional id.
 func (c *Client) Refused(now time.Time, cause extension.Cause, name string, value int64, detail string) (first bool) {
+	return c.refuse(now, cause, name, value, detail, nil)
+}
+
+// RefusedBatch is Refused for a batch whose records the client can send again in other batches. It is
+// reported only until Stored is called for the first of them.
+func (c *Client) RefusedBatch(now time.Time, cause extension.Cause, topic string, value int64, detail string, start BatchStart) (first bool) {
+	return c.refuse(now, cause, topic, value, detail, &start)
+}
+
+// Stored resolves the refusal of a batch with the same start.
+func (c *Client) Stored(topic string, start BatchStart) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.refusals {
+		if at := slices.Index(r.unresolved, start); at >= 0 && r.name == extension.ClientText(topic) {
+			r.unresolved = slices.Delete(r.unresolved, at, at+1)
+		}
+	}
+}
+
+func (c *Client) refuse(now time.Time, cause extension.Cause, name string, value int64, detail string, start *BatchStart) (first bool) {
 	if c == nil {
 		return false
 	}
@@ -40,6 +76,14 @@ func (c *Client) Refused(now time.Time, cause extension.Cause, name string, valu
 		r.seconds++
 	}
 	r.count, r.last, r.value, r.detail = r.count+1, max(r.last, at), max(r.value, value), extension.ClientText(detail)
+	// Batches that are refused behind an unresolved one were in flight with it, and share its fate.
+	samePartition := func(other BatchStart) bool { return other.Partition == start.Partition }
+	switch {
+	case start == nil:
+		r.lost = true
+	case len(r.unresolved) < maxUnresolved && !slices.ContainsFunc(r.unresolved, samePartition):
+		r.unresolved = append(r.unresolved, *start)
+	}
 	return r.count == 1
 }
 
@@ -82,6 +126,9 @@ func (c *Client) forgetOldRefusals(now relativeMs) {
 func (c *Client) reportRefusals(now relativeMs) (list []extension.Refusal) {
 	c.forgetOldRefusals(now)
 	for _, r := range c.refusals {
+		if !r.lost && len(r.unresolved) == 0 {
+			continue
+		}
 		row := extension.Refusal{Cause: r.cause, Name: r.name, Episode: *r.report(now), Seconds: r.seconds, Value: r.value}
 		if at := c.table.topics.deletedAt(r.name); at != 0 && r.cause == extension.UnknownTopic {
 			row.Deleted = new(at.age(now))

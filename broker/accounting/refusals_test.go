@@ -38,3 +38,22 @@ func TestRefusalsAreBoundedAndForgotten(t *testing.T) {
 	table.Tidy(now.Add(extension.EpisodeGap + time.Second))
 	require.Equal(t, empty, table.used.Load())
 }
+
+func TestARefusedBatchIsNotReportedOnceItsRecordsAreStored(t *testing.T) {
+	table := New(start, DefaultBudget, func(string) bool { return true })
+	c := table.Connect(start, key("app", "h"), "L")
+	rows := func() []extension.Refusal { return table.Report(start, extension.ClientsQuery{}).Clients[0].Refusals }
+	refused := BatchStart{Partition: 1, Timestamp: 100}
+	c.RefusedBatch(start, extension.TooLarge, "images", 9, "", refused)
+	c.RefusedBatch(start, extension.TooLarge, "images", 9, "", BatchStart{Partition: 1, Timestamp: 105})
+	c.Stored("images", BatchStart{Partition: 1, Timestamp: 110})
+	c.Stored("images", BatchStart{Partition: 2, Timestamp: 100})
+	c.Stored("videos", refused)
+	require.Len(t, rows(), 1, "the client has gone on with other records")
+	c.Stored("images", refused)
+	require.Empty(t, rows())
+
+	c.Refused(start, extension.TooLarge, "images", 9, "")
+	c.Stored("images", refused)
+	require.Len(t, rows(), 1, "a single record cannot be split")
+}

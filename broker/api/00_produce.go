@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -94,7 +95,9 @@ type produceCall struct {
 	size               int64         // bytes of the whole request, for quotas
 	producer           *txn.Producer // the transactional producer of the records; nil if there is none
 	oddTimestamp       *oddTimestamp
-	firstBatches       []int // the indexes of the partitions that get the first batch of a producer id
+	firstBatches       []int        // the indexes of the partitions that get the first batch of a producer id
+	heads              []batchHead  // of each partition
+	oneHead            [1]batchHead // saves most requests an allocation
 	request            partition.ProduceRequest
 }
 
@@ -165,12 +168,14 @@ func (op *produceCall) check() error {
 	internalAllowed := op.clientID() == adminClientID || !validAcks(op.acks)
 	permissions := op.d.topicPermissions(op.call, kmsg.ACLOperationWrite)
 	ownsTransaction := false
+	op.heads = slices.Grow(op.oneHead[:0], len(op.request.Partitions))[:len(op.request.Partitions)]
 	for i := range op.request.Partitions {
 		p := &op.request.Partitions[i]
 		seen, err := scanEntries(p.Records)
 		if err != nil {
 			return err
 		}
+		op.heads[i] = batchHead{firstTimestamp(p.Records), seen.records}
 		if seen.transactional && !ownsTransaction {
 			if id := op.request.TransactionalID; id == nil || !op.d.mayTransaction(op.call, kmsg.ACLOperationWrite, *id) {
 				return kerr.TransactionalIDAuthorizationFailed

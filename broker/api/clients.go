@@ -119,6 +119,7 @@ func (op *produceCall) countWrites(results []partition.ProduceResult) {
 	for i := range results {
 		if results[i].BaseOffset >= 0 { // also if their replication has failed
 			bytes += int64(len(op.request.Partitions[i].Records))
+			op.client.Stored(results[i].Topic, op.heads[i].startIn(results[i].Partition))
 		}
 		if bytes > 0 && (i+1 == len(results) || results[i+1].Topic != results[i].Topic) {
 			op.client.Wrote(op.Received, results[i].Topic, bytes)

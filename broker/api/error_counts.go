@@ -90,7 +90,7 @@ func (op *produceCall) countProduceErrors(results []partition.ProduceResult) {
 			errorCode, _ := errorCodeAndMessage(err)
 			op.countError(errorCode, 1)
 			op.d.records.countRejected(err)
-			op.countRefusedRecords(&results[i], errorCode)
+			op.countRefusedRecords(&results[i], op.heads[i], errorCode)
 		} else {
 			succeeded++
 		}

@@ -16,6 +16,7 @@ type recordsSummary struct {
 	magic         int8
 	codec         record.Codec // codec of the first entry, if that is a batch
 	transactional bool         // at least one batch is transactional
+	records       int32        // of the first entry, if that is a batch
 	firstBatch    bool         // the first entry is the first batch of a new producer id in this partition
 	producer      txn.Producer // producer of the last transactional batch
 }
@@ -66,7 +67,7 @@ func (e *recordsSummary) add(magic int8, entry []byte) {
 		e.magic = magic
 		if isBatch {
 			batch := record.Batch(entry)
-			e.codec = batch.Codec()
+			e.codec, e.records = batch.Codec(), batch.Count()
 			// A later epoch also begins at sequence 0, but reuses the entry of its producer id.
 			e.firstBatch = batch.BaseSequence() == 0 && batch.ProducerEpoch() == 0 && batch.ProducerID() >= 0
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/accounting"
 	"barnabas/broker/group/consumergroup"
 	"barnabas/broker/partition"
 	"barnabas/internal/protocol/extension"
@@ -112,8 +113,25 @@ func (op *fetchCall) countOutOfRange(results []partition.FetchResult) {
 	}
 }
 
+// batchHead is what is kept of a partition's batch when the frame is freed.
+type batchHead struct {
+	timestamp int64 // of the first record
+	records   int32 // 0 for an old message format
+}
+
+func (h batchHead) startIn(partition int32) accounting.BatchStart {
+	return accounting.BatchStart{Partition: partition, Timestamp: h.timestamp}
+}
+
+// canBeResent reports whether a client can store a refused batch's records in other batches: in smaller
+// ones, or in ones without a producer id.
+func (h batchHead) canBeResent(code int16) bool {
+	tooLarge := code == kerr.MessageTooLarge.Code || code == kerr.RecordListTooLarge.Code
+	return tooLarge && h.records > 1 || code == kerr.UnsupportedForMessageFormat.Code
+}
+
 // countRefusedRecords counts a batch that was not appended.
-func (op *produceCall) countRefusedRecords(r *partition.ProduceResult, code int16) {
+func (op *produceCall) countRefusedRecords(r *partition.ProduceResult, head batchHead, code int16) {
 	var size int64
 	cause, name, detail := extension.InvalidRecords, r.Topic, r.Err.Error()
 	if len(r.RecordErrors) > 0 {
@@ -144,8 +162,14 @@ func (op *produceCall) countRefusedRecords(r *partition.ProduceResult, code int1
 	if known := kerr.TypedErrorForCode(code); known != nil {
 		detail = known.Message + ": " + strings.TrimPrefix(strings.TrimPrefix(detail, known.Error()+": "), known.Message+": ")
 	}
+	var first bool
+	if head.canBeResent(code) {
+		first = op.client.RefusedBatch(op.Received, cause, name, size, detail, head.startIn(r.Partition))
+	} else {
+		first = op.client.Refused(op.Received, cause, name, size, detail)
+	}
 	// At most one line a second is logged, however many clients and topics there are.
-	if second := op.Received.Unix(); op.client.Refused(op.Received, cause, name, size, detail) && op.d.refusalLogged.Swap(second) != second {
+	if second := op.Received.Unix(); first && op.d.refusalLogged.Swap(second) != second {
 		op.d.log.Infof("Refused the records of client %s at %s for topic %s: %s. 'barnabas doctor' counts further refusals",
 			extension.ClientText(op.clientID()), op.Conn.Remote, extension.ClientText(r.Topic), extension.ClientText(detail))
 	}
