@@ -34,9 +34,30 @@ func (s *clientConfig) number(name string, def int64) int64 {
 	return n
 }
 
-// millis is a config in milliseconds.
+// integer is number, up to Java's largest int.
+func (s *clientConfig) integer(name string, def int64) int {
+	return int(min(s.number(name, def), math.MaxInt32))
+}
+
+// longestMillis is the longest time that a request can hold.
+const longestMillis = math.MaxInt32 * time.Millisecond
+
+// millis is a config in milliseconds, up to longestMillis.
 func (s *clientConfig) millis(name string, def int64) time.Duration {
-	return time.Duration(s.number(name, def)) * time.Millisecond
+	return time.Duration(s.integer(name, def)) * time.Millisecond
+}
+
+// boolean reads true or false in any case, as Java's clients do.
+func (s *clientConfig) boolean(name string, def bool) bool {
+	text := s.of[name]
+	if text == "" {
+		return def
+	}
+	value := strings.EqualFold(text, "true")
+	if !value && !strings.EqualFold(text, "false") {
+		s.err = &cli.ArgumentError{Reason: fmt.Sprintf("Invalid value %s for configuration %s: Expected value to be either true or false", text, name)}
+	}
+	return value
 }
 
 // optionalNumber is number for a config whose invalid value gets a warning and the default, because a
@@ -73,11 +94,15 @@ func (b backoff) after(failures int) time.Duration {
 	return min(pause, max(b.longest, shortest))
 }
 
+func metadataMaxAge(s *clientConfig) time.Duration {
+	return min(max(s.optionalMillis("metadata.max.age.ms", 300_000), 100*time.Millisecond), time.Hour)
+}
+
 // commonOptions translates the configs that producers and consumers share, within the client's bounds.
 func commonOptions(s *clientConfig, pauses backoff) []kgo.Opt {
-	maxAge := min(max(s.optionalMillis("metadata.max.age.ms", 300_000), 100*time.Millisecond), time.Hour)
+	maxAge := metadataMaxAge(s)
 	opts := []kgo.Opt{kgo.MetadataMaxAge(maxAge), kgo.RetryBackoffFn(pauses.after), kgo.RequestRetries(math.MaxInt32)}
-	if s.of["retry.backoff.ms"] != "" { // a refused batch is sent again after the next metadata
+	if s.of["retry.backoff.ms"] != "" { // a failed request is repeated after the next metadata
 		opts = append(opts, kgo.MetadataMinAge(min(pauses.after(1), maxAge)))
 	}
 	const longestIdle = 15 * time.Minute

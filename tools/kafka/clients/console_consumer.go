@@ -189,6 +189,7 @@ func consoleConsume(cmd cli.Command, set *options.Set) (int, error) {
 	err = p.run(interrupted, idle)
 	switch {
 	case cli.IsClosedPipe(err):
+		source.forgetPositions() // nobody has read the records that were in the pipe
 		fmt.Fprintln(cmd.Stderr, unableToWrite)
 	case errors.Is(err, errIdle):
 		fmt.Fprintf(cmd.Stderr, "%sError processing message, terminating consumer process:  "+
@@ -251,20 +252,20 @@ func (p *consolePrinter) printNext(ctx, interrupted context.Context) error {
 	}
 	for records := fetches.RecordIter(); !records.Done() && interrupted.Err() == nil; {
 		r := records.Next()
-		if !r.Attrs.IsControl() {
-			if p.done() {
-				return nil
-			}
-			if err := p.print(r); err != nil {
-				return err
-			}
+		if p.done() && !r.Attrs.IsControl() {
+			return nil
 		}
-		p.source.pass(r)
+		if err := p.source.deliver(r, p.print); err != nil {
+			return err
+		}
 	}
 	return p.source.followRecreated(ctx, fetches)
 }
 
 func (p *consolePrinter) print(r *kgo.Record) error {
+	if r.Attrs.IsControl() {
+		return nil
+	}
 	line, err := p.format.line(r, 0)
 	if line == nil && err != nil {
 		if !p.skipErrors {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,7 +23,8 @@ import (
 )
 
 var consoleProducerOptions = []options.Option{
-	{Name: "batch-size", Arity: options.One, Value: "Integer: size", Doc: "Batch size in bytes (batch.size). (default: what the topic accepts, up to 1 MiB)"},
+	{Name: "batch-size", Arity: options.One, Value: "Integer: size", Doc: "Batch size in bytes (batch.size). A value below 16384 is a number of records as in Kafka 2.8, " +
+		"and has no effect, unless BARNABAS_COMPAT is 3.9. (default: 16384, or up to 1 MiB with idempotence)"},
 	{Name: "bootstrap-server", Arity: options.One, Value: "String: server to connect to",
 		Doc: "Brokers to connect to, as host:port, separated by commas. Required unless --broker-list is given."},
 	{Name: "broker-list", Arity: options.One, Value: "String: broker-list", Doc: "Old name of --bootstrap-server."},
@@ -104,10 +106,10 @@ func consoleProduce(ctx context.Context, cmd cli.Command, set *options.Set, stdi
 	}
 	defer producer.Close()
 
-	prompt := ""
+	prompt := func() {}
 	if file, ok := stdin.(*os.File); ok {
 		if info, err := file.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
-			prompt = ">"
+			prompt = func() { fmt.Fprint(cmd.Stdout, ">") }
 		}
 	}
 	var failures sendFailures
@@ -122,7 +124,7 @@ func consoleProduce(ctx context.Context, cmd cli.Command, set *options.Set, stdi
 	}
 	oneByOne := set.Has("sync")
 	number := 0
-	fmt.Fprint(cmd.Stdout, prompt)
+	prompt()
 	for line, err := range javaLines(readUntil(ctx, stdin)) {
 		if ctx.Err() != nil && (err != nil || oneByOne) {
 			break
@@ -140,7 +142,7 @@ func consoleProduce(ctx context.Context, cmd cli.Command, set *options.Set, stdi
 		switch {
 		case oneByOne:
 			if err == nil {
-				err = sendAndWait(sending, producer, r)
+				err = producer.ProduceSync(sending, r)
 			}
 			if err != nil && sending.Err() == nil {
 				return &cli.Exception{Class: "java.util.concurrent.ExecutionException", Reason: cli.ExceptionClass(err) + ": " + err.Error()}
@@ -150,7 +152,7 @@ func consoleProduce(ctx context.Context, cmd cli.Command, set *options.Set, stdi
 		default:
 			producer.Produce(sending, r, report)
 		}
-		fmt.Fprint(cmd.Stdout, prompt)
+		prompt()
 	}
 	if producer.Flush(sending) != nil {
 		cmd.Warn("No broker has responded since the signal, so the remaining records may not be stored")
@@ -174,15 +176,6 @@ func untilStalled(ctx context.Context, results *atomic.Int64) (context.Context, 
 		}
 	})
 	return sending, cancel
-}
-
-func sendAndWait(ctx context.Context, producer *toolProducer, r *kgo.Record) error {
-	result := make(chan error, 1)
-	producer.Produce(ctx, r, func(_ *kgo.Record, err error) { result <- err })
-	if err := producer.Flush(ctx); err != nil {
-		return err
-	}
-	return <-result
 }
 
 // javaLines yields lines that end at LF, CR LF or CR, as Java's do, and last an error if one
@@ -260,6 +253,9 @@ func newConsoleProducer(cmd cli.Command, set *options.Set) (*toolProducer, error
 	}
 	for _, s := range consoleProducerConfigs {
 		value, err := set.Value(s.option)
+		if s.option == "batch-size" && countsRecords(value) {
+			continue
+		}
 		switch {
 		case err != nil:
 			return nil, err
@@ -280,10 +276,14 @@ func newConsoleProducer(cmd cli.Command, set *options.Set) (*toolProducer, error
 		}
 	}
 	connect.DefaultClientID(props, "console-producer")
-	if !set.Has("sync") { // otherwise each record has a batch of its own
-		requireAcks(cmd, props)
-	}
-	return newToolProducer(cmd, props, producerUse{idempotent: true})
+	return newToolProducer(cmd, props, true)
+}
+
+// countsRecords reports whether a --batch-size was written for Kafka 2.8, whose option counts records and
+// has no effect. As bytes, its usual 200 would give each record a request of its own.
+func countsRecords(batchSize string) bool {
+	n, err := strconv.Atoi(batchSize)
+	return err == nil && n < kafkaBatchSize && !cli.Compat39()
 }
 
 // lineReader turns lines into records, by the rules of Kafka's reader.

@@ -102,3 +102,18 @@ func TestTheVerifiableProducerEndsWithoutAReader(t *testing.T) {
 	server := producingTo(t, 0, &records)[5]
 	assert.Zero(t, VerifiableProducer([]string{"--topic", "t", "--throughput", "10", "--bootstrap-server", server}, nil, writer, io.Discard))
 }
+
+// writes counts calls, also those without bytes.
+type writes int
+
+func (w *writes) Write(p []byte) (int, error) {
+	*w++
+	return len(p), nil
+}
+
+func TestThereIsNoPromptWithoutATerminal(t *testing.T) {
+	var records atomic.Int32
+	var stdout writes
+	assert.Zero(t, ConsoleProducer(producingTo(t, 0, &records), strings.NewReader("a\nb\n"), &stdout, io.Discard))
+	assert.Zero(t, stdout)
+}

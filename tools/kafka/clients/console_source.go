@@ -32,7 +32,8 @@ type consoleSource struct {
 
 	client    *kgo.Client
 	commits   *positionCommits // nil if nothing is committed
-	reachable bool             // a broker has accepted the client
+	polled    *polledRecords
+	reachable bool // a broker has accepted the client
 }
 
 // newConsoleSource does not connect yet. timeout is that of --timeout-ms, or negative.
@@ -68,7 +69,7 @@ func newConsoleSource(cmd cli.Command, set *options.Set, timeout time.Duration) 
 	}
 	connect.DefaultClientID(props, "console-consumer")
 	config := &clientConfig{of: props}
-	if props["group.id"] != "" && choice(config, "enable.auto.commit", "true", booleans) {
+	if props["group.id"] != "" && config.boolean("enable.auto.commit", true) {
 		s.commitInterval = config.millis("auto.commit.interval.ms", 5000)
 	}
 	if config.err != nil {
@@ -103,7 +104,11 @@ func (s *consoleSource) open(more ...kgo.Opt) error {
 	var commits *positionCommits
 	if s.commitInterval >= 0 {
 		commits = newPositionCommits(s.props, s.lookupTimeout)
-		opts = append(opts, commits.options()...)
+		opts = append(opts, kgo.AdjustFetchOffsetsFn(commits.resolveStarts))
+	}
+	s.polled = newPolledRecords()
+	if s.props["group.id"] != "" {
+		opts = append(opts, rebalanceOptions(s.polled, commits)...)
 	}
 	client, err := connect.WithWarnings(s.cmd, s.props, slices.Concat(s.opts, opts, more)...)
 	if err != nil {
@@ -114,6 +119,24 @@ func (s *consoleSource) open(more ...kgo.Opt) error {
 		commits.start(client, s.commitInterval)
 	}
 	return nil
+}
+
+// rebalanceOptions stops the printing of a partition before its position is committed for the next
+// member. commits may be nil.
+func rebalanceOptions(polled *polledRecords, commits *positionCommits) []kgo.Opt {
+	giveUp := func(commit bool) func(context.Context, *kgo.Client, map[string][]int32) {
+		return func(ctx context.Context, client *kgo.Client, gone map[string][]int32) {
+			polled.giveUp(gone)
+			if commits == nil {
+				return
+			}
+			if commit {
+				_ = commits.commit(ctx, client) // the next member prints the records again
+			}
+			commits.forget(func(p topicPartition) bool { return slices.Contains(gone[p.Topic], p.Partition) })
+		}
+	}
+	return []kgo.Opt{kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(giveUp(true)), kgo.OnPartitionsLost(giveUp(false))}
 }
 
 // awaitTopic fails if no wait can help, as after a refused login.
@@ -139,6 +162,8 @@ func (s *consoleSource) poll(ctx context.Context) (kgo.Fetches, error) {
 		s.reachable = true
 	}
 	fetches := s.client.PollRecords(ctx, perPoll)
+	s.polled.renew() // no partition is given up between the poll and this
+	s.client.AllowRebalance()
 	for _, e := range fetches.Errors() {
 		if !passes(e.Err) {
 			return nil, e.Err
@@ -189,10 +214,24 @@ func (s *consoleSource) restart(topic string) error {
 	return s.open(kgo.ConsumeStartOffset(s.start))
 }
 
-// pass lets the next commit go past a record.
-func (s *consoleSource) pass(r *kgo.Record) {
+// deliver calls print for a polled record, and then lets the next commit go past the record. It skips a
+// record whose partition the member has given up.
+func (s *consoleSource) deliver(r *kgo.Record, print func(*kgo.Record) error) error {
+	return s.polled.ifAssigned(r, func() error {
+		if err := print(r); err != nil {
+			return err
+		}
+		if s.commits != nil {
+			s.commits.pass(r)
+		}
+		return nil
+	})
+}
+
+// forgetPositions prevents any further commit.
+func (s *consoleSource) forgetPositions() {
 	if s.commits != nil {
-		s.commits.pass(r)
+		s.commits.discard()
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 var (
 	startOffsets    = []named[kgo.Offset]{{"latest", kgo.NewOffset().AtEnd()}, {"earliest", kgo.NewOffset().AtStart()}, {"none", kgo.NoResetOffset()}}
 	isolationLevels = []named[kgo.IsolationLevel]{{"read_committed", kgo.ReadCommitted()}, {"read_uncommitted", kgo.ReadUncommitted()}}
-	booleans        = []named[bool]{{"true", true}, {"false", false}}
 	assignors       = map[string]func() kgo.GroupBalancer{"RangeAssignor": kgo.RangeBalancer,
 		"RoundRobinAssignor": kgo.RoundRobinBalancer, "StickyAssignor": kgo.StickyBalancer,
 		"CooperativeStickyAssignor": kgo.CooperativeStickyBalancer}
@@ -25,18 +24,22 @@ var (
 // not the last one fetched.
 func consumerOptions(props map[string]string) (_ []kgo.Opt, warnings []string, _ error) {
 	const (
-		largest      = 1 << 30
+		framing      = 1 << 20 // of a Fetch response
+		largest      = 1<<30 - framing
+		usualLimit   = 100 << 20             // the client's for a response, by which it also recognizes TLS
 		shortestWait = 10 * time.Millisecond // the client's minimum; available records are returned at once anyway
 	)
 	s := &clientConfig{of: props}
 	bytes := func(name string, def int64) int32 { return int32(min(s.number(name, def), largest)) }
 	perPartition := bytes("max.partition.fetch.bytes", 1<<20)
+	perFetch := max(bytes("fetch.max.bytes", 50<<20), perPartition)
 	opts := []kgo.Opt{
 		kgo.ConsumeResetOffset(choice(s, "auto.offset.reset", "latest", startOffsets)),
 		kgo.FetchIsolationLevel(choice(s, "isolation.level", "read_uncommitted", isolationLevels)),
 		kgo.FetchMaxWait(max(s.millis("fetch.max.wait.ms", 500), shortestWait)),
 		kgo.FetchMinBytes(bytes("fetch.min.bytes", 1)),
-		kgo.FetchMaxBytes(max(bytes("fetch.max.bytes", 50<<20), perPartition)),
+		kgo.FetchMaxBytes(perFetch),
+		kgo.BrokerMaxReadBytes(max(perFetch+framing, usualLimit)),
 		kgo.FetchMaxPartitionBytes(perPartition),
 		kgo.Rack(props["client.rack"]),
 	}
@@ -48,10 +51,10 @@ func consumerOptions(props map[string]string) (_ []kgo.Opt, warnings []string, _
 	if props["auto.offset.reset"] == "none" && props["group.id"] != "" {
 		opts = append(opts, kgo.ConsumeStartOffset(kgo.NewOffset().AtCommitted()))
 	}
-	if choice(s, "allow.auto.create.topics", "true", booleans) {
+	if s.boolean("allow.auto.create.topics", true) {
 		opts = append(opts, kgo.AllowAutoTopicCreation())
 	}
-	if !choice(s, "check.crcs", "true", booleans) {
+	if !s.boolean("check.crcs", true) {
 		opts = append(opts, kgo.DisableFetchCRCValidation())
 	}
 	if props["group.id"] != "" {
@@ -79,19 +82,21 @@ func recordsPerPoll(props map[string]string) (int, error) {
 }
 
 func groupOptions(s *clientConfig) []kgo.Opt {
+	const shortest = 100 * time.Millisecond // that the client accepts
+	session := max(s.millis("session.timeout.ms", 45_000), shortest)
 	opts := []kgo.Opt{
 		kgo.ConsumerGroup(s.of["group.id"]),
-		kgo.SessionTimeout(s.millis("session.timeout.ms", 45_000)),
-		kgo.HeartbeatInterval(s.millis("heartbeat.interval.ms", 3000)),
-		kgo.RebalanceTimeout(s.millis("max.poll.interval.ms", 300_000)),
+		kgo.SessionTimeout(session),
+		kgo.HeartbeatInterval(max(s.millis("heartbeat.interval.ms", 3000), time.Millisecond)),
+		kgo.RebalanceTimeout(max(s.millis("max.poll.interval.ms", 300_000), shortest)),
 		kgo.Balancers(balancers(s)...),
 	}
 	opts = append(opts, protocolOptions(s)...)
 	if id := s.of["group.instance.id"]; id != "" {
 		opts = append(opts, kgo.InstanceID(id))
 	}
-	if choice(s, "enable.auto.commit", "true", booleans) {
-		opts = append(opts, kgo.AutoCommitMarks(), kgo.AutoCommitInterval(s.millis("auto.commit.interval.ms", 5000)))
+	if s.boolean("enable.auto.commit", true) {
+		opts = append(opts, kgo.AutoCommitMarks(), kgo.AutoCommitInterval(max(s.millis("auto.commit.interval.ms", 5000), shortest)))
 	} else {
 		opts = append(opts, kgo.DisableAutoCommit())
 	}

@@ -77,7 +77,7 @@ func readE2EArgs(cmd cli.Command, args []string) (endToEnd, error) {
 }
 
 func (e endToEnd) run(ctx context.Context) error {
-	producer, err := newToolProducer(e.Command, e.props, producerUse{idempotent: cli.Compat39(), measuring: true}, kgo.DefaultProduceTopic(e.topic))
+	producer, err := newToolProducer(e.Command, e.props, cli.Compat39())
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (e endToEnd) run(ctx context.Context) error {
 	took := make([]time.Duration, 0, e.messages)
 	const reportEvery = 1000
 	for n := range e.messages {
-		one, err := roundTrip(ctx, producer, consumer, bytes.Repeat([]byte{byte('A' + random.IntN(26))}, e.size))
+		one, err := roundTrip(ctx, producer, consumer, e.topic, bytes.Repeat([]byte{byte('A' + random.IntN(26))}, e.size))
 		if err != nil {
 			return err
 		}
@@ -162,12 +162,12 @@ func endsOf(ctx context.Context, adm *kadm.Client, topic string) (map[string]map
 }
 
 // roundTrip sends a message and waits until it comes back.
-func roundTrip(ctx context.Context, producer *toolProducer, consumer *kgo.Client, message []byte) (time.Duration, error) {
+func roundTrip(ctx context.Context, producer *toolProducer, consumer *kgo.Client, topic string, message []byte) (time.Duration, error) {
 	const timeout = 60 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	began := time.Now()
-	if err := producer.ProduceSync(&kgo.Record{Value: message}); err != nil {
+	if err := producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: message}); err != nil {
 		return 0, err
 	}
 	fetches := consumer.PollFetches(ctx)

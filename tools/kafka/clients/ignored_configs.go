@@ -1,9 +1,6 @@
 package clients
 
-import (
-	"fmt"
-	"strconv"
-)
+import "fmt"
 
 // ignoredConfig has an effect in Kafka's tools and none here. It gets a warning and not an error,
 // because a file that earlier releases have accepted must still work.
@@ -55,9 +52,4 @@ func (s *clientConfig) ignoreAll(configs []ignoredConfig) {
 			s.ignore(c.name, c.instead)
 		}
 	}
-}
-
-// ignoreUnless warns if a config is set to another number than the one in effect.
-func (s *clientConfig) ignoreUnless(name string, inEffect int64, instead string) {
-	s.ignoreAll([]ignoredConfig{{name, strconv.FormatInt(inEffect, 10), instead}})
 }

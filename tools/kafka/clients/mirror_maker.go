@@ -99,17 +99,15 @@ func notStarted(cmd cli.Command, err error) {
 
 // mirror copies records.
 type mirror struct {
-	cmd             cli.Command
-	target          *toolProducer
-	targetConfig    map[string]string
-	unacknowledged  atomic.Int64
-	topics          sync.Map // to which records have been sent
-	streams         []*mirrorStream
-	interval        time.Duration               // between two commits
-	abort           bool                        // at the first failed send
-	oneByOne        bool                        // each record waits for the previous one's acknowledgement
-	deliveryTimeout time.Duration               // for the delivery of a record; 0 is unlimited
-	failed          atomic.Pointer[sendFailure] // nil unless a send failed fatally
+	cmd            cli.Command
+	target         *toolProducer
+	unacknowledged atomic.Int64
+	topics         sync.Map // to which records have been sent
+	streams        []*mirrorStream
+	interval       time.Duration               // between two commits
+	abort          bool                        // at the first failed send
+	oneByOne       bool                        // each record waits for the previous one's acknowledgement
+	failed         atomic.Pointer[sendFailure] // nil unless a send failed fatally
 
 	// sending ends when unacknowledged records are abandoned.
 	sending context.Context
@@ -172,19 +170,14 @@ func (m *mirror) connectTarget(set *options.Set) error {
 		return err
 	}
 	m.oneByOne = props["producer.type"] == "sync"
-	requireAcks(m.cmd, props)
-	s := &clientConfig{of: props}
-	m.deliveryTimeout = s.millis("delivery.timeout.ms", 0)
-	if m.deliveryTimeout >= math.MaxInt32*time.Millisecond {
-		m.deliveryTimeout = 0
-	}
-	if s.err != nil {
-		return s.err
+	// As in Kafka's mirror maker. One request in flight keeps the order without idempotence.
+	for name, value := range map[string]string{"delivery.timeout.ms": strconv.Itoa(math.MaxInt32), "max.in.flight.requests.per.connection": "1"} {
+		if props[name] == "" {
+			props[name] = value
+		}
 	}
 	connect.DefaultClientID(props, "producer-1")
-	m.targetConfig = props
-	// The client's own delivery timeout would not end the wait for an unknown result.
-	m.target, err = newToolProducer(m.cmd, props, producerUse{idempotent: cli.Compat39()}, kgo.RecordDeliveryTimeout(0))
+	m.target, err = newToolProducer(m.cmd, props, cli.Compat39())
 	return err
 }
 
@@ -254,15 +247,9 @@ func (m *mirror) run(stop context.Context) error {
 	return m.outcome(faults)
 }
 
-// checkTarget fails if the target refuses the login or the security protocol. It has a client of its
-// own, because the producer replaces its client while it sends.
+// checkTarget fails if the target refuses the login or the security protocol.
 func (m *mirror) checkTarget(ctx context.Context) error {
-	client, err := connect.NewClient(m.targetConfig)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	if err := awaitBroker(ctx, m.cmd, client); err != nil {
+	if err := awaitBroker(ctx, m.cmd, m.target.Client); err != nil {
 		m.abandon()
 		return err
 	}
@@ -295,22 +282,20 @@ func (m *mirror) close() {
 	}
 }
 
-// send produces a record to the topic of the same name, partitioned again by its key. done is
-// called when it is acknowledged or has failed.
-func (m *mirror) send(ctx context.Context, r *kgo.Record, done func()) {
+// send produces a record to the topic of the same name, partitioned again by its key.
+func (m *mirror) send(r *kgo.Record) {
 	record := &kgo.Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers}
 	if r.Attrs.TimestampType() >= 0 { // otherwise it has no timestamp and gets the current time
 		record.Timestamp = r.Timestamp
 	}
 	if _, seen := m.topics.LoadOrStore(r.Topic, nil); !seen {
 		const timeout = 10 * time.Second
-		lookup, cancel := context.WithTimeout(ctx, timeout)
-		noticeMissingTopic(lookup, m.cmd, m.target, r.Topic, true)
+		lookup, cancel := context.WithTimeout(m.sending, timeout)
+		noticeMissingTopic(lookup, m.cmd, m.target.Client, r.Topic, true)
 		cancel()
 	}
 	m.unacknowledged.Add(1)
-	m.target.Produce(ctx, record, func(r *kgo.Record, err error) {
-		defer done()
+	m.target.Produce(m.sending, record, func(r *kgo.Record, err error) {
 		defer m.unacknowledged.Add(-1)
 		switch {
 		case err == nil:
@@ -329,14 +314,6 @@ func (m *mirror) send(ctx context.Context, r *kgo.Record, done func()) {
 	if m.oneByOne {
 		_ = m.target.Flush(m.sending) // the callbacks record failures
 	}
-}
-
-// limit returns the context for records sent now, which ends at their delivery timeout.
-func (m *mirror) limit() (context.Context, context.CancelFunc) {
-	if m.deliveryTimeout == 0 {
-		return m.sending, func() {}
-	}
-	return context.WithTimeout(m.sending, m.deliveryTimeout)
 }
 
 // awaitAcks waits until the target has acknowledged everything sent, and fails if a record failed.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -73,22 +72,11 @@ func (s *mirrorStream) run(ctx context.Context) error {
 
 // copy sends what was read.
 func (s *mirrorStream) copy(fetches kgo.Fetches) {
-	if fetches.NumRecords() == 0 {
-		return
-	}
-	ctx, cancel := s.m.limit()
-	var left atomic.Int64
-	left.Store(int64(fetches.NumRecords()))
-	done := func() {
-		if left.Add(-1) == 0 {
-			cancel()
-		}
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for records := fetches.RecordIter(); !records.Done(); {
 		r := records.Next()
-		s.m.send(ctx, r, done)
+		s.m.send(r)
 		if s.read[r.Topic] == nil {
 			s.read[r.Topic] = map[int32]kgo.EpochOffset{}
 		}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,22 +30,12 @@ type positionCommits struct {
 	committing sync.Mutex // keeps the commits in the order of their positions
 	stop       context.CancelFunc
 	periodic   sync.WaitGroup
+	discarded  atomic.Bool
 }
 
 func newPositionCommits(props map[string]string, lookupTimeout time.Duration) *positionCommits {
 	return &positionCommits{positions: newPositions(), ready: make(chan struct{}), reset: props["auto.offset.reset"],
 		readCommitted: props["isolation.level"] == "read_committed", lookupTimeout: lookupTimeout}
-}
-
-func (c *positionCommits) options() []kgo.Opt {
-	forget := func(_ context.Context, _ *kgo.Client, gone map[string][]int32) {
-		c.forget(func(p topicPartition) bool { return slices.Contains(gone[p.Topic], p.Partition) })
-	}
-	return []kgo.Opt{kgo.AdjustFetchOffsetsFn(c.resolveStarts), kgo.OnPartitionsLost(forget),
-		kgo.OnPartitionsRevoked(func(ctx context.Context, client *kgo.Client, revoked map[string][]int32) {
-			_ = c.commit(ctx, client) // the next member prints the records again
-			forget(ctx, client, revoked)
-		})}
 }
 
 // start begins the periodic commits.
@@ -61,6 +52,9 @@ func (c *positionCommits) start(client *kgo.Client, interval time.Duration) {
 	})
 }
 
+// discard leaves the group's offsets as they are from now on.
+func (c *positionCommits) discard() { c.discarded.Store(true) }
+
 // finish makes the last commit.
 func (c *positionCommits) finish(cmd cli.Command) {
 	c.stop()
@@ -75,7 +69,7 @@ func (c *positionCommits) commit(ctx context.Context, client *kgo.Client) (faile
 	c.committing.Lock()
 	defer c.committing.Unlock()
 	offsets := c.uncommitted()
-	if len(offsets) == 0 {
+	if len(offsets) == 0 || c.discarded.Load() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)

@@ -8,15 +8,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/storage/record"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/producer"
 )
 
-var producerCodecs = map[string]kgo.CompressionCodec{"": kgo.NoCompression(), "none": kgo.NoCompression(),
-	"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
+var producerCodecs = map[string]record.Codec{"": record.None, "none": record.None,
+	"gzip": record.Gzip, "snappy": record.Snappy, "lz4": record.LZ4, "zstd": record.Zstd}
 
-// requiredAcks are the values of acks. Idempotence needs acks=all.
-var requiredAcks = []named[kgo.Acks]{{"all", kgo.AllISRAcks()}, {"-1", kgo.AllISRAcks()}, {"0", kgo.NoAck()}, {"1", kgo.LeaderAck()}}
+var requiredAcks = []named[int16]{{"all", -1}, {"-1", -1}, {"0", 0}, {"1", 1}}
 
 const kafkaBatchSize = 16384
 
@@ -28,68 +28,60 @@ type producerConfig struct {
 	warnings []string
 }
 
-// producerUse says how a tool produces.
-type producerUse struct {
-	idempotent bool // the default of enable.idempotence
-	// measuring is for a tool whose results depend on its requests. With batch.size, it keeps to
-	// max.in.flight.requests.per.connection, although a refused batch then cannot be split.
-	measuring bool
-}
-
-func readProducerConfig(props map[string]string, use producerUse) (producerConfig, error) {
+// readProducerConfig takes the tool's default of enable.idempotence.
+func readProducerConfig(props map[string]string, idempotent bool) (producerConfig, error) {
 	s := &clientConfig{of: props}
 	pauses := readBackoff(s)
 	c := producerConfig{maxBlock: s.optionalMillis("max.block.ms", 60_000)}
-	c.opts = []kgo.Opt{
-		kgo.AllowAutoTopicCreation(),
-		kgo.ProducerLinger(s.millis("linger.ms", 0)),
-		kgo.ProducerBatchMaxBytes(batchLimit(s)),
-		kgo.MaxBufferedBytes(int(s.number("buffer.memory", 32<<20))),
-		kgo.MaxBufferedRecords(1 << 20),
-		kgo.RecordDeliveryTimeout(max(s.millis("delivery.timeout.ms", 120_000), time.Second)), // the client takes no less
-		kgo.ProduceRequestTimeout(s.millis("request.timeout.ms", 30_000)),
-		kgo.RequiredAcks(choice(s, "acks", "all", requiredAcks)),
-		kgo.UnknownTopicRetries(-1),
-		kgo.RecordPartitioner(partitioner(s)),
-		kgo.ProducerBatchCompression(codec(s)),
+	c.opts = append(commonOptions(s, pauses), kgo.AllowAutoTopicCreation())
+	c.sending = producer.Config{
+		Acks:            choice(s, "acks", "all", requiredAcks),
+		InFlight:        max(s.integer("max.in.flight.requests.per.connection", 5), 1),
+		Partitioner:     partitioner(s),
+		CreateTopics:    true,
+		LargestRecord:   min(s.integer("max.request.size", 1<<20), producer.LargestRequest-producer.LargeBatch),
+		BufferBytes:     s.integer("buffer.memory", 32<<20),
+		Linger:          s.millis("linger.ms", 0),
+		Retries:         s.number("retries", math.MaxInt32),
+		Backoff:         pauses.after,
+		RequestTimeout:  s.millis("request.timeout.ms", 30_000),
+		MetadataMaxAge:  metadataMaxAge(&clientConfig{of: props}), // commonOptions has warned
+		DeliveryTimeout: max(s.millis("delivery.timeout.ms", 120_000), time.Second),
 	}
-	c.opts = append(c.opts, commonOptions(s, pauses)...)
-	switch retries := s.number("retries", math.MaxInt32); {
-	case retries == 0: // at most once, also after a lost connection
-		c.opts = append(c.opts, kgo.RecordRetries(0))
-	case retries < math.MaxInt32:
-		c.sending.Retries = &producer.Retries{Count: retries, Backoff: pauses.first, MaxBackoff: pauses.longest}
-	}
-	_, sized := props["batch.size"]
-	unacknowledged := props["acks"] == "0" // so a batch that is too large would be lost unseen
-	if sized || unacknowledged {
-		c.sending.BatchBytes = int32(min(max(s.number("batch.size", kafkaBatchSize), 1), math.MaxInt32))
-	}
-	c.sending.RequireIdempotence = props["enable.idempotence"] == "true"
-	idempotent := c.sending.RequireIdempotence || use.idempotent && props["enable.idempotence"] != "false"
-	if !idempotent || unacknowledged || props["acks"] == "1" {
-		inFlight := max(s.number("max.in.flight.requests.per.connection", 5), 1)
-		if !use.measuring || c.sending.BatchBytes == 0 {
-			inFlight = 1
-		}
-		c.opts = append(c.opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(int(inFlight)))
-		s.ignoreUnless("max.in.flight.requests.per.connection", inFlight, "one request is in flight, so that a refused batch can be split")
-	} else {
-		s.ignoreUnless("max.in.flight.requests.per.connection", 5, "up to 5 requests are in flight, and idempotence keeps their order")
-	}
+	c.sending.Codec, c.sending.Level = codec(s)
+	completeSending(s, &c.sending, idempotent)
 	s.ignoreAll(slices.Concat(ignoredClientConfigs, ignoredProducerConfigs))
 	c.warnings = s.warnings
 	return c, s.err
 }
 
-// batchLimit is how large a batch may become, in bytes. Kafka's tool sends a record that is larger
-// than its batch size in a batch of its own; franz-go has one limit for both.
-func batchLimit(s *clientConfig) int32 {
-	const largest = 1 << 30
-	return int32(min(max(s.number("batch.size", kafkaBatchSize), s.number("max.request.size", 1<<20)), largest))
+// completeSending sets what depends on other configs.
+func completeSending(s *clientConfig, c *producer.Config, idempotent bool) {
+	if c.DeliveryTimeout >= longestMillis {
+		c.DeliveryTimeout = 0
+	} else if c.DeliveryTimeout <= c.Linger+c.RequestTimeout { // a record must not expire while it lingers
+		c.DeliveryTimeout += c.Linger
+	}
+	switch wanted := s.boolean("enable.idempotence", idempotent && c.Retries > 0); {
+	case !wanted || c.Acks != -1:
+	case s.of["enable.idempotence"] != "":
+		c.Idempotence = producer.Idempotent
+	default:
+		c.Idempotence = producer.IdempotentIfPossible
+	}
+	if c.Idempotence != producer.NotIdempotent && c.InFlight > producer.MaxIdempotentInFlight {
+		c.InFlight = producer.MaxIdempotentInFlight
+		s.ignore("max.in.flight.requests.per.connection", "up to 5 requests are in flight, and idempotence keeps their order")
+	}
+	// Large batches cost nothing where the other records of a refused one can be sent again in order.
+	batchSize := int64(kafkaBatchSize)
+	if c.Idempotence != producer.NotIdempotent || c.InFlight == 1 && c.Acks != 0 {
+		batchSize = producer.LargeBatch
+	}
+	c.BatchBytes = min(s.integer("batch.size", batchSize), c.LargestRecord)
 }
 
-func codec(s *clientConfig) kgo.CompressionCodec {
+func codec(s *clientConfig) (_ record.Codec, level int) {
 	name := s.of["compression.type"]
 	codec, known := producerCodecs[name]
 	if !known {
@@ -97,12 +89,12 @@ func codec(s *clientConfig) kgo.CompressionCodec {
 	}
 	if name == "gzip" && s.of["compression.gzip.level"] != "" && s.of["compression.gzip.level"] != "-1" {
 		const usual, highest = 6, 9
-		return codec.WithLevel(int(min(max(s.optionalNumber("compression.gzip.level", usual), 1), highest)))
+		return codec, int(min(max(s.optionalNumber("compression.gzip.level", usual), 1), highest))
 	}
 	if level := "compression." + name + ".level"; name != "gzip" && s.of[level] != "" {
 		s.ignore(level, "the codec's default level applies")
 	}
-	return codec
+	return codec, 0
 }
 
 // partitioner translates partitioner.class, and the configs of the built-in partitioner.
@@ -122,7 +114,7 @@ func partitioner(s *clientConfig) kgo.Partitioner {
 		s.ignore("partitioner.class", "the tool loads no Java classes, so Kafka's default partitioner applies instead of "+class)
 	}
 	if _, sized := s.of["batch.size"]; sized { // as in Kafka, records without keys fill one batch after the other
-		return kgo.UniformBytesPartitioner(int(min(max(s.number("batch.size", 0), 1), math.MaxInt32)), adaptive, byKey, nil)
+		return kgo.UniformBytesPartitioner(max(s.integer("batch.size", 0), 1), adaptive, byKey, nil)
 	}
 	return kgo.UniformBytesPartitioner(stickyBytes, adaptive, byKey, nil)
 }

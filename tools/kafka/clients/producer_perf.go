@@ -20,6 +20,7 @@ import (
 	"barnabas/config/textfile"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
+	"barnabas/tools/kafka/producer"
 	"barnabas/tools/kafka/subcommands"
 )
 
@@ -77,7 +78,6 @@ type producerPerfArgs struct {
 	topic               string
 	records, throughput int64
 	payload             func(n int64) []byte
-	largest             int // payload, in bytes
 	transaction         time.Duration
 	props               map[string]string
 }
@@ -114,9 +114,6 @@ func readProducerPerfArgs(stdout io.Writer, call *subcommands.Call) (producerPer
 		if err != nil {
 			return a, err
 		}
-		for _, payload := range payloads {
-			a.largest = max(a.largest, len(payload))
-		}
 		random := rand.New(rand.NewPCG(0, 0)) // the same payloads in every run
 		a.payload = func(int64) []byte { return payloads[random.IntN(len(payloads))] }
 	default:
@@ -128,7 +125,6 @@ func readProducerPerfArgs(stdout io.Writer, call *subcommands.Call) (producerPer
 		if size > largest {
 			return a, &cli.ArgumentError{Reason: fmt.Sprintf("--record-size must be at most %d", largest)}
 		}
-		a.largest = int(size)
 		payload, random := make([]byte, size), rand.New(rand.NewPCG(0, 0))
 		for i := range payload {
 			payload[i] = byte('A' + random.IntN(26))
@@ -160,21 +156,7 @@ func producerPerf(cmd cli.Command, call *subcommands.Call) (failures int64, err 
 		return 0, err
 	}
 	connect.DefaultClientID(a.props, "perf-producer-client")
-	opts := []kgo.Opt{kgo.DefaultProduceTopic(a.topic)}
-	if a.transaction > 0 {
-		const batchFraming = 256
-		s := &clientConfig{of: a.props}
-		opts = append(opts, kgo.TransactionalID(call.Value("transactional-id")))
-		if a.props["transaction.timeout.ms"] != "" {
-			opts = append(opts, kgo.TransactionTimeout(s.optionalMillis("transaction.timeout.ms", 60_000)))
-		}
-		warnAll(cmd, s.warnings)
-		delete(a.props, "transactional.id") // the option overrides it
-		if size := s.number("batch.size", 0); size > 0 && size < int64(a.largest+batchFraming) {
-			a.props["batch.size"] = strconv.Itoa(a.largest + batchFraming) // a transaction cannot raise the limit later
-		}
-	}
-	client, err := newToolProducer(cmd, a.props, producerUse{idempotent: cli.Compat39(), measuring: true}, opts...)
+	client, err := newPerfProducer(cmd, a, call.Value("transactional-id"))
 	if err != nil {
 		return 0, err
 	}
@@ -188,6 +170,25 @@ func producerPerf(cmd cli.Command, call *subcommands.Call) (failures int64, err 
 		stats.printMetrics(a.props["client.id"])
 	}
 	return stats.failures, nil
+}
+
+func newPerfProducer(cmd cli.Command, a producerPerfArgs, transactionalID string) (*toolProducer, error) {
+	if a.transaction == 0 {
+		return newToolProducer(cmd, a.props, cli.Compat39())
+	}
+	delete(a.props, "transactional.id") // the option overrides it
+	c, err := readProducerConfig(a.props, true)
+	if err != nil {
+		return nil, err
+	}
+	if c.sending.Idempotence == producer.NotIdempotent {
+		return nil, &cli.ArgumentError{Reason: "A transaction needs idempotence: acks must be all, retries above 0, and enable.idempotence not false."}
+	}
+	s := &clientConfig{of: a.props}
+	c.sending.Idempotence, c.sending.TransactionalID = producer.Idempotent, &transactionalID
+	c.sending.TransactionTimeout = min(s.optionalMillis("transaction.timeout.ms", 60_000), longestMillis)
+	c.warnings = append(c.warnings, s.warnings...)
+	return c.open(cmd, a.props)
 }
 
 func sendAll(client *toolProducer, a producerPerfArgs, stats *perfStats) error {
@@ -204,32 +205,22 @@ func sendAll(client *toolProducer, a producerPerfArgs, stats *perfStats) error {
 			continue
 		}
 		if a.transaction > 0 && !open {
-			if err := client.Client.BeginTransaction(); err != nil {
-				return err
-			}
 			transactionBegan, open = time.Now(), true
 		}
 		began := time.Now()
 		payload := a.payload(n)
-		client.Produce(ctx, &kgo.Record{Value: payload}, func(_ *kgo.Record, err error) { stats.record(began, time.Now(), len(payload), err) })
+		client.Produce(ctx, &kgo.Record{Topic: a.topic, Value: payload}, func(_ *kgo.Record, err error) { stats.record(began, time.Now(), len(payload), err) })
 		if open && began.Sub(transactionBegan) >= a.transaction {
-			if err := commit(ctx, client); err != nil {
+			if err := client.Commit(ctx); err != nil {
 				return err
 			}
 			open = false
 		}
 	}
 	if open {
-		return commit(ctx, client)
+		return client.Commit(ctx)
 	}
 	return client.Flush(ctx)
-}
-
-func commit(ctx context.Context, client *toolProducer) error {
-	if err := client.Flush(ctx); err != nil {
-		return err
-	}
-	return client.Client.EndTransaction(ctx, kgo.TryCommit)
 }
 
 const (

@@ -54,10 +54,10 @@ func TestPayloadsAreRead(t *testing.T) {
 
 func TestInvalidProducerConfigs(t *testing.T) {
 	for _, props := range []map[string]string{{"acks": "2"}, {"compression.type": "x"}, {"linger.ms": "x"}, {"retries": "-1"}} {
-		_, err := readProducerConfig(props, producerUse{idempotent: true})
+		_, err := readProducerConfig(props, true)
 		assert.Error(t, err, props)
 	}
-	_, err := readProducerConfig(map[string]string{"acks": "all", "compression.type": "zstd", "batch.size": "99999999999"}, producerUse{idempotent: true})
+	_, err := readProducerConfig(map[string]string{"acks": "all", "compression.type": "zstd", "batch.size": "99999999999"}, true)
 	assert.NoError(t, err)
 }
 

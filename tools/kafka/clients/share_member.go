@@ -78,7 +78,7 @@ func newShareMember(ctx context.Context, cmd cli.Command, set *options.Set) (*sh
 	m.request = kmsg.ShareFetchRequest{GroupID: &m.group, MemberID: &m.id, MaxWaitMillis: number("fetch.max.wait.ms", 500),
 		MinBytes: number("fetch.min.bytes", 1), MaxBytes: number("fetch.max.bytes", 50<<20), MaxRecords: max(number("max.poll.records", 500), 1),
 		ShareAcquireMode: choice(s, "share.acquire.mode", "batch_optimized", []named[int8]{{"batch_optimized", 0}, {"record_limit", recordLimit}})}
-	if m.autoCreate = choice(s, "allow.auto.create.topics", "true", booleans); s.err != nil {
+	if m.autoCreate = s.boolean("allow.auto.create.topics", true); s.err != nil {
 		return nil, s.err
 	}
 	s.ignoreAll(ignoredClientConfigs)

@@ -25,21 +25,26 @@ type toolProducer struct {
 	refusalUntil time.Time
 }
 
-func newToolProducer(cmd cli.Command, props map[string]string, use producerUse, more ...kgo.Opt) (*toolProducer, error) {
-	c, err := readProducerConfig(props, use)
+// newToolProducer takes the tool's default of enable.idempotence.
+func newToolProducer(cmd cli.Command, props map[string]string, idempotent bool) (*toolProducer, error) {
+	c, err := readProducerConfig(props, idempotent)
 	if err != nil {
 		return nil, err
 	}
+	return c.open(cmd, props)
+}
+
+func (c producerConfig) open(cmd cli.Command, props map[string]string) (*toolProducer, error) {
 	c.sending.Open = func(own ...kgo.Opt) (*kgo.Client, error) {
-		return connect.WithWarnings(cmd, props, slices.Concat(c.opts, more, own)...)
+		return connect.WithWarnings(cmd, props, slices.Concat(c.opts, own)...)
+	}
+	c.sending.OnRetry = func(topic string, partition int32, err error) {
+		cmd.Warn(fmt.Sprintf("Got error produce response on topic-partition %s-%d, retrying. Error: %s", topic, partition, err))
 	}
 	sender, err := producer.New(c.sending)
 	if err != nil {
 		return nil, err
 	}
-	sender.OnRetry(func(topic string, partition int32, err error) {
-		cmd.Warn(fmt.Sprintf("Got error produce response on topic-partition %s-%d, retrying. Error: %s", topic, partition, err))
-	})
 	warnAll(cmd, c.warnings)
 	return &toolProducer{Producer: sender, cmd: cmd, maxBlock: c.maxBlock}, nil
 }
@@ -47,15 +52,6 @@ func newToolProducer(cmd cli.Command, props map[string]string, use producerUse, 
 func warnAll(cmd cli.Command, warnings []string) {
 	for _, text := range warnings {
 		cmd.Warn(text)
-	}
-}
-
-// requireAcks replaces acks=0 for a tool whose records must arrive. Without responses, it could not
-// learn that its batches are too large for the topic.
-func requireAcks(cmd cli.Command, props map[string]string) {
-	if props["acks"] == "0" {
-		props["acks"] = "1"
-		cmd.Warn("The config 'acks' is 1 instead of 0, because the tool has to learn whether a batch is too large for the topic.")
 	}
 }
 

@@ -127,7 +127,7 @@ func newVerifiable(cmd cli.Command, call *subcommands.Call) (*verifiable, error)
 		}
 	}
 	connect.DefaultClientID(props, "producer-1")
-	v.producer, err = newToolProducer(cmd, props, producerUse{measuring: true}, kgo.DefaultProduceTopic(v.topic))
+	v.producer, err = newToolProducer(cmd, props, false)
 	return v, err
 }
 
@@ -154,7 +154,7 @@ func (v *verifiable) run(ctx context.Context) {
 
 func (v *verifiable) send(ctx context.Context, n int64, began time.Time) {
 	value := v.prefix + strconv.FormatInt(n, 10)
-	r := &kgo.Record{Value: []byte(value)}
+	r := &kgo.Record{Topic: v.topic, Value: []byte(value)}
 	var key *string
 	if v.keys > 0 {
 		text := strconv.FormatInt(n%v.keys, 10)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,7 +26,16 @@ type unreachable struct {
 // WithWarnings creates a client that logs connection failures to standard error, as Kafka's tools
 // do. Wrap that stream in a cli.SyncWriter if others write to it.
 func WithWarnings(cmd cli.Command, props map[string]string, more ...kgo.Opt) (*kgo.Client, error) {
-	return NewClient(props, append(more, kgo.WithHooks(newUnreachable(cmd)))...)
+	servers, err := ParseBootstrap(props["bootstrap.servers"])
+	if err != nil {
+		return nil, err
+	}
+	silent := newSilentServers(servers)
+	opts, err := clientOptions(props, func(dial dialFunc) dialFunc { return silent.avoid(withDialTimeout(dial)) })
+	if err != nil {
+		return nil, err
+	}
+	return newClient(slices.Concat(opts, more, []kgo.Opt{kgo.WithHooks(newUnreachable(cmd), silent)}))
 }
 
 func newUnreachable(cmd cli.Command) *unreachable {

@@ -2,264 +2,236 @@ package producer
 
 import (
 	"context"
-	"errors"
-	"slices"
+	"fmt"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"barnabas/internal/base/wait"
+	"barnabas/internal/storage/record"
 )
 
-// Config says how a Producer creates its clients.
-type Config struct {
-	// Open creates a client. The options in more must override its own.
-	Open func(more ...kgo.Opt) (*kgo.Client, error)
-	// BatchBytes limits batches until a record is larger. 0 means the client's limit.
-	BatchBytes int32
-	// LargestRecord limits a record in a batch of its own. 0 means the client's batch limit.
-	LargestRecord int32
-	// RequireIdempotence forbids sending without it to a topic with a message format before 0.11.
-	RequireIdempotence bool
-	// Retries limits the attempts after a refusal. With nil, only the client's limits apply.
-	Retries *Retries
-}
-
-// Producer sends records in order, and at most once if its client is idempotent.
-//
-// A franz-go client cannot change its batch limit or its idempotence, and it fails all buffered
-// records of a partition when one batch is refused. So after a refusal that a change can remedy:
-//
-//  1. The client stops sending, before it has handled the response (see sender).
-//  2. The records that it fails are held, in their order.
-//  3. A client with the changed options sends the held records to the same partitions, and then
-//     the later records.
+// Producer sends records. With idempotence, it stores those of a partition once and in order. Its
+// methods are safe for concurrent use, but not from a promise.
 type Producer struct {
-	// Client sends the records that share batches. It may be replaced during any call.
+	// Client is for other requests than Produce.
 	Client *kgo.Client
 
-	config Config
+	began   time.Time
+	ctx     context.Context // ends with Close
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	wake    chan struct{}
 
-	mu         sync.Mutex // held to use or replace the senders; promises never take it
-	shared     *sender
-	alone      *sender // for records above the batch limit; nil until the first one
-	limits     batchLimits
-	idempotent bool // false once a topic's message format has ruled it out
-	closed     bool
+	mu sync.Mutex
+	common
+	topics     map[string]*topic
+	partitions []*partition // of all topics
+	turn       int          // the index of the partition that is first to send
+	brokers    map[int32]*broker
 
-	refusals *refusals
-}
+	lookup, coordination task
+	lookedUp             time.Duration
+	transactionErr       error // of the first failed record of the transaction
 
-// pending is a record without its final result.
-type pending struct {
-	ctx     context.Context
-	record  *kgo.Record
-	promise func(*kgo.Record, error)
+	buffered int           // the memory of the records whose promises have not returned
+	released chan struct{} // closed and replaced when buffered or flushing has fallen
+	flushing int
+	blocked  int // calls that wait for memory
 }
 
 // New creates a Producer. It connects with the first record.
 func New(config Config) (*Producer, error) {
-	p := &Producer{config: config, idempotent: true, refusals: newRefusals(config.Retries)}
-	client, err := config.Open()
+	p := &Producer{began: time.Now(), wake: make(chan struct{}, 1), common: common{config: &config},
+		topics: map[string]*topic{}, brokers: map[int32]*broker{}, released: make(chan struct{})}
+	// Later versions have topic ids, or belong to another protocol of transactions.
+	versions := kversion.Stable()
+	for key, last := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 3, kmsg.EndTxn: 4} {
+		versions.SetMaxKeyVersion(key.Int16(), last)
+	}
+	// The client writes its own acks and timeout into a Produce request.
+	const shortestTimeout = 100 * time.Millisecond
+	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}[config.Acks]
+	var err error
+	p.Client, err = config.Open(kgo.MaxVersions(versions), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(),
+		kgo.ProduceRequestTimeout(max(config.RequestTimeout, shortestTimeout)), kgo.BrokerMaxWriteBytes(LargestRequest), kgo.WithHooks(hooks{p}))
 	if err != nil {
 		return nil, err
 	}
-	most := client.OptValue(kgo.ProducerBatchMaxBytes).(int32)
-	client.Close()
-	p.limits = newBatchLimits(config.BatchBytes, most)
-	p.config.LargestRecord = max(config.LargestRecord, most)
-	if err := p.replaceSenders(); err != nil {
-		return nil, err
-	}
+	p.ctx, p.stop = context.WithCancel(context.Background())
+	p.running.Go(p.run)
 	return p, nil
 }
 
-// Produce sends a record, and calls promise once with the final result.
+func (p *Producer) now() time.Duration { return time.Since(p.began) }
+
+// memory is what a record counts against the buffer. The minimum bounds the number of empty records.
+func (r pending) memory() int { return max(r.size, 32) }
+
+// Produce sends a record to its topic, and calls promise once with the final result. Promises run one
+// at a time. ctx only limits the wait for memory, and for a Flush.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, promise func(*kgo.Record, error)) {
+	next := newPending(r, promise, 0)
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if r.Topic == "" {
-		r.Topic = p.shared.defaultTopic
-	}
-	if !p.shared.holding.Load() && p.limits.fits(r) {
-		p.shared.send(pending{ctx, r, promise})
+	if err := p.awaitMemoryLocked(ctx, next.memory()); err != nil {
+		p.mu.Unlock()
+		promise(r, err)
 		return
 	}
-	p.sendLocked([]pending{{ctx, r, promise}})
-}
-
-// sendLocked sends the held records, and then those of the queue.
-func (p *Producer) sendLocked(queue []pending) {
-	for {
-		if held := p.recoverLocked(); held != nil {
-			queue = slices.Concat(held, queue)
-		}
-		if len(queue) == 0 {
-			return
-		}
-		if p.trySendLocked(queue[0]) {
-			queue = queue[1:]
-		}
+	defer p.mu.Unlock()
+	now := time.Now()
+	next.at = now.Sub(p.began)
+	if r.Timestamp.IsZero() {
+		r.Timestamp = now
+	}
+	p.buffered += next.memory()
+	if size := record.HeaderSize + next.size; size > p.config.LargestRecord {
+		p.fail([]pending{next}, fmt.Errorf("%w The record has %d bytes, and the producer's limit (max.request.size) is %d",
+			kerr.MessageTooLarge, size, p.config.LargestRecord))
+		wait.Signal(p.wake)
+		return
+	}
+	t := p.topics[r.Topic]
+	if t == nil {
+		t = newTopic(&p.common, r.Topic)
+		p.topics[r.Topic] = t
+	}
+	if t.assign(next) {
+		wait.Signal(p.wake)
 	}
 }
 
-// trySendLocked returns false if the record has to wait for held records or for a new batch limit.
-func (p *Producer) trySendLocked(next pending) bool {
-	if p.closed || p.shared.transactional || p.limits.fits(next.record) {
-		p.shared.send(next)
-		return true
-	}
-	// Another client takes the record, so the earlier ones have to be stored first.
-	err := p.shared.flush(next.ctx)
-	switch {
-	case err != nil:
-	case p.shared.holding.Load():
-		return false
-	case p.limits.growFor(next.record):
-		if err = p.replaceSenders(); err == nil {
-			return false
-		}
-	default:
-		if err = p.sendAloneLocked(next); err == nil {
-			return true
-		}
-	}
-	next.promise(next.record, err)
-	return true
-}
-
-// sendAloneLocked sends a record in a batch of its own, and waits for the result. The broker decides
-// on its size, because it may fit once it is compressed.
-func (p *Producer) sendAloneLocked(next pending) error {
-	if p.alone == nil {
-		alone, err := p.newSender(func(string) int32 { return p.config.LargestRecord })
+// awaitMemoryLocked also waits for a Flush, which would otherwise not end beside a busy caller.
+func (p *Producer) awaitMemoryLocked(ctx context.Context, bytes int) error {
+	for p.flushing > 0 || p.buffered > 0 && p.buffered+bytes > p.config.BufferBytes {
+		p.blocked++
+		err := p.awaitReleaseLocked(ctx)
+		p.blocked--
 		if err != nil {
 			return err
 		}
-		alone.splits = false
-		p.alone = alone
 	}
-	p.alone.send(next)
-	_ = p.alone.flush(next.ctx) // the promise gets the context's error too
+	if p.ctx.Err() != nil {
+		return errClosed
+	}
 	return nil
 }
 
-// recoverLocked remedies what made a sender hold records, and returns those records.
-func (p *Producer) recoverLocked() []pending {
-	stopped := p.shared
-	if p.alone != nil && p.alone.holding.Load() {
-		stopped = p.alone
-	}
-	if !stopped.holding.Load() {
+// awaitReleaseLocked unlocks while it waits.
+func (p *Producer) awaitReleaseLocked(ctx context.Context) error {
+	released := p.released
+	p.mu.Unlock()
+	defer p.mu.Lock()
+	wait.Signal(p.wake)
+	select {
+	case <-released:
 		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-p.ctx.Done():
+		return errClosed
 	}
-	held := stopped.settle()
-	var again []pending
-	refusedBytes := map[string]int64{}
-	for _, h := range held {
-		switch {
-		case isSizeRefusal(h.reason):
-			refusedBytes[h.record.Topic] += recordBytes(h.record)
-		case errors.Is(h.reason, kerr.UnsupportedForMessageFormat):
-			p.idempotent = false
-		}
-		if !errors.Is(h.reason, kerr.UnknownTopicID) { // a new topic may have other partitions
-			h.ctx = pin(h.ctx)
-		}
-		h.record.Context = nil
-		again = append(again, h.pending)
-	}
-	for topic, bytes := range refusedBytes {
-		p.limits.halve(topic, bytes)
-	}
-	if err := p.replaceSenders(); err != nil {
-		for _, failed := range again {
-			failed.promise(failed.record, err)
-		}
-		return nil
-	}
-	return again
 }
 
-// resumeLater is for a promise that has held a record: the next call may not come soon.
-func (p *Producer) resumeLater() {
-	go func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.sendLocked(nil)
-	}()
+func (p *Producer) releaseLocked() {
+	close(p.released)
+	p.released = make(chan struct{})
 }
 
-// replaceSenders applies the current options. The old senders have no buffered records.
-func (p *Producer) replaceSenders() error {
-	if p.closed {
-		return kgo.ErrClientClosed
+// Flush sends the records at once, and waits until their promises have returned.
+func (p *Producer) Flush(ctx context.Context) (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.flushing++
+	for p.buffered > 0 && err == nil {
+		err = p.awaitReleaseLocked(ctx)
 	}
-	shared, err := p.newSender(p.limits.snapshot())
-	if err != nil {
-		return err
-	}
-	p.closeSenders()
-	p.shared, p.alone, p.Client = shared, nil, shared.client
-	return nil
-}
-
-func (p *Producer) closeSenders() {
-	for _, s := range []*sender{p.shared, p.alone} {
-		if s != nil {
-			s.client.Close()
-		}
-	}
+	p.flushing--
+	p.releaseLocked()
+	return err
 }
 
 // ProduceSync sends a record at once and waits for its result.
-func (p *Producer) ProduceSync(r *kgo.Record) error {
+func (p *Producer) ProduceSync(ctx context.Context, r *kgo.Record) error {
 	result := make(chan error, 1)
-	p.Produce(context.Background(), r, func(_ *kgo.Record, err error) { result <- err })
-	if err := p.Flush(context.Background()); err != nil {
+	p.Produce(ctx, r, func(_ *kgo.Record, err error) { result <- err })
+	if err := p.Flush(ctx); err != nil {
 		return err
 	}
 	return <-result
 }
 
-// Flush waits until every record has its final result.
-func (p *Producer) Flush(ctx context.Context) error {
+// Retrying returns the error with which a partition has last refused a batch for lack of replicas, such
+// as NOT_ENOUGH_REPLICAS, or nil once it stores batches again.
+func (p *Producer) Retrying() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for {
-		p.sendLocked(nil)
-		if err := p.shared.flush(ctx); err != nil {
-			return err
+	for _, part := range p.partitions {
+		if replicationErrors.has(part.lastErr) {
+			return fmt.Errorf("%s: %w", part, part.lastErr)
 		}
-		if !p.shared.holding.Load() {
-			return nil
+	}
+	return nil
+}
+
+// Close ends the connections; records that were not flushed fail.
+func (p *Producer) Close() {
+	p.stop()
+	p.Client.Close()
+	p.running.Wait()
+	p.mu.Lock()
+	for _, t := range p.topics {
+		t.failAll(errClosed)
+	}
+	p.mu.Unlock()
+	p.callBack()
+}
+
+// run starts the requests that are due, and calls the promises.
+func (p *Producer) run() {
+	for {
+		p.mu.Lock()
+		next := p.dispatchLocked(p.now())
+		p.mu.Unlock()
+		p.callBack()
+		if !wait.OrSignal(p.ctx, next-p.now(), p.wake) {
+			return
 		}
 	}
 }
 
-// Request sends a request with the current client. Unlike Client, it is safe beside other calls.
-func (p *Producer) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+// callBack reports the results so far, without the lock.
+func (p *Producer) callBack() {
 	p.mu.Lock()
-	client := p.Client
+	finished, retrying := p.finished, p.retrying
+	p.finished, p.retrying = nil, nil
 	p.mu.Unlock()
-	return client.Request(ctx, req)
-}
-
-// OnRetry sets a function that is called when a partition begins to refuse batches with a retriable
-// error. Call it before the first record.
-func (p *Producer) OnRetry(notify func(topic string, partition int32, err error)) {
-	p.refusals.onFirst = notify
-}
-
-// Retrying returns the error with which a partition refuses a batch that is still being retried,
-// such as NOT_ENOUGH_REPLICAS, or nil.
-func (p *Producer) Retrying() error { return p.refusals.latest() }
-
-// Close ends the connections; records that were not flushed fail.
-func (p *Producer) Close() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.closed = true
-	p.closeSenders()
-	_ = p.Client.Flush(context.Background()) // only waits for the promises
+	for _, r := range retrying {
+		if p.config.OnRetry != nil {
+			p.config.OnRetry(r.topic, r.partition, r.err)
+		}
+	}
+	for _, o := range finished {
+		memory := 0
+		for i, r := range o.records {
+			r.record.Offset = -1
+			if o.offset >= 0 {
+				r.record.Offset = o.offset + int64(i)
+			}
+			memory += r.memory()
+			r.promise(r.record, o.err)
+		}
+		clear(o.records) // the queue still refers to their array
+		p.mu.Lock()
+		p.buffered -= memory
+		if p.transactionErr == nil {
+			p.transactionErr = o.err
+		}
+		p.releaseLocked()
+		p.mu.Unlock()
+	}
 }

@@ -3,6 +3,7 @@ package producer
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -15,37 +16,67 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/storage/record"
 	"barnabas/tools/kafka/tooltest"
 )
 
-// leader is partition t-0 of a fake broker. It stores the batches for which refuse returns nil.
+// leader is partition t-0 of a fake broker. It checks a batch as Kafka does: first the records, and
+// then the sequence number.
 type leader struct {
-	refuse func(batchBytes int) *kerr.Error
+	refuse      func(batchBytes int, values []string) *kerr.Error
+	afterAppend func() *kerr.Error
 
 	mu      sync.Mutex
 	values  []string
 	batches int
+	epoch   int16
+	recent  [][2]int32 // the first sequence number and the next one, of the last five batches
 }
 
 func (l *leader) respond(req kmsg.Request) kmsg.Response {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	raw := req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records
-	var result kmsg.ProduceResponseTopicPartition
-	if err := l.refuse(len(raw)); err != nil {
+	result := kmsg.ProduceResponseTopicPartition{BaseOffset: int64(len(l.values))}
+	if err := l.append(req.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records); err != nil {
 		result.ErrorCode = err.Code
-	} else {
-		l.batches++
-		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{RecordBatches: raw}, kgo.DefaultDecompressor(), nil)
-		for _, r := range fetched.Records {
-			l.values = append(l.values, string(r.Value))
-		}
 	}
 	return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Topic: "t", Partitions: []kmsg.ProduceResponseTopicPartition{result}}}}
 }
 
+func (l *leader) append(b record.Batch) *kerr.Error {
+	var values []string
+	for r := range b.Records(record.Limits{}) {
+		values = append(values, string(r.Value))
+	}
+	if l.refuse != nil {
+		if err := l.refuse(len(b), values); err != nil {
+			return err
+		}
+	}
+	if b.ProducerID() >= 0 {
+		sequences := [2]int32{b.BaseSequence(), b.BaseSequence() + b.Count()}
+		switch {
+		case b.ProducerEpoch() < l.epoch:
+			return kerr.InvalidProducerEpoch
+		case b.ProducerEpoch() > l.epoch && sequences[0] == 0:
+			l.epoch, l.recent = b.ProducerEpoch(), nil
+		case b.ProducerEpoch() == l.epoch && slices.Contains(l.recent, sequences):
+			return nil
+		case len(l.recent) > 0 && (b.ProducerEpoch() > l.epoch || sequences[0] != l.recent[len(l.recent)-1][1]):
+			return kerr.OutOfOrderSequenceNumber
+		}
+		l.recent = append(l.recent[max(len(l.recent)-4, 0):], sequences)
+	}
+	l.batches++
+	l.values = append(l.values, values...)
+	if l.afterAppend != nil {
+		return l.afterAppend()
+	}
+	return nil
+}
+
 func limitedTo(limit int, refusal *kerr.Error) *leader {
-	return &leader{refuse: func(batchBytes int) *kerr.Error {
+	return &leader{refuse: func(batchBytes int, _ []string) *kerr.Error {
 		if batchBytes > limit {
 			return refusal
 		}
@@ -53,10 +84,20 @@ func limitedTo(limit int, refusal *kerr.Error) *leader {
 	}}
 }
 
-func (l *leader) producer(t *testing.T, config Config, opts ...kgo.Opt) *Producer {
-	opts = append([]kgo.Opt{kgo.SeedBrokers(tooltest.FakeBroker(t, l.respond)), kgo.DefaultProduceTopic("t"), kgo.DisableIdempotentWrite(),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0), kgo.MetadataMinAge(10 * time.Millisecond)}, opts...)
-	config.Open = func(more ...kgo.Opt) (*kgo.Client, error) { return kgo.NewClient(slices.Concat(opts, more)...) }
+func testConfig() Config {
+	return Config{Acks: -1, Idempotence: IdempotentIfPossible, InFlight: 5, Partitioner: kgo.ManualPartitioner(),
+		BatchBytes: LargeBatch, LargestRecord: LargeBatch, BufferBytes: 32 << 20, Retries: math.MaxInt32,
+		Backoff: func(int) time.Duration { return time.Millisecond }, RequestTimeout: time.Minute, MetadataMaxAge: time.Hour}
+}
+
+func (l *leader) producer(t *testing.T, change func(*Config)) *Producer {
+	config, address := testConfig(), tooltest.FakeBroker(t, l.respond)
+	config.Open = func(more ...kgo.Opt) (*kgo.Client, error) {
+		return kgo.NewClient(append(more, kgo.SeedBrokers(address))...)
+	}
+	if change != nil {
+		change(&config)
+	}
 	p, err := New(config)
 	require.NoError(t, err)
 	t.Cleanup(p.Close)
@@ -65,19 +106,16 @@ func (l *leader) producer(t *testing.T, config Config, opts ...kgo.Opt) *Produce
 
 // sendAll returns the errors by value.
 func sendAll(t *testing.T, p *Producer, values []string) map[string]error {
-	var mu sync.Mutex
 	failures, results := map[string]error{}, 0
 	for _, value := range values {
-		p.Produce(context.Background(), &kgo.Record{Value: []byte(value)}, func(_ *kgo.Record, err error) {
-			mu.Lock()
-			defer mu.Unlock()
+		p.Produce(t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)}, func(_ *kgo.Record, err error) {
 			results++
 			if err != nil {
 				failures[value] = err
 			}
 		})
 	}
-	require.NoError(t, p.Flush(context.Background()))
+	require.NoError(t, p.Flush(t.Context()))
 	require.Equal(t, len(values), results, "each record has one result")
 	return failures
 }
@@ -95,91 +133,111 @@ func TestARefusedBatchIsSplitWithoutDuplicatesOrReordering(t *testing.T) {
 		refusal        *kerr.Error
 	}{{500_000, 30_000, kerr.MessageTooLarge}, {20_000, 30_000, kerr.RecordListTooLarge}, {1000, 2000, kerr.MessageTooLarge}, {200, 300, kerr.MessageTooLarge}} {
 		l, values := limitedTo(c.limit, c.refusal), numbered(c.records, 100)
-		assert.Empty(t, sendAll(t, l.producer(t, Config{}), values))
+		assert.Empty(t, sendAll(t, l.producer(t, nil), values))
 		assert.True(t, slices.Equal(values, l.values), "with a limit of %d, %d records are stored", c.limit, len(l.values))
 	}
 }
 
-// The broker would accept the small batch that follows each refusal.
-func TestNoLaterRecordOvertakesARefusedBatch(t *testing.T) {
-	for range 20 {
-		refused := false
-		l := &leader{refuse: func(batchBytes int) *kerr.Error {
-			if !refused && batchBytes > 5000 {
-				refused = true
-				return kerr.MessageTooLarge
+func TestOnlyARecordAboveTheLimitFails(t *testing.T) {
+	for _, size := range []int{11_000, 2 * LargeBatch} { // the topic's limit, and the producer's
+		l, small, large := limitedTo(10_000, kerr.MessageTooLarge), numbered(400, 50), strings.Repeat("x", size)
+		failures := sendAll(t, l.producer(t, nil), slices.Insert(slices.Clone(small), 200, large))
+		require.Len(t, failures, 1)
+		assert.ErrorIs(t, failures[large], kerr.MessageTooLarge)
+		assert.Equal(t, small, l.values)
+	}
+}
+
+// The leader names no record. Some of its responses leave open whether a batch was stored.
+func TestInvalidRecordsFailAloneAmongOtherFailures(t *testing.T) {
+	isInvalid := func(value string) bool { return strings.HasSuffix(value, "777") || value == "00000" }
+	for _, batchBytes := range []int{300, 16384, LargeBatch} {
+		requests := 0
+		sometimes := func(every int, err *kerr.Error) *kerr.Error {
+			if requests%every == 0 {
+				return err
 			}
 			return nil
-		}}
-		values := numbered(10_000, 10)
-		assert.Empty(t, sendAll(t, l.producer(t, Config{}), values))
-		require.True(t, slices.Equal(values, l.values))
+		}
+		l := &leader{afterAppend: func() *kerr.Error { return sometimes(11, kerr.RequestTimedOut) }}
+		l.refuse = func(_ int, values []string) *kerr.Error {
+			requests++
+			if slices.ContainsFunc(values, isInvalid) {
+				return kerr.InvalidRecord
+			}
+			return sometimes(17, kerr.NotLeaderForPartition)
+		}
+		values := numbered(5000, 5)
+		failures := sendAll(t, l.producer(t, func(c *Config) { c.BatchBytes = batchBytes }), values)
+		assert.Len(t, failures, 6)
+		assert.ErrorIs(t, failures["01777"], kerr.InvalidRecord)
+		assert.True(t, slices.Equal(slices.DeleteFunc(values, isInvalid), l.values), "batches of %d bytes", batchBytes)
 	}
-}
-
-func TestOnlyARecordAboveTheLimitFails(t *testing.T) {
-	l, small, large := limitedTo(10_000, kerr.MessageTooLarge), numbered(400, 50), strings.Repeat("x", 11_000)
-	failures := sendAll(t, l.producer(t, Config{}), slices.Insert(slices.Clone(small), 200, large))
-	require.Len(t, failures, 1)
-	assert.ErrorIs(t, failures[large], kerr.MessageTooLarge)
-	assert.Equal(t, small, l.values)
-}
-
-func TestHeldRecordsAreSentWithoutAnotherCall(t *testing.T) {
-	l := limitedTo(1000, kerr.MessageTooLarge)
-	p := l.producer(t, Config{}, kgo.ProducerLinger(100*time.Millisecond))
-	var results sync.WaitGroup
-	for _, value := range numbered(100, 100) {
-		results.Add(1)
-		p.Produce(context.Background(), &kgo.Record{Value: []byte(value)}, func(_ *kgo.Record, err error) {
-			assert.NoError(t, err)
-			results.Done()
-		})
-	}
-	results.Wait()
-	assert.Len(t, l.values, 100)
 }
 
 func TestBatchSizeLimitsBatchesButNotRecords(t *testing.T) {
-	l := limitedTo(1<<20, kerr.MessageTooLarge)
-	p := l.producer(t, Config{BatchBytes: 1000}, kgo.ProducerLinger(time.Minute))
-	assert.Empty(t, sendAll(t, p, numbered(100, 100)))
-	assert.GreaterOrEqual(t, l.batches, 10)
+	l := limitedTo(1000, kerr.TopicAuthorizationFailed)
+	p := l.producer(t, func(c *Config) { c.BatchBytes, c.Linger = 1000, time.Minute })
+	assert.Empty(t, sendAll(t, p, numbered(800, 100)))
+	assert.Equal(t, 100, l.batches)
+	l.refuse = nil
 	assert.Empty(t, sendAll(t, p, numbered(3, 5000)))
-	assert.Len(t, l.values, 103)
+	assert.Equal(t, 103, l.batches)
 }
 
 func TestOnlyRefusalsUseUpRetries(t *testing.T) {
 	responses := slices.Concat(slices.Repeat([]*kerr.Error{kerr.NotLeaderForPartition}, 3), slices.Repeat([]*kerr.Error{kerr.NotEnoughReplicas}, 2))
-	l := &leader{refuse: func(int) (err *kerr.Error) {
+	l := &leader{refuse: func(int, []string) (err *kerr.Error) {
 		if len(responses) > 0 {
 			err, responses = responses[0], responses[1:]
 		}
 		return err
 	}}
-	p := l.producer(t, Config{Retries: &Retries{Count: 1}})
 	var notices []error
-	p.OnRetry(func(_ string, _ int32, err error) { notices = append(notices, err) })
-
-	assert.ErrorIs(t, p.ProduceSync(&kgo.Record{Value: []byte("refused")}), kerr.NotEnoughReplicas)
+	p := l.producer(t, func(c *Config) {
+		c.Retries, c.Idempotence = 1, NotIdempotent
+		c.OnRetry = func(_ string, _ int32, err error) { notices = append(notices, err) }
+	})
+	assert.ErrorIs(t, sendAll(t, p, []string{"refused"})["refused"], kerr.NotEnoughReplicas)
 	assert.Empty(t, responses)
 	assert.ErrorContains(t, p.Retrying(), "t-0: NOT_ENOUGH_REPLICAS")
 	assert.Equal(t, []error{kerr.NotEnoughReplicas}, notices)
 
-	assert.NoError(t, p.ProduceSync(&kgo.Record{Value: []byte("stored")}))
+	assert.Empty(t, sendAll(t, p, []string{"stored"}))
 	assert.NoError(t, p.Retrying())
 	assert.Equal(t, []string{"stored"}, l.values)
 }
 
-func TestRetriesLastAsLongAsTheJavaProducers(t *testing.T) {
-	assert.Equal(t, 700*time.Millisecond, (&Retries{3, 100 * time.Millisecond, time.Second}).duration())
-	assert.Equal(t, 3500*time.Millisecond, (&Retries{6, 100 * time.Millisecond, time.Second}).duration())
+func TestRecordsFailAtTheDeliveryTimeoutAndAtClose(t *testing.T) {
+	l := limitedTo(0, kerr.NotLeaderForPartition)
+	p := l.producer(t, func(c *Config) { c.DeliveryTimeout = 50 * time.Millisecond })
+	assert.ErrorContains(t, sendAll(t, p, []string{"late"})["late"], "50 ms have passed without an acknowledgement")
+
+	p = l.producer(t, func(c *Config) { c.BufferBytes = 1 })
+	var results []error
+	keep := func(_ *kgo.Record, err error) { results = append(results, err) }
+	p.Produce(t.Context(), &kgo.Record{Topic: "t"}, keep)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	p.Produce(ended, &kgo.Record{Topic: "t"}, keep) // the buffer is full
+	p.Close()
+	assert.Equal(t, []error{context.Canceled, errClosed}, results)
 }
 
-func TestARecordThatIsSentAgainKeepsItsPartition(t *testing.T) {
-	chooser := keepingPinned{kgo.RoundRobinPartitioner()}.ForTopic("t").(kgo.TopicBackupPartitioner)
-	again := &kgo.Record{Partition: 2, Context: pin(context.Background())}
-	assert.True(t, chooser.RequiresConsistency(again), "the client must offer all partitions")
-	assert.Equal(t, 2, chooser.PartitionByBackup(again, 3, nil))
-	assert.Equal(t, 0, chooser.PartitionByBackup(&kgo.Record{Partition: 2}, 3, nil))
+func TestFiveRequestsAreWrittenBeforeTheFirstResponse(t *testing.T) {
+	l := &leader{}
+	p := l.producer(t, func(c *Config) { c.Idempotence, c.BatchBytes = NotIdempotent, 1 })
+	values := numbered(20, 2)
+	require.Empty(t, sendAll(t, p, values[:1]))
+	l.mu.Lock()
+	done := make(chan map[string]error)
+	go func() { done <- sendAll(t, p, values[1:]) }()
+	assert.Eventually(t, func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.brokers[0].inFlight == 5 && p.brokers[0].writing == nil
+	}, time.Minute, time.Millisecond)
+	l.mu.Unlock()
+	assert.Empty(t, <-done)
+	assert.Equal(t, values, l.values)
 }

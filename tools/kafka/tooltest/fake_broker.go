@@ -21,10 +21,12 @@ func FakeBroker(t *testing.T, respond func(kmsg.Request) kmsg.Response) string {
 		switch req.(type) {
 		case *kmsg.ApiVersionsRequest:
 			resp := &kmsg.ApiVersionsResponse{}
-			for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata} {
-				resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: 4}) // no tags in headers
+			for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.InitProducerID} {
+				resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: 4})
 			}
 			return resp
+		case *kmsg.InitProducerIDRequest:
+			return &kmsg.InitProducerIDResponse{ProducerID: 7}
 		case *kmsg.MetadataRequest:
 			return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: int32(listener.Addr().(*net.TCPAddr).Port)}},
 				Topics: []kmsg.MetadataResponseTopic{{Topic: kmsg.StringPtr("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}}

@@ -86,18 +86,18 @@ func produce(c *command.Call) (output.Document, error) {
 	if err := c.RequireTopics([]string{topic}); err != nil {
 		return nil, err
 	}
-	opts := []kgo.Opt{kgo.DefaultProduceTopic(topic)}
+	config := producer.FromFile(c.String("bootstrap-server"), c.String("command-config"), "barnabas")
 	if c.IsSet("partition") || c.Bool("keep-partition") {
-		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		config.Partitioner = kgo.ManualPartitioner()
 	}
-	client, err := producer.FromFile(c.String("bootstrap-server"), c.String("command-config"), "barnabas", opts...)
+	config.OnRetry = func(topic string, partition int32, err error) {
+		c.Note("Retrying for up to %.0f s, because %s-%d refuses the records with %v", ackTimeout.Seconds(), topic, partition, err)
+	}
+	client, err := producer.New(config)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	client.OnRetry(func(topic string, partition int32, err error) {
-		c.Note("Retrying for up to %.0f s, because %s-%d refuses the records with %v", ackTimeout.Seconds(), topic, partition, err)
-	})
 	ctx, abandon := context.WithCancelCause(c.Ctx)
 	defer abandon(nil)
 	s := newSending(&producedDocument{Version: documents.Version, Topic: topic,
@@ -119,6 +119,7 @@ func produce(c *command.Call) (output.Document, error) {
 			s.result.Records++
 			return nil
 		}
+		r.Topic = topic
 		s.send()
 		client.Produce(ctx, r, s.done)
 		return s.failure()
@@ -133,8 +134,7 @@ func produce(c *command.Call) (output.Document, error) {
 	return s.end(ended, bad)
 }
 
-// ackTimeout is how long produce waits without any acknowledgement before it gives up. The client's
-// own delivery timeout starts at the record's timestamp, which may be long ago.
+// ackTimeout is how long produce waits without any acknowledgement before it gives up.
 const ackTimeout = time.Minute
 
 var errAckTimeout = fmt.Errorf("no broker has acknowledged a record for %.0f s", ackTimeout.Seconds())

@@ -36,3 +36,13 @@ func TestProduceFailsAtABadLineOrARefusal(t *testing.T) {
 	assert.Contains(t, c.WithInput("4\n").Must(command.Failed, "produce "+orders).Stdout, "Produced 0 records to "+orders+"; 1 failed")
 	assert.Equal(t, []string{"1"}, c.Values(orders, 0))
 }
+
+func TestALineThatTheBrokerRefusesFailsAlone(t *testing.T) {
+	t.Parallel()
+	c := shared.Use(t)
+	users := c.Name("users")
+	c.CreateTopic(users, 1, "cleanup.policy=compact")
+	const rows = `{"key":"a","value":"1"}` + "\n" + `{"value":"no key"}`
+	assert.Contains(t, c.WithInput(rows).Must(command.Failed, "produce --input json-rows "+users).Stdout, "Produced 1 record to "+users+"; 1 failed")
+	assert.Equal(t, []string{"1"}, c.Values(users, 0))
+}
