@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -81,18 +79,6 @@ func dirsOf(resp *kmsg.DescribeLogDirsResponse) []Dir {
 		dirs = append(dirs, dir)
 	}
 	return dirs
-}
-
-func (c *Cluster) allStorage(ctx context.Context) (storage, error) {
-	brokers, _, err := c.Brokers(ctx)
-	if err != nil {
-		return storage{}, err
-	}
-	s, failures := c.readStorage(ctx, brokers)
-	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		return storage{}, fmt.Errorf("the log directories of broker %d: %w", id, failures[id])
-	}
-	return s, nil
 }
 
 // SizesByTopic sums the replicas in the brokers' log directories.

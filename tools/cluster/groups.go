@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/wait"
@@ -36,6 +37,35 @@ func (c *Cluster) Groups(ctx context.Context) ([]ListedGroup, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.groupsOf(shards)
+}
+
+// KnownGroups is like Groups, but leaves out the brokers that do not respond, and returns their ids. It
+// fails if none responds.
+func (c *Cluster) KnownGroups(ctx context.Context) (_ []ListedGroup, silent []int32, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
+	defer cancel()
+	shards, err := c.requestAllBrokers(ctx, kmsg.NewPtrListGroupsRequest())
+	if err != nil {
+		return nil, nil, err
+	}
+	var responses []kgo.ResponseShard
+	for _, shard := range shards {
+		if IsUnreachable(shard.Err) {
+			silent = append(silent, shard.Meta.NodeID)
+		} else {
+			responses = append(responses, shard)
+		}
+	}
+	if len(responses) == 0 {
+		responses = shards
+	}
+	slices.Sort(silent)
+	list, err := c.groupsOf(responses)
+	return list, silent, err
+}
+
+func (c *Cluster) groupsOf(shards []kgo.ResponseShard) ([]ListedGroup, error) {
 	var list []ListedGroup
 	for _, shard := range shards {
 		if shard.Err != nil {
@@ -311,6 +341,12 @@ func (g GroupPartition) Unknown() string {
 		return "leader_unreachable"
 	}
 	return "no_leader"
+}
+
+// LacksLeader reports whether the log end offset is unknown because the partition is offline, or its
+// leader does not respond.
+func (g GroupPartition) LacksLeader() bool {
+	return errors.Is(g.Fault, kerr.LeaderNotAvailable) || IsUnreachable(g.Fault)
 }
 
 // GroupPartitions returns the partitions of a described group, in order.

@@ -267,13 +267,20 @@ func (c *Cluster) tiersIn(ctx context.Context, s storage) Tiers {
 	return all
 }
 
-// DiskUsage reads the log directories of all brokers, and the remote parts of tiered partitions.
-func (c *Cluster) DiskUsage(ctx context.Context) (map[int32][]Dir, Tiers, error) {
-	s, err := c.allStorage(ctx)
+// DiskUsage returns the log directories of the brokers that respond, and the remote parts of tiered
+// partitions. silent has the errors of the other registered brokers. It fails if none responds.
+func (c *Cluster) DiskUsage(ctx context.Context) (dirs map[int32][]Dir, tiers Tiers, silent map[int32]error, err error) {
+	brokers, _, err := c.Brokers(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
-	return s.dirs, c.tiersIn(ctx, s), nil
+	s, silent := c.readStorage(ctx, brokers)
+	for _, id := range slices.Sorted(maps.Keys(silent)) {
+		if len(s.dirs) == 0 || !IsUnreachable(silent[id]) {
+			return nil, nil, nil, fmt.Errorf("the log directories of broker %d: %w", id, silent[id])
+		}
+	}
+	return s.dirs, c.tiersIn(ctx, s), silent, nil
 }
 
 // TieringRemarks says what tiered storage means for a plan: a note about the records that are not

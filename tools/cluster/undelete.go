@@ -124,17 +124,31 @@ func tooLargeToKeep(broker int32, dirs []Dir, limits map[string]int64) (reasons 
 func (c *Cluster) KeptLogs(ctx context.Context) (map[int32]undelete.KeptLogs, error) {
 	ctx, cancel := context.WithTimeout(ctx, keptLogsTimeout)
 	defer cancel()
-	brokers, _, failed := c.Brokers(ctx)
+	brokers, _, err := c.Brokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]int32, len(brokers))
+	for i, b := range brokers {
+		ids[i] = b.ID
+	}
+	return c.KeptLogsOf(ctx, ids)
+}
+
+// KeptLogsOf is KeptLogs for some brokers.
+func (c *Cluster) KeptLogsOf(ctx context.Context, brokers []int32) (_ map[int32]undelete.KeptLogs, failed error) {
+	ctx, cancel := context.WithTimeout(ctx, keptLogsTimeout)
+	defer cancel()
 	all := map[int32]undelete.KeptLogs{}
 	var mu sync.Mutex
 	var calls sync.WaitGroup
-	for _, b := range brokers {
+	for _, id := range brokers {
 		calls.Go(func() {
-			kept, err := callLogDirs(ctx, retryOnceRequestor{c.client.Broker(int(b.ID))}, extension.KeptSubject, extension.LogDirsQuery{Kept: true})
+			kept, err := callLogDirs(ctx, retryOnceRequestor{c.client.Broker(int(id))}, extension.KeptSubject, extension.LogDirsQuery{Kept: true})
 			mu.Lock()
 			defer mu.Unlock()
 			if kept != nil {
-				all[b.ID] = *kept
+				all[id] = *kept
 			} else if !isUnsupported(err) {
 				failed = errors.Join(failed, err)
 			}

@@ -117,7 +117,7 @@ func deadBrokerFailures() []failure {
 		},
 		extraCheck: func(w *testCluster) {
 			w.runUntil(0, matches(`(?m)^1 .* 2 +1 +2 +0 .*\n2 .* 1 +1 +3 +0 .*\n3 +- +- +- +0 +1 +2 +2 +- +unknown +unknown +unknown +down`), "broker list")
-			w.runUntil(0, contains("brokers that are down (broker 3)"), "disk")
+			w.runUntil(exitIncomplete, contains("brokers that are down (broker 3)"), "disk")
 			w.runUntil(0, matches(`(?m)^3 .*down or not responding`), "top --by broker --over 100ms")
 			w.awaitConsolePage("/broker?id=3", http.StatusOK, "Down: ", w.broker(3).Addr)
 		},
@@ -132,8 +132,8 @@ func deadBrokerFailures() []failure {
 			w.broker(3).Kill(w)
 		},
 		extraCheck: func(w *testCluster) {
-			w.runUntil(0, contains(`"lag": null`, `"lag_unknown_partitions": 1`), "group list -o json")
-			w.runUntil(0, contains("lag unknown (1 partition)", "no_leader"), "group describe billing")
+			w.runUntil(exitIncomplete, contains(`"lag": null`, `"lag_unknown_partitions": 1`), "group list -o json")
+			w.runUntil(exitIncomplete, contains("lag unknown (1 partition)", "no_leader"), "group describe billing")
 			w.runUntil(0, contains(`"lag": null`, `"clear_in_seconds": null`, `"unknown_partitions": 1`), "top --by group --over 100ms -o json")
 			w.awaitConsolePage("/group?name=billing", http.StatusOK, "Lag unknown: ")
 		},

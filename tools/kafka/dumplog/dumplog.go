@@ -7,6 +7,7 @@ package dumplog
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/options"
 )
 
@@ -82,6 +84,9 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		return usage(stderr, err.Error())
 	}
 	err = d.run()
+	if cli.IsClosedPipe(err) {
+		err = nil
+	}
 	d.out.Flush() // stdout first: what was printed came before the error
 	d.mismatches.print(stderr)
 	if err != nil {
@@ -140,11 +145,21 @@ func (d *dumper) run() error {
 			d.out.Flush()
 			fmt.Fprintf(d.err, "Ignoring unknown file %s\n", name)
 		}
-		if err != nil {
+		if err = cmp.Or(err, d.outputError()); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// outputError ends a dump that nobody can read. A check of indexes goes on, since its result is on
+// standard error.
+func (d *dumper) outputError() error {
+	if d.verifyOnly || d.sanityOnly {
+		return nil
+	}
+	_, err := d.out.Write(nil) // the writer keeps its first error
+	return err
 }
 
 // exception is an error with a Java exception class, which scripts may match.

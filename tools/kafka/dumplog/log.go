@@ -39,6 +39,9 @@ func (d *dumper) log(name string) error {
 			return err
 		}
 		d.batch(&b)
+		if err := d.outputError(); err != nil {
+			return err
+		}
 		if d.deep {
 			if err := d.records(&b, absolute(name), &last); err != nil {
 				return err
@@ -111,7 +114,7 @@ func (d *dumper) records(b *batch, file string, last *int64) error {
 			}
 		}
 		fmt.Fprintln(d.out)
-		return nil
+		return d.outputError()
 	})
 }
 

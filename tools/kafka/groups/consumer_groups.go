@@ -170,13 +170,12 @@ func runGroupTool(cmd cli.Command, set *options.Set, defaultTimeoutMs int64, run
 	if set.Has("output") && output != "json" && output != "text" {
 		return &cli.ArgumentError{Reason: fmt.Sprintf("Invalid output '%s'. Valid outputs are: text, json", output)}
 	}
-	// Kafka's tool has the timeout for each of its requests. The default is too short here: this tool
-	// lacks the head start of a JVM, and needs 20 s to give up on a frozen broker.
+	// Kafka's tool has the timeout for each of its requests. Here it limits the wait for a first broker,
+	// and the requests get more, because the client needs 20 s to give up on a frozen broker.
 	each := max(time.Duration(min(timeout, math.MaxInt32))*time.Millisecond, time.Second)
-	admin := connect.Admin{Stderr: cmd.Stderr, Timeout: max(4*each, time.Minute), MaxWait: 4 * each}
+	admin := connect.Admin{Stderr: cmd.Stderr, Timeout: max(4*each, time.Minute), MaxWait: each}
 	if set.Has("timeout") {
 		admin.Timeout = 4 * each
-		admin.MaxWait = each
 	}
 	client, err := admin.Connect(connect.AdminClient, set)
 	if err != nil {

@@ -97,3 +97,8 @@ func TestExportedOffsetsAreReadBack(t *testing.T) {
 		assert.ErrorContains(t, err, want)
 	}
 }
+
+func TestADeadClusterIsAwaitedForTheDefaultOfTheTimeoutOption(t *testing.T) {
+	t.Parallel()
+	assert.Contains(t, runGroups("--bootstrap-server", "127.0.0.1:1", "--list").Stderr, "Waiting up to 5000 ms")
+}

@@ -263,9 +263,17 @@ func printOffsets(cmd cli.Command, client *kgo.Client, requested map[string][]in
 		offset    int64
 	}
 	var lines []line
+	skip := func(topic string, partition int32, err error) {
+		fmt.Fprintf(cmd.Stderr, "Skip getting offsets for topic-partition %s-%d due to error: %s\n", topic, partition, err)
+	}
 	for _, shard := range client.RequestSharded(context.Background(), req) {
-		if shard.Err != nil {
-			return shard.Err
+		if shard.Err != nil { // these partitions have no leader, or theirs does not respond
+			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
+				for _, p := range t.Partitions {
+					skip(t.Topic, p.Partition, shard.Err)
+				}
+			}
+			continue
 		}
 		if has, needs := shard.Resp.GetVersion(), listOffsetsVersions[at]; has < needs {
 			return fmt.Errorf("Broker %d does not support --time %d: that needs ListOffsets version %d, and it has version %d",
@@ -274,7 +282,7 @@ func printOffsets(cmd cli.Command, client *kgo.Client, requested map[string][]in
 		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range t.Partitions {
 				if err := cli.CheckResponse(p.ErrorCode, nil); err != nil {
-					fmt.Fprintf(cmd.Stderr, "Skip getting offsets for topic-partition %s-%d due to error: %s\n", t.Topic, p.Partition, err)
+					skip(t.Topic, p.Partition, err)
 					continue
 				}
 				if p.Offset >= 0 {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -68,33 +69,45 @@ func logDirs(cmd cli.Command, set *options.Set) error {
 	if err != nil {
 		return err
 	}
-	var all []int32
+	var live []int32
 	for _, b := range alive {
-		all = append(all, b.ID)
+		live = append(live, b.ID)
 	}
-	brokers := all
+	brokers := live
 	if list != "" {
 		if brokers, err = readBrokerList(strings.Trim(list, ",")); err != nil {
 			return err
 		}
-		if missing := plan.Without(brokers, all); len(missing) > 0 {
+		if missing := plan.Without(brokers, live); len(missing) > 0 {
 			return &cli.BareError{Text: fmt.Sprintf("ERROR: The given brokers do not exist from --broker-list: "+
-				"%s. Current existent brokers: %s", phrase.Join(missing, ","), phrase.Join(all, ","))}
+				"%s. Current existent brokers: %s", phrase.Join(missing, ","), phrase.Join(live, ","))}
 		}
 	}
 	fmt.Fprintln(cmd.Stdout, "Querying brokers for log directories information")
 	wanted := slices.DeleteFunc(strings.Split(topics, ","), func(t string) bool { return t == "" })
-	var described []brokerDirs
-	for _, id := range brokers {
-		dirs, err := describeDirs(client, id, wanted)
-		if err != nil {
-			return err
-		}
-		described = append(described, dirs)
+	all := make([]brokerDirs, len(brokers))
+	failures := make([]error, len(brokers))
+	var requests sync.WaitGroup // so that frozen brokers are waited for once
+	for i, id := range brokers {
+		requests.Go(func() { all[i], failures[i] = describeDirs(client, id, wanted) })
 	}
-	fmt.Fprintf(cmd.Stdout, "Received log directory information from brokers %s\n", phrase.Join(brokers, ","))
-	fmt.Fprintln(cmd.Stdout, dirsJSON(described))
-	return nil
+	requests.Wait()
+	var described []brokerDirs
+	var responded []int32
+	for i, id := range brokers {
+		if failures[i] == nil {
+			described, responded = append(described, all[i]), append(responded, id)
+		} else if cluster.IsUnreachable(failures[i]) {
+			failures[i] = fmt.Errorf("the log directories of broker %d are missing: %w", id, failures[i])
+		} else {
+			return failures[i]
+		}
+	}
+	if len(responded) > 0 || len(brokers) == 0 {
+		fmt.Fprintf(cmd.Stdout, "Received log directory information from brokers %s\n", phrase.Join(responded, ","))
+		fmt.Fprintln(cmd.Stdout, dirsJSON(described))
+	}
+	return errors.Join(failures...)
 }
 
 // brokerDirs is one broker's log directories. 2.8 and 3.9 print the same fields in different

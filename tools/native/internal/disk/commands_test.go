@@ -42,8 +42,12 @@ func TestDiskFiltersAndSortsItsRows(t *testing.T) {
 	assert.Equal(t, []any{"partition", all.Total, 1}, []any{top.By, top.Total, len(top.Rows)}, "--top does not limit the total")
 	assert.Regexp(t, `^BROKER DIR SIZE REPLICAS VOLUME USABLE STATE 1 \S+broker-1 .* online$`, c.Must(0, "disk --broker 1").Text())
 
+	frozen := c.Hold(commandtest.Requests{API: "DescribeLogDirs", Broker: 2})
+	assert.Regexp(t, `REPLICAS 1 \d+ B \d+ Not included: brokers that do not respond \(broker 2\)`, c.Must(command.Incomplete, "disk --by broker").Text())
+	frozen.Remove()
+
 	require.NoError(t, c.Servers().Stop(c.Context(), 2))
-	assert.Contains(t, c.Must(0, "disk").Stdout, "brokers that are down (broker 2)")
+	assert.Contains(t, c.Must(command.Incomplete, "disk").Stdout, "brokers that are down (broker 2)")
 	c.Must(command.NotFound, "disk --broker 2")
 	assert.NotContains(t, c.Must(0, "disk --broker 1").Stdout, "down")
 	assert.Contains(t, c.Must(command.Incomplete, "unreferenced list --kind local").Stdout, "Not listed: local data, by broker 2")

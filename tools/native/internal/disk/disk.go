@@ -25,6 +25,7 @@ type diskDocument struct {
 
 	// What the sizes leave out.
 	Down       []int32 `json:"brokers_down"`
+	Silent     []int32 `json:"brokers_not_responding,omitempty"`
 	FailedDirs int     `json:"failed_log_dirs"`
 
 	Remote *RemoteLine `json:"remote,omitempty"` // the sum of the tiered partitions
@@ -94,6 +95,9 @@ func (d *diskDocument) Show(w io.Writer) {
 	if len(d.Down) > 0 {
 		fmt.Fprintf(w, "\nNot included: brokers that are down (%s).\n", output.Brokers(d.Down))
 	}
+	if len(d.Silent) > 0 {
+		fmt.Fprintf(w, "\nNot included: brokers that do not respond (%s).\n", output.Brokers(d.Silent))
+	}
 	if d.FailedDirs > 0 {
 		fmt.Fprintf(w, "\nNot included: offline log directories (%d).\n", d.FailedDirs)
 	}
@@ -113,9 +117,9 @@ var diskKinds = []string{"broker", "dir", "topic", "partition"}
 func Command() *cli.Command {
 	c := command.Spec{
 		Name: "disk", Usage: "show disk usage by broker, log directory, topic or partition", Watchable: true,
-		Help: `Sizes include all replicas. Brokers report volume sizes from Kafka 3.3 on.
+		Help: `Sizes include all replicas. Brokers report volume sizes from Kafka 3.3 on. If a broker is down or does not respond, or a log directory is offline, the command shows the rest and exits with 6.
 
-Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error), brokers_down and failed_log_dirs (which the sizes leave out). Fields that do not apply to a row are null.
+Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error), and what the sizes leave out: brokers_down, failed_log_dirs and, if there are any, brokers_not_responding. Fields that do not apply to a row are null.
 With tiered topics, the document and the rows of topics and partitions also have ` + RemoteFields + `. It counts each partition once, and is not part of the other sizes. Apache Kafka does not report it.
 While deleted topics are kept, it also has deleted_topics (broker, log_dir, topic, topic_id, size_bytes), which the other sizes leave out.
 
@@ -142,11 +146,11 @@ While deleted topics are kept, it also has deleted_topics (broker, log_dir, topi
 					return nil, err
 				}
 			}
-			dirs, tiers, err := c.Cluster.DiskUsage(c.Ctx)
+			down, err := c.Cluster.DownBrokers(c.Ctx)
 			if err != nil {
 				return nil, err
 			}
-			down, err := c.Cluster.DownBrokers(c.Ctx)
+			dirs, tiers, silent, err := c.Cluster.DiskUsage(c.Ctx)
 			if err != nil {
 				return nil, err
 			}
@@ -155,20 +159,26 @@ While deleted topics are kept, it also has deleted_topics (broker, log_dir, topi
 				if int(id) == requested && slices.Contains(down, id) {
 					return nil, &command.DownBrokerError{ID: id, Consequence: "its log directories are unknown"}
 				}
+				if int(id) == requested && silent[id] != nil {
+					return nil, fmt.Errorf("the log directories of broker %d: %w", id, silent[id])
+				}
 				of, there := dirs[id]
 				if !there || int(id) != requested {
 					return nil, &cluster.NotFoundError{Kind: "broker", Name: strconv.Itoa(requested)}
 				}
-				dirs, down = map[int32][]cluster.Dir{id: of}, nil
+				dirs, down, silent = map[int32][]cluster.Dir{id: of}, nil, nil
 			}
 			d := diskOf(dirs, by, c.String("topic"))
 			d.addRemote(tiers, dirs, c.String("topic"))
 			d.Kept = keptOn(c, slices.Sorted(maps.Keys(dirs)), c.String("topic"))
-			d.Down = documents.List(down)
+			d.Down, d.Silent = documents.List(down), slices.Sorted(maps.Keys(silent))
 			if order == "size" {
 				slices.SortStableFunc(d.Rows, func(a, b diskLine) int { return cmp.Compare(output.OrNone(b.Size), output.OrNone(a.Size)) })
 			}
 			d.Rows = input.TopRows(c, d.Rows)
+			if len(d.Down)+len(d.Silent)+d.FailedDirs > 0 {
+				return d, command.Incomplete
+			}
 			return d, nil
 		},
 	}.Build()
@@ -242,7 +252,7 @@ type keptLine struct {
 
 // keptOn returns the kept logs of the given brokers, of one topic or of all.
 func keptOn(c *command.Call, brokers []int32, topic string) (lines []keptLine) {
-	logs, _ := c.Cluster.KeptLogs(c.Ctx) // these brokers have just described their log directories
+	logs, _ := c.Cluster.KeptLogsOf(c.Ctx, brokers) // these brokers have just described their log directories
 	for _, id := range brokers {
 		for _, k := range logs[id].Topics {
 			if topic == "" || k.Topic == topic {

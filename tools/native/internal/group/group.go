@@ -82,7 +82,7 @@ func groupList() *cli.Command {
 		Name: "list", Usage: "list groups with their state and lag", Watchable: true, ShareGroups: true,
 		Help: `Lists all consumer groups and share groups, also those without members. The lag is the sum over the partitions whose lag is known. If that leaves partitions out (offline, or with records and no commit), it is shown as a lower bound, or as unknown (null) instead of 0.
 
-The command fails when a broker does not respond, since its groups would be missing. When partitions of __consumer_offsets are offline it lists the other groups and exits with 6.
+If a broker does not respond, or a partition of __consumer_offsets or of a group's topics is offline, the command lists what it can, names what is missing, and exits with 6.
 
 The status is the console's verdict: caught_up, steady, catching_up, growing, stalled, blocked, wrong_offset, lost_records, no_members, rebalancing or unknown. The lag counts offsets, the status only records that can be consumed. Barnabas's brokers report each group's past; with Apache Kafka's, progress takes --observe or --watch. With --zookeeper, groups with offsets in ZooKeeper are listed too, with the type zookeeper; if ZooKeeper is unavailable, the exit code is 6.
 
@@ -103,7 +103,7 @@ func listGroups(c *command.Call) (output.Document, error) {
 	if order != "name" && order != "lag" {
 		return nil, command.UsageErrorf("--sort %s is neither name nor lag", order)
 	}
-	groups, err := c.Cluster.Groups(c.Ctx)
+	groups, silent, err := c.Cluster.KnownGroups(c.Ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,9 @@ func listGroups(c *command.Call) (output.Document, error) {
 		return nil, err
 	}
 	var missing error
-	if offline > 0 {
+	if len(silent) > 0 {
+		missing = fmt.Errorf("the groups of brokers that do not respond (%s) are missing", phrase.Brokers(silent))
+	} else if offline > 0 {
 		missing = cluster.ErrGroupsMissing
 	}
 	all, err := readGroups(c, slices.DeleteFunc(groups, unwanted))
@@ -125,7 +127,7 @@ func listGroups(c *command.Call) (output.Document, error) {
 	}
 	all.Listed = slices.DeleteFunc(all.Listed, unwanted)
 	d := (*groupsDocument)(documents.GroupsOf(all.Groups, missing))
-	d.Incomplete = cmp.Or(d.Incomplete, all.incomplete)
+	d.Incomplete = cmp.Or(d.Incomplete, all.incomplete, missingEnds(all.Listed, all.Partitions))
 	if order == "lag" {
 		slices.SortStableFunc(d.Groups, func(a, b documents.Group) int { return cmp.Compare(LagRank(b.LagSum), LagRank(a.LagSum)) })
 	}
@@ -245,7 +247,7 @@ func (g describedGroup) showHead(w io.Writer) {
 func groupDescribe() *cli.Command {
 	return command.Spec{
 		Name: "describe", Usage: "show members, offsets and lag of groups", Arguments: "GROUP...", MinArgs: 1, MaxArgs: -1, Watchable: true, ShareGroups: true,
-		Help: `Shows groups, also those without members. The committed offset is read before the log end offset, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable, offset_not_available (the high watermark of a new leader has not caught up) or not_authorized. The group's lag is then a lower bound, or null instead of 0.
+		Help: `Shows groups, also those without members. The committed offset is read before the log end offset, so that no lag is negative. A lag that is not known is null, and lag_unknown says why: no_commit, no_such_partition, no_leader, leader_unreachable, offset_not_available (the high watermark of a new leader has not caught up) or not_authorized. The group's lag is then a lower bound, or null instead of 0. If a partition is offline or its leader does not respond, the exit code is 6.
 
 The status is as in group list. Unless a group keeps up, doctor's findings about it are shown with their causes, such as damaged records or a quota. lag_seconds is the age of the oldest unconsumed record, and needs Read on the topics. With --zookeeper, a group of that name with offsets in ZooKeeper is shown too.
 
@@ -307,10 +309,11 @@ func describeGroups(c *command.Call) (output.Document, error) {
 			}
 		}
 	}
-	if all.incomplete != nil {
-		c.Note("Incomplete: %s.", *all.incomplete)
+	incomplete := cmp.Or(all.incomplete, missingEnds(shown, partitions))
+	if incomplete != nil {
+		c.Note("Incomplete: %s.", *incomplete)
 	}
-	return d, cmp.Or(command.ExitOfFirst(failed), command.ExitIncomplete(all.incomplete))
+	return d, cmp.Or(command.ExitOfFirst(failed), command.ExitIncomplete(incomplete))
 }
 
 func describedOf(name string, described kadm.DescribedGroup, partitions []cluster.GroupPartition, failure error) describedGroup {

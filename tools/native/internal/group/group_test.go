@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -99,4 +100,25 @@ func TestListFiltersAndSortsGroups(t *testing.T) {
 	}
 	c.Must(0, "group list --zookeeper", c.ZooKeeper)
 	c.Must(command.NotFound, "group describe billing bill")
+}
+
+func TestGroupsAreShownBesideAFrozenBrokerAndAnOfflinePartition(t *testing.T) {
+	t.Parallel()
+	c := program.Start(t, commandtest.Config{Brokers: 2})
+	c.CreateAssigned("orders", "1 2")
+	c.Commit("billing", "orders", 0, 0)
+	coordinator, err := c.Servers().Coordinator("billing")
+	require.NoError(t, err)
+	other := 3 - int(coordinator)
+
+	frozen := c.Hold(commandtest.Requests{API: "ListGroups", Broker: other})
+	assert.Regexp(t, fmt.Sprintf(`billing .* do not respond \(broker %d\)`, other), c.Must(command.Incomplete, "group list").Text())
+	frozen.Remove()
+
+	c.StopBroker(int32(other))
+	c.AwaitLeaders("orders", map[int]string{1: "-1 2", 2: "1 -1"}[other])
+	missing := fmt.Sprintf("Incomplete: no leader has returned the offsets of orders-%d", other-1)
+	c.Await("billing .*"+missing, "group list")
+	c.Must(command.Incomplete, "group list")
+	assert.Contains(t, c.Must(command.Incomplete, "group describe billing --no-findings").Stderr, missing)
 }

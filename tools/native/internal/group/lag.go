@@ -1,10 +1,12 @@
 package group
 
 import (
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/cluster/zkgroups"
@@ -86,6 +88,23 @@ func ReadGroupsOnce(c *command.Call, listed []cluster.ListedGroup, tree *command
 	}
 	all.Groups = all.With(groups)
 	return all, nil
+}
+
+// missingEnds names the groups' partitions that are offline or whose leader does not respond, or returns nil.
+func missingEnds(groups []cluster.ListedGroup, partitions map[string][]cluster.GroupPartition) *string {
+	var missing []string
+	for _, g := range groups {
+		for _, p := range partitions[g.Name] {
+			if p.LacksLeader() {
+				missing = append(missing, p.Partition.String())
+			}
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	slices.Sort(missing)
+	return output.Textf("no leader has returned the offsets of %s", phrase.FirstFew(slices.Compact(missing), 10))
 }
 
 // fetchesForLagInTime limits the Fetch requests of one describe.

@@ -48,7 +48,8 @@ func TestDescribeShowsOffsetsConfigsAndStoppedReplicas(t *testing.T) {
 	assert.Equal(t, []string{"orders 2 2 2 0 -"}, c.Must(0, "topic list --match orders").Rows())
 	assert.Regexp(t, `^single 1 1 \d 1 -$`, c.Must(0, "topic list --match single").Rows()[0])
 	c.Await(`"rule"`, "topic describe single -o json")
-	assert.NotContains(t, c.Must(0, "topic describe single -o json --no-findings").Stdout, `"rule"`)
+	assert.NotContains(t, c.Must(command.Incomplete, "topic describe single -o json --no-findings").Stdout, `"rule"`)
+	assert.Regexp(t, "Topic orders .* Incomplete: no leader has returned the offsets of single-0", c.Must(command.Incomplete, "topic describe orders single").Text())
 }
 
 func TestANewTopicIsNotKnownToBeUnused(t *testing.T) {

@@ -2,7 +2,6 @@ package topic
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -82,8 +81,9 @@ Fields: topic, topic_id, internal, partitions, replication_factor, under_replica
 }
 
 type describedTopics struct {
-	Version int              `json:"version"`
-	Topics  []describedTopic `json:"topics"`
+	Version    int              `json:"version"`
+	Topics     []describedTopic `json:"topics"`
+	Incomplete *string          `json:"incomplete,omitempty"`
 }
 
 type describedTopic struct {
@@ -147,12 +147,13 @@ func (d *describedTopics) Show(w io.Writer) {
 		t.showOldestData(w)
 		t.ShowFindings(w)
 	}
+	output.ShowIncomplete(w, d.Incomplete)
 }
 
 func topicDescribe() *cli.Command {
 	return command.Spec{
 		Name: "describe", Usage: "show partitions, leaders, replicas, offsets and configs of topics", Arguments: "TOPIC...", MinArgs: 1, MaxArgs: -1, Watchable: true,
-		Help: `Describes the given topics, with the findings of doctor about them and their partitions. Findings do not change the exit code. For a topic whose deletion waits for a broker, it names that broker and exits with 3.
+		Help: `Describes the given topics, with the findings of doctor about them and their partitions. Findings do not change the exit code. If a partition is offline or its leader does not respond, the command shows the rest, names the partition in the field incomplete, and exits with 6. For a topic whose deletion waits for a broker, it names that broker and exits with 3.
 
 Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (overrides), partitions, ` + findings.Fields + `.
 Fields of a partition: partition, leader, leader_epoch, preferred_leader, replicas, isr, offline_replicas, adding_replicas, removing_replicas, log_start_offset, log_end_offset, ` + oldestDataFields + `. Unknown values, such as the leader of an offline partition, are null.
@@ -181,15 +182,12 @@ A mirrored topic also has mirror (name, state, ` + mirror.MirrorLagFields + `), 
 					all = append(all, plan.Partition{Topic: t.Name, ID: p.ID})
 				}
 			}
-			starts, err := offsetsInTime(c, all, cluster.Earliest)
-			if err != nil {
+			starts, ends, failed := offsetsInTime(c, all)
+			if err := c.Ctx.Err(); err != nil {
 				return nil, err
 			}
-			ends, err := offsetsInTime(c, all, cluster.Latest)
-			if err != nil {
-				return nil, err
-			}
-			d, tiers := &describedTopics{documents.Version, []describedTopic{}}, c.Cluster.Tiers(c.Ctx, topics)
+			d := &describedTopics{Version: documents.Version, Topics: []describedTopic{}, Incomplete: missingOffsets(topics, failed)}
+			tiers := c.Cluster.Tiers(c.Ctx, topics)
 			oldest := oldestDataInTime(c, topics, ends)
 			diagnosis := findings.Diagnose(c, slices.SortedFunc(maps.Keys(ends), plan.Partition.Compare), nil, nil)
 			mirrored, _ := c.Cluster.MirrorsOf(c.Ctx, topics) // the findings report a failure
@@ -200,7 +198,7 @@ A mirrored topic also has mirror (name, state, ` + mirror.MirrorLagFields + `), 
 				one.OfSubject = diagnosis.Of(finding.Topic(t.Name))
 				d.Topics = append(d.Topics, one)
 			}
-			return d, nil
+			return d, command.ExitIncomplete(d.Incomplete)
 		},
 	}.Build()
 }
@@ -394,15 +392,6 @@ func notYetDeleted(err error) error {
 		return fmt.Errorf("the topic is marked for deletion and will be deleted when all brokers with its replicas are up: %w", err)
 	}
 	return err
-}
-
-// offsetsInTime leaves out the offsets of a leader that hangs, so that the command has time left to
-// report that.
-func offsetsInTime(c *command.Call, partitions []plan.Partition, at int64) (map[plan.Partition]int64, error) {
-	ctx, cancel := context.WithTimeout(c.Ctx, c.Duration("timeout")/4)
-	defer cancel()
-	found, _, _ := c.Cluster.Offsets(ctx, partitions, at) // its only error is that of the context
-	return found, c.Ctx.Err()
 }
 
 // distinctTopics refuses new topics that are valid one by one, but not together.

@@ -212,10 +212,11 @@ func previewDeletion(c *command.Call, names []string, kept *bool) (output.Docume
 	var dirs map[int32][]cluster.Dir
 	var tiers cluster.Tiers
 	var groups map[string][]string
+	var silent map[int32]error
 	var sizesErr, groupsErr error
 	usage := make([]*cluster.TopicUsage, len(topics))
 	var all sync.WaitGroup // so that a frozen broker is waited for once
-	all.Go(func() { dirs, tiers, sizesErr = c.Cluster.DiskUsage(c.Ctx) })
+	all.Go(func() { dirs, tiers, silent, sizesErr = c.Cluster.DiskUsage(c.Ctx) })
 	all.Go(func() { groups, groupsErr = c.Cluster.KnownReaders(c.Ctx, s) })
 	ctx, cancel := context.WithTimeout(c.Ctx, 10*time.Second)
 	defer cancel()
@@ -229,7 +230,7 @@ func previewDeletion(c *command.Call, names []string, kept *bool) (output.Docume
 	sizes, remote := cluster.SizesByTopic(dirs), tiers.ByTopic()
 	for i, t := range topics {
 		size, users := cluster.ByteCount(sizes[t.Name])+" on all brokers", "no consumer groups"
-		if sizesErr != nil {
+		if sizesErr != nil || len(silent) > 0 {
 			size = "size unknown"
 		} else if slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.Offline) > 0 }) {
 			size = cluster.ByteCount(sizes[t.Name]) + " without its offline replicas"
