@@ -13,6 +13,7 @@
 //	# acls: on              an authorizer, and a listener $SASL for the file user.properties
 //	# tls: on               with acls, also the listeners $TLS and $SASL_TLS, with SCRAM-SHA-512 too; the
 //	                        files trusted.properties and untrusted.properties name a trust store
+//	# distant: on           a listener $DISTANT of the only broker, whose round trips take 50 ms
 //	# target: on            a second cluster $TARGET with one broker, for the mirror maker
 //	# state: no records     leaves the records and offsets out of the result, if their number varies
 //	# differs: SENTENCE     Barnabas's result differs on purpose, and is in NAME.barnabas; the sentence

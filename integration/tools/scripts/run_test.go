@@ -76,7 +76,7 @@ func (r *run) startCluster() {
 	if slices.Contains(r.script.directives("start"), "none") {
 		start = cluster.Prepare
 	}
-	r.cluster = start(r.t, r.zk.Addr(), brokers, configs, r.securityOf)
+	r.cluster = start(r.t, r.zk.Addr(), brokers, configs, r.listenersOf)
 	if r.script.directives("target") != nil {
 		r.target = cluster.StartEach(r.t, zktest.Embedded(r.t).Addr(), 1, configs, func(int) map[string]string { return nil }).Brokers[0]
 		r.name("TARGET", r.target.Addr)
@@ -86,6 +86,35 @@ func (r *run) startCluster() {
 		r.name(fmt.Sprint("BROKER", b.ID), b.Addr)
 		r.name(fmt.Sprint("LOGS", b.ID), b.Dir)
 	}
+}
+
+func (r *run) listenersOf(broker int) map[string]string {
+	if r.script.directives("distant") == nil {
+		return r.securityOf(broker)
+	}
+	listener := cluster.FreeAddr(r.t)
+	proxy := cluster.StartProxy(r.t, cluster.AnyPort, listener, forwardLate)
+	r.name("DISTANT", proxy.Addr)
+	return map[string]string{"listeners": "PLAINTEXT://${addr},DISTANT://" + listener,
+		"advertised.listeners":           "PLAINTEXT://${addr},DISTANT://" + proxy.Addr,
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,DISTANT:PLAINTEXT"}
+}
+
+// forwardLate delays each response by a round trip. As on a link, the delays overlap.
+func forwardLate(c *cluster.ProxyConn) {
+	const roundTrip = 50 * time.Millisecond
+	previous := make(chan struct{})
+	close(previous)
+	c.Forward(nil, func(_ cluster.Frame, send func() bool) bool {
+		before, sent := previous, make(chan struct{})
+		previous = sent
+		time.AfterFunc(roundTrip, func() {
+			<-before
+			send() // fails only if the client has gone
+			close(sent)
+		})
+		return true
+	})
 }
 
 // securityOf adds a listener on which the user needs ACLs. The plain listener's user is a super user.

@@ -1,5 +1,5 @@
 # The reader of the output has gone. The console consumer leaves its group.
-# differs: It does not commit a record that it could not print
+# differs: At a closed pipe, it leaves its group without a last commit
 setup barnabas topic create lines --partitions 1
 seq 3 | setup barnabas produce lines
 setup barnabas group reset readers --topic lines --to-offset 1 --yes
