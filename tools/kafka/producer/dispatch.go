@@ -49,7 +49,9 @@ func (p *Producer) dispatchLocked(now time.Duration) time.Duration {
 	for b, req := range requests {
 		p.startLocked(b, req)
 	}
-	if lacksLeader || busy && (p.staleMetadata || now-p.lookedUp > p.config.MetadataMaxAge) {
+	// With acks=0 the next record would be lost at the former leader, so the lookup does not wait for it.
+	needsLeaders := busy || p.config.Acks == 0 && len(p.topics) > 0
+	if lacksLeader || needsLeaders && (p.staleMetadata || now-p.lookedUp > p.config.MetadataMaxAge) {
 		next = min(next, p.lookUpLocked(now))
 	}
 	switch {

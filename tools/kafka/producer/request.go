@@ -195,4 +195,5 @@ func (h hooks) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.staleMetadata = true
+	wait.Signal(h.wake)
 }
