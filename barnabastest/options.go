@@ -21,9 +21,6 @@ type settings struct {
 var promptCleanup = map[string]string{
 	"log.retention.check.interval.ms": "100",
 	"log.cleaner.backoff.ms":          "100",
-	// With Kafka's seven days, the records of a fixture with old timestamps would vanish at once.
-	// log.retention.minutes and log.retention.ms take precedence over this key.
-	"log.retention.hours": "-1",
 }
 
 // WithBrokers sets the number of brokers. Topics get as many replicas, up to three. From three

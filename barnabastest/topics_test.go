@@ -68,32 +68,37 @@ func brokerConfig(t *testing.T, admin *kadm.Client, key string) string {
 	return ""
 }
 
-func TestRetentionIsPromptButOnlyWhereItIsSet(t *testing.T) {
+func TestRetentionIsPromptAndCountsFromTheArrival(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		topic, broker []string
-		fixturesStart int64
+		broker  []string
+		expires bool
 	}{
-		"for a topic":     {topic: []string{"retention.ms=1000"}, fixturesStart: 0},
-		"for the brokers": {broker: []string{"log.retention.hours=1"}, fixturesStart: 1},
+		"by default":   {},
+		"Kafka's rule": {broker: []string{"barnabas.retention.from.arrival.enable=false"}, expires: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cluster := bt.Start(t, bt.WithConfig(c.broker...), bt.WithTopic("fixtures", 1), bt.WithTopic("orders", 1, c.topic...))
+			cluster := bt.Start(t, bt.WithBrokers(3), bt.WithConfig(c.broker...), bt.WithTopic("fixtures", 1), bt.WithTopic("orders", 1, "retention.ms=1000"))
 			client := connect(t, cluster)
 			admin := kadm.NewClient(client)
 			require.Equal(t, "100", brokerConfig(t, admin, "log.retention.check.interval.ms"))
-			startOffset := func(topic string) int64 {
-				starts, err := admin.ListStartOffsets(lane.Patience(t), topic)
-				assert.NoError(t, err)
-				return starts[topic][0].Offset
-			}
 			for _, topic := range []string{"fixtures", "orders"} {
 				old := &kgo.Record{Topic: topic, Timestamp: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)}
 				require.NoError(t, client.ProduceSync(lane.Patience(t), old).FirstErr())
 			}
-			require.Eventually(t, func() bool { return startOffset("orders") == 1 }, time.Minute, 10*time.Millisecond)
-			require.Eventually(t, func() bool { return startOffset("fixtures") == c.fixturesStart }, time.Minute, 10*time.Millisecond)
+			awaitReplicas := func(topic string, emptied bool) {
+				require.EventuallyWithT(t, func(try *assert.CollectT) {
+					all, err := admin.DescribeAllLogDirs(lane.Patience(t), kadm.TopicsSet{topic: {0: {}}})
+					require.NoError(try, err)
+					require.Len(try, all, 3)
+					for _, dirs := range all {
+						assert.Equal(try, emptied, dirs.Size() == 0)
+					}
+				}, time.Minute, 10*time.Millisecond)
+			}
+			awaitReplicas("orders", true)
+			awaitReplicas("fixtures", c.expires)
 		})
 	}
 }
@@ -110,8 +115,6 @@ func TestCompactionIsPrompt(t *testing.T) {
 	}
 	produce("tea", "old")
 	produce("tea", "new")
-	time.Sleep(5 * time.Millisecond) // only a timestamp more than the lag after the segment's first rolls it
-	produce("later", "")
 	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		consumer := connect(t, c, kgo.ConsumeTopics("prices"))
 		defer consumer.Close()

@@ -43,6 +43,7 @@ import (
 	"barnabas/broker/zkwatch/registrations"
 	"barnabas/broker/zkwatch/znodeaudit"
 	"barnabas/config"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/wire"
@@ -78,6 +79,8 @@ type Broker struct {
 	registrations      *registrations.Watcher
 	consumerGuard      *registrations.ProtocolGuard // nil if the consumer protocol is disabled
 	internalPartitions *statetopic.PartitionCounts
+	clock              *clusterclock.Clock
+	compareClocksNow   chan struct{}
 
 	// Requests to this broker.
 	listeners  *listeners.Set
@@ -181,6 +184,7 @@ func Open(ctx context.Context, v *config.Values, zk *zkstate.Client, log *logrus
 	}
 	b := &Broker{brokerID: id.BrokerID, clusterID: id.ClusterID, values: v, zk: zk, zkGuard: zkGuard, opts: opts,
 		log: log.WithField("broker", id.BrokerID), cluster: metadata.NewCache(), features: registrations.NewFeatures(zk)}
+	b.clock, b.compareClocksNow = newClusterClock(), make(chan struct{}, 1)
 	if v.ConsumerProtocol() {
 		b.consumerGuard = registrations.NewProtocolGuard(zk, registrations.ConsumerProtocol, b.log)
 	}

@@ -32,6 +32,7 @@ func (b *Broker) newGroups() *group.Coordinator {
 			MaxSize:                 int(v.Int("group.max.size")),
 			OffsetMetadataMaxBytes:  int(v.Int("offset.metadata.max.bytes")),
 			OffsetsRetentionMs:      v.Int("offsets.retention.minutes") * time.Minute.Milliseconds(),
+			Clock:                   b.clock,
 			Format:                  group.FormatSince23,
 			Consumer:                b.consumerEnvironment(),
 			Share:                   b.shareEnvironment(),
@@ -86,6 +87,7 @@ func (b *Broker) newTransactions() *txn.Coordinator {
 		Core: txn.CoreConfig{
 			MaxTimeoutMs:   int32(v.Int("transaction.max.timeout.ms")),
 			IDExpirationMs: v.Int("transactional.id.expiration.ms"),
+			Clock:          b.clock,
 		},
 		AbortCheck:  v.Millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
 		ExpiryCheck: v.Millis("transaction.remove.expired.transaction.cleanup.interval.ms"),

@@ -92,6 +92,7 @@ func (b *Broker) openLogs(ctx context.Context) error {
 		KeptMinFreePercent:            int(v.Int("barnabas.deleted.topic.min.free.percent")),
 		Volumes:                       vfs.OSVolumes{},
 		BrokerEpoch:                   b.BrokerEpoch,
+		Clock:                         b.clock,
 		Now:                           time.Now,
 		Log:                           logging.Part(b.log, "log"),
 		DiskSpace:                     b.spaceForLogs(),

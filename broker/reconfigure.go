@@ -39,6 +39,7 @@ func (b *Broker) reconfigure(controller Controller, v *config.Values) {
 	b.scrubber.Configure(scrubConfig(v))
 	b.tiered.Configure(v)
 	b.logs.ExpireProducerIDs(v.Millis("producer.id.expiration.ms"))
+	b.logs.CountFromArrival(v.Bool("barnabas.retention.from.arrival.enable"))
 	b.fetchers.Resize(int(v.Int("num.replica.fetchers")))
 	b.fetchers.SetIOThreads(int(v.Int("num.io.threads")))
 	b.updateAdvertisedListeners(b.ctx)

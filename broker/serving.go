@@ -50,6 +50,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.gate.Handler = b.security.Authenticate(handler)
 	b.dirMonitor.Start()
 	b.watchDiskSpace()
+	b.background.Go(b.compareClocks)
 	b.background.Go(b.runRepairs)
 	b.background.Go(b.copyLogEnds)
 	b.background.Go(b.watchKeyStores)
@@ -125,7 +126,8 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		AutoTopic:              b.autoCreateTopicDefaults,
 		MetadataOutdated:       b.detector.MetadataOutdated,
 		RefusesMetadata:        b.detector.RefusesMetadata,
-		OnMetadata:             b.zkGuard.Changed,
+		OnMetadata:             b.metadataChanged,
+		Clock:                  b.clock,
 		OnMetadataDenied:       b.startup.noteDenial,
 		StartupWait:            metadataStartupWait,
 		HasLogs:                b.startup.hasLogs,

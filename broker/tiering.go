@@ -40,6 +40,7 @@ func (b *Broker) connectTiering() partition.Remote {
 		Disks:       b.files,
 		ZK:          b.zk,
 		Metadata:    b.cluster,
+		Clock:       b.clock,
 		Replicas:    func() []*partition.Partition { return b.replicas.All() },
 		NewPool:     b.newInterBrokerPool,
 		CreateTopic: b.createRemoteMetadataTopic,

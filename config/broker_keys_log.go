@@ -38,8 +38,8 @@ var logKeys = []Key{
 		Doc: "Throttle on the sum of the log cleaner's reads and writes."},
 	{Name: "log.cleaner.max.compaction.lag.ms", Type: Long, Default: new("9223372036854775807"), Valid: atLeast(1),
 		Importance: Medium, Update: ClusterWide, Acted: true,
-		Doc: "Time after which a record is compacted whatever the dirty ratio is. The active segment is never compacted, " +
-			"and only an append rolls it, so the last records of an idle partition stay uncompacted for longer."},
+		Doc: "Time after which a record is compacted whatever the dirty ratio is. " +
+			"If the record is in the active segment, the next retention check rolls that segment, also in an idle partition."},
 	{Name: "log.cleaner.min.cleanable.ratio", Type: Double, Default: new("0.5"), Valid: between(0, 1),
 		Importance: Medium, Update: ClusterWide, Acted: true,
 		Doc: "Minimum ratio of dirty (uncompacted) bytes to all bytes for a log to be compacted."},

@@ -230,7 +230,8 @@ func TestBarnabasKeys(t *testing.T) {
 	for _, k := range Own.Keys() {
 		require.Nil(t, Broker.Lookup(k.Name), "a key of ours must not stand in for one of Kafka's")
 		mode := ReadOnly
-		if strings.HasPrefix(k.Name, "barnabas.scrub.") || strings.HasPrefix(k.Name, "errors.deadletterqueue.") || k.Name == "barnabas.quarantine.max.bytes" {
+		if strings.HasPrefix(k.Name, "barnabas.scrub.") || strings.HasPrefix(k.Name, "errors.deadletterqueue.") || k.Name == "barnabas.quarantine.max.bytes" ||
+			k.Name == "barnabas.retention.from.arrival.enable" {
 			// These are the only Barnabas keys that can change without a restart.
 			mode = ClusterWide
 		}

@@ -122,6 +122,9 @@ var ownKeys = []Key{
 		Doc: "How long a leader may hold a response to a follower, to replicate more records per round and use less CPU. " +
 			"It does so only while it replicates 8 MB/s or more (2 MB/s with barnabas.flush.policy=always) from " +
 			"producers with several requests in flight, and never for more than 64 KiB. 0 turns this off."},
+	{Name: "barnabas.retention.from.arrival.enable", Type: Boolean, Default: new("true"), Importance: Medium, Update: ClusterWide, Acted: true,
+		Doc: "Whether retention.ms and min.compaction.lag.ms count from a record's arrival if its timestamp was more than a minute old by then. " +
+			"If false, only timestamps count, as in Kafka, so a record with an old timestamp can be deleted at the next retention check."},
 	{Name: "barnabas.scrub.enable", Type: Boolean, Default: new("true"), Importance: Medium, Update: ClusterWide, Acted: true,
 		Doc: "Whether the broker reads and verifies all its replicas in the background. " +
 			"`barnabas log scrub` works without it."},

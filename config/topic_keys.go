@@ -52,8 +52,8 @@ var topicKeys = []Key{
 		Doc: "Tiered storage: local retention time; -2 means retention.ms."},
 	{Name: "max.compaction.lag.ms", Type: Long, Default: new("9223372036854775807"), Valid: atLeast(1),
 		Importance: Medium, Synonyms: []Synonym{{Name: "log.cleaner.max.compaction.lag.ms"}}, Acted: true,
-		Doc: "Time after which a record is compacted whatever the dirty ratio is. The active segment is never compacted, " +
-			"and only an append rolls it, so the last records of an idle partition stay uncompacted for longer."},
+		Doc: "Time after which a record is compacted whatever the dirty ratio is. " +
+			"If the record is in the active segment, the next retention check rolls that segment, also in an idle partition."},
 	{Name: "max.message.bytes", Type: Int, Default: new("1048588"), Valid: atLeast(0),
 		Importance: Medium, Synonyms: []Synonym{{Name: "message.max.bytes"}}, Acted: true,
 		Doc: "Maximum size of a record batch, after compression."},

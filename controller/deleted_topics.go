@@ -18,6 +18,7 @@ func (c *Core) newUndeletion() *undeletion.Machine {
 	cfg := undeletion.Config{
 		Enabled: c.cfg.Undelete, DeleteTopics: c.cfg.DeleteTopics, ControllerEpoch: c.cluster.epoch,
 		Now:         func() time.Time { return c.now },
+		Clock:       c.cfg.Clock,
 		ExpireAfter: func(d time.Duration) { c.emit(SetTimer{ID: timerExpiry, After: d}) },
 		Infof:       func(format string, args ...any) { c.logf(LogInfo, format, args...) },
 		Warnf:       c.zk.Warnf,

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/controller/internal/zkio"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -50,6 +51,8 @@ type CoreConfig struct {
 	Fencing   bool
 	Probation time.Duration
 	MinISR    func() int
+	// Clock corrects the times until which deleted topics are kept. It may be nil.
+	Clock *clusterclock.Clock
 	// ReassignmentBatch is the most partitions that are reassigned in one event; 0: the default.
 	ReassignmentBatch int
 	// Random yields the bytes of new topic ids.

@@ -10,6 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/logging"
 	"barnabas/zkstate"
 )
@@ -31,6 +32,8 @@ type Config struct {
 	// barnabas.deleted.topic.retention.ms.
 	Undelete              bool
 	DeletedTopicRetention time.Duration
+	// Clock corrects the times until which deleted topics are kept. It may be nil.
+	Clock *clusterclock.Clock
 	// UncleanElection is unclean.leader.election.enable; see SetUncleanElection.
 	UncleanElection bool
 	// ElectionWait is how long an election waits for a minority of offline replicas before it takes
@@ -116,7 +119,7 @@ func New(cfg Config, zk *zkstate.Client, sender Sender) (*Controller, error) {
 		BrokerID: cfg.BrokerID, IBP: ibp, Listener: cfg.Listener, LeaderListener: cfg.LeaderListener, DeleteTopics: cfg.DeleteTopics,
 		UncleanElection: c.uncleanElectionDefault.Load, AutoRebalance: cfg.AutoRebalance, RebalanceInterval: cfg.RebalanceInterval,
 		RebalancePercent: cfg.RebalancePercent, Random: rand.Reader, ElectionWait: cfg.ElectionWait,
-		Undelete: cfg.Undelete, DeletedTopicRetention: cfg.DeletedTopicRetention,
+		Undelete: cfg.Undelete, DeletedTopicRetention: cfg.DeletedTopicRetention, Clock: cfg.Clock,
 		Fencing: cfg.Fencing != nil, MinISR: func() int { return cfg.Fencing.DefaultMinISR() }, Probation: defaultProbation,
 	})
 	stateChange := logging.Named(c.log, logging.StateChange)

@@ -145,6 +145,7 @@ func (n *Node) start(v *config.Values) error {
 		DeleteTopics:          v.Bool("delete.topic.enable"),
 		Undelete:              true,
 		DeletedTopicRetention: v.Millis("barnabas.deleted.topic.retention.ms"),
+		Clock:                 n.broker.Clock(),
 		UncleanElection:       v.Bool("unclean.leader.election.enable"),
 		ElectionWait:          electionWait,
 		AutoRebalance:         v.Bool("auto.leader.rebalance.enable"),

@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -71,6 +72,7 @@ func (d *Dispatcher) fetch(c *call, req *kmsg.FetchRequest) {
 		MinBytes:      min(req.MinBytes, maxBytes),
 		MaxBytes:      maxBytes,
 		ReadCommitted: req.IsolationLevel == 1,
+		WantsArrivals: extension.AsksForArrivals(req),
 		RackID:        req.Rack,
 		Connection:    c.Conn.ID,
 		Partitions:    op.fetchCtx.fetches[:readable],
@@ -367,6 +369,7 @@ func (op *fetchCall) partition(to *wire.FetchPartition, from *partition.FetchRes
 		LeaderEpoch:          partition.None,
 		Records:              from.Records,
 		LowAcks:              from.LowAcks,
+		ArrivedMs:            from.ArrivedMs,
 	}
 	if from.Err != nil {
 		op.d.logUnexpected("fetch", from.Err)

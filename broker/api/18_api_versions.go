@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"time"
 
 	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/extension"
@@ -43,6 +44,7 @@ func (d *Dispatcher) apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 		resp.FinalizedFeaturesEpoch = d.cfg.FeaturesEpoch()
 	}
 	extension.Identify(req, resp, d.cfg.BrokerID)
+	extension.TellTime(req, resp, time.Now().UnixMilli())
 	c.respond(resp)
 }
 

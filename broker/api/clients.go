@@ -125,10 +125,6 @@ func (op *produceCall) countWrites(results []partition.ProduceResult) {
 			op.client.Wrote(op.Received, results[i].Topic, bytes)
 			bytes = 0
 		}
-		// Timestamps in seconds have a more exact cause.
-		if r := &results[i]; r.Expired && !nearNowInSeconds(r.MaxTimestamp, op.Received) {
-			op.client.Refused(op.Received, extension.ExpiredRecords, r.Topic, r.MaxTimestamp, "")
-		}
 	}
 	if odd := op.oddTimestamp; odd != nil {
 		if r := &results[odd.partition]; r.BaseOffset >= 0 && r.LogAppendTime < 0 {

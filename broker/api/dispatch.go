@@ -20,6 +20,7 @@ import (
 	"barnabas/broker/senders"
 	"barnabas/broker/sharing"
 	"barnabas/broker/unreferenced"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/apis"
@@ -32,6 +33,9 @@ import (
 
 // Config is what the handlers need to know of their broker.
 type Config struct {
+	// Clock gives transaction markers the time from which their producers expire. It may be nil.
+	Clock *clusterclock.Clock
+
 	BrokerID  int32
 	ClusterID string
 

@@ -7,6 +7,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/extension"
 )
 
 // DrivenSessions is a fetch session cache without connections, ACLs, quotas or a clock, so that a
@@ -35,6 +36,7 @@ func (d *DrivenSessions) Fetch(req *kmsg.FetchRequest, read func(*partition.Fetc
 	read(&partition.FetchRequest{
 		ReplicaID: replica.ID, ReplicaEpoch: replica.Epoch, Version: req.Version, MaxBytes: req.MaxBytes,
 		ReadCommitted: req.IsolationLevel == 1, RackID: req.Rack, Partitions: fetchCtx.fetches, Session: fetchCtx.reads,
+		WantsArrivals: extension.AsksForArrivals(req),
 	}, func(results []partition.FetchResult) {
 		id, returned, err := d.table.finish(d.now(), &fetchCtx, results)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -112,7 +113,7 @@ func (w *twinBrokers) change() {
 	switch n := w.rnd.IntN(40); {
 	case n < 16:
 		// The append fails if the broker is not the leader.
-		_ = w.append(topic, commitlog.Client, oneBatch(w.t, "0123456789"))
+		_ = w.append(topic, commitlog.Client, w.currentBatch(nil, "0123456789"))
 	case n < 22:
 		w.beginOrCommitTxn(topic)
 	case n < 25:
@@ -146,16 +147,22 @@ func (w *twinBrokers) change() {
 // beginOrCommitTxn begins a transaction, or commits the open one.
 func (w *twinBrokers) beginOrCommitTxn(topic string) {
 	if w.open[topic] {
-		w.open[topic] = w.append(topic, commitlog.Coordinator, record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Commit}, w.pids[topic], 0, 1)) != nil
+		marker := record.NewEndTxnBatch(record.EndTxnMarker{Type: record.Commit}, w.pids[topic], 0, time.Now().UnixMilli())
+		w.open[topic] = w.append(topic, commitlog.Coordinator, marker) != nil
 		return
 	}
 	w.nextPID++
 	w.pids[topic] = w.nextPID
-	b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: w.nextPID, Transactional: true}})
-	b.Append(1, nil, []byte("value"))
+	w.open[topic] = w.append(topic, commitlog.Client, w.currentBatch(&record.Producer{ID: w.nextPID, Transactional: true}, "value")) == nil
+}
+
+// currentBatch has a current timestamp, since the twins would give a late batch different arrival times.
+func (w *twinBrokers) currentBatch(producer *record.Producer, value string) []byte {
+	b := record.NewBuilder(record.BuilderOptions{Producer: producer})
+	b.Append(time.Now().UnixMilli(), nil, []byte(value))
 	batch, err := b.Build()
 	require.NoError(w.t, err)
-	w.open[topic] = w.append(topic, commitlog.Client, batch) == nil
+	return batch
 }
 
 // twinReader is a client with a fetch session. It also keeps a model of the session, from which it

@@ -310,6 +310,7 @@ var errResigned = errors.New("this broker is no longer the leader of the coordin
 var errLongString = fmt.Errorf("a record has a string of more than 32767 bytes: %w", kerr.MessageTooLarge)
 
 func (s *Shard[C]) write(nowMs int64, list []*Append, done func(firstOffset int64, err error)) {
+	stampMs := s.shell.cfg.Clock.Stamp(nowMs)
 	buffers := batchBuffers.Get().(*record.Room)
 	defer batchBuffers.Put(buffers)
 	o := record.BuilderOptions{Codec: s.shell.cfg.Codec, Room: buffers}
@@ -327,7 +328,7 @@ func (s *Shard[C]) write(nowMs int64, list []*Append, done func(firstOffset int6
 				done(0, errLongString)
 				return
 			}
-			b.Append(nowMs, r.Key, r.Value)
+			b.Append(stampMs, r.Key, r.Value)
 		}
 	}
 	batch, err := b.Build()

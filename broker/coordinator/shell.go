@@ -10,6 +10,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -63,6 +64,7 @@ type Config[C Core] struct {
 
 	Codec record.Codec // compression of the batches that are written
 	Now   func() time.Time
+	Clock *clusterclock.Clock // corrects the records' timestamps; may be nil
 	Log   *logrus.Entry
 }
 

@@ -111,9 +111,10 @@ func (g *Guard) AnyFull() bool {
 	return false
 }
 
-// AnyFilling reports whether a directory is expected to be full soon; see Dir.SetFilling.
-func (g *Guard) AnyFilling() bool {
-	return slices.ContainsFunc(g.dirs, func(d *Dir) bool { return d.filling.Load() })
+// Filling reports whether a directory is expected to be full soon; see Dir.SetFilling.
+func (g *Guard) Filling(path string) bool {
+	d := g.Dir(path)
+	return d != nil && d.filling.Load()
 }
 
 // Appended returns how many bytes have been appended in all directories.

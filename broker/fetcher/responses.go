@@ -10,6 +10,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
 )
 
@@ -93,6 +94,7 @@ func (c *core) handlePartition(now time.Time, tp topicref.TopicPartition, got *k
 		return &op{part: p, epoch: p.leaderEpoch, kind: appendRecords, offset: p.offset, fetched: partition.Fetched{
 			LeaderEpoch: p.leaderEpoch, Offset: p.offset, Records: got.RecordBatches,
 			HighWatermark: got.HighWatermark, LogStartOffset: got.LogStartOffset, LowAcks: elr.HasLowAcks(&got.UnknownTags),
+			ArrivedMs: extension.ArrivalOf(got),
 		}}, nil
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		p.state = locatingEnd

@@ -6,7 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/extension"
 )
 
 // replicaStateVersion is the first Fetch version that carries the replica id in a tagged field
@@ -149,6 +151,9 @@ func (c *core) buildFetch() *fetchRequest {
 	}
 
 	req := kmsg.NewPtrFetchRequest()
+	if c.self == partition.ConsumerReplica {
+		extension.AskForArrivals(req)
+	}
 	req.Version = version
 	req.ReplicaID = c.self
 	if version >= replicaStateVersion {

@@ -139,11 +139,12 @@ func (c *Core) Expire(nowMs int64) {
 			g.activity.ForgetOldCause(nowMs)
 		}
 	}
+	expiryMs := c.cfg.Clock.Expiry(nowMs)
 	hasExpired := func(g *group) bool {
-		return g.isUnused() || len(g.expired(nowMs, c.cfg.OffsetsRetentionMs)) > 0
+		return g.isUnused() || len(g.expired(expiryMs, c.cfg.OffsetsRetentionMs)) > 0
 	}
 	for _, g := range c.sortedGroups(hasExpired) {
-		expired := g.expired(nowMs, c.cfg.OffsetsRetentionMs)
+		expired := g.expired(expiryMs, c.cfg.OffsetsRetentionMs)
 		n += len(expired)
 		c.deleteOffsetsWithTombstones(g, nowMs, expired, false)
 	}

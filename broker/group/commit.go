@@ -164,18 +164,19 @@ func (u *inFlightCommit) end(g *group, p *Producer, ok bool) {
 func (c *Core) buildCommitRecords(nowMs int64, g *group, req *CommitRequest, errs []error) ([]inFlightCommit, []coordinator.KeyValue) {
 	list := make([]inFlightCommit, 0, len(req.Offsets))
 	records := make([]coordinator.KeyValue, 0, len(req.Offsets))
+	stampMs := c.cfg.Clock.Stamp(nowMs)
 	for i := range req.Offsets {
 		in := &req.Offsets[i]
 		if lengthUTF16(in.Metadata) > c.cfg.OffsetMetadataMaxBytes {
 			errs[i] = kerr.OffsetMetadataTooLarge
 			continue
 		}
-		v := &offset{offset: in.Offset, leaderEpoch: in.LeaderEpoch, metadata: in.Metadata, commitMs: nowMs, expireMs: NoTime, at: notInLog}
+		v := &offset{offset: in.Offset, leaderEpoch: in.LeaderEpoch, metadata: in.Metadata, commitMs: stampMs, expireMs: NoTime, at: notInLog}
 		if in.TimeMs != NoTime {
 			v.commitMs = in.TimeMs
 		}
 		if in.RetentionMs != NoTime {
-			v.expireMs = nowMs + min(in.RetentionMs, math.MaxInt64-nowMs)
+			v.expireMs = stampMs + min(in.RetentionMs, math.MaxInt64-stampMs)
 		}
 		if req.Producer != nil {
 			c.beginTxnOffset(g, req.Producer.ID, in.TopicPartition, v)

@@ -191,7 +191,7 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 			finish(append(slices.Clone(events), k.waiting...), kerr.NotCoordinator)
 		case err == nil:
 			k.Commit(changes)
-			g.generation, g.stateMs = 0, nowMs
+			g.generation, g.stateMs = 0, c.cfg.Clock.Stamp(nowMs)
 			g.setProtocolType(k.Protocol())
 			c.out.Remarks = append(c.out.Remarks, k.Remarks()...)
 			g.noteMembership(nowMs)
@@ -231,7 +231,7 @@ func (c *Core) toClassic(nowMs int64, g *group, members *consumergroup.Group) {
 	if g.consumer != nil {
 		c.timers.cancel(g.consumer.timer)
 	}
-	g.consumer, g.generation, g.protocolType, g.stateMs = nil, max(g.generation, 1), &sharedConsumerType, nowMs
+	g.consumer, g.generation, g.protocolType, g.stateMs = nil, max(g.generation, 1), &sharedConsumerType, c.cfg.Clock.Stamp(nowMs)
 	g.leftoverConsumerKeys = members.Tombstones()
 	classic := coordinator.KeyValue{Key: groupKey(g.name), Value: c.cfg.Format.groupValue(g, nil)}
 	c.replaceByClassic(g, classic)

@@ -54,7 +54,7 @@ func New(cfg Config, topic coordinator.Topic) *Coordinator {
 		NewCore:    func(int32) *Core { return NewCore(cfg.Core) },
 		NewLoader:  func() coordinator.Loader[*Core] { return NewLoader(cfg.Limits) },
 		Take:       cfg.take,
-		Partitions: cfg.Partitions, Codec: cfg.Codec, Now: cfg.Now, Log: cfg.Log,
+		Partitions: cfg.Partitions, Codec: cfg.Codec, Now: cfg.Now, Clock: cfg.Core.Clock, Log: cfg.Log,
 	}, topic)}
 	c.Every(cfg.ExpiryCheck, (*Core).Expire)
 	return c

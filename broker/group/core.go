@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/coordinator"
 	"barnabas/broker/coordinator/footprint"
 	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/leanmap"
 )
 
@@ -20,6 +21,9 @@ type CoreConfig struct {
 	MaxSize                 int   // group.max.size
 	OffsetMetadataMaxBytes  int   // offset.metadata.max.bytes
 	OffsetsRetentionMs      int64 // offsets.retention.minutes
+
+	// Clock corrects the times by which offsets expire, but no timeout. It may be nil.
+	Clock *clusterclock.Clock
 
 	Format Format // the record versions to write
 

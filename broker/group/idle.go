@@ -16,7 +16,7 @@ import (
 
 // addGroup creates an empty group.
 func (c *Core) addGroup(name string, nowMs int64) *group {
-	g := newGroup(name, nowMs)
+	g := newGroup(name, c.cfg.Clock.Stamp(nowMs))
 	c.groups[name] = g
 	c.active[g] = struct{}{}
 	return g

@@ -282,7 +282,7 @@ func (c *Core) Loaded(nowMs int64, l *Loader) {
 	//purecore:anyorder each group for itself
 	for _, g := range c.groups {
 		if g.state == Dead {
-			g.state, g.stateMs = Empty, nowMs
+			g.state, g.stateMs = Empty, c.cfg.Clock.Stamp(nowMs)
 		}
 		c.active[g] = struct{}{}
 		c.deactivate(g)

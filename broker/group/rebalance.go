@@ -83,7 +83,7 @@ func (c *Core) completeJoin(g *group, nowMs int64) {
 		return
 	}
 	g.initial = initialDelay{}
-	g.nextGeneration(nowMs)
+	g.nextGeneration(c.cfg.Clock.Stamp(nowMs))
 	if g.state == Empty {
 		c.logf("Group %s with generation %d is now empty", printable(g.name), g.generation)
 		c.storeGroup(g, nil, func(_ int64, err error) {

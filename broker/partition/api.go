@@ -264,10 +264,6 @@ type ProduceResult struct {
 	RecordErrors   []commitlog.RecordError
 	LeaderID       int32 // -1 unless Err is NOT_LEADER_OR_FOLLOWER (KIP-951)
 	LeaderEpoch    int32
-
-	// Expired is set if the next retention check may delete the records for their MaxTimestamp.
-	Expired      bool
-	MaxTimestamp int64
 }
 
 // FetchRequest is one read over some partitions, by a consumer or a follower.
@@ -279,6 +275,7 @@ type FetchRequest struct {
 	MinBytes      int32
 	MaxBytes      int32
 	ReadCommitted bool
+	WantsArrivals bool // a mirror gets FetchResult.ArrivedMs, as followers do
 	RackID        string
 	ClientID      string
 	ClientAddr    string
@@ -327,6 +324,7 @@ type FetchResult struct {
 	LeaderEpoch          int32
 	Records              vfs.FileRange // has Length 0 if there are no records
 	LowAcks              bool          // tells a follower of a recent write with acks=0 or acks=1
+	ArrivedMs            int64         // see commitlog.ReadResult.ArrivedMs
 
 	replica   *Partition // the replica that was read; nil if not hosted here
 	readEpoch int32      // leader epoch at the time of the read

@@ -215,9 +215,6 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	out.BaseOffset = a.info.FirstOffset
 	out.LogAppendTime = a.info.LogAppendTime
 	out.LogStartOffset = a.info.LogStartOffset
-	if a.info.Expired {
-		out.Expired, out.MaxTimestamp = true, a.info.MaxTimestamp
-	}
 	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term, committedMore: a.step.highWatermark, awaitsRemoval: a.awaitsRemoval}
 }
 

@@ -31,6 +31,7 @@ type Fetched struct {
 	HighWatermark  int64
 	LogStartOffset int64 // the leader's log start offset
 	LowAcks        bool  // see FetchResult
+	ArrivedMs      int64 // see FetchResult
 }
 
 // followerLog returns the log if this replica follows in the given epoch. The caller holds role.

@@ -90,7 +90,7 @@ func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) er
 		return diskspace.ErrFull
 	}
 	defer dir.Done(size)
-	_, err := log.AppendAsFollower(fetched.Records)
+	_, err := log.AppendCopy(fetched.Records, fetched.ArrivedMs)
 	return err
 }
 

@@ -38,7 +38,10 @@ func (m *Manager) MirroredLeader(tp topicref.TopicPartition) *MirroredLeader {
 }
 
 // Append appends whole batches of the source, whose leader epochs must be below l.Epoch.
-func (l *MirroredLeader) Append(batches []byte) error {
+func (l *MirroredLeader) Append(batches []byte) error { return l.AppendCopy(batches, 0) }
+
+// AppendCopy is Append for batches that come with the source's FetchResult.ArrivedMs.
+func (l *MirroredLeader) AppendCopy(batches []byte, arrivedMs int64) error {
 	p, size := l.p, int64(len(batches))
 	// The first batch of an empty log may begin below the log start offset.
 	return l.change(l.Log.StartOffset() == l.Log.EndOffset(), func() error {
@@ -47,7 +50,7 @@ func (l *MirroredLeader) Append(batches []byte) error {
 			return err
 		}
 		defer dir.Done(size)
-		info, err := l.Log.AppendAsFollower(batches)
+		info, err := l.Log.AppendCopy(batches, arrivedMs)
 		p.countAppend(info.Bytes, info.Count, err)
 		return err
 	})

@@ -148,6 +148,9 @@ func (p *Partition) read(
 
 	// A follower is told of writes with acks=0 or acks=1 (commit_limit.go).
 	out.LowAcks = r.follower && out.Records.Length > 0 && p.hasLowAcksFrom(now, in.FetchOffset)
+	if (r.follower || req.WantsArrivals) && out.Records.Length > 0 {
+		out.ArrivedMs = found.ArrivedMs()
+	}
 
 	// 7. Record a follower's position, which may raise the high watermark and expand the ISR.
 	var s actions
@@ -316,6 +319,7 @@ func (out *FetchResult) clear(err error) {
 	out.Err, out.remote = err, notRemote
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = None, None, None
 	out.Aborted, out.LowAcks = nil, false
+	out.ArrivedMs = 0
 	out.PreferredReadReplica = None
 	out.DivergingEpoch, out.DivergingEndOffset = None, None
 	out.LeaderID, out.LeaderEpoch = None, None

@@ -34,6 +34,17 @@ func (x *handshake) verifyID() error {
 	return nil
 }
 
+// Time returns the time by another broker's clock. Kafka and older releases respond without one.
+func (p *Pool) Time(ctx context.Context, id int32) (ms int64, known bool, err error) {
+	req := apiVersionsRequest()
+	resp, err := p.Request(ctx, id, req, req.Version)
+	if err != nil {
+		return 0, false, err
+	}
+	ms, known = extension.TimeOf(resp.(*kmsg.ApiVersionsResponse))
+	return ms, known, nil
+}
+
 // APIs sends ApiVersions and returns the versions that the other broker supports.
 func (l *Line) APIs(ctx context.Context) (apis.MaxVersions, error) {
 	resp, err := l.Do(ctx, kmsg.NewPtrApiVersionsRequest()) // version 0, which every release serves

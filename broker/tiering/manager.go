@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/partition"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/remotesegment"
@@ -37,6 +38,7 @@ type Config struct {
 	ClusterID   string
 	Storage     *remotesegment.Storage
 	Cluster     *metadata.Cache
+	Clock       *clusterclock.Clock // may be nil
 	Replicas    func() []*partition.Partition
 	Read, Write Request
 	// LookupTopic returns a topic as ZooKeeper has it now.

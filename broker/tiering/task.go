@@ -103,13 +103,13 @@ func (t *task) facts() (commitlog.TierFacts, tier.Log) {
 	f, c := t.log.TierFacts(), t.log.Config()
 	l := tier.Log{History: tier.History{Start: f.Start, End: f.End, Epochs: epochsOf(f.Epochs)}, LocalStart: f.LocalStart,
 		Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable, LeaderEpoch: t.epoch, RetentionMs: -1, RetentionBytes: -1,
-		FollowsSource: t.log.FollowsSource(),
-		CopyDisabled:  c.CopyDisabled}
+		FollowsSource: t.log.FollowsSource(), IgnoresArrivals: f.IgnoresArrivals,
+		CopyDisabled: c.CopyDisabled}
 	if c.CleanupDelete {
 		l.RetentionMs, l.RetentionBytes = c.RetentionMs, c.RetentionBytes
 	}
 	for _, s := range f.Sealed {
-		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp})
+		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp, ArrivedMs: s.ArrivedMs})
 	}
 	return f, l
 }
@@ -219,7 +219,12 @@ func (m *Manager) confirm(ctx context.Context, p tier.Partition, s tier.Segment)
 // expire advances the log start offset by retention, and deletes what the log no longer needs.
 func (t *task) expire(ctx context.Context) error {
 	var start int64
-	f, err := t.decide(func(s *tier.Segments, l tier.Log) { start = s.NextStart(l, time.Now().UnixMilli()) })
+	nowMs := time.Now().UnixMilli()
+	aheadMs := nowMs - t.m.cfg.Clock.Expiry(nowMs)
+	f, err := t.decide(func(s *tier.Segments, l tier.Log) {
+		l.ClockAheadMs = aheadMs
+		start = s.NextStart(l, nowMs)
+	})
 	if err == nil && start > f.Start {
 		if _, err = t.log.AdvanceStartOffset(start, "remote retention"); err == nil {
 			t.logger.Infof("Incremented log start offset to %d due to the retention of remote segments", start)
@@ -229,7 +234,10 @@ func (t *task) expire(ctx context.Context) error {
 		return err
 	}
 	var jobs []tier.Job
-	_, err = t.decide(func(s *tier.Segments, l tier.Log) { jobs = s.Cleanup(l, time.Now().UnixMilli(), t.own) })
+	_, err = t.decide(func(s *tier.Segments, l tier.Log) {
+		l.ClockAheadMs = aheadMs
+		jobs = s.Cleanup(l, nowMs, t.own)
+	})
 	if err == nil && (len(jobs) > 0 || start > f.Start) {
 		err = t.log.CheckpointStartOffset()
 	}
@@ -318,7 +326,7 @@ func (m *Manager) run(ctx context.Context, p tier.Partition, job *tier.Job, hist
 		if err = do(step); err != nil {
 			return err
 		}
-		if r, writes := job.Record(step, p, m.cfg.BrokerID, time.Now().UnixMilli()); writes {
+		if r, writes := job.Record(step, p, m.cfg.BrokerID, m.cfg.Clock.Stamp(time.Now().UnixMilli())); writes {
 			if err := m.write(ctx, r, work); err != nil {
 				return err
 			}

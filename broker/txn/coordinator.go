@@ -91,7 +91,7 @@ func New(cfg Config, topic coordinator.Topic, ids ProducerIDs, cluster Cluster) 
 		// Reload in every leader epoch: markers carry the coordinator epoch, and another broker may
 		// have been coordinator between two epochs.
 		Reload:     true,
-		Partitions: cfg.Partitions, Now: cfg.Now, Log: cfg.Log,
+		Partitions: cfg.Partitions, Now: cfg.Now, Clock: cfg.Core.Clock, Log: cfg.Log,
 	}, topic)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel

@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/coordinator/footprint"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/leanmap"
 )
 
@@ -17,6 +18,8 @@ import (
 type CoreConfig struct {
 	MaxTimeoutMs   int32 // transaction.max.timeout.ms
 	IDExpirationMs int64 // transactional.id.expiration.ms
+	// Clock corrects the times by which ids expire, but no timeout. It may be nil.
+	Clock *clusterclock.Clock
 }
 
 // retryMs is the backoff before retrying a marker, or the CompleteCommit or CompleteAbort record.

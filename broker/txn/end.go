@@ -41,7 +41,7 @@ func (c *Core) End(nowMs int64, req *EndRequest, reply func(error)) {
 // prepareCommitOrAbort writes the decision, and sends the markers when it is committed.
 func (c *Core) prepareCommitOrAbort(nowMs int64, t *transaction, to State, done func(error)) {
 	next := t.current
-	next.state, next.updateMs = to, nowMs
+	next.state, next.updateMs = to, c.cfg.Clock.Stamp(nowMs)
 	c.writeStatus(t, next, func(nowMs int64, err error) {
 		done(err)
 		if err == nil {
@@ -98,7 +98,7 @@ func (c *Core) Expire(nowMs int64) int {
 }
 
 func (c *Core) hasExpired(nowMs int64, t *transaction) bool {
-	return t.current.state.mayExpire() && t.next == nil && nowMs-t.current.updateMs >= c.cfg.IDExpirationMs
+	return t.current.state.mayExpire() && t.next == nil && c.cfg.Clock.Expiry(nowMs)-t.current.updateMs >= c.cfg.IDExpirationMs
 }
 
 // expireInSteps writes the tombstones of those transactions that are still expired. After a failed

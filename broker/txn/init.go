@@ -52,7 +52,7 @@ func (c *Core) init(nowMs int64, req *InitRequest, fresh int64, reply func(InitR
 		}
 		t = &transaction{id: req.ID, current: status{
 			producer: Producer{fresh, NoProducerEpoch}, previousProducer: Producer{NoProducerID, NoProducerEpoch},
-			timeoutMs: req.TimeoutMs, state: Empty, startMs: NoTime, updateMs: nowMs,
+			timeoutMs: req.TimeoutMs, state: Empty, startMs: NoTime, updateMs: c.cfg.Clock.Stamp(nowMs),
 		}}
 		c.ids[t.id] = t
 		c.idBytes += int64(len(t.id))
@@ -77,7 +77,7 @@ func (c *Core) init(nowMs int64, req *InitRequest, fresh int64, reply func(InitR
 }
 
 func (c *Core) bumpEpoch(nowMs int64, t *transaction, req *InitRequest, fresh int64, reply func(InitResult)) {
-	next, err := t.withNextEpoch(nowMs, req, fresh)
+	next, err := t.withNextEpoch(c.cfg.Clock.Stamp(nowMs), req, fresh)
 	if err != nil {
 		c.failInit(reply, err)
 		return

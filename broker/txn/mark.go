@@ -101,7 +101,7 @@ func (t *transaction) applyMarkerResult(nowMs int64, tp topicref.TopicPartition,
 // id cannot be used until then.
 func (c *Core) writeCompletion(nowMs int64, t *transaction) {
 	next := t.current
-	next.state, next.partitions, next.updateMs = CompleteAbort, nil, nowMs
+	next.state, next.partitions, next.updateMs = CompleteAbort, nil, c.cfg.Clock.Stamp(nowMs)
 	if t.current.state == PrepareCommit {
 		next.state = CompleteCommit
 	}

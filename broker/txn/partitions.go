@@ -20,7 +20,7 @@ func (c *Core) AddPartitions(nowMs int64, req *PartitionsRequest, reply func(err
 	// replaced without noticing may have them from an earlier transaction, and its append fails.
 	default:
 		next := t.current
-		next.state, next.partitions, next.updateMs = Ongoing, t.current.with(req.Partitions), nowMs
+		next.state, next.partitions, next.updateMs = Ongoing, t.current.with(req.Partitions), c.cfg.Clock.Stamp(nowMs)
 		if t.current.state != Ongoing {
 			next.startMs, t.openedMs = nowMs, nowMs
 		}

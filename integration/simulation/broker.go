@@ -18,6 +18,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/partition/logends"
 	"barnabas/broker/senders"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
@@ -41,6 +42,7 @@ type broker struct {
 	lastSequence map[int32]int
 
 	logs         *commitlog.Driven
+	clock        *clusterclock.Clock // nil if the process trusts its own clock
 	logEnds      *logends.Table
 	space        *diskspace.Guard
 	awaitedPeers int // the responses that resignFullLeaders waits for
@@ -113,18 +115,19 @@ func newBroker(n *node) *broker {
 	}
 	b.loadStamp()
 	b.space = b.newSpaceGuard()
-	logs, err := commitlog.OpenDriven(commitlog.ManagerConfig{
+	b.clock = n.newClock()
+	b.informSlowClock()
+	logs, err := commitlog.OpenDriven(b.withExpiry(commitlog.ManagerConfig{
 		Dirs: []string{dataDir}, FS: &brokerFS{FS: s.bugInjector.wrapDisk(n.disk), b: b}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
-		// With a shorter expiration, a clock jump of a year would expire all producers.
-		ProducerIDExpiration: 10 * 365 * 24 * time.Hour,
-		ResumeBytes:          resumeBytes, ResumeDelay: time.Second,
+		ResumeBytes: resumeBytes, ResumeDelay: time.Second,
 		CheckpointInterval: 10 * time.Second, Now: n.clock, Log: s.logger(n), OnDirFailure: b.dirFailed, DiskSpace: b.space,
-	}, s.wallClock())
+	}), s.wallClock())
 	if err != nil {
 		s.check(false, "I17: node %d does not recover: %v", n.id, err)
 		return b
 	}
 	b.logs, b.seenDiskOps = logs, n.disk.Ops()
+	logs.CountFromArrival(!s.hasPlantedBug(plantedNoArrival))
 	policy := s.flush
 	if policy == partition.FlushThinISR && s.hasPlantedBug("no flush of a thin ISR") || policy == partition.FlushAlways && s.hasPlantedBug("no flush before commit") {
 		policy = partition.FlushAsKafka
@@ -497,13 +500,16 @@ func (n *node) tick() {
 	}
 	b.raiseStamp()
 	b.logEnds.SaveCopy()
+	b.compareClocks()
 	b.logs.Work(n.s.wallClock())
+	b.allowExpiryOnFullDisk()
 	n.endAtUnlistedLoss()
 	if b.epoch != 0 {
 		b.replicas.ReviewISRs()
 		b.resignFullLeaders()
 	}
 	b.coordinators.tick()
+	b.coordinators.expireIdle()
 	if b.tiering != nil {
 		b.tiering.reconcile()
 	}

@@ -236,7 +236,7 @@ func (p *producer) batch(topic string, st *partitionProducer) []byte {
 		if topic == tableTopic {
 			appendKeyed(b, nowMs, v)
 		} else {
-			b.Append(nowMs, nil, []byte(v))
+			b.Append(p.s.timestampFor(topic), nil, []byte(v))
 		}
 	}
 	out, err := b.Build()

@@ -30,8 +30,9 @@ func isCoordinatorTopic(topic string) bool {
 // coordinators holds the group, transaction and share coordinators of a broker. It drives the product's
 // state machines step by step, where the product uses a goroutine for each partition.
 type coordinators struct {
-	b      *broker
-	shards map[topicref.TopicPartition]*shard
+	nextExpiry time.Duration
+	b          *broker
+	shards     map[topicref.TopicPartition]*shard
 }
 
 // coreDriver is a coordinator state machine with the code that carries out its output.
@@ -64,7 +65,7 @@ const (
 )
 
 func groupConfig(s *Sim) group.CoreConfig {
-	return group.CoreConfig{InitialRebalanceDelayMs: 100, MaxSize: 8, OffsetMetadataMaxBytes: 4096, OffsetsRetentionMs: never,
+	return group.CoreConfig{InitialRebalanceDelayMs: 100, MaxSize: 8, OffsetMetadataMaxBytes: 4096, OffsetsRetentionMs: s.expirationMs(),
 		Format: group.FormatSince23, NewID: s.newMemberIDSuffix}
 }
 
@@ -96,11 +97,14 @@ func (c *coordinators) onRoleChanged(r partition.Role) {
 	s := &shard{b: c.b, tp: tp, epoch: r.LeaderEpoch, clockOffset: c.b.n.clockOffset}
 	switch tp.Topic {
 	case offsetsTopic:
-		s.driver = &groupDriver{group.NewCore(groupConfig(c.b.n.s))}
+		cfg := groupConfig(c.b.n.s)
+		cfg.Clock = c.b.clock
+		s.driver = &groupDriver{group.NewCore(cfg)}
 	case sharestate.Topic:
 		s.driver = c.b.newShareDriver()
 	default:
-		s.driver = &txnDriver{txn.NewCore(txn.CoreConfig{MaxTimeoutMs: 15 * 60 * 1000, IDExpirationMs: never}, r.LeaderEpoch)}
+		cfg := txn.CoreConfig{MaxTimeoutMs: 15 * 60 * 1000, IDExpirationMs: c.b.n.s.expirationMs(), Clock: c.b.clock}
+		s.driver = &txnDriver{txn.NewCore(cfg, r.LeaderEpoch)}
 	}
 	c.shards[tp] = s
 	if c.b.n.s.hasPlantedBug("questions are answered before all is loaded") {
@@ -216,7 +220,7 @@ func (s *shard) append(a *coordinator.Append) {
 	}
 	batch := record.NewBuilder(o)
 	for _, r := range a.Records {
-		batch.Append(s.nowMs(), r.Key, r.Value)
+		batch.Append(s.b.clock.Stamp(s.nowMs()), r.Key, r.Value)
 	}
 	var err error
 	if req.Records, err = batch.Build(); err != nil {

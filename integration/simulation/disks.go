@@ -269,12 +269,18 @@ func (s *Sim) belongsToDeletedTopic(n *node, log *commitlog.Log) bool {
 
 // jumpClock moves a node's clock. This affects timestamps, but not timeouts.
 func (s *Sim) jumpClock(n *node) restriction {
+	if s.expiry != nil {
+		n = s.nodes[s.expiry.wrong%len(s.nodes)]
+	}
 	offset := pick(s.w, []time.Duration{0, -time.Hour, time.Hour, 365 * 24 * time.Hour})
 	if offset == n.clockOffset {
 		return noTarget
 	}
 	s.Done.ClockJumps++
 	n.clockOffset = offset
+	if n.up {
+		n.broker.informSlowClock()
+	}
 	s.tookEffectWhile(jumpClock, func() bool { return n.clockOffset != 0 })
 	s.w.tracef("node %d: its clock is off by %v", n.id, n.clockOffset)
 	return permitted

@@ -21,6 +21,8 @@
 // (key_model.go). With -defaults, all seeds have the product's default protocol version, flush
 // policy and min.insync.replicas, failure detection and no unclean election.
 //
+// One broker's clock jumps while stored data can expire, and some producers set old timestamps (clocks.go).
+//
 // In every seventh seed ZooKeeper falls back to an older state for a while (older_zookeeper.go).
 //
 // In six seeds of eleven deleted topics are kept, and are undeleted, purged or expire (undelete.go).

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/wire"
 )
 
 // This file is the leader's side of a follower's fetch. It uses the real fetch sessions and delayed
@@ -93,6 +95,9 @@ func fetchedTopic(r *partition.FetchResult) kmsg.FetchResponseTopic {
 	p.RecordBatches = records
 	if r.LowAcks {
 		p.UnknownTags.Set(elr.Tag, []byte{1})
+	}
+	if r.ArrivedMs > 0 {
+		p.UnknownTags.Set(wire.ArrivalTag, binary.BigEndian.AppendUint64(nil, uint64(r.ArrivedMs)))
 	}
 	t.Partitions = append(t.Partitions, p)
 	return t

@@ -153,6 +153,11 @@ func TestH48_EveryReplicaHasTheLastValueOfEachKey(t *testing.T) {
 	requirePasses(t, 12, "H48-damage", func(d Tally) int { return min(d.Repaired, d.Expired, d.Interrupted, d.DamagedTwice) })
 }
 
+// One broker's clock jumps and producers set old timestamps, and nothing expires before its time.
+func TestH49_AWrongTimeDeletesNothing(t *testing.T) {
+	requirePasses(t, 12, "H49", func(d Tally) int { return min(d.ClockJumps, d.Crashes+d.PowerCuts) })
+}
+
 // Batches are retried across crashes and leader changes, and are stored once.
 func TestH50_RetriedBatchesAreStoredOnce(t *testing.T) {
 	requirePasses(t, 8, "H50", func(d Tally) int { return d.Leads })

@@ -223,7 +223,7 @@ func (m *keyModel) noteCleaning(n *node, log *commitlog.Log) {
 	records := m.between(0, log.LastStableOffset())
 	for i := range records {
 		r := &records[i]
-		if !r.expired && m.canExpire(r) && (m.pastRetention(r) || m.s.Done.ClockJumps > 0) && !hasOffset(kept, r.offset) {
+		if !r.expired && m.canExpire(r) && (m.pastRetention(r) || m.s.expiry == nil && m.s.Done.ClockJumps > 0) && !hasOffset(kept, r.offset) {
 			r.expired = true
 			m.s.Done.Expired++
 		}

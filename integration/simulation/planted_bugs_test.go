@@ -64,6 +64,8 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H48", plantedUnboundedLag},
 	{"H48", plantedUnsyncedSwap},
 	{"H48", plantedHiddenTombstone},
+	{"H49", plantedOwnClock},
+	{"H49", plantedNoArrival},
 	{"H50", "repeats are not noticed"},
 	{"H51", "late writes of a transaction are not noticed"},
 	{"H51", "coordinators do not wait for the replicas"},
@@ -125,6 +127,8 @@ var firstSeedFor = map[string]uint64{
 // it keeps working when the code changes.
 var scenarioFor = map[string]scenario{
 	plantedAnyEligible: scenarios["H22-eligible"],
+	plantedOwnClock:    scenarios["H49"],
+	plantedNoArrival:   scenarios["H49"],
 	plantedKeptLimit:   scenarios["H22-min-isr"],
 	"re-registered watches are trusted": {
 		kinds: []faultKind{breakConnection, cutFromZooKeeper}, adminOps: scenarios["H32"].adminOps, groups: &groupKinds{},

@@ -45,7 +45,8 @@ const (
 	scrubBeforeReassignment
 
 	// The rest hold throughout a run, so they are not counted.
-	noExpiry
+	oneWrongClock
+	slowClockIsCompared
 	uncleanWithoutGroups
 	strayReplica
 	noDamagedIdentity
@@ -63,7 +64,7 @@ const (
 	earlyProducers
 
 	restrictionCount
-	firstUncounted = noExpiry
+	firstUncounted = oneWrongClock
 )
 
 // limit is a heading, or the first cell of a table row, of a page under docs/ that states a limit of the product.
@@ -80,6 +81,7 @@ var (
 	recordLossLimit  = limit{"design/limits.md", "Records can be lost"}
 	lateRequestLimit = limit{"design/limits.md", "Late requests"}
 	operatorLimit    = limit{"design/limits.md", "An operator has to act"}
+	clockLimit       = limit{"guarantees.md", "Clocks and timestamps"}
 	mirrorLimit      = limit{"reference/copies.md", "Limits of mirrors"}
 	// notSimulated admits the gap, but states no limit of the product.
 	notSimulated = limit{"design/limits.md", "Not simulated"}
@@ -127,7 +129,8 @@ var restrictions = [restrictionCount]struct {
 	scrubBeforeReassignment: {what: "a partition is not reassigned only to replicas with damaged records that they have yet to find",
 		limit: limit{"reference/damage.md", "Reassignments"}},
 
-	noExpiry:             {what: "clocks jump only with expiry and the retention of untiered topics turned off", limit: operatorLimit},
+	oneWrongClock:        {what: "only one broker's clock jumps in a run, and a full disk does not end the wait for another broker's time", limit: clockLimit},
+	slowClockIsCompared:  {what: "a broker whose clock is behind has another broker's time before it stores one", limit: clockLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
 	strayReplica:         {what: "requests may wait for ever at a broker that has a replica that is not assigned to it", limit: operatorLimit},
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",

@@ -43,6 +43,9 @@ type scenario struct {
 	// resets applies one more event after convergence (resets.go), and lets ZooKeeper sessions lapse. Only
 	// older saved seeds and planted bugs run without it.
 	resets bool
+	// expires lets stored data expire by time, and makes some records late (clocks.go). Only older saved
+	// seeds and planted bugs run without it.
+	expires bool
 	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
 	defaults bool
 	// warmUp delays the faults of brokers and the admin operations, so that groups form first. In most
@@ -153,6 +156,8 @@ var scenarios = map[string]scenario{
 	"H48-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, damageFile, crash, cutLink}, groups: &groupKinds{},
 		adminOps: []func(*Sim){flipLeader, electByAPI, electByAPI, reassignByAPI}, compacted: true, overlaps: true, readErrors: true,
 		prepare: (*Sim).loseFilesOnAGoodNetwork},
+	"H49": {kinds: []faultKind{jumpClock, jumpClock, crash, powerCut, isolate, damageFile}, adminOps: []func(*Sim){createTopic, flipLeader, reassignByAPI},
+		expires: true},
 	"H50": {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){createTopic, flipLeader,
 		reassignByAPI}, groups: &groupKinds{}, closesOldSession: true},
 	"H51":      {kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){flipLeader, electByAPI}, groups: &groupKinds{transforms: true}},

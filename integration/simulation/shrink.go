@@ -32,6 +32,7 @@ type savedSeed struct {
 	Plans    bool `json:"plans,omitempty"`
 	ACLs     bool `json:"acls,omitempty"`
 	Resets   bool `json:"resets,omitempty"`
+	Expires  bool `json:"expires,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -58,6 +59,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.queues = only.queues || k.Queues
 	only.acls = only.acls || k.ACLs
 	only.resets = k.Resets
+	only.expires = only.expires || k.Expires
 	only.plans = only.plans || k.Plans
 	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)

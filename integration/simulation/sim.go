@@ -71,7 +71,8 @@ type Sim struct {
 	drop            map[int]bool // faults and admin operations that shrinking left out, by number
 	actionCount     int          // the number of faults and admin operations so far
 	executedActions []int
-	scratch         []byte // a buffer for reading logs
+	scratch         []byte  // a buffer for reading logs
+	expiry          *expiry // nil unless scenario.expires is set
 	texts           texts
 	rereads         bool // logs are read from their start; see broker.read
 }
@@ -109,7 +110,7 @@ const (
 // Run runs one seed to its end. It returns the first violated invariant, or what did not converge.
 func Run(seed uint64, trace *strings.Builder) (*Sim, error) {
 	return runScenario(seed, trace, "", nil, scenario{digests: true, late: true, tiered: seed%2 == 0, compacted: seed%3 != 0,
-		overlaps: true, readErrors: true, eligible: true, resets: true})
+		overlaps: true, readErrors: true, eligible: true, resets: true, expires: true})
 }
 
 // run runs a seed with the named planted bug, and without the faults and admin operations in drop.
@@ -144,6 +145,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 	s.drawLateRequestConfig(seed)
 	s.drawTiers(seed)
 	s.drawCompaction(seed)
+	s.drawExpiry(seed)
 	s.addHangs()
 	s.addReadErrors()
 	s.drawUndeletes()

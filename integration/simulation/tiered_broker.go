@@ -180,7 +180,7 @@ func (t *tiering) run(r *routine, p *remotePartition, job *tier.Job, history fun
 		if err := do(step); err != nil {
 			return err
 		}
-		if record, writes := job.Record(step, p.id, t.b.n.id, t.b.n.clock().UnixMilli()); writes {
+		if record, writes := job.Record(step, p.id, t.b.n.id, t.b.clock.Stamp(t.b.n.clock().UnixMilli())); writes {
 			if err := r.request(&t.metadata, func() { t.appendRecord(p, record) }); err != nil {
 				return err
 			}

@@ -128,7 +128,8 @@ func (k *tierTask) checkRetention(l tier.Log, start, now int64) {
 	// The size of a segment that is partly below the start offset or partly abandoned is an
 	// estimate.
 	tooBig := l.RetentionBytes >= 0 && left+l.ActiveBytes+int64(k.plain.SegmentBytes) >= l.RetentionBytes
-	k.s.check(start <= h.deleted || tooBig || l.RetentionMs >= 0 && newest <= now-l.RetentionMs,
+	outlastsRun := l.RetentionMs == simRetention.Milliseconds() && !(l.CopyDisabled && k.b.space.Full(dataDir))
+	k.s.check(start <= h.deleted || tooBig || l.RetentionMs >= 0 && newest <= now-l.RetentionMs && !outlastsRun,
 		"I22: node %d deletes the offsets of %s below %d, of which the newest is %d ms old, and keeps %d bytes",
 		k.b.n.id, k.remote.id, start, now-newest, left+l.ActiveBytes)
 	h.deleted = max(h.deleted, start)

@@ -85,9 +85,11 @@ func (k *tierTask) facts() (commitlog.TierFacts, tier.Log, error) {
 	f, c := k.log.TierFacts(), k.log.Config()
 	l := tier.Log{History: historyOf(k.log), LocalStart: f.LocalStart, Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable,
 		LeaderEpoch: k.epoch, RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, CopyDisabled: c.CopyDisabled,
-		FollowsSource: k.log.FollowsSource()}
+		FollowsSource: k.log.FollowsSource(), IgnoresArrivals: f.IgnoresArrivals}
+	ownMs := k.b.n.clock().UnixMilli()
+	l.ClockAheadMs = ownMs - k.b.clock.Expiry(ownMs)
 	for _, s := range f.Sealed {
-		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp})
+		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp, ArrivedMs: s.ArrivedMs})
 	}
 	return f, l, k.log.Err()
 }
@@ -263,7 +265,7 @@ func (k *tierTask) expire(r *routine) error {
 	now := k.b.n.clock().UnixMilli()
 	start := k.view().NextStart(l, now)
 	if start > f.Start {
-		k.checkRetention(l, start, now)
+		k.checkRetention(l, start, now-l.ClockAheadMs)
 		k.s.w.tracef("node %d: remote retention advances the start offset of %s to %d", k.b.n.id, k.remote.id, start)
 		if _, err = k.log.AdvanceStartOffset(start, "remote retention"); err == nil {
 			_, l, err = k.facts()

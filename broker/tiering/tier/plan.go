@@ -13,6 +13,7 @@ type Local struct {
 	Start, End   int64
 	Size         int64
 	MaxTimestamp int64 // the file's modification time if the records have no timestamps
+	ArrivedMs    int64 // as in Segment
 }
 
 // Log is what the decisions need to know of a replica. Followers need no more than History,
@@ -29,6 +30,10 @@ type Log struct {
 	RetentionBytes int64 // retention.bytes; negative for unlimited
 	FollowsSource  bool  // it is a mirror's copy, which keeps what its source has
 	CopyDisabled   bool  // remote.log.copy.disable
+
+	IgnoresArrivals bool // retention.ms counts from timestamps only
+	// ClockAheadMs is by how much now is later than the time by which stored data expires.
+	ClockAheadMs int64
 }
 
 // Coverage tells how much of a log is in remote storage.
@@ -92,7 +97,7 @@ func (s *Segments) NextUpload(l Log) (Segment, bool) {
 }
 
 func (l Log) segmentOf(local Local) Segment {
-	return Segment{Start: local.Start, End: local.End, MaxTimestamp: local.MaxTimestamp, Size: int32(local.Size),
+	return Segment{Start: local.Start, End: local.End, MaxTimestamp: local.MaxTimestamp, ArrivedMs: local.ArrivedMs, Size: int32(local.Size),
 		Epochs: l.Epochs.Between(max(local.Start, l.Start), local.End)}
 }
 
@@ -141,7 +146,7 @@ func (l Log) expireLocal(start, excess, now int64) int64 {
 		}
 		size := share(local.Size, local.End-start, max(1, local.End-local.Start))
 		tooBig := l.RetentionBytes >= 0 && excess > 0 && excess >= size
-		if local.End > l.Stable || !tooBig && !l.expired(Segment{MaxTimestamp: local.MaxTimestamp}, now) {
+		if local.End > l.Stable || !tooBig && !l.expired(Segment{MaxTimestamp: local.MaxTimestamp, ArrivedMs: local.ArrivedMs}, now) {
 			break
 		}
 		start, excess = local.End, excess-size
@@ -150,7 +155,11 @@ func (l Log) expireLocal(start, excess, now int64) int64 {
 }
 
 func (l Log) expired(s Segment, now int64) bool {
-	return l.RetentionMs >= 0 && s.MaxTimestamp <= now-l.RetentionMs
+	sinceMs := s.MaxTimestamp
+	if s.ArrivedMs > 0 && !l.IgnoresArrivals {
+		sinceMs = max(sinceMs, s.ArrivedMs)
+	}
+	return l.RetentionMs >= 0 && sinceMs <= now-l.ClockAheadMs-l.RetentionMs
 }
 
 // afterDeletions returns the log start offset after the remote records that another leader has
@@ -228,7 +237,7 @@ func (s *Segments) Cleanup(l Log, now int64, own func(ID) (running, givenUp bool
 		case CopyStarted:
 			// An upload of another history may be that of a newer leader, which is about to rely on it.
 			running, givenUp := own(e.ID)
-			stale := now-e.Time > staleUploadMs
+			stale := now-l.ClockAheadMs-e.Time > staleUploadMs
 			covered := checked && (p.Whole() || stale) && s.coveredUntil(l.History, p.From, p.Until) >= p.Until
 			abandoned := givenUp || l.CopyDisabled && stale // No later upload will cover it.
 			unneeded := covered || belowStart || expiredUnused

@@ -60,6 +60,7 @@ type Segment struct {
 	ID           ID
 	Start, End   int64
 	MaxTimestamp int64
+	ArrivedMs    int64 // when its last late batch reached the leader, or 0; not one of Kafka's fields
 	Time         int64 // when its last record was written, in milliseconds
 	Epochs       Epochs
 	Custom       []byte // the storage manager's custom metadata, or nil
@@ -92,6 +93,9 @@ func DeletionMark(p Partition, broker int32, requested int64) Record {
 	return Record{DeletePartition, p, Segment{Broker: broker, Time: requested}}
 }
 
+// arrivalTag is the tagged field of an AddSegment record that has ArrivedMs. Kafka skips it.
+const arrivalTag = 0x4267
+
 // Encode returns the record in Kafka's format.
 func (r Record) Encode() []byte {
 	s := r.Segment
@@ -113,10 +117,14 @@ func (r Record) Encode() []byte {
 	if r.Kind != DeletePartition {
 		b = kbin.AppendCompactNullableBytes(b, s.Custom)
 	}
+	if r.Kind == AddSegment && s.ArrivedMs > 0 {
+		b = kbin.AppendUvarint(append(b, byte(s.State), 1), arrivalTag)
+		return kbin.AppendInt64(append(b, 8), s.ArrivedMs)
+	}
 	return append(b, byte(s.State), 0)
 }
 
-// Decode parses a record in Kafka's format. It skips tagged fields, which Kafka 4 adds.
+// Decode parses a record in Kafka's format. It skips unknown tagged fields, which Kafka 4 adds.
 func Decode(value []byte) (Record, error) {
 	in := kbin.Reader{Src: value}
 	frame, kind, version := in.Uvarint(), in.Uvarint(), in.Uvarint()
@@ -151,7 +159,13 @@ func Decode(value []byte) (Record, error) {
 		s.Custom = slices.Clone(in.CompactNullableBytes())
 	}
 	s.State = State(in.Int8())
-	skipTags()
+	for n := in.Uvarint(); n > 0 && in.Ok(); n-- {
+		tag := in.Uvarint()
+		field := kbin.Reader{Src: in.Span(int(in.Uvarint()))}
+		if tag == arrivalTag && r.Kind == AddSegment {
+			s.ArrivedMs = field.Int64()
+		}
+	}
 	switch {
 	case !in.Ok() || len(in.Src) > 0:
 		return Record{}, errors.New("a remote log metadata record has the wrong length")

@@ -48,7 +48,7 @@ var first = Epochs{{0, 0}}
 func logOf(start, localStart, end int64, epochs Epochs, bounds ...int64) Log {
 	l := Log{History: History{start, end, epochs}, LocalStart: localStart, Stable: end, LeaderEpoch: 5, RetentionMs: -1, RetentionBytes: -1}
 	for _, next := range bounds {
-		l.Sealed, localStart = append(l.Sealed, Local{localStart, next, 10 * (next - localStart), next}), next
+		l.Sealed, localStart = append(l.Sealed, Local{Start: localStart, End: next, Size: 10 * (next - localStart), MaxTimestamp: next}), next
 	}
 	l.ActiveBytes = 10 * (end - localStart)
 	return l

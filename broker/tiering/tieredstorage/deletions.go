@@ -16,6 +16,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/broker/tiering"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/host/vfs"
@@ -143,14 +144,14 @@ var errKept = errors.New("the topic can still be undeleted")
 func (t *Service) isFinal(ctx context.Context, d deletion, id topicref.TopicID) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	before, err := isKept(ctx, t.zk, id)
+	before, err := isKept(ctx, t.zk, t.clock, id)
 	request, unread := t.zk.One(ctx, zkstate.Exists(zkstate.DeleteTopicPath(d.Topic)))
 	requested := unread == nil && request.Stat.Ctime == d.Time
 	if !errors.Is(unread, zkstate.ErrNoNode) {
 		err = errors.Join(err, unread)
 	}
 	znode, unknown := lookupTopic(ctx, t.zk, d.Topic)
-	after, failed := isKept(ctx, t.zk, id)
+	after, failed := isKept(ctx, t.zk, t.clock, id)
 	if err = errors.Join(err, unknown, failed); err == nil && (before || after) {
 		err = errKept
 	}
@@ -161,7 +162,7 @@ func (t *Service) isFinal(ctx context.Context, d deletion, id topicref.TopicID) 
 const clockMargin = 5 * time.Minute
 
 // isKept tells whether a deleted topic can be undeleted.
-func isKept(ctx context.Context, zk *zkstate.Client, id topicref.TopicID) (bool, error) {
+func isKept(ctx context.Context, zk *zkstate.Client, clock *clusterclock.Clock, id topicref.TopicID) (bool, error) {
 	if _, err := zk.One(ctx, zkstate.Sync(zkstate.TopicsPath)); err != nil {
 		return false, err
 	}
@@ -172,7 +173,8 @@ func isKept(ctx context.Context, zk *zkstate.Client, id topicref.TopicID) (bool,
 		return false, err
 	}
 	record, err := undelete.DecodeRecord(r.Data)
-	return err == nil && record.KeptAt(time.Now().Add(-clockMargin)), err
+	now := time.UnixMilli(clock.Expiry(time.Now().UnixMilli()))
+	return err == nil && record.KeptAt(now.Add(-clockMargin)), err
 }
 
 // NoteDeletions durably notes the topics that a StopReplica request deletes. It must return before the

@@ -20,6 +20,7 @@ import (
 	"barnabas/broker/tiering/tier"
 	"barnabas/broker/unreferenced"
 	"barnabas/config"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/host/limits"
 	"barnabas/internal/host/vfs"
@@ -31,6 +32,7 @@ import (
 // Service holds the components of tiered storage. Its methods do nothing on nil, which stands for a
 // broker without tiered storage.
 type Service struct {
+	clock  *clusterclock.Clock
 	values *config.Values
 	log    *logrus.Entry
 
@@ -101,6 +103,7 @@ type Cluster struct {
 	Disks     vfs.FS
 	ZK        *zkstate.Client
 	Metadata  *metadata.Cache
+	Clock     *clusterclock.Clock
 	Replicas  func() []*partition.Partition
 	NewPool   func() *peer.Pool
 	// CreateTopic creates the metadata topic, unless it exists.
@@ -114,17 +117,19 @@ func (t *Service) Connect(c Cluster) partition.Remote {
 	}
 	v := t.values
 	t.zk, t.deletions = c.ZK, loadDeletions(c.Disks, v.LogDirs(), t.log)
+	t.clock = c.Clock
 	t.reads, t.writes = c.NewPool(), c.NewPool()
 	t.manager = tiering.New(tiering.Config{
 		BrokerID:       c.BrokerID,
 		ClusterID:      c.ClusterID,
 		Storage:        t.storage,
 		Cluster:        c.Metadata,
+		Clock:          c.Clock,
 		Replicas:       c.Replicas,
 		Read:           t.reads.Request,
 		Write:          t.writes.Request,
 		LookupTopic:    func(ctx context.Context, name string) (tiering.Topic, error) { return lookupTopic(ctx, c.ZK, name) },
-		Kept:           func(ctx context.Context, id tier.ID) (bool, error) { return isKept(ctx, c.ZK, id) },
+		Kept:           func(ctx context.Context, id tier.ID) (bool, error) { return isKept(ctx, c.ZK, c.Clock, id) },
 		AsksToDelete:   func(ctx context.Context, p tier.Partition) (bool, error) { return asksToDelete(ctx, c.ZK, p) },
 		CreateTopic:    c.CreateTopic,
 		SnapshotDir:    v.LogDirs()[0],

@@ -28,7 +28,7 @@ func (m *Machine) beginUndelete(u *run, pending Topic) (undelete.Result, error) 
 		return undelete.Result{}, err
 	}
 	r := *u.record.Record
-	r.UntilMs = max(r.UntilMs, m.cfg.Now().Add(min(keptAfterAttempt, m.cfg.Retention)).UnixMilli())
+	r.UntilMs = max(r.UntilMs, m.stampTime().Add(min(keptAfterAttempt, m.cfg.Retention)).UnixMilli())
 	var ops []zkstate.Op
 	if !pending.exists() {
 		if ops, err = m.topicCreation(u); err != nil {

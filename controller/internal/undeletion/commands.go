@@ -55,7 +55,7 @@ func (m *Machine) begin(u *run) (undelete.Result, error) {
 	case t.inUse() || !recorded:
 	case u.Verb == undelete.Purge:
 		return m.beginPurge(u)
-	case u.record.KeptAt(m.cfg.Now()):
+	case u.record.KeptAt(m.expiryTime()):
 		return m.beginUndelete(u, t)
 	}
 	return refusal(kerr.UnknownTopicOrPartition, "no deleted topic %s with id %s is kept", u.Topic, u.TopicID), nil

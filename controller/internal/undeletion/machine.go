@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"barnabas/controller/internal/zkio"
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/undelete"
@@ -58,6 +59,7 @@ type Config struct {
 	ControllerEpoch int32
 
 	Now          func() time.Time
+	Clock        *clusterclock.Clock // corrects Now for the records; may be nil
 	Send         func(broker int32, step undelete.Control)
 	ExpireAfter  func(time.Duration) // sets the timer that calls Expire
 	Infof, Warnf func(format string, args ...any)

@@ -134,7 +134,7 @@ func (m *Machine) Record(names []string) error {
 }
 
 func (m *Machine) recordOf(t Topic, config zkstate.Result) (*undelete.Record, error) {
-	now := m.cfg.Now().UnixMilli()
+	now := m.stampTime().UnixMilli()
 	r := &undelete.Record{Version: undelete.Version, Topic: t.Name, DeletedMs: now, UntilMs: now + m.cfg.Retention.Milliseconds(),
 		Partitions: m.cluster.Partitions(t.Name), OffsetsPartitions: len(m.cluster.Partitions(offsetsTopic))}
 	if !errors.Is(config.Err, zkstate.ErrNoNode) {
@@ -169,9 +169,10 @@ func (m *Machine) AttachControl(broker int32, req kmsg.Request) {
 		tags, control.Keep = &req.UnknownTags, map[string]undelete.Keep{}
 		for _, stopped := range req.Topics {
 			t := m.cluster.Topic(stopped.Topic)
-			if d := m.records[t.ID.String()]; t.Started && d.describes(t) && d.KeptAt(m.cfg.Now()) {
+			if d := m.records[t.ID.String()]; t.Started && d.describes(t) && d.KeptAt(m.expiryTime()) {
+				leftMs := d.UntilMs - max(m.expiryTime().UnixMilli(), d.DeletedMs)
 				control.Keep[t.Name] = undelete.Keep{
-					TopicID: t.ID, ForMs: d.UntilMs - m.cfg.Now().UnixMilli(), Deletion: d.DeletedMs, Doubted: slices.Contains(t.Doubted, broker),
+					TopicID: t.ID, ForMs: leftMs, Deletion: d.DeletedMs, Doubted: slices.Contains(t.Doubted, broker),
 				}
 			}
 		}
@@ -187,12 +188,22 @@ func (m *Machine) Keeps(name string) bool {
 	return t.Deleting && m.records[t.ID.String()].describes(t)
 }
 
+// expiryTime returns the time by which records expire.
+func (m *Machine) expiryTime() time.Time {
+	return time.UnixMilli(m.cfg.Clock.Expiry(m.cfg.Now().UnixMilli()))
+}
+
+// stampTime returns the time from which a record's retention counts.
+func (m *Machine) stampTime() time.Time {
+	return time.UnixMilli(m.cfg.Clock.Stamp(m.cfg.Now().UnixMilli()))
+}
+
 // scheduleExpiry sets the timer, unless it is set for an earlier time. Setting it for every deletion
 // would put off the expiry for as long as deletions follow each other.
 func (m *Machine) scheduleExpiry(atMs int64) {
 	if atMs < m.nextExpiryMs {
 		m.nextExpiryMs = atMs
-		wait := min(max(atMs-m.cfg.Now().UnixMilli(), 0), maxExpiryDelay.Milliseconds())
+		wait := min(max(atMs-m.stampTime().UnixMilli(), 0), maxExpiryDelay.Milliseconds())
 		m.cfg.ExpireAfter(time.Duration(wait)*time.Millisecond + expiryBatchDelay)
 	}
 }
@@ -216,7 +227,7 @@ func (m *Machine) Expire() error {
 	var over []string
 	//purecore:anyorder sorted below
 	for id, d := range m.records {
-		if !d.KeptAt(m.cfg.Now()) && !m.topicWithID(id).Deleting {
+		if !d.KeptAt(m.expiryTime()) && !m.topicWithID(id).Deleting {
 			over = append(over, id)
 		}
 	}
@@ -259,7 +270,7 @@ func (m *Machine) removeRecords(ids []string) error {
 func (m *Machine) list() (list []undelete.Deleted) {
 	live := lists.SortedKeys(m.cluster.BrokerEpochs())
 	for _, id := range lists.SortedKeys(m.records) {
-		if d := m.records[id]; d.KeptAt(m.cfg.Now()) && !m.topicWithID(id).inUse() {
+		if d := m.records[id]; d.KeptAt(m.expiryTime()) && !m.topicWithID(id).inUse() {
 			list = append(list, undelete.Deleted{
 				Topic: d.Topic, TopicID: id, Partitions: len(d.Partitions), DeletedMs: d.DeletedMs, UntilMs: d.UntilMs, Down: d.replicasOutside(live),
 			})

@@ -10,7 +10,7 @@ import (
 
 // slowTroubles matches the findings about faults that no chore causes. Being warnings, they do not show
 // in the exit code of health.
-var slowTroubles = regexp.MustCompile(`"rule": "(log_not_shrinking|client_records_expire|broker_clock_wrong|coordinator_topic_enlarged)"`)
+var slowTroubles = regexp.MustCompile(`"rule": "(log_not_shrinking|broker_clock_wrong|coordinator_topic_enlarged)"`)
 
 // expectNoSlowTroubles runs doctor, which takes too long to run after each chore.
 func (d *day) expectNoSlowTroubles() {

@@ -131,7 +131,8 @@ type compactingBroker struct {
 func startCompactingBroker(t *testing.T, name string, program cluster.Program) *compactingBroker {
 	c := cluster.StartProgram(t, program, zktest.Embedded(t).Addr(), 1, map[string]string{
 		"log.cleaner.backoff.ms": "100", "log.retention.check.interval.ms": "300", "log.initial.task.delay.ms": "300",
-		"log.cleaner.dedupe.buffer.size": "4000000", "log.cleaner.io.buffer.size": "200000",
+		"barnabas.retention.from.arrival.enable": "false", // as in Kafka, the old records of "expiring" expire at once
+		"log.cleaner.dedupe.buffer.size":         "4000000", "log.cleaner.io.buffer.size": "200000",
 		"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1", "transaction.state.log.num.partitions": "1",
 	}, func(int) map[string]string { return nil })
 	versions := kversion.Stable()

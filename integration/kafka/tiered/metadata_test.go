@@ -113,7 +113,10 @@ func (c *tieredCluster) decode(r *kgo.Record, byID map[string]*segment) (added *
 		s.Size = in.Int32()
 	}
 	s.Custom, s.States, s.Types = append(s.Custom, in.CompactNullableBytes()), append(s.States, in.Int8()), append(s.Types, kind)
-	noTags()
+	if tags := in.Uvarint(); tags > 0 { // the arrival time of records with old timestamps
+		require.Equal(c.t, []uint32{1, 0x4267, 8}, []uint32{tags, in.Uvarint(), in.Uvarint()}, "tagged fields in %x", r.Value)
+		require.Greater(c.t, in.Int64(), s.MaxTimestamp)
+	}
 	require.True(c.t, in.Ok() && len(in.Src) == 0, "the length of %x", r.Value)
 	return added
 }

@@ -159,7 +159,7 @@ func TestDeletionsRemoveTheirObjectsAndNoOthers(t *testing.T) {
 	c.create(topic, tieredTopic, 1, 2)
 	c.create(doomed, tieredTopic, 2)
 	w, gone := c.track(topic), c.track(doomed)
-	w.clock -= 2 * 3600e3 // retention.ms will expire these records
+	w.clock -= 2 * 3600e3 // their retention counts from their arrival, also in remote segments
 	w.write(w.producer(), 14)
 	gone.write(gone.producer(), 3)
 	c.awaitTiered(topic, c.Brokers...)
@@ -195,7 +195,7 @@ func TestDeletionsRemoveTheirObjectsAndNoOthers(t *testing.T) {
 	w.verify(kept[0].Start)
 
 	// retention.ms also rolls and expires the active segment.
-	c.alter(topic, "retention.ms", "3600000")
+	c.alter(topic, "retention.ms", "1000")
 	c.awaitStart(topic, w.end())
 	assert.Empty(t, c.awaitObjects(store, topic))
 

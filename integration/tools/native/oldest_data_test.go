@@ -63,18 +63,15 @@ func TestALogThatDoesNotShrinkSaysWhy(t *testing.T) {
 	metrics := fmt.Sprint("127.0.0.1:", lane.Port(t))
 	s := newFixture(t, cluster.Barnabas, "log.retention.check.interval.ms=200", "log.cleaner.enable=false", "log.cleaner.backoff.ms=200",
 		"barnabas.metrics.listener="+metrics)
+	s.succeed("config set broker default barnabas.retention.from.arrival.enable=false --yes")
 	now, old := time.Now(), time.Now().AddDate(0, 0, -30)
-	s.succeed("topic create readings quiet replayed --config segment.bytes=2000 --config segment.ms=9000000000000")
+	s.succeed("topic create readings quiet --config segment.bytes=2000 --config segment.ms=9000000000000")
 	s.succeed("topic create users small --config segment.bytes=2000 --config cleanup.policy=compact")
 	s.writeAt("readings", now.AddDate(0, 0, 200), old, old, old, old, now)
 	s.writeAt("quiet", now, old)
-	s.writeAt("replayed", time.UnixMilli(1))
 	s.writeAt("users", now, now, now)
 	s.writeAt("small", now, now)
 
-	expiring := s.awaitFindings("client_records_expire", 2)
-	assert.Regexp(t, "client meter .* topic readings .* client meter .* topic replayed |client meter .* topic replayed .* client meter .* topic readings ",
-		expiring[0].Summary+" "+expiring[1].Summary)
 	s.restartBroker()
 	found := s.awaitFindings("log_not_shrinking", 2)
 	assert.Contains(t, found[0].Summary, "of readings-0 should have been deleted, but the batch at offset 0")
@@ -95,8 +92,9 @@ func TestALogThatDoesNotShrinkSaysWhy(t *testing.T) {
 		}
 	}, settle, time.Second)
 
-	require.Len(t, found[0].Commands, 1)
-	s.succeed(strings.TrimPrefix(found[0].Commands[0], "barnabas ") + " --yes")
+	assert.Empty(t, found[0].Commands)
+	assert.Contains(t, found[0].Advice, "retention.bytes")
+	s.succeed("topic alter readings --config retention.bytes=3000 --yes")
 	s.awaitFindings("log_not_shrinking", 1)
 	require.Eventually(t, func() bool {
 		return strings.Contains(s.succeed("topic describe readings -o json"), `"log_start_offset": 4`)

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"barnabas/integration/cluster"
 	"barnabas/zkstate"
 )
 
@@ -30,21 +29,6 @@ func produceFromTheFuture(s *scene) {
 	record := &kgo.Record{Topic: s.name, Timestamp: time.Now().AddDate(100, 0, 0)}
 	require.NoError(s, s.newClient(s.T, "admin", kgo.ClientID("sensor")).ProduceSync(s.Context(), record).FirstErr())
 }
-
-// writeToSmallSegments creates a second topic, in which each record fills a segment.
-func (s *scene) writeToSmallSegments(daysAhead ...int) {
-	const topic = "readings"
-	cluster.CreateTopicOn(s.T, s.client, topic, parseReplicas("1:2:3"), "segment.bytes=1000")
-	producer := s.newClient(s.T, "admin", kgo.ClientID("sensor"), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	for _, days := range daysAhead {
-		record := &kgo.Record{Topic: topic, Value: make([]byte, 600), Timestamp: time.Now().AddDate(0, 0, days)}
-		require.NoError(s, producer.ProduceSync(s.Context(), record).FirstErr())
-	}
-}
-
-func replayOldEvents(s *scene) { s.writeToSmallSegments(-30) }
-
-func blockRetention(s *scene) { s.writeToSmallSegments(200, -30, 0) }
 
 // forgetTieredTopic uploads the segments of a second topic. While all brokers are down, it then
 // removes that topic's znodes and its local log.

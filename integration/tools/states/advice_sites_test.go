@@ -39,7 +39,6 @@ var adviceSites = map[string]string{
 	"missingRemedy: commandWithOperands":               "mirror_not_ready mirror_access_unknown",
 	"mirrorRemedy: mirror resume":                      "mirror_paused mirror_gap mirror_stopped",
 	"offsetsOutOfRange: group reset":                   "offsets_before_start offsets_beyond_end",
-	"overdueFinding: topic delete-records":             "log_not_shrinking",
 	"preferredElectionRemedy: elect":                   "leaders_not_preferred",
 	"preferredElectionRemedy: kafka-leader-election":   "leaders_not_preferred",
 	"producerIDRemedy: config set":                     "broker_near_limit",
@@ -58,7 +57,7 @@ var adviceSites = map[string]string{
 	"stuckGroup: group reset":                          "group_stuck_at_offset",
 	"tieringRisks: alterTopic":                         "remote_metadata_expires remote_metadata_few_replicas",
 	"tieringRisks: suggestTopicOverride":               "internal_topic_tiered",
-	"timestampRemedy: alterTopic":                      "client_timestamps_wrong client_records_expire",
+	"timestampRemedy: alterTopic":                      "client_timestamps_wrong",
 	"uncleanElectionRemedy: kafka-leader-election":     "offline_partitions",
 	"uncleanElections: suggestTopicOverride":           "unclean_elections",
 	// Only Kafka before 3.7 gets this command, which is that of the rule that replaces the finding here.

@@ -87,8 +87,6 @@ var advised = []advice{
 	{rule: "broker_configs_differ", brokers: []string{"message.max.bytes=$ID000000"}, typed: "config set broker default message.max.bytes=4000000"},
 	{rule: "client_unknown_topic", inAdvice: true, stage: askForMissingTopic},
 	{rule: "client_timestamps_wrong", stage: produceFromTheFuture, lingers: true},
-	{rule: "client_records_expire", stage: replayOldEvents, lingers: true},
-	{rule: "log_not_shrinking", brokers: []string{"log.retention.check.interval.ms=200"}, stage: blockRetention},
 	{rule: "mirror_paused", stage: steps(createMirror, runs("mirror pause $N"))},
 	{rule: "mirror_gap", stage: skipRecordsOfMirror},
 	{rule: "mirror_stopped", variant: "accepting the loss", stage: truncateSource},

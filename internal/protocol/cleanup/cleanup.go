@@ -34,6 +34,7 @@ const (
 	Drill  Reason = "drill"
 	Mirror Reason = "mirror"
 	Damage Reason = "damage"
+	Clock  Reason = "clock" // the other brokers have not confirmed this broker's time
 )
 
 // Obstacles, which keep segments that the configs would remove.
@@ -76,14 +77,4 @@ type Wait struct {
 	Until     int64   `json:"until,omitempty"`     // when time alone ends the wait; 0 if it does not
 	Ratio     float64 `json:"dirty_ratio,omitempty"`
 	Error     string  `json:"error,omitempty"`
-
-	// Deletable is set if only segments with future timestamps precede one that has expired.
-	Deletable *Range `json:"deletable,omitempty"`
-}
-
-// Range is the offsets From to Before-1, which end at a segment's end.
-type Range struct {
-	From    int64 `json:"from"`
-	Before  int64 `json:"before"`
-	Written int64 `json:"written"` // when the last of them was appended
 }

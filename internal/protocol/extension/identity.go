@@ -14,9 +14,13 @@ const (
 	PeerSoftwareVersion = "peer"
 )
 
+func isFromPeer(req *kmsg.ApiVersionsRequest) bool {
+	return req.ClientSoftwareName == PeerSoftwareName && req.ClientSoftwareVersion == PeerSoftwareVersion
+}
+
 // Identify adds a broker's id to its ApiVersions response, if the request is another broker's.
 func Identify(req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse, id int32) {
-	if req.ClientSoftwareName == PeerSoftwareName && req.ClientSoftwareVersion == PeerSoftwareVersion {
+	if isFromPeer(req) {
 		resp.UnknownTags.Set(identityTag, binary.BigEndian.AppendUint32(nil, uint32(id)))
 	}
 }

@@ -5,7 +5,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // Cause is why a broker has refused a client's request.
 type Cause string
 
-// The causes. Records with FutureTimestamps, SecondTimestamps or ExpiredRecords were appended nevertheless.
+// The causes. Records with FutureTimestamps or SecondTimestamps were appended nevertheless.
 const (
 	TooLarge          Cause = "too_large" // Value is the batch's size
 	NoKey             Cause = "no_key"
@@ -13,7 +13,6 @@ const (
 	ReadOnly          Cause = "read_only"
 	FutureTimestamps  Cause = "future_timestamps" // Value is the timestamp
 	SecondTimestamps  Cause = "second_timestamps" // likewise
-	ExpiredRecords    Cause = "expired_records"   // likewise
 	UnknownTopic      Cause = "unknown_topic"
 	InvalidTopic      Cause = "invalid_topic"
 	ReplicationFactor Cause = "replication_factor" // Value is the factor

@@ -44,6 +44,7 @@ type FetchPartition struct {
 	LeaderEpoch          int32
 	Records              vfs.FileRange // has Length 0 if there are no records
 	LowAcks              bool          // tells a follower of a recent write with acks=0 or acks=1; since version 12
+	ArrivedMs            int64         // when late batches among the records reached the leader, or 0; since version 12
 }
 
 // AbortedTxn is an aborted transaction that overlaps the records sent.
@@ -197,13 +198,16 @@ func (e *fetchEncoder) records(r vfs.FileRange) {
 	e.ranges = append(e.ranges, placedRange{at: len(e.dst), records: r})
 }
 
+// ArrivalTag is the tagged field that has FetchPartition.ArrivedMs.
+const ArrivalTag = 0x4267
+
 func (e *fetchEncoder) partitionTags(p *FetchPartition) {
 	if !e.flexible {
 		return
 	}
 	diverging := p.DivergingEpoch != -1 || p.DivergingEndOffset != -1
 	leader := p.LeaderID != -1 || p.LeaderEpoch != -1
-	e.byte(boolToByte(diverging) + boolToByte(leader) + boolToByte(p.LowAcks))
+	e.byte(boolToByte(diverging) + boolToByte(leader) + boolToByte(p.LowAcks) + boolToByte(p.ArrivedMs > 0))
 	if diverging {
 		e.tagged(0, func(e *fetchEncoder) {
 			e.int32(p.DivergingEpoch)
@@ -221,6 +225,10 @@ func (e *fetchEncoder) partitionTags(p *FetchPartition) {
 	if p.LowAcks {
 		e.dst = binary.AppendUvarint(e.dst, elr.Tag)
 		e.dst = append(e.dst, 1, 1) // the size, and the value
+	}
+	if p.ArrivedMs > 0 {
+		e.dst = append(binary.AppendUvarint(e.dst, ArrivalTag), 8)
+		e.int64(p.ArrivedMs)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/storage/commitlog/internal/arrival"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/producerstate"
 	"barnabas/internal/storage/commitlog/internal/segment"
@@ -78,8 +79,6 @@ type AppendInfo struct {
 	Bytes        int
 	Count        int
 	End          Position // the log's end after the append
-	// Expired is set if the records' segment is already past retention.ms.
-	Expired bool
 }
 
 func (l *Log) nothingAppended() AppendInfo {
@@ -283,7 +282,7 @@ func (ap *leaderAppend) appendBatch(b record.Batch, res record.Result, info *App
 	}
 	b.SetMaxTimestamp(maxTime, ap.c.LogAppendTime)
 
-	if err := l.writeLocked(b, []segment.AppendEntry{segment.BatchEntry(b, 0)}, ap.c, ap.Origin); err != nil {
+	if err := l.writeLocked(b, []segment.AppendEntry{segment.BatchEntry(b, 0)}, ap.c, ap.Origin, 0); err != nil {
 		return false, err
 	}
 
@@ -294,7 +293,6 @@ func (ap *leaderAppend) appendBatch(b record.Batch, res record.Result, info *App
 		info.OffsetOfMaxTimestamp = b.BaseOffset()
 	}
 	info.Bytes, info.Count, info.End = b.Size(), res.Count, l.EndPosition()
-	info.Expired = l.appendExpiredLocked(ap.c, info.Bytes)
 	return l.flushMessagesReached(ap.c), nil
 }
 
@@ -310,10 +308,10 @@ func (ap *leaderAppend) followsCopy() bool {
 
 func (ap *leaderAppend) resetProducersLocked() error {
 	l, end := ap.l, ap.l.EndOffset()
-	b := record.NewProducerReset(l.env.nowMs(), end-l.StartOffset())
+	b := record.NewProducerReset(l.env.stampMs(), end-l.StartOffset())
 	b.SetBaseOffset(end)
 	b.SetPartitionLeaderEpoch(ap.epoch)
-	return l.writeLocked(b, []segment.AppendEntry{segment.BatchEntry(b, 0)}, ap.c, Replication)
+	return l.writeLocked(b, []segment.AppendEntry{segment.BatchEntry(b, 0)}, ap.c, Replication, 0)
 }
 
 func (ap *leaderAppend) checkFitsSegment(size int) error {
@@ -330,15 +328,26 @@ func (l *Log) flushMessagesReached(c *Config) bool {
 
 // writeLocked rolls if necessary, validates the entries against the producer state, writes them and
 // publishes the result. data is the entries' bytes, with their final offsets. After an error that
-// leaves the log directory online, nothing has changed.
-func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config, origin Origin) error {
+// leaves the log directory online, nothing has changed. For the origin Replication, arrivedMs is as for
+// AppendCopy; entries of any other origin arrive now.
+func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config, origin Origin, arrivedMs int64) error {
 	s := l.active()
 	if err := s.LoadForAppend(); err != nil {
 		return l.fail(err)
 	}
-	facts, err := rollInputsOf(s, entries, int64(len(data)), l.env.nowMs())
+	nowMs := l.env.nowMs()
+	facts, err := rollInputsOf(s, entries, int64(len(data)), nowMs)
 	if err != nil {
 		return l.fail(err)
+	}
+	if origin != Replication {
+		arrivedMs = lateArrival(entries, l.env.clock.Stamp(nowMs), nowMs)
+	}
+	if arrivedMs > 0 {
+		facts.lateFor = nowMs - s.Created
+		if firstMs := l.arrivals.Load().Latest(s.Base, s.Base+1); firstMs > 0 {
+			facts.lateFor = max(facts.lateFor, arrivedMs-firstMs)
+		}
 	}
 	base, pos := s.Base, s.Size.Load()
 	roll := facts.shouldRoll(c, s.Jitter)
@@ -372,6 +381,11 @@ func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config,
 			return l.parent.Fail(err)
 		}
 	}
+	if arrivedMs > 0 {
+		if err := l.noteArrivalLocked(arrival.Span{From: max(l.EndOffset(), s.Base), To: facts.lastOffset + 1, Ms: arrivedMs}); err != nil {
+			return l.fail(err)
+		}
+	}
 	epochs, changed, err := l.recordEpochsOf(entries)
 	if err == nil {
 		err = s.Append(data, entries, int64(c.IndexInterval))
@@ -398,7 +412,7 @@ func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config,
 	s.Size.Store(end.SegmentPos)
 	l.end.Store(&end)
 	l.queueForAllTasks()
-	l.warnOfFutureTimestamps(entries, c)
+	l.warnOfFutureTimestamps(entries, c, nowMs)
 	return nil
 }
 
@@ -408,12 +422,12 @@ const futureWarningMs = 365 * 24 * 3600 * 1000
 // warnOfFutureTimestamps warns once per log about timestamps so far in the future that retention.ms
 // will not delete the records for years. The usual causes are a producer that sends microseconds,
 // or a wrong clock (BR-050).
-func (l *Log) warnOfFutureTimestamps(entries []segment.AppendEntry, c *Config) {
+func (l *Log) warnOfFutureTimestamps(entries []segment.AppendEntry, c *Config, nowMs int64) {
 	if l.mu.warned || !c.CleanupDelete || c.RetentionMs < 0 {
 		return
 	}
 	for i := range entries {
-		if ts := entries[i].MaxTime; ts-l.env.nowMs() > futureWarningMs {
+		if ts := entries[i].MaxTime; ts-nowMs > futureWarningMs {
 			l.mu.warned = true
 			l.env.log.WithField("partition", l.tp.String()).WithField("segment", l.active().Base).
 				Warnf("Record timestamp %d is more than a year in the future: retention.ms will not delete its segment before then", ts)

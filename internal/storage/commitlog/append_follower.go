@@ -14,7 +14,10 @@ import (
 // AppendAsFollower appends batches fetched from the leader, which already have their offsets. It
 // skips an incomplete last batch, and batches whose offsets are too far from the first batch's to
 // be in the same segment. The next fetch returns the skipped batches again.
-func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) {
+func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) { return l.AppendCopy(records, 0) }
+
+// AppendCopy is AppendAsFollower for batches that come with their leader's ReadResult.ArrivedMs.
+func (l *Log) AppendCopy(records []byte, arrivedMs int64) (AppendInfo, error) {
 	info := l.nothingAppended()
 	if err := l.Err(); err != nil {
 		return info, err
@@ -27,7 +30,7 @@ func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) {
 		return info, err
 	}
 	c := l.Config()
-	flush, err := l.appendFetched(records[:size], entries, c, &info)
+	flush, err := l.appendFetched(records[:size], entries, c, arrivedMs, &info)
 	if err == nil && flush {
 		err = l.Flush()
 	}
@@ -67,7 +70,7 @@ func (l *Log) wholeEntries(records []byte) ([]segment.AppendEntry, int, error) {
 }
 
 // appendFetched is the part of a follower's append that holds the log's lock (step 2 in append.go).
-func (l *Log) appendFetched(data []byte, entries []segment.AppendEntry, c *Config, info *AppendInfo) (flush bool, err error) {
+func (l *Log) appendFetched(data []byte, entries []segment.AppendEntry, c *Config, arrivedMs int64, info *AppendInfo) (flush bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.Err(); err != nil {
@@ -85,7 +88,7 @@ func (l *Log) appendFetched(data []byte, entries []segment.AppendEntry, c *Confi
 			return false, l.parent.Fail(err)
 		}
 	}
-	if err := l.writeLocked(data, entries, c, Replication); err != nil {
+	if err := l.writeLocked(data, entries, c, Replication, arrivedMs); err != nil {
 		return false, err
 	}
 	l.restoreStartLocked(start)

@@ -207,7 +207,7 @@ func (ap *leaderAppend) appendMessages(list recordList, res record.Result, codec
 	if err != nil {
 		return false, err
 	}
-	if err := l.writeLocked(data, entries, ap.c, Client); err != nil {
+	if err := l.writeLocked(data, entries, ap.c, Client, 0); err != nil {
 		return false, err
 	}
 
@@ -218,7 +218,6 @@ func (ap *leaderAppend) appendMessages(list recordList, res record.Result, codec
 		info.MaxTimestamp, info.OffsetOfMaxTimestamp = appendTime, first
 	}
 	info.Bytes, info.Count, info.End = len(data), len(list), l.EndPosition()
-	info.Expired = l.appendExpiredLocked(ap.c, info.Bytes)
 	return l.flushMessagesReached(ap.c), nil
 }
 

@@ -225,7 +225,7 @@ func (c *cleaner) choose(nowMs int64) (*Log, compaction.Scope) {
 	}
 	var best *Log
 	var scope compaction.Scope
-	c.m.runTask(cleanerTask, nowMs, func(l *Log) int64 {
+	c.m.runTask(cleanerTask, c.m.env.clock.Expiry(nowMs), func(l *Log) int64 {
 		delete(c.dirty, l)
 		s, due := l.cleaning.cleanableScope(nowMs)
 		if s.Ratio > 0 {
@@ -261,7 +261,7 @@ func (cs *cleaningState) cleanableScope(nowMs int64) (scope compaction.Scope, du
 	if cs.busy || cs.retryAtMs > nowMs || l.damage.BlocksCleaning() || l.IsFrozen() {
 		return compaction.Scope{}, dueAtNextRun
 	}
-	facts, err := cs.compactionInputs(cfg, nowMs)
+	facts, err := cs.compactionInputs(cfg, l.env.clock.Expiry(nowMs))
 	if err != nil {
 		if l.Err() == nil && !errors.Is(err, errLogChanged) && !logdir.LacksDescriptors(err) && !l.damage.ScheduleScan(err) {
 			cs.markUncleanable(err)
@@ -299,6 +299,9 @@ func (cs *cleaningState) compactionInputs(c *Config, nowMs int64) (compaction.Fa
 					err = errLogChanged
 				}
 				return f, err
+			}
+			if c.MinCompactionLagMs > 0 {
+				fact.Newest = max(fact.Newest, l.countedArrivalOf(list, i))
 			}
 		}
 		f.Sealed = append(f.Sealed, fact)

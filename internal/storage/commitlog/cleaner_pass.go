@@ -21,7 +21,8 @@ type cleanedLog struct {
 func newCleaning(l *Log, scope compaction.Scope, nowMs int64, buffer int, pace func(int64) error) *cleanedLog {
 	p, c := &cleanedLog{l: l}, l.Config()
 	p.pass = cleaning.Pass{
-		Log: p, Scope: scope, NowMs: nowMs, Buffer: buffer, Pace: pace, Limits: l.Limits(),
+		Log: p, Scope: scope, Buffer: buffer, Pace: pace, Limits: l.Limits(),
+		NowMs: l.env.clock.Expiry(nowMs), StampMs: l.env.clock.Stamp(nowMs), End: l.HighWatermark(),
 		MaxMessageBytes: int64(c.MaxMessageBytes), SegmentBytes: int64(c.SegmentBytes), SegmentIndexBytes: int64(c.SegmentIndexBytes),
 		IndexInterval: int64(c.IndexInterval), DeleteRetentionMs: c.DeleteRetentionMs,
 	}

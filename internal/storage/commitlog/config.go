@@ -7,6 +7,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/record"
 )
@@ -178,6 +179,9 @@ type ManagerConfig struct {
 	// BrokerEpoch returns the epoch to write into the clean shutdown marker. If it is nil, -1 is
 	// written.
 	BrokerEpoch func() int64
+
+	// Clock corrects Now wherever stored data expires. If it is nil, Now is trusted.
+	Clock *clusterclock.Clock
 
 	Now          func() time.Time
 	Log          *logrus.Entry

@@ -6,10 +6,10 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/filecache"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
-	"barnabas/internal/storage/commitlog/internal/producerstate"
 	"barnabas/internal/storage/commitlog/internal/segment"
 	"barnabas/internal/storage/record"
 )
@@ -19,11 +19,14 @@ type environment struct {
 	fs           vfs.FS
 	space        DiskSpace // may be nil
 	now          func() time.Time
+	clock        *clusterclock.Clock // may be nil
 	log          *logrus.Entry
 	files        *filecache.Cache
 	limits       record.Limits // for batches from clients
 	storedLimits record.Limits // for batches that are already in a log
 	expirationMs atomic.Int64  // producer.id.expiration.ms
+
+	ignoresArrivals atomic.Bool // see Manager.CountFromArrival
 
 	// flushSoon flushes sealed segments in the background.
 	flushSoon func(l *Log)
@@ -46,10 +49,11 @@ type environment struct {
 
 func (e *environment) nowMs() int64 { return e.now().UnixMilli() }
 
-// producerExpiry returns the rule by which producers are forgotten now.
-func (e *environment) producerExpiry() producerstate.Expiry {
-	return producerstate.Expiry{NowMs: e.nowMs(), AfterMs: e.expirationMs.Load()}
-}
+// expiryMs returns the time by which stored data expires.
+func (e *environment) expiryMs() int64 { return e.clock.Expiry(e.nowMs()) }
+
+// stampMs returns the time to store with data that expires.
+func (e *environment) stampMs() int64 { return e.clock.Stamp(e.nowMs()) }
 
 // logView is a log as the packages under internal/ see it.
 type logView struct{ *Log }
@@ -62,6 +66,9 @@ func (v logView) Now() time.Time            { return v.env.now() }
 func (v logView) FS() vfs.FS                { return v.env.fs }
 func (v logView) PathOf(name string) string { return v.files.PathOf(name) }
 func (v logView) MayBeCompacted() bool      { return v.mayBeCompacted() }
+
+func (v logView) StampTime() time.Time  { return time.UnixMilli(v.env.stampMs()) }
+func (v logView) ExpiryTime() time.Time { return time.UnixMilli(v.env.expiryMs()) }
 
 func (v logView) RequireSpace(bytes int64) error { return v.env.requireSpace(v.parent, bytes) }
 

@@ -54,7 +54,11 @@ func (m *Manager) ExplainCleanup(q CleanupQuery) (waits []cleanup.Wait) {
 		nowMs: m.env.nowMs(), cleanerOff: cleaner.Threads == 0, cleanerThrottled: compaction.Limits(cleaner.MaxBytesPerSecond),
 		retentionCheck: m.cfg.RetentionCheck, backoff: cleaner.Backoff, uploads: q.UploadInterval,
 	}
+	clockInDoubt := m.env.clock.Expiry(e.nowMs) < e.nowMs
 	add := func(l *Log, policy cleanup.Policy, w cleanup.Wait) {
+		if clockInDoubt && policy == cleanup.Delete && w.Reason == cleanup.Due {
+			w.Reason = cleanup.Clock
+		}
 		w.Topic, w.Partition, w.Policy = l.tp.Topic, l.tp.Partition, policy
 		w.Local, w.OnlyCompacted = l.Config().Tiered, policy == cleanup.Compact && !l.Config().CleanupDelete
 		if w.Overdue || !q.OnlyOverdue {
@@ -119,7 +123,7 @@ func unknownWait(err error) cleanup.Wait {
 
 // segmentAge has the times of a segment by the broker's clock, in ms.
 type segmentAge struct {
-	written int64 // the last append
+	written int64 // the last append, here or at the leader
 	// eligible is since when this process could have removed the segment under the present configs.
 	// For the active segment it is never.
 	eligible int64
@@ -130,7 +134,7 @@ func (l *Log) segmentAges(list []*segment.Segment) []segmentAge {
 	defer l.mu.Unlock()
 	ages := make([]segmentAge, len(list))
 	for i, s := range list {
-		ages[i] = segmentAge{written: s.Modified, eligible: never}
+		ages[i] = segmentAge{written: max(s.Modified, l.arrivalOf(list, i)), eligible: never}
 		if i+1 < len(list) {
 			ages[i].eligible = max(s.Modified, list[i+1].Created, l.configuredMs.Load())
 		}

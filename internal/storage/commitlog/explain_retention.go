@@ -149,15 +149,6 @@ func (e explainer) futureSegments(v retentionView) (w cleanup.Wait, found bool) 
 		waited++
 	}
 	w.Overdue = v.expired(waited, thenMs) > 0
-
-	i := 0 // the first segment whose time is plausible
-	for i < closed && times[i] != v.facts[i].time {
-		i++
-	}
-	followedByExpired := i > 0 && v.facts[i].size > 0 && v.c.pastRetention(times[i], e.nowMs)
-	if followedByExpired && v.list[i].Base <= v.l.HighWatermark() && !v.l.damage.List().Lacks(v.start, v.list[i].Base) {
-		w.Deletable = &cleanup.Range{From: v.start, Before: v.list[i].Base, Written: ages[i-1].written}
-	}
 	return w, !e.isHarmless(w)
 }
 
@@ -177,28 +168,7 @@ func (v retentionView) retentionTimes(n int) ([]int64, error) {
 		if times[i], err = v.l.retentionTime(v.list, i); err != nil {
 			return nil, err
 		}
+		times[i] = max(times[i], v.l.countedArrivalOf(v.list, i))
 	}
 	return times, nil
-}
-
-// leastExpiredAgeMs keeps the delay of a producer's batching and retries from counting as an old
-// timestamp. A retention below it is reported by itself.
-const leastExpiredAgeMs = 60_000
-
-// appendExpiredLocked reports whether the segment is already past retention.ms after the append of
-// the given size.
-func (l *Log) appendExpiredLocked(c *Config, bytes int) bool {
-	list := l.segmentList()
-	s := list[len(list)-1]
-	nowMs := s.Modified // the append has just set it
-	isExpired := func(s *segment.Segment) bool {
-		t, err := s.RetentionTime()
-		return err == nil && nowMs-t > leastExpiredAgeMs && c.pastRetention(t, nowMs)
-	}
-	if !isExpired(s) || l.IsFrozen() {
-		return false
-	}
-	// A late event among current ones may happen to begin a segment.
-	beganSegment := len(list) > 1 && s.Size.Load() == int64(bytes)
-	return !beganSegment || isExpired(list[len(list)-2])
 }

@@ -248,6 +248,7 @@ func TestEachReasonHoldsUntilItsRemedy(t *testing.T) {
 				config = compactingConfig()
 			}
 			x := newExplainedLog(t, config)
+			x.m.CountFromArrival(false) // so that a stage can write expired records
 			x.requireWait(cleanup.Empty, false)
 			c.stage(x)
 			x.requireWait(c.reason, false)
@@ -301,24 +302,24 @@ func TestARecordFromTheFutureIsReportedUntilItsSegmentIsGone(t *testing.T) {
 	closedBytes := x.Size()
 	x.write(0)
 	x.clock.advance(severalChecks)
-	assert.Nil(t, x.requireWait(cleanup.FutureTimestamp, false).Deletable, "the following segment has not expired")
+	x.requireWait(cleanup.FutureTimestamp, false) // the following segment has not expired
 
 	x.clock.advance(24 * time.Hour)
 	x.write(0)
 	want := cleanup.Wait{
 		Topic: tp0.Topic, Policy: cleanup.Delete, Reason: cleanup.FutureTimestamp, Bytes: closedBytes, Overdue: true,
-		Offset: 1, Timestamp: written + 200*dayMs, Until: written + 201*dayMs, Deletable: &cleanup.Range{Before: 4, Written: written},
+		Offset: 1, Timestamp: written + 200*dayMs, Until: written + 201*dayMs,
 	}
 	assert.Equal(t, want, x.requireWait(cleanup.FutureTimestamp, true))
 	x.restart(1)
-	assert.Equal(t, int64(4), x.requireWait(cleanup.FutureTimestamp, true).Deletable.Before)
+	x.requireWait(cleanup.FutureTimestamp, true)
 
 	_, err := x.AdvanceStartOffset(2, "past the record, but within its segment")
 	require.NoError(t, err)
 	require.False(t, x.shrinks())
-	assert.Equal(t, int64(2), x.requireWait(cleanup.FutureTimestamp, true).Deletable.From)
+	x.requireWait(cleanup.FutureTimestamp, true)
 
-	_, err = x.AdvanceStartOffset(want.Deletable.Before, "as advised")
+	_, err = x.AdvanceStartOffset(4, "past the future timestamps")
 	require.NoError(t, err)
 	for range 2 { // the segments below the log start offset, and then the expired one
 		x.requireWait(cleanup.Due, false)
@@ -337,10 +338,8 @@ func TestATimestampThatHasPassedIsReportedWhileItKeepsExpiredSegments(t *testing
 
 	x.clock.advance(3*time.Hour + severalChecks)
 	require.False(t, x.shrinks())
-	deletable := x.requireWait(cleanup.FutureTimestamp, true).Deletable
-	require.NotNil(t, deletable)
-	assert.Equal(t, int64(2), deletable.Before)
-	_, err := x.AdvanceStartOffset(deletable.Before, "as advised")
+	x.requireWait(cleanup.FutureTimestamp, true)
+	_, err := x.AdvanceStartOffset(2, "past the future timestamp")
 	require.NoError(t, err)
 	require.True(t, x.shrinks())
 }
@@ -352,7 +351,7 @@ func TestAProducerThatIsAlwaysAheadIsStillReportedWhenItsFirstTimestampsHavePass
 		x.clock.advance(20 * time.Hour)
 	}
 	require.False(t, x.shrinks())
-	assert.Nil(t, x.requireWait(cleanup.FutureTimestamp, true).Deletable)
+	x.requireWait(cleanup.FutureTimestamp, true)
 }
 
 func TestSegmentsThatWereWrittenUnderASlowClockAreNotFromTheFuture(t *testing.T) {
@@ -408,6 +407,7 @@ func TestAThrottledCleanerIsShownAndNeverWarns(t *testing.T) {
 func TestALongFileDeleteDelayIsShownUntilARestartRemovesTheFiles(t *testing.T) {
 	x := newExplainedLog(t, deletingConfig())
 	x.change(func(c *Config) { c.FileDeleteDelayMs = usualFileDeleteDelayMs })
+	x.m.CountFromArrival(false)
 	x.closeSegment(-2 * dayMs)
 	require.True(t, x.shrinks())
 	x.requireWait(cleanup.Empty, false)
@@ -433,7 +433,7 @@ func TestALogWithOnlyFutureTimestampsShrinksBySize(t *testing.T) {
 	x.closeSegment(200 * dayMs)
 	x.write(200 * dayMs)
 	x.clock.advance(24*time.Hour + severalChecks)
-	assert.Nil(t, x.requireWait(cleanup.FutureTimestamp, true).Deletable)
+	x.requireWait(cleanup.FutureTimestamp, true)
 	x.change(func(c *Config) { c.RetentionBytes = 1 })
 	require.True(t, x.shrinks())
 	x.requireWait(cleanup.FutureTimestamp, false)
@@ -450,30 +450,4 @@ func TestUploadsGetTheirChecksAfterAChangeOfConfigOrARestart(t *testing.T) {
 	assert.Empty(t, x.m.ExplainCleanup(CleanupQuery{OnlyOverdue: true, UploadInterval: severalChecks}))
 	x.restart(1)
 	x.requireWait(cleanup.Upload, false)
-}
-
-func TestWhichAppendsHaveExpiredOnArrival(t *testing.T) {
-	x := newExplainedLog(t, deletingConfig())
-	assert.True(t, x.write(-x.nowMs()).Expired, "timestamp 0")
-	assert.True(t, x.write(-2*dayMs).Expired)
-	assert.False(t, x.write(0).Expired)
-	assert.False(t, x.write(-2*dayMs).Expired, "a late event among current ones")
-	x.closeSegment()
-	assert.False(t, x.write(-2*dayMs).Expired, "a late event that begins a segment")
-	assert.True(t, x.write(-2*dayMs).Expired, "a replay")
-
-	for name, edit := range map[string]func(*Config){
-		"no time limit": func(c *Config) { c.RetentionMs, c.RetentionBytes = -1, 1 },
-		"compacted":     func(c *Config) { c.CleanupDelete, c.CleanupCompact = false, true },
-		"append time":   func(c *Config) { c.LogAppendTime = true },
-		"only local":    func(c *Config) { c.Tiered, c.RetentionMs, c.LocalRetentionMs = true, 9*dayMs, hourMs },
-	} {
-		x := newExplainedLog(t, deletingConfig())
-		x.change(edit)
-		assert.False(t, x.write(-2*dayMs).Expired, name)
-	}
-	x = newExplainedLog(t, deletingConfig())
-	assert.False(t, x.write(record.NoTimestamp-x.nowMs()).Expired, "without a timestamp, the file's time counts")
-	x.change(func(c *Config) { c.RetentionMs = 1 })
-	assert.False(t, x.write(-5000).Expired, "a retry")
 }

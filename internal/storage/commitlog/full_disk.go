@@ -16,8 +16,8 @@ type DiskSpace interface {
 	Full(dir string) bool
 	// Shortfall returns how many bytes must be freed before the owner appends again.
 	Shortfall(dir string) int64
-	// AnyFilling reports whether a directory is expected to be full soon.
-	AnyFilling() bool
+	// Filling reports whether a directory is expected to be full soon. It must not block.
+	Filling(dir string) bool
 	// Fits reports whether a compaction or repair may write size bytes more.
 	Fits(dir string, size int64) bool
 }
@@ -27,26 +27,34 @@ func (e *environment) isFull(d *logDir) bool {
 	return d.Full() || e.space != nil && e.space.Full(d.Path)
 }
 
-// freeSpace applies retention if a directory is full, and trims its quarantine if nothing else is
+// lacksSpace reports whether a directory is full, or is expected to be full soon.
+func (e *environment) lacksSpace(d *logDir) bool {
+	return e.isFull(d) || e.space != nil && e.space.Filling(d.Path)
+}
+
+// freeSpace applies retention if a directory lacks space, and trims its quarantine if nothing else is
 // left to delete. removeDue deletes the segments in its next run, which leaves reads time to end.
 func (s dirSet) freeSpace(now time.Time) {
 	var full []*logDir
+	anyLacksSpace := false
 	for _, managed := range s.dirs {
 		d := managed.instance.Load()
-		was := d.freeing
+		was, lacked := d.freeing, d.lackedSpace
+		d.lackedSpace = s.m.env.lacksSpace(d)
+		anyLacksSpace = anyLacksSpace || d.lackedSpace
 		if d.freeing = s.m.env.isFull(d); d.freeing {
 			full = append(full, d)
 		}
-		if d.freeing && !was {
+		if d.freeing && !was || d.lackedSpace && !lacked {
 			for _, l := range s.m.logsIn(d) {
-				l.queueForAllTasks() // their active segments may be deletable now
+				l.queueForAllTasks() // their active segments and late records may be deletable now
 			}
 		}
 	}
 	if len(full) > 0 {
 		s.applyRetention(now)
 		s.m.env.files.Sweep() // an open file that was deleted by hand still takes its space
-	} else if s.m.env.space != nil && s.m.env.space.AnyFilling() {
+	} else if anyLacksSpace {
 		s.applyRetention(now) // a lowered retention must not wait for the next check
 	}
 	for _, d := range full {

@@ -17,7 +17,7 @@ type fullDirs map[string]bool
 
 func (f fullDirs) Full(dir string) bool          { return f[dir] }
 func (f fullDirs) Shortfall(string) int64        { return 1 }
-func (f fullDirs) AnyFilling() bool              { return false }
+func (f fullDirs) Filling(string) bool           { return false }
 func (f fullDirs) Fits(dir string, _ int64) bool { return !f[dir] }
 
 func TestH46AFullDirectoryFreesSpaceWithoutDelay(t *testing.T) {

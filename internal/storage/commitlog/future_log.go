@@ -66,7 +66,7 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 		if err != nil {
 			return 0, current.readError(err)
 		}
-		info, err := l.AppendAsFollower(data)
+		info, err := l.AppendCopy(data, r.ArrivedMs())
 		if err != nil {
 			return 0, err
 		}

@@ -370,6 +370,7 @@ func TestRetentionSkipsAFutureLogUntilItIsPromoted(t *testing.T) {
 	m := openManager(t, vfstest.NewCrashFS(), smallConfig(), clk, "/a", "/b")
 	l := m.log()
 	produce(t, l, batchSpec{ts: 1})
+	clk.advance(month)
 	next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	copyTo(t, next, l)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -155,7 +154,7 @@ func TestDeletingManySegmentsHoldsTheLockForFewAtATime(t *testing.T) {
 				perHold[l.Segments()]++
 			}
 		}
-		e, err := l.expire(l.env.nowMs() + time.Hour.Milliseconds())
+		e, err := l.expire(l.env.nowMs() + month.Milliseconds())
 		require.NoError(t, err)
 		bytes := bytesAllocatedBy(func() { require.NoError(t, l.deleteExpired(e)) })
 		assert.Equal(t, 1, l.Segments())

@@ -103,7 +103,7 @@ func (s *keptLogs) take(match func(*KeptLog) bool) (taken []*KeptLog) {
 // Kept returns the kept logs of the directories that are online, except those that the next sweep
 // deletes for their space.
 func (m *Manager) Kept() (all []KeptLog) {
-	inTheWay := m.keptInTheWay(m.env.nowMs())
+	inTheWay := m.keptInTheWay(m.env.expiryMs())
 	m.kept.take(func(k *KeptLog) bool {
 		if !inTheWay[k] && k.parent.Err() == nil {
 			all = append(all, *k)
@@ -133,7 +133,7 @@ func (m *Manager) Keep(tp topicref.TopicPartition, deletion, keepMs int64, sound
 		return err
 	}
 	k := l.describeForKeeping(sound)
-	k.Name, k.Deletion, k.UntilMs = name, deletion, millis.After(m.env.nowMs(), keepMs)
+	k.Name, k.Deletion, k.UntilMs = name, deletion, millis.After(m.env.stampMs(), keepMs)
 	if err := m.writeKept(l.Dir(), k); err != nil {
 		l.warnf("Cannot keep the log of the deleted topic: %v", err)
 		return m.closeAndRename(l, fileformat.DeletedDir)
@@ -147,7 +147,7 @@ func (m *Manager) Keep(tp topicref.TopicPartition, deletion, keepMs int64, sound
 func (l *Log) describeForKeeping(sound bool) *KeptLog {
 	return &KeptLog{
 		Version: keptVersion, Topic: l.tp.Topic, TopicID: l.TopicID(), Partition: l.tp.Partition,
-		SinceMs: l.env.nowMs(), Bytes: l.Size(), Sound: sound, Dir: l.parent.Path, parent: l.parent,
+		SinceMs: l.env.stampMs(), Bytes: l.Size(), Sound: sound, Dir: l.parent.Path, parent: l.parent,
 		Start: l.StartOffset(), End: l.EndOffset(), HighWatermark: l.HighWatermark(),
 		RecoveryPoint: l.recoveryPointToCheckpoint(), Cleaned: l.cleanerCheckpoint.Load(),
 	}
@@ -215,9 +215,10 @@ func (m *Manager) removeKept(k *KeptLog) error {
 
 // sweepKept deletes the kept logs whose time is over or whose space is needed, and syncs new ones.
 func (m *Manager) sweepKept(now time.Time) {
-	inTheWay := m.keptInTheWay(now.UnixMilli())
+	expiryMs := m.env.clock.Expiry(now.UnixMilli())
+	inTheWay := m.keptInTheWay(expiryMs)
 	var unsynced []string
-	expired := m.kept.take(func(k *KeptLog) bool { return k.UntilMs <= now.UnixMilli() })
+	expired := m.kept.take(func(k *KeptLog) bool { return k.UntilMs <= expiryMs })
 	evicted := m.kept.take(func(k *KeptLog) bool {
 		if inTheWay[k] {
 			return true

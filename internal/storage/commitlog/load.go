@@ -85,6 +85,12 @@ func (ld *loader) load() error {
 	if err := ld.openSegments(plan); err != nil {
 		return err
 	}
+	if plan.HasArrivals {
+		if err := ld.loadArrivals(); err != nil {
+			return err
+		}
+		defer ld.closeLastArrival()
+	}
 	if err := ld.loadTopicID(); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/storage/commitlog/internal/arrival"
 	"barnabas/internal/storage/commitlog/internal/damage"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/invariants"
@@ -63,6 +64,7 @@ type Log struct {
 	txnCheck      txnCheck
 	recent        atomic.Pointer[recentAppends]
 	producerUsage producerUsage
+	arrivals      atomic.Pointer[arrival.List] // nil until a batch is late
 
 	// The parts of a log with jobs of their own.
 	ledger     ledger.Ledger

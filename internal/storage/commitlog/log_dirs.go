@@ -27,6 +27,7 @@ type logDir struct {
 	taskQueues  taskQueues
 	quarantines quarantine.Set
 	freeing     bool // freeSpace has seen the directory full; used only by the scheduler
+	lackedSpace bool // likewise for lacksSpace
 
 	kafkaRan             atomic.Bool // Kafka has loaded a log since Barnabas last did
 	rolledSegmentFlushed atomic.Bool // a rolled segment was flushed since the last recovery point checkpoint

@@ -147,7 +147,7 @@ func load(cfg ManagerConfig) (*Manager, error) {
 	m.logsChangedLocked()
 	m.mu.prefer = map[topicref.TopicPartition]string{}
 	m.env = &environment{
-		fs: cfg.FS, space: cfg.DiskSpace, now: cfg.Now, log: cfg.Log, files: files,
+		fs: cfg.FS, space: cfg.DiskSpace, now: cfg.Now, clock: cfg.Clock, log: cfg.Log, files: files,
 		limits: record.Limits{MaxDecompressed: cfg.MaxDecompressed}, storedLimits: storedLimits(cfg.MaxDecompressed),
 		flushSoon: m.flushSoon, removeLater: m.removeFilesLater, checkpointFlushed: m.checkpointFlushed,
 		ensureCheckpointed: m.ensureCheckpointed, checkpointLowered: m.checkpointLowered,

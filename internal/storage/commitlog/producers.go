@@ -98,7 +98,17 @@ func (l *Log) VerifyTransaction(producerID int64, sequence int32, epoch int16) *
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer l.queueForAllTasks()
-	return (*VerificationGuard)(l.mu.producers.Verify(producerID, sequence, epoch, l.env.nowMs()))
+	return (*VerificationGuard)(l.mu.producers.Verify(producerID, sequence, epoch, l.env.stampMs()))
+}
+
+// producerExpiry returns the rule by which producers are forgotten while their state is loaded. Until
+// the clock is confirmed, the log's last change stands in for the time.
+func (l *Log) producerExpiry() producerstate.Expiry {
+	x := producerstate.Expiry{NowMs: l.env.expiryMs(), AfterMs: l.env.expirationMs.Load(), Arrivals: l.arrivals.Load()}
+	if l.env.clock.Waiting() {
+		x.NowMs, x.InDoubt = min(l.env.nowMs(), l.active().Modified), true
+	}
+	return x
 }
 
 // expireProducers removes the producers that have been idle for too long, and returns when the next
@@ -107,7 +117,7 @@ func (l *Log) expireProducers(nowMs int64) (dueMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := l.mu.producers.Len()
-	dueMs = l.mu.producers.Expire(producerstate.Expiry{NowMs: nowMs, AfterMs: l.env.expirationMs.Load()})
+	dueMs = l.mu.producers.Expire(producerstate.Expiry{NowMs: nowMs, AfterMs: l.env.expirationMs.Load(), Arrivals: l.arrivals.Load()})
 	l.publishProducerUsageLocked()
 	if l.mu.producers.Len() < before {
 		l.queueForAllTasks() // with a smaller snapshot, a resume point may be due
@@ -144,11 +154,11 @@ func (l *Log) reloadProducersLocked(end int64, lastEpoch int32) error {
 // forgets sequence numbers.
 func (l *Log) loadProducersLocked(end int64) error {
 	p := &l.mu.producers
-	p.Reset(l.segmentList()[0].Base, l.env.producerExpiry())
+	p.Reset(l.segmentList()[0].Base, l.producerExpiry())
 	l.tier.snapshotSeen.Store(0) // LacksFirstSnapshot must notice if the state is rebuilt without it
 	for len(l.mu.snapshots) > 0 {
 		newest := l.mu.snapshots[len(l.mu.snapshots)-1]
-		err := segment.LoadSnapshot(l.env.fs, l.Dir(), newest, p, l.env.producerExpiry())
+		err := segment.LoadSnapshot(l.env.fs, l.Dir(), newest, p, l.producerExpiry())
 		if err == nil {
 			break
 		}

@@ -29,7 +29,7 @@ func (s dirSet) sweepQuarantines(now time.Time) {
 		if d.Err() != nil && !d.Full() {
 			continue
 		}
-		d.quarantines.Sweep(s.m.cfg.FS, d.Path, s.m.cfg.QuarantineBytes, now)
+		d.quarantines.Sweep(s.m.cfg.FS, d.Path, s.m.cfg.QuarantineBytes, time.UnixMilli(s.m.env.clock.Expiry(now.UnixMilli())))
 	}
 }
 

@@ -45,7 +45,7 @@ func (ld *loader) resumeAt(s *segment.Segment, w *segmentWalk, offset int64) err
 		return err
 	}
 	resumed := *w
-	if err := segment.LoadSnapshot(l.env.fs, l.Dir(), offset, &resumed.producers, l.env.producerExpiry()); err != nil {
+	if err := segment.LoadSnapshot(l.env.fs, l.Dir(), offset, &resumed.producers, l.producerExpiry()); err != nil {
 		return err
 	}
 	resumed.from = offset

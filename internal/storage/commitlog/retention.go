@@ -14,8 +14,7 @@ import (
 type segmentRetentionInfo struct {
 	next int64 // base offset of the segment after it, the log's end for the last one
 	size int64
-	// Timestamp of the newest record in ms, or the file's modification time if records have no
-	// timestamps.
+	// The time in ms from which retention counts; see expiryTime.
 	time int64
 	last bool
 }
@@ -124,6 +123,9 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	if err := l.Err(); err != nil {
 		return expiry{}, err
 	}
+	if err := l.lowerArrivalsLocked(); err != nil {
+		return expiry{}, err
+	}
 	list := l.segmentList()
 	facts, c, err := retentionFactsLocked(l, list, nowMs)
 	if err != nil {
@@ -157,6 +159,7 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 		}
 	}
 	below := l.segmentList()[n].Base
+	l.warnOfEarlyExpiry(below, nowMs)
 	if _, err := l.advanceStartLocked(below); err != nil {
 		return expiry{}, errors.Join(gap, err)
 	}
@@ -195,13 +198,13 @@ func (l *Log) retentionDue() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c, list := l.Config().localRetention(), l.segmentList()
-	if l.IsFrozen() {
+	if l.IsFrozen() || l.hasFutureArrival() {
 		return dueAtNextRun
 	}
 	if !c.CleanupDelete || c.RetentionMs < 0 || l.IsFuture() || len(list) == 1 && list[0].Size.Load() == 0 {
 		return never
 	}
-	t, err := l.tier.expiryTime(list, 0, l.env.nowMs())
+	t, err := l.tier.expiryTime(list, 0, l.env.expiryMs())
 	if err != nil {
 		return dueAtNextRun
 	}

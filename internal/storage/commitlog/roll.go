@@ -27,6 +27,7 @@ type rollInputs struct {
 	appended     int64 // size of the append, in bytes
 	maxTime      int64 // largest timestamp of the append
 	lastOffset   int64
+	lateFor      int64 // if the append is late (arrivals.go), the segment's age in ms
 }
 
 func rollInputsOf(s *segment.Segment, entries []segment.AppendEntry, bytes, nowMs int64) (rollInputs, error) {
@@ -48,9 +49,9 @@ func rollInputsOf(s *segment.Segment, entries []segment.AppendEntry, bytes, nowM
 
 // shouldRoll reports whether to roll. segment.ms is measured in record timestamps, from the
 // segment's first batch to this append. So a follower that catches up rolls where the leader did,
-// and a jump of the system clock causes no roll (BR-050). Only for records without timestamps does
-// the segment's age count. An empty segment is rolled only if an offset would overflow relative to
-// its base (BR-074).
+// and a jump of the system clock causes no roll (BR-050). The segment's age counts only for records
+// without timestamps and for late ones, whose timestamps may hardly advance. An empty segment is
+// rolled only if an offset would overflow relative to its base (BR-074).
 func (f rollInputs) shouldRoll(c *Config, jitterMs int64) bool {
 	if f.lastOffset-f.base > math.MaxInt32 {
 		return true
@@ -60,7 +61,7 @@ func (f rollInputs) shouldRoll(c *Config, jitterMs int64) bool {
 	}
 	waited := f.now - f.created
 	if f.firstTime >= 0 {
-		waited = f.maxTime - f.firstTime
+		waited = max(f.maxTime-f.firstTime, f.lateFor)
 	}
 	return f.size > int64(c.SegmentBytes)-f.appended ||
 		waited > c.maxSegmentMs()-jitterMs ||

@@ -205,7 +205,8 @@ func (m *Manager) eachLog(do func(l *Log)) {
 	}
 }
 
-// applyRetention deletes the segments that are past retention or below the log start offset.
+// applyRetention deletes the segments that are past retention or below the log start offset. It also
+// rolls the segments that max.compaction.lag.ms wants compacted.
 func (s dirSet) applyRetention(now time.Time) {
 	report := func(l *Log, err error) {
 		if err != nil {
@@ -213,15 +214,18 @@ func (s dirSet) applyRetention(now time.Time) {
 		}
 	}
 	var deletions []func()
-	s.runTask(retentionTask, now.UnixMilli(), func(l *Log) int64 {
-		e, err := l.expire(now.UnixMilli())
+	nowMs := s.m.env.clock.Expiry(now.UnixMilli())
+	s.runTask(retentionTask, nowMs, func(l *Log) int64 {
+		rollDue, err := l.rollIfOverdue(nowMs)
+		report(l, err)
+		e, err := l.expire(nowMs)
 		if e.below > 0 {
 			deletions = append(deletions, func() { report(l, l.deleteExpired(e)) })
 		}
 		if report(l, err); err != nil || e.below > 0 {
 			return dueAtNextRun
 		}
-		return l.retentionDue()
+		return min(rollDue, l.retentionDue())
 	})
 	if len(deletions) > 0 {
 		s.checkpointStartOffsets() // once for all logs
@@ -250,12 +254,13 @@ func (s dirSet) syncLedgers() {
 }
 
 func (s dirSet) expireProducers(now time.Time) {
-	s.runTask(producerTask, now.UnixMilli(), func(l *Log) int64 { return l.expireProducers(now.UnixMilli()) })
+	nowMs := s.m.env.clock.Expiry(now.UnixMilli())
+	s.runTask(producerTask, nowMs, func(l *Log) int64 { return l.expireProducers(nowMs) })
 }
 
 func (s dirSet) applyLoweredExpiration(now time.Time) {
 	for _, d := range s.dirs {
-		if d.expirationLowered.Swap(false) {
+		if !s.m.env.clock.Waiting() && d.expirationLowered.Swap(false) {
 			dirSet{s.m, []*managedDir{d}}.expireProducers(now)
 		}
 	}

@@ -97,6 +97,7 @@ type SealedSegment struct {
 	Size       int64
 	// The largest timestamp in ms, or the file's modification time if the records have none.
 	MaxTimestamp int64
+	ArrivedMs    int64 // the latest arrival of a late batch, or 0
 }
 
 // TierFacts is a consistent snapshot of a log, for the decisions of tiered storage.
@@ -116,6 +117,9 @@ type TierFacts struct {
 	Sealed []SealedSegment
 	Active SealedSegment // the active segment so far; its Next is End
 
+	// IgnoresArrivals is set if retention.ms counts from timestamps only.
+	IgnoresArrivals bool
+
 	log         *Log
 	truncations int64
 }
@@ -131,11 +135,13 @@ func (l *Log) TierFacts() TierFacts {
 	if l.IsFrozen() {
 		f.LastStable = f.Start // nothing is uploaded
 	}
-	f.Active = describeSegment(l.active(), l.active().Base, f.End)
+	// Only without uploads does retention.ms decide what stays on this disk.
+	f.IgnoresArrivals = l.env.ignoresArrivals.Load() || l.Config().CopyDisabled && l.env.lacksSpace(l.parent)
+	f.Active = l.describeSegment(l.active(), l.active().Base, f.End)
 	if len(l.damage.List().Ranges) > 0 {
 		f.Expired = f.End // A remote copy may replace a damaged segment.
-	} else if facts, c, err := retentionFactsLocked(l, list, l.env.nowMs()); err == nil {
-		if n, _ := countDeletable(facts, &c, f.Start, f.HighWatermark, l.env.nowMs()); n > 0 {
+	} else if facts, c, err := retentionFactsLocked(l, list, l.env.expiryMs()); err == nil {
+		if n, _ := countDeletable(facts, &c, f.Start, f.HighWatermark, l.env.expiryMs()); n > 0 {
 			f.Expired = facts[n-1].next
 		}
 	}
@@ -146,19 +152,19 @@ func (l *Log) TierFacts() TierFacts {
 	f.Stored = max(f.Start, list[first].Base)
 	for i, s := range list[:len(list)-1] {
 		if s.Size.Load() > 0 {
-			f.Sealed = append(f.Sealed, describeSegment(s, base, list[i+1].Base))
+			f.Sealed = append(f.Sealed, l.describeSegment(s, base, list[i+1].Base))
 			base = list[i+1].Base
 		}
 	}
 	return f
 }
 
-func describeSegment(s *segment.Segment, base, next int64) SealedSegment {
+func (l *Log) describeSegment(s *segment.Segment, base, next int64) SealedSegment {
 	newest, err := s.RetentionTime()
 	if err != nil {
 		newest = s.Modified // OpenUpload reports the error
 	}
-	return SealedSegment{Base: base, Next: next, Size: s.Size.Load(), MaxTimestamp: newest}
+	return SealedSegment{Base: base, Next: next, Size: s.Size.Load(), MaxTimestamp: newest, ArrivedMs: l.arrivals.Load().Latest(base, next)}
 }
 
 // describesLocked reports whether f was taken from this log, with no truncation since.
@@ -296,11 +302,15 @@ func (c Config) localRetention() Config {
 	return c
 }
 
-// expiryTime returns the timestamp from which the i'th segment's time on this disk counts. As in
-// KAFKA-20609, a record from the future does not keep the segments of a tiered log local.
+// expiryTime returns the time from which the i'th segment's time on this disk counts: its timestamp,
+// or its arrival if that is later. The local retention of a tiered log deletes no record, so there the
+// arrival does not count, and as in KAFKA-20609 a record from the future keeps no segment local.
 func (lt *localTier) expiryTime(list []*segment.Segment, i int, nowMs int64) (int64, error) {
 	t, err := lt.l.retentionTime(list, i)
-	if t > nowMs && lt.l.Config().Tiered {
+	switch {
+	case !lt.l.Config().Tiered:
+		t = max(t, lt.l.countedArrivalOf(list, i))
+	case t > nowMs:
 		t = list[i].Modified
 	}
 	return t, err

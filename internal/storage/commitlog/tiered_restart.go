@@ -73,7 +73,7 @@ func (l *Log) RestartFromRemote(next, start int64, epochCheckpoint, producerSnap
 		return fmt.Errorf("the remote leader epoch checkpoint of %s at offset %d: %w", l.tp, next, err)
 	}
 	var producers producerstate.State
-	if err := producers.Load(producerstate.InMemory(producerSnapshot), next, l.env.producerExpiry()); err != nil {
+	if err := producers.Load(producerstate.InMemory(producerSnapshot), next, producerstate.KeepAll); err != nil {
 		return fmt.Errorf("the remote producer snapshot of %s at offset %d: %w", l.tp, next, err)
 	}
 	if err := l.TruncateFullyAndStartAt(start, noOffset); err != nil || next <= start {
@@ -88,6 +88,11 @@ func (l *Log) RestartFromRemote(next, start int64, epochCheckpoint, producerSnap
 	defer l.mu.Unlock()
 	if l.Err() != nil || l.EndOffset() != start {
 		return errors.Join(l.Err(), errLogChanged)
+	}
+	if producers.Len() > 0 {
+		if err := l.presumeRemoteArrivalsLocked(next); err != nil {
+			return l.parent.Fail(err)
+		}
 	}
 	epochs, _ = epochs.TruncateEnd(next)
 	epochs, _ = epochs.TruncateStart(start)

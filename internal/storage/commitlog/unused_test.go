@@ -44,7 +44,7 @@ func TestALogHasNoSegmentFilesBeforeItsFirstAppend(t *testing.T) {
 		require.Equal(t, id, l.TopicID())
 		require.Equal(t, Recovery{Ran: !clean}, l.Recovery(), "a leader must learn that it crashed")
 	}
-	produce(t, l, batchSpec{count: 2, ts: 1})
+	produce(t, l, batchSpec{count: 2, ts: clk.now().UnixMilli()})
 	require.ElementsMatch(t, []string{
 		"ledger", ".ledger.deleted", ".ledger.tmp",
 		fileformat.FileName(0, fileformat.IndexSuffix), fileformat.FileName(0, fileformat.LogSuffix),

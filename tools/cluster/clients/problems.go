@@ -26,7 +26,6 @@ const (
 	RecordsTooLarge   Rule = "client_records_too_large"
 	RecordsRefused    Rule = "client_records_refused"
 	WrongTimestamps   Rule = "client_timestamps_wrong"
-	RecordsExpire     Rule = "client_records_expire"
 	UnknownTopic      Rule = "client_unknown_topic"
 	CannotCreateTopic Rule = "client_cannot_create_topic"
 	OutOfRange        Rule = "client_offset_out_of_range"

@@ -39,9 +39,7 @@ var causes = map[extension.Cause]struct {
 	extension.FutureTimestamps: {WrongTimestamps, atOnce, "writes timestamps more than a year ahead to topic {name}, such as {value}: " +
 		"they may be in microseconds or nanoseconds, and retention.ms does not delete the records before then", ""},
 	extension.SecondTimestamps: {WrongTimestamps, atOnce, "writes timestamps in seconds to topic {name}, such as {value}: " +
-		"they mean January 1970, so retention.ms deletes the records within minutes", ""},
-	extension.ExpiredRecords: {RecordsExpire, atOnce, "writes records to topic {name} whose timestamps, such as {value}, are already older than retention.ms, " +
-		"so they can be deleted at the next retention check", ""},
+		"they mean January 1970, so a lookup by time does not find the records, and Kafka deletes them within minutes", ""},
 	extension.UnknownTopic: {UnknownTopic, constant, "keeps asking for topic {name}, which does not exist (UNKNOWN_TOPIC_OR_PARTITION)", ""},
 	extension.InvalidTopic: {UnknownTopic, atOnce, "asks for topic '{name}', whose name is invalid or collides with another (INVALID_TOPIC_EXCEPTION)",
 		"correct the name in the client: it may have up to 249 ASCII letters, digits, '.', '_' and '-', and must differ from other names in more than '.' and '_'"},
@@ -142,7 +140,7 @@ func findRefusals(family []*Client) {
 // lastSuccess is a family's last write to a topic that refused records, or else its last request.
 func lastSuccess(family []*Client, r *extension.Refusal) Age {
 	last := extension.Never
-	aboutRecords := slices.Contains([]Rule{RecordsTooLarge, RecordsRefused, WrongTimestamps, RecordsExpire}, causes[r.Cause].rule) && !r.Hidden
+	aboutRecords := slices.Contains([]Rule{RecordsTooLarge, RecordsRefused, WrongTimestamps}, causes[r.Cause].rule) && !r.Hidden
 	for _, c := range family {
 		if !aboutRecords {
 			last = last.Newer(c.lastWork())

@@ -399,8 +399,7 @@ var Table = []Section{
 			"save the groups' offsets before the brokers restart, and set them again afterwards"),
 		rule("broker_clock_wrong", Warning, Soon, "A broker's clock differs by more than 2 minutes from at least two clocks that agree, and fewer agree with the broker. "+
 			"The other clocks are those of the brokers, of the machine that runs doctor, and of a producer.",
-			"correct the clock of the broker's host, and keep it synchronized. If the broker has set timestamps meanwhile, "+
-				"raise the retention of those topics first: records with too old timestamps expire once the clock is right"),
+			"correct the clock of the broker's host, and keep it synchronized"),
 		rule("retention_paused", Warning, Soon, "A topic still has the overrides with which `barnabas recover` or `barnabas backup restore` pauses retention and compaction.",
 			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery or the restore printed. "+
 				"For a topic that should keep all records, delete its override of unclean.leader.election.enable"),

@@ -8,9 +8,6 @@ var applicationRules = []Rule{
 		"correct the producer, or the topic's config that the error refers to; retries do not help"),
 	rule("client_timestamps_wrong", Warning, Soon, "A producer's timestamps are more than a year ahead, or in seconds.",
 		"make the producer send milliseconds since 1970, and check its clock"),
-	rule("client_records_expire", Warning, Now, "A producer's records are in a segment that is already past `retention.ms`, and more than a minute old, when they are appended. "+
-		"A late event among current ones is not reported.",
-		"make the producer set current timestamps, or raise the topic's retention.ms above the age of the events that it replays"),
 	rule("client_unknown_topic", Warning, Now, "A client has kept asking for a missing topic for 10 s, or asks for an invalid name. A topic that was deleted while the client ran is not reported.",
 		"correct the name in the client, or create the topic"),
 	rule("client_cannot_create_topic", Warning, Now, "A new topic's replication factor exceeds the number of brokers, counting those that are down.",

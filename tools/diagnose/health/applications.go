@@ -37,9 +37,6 @@ func (d doctor) settled(r *extension.Refusal) bool {
 		return exists || r.Value <= int64(expectedBrokers(d.s))
 	case extension.TooLarge:
 		return !exists || r.Value <= numericTopicConfig(t, "max.message.bytes")
-	case extension.ExpiredRecords:
-		retention, ageMs := numericTopicConfig(t, "retention.ms"), d.s.Taken.UnixMilli()-r.Value
-		return !exists || t.Settings != nil && (!hasDeletePolicy(t) || retention < 0 || retention > ageMs && len(d.doubtedClocks) == 0)
 	case extension.NoKey:
 		return !exists || t.Settings["cleanup.policy"] == "delete"
 	}
@@ -66,7 +63,7 @@ func (d doctor) refusalRemedy(f *finding.Finding, r extension.Refusal) {
 			change = append(change, "--config", fmt.Sprint("segment.bytes=", limit))
 		}
 		f.Commands = []string{d.alterTopic(r.Name, change...)}
-	case extension.FutureTimestamps, extension.SecondTimestamps, extension.ExpiredRecords:
+	case extension.FutureTimestamps, extension.SecondTimestamps:
 		d.timestampRemedy(f, r)
 	case extension.UnknownTopic:
 		var names []string

@@ -16,7 +16,7 @@ import (
 // producerClock returns the offset of a producer's clock from the tool's, if a broker has compared the
 // refusal's timestamp with its own clock.
 func producerClock(s *cluster.Snapshot, r extension.Refusal) (time.Duration, bool) {
-	if r.Cause != extension.FutureTimestamps && r.Cause != extension.ExpiredRecords {
+	if r.Cause != extension.FutureTimestamps {
 		return 0, false
 	}
 	return time.UnixMilli(r.Value).Sub(s.Clients.Taken.Add(-r.Last.Duration())), true
@@ -54,7 +54,7 @@ func (d doctor) wrongClocks() (found []finding.Finding) {
 		if !v.Wrong {
 			continue
 		}
-		direction, effect := "ahead of", "deletes records too early"
+		direction, effect := "ahead of", "sets timestamps in the future, and deletes records too early unless other brokers outvote its clock"
 		if v.Ahead < 0 {
 			direction, effect = "behind", "keeps records for too long, and the timestamps that it sets are too old"
 		}
@@ -83,15 +83,14 @@ func (d doctor) blamesBrokerClock(r *extension.Refusal) bool {
 	return false
 }
 
-// timestampRemedy lets the brokers set a topic's timestamps, unless their clocks may be wrong: retention
-// would delete those records once the clock is corrected.
+// timestampRemedy lets the brokers set a topic's timestamps, unless their clocks may be wrong.
 func (d doctor) timestampRemedy(f *finding.Finding, r extension.Refusal) {
 	doubted := slices.Sorted(maps.Keys(d.doubtedClocks))
 	producer, known := producerClock(d.s, r)
 	switch {
 	case len(doubted) > 0:
 		f.Advice = fmt.Sprintf("first check the clock of %s, which differs from other clocks. If it is right, %s", phrase.Brokers(doubted), f.Advice)
-	case known && r.Cause == extension.FutureTimestamps && clocks.Agree(producer, 0):
+	case known && clocks.Agree(producer, 0):
 		f.Advice = "check the clocks of the topic's leaders: the producer's timestamps agree with this machine's clock"
 	default:
 		f.Advice += ". Or let the broker set the timestamps; records that are already written keep theirs"

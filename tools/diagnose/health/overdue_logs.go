@@ -5,12 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"barnabas/internal/base/phrase"
-	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/cleanup"
-	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/oldestdata"
@@ -28,7 +25,7 @@ func (p overduePartition) name() plan.Partition {
 	return plan.Partition{Topic: p.Topic, ID: p.Partition}
 }
 
-// overduePartitions returns the largest first. Deletable is set only where deleting is safe to advise.
+// overduePartitions returns the largest first.
 func (d doctor) overduePartitions() (list []overduePartition) {
 	type key struct {
 		plan.Partition
@@ -43,22 +40,11 @@ func (d doctor) overduePartitions() (list []overduePartition) {
 				at[k], list = len(list), append(list, overduePartition{Wait: w})
 			}
 			p := &list[at[k]]
-			// Replicas can roll at different offsets, and only the highest frees them all.
-			deletable := p.Deletable
-			if w.Deletable != nil && (deletable == nil || w.Deletable.Before > deletable.Before) {
-				deletable = w.Deletable
-			}
 			if w.Bytes > p.Bytes {
 				p.Wait = w
 			}
-			p.Deletable, p.brokers = deletable, append(p.brokers, id)
+			p.brokers = append(p.brokers, id)
 			p.clockInDoubt = p.clockInDoubt || d.doubtedClocks[id].InDoubt
-		}
-	}
-	mirrored := mirrorstate.ByTopic(d.s.Mirrors)
-	for i, p := range list {
-		if p.clockInDoubt || mirrored[p.Topic] != nil || topicref.OfBrokers(p.Topic) {
-			list[i].Deletable = nil
 		}
 	}
 	slices.SortStableFunc(list, func(a, b overduePartition) int { return cmp.Compare(b.Bytes, a.Bytes) })
@@ -70,15 +56,15 @@ func (d doctor) overdueLogs() (found []finding.Finding) {
 	type remedy struct {
 		cleanup.Policy
 		cleanup.Reason
-		topic            string // if the remedy is about one topic
-		deletes, doubted bool
+		topic   string // if the remedy is about one topic
+		doubted bool
 	}
 	var order []remedy
 	byRemedy := map[remedy][]overduePartition{}
 	for _, p := range d.overduePartitions() {
 		r := remedy{Policy: p.Policy, Reason: p.Reason}
 		if p.Reason == cleanup.FutureTimestamp {
-			r.topic, r.deletes, r.doubted = p.Topic, p.Deletable != nil, p.clockInDoubt
+			r.topic, r.doubted = p.Topic, p.clockInDoubt
 		}
 		if byRemedy[r] == nil {
 			order = append(order, r)
@@ -97,11 +83,6 @@ func (d doctor) overdueFinding(list []overduePartition) finding.Finding {
 	var brokers []int32
 	for _, p := range list {
 		text := fmt.Sprintf("%v (%s on %s)", p.name(), cluster.ByteCount(p.Bytes), phrase.Brokers(p.brokers))
-		if r := p.Deletable; r != nil {
-			text = fmt.Sprintf("%s; its command deletes offsets %d to %d)", strings.TrimSuffix(text, ")"), r.From, r.Before-1)
-			f.Commands = append(f.Commands, d.commandWithOperands("topic delete-records",
-				[]string{"--before-offset", fmt.Sprint(r.Before)}, fmt.Sprint(p.Topic, ":", p.Partition)))
-		}
 		f.Add(text, subjectOf(p.name()))
 		brokers = append(brokers, p.brokers...)
 	}
@@ -143,16 +124,11 @@ func overdueAdvice(p overduePartition, brokers string) string {
 
 func futureTimestampAdvice(p overduePartition, brokers string) string {
 	const preventIt = ". Correct the producer's timestamps; message.timestamp.after.max.ms makes the topic refuse such records"
-	switch r := p.Deletable; {
+	switch {
 	case p.clockInDoubt:
 		return "first check the clock of " + brokers + ": one differs from other clocks, so the timestamp may be right"
 	case p.Policy == cleanup.Compact:
 		return "set the topic's min.compaction.lag.ms to 0 until the log has been compacted, which also compacts its recent closed segments" + preventIt
-	case r != nil:
-		return fmt.Sprintf("delete the records up to the end of that segment, since a lower offset frees nothing. In %v, that deletes offsets %d to %d "+
-			"whatever their timestamps are. The last of them was written at %s, and the segment after them has expired; retention then goes on by itself",
-			p.name(), r.From, r.Before-1, oldestdata.Time(r.Written)) + preventIt
 	}
-	return "set the topic's retention.bytes, which deletes the oldest segments whatever their timestamps are. " +
-		"Or run doctor again when the following segment has expired, for a command that deletes less" + preventIt
+	return "set the topic's retention.bytes, which deletes the oldest segments whatever their timestamps are" + preventIt
 }

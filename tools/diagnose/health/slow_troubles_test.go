@@ -15,39 +15,26 @@ import (
 	"barnabas/tools/diagnose/finding"
 )
 
-func blockedByTheFuture(topic string, before ...int64) *cluster.Snapshot {
+func blockedByTheFuture(topic string) *cluster.Snapshot {
 	s := healthyCluster()
-	s.Overdue = map[int32][]cleanup.Wait{}
-	for i, offset := range before {
-		w := cleanup.Wait{Topic: topic, Policy: cleanup.Delete, Reason: cleanup.FutureTimestamp, Bytes: 5000, Overdue: true}
-		if offset > 0 {
-			w.Deletable = &cleanup.Range{From: 3, Before: offset}
-		}
-		s.Overdue[int32(i+1)] = []cleanup.Wait{w}
-	}
+	s.Overdue = map[int32][]cleanup.Wait{1: {{Topic: topic, Policy: cleanup.Delete, Reason: cleanup.FutureTimestamp, Bytes: 5000, Overdue: true}}}
 	return s
 }
 
-func TestDeleteRecordsIsAdvisedUpToTheEndOfEveryReplicasSegment(t *testing.T) {
-	found, _ := diagnoseAt(blockedByTheFuture("orders", 20, 25, 0), "h:1")
-	require.Equal(t, []string{"warning log_not_shrinking"}, rules(found))
-	assert.Contains(t, found[0].Summary, "5.0 kB of orders-0 should have been deleted")
-	assert.Contains(t, found[0].Advice, "offsets 3 to 24")
-	assert.Equal(t, []string{"barnabas topic delete-records --bootstrap-server h:1 --before-offset 25 orders:0"}, found[0].Commands)
-	assert.True(t, Healthy(found))
-}
-
-func TestWhenDeleteRecordsIsNotAdvised(t *testing.T) {
-	doubted := blockedByTheFuture("orders", 20)
+// A record from the future is within its retention, and so may be the others in its segment.
+func TestDeleteRecordsIsNotAdvisedForAFutureTimestamp(t *testing.T) {
+	doubted := blockedByTheFuture("orders")
 	doubted.ClockOffsets = map[int32]time.Duration{1: -time.Hour}
 	for advice, s := range map[string]*cluster.Snapshot{
-		"retention.bytes":             blockedByTheFuture("orders", 0),
-		"retention.bytes, which":      blockedByTheFuture("__consumer_offsets", 20),
+		"retention.bytes":             blockedByTheFuture("orders"),
+		"retention.bytes, which":      blockedByTheFuture("__consumer_offsets"),
 		"check the clock of broker 1": doubted,
 	} {
 		found, _ := diagnoseAt(s, "h:1")
 		require.Equal(t, []string{"warning log_not_shrinking"}, rules(found))
+		assert.Contains(t, found[0].Summary, "-0 should have been deleted")
 		assert.Contains(t, found[0].Advice, advice)
+		assert.Empty(t, found[0].Commands)
 		assert.NotContains(t, fmt.Sprint(found[0]), "delete-records")
 	}
 }
@@ -79,9 +66,8 @@ func TestLogAppendTimeIsAdvisedOnlyIfTheBrokersClocksAreRight(t *testing.T) {
 		advised  bool
 	}{
 		"the producer is ahead":    {map[int32]time.Duration{1: 0}, years, extension.FutureTimestamps, "client_timestamps_wrong", true},
-		"the producer replays":     {map[int32]time.Duration{1: 0}, -years, extension.ExpiredRecords, "client_records_expire", true},
 		"the broker is behind":     {map[int32]time.Duration{1: -years}, 0, extension.FutureTimestamps, "broker_clock_wrong", false},
-		"the broker is ahead":      {map[int32]time.Duration{1: years}, 0, extension.ExpiredRecords, "broker_clock_wrong", false},
+		"the broker is ahead":      {map[int32]time.Duration{1: years, 2: 0}, 0, extension.FutureTimestamps, "broker_clock_wrong", false},
 		"all three differ":         {map[int32]time.Duration{1: -years}, years, extension.FutureTimestamps, "client_timestamps_wrong", false},
 		"an older broker's behind": {nil, 0, extension.FutureTimestamps, "client_timestamps_wrong", false},
 	} {

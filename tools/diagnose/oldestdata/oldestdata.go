@@ -29,6 +29,7 @@ var fixedTexts = map[cleanup.Reason]string{
 	cleanup.Drill:           "nothing is deleted or compacted until the mirror's drill has ended",
 	cleanup.Mirror:          "the topic is a mirror's copy, which deletes only what its source has deleted",
 	cleanup.Damage:          "the log has damaged records, and keeps its segments until those are repaired or skipped",
+	cleanup.Clock:           "nothing expires by this broker's clock, which is ahead of the other brokers' or has not been compared with them yet",
 	cleanup.CleanerOff:      "the log cleaner is off (log.cleaner.enable=false), so nothing is compacted",
 }
 

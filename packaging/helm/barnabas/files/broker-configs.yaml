@@ -44,6 +44,7 @@ barnabas.metrics.names: string
 barnabas.pprof.listener: string
 barnabas.quarantine.max.bytes: long
 barnabas.replica.fetch.coalesce.ms: long
+barnabas.retention.from.arrival.enable: boolean
 barnabas.scrub.enable: boolean
 barnabas.scrub.max.bytes.per.second: long
 barnabas.scrub.period.ms: long

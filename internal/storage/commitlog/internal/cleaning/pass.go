@@ -32,17 +32,17 @@ type passLog interface {
 type Pass struct {
 	MaxMessageBytes, SegmentBytes, SegmentIndexBytes, IndexInterval, DeleteRetentionMs int64
 
-	Log     passLog
-	Limits  record.Limits
-	Scope   compaction.Scope
-	NowMs   int64
-	List    []*segment.Segment // the sealed segments below scope.Bound
-	Aborted []fileformat.AbortedTxn
-	keys    *compaction.OffsetMap
-	Buffer  int                 // size of the read and write buffers, in bytes
-	Pace    func(n int64) error // waits for the throttler; an error aborts the cleaning
-	Stats   compaction.Stats
-	UpTo    int64 // after run, the log is clean below this offset
+	Log                 passLog
+	Limits              record.Limits
+	Scope               compaction.Scope
+	NowMs, StampMs, End int64              // as in compaction.Filter
+	List                []*segment.Segment // the sealed segments below scope.Bound
+	Aborted             []fileformat.AbortedTxn
+	keys                *compaction.OffsetMap
+	Buffer              int                 // size of the read and write buffers, in bytes
+	Pace                func(n int64) error // waits for the throttler; an error aborts the cleaning
+	Stats               compaction.Stats
+	UpTo                int64 // after run, the log is clean below this offset
 }
 
 // Run cleans the segments, with an offset map of the given size and load factor.
@@ -174,7 +174,7 @@ func (p *Pass) copyAll() error {
 		}
 	}
 	f := compaction.Filter{
-		Keys: p.keys, Txns: compaction.NewTxnTracker(p.Aborted, list[0].Base), NowMs: p.NowMs,
+		Keys: p.keys, Txns: compaction.NewTxnTracker(p.Aborted, list[0].Base), NowMs: p.NowMs, StampMs: p.StampMs, End: p.End,
 		DeleteRetentionMs: p.DeleteRetentionMs,
 		Retainer:          record.Retainer{Limits: p.Limits},
 	}
@@ -183,7 +183,7 @@ func (p *Pass) copyAll() error {
 	horizon := int64(0)
 	for _, s := range list {
 		if s.Base < p.Scope.Dirty {
-			horizon = s.Modified - p.DeleteRetentionMs
+			horizon = min(s.Modified, p.NowMs) - p.DeleteRetentionMs
 		}
 	}
 	for _, n := range compaction.GroupSegments(facts, p.Scope.Bound, p.SegmentBytes, p.SegmentIndexBytes) {

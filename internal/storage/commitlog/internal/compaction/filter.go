@@ -19,7 +19,9 @@ type Filter struct {
 	Txns              *TxnTracker
 	LastBatch         func(producerID int64) (_ LastBatch, known bool)
 	Start             int64 // log start offset; earlier records are dropped
-	NowMs             int64
+	End               int64 // high watermark; the batch before it is retained, or consumers would never get there
+	NowMs             int64 // the time by which delete horizons pass
+	StampMs           int64 // the time from which new delete horizons count
 	DeleteRetentionMs int64 // delete.retention.ms
 	// LegacyTombstones retains tombstones in v0 and v1 messages. They have no delete horizon, and
 	// expire by the age of their segment.
@@ -69,7 +71,7 @@ func (f *Filter) Entry(whole []byte) ([]byte, error) {
 	case r.Kept == 0:
 		return f.emptyBatchToRetain(b), nil
 	case r.Tombstones && !b.HasDeleteHorizon():
-		return left.WithDeleteHorizon(millis.After(f.NowMs, f.DeleteRetentionMs), f.Retainer.Limits)
+		return left.WithDeleteHorizon(millis.After(f.StampMs, f.DeleteRetentionMs), f.Retainer.Limits)
 	}
 	return left, nil
 }
@@ -109,15 +111,18 @@ func (f *Filter) filterControlBatch(b record.Batch) ([]byte, error) {
 		return f.emptyBatchToRetain(b), nil
 	case removable && !b.HasDeleteHorizon():
 		f.Stats.RecordsWritten += int64(b.Count())
-		return b.WithDeleteHorizon(millis.After(f.NowMs, f.DeleteRetentionMs), f.Retainer.Limits)
+		return b.WithDeleteHorizon(millis.After(f.StampMs, f.DeleteRetentionMs), f.Retainer.Limits)
 	}
 	f.Stats.RecordsWritten += int64(b.Count())
 	return b, nil
 }
 
 // emptyBatchToRetain returns what is retained of a batch without surviving records: its header if
-// it is the producer's last batch, else nil.
+// it is the last batch of the log or of its producer, else nil.
 func (f *Filter) emptyBatchToRetain(b record.Batch) []byte {
+	if b.NextOffset() == f.End {
+		return b.WithoutRecords()
+	}
 	if !b.HasProducerID() {
 		return nil
 	}
@@ -147,7 +152,7 @@ func (f *Filter) filterLegacyMessage(whole []byte) ([]byte, error) {
 		}
 		read++
 		k := record.Keyed{Offset: r.Offset, Key: r.Key, Tombstone: r.Value == nil}
-		if f.keeps(&k, f.Keys.hash(k.Key), f.LegacyTombstones) {
+		if r.Offset == f.End-1 || f.keeps(&k, f.Keys.hash(k.Key), f.LegacyTombstones) {
 			r.Key, r.Value = fileformat.CloneOrNil(r.Key), fileformat.CloneOrNil(r.Value)
 			left = append(left, r)
 		}

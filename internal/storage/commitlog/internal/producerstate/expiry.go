@@ -3,13 +3,20 @@ package producerstate
 import (
 	"math"
 
+	"barnabas/internal/storage/commitlog/internal/arrival"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/millis"
 )
 
 // Expiry is the rule by which producers are forgotten: at the time NowMs, those that have been idle
 // for AfterMs and have no open transaction.
-type Expiry struct{ NowMs, AfterMs int64 }
+type Expiry struct {
+	NowMs, AfterMs int64
+	// Arrivals may be nil. A producer whose last batch was late has been idle since that batch arrived.
+	Arrivals *arrival.List
+	// InDoubt says that NowMs may be wrong. Load then applies the rule only to ManyProducers.
+	InDoubt bool
+}
 
 var (
 	// KeepAll forgets no producer.
@@ -18,25 +25,40 @@ var (
 	KeepOpenTransactions = Expiry{AfterMs: math.MinInt64}
 )
 
-func (x Expiry) covers(lastTimestamp, txnStart int64) bool {
-	return txnStart == fileformat.NoOffset && x.NowMs-lastTimestamp >= x.AfterMs
+func (x Expiry) covers(timestamp, lastOffset, txnStart int64) bool {
+	return txnStart == fileformat.NoOffset && x.NowMs-x.idleSince(timestamp, lastOffset) >= x.AfterMs
+}
+
+func (x Expiry) idleSince(timestamp, lastOffset int64) int64 {
+	if arrivedMs := x.Arrivals.Latest(lastOffset, lastOffset+1); arrivedMs > 0 && arrival.IsLate(timestamp, arrivedMs) {
+		return arrivedMs
+	}
+	return timestamp
+}
+
+// lastOffset returns the end of the producer's last batch, or NoOffset.
+func (e *entry) lastOffset() int64 {
+	if e.count == 0 {
+		return fileformat.NoOffset
+	}
+	return e.last.LastOffset
 }
 
 // Expire removes the expired producers and verifications. It returns when the next one expires.
 func (s *State) Expire(x Expiry) (nextMs int64) {
 	nextMs = millis.Never
 	s.table.deleteFunc(func(e *entry) bool {
-		if x.covers(e.lastTimestamp, e.txnStart) {
+		if x.covers(e.lastTimestamp, e.lastOffset(), e.txnStart) {
 			return true
 		}
 		if e.txnStart == fileformat.NoOffset {
-			nextMs = min(nextMs, millis.After(e.lastTimestamp, x.AfterMs))
+			nextMs = min(nextMs, millis.After(x.idleSince(e.lastTimestamp, e.lastOffset()), x.AfterMs))
 		}
 		return false
 	})
 	var rest map[int64]*verification // a new map, because a Go map never shrinks
 	for id, v := range s.Verifications {
-		if x.covers(v.timestamp, fileformat.NoOffset) {
+		if x.covers(v.timestamp, fileformat.NoOffset, fileformat.NoOffset) {
 			continue
 		}
 		if rest == nil {
@@ -50,8 +72,7 @@ func (s *State) Expire(x Expiry) (nextMs int64) {
 }
 
 // ManyProducers is the number of producers from which a replay removes the expired ones. A smaller
-// state keeps them until the periodic check, as it would have without the restart. A producer whose
-// records have old timestamps needs that to retry a batch.
+// state keeps them until the periodic check, as it would have without the restart.
 const ManyProducers = 100_000
 
 // replayBound keeps a replay from collecting millions of expired producers.
@@ -66,6 +87,6 @@ func (s *State) BoundReplay() {
 	if s.replay.atLen == 0 || s.Len() < s.replay.atLen {
 		return
 	}
-	s.table.deleteFunc(func(e *entry) bool { return s.replay.expiry.covers(e.lastTimestamp, e.txnStart) })
+	s.table.deleteFunc(func(e *entry) bool { return s.replay.expiry.covers(e.lastTimestamp, e.lastOffset(), e.txnStart) })
 	s.replay.atLen = max(ManyProducers, 2*s.Len())
 }

@@ -93,9 +93,10 @@ func (src Source) Check() error { return src.scan(func([]byte, int64) {}) }
 // memory at any time. After an error, which is as for Check, the state is unchanged.
 func (s *State) Load(src Source, end int64, x Expiry) error {
 	var b tableBuilder
+	keepsAll := x.InDoubt && src.Size < int64(SnapshotBytes(ManyProducers))
 	err := src.scan(func(encoded []byte, remaining int64) {
 		p := decodeProducer(encoded)
-		if !x.covers(p.LastTimestamp, p.TxnStart) {
+		if last, _ := p.Last(); keepsAll || !x.covers(p.LastTimestamp, last.LastOffset, p.TxnStart) {
 			b.add(&p, remaining)
 		}
 	})

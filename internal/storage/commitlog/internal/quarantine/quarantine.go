@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"barnabas/internal/storage/commitlog/internal/damage"
 	"barnabas/internal/storage/commitlog/internal/eviction"
@@ -40,6 +41,8 @@ type Dir struct {
 // quarantinedLog is what a quarantine needs of its log.
 type quarantinedLog interface {
 	replica.View
+	StampTime() time.Time  // the time from which a new file's age counts
+	ExpiryTime() time.Time // the time by which files expire
 	IsClosed() bool
 	Retention() eviction.Log
 	UnlessBusy(do func()) // calls do unless the log may be about to add a file
@@ -72,7 +75,7 @@ func (q *Dir) PathOf(name string) string {
 
 // unusedName returns a name for a new directory in the quarantine.
 func (q *Dir) unusedName(cause eviction.Cause) (string, error) {
-	first := eviction.DirName(q.l.Now(), cause)
+	first := eviction.DirName(q.l.StampTime(), cause)
 	for name, n := first, 2; ; name, n = fmt.Sprintf("%s-%d", first, n), n+1 {
 		if _, err := q.l.FS().Stat(q.PathOf(name)); errors.Is(err, fs.ErrNotExist) {
 			return name, nil

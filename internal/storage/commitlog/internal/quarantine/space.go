@@ -233,7 +233,7 @@ func (q *Dir) markHeld() {
 }
 
 func (q *Dir) markProtected() {
-	state, now := q.l.Retention(), q.l.Now()
+	state, now := q.l.Retention(), q.l.ExpiryTime()
 	for _, f := range q.files {
 		f.Protection = eviction.ProtectionOf(f, state, now)
 	}

@@ -24,6 +24,7 @@ type FilePlan struct {
 	// The .deleted files of segments at the start of the log. They are removed only after the log
 	// is loaded.
 	Expired       []string
+	HasArrivals   bool // the directory has a file of arrival times
 	HasDamageFile bool // the directory has a damage file
 	HasEpochFile  bool
 	Ledger        string // the name of the ledger; "" if there is none, or another broker has made it void
@@ -84,6 +85,7 @@ func PlanFiles(names []string) FilePlan {
 		}
 		base, suffix, ok := fileformat.ParseFileName(name)
 		p.HasDamageFile = p.HasDamageFile || name == fileformat.DamageFile
+		p.HasArrivals = p.HasArrivals || name == fileformat.ArrivalsFile
 		p.HasEpochFile = p.HasEpochFile || name == fileformat.EpochFile
 		if !ok {
 			continue
