@@ -85,7 +85,11 @@ type InvalidError struct {
 }
 
 func (e *InvalidError) Error() string {
-	return fmt.Sprintf("Invalid value %s for configuration %s: %s", textfile.Excerpt(e.Value), textfile.Excerpt(e.Name), textfile.Screenful(e.Reason))
+	value := e.Value
+	if HasURLCredentials(value) {
+		value = "[hidden]"
+	}
+	return fmt.Sprintf("Invalid value %s for configuration %s: %s", textfile.Excerpt(value), textfile.Excerpt(e.Name), textfile.Screenful(e.Reason))
 }
 
 // ContradictionError reports configs that are valid individually but not together. Its text is

@@ -43,7 +43,26 @@ func unsupportedClassReason(k *Key, class string) string {
 
 // SignedTokens tells whether a listener's bearer tokens have to be signed.
 func (v *Values) SignedTokens(listener string) bool {
-	return v.usesSignedTokens(listener, "sasl.server.callback.handler.class")
+	return v.usesSignedTokens(listener, "sasl.server.callback.handler.class") || v.hasKeysWithoutHandler(listener)
+}
+
+// hasKeysWithoutHandler reports whether a listener has the URL of signing keys, but no server handler
+// class. Kafka then ignores the URL, and accepts unsigned tokens.
+func (v *Values) hasKeysWithoutHandler(listener string) bool {
+	class, _ := v.forMechanism(listener, OAuthBearer, "sasl.server.callback.handler.class")
+	return class == "" && v.ForMechanism(listener, OAuthBearer, "sasl.oauthbearer.jwks.endpoint.url") != ""
+}
+
+// checkOwnTokens refuses a listener that would reject the unsigned tokens of the brokers themselves.
+func (v *Values) checkOwnTokens(listener string) error {
+	if listener != v.InterBrokerListener() && listener != v.ControlListener() ||
+		v.ForListener(listener, "sasl.mechanism.inter.broker.protocol") != OAuthBearer || !v.hasKeysWithoutHandler(listener) || v.IssuedTokens(listener) {
+		return nil
+	}
+	prefix := OnListener(listener, strings.ToLower(OAuthBearer)+".")
+	return &ContradictionError{"listener " + listener + " verifies signatures, since it has sasl.oauthbearer.jwks.endpoint.url, but the brokers log in there with unsigned tokens. " +
+		"For signed tokens, set " + prefix + "sasl.login.callback.handler.class=" + bearerPackage + "OAuthBearerLoginCallbackHandler. " +
+		"To let anyone log in as any user, set " + prefix + "sasl.server.callback.handler.class=" + bearerPackage + "internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"}
 }
 
 // IssuedTokens reports whether this broker gets its own token for a listener from a token endpoint.

@@ -34,8 +34,8 @@ var ownKeys = []Key{
 	{Name: "barnabas.console.listener", Type: String, Default: new(""), Valid: hostAndPort,
 		Importance: Medium, Acted: true,
 		Doc: "Address (host:port) of the web console; empty disables it. Without barnabas.console.users or " +
-			"barnabas.console.proxy.user.header, a loopback address gives full access to all local users, and any other " +
-			"address is read-only and shows no records."},
+			"barnabas.console.proxy.user.header, the console is read-only and shows no records. The exception is a loopback " +
+			"address in a cluster whose brokers do not log in to each other: it gives full access to all local users."},
 	{Name: "barnabas.console.path.prefix", Type: String, Default: new(""), Importance: Low, Acted: true,
 		Doc: "Path under which a reverse proxy serves the web console, such as /kafka. The proxy may pass it on or remove " +
 			"it."},

@@ -130,6 +130,19 @@ func (v *Values) checkSecurity(listeners []Listener) error {
 		if l.Name == v.InterBrokerListener() && !slices.Contains(enabled, between) {
 			return invalid("sasl.mechanism.inter.broker.protocol", between, "must be in sasl.enabled.mechanisms of the inter-broker listener")
 		}
+		if err := v.checkOwnTokens(l.Name); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// BrokersLogIn reports whether brokers authenticate on the inter-broker listener, by SASL or by a
+// certificate.
+func (v *Values) BrokersLogIn() bool {
+	listeners, _ := v.Listeners() // there are none if they are invalid
+	return slices.ContainsFunc(listeners, func(l Listener) bool {
+		clientAuth := strings.ToLower(v.ForListener(l.Name, "ssl.client.auth"))
+		return l.Name == v.InterBrokerListener() && (l.Authenticated() || l.Encrypted() && (clientAuth == "required" || clientAuth == "requested"))
+	})
 }

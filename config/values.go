@@ -82,11 +82,14 @@ func New(set map[string]string) (*Values, error) {
 }
 
 // NewWithProviders is like New, but first resolves the references to providers. It remembers them
-// for [Values.RereadStores].
+// for [Values.RereadStores]. The configs are a broker's static ones, to which [PrepareStart] applies.
 func NewWithProviders(unresolved map[string]string) (*Values, error) {
 	set, err := Resolve(unresolved)
 	if err != nil {
 		return nil, err
+	}
+	if refused := PrepareStart(set); len(refused) > 0 {
+		return nil, refused[0]
 	}
 	v, err := New(set)
 	if err != nil {
@@ -104,6 +107,7 @@ func Examine(set map[string]string) (v *Values, refused []error) {
 		v.set[name] = value
 	}
 	v.syncBrokerAndNodeID()
+	v.dropPEMLines()
 	for _, name := range v.Names() {
 		k := LookupBroker(name)
 		if k == nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"archive/tar"
+	"bytes"
 	"cmp"
 	"compress/gzip"
 	"errors"
@@ -9,11 +10,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"barnabas/app/cli"
+	"barnabas/config"
 )
 
 // file is an entry of a tarball or package. It has one of source, text and link.
@@ -41,8 +42,6 @@ func toolLinks(dir, binary string) (links []file) {
 	return links
 }
 
-var dataDirectory = regexp.MustCompile(`(?m)^(log\.dirs|dataDir)=/var/lib/`)
-
 func (r *release) writeTarball(target string, shared []file) error {
 	files := slices.Concat(shared, toolLinks("bin/", "barnabas"), []file{
 		{path: "bin/barnabas", source: r.binary(target), mode: 0o755},
@@ -54,7 +53,7 @@ func (r *release) writeTarball(target string, shared []file) error {
 			return err
 		}
 		// As in Kafka's tarball, the configs work for a user without privileges.
-		text = dataDirectory.ReplaceAll(text, []byte("# The system may delete old files in /var/tmp: choose another directory for data that must last.\n$1=/var/tmp/"))
+		text = bytes.ReplaceAll(text, []byte("=/var/lib/barnabas/"), []byte("="+config.TarballDataDir+"/"))
 		files = append(files, file{path: "config/" + path.Base(source), text: text})
 	}
 	top := fmt.Sprintf("barnabas-%s-%s", r.version, strings.ReplaceAll(target, "/", "-"))

@@ -155,7 +155,14 @@ func parseBrokerArguments(path string, overrides, rest []string) (string, []stri
 // logIgnoredConfigs warns about the configs that are set but have no effect.
 func logIgnoredConfigs(v *config.Values, log *logrus.Entry) {
 	for _, name := range v.Unknown() {
+		if name == config.PEMEnd {
+			log.Warn(`The lines of a PEM text are ignored; end each line of such a value, except the last, with \`)
+			continue
+		}
 		log.Warnf("Unknown config %s is ignored", name)
+	}
+	for _, name := range v.WithComment() {
+		log.Warnf("%s is %q, with the #: as in Java, a comment needs a line of its own", name, v.String(name))
 	}
 	for _, name := range v.WithoutEffect() {
 		log.Warnf("Config %s is accepted but has no effect in Barnabas", name)

@@ -31,9 +31,10 @@ func checkBroker(ctx context.Context, w io.Writer, path string, overrides []stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+	mistakes := config.PrepareStart(set)
 	values, refused := config.Examine(set)
 	r := &preflight.Report{}
-	for _, err := range refused {
+	for _, err := range slices.Concat(mistakes, refused) {
 		r.Refuse(preflight.Config, err)
 	}
 	logIgnoredConfigs(values, r.Log(preflight.Config))

@@ -32,7 +32,7 @@ func consoleCommand() *cli.Command {
 			&cli.StringFlag{Name: "command-config", EnvVars: []string{"BARNABAS_COMMAND_CONFIG"},
 				Usage: "properties `FILE` with client configs, such as security.protocol"},
 			&cli.StringFlag{Name: "listen", Value: "127.0.0.1:8092",
-				Usage: "`HOST:PORT` to listen on; without sign-in the console is read-only, except on a loopback address"},
+				Usage: "`HOST:PORT` to listen on; without sign-in the console is read-only, except on a loopback address if it does not log in to the cluster"},
 			&cli.StringFlag{Name: "users", Usage: "`FILE` with one user per line: " +
 				"name:viewer:password or name:operator:password; a password may be a bcrypt hash"},
 			&cli.StringFlag{Name: "tls-cert", Usage: "PEM `FILE` with the certificate chain for serving HTTPS"},

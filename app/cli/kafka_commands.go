@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/term"
 
+	"barnabas/internal/base/printable"
 	"barnabas/tools/input/pasted"
 	"barnabas/tools/kafka"
 	"barnabas/tools/kafka/dumplog"
@@ -26,6 +28,15 @@ func zooKeeperShell(args []string, stdin io.Reader, stdout, stderr io.Writer) in
 		args = nil
 	}
 	return zkshell.Run(args, stdin, stdout, stderr)
+}
+
+// safeForTerminal keeps the escape sequences in names and records from a terminal. Pipes and files
+// get the bytes that Kafka's tools write.
+func safeForTerminal(stream *os.File) io.Writer {
+	if term.IsTerminal(int(stream.Fd())) {
+		return &printable.Writer{To: stream}
+	}
+	return stream
 }
 
 func kafkaCommands() []*cli.Command {
@@ -88,7 +99,7 @@ func kafkaCommands() []*cli.Command {
 			Name: c.name, Usage: c.usage, Category: kafkaCategory, SkipFlagParsing: true, HideHelp: true,
 			Action: func(ctx *cli.Context) error {
 				kafka.CatchSIGPIPE()
-				if code := c.run(ctx.Args().Slice(), os.Stdin, os.Stdout, os.Stderr); code != 0 {
+				if code := c.run(ctx.Args().Slice(), os.Stdin, safeForTerminal(os.Stdout), safeForTerminal(os.Stderr)); code != 0 {
 					if notes := pasted.Notes(ctx.Args().Slice()); notes != "" {
 						fmt.Fprintln(os.Stderr, strings.TrimPrefix(notes, "\n"))
 					}

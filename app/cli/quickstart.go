@@ -26,6 +26,7 @@ import (
 //	DATA/zookeeper/          the embedded ZooKeeper
 //	DATA/broker-N/           the log directory of broker N
 //	DATA/broker-N.log        its output
+//	DATA/console-users       the console's user, if the brokers need a login
 //	DATA/broker-1-console/   the console's history and plans
 //	DATA/remote/             the remote store of all brokers, with --tiered-storage
 //
@@ -54,6 +55,7 @@ type quickstart struct {
 	addrs           map[int]string      // of the brokers, by id
 	zkAddr, control string
 	secured         bool // an override has given the brokers' listener TLS or SASL
+	consoleLogin    consoleLogin
 }
 
 func (q quickstart) run() error {
@@ -90,6 +92,9 @@ func (q quickstart) run() error {
 	if err := q.makeRemoteStore(); err != nil {
 		return err
 	}
+	if err := q.addConsoleUser(); err != nil {
+		return err
+	}
 	return q.supervise(zk)
 }
 
@@ -110,7 +115,7 @@ func (q quickstart) makeRemoteStore() error {
 	if !q.tiered {
 		return nil
 	}
-	if err := os.MkdirAll(q.remoteStore(), 0o755); err != nil {
+	if err := os.MkdirAll(q.remoteStore(), 0o750); err != nil {
 		return fmt.Errorf("cannot create the remote store: %w", err)
 	}
 	return nil

@@ -100,6 +100,9 @@ func (q quickstart) consoleConfigs() map[string]string {
 		configs[consoleListener] = loopback(q.layout.ConsolePort)
 		configs["barnabas.console.cluster.name"] = "quickstart"
 	}
+	if q.consoleLogin.file != "" {
+		configs[consoleUsers] = q.consoleLogin.file
+	}
 	if q.demo {
 		configs["barnabas.console.history.interval.ms"] = demoSampleMs
 	}

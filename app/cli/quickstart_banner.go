@@ -26,6 +26,8 @@ type readyDocument struct {
 	Console   string        `json:"console,omitempty"`
 	Control   string        `json:"control,omitempty"`
 	Warning   string        `json:"warning,omitempty"` // why partitions are offline or below min.insync.replicas
+
+	ConsolePassword string `json:"console_password,omitempty"` // of the user admin
 }
 
 type readyBroker struct {
@@ -38,7 +40,7 @@ type readyBroker struct {
 func (q quickstart) announce(children map[int]*child, problem string) {
 	defer q.notifySystemd()
 	d := readyDocument{Version: documents.Version, Bootstrap: strings.Join(q.addresses(), ","), ZooKeeper: q.zkAddr,
-		Data: q.data, Console: q.consoleURL(), Control: q.control, Warning: problem}
+		Data: q.data, Console: q.consoleURL(), Control: q.control, Warning: problem, ConsolePassword: q.consoleLogin.password}
 	for _, id := range slices.Sorted(maps.Keys(q.addrs)) {
 		b := readyBroker{ID: id, Address: q.addrs[id]}
 		if c := children[id]; c != nil {
@@ -86,6 +88,9 @@ func (q quickstart) banner(problem string) string {
 	}
 	if url := q.consoleURL(); url != "" {
 		fmt.Fprintf(&b, "  web console           %s\n", url)
+	}
+	if password := q.consoleLogin.password; password != "" {
+		fmt.Fprintf(&b, "  console sign-in       user %s, password %s\n", consoleUser, password)
 	}
 	if len(q.layout.Overrides) > 0 { // without the values, which may be passwords
 		fmt.Fprintf(&b, "  overrides             %s\n", strings.Join(slices.Sorted(maps.Keys(q.layout.Overrides)), ", "))

@@ -62,7 +62,7 @@ func (q quickstart) startChild(id int) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(brokerDir(q.data, id), 0o755); err != nil {
+	if err := os.MkdirAll(brokerDir(q.data, id), 0o750); err != nil {
 		return nil, err
 	}
 	c := &child{id: id, cmd: exec.Command(self, "broker"), log: brokerLog(q.data, id),

@@ -136,7 +136,7 @@ func TakeOver(dirs []string, log *logrus.Entry) error {
 func checkWritable(dir string) error {
 	const readWrite = 6
 	refused := dir
-	err := os.MkdirAll(dir, 0o755)
+	err := os.MkdirAll(dir, 0o750)
 	if err == nil {
 		err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 			if refused = path; err != nil {

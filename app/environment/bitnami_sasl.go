@@ -27,6 +27,7 @@ func (r *reader) bitnamiSecurity(b *Broker, own map[string]string, jaas string) 
 	if slices.ContainsFunc(listeners, config.Listener.Authenticated) {
 		setDefault(set, "sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")
 		clients = r.bitnamiAccounts(b, own, listeners, jaas)
+		r.refusePublishedPassword(b, own)
 	}
 	protocol := cmp.Or(own["ZOOKEEPER_PROTOCOL"], "PLAINTEXT")
 	if !slices.Contains([]string{"PLAINTEXT", "SASL", "SSL", "SASL_SSL"}, protocol) {
@@ -47,6 +48,7 @@ func (r *reader) accountsBesideFile(b *Broker, own map[string]string, jaas strin
 			clients = r.clients(own)
 		}
 		b.ScramUsers = r.scramUsers(b.Configs, own, clients)
+		r.refusePublishedPassword(b, own)
 	}
 	r.zooKeeperLogin(b, own, jaas)
 	if jaas == "" && b.JAAS == "" && config.LoginFile(b.JavaOptions) == bitnamiJAAS {
@@ -94,9 +96,29 @@ func (r *reader) users(namesVariable, names, passwords string) (users []User) {
 func (r *reader) password(own map[string]string, name string) string {
 	if own[name] == "" {
 		r.warn("KAFKA_%s is not set, so Bitnami's publicly known default password is accepted", name)
-		own[name] = "bitnami"
+		own[name] = publishedPassword
+		r.defaultedPasswords = append(r.defaultedPasswords, name)
 	}
 	return own[name]
+}
+
+// publishedPassword is the default of Bitnami's accounts.
+const publishedPassword = "bitnami"
+
+// refusePublishedPassword refuses a default account beside one whose password the operator has set,
+// and which it would make useless.
+func (r *reader) refusePublishedPassword(b *Broker, own map[string]string) {
+	isSecret := func(password string) bool { return password != "" && password != publishedPassword }
+	admits := func(jaas string) bool { return strings.Contains(jaas, "="+jaasString(publishedPassword)) }
+	inUse := slices.ContainsFunc(b.ScramUsers, func(u User) bool { return u.Password == publishedPassword }) ||
+		admits(b.JAAS) || slices.ContainsFunc(slices.Collect(maps.Values(b.Configs)), admits)
+	if !inUse || !slices.ContainsFunc(append(splitAccounts(own["CLIENT_PASSWORDS"]), own["INTER_BROKER_PASSWORD"]), isSecret) {
+		return
+	}
+	for _, name := range r.defaultedPasswords {
+		r.fail("KAFKA_%s is not set, so anyone could log in with Bitnami's published password; set it. "+
+			"A cluster that already runs with that password needs KAFKA_%[1]s=%s until it has moved to another user", name, publishedPassword)
+	}
 }
 
 func (r *reader) clients(own map[string]string) []User {

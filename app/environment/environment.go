@@ -36,6 +36,8 @@ type reader struct {
 	read     map[string]bool   // the properties files that have been applied
 	warnings []string
 	errs     []error
+
+	defaultedPasswords []string // the variables, without KAFKA_, that got Bitnami's default
 }
 
 // serviceVariable matches what Kubernetes sets for a Service named kafka, kafka-0, zookeeper and so

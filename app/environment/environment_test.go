@@ -289,3 +289,20 @@ func TestConfluentsJMXVariablesBecomeJavaOptions(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "-Dcom.sun.management.jmxremote.port=9101 -Djava.rmi.server.hostname=k -Da=b", b.JavaOptions)
 }
+
+func TestThePublishedPasswordIsRefusedBesideAnOwnOne(t *testing.T) {
+	const clients = zk + "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:1,PLAINTEXT://:2 "
+	const both = clients + "KAFKA_CFG_INTER_BROKER_LISTENER_NAME=SASL_PLAINTEXT KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL=SCRAM-SHA-512 "
+	const app, broker = "KAFKA_CLIENT_USERS=app KAFKA_CLIENT_PASSWORDS=own ", "KAFKA_INTER_BROKER_USER=broker KAFKA_INTER_BROKER_PASSWORD=own "
+	for vars, missing := range map[string]string{
+		both + app: "KAFKA_INTER_BROKER_PASSWORD", both + broker: "KAFKA_CLIENT_PASSWORDS",
+		both: "", clients + app: "", both + app + broker: "", both + app + "KAFKA_INTER_BROKER_PASSWORD=bitnami": "",
+	} {
+		_, err := ReadBroker(host(vars, ""))
+		if missing == "" {
+			assert.NoError(t, err, vars)
+		} else {
+			assert.ErrorContains(t, err, missing+" is not set, so anyone could log in", vars)
+		}
+	}
+}

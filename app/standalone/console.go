@@ -57,6 +57,7 @@ func OpenConsole(setup node.ConsoleSetup) (*webconsole.Server, error) {
 	cfg.Version = setup.Version
 	cfg.ZooKeeper = &setup.ZooKeeper
 	cfg.Users = access.Users
+	cfg.LogsIn = setup.Values.BrokersLogIn()
 	cfg.PathPrefix = access.PathPrefix
 	cfg.Proxy = access.Proxy
 	client, err := kgo.NewClient(slices.Concat(

@@ -44,6 +44,10 @@ func (c splitCluster) Offsets(
 	return c.offsets.Offsets(ctx, partitions, at)
 }
 
+func (c splitCluster) StableOffsets(ctx context.Context, partitions []plan.Partition) (map[plan.Partition]int64, map[plan.Partition]error, error) {
+	return c.offsets.StableOffsets(ctx, partitions)
+}
+
 func (c splitCluster) TopicConfig(ctx context.Context, topic string) ([]cluster.DescribedSetting, error) {
 	return c.fromZooKeeper.TopicConfig(ctx, topic)
 }
@@ -52,14 +56,16 @@ func (c splitCluster) BrokerConfig(ctx context.Context, id int32) ([]cluster.Des
 	configs, err := c.fromZooKeeper.BrokerConfig(ctx, id)
 	if cluster.IsUnreachable(err) { // the second client is rarely used, so its address or connection may be old
 		if _, _, failed := c.fromZooKeeper.Brokers(ctx); failed == nil {
-			return c.fromZooKeeper.BrokerConfig(ctx, id)
+			list, err := c.fromZooKeeper.BrokerConfig(ctx, id)
+			return cluster.WithoutURLCredentials(list), err
 		}
 	}
 	return configs, err
 }
 
 func (c splitCluster) DefaultBrokerConfig(ctx context.Context) ([]cluster.DescribedSetting, error) {
-	return c.fromZooKeeper.DefaultBrokerConfig(ctx)
+	list, err := c.fromZooKeeper.DefaultBrokerConfig(ctx)
+	return cluster.WithoutURLCredentials(list), err
 }
 
 func (c splitCluster) Quotas(ctx context.Context, strict bool, filters ...admin.QuotaFilter) ([]admin.QuotaDescription, error) {

@@ -60,7 +60,7 @@ func ServeClusters(base console.Config, clusters []clusterfile.Cluster, dataRoot
 			warn := func(err error) {
 				cfg.Log.Warnf("The console keeps the previous key store and trust store of %s: %v", c.CommandConfig, err)
 			}
-			client, err = connect.FromFileRenewing(c.Bootstrap, c.CommandConfig, ClientID, warn, ClientOptions()...)
+			client, cfg.LogsIn, err = connect.FromFileRenewing(c.Bootstrap, c.CommandConfig, ClientID, warn, ClientOptions()...)
 		}
 		if err == nil {
 			s.clients = append(s.clients, client)

@@ -1,10 +1,12 @@
 package logdirs
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -33,4 +35,16 @@ func TestLogDirectoriesHaveAbsolutePaths(t *testing.T) {
 	here, err := filepath.Abs(".")
 	require.NoError(t, err)
 	require.Equal(t, []string{filepath.Join(here, "data", "a"), "/b"}, Absolute([]string{"data/a/", "/b"}))
+}
+
+func TestOnlyANewLogDirectoryIsClosedToOthers(t *testing.T) {
+	existing := t.TempDir()
+	require.NoError(t, os.Chmod(existing, 0o755))
+	created := filepath.Join(existing, "new")
+	require.NoError(t, Prepare([]string{existing, created}))
+	for dir, others := range map[string]os.FileMode{existing: 0o005, created: 0} {
+		info, err := os.Stat(dir)
+		require.NoError(t, err)
+		assert.Equal(t, others, info.Mode()&0o007, dir)
+	}
 }

@@ -23,7 +23,7 @@ func Prepare(dirs []string) error {
 	var failed error
 	usable := 0
 	for _, dir := range dirs {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := os.MkdirAll(dir, 0o750); err != nil {
 			failed = fmt.Errorf("cannot create log directory %s: %w", dir, err)
 			continue
 		}

@@ -2,6 +2,7 @@ package security
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/sirupsen/logrus"
@@ -21,13 +22,24 @@ type Credentials struct {
 	mu struct {
 		sync.RWMutex
 		of map[string]map[string]auth.Credential // by mechanism and user
+		// lifetimes outlast a change of the password, and a credential that cannot be read.
+		lifetimes map[credentialKey]lifetime
 	}
+}
+
+type credentialKey struct{ mechanism, user string }
+
+// lifetime ends when a credential is known to be deleted, which closes its connections.
+type lifetime struct {
+	ctx context.Context
+	end context.CancelFunc
 }
 
 // NewCredentials returns an empty cache.
 func NewCredentials(zk *zkstate.Client, log *logrus.Entry) *Credentials {
 	c := &Credentials{zk: zk, log: log}
 	c.mu.of = map[string]map[string]auth.Credential{}
+	c.mu.lifetimes = map[credentialKey]lifetime{}
 	return c
 }
 
@@ -45,32 +57,52 @@ func (c *Credentials) Load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	of := map[string]map[string]auth.Credential{}
+	c.replace(listed.Children, results)
+	return nil
+}
+
+// replace replaces the cache by the results of reading all user znodes, which have these names.
+func (c *Credentials) replace(names []string, results []zkstate.Result) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.of = map[string]map[string]auth.Credential{}
+	exists := map[string]bool{}
 	for i, r := range results {
+		user, _ := zkstate.DesanitizeName(names[i]) // putLocked reports an invalid name
+		exists[user] = !errors.Is(r.Err, zkstate.ErrNoNode)
 		if r.Err != nil {
-			continue // the user's znode was deleted after it was listed
+			continue
 		}
 		configs, err := zkstate.DecodeEntityConfig(r.Data)
 		if err != nil {
-			c.log.WithError(err).Warnf("Ignoring the SCRAM credentials of user %s: its config znode is malformed", listed.Children[i])
+			c.log.WithError(err).Warnf("Ignoring the SCRAM credentials of user %s: its config znode is malformed", names[i])
 			continue
 		}
-		c.put(of, listed.Children[i], configs)
+		c.putLocked(names[i], configs)
 	}
-	c.mu.Lock()
-	c.mu.of = of
-	c.mu.Unlock()
-	return nil
+	for key := range c.mu.lifetimes {
+		if !exists[key.user] {
+			c.endLocked(key)
+		}
+	}
+}
+
+func (c *Credentials) endLocked(key credentialKey) {
+	if l, found := c.mu.lifetimes[key]; found {
+		l.end()
+		delete(c.mu.lifetimes, key)
+	}
 }
 
 // Update applies the new configs of a user. name is the sanitized name of its znode.
 func (c *Credentials) Update(name string, configs zkstate.EntityConfig) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.put(c.mu.of, name, configs)
+	c.putLocked(name, configs)
 }
 
-func (c *Credentials) put(of map[string]map[string]auth.Credential, name string, configs zkstate.EntityConfig) {
+func (c *Credentials) putLocked(name string, configs zkstate.EntityConfig) {
+	of := c.mu.of
 	user, err := zkstate.DesanitizeName(name)
 	if err != nil {
 		c.log.WithError(err).Warnf("Ignoring the SCRAM credentials in /config/users/%s: invalid user name", name)
@@ -80,8 +112,10 @@ func (c *Credentials) put(of map[string]map[string]auth.Credential, name string,
 		if of[mechanism] == nil {
 			of[mechanism] = map[string]auth.Credential{}
 		}
+		key := credentialKey{mechanism, user}
 		text, there := configs[mechanism]
 		if !there {
+			c.endLocked(key)
 			delete(of[mechanism], user)
 			continue
 		}
@@ -91,8 +125,19 @@ func (c *Credentials) put(of map[string]map[string]auth.Credential, name string,
 			delete(of[mechanism], user)
 			continue
 		}
-		of[mechanism][user] = auth.Credential{Salt: known.Salt, StoredKey: known.StoredKey, ServerKey: known.ServerKey, Iterations: known.Iterations}
+		l, found := c.mu.lifetimes[key]
+		if !found {
+			l.ctx, l.end = context.WithCancel(context.Background())
+			c.mu.lifetimes[key] = l
+		}
+		credential := credentialOf(known)
+		credential.Deleted = l.ctx
+		of[mechanism][user] = credential
 	}
+}
+
+func credentialOf(stored admin.ScramCredential) auth.Credential {
+	return auth.Credential{Salt: stored.Salt, StoredKey: stored.StoredKey, ServerKey: stored.ServerKey, Iterations: stored.Iterations}
 }
 
 // Lookup returns a function that finds a user's credential for a SCRAM mechanism.

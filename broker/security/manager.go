@@ -32,6 +32,7 @@ type Manager struct {
 	log                 *logrus.Entry
 
 	authGate     *auth.Gate
+	ownUsers     []string // as which this broker logs in to others
 	interBroker  peer.Security
 	controlPlane peer.Security // same as interBroker if there is no control plane listener
 

@@ -44,7 +44,7 @@ func (s *Manager) oauthServer(ctx context.Context, v *config.Values, listener st
 			return nil, nil, err
 		}
 		s.log.Warnf("Listener %s accepts UNSIGNED OAUTHBEARER tokens: any client can claim any principal. This is Apache Kafka's default, for development only; "+
-			"to verify signatures, set %s=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler and sasl.oauthbearer.jwks.endpoint.url",
+			"to verify signatures, set sasl.oauthbearer.jwks.endpoint.url, and leave %s unset",
 			listener, config.OnListener(listener, strings.ToLower(config.OAuthBearer)+".sasl.server.callback.handler.class"))
 		return &auth.OAuthBearer{Tokens: tokens, Now: time.Now}, nil, nil
 	}

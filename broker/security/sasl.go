@@ -53,7 +53,15 @@ func (s *Manager) serverMechanism(ctx context.Context, v *config.Values, listene
 }
 
 func (s *Manager) scramLookups(mechanism string) auth.Known {
-	return auth.Known{User: s.credentials.Lookup(mechanism), Token: s.tokens.lookup(mechanism)}
+	lookup := s.credentials.Lookup(mechanism)
+	user := func(name string) (auth.Credential, bool) {
+		credential, found := lookup(name)
+		if slices.Contains(s.ownUsers, name) { // closing the brokers' connections would stop replication
+			credential.Deleted = nil
+		}
+		return credential, found
+	}
+	return auth.Known{User: user, Token: s.tokens.lookup(mechanism)}
 }
 
 // plainServer builds PLAIN from the users in the listener's JAAS config.
@@ -110,5 +118,6 @@ func (s *Manager) clientMechanism(ctx context.Context, listener, mechanism strin
 		return nil, fmt.Errorf("sasl.mechanism.inter.broker.protocol is %s, but neither %s nor the JAAS file in KAFKA_OPTS sets a username",
 			mechanism, config.OnListener(listener, strings.ToLower(mechanism)+".sasl.jaas.config"))
 	}
+	s.ownUsers = append(s.ownUsers, account.User)
 	return auth.Client(mechanism, account.User, account.Password, account.ByToken), nil
 }

@@ -158,7 +158,7 @@ func credentialsOf(hmac []byte) map[string]func() auth.Credential {
 				// count causes this error.
 				return auth.Credential{}
 			}
-			return auth.Credential(admin.NewScramCredential(m, salt, salted, auth.LeastIterations))
+			return credentialOf(admin.NewScramCredential(m, salt, salted, auth.LeastIterations))
 		})
 	}
 	return of

@@ -20,6 +20,12 @@ func Read(path string) ([]byte, error) { return Config.Read(path) }
 // Read returns a file's text with \n at the ends of lines. A byte order mark is removed, and UTF-16
 // that has one is converted to UTF-8; other encodings are left as they are. A NUL is refused.
 func (l Limit) Read(path string) ([]byte, error) {
+	text, err := l.ReadKeepingLineEnds(path)
+	return unixLineEnds(text), err
+}
+
+// ReadKeepingLineEnds is [Limit.Read] for a format in which a carriage return can be data.
+func (l Limit) ReadKeepingLineEnds(path string) ([]byte, error) {
 	data, err := l.ReadBytes(path)
 	if err != nil {
 		return nil, err
@@ -28,7 +34,7 @@ func (l Limit) Read(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return unixLineEnds(text), nil
+	return text, nil
 }
 
 // ReadBytes returns a file's content unchanged. A regular file over the limit is refused unread,

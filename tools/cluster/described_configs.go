@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/config"
 )
 
 // DescribedSetting is a topic or broker config as DescribeConfigs reports it.
@@ -20,6 +22,24 @@ type DescribedSetting struct {
 	Type      string // such as LONG; "" if the broker does not report it
 	Doc       string // "" if the broker does not report it
 	Synonyms  []SettingSource
+}
+
+// WithoutURLCredentials marks the configs that have a URL with credentials as sensitive, and removes
+// their values. Brokers report such values in full.
+func WithoutURLCredentials(list []DescribedSetting) []DescribedSetting {
+	reveals := func(value *string) bool { return value != nil && config.HasURLCredentials(*value) }
+	for i := range list {
+		s := &list[i]
+		if reveals(s.Value) {
+			s.Value, s.Sensitive = nil, true
+		}
+		for j := range s.Synonyms {
+			if reveals(s.Synonyms[j].Value) {
+				s.Synonyms[j].Value = nil
+			}
+		}
+	}
+	return list
 }
 
 // SettingSource is one place that supplies a value for a config, which Kafka calls a synonym. A

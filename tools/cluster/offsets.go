@@ -20,11 +20,23 @@ const (
 func (c *Cluster) Offsets(
 	ctx context.Context, partitions []plan.Partition, at int64,
 ) (found map[plan.Partition]int64, failed map[plan.Partition]error, err error) {
+	return c.listOffsets(ctx, listOffsetsRequest(partitions, at))
+}
+
+// StableOffsets is [Cluster.Offsets] for the last stable offsets: where the first open transaction
+// begins, or else the high watermark.
+func (c *Cluster) StableOffsets(ctx context.Context, partitions []plan.Partition) (map[plan.Partition]int64, map[plan.Partition]error, error) {
+	req := listOffsetsRequest(partitions, Latest)
+	req.IsolationLevel = 1 // read_committed
+	return c.listOffsets(ctx, req)
+}
+
+func (c *Cluster) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) (found map[plan.Partition]int64, failed map[plan.Partition]error, err error) {
 	found, failed = map[plan.Partition]int64{}, map[plan.Partition]error{}
-	if len(partitions) == 0 {
+	if len(req.Topics) == 0 {
 		return found, failed, nil
 	}
-	for _, shard := range c.client.RequestSharded(ctx, listOffsetsRequest(partitions, at)) {
+	for _, shard := range c.client.RequestSharded(ctx, req) {
 		// One part of the request failed, for example the part for partitions without a leader.
 		if shard.Err != nil {
 			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {

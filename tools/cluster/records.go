@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -78,6 +79,31 @@ func (c *Cluster) Aborted(ctx context.Context, leader int32, p plan.Partition, o
 		}
 	}
 	return aborted, nil
+}
+
+// AbortedSource is what WithoutAborted needs of a [Cluster].
+type AbortedSource interface {
+	Aborted(ctx context.Context, leader int32, p plan.Partition, offsets []int64) (map[int64]bool, error)
+}
+
+// WithoutAborted removes the records of aborted transactions from records below the last stable
+// offset. It fails with a retriable error if an outcome is unknown, as on a new leader whose last
+// stable offset is still behind.
+func WithoutAborted(ctx context.Context, src AbortedSource, leader int32, p plan.Partition, records []*kgo.Record) ([]*kgo.Record, error) {
+	var offsets []int64
+	for _, r := range records {
+		if r.Attrs.IsTransactional() && !r.Attrs.IsControl() {
+			offsets = append(offsets, r.Offset)
+		}
+	}
+	if offsets == nil {
+		return records, nil
+	}
+	aborted, err := src.Aborted(ctx, leader, p, offsets)
+	if err == nil && len(aborted) < len(offsets) {
+		err = kerr.OffsetNotAvailable
+	}
+	return slices.DeleteFunc(records, func(r *kgo.Record) bool { return aborted[r.Offset] }), err
 }
 
 func hasOffset(records []*kgo.Record, offset int64) bool {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,8 +28,8 @@ type GivenOffsets struct {
 }
 
 // ReadResetFile is [ParseResetFile] without the line numbers.
-func ReadResetFile(r *csv.Reader, group string) (map[string]map[plan.Partition]int64, error) {
-	file, err := ParseResetFile(r, group)
+func ReadResetFile(text, group string) (map[string]map[plan.Partition]int64, error) {
+	file, err := ParseResetFile(text, group)
 	if err != nil {
 		return nil, err
 	}
@@ -40,8 +42,10 @@ func ReadResetFile(r *csv.Reader, group string) (map[string]map[plan.Partition]i
 
 // ParseResetFile parses the CSV file of an offset reset. A line is group,topic,partition,offset. If
 // group is not "", a line may also be topic,partition,offset, and then applies to that group. As in
-// Kafka's tool, a line may end in a comma, and the last line for a partition wins.
-func ParseResetFile(r *csv.Reader, group string) (ResetFile, error) {
+// Kafka's tool, a line may end in a comma, and the last line for a partition wins. A group in
+// quotes is taken exactly as it is written.
+func ParseResetFile(text, group string) (ResetFile, error) {
+	r := csv.NewReader(strings.NewReader(escapeQuoted(text)))
 	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
 	file := ResetFile{}
 	for {
@@ -58,7 +62,7 @@ func ParseResetFile(r *csv.Reader, group string) (ResetFile, error) {
 			row = strings.Split(row[0], row[0][at:at+1])
 		}
 		for i := range row {
-			row[i] = strings.TrimSpace(row[i])
+			row[i], _ = url.PathUnescape(strings.TrimSpace(row[i])) // escapeQuoted has escaped each %
 		}
 		for len(row) > 0 && row[len(row)-1] == "" {
 			row = row[:len(row)-1]
@@ -70,6 +74,30 @@ func ParseResetFile(r *csv.Reader, group string) (ResetFile, error) {
 			return nil, fmt.Errorf("line %d of the file %w", line, err)
 		}
 	}
+}
+
+var quotedOrSpecial = regexp.MustCompile(`"[^"]*"|%|\r\n?`)
+
+// escapeQuoted percent-encodes quoted text, so that its outer blanks and carriage returns survive the
+// CSV reader and the trimming of fields. Other carriage returns are line ends.
+func escapeQuoted(text string) string {
+	return quotedOrSpecial.ReplaceAllStringFunc(text, func(found string) string {
+		switch found[0] {
+		case '"':
+			return `"` + url.PathEscape(found[1:len(found)-1]) + `"`
+		case '%':
+			return url.PathEscape(found)
+		}
+		return "\n"
+	})
+}
+
+// ResetFileField returns a group's name as [ParseResetFile] reads it.
+func ResetFileField(group string) string {
+	if group == strings.TrimSpace(group) && !strings.ContainsAny(group, ",\"\r\n") {
+		return group
+	}
+	return `"` + strings.ReplaceAll(group, `"`, `""`) + `"`
 }
 
 func (f ResetFile) add(row []string, group string, line int) error {
@@ -94,6 +122,10 @@ func (f ResetFile) add(row []string, group string, line int) error {
 	offset, err := strconv.ParseInt(row[2], 10, 64)
 	if err != nil {
 		return fmt.Errorf("has no offset: %.40q", row[2])
+	}
+	if offset < 0 {
+		return fmt.Errorf("has the negative offset %d, which clients print for a partition without a committed offset; "+
+			"remove the line, or write an offset of 0 or more", offset)
 	}
 	if row[0] == "" || len(row[0]) > longestTopicName {
 		return fmt.Errorf("has no topic: %.40q", row[0])

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"encoding/csv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -13,7 +11,7 @@ import (
 
 func TestOffsetResetFilesAreParsedLeniently(t *testing.T) {
 	read := func(text string) (map[string]map[plan.Partition]int64, error) {
-		return ReadResetFile(csv.NewReader(strings.NewReader(text)), "g")
+		return ReadResetFile(text, "g")
 	}
 	for _, text := range []string{"orders,0,1200,\n", "g,orders,0,1200,\n,,,\n", " orders , 0 , 1200 ", "orders;0;1200\n;;\n", "orders\t0\t1200", "orders,0,1\norders,0,1200"} {
 		got, err := read(text)
@@ -21,9 +19,11 @@ func TestOffsetResetFilesAreParsedLeniently(t *testing.T) {
 		assert.Equal(t, map[string]map[plan.Partition]int64{"g": {{Topic: "orders"}: 1200}}, got, text)
 	}
 	for text, want := range map[string]string{
-		"topic,partition,offset\n": "line 1 of the file is a header",
-		"orders,0,1\n\norders,1,x": "line 3 of the file has no offset",
-		"g,orders,0,":              "line 1 of the file has no partition",
+		"topic,partition,offset\n":     "line 1 of the file is a header",
+		"orders,0,1\n\norders,1,x":     "line 3 of the file has no offset",
+		"orders,0,-1":                  "line 1 of the file has the negative offset -1",
+		"orders,0,5\rg,orders,1,-1001": "line 2 of the file has the negative offset -1001",
+		"g,orders,0,":                  "line 1 of the file has no partition",
 	} {
 		_, err := read(text)
 		assert.ErrorContains(t, err, want, text)

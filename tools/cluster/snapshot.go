@@ -91,6 +91,8 @@ type Snapshot struct {
 	Groups  map[string][]GroupPartition
 	Starts  map[plan.Partition]int64 // log start offsets of the partitions in Groups
 	Clients *clients.View
+	// DeletedBrokerLogins have open connections between brokers, but no credential.
+	DeletedBrokerLogins []BrokerLogin
 
 	ComparedConfigs        drift.Configs
 	Protocols              map[int32]Protocol
@@ -174,6 +176,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	}
 	if thorough {
 		s.Clients = c.Clients(ctx, s, clients.Query{})
+		c.readDeletedBrokerLogins(ctx, s)
 		c.readComparedConfigs(ctx, s)
 		c.readPlacements(ctx, s)
 		c.readGroups(ctx, s)

@@ -40,4 +40,4 @@ func UserLine(name, role string, password func() (string, error)) (string, error
 
 // ReadUsers reads a file of lines name:role:password, where role is viewer or operator and password
 // is plain text or a bcrypt hash; # begins a comment. An empty path gives no users.
-func ReadUsers(path string) (Users, error) { return core.ReadUsers(path) }
+func ReadUsers(path string) (*Users, error) { return core.ReadUsers(path) }

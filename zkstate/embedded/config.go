@@ -178,7 +178,10 @@ func (s *zooCfg) dataDir() string {
 	if strings.Contains(dir, " #") || strings.Contains(dir, "\t#") {
 		s.warn("dataDir is %q, with the #: as in Java, a comment needs a line of its own", dir)
 	}
-	dir = latin1Dir(dir)
+	dir, err := config.ExpandHome(latin1Dir(dir))
+	if err != nil {
+		s.fail("dataDir: %w", err)
+	}
 	if !s.flag("datadir.autocreate", true) {
 		if _, err := os.Stat(dir); err != nil {
 			s.fail("%s=false, and dataDir has to be created first: %w", s.keyAsWritten("datadir.autocreate"), err)
@@ -191,12 +194,9 @@ func (s *zooCfg) dataDir() string {
 // Apache ZooKeeper may have put its data under the misread name. latin1Dir returns that name if
 // such a directory exists, and dir otherwise.
 func latin1Dir(dir string) string {
-	var latin1 strings.Builder
-	for _, b := range []byte(dir) {
-		latin1.WriteRune(rune(b))
-	}
-	if _, err := os.Stat(latin1.String()); err == nil {
-		return latin1.String()
+	misread := config.AsJavaReads(dir)
+	if _, err := os.Stat(misread); err == nil {
+		return misread
 	}
 	return dir
 }

@@ -72,7 +72,7 @@ func (s *Server) logDamage(d *dbfile.Damage) *logrus.Entry {
 // store.
 func (s *Server) replaceStore(d *dbfile.Damage) error {
 	// The whole dataDir may have been deleted, so create it if necessary.
-	if err := os.MkdirAll(s.cfg.DataDir, 0o755); err != nil {
+	if err := os.MkdirAll(s.cfg.DataDir, 0o750); err != nil {
 		return fmt.Errorf("%w, and its directory cannot be created: %w", d, err)
 	}
 	aside, err := dbfile.SetAside(d.Path)

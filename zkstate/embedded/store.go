@@ -45,7 +45,7 @@ type store struct {
 
 // openStore opens or creates the store in dir, and reads all of it.
 func openStore(dir string, opt dbfile.Options) (*store, core.State, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, core.State{}, err
 	}
 	path := filepath.Join(dir, storeFile)

@@ -805,6 +805,7 @@
   refusal: kafka.keystore.jks
 - name: 'bitnami-3: the default inter-broker account'
   env:
+    KAFKA_INTER_BROKER_PASSWORD: bitnami # the original's default, which has to be written out here
     KAFKA_CFG_ZOOKEEPER_CONNECT: z:2181
     KAFKA_CFG_LISTENERS: INTERNAL://:9093,CLIENT://:9092
     KAFKA_CFG_INTER_BROKER_LISTENER_NAME: INTERNAL
@@ -834,6 +835,7 @@
     b: y
 - name: 'bitnami-3: one name with two passwords'
   env:
+    KAFKA_INTER_BROKER_PASSWORD: bitnami # the original's default, which has to be written out here
     KAFKA_CFG_ZOOKEEPER_CONNECT: z:2181
     KAFKA_CFG_LISTENERS: INTERNAL://:9093,CLIENT://:9092
     KAFKA_CFG_INTER_BROKER_LISTENER_NAME: INTERNAL

@@ -109,6 +109,9 @@ func (s *replay) play() {
 	assert.Greater(s.t, played, len(files)*4/5)
 }
 
+// refusedChanges are the steps after which Kafka's tools exit with 0, and Barnabas's with 1.
+var refusedChanges = []string{"groups-reset-active", "groups-delete-active"}
+
 func transcriptNumber(file string) int {
 	digits, _, _ := strings.Cut(filepath.Base(file), "-")
 	n, _ := strconv.Atoi(digits)
@@ -238,6 +241,10 @@ func (s *replay) step(name, step, file string) bool {
 		return false
 	}
 	wantOut, wantErr, wantExit := split(rest)
+	if slices.Contains(refusedChanges, step) {
+		require.Equal(s.t, "0", wantExit, name)
+		wantExit = "1"
+	}
 	args := append(s.connectionFlags(words[0]), words[1:]...)
 	look := func() []string {
 		out, errs, exit := s.run(nil, known.command, args...)

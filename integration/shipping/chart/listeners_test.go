@@ -114,6 +114,8 @@ func TestTheExternalListenerIsNeverTheWeakerOne(t *testing.T) {
 		{certificates, "external: {tls: {clientAuth: none}}", "weaker authentication"},
 		{secured, "{tls: {clientAuth: required}, external: {tls: {clientAuth: none}}}", "weaker authentication"},
 		{secured, "{sasl: {existingSecret: ''}, external: {securityProtocol: SASL_SSL}}", "acls.enabled: ACLs need"},
+		{"", "external: {serviceType: LoadBalancer}", "anyone who reaches the load balancers"},
+		{"", "external: {serviceType: LoadBalancer, tls: {existingSecret: public}}", "anyone who reaches the load balancers"},
 		{"", "external: {securityProtocol: SSL}", "external.tls.existingSecret: SSL needs a certificate"},
 		{"", "external: {tls: {clientAuth: required}}", "external.tls: this has no effect"},
 		{"", "external: {addresses: [], securityProtocol: SASL_PLAINTEXT}", "have no effect without addresses"},
@@ -126,4 +128,10 @@ func TestTheExternalListenerIsNeverTheWeakerOne(t *testing.T) {
 	assert.Equal(t, "INTERNAL:PLAINTEXT,EXTERNAL:SSL", v.String("listener.security.protocol.map"))
 	assert.Equal(t, "required", v.ForListener("EXTERNAL", "ssl.client.auth"))
 	assert.FileExists(t, v.ForListener("EXTERNAL", "ssl.truststore.location"))
+}
+
+func TestLoadBalancersNeedALoginSourceRangesOrPlaintextWrittenOut(t *testing.T) {
+	for _, more := range []string{secured, "external: {loadBalancerSourceRanges: [10.0.0.0/8]}", "external: {securityProtocol: PLAINTEXT}"} {
+		render(t, external, "external: {serviceType: LoadBalancer}", more)["Service/barnabas-0-external"].at("spec", "type").is(t, "LoadBalancer")
+	}
 }

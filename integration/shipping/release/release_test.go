@@ -141,7 +141,7 @@ func checkManual(s shell, dir string) {
 func checkServerScripts(s shell, version string) {
 	port := lane.Ports(s, 2)
 	s.Cleanup(func() { _ = s.command("kill -9 $(cat logs/*.pid)").Run() })
-	s.run(fmt.Sprintf(`sed -i "s|=/var/tmp/barnabas|=$PWD/data|; s|\b2181\b|%d|" config/*.properties
+	s.run(fmt.Sprintf(`sed -i "s|=..user.home./.local/share/barnabas|=$PWD/data|; s|\b2181\b|%d|" config/*.properties
 		bin/zookeeper-server-start.sh -daemon config/zookeeper.properties`, port+1))
 	arguments := fmt.Sprintf(" config/server.properties --override listeners=PLAINTEXT://127.0.0.1:%d", port)
 	server := fmt.Sprintf(" --bootstrap-server 127.0.0.1:%d --topic kept ", port)

@@ -63,7 +63,9 @@ func checkTransactions(p *previewer, c *cluster.Cluster) {
 	end(a, kgo.TryCommit)
 	write(b, "tx-5")
 
-	const search = "/topic/messages?name=" + topic + "&text=tx-"
+	const committed = "/topic/messages?name=" + topic + "&text=tx-"
+	const search = committed + "&isolation=read_uncommitted"
+	labels(committed, "committed", "committed")
 	labels(search+"&from=oldest", "aborted", "committed", "aborted", "aborted", "committed", open)
 	end(b, kgo.TryAbort)
 	labels(search, "aborted", "committed", "aborted", "aborted", "committed", "aborted")

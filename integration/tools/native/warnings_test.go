@@ -48,9 +48,7 @@ func (s *fixture) testSpellings() {
 	for line, want := range map[string]string{"warned:0": "", "warned:0,1": "abc", "warned --partition 1": "abc"} {
 		assert.Equal(s.t, want, s.exits(0, "consume -f %v "+line).stdout, line)
 	}
-	got := s.exits(0, "consume warned -f %v --since 2")
-	assert.Equal(s.t, "c", got.stdout)
-	assert.Contains(s.t, got.stderr, "so it means offset 2")
+	assert.Contains(s.t, s.exits(2, "consume warned -f %v --since 2").stderr, "has no unit")
 	s.exits(0, "elect warned:0,1 warned-1 --match ord.*")
 	s.exits(3, "elect warned:2")
 	s.exits(3, "elect --match arne")

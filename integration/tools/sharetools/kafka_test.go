@@ -62,6 +62,14 @@ func (p pair) kafka(line string) (r result) {
 // notCompared are help texts, log lines and stack traces on standard error.
 var notCompared = regexp.MustCompile(`(?m)^Option +Description(?s:.*)|^(\[20|\t|SLF4J|joptsimple\.|java\.|org\.apache\.|Caused by).*\n`)
 
+// refusedChanges are the commands after which Kafka's tool exits with 0, and Barnabas's with 1.
+var refusedChanges = []string{
+	groups + "--delete-offsets --group g --group h --topic t",
+	groups + "--reset-offsets --group OWN --topic none --to-latest --execute",
+	groups + "--delete-offsets --topic jobs --group busy",
+	groups + "--delete --group OWN --group busy --group classic",
+}
+
 // same compares the results of a command, and returns the output. Each tool has its own group OWN.
 func (p pair) same(line string) string {
 	p.t.Helper()
@@ -76,6 +84,10 @@ func (p pair) same(line string) string {
 		return r
 	}
 	want := normal(p.kafka, "g-k")
+	if slices.Contains(refusedChanges, line) {
+		assert.Zero(p.t, want.Code, "Kafka's %s", line)
+		want.Code = 1
+	}
 	assert.Equal(p.t, want, normal(p.run, "g-b"), line)
 	return want.Stdout
 }

@@ -87,7 +87,7 @@ func (d Directory) Put(ctx context.Context, key string, r io.Reader) (size int64
 // create retries because a concurrent deletion removes directories that it finds empty.
 func create(root *os.Root, name string) (file *os.File, err error) {
 	for range 100 {
-		if err = root.MkdirAll(path.Dir(name), 0o775); err == nil {
+		if err = root.MkdirAll(path.Dir(name), 0o770); err == nil {
 			file, err = root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o664)
 		}
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"time"
@@ -32,7 +33,22 @@ func (g *Gate) Connected(c *wire.Conn) {
 }
 
 // Disconnected implements wire.Handler.
-func (g *Gate) Disconnected(c *wire.Conn) { g.Next.Disconnected(c) }
+func (g *Gate) Disconnected(c *wire.Conn) {
+	if s, usesSASL := c.Attachment.(*Session); usesSASL && s.stopWatching != nil {
+		s.stopWatching()
+	}
+	g.Next.Disconnected(c)
+}
+
+// closeOnDeletion ends a connection when the credential of its last authentication is deleted.
+func closeOnDeletion(c *wire.Conn, s *Session) {
+	if s.stopWatching != nil {
+		s.stopWatching()
+	}
+	if s.deleted != nil {
+		s.stopWatching = context.AfterFunc(s.deleted, c.CloseAfterResponses)
+	}
+}
 
 // Handle implements wire.Handler.
 func (g *Gate) Handle(r *wire.Request) {
@@ -70,6 +86,7 @@ func (g *Gate) Handle(r *wire.Request) {
 		r.Conn.PublishPrincipal()
 		r.Conn.ByToken = v.ByToken
 		r.Conn.TokenID = v.TokenID
+		closeOnDeletion(r.Conn, s)
 	}
 	response := wire.Response{}
 	if v.Answer != nil {

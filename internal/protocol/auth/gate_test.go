@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -133,5 +134,39 @@ func TestReauthenticationsAndExpiredSessionsAreCountedApart(t *testing.T) {
 		}
 		assert.Equal(t, []int64{3, 0, 1, 1, 1},
 			[]int64{n.Authentications.Load(), n.FailedAuthentications.Load(), n.Reauthentications.Load(), n.FailedReauthentications.Load(), n.Expired.Load()})
+	})
+}
+
+// deletable admits alice with a credential that its context stands for.
+type deletable struct{ ctx context.Context }
+
+func (deletable) Name() string      { return "DELETABLE" }
+func (m deletable) Begin() Exchange { return m }
+func (m deletable) Step([]byte) ([]byte, Identity, error) {
+	return nil, Identity{User: "alice", Deleted: m.ctx}, nil
+}
+
+func TestAConnectionIsClosedWhenItsCredentialIsDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, deleteCredential := context.WithCancel(t.Context())
+		g := &Gate{Next: &countingHandler{}, Offers: offering(deletable{ctx})}
+		closed := make(chan string, 3)
+		logIn := func(name string) *wire.Conn {
+			c := &wire.Conn{SecurityProtocol: "SASL_SSL", Listener: "IN", CloseAfterResponses: func() { closed <- name }}
+			g.Connected(c)
+			<-send(g, c, handshake(1, "DELETABLE")).ended
+			<-send(g, c, token(2, asAlice)).ended
+			return c
+		}
+		logIn("open")
+		g.Disconnected(logIn("gone"))
+		synctest.Wait()
+		assert.Empty(t, closed)
+		deleteCredential()
+		assert.Equal(t, "open", <-closed)
+		logIn("late") // its credential was looked up before the deletion
+		assert.Equal(t, "late", <-closed)
+		synctest.Wait()
+		assert.Empty(t, closed)
 	})
 }

@@ -1,6 +1,9 @@
 package auth
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Mechanism is a SASL mechanism. Many exchanges may use it at a time.
 type Mechanism interface {
@@ -31,6 +34,8 @@ type Identity struct {
 	TokenID string // of that token
 	// Expires is when the credential expires; zero: never.
 	Expires time.Time
+	// Deleted ends when the credential is deleted; nil: never.
+	Deleted context.Context
 }
 
 // Refusal is an error whose text is safe to send to the client.

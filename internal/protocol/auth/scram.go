@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/sha512"
@@ -49,6 +50,8 @@ type Token struct {
 type Credential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int
+	// Deleted ends when the user no longer has a credential of this mechanism; nil: never.
+	Deleted context.Context
 }
 
 // LeastIterations is Kafka's minimum SCRAM iteration count, which it also uses for delegation
@@ -139,7 +142,7 @@ func (x *scramExchange) lookUp(first *clientFirst) error {
 		if x.credential, found = x.mechanism.known.User(first.user); !found {
 			return errScramUser
 		}
-		x.identity = Identity{User: first.user}
+		x.identity = Identity{User: first.user, Deleted: x.credential.Deleted}
 		return nil
 	}
 	if x.mechanism.known.Token == nil {

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -76,6 +77,9 @@ type Session struct {
 	reauth     bool
 	expires    time.Time // zero: never
 	lastReauth time.Time
+
+	deleted      context.Context // see Identity.Deleted
+	stopWatching func() bool     // ends the Gate's wait for deleted; nil if there is none
 }
 
 // NewSession returns the session of a new connection.
@@ -260,6 +264,7 @@ func (s *Session) step(token []byte, now time.Time) ([]byte, *wire.Principal, er
 	}
 	s.principal, s.byToken, s.stage, s.exchange = p, identity.ByToken, authenticated, nil
 	s.tokenID = identity.TokenID
+	s.deleted = identity.Deleted
 	s.expires = identity.Expires
 	if limit := now.Add(s.mechanism.Lifetime); s.mechanism.Lifetime > 0 && (identity.Expires.IsZero() || limit.Before(identity.Expires)) {
 		s.expires = limit

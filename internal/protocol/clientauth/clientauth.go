@@ -25,6 +25,11 @@ type Security struct {
 	SASL sasl.Mechanism
 }
 
+// LogsIn reports whether the client has an identity: a SASL login, or a certificate.
+func (s Security) LogsIn() bool {
+	return s.SASL != nil || s.TLS != nil && len(s.TLS("").Certificates) > 0
+}
+
 // securityProtocols are the values of security.protocol.
 var securityProtocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 

@@ -53,6 +53,10 @@ type Conn struct {
 	// Memory is nil for a Conn that no server created.
 	Memory ResponseMemory
 
+	// CloseAfterResponses stops the reading of requests, and closes the connection once the pending
+	// responses are sent. Any goroutine may call it. It is nil for a Conn that no server created.
+	CloseAfterResponses func()
+
 	software   atomic.Pointer[ClientSoftware]
 	published  atomic.Pointer[Principal]
 	lastUse    atomic.Int64

@@ -76,7 +76,7 @@ func (in inspector) restoreDir() error {
 		return l.parent.Fail(fmt.Errorf("%s: %w", l.Dir(), fs.ErrNotExist))
 	}
 	l.damage.ReportRebuilt("the partition's directory", fmt.Errorf("%s is missing", l.Dir()))
-	if err := errors.Join(l.env.fs.MkdirAll(l.Dir(), 0o755), l.env.fs.SyncDir(l.parent.Path)); err != nil {
+	if err := errors.Join(l.env.fs.MkdirAll(l.Dir(), 0o750), l.env.fs.SyncDir(l.parent.Path)); err != nil {
 		return l.parent.Fail(err)
 	}
 	for _, s := range l.segmentList() {

@@ -237,7 +237,7 @@ func (m *Manager) GetOrCreate(tp topicref.TopicPartition, id topicref.TopicID, i
 		l.future.Store(isFuture)
 		_, err = m.cfg.FS.Stat(l.Dir())
 		dirExisted := !errors.Is(err, fs.ErrNotExist)
-		err = m.cfg.FS.MkdirAll(l.Dir(), 0o755)
+		err = m.cfg.FS.MkdirAll(l.Dir(), 0o750)
 		if err != nil && !isFuture {
 			_ = d.Fail(err)
 			m.releaseDir(d)

@@ -110,6 +110,7 @@ external:
   addresses: []
   # LoadBalancer, NodePort, or ClusterIP behind a TCP proxy of your own.
   serviceType: LoadBalancer
+  # Load balancers need these ranges, a login, or the securityProtocol PLAINTEXT written out.
   loadBalancerSourceRanges: []
   # PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. The default is the protocol inside Kubernetes, with
   # TLS if the Secret below is named. The chart refuses a listener that is weaker than the inside one.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/config"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -232,7 +233,7 @@ const hidden = "(hidden)"
 // redacted returns a config's value with secrets hidden.
 func redacted(name, value string) string {
 	if !strings.HasPrefix(name, "SCRAM-SHA-") {
-		if strings.Contains(value, "encryptedPassword:") {
+		if strings.Contains(value, "encryptedPassword:") || config.HasURLCredentials(value) {
 			return hidden
 		}
 		return value

@@ -357,6 +357,8 @@ var Table = []Section{
 		rule("client_metadata_loop", Warning, Contained, "A client sends Metadata requests in a loop.", "look for a topic that does not exist, a very low "+
 			"metadata.max.age.ms or retry.backoff.ms, or a Metadata call for each record; a request_percentage quota limits the client meanwhile"),
 		rule("client_failed_logins", Warning, Contained, "A client keeps failing to log in.", "correct the client's credentials, SASL mechanism or TLS config, or stop it"),
+		rule("broker_credential_deleted", Warning, Standing, "The SCRAM credential with which the brokers log in to each other is deleted. That user's connections stay open, but no new one can log in.",
+			"restart no broker; add the user again with 'barnabas user add', with the mechanism and the password of the brokers' sasl.jaas.config"),
 		rule("client_denied", Warning, Contained, "ACLs keep denying a client.", "add the ACL if the client should have this access, or else stop the client"),
 		rule("client_connection_churn", Warning, Contained, "A client opens and closes many connections.", "make the application reuse one client instead of "+
 			"creating one for each record or request; a connection_creation_rate quota limits its address meanwhile"),

@@ -36,7 +36,7 @@ func Diagnose(s *cluster.Snapshot, c Connection) ([]finding.Finding, Counts) {
 		d.brokersWithoutRack, d.missingGroupProtocols, d.expiringShareState, d.differingBrokerConfigs, d.misspeltTopics, d.skippedRecords, d.hotPartitions,
 		d.longTransactions, d.idleMembers, d.sharedGroupIDs, d.drainedBrokersWithReplicas, d.retentionInSeconds,
 		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.quarantineFindings,
-		d.wrongClocks, d.overdueLogs, d.enlargedTopics,
+		d.deletedBrokerLogins, d.wrongClocks, d.overdueLogs, d.enlargedTopics,
 		d.tieringRisks, d.pausedRetention, d.queueFindings, d.largeStateNotes,
 	} {
 		found = append(found, rule()...)

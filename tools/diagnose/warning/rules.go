@@ -119,7 +119,7 @@ var (
 	passwordReplaced = rule{"password_replaced", Note,
 		"This replaces the user's password. Clients with the old one fail at their next connection."}
 	credentialRemoved = rule{"credential_removed", Note,
-		"Clients with this credential fail at their next connection."}
+		"The connections of clients with this credential are closed, and the clients cannot log in again."}
 	userLockOut = rule{"user_lock_out", Note,
 		"If the brokers or the console authenticate as this user, they are locked out at their next connection."}
 )

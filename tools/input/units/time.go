@@ -40,8 +40,8 @@ func ZoneWarning(text string, now time.Time) string {
 	if err != nil || at.Equal(local) {
 		return ""
 	}
-	return fmt.Sprintf("%s has no zone, so it is read as UTC, which is %s on this host. For local time, write %s",
-		clean(text), at.In(now.Location()).Format(time.DateTime+" MST"), local.Format(time.RFC3339Nano))
+	return fmt.Sprintf("%s has no zone. In UTC, it is %s on this host. For UTC, write %s; for local time, write %s",
+		clean(text), at.In(now.Location()).Format(time.DateTime+" MST"), at.UTC().Format(time.RFC3339Nano), local.Format(time.RFC3339Nano))
 }
 
 func timeIn(assumed *time.Location, text string, now time.Time) (time.Time, error) {

@@ -86,7 +86,10 @@ func Cluster(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 		// A broker's registration is an ephemeral znode; only KRaft clusters can unregister a
 		// broker.
 		fmt.Fprintln(stdout, "The target cluster does not support the broker unregistration API.")
-		return 0
+		if cli.Lenient() {
+			return 0
+		}
+		return 1
 	}
 	client, err := connect.Admin{Stderr: stderr}.ConnectWith(props)
 	if err != nil {

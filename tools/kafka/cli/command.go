@@ -157,6 +157,10 @@ func (cmd Command) helpOrVersion(set *options.Set) (code int, done bool) {
 // Strict reports whether BARNABAS_STRICT gives exit code 1 to failures that Kafka's tools ignore.
 func Strict() bool { return os.Getenv("BARNABAS_STRICT") == "1" }
 
+// Lenient reports whether BARNABAS_STRICT keeps Kafka's exit code 0 for a tool that has dropped input,
+// or has not made a change.
+func Lenient() bool { return os.Getenv("BARNABAS_STRICT") == "0" }
+
 // LogLine returns the prefix of a log4j line.
 func (cmd Command) LogLine(level string) string {
 	return fmt.Sprintf("[%s] %s ", time.Now().Format("2006-01-02 15:04:05,000"), level)

@@ -183,5 +183,6 @@ type SuppressedErrors struct {
 
 func (e *SuppressedErrors) Unwrap() error { return &e.AdminCommandError }
 
-// ErrIncomplete makes the exit code 1 under BARNABAS_STRICT, and prints nothing.
+// ErrIncomplete is a failure after which Kafka's tool exits with 0, and prints nothing. The tool
+// decides on its exit code by [Strict] and [Lenient].
 var ErrIncomplete = errors.New("the command did not complete")

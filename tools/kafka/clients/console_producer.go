@@ -78,7 +78,7 @@ func ConsoleProducer(args []string, stdin io.Reader, stdout, stderr io.Writer) i
 	case errors.As(err, &named):
 		fmt.Fprint(stderr, cli.StackTrace(err))
 		return 1
-	case errors.Is(err, cli.ErrIncomplete) && cli.Strict():
+	case errors.Is(err, cli.ErrIncomplete) && !cli.Lenient():
 		return 1
 	case err != nil && !errors.Is(err, cli.ErrIncomplete):
 		fmt.Fprintf(stderr, "%s: %s\n", "org.apache.kafka.common.KafkaException", err)

@@ -19,7 +19,7 @@ import (
 	"barnabas/tools/kafka/tooltest"
 )
 
-func TestAFailedSendIsAnErrorInStrictMode(t *testing.T) {
+func TestAFailedSendIsAnError(t *testing.T) {
 	args := strings.Fields("--bootstrap-server 127.0.0.1:1 --topic t --max-block-ms 1000")
 	run := func() tooltest.Result {
 		return tooltest.Run(func(args []string, out, errs *bytes.Buffer) int {
@@ -27,10 +27,10 @@ func TestAFailedSendIsAnErrorInStrictMode(t *testing.T) {
 		}, args...)
 	}
 	got := run()
-	assert.Zero(t, got.Code, "as in Kafka")
+	assert.Equal(t, 1, got.Code)
 	assert.Contains(t, got.Stderr, "ERROR Error when sending message to topic t with key: null, value: 1 bytes with error: ")
-	t.Setenv("BARNABAS_STRICT", "1")
-	assert.Equal(t, 1, run().Code)
+	t.Setenv("BARNABAS_STRICT", "0")
+	assert.Zero(t, run().Code, "as in Kafka")
 }
 
 // producingTo returns arguments for a broker that counts records and responds with a code.

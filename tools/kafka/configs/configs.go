@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
 
+	"barnabas/config"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
 	"barnabas/tools/kafka/options"
@@ -115,7 +117,7 @@ func Run(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	if errors.As(err, &bad) || errors.As(err, &refused) {
 		fmt.Fprintln(stderr, err)
 	} else {
-		fmt.Fprintf(stderr, "Error while executing config command with args '%s'\n%s", strings.Join(args, " "), cli.StackTrace(err))
+		fmt.Fprintf(stderr, "Error while executing config command with args '%s'\n%s", withoutSecrets(args), cli.StackTrace(err))
 	}
 	return 1
 }
@@ -417,7 +419,7 @@ func scramSecret(mechanism, text string) (iterations int, password string, err e
 		n, err := strconv.ParseInt(number, 10, 32)
 		iterations = int(n)
 		if err != nil || !ok {
-			return 0, "", &cli.ArgumentError{Reason: fmt.Sprintf("Invalid credential property %s=%s", mechanism, text)}
+			return 0, "", &cli.ArgumentError{Reason: invalidCredential(mechanism)}
 		}
 		rest = after
 		if iterations == -1 {
@@ -426,7 +428,7 @@ func scramSecret(mechanism, text string) (iterations int, password string, err e
 	}
 	password, ok := strings.CutPrefix(rest, "password=")
 	if !ok {
-		return 0, "", &cli.ArgumentError{Reason: fmt.Sprintf("Invalid credential property %s=%s", mechanism, text)}
+		return 0, "", &cli.ArgumentError{Reason: invalidCredential(mechanism)}
 	}
 	if iterations < defaultScramIterations {
 		return 0, "", &cli.ArgumentError{Reason: fmt.Sprintf("Iterations %d is less than the minimum %d required for %s",
@@ -437,3 +439,25 @@ func scramSecret(mechanism, text string) (iterations int, password string, err e
 
 // defaultScramIterations is also the fewest that brokers accept.
 const defaultScramIterations = 4096
+
+// invalidCredential is Kafka's message, but without the text, which has a password.
+func invalidCredential(mechanism string) string {
+	return "Invalid credential property " + mechanism + "=[hidden]; expected " + mechanism + "=[iterations=N,password=PASSWORD], where iterations is optional"
+}
+
+var configName = regexp.MustCompile(`([\w.-]+)\s*=`)
+
+// withoutSecrets joins the arguments for an error message. Each ends at its first secret, since the
+// secret's own end is unknown in an argument that may be malformed.
+func withoutSecrets(args []string) string {
+	shown := slices.Clone(args)
+	for i, arg := range args {
+		for _, at := range configName.FindAllStringSubmatchIndex(arg, -1) {
+			if config.IsSecret(arg[at[2]:at[3]], arg[at[1]:]) {
+				shown[i] = arg[:at[1]] + "[hidden]"
+				break
+			}
+		}
+	}
+	return strings.Join(shown, " ")
+}

@@ -121,9 +121,9 @@ func TestCredentialsAreReadAsWritten(t *testing.T) {
 		assert.Equal(t, want.password, password, text)
 	}
 	for text, want := range map[string]string{
-		"secret":                        "Invalid credential property SCRAM-SHA-256=secret",
-		"iterations=x,password=a":       "Invalid credential property SCRAM-SHA-256=iterations=x,password=a",
-		"iterations=4096":               "Invalid credential property SCRAM-SHA-256=iterations=4096",
+		"secret":                        "Invalid credential property SCRAM-SHA-256=[hidden]; expected SCRAM-SHA-256=[iterations=N,password=PASSWORD], where iterations is optional",
+		"iterations=x,password=a":       "Invalid credential property SCRAM-SHA-256=[hidden]; expected SCRAM-SHA-256=[iterations=N,password=PASSWORD], where iterations is optional",
+		"iterations=4096":               "Invalid credential property SCRAM-SHA-256=[hidden]; expected SCRAM-SHA-256=[iterations=N,password=PASSWORD], where iterations is optional",
 		"iterations=1000,password=abcd": "Iterations 1000 is less than the minimum 4096 required for SCRAM-SHA-256",
 	} {
 		_, _, err := scramSecret("SCRAM-SHA-256", text)
@@ -174,4 +174,9 @@ func TestAnEmptyNameDoesNotAlterTheDefault(t *testing.T) {
 func TestIterationsDoNotWrapAround(t *testing.T) {
 	_, _, err := scramSecret("SCRAM-SHA-256", "iterations=4294971392,password=p")
 	assert.ErrorContains(t, err, "Invalid credential property")
+}
+
+func TestAnErrorDoesNotRepeatTheSecretsOfTheArguments(t *testing.T) {
+	assert.Equal(t, "--add-config log.dirs=/x,ssl.key.password=[hidden] --add-config=SCRAM-SHA-256=[hidden] foo=bar",
+		withoutSecrets([]string{"--add-config", "log.dirs=/x,ssl.key.password=a,b", "--add-config=SCRAM-SHA-256=[password=a]", "foo=bar"}))
 }

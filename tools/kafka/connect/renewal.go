@@ -14,30 +14,33 @@ import (
 // FromFileRenewing is FromFile for a client that outlives its certificate. Each new connection uses
 // the current key store and trust store. If those are unusable, it calls warn and uses the previous
 // ones.
-func FromFileRenewing(server, file, name string, warn func(error), more ...kgo.Opt) (*kgo.Client, error) {
+// logsIn reports whether the client has a SASL login or a certificate.
+func FromFileRenewing(server, file, name string, warn func(error), more ...kgo.Opt) (client *kgo.Client, logsIn bool, err error) {
 	unresolved, err := ReadOverrides(file, nil)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	props, err := resolveClientConfig(unresolved)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	servers, err := ParseBootstrap(cmp.Or(server, props["bootstrap.servers"]))
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	stores := fingerprint(props)
 	security, err := readSecurity(props)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
+	logsIn = security.LogsIn()
 	if security.TLS != nil {
 		r := &renewingTLS{unresolved: withoutPastedBlanks(unresolved), warn: warn, props: props, stores: stores, current: security.TLS}
 		security.TLS = r.configFor
 	}
 	opts := connectionOptions(servers, security, cmp.Or(props["client.id"], name), withDialTimeout)
-	return newClient(append(opts, more...))
+	client, err = newClient(append(opts, more...))
+	return client, logsIn, err
 }
 
 func fingerprint(props map[string]string) ssl.Fingerprint {

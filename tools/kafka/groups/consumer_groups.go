@@ -82,7 +82,24 @@ func ConsumerGroups(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	return exitCode(cmd, set, "consumer", runGroupTool(cmd, set, 5000, groupTool.run))
 }
 
-// exitCode reports the error of a command on groups of a kind. As in Kafka, most give exit code 0.
+// errAlreadyAbsent is a deletion that has failed only for groups or topics that do not exist.
+var errAlreadyAbsent = fmt.Errorf("%w: there was nothing to delete", cli.ErrIncomplete)
+
+// deletionResult sums up the results of deleting groups or offsets.
+func deletionResult(results ...error) (sum error) {
+	for _, err := range results {
+		switch {
+		case errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.UnknownTopicOrPartition):
+			sum = errAlreadyAbsent
+		case err != nil:
+			return cli.ErrIncomplete
+		}
+	}
+	return sum
+}
+
+// exitCode reports the error of a command on groups of a kind. Kafka's tool exits with 0 after most
+// errors. Here that holds only if no requested change is missing.
 func exitCode(cmd cli.Command, set *options.Set, kind string, err error) int {
 	var bad *cli.ArgumentError
 	switch {
@@ -99,7 +116,8 @@ func exitCode(cmd cli.Command, set *options.Set, kind string, err error) int {
 		groupError(cmd, fmt.Sprintf("Executing %s group command failed due to %s", kind, cli.ExecutionFailure(err)))
 		fmt.Fprint(cmd.Stderr, cli.StackTrace(err))
 	}
-	if cli.Strict() {
+	changes := set.Has("delete") || set.Has("delete-offsets") || set.Has("reset-offsets") && set.Has("execute")
+	if cli.Strict() || changes && !errors.Is(err, errAlreadyAbsent) && !cli.Lenient() {
 		return 1
 	}
 	return 0
@@ -305,8 +323,10 @@ func (g groupTool) deleteGroups() error {
 		return err
 	}
 	var done, failed []string
+	var results []error
 	for _, group := range groups {
 		err := g.cluster.DeleteGroup(g.ctx, group)
+		results = append(results, err)
 		if err == nil {
 			done = append(done, "'"+group+"'")
 			continue
@@ -314,20 +334,20 @@ func (g groupTool) deleteGroups() error {
 		failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: "+
 			"java.util.concurrent.ExecutionException: %s: %s", group, cli.ExceptionClass(err), cli.ErrorDescription(err)))
 	}
-	return g.reportDeletion("consumer", done, failed)
+	g.reportDeletion("consumer", done, failed)
+	return deletionResult(results...)
 }
 
-func (g groupTool) reportDeletion(kind string, done, failed []string) error {
+func (g groupTool) reportDeletion(kind string, done, failed []string) {
 	if failed == nil {
 		fmt.Fprintf(g.cmd.Stdout, "Deletion of requested %s groups (%s) was successful.\n", kind, strings.Join(done, ", "))
-		return nil
+		return
 	}
 	groupError(g.cmd, "Deletion of some "+kind+" groups failed:")
 	fmt.Fprintln(g.cmd.Stdout, strings.Join(failed, "\n"))
 	if done != nil {
 		fmt.Fprintf(g.cmd.Stdout, "\nThese %s groups were deleted successfully: %s\n", kind, strings.Join(done, ", "))
 	}
-	return cli.ErrIncomplete
 }
 
 func (g groupTool) deleteOffsets() error {
@@ -379,8 +399,5 @@ func (g groupTool) deleteOffsets() error {
 		}
 		fmt.Fprintf(g.cmd.Stdout, row, p.Topic, strconv.Itoa(int(p.ID)), status)
 	}
-	if err != nil || failures > 0 || len(unknown) > 0 {
-		return cli.ErrIncomplete
-	}
-	return nil
+	return deletionResult(slices.Concat([]error{err}, slices.Collect(maps.Values(results)), slices.Collect(maps.Values(unknown)))...)
 }

@@ -2,13 +2,14 @@ package groups
 
 import (
 	"bytes"
-	"encoding/csv"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
@@ -88,12 +89,12 @@ func TestExportedOffsetsAreReadBack(t *testing.T) {
 		text string
 		want map[string]map[plan.Partition]int64
 	}{{exportedOffsets(resets, false), resets}, {exportedOffsets(one, true), one}} {
-		back, err := cluster.ReadResetFile(csv.NewReader(strings.NewReader(c.text)), "g1")
+		back, err := cluster.ReadResetFile(c.text, "g1")
 		require.NoError(t, err)
 		assert.Equal(t, c.want, back)
 	}
 	for text, want := range map[string]string{"a,b": "line 1 of the file has 2 fields", "a,x,1": "has no partition", "a,0,1\na,0,x": "line 2 of the file has no offset"} {
-		_, err := cluster.ReadResetFile(csv.NewReader(strings.NewReader(text)), "g1")
+		_, err := cluster.ReadResetFile(text, "g1")
 		assert.ErrorContains(t, err, want)
 	}
 }
@@ -101,4 +102,42 @@ func TestExportedOffsetsAreReadBack(t *testing.T) {
 func TestADeadClusterIsAwaitedForTheDefaultOfTheTimeoutOption(t *testing.T) {
 	t.Parallel()
 	assert.Contains(t, runGroups("--bootstrap-server", "127.0.0.1:1", "--list").Stderr, "Waiting up to 5000 ms")
+}
+
+func TestExportedOffsetsKeepTheNamesOfGroups(t *testing.T) {
+	resets := map[string]map[plan.Partition]int64{}
+	for i, group := range []string{"g", " g", "g ", "g\r", "a\r\nb", "\ng", `a"b,c`, "100%", "%20", "a;b", "g\u00a0"} {
+		resets[group] = map[plan.Partition]int64{{Topic: "t"}: int64(i)}
+	}
+	set := tooltest.Parsed(t, consumerGroupsOptions, "--from-file", tooltest.TempFile(t, exportedOffsets(resets, false)))
+	file, err := resetFile(set, "")
+	require.NoError(t, err)
+	require.Len(t, file, len(resets))
+	for group, want := range resets {
+		assert.Equal(t, want, file[group].Offsets, "%q", group)
+	}
+}
+
+func TestAChangeThatWasNotMadeFails(t *testing.T) {
+	for _, c := range []struct {
+		args  string
+		err   error
+		codes [3]int // with BARNABAS_STRICT=0, unset and 1
+	}{
+		{"--reset-offsets --execute", cli.ErrIncomplete, [3]int{0, 1, 1}},
+		{"--reset-offsets --execute", kerr.UnknownTopicOrPartition, [3]int{0, 1, 1}},
+		{"--reset-offsets --dry-run", cli.ErrIncomplete, [3]int{0, 0, 1}},
+		{"--describe", kerr.RequestTimedOut, [3]int{0, 0, 1}},
+		{"--delete", deletionResult(nil, nil), [3]int{0, 0, 0}},
+		{"--delete", deletionResult(nil, kerr.GroupIDNotFound), [3]int{0, 0, 1}},
+		{"--delete", deletionResult(kerr.NonEmptyGroup, kerr.GroupIDNotFound), [3]int{0, 1, 1}},
+		{"--delete-offsets", deletionResult(kerr.UnknownTopicOrPartition), [3]int{0, 0, 1}},
+		{"--delete-offsets", deletionResult(kerr.GroupSubscribedToTopic), [3]int{0, 1, 1}},
+	} {
+		set := tooltest.Parsed(t, consumerGroupsOptions, strings.Fields(c.args)...)
+		for i, strict := range []string{"0", "", "1"} {
+			t.Setenv("BARNABAS_STRICT", strict)
+			assert.Equal(t, c.codes[i], exitCode(cli.Command{Stdout: io.Discard, Stderr: io.Discard}, set, "consumer", c.err), "%s: %v, %q", c.args, c.err, strict)
+		}
+	}
 }

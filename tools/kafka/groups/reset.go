@@ -1,13 +1,10 @@
 package groups
 
 import (
-	"bytes"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -52,6 +49,7 @@ func (g groupTool) reset() error {
 		if resets[group], err = g.newOffsets(group, file[group]); err != nil {
 			return err
 		}
+		refused = refused || g.lacksPlan(resets[group])
 	}
 	for _, group := range groups { // only when the offsets of all groups have been computed
 		if g.set.Has("execute") && len(resets[group]) > 0 {
@@ -69,6 +67,11 @@ func (g groupTool) reset() error {
 		return cli.ErrIncomplete
 	}
 	return nil
+}
+
+// lacksPlan reports whether a group that was named for a reset has no line in --from-file.
+func (g groupTool) lacksPlan(to map[plan.Partition]int64) bool {
+	return len(to) == 0 && g.set.Has("from-file") && g.set.Has("execute") && !g.set.Has("all-groups")
 }
 
 // onlyGroup is the group that CSV lines without a group are about: "" unless exactly one is named.
@@ -92,17 +95,14 @@ func (g groupTool) printReset(resets map[string]map[plan.Partition]int64) {
 // there is only one.
 func exportedOffsets(resets map[string]map[plan.Partition]int64, one bool) string {
 	var out strings.Builder
-	w := csv.NewWriter(&out)
 	for _, group := range slices.Sorted(maps.Keys(resets)) {
 		for _, p := range cluster.PartitionsOf(resets[group]) {
-			row := []string{group, p.Topic, strconv.Itoa(int(p.ID)), strconv.FormatInt(resets[group][p], 10)}
-			if one {
-				row = row[1:]
+			if !one {
+				out.WriteString(cluster.ResetFileField(group) + ",")
 			}
-			_ = w.Write(row) // into memory
+			fmt.Fprintf(&out, "%s,%d,%d\n", p.Topic, p.ID, resets[group][p])
 		}
 	}
-	w.Flush()
 	return out.String()
 }
 
@@ -218,9 +218,9 @@ func resetFile(set *options.Set, group string) (cluster.ResetFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := textfile.Offsets.Read(path)
+	text, err := textfile.Offsets.ReadKeepingLineEnds(path)
 	if err != nil {
 		return nil, err
 	}
-	return cluster.ParseResetFile(csv.NewReader(bytes.NewReader(text)), group)
+	return cluster.ParseResetFile(string(text), group)
 }

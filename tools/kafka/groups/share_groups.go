@@ -169,6 +169,7 @@ func (s shareTool) deleteGroups() error {
 		return err
 	}
 	var done, failed []string
+	var results []error
 	for _, group := range groups {
 		switch states[group] {
 		case "": // DeleteGroups would delete a consumer group too
@@ -178,11 +179,13 @@ func (s shareTool) deleteGroups() error {
 		default:
 			err = &cli.ResponseError{Code: kerr.NonEmptyGroup, Message: "Share group '" + group + "' is not EMPTY."}
 		}
+		results = append(results, err)
 		if err == nil {
 			done = append(done, "'"+group+"'")
 		} else {
 			failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: %s: %s", group, cli.ExceptionClass(err), err))
 		}
 	}
-	return s.reportDeletion("share", done, failed)
+	s.reportDeletion("share", done, failed)
+	return deletionResult(results...)
 }

@@ -72,6 +72,9 @@ func (s shareTool) reset(group string) error {
 	}
 	if s.set.Has("export") || len(to) == 0 {
 		fmt.Fprintln(s.cmd.Stdout, exportedOffsets(map[string]map[plan.Partition]int64{group: to}, true))
+		if s.lacksPlan(to) {
+			return cli.ErrIncomplete
+		}
 		return nil
 	}
 	var rows [][]string
@@ -104,7 +107,7 @@ func (s shareTool) newOffsets(group string) (map[plan.Partition]int64, error) {
 	return to, err
 }
 
-func (s shareTool) deleteOffsets(group string) (result error) {
+func (s shareTool) deleteOffsets(group string) error {
 	req, failed := kmsg.DeleteShareGroupOffsetsRequest{GroupID: group}, map[string]error{}
 	for _, topic := range slices.Compact(slices.Sorted(slices.Values(s.set.Values("topic")))) {
 		req.Topics = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: topic})
@@ -124,13 +127,15 @@ func (s shareTool) deleteOffsets(group string) (result error) {
 		groupError(s.cmd, err.Error())
 	}
 	var rows [][]string
+	var failures []error
 	for _, t := range req.Topics {
 		status := "Successful"
 		if failure := cmp.Or(err, failed[t.Topic]); failure != nil {
-			status, result = "Error: "+failure.Error(), cli.ErrIncomplete
+			status = "Error: " + failure.Error()
+			failures = append(failures, failure)
 		}
 		rows = append(rows, []string{t.Topic, status})
 	}
 	s.printTable([]column{{"TOPIC", 15, true, true}, {"STATUS", 0, false, true}}, rows, "")
-	return result
+	return deletionResult(failures...)
 }

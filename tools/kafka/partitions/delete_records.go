@@ -38,7 +38,7 @@ func DeleteRecords(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 	switch {
 	case err != nil:
 		return cmd.Uncaught(err)
-	case failures > 0 && cli.Strict():
+	case failures > 0 && !cli.Lenient():
 		return 1
 	}
 	return 0

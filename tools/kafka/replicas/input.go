@@ -45,8 +45,12 @@ func readReassignment(file cli.JSONValue) (reassignmentFile, error) {
 		return f, err
 	}
 	field, there, err := file.Field("partitions")
-	if err != nil || !there {
+	if err != nil {
 		return f, err
+	}
+	if !there {
+		return f, &cli.AdminCommandError{Reason: `Partition reassignment list cannot be empty: the file has no field "partitions". ` +
+			`Give the plan that --generate prints, such as {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`}
 	}
 	list, err := field.List()
 	if err != nil {
@@ -159,8 +163,12 @@ func readTopicsToMove(file cli.JSONValue) ([]string, error) {
 		return nil, err
 	}
 	field, there, err := file.Field("topics")
-	if err != nil || !there {
+	if err != nil {
 		return nil, err
+	}
+	if !there {
+		return nil, &cli.AdminCommandError{Reason: `The file of --topics-to-move-json-file has no field "topics". ` +
+			`Give a list of topics, such as {"version":1,"topics":[{"topic":"t"}]}`}
 	}
 	list, err := field.List()
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
+	"barnabas/tools/kafka/options"
 	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/plan"
 )
@@ -62,7 +63,6 @@ func TestMalformedReassignmentsAreRefusedByName(t *testing.T) {
 		{"version 2", `{"version":2,"partitions":[]}`, "Not supported version field value 2"},
 		{"version as text", `{"version":"1","partitions":[]}`, `Expected a whole number at version, but it is the text "1"`},
 		{"nothing to do", `{"version":1,"partitions":[]}`, "Partition reassignment list cannot be empty"},
-		{"no partitions", `{"version":1}`, "Partition reassignment list cannot be empty"},
 		{"no topic", `{"version":1,"partitions":[{"partition":0,"replicas":[1]}]}`, "No such field exists: `topic` at partitions[0]"},
 		{"topic as number", `{"version":1,"partitions":[{"topic":1,"partition":0,"replicas":[1]}]}`, "Expected a text at partitions[0].topic, but it is 1"},
 		{"negative partition", `{"version":1,"partitions":[{"topic":"t","partition":-1,"replicas":[1]}]}`, "Expected a whole number from 0 to 2147483647 at partitions[0].partition, but it is -1"},
@@ -452,4 +452,16 @@ func TestTheSummaryCountsMovesBetweenLogDirectories(t *testing.T) {
 		require.NoError(t, r.execute(tooltest.Parsed(t, reassignOptions, "--bootstrap-server", "b", "--execute", "--reassignment-json-file", file)))
 		assert.Contains(t, errs.String(), "To copy: "+c.want)
 	}
+}
+
+func TestThePlanAndTheListOfTopicsAreNotMixedUp(t *testing.T) {
+	var out bytes.Buffer
+	r := reassigner{cli.Command{Stdout: &out, Stderr: &out}, newFakeCluster()}
+	topics := tooltest.TempFile(t, `{"version":1,"topics":[{"topic":"t"}]}`)
+	moves := tooltest.TempFile(t, `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3]}]}`)
+	assert.ErrorContains(t, r.generate(tooltest.Parsed(t, reassignOptions, "--topics-to-move-json-file", moves, "--broker-list", "2,3")), `no field "topics"`)
+	for _, action := range []func(*options.Set) error{r.verify, r.execute, r.cancel} {
+		assert.ErrorContains(t, action(tooltest.Parsed(t, reassignOptions, "--reassignment-json-file", topics)), `no field "partitions"`)
+	}
+	assert.Empty(t, out.String())
 }

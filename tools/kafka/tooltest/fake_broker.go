@@ -49,7 +49,7 @@ func ScriptedBroker(t *testing.T, topics func() []kmsg.MetadataResponseTopic, re
 	t.Cleanup(func() { _ = listener.Close() })
 	port := int32(listener.Addr().(*net.TCPAddr).Port)
 	versions := map[kmsg.Key]int16{kmsg.Metadata: 5, kmsg.ListOffsets: 4, kmsg.FindCoordinator: 2, kmsg.DescribeGroups: 4, kmsg.OffsetFetch: 5,
-		kmsg.DeleteTopics: 3, kmsg.DescribeConfigs: 2, kmsg.DescribeLogDirs: 3, kmsg.ElectLeaders: 1, kmsg.ListPartitionReassignments: 0}
+		kmsg.DeleteTopics: 3, kmsg.DeleteRecords: 1, kmsg.DescribeConfigs: 2, kmsg.DescribeLogDirs: 3, kmsg.ElectLeaders: 1, kmsg.ListPartitionReassignments: 0}
 	all := func(req kmsg.Request) kmsg.Response {
 		switch req.(type) {
 		case *kmsg.ApiVersionsRequest:

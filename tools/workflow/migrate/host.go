@@ -51,10 +51,13 @@ func (f *Facts) CheckHost(ctx context.Context, path string, overrides []string, 
 	if set == nil && !errors.As(unresolved, new(*config.InvalidError)) {
 		return unresolved
 	}
+	mistakes := config.PrepareStart(set)
 	v, refused := config.Examine(set)
 	f.Host = &Host{File: set, Overrides: overrides, Refused: len(refused) > 0, Stored: map[plan.Partition]bool{}}
 	f.Host.Report = check(ctx, v, func(zk *zkstate.Client) { f.ReadZnodes(ctx, zk) })
-	f.Host.Report.Refuse(preflight.Config, unresolved)
+	for _, err := range append(mistakes, unresolved) {
+		f.Host.Report.Refuse(preflight.Config, err)
+	}
 	for _, dir := range v.LogDirs() {
 		entries, _ := os.ReadDir(dir) // its replicas are then reported as missing
 		for _, e := range entries {

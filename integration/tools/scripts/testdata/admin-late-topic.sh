@@ -1,4 +1,5 @@
 # The admin tools do not wait for a topic, so scripts poll.
+# differs: A tool that drops input, or does not make a change that it was asked for, exits with 1.
 begin describe kafka-topics --bootstrap-server "$BOOTSTRAP" --describe --topic orders
 begin configs kafka-configs --bootstrap-server "$BOOTSTRAP" --alter --topic orders --add-config retention.ms=1000000
 begin groups kafka-consumer-groups --bootstrap-server "$BOOTSTRAP" --timeout 120000 --reset-offsets --group billing --topic orders --to-earliest --execute

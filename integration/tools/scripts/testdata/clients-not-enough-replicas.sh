@@ -1,4 +1,5 @@
 # Below min.insync.replicas, the console producer gives up after its retries.
+# differs: A tool that drops input, or does not make a change that it was asked for, exits with 1.
 # brokers: 2
 setup barnabas kafka-topics --bootstrap-server "$BOOTSTRAP" --create --topic lines --replica-assignment 1:2 --config min.insync.replicas=2
 echo stored | eventually barnabas produce lines

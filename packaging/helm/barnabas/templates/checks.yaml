@@ -102,3 +102,6 @@
 {{- $_ := set $taken . $id }}
 {{- end }}
 {{- end }}
+{{- if and $external.addresses (eq $external.serviceType "LoadBalancer") (not $outsideProofs) (not $external.loadBalancerSourceRanges) (ne ($external.securityProtocol | default "") "PLAINTEXT") }}
+{{- fail "external.addresses: anyone who reaches the load balancers could read and delete all topics; require a login with sasl.existingSecret, external.securityProtocol or external.tls.clientAuth, or set external.loadBalancerSourceRanges, or write out external.securityProtocol=PLAINTEXT" }}
+{{- end }}

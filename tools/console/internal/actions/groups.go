@@ -2,7 +2,6 @@ package actions
 
 import (
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"net/url"
@@ -156,7 +155,7 @@ func readReset(in url.Values) (r offsetreset.Request, err error) {
 	if err != nil || r.Reset.Mode != cluster.ToGiven {
 		return r, err
 	}
-	file, err := cluster.ParseResetFile(csv.NewReader(strings.NewReader(in.Get("given"))), r.Group)
+	file, err := cluster.ParseResetFile(in.Get("given"), r.Group)
 	r.File = file[r.Group]
 	if err == nil && len(r.File.Offsets) == 0 {
 		err = errors.New("no offsets were given")
@@ -166,7 +165,7 @@ func readReset(in url.Values) (r offsetreset.Request, err error) {
 
 // givenOffsets reads topic,partition,offset lines.
 func givenOffsets(text, group string) (map[plan.Partition]int64, error) {
-	plans, err := cluster.ReadResetFile(csv.NewReader(strings.NewReader(text)), group)
+	plans, err := cluster.ReadResetFile(text, group)
 	return plans[group], err
 }
 

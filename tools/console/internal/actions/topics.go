@@ -49,12 +49,12 @@ func CreateTopicAction() core.Action {
 			return []core.Field{
 				{Name: "topic", Label: "Name", Value: in.Get("topic"), Kind: "text", Help: "letters, digits, . _ -"},
 				{Name: "partitions", Label: "Partitions", Value: in.Get("partitions"), Kind: "number", Help: "empty for the cluster's default"},
-				{Name: "factor", Label: "Replication factor", Value: in.Get("factor"), Kind: "number", Help: "empty for the cluster's default"},
+				{Name: "factor", Label: "Replication factor", Value: in.Get("factor"), Kind: "number", Help: "empty for default.replication.factor, or up to 3 if that is not set"},
 				{Name: "settings", Label: "Configs", Value: in.Get("settings"), Kind: "lines", Help: "one name=value per line, such as retention.ms=7d; empty for the defaults"},
 			}, nil
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
-			spec, err := topicSpec(in)
+			spec, err := topicSpec(ctx, c, in)
 			if err != nil {
 				return nil, err
 			}
@@ -64,7 +64,11 @@ func CreateTopicAction() core.Action {
 			own, kafka := []string{"topic", "create", spec.Name}, []string{"kafka-topics.sh", "--create", "--topic", spec.Name}
 			option := func(words ...string) { own, kafka = append(own, words...), append(kafka, words...) }
 			p := &core.Preview{Sentence: "The controller would create " + spec.Name + "."}
-			for _, one := range []struct{ name, label, value string }{{"--partitions", "Partitions", in.Get("partitions")}, {"--replication-factor", "Replication factor", in.Get("factor")}} {
+			factor := ""
+			if spec.ReplicationFactor > 0 {
+				factor = strconv.Itoa(int(spec.ReplicationFactor))
+			}
+			for _, one := range []struct{ name, label, value string }{{"--partitions", "Partitions", in.Get("partitions")}, {"--replication-factor", "Replication factor", factor}} {
 				if one.value == "" {
 					p.Rows = append(p.Rows, []string{one.label, "the cluster's default"})
 					continue
@@ -81,7 +85,7 @@ func CreateTopicAction() core.Action {
 			return p, nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
-			spec, err := topicSpec(in)
+			spec, err := topicSpec(ctx, c, in)
 			if err != nil {
 				return "", err
 			}
@@ -108,7 +112,7 @@ func controllerOf(ctx context.Context, c *core.Console) int32 {
 	return s.Controller
 }
 
-func topicSpec(in url.Values) (cluster.TopicSpec, error) {
+func topicSpec(ctx context.Context, c *core.Console, in url.Values) (cluster.TopicSpec, error) {
 	spec := cluster.TopicSpec{Name: strings.TrimSpace(in.Get("topic")), Partitions: -1, ReplicationFactor: -1}
 	if spec.Name == "" {
 		return spec, errors.New("a topic name is required")
@@ -126,6 +130,8 @@ func topicSpec(in url.Values) (cluster.TopicSpec, error) {
 			return spec, fmt.Errorf("%q is not a replication factor", text)
 		}
 		spec.ReplicationFactor = int16(n)
+	} else {
+		spec.ReplicationFactor = c.Cluster.ReplicationFactorToAsk(ctx)
 	}
 	for line := range strings.Lines(in.Get("settings")) {
 		line = strings.TrimSpace(line)

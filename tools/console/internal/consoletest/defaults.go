@@ -154,6 +154,8 @@ func (*Fake) Reassign(context.Context, []plan.Partition, plan.Assignment) (map[p
 	return nil, errNotFaked
 }
 
+func (*Fake) ReplicationFactorToAsk(context.Context) int16 { return -1 }
+
 func (*Fake) Aborted(context.Context, int32, plan.Partition, []int64) (map[int64]bool, error) {
 	return nil, errNotFaked
 }

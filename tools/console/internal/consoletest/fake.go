@@ -148,6 +148,10 @@ func (f *Fake) Offsets(_ context.Context, partitions []plan.Partition, at int64)
 	return found, nil, nil
 }
 
+func (f *Fake) StableOffsets(ctx context.Context, partitions []plan.Partition) (map[plan.Partition]int64, map[plan.Partition]error, error) {
+	return f.Offsets(ctx, partitions, cluster.Latest)
+}
+
 func (f *Fake) ACLs(context.Context, acl.Filter) ([]acl.Binding, error) { return f.Acls, f.AclFault }
 
 func (f *Fake) Quotas(context.Context, bool, ...admin.QuotaFilter) ([]admin.QuotaDescription, error) {

@@ -29,7 +29,7 @@ type Served struct {
 	Fake    *Fake
 }
 
-func Serve(t *testing.T, f *Fake, users core.Users) *Served {
+func Serve(t *testing.T, f *Fake, users *core.Users) *Served {
 	t.Helper()
 	log := logrus.New()
 	log.SetOutput(io.Discard)

@@ -53,6 +53,7 @@ type Cluster interface {
 	AwaitReplicas(ctx context.Context, targets plan.Assignment) (plan.Assignment, error)
 	ISRs(ctx context.Context, topics []string) (plan.Assignment, error)
 	ThrottledReplicasOf(ctx context.Context, topics []string) (map[string]cluster.ThrottledReplicas, error)
+	StableOffsets(ctx context.Context, partitions []plan.Partition) (map[plan.Partition]int64, map[plan.Partition]error, error)
 	Aborted(ctx context.Context, leader int32, p plan.Partition, offsets []int64) (map[int64]bool, error)
 	LogEndOffsets(ctx context.Context, s *cluster.Snapshot) map[plan.Partition]int64
 	LogStartOffsets(ctx context.Context, s *cluster.Snapshot) map[plan.Partition]int64
@@ -63,6 +64,7 @@ type Cluster interface {
 
 	// The changes that actions make. With validateOnly the brokers only validate them.
 	Elect(ctx context.Context, kind cluster.ElectionType, partitions []plan.Partition) (map[plan.Partition]error, error)
+	ReplicationFactorToAsk(ctx context.Context) int16
 	CreateTopic(ctx context.Context, spec cluster.TopicSpec, validateOnly bool) error
 	AlterTopicConfig(ctx context.Context, topic string, set []cluster.Setting, remove []string, validateOnly bool) error
 	Enlarge(ctx context.Context, list []cluster.Enlargement, validateOnly bool) error

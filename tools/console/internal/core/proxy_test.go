@@ -19,7 +19,7 @@ func signInByProxy() ProxyConfig {
 	}
 }
 
-func guardWith(t *testing.T, cfg ProxyConfig, users Users) guard {
+func guardWith(t *testing.T, cfg ProxyConfig, users *Users) guard {
 	t.Helper()
 	p, err := cfg.parse()
 	require.NoError(t, err)

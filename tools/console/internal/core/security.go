@@ -1,6 +1,7 @@
 package core
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/wait"
 	"barnabas/zkstate/admin/audit"
 )
 
@@ -25,7 +27,8 @@ import (
 //     or else one of Basic authentication. Viewers read, and operators also act.
 //   - Without users, on a loopback address, local requests have full access. Their Host must be a
 //     loopback name, or a web page could resolve its own name to 127.0.0.1 and read the console.
-//     A request that came through a proxy is not local.
+//     A request that came through a proxy is not local. A console that logs in to its cluster gives
+//     no such access, which would lend its login to every local process.
 //   - All other requests are read-only and see no records.
 //
 // A request that changes something must come from a page of this console (Sec-Fetch-Site, Origin),
@@ -48,10 +51,11 @@ type handlerFunc func(w http.ResponseWriter, r *http.Request, user User)
 
 // guard authenticates requests and applies the access rules.
 type guard struct {
-	users  Users
+	users  *Users
 	proxy  *proxy
 	fault  func(w http.ResponseWriter, req Request, code int, err error) // serves an error page
 	Local  bool                                                          // bound to a loopback address
+	logsIn bool                                                          // see Config.LogsIn
 	secret []byte
 	Logins *loginLimiter
 	log    *logrus.Entry
@@ -61,7 +65,7 @@ type guard struct {
 func newGuard(c *Console, p *proxy) guard {
 	secret := make([]byte, sha256.Size)
 	rand.Read(secret) //nolint:errcheck // never fails
-	return guard{users: c.Users, proxy: p, fault: c.ServeFault, secret: secret, Logins: &loginLimiter{BlockedUntil: map[netip.Prefix]time.Time{}}, log: c.Log, name: c.Name}
+	return guard{users: c.Users, logsIn: c.LogsIn, proxy: p, fault: c.ServeFault, secret: secret, Logins: &loginLimiter{BlockedUntil: map[netip.Prefix]time.Time{}}, log: c.Log, name: c.Name}
 }
 
 func isLoopback(addr net.Addr) bool {
@@ -69,11 +73,16 @@ func isLoopback(addr net.Addr) bool {
 	return ok && tcp.IP.IsLoopback()
 }
 
+const howToAddUser = "To add one, run `barnabas console hash-password --role operator NAME >>FILE`, " +
+	"and restart with --users FILE or barnabas.console.users=FILE"
+
 // String describes the access rules in force.
 func (g guard) String() string {
 	switch {
 	case g.users != nil || g.proxy.userHeader != "":
 		return "restricted to signed-in users"
+	case g.logsIn:
+		return "read-only and hides records, because it logs in to the cluster and has no users. " + howToAddUser
 	case g.Local:
 		return "open to this machine without authentication"
 	}
@@ -104,7 +113,7 @@ func (g guard) anonymous(w http.ResponseWriter, r *http.Request) (User, bool) {
 			"Behind a proxy, configure sign-in, or add the proxy's origin to "+option(originsOption)+" for read-only access")
 		return User{}, false
 	}
-	local := g.Local && namesLoopback(r.Host) && !proxied(r) && !g.proxy.trusts(peer(r))
+	local := g.Local && !g.logsIn && namesLoopback(r.Host) && !proxied(r) && !g.proxy.trusts(peer(r))
 	return User{Acts: local, Records: local}, true
 }
 
@@ -114,7 +123,7 @@ func (g guard) byPassword(w http.ResponseWriter, r *http.Request) (User, bool) {
 		var acts bool
 		from := g.proxy.client(r).String()
 		right, checked := g.Logins.attempt(AddressRange(from), time.Now(), func() (ok bool) {
-			acts, ok = g.users.check(name, password)
+			acts, ok = g.users.current(g.log).check(name, password)
 			return ok
 		})
 		switch {
@@ -145,6 +154,32 @@ func (g *guard) Reading(serve handlerFunc) http.Handler {
 	})
 }
 
+// accessCheckInterval is how long a stream can outlast its user's access.
+const accessCheckInterval = time.Second
+
+// Streaming is Reading for a response without an end. The request's context ends when the users file
+// no longer admits the user in the same role.
+func (g *guard) Streaming(serve handlerFunc) http.Handler {
+	return g.Reading(func(w http.ResponseWriter, r *http.Request, user User) {
+		if byProxy, _ := g.proxy.user(r); g.users == nil || byProxy.Name != "" {
+			serve(w, r, user)
+			return
+		}
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		name, password, _ := r.BasicAuth()
+		go func() {
+			defer cancel()
+			for wait.For(ctx, accessCheckInterval) {
+				if acts, ok := g.users.current(g.log).check(name, password); !ok || acts != user.Acts {
+					return
+				}
+			}
+		}()
+		serve(w, r.WithContext(ctx), user)
+	})
+}
+
 // Acting requires write access and, for a POST, a form of this console.
 func (g *guard) Acting(serve handlerFunc) http.Handler {
 	return g.Reading(func(w http.ResponseWriter, r *http.Request, user User) {
@@ -169,6 +204,8 @@ func (g *guard) checkAction(r *http.Request, user User) (int, error) {
 	switch {
 	case !user.Acts && user.Name != "":
 		return http.StatusForbidden, fmt.Errorf("you have read-only access: %s is a viewer, and changes need the role operator", user.Name)
+	case !user.Acts && g.logsIn:
+		return http.StatusForbidden, errors.New("you have read-only access: this console is " + g.String())
 	case !user.Acts:
 		return http.StatusForbidden, fmt.Errorf("you have read-only access: changes from another host or through a proxy need sign-in, by %s or %s",
 			option("users"), option(userHeaderOption))

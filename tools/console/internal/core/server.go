@@ -27,7 +27,8 @@ type Config struct {
 	Listener  string       // host:port
 	Cluster   Cluster      // the caller closes it
 	Bootstrap string       // the brokers' addresses in the commands that are shown
-	Users     Users        // nil: full access from this machine, read-only from others
+	Users     *Users       // nil: read-only, but full access from this machine unless LogsIn is set
+	LogsIn    bool         // Cluster authenticates by SASL or a certificate
 	Ready     func() error // why the process is not ready; nil: always ready
 	Version   string
 	Log       *logrus.Entry
@@ -315,7 +316,7 @@ func (c *Console) Handler() http.Handler {
 	}
 	paths.Handle("GET /switch", c.Guard.Reading(c.serveSwitch))
 	paths.Handle("GET /live", c.Guard.Reading(c.servePoll))
-	paths.Handle("GET /events", c.Guard.Reading(c.serveEvents))
+	paths.Handle("GET /events", c.Guard.Streaming(c.serveEvents))
 	paths.Handle("GET /static/", http.FileServerFS(c.site.Files))
 	return protected(paths)
 }

@@ -17,8 +17,8 @@ import (
 	"barnabas/config/textfile"
 )
 
-// Users are the accounts that can sign in, by name; nil means no authentication.
-type Users map[string]signIn
+// accounts are the users that can sign in, by name.
+type accounts map[string]signIn
 
 type signIn struct {
 	// digest is the SHA-256 of the password, which makes comparisons constant in time. For a hashed
@@ -72,17 +72,9 @@ func UserLine(name, role string, password func() (string, error)) (string, error
 	return name + ":" + role + ":" + string(hash), err
 }
 
-// ReadUsers reads a file of lines name:role:password, where role is viewer or operator and password
-// is plain text or a bcrypt hash; # begins a comment. An empty path gives no users.
-func ReadUsers(path string) (Users, error) {
-	if path == "" {
-		return nil, nil
-	}
-	data, err := textfile.Users.Read(path)
-	if err != nil {
-		return nil, err
-	}
-	users := Users{}
+// parseAccounts parses the text of the users file at path.
+func parseAccounts(path string, data []byte) (accounts, error) {
+	users := accounts{}
 	n := 0
 	for line := range strings.Lines(string(data)) {
 		n++
@@ -101,12 +93,10 @@ func ReadUsers(path string) (Users, error) {
 		if _, twice := users[name]; twice {
 			return nil, fmt.Errorf("%s, line %d: user %s is listed twice", path, n, textfile.Excerpt(name))
 		}
+		var err error
 		if users[name], err = newSignIn(password, role == "operator"); err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", path, n, err)
 		}
-	}
-	if len(users) == 0 {
-		return nil, fmt.Errorf("%s lists no users", path)
 	}
 	return users, nil
 }
@@ -121,7 +111,7 @@ func matchesHash(hash, password string) bool {
 }
 
 // check reports whether the password is the user's, and whether the user is an operator.
-func (u Users) check(name, password string) (acts, ok bool) {
+func (u accounts) check(name, password string) (acts, ok bool) {
 	one, exists := u[name]
 	sum := sha256.Sum256([]byte(password))
 	if exists {

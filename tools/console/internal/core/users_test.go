@@ -28,7 +28,7 @@ func TestHashedPasswords(t *testing.T) {
 		{"olga", hash, false, false}, {"olga", "pä:ss", true, true}, {"olga", "pä:ss", true, true}, {"olga", "", false, false},
 		{"vera", "$2plain", false, true}, {"vera", "pä:ss", false, false}, {"other", "pä:ss", false, false},
 	} {
-		acts, ok := users.check(c.name, c.password)
+		acts, ok := users.accounts.check(c.name, c.password)
 		assert.Equal(t, []bool{c.acts, c.ok}, []bool{acts, ok}, "%v", c)
 	}
 	_, err = readUsersText(t, line[:len(line)-1])
@@ -47,7 +47,7 @@ func TestUserLineRefusesWhatCouldNotSignIn(t *testing.T) {
 	}
 }
 
-func readUsersText(t *testing.T, text string) (Users, error) {
+func readUsersText(t *testing.T, text string) (*Users, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "users")
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

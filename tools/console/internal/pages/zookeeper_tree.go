@@ -192,7 +192,7 @@ var (
 // show.
 func isSecretConfig(at, name, value string) bool {
 	switch {
-	case secretName.MatchString(name):
+	case secretName.MatchString(name), config.HasURLCredentials(value):
 		return true
 	case strings.HasPrefix(at, "/config/topics/"):
 		return config.Topic.Lookup(name) == nil

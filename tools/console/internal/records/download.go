@@ -60,6 +60,9 @@ func downloadMessages(c *core.Console, w http.ResponseWriter, req core.Request, 
 	if n := len(d.Found.Faults); n > 0 {
 		w.Header().Set("Barnabas-Unread-Partitions", strconv.Itoa(n))
 	}
+	if n := len(d.Found.Open); n > 0 {
+		w.Header().Set("Barnabas-Open-Transactions", strconv.Itoa(n))
+	}
 	if d.Found.Paused {
 		w.Header().Set("Link", "<"+c.Prefix+d.Onward+`>; rel="next"`)
 	}

@@ -43,6 +43,7 @@ type messagesData struct {
 type messagesForm struct {
 	Partition, From, Offset, Time, Text, In, Match string
 	Most                                           int
+	Uncommitted                                    bool
 }
 
 func topicMessages(ctx context.Context, c *core.Console, req core.Request) (any, error) {
@@ -158,6 +159,7 @@ func (d *messagesData) read(t cluster.Topic, req core.Request) (s scan, err erro
 	d.Form = messagesForm{
 		Partition: req.Get("partition"), From: cmp.Or(req.Get("from"), "newest"), Offset: strings.TrimSpace(req.Get("offset")), Time: req.Get("time"),
 		Text: req.Get("text"), In: cmp.Or(req.Get("in"), "any"), Match: cmp.Or(req.Get("match"), "contains"), Most: defaultRows,
+		Uncommitted: req.Get("isolation") == "read_uncommitted",
 	}
 	a := &d.Form
 	if text := req.Get("most"); text != "" {
@@ -170,7 +172,7 @@ func (d *messagesData) read(t cluster.Topic, req core.Request) (s scan, err erro
 	if err := a.chooseStart(); err != nil {
 		return s, err
 	}
-	s = scan{topic: t, only: -1, from: a.From, limit: a.Most, records: scanRecords}
+	s = scan{topic: t, only: -1, from: a.From, limit: a.Most, records: scanRecords, uncommitted: a.Uncommitted}
 	if a.Partition != "" {
 		p, err := partitionIn(t, a.Partition)
 		if err != nil {

@@ -71,7 +71,13 @@ func (transactions) Aborted(context.Context, int32, plan.Partition, []int64) (ma
 	return map[int64]bool{0: true, 1: true, 2: false}, nil
 }
 
-func TestRecordsOfTransactionsAreLabelled(t *testing.T) {
+func (f transactions) StableOffsets(ctx context.Context, partitions []plan.Partition) (map[plan.Partition]int64, map[plan.Partition]error, error) {
+	found, failed, err := f.Fake.StableOffsets(ctx, partitions)
+	found[plan.Partition{Topic: "orders"}] = 3
+	return found, failed, err
+}
+
+func TestAbortedAndOpenTransactionsAreLeftOutOrLabelled(t *testing.T) {
 	f := consoletest.NewFake()
 	for offset := range int64(4) {
 		r := f.Put(0, offset, "k", "v")
@@ -84,6 +90,15 @@ func TestRecordsOfTransactionsAreLabelled(t *testing.T) {
 	s := consoletest.Serve(t, f, nil)
 	s.Console.Cluster = transactions{f}
 	page := s.Page(ordersMessages)
+	assert.ElementsMatch(t, []string{"0-2", "1-0"}, rowIDs(page))
+	assert.Contains(t, page, "orders-0 is read only up to offset 3, where a transaction is still open")
+	for format, lines := range map[string]int{"json": 2, "decoded": 2, "csv": 3} {
+		download := s.Get(ordersMessages + "from=oldest&format=" + format)
+		assert.Equal(t, lines, strings.Count(download.Body, "\n"), format)
+		assert.Equal(t, "1", download.Header.Get("Barnabas-Open-Transactions"), format)
+	}
+
+	page = s.Page(ordersMessages + "isolation=read_uncommitted")
 	for _, label := range []string{`bad">aborted<`, `bad">tombstone, aborted<`, `>committed<`, `>transaction open or unknown<`} {
 		assert.Equal(t, 1, strings.Count(page, label), label)
 	}

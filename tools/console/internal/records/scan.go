@@ -42,6 +42,7 @@ type scan struct {
 	filter       filter
 	limit        int   // records per page
 	records      int64 // budget of a step
+	uncommitted  bool  // with the records of aborted and open transactions
 }
 
 // found is the state of a search.
@@ -59,6 +60,17 @@ type found struct {
 	Stopped string // why the last step ended early; "" if the search is complete
 	Paused  bool   // the step's budget ended it, and another step can follow
 	Faults  []string
+	Open    []openTransaction // those that hide later records
+}
+
+// openTransaction is where a partition's first open transaction begins.
+type openTransaction struct {
+	partition plan.Partition
+	offset    int64
+}
+
+func (o openTransaction) String() string {
+	return fmt.Sprintf("%v is read only up to offset %d, where a transaction is still open", o.partition, o.offset)
 }
 
 // reader is the position in one partition.
@@ -111,6 +123,13 @@ func (s scan) start(ctx context.Context, c core.Cluster) (*found, error) {
 	if err != nil {
 		return nil, err
 	}
+	stable := ends
+	var noStable map[plan.Partition]error
+	if !s.uncommitted {
+		if stable, noStable, err = c.StableOffsets(ctx, partitions); err != nil {
+			return nil, err
+		}
+	}
 	var times map[plan.Partition]int64
 	var untimed map[plan.Partition]error
 	if s.from == "time" {
@@ -121,9 +140,14 @@ func (s scan) start(ctx context.Context, c core.Cluster) (*found, error) {
 	for _, r := range readers {
 		start, begun := starts[r.partition]
 		end, ended := ends[r.partition]
-		if !begun || !ended || untimed[r.partition] != nil {
-			f.fault(r.partition, cmp.Or(noEnd[r.partition], noStart[r.partition], untimed[r.partition], errors.New("its offsets are unknown")))
+		stableEnd, known := stable[r.partition]
+		if !begun || !ended || !known || untimed[r.partition] != nil {
+			f.fault(r.partition, cmp.Or(noEnd[r.partition], noStart[r.partition], noStable[r.partition], untimed[r.partition], errors.New("its offsets are unknown")))
 			continue
+		}
+		if stableEnd < end {
+			f.Open = append(f.Open, openTransaction{r.partition, stableEnd})
+			end = stableEnd
 		}
 		r.low, r.high, r.end = start, end, end
 		if at, later := times[r.partition]; later && at >= 0 {
@@ -164,7 +188,7 @@ func (f *found) unshown(r *reader) (low, high int64) {
 
 // nextPage is the search for the records that follow f's results.
 func (f *found) nextPage() *found {
-	next := &found{scan: f.scan, Faults: slices.Clone(f.Faults)}
+	next := &found{scan: f.scan, Faults: slices.Clone(f.Faults), Open: f.Open}
 	for _, r := range f.readers {
 		if rest := *r; !r.failed {
 			rest.low, rest.high = f.unshown(r)
@@ -284,7 +308,7 @@ func (f *found) count(record *kgo.Record) {
 }
 
 // readRange fetches records from low up to at most high, and returns the offset to continue at.
-func readRange(ctx context.Context, c core.Cluster, r *reader, low, high int64) ([]*kgo.Record, int64, error) {
+func (f *found) readRange(ctx context.Context, c core.Cluster, r *reader, low, high int64) ([]*kgo.Record, int64, error) {
 	piece, err := c.Read(ctx, r.leader, r.partition, low, fetchBytes)
 	if err != nil {
 		return nil, low, err
@@ -293,11 +317,15 @@ func readRange(ctx context.Context, c core.Cluster, r *reader, low, high int64) 
 		return nil, high, nil
 	}
 	n, _ := slices.BinarySearchFunc(piece.Records, high, func(r *kgo.Record, offset int64) int { return cmp.Compare(r.Offset, offset) })
-	return piece.Records[:n], min(piece.Next, high), nil
+	records := piece.Records[:n]
+	if !f.uncommitted {
+		records, err = cluster.WithoutAborted(ctx, c, r.leader, r.partition, records)
+	}
+	return records, min(piece.Next, high), err
 }
 
 func (f *found) readForward(ctx context.Context, c core.Cluster, d *recordDecoder, r *reader) error {
-	records, next, err := readRange(ctx, c, r, r.low, r.high)
+	records, next, err := f.readRange(ctx, c, r, r.low, r.high)
 	if err != nil {
 		return err
 	}
@@ -322,7 +350,7 @@ func (f *found) readBackward(ctx context.Context, c core.Cluster, d *recordDecod
 		r.windowLow = max(r.low, r.high-r.span)
 		r.inWindow, r.windowAt, r.windowBytes, r.windowTime = true, r.windowLow, 0, time.Time{}
 	}
-	records, next, err := readRange(ctx, c, r, r.windowAt, r.high)
+	records, next, err := f.readRange(ctx, c, r, r.windowAt, r.high)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func searchCacheOf(c *core.Console) *searchCache { return core.StateOf[searchCac
 func Extension() core.Extension {
 	return core.Extension{
 		Routes: func(c *core.Console, paths *http.ServeMux) {
-			paths.Handle("GET "+tailPath, c.Guard.Reading(func(w http.ResponseWriter, r *http.Request, user core.User) { serveTail(c, w, r, user) }))
+			paths.Handle("GET "+tailPath, c.Guard.Streaming(func(w http.ResponseWriter, r *http.Request, user core.User) { serveTail(c, w, r, user) }))
 		},
 		Start: func(c *core.Console) { searchCacheOf(c).init(c.SchemaRegistry) },
 		Close: func(c *core.Console) { searchCacheOf(c).close() },

@@ -21,8 +21,9 @@ const (
 // tail follows the end of a topic. Each round is a search from the newest record back to the end
 // offsets of the previous round. What does not fit into a round is skipped and reported.
 type tail struct {
-	ends  map[int32]int64 // by partition
-	known int             // how many partitions the topic had at the start
+	open  []openTransaction // in the last round
+	ends  map[int32]int64   // by partition
+	known int               // how many partitions the topic had at the start
 }
 
 // tailEvent is the result of a round.
@@ -44,6 +45,12 @@ func tailAfter(f *found) *tail {
 // round narrows all, a search of whole partitions, to the offsets that are new.
 func (t *tail) round(all *found) *found {
 	f := &found{scan: all.scan, Faults: all.Faults}
+	for _, open := range all.Open {
+		if slices.Contains(t.open, open) { // most transactions end before the next round
+			f.Faults = append(f.Faults, open.String())
+		}
+	}
+	t.open = all.Open
 	for _, r := range all.readers {
 		id := r.partition.ID
 		if end, seen := t.ends[id]; seen {

@@ -96,7 +96,7 @@ func newestPoint(c *command.Call, place *backups.Place) (*backups.Catalog, *back
 }
 
 func atFlag() cli.Flag {
-	return &cli.StringFlag{Name: "at", DefaultText: "the newest", Usage: "the last restore point up to `TIME`: a date and time (UTC unless it has a zone or is pasted from server.log), a duration ago, or a point's name"}
+	return &cli.StringFlag{Name: "at", DefaultText: "the newest", Usage: "the last restore point up to `TIME`: a date and time (with a zone, or pasted from server.log), a duration ago, or a point's name"}
 }
 
 // pointAt reads --at.

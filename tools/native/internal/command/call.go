@@ -31,6 +31,12 @@ type Call struct {
 	RestartTimeout func()
 }
 
+// Alters reports whether this call is to change something.
+func (c *Call) Alters() bool {
+	dryRun, canAlter := c.Value("dry-run").(bool) // the other commands lack the flag
+	return canAlter && !dryRun && !c.OnlyReads
+}
+
 // Emit prints one document of a long-running command's stream.
 func (c *Call) Emit(d output.Document) error {
 	return output.Render(c.App.Writer, c.String("output"), d, true)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/config"
 	"barnabas/internal/protocol/groupconfig"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/warning"
@@ -119,7 +120,7 @@ func describeConfigs(c *command.Call, kind, name string) ([]configLine, error) {
 		err = command.UsageErrorf("%s is not one of %s", kind, entities)
 	}
 	lines := []configLine{}
-	for _, s := range list {
+	for _, s := range cluster.WithoutURLCredentials(list) {
 		line := configLineOf(s)
 		if kind == "user" || kind == "client" {
 			line.Source = kind
@@ -240,6 +241,9 @@ func alter(c *command.Call, kind, name string, set []cluster.Setting, remove []s
 	return c.Validated(name, func(d *command.Changes) error {
 		err := alterEntity(c, kind, name, set, remove, d.DryRun)
 		for _, s := range set {
+			if config.IsSecret(s.Name, s.Value) {
+				s.Value = "(hidden)"
+			}
 			_ = d.Result(command.Change{Kind: kind, Name: name, Action: "set", What: s.Name, From: own[s.Name], To: &s.Value}, err)
 		}
 		var kept map[string]error

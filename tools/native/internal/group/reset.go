@@ -1,8 +1,6 @@
 package group
 
 import (
-	"bytes"
-	"encoding/csv"
 	"fmt"
 	"io"
 	"strconv"
@@ -15,7 +13,6 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/documents"
-	"barnabas/tools/input/units"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
@@ -178,8 +175,10 @@ func readReset(c *command.Call, group string) (r offsetreset.Request, err error)
 	}
 	mode, now := modes[0], time.Now()
 	value := fmt.Sprint(c.Value(mode))
-	if warning := units.ZoneWarning(value, now); mode == "to-datetime" && warning != "" {
-		c.Note("Warning: --%s %s.", mode, warning)
+	if mode == "to-datetime" {
+		if err := input.CheckZone(c, mode, value, now); err != nil {
+			return r, command.UsageErrorf("--%s: %v", mode, err)
+		}
 	}
 	r = offsetreset.Request{Group: group, Share: c.Bool("share")}
 	r.Reset, err = offsetreset.Parse(mode, value, now)
@@ -194,11 +193,11 @@ func readReset(c *command.Call, group string) (r offsetreset.Request, err error)
 
 // resetFile reads a group's offsets from a CSV file.
 func resetFile(path, group string) (cluster.GivenOffsets, error) {
-	text, err := textfile.Offsets.Read(path)
+	text, err := textfile.Offsets.ReadKeepingLineEnds(path)
 	if err != nil {
 		return cluster.GivenOffsets{}, err
 	}
-	file, err := cluster.ParseResetFile(csv.NewReader(bytes.NewReader(text)), group)
+	file, err := cluster.ParseResetFile(string(text), group)
 	if err == nil && file[group].Offsets == nil {
 		err = fmt.Errorf("%s has no offsets for group %s", path, group)
 	}

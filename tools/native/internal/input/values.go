@@ -1,6 +1,7 @@
 package input
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,12 +24,25 @@ func BrokerID(text string) (int32, error) {
 	return int32(id), nil
 }
 
-// Instant reads an option that has a time, and warns if the user may have meant local time.
+// Instant reads an option that has a time; see [CheckZone].
 func Instant(c *command.Call, option string, now time.Time) (time.Time, error) {
-	if warning := units.ZoneWarning(c.String(option), now); warning != "" {
-		c.Note("Warning: --%s %s.", option, warning)
+	if err := CheckZone(c, option, c.String(option), now); err != nil {
+		return time.Time{}, err
 	}
 	return units.Time(c.String(option), now)
+}
+
+// CheckZone refuses a time that may be meant as local time, if the command would change something by
+// it. A dry run and a command that only reads get a warning.
+func CheckZone(c *command.Call, option, text string, now time.Time) error {
+	switch warning := units.ZoneWarning(text, now); {
+	case warning == "":
+	case c.Alters():
+		return errors.New(warning)
+	default:
+		c.Note("Warning: --%s is read as UTC: %s.", option, warning)
+	}
+	return nil
 }
 
 // ParseConfigs reads name=value arguments, and converts the units of configs.

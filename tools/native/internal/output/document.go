@@ -8,8 +8,6 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"gopkg.in/yaml.v3"
-
 	"barnabas/internal/base/printable"
 )
 
@@ -46,34 +44,6 @@ func AsJSON(d any, compact bool) ([]byte, error) {
 	}
 	err := e.Encode(d)
 	return out.Bytes(), err
-}
-
-// asYAML converts from JSON, so that both formats have the same fields in the same order.
-func asYAML(w io.Writer, d any) error {
-	text, err := AsJSON(d, true)
-	if err != nil {
-		return err
-	}
-	var node yaml.Node
-	if err := yaml.Unmarshal(text, &node); err != nil {
-		return err
-	}
-	blockStyle(&node)
-	e := yaml.NewEncoder(w)
-	e.SetIndent(2)
-	if err := e.Encode(&node); err != nil {
-		return err
-	}
-	return e.Close()
-}
-
-// blockStyle removes JSON's flow style and quotes from a node. The encoder adds quotes where they
-// are needed.
-func blockStyle(n *yaml.Node) {
-	n.Style = 0
-	for _, child := range n.Content {
-		blockStyle(child)
-	}
 }
 
 // Columns prints a table whose first row is the heading. Group and client names are untrusted, so

@@ -30,7 +30,7 @@ func ConsumeCommand() *cli.Command {
 	c := command.Spec{
 		Name: "consume", Usage: "print the records of a topic", Arguments: "TOPIC[:PARTITION,...]", MinArgs: 1,
 		MaxArgs: 1, Alters: true, LongRunning: true, Formats: []string{"table", "json", "json-rows", "yaml"},
-		Help: `Prints records up to the log end offsets at the time of the call, unless --follow is given. Records of open and aborted transactions are included, unless --read-committed is given.
+		Help: `Prints records up to the log end offsets at the time of the call, unless --follow is given. It leaves out the records of aborted transactions, and stops before an open transaction, unless --read-committed=false is given.
 
 With --group it joins that consumer group, starts at its committed offsets, and commits what it has printed or filtered out. --from and --since then apply only to partitions without a committed offset. Only joining a group in which an application is running needs confirmation. With --dry-run it prints what the group would read next, without joining or committing.
 
@@ -45,7 +45,7 @@ Fields: topic, partition, offset, timestamp (milliseconds; -1 is none), timestam
     barnabas consume orders --tail 20
     barnabas consume orders --since 10m --grep-value refund --header tenant=a -o json-rows
     barnabas consume orders --group billing --dry-run --max 1 --schema-registry http://localhost:8081
-    barnabas consume orders --read-committed -o json-rows | barnabas produce orders-copy --input json-rows`,
+    barnabas consume orders -o json-rows | barnabas produce orders-copy --input json-rows`,
 		Flags: []cli.Flag{
 			command.RepeatedFlag("partition", "only partition `NUMBER` (repeatable)"),
 			&cli.StringFlag{Name: "from", Value: "oldest", Usage: "start position: oldest, newest, an `OFFSET` or a time"},
@@ -54,7 +54,7 @@ Fields: topic, partition, offset, timestamp (milliseconds; -1 is none), timestam
 			&cli.IntFlag{Name: "tail", Usage: "only the last `N` records by timestamp, across all partitions"},
 			&cli.IntFlag{Name: "max", Usage: "stop after `N` records"},
 			&cli.BoolFlag{Name: "follow", Usage: "keep consuming new records until interrupted"},
-			&cli.BoolFlag{Name: "read-committed", Usage: "leave out aborted transactions, and stop before the first open one"},
+			&cli.BoolFlag{Name: "read-committed", Value: true, Usage: "leave out aborted transactions, and stop before the first open one; --read-committed=false prints them"},
 			&cli.StringFlag{Name: "group", Usage: "consume as a member of `GROUP`, and commit its offsets"},
 			&cli.StringFlag{Name: "key-as", Usage: "decode keys as `TYPE`: " + strings.Join(decode.Formats, ", ")},
 			&cli.StringFlag{Name: "value-as", Usage: "decode values as `TYPE`, as for --key-as"},
@@ -82,6 +82,10 @@ type consumption struct {
 	noted   map[string]bool
 
 	incomplete error // why a partition may have committed records beyond its end offset
+
+	// The high watermarks of some time ago, by which --follow finds transactions that stay open.
+	sampledEnds map[plan.Partition]int64
+	sampledAt   time.Time
 }
 
 // noteOnce is Note for what is found again after each rebalance.
@@ -116,9 +120,13 @@ func consume(c *command.Call) (output.Document, error) {
 	if k.topic, err = input.CutPartitions(c, c.Args().First()); err != nil {
 		return nil, err
 	}
-	// Releases took such a number for an offset, so it cannot be refused.
 	if n, err := units.Count(c.String("since")); err == nil && n > 0 && !units.IsTimestamp(n) {
-		c.Note("Warning: --since %d has no unit, so it means offset %[1]d. Write --since %[1]dm for minutes, or --from %[1]d for the offset.", n)
+		return nil, command.UsageErrorf("--since %d has no unit; write --since %[1]dm for minutes, or --from %[1]d for the offset", n)
+	}
+	for _, option := range []string{"from", "since", "until"} {
+		if err := input.CheckZone(c, option, c.String(option), time.Now()); err != nil {
+			return nil, command.UsageErrorf("--%s: %v", option, err)
+		}
 	}
 	if err := k.checkGroupFlags(); err != nil {
 		return nil, err
@@ -302,16 +310,7 @@ func (k *consumption) awaitMore() error {
 		return err
 	}
 	k.printer.decoder.RetryLookups()
-	var ends map[plan.Partition]int64
-	if k.Bool("read-committed") {
-		ends, _ = k.stableOffsets()
-	} else {
-		var all []plan.Partition
-		for _, p := range k.parts {
-			all = append(all, p.partition)
-		}
-		ends, _, _ = k.Cluster.Offsets(k.Ctx, all, cluster.Latest)
-	}
+	ends := k.followEnds(time.Now())
 	for _, p := range k.parts {
 		p.end = max(p.end, ends[p.partition]) // a partition without a leader is waited for
 	}
@@ -353,7 +352,7 @@ func (k *consumption) fetch(p *partitionCursor, keep func(*kgo.Record) error) er
 	got, err := k.Cluster.Read(k.Ctx, p.leader, p.partition, p.at, fetchBytes)
 	got.Records = slices.DeleteFunc(got.Records, func(r *kgo.Record) bool { return r.Offset >= p.end })
 	if err == nil && k.Bool("read-committed") {
-		got.Records, err = k.withoutAborted(p, got.Records)
+		got.Records, err = cluster.WithoutAborted(k.Ctx, k.Cluster, p.leader, p.partition, got.Records)
 	}
 	switch {
 	case err == nil:

@@ -1,27 +1,22 @@
 package records
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
+	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 )
 
-// stableOffsets returns the last stable offsets that could be read, and why others are missing.
-func (k *consumption) stableOffsets() (map[plan.Partition]int64, error) {
-	listed, err := kadm.NewClient(k.Client).ListCommittedOffsets(k.Ctx, k.topic)
-	found := map[plan.Partition]int64{}
-	for id, o := range listed[k.topic] {
-		if o.Err == nil {
-			found[plan.Partition{Topic: k.topic, ID: id}] = o.Offset
-		}
+// openTransactionNoteAfter is how long --follow waits for a transaction before it says so. Most
+// transactions end much sooner.
+const openTransactionNoteAfter = 10 * time.Second
+
+func (k *consumption) allPartitions() (all []plan.Partition) {
+	for _, p := range k.parts {
+		all = append(all, p.partition)
 	}
-	return found, cmp.Or(err, listed.Error())
+	return all
 }
 
 // endAtStableOffsets makes --read-committed stop before the first open transaction.
@@ -29,32 +24,49 @@ func (k *consumption) endAtStableOffsets() error {
 	if !k.Bool("read-committed") {
 		return nil
 	}
-	stable, err := k.stableOffsets()
+	stable, failed, err := k.Cluster.StableOffsets(k.Ctx, k.allPartitions())
+	if err != nil {
+		return err
+	}
 	for _, p := range k.parts {
 		end, found := stable[p.partition]
-		if !found {
-			return fmt.Errorf("partition %v: %w", p.partition, cmp.Or[error](err, kerr.UnknownTopicOrPartition))
+		if err := failed[p.partition]; err != nil && k.incomplete == nil {
+			return fmt.Errorf("partition %v: %w", p.partition, err)
 		}
-		if end < p.end && !k.Bool("follow") {
-			k.noteOnce("Partition %v is read only up to offset %d, where a transaction is still open.", p.partition, end)
+		if !found || end >= p.end {
+			continue
 		}
-		p.end = min(p.end, end)
+		if p.at < p.end && !k.Bool("follow") {
+			k.noteOpenTransaction(p.partition, end)
+		}
+		p.end = end
 	}
 	return nil
 }
 
-// withoutAborted removes the records of aborted transactions. It fails with a retriable error if
-// an outcome is unknown, as on a new leader whose last stable offset is still behind.
-func (k *consumption) withoutAborted(p *partitionCursor, records []*kgo.Record) ([]*kgo.Record, error) {
-	var offsets []int64
-	for _, r := range records {
-		if r.Attrs.IsTransactional() && !r.Attrs.IsControl() {
-			offsets = append(offsets, r.Offset)
+func (k *consumption) noteOpenTransaction(p plan.Partition, offset int64) {
+	k.noteOnce("Partition %v is read only up to offset %d, where a transaction is still open. --read-committed=false reads past it.", p, offset)
+}
+
+// followEnds returns the offsets up to which --follow can read now, without those that are unknown.
+func (k *consumption) followEnds(now time.Time) map[plan.Partition]int64 {
+	highWatermarks := func() map[plan.Partition]int64 {
+		found, _, _ := k.Cluster.Offsets(k.Ctx, k.allPartitions(), cluster.Latest)
+		return found
+	}
+	if !k.Bool("read-committed") {
+		return highWatermarks()
+	}
+	stable, _, _ := k.Cluster.StableOffsets(k.Ctx, k.allPartitions())
+	if now.Sub(k.sampledAt) < openTransactionNoteAfter {
+		return stable
+	}
+	for _, p := range k.parts {
+		if end, found := stable[p.partition]; found && end < k.sampledEnds[p.partition] {
+			k.noteOpenTransaction(p.partition, end)
 		}
 	}
-	aborted, err := k.Cluster.Aborted(k.Ctx, p.leader, p.partition, offsets)
-	if err == nil && len(aborted) < len(offsets) {
-		err = kerr.OffsetNotAvailable
-	}
-	return slices.DeleteFunc(records, func(r *kgo.Record) bool { return aborted[r.Offset] }), err
+	k.sampledAt = now
+	k.sampledEnds = highWatermarks()
+	return stable
 }

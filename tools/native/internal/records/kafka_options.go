@@ -9,7 +9,7 @@ var kafkaConsoleConsumer = command.KafkaTool{
 		{Options: "from-beginning", Text: "leave it out, since --from oldest is the default; unlike Kafka's tool, consume stops at the end of the log unless you give --follow"},
 		{Options: "max-messages", Text: "use --max N; unlike Kafka's tool, consume waits for more records only with --follow"},
 		{Options: "offset", Text: "use --from oldest, --from OFFSET, or --from newest --follow"},
-		{Options: "isolation-level", Text: "use --read-committed; without it, consume reads uncommitted records too"},
+		{Options: "isolation-level", Text: "consume reads committed records; --read-committed=false reads uncommitted records too"},
 		{Options: "timeout-ms", Text: "leave it out, since consume stops at the end of the log; --timeout 10s limits the whole command, and not the wait for a record"},
 		{Options: "consumer.config", Text: "use --command-config FILE for the configs of the connection"},
 		{Options: "consumer-property", Text: "use --group GROUP for group.id, and --command-config FILE for the configs of the connection"},

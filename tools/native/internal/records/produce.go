@@ -60,7 +60,7 @@ With --input json-rows a line is a row as 'barnabas consume -o json-rows' prints
 Fields: topic, dry_run, records, partitions (records per partition), failed, error.
 
     echo 'k1:hello' | barnabas produce orders --key-separator : --header source=shell
-    barnabas consume orders --read-committed -o json-rows | barnabas produce orders-copy --input json-rows`,
+    barnabas consume orders -o json-rows | barnabas produce orders-copy --input json-rows`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "input", Value: "lines", Usage: "input format: lines (one value per line) or json-rows"},
 			&cli.StringFlag{Name: "key-separator", Usage: "separator between key and value, such as : or \\t"},

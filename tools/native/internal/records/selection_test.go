@@ -55,7 +55,7 @@ func TestDurationsAndTimestampsSelectRecordsByTheirAge(t *testing.T) {
 	} {
 		assert.Equal(t, want, values(c, orders+" "+flags), flags)
 	}
-	assert.Contains(t, c.Must(0, "consume --since 2 "+orders).Stderr, "so it means offset 2")
+	assert.Contains(t, c.Must(command.WrongUsage, "consume --since 2 "+orders).Stderr, "or --from 2 for the offset")
 	assert.Contains(t, c.Must(0, "consume --grep-value “7” "+orders).Stderr, "curly quotes")
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/config"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/documents"
@@ -227,6 +228,9 @@ func quotaSet() *cli.Command {
 // QuotaOps reads the values of quotas to set.
 func QuotaOps(given []cluster.Setting) (ops []admin.QuotaOp, _ error) {
 	for _, s := range given {
+		if config.IsSecret(s.Name, s.Value) {
+			return nil, command.UsageErrorf("%s is not a quota; to set a user's password, run 'barnabas user add'", s.Name)
+		}
 		value, err := units.Quota(s.Name, s.Value)
 		if err != nil {
 			return nil, command.UsageErrorf("%v", err)

@@ -85,3 +85,23 @@ func TestQuotasNameTheirEntity(t *testing.T) {
 	require.NoError(t, err)
 	assert.InDelta(t, 50, got, 0)
 }
+
+func TestExportedACLsImportWhole(t *testing.T) {
+	t.Parallel()
+	c := program.StartSecured(t, nil)
+	c.Must(0, "acl add --yes --op read,describe --prefixed", "User:a\x1b[35m\r", "group: it's ")
+	c.Must(0, "acl add --yes --op alter-configs --deny", "User:b ", "cluster")
+	before := c.Must(0, "acl list -o json").Stdout
+	exported := c.Must(0, "acl export").Stdout
+	assert.NotRegexp(t, "[\x1b\r]", exported)
+	c.Must(0, "acl remove --yes --prefixed any", "group: it's ")
+	c.Must(0, "acl remove --yes any cluster")
+	c.Await("^[^:]*$", "acl list")
+
+	for line := range strings.Lines(exported) {
+		words, err := exec.Command("sh", "-c", `printf '%s|' `+strings.TrimPrefix(line, "barnabas acl add")).Output()
+		require.NoError(t, err)
+		c.Must(0, "acl add", strings.Split(strings.TrimSuffix(string(words), "|"), "|")...)
+	}
+	c.Eventually(func(t *assert.CollectT) { assert.Equal(t, before, c.Run("acl list -o json").Stdout) })
+}

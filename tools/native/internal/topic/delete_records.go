@@ -24,7 +24,7 @@ func topicDeleteRecords() *cli.Command {
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error). from and to are the old and the new log start offset.
 
-    barnabas topic delete-records orders --before-time 2026-01-31T09:00 --dry-run
+    barnabas topic delete-records orders --before-time 2026-01-31T09:00Z --dry-run
     barnabas topic delete-records orders:3 --before-offset 1500 --yes`,
 		Flags: []cli.Flag{
 			&cli.Int64Flag{Name: "before-offset", Usage: "delete the records below `OFFSET`"},

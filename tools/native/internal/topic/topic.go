@@ -232,14 +232,14 @@ func described(t cluster.Topic, starts, ends map[plan.Partition]int64, tiers clu
 func topicCreate() *cli.Command {
 	return command.Spec{
 		Name: "create", Usage: "create topics", Arguments: "TOPIC...", MinArgs: 1, MaxArgs: -1, Alters: true, Warns: true,
-		Help: `Creates topics with the same options. Omitted options take the cluster's defaults. With --dry-run the controller only validates the request.
+		Help: `Creates topics with the same options. Omitted options take the cluster's defaults. If default.replication.factor is not set, a topic gets a replica on up to three live brokers that are not drained. With --dry-run the controller only validates the request.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
     barnabas topic create orders --partitions 12 --replication-factor 3 --config cleanup.policy=compact`,
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "partitions", Usage: "number of partitions", DefaultText: "num.partitions"},
-			&cli.IntFlag{Name: "replication-factor", Usage: "replicas per partition", DefaultText: "default.replication.factor"},
+			&cli.IntFlag{Name: "replication-factor", Usage: "replicas per partition", DefaultText: "default.replication.factor if it is set, or else up to 3"},
 			command.RepeatedFlag("config", "topic config as `NAME=VALUE` (repeatable)"),
 			&cli.BoolFlag{Name: "if-not-exists", Usage: "skip topics that already exist"},
 		},
@@ -263,6 +263,9 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			}
 			if err := distinctTopics(c.Args().Slice(), c.Bool("if-not-exists")); err != nil {
 				return nil, err
+			}
+			if !c.IsSet("replication-factor") {
+				spec.ReplicationFactor = c.Cluster.ReplicationFactorToAsk(c.Ctx)
 			}
 			return c.Validated(c.Args().First(), func(d *command.Changes) error {
 				var failures []error

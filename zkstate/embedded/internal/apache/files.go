@@ -138,7 +138,7 @@ func (f Files) FencePath() string { return filepath.Join(f.SnapshotDir, fenceNam
 // Fence adds a file that keeps Apache ZooKeeper from starting on these files, and marks them as
 // outdated.
 func (f Files) Fence() error {
-	if err := os.MkdirAll(f.SnapshotDir, 0o755); err != nil {
+	if err := os.MkdirAll(f.SnapshotDir, 0o750); err != nil {
 		return err
 	}
 	return writeAtomically(f.FencePath(), func(file *os.File) error {
@@ -163,7 +163,7 @@ func (f Files) setAside(name string) (made []string, err error) {
 		if !slices.Contains(made, dir) {
 			made = append(made, dir)
 		}
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := os.MkdirAll(dir, 0o750); err != nil {
 			return nil, err
 		}
 		if err := os.Rename(path, filepath.Join(dir, filepath.Base(path))); err != nil {

@@ -30,7 +30,7 @@ func makeDir(f vfs.FS, path string) error {
 	if _, err := f.Stat(path); err == nil {
 		return nil
 	}
-	if err := f.MkdirAll(path, 0o755); err != nil {
+	if err := f.MkdirAll(path, 0o750); err != nil {
 		return err
 	}
 	return f.SyncDir(filepath.Dir(path))

@@ -66,7 +66,7 @@ func (q *Dir) OutlastsLog() bool {
 // MoveInto durably moves the quarantine into a new directory beside its log's.
 func (q *Dir) MoveInto(dir string) error {
 	fsys := q.l.FS()
-	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+	if err := fsys.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
 	if err := fsys.SyncDir(q.l.ParentDir()); err != nil {

@@ -110,7 +110,7 @@ func (q *Dir) NewDir(cause eviction.Cause, name string) (dir string, err error) 
 		}
 	}
 	fsys, dir := q.l.FS(), q.PathOf(name)
-	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+	if err := fsys.MkdirAll(dir, 0o750); err != nil {
 		return "", err
 	}
 	return dir, errors.Join(fsys.SyncDir(filepath.Dir(dir)), fsys.SyncDir(q.l.Dir()))
