@@ -225,6 +225,7 @@ func (a *Admin) alterResourceConfig(ctx context.Context, r Resource, change func
 		return missing
 	}
 	if r.Type == ResourceTopic {
+		a.keepStateConfigs(name, stored, configs)
 		configs, err = a.guardCopy(ctx, name, stored, configs)
 		if err != nil {
 			return err

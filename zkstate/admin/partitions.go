@@ -64,6 +64,10 @@ func (a *Admin) createPartitions(ctx context.Context, spec PartitionsSpec, targe
 		if spec.Name == topicref.RemoteMetadata && int(spec.Count) > len(node.Partitions) {
 			return errMetadataPartitions
 		}
+		if t := a.coordinatorTopic(spec.Name); t != nil && int(spec.Count) > len(node.Partitions) {
+			return newError(kerr.PolicyViolation, "Partitions cannot be added to %s. %s are assigned to its partitions by the partition count, "+
+				"so with another count %s.", t.Name, t.Keys, t.Loss)
+		}
 		if err := a.refuseMirrored(ctx, spec.Name, node.ID); err != nil {
 			return err
 		}

@@ -36,6 +36,7 @@ var behaviours = []struct {
 	{"ATopicIsWrittenAsKafkaWritesIt", aTopicIsWrittenAsKafkaWritesIt},
 	{"ExactlyOneConcurrentCreationSucceeds", exactlyOneConcurrentCreationSucceeds},
 	{"ACopyKeepsItsRetention", aCopyKeepsItsRetention},
+	{"ACoordinatorsTopicKeepsItsPartitionsAndItsState", aCoordinatorsTopicKeepsItsPartitionsAndItsState},
 	{"ValidatingWritesNothing", validatingWritesNothing},
 	{"PermitGetsThePartitionCountBeforeTheWrite", permitGetsThePartitionCountBeforeTheWrite},
 	{"ATopicMarkedForDeletionIsLeftAlone", aTopicMarkedForDeletionIsLeftAlone},

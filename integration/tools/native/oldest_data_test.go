@@ -20,6 +20,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/lane"
 	"barnabas/tools/diagnose/finding"
+	"barnabas/zkstate"
 )
 
 func (s *fixture) succeed(line string) string {
@@ -116,10 +117,10 @@ func TestGroupsGetBackTheOffsetsThatAddedPartitionsHaveCostThem(t *testing.T) {
 	s.produceAndCommit()
 	s.awaitFindings(rule, 0)
 	kafka := " --bootstrap-server " + s.server
-	altered := run(t, s.server, strings.Fields("kafka-topics --alter --topic __consumer_offsets --partitions 7"+kafka)...)
-	require.Zero(t, altered.code, altered.stderr)
-	assert.Empty(t, altered.stdout)
-	assert.Contains(t, altered.stderr, "groups lose their committed offsets")
+	refused := run(t, s.server, strings.Fields("kafka-topics --alter --topic __consumer_offsets --partitions 7"+kafka)...)
+	require.Equal(t, 1, refused.code)
+	assert.Contains(t, refused.stdout+refused.stderr, "Partitions cannot be added to __consumer_offsets")
+	s.enlargeAsKafkaDoes("__consumer_offsets", 7)
 
 	before := s.awaitFindings(rule, 1)[0]
 	assert.Contains(t, before.Summary, "from 2 to 7 partitions")
@@ -142,4 +143,18 @@ func TestGroupsGetBackTheOffsetsThatAddedPartitionsHaveCostThem(t *testing.T) {
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, offsets["orders"][0].At)
 	assert.Equal(t, finding.Note, s.awaitFindings(rule, 1)[0].Severity)
+}
+
+// enlargeAsKafkaDoes adds partitions to a topic's znode, which no broker can refuse.
+func (s *fixture) enlargeAsKafkaDoes(topic string, count int32) {
+	ctx, zk := lane.Patience(s.t), cluster.ConnectZooKeeper(s.t, s.c.ZooKeeper)
+	stored, err := zk.One(ctx, zkstate.Get(zkstate.TopicPath(topic)))
+	require.NoError(s.t, err)
+	assignment, err := zkstate.DecodeTopicAssignment(stored.Data)
+	require.NoError(s.t, err)
+	for p := range count {
+		assignment.Partitions[p] = assignment.Partitions[0]
+	}
+	_, err = zk.One(ctx, zkstate.Set(zkstate.TopicPath(topic), assignment.Encode(), stored.Stat.Version))
+	require.NoError(s.t, err)
 }

@@ -30,7 +30,6 @@ func (s *fixture) testWarnings() {
 		{"config unset topic warned retention.ms --dry-run", "Note: Records older than 7d"},
 		{"config set broker default log.retention.ms=7 --dry-run", "Warning: In topics without an override"},
 		{"config set broker default log.retension.ms=7 --dry-run", "do not list the config log.retension.ms"},
-		{"topic alter __consumer_offsets --partitions 7 --dry-run", "groups lose their committed offsets"},
 		{"group reset shipping --topic warned --to-earliest", "Group shipping does not exist, and is created."},
 		{"group reset shiping --topic warned --to-earliest --dry-run", "Did you mean shipping?"},
 		{"topic delete-records warned --all --dry-run", "Group shipping has not consumed 3 of these offsets"},
@@ -40,6 +39,8 @@ func (s *fixture) testWarnings() {
 		assert.Contains(s.t, got.stderr, step[1], step[0])
 		assert.NotContains(s.t, got.stdout, step[1], step[0])
 	}
+	refused := s.exits(1, "topic alter __consumer_offsets --partitions 7 --dry-run")
+	assert.Contains(s.t, refused.stdout+refused.stderr, "Partitions cannot be added to __consumer_offsets")
 	assert.Empty(s.t, s.exits(0, "group reset shipping --all-topics --to-latest").stderr, "the script's reset was applied")
 	assert.Empty(s.t, s.exits(0, "topic alter warned --config retention.ms=30d").stderr, "it deletes nothing")
 }
