@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,10 @@ func (d *Dispatcher) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOf
 	}
 	if !d.mayGroup(c, kmsg.ACLOperationRead, req.GroupID) {
 		reply(kerr.GroupAuthorizationFailed)
+		return
+	}
+	if topic, partition, sent := sharestate.WantsForget(req); sent != nil {
+		d.forgetExhausted(c, req.GroupID, topic, partition, sent, reply)
 		return
 	}
 	var resets []sharestate.StartOffsets
@@ -47,6 +52,22 @@ func (d *Dispatcher) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOf
 		resp.Topics = append(resp.Topics, row)
 	}
 	d.deps.ShareGroups.ResetShareOffsets(req.GroupID, resets, reply)
+}
+
+// forgetExhausted removes the records that a redrive has sent from those that wait for one. The group may
+// have members.
+func (d *Dispatcher) forgetExhausted(c *call, group, topic string, partition int32, sent sharestate.Spans, reply func(error)) {
+	live, refused := d.readableTopic(c, topic)
+	if refused != nil {
+		reply(refused)
+		return
+	}
+	op := sharestate.Operation{
+		Action: sharestate.Forget, Key: sharestate.Key{Group: group, TopicID: live.ID, Partition: partition}, State: sharestate.State{Exhausted: sent},
+	}
+	d.deps.Sharing.Go(func(ctx context.Context) {
+		reply(d.deps.Sharing.Store().Do(ctx, []sharestate.Operation{op}, shareOffsetsRetry)[0].Err)
+	})
 }
 
 // readableTopic returns a topic that the client may read, or an empty one and the error.

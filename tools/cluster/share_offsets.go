@@ -141,6 +141,19 @@ func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets map
 	return err
 }
 
+// ForgetExhausted removes records of a share group from those that wait for a redrive.
+func (c *Cluster) ForgetExhausted(ctx context.Context, group string, p plan.Partition, sent sharestate.Span) error {
+	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
+	sharestate.RequestForget(req, p.Topic, p.ID, sent)
+	return c.changeShareGroup(ctx, group, func() error {
+		resp, err := coordinatorretry.Request(ctx, c.client, req)
+		if err != nil {
+			return err
+		}
+		return ErrorOf(resp.ErrorCode, resp.ErrorMessage)
+	})
+}
+
 // forgetStartOffsets deletes a share group's state of the partitions' whole topics.
 func (c *Cluster) forgetStartOffsets(ctx context.Context, group string, partitions []plan.Partition) (map[plan.Partition]error, error) {
 	req, results := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: group}, map[plan.Partition]error{}

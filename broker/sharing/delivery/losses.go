@@ -57,6 +57,9 @@ func (p *Partition) kill(s *span, rejected bool, rules Rules) {
 	}
 	p.losses.Dropped += s.Len()
 	p.dropped.add(s.Range)
+	if !rejected {
+		p.exhausted = append(p.exhausted, sharestate.Span{First: s.First, Last: s.Last})
+	}
 	p.change(s, sharestate.Archived)
 }
 

@@ -36,8 +36,10 @@ type Partition struct {
 	logEpoch     int32
 	dead, unsent int64
 	losses       sharestate.Losses
-	dropped      Loss  // since the last TakeDropped
-	nextExpiryMs int64 // no lock expires before this
+	dropped      Loss // since the last TakeDropped
+	// exhausted has the records for a redrive that no write has yet, and storing those of the last write.
+	exhausted, storing sharestate.Spans
+	nextExpiryMs       int64 // no lock expires before this
 
 	version, writing, stored Version // writing is 0 unless a write is in flight
 	paused                   bool    // nothing is acquired until a write succeeds
@@ -80,7 +82,11 @@ type Log interface {
 
 // CoverEnd raises an update's LogEpoch to that of its last offset, so that Truncated also holds for
 // offsets that were passed without a read: by share.auto.offset.reset or by the log start offset.
+// It also sets the update's LogStart.
 func CoverEnd(u *sharestate.State, log Log) {
+	if len(u.Exhausted) > 0 {
+		u.LogStart = log.StartOffset()
+	}
 	u.LogEpoch = max(u.LogEpoch, EpochBefore(u.End(), log, u.LeaderEpoch))
 }
 
@@ -113,6 +119,8 @@ func (p *Partition) NextWrite() (u sharestate.State, ok bool) {
 	}
 	p.writing = p.version
 	u = sharestate.State{Start: p.start, LogEpoch: p.logEpoch, Dead: p.dead, Unsent: p.unsent, Losses: p.losses}
+	p.storing, p.exhausted = p.storing.With(p.exhausted...), nil
+	u.Exhausted = p.storing
 	for i := range p.spans {
 		if s := &p.spans[i]; s.changed > p.stored {
 			u.Ranges = sharestate.AppendRange(u.Ranges, s.Range)
@@ -124,7 +132,7 @@ func (p *Partition) NextWrite() (u sharestate.State, ok bool) {
 // Written ends the write in flight.
 func (p *Partition) Written(ok bool) {
 	if ok {
-		p.stored = p.writing
+		p.stored, p.storing = p.writing, nil
 	}
 	p.writing, p.paused = 0, !ok
 }
@@ -165,6 +173,7 @@ func (p *Partition) NextDeadLetters(limit int64) (list []DeadLetters) {
 func (p *Partition) EndDeadLetters(first, last int64, sent bool) {
 	if !sent {
 		p.unsent += last - first + 1
+		p.exhausted = append(p.exhausted, sharestate.Span{First: first, Last: last})
 	}
 	p.archive(first, last, sharestate.Archiving)
 	p.advance()

@@ -11,6 +11,7 @@ package sharestore
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -162,6 +163,16 @@ func (c *Core) decide(nowMs int64, e *entry, op *sharestate.Operation) (*sharest
 		s.Apply(arg)
 		s.DateLosses(e.state, nowMs)
 		e.claimed = true
+	case sharestate.Forget:
+		if s == nil {
+			return nil, kerr.GroupIDNotFound
+		}
+		for _, sent := range arg.Exhausted {
+			s.Exhausted = s.Exhausted.Without(sent.First, sent.Last)
+		}
+		if len(s.Exhausted) > sharestate.MaxSpans { // a span was divided
+			s.Exhausted = sharestate.Spans{}.With(s.Exhausted...)
+		}
 	default:
 		return nil, kerr.InvalidRequest
 	}
@@ -173,6 +184,9 @@ func resetState(nowMs int64, old, arg *sharestate.State) *sharestate.State {
 	s := &sharestate.State{
 		StateEpoch: arg.StateEpoch, Start: max(arg.Start, sharestate.None), CreateMs: nowMs,
 		LeaderEpoch: sharestate.None, LogEpoch: sharestate.None,
+	}
+	if old != nil && s.Start != sharestate.None { // the later records are delivered again
+		s.Exhausted = old.Exhausted.Without(s.Start, math.MaxInt64)
 	}
 	switch {
 	case arg.LeaderEpoch == sharestate.None: // a request without epochs has zeros, and matches no case

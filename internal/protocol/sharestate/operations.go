@@ -23,6 +23,7 @@ const (
 	Claim          // reads the state for the leader in LeaderEpoch, and fences earlier leaders
 	Write          // merges an update from that leader
 	Inspect        // asks the partition's leader for a Status; with a Start, also for its StartEpoch
+	Forget         // removes Exhausted from the stored ones, after a redrive
 )
 
 // Operation is a request about one share partition.

@@ -23,9 +23,10 @@ const (
 )
 
 const (
-	finishedTag = 0
-	privateTag  = 0x4251
-	lossesTag   = 0x4252
+	finishedTag  = 0
+	privateTag   = 0x4251
+	lossesTag    = 0x4252
+	exhaustedTag = 0x4253
 )
 
 // EncodeKey returns the key of a record.
@@ -69,6 +70,9 @@ func EncodeValue(t RecordType, s *State, finished int64) []byte {
 	if hasLosses {
 		tags++
 	}
+	if len(s.Exhausted) > 0 {
+		tags++
+	}
 	b = kbin.AppendInt32(append(b, tags, finishedTag, finishedBytes), int32(min(finished, math.MaxInt32)))
 	b = append(kbin.AppendUvarint(b, privateTag), privateBytes)
 	b = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt32(b, s.LogEpoch), s.Dead), s.Unsent)
@@ -77,6 +81,10 @@ func EncodeValue(t RecordType, s *State, finished int64) []byte {
 		for _, n := range [...]int64{s.Expired, s.ExpiredMs, s.Dropped, s.DroppedMs, s.Floor} {
 			b = kbin.AppendInt64(b, n)
 		}
+	}
+	if len(s.Exhausted) > 0 {
+		b = kbin.AppendUvarint(kbin.AppendUvarint(b, exhaustedTag), uint32(8+spanBytes*len(s.Exhausted)))
+		b = appendSpans(kbin.AppendInt64(b, s.LogStart), s.Exhausted)
 	}
 	return b
 }
@@ -110,6 +118,8 @@ func DecodeValue(t RecordType, b []byte) (s State, finished int64, err error) {
 			finished = int64(field.Int32())
 		case privateTag:
 			s.LogEpoch, s.Dead, s.Unsent = field.Int32(), field.Int64(), field.Int64()
+		case exhaustedTag:
+			s.LogStart, s.Exhausted = field.Int64(), readSpans(field)
 		case lossesTag:
 			s.Losses = Losses{field.Int64(), field.Int64(), field.Int64(), field.Int64(), field.Int64()}
 		}

@@ -105,6 +105,11 @@ type State struct {
 	Dead     int64 // records that were rejected or reached the delivery limit since the last reset
 	Unsent   int64 // those of them that the group's dead-letter topic did not accept
 	Losses
+
+	// Exhausted has the records that wait for a redrive. An update has only those that it adds.
+	Exhausted Spans
+	// LogStart is set in an update that adds some. The records below it are removed from Exhausted.
+	LogStart int64
 }
 
 // End is the offset after the last one that has a state.
@@ -141,6 +146,7 @@ func (s *State) Apply(u *State) {
 	s.LeaderEpoch, s.Start, s.LogEpoch = max(s.LeaderEpoch, u.LeaderEpoch), max(s.Start, u.Start), max(s.LogEpoch, u.LogEpoch)
 	s.Dead, s.Unsent = max(s.Dead, u.Dead), max(s.Unsent, u.Unsent)
 	s.Losses.apply(u.Losses)
+	s.Exhausted = s.Exhausted.Without(0, u.LogStart-1).With(u.Exhausted...)
 	s.Ranges = merge(s.Start, s.Ranges, u.Ranges)
 }
 

@@ -38,6 +38,8 @@ type Status struct {
 	Unsent    int64 `json:"unsent"`
 
 	Losses *LossReport `json:"losses,omitempty"` // nil: unknown
+	// Exhausted has the records that wait for a redrive, as far as the log still has them.
+	Exhausted Spans `json:"exhausted,omitempty"`
 }
 
 // InMemory is what the leader has counted in a loaded state.
@@ -52,6 +54,7 @@ func (s *Status) AddState(state *State, nowMs int64) {
 	s.Archiving = state.Count(Archiving)
 	s.Dead = state.Dead
 	s.Unsent = state.Unsent
+	s.Exhausted = state.Exhausted.Without(0, s.LogStart-1)
 
 	// The stored state trails a loaded one, and has no locks. It would count the records that a member
 	// has just finished, or still holds. A loaded state of another epoch is from before a reset.

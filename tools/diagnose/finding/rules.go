@@ -318,7 +318,8 @@ var Table = []Section{
 				"Raise the topic's retention, or add members", "offsets_before_start").
 			alerts("BarnabasQueueRecordsExpired"),
 		rule("dead_without_letter", Warning, Contained, "A share group without a dead-letter topic has dropped records that were rejected or had reached the delivery limit. After 24 hours the finding becomes a note, which stays until the group is reset.",
-			"set the group's errors.deadletterqueue.topic.name, or let the members accept the records that may be discarded. "+
+			"a redrive sends the records again that had reached the delivery limit. To keep rejected records too, "+
+				"set the group's errors.deadletterqueue.topic.name, or let the members accept the records that may be discarded. "+
 				"Search the log of the partition's leader for \"without dead letters\", which gives the offsets; their topic keeps the records until its retention ends").
 			alerts("BarnabasQueueDeadWithoutLetter"),
 		rule("dead_letters_refused", Warning, Contained, "Records that a share group dropped could not be written to its dead-letter topic. After 24 hours the finding becomes a note, which stays until the group is reset.",

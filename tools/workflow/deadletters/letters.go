@@ -46,6 +46,9 @@ type Letter struct {
 	Original bool
 	Doubt    string // why it is not sent back without a decision
 	barred   bool   // it is not sent back even with one
+	// span is set for a record that has no letter, and that the group's state names. Stored then has only
+	// the record's own place.
+	span *sharestate.Span
 }
 
 // RedriveText says what a redrive has done, or would do, with the letter.
@@ -75,7 +78,9 @@ type Topic struct {
 	authors      map[string]authors // by the topic that the letters name
 	policies     map[string]policy
 	keys         map[plan.Partition]*keyIndex
-	only         []Range // if set, a redrive has just these letters
+	only         []Range                             // if set, a redrive has just these letters
+	exhausted    map[plan.Partition]sharestate.Spans // the records that died without a letter
+	exhaustedErr error                               // why some may be missing
 }
 
 // ErrNoTopic is the error for a group that keeps no dead letters.
@@ -83,6 +88,16 @@ var ErrNoTopic = errors.New("the group has no dead-letter topic: its config " + 
 
 // Open finds a group's dead-letter topic, unless name gives one. topics are all of the cluster.
 func Open(ctx context.Context, src Source, topics []cluster.Topic, group, name string) (*Topic, error) {
+	return open(ctx, src, topics, group, name, false)
+}
+
+// OpenForRedrive is like Open, and adds the records that ran out of deliveries without a dead letter. The
+// result has no Name if there is no dead-letter topic to read.
+func OpenForRedrive(ctx context.Context, src Source, topics []cluster.Topic, group, name string) (*Topic, error) {
+	return open(ctx, src, topics, group, name, true)
+}
+
+func open(ctx context.Context, src Source, topics []cluster.Topic, group, name string, withExhausted bool) (*Topic, error) {
 	described, err := src.Describe(ctx, cluster.Named([]string{group}))
 	g := described.Share[group]
 	if d := described.Groups[group]; !cluster.Gone(d) {
@@ -98,7 +113,11 @@ func Open(ctx context.Context, src Source, topics []cluster.Topic, group, name s
 	t := &Topic{Name: cmp.Or(name, g.DeadLetterTopic), Group: group, src: src,
 		leaders: map[plan.Partition]int32{}, consumed: map[string]bool{}, fetched: map[plan.Partition]fetched{}, authors: map[string]authors{},
 		policies: map[string]policy{}, keys: map[plan.Partition]*keyIndex{}}
-	if t.Name == "" {
+	if withExhausted {
+		t.noteExhausted(of[group])
+	}
+	// Without its configs, the group may have a dead-letter topic.
+	if t.Name == "" && (!withExhausted || g.ConfigErr != nil && len(t.exhausted) == 0) {
 		return nil, cmp.Or(g.ConfigErr, ErrNoTopic)
 	}
 	for _, p := range of[group] {
@@ -113,7 +132,10 @@ func Open(ctx context.Context, src Source, topics []cluster.Topic, group, name s
 			}
 		}
 	}
-	if partitions == nil {
+	if t.Name == "" || partitions == nil && name == "" && len(t.exhausted) > 0 {
+		t.Name = ""
+		return t, nil
+	} else if partitions == nil {
 		return nil, fmt.Errorf("%w, or this user may not describe it", &cluster.NotFoundError{Kind: "dead-letter topic", Name: t.Name})
 	}
 	t.handled, t.handledErr = src.Committed(ctx, t.ProgressGroup())

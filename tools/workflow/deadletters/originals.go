@@ -42,6 +42,12 @@ func (t *Topic) examine(ctx context.Context, l *Letter) error {
 		return err
 	}
 	l.Doubt = cmp.Or(t.compactionDoubt(ctx, l), l.Doubt)
+	if l.span != nil { // only brokers write the group's state
+		if l.span.Mixed {
+			l.Doubt = cmp.Or(l.Doubt, "it lies between records that died, and may have been accepted")
+		}
+		return nil
+	}
 	authors, err := t.authorsFor(ctx, l.Origin.Topic)
 	if err != nil {
 		return fmt.Errorf("reading the ACLs of topics %s and %s: %w", t.Name, l.Origin.Topic, err)
@@ -66,7 +72,7 @@ func (t *Topic) findOriginal(ctx context.Context, l *Letter) error {
 		return nil
 	case r == nil, l.Record != nil && !(bytes.Equal(r.Key, l.Record.Key) && bytes.Equal(r.Value, l.Record.Value)):
 		return nil
-	case l.Record == nil && r.Timestamp.Sub(l.Stored.Timestamp) > maxClockSkew:
+	case l.Record == nil && l.span == nil && r.Timestamp.Sub(l.Stored.Timestamp) > maxClockSkew:
 		l.Doubt = "the record at its offset is newer than the letter"
 	case t.fetched[l.Origin].aborted[l.Offset]:
 		l.Doubt = "its transaction was aborted"

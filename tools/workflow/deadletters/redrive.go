@@ -35,6 +35,10 @@ type Tally struct {
 	Refused        []Refused      `json:"refused"`         // of Skipped
 	// Oversized counts, by topic, the records of a preview that exceed max.message.bytes uncompressed.
 	Oversized map[string]int `json:"oversized"`
+	// WithoutLetter counts, by topic, those of Sent that ran out of deliveries and had no dead letter.
+	WithoutLetter map[string]int `json:"without_letter,omitempty"`
+	// SkippedRecords has, by topic, the partitions and offsets of such records among Skipped.
+	SkippedRecords map[string][]Range `json:"skipped_records,omitempty"`
 }
 
 // Refused is a letter that was skipped because its topic does not accept the record.
@@ -45,14 +49,21 @@ type Refused struct {
 }
 
 func newTally() Tally {
-	return Tally{Sent: map[string]int{}, SkippedLetters: []Range{}, Doubtful: map[string]int{}, Refused: []Refused{}, Oversized: map[string]int{}}
+	return Tally{Sent: map[string]int{}, SkippedLetters: []Range{}, Doubtful: map[string]int{}, Refused: []Refused{}, Oversized: map[string]int{},
+		WithoutLetter: map[string]int{}, SkippedRecords: map[string][]Range{}}
 }
 
 func (n *Tally) add(l *Letter, sent bool) {
 	if l.Doubt != "" {
 		n.Doubtful[l.Doubt]++
 	}
-	if !sent {
+	if l.span != nil && sent {
+		n.WithoutLetter[l.Origin.Topic]++
+	}
+	if l.span != nil && !sent {
+		n.Skipped++
+		n.SkippedRecords[l.Origin.Topic] = appendPlace(n.SkippedRecords[l.Origin.Topic], Place{l.Origin.ID, l.Offset})
+	} else if !sent {
 		n.Skipped++
 		n.SkippedLetters = appendPlace(n.SkippedLetters, Place{l.Stored.Partition, l.Stored.Offset})
 	} else if n.Sent[l.Origin.Topic]++; !l.Original {
@@ -78,6 +89,11 @@ func (t *Topic) scanAll(ctx context.Context, visit func(*Letter) error) error {
 	}
 	for _, p := range cluster.PartitionsOf(t.ends) {
 		if err := t.scanPending(ctx, p, visit); err != nil {
+			return err
+		}
+	}
+	for _, p := range t.exhaustedPartitions() {
+		if err := t.scanExhausted(ctx, p, visit); err != nil {
 			return err
 		}
 	}
@@ -165,6 +181,11 @@ func (t *Topic) Redrive(ctx context.Context, client *kgo.Client, choice Choice, 
 			return r.tally, err
 		}
 	}
+	for _, p := range t.exhaustedPartitions() {
+		if err := r.sendExhausted(ctx, p); err != nil {
+			return r.tally, err
+		}
+	}
 	return r.tally, nil
 }
 
@@ -216,6 +237,9 @@ func (r *redrive) handle(ctx context.Context, l *Letter) error {
 }
 
 func (t *Topic) nameOf(l *Letter) string {
+	if l.span != nil {
+		return fmt.Sprintf("the record at offset %d of %v", l.Offset, l.Origin)
+	}
 	return fmt.Sprintf("the letter at offset %d of %s-%d", l.Stored.Offset, t.Name, l.Stored.Partition)
 }
 
@@ -246,6 +270,7 @@ func (r *redrive) flush() error {
 		switch {
 		case errors.Is(err, kgo.ErrClientClosed):
 			return fmt.Errorf("writing to %v timed out; the next redrive may repeat %d records", l.Origin, len(r.batch)-i)
+		case isRefusal(err) && r.skipRefused && l.span != nil: // SkippedRecords lists it
 		case isRefusal(err) && r.skipRefused:
 			r.tally.Refused = append(r.tally.Refused, Refused{Place{l.Stored.Partition, l.Stored.Offset}, l.Origin.Topic, err.Error()})
 		case isRefusal(err):

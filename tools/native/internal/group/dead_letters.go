@@ -1,12 +1,13 @@
 package group
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -84,12 +85,14 @@ func deadLetterTopicFlag() cli.Flag {
 	return &cli.StringFlag{Name: "dead-letter-topic", DefaultText: "the group's", Usage: "read the letters from `TOPIC`"}
 }
 
-func openDeadLetters(c *command.Call) (*deadletters.Topic, *cluster.Snapshot, error) {
+type opener func(context.Context, deadletters.Source, []cluster.Topic, string, string) (*deadletters.Topic, error)
+
+func openDeadLetters(c *command.Call, open opener) (*deadletters.Topic, *cluster.Snapshot, error) {
 	s, err := c.Cluster.Topology(c.Ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	t, err := deadletters.Open(c.Ctx, c.Cluster, s.Topics, c.Args().First(), c.String("dead-letter-topic"))
+	t, err := open(c.Ctx, c.Cluster, s.Topics, c.Args().First(), c.String("dead-letter-topic"))
 	return t, s, err
 }
 
@@ -108,7 +111,7 @@ Fields: group, dead_letter_topic, more, expired_at_most, letters (topic, partiti
 			if c.Int("max") < 1 {
 				return nil, command.UsageErrorf("--max must be at least 1")
 			}
-			t, _, err := openDeadLetters(c)
+			t, _, err := openDeadLetters(c, deadletters.Open)
 			if err != nil {
 				return nil, err
 			}
@@ -147,24 +150,32 @@ func (d *redriveDocument) Show(w io.Writer) {
 		sent, skipped = "Would send", "Would not send"
 	}
 	for _, topic := range slices.Sorted(maps.Keys(d.Sent)) {
-		output.SafeLine(w, "%s %s from %s back to %s.", sent, phrase.Count(d.Sent[topic], "record"), d.Topic, topic)
+		if n := d.Sent[topic] - d.WithoutLetter[topic]; n > 0 {
+			output.SafeLine(w, "%s %s from %s back to %s.", sent, phrase.Count(n, "record"), d.Topic, topic)
+		}
+		if n := d.WithoutLetter[topic]; n > 0 {
+			output.SafeLine(w, "%s %s without a dead letter to %s again.", sent, phrase.Count(n, "record"), topic)
+		}
 		if n := d.Oversized[topic]; n > 0 {
 			output.SafeLine(w, "Topic %s may refuse %s: larger than its max.message.bytes before compression.", topic, phrase.Count(n, "record"))
 		}
 	}
-	if len(d.Sent) == 0 {
+	if len(d.Sent) == 0 && d.Topic == "" {
+		output.SafeLine(w, "%s no record.", sent)
+	} else if len(d.Sent) == 0 {
 		output.SafeLine(w, "%s no record from %s.", sent, d.Topic)
 	}
 	if d.WithoutHeaders > 0 {
 		fmt.Fprintf(w, "Without headers, because the original is deleted: %d.\n", d.WithoutHeaders)
 	}
 	if d.Skipped > 0 {
-		var ranges []string
-		for _, r := range d.SkippedLetters {
-			ranges = append(ranges, r.String())
-		}
 		output.SafeLine(w, "%s %s.", skipped, phrase.Count(d.Skipped, "letter"))
-		fmt.Fprintf(w, "Not sent, as PARTITION:OFFSET for --letter: %s.\n", strings.Join(ranges, ", "))
+	}
+	if len(d.SkippedLetters) > 0 {
+		fmt.Fprintf(w, "Not sent, as PARTITION:OFFSET for --letter: %s.\n", phrase.Join(d.SkippedLetters, ", "))
+	}
+	for _, topic := range slices.Sorted(maps.Keys(d.SkippedRecords)) {
+		output.SafeLine(w, "Not sent, as PARTITION:OFFSET in %s: %s.", topic, phrase.Join(d.SkippedRecords[topic], ", "))
 	}
 	for _, why := range slices.Sorted(maps.Keys(d.Doubtful)) {
 		fmt.Fprintf(w, "Doubtful, because %s: %d.\n", why, d.Doubtful[why])
@@ -184,6 +195,7 @@ func groupRedrive() *cli.Command {
 		Alters: true, Risky: true, LongRunning: true, ShareGroups: true,
 		Help: `Appends the record of each new dead letter to the partition that it came from, with its key, value and headers, a new timestamp, and the header ` + deadletters.RedriveHeader + `. Every group of that topic gets it again. If the original is deleted, the letter's copy is sent, which has no headers. At a terminal the group's name must be typed to confirm; otherwise --yes is required.
 
+It also sends the records that ran out of deliveries without a dead letter, as long as their topic has them. That needs no dead-letter topic, but Read on the group. Each counts as a letter here.
 A letter is doubtful if its record died again after a redrive, was aborted, is newer than the letter, may undo a newer value or a tombstone in a compacted topic, is deleted without a copy, or is in no topic of the group. Then nothing is sent unless --doubtful is given. The last two kinds are skipped with either value. The check for compaction needs DescribeConfigs on the topic, and reads it from the oldest letter's record to its end.
 
 A record that is too large is tried again with the best compression. If its topic still refuses it, the redrive stops there. With --skip-refused or --doubtful skip it lists the letter, and goes on. --letter sends such a letter later.
@@ -192,7 +204,7 @@ With an authorizer a letter may be forged, so it is also doubtful if its origina
 
 The next run continues where this one ends. That position is in the share group GROUP` + queues.RedriveSuffix + `, which needs Read and is not listed; reset it to repeat or skip letters. A killed run, or two at once, may send records twice.
 
-Fields: group, dead_letter_topic, dry_run, expired_at_most (as in dead-letters, before this run), sent (by topic), without_headers, skipped, skipped_letters (letter_partition, first_offset, last_offset), doubtful (by reason), refused (letter_partition, letter_offset, topic, error), oversized (by topic; in a dry run, the records that may exceed max.message.bytes).
+Fields: group, dead_letter_topic, dry_run, expired_at_most (as in dead-letters, before this run), sent (by topic), without_letter (of those, by topic), skipped_records (by topic, like skipped_letters), without_headers, skipped, skipped_letters (letter_partition, first_offset, last_offset), doubtful (by reason), refused (letter_partition, letter_offset, topic, error), oversized (by topic; in a dry run, the records that may exceed max.message.bytes).
 
     barnabas group redrive workers --dry-run`,
 		Flags: []cli.Flag{
@@ -221,7 +233,11 @@ func redrive(c *command.Call) (output.Document, error) {
 	if err := c.Confirmable(what, command.Irreversible); err != nil {
 		return nil, err
 	}
-	t, s, err := openDeadLetters(c)
+	open := deadletters.OpenForRedrive
+	if only != nil {
+		open = deadletters.Open
+	}
+	t, s, err := openDeadLetters(c, open)
 	if err != nil {
 		return nil, err
 	}
@@ -231,8 +247,11 @@ func redrive(c *command.Call) (output.Document, error) {
 		return nil, err
 	}
 	if choice == "" && len(d.Doubtful) > 0 {
-		return d, fmt.Errorf("nothing was sent, because of %s: see 'barnabas group dead-letters', and add --doubtful send or --doubtful skip",
-			phrase.Count(d.Skipped, "doubtful letter"))
+		see := "see 'barnabas group dead-letters', and "
+		if t.Name == "" {
+			see = ""
+		}
+		return d, fmt.Errorf("nothing was sent, because of %s: %sadd --doubtful send or --doubtful skip", phrase.Count(d.Skipped, "doubtful letter"), see)
 	}
 	readers, missing := c.Cluster.KnownReaders(c.Ctx, s)
 	for _, topic := range slices.Sorted(maps.Keys(d.Sent)) {
@@ -253,5 +272,5 @@ func redrive(c *command.Call) (output.Document, error) {
 	if errors.Is(err, deadletters.ErrRefused) {
 		err = fmt.Errorf("%w Change the topic's config, such as max.message.bytes, or add --skip-refused to send the other letters", err)
 	}
-	return d, err
+	return d, cmp.Or(err, t.Unknown())
 }

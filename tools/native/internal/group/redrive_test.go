@@ -156,3 +156,22 @@ func TestLettersAreReadOnlyFromTheNamedTopicAndUpToTheMaximum(t *testing.T) {
 	assert.Contains(t, q.Must(0, "group redrive workers --yes --dead-letter-topic dlq.other").Stdout, "Sent no record")
 	assert.Len(t, q.Values("jobs", 0), 3)
 }
+
+func TestRecordsThatRanOutOfDeliveriesAreSentAgainWithoutADeadLetterTopic(t *testing.T) {
+	q := newQueue(t)
+	configureWorkers(q.Cluster, "share.delivery.count.limit=2")
+	q.produce(2)
+	q.finish(2, kgo.AckReject)
+	q.produce(3)
+	q.finish(6, kgo.AckRelease)
+	q.Await("Would send 3 records without a dead letter to jobs", "group redrive workers --dry-run")
+	q.Must(0, "group reset workers --topic jobs --to-latest --yes")
+	q.Must(0, "topic delete-records jobs --before-offset 3 --yes")
+	assert.Contains(t, q.Must(0, "group redrive workers --yes").Text(), "Sent 2 records")
+	assert.Contains(t, q.Must(0, "group redrive workers --yes").Text(), "Sent no record")
+	var values []string
+	for _, r := range q.finish(2, kgo.AckAccept) {
+		values = append(values, string(r.Value))
+	}
+	assert.Equal(t, []string{"v1", "v2"}, values)
+}
