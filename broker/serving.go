@@ -15,6 +15,7 @@ import (
 	"barnabas/config"
 	"barnabas/internal/base/logging"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
 	"barnabas/zkstate"
@@ -226,4 +227,12 @@ func (b *Broker) autoCreateTopicDefaults(name string) api.AutoTopic {
 		return b.remoteMetadataTopic()
 	}
 	return api.AutoTopic{Partitions: int32(v.Int("num.partitions")), ReplicationFactor: int16(v.Int("default.replication.factor"))}
+}
+
+// TopicACLs returns the ACLs that apply to a topic. It returns nil only without an authorizer.
+func (b *Broker) TopicACLs(topic string) []acl.Entry {
+	if b.authorizer == nil {
+		return nil
+	}
+	return append([]acl.Entry{}, acl.TopicEntries(b.authorizer.Find(acl.TopicFilter(topic)), topic)...)
 }

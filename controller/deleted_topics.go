@@ -16,7 +16,7 @@ import (
 
 func (c *Core) newUndeletion() *undeletion.Machine {
 	cfg := undeletion.Config{
-		Enabled: c.cfg.Undelete, DeleteTopics: c.cfg.DeleteTopics, ControllerEpoch: c.cluster.epoch,
+		Enabled: c.cfg.Undelete, DeleteTopics: c.cfg.DeleteTopics, ControllerEpoch: c.cluster.epoch, TopicACLs: c.cfg.TopicACLs,
 		Now:         func() time.Time { return c.now },
 		Clock:       c.cfg.Clock,
 		ExpireAfter: func(d time.Duration) { c.emit(SetTimer{ID: timerExpiry, After: d}) },

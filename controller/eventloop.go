@@ -12,6 +12,7 @@ import (
 	"barnabas/controller/internal/zkio"
 	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/liveness"
@@ -33,6 +34,8 @@ type CoreConfig struct {
 	// barnabas.deleted.topic.retention.ms.
 	Undelete              bool
 	DeletedTopicRetention time.Duration
+	// TopicACLs returns from memory the ACLs that apply to a topic, or nil without an authorizer. It may be nil.
+	TopicACLs func(topic string) []acl.Entry
 	// UncleanElection is the cluster's default of unclean.leader.election.enable, called at each
 	// election since it may be changed while the broker runs.
 	UncleanElection func() bool

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/protocol/acl"
 	"barnabas/zkstate"
 )
 
@@ -34,6 +35,8 @@ type Config struct {
 	DeletedTopicRetention time.Duration
 	// Clock corrects the times until which deleted topics are kept. It may be nil.
 	Clock *clusterclock.Clock
+	// TopicACLs returns from memory the ACLs that apply to a topic, or nil without an authorizer. It may be nil.
+	TopicACLs func(topic string) []acl.Entry
 	// UncleanElection is unclean.leader.election.enable; see SetUncleanElection.
 	UncleanElection bool
 	// ElectionWait is how long an election waits for a minority of offline replicas before it takes
@@ -119,7 +122,7 @@ func New(cfg Config, zk *zkstate.Client, sender Sender) (*Controller, error) {
 		BrokerID: cfg.BrokerID, IBP: ibp, Listener: cfg.Listener, LeaderListener: cfg.LeaderListener, DeleteTopics: cfg.DeleteTopics,
 		UncleanElection: c.uncleanElectionDefault.Load, AutoRebalance: cfg.AutoRebalance, RebalanceInterval: cfg.RebalanceInterval,
 		RebalancePercent: cfg.RebalancePercent, Random: rand.Reader, ElectionWait: cfg.ElectionWait,
-		Undelete: cfg.Undelete, DeletedTopicRetention: cfg.DeletedTopicRetention, Clock: cfg.Clock,
+		Undelete: cfg.Undelete, DeletedTopicRetention: cfg.DeletedTopicRetention, Clock: cfg.Clock, TopicACLs: cfg.TopicACLs,
 		Fencing: cfg.Fencing != nil, MinISR: func() int { return cfg.Fencing.DefaultMinISR() }, Probation: defaultProbation,
 	})
 	stateChange := logging.Named(c.log, logging.StateChange)

@@ -146,6 +146,7 @@ func (n *Node) start(v *config.Values) error {
 		Undelete:              true,
 		DeletedTopicRetention: v.Millis("barnabas.deleted.topic.retention.ms"),
 		Clock:                 n.broker.Clock(),
+		TopicACLs:             n.broker.TopicACLs,
 		UncleanElection:       v.Bool("unclean.leader.election.enable"),
 		ElectionWait:          electionWait,
 		AutoRebalance:         v.Bool("auto.leader.rebalance.enable"),

@@ -27,6 +27,8 @@ type topicDenials struct {
 
 func (a *topicDenials) Generation() uint64 { return a.generation }
 
+func (*topicDenials) Policy() acl.Policy { return acl.Policy{} }
+
 func (a *topicDenials) Allows(_ acl.Subject, op kmsg.ACLOperation, _ kmsg.ACLResourceType, name string) bool {
 	return op != kmsg.ACLOperationRead || !a.denied[name]
 }

@@ -154,6 +154,8 @@ type arbitraryAuthorizer struct{}
 
 func (arbitraryAuthorizer) Generation() uint64 { return 0 }
 
+func (arbitraryAuthorizer) Policy() acl.Policy { return acl.Policy{} }
+
 func (arbitraryAuthorizer) Allows(_ acl.Subject, op kmsg.ACLOperation, _ kmsg.ACLResourceType, name string) bool {
 	return name == sampleName || (len(name)+int(op))%2 == 0
 }

@@ -110,6 +110,7 @@ type Authorizer interface {
 	AllowsAny(who acl.Subject, op kmsg.ACLOperation, resource kmsg.ACLResourceType) bool
 	// Generation changes whenever the ACLs change, so decisions can be reused until then.
 	Generation() uint64
+	Policy() acl.Policy
 	Find(acl.Filter) []acl.Binding
 	Create(context.Context, []acl.Binding) []error
 	Delete(context.Context, []acl.Filter) [][]admin.DeletedACL

@@ -219,6 +219,8 @@ type denyAll struct{ arbitraryAuthorizer }
 
 func (denyAll) Generation() uint64 { return 0 }
 
+func (denyAll) Policy() acl.Policy { return acl.Policy{} }
+
 func (denyAll) Allows(acl.Subject, kmsg.ACLOperation, kmsg.ACLResourceType, string) bool {
 	return false
 }

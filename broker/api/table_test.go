@@ -100,6 +100,8 @@ type allowedTypes struct {
 
 func (allowedTypes) Generation() uint64 { return 0 }
 
+func (allowedTypes) Policy() acl.Policy { return acl.Policy{} }
+
 func (a allowedTypes) Allows(s acl.Subject, op kmsg.ACLOperation, resource kmsg.ACLResourceType, _ string) bool {
 	return a.AllowsAny(s, op, resource)
 }

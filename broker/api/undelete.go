@@ -55,25 +55,51 @@ func (d *Dispatcher) handleUndeleteCommand(c *call, req *kmsg.DeleteTopicsReques
 	case missing != "":
 		respond(undelete.Result{Code: kerr.TopicAuthorizationFailed.Code, Message: "it needs " + missing})
 	default:
-		checked := kmsg.NewPtrDeleteTopicsRequest()
-		checked.Version = req.Version
-		undelete.Attach(&checked.UnknownTags, command)
-		d.deps.Controller.Do(checked, func(resp kmsg.Response) {
-			r, _ := undelete.Read[undelete.Result](&resp.(*kmsg.DeleteTopicsResponse).UnknownTags)
-			r.Topics = slices.DeleteFunc(r.Topics, func(t undelete.Deleted) bool {
-				return !d.allows(c.subject, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Topic)
+		d.checkReaders(c, req.Version, command, respond, func() {
+			d.askController(req.Version, command, func(r undelete.Result) {
+				d.hideDeleted(c, command, &r)
+				respond(r)
 			})
-			if r.Saved != nil {
-				d.hideSaved(c, command.Name(), r.Saved)
-			}
-			respond(r)
 		})
 	}
 	return true
 }
 
-// missingACL names a permission that the client lacks. ACLs go by name, so under a new name a topic
-// could get readers that it did not have; only one of its readers may give it such a name.
+// askController passes a command on whose ACLs have been checked.
+func (d *Dispatcher) askController(version int16, command *undelete.Command, reply func(undelete.Result)) {
+	checked := kmsg.NewPtrDeleteTopicsRequest()
+	checked.Version = version
+	undelete.Attach(&checked.UnknownTags, command)
+	d.deps.Controller.Do(checked, func(resp kmsg.Response) {
+		r, _ := undelete.Read[undelete.Result](&resp.(*kmsg.DeleteTopicsResponse).UnknownTags)
+		reply(r)
+	})
+}
+
+// hideDeleted removes from a result what the client may not describe, and adds the authorizer's policy
+// if the client may know it.
+func (d *Dispatcher) hideDeleted(c *call, command *undelete.Command, r *undelete.Result) {
+	r.Topics = slices.DeleteFunc(r.Topics, func(t undelete.Deleted) bool {
+		return !d.allows(c.subject, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Topic)
+	})
+	if r.Saved != nil {
+		d.hideSaved(c, command.Name(), r.Saved)
+	}
+	if d.deps.Authorizer == nil || command.Verb != undelete.List || command.TopicID == "" {
+		return
+	}
+	if d.mayClusterQuietly(c, kmsg.ACLOperationAlter) {
+		r.Policy = d.deps.Authorizer.Policy().Report()
+	}
+	if !d.mayClusterQuietly(c, kmsg.ACLOperationDescribe) {
+		for i := range r.Topics {
+			r.Topics[i].ACLs = nil
+		}
+	}
+}
+
+// missingACL names a permission that the client lacks. ACLs go by name, so only one of a topic's readers
+// may give it a new name.
 func (d *Dispatcher) missingACL(c *call, command *undelete.Command) string {
 	switch {
 	case command.Verb == undelete.List:
@@ -84,27 +110,60 @@ func (d *Dispatcher) missingACL(c *call, command *undelete.Command) string {
 		return "Create on topic " + command.Name()
 	case command.Name() != command.Topic && !d.mayTopic(c, kmsg.ACLOperationRead, command.Topic):
 		return "Read on topic " + command.Topic
-	case command.Name() != command.Topic && !command.WiderAccess && d.deps.Authorizer != nil:
-		if d.widensAccess(command.Topic, command.Name()) {
-			return fmt.Sprintf("--allow-wider-access, since the ACLs of %s allow more than those of %s", command.Name(), command.Topic)
-		}
+
 	}
 	return ""
 }
 
-// widensAccess is checked here too, since the client may not be allowed to read the ACLs.
-func (d *Dispatcher) widensAccess(old, name string) bool {
-	var policy acl.Policy
-	entries := func(topic string) []acl.Entry {
-		found := d.deps.Authorizer.Find(acl.TopicFilter(topic))
-		if len(found) == 0 {
-			policy.AllowUnlisted = d.allows(&acl.Subject{}, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic)
-		}
-		return acl.TopicEntries(found, topic)
+// checkReaders calls refuse if an undelete would give the topic readers that it did not have at its
+// deletion, and otherwise proceed. The tool checks that too, but may not be allowed to read the ACLs.
+func (d *Dispatcher) checkReaders(c *call, version int16, command *undelete.Command, refuse func(undelete.Result), proceed func()) {
+	if command.Verb != undelete.Undelete || d.deps.Authorizer == nil {
+		proceed()
+		return
 	}
-	before, after := entries(old), entries(name)
-	gains, err := acl.Gains(policy, before, after)
-	return err != nil || len(gains) > 0
+	d.askController(version, &undelete.Command{Verb: undelete.List, TopicID: command.TopicID}, func(kept undelete.Result) {
+		if kept.Code != 0 {
+			refuse(kept)
+			return
+		}
+		var atDeletion []acl.Entry
+		if len(kept.Topics) > 0 {
+			atDeletion = kept.Topics[0].ACLs
+		}
+		if reason := d.whyTooOpen(c, command, atDeletion); reason != "" {
+			refuse(undelete.Result{Code: kerr.TopicAuthorizationFailed.Code, Message: reason})
+			return
+		}
+		proceed()
+	})
+}
+
+// whyTooOpen returns "" if an undelete may go on. If the ACLs at the deletion are unknown, those that the
+// old name has now stand for them.
+func (d *Dispatcher) whyTooOpen(c *call, command *undelete.Command, atDeletion []acl.Entry) string {
+	policy := d.deps.Authorizer.Policy()
+	accessNow := func(topic string) acl.TopicAccess {
+		return acl.TopicAccess{Entries: acl.TopicEntries(d.deps.Authorizer.Find(acl.TopicFilter(topic)), topic), AllowUnlisted: &policy.AllowUnlisted}
+	}
+	original := accessNow(command.Topic)
+	if atDeletion != nil {
+		original.Entries = atDeletion
+	}
+	readers, err := acl.NewReaders(original, accessNow(command.Name()), policy.SuperUsers)
+	switch {
+	case err != nil:
+		return "the topic's ACLs cannot be compared: " + err.Error()
+	case len(readers) == 0:
+		return ""
+	case !command.WiderAccess:
+		return fmt.Sprintf("a principal could read %s, and could not read %s at its deletion; --restore-acls creates the ACLs of that time, "+
+			"and --allow-wider-access accepts the difference", command.Name(), command.Topic)
+	case d.mayClusterQuietly(c, kmsg.ACLOperationAlter), original.Allows(*c.subject):
+		return ""
+	}
+	// Otherwise whoever gets a name could read the records of its former owner.
+	return "--allow-wider-access needs Alter on the cluster, or Read on topic " + command.Topic + " at its deletion"
 }
 
 // hideSaved removes what the client may not describe.

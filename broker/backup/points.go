@@ -137,6 +137,11 @@ func (t *tracker) complete() (again bool) {
 			return tracked != nil && !tracked.transactionalAt.Before(p.began)
 		})
 		p.Quiet = p.Quiet && !unwatched
+		for i, at := range p.Topics {
+			if tracked := t.Topics[topicKey(at.Name, at.ID)]; tracked != nil {
+				p.Topics[i].Transactional = new(tracked.Transactional)
+			}
+		}
 		if again = !t.settled && (len(p.Faults) > 0 || unwatched) && !p.lasting; !again {
 			slices.SortStableFunc(p.Faults, func(a, b backupstore.Fault) int {
 				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/mirror"
+	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/topiccopy"
 	"barnabas/internal/storage/backupstore"
@@ -20,8 +22,9 @@ import (
 // sample is a point while it is read from the source.
 type sample struct {
 	backupstore.Point
-	src        *source
-	partitions map[string]int
+	src          *source
+	partitions   map[string]int
+	noAuthorizer bool
 	offsets
 }
 
@@ -31,6 +34,7 @@ func (s *session) beginPoint(ctx context.Context, src *source, before metadata, 
 	p := &sample{src: src, partitions: map[string]int{}}
 	p.Bootstrap = strings.Join(s.cfg.BootstrapServers, ",")
 	p.Account = s.cfg.Account
+	p.Selected = s.cfg.Topics
 	p.readTopics(before)
 	if !s.cfg.NoACLs {
 		p.fault(backupstore.OfACLs, "", p.readACLs())
@@ -39,6 +43,7 @@ func (s *session) beginPoint(ctx context.Context, src *source, before metadata, 
 	if !s.cfg.NoQuotas {
 		p.fault(backupstore.OfQuotas, "", p.readQuotas())
 	}
+	hidden := p.readHidden(func(name string) bool { return before[name] == nil && s.filter.Matches(name) })
 	transactional := map[string]int{}
 	s.mu.Lock()
 	for _, t := range p.Topics {
@@ -65,6 +70,11 @@ func (s *session) beginPoint(ctx context.Context, src *source, before metadata, 
 	}
 	src.effort.note(p.quiet)
 	epochs := p.finish(after)
+	for _, name := range hidden {
+		if after[name] == nil {
+			p.fault(backupstore.OfTopic, name, errHidden)
+		}
+	}
 	s.locked(func() {
 		// An erasure has dropped the topics that were not listed.
 		p.Topics = slices.DeleteFunc(p.Topics, func(t backupstore.Topic) bool { return s.tracker.Topics[topicKey(t.Name, t.ID)] == nil })
@@ -107,6 +117,7 @@ func (p *sample) readTopics(m metadata) {
 			}
 			t := backupstore.Topic{Name: name, ID: m[name].idText(), Replicas: m[name].replicas, Configs: map[string]string{}, Defaults: map[string]string{},
 				Partitions: make([]backupstore.Partition, len(m[name].leaders))}
+			t.MinISR, _ = strconv.Atoi(c.Values["min.insync.replicas"])
 			for key, value := range c.Values {
 				if c.Overrides[key] {
 					t.Configs[key] = value
@@ -125,11 +136,31 @@ func (p *sample) readACLs() error {
 		return mirror.RequestError("cannot read them", "Describe on Cluster, or --no-acls", err)
 	}
 	p.ACLs = []backupstore.ACL{}
+	p.noAuthorizer = err != nil
+	if p.noAuthorizer {
+		p.AllowsUnlisted = new(true)
+	} else if slices.ContainsFunc(p.Topics, func(t backupstore.Topic) bool { return !slices.ContainsFunc(bindings, acl.TopicFilter(t.Name).Matches) }) {
+		p.AllowsUnlisted, _ = p.src.AllowsUnlisted() // a restore allows for an unknown value
+	}
 	for _, b := range bindings {
 		p.ACLs = append(p.ACLs, backupstore.ACL{ResourceType: int8(b.Resource), PatternType: int8(b.Type), Name: b.Name,
 			Principal: b.Principal, Host: b.Host, Operation: int8(b.Operation), Permission: int8(b.Permission)})
 	}
 	return nil
+}
+
+var errHidden = errors.New("the account may not describe it; grant Read and DescribeConfigs, or leave it out with --exclude-topic")
+
+// readHidden returns the topics that the cluster hides from the account, as far as its brokers tell.
+func (p *sample) readHidden(unlisted func(string) bool) []string {
+	if p.noAuthorizer || time.Since(p.src.logDirsDeniedAt) < time.Hour {
+		return nil
+	}
+	hidden, err := p.src.HiddenTopics(unlisted)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		p.src.logDirsDeniedAt = time.Now()
+	}
+	return hidden
 }
 
 func (p *sample) readQuotas() error {

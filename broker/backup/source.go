@@ -35,6 +35,8 @@ type source struct {
 	effort    effort
 	// outdated has the credentials read again. Open connections outlast a change of password.
 	outdated bool
+	// logDirsDeniedAt keeps the writer from causing a denial, which the cluster logs, with each point.
+	logDirsDeniedAt time.Time
 }
 
 // metadata is the selected topics of a Metadata response, by name.
@@ -62,7 +64,7 @@ type location struct {
 
 func (s *session) connect() (*source, error) {
 	src := &source{cfg: &s.cfg}
-	if _, err := src.describe(s.ctx, s.filter.Topic); err != nil {
+	if _, err := src.describe(s.ctx, s.filter.Matches); err != nil {
 		src.close()
 		return nil, err
 	}
@@ -141,7 +143,7 @@ func (s *session) followSource(ctx context.Context, src *source, workers *sync.W
 	s.connections = mirror.Lines{Mu: &s.mu, Fetch: s.fetchConfig()}
 	refresh := func() (m metadata, unplaced bool, err error) {
 		s.locked(func() { src.outdated, s.loginFailed = src.outdated || s.loginFailed, false })
-		if m, err = src.describe(ctx, s.filter.Topic); err == nil {
+		if m, err = src.describe(ctx, s.filter.Matches); err == nil {
 			security := src.security
 			s.locked(func() { unplaced = s.place(m, func(l *mirror.Line) { workers.Go(s.driver(ctx, l, security)) }) })
 		}

@@ -48,6 +48,8 @@ type saved struct {
 	// Selection was in use up to PointAt. A topic that it selects and that is new was created since then.
 	Selection mirrorstate.Selection `json:"selection"`
 	PointAt   int64                 `json:"point_at,omitempty"`
+	// Underscores is set once the patterns also select names that begin with __, as they do from 1.6.0 on.
+	Underscores bool `json:"underscores,omitempty"`
 }
 
 type topic struct {
@@ -99,8 +101,8 @@ func newTracker(cfg trackerConfig, progress backupstore.Progress, nextObject int
 
 // selects notes the patterns of the topics that observe is going to get.
 func (t *tracker) selects(s mirrorstate.Selection) {
-	if !slices.Equal(t.Selection.Include, s.Include) || !slices.Equal(t.Selection.Exclude, s.Exclude) {
-		t.Selection, t.PointAt = s, 0
+	if !slices.Equal(t.Selection.Include, s.Include) || !slices.Equal(t.Selection.Exclude, s.Exclude) || !t.Underscores {
+		t.Selection, t.PointAt, t.Underscores = s, 0, true
 	}
 }
 

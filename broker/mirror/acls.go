@@ -69,8 +69,9 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 	slices.Sort(withCandidates)
 	concerns := func(b acl.Binding) bool {
 		// A new topic needs its denials first, since an ALLOW with a wildcard or prefix may cover it
-		// already. Its own ALLOWs wait, or a client could create it as an ordinary topic.
-		if isDenial(b) {
+		// already. Its own ALLOWs wait, or a client could create it as an ordinary topic. But
+		// where a topic without ACLs is open to all, they too must come first.
+		if isDenial(b) || p.cfg.AllowUnlisted {
 			return aclConcerns(b, withCandidates, p.filter.Group)
 		}
 		return aclConcerns(b, following, p.filter.Group)

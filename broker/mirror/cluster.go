@@ -58,6 +58,9 @@ type Source interface {
 	// FirstSince is like Ends for the first records with at least a timestamp. It is -1 without one.
 	FirstSince(partitions map[string]int, timestampMs int64) (map[string][]int64, error)
 	ACLs() ([]acl.Binding, error)
+	// AllowsUnlisted is allow.everyone.if.no.acl.found, or nil if the source hides it. Call it only if the
+	// account can see a topic without ACLs.
+	AllowsUnlisted() (*bool, error)
 	// Users returns the mechanisms of each SCRAM user.
 	Users() (map[string][]string, error)
 	// Origins is mirrorstate.Overview.Origins. It is empty for a cluster that does not know mirrors.
@@ -109,7 +112,7 @@ type CoordinatorConfig struct {
 	ConsumerProtocol bool // this cluster serves it
 	// CheckGroupConfigs validates the overrides of a group. It is nil without share groups.
 	CheckGroupConfigs func(map[string]string) error
-	// MinISR returns the default of min.insync.replicas here. It may be nil.
+	// MinISR returns the default of min.insync.replicas here.
 	MinISR func() int64
 	// ReplaceAfter is how long the source must have had another topic of a copy's name before the copy is
 	// deleted. It is 0, for never, if this cluster does not keep deleted topics.

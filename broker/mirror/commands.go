@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
@@ -146,7 +148,7 @@ func (p *pass) define(d mirrorstate.Definition, create bool, r *mirrorstate.Resu
 		return refusal(kerr.InvalidRequest, "mirror %s exists with another definition; update it instead", d.Name)
 	}
 	if !exists {
-		p.mirror = &mirrorstate.Mirror{Version: mirrorstate.MirrorVersion}
+		p.mirror = &mirrorstate.Mirror{Version: mirrorstate.MirrorVersion, ChecksAccess: true}
 	}
 	d.Source, err = p.cfg.Secrets.Encrypt(d.Source)
 	if err != nil {
@@ -156,8 +158,9 @@ func (p *pass) define(d mirrorstate.Definition, create bool, r *mirrorstate.Resu
 		return refusal(kerr.InvalidRequest, "the restore point, names and retention of mirror %s cannot be changed", d.Name)
 	}
 	p.mirror.Definition = d
+	previous := p.filter
 	p.filter, _ = d.Filter() // validated
-	if err := p.checkDefinition(!exists, r); err != nil {
+	if err := p.checkDefinition(previous, r); err != nil {
 		return err
 	}
 	for _, f := range capList(p.failures) {
@@ -207,7 +210,9 @@ func (p *pass) createMirror() error {
 // checkDefinition notes as failures what would keep p.mirror from working, in either cluster. It sets
 // the mirror's source cluster id and number of brokers, and lists its topics, groups, conflicts and
 // warnings in r. A conflict is a failure only if the mirror is new. Its error is ZooKeeper's.
-func (p *pass) checkDefinition(isNew bool, r *mirrorstate.Result) error {
+// previous is the filter of the stored definition, or nil.
+func (p *pass) checkDefinition(previous *mirrorstate.Filter, r *mirrorstate.Result) error {
+	isNew := previous == nil
 	if !p.cfg.TopicIDs {
 		p.fail("", errors.New("a mirror needs topic ids, so inter.broker.protocol.version must be 2.8 or later"))
 	}
@@ -248,6 +253,7 @@ func (p *pass) checkDefinition(isNew bool, r *mirrorstate.Result) error {
 	selected := setOf(namesOf(slices.Concat(p.topics, candidates)))
 	r.Groups = capList(groupsWithOffsets(p.servedHere(groups), selected))
 	if p.restoresBackup() { // the plan of a restore has its own warnings
+		r.Policy = acl.Policy{SuperUsers: p.cfg.SuperUsers, AllowUnlisted: p.cfg.AllowUnlisted}.Report()
 		return nil
 	}
 	p.warnOfEmptySelection(r)
@@ -255,8 +261,23 @@ func (p *pass) checkDefinition(isNew bool, r *mirrorstate.Result) error {
 	p.warnOfShareGroups(groups, selected, r)
 	p.warnOfGroupTypes(groups, selected, r)
 	p.readACLs() // only for its failures
-	p.addMissing(candidates, groups, r)
+	warnOf(r, "these topics begin with __, and are copied only if 'topics' has their exact names", p.omittedTopics())
+	access := p.askForAccess()
+	p.addMissing(access, candidates, groups, r)
+	p.refuseTooOpen(access.access, filter(candidates, func(t *topicCopy) bool { return isNew || !previous.Topic(t.name) }))
 	return nil
+}
+
+// refuseTooOpen notes a failure for each of the topics that a definition adds, and that would get new readers.
+func (p *pass) refuseTooOpen(source comparison.Access, added []*topicCopy) {
+	if !p.mayBeTooOpen() {
+		return
+	}
+	p.result.Conflicts = nil
+	p.newReaderCheck(source, added, true).admit(added)
+	for _, c := range p.result.Conflicts {
+		p.fail(c.Name, errors.New(c.Reason))
+	}
 }
 
 // noteOutage notes an error that an outage of either cluster can cause. It is a failure for a new
@@ -371,7 +392,6 @@ func (p *pass) checkTopics(topics []*topicCopy, r *mirrorstate.Result) {
 	if err != nil {
 		p.fail("", fmt.Errorf("cannot read the source's topic configs: %w", err))
 	}
-	p.warnOfMinISR(configs, r)
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		_, err := p.cfg.copyConfigs(configs[name], nil, false)
 		p.fail(name, err)

@@ -156,14 +156,7 @@ func TestTheWarningsOfADefinition(t *testing.T) {
 			c.source.groups = typed("consumer", groupAt("app", "orders", 0, 1))
 			c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.ConsumerProtocol = true })
 		}, ""},
-		"the same min.insync.replicas": {func(c *fakeCluster, _ *mirrorstate.Definition) {
-			c.source.configs.Values["min.insync.replicas"] = "2"
-			c.put(zkstate.EntityPath(zkstate.TopicEntity, "orders"), zkstate.EntityConfig{"min.insync.replicas": "2"}.Encode())
-		}, ""},
-		"an unknown min.insync.replicas": {func(c *fakeCluster, _ *mirrorstate.Definition) {
-			c.source.configs.Values["min.insync.replicas"] = "2"
-			c.reconfigure(func(cfg *mirror.CoordinatorConfig) { cfg.MinISR = nil })
-		}, ""},
+		"a name with two underscores": {func(c *fakeCluster, _ *mirrorstate.Definition) { c.source.add("__connect") }, "exact names: __connect"},
 	} {
 		cluster, d := newFakeCluster(t), definitionOfAll()
 		cluster.source.offsets["billing"] = 1

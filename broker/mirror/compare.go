@@ -23,6 +23,7 @@ type sides struct {
 	reader       comparison.Source
 	err          error                  // why the source was not asked
 	lastKnown    comparison.Differences // what was missing when it was
+	own          map[groupTopic]bool    // these offsets are meant to differ
 }
 
 // compare lists how this cluster's side differs from the source's. following says that the copies
@@ -32,7 +33,19 @@ func (s *sides) compare(following bool) comparison.Differences {
 	if s.err != nil {
 		return append(notCompared(s.err), s.lastKnown...)
 	}
-	return comparison.Compare(s.source, s.here, comparison.Options{Live: true, Following: following, Source: s.reader})
+	all := comparison.Compare(s.source, s.here, comparison.Options{Live: true, Following: following, Source: s.reader})
+	for i, d := range all {
+		if d.Kind == comparison.GroupOffset && s.own[groupTopic{d.Group, d.Topic}] && d.Effect != comparison.Harmless {
+			all[i].Effect = comparison.Harmless
+			all[i].Text = fmt.Sprintf("group %s has committed its own offsets of topic %s here, which differ from the source's", d.Group, d.Topic)
+		}
+	}
+	return all.Sorted()
+}
+
+// newSides begins a comparison of some topics with this cluster's side.
+func (p *pass) newSides(topics []*topicCopy) *sides {
+	return &sides{here: p.localSide(topics), own: p.ownOffsets()}
 }
 
 // notCompared returns the one difference, of unknown effect, that says why there was no comparison.
@@ -61,7 +74,7 @@ func (p *pass) localSide(topics []*topicCopy) comparison.Side {
 		offset := p.localOffsets[key].Offset
 		s.SetOffset(key.group, key.topic, key.partition, offset)
 		// A group that has passed its settled offset of the source has consumed from the copy.
-		if o := p.sourceOffsets[key]; o != nil && o.settled && offset > o.offset {
+		if o := p.sourceOffsets[key]; o != nil && (o.settled || p.isOwn(key)) && offset > o.offset {
 			s.Groups[key.group] = comparison.Group{Offsets: s.Groups[key.group].Offsets, Resumed: true}
 		}
 	}

@@ -35,6 +35,11 @@ type Coordinator struct {
 	access       *sourceAccess // nil until the source has told it
 	missing      comparison.Differences
 	missingAt    time.Time
+	opened       []mirrorstate.Skipped // see mirrorstate.Sync
+
+	watched map[string]*watchedOffsets // by topic id
+	// watchFrom is when no commit of an earlier controller can be under way any more.
+	watchFrom time.Time
 
 	unreachable      error               // why the last attempt did not reach the source
 	compared         map[string]*sides   // by topic id, while it is being promoted
@@ -59,8 +64,9 @@ type pass struct {
 	filter  *mirrorstate.Filter
 	topics  []*topicCopy // its topics, by name
 
-	source   Source
-	metadata *SourceMetadata // nil unless the source has responded
+	source        Source
+	metadata      *SourceMetadata          // nil unless the source has responded
+	sourceConfigs map[string]SourceConfigs // those that this pass has read
 
 	askedAt      time.Time
 	statuses     map[topicref.TopicPartition]mirrorstate.PartitionStatus
@@ -127,6 +133,9 @@ func (c *Coordinator) begin(dryRun bool) (*pass, error) {
 	exists := znode.Err == nil
 	if epoch[0].Stat.Version != c.epochVersion || !exists {
 		c.reset(epoch[0].Stat.Version)
+		if exists {
+			c.watchFrom = c.Now().Add(lateCommits)
+		}
 	}
 	p := &pass{Coordinator: c, dryRun: dryRun, version: znode.Stat.Version, withoutShares: c.cfg.CheckGroupConfigs == nil}
 	if exists {
@@ -154,6 +163,7 @@ func (c *Coordinator) reset(epochVersion int32) {
 		compared:         map[string]*sides{},
 		truncationAwaits: map[string][]string{},
 		judged:           map[partitionID]mirrorstate.Missed{},
+		watched:          map[string]*watchedOffsets{},
 	}
 }
 
@@ -329,14 +339,14 @@ func (p *pass) recordSync(started time.Time) {
 		previous = *p.lastSync
 	}
 	s := p.result
-	s.Missing = p.missing
+	s.Missing, s.Opened = p.missing, p.opened
 	s.Attempted = started.UnixMilli()
 	s.Succeeded = s.Attempted
 	if len(p.failures) > 0 {
 		s.Succeeded = previous.Succeeded
 	}
 	if p.metadata == nil && p.lastSync != nil {
-		s.Conflicts = previous.Conflicts
+		s.Conflicts, s.Omitted = previous.Conflicts, previous.Omitted
 	}
 	for _, f := range capList(p.failures) {
 		s.Errors = append(s.Errors, f.String())
@@ -359,6 +369,7 @@ func (p *pass) sync(final bool) []SourceGroup {
 	found, err := p.readSource(final)
 	p.fail("", err)
 	if err == nil {
+		p.sourceConfigs, p.result.Omitted = found.configs, p.omittedTopics()
 		p.rememberOffsets(found.groups, found.allGroups)
 		if found.allGroups {
 			p.groups = found.groups
@@ -366,7 +377,7 @@ func (p *pass) sync(final bool) []SourceGroup {
 		}
 		p.write(p.configChanges(found.configs))
 		p.syncShareConfigs(found)
-		found.candidates = p.syncACLs(found.acls, found.candidates)
+		found.candidates = p.admitInSync(p.syncACLs(found.acls, found.candidates), found.acls)
 		p.fail("", p.addTopicsAndPartitions(found))
 	}
 	if following := p.inState(mirrorstate.Following); len(following) > 0 {

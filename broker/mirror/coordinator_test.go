@@ -183,7 +183,10 @@ func TestEmptyGroupsAreSyncedAndThoseWithMembersHereAreNot(t *testing.T) {
 	assert.EqualValues(t, 90, c.offsets["moved"], "a restart of its consumers must not set it back")
 	c.source.offsets["moved"] = 5
 	c.sync()
-	assert.EqualValues(t, 5, c.offsets["moved"], "a reset at the source follows")
+	assert.EqualValues(t, 90, c.offsets["moved"], "nor does a reset at the source")
+	c.source.offsets["empty"] = 5
+	c.sync()
+	assert.EqualValues(t, 5, c.offsets["empty"], "a reset at the source follows")
 }
 
 func TestOffsetsAreClampedAndRiseWithTheCopyWhileTheSourceIsDown(t *testing.T) {

@@ -202,6 +202,9 @@ func (p *pass) rewindOffsets(topics []*topicCopy, w waitReasons) {
 	if len(topics) == 0 {
 		return
 	}
+	for _, t := range topics {
+		p.watchedOf(t).afterDrill = p.Now().Add(lateCommits)
+	}
 	saved := p.offsetsBeforeDrill(topics)
 	keys := sortedGroupPartitions(saved)
 	wanted := map[groupPartition]mirrorstate.Offset{}
@@ -247,7 +250,7 @@ func (p *pass) drillOffsetsOf(key groupPartition, saved mirrorstate.Offset) dril
 		return d
 	}
 	d.status = &s
-	if o := p.sourceOffsets[key]; o != nil && o.topicID == t.ID && sharesOffsets(&t.Topic, s) {
+	if o := p.sourceOffsets[key]; o != nil && o.topicID == t.ID && sharesOffsets(&t.Topic, s) && !p.isOwn(key) {
 		d.source = o
 	}
 	return d

@@ -17,9 +17,12 @@ import (
 
 func TestADrillDoesNotStartUnlessAllOffsetsAreSaved(t *testing.T) {
 	for name, prepare := range map[string]func(*fakeCluster){
-		"a broker is silent":          func(c *fakeCluster) { c.editResponse = withoutResponse },
-		"a coordinator is missing":    func(c *fakeCluster) { c.addTopic("__consumer_offsets", 0) },
-		"the last sync has not ended": func(c *fakeCluster) { c.offsets["billing"] = 1; c.commitErr = kerr.NotCoordinator },
+		"a broker is silent":       func(c *fakeCluster) { c.editResponse = withoutResponse },
+		"a coordinator is missing": func(c *fakeCluster) { c.addTopic("__consumer_offsets", 0) },
+		"the last sync has not ended": func(c *fakeCluster) {
+			c.source.offsets["billing"], c.commitErr = 41, kerr.NotCoordinator
+			c.sync()
+		},
 	} {
 		c := following(t)
 		c.source.offsets["billing"] = 40
@@ -178,7 +181,8 @@ func TestWhenTheEndOfADrillDoesNotUseTheSourcesOffset(t *testing.T) {
 		"the copy is another": {replaceCopy, 40},
 	} {
 		cluster := following(t)
-		cluster.offsets["billing"] = 40
+		cluster.source.offsets["billing"] = 40
+		cluster.sync()
 		require.True(t, cluster.must(startDrill).Done)
 		cluster.offsets["billing"] = 90
 		cluster.members["billing"] = true

@@ -66,7 +66,7 @@ func (p *pass) checkFailback(r *mirrorstate.Result) error {
 // in w the harmful differences that a later sync can fix: those of groups with members here, or with
 // an offset at the source.
 func (p *pass) compareAfterFailback(topics []*topicCopy, groups []SourceGroup, w waitReasons) comparison.Differences {
-	s := &sides{here: p.localSide(topics)}
+	s := p.newSides(topics)
 	p.addSource(s, topics, groups, nil)
 	differences := capList(s.compare(true))
 	for _, d := range differences.Harmful() {

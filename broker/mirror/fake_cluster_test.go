@@ -87,6 +87,7 @@ type fakeSource struct {
 	acls                                                 []acl.Binding
 	aclsErr                                              error
 	aclRequests                                          int
+	closed                                               bool
 	users                                                map[string][]string
 	types                                                map[string]string // by group
 	origins                                              map[string]mirrorstate.Origin
@@ -544,4 +545,13 @@ func onPartition(partition int32, edit func(*mirrorstate.PartitionStatus)) func(
 
 func withoutResponse(r *mirrorstate.PeerResponse) {
 	*r = *mirrorstate.NoResponse(errors.New("timed out"))
+}
+
+// AllowsUnlisted makes a source without ACLs an open one, unless it is closed.
+func (s *fakeSource) AllowsUnlisted() (*bool, error) { return new(!s.closed), nil }
+
+// inherit gives a group an offset of orders-0 whose author the Coordinator, a new one, does not know.
+func (c *fakeCluster) inherit(group string, offset int64) {
+	c.offsets[group] = offset
+	c.elect(1)
 }

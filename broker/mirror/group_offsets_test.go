@@ -146,6 +146,7 @@ func TestOffsetZeroAndMetadataAreSynced(t *testing.T) {
 func TestAGroupKeepsItsProgressOnlyOnceItHadTheSourcesOffset(t *testing.T) {
 	for highWatermark, want := range map[int64]int64{100: 95, 50: 90} {
 		c := following(t)
+		c.elect(1) // it cannot tell yet who commits
 		c.source.offsets["billing"] = 90
 		c.offsets["billing"] = min(90, highWatermark)
 		c.edit = func(s *mirrorstate.PartitionStatus) { s.HighWatermark = highWatermark }

@@ -39,17 +39,25 @@ func (p *pass) askForAccess() *sourceAccess {
 	if p.cfg.Account != nil {
 		a.reader.Account = p.cfg.Account(p.mirror.Source)
 	}
-	a.access.ACLs, a.access.Err = p.source.ACLs()
-	if errors.Is(a.access.Err, kerr.SecurityDisabled) {
-		a.access = comparison.Access{NoAuthorizer: true}
-	}
-	if errors.Is(a.access.Err, kerr.ClusterAuthorizationFailed) { // the users need the same right
-		a.access.Err = comparison.ErrNoDescribe
+	a.access = p.askForACLs()
+	if a.denied() { // the users need the same right
 		a.users.Err = comparison.ErrNoDescribe
 		return a
 	}
 	a.users.Mechanisms, a.users.Err = p.source.Users()
 	return a
+}
+
+// askForACLs reads the source's ACLs. An error is stored in the result.
+func (p *pass) askForACLs() comparison.Access {
+	all, err := p.source.ACLs()
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled):
+		return comparison.Access{NoAuthorizer: true}
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		err = comparison.ErrNoDescribe
+	}
+	return comparison.Access{ACLs: all, Err: err}
 }
 
 // readAccess reads the source's ACLs and users into p.access. After a failure other than a denial, it
@@ -79,7 +87,7 @@ func (a *sourceAccess) denied() bool {
 func (p *pass) checkMissing() {
 	topics := p.selectTopics(nil, (*topicCopy).isUnpromoted)
 	if len(topics) == 0 || p.restoresBackup() {
-		p.missing = nil
+		p.missing, p.opened = nil, nil
 		return
 	}
 	items := len(topics) + len(p.groups)
@@ -98,13 +106,19 @@ func (p *pass) checkMissing() {
 		p.readAccess()
 	}
 	p.missing = p.findMissing(topics, p.groups, reached)
+	if !reached {
+		return
+	}
+	if opened, err := p.findOpened(topics); err == nil {
+		p.opened = opened
+	}
 }
 
 // addMissing sets r.Missing for a Create or Update, from the source's present ACLs and users. The
 // definition of a dry run is never stored, so that leaves p.access as it was.
-func (p *pass) addMissing(candidates []*topicCopy, groups []SourceGroup, r *mirrorstate.Result) {
+func (p *pass) addMissing(access *sourceAccess, candidates []*topicCopy, groups []SourceGroup, r *mirrorstate.Result) {
 	stored := p.access
-	p.access = p.askForAccess()
+	p.access = access
 	r.Missing = p.findMissing(slices.Concat(p.selectTopics(nil, (*topicCopy).isUnpromoted), candidates), groups, true)
 	if p.dryRun {
 		p.access = stored
@@ -151,10 +165,7 @@ func (p *pass) addClients(s *sides, topics []*topicCopy, groups []SourceGroup) {
 	s.reader = p.access.reader
 	s.source.Access = p.access.access
 	s.source.Users = p.access.users
-	s.here.Access = comparison.Access{NoAuthorizer: true}
-	if acls := p.Cluster.ACLs(); acls != nil {
-		s.here.Access = comparison.Access{ACLs: acls.List(), AllowUnlisted: &p.cfg.AllowUnlisted, SuperUsers: p.cfg.SuperUsers}
-	}
+	s.here.Access = p.localAccess()
 	if p.cfg.Users != nil {
 		s.here.Users = p.cfg.Users(slices.Sorted(maps.Keys(s.source.Users.Mechanisms)))
 	}

@@ -83,11 +83,20 @@ func (p *pass) rememberOffsets(groups []SourceGroup, complete bool) {
 // decideSync calls for it. The pass's result gets the number of groups that had no failed commit.
 // p.collectReports must have read the offsets here for these topics.
 func (p *pass) syncOffsets(topics []*topicCopy) {
+	if err := p.findOwnOffsets(topics); err != nil {
+		p.fail("", fmt.Errorf("cannot record the groups that have committed offsets here: %w", err))
+		return
+	}
+	p.result.OwnGroups = nil
 	selected := setOf(namesOf(topics))
 	synced := map[string]bool{} // by group
 	wanted := map[groupPartition]mirrorstate.Offset{}
 	for _, key := range sortedGroupPartitions(p.sourceOffsets) {
 		if !selected[key.topic] || !p.syncsOffset(key) {
+			continue
+		}
+		if p.isOwn(key) {
+			p.noteOwnGroup(key)
 			continue
 		}
 		synced[key.group] = true
@@ -279,6 +288,9 @@ func (p *pass) commit(wanted map[groupPartition]mirrorstate.Offset) (map[groupPa
 		for _, o := range commits[i].Offsets {
 			key := keyOf(commits[i], o)
 			results[key] = err
+			if !hasMembers(err) { // after another error the commit may still arrive
+				p.watchedOf(p.topic(key.topic)).watch(key).add(o.Offset)
+			}
 			if err == nil {
 				p.localOffsets[key] = o
 			}

@@ -115,7 +115,7 @@ func (p *pass) prepareFailover(command mirrorstate.Command, w waitReasons, r *mi
 	following := p.followingAmong(command.Topics)
 	p.collectReports(following)
 	p.finalizeOffsets(following, w)
-	compared := &sides{here: p.localSide(following)}
+	compared := p.newSides(following)
 	if p.dryRun {
 		r.Differences = p.lastKnownMissing(following)
 	}
@@ -224,6 +224,11 @@ func (p *pass) endPromotions() {
 		p.fail("", err)
 		return
 	}
+	raises, err := p.raiseMinISR(topics)
+	if err != nil {
+		p.fail("", err)
+		return
+	}
 	for _, t := range topics {
 		var promotions []mirrorstate.Promotion
 		for _, s := range p.reports(t) {
@@ -236,7 +241,11 @@ func (p *pass) endPromotions() {
 	}
 	var changes []change
 	for i, t := range topics {
-		changes = append(changes, moveToPromoted(t, earlier[i]))
+		c := moveToPromoted(t, earlier[i])
+		if ops := raises[t.name]; ops != nil {
+			c.ops, c.what = append(c.ops, ops...), c.what+"; "+minISRConfig+" was raised towards the source's"
+		}
+		changes = append(changes, c)
 	}
 	p.write(changes)
 	p.fail("", p.readTopics())
@@ -278,7 +287,7 @@ func (p *pass) addPromotionWarnings(command mirrorstate.Command, r *mirrorstate.
 	for _, f := range capList(p.failures) {
 		r.Warnings = append(r.Warnings, f.String())
 	}
-	for _, g := range capList(p.result.SkippedGroups) {
+	for _, g := range capList(slices.Concat(p.result.SkippedGroups, p.result.OwnGroups)) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("group %q keeps its own offsets: %s", g.Name, g.Reason))
 	}
 	for _, c := range capList(p.result.Conflicts) {

@@ -159,7 +159,7 @@ func TestAPromotionRisesAboveTheLeaderEpochsOfBothClusters(t *testing.T) {
 
 func TestADryRunOfAPromotionComparesAsIfItHadSynced(t *testing.T) {
 	c := following(t)
-	c.offsets["billing"] = 40
+	c.inherit("billing", 40)
 	c.source.offsets["billing"] = 60
 	c.edit = func(s *mirrorstate.PartitionStatus) { s.BehindMs = 500 }
 	r := c.must(dryRun(mirrorstate.Command{Verb: mirrorstate.Promote, QuietMs: 5000}))
@@ -192,7 +192,7 @@ func TestADryRunDoesNotEndAPromotion(t *testing.T) {
 func TestUnreadableOffsetsHoldUpAPromotionOnlyIfAGroupWasSkipped(t *testing.T) {
 	c := following(t)
 	c.source.offsets["billing"] = 40
-	c.offsets["billing"] = 50
+	c.inherit("billing", 50)
 	c.members["billing"] = true
 	c.editResponse = withoutResponse
 	c.waitsFor(promoteAll, "the group offsets here cannot be read: broker 2: timed out")
@@ -311,10 +311,10 @@ func TestWhatAFailbackWaitsFor(t *testing.T) {
 		},
 		"partition 0 has yet to go on":          func(c *fakeCluster) { c.edit = func(s *mirrorstate.PartitionStatus) { s.Stop = ownRecords } },
 		"the group offsets here cannot be read": func(c *fakeCluster) { c.editResponse = withoutResponse },
-		"offset 70 instead of 50 for orders-0]": func(c *fakeCluster) { c.source.offsets["billing"] = 50; c.offsets["billing"] = 70 },
+		"offset 70 instead of 50 for orders-0]": func(c *fakeCluster) { c.source.offsets["billing"] = 50; c.inherit("billing", 70) },
 		"the last sync has failed: cannot commit the": func(c *fakeCluster) {
 			c.source.offsets["billing"] = 50
-			c.offsets["billing"] = 70
+			c.inherit("billing", 70)
 			c.commitErr = kerr.NotCoordinator
 			c.sync()
 		},
@@ -426,6 +426,7 @@ func TestWhatAGroupHasReadHereIsHarmlessOnlyIfItHadMoved(t *testing.T) {
 	c.source.offsets["billing"] = 40
 	c.source.groups = []mirror.SourceGroup{groupAt("billing", "orders", 1, 40)}
 	c.sync()
+	c.elect(1) // it cannot tell who has committed the next offset
 	c.others[offsetKey{group: "billing", topic: "orders", partition: 1}] = mirrorstate.Offset{Offset: 90}
 	c.source.groups = []mirror.SourceGroup{groupAt("billing", "orders", 1, 30)}
 	c.commitErr = kerr.NotCoordinator
@@ -489,7 +490,7 @@ func TestAFailoverReportsOnlyInItsTopics(t *testing.T) {
 func TestAPromotionReportsTheOffsetOfAGroupThatItCouldNotSync(t *testing.T) {
 	c := following(t)
 	c.source.offsets["billing"] = 60
-	c.offsets["billing"] = 40
+	c.inherit("billing", 40)
 	c.members["billing"] = true
 	c.sync()
 	// Its members leave, and the znode is that of a promoted topic, which gets no offsets.

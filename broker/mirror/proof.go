@@ -27,7 +27,7 @@ type quietEnd struct {
 // members here keep their offsets from being set.
 func (p *pass) awaitGroups(topics []*topicCopy, groups []SourceGroup, w waitReasons) *sides {
 	topics = filter(topics, func(t *topicCopy) bool { return !p.deletedAtSource(t) })
-	s := &sides{here: p.localSide(topics)}
+	s := p.newSides(topics)
 	p.addSource(s, topics, groups, nil)
 	p.addFirstRetained(s)
 	for _, d := range s.compare(false).Harmful() {
@@ -97,6 +97,10 @@ func (p *pass) prove(command mirrorstate.Command, w waitReasons) ([]SourceGroup,
 		} else if p.metadata != nil {
 			p.compareEnds(t, w)
 		}
+		if p.mayHaveDeletedKeys(t) && !command.AcceptMissedTombstones {
+			p.needsOperator(t, w, "it may have keys that the source has deleted, since the copy was behind by more than delete.retention.ms; "+
+				"run 'barnabas topic delete %s' here, and the mirror copies it again, or promote with --accept-missed-tombstones", t.name)
+		}
 	}
 	p.rewindOffsets(topics, w)
 	for _, t := range filter(topics, (*topicCopy).EndsDrill) {
@@ -110,6 +114,12 @@ func (p *pass) prove(command mirrorstate.Command, w waitReasons) ([]SourceGroup,
 		p.awaitQuiet(topics, quiet, w)
 	}
 	return groups, nil
+}
+
+// mayHaveDeletedKeys reports whether a copy may have missed tombstones, and the source could fill a new one.
+func (p *pass) mayHaveDeletedKeys(t *topicCopy) bool {
+	reported := slices.ContainsFunc(p.reports(t), func(s mirrorstate.PartitionStatus) bool { return s.MissedTombstones })
+	return (reported || len(t.MissedTombstones) > 0) && p.isAtSource(t)
 }
 
 // finalSync runs the last sync before a planned promotion, and returns the source's groups. It first

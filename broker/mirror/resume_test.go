@@ -30,6 +30,8 @@ func (c *fakeCluster) waitsFor(command mirrorstate.Command, reason string) {
 
 func TestPromoteWaitsForAGroupThatLacksItsOffsetsButNotForOneThatHasMoved(t *testing.T) {
 	c := following(t)
+	c.source.offsets["stopped"] = 10
+	c.sync()
 	c.source.offsets = map[string]int64{"stopped": 60, "moved": 20}
 	c.offsets, c.members = map[string]int64{"stopped": 10, "moved": 90}, map[string]bool{"stopped": true, "moved": true}
 	c.waitsFor(promoteAll, `group "stopped" has members here`)

@@ -135,7 +135,6 @@ func TestCreateWarnsOfWhatAFailoverWouldLack(t *testing.T) {
 	c, d := newFakeCluster(t), definitionOfAll()
 	d.Topics.Include = []string{"ord.*", "paymnets"}
 	c.source.offsets, c.source.types = map[string]int64{"new": 1, "queue": 1}, map[string]string{"new": "consumer", "queue": "share"}
-	c.source.configs.Values["min.insync.replicas"] = "2"
-	assert.Regexp(t, `orders \(1 instead of 2\).*lists: paymnets .*share.*: queue .*consumer protocol.*: new`,
+	assert.Regexp(t, `lists: paymnets .*share.*: queue .*consumer protocol.*: new`,
 		c.must(mirrorstate.Command{Verb: mirrorstate.Create, Definition: d}).Warnings)
 }

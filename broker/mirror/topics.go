@@ -98,6 +98,13 @@ func (p *pass) newTopicsAtSource() (topics []*topicCopy) {
 	return topics
 }
 
+// omittedTopics returns the source's topics that the patterns match, and that are not selected since their
+// names begin with two underscores.
+func (p *pass) omittedTopics() []string {
+	omitted := func(name string) bool { return p.filter.Matches(name) && !p.filter.Topic(name) && p.topic(name) == nil }
+	return capList(filter(slices.Sorted(maps.Keys(p.metadata.Topics)), omitted))
+}
+
 // localNames are the topic names that are taken in this cluster.
 type localNames struct {
 	byCollisionKey     map[string]string // all topics
@@ -253,6 +260,7 @@ func (p *pass) creations(found sourceState, brokers targetBrokers) (changes []ch
 		if !described {
 			continue // the request's error was noted
 		}
+		p.followSourceDurability(t)
 		var c change
 		if t.FailbackEpoch > 0 {
 			c, err = p.takeover(t, source, storedConfigs[i])
@@ -374,6 +382,7 @@ func (p *pass) updateTopics(following []*topicCopy, accepted bool) {
 	var changes []change
 	for _, t := range following {
 		changed := p.followSourceEpoch(t)
+		changed = append(changed, p.followSourceDurability(t)...)
 		reports := p.reports(t)
 		if !t.ResolvesStops && allPartitionsCopy(reports, t.partitions()) {
 			t.ResolvesStops = true

@@ -3,16 +3,13 @@ package mirror
 // These are the warnings of create and update, about what would otherwise show only after a failover.
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
-	"barnabas/zkstate"
 )
 
 // warnOf adds one warning to r that has a text and the first five names, unless there are no names.
@@ -54,30 +51,6 @@ func (p *pass) warnOfGroupTypes(groups []SourceGroup, topics map[string]bool, r 
 	if !p.cfg.ConsumerProtocol {
 		warnOf(r, "these groups use the consumer protocol, which needs group.coordinator.rebalance.protocols=classic,consumer here", byType["consumer"])
 	}
-}
-
-// warnOfMinISR warns of the topics whose min.insync.replicas is lower here than at the source. A mirror
-// does not copy that config, so acknowledged writes would be less safe after a failover.
-func (p *pass) warnOfMinISR(source map[string]SourceConfigs, r *mirrorstate.Result) {
-	const key = "min.insync.replicas"
-	if p.cfg.MinISR == nil || p.restoresBackup() {
-		return
-	}
-	names := slices.Sorted(maps.Keys(source))
-	stored, err := readEach(p, names, func(name string) string { return zkstate.EntityPath(zkstate.TopicEntity, name) })
-	p.fail("", err)
-	var lower []string
-	for i, znode := range stored {
-		overrides, _ := zkstate.DecodeEntityConfig(znode.Data) // a new copy has none
-		here, err := strconv.ParseInt(overrides[key], 10, 64)
-		if err != nil { // it has no override
-			here = p.cfg.MinISR()
-		}
-		if there, _ := strconv.ParseInt(source[names[i]].Values[key], 10, 64); here < there {
-			lower = append(lower, fmt.Sprintf("%s (%d instead of %d)", names[i], here, there))
-		}
-	}
-	warnOf(r, key+" is not copied, and is lower here than at the source", lower)
 }
 
 // warnOfEmptySelection warns if r lists no topic, or topics but no group, since the source hides those

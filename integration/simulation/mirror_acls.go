@@ -114,3 +114,6 @@ func (l localACLs) reachZooKeeper() error {
 	_, err := l.c.Read(zkstate.Get(zkstate.ClusterPath))
 	return err
 }
+
+// AllowsUnlisted implements mirror.Source.
+func (s sourceClient) AllowsUnlisted() (*bool, error) { return new(!s.c.pair.copiesACLs), nil }

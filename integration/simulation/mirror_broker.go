@@ -230,22 +230,25 @@ func (m *mirroring) respondToPeer(req mirrorstate.PeerRequest) *mirrorstate.Peer
 		}
 	}
 	if slices.Contains(req.Topics, ledgerTopic) {
-		if g, err := m.groupOffsets(); err == nil {
-			resp.Groups = append(resp.Groups, g)
-		} else if err != kerr.NotCoordinator {
-			resp.Error = err.Error()
+		for _, name := range []string{localGroup, movingGroup} {
+			if g, err := m.groupOffsets(name); err == nil {
+				resp.Groups = append(resp.Groups, g)
+			} else if err != kerr.NotCoordinator {
+				resp.Error = err.Error()
+			}
 		}
 	}
 	return resp
 }
 
 // groupOffsets returns what movingGroup has committed, if this broker is its coordinator.
-func (m *mirroring) groupOffsets() (g mirrorstate.GroupOffsets, failure error) {
-	g.Group = movingGroup
+func (m *mirroring) groupOffsets(name string) (g mirrorstate.GroupOffsets, failure error) {
+	g.Group = name
 	m.b.coordinators.atGroupCoordinator(g.Group, func(core *group.Core, _ int64) {
 		core.FetchOffsets(&group.FetchOffsetsRequest{Group: g.Group, All: true}, func(r group.FetchOffsetsResult) {
 			for _, o := range r.Offsets {
-				g.Offsets = append(g.Offsets, mirrorstate.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata})
+				g.Offsets = append(g.Offsets, mirrorstate.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata,
+					HasEpoch: o.LeaderEpoch >= 0})
 			}
 			failure = r.Err
 		})

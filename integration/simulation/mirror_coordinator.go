@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -92,6 +93,7 @@ func startMirrorCoordinator(m *mirroring) *mirrorCoordinator {
 	product := mirror.NewCoordinator(mirror.CoordinatorConfig{
 		Name: mirrorName, BrokerID: c.n.id, ClusterID: m.clusterID(), TopicIDs: true, Configs: topicConfigTable(), ReplaceAfter: 300 * time.Millisecond,
 		Logf:     func(format string, args ...any) { m.w.tracef("mirror: "+format, args...) },
+		MinISR:   func() int64 { return 1 },
 		Defaults: func() mirrorstate.Defaults { return mirrorstate.Defaults{"cleanup.policy": "delete"} },
 	}, c)
 	c.start(c.n.later, func() {
@@ -186,6 +188,7 @@ func (c *mirrorCoordinator) Ask(req mirrorstate.PeerRequest) map[int32]mirrorsta
 // Commit implements mirror.Cluster. Some commits are held up for longer than a failover takes.
 func (c *mirrorCoordinator) Commit(commits []mirrorstate.GroupOffsets) (errs []error) {
 	for _, g := range commits {
+		c.checkCommit(g)
 		err, responded := await(&c.task, controlTimeout, func(done func(error)) {
 			leader := c.b.metadata[coordinatorPartition(offsetsTopic, g.Group)].Leader
 			if leader <= 0 {
@@ -299,7 +302,8 @@ func (s sourceClient) Metadata(bool) (*mirror.SourceMetadata, error) {
 func (s sourceClient) Configs(topics []string) (map[string]mirror.SourceConfigs, error) {
 	configs := map[string]mirror.SourceConfigs{}
 	for _, name := range topics {
-		configs[name] = mirror.SourceConfigs{Values: map[string]string{"cleanup.policy": "delete", "retention.ms": "-1"}}
+		configs[name] = mirror.SourceConfigs{Values: map[string]string{"cleanup.policy": "delete", "retention.ms": "-1",
+			"min.insync.replicas": strconv.Itoa(sourceMinISR)}}
 		if name == tableTopic {
 			configs[name].Values["cleanup.policy"] = "compact"
 		}
@@ -316,11 +320,11 @@ func (s sourceClient) Groups(func(string) bool, bool) ([]mirror.SourceGroup, err
 	if coordinator == nil {
 		return nil, kerr.CoordinatorNotAvailable
 	}
-	g, err := askSource(s.c, coordinator, (*mirroring).groupOffsets)
+	g, err := askSource(s.c, coordinator, func(m *mirroring) (mirrorstate.GroupOffsets, error) { return m.groupOffsets(movingGroup) })
 	if err != nil {
 		return nil, err
 	}
-	return []mirror.SourceGroup{{GroupOffsets: g}}, nil
+	return []mirror.SourceGroup{{GroupOffsets: mirrorstate.GroupOffsets{Group: localGroup, Offsets: g.Offsets}}, {GroupOffsets: g}}, nil
 }
 
 // Ends implements mirror.Source.

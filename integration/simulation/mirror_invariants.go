@@ -121,6 +121,7 @@ func (s *site) noteCopy(topic string, znode *mirrorstate.Topic) {
 	case c.State == mirrorstate.Following && c.FailbackEpoch > 0:
 		o.reached(failedBackUnderFaults)
 	case c.State == mirrorstate.Promoting:
+		s.checkTombstones(topic, c)
 		o.reached(map[bool]mirrorEvent{true: promotedUnderFaults, false: failedOverUnderFaults}[c.Report.Planned])
 		if s == s.pair.a {
 			o.reached(returnedUnderFaults)
@@ -129,6 +130,7 @@ func (s *site) noteCopy(topic string, znode *mirrorstate.Topic) {
 		s.aimFault(topic, s.w.chance(0.2))
 	case c.State == mirrorstate.Promoted:
 		s.checkNothingMissing(c)
+		s.checkMinISR(topic, c)
 		s.aimFault(topic, s.pair.aims(0.1, plantedEarlyEnd))
 	}
 }

@@ -21,6 +21,9 @@ type operator struct {
 	doing    string
 	faulty   bool // the faults have begun
 	finished bool
+
+	acceptsTombstones bool // a promotion has been refused for missed tombstones
+	hasOwnOffset      bool // see commitOwnOffset
 }
 
 func startOperator(p *pair) *operator {
@@ -45,6 +48,7 @@ func (o *operator) journey() {
 		func() {
 			o.create(o.b)
 			o.watch(o.b, w.between(time.Second, 3*time.Second))
+			o.commitOwnOffset(o.b)
 		},
 		func() {
 			o.watch(o.b, w.between(0, 3*time.Second))
@@ -121,6 +125,9 @@ func (o *operator) create(s *site) {
 		Topics: mirrorstate.Selection{Include: o.topics}, ReplicationFactor: 3, Failback: s == o.a, ACLs: o.copiesACLs}
 	if !s.losesFiles && o.w.chance(0.4) {
 		d.ReplicationFactor = 2
+	}
+	if o.copiesACLs && s == o.b {
+		o.checkRefusal(s, *d)
 	}
 	for r := (*mirrorstate.Result)(nil); (r == nil || r.Code != 0) && o.retry(); {
 		r = o.command(s, mirrorstate.Command{Verb: mirrorstate.Create, Definition: d})
@@ -247,6 +254,9 @@ func (o *operator) moveTopics(to *site, planned bool, named []string) {
 			}
 		}
 		r := o.command(to, command)
+		if r != nil && len(r.Stuck) > 0 && slices.ContainsFunc(r.Topics, func(t mirrorstate.TopicResult) bool { return len(t.MissedTombstones) > 0 }) {
+			o.acceptsTombstones, command.AcceptMissedTombstones = true, true
+		}
 		// A named topic may have been deleted here, and at the source too.
 		done = r != nil && r.Done || named != nil && to.copies[named[0]] == nil && len(to.other.partitionsOf(named[0])) == 0
 		if !done && o.retry() {

@@ -36,6 +36,8 @@ type Mirror struct {
 	Groups        *int                  `json:"synced_groups"`
 	SkippedGroups []mirrorstate.Skipped `json:"skipped_groups"`
 	Conflicts     []mirrorstate.Skipped `json:"conflicts"`
+	Opened        []mirrorstate.Skipped `json:"opened_topics,omitempty"`
+	Omitted       []string              `json:"omitted_topics,omitempty"`
 	Topics        []MirroredTopic       `json:"topics"`
 	// Missing is what the source's applications would lack here, or null if that is unknown.
 	Missing comparison.Differences `json:"missing"`
@@ -140,7 +142,8 @@ func MirrorsOf(list []mirrorstate.Status) *Mirrors {
 			TopicPatterns: s.Topics, GroupPatterns: s.Groups, ACLs: s.ACLs, Rate: Known(cmp.Or(s.Rate, -1)), Topics: []MirroredTopic{}}
 		if sync := s.Sync; sync != nil {
 			m.LastSync, m.SyncErrors, m.Groups = Known(cmp.Or(sync.Succeeded, -1)), List(sync.Errors), &sync.Groups
-			m.SkippedGroups, m.Conflicts = List(sync.SkippedGroups), List(sync.Conflicts)
+			m.SkippedGroups, m.Conflicts = List(slices.Concat(sync.SkippedGroups, sync.OwnGroups)), List(sync.Conflicts)
+			m.Opened, m.Omitted = sync.Opened, sync.Omitted
 			m.Missing = sync.Missing
 		}
 		for _, t := range s.Copies {

@@ -43,6 +43,9 @@ type ACLs struct {
 // authorization decisions until then.
 func (a *ACLs) Generation() uint64 { return a.generation.Load() }
 
+// Policy returns the authorizer's configs.
+func (a *ACLs) Policy() acl.Policy { return a.policy }
+
 // NewACLs makes an empty ACLs; Load fills it.
 func NewACLs(zk *zkstate.Client, policy acl.Policy) *ACLs {
 	a := &ACLs{zk: zk, policy: policy}

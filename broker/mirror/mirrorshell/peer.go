@@ -132,7 +132,8 @@ func (s *Service) offsets(ctx context.Context, topics []string) (all []mirrorsta
 		g := mirrorstate.GroupOffsets{Group: lists[0].groups[i].Group}
 		for _, o := range r.Offsets {
 			if _, wanted := slices.BinarySearch(topics, o.Topic); wanted {
-				g.Offsets = append(g.Offsets, mirrorstate.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata})
+				g.Offsets = append(g.Offsets, mirrorstate.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata,
+					HasEpoch: o.LeaderEpoch >= 0})
 			}
 		}
 		if err = cmp.Or(err, r.Err); len(g.Offsets) > 0 {

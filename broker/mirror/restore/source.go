@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"barnabas/broker/mirror"
 	"barnabas/internal/protocol/acl"
@@ -61,7 +62,11 @@ func (s *Source) Configs(topics []string) (map[string]mirror.SourceConfigs, erro
 	all := map[string]mirror.SourceConfigs{}
 	for _, name := range topics {
 		if t := s.topics[name]; t != nil {
-			all[name] = restoredConfigs(t, s.backup.KeepRetention)
+			configs := restoredConfigs(t, s.backup.KeepRetention)
+			if t.MinISR > 0 {
+				configs.Values["min.insync.replicas"] = strconv.Itoa(t.MinISR)
+			}
+			all[name] = configs
 		}
 	}
 	return all, nil
@@ -129,3 +134,6 @@ func (*Source) Users() (map[string][]string, error) { return nil, nil }
 
 // Origins lists none, since a restore cannot fail back.
 func (*Source) Origins() (map[string]mirrorstate.Origin, error) { return nil, nil }
+
+// AllowsUnlisted is unknown. The command that restores a backup checks who may read the topics.
+func (*Source) AllowsUnlisted() (*bool, error) { return nil, nil }

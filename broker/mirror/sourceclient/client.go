@@ -44,6 +44,7 @@ type Client struct {
 
 	client *kgo.Client
 	failed bool
+	logsIn bool // it uses SASL, or TLS, which may have a client certificate
 
 	brokers        []int32 // from the last Metadata response, like the next field
 	offsetsOffline bool
@@ -73,6 +74,7 @@ func New(ctx context.Context, servers []string, clientID string, security peer.S
 		c.groups, c.shares = previous.groups, previous.shares
 		c.redrives = previous.redrives
 	}
+	c.logsIn = security.SASL != nil || security.TLS != nil
 	c.client, err = kgo.NewClient(opts...)
 	return c, err
 }

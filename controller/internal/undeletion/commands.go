@@ -28,7 +28,7 @@ func refusal(e *kerr.Error, format string, args ...any) undelete.Result {
 // the caller loads an undeleted topic that it does not know as being deleted, and calls Advance.
 func (m *Machine) Command(command undelete.Command) (_ undelete.Result, begun bool, _ error) {
 	if command.Verb == undelete.List {
-		return undelete.Result{Topics: m.list(), KeepsNone: m.cfg.Retention <= 0}, false, nil
+		return undelete.Result{Topics: m.list(command.TopicID), KeepsNone: m.cfg.Retention <= 0}, false, nil
 	}
 	if i := slices.IndexFunc(m.results, func(f finishedCommand) bool { return f.Command == command }); i >= 0 {
 		return m.results[i].result, false, nil

@@ -18,6 +18,7 @@ import (
 	"barnabas/controller/internal/zkio"
 	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
@@ -57,6 +58,8 @@ type Config struct {
 	DeleteTopics    bool          // delete.topic.enable
 	Retention       time.Duration // unless it is positive, no further topic is kept
 	ControllerEpoch int32
+	// TopicACLs returns the ACLs that apply to a topic, or nil without an authorizer. It may be nil.
+	TopicACLs func(topic string) []acl.Entry
 
 	Now          func() time.Time
 	Clock        *clusterclock.Clock // corrects Now for the records; may be nil

@@ -137,6 +137,9 @@ func (m *Machine) recordOf(t Topic, config zkstate.Result) (*undelete.Record, er
 	now := m.stampTime().UnixMilli()
 	r := &undelete.Record{Version: undelete.Version, Topic: t.Name, DeletedMs: now, UntilMs: now + m.cfg.Retention.Milliseconds(),
 		Partitions: m.cluster.Partitions(t.Name), OffsetsPartitions: len(m.cluster.Partitions(offsetsTopic))}
+	if m.cfg.TopicACLs != nil {
+		r.ACLs = m.cfg.TopicACLs(t.Name)
+	}
 	if !errors.Is(config.Err, zkstate.ErrNoNode) {
 		decoded, err := zkstate.DecodeEntityConfig(config.Data)
 		if err = cmp.Or(config.Err, err); err != nil {
@@ -267,14 +270,21 @@ func (m *Machine) removeRecords(ids []string) error {
 	return err
 }
 
-func (m *Machine) list() (list []undelete.Deleted) {
+// list returns the topics that are kept. With an id, it returns only that topic, and adds its ACLs.
+func (m *Machine) list(only string) (list []undelete.Deleted) {
 	live := lists.SortedKeys(m.cluster.BrokerEpochs())
 	for _, id := range lists.SortedKeys(m.records) {
-		if d := m.records[id]; d.KeptAt(m.expiryTime()) && !m.topicWithID(id).inUse() {
-			list = append(list, undelete.Deleted{
-				Topic: d.Topic, TopicID: id, Partitions: len(d.Partitions), DeletedMs: d.DeletedMs, UntilMs: d.UntilMs, Down: d.replicasOutside(live),
-			})
+		d := m.records[id]
+		if only != "" && id != only || !d.KeptAt(m.expiryTime()) || m.topicWithID(id).inUse() {
+			continue
 		}
+		kept := undelete.Deleted{
+			Topic: d.Topic, TopicID: id, Partitions: len(d.Partitions), DeletedMs: d.DeletedMs, UntilMs: d.UntilMs, Down: d.replicasOutside(live),
+		}
+		if only != "" {
+			kept.ACLs = d.ACLs
+		}
+		list = append(list, kept)
 	}
 	slices.SortStableFunc(list, func(a, b undelete.Deleted) int { return cmp.Compare(a.DeletedMs, b.DeletedMs) })
 	return list

@@ -86,6 +86,7 @@ source:
     ssl.truststore.location: %s
     ssl.truststore.password: %s
 topics: ['.*']
+allow-wider-access: true # the destination has no authorizer
 replication-factor: 2
 `, secure, login, pki.TrustStore(t, ca), pki.Password))
 }

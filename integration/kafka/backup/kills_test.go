@@ -180,7 +180,7 @@ func (k *killer) requireNoLeftovers() {
 // killRestore kills the command or a broker up to some times, and then lets the command finish.
 func (k *killer) killRestore(west *site, name backupstore.PointName, suffix string, most int) (kills int) {
 	restore := func() *process {
-		return k.start(west, "restore", "--at", name.String(), "--suffix", suffix, "--allow-incomplete", "--yes")
+		return k.start(west, "restore", "--at", name.String(), "--suffix", suffix, "--allow-incomplete", "--allow-inconsistent", "--yes")
 	}
 	for ; kills < most; kills++ {
 		p := restore()

@@ -56,7 +56,8 @@ func (p page) check() {
 }
 
 func (p page) restore(s *site, at time.Time) {
-	more := "--bootstrap-server " + s.Bootstrap() + " --at " + at.Format(time.RFC3339Nano)
+	// The load goes on at most moments, and the test expects the offsets of that very point.
+	more := "--allow-inconsistent --bootstrap-server " + s.Bootstrap() + " --at " + at.Format(time.RFC3339Nano)
 	require.Contains(s.t, p.command(s.t, `restore \S+ --dry-run`, more).exits(0), "Nothing was changed")
 	require.Empty(s.t, s.snapshot().logs)
 	p.command(s.t, `restore \S+ --dry-run`, more, "--dry-run", "--yes").exits(0)
@@ -64,5 +65,5 @@ func (p page) restore(s *site, at time.Time) {
 
 // restoreOrders restores that topic as orders-before.
 func (p page) restoreOrders(s *site, at time.Time) {
-	p.command(s.t, `restore .* --as`, "--yes --bootstrap-server "+s.Bootstrap(), "2026-03-02 14:05+01:00", at.Format(time.RFC3339Nano)).exits(0)
+	p.command(s.t, `restore .* --as`, "--yes --allow-inconsistent --bootstrap-server "+s.Bootstrap(), "2026-03-02 14:05+01:00", at.Format(time.RFC3339Nano)).exits(0)
 }

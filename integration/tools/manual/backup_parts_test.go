@@ -19,7 +19,7 @@ func TestPartsOfABackupAreListedAndRestoredAsWritten(t *testing.T) {
 	s.expect("barnabas backup list store --match 'ord.*' --only acls | grep -c User:", 0, "^3\n$")
 	s.expect("barnabas backup list store --only users", 2, "none of topics, configs")
 	s.expect("west backup restore store --only configs --yes", 1, "do not exist here")
-	s.expect("west backup restore store --only topics --yes", 0, "Restored 2 topics, 0 groups, 0 ACLs and 0 quotas")
+	s.expect("west backup restore store --only topics --allow-wider-access --yes", 0, "Restored 2 topics, 0 groups, 0 ACLs and 0 quotas")
 
 	s.expect(`east topic alter orders --config retention.ms=-1; east topic alter ledger --delete-config retention.ms --yes
 		east acl remove User:billing group:billing --yes; east quota set --user billing producer_byte_rate=7000
@@ -43,8 +43,8 @@ func TestANewNameAllowsWhatTheOldOneDid(t *testing.T) {
 	s.expect(`east acl add User:intern 'topic:*' --op read --yes; east acl add User:intern topic:ord --prefixed --op all --deny --yes
 		east acl add User:guest topic:public- --prefixed --op read; east topic delete orders --yes`, 0, "")
 	for name, command := range map[string]string{"restored": "east backup restore store --topic orders --keep-retention --yes", "undeleted": "east topic undelete orders"} {
-		s.expect(command+" --as public-orders", 1, `User:guest \(.*Read.*--allow-wider-access`)
-		s.expect(command+" --no-acls --as "+name, 1, `User:intern \(.*Read`)
+		s.expect(command+" --as public-orders", 1, `User:guest could read.*--allow-wider-access`)
+		s.expect(command+" --no-acls --as "+name, 1, `User:intern could read`)
 		s.expect(command+" --as ledger", 1, "exists")
 		s.expect(command+" --as "+name, 0, "configs and access agree")
 		s.expect("east acl list | grep topic:"+name, 0, `(?s)User:billing +\* +allow +read.*User:intern +\* +deny +all`)

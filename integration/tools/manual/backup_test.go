@@ -93,7 +93,8 @@ func TestARestoreEndsThoughItsACLsTakeItsRightsAway(t *testing.T) {
 	s, _ := backupSites(t, map[string]string{"authorizer.class.name": authorizer, "allow.everyone.if.no.acl.found": "true"})
 	s.expect("east acl add User:ANONYMOUS cluster --op cluster-action,describe", 0, "")
 	s.await("east acl list", 0, "(?s)ANONYMOUS.*ANONYMOUS")
-	s.expect("east backup run store --once; west backup restore store --yes", 6, "(?s)Restored 2 topics, 1 group, 6 ACLs.*may not read its offsets: billing")
+	s.expect("east backup run store --once; west backup restore store --yes", 1, "every user .* could read ledger")
+	s.expect("west backup restore store --allow-wider-access --yes", 6, "(?s)Restored 2 topics, 1 group, 6 ACLs.*may not read its offsets: billing")
 	s.await("west acl list", 0, "User:ops")
 	s.expect("west mirror list -o json", 0, `"mirrors": \[\]`)
 }
@@ -106,7 +107,8 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	s.expect("west backup restore store --at 2200-01-01 --yes", 2, "is in the future")
 	s.expect("east backup run store --once --topic 'ord*'", 1, "selects no topic")
 	s.expect("west backup restore store --topic absent --yes", 3, "topic absent does not exist in restore point")
-	s.expect("west backup restore store --topic orders", 2, "(?s)ACLs and quotas are not restored.*use --yes")
+	s.expect("west backup restore store --topic orders --yes", 1, "every user .* could read orders.*--allow-wider-access")
+	s.expect("west backup restore store --topic orders --allow-wider-access", 2, "(?s)ACLs and quotas are not restored.*use --yes")
 
 	s.expect("seq 6 9 | east produce orders; east topic delete-records orders --all --yes; east backup run store --once || true", 0, "")
 	s.expect("barnabas backup status store", 5, `(?s)backup_gap.*orders-0 \(offsets 5 to 8\)`)
@@ -119,11 +121,11 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	s.expect("east topic delete ledger --yes", 0, "")
 	s.await("east backup run store --once; barnabas backup list store", 0, "Topic ledger .* is only in the restore points up to")
 	s.expect("cp -r store/data intact; for f in store/data/*; do head -c 40 intact/${f##*/} >$f; done; barnabas backup verify store", 5, "(?s)Problem: data/0+-.*Broken: restore point")
-	s.expect("west backup restore store --topic ledger --yes", 1, "(?s)partition ledger-0: .*damaged.*mirror pause .*restore-")
+	s.expect("west backup restore store --topic ledger --allow-wider-access --yes", 1, "(?s)partition ledger-0: .*damaged.*mirror pause .*restore-")
 	s.expect("west mirror status || true", 0, "Source: the backup in .*/store ")
 	s.expect("west backup restore store --topic ledger --no-groups --yes", 1, "is being restored with other options")
 	s.expect("cp intact/* store/data; barnabas backup verify store", 0, "Nothing is missing or damaged")
-	s.expect("west backup restore store --topic ledger --yes", 0, "(?s)goes on with mirror.*Restored 1 topic")
+	s.expect("west backup restore store --topic ledger --allow-wider-access --yes", 0, "(?s)goes on with mirror.*Restored 1 topic")
 
 	s.expect("barnabas backup erase store --topic ledger --yes; barnabas backup verify store", 0, "(?s)erase.*done.*Nothing is missing")
 	s.expect("barnabas backup erase store --topic ledger --yes", 3, "^[^\n]*does not exist in any restore point\n$")

@@ -92,6 +92,8 @@ func TestTheMirroringPageRunsAsWritten(t *testing.T) {
 	s.expect("east topic create orders payments --partitions 1", 0, "done")
 	east.WaitWhole(t, "orders", 1, 1)
 	east.WaitWhole(t, "payments", 1, 1)
+	// West has no authorizer, so only a topic that everyone may read is mirrored without an option.
+	s.expect("east acl add 'User:*' topic:orders --op read --yes", 0, "")
 	s.expect("seq 5 | east produce orders; seq 3 | east produce payments", 0, "")
 	s.await("east group reset billing --topic orders --to-offset 2; east group reset audit --topic payments --to-offset 1", 0, "")
 	producer, err := kgo.NewClient(kgo.SeedBrokers(east.Bootstrap()), kgo.TransactionalID("till"), kgo.TransactionTimeout(5*patience))
@@ -166,6 +168,8 @@ func TestTheMirroringPageRunsAsWritten(t *testing.T) {
 	s.expect(s.section("The source's account", 1)[0], 0, "")
 	s.await("east acl check User:mirror describe group:audit", 0, "")
 	blocks = s.section("A move from KRaft or a hosted cluster", 2)
+	s.expect(blocks[0], 1, "topic payments: every user .* may read it here.*allow-wider-access")
+	s.expect("east acl add 'User:*' topic:payments --op read --yes", 0, "")
 	s.expect(blocks[0], 0, "Groups: audit\nMirror hosted was created")
 	s.expect("sed -i s/50MB/1MB/ hosted.yaml; west mirror update hosted.yaml; west mirror status hosted || true", 0, "Rate limit: 1.0 MB/s")
 	s.expect(blocks[1], 0, `payments-0 +promoted +3 +3 +0 `)

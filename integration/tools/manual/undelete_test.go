@@ -383,7 +383,9 @@ func TestAnUndeleteNeedsItsACLs(t *testing.T) {
 	assert.Contains(t, s.fails(1, ops+"purge orders --yes"), "Delete on topic orders")
 	grant("Delete", "orders", "Create on topic mine")
 	grant("Create", "mine", "Read on topic orders")
-	grant("Write", "mine", "Read on topic orders")
-	grant("Read", "orders", "ACLs of mine allow more than those of orders")
-	grant("Write", "orders", "Undeleted topic mine")
+	grant("Read", "mine", "Read on topic orders")
+	grant("Read", "orders", "could not read orders at its deletion")
+	assert.Contains(t, s.fails(1, ops+"undelete orders --as mine --allow-wider-access"), "needs Alter on the cluster")
+	s.shell(`barnabas acl remove User:ops topic:mine --op read --yes
+until ` + ops + `undelete orders --as mine 2>&1 | grep -q 'Undeleted topic mine'; do sleep 0.05; done`)
 }

@@ -32,9 +32,10 @@ func (p Pattern) Compare(o Pattern) int {
 // Entry is an access control entry: it allows or denies an operation to a principal (Type:Name)
 // from a host: an address, a CIDR range (KIP-1276) or Wildcard.
 type Entry struct {
-	Principal, Host string
-	Operation       kmsg.ACLOperation
-	Permission      kmsg.ACLPermissionType // ALLOW or DENY
+	Principal  string                 `json:"principal"`
+	Host       string                 `json:"host"`
+	Operation  kmsg.ACLOperation      `json:"operation"`
+	Permission kmsg.ACLPermissionType `json:"permission"` // ALLOW or DENY
 }
 
 // Binding is an ACL: a resource pattern with an entry.

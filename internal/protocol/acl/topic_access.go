@@ -8,10 +8,12 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/phrase"
 )
 
-// This file compares what the ACLs allow under two names of a topic. ACLs go by name, so a
-// topic that is restored or undeleted under another name could get readers that it did not have.
+// This file decides who may read a copy of a topic, and could not read the original. Mirrors, restores
+// and undeletes all go by NewReaders.
 
 // TopicFilter selects the literal, prefixed and wildcard ACLs that apply to a topic.
 func TopicFilter(topic string) Filter {
@@ -50,39 +52,127 @@ func literalTopic(topic string) Pattern {
 	return Pattern{Resource: kmsg.ACLResourceTypeTopic, Name: topic, Type: kmsg.ACLResourcePatternTypeLiteral}
 }
 
-// everyone stands for the principals that no ACL names.
-const everyone = "User:*"
+// Everyone stands for the principals that no ACL names.
+const Everyone = "User:*"
 
-// Gains describes each principal that may do more with the entries after than with those before, as in
-// "User:intern (Read, Describe)". Create does not count, since it does nothing to an existing topic.
-func Gains(policy Policy, before, after []Entry) (gains []string, _ error) {
-	gained, err := GainedOperations(policy, before, after)
-	for _, name := range slices.Sorted(maps.Keys(gained)) {
-		var words []string
-		for _, op := range gained[name] {
-			words = append(words, Word(op.String()))
-		}
-		gains = append(gains, name+" ("+strings.Join(words, ", ")+")")
-	}
-	return gains, err
+// TopicAccess says who may read one topic.
+type TopicAccess struct {
+	NoAuthorizer bool
+	Entries      []Entry
+	// AllowUnlisted is allow.everyone.if.no.acl.found, or nil if that is unknown.
+	AllowUnlisted *bool
+
+	// The other fields apply only to an original.
+
+	// OtherCluster means that the clients of the original have other addresses than those of the copy.
+	OtherCluster bool
+	// Unreadable means that the ACLs cannot be read. NeedsLogin is then all that is known.
+	Unreadable, NeedsLogin bool
 }
 
-// GainedOperations is Gains by principal.
-func GainedOperations(policy Policy, before, after []Entry) (map[string][]kmsg.ACLOperation, error) {
-	gained := map[string][]kmsg.ACLOperation{}
-	table, err := (*Table)(nil).With(map[Pattern][]Entry{literalTopic("before"): before, literalTopic("after"): after})
+// readers returns entries that decide like a. assumed stands for an unknown AllowUnlisted.
+func (a TopicAccess) readers(assumed bool) []Entry {
+	if a.NoAuthorizer || len(a.Entries) == 0 && *cmp.Or(a.AllowUnlisted, &assumed) {
+		return []Entry{{Everyone, Wildcard, kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow}}
+	}
+	return a.Entries
+}
+
+// Allows reports whether the ACLs let a subject read the topic.
+func (a TopicAccess) Allows(s Subject) bool {
+	table, _, err := compare(a.readers(false), nil)
+	return err == nil && Policy{}.Allows(table, s, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "before")
+}
+
+// NewReaders returns the principals, sorted, that may read a copy and could not read its original.
+// Everyone stands for those that no ACL names. The exempt ones, such as super users, are left out.
+func NewReaders(original, copied TopicAccess, exempt map[Principal]bool) (readers []string, _ error) {
+	bothUnlisted := len(original.Entries)+len(copied.Entries) == 0 && !copied.NoAuthorizer
+	switch {
+	case original.Unreadable && !original.NeedsLogin:
+		return nil, nil
+	case !original.Unreadable && bothUnlisted && original.AllowUnlisted == nil:
+		return nil, nil // the ACLs are equal, and nothing shows that the default differs
+	}
+	before, after := original.readers(false), copied.readers(true)
+	table, hosts, err := compare(before, after)
 	if err != nil {
 		return nil, err
 	}
-	principals, hosts := []string{everyone}, map[string][]string{everyone: {Wildcard}}
-	for _, e := range slices.Concat(before, after) {
-		principals, hosts[e.Principal] = append(principals, e.Principal), append(hosts[e.Principal], addresses(e.Host)...)
-	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(principals))) {
+	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		principal, _ := ParsePrincipal(name) // the table has checked it
-		from := slices.Compact(slices.Sorted(slices.Values(slices.Concat(hosts[name], hosts[everyone]))))
+		reads := func(topic, host string) bool {
+			return Policy{}.Allows(table, Subject{principal, host}, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic)
+		}
+		gains := slices.ContainsFunc(hosts[name], func(host string) bool { return reads("after", host) && !reads("before", host) })
+		hasOnlyMoved := original.OtherCluster && !reads("after", Wildcard) &&
+			slices.ContainsFunc(hosts[name], func(host string) bool { return reads("before", host) })
+		mayHaveRead := original.Unreadable && (name != Everyone || !reads("after", Wildcard))
+		if gains && !hasOnlyMoved && !mayHaveRead && !exempt[principal] {
+			readers = append(readers, name)
+		}
+	}
+	return readers, nil
+}
+
+// DescribeReaders names some of the result of NewReaders in a sentence.
+func DescribeReaders(readers []string) string {
+	if slices.Contains(readers, Everyone) {
+		return "every user (" + Everyone + ")"
+	}
+	return phrase.FirstFew(readers, 3)
+}
+
+// ReportedPolicy is a Policy in a response. Brokers hide these configs in DescribeConfigs, and tell them
+// to an account that may alter the cluster when it is about to make a copy.
+type ReportedPolicy struct {
+	SuperUsers    []string `json:"super_users,omitempty"`
+	AllowUnlisted bool     `json:"allow_unlisted,omitempty"`
+}
+
+// Report returns the policy for a response.
+func (p Policy) Report() *ReportedPolicy {
+	r := &ReportedPolicy{AllowUnlisted: p.AllowUnlisted}
+	//purecore:anyorder it is sorted below
+	for principal := range p.SuperUsers {
+		r.SuperUsers = append(r.SuperUsers, principal.String())
+	}
+	slices.Sort(r.SuperUsers)
+	return r
+}
+
+// Policy reverses Report.
+func (r *ReportedPolicy) Policy() Policy {
+	superUsers, _ := ParseSuperUsers(strings.Join(r.SuperUsers, ";")) // a broker has parsed them
+	return Policy{SuperUsers: superUsers, AllowUnlisted: r.AllowUnlisted}
+}
+
+// compare returns a table in which the topics "before" and "after" have these entries. For Everyone and
+// each principal that they name, it returns the hosts at which a decision can differ.
+func compare(before, after []Entry) (*Table, map[string][]string, error) {
+	table, err := (*Table)(nil).With(map[Pattern][]Entry{literalTopic("before"): before, literalTopic("after"): after})
+	hosts := map[string][]string{Everyone: {Wildcard}}
+	for _, e := range slices.Concat(before, after) {
+		hosts[e.Principal] = append(hosts[e.Principal], addresses(e.Host)...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(hosts)) {
+		hosts[name] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(hosts[name], hosts[Everyone]))))
+	}
+	return table, hosts, err
+}
+
+// GainedOperations returns what each principal may do with the entries after, and not with those before.
+// Create does not count, since it does nothing to an existing topic.
+func GainedOperations(policy Policy, before, after []Entry) (map[string][]kmsg.ACLOperation, error) {
+	gained := map[string][]kmsg.ACLOperation{}
+	table, hosts, err := compare(before, after)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(hosts)) {
+		principal, _ := ParsePrincipal(name) // the table has checked it
 		for _, op := range Operations(kmsg.ACLResourceTypeTopic) {
-			if op != kmsg.ACLOperationCreate && slices.ContainsFunc(from, func(host string) bool {
+			if op != kmsg.ACLOperationCreate && slices.ContainsFunc(hosts[name], func(host string) bool {
 				subject := Subject{Principal: principal, Host: host}
 				return policy.Allows(table, subject, op, kmsg.ACLResourceTypeTopic, "after") &&
 					!policy.Allows(table, subject, op, kmsg.ACLResourceTypeTopic, "before")

@@ -38,17 +38,46 @@ func TestAGainIsFoundExactlyIfTheAuthorizerAllowsMore(t *testing.T) {
 		}
 		table, err := (*Table)(nil).With(entries)
 		require.NoError(t, err)
-		var more, less bool
+		var more, less, moreReaders bool
 		for i := range 3 * 5 {
 			subject := Subject{Principal: Principal{Type: "User", Name: "abc"[i%3:][:1]}, Host: fmt.Sprint("10.0.0.", i/3)}
 			for _, op := range []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationDescribe, kmsg.ACLOperationWrite} {
 				allows := func(topic string) bool { return policy.Allows(table, subject, op, kmsg.ACLResourceTypeTopic, topic) }
 				more, less = more || allows("new") && !allows("old"), less || allows("old") && !allows("new")
+				moreReaders = moreReaders || op == kmsg.ACLOperationRead && allows("new") && !allows("old")
 			}
 		}
-		gains, err := Gains(policy, TopicEntries(all, "old"), TopicEntries(all, "new"))
+		access := func(topic string) TopicAccess {
+			return TopicAccess{Entries: TopicEntries(all, topic), AllowUnlisted: &policy.AllowUnlisted}
+		}
+		readers, err := NewReaders(access("old"), access("new"), nil)
+		require.NoError(t, err)
+		require.Equal(t, moreReaders, len(readers) > 0, "%v %v", policy, all)
+		gains, err := GainedOperations(policy, TopicEntries(all, "old"), TopicEntries(all, "new"))
 		require.NoError(t, err)
 		require.Equal(t, more, len(gains) > 0, "%v %v", policy, all)
 		require.False(t, copies && unused && (more || less), "copies give a name without its own ACLs the same access: %v", all)
+	}
+}
+
+func TestWhoIsNoNewReader(t *testing.T) {
+	entry := func(principal, host string, op kmsg.ACLOperation) []Entry {
+		return []Entry{{principal, host, op, kmsg.ACLPermissionTypeAllow}}
+	}
+	east := TopicAccess{Entries: entry("User:a", "10.0.0.1", kmsg.ACLOperationRead), OtherCluster: true}
+	for name, c := range map[string]struct {
+		original, copied TopicAccess
+		want             []string
+	}{
+		"a writer":                   {east, TopicAccess{Entries: entry("User:b", "*", kmsg.ACLOperationWrite)}, nil},
+		"a super user":               {east, TopicAccess{Entries: entry("User:root", "*", kmsg.ACLOperationAll)}, nil},
+		"a reader at another site":   {east, TopicAccess{Entries: entry("User:a", "10.1.0.1", kmsg.ACLOperationRead)}, nil},
+		"a reader from anywhere":     {east, TopicAccess{Entries: entry("User:a", "*", kmsg.ACLOperationRead)}, []string{"User:a"}},
+		"no ACLs on either side":     {TopicAccess{}, TopicAccess{AllowUnlisted: new(true)}, nil},
+		"a default that has changed": {TopicAccess{AllowUnlisted: new(false)}, TopicAccess{AllowUnlisted: new(true)}, []string{Everyone}},
+	} {
+		readers, err := NewReaders(c.original, c.copied, map[Principal]bool{{Type: "User", Name: "root"}: true})
+		require.NoError(t, err)
+		require.Equal(t, c.want, readers, name)
 	}
 }

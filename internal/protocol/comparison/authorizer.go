@@ -21,6 +21,19 @@ type Access struct {
 	SuperUsers    map[acl.Principal]bool // only brokers know them, and only their own
 }
 
+// OfTopic says who may read one topic.
+func (a Access) OfTopic(name string) acl.TopicAccess {
+	return acl.TopicAccess{NoAuthorizer: a.NoAuthorizer, Entries: acl.TopicEntries(a.ACLs, name), AllowUnlisted: a.AllowUnlisted}
+}
+
+// WithPolicy completes a with what the brokers have reported. policy may be nil.
+func (a Access) WithPolicy(policy *acl.ReportedPolicy) Access {
+	if policy != nil {
+		a.AllowUnlisted, a.SuperUsers = &policy.AllowUnlisted, policy.Policy().SuperUsers
+	}
+	return a
+}
+
 // The operations that applications need.
 const (
 	read  = kmsg.ACLOperationRead

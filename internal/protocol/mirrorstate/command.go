@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
 )
 
@@ -55,6 +56,8 @@ type Command struct {
 	// Topics are names, for Promote, Failover and drills (none means all), and for AcceptLoss (required).
 	Topics     []string `json:"topics,omitempty"`
 	AcceptLoss bool     `json:"accept_loss,omitempty"`
+	// AcceptMissedTombstones lets Promote take a compacted copy that may have keys which the source has deleted.
+	AcceptMissedTombstones bool `json:"accept_missed_tombstones,omitempty"`
 	// QuietMs is how long the source's end offsets must have been unchanged for Promote.
 	QuietMs int64 `json:"quiet_ms,omitempty"`
 	DryRun  bool  `json:"dry_run,omitempty"` // for all verbs: check and report, but change nothing
@@ -111,6 +114,8 @@ type Result struct {
 	Differences comparison.Differences `json:"differences,omitzero"`
 	// Missing is set by Create, Update and StartDrill, as in Sync.
 	Missing comparison.Differences `json:"missing,omitzero"`
+	// Policy is set by the Create or Update of a restore, whose command checks who may read the topics.
+	Policy *acl.ReportedPolicy `json:"policy,omitempty"`
 }
 
 // WaitsForOthers is in TopicResult.Waiting if a topic has no reason of its own.

@@ -28,6 +28,8 @@ type Definition struct {
 	// Groups selects the groups whose offsets are copied. Without Include it selects all.
 	Groups Selection `json:"groups,omitzero"`
 	ACLs   bool      `json:"acls,omitempty"`
+	// AllowWiderAccess accepts copies that a principal may read, although it may not read their sources.
+	AllowWiderAccess bool `json:"allow_wider_access,omitempty"`
 	// Rate limits the bytes per second that each broker fetches for this mirror. 0 is no limit.
 	Rate int64 `json:"max_bytes_per_second,omitempty"`
 	// ReplicationFactor is that of new topics. 0 is the source's, but at most the number of brokers.
@@ -217,13 +219,16 @@ func matches(patterns []*regexp.Regexp, name string) bool {
 	})
 }
 
-// Topic reports whether a topic is selected. Kafka's internal topics never are, and other names that
-// begin with two underscores only if Include has the name itself.
+// Matches reports whether the patterns select a topic, as they do for a backup. They never select the
+// internal topics of Kafka and Barnabas.
+func (f *Filter) Matches(name string) bool {
+	return !topicref.Reserved(name) && matches(f.topics, name) && !matches(f.notTopics, name)
+}
+
+// Topic reports whether a mirror selects a topic. A name that begins with two underscores often belongs
+// to a service of one cluster, so Include must have that name itself.
 func (f *Filter) Topic(name string) bool {
-	if topicref.Reserved(name) || strings.HasPrefix(name, "__") && !slices.Contains(f.named, name) {
-		return false
-	}
-	return matches(f.topics, name) && !matches(f.notTopics, name)
+	return f.Matches(name) && (!strings.HasPrefix(name, "__") || slices.Contains(f.named, name))
 }
 
 // Group reports whether a group is selected. A queue's redrive position goes with the queue, unless it

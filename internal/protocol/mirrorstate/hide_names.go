@@ -113,6 +113,11 @@ func (h nameHider) sync(s Sync) *Sync {
 		return hidden
 	}
 	s.Conflicts, s.SkippedGroups = skipped(kmsg.ACLResourceTypeTopic, s.Conflicts), skipped(kmsg.ACLResourceTypeGroup, s.SkippedGroups)
+	s.OwnGroups, s.Opened = skipped(kmsg.ACLResourceTypeGroup, s.OwnGroups), skipped(kmsg.ACLResourceTypeTopic, s.Opened)
+	s.Omitted = slices.Clone(s.Omitted)
+	for i, name := range s.Omitted {
+		s.Omitted[i] = h.name(kmsg.ACLResourceTypeTopic, name)
+	}
 	s.Missing = slices.Clone(s.Missing)
 	h.differences(s.Missing)
 	s.Errors = slices.Clone(s.Errors)

@@ -38,6 +38,11 @@ type Mirror struct {
 	CreatedACLs []string `json:"created_acls,omitempty"`
 	// WriteRevocations are the most recent ones that the mirror has copied.
 	WriteRevocations []WriteRevocation `json:"write_fences,omitempty"`
+	// ChecksAccess is set in the mirrors that 1.6.0 or later has created. The others go on copying new
+	// topics whatever their ACLs are.
+	ChecksAccess bool `json:"checks_access,omitempty"`
+	// OwnOffsets has a Digest for each group and copy whose offsets a client has committed in this cluster.
+	OwnOffsets []string `json:"own_offsets,omitempty"`
 }
 
 // WriteRevocation is a change of an ACL that took Write away. It may have been meant to stop a

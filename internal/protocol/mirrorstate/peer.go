@@ -59,4 +59,6 @@ type Offset struct {
 	// Delivered is, in a report of a share group, the offset after the last record with a delivery
 	// state, or 0. A commit discards those states.
 	Delivered int64 `json:"delivered,omitempty"`
+	// HasEpoch is set in a report if the offset has a leader epoch, which no commit of a mirror has.
+	HasEpoch bool `json:"has_epoch,omitempty"`
 }

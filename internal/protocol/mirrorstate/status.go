@@ -78,6 +78,12 @@ type Sync struct {
 	// Groups counts the groups whose offsets are copied. SkippedGroups have members here.
 	Groups        int       `json:"synced_groups"`
 	SkippedGroups []Skipped `json:"skipped_groups,omitempty"`
+	// OwnGroups have committed offsets here, which the mirror leaves alone.
+	OwnGroups []Skipped `json:"own_groups,omitempty"`
+	// Omitted are the topics that the patterns match, and that are not copied since they begin with __.
+	Omitted []string `json:"omitted_topics,omitempty"`
+	// Opened are the copies that a principal may read, although it may not read their sources.
+	Opened []Skipped `json:"opened_topics,omitempty"`
 	// Missing is what the source's applications would lack here. It is nil until that was checked.
 	Missing comparison.Differences `json:"missing,omitzero"`
 }

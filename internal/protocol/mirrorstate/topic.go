@@ -80,6 +80,15 @@ type Topic struct {
 	// ResolvesStops is set when the topic is created, or once all its partitions are seen to copy. Until
 	// then, a stop may be one that Barnabas 1.1.0 has left for the operator, with all its records.
 	ResolvesStops bool `json:"resolves_stops,omitempty"`
+	// SourceDurability is kept for a failover, which cannot ask the source. It is zero while the source's
+	// min.insync.replicas is 1 or unknown.
+	SourceDurability Durability `json:"source_durability,omitzero"`
+}
+
+// Durability is a topic's effective min.insync.replicas, with its replication factor.
+type Durability struct {
+	MinISR   int `json:"min_isr"`
+	Replicas int `json:"replicas"`
 }
 
 // ReplacedRetention is how long a replaced copy can be undeleted. It may have the only records of a topic

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/acl"
 )
 
 // The verbs of a Command.
@@ -35,7 +36,7 @@ type Command struct {
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// OpenTransactions ends the transactions whose outcome is not known. Empty refuses them.
 	OpenTransactions string `json:"open_transactions,omitempty"`
-	// WiderAccess allows a new name under which a principal may do more than under the old one.
+	// WiderAccess accepts that a principal may read the topic, and could not at its deletion.
 	WiderAccess bool `json:"wider_access,omitempty"`
 }
 
@@ -84,6 +85,8 @@ type Result struct {
 	Topics []Deleted `json:"topics,omitempty"` // of List, the oldest first
 	// KeepsNone, of List, means that the controller's configs turn the keeping off.
 	KeepsNone bool `json:"keeps_none,omitempty"`
+	// Policy is set by a List with a TopicID, for a client that may alter the cluster.
+	Policy *acl.ReportedPolicy `json:"policy,omitempty"`
 
 	Partitions []Restored `json:"partitions,omitempty"`
 	Groups     int        `json:"groups,omitempty"` // whose offsets were restored
@@ -111,6 +114,8 @@ type Deleted struct {
 	UntilMs    int64  `json:"until_ms"`
 	// Down lists the brokers with replicas that are not registered.
 	Down []int32 `json:"brokers_down,omitempty"`
+	// ACLs is Record.ACLs. It is set by a List with a TopicID, for a client that may describe the cluster.
+	ACLs []acl.Entry `json:"acls,omitzero"`
 }
 
 // Restored describes a partition that is back.

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"barnabas/internal/protocol/acl"
 )
 
 // Root has a znode for each deleted topic id that is kept. Its children are Notes.
@@ -36,6 +38,9 @@ type Record struct {
 	Mirror json.RawMessage `json:"mirror,omitempty"`
 	// Detached means that an attempt may have written markers to the copy, so it cannot be one again.
 	Detached bool `json:"detached,omitempty"`
+	// ACLs are those that applied to the topic when its deletion began. They are nil without an
+	// authorizer, and if a release before 1.6.0 has deleted the topic.
+	ACLs []acl.Entry `json:"acls,omitzero"`
 }
 
 // Partition is the state of a partition when its deletion began.

@@ -21,16 +21,23 @@ func (p *Point) Missing() (found comparison.Differences) {
 		found = append(found, q.Denied(comparison.Source{Bootstrap: p.Bootstrap, Account: p.Account})...)
 		hasFault := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Topic == q.DeadLetterTopic })
 		if q.DeadLetterTopic != "" && p.Topic(q.DeadLetterTopic) == nil && !hasFault {
-			found = append(found, lackingLetters(q, p.Options.Scope.Topics))
+			found = append(found, lackingLetters(q, p.selection()))
 		}
 	}
 	return found
 }
 
+func (p *Point) selection() mirrorstate.Selection {
+	if len(p.Selected.Include) > 0 {
+		return p.Selected
+	}
+	return p.Options.Scope.Topics
+}
+
 func lackingLetters(q comparison.Queue, topics mirrorstate.Selection) comparison.Difference {
 	selects := func(s mirrorstate.Selection) bool {
 		filter, err := (&mirrorstate.Definition{Topics: s}).Filter()
-		return err == nil && filter.Topic(q.DeadLetterTopic)
+		return err == nil && filter.Matches(q.DeadLetterTopic)
 	}
 	d := comparison.Difference{Kind: comparison.QueuePart, Effect: comparison.DropsLetters, Group: q.Group, MayBeIntended: true,
 		Text: fmt.Sprintf("%s, the dead-letter topic of share group %q, is not in the backup: ", q.DeadLetterTopic, q.Group)}

@@ -30,6 +30,9 @@ type Point struct {
 	// ACLs and Quotas are nil if they were not backed up.
 	ACLs   []ACL   `json:"acls,omitzero"`
 	Quotas []Quota `json:"quotas,omitzero"`
+	// AllowsUnlisted says whether everyone could read a topic without ACLs. It is nil if that is unknown, or
+	// if every topic had ACLs.
+	AllowsUnlisted *bool `json:"allows_unlisted,omitempty"`
 	// Users has the mechanisms of each SCRAM user, and no passwords. It is nil if they were not read.
 	Users map[string][]string `json:"users,omitzero"`
 	// Bootstrap and Account say how the writer has reached the cluster. The principal may be unknown.
@@ -45,6 +48,8 @@ type Point struct {
 	Held   []Spans `json:"held,omitempty"`
 	// Options repeats those of the state, which may get lost.
 	Options Options `json:"options,omitzero"`
+	// Selected has the patterns of this point's topics. Those of a single run differ from the Options.
+	Selected mirrorstate.Selection `json:"selected,omitzero"`
 }
 
 // Topic is a topic in a Point.
@@ -57,6 +62,10 @@ type Topic struct {
 	Configs    map[string]string `json:"configs,omitempty"`
 	Defaults   map[string]string `json:"defaults,omitempty"`
 	Partitions []Partition       `json:"partitions"`
+	// MinISR is the effective min.insync.replicas, or 0 if that is unknown.
+	MinISR int `json:"min_isr,omitempty"`
+	// Transactional says whether the writer has seen a transaction in the topic. It is nil before 1.6.0.
+	Transactional *bool `json:"transactional,omitempty"`
 }
 
 // Config returns the effective value of a config, if the point has it.

@@ -54,7 +54,11 @@ func wholeMirrorFindings(m mirrorstate.Status) (found []finding.Finding) {
 		for _, t := range sync.Conflicts {
 			conflicts.Add(t.Name+" ("+t.Reason+")", finding.Topic(t.Name))
 		}
-		found = append(found, conflicts)
+		opened := finding.Finding{Rule: "mirror_more_open", Summary: "copies of mirror " + m.Name + " have readers that may not read them at the source"}
+		for _, t := range sync.Opened {
+			opened.Add(t.Name+" ("+t.Reason+")", finding.Topic(t.Name))
+		}
+		found = append(found, conflicts, opened)
 	}
 	if m.Unfinished() {
 		unaware := finding.Finding{Rule: "mirror_unaware_brokers"}

@@ -174,6 +174,16 @@ func (c *Catalog) Inconsistency(p *backupstore.Point) string {
 		"so they may repeat or skip records. %s", p.Name(), other)
 }
 
+// SplitProblem is why a restore stops for which Request.MaySplitTransactions holds.
+func (c *Catalog) SplitProblem(p *backupstore.Point) string {
+	other := "no earlier point is known to be consistent"
+	if n := c.LastConsistent(p.Number); n != nil {
+		other = fmt.Sprintf("the last consistent point is %s older: --at %s", phrase.Span(p.Name().Time.Sub(n.Time)), n)
+	}
+	return fmt.Sprintf("restore point %s is not consistent, so a restore may commit a part of a transaction, which --allow-inconsistent accepts; %s",
+		p.Name(), other)
+}
+
 // Notes says what an operator should know of a backup, though it needs no action. newest may be nil.
 func (c *Catalog) Notes(newest *backupstore.Point) (notes []string) {
 	if newest != nil && !newest.Quiet {

@@ -53,7 +53,7 @@ func (c *Catalog) Options(newest *backupstore.Point) backupstore.Options {
 
 func (c *Catalog) leavesOutEarlierTopics(s mirrorstate.Selection) bool {
 	filter, err := (&mirrorstate.Definition{Topics: mirrorstate.Selection{Include: s.Include}}).Filter()
-	return err == nil && slices.ContainsFunc(c.State.Unlisted, func(u backupstore.Unlisted) bool { return !filter.Topic(u.Topic) })
+	return err == nil && slices.ContainsFunc(c.State.Unlisted, func(u backupstore.Unlisted) bool { return !filter.Matches(u.Topic) })
 }
 
 // Recall replaces the options that were not given by those that the backup remembers.
@@ -68,6 +68,9 @@ func (j *Job) Recall(stored backupstore.Options, given func(option string) bool)
 	old, scope := stored.Scope, backupstore.Scope{Topics: j.Topics, Groups: j.Groups, NoACLs: j.NoACLs, NoQuotas: j.NoQuotas}
 	if len(old.Topics.Include) == 0 {
 		j.Remembered, j.Recalled = scope, OptionsText(recalled)
+		if j.Once { // a single run never narrows the later ones
+			j.Remembered = backupstore.Scope{Topics: mirrorstate.Selection{Include: []string{".*"}}}
+		}
 		return
 	}
 	// A remembered exclusion must not hide what this run names.

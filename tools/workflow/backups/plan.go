@@ -64,11 +64,13 @@ type Plan struct {
 	Mirror mirrorstate.Definition
 	Topics []PlannedTopic
 	// Groups have the new names, and offsets within the logs.
-	Groups []mirrorstate.GroupOffsets
-	ACLs   []acl.Binding // DENY before ALLOW
-	Quotas []backupstore.Quota
-	Faults []string // those that concern the request
-	Notes  []string
+	Groups  []mirrorstate.GroupOffsets
+	ACLs    []acl.Binding // DENY before ALLOW
+	Quotas  []backupstore.Quota
+	Faults  []string // those that concern the request
+	Splits  bool     // see Request.MaySplitTransactions
+	Skipped []string // see SkipExisting
+	Notes   []string
 }
 
 // PlannedTopic is a topic of the point with its new name.
@@ -131,11 +133,32 @@ func (r Request) Plan(c *Catalog, name backupstore.PointName, point *backupstore
 	if !r.Wants(Topics) && !r.Wants(Groups) {
 		return p, nil
 	}
-	if !point.Quiet {
+	p.Splits = r.MaySplitTransactions(point)
+	if !point.Quiet && !p.Splits {
 		p.note("%s", c.Inconsistency(point))
 	}
-	p.note("A backup has no passwords, delegation tokens or broker configs, such as the default of min.insync.replicas.")
+	p.note("A backup has no passwords, delegation tokens or broker configs.")
 	return p, nil
+}
+
+// MaySplitTransactions reports whether the request could commit a part of a transaction. A point of 1.5.0
+// does not say which topics have transactions, so there it holds only for a restore of all topics.
+func (r Request) MaySplitTransactions(point *backupstore.Point) bool {
+	all := len(r.Topics) == 0 && r.Match == nil
+	return !point.Quiet && r.Wants(Topics) && slices.ContainsFunc(point.Topics, func(t backupstore.Topic) bool {
+		return r.selects(t.Name) && *cmp.Or(t.Transactional, &all)
+	})
+}
+
+// SkipExisting removes from a restore of all topics those whose names begin with two underscores, and that
+// exist. A service such as Kafka Connect or Cruise Control creates them as soon as it finds a new cluster.
+func (p *Plan) SkipExisting(r Request, exists func(string) bool) {
+	if len(r.Topics) > 0 || r.Match != nil || !r.Wants(Topics) {
+		return
+	}
+	skipped := p.Retain(func(name string) bool { return !strings.HasPrefix(name, "__") || !exists(name) })
+	p.Mirror.Topics.Include = slices.DeleteFunc(p.Mirror.Topics.Include, func(name string) bool { return slices.Contains(skipped, name) })
+	p.Skipped = skipped
 }
 
 func (r Request) selects(topic string) bool {
@@ -204,8 +227,21 @@ func (p *Plan) noteDeleted(r Request, c *Catalog, point *backupstore.Point) erro
 	if len(point.Topics) == 0 {
 		return fmt.Errorf("restore point %s has no topic, but earlier ones have %s; %s", p.Mirror.Source.Backup.Point, list, advice)
 	}
+	if r.At == "" && slices.ContainsFunc(names, leftOutOnce(point)) {
+		return fmt.Errorf("the newest restore point is from a run that selected only some topics, and earlier ones have %s; %s. "+
+			"To restore only the topics of this point, use --at %s", list, advice, p.Mirror.Source.Backup.Point)
+	}
 	p.note("Topics that were deleted, or no longer backed up, before this point are not restored: %s; %s.", list, advice)
 	return nil
+}
+
+// leftOutOnce tells the topics that the backup selects, and that the single run of a point did not.
+func leftOutOnce(point *backupstore.Point) func(string) bool {
+	usual, usualErr := (&mirrorstate.Definition{Topics: point.Options.Scope.Topics}).Filter()
+	once, onceErr := (&mirrorstate.Definition{Topics: point.Selected}).Filter()
+	return func(name string) bool {
+		return cmp.Or(usualErr, onceErr) == nil && len(point.Selected.Include) > 0 && usual.Matches(name) && !once.Matches(name)
+	}
 }
 
 func (p *Plan) addGroups(point *backupstore.Point) error {

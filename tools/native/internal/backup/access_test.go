@@ -130,18 +130,59 @@ func TestANewNameWithWiderAccessIsRestoredOnlyOnRequest(t *testing.T) {
 	c.Must(0, "backup run --once", place)
 
 	const restore = "backup restore --topic orders --yes --as "
-	assert.Regexp(t, `name open would allow more .*User:bob`, c.Must(command.Failed, restore+"open", place).Stderr)
+	assert.Regexp(t, `User:bob could read open`, c.Must(command.Failed, restore+"open", place).Stderr)
 	assert.Equal(t, []string{"orders"}, c.Topics())
 	c.Must(0, restore+"open --allow-wider-access", place)
 	assert.Equal(t, []string{"v0", "v1"}, c.Values("open", 0))
 
-	// Without any ACL, a config that the brokers hide decides whether everyone may read the copy.
+	// Without any ACL, allow.everyone.if.no.acl.found lets everyone read the copy.
 	_, err := c.Admin().DeleteACLs(c.Context(), alice)
 	require.NoError(t, err)
 	await(alice, 0)
 	_, err = c.Admin().DeleteTopic(c.Context(), "orders")
 	require.NoError(t, err)
 	c.Eventually(func(t *assert.CollectT) { assert.NotContains(t, c.Topics(), "orders") })
-	assert.Contains(t, c.Must(command.Failed, restore+"copy --dry-run", place).Stderr, "all ACLs of orders were removed")
+	assert.Contains(t, c.Must(command.Failed, restore+"copy --dry-run", place).Stderr, "every user (User:*) could read copy")
 	c.Must(0, restore+"copy --dry-run --allow-wider-access", place)
+}
+
+func TestOneTopicIsNotRestoredWithoutItsDenial(t *testing.T) {
+	t.Parallel()
+	c, place := program.StartSecured(t, nil), t.TempDir()
+	c.CreateTopic("salaries", 1)
+	reads := func(topic string) *kadm.ACLBuilder {
+		return kadm.NewACLs().Topics(topic).Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+	}
+	denial := reads("salaries").Deny("User:intern").DenyHosts("*")
+	for _, acls := range []*kadm.ACLBuilder{reads("*").Allow("User:intern"), denial} {
+		_, err := c.Admin().CreateACLs(c.Context(), acls)
+		require.NoError(t, err)
+	}
+	c.Must(0, "backup run --once", place)
+	_, err := c.Admin().DeleteTopic(c.Context(), "salaries")
+	require.NoError(t, err)
+	c.Eventually(func(t *assert.CollectT) { assert.Empty(t, c.Topics()) })
+	c.Must(0, "backup restore --topic salaries --dry-run", place)
+
+	_, err = c.Admin().DeleteACLs(c.Context(), denial)
+	require.NoError(t, err)
+	assert.Regexp(t, "User:intern could read salaries.*--only topics,groups,acls.*--allow-wider-access",
+		c.Must(command.Failed, "backup restore --topic salaries --yes", place).Stderr)
+	assert.Empty(t, c.Topics())
+	assert.Contains(t, c.Must(0, "backup restore --topic salaries --only topics,groups,acls --yes", place).Stdout, "Restored 1 topic, 0 groups, 1 ACL")
+}
+
+func TestABackupIsNotHealthyWithoutATopicThatItsAccountMayNotDescribe(t *testing.T) {
+	t.Parallel()
+	c := program.StartSecured(t, map[string]string{"super.users": "User:ANONYMOUS", "allow.everyone.if.no.acl.found": "true"})
+	c.CreateTopic("orders", 1)
+	c.CreateTopic("salaries", 1)
+	_, err := c.Admin().CreateACLs(c.Context(), kadm.NewACLs().Topics("salaries").ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:hr").Operations(kadm.OpRead))
+	require.NoError(t, err)
+	place := t.TempDir()
+	assert.Contains(t, c.Must(command.Failed, "backup run --once", place).Stderr, "topic salaries: the account may not describe it")
+	c.Must(command.Unhealthy, "backup status", place)
+	c.Must(0, "backup run --once --exclude-topic salaries", place)
+	c.Must(0, "backup status", place)
+
 }

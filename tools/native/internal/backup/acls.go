@@ -18,22 +18,26 @@ import (
 
 func planACLs(c *command.Call, d *restoration) error {
 	renames := d.createsTopics() && len(d.plan.Mirror.Source.Backup.Renames) > 0
-	if len(d.plan.ACLs) == 0 && !renames {
+	if len(d.plan.ACLs) == 0 && !d.createsTopics() {
 		return nil
 	}
 	here := differences.ReadAccess(c)
+	d.access = here
 	id, err := c.Cluster.ID(c.Ctx)
 	switch {
 	case err != nil:
 		return err
 	case here.Err != nil:
 		return here.Err
-	case here.NoAuthorizer && !renames:
+	case len(d.plan.ACLs) == 0 && !renames:
+	case here.NoAuthorizer && !renames && !c.Bool("allow-wider-access"):
 		d.problem("the backup has %s, and this cluster has no authorizer, so anyone could read the topics; set authorizer.class.name, or use --no-acls",
 			phrase.Count(len(d.plan.ACLs), "ACL"))
 	case here.NoAuthorizer:
 	case renames:
-		planRenamedACLs(c, d, here, d.revocations(here, id))
+		if !c.Bool("no-acls") {
+			planRenamedACLs(d, here, d.revocations(here, id))
+		}
 	default:
 		d.planMissingACLs(here, d.revocations(here, id))
 	}
@@ -85,22 +89,15 @@ func (d *restoration) planMissingACLs(here comparison.Access, revoked func(acl.B
 
 // planRenamedACLs gives each new name the ACLs of its old name here. Those of a topic that is not here
 // may have been removed with it, so the point's count too, unless they were revoked.
-func planRenamedACLs(c *command.Call, d *restoration, here comparison.Access, revoked func(acl.Binding) bool) {
+func planRenamedACLs(d *restoration, here comparison.Access, revoked func(acl.Binding) bool) {
 	inPoint := backups.Bindings(d.point)
 	valid := slices.DeleteFunc(slices.Clone(inPoint), revoked)
 	for _, t := range d.plan.Topics {
 		before := acl.TopicEntries(here.ACLs, t.Name)
 		if !d.exists(t.Name) {
 			before = append(before, acl.TopicEntries(valid, t.Name)...)
-			if len(before) == 0 && len(acl.TopicEntries(inPoint, t.Name)) > 0 && here.AllowUnlisted == nil && !c.Bool("allow-wider-access") {
-				d.problem("all ACLs of %s were removed after the restore point, so allow.everyone.if.no.acl.found may open %s to everyone; "+
-					"add an ACL for %[1]s, or use --allow-wider-access", t.Name, t.As)
-			}
 		}
-		copies, err := security.ACLsForName(c, here, before, t.Name, t.As)
-		if d.acls = append(d.acls, copies...); err != nil {
-			d.problem("%v", err)
-		}
+		d.acls = append(d.acls, acl.Copies(t.As, before, acl.TopicEntries(here.ACLs, t.As))...)
 	}
 	if d.acls = acl.DenyFirst(d.acls); len(d.acls) > 0 {
 		d.note("Each new name gets the ACLs of its old name. They stay when the topic is deleted.")

@@ -75,7 +75,7 @@ func backupRun(writer backups.Writer) *cli.Command {
 		Name: "run", Usage: "copy a cluster continuously, with a restore point in each interval", Alters: true,
 		Help: `Copies records, topic configs, group offsets, ACLs and quotas from Barnabas or Apache Kafka, as a client. It goes on where the last run ended, and is refused while another process writes to PLACE. On SIGTERM it stores what it has fetched, and exits with 0. docs/backup.md lists the rights that it needs. With --dry-run it lists the topics that it would copy now, as dry_run and changes.
 
-The backup remembers --retention, --interval and the selection of topics, groups, ACLs and quotas. An option that is left out keeps its last value, so the defaults are those of a new backup. --topic, --match and --group also replace the remembered exclusions. A narrower selection with --once applies to that run only.
+The backup remembers --retention, --interval and the selection of topics, groups, ACLs and quotas. An option that is left out keeps its last value, so the defaults are those of a new backup. --topic, --match and --group also replace the remembered exclusions. A narrower selection with --once applies to that run only, also if it is the first. A selected topic that the account may not describe makes the restore point incomplete.
 
     barnabas backup run s3://backups/east --store-config store.properties
     barnabas backup run /mnt/backup --match 'orders.*' --once`,
@@ -163,7 +163,7 @@ func previewBackup(c *command.Call, job backups.Job) (output.Document, error) {
 	}
 	d := &command.Changes{Version: documents.Version, DryRun: true, Changes: []command.Change{}}
 	for _, name := range names {
-		if filter.Topic(name) {
+		if filter.Matches(name) {
 			_ = d.Result(command.Change{Kind: "topic", Name: name, Action: "back up"}, nil)
 		}
 	}
@@ -181,7 +181,7 @@ func checkSelection(c *command.Call, job backups.Job) error {
 		filter, err := (&mirrorstate.Definition{Topics: mirrorstate.Selection{Include: []string{pattern}, Exclude: job.Topics.Exclude}}).Filter()
 		if err != nil {
 			return err
-		} else if slices.ContainsFunc(names, filter.Topic) {
+		} else if slices.ContainsFunc(names, filter.Matches) {
 			continue
 		}
 		err = fmt.Errorf("the pattern %q selects no topic: it is a regular expression for whole names, and the account needs Describe on them", pattern)

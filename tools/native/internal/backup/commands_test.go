@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/urfave/cli/v2"
 
 	"barnabas/tools/native/internal/command"
@@ -50,8 +51,7 @@ func TestABackupHasOnlyWhatIsSelected(t *testing.T) {
 	c.Must(command.NotFound, "backup list", place)
 
 	c.Must(0, "backup run --once --exclude-topic orders-eu", place)
-	c.Must(0, "backup run --once", place)
-	assert.Equal(t, []string{"orders", "billing"}, listed(c, place, ""), "the selection is remembered")
+	assert.Equal(t, []string{"orders", "billing"}, listed(c, place, ""))
 	var first backupListing
 	c.Must(0, "backup list -o json", place).Decode(&first)
 	c.Must(0, "backup run --once --reset-selection --exclude-group billing", place)
@@ -265,4 +265,54 @@ func TestARestoreTakesOnlyTheChosenPointTopicsAndGroups(t *testing.T) {
 
 	c.Must(0, "backup restore --topic orders --as earlier --no-groups --yes --at", first.Newest.Name, place)
 	assert.Len(t, c.Values("earlier", 0), 3)
+}
+
+func TestASingleRunNarrowsNoLaterOneAndNamesWithUnderscoresAreBackedUp(t *testing.T) {
+	c, place := withSource(t)
+	c.CreateTopic("__connect_offsets", 1)
+	c.Must(0, "backup run --once --topic orders", place)
+	c.Must(0, "backup run --once", place)
+	assert.Equal(t, []string{"__connect_offsets", "orders", "orders-eu", "billing", "billing-eu"}, listed(c, place, ""))
+
+	other := program.Start(t, commandtest.Config{})
+	other.CreateTopic("__connect_offsets", 1)
+	assert.Regexp(t, "Restored 2 topics.*Skipped.*: __connect_offsets", other.Must(0, "backup restore --yes", place).Text())
+	assert.Contains(t, other.Must(0, "backup restore --yes", place).Text(), "already restored 2 topics")
+
+	c.Must(0, "backup run --once --topic orders", place)
+	assert.Contains(t, c.Must(command.Failed, "backup restore --suffix=-all --yes", place).Stderr, "selected only some topics")
+}
+
+func TestAPointThatMayHaveAPartOfATransactionIsRestoredOnlyOnRequest(t *testing.T) {
+	c, place := withSource(t)
+	producer := c.Connect(kgo.TransactionalID("till"))
+	require.NoError(t, producer.BeginTransaction())
+	require.NoError(t, producer.ProduceSync(c.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	c.Must(0, "backup run --once", place)
+	c.Must(0, "backup run --once", place)
+	store, err := backups.Open(place, nil)
+	require.NoError(t, err)
+	defer store.Close()
+	names, err := store.Points(t.Context())
+	require.NoError(t, err)
+	point, err := store.LatestPoint(t.Context(), names)
+	require.NoError(t, err)
+	change := func(edit func()) {
+		edit()
+		require.NoError(t, store.Put(t.Context(), point.Name().Key(), point))
+	}
+
+	change(func() { point.Quiet = false })
+	for _, selection := range []string{"--suffix=-all", "--topic orders --as copy"} {
+		assert.Regexp(t, "--allow-inconsistent.*the last consistent point", c.Must(command.Failed, "backup restore --yes "+selection, place).Stderr)
+	}
+	assert.NotContains(t, c.Topics(), "copy")
+	assert.Contains(t, c.Must(command.Unhealthy, "backup list --topic orders", place).Stdout, "--allow-inconsistent")
+	c.Must(0, "backup list --topic orders-eu", place)
+	c.Must(0, "backup restore --topic orders-eu --as copy --dry-run", place)
+	c.Must(0, "backup restore --suffix=-all --allow-inconsistent --dry-run", place)
+
+	change(func() { point.Topics[0].Transactional, point.Topics[1].Transactional = nil, nil }) // as in 1.5.0
+	c.Must(command.Failed, "backup restore --suffix=-all --dry-run", place)
+	c.Must(0, "backup restore --topic orders --as copy --dry-run", place)
 }

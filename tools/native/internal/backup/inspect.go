@@ -126,6 +126,7 @@ type backupListing struct {
 	Point     *pointLine   `json:"point"` // that the next fields describe
 	backupContent
 	Faults   []string               `json:"faults"`
+	Problem  string                 `json:"problem,omitempty"` // why a restore of the selection would stop
 	Unlisted []backupstore.Unlisted `json:"unlisted_topics"`
 }
 
@@ -149,15 +150,17 @@ func (d *backupListing) Show(w io.Writer) {
 		d.backupContent.Show(w)
 	}
 	output.ShowEach(w, "Fault", d.Faults)
+	if d.Problem != "" {
+		output.SafeLine(w, "Problem: %s", d.Problem)
+	}
 	showUnlisted(w, d.Unlisted)
 }
 
 func backupList() *cli.Command {
 	return onPlace(command.Spec{
 		Name: "list", Usage: "show what a backup can restore", Backend: command.LocalFiles,
-		Help: `Shows the range of restore points, the size, and the content of one point. --only shows parts of that content in full. It needs no cluster.
-
-Fields: cluster_id, bytes, point_count, oldest, newest, points (with --points), point, topics (` + backupTopicFields + `), groups, configs (topic, name, value), group_offsets (group, topic, partition, offset), acls and quotas (as in acl list and quota list; null if the point has no record of them), faults, unlisted_topics (topic, id, last_point). ` + pointFields + `
+		Help: `Shows the range of restore points, the size, and the content of one point. --only shows parts of that content in full. It needs no cluster. It says if a restore of the selected topics would stop because the point is not consistent. With --at, --topic or --match it then exits with 5.
+Fields: cluster_id, bytes, point_count, oldest, newest, points (with --points), point, topics (` + backupTopicFields + `), groups, configs (topic, name, value), group_offsets (group, topic, partition, offset), acls and quotas (as in acl list and quota list; null if the point has no record of them), faults, problem (only if there is one), unlisted_topics (topic, id, last_point). ` + pointFields + `
 
     barnabas backup list s3://backups/east --at 2h
     barnabas backup list s3://backups/east --match 'orders.*' --only configs,acls`,
@@ -211,6 +214,12 @@ Fields: cluster_id, bytes, point_count, oldest, newest, points (with --points), 
 			return nil, err
 		}
 		d.Faults = documents.List(backups.Faults(point))
+		if selection.MaySplitTransactions(point) {
+			d.Problem = catalog.SplitProblem(point)
+		}
+		if d.Problem != "" && (c.IsSet("at") || len(selection.Topics) > 0 || selection.Match != nil) {
+			return d, command.Unhealthy
+		}
 		return d, nil
 	})
 }

@@ -40,6 +40,7 @@ type restoration struct {
 	Mirror  string     `json:"mirror"`
 
 	Topics        []restoredTopic `json:"topics"`
+	SkippedTopics []string        `json:"skipped_topics,omitempty"`
 	Groups        []string        `json:"groups"`
 	SkippedGroups []string        `json:"skipped_groups"`
 	ACLs          int             `json:"acls"`
@@ -63,7 +64,9 @@ type restoration struct {
 	request        backups.Request
 	plan           *backups.Plan
 	point, newest  *backupstore.Point
-	here           *cluster.Snapshot // the brokers and topics before the restore
+	later          []*backupstore.Point // the last points that have the planned topics
+	access         comparison.Access    // of this cluster, before the restore
+	here           *cluster.Snapshot    // the brokers and topics before the restore
 	defaults       mirrorstate.Defaults
 	factor         int      // of --replication-factor, or 0
 	brokerWarnings []string // those of Warnings that depend on which brokers are running
@@ -113,6 +116,7 @@ func (d restorePlan) Show(w io.Writer) {
 	if len(d.Changes) > 0 {
 		(&command.Changes{Changes: d.Changes}).ShowPlanned(w)
 	}
+	d.showSkipped(w)
 	d.showRevoked(w)
 	output.ShowEach(w, "Fault", d.Faults)
 	output.ShowEach(w, "Note", d.Notes)
@@ -121,6 +125,12 @@ func (d restorePlan) Show(w io.Writer) {
 	d.showReplicaCommands(w, 5)
 	if d.DryRun || len(d.Problems) > 0 {
 		fmt.Fprintln(w, "Nothing was changed.")
+	}
+}
+
+func (d *restoration) showSkipped(w io.Writer) {
+	if len(d.SkippedTopics) > 0 {
+		output.SafeLine(w, "Skipped, since they exist here and begin with __: %s. Restore one with --topic and --as, or delete it first.", strings.Join(d.SkippedTopics, ", "))
 	}
 }
 
@@ -198,6 +208,14 @@ func planRestore(c *command.Call, place *backups.Place) (*restoration, error) {
 		Topics: []restoredTopic{}, Groups: []string{}, SkippedGroups: []string{}, Faults: documents.List(p.Faults), Notes: documents.List(p.Notes), Problems: []string{},
 		Aborted: []string{}, Unchecked: []string{}, RetentionCommands: []string{}, ReplicaCommands: []string{}, Changes: []command.Change{}, Revoked: []security.ACLLine{}, Warnings: []string{},
 		connection: c.Connection(), factor: int(p.Mirror.ReplicationFactor), request: request, plan: p, point: point, newest: newest}
+	if d.here, err = c.Cluster.Topology(c.Ctx); err != nil {
+		return nil, err
+	}
+	p.SkipExisting(request, func(name string) bool {
+		return d.exists(name) && origins[name].SourceCluster != p.Mirror.Source.Backup.ClusterID()
+	})
+	d.SkippedTopics = p.Skipped
+	d.later = laterPoints(c, place, catalog, d)
 	if slices.ContainsFunc(running, func(m mirrorstate.Status) bool { return m.Name == d.Mirror }) {
 		d.Earlier = interrupted
 		d.note("This command was interrupted before, and goes on with mirror %s.", d.Mirror)
@@ -213,6 +231,11 @@ func planRestore(c *command.Call, place *backups.Place) (*restoration, error) {
 			other = "the nearest complete one is --at " + n.String()
 		}
 		d.problem("the restore point is incomplete, which --allow-incomplete accepts; %s", other)
+	}
+	if p.Splits && d.Earlier == noEarlierRun && !c.Bool("allow-inconsistent") {
+		d.problem("%s", catalog.SplitProblem(point))
+	} else if p.Splits {
+		d.note("%s", catalog.Inconsistency(point))
 	}
 	for _, step := range []func(*command.Call, *restoration) error{readDestination, planTopics, planConfigs, planACLs, planQuotas, planGroups, planCoordinators} {
 		if err := step(c, d); err != nil {
@@ -243,10 +266,7 @@ func earlierRestores(c *command.Call, r backups.Request) ([]mirrorstate.Status, 
 }
 
 // readDestination also limits a plan that creates no topics to those that exist.
-func readDestination(c *command.Call, d *restoration) (err error) {
-	if d.here, err = c.Cluster.Topology(c.Ctx); err != nil {
-		return err
-	}
+func readDestination(c *command.Call, d *restoration) error {
 	if d.defaults = topicDefaults(c, d.here.Brokers); d.request.Wants(backups.Topics) {
 		return nil
 	}
@@ -356,6 +376,11 @@ func checkRestore(c *command.Call, d *restoration, place *backups.Place, mirrore
 		} else {
 			d.problem("topic %s cannot be created: %s; restore it under another name with --as or --suffix, or delete the one that is here; "+
 				"--only restores configs, groups, ACLs or quotas alone", t.Name, t.Reason)
+		}
+	}
+	if len(r.Conflicts) == 0 && d.Earlier == noEarlierRun {
+		if err := d.checkReaders(c, r.Policy); err != nil {
+			return err
 		}
 	}
 	if err == nil || len(r.Conflicts) > 0 {

@@ -27,7 +27,8 @@ import (
 func backupRestore() *cli.Command {
 	return onPlace(command.Spec{
 		Name: "restore", Usage: "restore a cluster or some topics as they were at a restore point", Alters: true, Risky: true,
-		Help: `Shows its plan, and then creates the topics with their original offsets, configs and group offsets. Without --topic, --match and --suffix it also creates the ACLs and quotas. It overwrites nothing. With --topic and without --at it takes the newest point that has the topic, even if that was deleted since. --match selects among the topics of the point. A new name gets the ACLs of the old one, and is refused if its own would still allow more.
+		Help: `Shows its plan, and then creates the topics with their original offsets, configs and group offsets. Without --topic, --match and --suffix it also creates the ACLs and quotas. It overwrites nothing. With --topic and without --at it takes the newest point that has the topic, even if that was deleted since. --match selects among the topics of the point. A new name gets the ACLs of the old one. Without --topic and --match it skips the existing topics whose names begin with __.
+It stops before any change if a principal could read a topic and could not read the original, or if the point is not consistent and a selected topic has transactions.
 
 --only restores some parts alone. Without topics, it replaces the configs and group offsets of existing topics. It also replaces quotas, and adds the missing ACLs of the selected topics and groups.
 
@@ -35,7 +36,7 @@ The brokers read the store themselves, through a mirror that the command promote
 
 It waits for groups that have members, unless it makes a copy beside the topic that they read. At the end it compares offsets, configs, ACLs and users with the point. Exits with 1 if the plan has a problem or a group would skip or repeat records, and with 6 if the account may not read the offsets.
 
-Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirror, topics (` + backupTopicFields + `, restored_as, source_replication_factor), groups, skipped_groups, acls, quotas, faults, notes, problems, warnings, aborted_transactions, unchecked_groups, retention_commands, replica_commands, changes (kind, name, action, what, from, to, done, error), revoked_acls (as in acl list), ` + differences.Fields + `. ` + pointFields + `
+Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirror, topics (` + backupTopicFields + `, restored_as, source_replication_factor), skipped_topics, groups, skipped_groups, acls, quotas, faults, notes, problems, warnings, aborted_transactions, unchecked_groups, retention_commands, replica_commands, changes (kind, name, action, what, from, to, done, error), revoked_acls (as in acl list), ` + differences.Fields + `. ` + pointFields + `
 
     barnabas backup restore s3://backups/east --dry-run
     barnabas backup restore s3://backups/east --at 20m --topic orders --as orders-before
@@ -49,6 +50,7 @@ Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirro
 			input.RateFlag("let each broker read at most `RATE`, such as 50MB/s", "rate-limit"),
 			&cli.BoolFlag{Name: "keep-retention", Usage: "leave retention on, which deletes the records that are older than it"},
 			&cli.BoolFlag{Name: "allow-incomplete", Usage: "accept a restore point with faults"},
+			&cli.BoolFlag{Name: "allow-inconsistent", Usage: "accept a restore point that may have a part of a transaction"},
 		),
 	}, func(c *command.Call, place *backups.Place) (output.Document, error) {
 		d, err := planRestore(c, place)
@@ -118,6 +120,7 @@ func (d *restoration) Show(w io.Writer) {
 	} else if len(d.SkippedGroups) > 0 {
 		output.SafeLine(w, "These groups have members, and got no offsets for the new names: %s. They can go on reading the original topics.", output.FirstFew(d.SkippedGroups))
 	}
+	d.showSkipped(w)
 	d.showRevoked(w)
 	if d.request.Wants(backups.Topics) || len(d.Differences) > 0 { // otherwise only some parts were compared
 		differences.Show(w, d.connection, "the restore point", d.Differences)

@@ -26,17 +26,12 @@ func readMirrorFile(path string) (*mirrorstate.Definition, error) {
 	d := &mirrorstate.Definition{}
 	err := yamlfile.Read(path, "a mirror's file", func(root *yaml.Node, dir string) error {
 		return yamlfile.Mapping(root, yamlfile.Keys{
-			"name":   yamlfile.Checked(&d.Name, mirrorstate.ValidateName),
-			"source": func(n *yaml.Node) error { return readMirrorSource(n, dir, &d.Source) },
-			"topics": func(n *yaml.Node) error { return readSelection(n, &d.Topics, CheckTopicPattern) },
-			"groups": func(n *yaml.Node) error { return readSelection(n, &d.Groups, CheckPattern) },
-			"acls": yamlfile.Checked(new(string), func(text string) error {
-				text = strings.ToLower(text)
-				if d.ACLs = slices.Contains([]string{"true", "yes", "on"}, text); !d.ACLs && !slices.Contains([]string{"false", "no", "off"}, text) {
-					return fmt.Errorf("%.80q is neither true nor false", text)
-				}
-				return nil
-			}),
+			"name":               yamlfile.Checked(&d.Name, mirrorstate.ValidateName),
+			"source":             func(n *yaml.Node) error { return readMirrorSource(n, dir, &d.Source) },
+			"topics":             func(n *yaml.Node) error { return readSelection(n, &d.Topics, CheckTopicPattern) },
+			"groups":             func(n *yaml.Node) error { return readSelection(n, &d.Groups, CheckPattern) },
+			"acls":               readBool(&d.ACLs),
+			"allow-wider-access": readBool(&d.AllowWiderAccess),
 			"rate-limit": yamlfile.Checked(new(string), func(text string) (err error) {
 				if d.Rate, err = units.Rate(text); err == nil && d.Rate <= 0 {
 					err = errors.New("it must be positive; leave it out for no limit")
@@ -62,6 +57,17 @@ func readMirrorFile(path string) (*mirrorstate.Definition, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return d, nil
+}
+
+func readBool(to *bool) func(*yaml.Node) error {
+	return yamlfile.Checked(new(string), func(text string) error {
+		text = strings.ToLower(text)
+		*to = slices.Contains([]string{"true", "yes", "on"}, text)
+		if !*to && !slices.Contains([]string{"false", "no", "off"}, text) {
+			return fmt.Errorf("%.80q is neither true nor false", text)
+		}
+		return nil
+	})
 }
 
 // readSelection reads include and exclude, or the value of include alone.

@@ -32,7 +32,7 @@ func mirrorPromote() *cli.Command {
 	return command.Spec{
 		Name: "promote", Usage: "make mirrored topics writable once nothing is missing", Arguments: "MIRROR", MinArgs: 1, MaxArgs: 1,
 		Alters: true, Risky: true, Timeout: mirrorTimeout,
-		Help: `For a planned move. Stop the producers and the consumers at the source first. It waits until the source's end offsets and group offsets have not changed for --quiet-time, no transaction is open, no selected group has members there, and all selected topics, their records and group offsets are copied. It also waits for a group whose members here keep it from getting its offsets. Then the topics become writable, and it lists how their offsets, group offsets, configs, ACLs and users differ from the source's. Missing ACLs and users do not change the exit code. --topic includes the dead-letter topics of a topic's queues. A topic that the source has deleted is taken as it is, unless --topic names it. It prints what it waits for, and may be interrupted and repeated. It needs Alter on the cluster.
+		Help: `For a planned move. Stop the producers and the consumers at the source first. It waits until the source's end offsets and group offsets have not changed for --quiet-time, no transaction is open, no selected group has members there, and all selected topics, their records and group offsets are copied. It also waits for a group whose members here keep it from getting its offsets. It refuses a compacted copy that may have missed tombstones. Then the topics become writable, their min.insync.replicas is raised towards the source's, and it lists how their offsets, group offsets, configs, ACLs and users differ from the source's. Missing ACLs and users do not change the exit code. --topic includes the dead-letter topics of a topic's queues. A topic that the source has deleted is taken as it is, unless --topic names it. It prints what it waits for, and may be interrupted and repeated. It needs Alter on the cluster.
 
 Exits with 1 at the timeout, at once if waiting would not help, if a group would skip or repeat records, or if the source has records that the copy lacks, as from a producer that wrote at the last moment or a shorter retention here. Exits with 6 if that is unknown, as for a topic that was failed over before. --dry-run checks once, without the quiet time, and exits with 5 if it would have to wait.
 
@@ -41,6 +41,7 @@ Exits with 1 at the timeout, at once if waiting would not help, if a group would
     barnabas mirror promote east --dry-run
     barnabas mirror promote east --topic orders --timeout 30m`,
 		Flags: []cli.Flag{promotedTopicsFlag(), input.MatchFlag(),
+			&cli.BoolFlag{Name: "accept-missed-tombstones", Usage: "also promote a compacted copy that may have keys which the source has deleted"},
 			&cli.DurationFlag{Name: "quiet-time", Value: 5 * time.Second, Usage: "the `DURATION` for which the source must have had no writes"}},
 		Run: func(c *command.Call) (output.Document, error) {
 			quiet := c.Duration("quiet-time")
@@ -52,7 +53,8 @@ Exits with 1 at the timeout, at once if waiting would not help, if a group would
 			if err := c.Confirm("promoting the topics of mirror "+c.Args().First(), c.Args().First()); err != nil {
 				return nil, err
 			}
-			d, err := promote(c, mirrorstate.Command{Verb: mirrorstate.Promote, QuietMs: quiet.Milliseconds(), DryRun: c.Bool("dry-run")})
+			d, err := promote(c, mirrorstate.Command{Verb: mirrorstate.Promote, QuietMs: quiet.Milliseconds(), DryRun: c.Bool("dry-run"),
+				AcceptMissedTombstones: c.Bool("accept-missed-tombstones")})
 			if d == nil {
 				return nil, err
 			} else if err == nil {
@@ -67,7 +69,7 @@ func mirrorFailover() *cli.Command {
 	return command.Spec{
 		Name: "failover", Usage: "make mirrored topics writable at once, without the source", Arguments: "MIRROR", MinArgs: 1, MaxArgs: 1,
 		Alters: true, Risky: true, Timeout: mirrorTimeout,
-		Help: `For a source that is lost. Records that were not copied are missing here, and transactions that are open in the copy are aborted. It reports for each partition where the copy ends, the source's last known end, and the aborted transactions. If the source responds, it compares the two as promote does. Otherwise it lists the users and ACLs that were last known to be missing. For a test, use drill instead. It may be interrupted and repeated, and then prints the same report. It needs Alter on the cluster.
+		Help: `For a source that is lost. Records that were not copied are missing here, and transactions that are open in the copy are aborted, so a transaction may be committed in only some of its partitions. At its end it raises min.insync.replicas towards the source's. It reports for each partition where the copy ends, the source's last known end, and the aborted transactions. If the source responds, it compares the two as promote does. Otherwise it lists the users and ACLs that were last known to be missing. For a test, use drill instead. It may be interrupted and repeated, and then prints the same report. It needs Alter on the cluster.
 
 Exits with 1 at the timeout, as while a partition has no leader; the other partitions are writable then. Missing records and other differences do not change the exit code.
 
@@ -220,6 +222,7 @@ func (d *promotion) Show(w io.Writer) {
 	differences.Show(w, d.connection, "the source", d.Differences)
 	if d.verb == mirrorstate.Failover {
 		fmt.Fprintln(w, "SOURCE-END is the last known end. What the source has accepted since is missing too.")
+		fmt.Fprintln(w, "Partitions are copied independently, so a transaction may be committed in one partition, and aborted or missing in another.")
 	}
 	if d.Done {
 		fmt.Fprintf(w, "Writable: %s.\n", phrase.Count(len(d.Topics), "topic"))

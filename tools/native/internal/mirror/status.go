@@ -114,6 +114,12 @@ func showMirrorHead(w io.Writer, m documents.Mirror) {
 	for _, t := range m.Conflicts {
 		output.SafeLine(w, "Topic %s is not copied: %s", t.Name, t.Reason)
 	}
+	if len(m.Omitted) > 0 {
+		output.SafeLine(w, "Topics that begin with __ are copied only by their exact names. Not copied: %s", strings.Join(m.Omitted, ", "))
+	}
+	for _, t := range m.Opened {
+		output.SafeLine(w, "Topic %s is more open than its source: %s", t.Name, t.Reason)
+	}
 	for _, g := range m.SkippedGroups {
 		output.SafeLine(w, "Group %s is not synced: %s", g.Name, g.Reason)
 	}
@@ -137,7 +143,7 @@ func mirrorStatus() *cli.Command {
 
 Exits with 5 if a partition has stopped or has a gap, or a mirror cannot be read, and otherwise with 6 if a lag is unknown, as during a pause.
 
-Fields of a mirror: name, state (active, paused, finished or unreadable), error, source, source_cluster_id, topic_patterns and group_patterns (include, exclude), acls, max_bytes_per_second, ` + MirrorLagFields + `, last_sync, sync_errors, synced_groups, skipped_groups and conflicts (name, reason), missing (as the differences of promote; null if unknown), topics.
+Fields of a mirror: name, state (active, paused, finished or unreadable), error, source, source_cluster_id, topic_patterns and group_patterns (include, exclude), acls, max_bytes_per_second, ` + MirrorLagFields + `, last_sync, sync_errors, synced_groups, skipped_groups, conflicts and opened_topics (name, reason), omitted_topics, missing (as the differences of promote; null if unknown), topics.
 ` + mirrorTopicFields + `
 
     barnabas mirror status east --watch

@@ -14,30 +14,12 @@ import (
 
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/comparison"
 	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
-	"barnabas/tools/native/internal/output"
 )
 
 func WiderAccessFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "allow-wider-access", Usage: "accept a new name whose ACLs let a principal do more than those of the old name"}
-}
-
-// ACLsForName returns the ACLs that give a new name the entries of the old one. It fails if the new name
-// would still allow more.
-func ACLsForName(c *command.Call, here comparison.Access, before []acl.Entry, old, name string) (copies []acl.Binding, _ error) {
-	after := acl.TopicEntries(here.ACLs, name)
-	if !c.Bool("no-acls") {
-		copies, after = acl.Copies(name, before, after), slices.Concat(after, before)
-	}
-	// Brokers hide the value of allow.everyone.if.no.acl.found, so the worse one is assumed.
-	policy := acl.Policy{AllowUnlisted: *cmp.Or(here.AllowUnlisted, new(len(after) == 0))}
-	gains, err := acl.Gains(policy, before, after)
-	if len(gains) > 0 && !c.Bool("allow-wider-access") {
-		err = fmt.Errorf("the name %s would allow more than the ACLs of %s do, to %s; choose another name, or use --allow-wider-access", name, old, output.FirstFew(gains))
-	}
-	return copies, err
+	return &cli.BoolFlag{Name: "allow-wider-access", Usage: "accept that a principal may read records which it could not read in the original topic"}
 }
 
 // aclPatience outlasts the session of a broker that has just died.

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
-	"barnabas/internal/protocol/comparison"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/commandtest"
 	"barnabas/tools/native/internal/output"
@@ -200,17 +199,4 @@ func TestCopiedACLsAreCreatedInPortionsAndNoAllowFollowsAFailedDeny(t *testing.T
 	runStep(t, c, func(call *command.Call) error { return RemoveExactly(call, []acl.Binding{writes}) }).Must(0)
 	assert.Equal(t, []string{"topic:orders literal user:alice * allow read"}, storedACLs(t, c))
 	runStep(t, c, func(call *command.Call) error { return checkEnforced(call, 1, many) }).Must(command.Failed)
-}
-
-func TestANewNameMayNotAllowMoreThanTheOldOne(t *testing.T) {
-	t.Parallel()
-	c := program.StartSecured(t, nil)
-	runStep(t, c, func(call *command.Call) error {
-		here := comparison.Access{ACLs: []acl.Binding{writes}}
-		_, err := ACLsForName(call, here, []acl.Entry{reads.Entry}, "old", "orders")
-		assert.ErrorContains(t, err, "would allow more")
-		copies, err := ACLsForName(call, here, []acl.Entry{reads.Entry, writes.Entry}, "old", "orders")
-		assert.Equal(t, []acl.Binding{reads}, copies)
-		return err
-	}).Must(0)
 }

@@ -164,7 +164,7 @@ func TestANewNameGetsTheACLsOfTheOldOneAndNoMore(t *testing.T) {
 	}
 	c.Must(0, "topic delete orders --yes")
 
-	assert.Contains(t, c.Must(command.Failed, "topic undelete orders --as open").Stderr, "would allow more than the ACLs of orders")
+	assert.Contains(t, c.Must(command.Failed, "topic undelete orders --as open").Stderr, "User:bob could read open, and could not read orders")
 	assert.Len(t, c.Must(0, "topic undelete orders --as open --allow-wider-access --dry-run -o json").Changes(), 2)
 	assert.Len(t, c.Must(0, "topic undelete orders --as copy --no-acls --allow-wider-access --dry-run -o json").Changes(), 1)
 	refusal := c.Fail(commandtest.Requests{API: "CreateACLs"}, "INVALID_REQUEST")
@@ -201,4 +201,32 @@ func TestAPreviewIsIncompleteIfGroupsCannotBeListed(t *testing.T) {
 	c.Fail(commandtest.Requests{API: "ListGroups"}, "CLUSTER_AUTHORIZATION_FAILED")
 
 	assert.Regexp(t, "consumer groups unknown .* The list of groups is incomplete", c.Must(command.Incomplete, "topic delete orders --dry-run").Text())
+}
+
+func TestAnUndeleteGoesByTheACLsAtTheDeletion(t *testing.T) {
+	t.Parallel()
+	c := program.StartSecured(t, keeping)
+	withRecords(c, "orders")
+	reads := func(topic string) *kadm.ACLBuilder {
+		return kadm.NewACLs().Topics(topic).Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+	}
+	denial := reads("orders").Deny("User:intern").DenyHosts("*")
+	for _, acls := range []*kadm.ACLBuilder{reads("*").Allow("User:intern"), denial} {
+		_, err := c.Admin().CreateACLs(c.Context(), acls)
+		require.NoError(t, err)
+	}
+	c.Must(0, "topic delete orders --yes")
+	_, err := c.Admin().DeleteACLs(c.Context(), denial)
+	require.NoError(t, err)
+	_, err = c.Admin().CreateACLs(c.Context(), reads("orders").Allow("User:admin"))
+	require.NoError(t, err)
+
+	for _, line := range []string{"topic undelete orders", "topic undelete orders --as copy"} {
+		assert.Regexp(t, "User:intern could read .*--restore-acls.*--allow-wider-access", c.Must(command.Failed, line).Stderr)
+	}
+	hidden := c.Fail(commandtest.Requests{API: "DescribeACLs"}, "CLUSTER_AUTHORIZATION_FAILED")
+	assert.Contains(t, c.Must(command.Failed, "topic undelete orders").Stderr, "a principal could read orders")
+	hidden.Remove()
+	assert.Empty(t, c.Topics())
+	assert.Contains(t, c.Must(0, "topic undelete orders --restore-acls").Stdout, "deny read to User:intern")
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/base/phrase"
@@ -152,7 +153,8 @@ func (d *undeletedTopic) Show(w io.Writer) {
 func topicUndelete() *cli.Command {
 	return command.Spec{
 		Name: "undelete", Usage: "bring a deleted topic back", Arguments: "TOPIC", MinArgs: 1, MaxArgs: 1, Alters: true, Timeout: 10 * time.Minute,
-		Help: `Brings back a deleted topic with its records, their offsets, its configs and its groups' offsets, or cancels a deletion that waits for a broker. Topics are kept for barnabas.deleted.topic.retention.ms. It needs Delete on the old name and Create on the new one, and with --as also Read on the old one. A new name gets the ACLs of the old one, which needs Alter on the cluster, and is refused if its ACLs would still allow more.
+		Help: `Brings back a deleted topic with its records, their offsets, its configs and its groups' offsets, or cancels a deletion that waits for a broker. Topics are kept for barnabas.deleted.topic.retention.ms. It needs Delete on the old name and Create on the new one, and with --as also Read on the old one. A new name gets the ACLs of the old one, which needs Alter on the cluster.
+It is refused if a principal could read the topic, and could not at its deletion. --restore-acls then creates the ACLs of that time, and --allow-wider-access accepts the difference.
 
 It is refused if a partition may lack committed records, or if a transaction was open and its outcome is not known; the topic then stays kept. If something was not restored, it says what and exits with 6. It ends by comparing the topic with what was kept, and exits with 1 if a group would skip or repeat records. An interrupted command may be repeated.
 
@@ -164,6 +166,7 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 			&cli.StringFlag{Name: "as", Usage: "give the topic this `NAME`, as when its own is taken again"},
 			topicIDFlag(), security.WiderAccessFlag(),
 			&cli.BoolFlag{Name: "no-acls", Usage: "do not copy the old name's ACLs to the new one"},
+			&cli.BoolFlag{Name: "restore-acls", Usage: "create the ACLs that the topic had at its deletion"},
 			&cli.BoolFlag{Name: "accept-loss", Usage: "also if partitions may lack records; one without a log starts empty"},
 			&cli.StringFlag{Name: "open-transactions", Usage: "end the transactions of unknown outcome with `OUTCOME`: abort or commit"},
 		},
@@ -175,6 +178,9 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 			}
 			if err := request.Check(); err != nil {
 				return nil, command.UsageErrorf("%v", err)
+			}
+			if c.Bool("restore-acls") && c.Bool("no-acls") {
+				return nil, command.UsageErrorf("--restore-acls cannot be combined with --no-acls")
 			}
 			kept, err := keptOf(c)
 			if err != nil {
@@ -196,31 +202,66 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 	}.Build()
 }
 
-// aclsForUndelete returns the ACLs that a new name lacks. If this account may not read them, the
-// controller's broker still refuses a name that allows more.
+// aclsForUndelete returns the ACLs to create, and fails if the topic would still get new readers. If this
+// account may not read the ACLs, the controller's broker checks that alone.
 func aclsForUndelete(c *command.Call, request undelete.Command) ([]acl.Binding, error) {
-	if request.Name() == request.Topic {
-		return nil, nil
-	}
+	renames, restores := request.Name() != request.Topic, c.Bool("restore-acls")
 	// The ACLs of an existing topic must not change. A dry run reports it in its document.
 	names, err := c.TopicNames()
-	if taken := slices.Contains(names, request.Name()); err != nil || taken && c.Bool("dry-run") {
+	if taken := slices.Contains(names, request.Name()); err != nil || taken && (c.Bool("dry-run") || !renames && !restores) {
 		return nil, err
 	} else if taken {
 		return nil, fmt.Errorf("topic %s exists; choose another name with --as", request.Name())
 	}
 	here := differences.ReadAccess(c)
-	if errors.Is(here.Err, kerr.ClusterAuthorizationFailed) {
+	denied := errors.Is(here.Err, kerr.ClusterAuthorizationFailed)
+	switch {
+	case here.NoAuthorizer, here.Err != nil && !renames && !restores:
+		return nil, nil
+	case denied && !restores:
 		c.Note("Warning: the ACLs of %s are not copied, since this account may not describe the cluster.", request.Topic)
 		return nil, nil
-	} else if here.Err != nil {
+	case here.Err != nil:
 		return nil, here.Err
 	}
-	return security.ACLsForName(c, here, acl.TopicEntries(here.ACLs, request.Topic), request.Topic, request.Name())
+	kept, err := c.Cluster.UndeleteCommand(c.Ctx, undelete.Command{Verb: undelete.List, TopicID: request.TopicID}, nil)
+	if err != nil {
+		return nil, err
+	}
+	here = here.WithPolicy(kept.Policy)
+	original, copied := here.OfTopic(request.Topic), here.OfTopic(request.Name())
+	ofOldName := original.Entries
+	if len(kept.Topics) > 0 && kept.Topics[0].ACLs != nil {
+		original.Entries = kept.Topics[0].ACLs
+	} else if restores {
+		return nil, fmt.Errorf("the ACLs that %s had at its deletion were not recorded; create them with 'barnabas acl add'", request.Topic)
+	}
+	var wanted []acl.Entry
+	if renames && !c.Bool("no-acls") {
+		// A later ALLOW may be meant for another topic that has taken the name.
+		wanted = slices.DeleteFunc(slices.Clone(ofOldName), func(e acl.Entry) bool {
+			return e.Permission == kmsg.ACLPermissionTypeAllow && !slices.Contains(original.Entries, e)
+		})
+	}
+	if restores {
+		wanted = append(wanted, original.Entries...)
+	}
+	copies := acl.Copies(request.Name(), wanted, copied.Entries)
+	copied.Entries = append(copied.Entries, wanted...)
+	readers, err := acl.NewReaders(original, copied, here.SuperUsers)
+	if len(readers) > 0 && !request.WiderAccess {
+		remedy := "--restore-acls creates the ACLs of that time"
+		if restores || len(acl.Copies(request.Name(), original.Entries, copied.Entries)) == 0 {
+			remedy = "--as chooses another name"
+		}
+		err = fmt.Errorf("%s could read %s, and could not read %s at its deletion; %s, and --allow-wider-access accepts the difference",
+			acl.DescribeReaders(readers), request.Name(), request.Topic, remedy)
+	}
+	return copies, err
 }
 
 func undeleteTopic(c *command.Call, request undelete.Command, acls []acl.Binding) (output.Document, error) {
-	if err := security.EnforceACLs(c, acls); errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	if err := security.EnforceACLs(c, acls); errors.Is(err, kerr.ClusterAuthorizationFailed) && !c.Bool("restore-acls") {
 		c.Note("Warning: the ACLs of %s are not copied, since this account may not alter the cluster.", request.Topic)
 		acls = nil
 	} else if err != nil {
