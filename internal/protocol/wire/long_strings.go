@@ -1,9 +1,6 @@
 package wire
 
 import (
-	"bytes"
-	"crypto/rand"
-	"encoding/binary"
 	"fmt"
 	"math"
 	"reflect"
@@ -41,8 +38,9 @@ func ShortMessage(message *string) *string {
 }
 
 // appendWithLongStrings appends the body of a response that kmsg has refused. Error messages are
-// shortened. A flexible version sends other long strings whole. In an older version, the resource
-// that has one gets an error instead. The result is nil if none of this is possible.
+// shortened, and a resource with another long string gets an error instead. That holds for flexible
+// versions too, because Java's clients refuse a long string in every version. The result is nil if the
+// response has no field for that error.
 func appendWithLongStrings(dst []byte, resp kmsg.Response) []byte {
 	original := reflect.ValueOf(resp)
 	if original.Kind() != reflect.Pointer {
@@ -50,41 +48,22 @@ func appendWithLongStrings(dst []byte, resp kmsg.Response) []byte {
 	}
 	copied := reflect.New(original.Type().Elem())
 	copied.Elem().Set(original.Elem())
-	r := stringRewriter{flexible: resp.IsFlexible()}
-	if r.rewrite(copied.Elem()) > 0 {
+	if removeLongStrings(copied.Elem()) > 0 {
 		return nil
 	}
-	encoded := copied.Interface().(kmsg.Response).AppendTo(dst)
-	if encoded == nil {
-		return nil
-	}
-	encoded = r.restore(encoded, len(dst))
-	// A tagged field begins with its size, which is wrong if a string in that field was restored.
-	decoded := kmsg.ResponseForKey(resp.Key())
-	decoded.SetVersion(resp.GetVersion())
-	if decoded.ReadFrom(encoded[len(dst):]) != nil {
-		return nil
-	}
-	return encoded
+	return copied.Interface().(kmsg.Response).AppendTo(dst)
 }
 
-// stringRewriter removes the long strings from a copy of a response. It copies each slice and
-// pointer before it changes the target, which the handler may share with other responses.
-type stringRewriter struct {
-	flexible bool
-	hidden   []hiddenString
-}
-
-// hiddenString is a long string, and the random text that kmsg encodes in its place.
-type hiddenString struct{ placeholder, text string }
-
-// rewrite returns the length of a string in v that still does not fit, or 0.
-func (r *stringRewriter) rewrite(v reflect.Value) (tooLong int) {
+// removeLongStrings returns the length of a string in v that still does not fit, or 0. It copies each
+// slice and pointer before it changes the target, which the handler may share with other responses.
+func removeLongStrings(v reflect.Value) (tooLong int) {
 	switch v.Kind() {
 	case reflect.String:
-		return r.rewriteString(v)
+		if v.Len() > maxStringBytes {
+			return v.Len()
+		}
 	case reflect.Struct:
-		return r.rewriteStruct(v)
+		return removeFromStruct(v)
 	case reflect.Pointer:
 		if v.IsNil() {
 			return 0
@@ -92,33 +71,20 @@ func (r *stringRewriter) rewrite(v reflect.Value) (tooLong int) {
 		target := reflect.New(v.Type().Elem())
 		target.Elem().Set(v.Elem())
 		v.Set(target)
-		return r.rewrite(target.Elem())
+		return removeLongStrings(target.Elem())
 	case reflect.Slice:
 		if kind := v.Type().Elem().Kind(); v.Len() == 0 || kind != reflect.Struct && kind != reflect.String {
 			return 0
 		}
 		v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
 		for i := range v.Len() {
-			tooLong = max(tooLong, r.rewrite(v.Index(i)))
+			tooLong = max(tooLong, removeLongStrings(v.Index(i)))
 		}
 	}
 	return tooLong
 }
 
-func (r *stringRewriter) rewriteString(v reflect.Value) (tooLong int) {
-	switch {
-	case v.Len() <= maxStringBytes:
-		return 0
-	case !r.flexible:
-		return v.Len()
-	}
-	hidden := hiddenString{placeholder: rand.Text(), text: v.String()}
-	r.hidden = append(r.hidden, hidden)
-	v.SetString(hidden.placeholder)
-	return 0
-}
-
-func (r *stringRewriter) rewriteStruct(v reflect.Value) (tooLong int) {
+func removeFromStruct(v reflect.Value) (tooLong int) {
 	for i := range v.NumField() {
 		field := v.Field(i)
 		if !field.CanSet() {
@@ -129,7 +95,7 @@ func (r *stringRewriter) rewriteStruct(v reflect.Value) (tooLong int) {
 			field.Set(reflect.ValueOf(ShortMessage(message)))
 			continue
 		}
-		tooLong = max(tooLong, r.rewrite(field))
+		tooLong = max(tooLong, removeLongStrings(field))
 	}
 	if tooLong > 0 && v.FieldByName("ErrorCode").IsValid() && v.FieldByName("ErrorMessage").IsValid() {
 		failResource(v, tooLong)
@@ -148,29 +114,7 @@ func failResource(resource reflect.Value, tooLong int) {
 			field.SetZero()
 		}
 	}
-	message := fmt.Sprintf("The response has a string of %d bytes, but this version of the request allows only %d.", tooLong, maxStringBytes)
+	message := fmt.Sprintf("The response has a string of %d bytes, but the protocol allows only %d.", tooLong, maxStringBytes)
 	resource.FieldByName("ErrorCode").SetInt(int64(kerr.UnknownServerError.Code))
 	resource.FieldByName("ErrorMessage").Set(reflect.ValueOf(&message))
-}
-
-// restore puts the hidden strings into the body that begins at start.
-func (r *stringRewriter) restore(encoded []byte, start int) []byte {
-	rest := bytes.Clone(encoded[start:])
-	encoded = encoded[:start]
-	for _, hidden := range r.hidden { // in the order of the fields, which is that of the encoding
-		before, after, found := bytes.Cut(rest, appendCompactString(nil, hidden.placeholder))
-		if !found { // this version lacks the field
-			continue
-		}
-		encoded = append(encoded, before...)
-		encoded = appendCompactString(encoded, hidden.text)
-		rest = after
-	}
-	return append(encoded, rest...)
-}
-
-// appendCompactString is like the function of kbin, but takes a string of any length.
-func appendCompactString(dst []byte, s string) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(s))+1)
-	return append(dst, s...)
 }

@@ -32,7 +32,7 @@ func asReceived(t *testing.T, version int16, resp kmsg.Response) kmsg.Response {
 	return got
 }
 
-func TestALongConfigFailsOnlyItsResourceAndOnlyInAnOldVersion(t *testing.T) {
+func TestALongConfigFailsOnlyItsResourceInEveryVersion(t *testing.T) {
 	resource := func(name, value string) kmsg.DescribeConfigsResponseResource {
 		synonyms := []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{{Name: "list", Value: new(value + "!")}}
 		return kmsg.DescribeConfigsResponseResource{ResourceName: name, Configs: []kmsg.DescribeConfigsResponseResourceConfig{
@@ -43,7 +43,7 @@ func TestALongConfigFailsOnlyItsResourceAndOnlyInAnOldVersion(t *testing.T) {
 		return []kmsg.DescribeConfigsResponseResource{resource("wide", tooLongText), resource("fits", tooLongText[2:])}
 	}
 	sent := &kmsg.DescribeConfigsResponse{Resources: resources()}
-	for version := range int16(4) {
+	for version := range int16(5) {
 		got := asReceived(t, version, sent).(*kmsg.DescribeConfigsResponse).Resources
 		assert.Equal(t, "wide", got[0].ResourceName)
 		assert.Equal(t, kerr.UnknownServerError.Code, got[0].ErrorCode)
@@ -52,7 +52,6 @@ func TestALongConfigFailsOnlyItsResourceAndOnlyInAnOldVersion(t *testing.T) {
 		assert.Zero(t, got[1].ErrorCode)
 		assert.Equal(t, tooLongText[2:], *got[1].Configs[0].Value)
 	}
-	assert.True(t, reflect.DeepEqual(resources(), asReceived(t, 4, sent).(*kmsg.DescribeConfigsResponse).Resources))
 	assert.True(t, reflect.DeepEqual(resources(), sent.Resources), "the handler's response is unchanged")
 }
 
@@ -94,7 +93,7 @@ func eachString(v reflect.Value, visit func(reflect.Value)) {
 	}
 }
 
-func TestNoLongStringGivesAnInvalidFrame(t *testing.T) {
+func TestNoLongStringIsSentOrGivesAnInvalidFrame(t *testing.T) {
 	for _, api := range apis.Table {
 		resp := kmsg.ResponseForKey(int16(api.Key))
 		var fields []reflect.Value
@@ -102,10 +101,8 @@ func TestNoLongStringGivesAnInvalidFrame(t *testing.T) {
 		for _, field := range fields {
 			field.SetString(tooLongText)
 			for version := range resp.MaxVersion() + 1 {
-				if asReceived(t, version, resp) == nil && resp.IsFlexible() {
-					// Only the strings in tagged fields cannot be sent.
-					assert.Contains(t, []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ApiVersions}, kmsg.Key(api.Key))
-				}
+				asReceived(t, version, resp)
+				assert.Less(t, len(AppendResponse(nil, Header{Key: resp.Key(), Version: version}, resp)), maxStringBytes)
 			}
 			field.SetString("")
 		}
