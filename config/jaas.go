@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"barnabas/config/textfile"
@@ -38,14 +39,22 @@ type Account struct {
 	ByToken        bool
 }
 
-// Login returns the credentials in the first login module of the mechanism that has a username.
+// Login returns the credentials for a mechanism. In Java each password module only adds its credentials
+// to the login, and any mechanism uses them. If several modules have a username, Java's choice depends
+// on hash codes; here the mechanism's own module takes precedence.
 func Login(modules []LoginModule, mechanism string) (a Account, found bool) {
-	for _, m := range modules {
-		if user, named := m.Options["username"]; named && m.Class == loginModuleOf(mechanism) {
-			return Account{User: user, Password: m.Options["password"], ByToken: strings.EqualFold(m.Options["tokenauth"], "true")}, true
+	for _, class := range []string{loginModuleOf(mechanism), PlainLoginModule, ScramLoginModule, digestLoginModule} {
+		for _, m := range modules {
+			if user, named := m.Options["username"]; named && m.Class == class {
+				return Account{User: user, Password: m.Options["password"], ByToken: mechanism != Plain && slices.ContainsFunc(modules, asksForToken)}, true
+			}
 		}
 	}
 	return Account{}, false
+}
+
+func asksForToken(m LoginModule) bool {
+	return m.Class == ScramLoginModule && strings.EqualFold(m.Options["tokenauth"], "true")
 }
 
 // JAASFile holds the login modules of a JAAS file by section name.
@@ -125,12 +134,14 @@ func ZooKeeperLogin(javaOptions string) (*Account, *Kerberos, error) {
 			ticket.Service = "zookeeper"
 		}
 		return nil, &ticket, nil
-	case digestLoginModule, PlainLoginModule:
+	case digestLoginModule, PlainLoginModule, ScramLoginModule:
 		// ZooKeeper's client accepts a username and password from any module
-		if m.Options["username"] == "" {
-			return nil, nil, fmt.Errorf("%s: section %s has no username", name, section)
+		for _, m := range file[section] {
+			if m.Options["username"] != "" {
+				return &Account{User: m.Options["username"], Password: m.Options["password"]}, nil, nil
+			}
 		}
-		return &Account{User: m.Options["username"], Password: m.Options["password"]}, nil, nil
+		return nil, nil, fmt.Errorf("%s: section %s has no username", name, section)
 	}
 	return nil, nil, fmt.Errorf("%s: section %s uses %s, but only %s and %s are supported for ZooKeeper; "+
 		"set -Dzookeeper.sasl.client=false to connect without SASL", name, section, m.Class, digestLoginModule, krb5LoginModule)

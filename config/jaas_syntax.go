@@ -76,12 +76,11 @@ func (s *jaasScanner) parseLoginModule(valueOf func(string) (string, error)) (Lo
 	if flag, _ := s.word(); !slices.Contains([]string{"REQUIRED", "REQUISITE", "SUFFICIENT", "OPTIONAL"}, strings.ToUpper(flag)) {
 		return LoginModule{}, s.errorf("expected required, requisite, sufficient or optional after the class")
 	}
-	const hint = "; put double quotes around a name or value that does not begin with a letter or contains punctuation"
 	m := LoginModule{Class: class, Options: map[string]string{}}
 	for !s.skip(';') {
 		name, named := s.word()
 		if !named && (s.inFile || s.kind == jaasEnd) {
-			return LoginModule{}, s.errorf("expected an option or the ; that ends the entry" + hint)
+			return LoginModule{}, s.optionError("expected an option or the ; that ends the entry")
 		}
 		if !named {
 			// Kafka accepts any token in place of the option's name, and the option then has no
@@ -89,12 +88,12 @@ func (s *jaasScanner) parseLoginModule(valueOf func(string) (string, error)) (Lo
 			s.next()
 		}
 		if !s.skip('=') {
-			return LoginModule{}, s.errorf("expected = after the name of an option" + hint)
+			return LoginModule{}, s.optionError("expected = after the name of an option")
 		}
 		line := s.line
 		text, ok := s.word()
 		if !ok {
-			return LoginModule{}, s.errorf("expected a value after =" + hint)
+			return LoginModule{}, s.optionError("expected a value after =")
 		}
 		value, err := valueOf(text)
 		if err != nil {
@@ -132,7 +131,26 @@ func newJAASScanner(text string, inFile bool) *jaasScanner {
 }
 
 func (s *jaasScanner) errorf(format string, args ...any) error {
-	return fmt.Errorf("JAAS: line %d: %s", s.line, fmt.Sprintf(format, args...))
+	return fmt.Errorf("JAAS: line %d: %s%s", s.line, fmt.Sprintf(format, args...), s.lineBreakHint())
+}
+
+// optionError is errorf for the options of a login module.
+func (s *jaasScanner) optionError(expected string) error {
+	if s.lineBreakHint() != "" {
+		return s.errorf("%s", expected)
+	}
+	return s.errorf("%s; put double quotes around a name or value that does not begin with a letter or contains punctuation", expected)
+}
+
+// lineBreakHint explains an unexpected token that comes from an entry of several lines, or returns "".
+func (s *jaasScanner) lineBreakHint() string {
+	switch {
+	case s.kind == '\\':
+		return "; remove the backslash, which continues a line only in a .properties file"
+	case s.kind == jaasEnd && !s.inFile:
+		return "; if the entry continues on the next line, end this line with a backslash, and remove any blank after that backslash"
+	}
+	return ""
 }
 
 // skip consumes the current token if it has the given kind, and reports whether it did.

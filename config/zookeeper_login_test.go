@@ -15,6 +15,7 @@ func TestZooKeeperLoginComesFromTheJAASFile(t *testing.T) {
 		KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b"; };
 		Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="kafka" password="a secret"; };
 		Other { org.apache.zookeeper.server.auth.DigestLoginModule required username="other" password="x"; };
+		Scram { org.apache.kafka.common.security.scram.ScramLoginModule required username="s" password="t"; };
 		Nameless { org.apache.zookeeper.server.auth.DigestLoginModule required password="x"; };
 		Foreign { org.example.LoginModule required; };
 		Keyless { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true; };
@@ -25,6 +26,7 @@ func TestZooKeeperLoginComesFromTheJAASFile(t *testing.T) {
 		named: {User: "kafka", Password: "a secret"},
 		named + " -Dzookeeper.sasl.clientconfig=Other":       {User: "other", Password: "x"},
 		named + " -Dzookeeper.sasl.clientconfig=KafkaServer": {User: "a", Password: "b"},
+		named + " -Dzookeeper.sasl.clientconfig=Scram":       {User: "s", Password: "t"},
 		named + " -Dzookeeper.sasl.clientconfig=Missing":     nil,
 		named + " -Dzookeeper.sasl.client=false":             nil,
 	} {

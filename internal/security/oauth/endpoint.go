@@ -67,6 +67,7 @@ func (e *tokenEndpoint) requestToken(ctx context.Context) (string, error) {
 	}
 	req.Header.Set("Authorization", e.credentials)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	req.Header.Set("Accept", "application/json")
 	req.Header.Set("Cache-Control", "no-cache")
 	status, body, err := e.client.do(req)
 	if err != nil {

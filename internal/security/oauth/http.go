@@ -66,7 +66,6 @@ func (c Config) tlsConfig(addr string) (*tls.Config, error) {
 }
 
 func (c *httpClient) do(req *http.Request) (status int, body []byte, err error) {
-	req.Header.Set("Accept", "application/json")
 	resp, err := c.client.Do(req)
 	if err != nil {
 		return 0, nil, err
@@ -79,12 +78,13 @@ func (c *httpClient) do(req *http.Request) (status int, body []byte, err error) 
 	return resp.StatusCode, body, err
 }
 
-// get returns the body of a URL.
+// get returns the JWKS at a URL. Like Java, it accepts any media type.
 func (c *httpClient) get(ctx context.Context, endpointURL string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, endpointURL, nil)
 	if err != nil {
 		return nil, err
 	}
+	req.Header.Set("Accept", "application/json, application/jwk-set+json, */*;q=0.2")
 	status, body, err := c.do(req)
 	if err == nil && status != http.StatusOK {
 		err = fmt.Errorf("HTTP status %d", status)

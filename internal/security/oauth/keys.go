@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rsa"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -54,27 +53,6 @@ func isOnCurve(curve elliptic.Curve) func(key any) bool {
 // keySet is a parsed JWKS (RFC 7517). It is immutable.
 type keySet []jose.JSONWebKey
 
-// parseKeys parses a JWKS. It skips keys that are invalid or of an unknown type.
-func parseKeys(text []byte) (keySet, error) {
-	var document struct {
-		Keys *[]json.RawMessage `json:"keys"`
-	}
-	if err := json.Unmarshal(text, &document); err != nil || document.Keys == nil {
-		return nil, errors.New("not a JWKS (RFC 7517)")
-	}
-	var set keySet
-	for _, raw := range *document.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil {
-			continue
-		}
-		if public := key.Public(); public.Valid() {
-			set = append(set, public)
-		}
-	}
-	return set, nil
-}
-
 // find returns the key for a signature. A non-empty id must equal the key's id. If several keys
 // match, those that name another algorithm are skipped.
 func (set keySet) find(algorithm jose.SignatureAlgorithm, id string) (any, bool) {
@@ -106,6 +84,7 @@ type Keys struct {
 	interval, firstBackoff, retryTime time.Duration
 	set                               atomic.Pointer[keySet]
 	refreshRequests                   chan struct{}
+	skipped                           []string // why the latest read has left keys out
 	log                               *logrus.Entry
 }
 
@@ -184,10 +163,14 @@ func (k *Keys) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	set, err := parseKeys(text)
+	set, skipped, err := parseKeys(text)
 	if err != nil {
 		return err
 	}
+	if len(skipped) > 0 && !slices.Equal(skipped, k.skipped) {
+		k.log.Warnf("The JWKS from %s has keys that cannot verify tokens: %s", k.endpointURL.Redacted(), textfile.List(skipped, "; "))
+	}
+	k.skipped = skipped
 	k.set.Store(&set)
 	return nil
 }

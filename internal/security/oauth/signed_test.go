@@ -16,7 +16,7 @@ import (
 // signedValidator returns a validator with the JWKS of some issuers.
 func signedValidator(t testing.TB, set map[string]string, ids ...string) *Signed {
 	t.Helper()
-	keys, err := parseKeys(jwksOf(t, ids...))
+	keys, _, err := parseKeys(jwksOf(t, ids...))
 	require.NoError(t, err)
 	held := &Keys{refreshRequests: make(chan struct{}, 1), set: atomic.Pointer[keySet]{}}
 	held.set.Store(&keys)
@@ -157,15 +157,17 @@ func TestKeysAreFoundByIDAndAlgorithm(t *testing.T) {
 func TestUnusableKeysAreSkipped(t *testing.T) {
 	private, err := json.Marshal(jose.JSONWebKey{Key: issuers()["p256"].key, KeyID: "p256"})
 	require.NoError(t, err)
-	set, err := parseKeys([]byte(`{"keys":[{"kty":"oct","kid":"s","k":"c2VjcmV0"},{"kty":"martian"},{"kty":"RSA"},5,null,` + string(private) + `]}`))
+	set, skipped, err := parseKeys([]byte(`{"keys":[{"kty":"oct","kid":"s","k":"c2VjcmV0"},{"kty":"martian"},{"kty":"RSA"},5,null,` + string(private) + `]}`))
 	require.NoError(t, err)
 	require.Len(t, set, 1)
+	require.Len(t, skipped, 5)
+	assert.Equal(t, `key 1 with id "s": it is a shared secret`, skipped[0])
 	assert.Equal(t, issuers()["p256"].key.Public(), set[0].Key, "what of it is private is not kept")
 	for _, text := range []string{"", "[]", "{}", `{"keys":5}`, "<html>"} {
-		_, err := parseKeys([]byte(text))
+		_, _, err := parseKeys([]byte(text))
 		assert.Error(t, err, text)
 	}
-	set, err = parseKeys([]byte(`{"keys":[]}`))
+	set, _, err = parseKeys([]byte(`{"keys":[]}`))
 	require.NoError(t, err)
 	assert.Empty(t, set)
 }
@@ -176,7 +178,7 @@ func FuzzSigned(f *testing.F) {
 	f.Add("..", []byte("{}"))
 	s := signedValidator(f, nil, "p256")
 	f.Fuzz(func(t *testing.T, token string, document []byte) {
-		_, _ = parseKeys(document)
+		_, _, _ = parseKeys(document)
 		if b, err := s.Validate(token, now); err == nil {
 			require.Equal(t, "alice", b.Subject, "a forged signature must not be accepted")
 		} else {

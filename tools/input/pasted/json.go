@@ -5,8 +5,69 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"unicode/utf8"
 )
+
+// objectStart matches the beginning of a JSON object, but not the braces of a shell or a log line.
+var objectStart = regexp.MustCompile(`\{\s*["“”„'}]`)
+
+// Plan returns the JSON of a plan that was copied from a page, or cut from a tool's output. Like Kafka,
+// it ignores text after the JSON. Unlike Kafka, it refuses a second object there, which may be the one that
+// was meant. Other invalid text is returned as it is.
+func Plan(text []byte) ([]byte, error) {
+	text = JSON(text)
+	if json.Valid(text) {
+		return text, nil
+	}
+	for _, candidate := range [][]byte{text, repairJSON(text)} {
+		end, _ := firstFault(candidate)
+		if !json.Valid(candidate[:end]) {
+			continue
+		}
+		if second := objectStart.FindIndex(candidate[end:]); second != nil {
+			return nil, fmt.Errorf("a second JSON object follows at line %d; keep only one", lineAt(candidate, end+second[0]))
+		}
+		return candidate[:end], nil
+	}
+	return text, textBeforeObject(text)
+}
+
+// textBeforeObject returns an error if the text has JSON objects on lines of their own, but does not
+// begin with JSON.
+func textBeforeObject(text []byte) error {
+	var objects []int // their lines
+	number := 0
+	for line := range bytes.Lines(text) {
+		number++
+		line = bytes.TrimSpace(line)
+		isObject := bytes.HasPrefix(line, []byte("{")) && json.Valid(line)
+		switch {
+		case len(objects) == 0 && !isObject && bytes.ContainsAny(line, "{["):
+			return nil
+		case isObject:
+			objects = append(objects, number)
+		}
+	}
+	switch len(objects) {
+	case 0:
+		return nil
+	case 1:
+		return fmt.Errorf("other text precedes the JSON object of line %d; remove that text", objects[0])
+	}
+	return fmt.Errorf("it has JSON objects at lines %d and %d between other text, like the whole output of --generate; "+
+		"keep only one of them, such as the line after \"Proposed partition reassignment configuration\"", objects[0], objects[1])
+}
+
+// firstFault returns the syntax error of a text with the index of its byte, or 0 and nil.
+func firstFault(text []byte) (at int, syntax *json.SyntaxError) {
+	if !errors.As(json.Unmarshal(text, new(struct{})), &syntax) {
+		return 0, nil
+	}
+	return int(max(syntax.Offset-1, 0)), syntax
+}
+
+func lineAt(text []byte, at int) int { return 1 + bytes.Count(text[:at], []byte("\n")) }
 
 // JSON returns text with plain quotes, spaces and minus signs, if it is valid JSON only with those.
 // The content of strings is kept. Any other text is returned as it is, so that errors have its places.
@@ -52,16 +113,17 @@ func repairJSON(text []byte) []byte {
 
 // JSONFault explains a text that JSON could not repair, or returns "" if pasting is not the cause.
 func JSONFault(text []byte) string {
-	if !bytes.ContainsFunc(text, isTypographic) {
-		return ""
-	}
-	var syntax *json.SyntaxError
 	repaired := repairJSON(text)
-	if !errors.As(json.Unmarshal(repaired, new(struct{})), &syntax) {
+	at, syntax := firstFault(repaired)
+	if syntax == nil {
 		return ""
 	}
 	// Repairs keep the lines. The first fault that remains is the one to name.
-	line := bytes.Count(repaired[:max(syntax.Offset-1, 0)], []byte("\n"))
+	line := lineAt(repaired, at) - 1
+	// encoding/json would name only the first byte of such a character.
+	if r, size := utf8.DecodeRune(repaired[at:]); size > 1 && !isTypographic(r) {
+		return fmt.Sprintf("invalid character %s at line %d; outside strings, JSON has only ASCII characters", Describe(r), line+1)
+	}
 	column, r, found := first(string(bytes.SplitN(text, []byte("\n"), line+2)[line]))
 	if !found && bytes.Equal(repaired, text) {
 		return ""

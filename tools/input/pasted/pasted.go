@@ -61,6 +61,8 @@ func InCurlyQuotes(text string) bool {
 // Describe names a character for an error message.
 func Describe(r rune) string {
 	switch k := kindOf(r); {
+	case k == plain && r >= '！' && r <= '～':
+		return fmt.Sprintf("%q (%U, a full-width %q)", r, r, r-'！'+'!')
 	case k == plain:
 		return fmt.Sprintf("%q (%U)", r, r)
 	case IsBlank(r):

@@ -42,8 +42,11 @@ func ParseJSON(data []byte) (JSONValue, error) {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return JSONValue{}, &AdminOperationError{"The input string is not a valid JSON: it is empty"}
 	}
-	data = pasted.JSON(data)
-	if err := textfile.CheckDepth(data); err != nil {
+	data, err := pasted.Plan(data)
+	if err == nil {
+		err = textfile.CheckDepth(data)
+	}
+	if err != nil {
 		return JSONValue{}, &AdminOperationError{"The input string is not a valid JSON: " + err.Error()}
 	}
 	if !json.Valid(data) {
@@ -66,10 +69,6 @@ func syntaxError(data []byte, err error) error {
 		return &AdminOperationError{"The input string is not a valid JSON: it ends too early"}
 	}
 	at := max(syntax.Offset-1, 0)
-	if json.Valid(data[:at]) {
-		return &AdminOperationError{fmt.Sprintf("The input string is not a valid JSON: "+
-			"more follows after its end at line %d, column %d", lineOf(data, at+1), columnOf(data, at+1))}
-	}
 	start := at
 	for start > 0 && wordByte(data[start-1]) {
 		start--

@@ -72,7 +72,7 @@ func TestMalformedReassignmentsAreRefusedByName(t *testing.T) {
 		{"empty", ``, "The input string is not a valid JSON: it is empty"},
 		{"cut off", `{"version":1,`, "The input string is not a valid JSON: it ends too early"},
 		{"a list", `[]`, "Expected a JSON object, but it is a list"},
-		{"more after it", `{} {}`, "The input string is not a valid JSON: more follows after its end at line 1, column 5"},
+		{"more after it", `{} {}`, "The input string is not a valid JSON: a second JSON object follows at line 1; keep only one"},
 		{"directories of unequal length", `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2],"log_dirs":["any"]}]}`, "Size of replicas list Buffer(1, 2) is different from size of log dirs list Buffer(any) for partition t-0"},
 		{"directory as number", `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1],"log_dirs":[5]}]}`, "Expected a text at partitions[0].log_dirs[0], but it is 5"},
 	} {

@@ -222,7 +222,10 @@ func solveJSON(_ *cluster.World, in url.Values) (plan.Assignment, error) {
 			Partition *int32 `json:"partition"`
 		}
 	}
-	text := pasted.JSON([]byte(strings.TrimPrefix(in.Get("json"), "\ufeff")))
+	text, err := pasted.Plan([]byte(strings.TrimPrefix(in.Get("json"), "\ufeff")))
+	if err != nil {
+		return nil, fmt.Errorf("the plan is not valid JSON: %w", err)
+	}
 	if err := json.Unmarshal(text, &file); err != nil {
 		if fault := pasted.JSONFault(text); fault != "" {
 			return nil, errors.New("the plan is not valid JSON: " + fault)
