@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -119,4 +120,14 @@ func TestTheApacheEnsembleKeepsItsDataOnItsClaim(t *testing.T) {
 	}
 	assert.NotContains(t, config, "Sasl")
 	assert.Subset(t, names(o), []string{"NetworkPolicy/barnabas-zookeeper", "PodDisruptionBudget/barnabas-zookeeper"})
+}
+
+func TestTheApacheEnsembleTakesTheJavaOptionsOfItsImage(t *testing.T) {
+	script := render(t, shipped("production")).container("barnabas-zookeeper").at("command", 2).text()
+	_, arguments, _ := strings.Cut(script, "exec java")
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", "echo"+arguments)
+	cmd.Env = []string{"JVMFLAGS=-Xmx2g -Djute.maxbuffer=4000000", "SERVER_JVMFLAGS=-Dzookeeper.snapCount=9"}
+	out, err := cmd.Output()
+	require.NoError(t, err)
+	assert.Contains(t, string(out), " -Dzookeeper.snapCount=9 -Xmx2g -Djute.maxbuffer=4000000 org.apache.zookeeper.server.quorum.QuorumPeerMain ")
 }

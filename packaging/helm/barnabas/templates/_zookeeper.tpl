@@ -43,6 +43,8 @@ command:
       {{- if .Values.zookeeper.existingSecret }}
       -Djava.security.auth.login.config=/etc/barnabas/zookeeper/jaas.conf \
       {{- end }}
+      {{- /* As zkServer.sh does. The last value of an option applies. */}}
+      $SERVER_JVMFLAGS $JVMFLAGS \
       org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/barnabas/config/zoo.cfg
 # A server reports its mode only while it is part of a quorum.
 readinessProbe:
