@@ -2,8 +2,9 @@ package fetcher
 
 import (
 	"context"
-	"math/rand/v2"
+	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -66,6 +67,7 @@ type Manager struct {
 		sync.Mutex
 		loops       map[fetcherKey]*loop
 		byPartition map[topicref.TopicPartition]fetcherAssignment
+		spread      *Spread
 		closed      bool
 	}
 }
@@ -96,6 +98,7 @@ func New(cfg Config) (*Manager, error) {
 	m := &Manager{cfg: cfg, versions: v, turns: newCatchUpTurns(runtime.GOMAXPROCS(0)), writers: newDirWriters(cfg.IOThreads)}
 	m.mu.loops = map[fetcherKey]*loop{}
 	m.mu.byPartition = map[topicref.TopicPartition]fetcherAssignment{}
+	m.mu.spread = NewSpread(cfg.NumFetchers)
 	return m, nil
 }
 
@@ -123,9 +126,12 @@ func (m *Manager) Resize(fetchers int) {
 		return
 	}
 	m.cfg.NumFetchers = fetchers
+	m.mu.spread = NewSpread(fetchers)
 	all := make([]partition.FetchFrom, 0, len(m.mu.byPartition))
-	for tp, f := range m.mu.byPartition {
-		if f.loop.key.number != int(fetcherNumber(tp, fetchers)) {
+	for _, tp := range slices.SortedFunc(maps.Keys(m.mu.byPartition), topicref.TopicPartition.Compare) {
+		f := m.mu.byPartition[tp]
+		number := m.mu.spread.Assign(tp, f.loop.key.leader)
+		if number != f.loop.key.number {
 			all = append(all, partition.FetchFrom{Partition: f.replica, TopicID: f.id, Leader: f.loop.key.leader, LeaderEpoch: f.leaderEpoch})
 		}
 	}
@@ -139,7 +145,7 @@ func (m *Manager) addLocked(from []partition.FetchFrom) {
 	perLoop := map[*loop][]partition.FetchFrom{}
 	var order []*loop
 	for _, f := range from {
-		k := fetcherKey{leader: f.Leader, number: int(fetcherNumber(f.Partition.TP(), m.cfg.NumFetchers))}
+		k := fetcherKey{leader: f.Leader, number: m.mu.spread.Assign(f.Partition.TP(), f.Leader)}
 		l := m.mu.loops[k]
 		if l == nil {
 			l = m.startLoop(k)
@@ -174,6 +180,7 @@ func (m *Manager) Remove(tps []topicref.TopicPartition) {
 		if l := m.mu.byPartition[tp].loop; l != nil {
 			perLoop[l] = append(perLoop[l], tp)
 			delete(m.mu.byPartition, tp)
+			m.mu.spread.Release(tp)
 		}
 	}
 	for l, gone := range perLoop {
@@ -191,21 +198,6 @@ func (m *Manager) endIdleLocked() {
 			l.stop()
 		}
 	}
-}
-
-// fetcherNumber spreads a topic's partitions over the fetchers of a leader.
-//
-// The partition's number modulo the fetchers is not enough. Of three brokers, a leader has every
-// third partition, and those would all get the same of three fetchers. So each run of as many
-// partitions as there are fetchers gets all fetchers in turn, but begins with a pseudo-random one.
-func fetcherNumber(tp topicref.TopicPartition, fetchers int) uint32 {
-	h := uint32(2166136261) // FNV-1a
-	for i := range len(tp.Topic) {
-		h = (h ^ uint32(tp.Topic[i])) * 16777619
-	}
-	index, n := uint64(tp.Partition), uint64(fetchers)
-	first := rand.NewPCG(uint64(h), index/n).Uint64() % n
-	return uint32((first + index) % n)
 }
 
 // Counts holds the fetchers' metrics.

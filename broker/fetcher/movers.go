@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -56,7 +57,22 @@ func NewMovers(cfg MoversConfig) *Movers {
 }
 
 func (m *Movers) byPartition(tp topicref.TopicPartition) *mover {
-	return m.movers[fetcherNumber(tp, len(m.movers))]
+	return m.movers[moverNumber(tp, len(m.movers))]
+}
+
+// moverNumber spreads a topic's partitions over the movers.
+//
+// The partition's number modulo the movers is not enough, because a broker may have every third
+// partition. So each run of as many partitions as there are movers gets all movers in turn, but begins
+// with a pseudo-random one.
+func moverNumber(tp topicref.TopicPartition, movers int) uint32 {
+	h := uint32(2166136261) // FNV-1a
+	for i := range len(tp.Topic) {
+		h = (h ^ uint32(tp.Topic[i])) * 16777619
+	}
+	index, n := uint64(tp.Partition), uint64(movers)
+	first := rand.NewPCG(uint64(h), index/n).Uint64() % n
+	return uint32((first + index) % n)
 }
 
 // Start implements partition.Movers.

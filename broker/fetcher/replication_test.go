@@ -192,7 +192,7 @@ func TestPartitionsAreRedistributedWhenTheNumberOfFetchersChanges(t *testing.T) 
 			followed.mu.Lock()
 			number := followed.mu.byPartition[tp0].loop.key.number
 			followed.mu.Unlock()
-			require.EqualValues(t, fetcherNumber(tp0, fetchers), number, "of %d", fetchers)
+			require.Zero(t, number, "of %d", fetchers)
 		}
 		_, ok := c.produce(fmt.Sprint(i))
 		require.True(t, ok)
