@@ -30,6 +30,8 @@ type Listener struct {
 	// What serverTLS was built from. These are set only if RenewTLS is in use.
 	builtFrom *config.Values
 	stores    ssl.Fingerprint
+	// refusal is why RenewTLS has refused the listener's current stores, or nil.
+	refusal atomic.Pointer[string]
 }
 
 // NewListener builds and validates a listener from v. It opens no socket.

@@ -19,7 +19,7 @@ const ReloadInterval = "barnabas.ssl.reload.interval.ms"
 // notices a certificate of an unknown CA, and the clients of the others would refuse it too.
 //
 // Refused stores are tried at every call, since a certificate may not be valid yet. A refusal is
-// logged once.
+// logged once, and Certificates reports it while it lasts.
 func (s *Manager) RenewTLS(v *config.Values) {
 	listeners, err := v.Listeners()
 	if err != nil {
@@ -32,12 +32,17 @@ func (s *Manager) RenewTLS(v *config.Values) {
 		}
 		if stores := listenerSSLSettings(v, e.Name).Fingerprint(); stores != e.stores || v != e.builtFrom {
 			changed[stores] = append(changed[stores], e)
+		} else {
+			e.refusal.Store(nil)
 		}
 	}
 	refused := map[ssl.Fingerprint]bool{}
 	for stores, sharing := range changed {
-		if err := s.replaceTogether(v, sharing); err != nil {
+		if err := s.replaceTogether(v, stores, sharing); err != nil {
 			refused[stores] = true
+			for _, e := range sharing {
+				e.refusal.Store(new(err.Error()))
+			}
 			if !s.refusedStores[stores] {
 				s.log.WithError(err).Warn("Could not reload the changed key store or trust store; the previous ones stay in use")
 			}
@@ -47,6 +52,7 @@ func (s *Manager) RenewTLS(v *config.Values) {
 			if stores != e.stores {
 				s.log.Infof("Reloaded the key store and trust store of listener %s", e.Name)
 			}
+			e.refusal.Store(nil)
 			e.builtFrom = v
 			e.stores = stores
 		}
@@ -54,13 +60,16 @@ func (s *Manager) RenewTLS(v *config.Values) {
 	s.refusedStores = refused
 }
 
-func (s *Manager) replaceTogether(v *config.Values, listeners []*Listener) error {
+func (s *Manager) replaceTogether(v *config.Values, stores ssl.Fingerprint, listeners []*Listener) error {
 	servers := make([]*tls.Config, len(listeners))
 	clients := make([]clientTLSFunc, len(listeners))
 	var failed []error
 	for i, e := range listeners {
 		var err error
 		servers[i], clients[i], err = s.buildTLSConfigs(v, e)
+		if err == nil && stores != e.stores {
+			err = listenerSSLSettings(v, e.Name).CheckWhole()
+		}
 		if err != nil {
 			failed = append(failed, fmt.Errorf("listener %s: %w", e.Name, err))
 		}

@@ -3,6 +3,7 @@ package security
 import (
 	"crypto/tls"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/sirupsen/logrus"
@@ -38,6 +39,9 @@ func TestChangedStoresAreLoadedOrRefusedOnce(t *testing.T) {
 			got = append(got, entry.Level)
 		}
 		assert.Equal(t, levels, got)
+		for _, c := range s.Certificates() {
+			assert.Equal(t, slices.Contains(levels, logrus.WarnLevel), c.RefusedStore != "", c.Listener)
+		}
 	}
 	check(first)
 
@@ -46,6 +50,13 @@ func TestChangedStoresAreLoadedOrRefusedOnce(t *testing.T) {
 	renewed := root.Issue(t, "broker")
 	replace("ssl.keystore.location", renewed.KeyStore(t))
 	check(renewed, logrus.InfoLevel, logrus.InfoLevel)
+
+	whole, err := os.ReadFile(configs["ssl.keystore.location"])
+	require.NoError(t, err)
+	replace("ssl.keystore.location", pki.Write(t, "key.pem", whole[:len(whole)-100]))
+	check(renewed, logrus.WarnLevel)
+	replace("ssl.keystore.location", pki.Write(t, "key.pem", whole))
+	check(renewed)
 
 	// Only the inter-broker listener has a reason to refuse this one.
 	foreign := next.Issue(t, "broker")

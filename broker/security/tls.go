@@ -115,10 +115,15 @@ func (s *Manager) Certificates() (list []extension.Certificate) {
 				}
 			}
 		}
-		if first != nil {
-			list = append(list, extension.Certificate{Listener: e.Name, Subject: extension.ClientText(first.Subject.String()),
-				FromMs: first.NotBefore.UnixMilli(), UntilMs: first.NotAfter.UnixMilli()})
+		if first == nil {
+			continue
 		}
+		c := extension.Certificate{Listener: e.Name, Subject: extension.ClientText(first.Subject.String()),
+			FromMs: first.NotBefore.UnixMilli(), UntilMs: first.NotAfter.UnixMilli()}
+		if refusal := e.refusal.Load(); refusal != nil {
+			c.RefusedStore = extension.Clip(*refusal)
+		}
+		list = append(list, c)
 	}
 	return list
 }

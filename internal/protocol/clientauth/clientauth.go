@@ -3,6 +3,8 @@ package clientauth
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -55,11 +57,31 @@ func Read(props map[string]string, javaOptions string) (s Security, err error) {
 		if err != nil {
 			return s, err
 		}
+		if ca := props["ssl.ca.location"]; ca != "" && ca != props["ssl.truststore.location"] {
+			s.TLS = namingIgnoredCA(s.TLS)
+		}
 	}
 	if strings.HasPrefix(protocol, "SASL") {
 		s.SASL, err = login(props, javaOptions)
 	}
 	return s, err
+}
+
+// namingIgnoredCA adds the likely cause to the error for an untrusted broker.
+func namingIgnoredCA(configFor func(addr string) *tls.Config) func(addr string) *tls.Config {
+	return func(addr string) *tls.Config {
+		c := configFor(addr)
+		verify := c.VerifyConnection
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			err := verify(state)
+			if errors.As(err, &x509.UnknownAuthorityError{}) {
+				return fmt.Errorf("%w; ssl.ca.location is a config of librdkafka and was ignored, as in Java; "+
+					"set ssl.truststore.location to that file, and ssl.truststore.type=PEM", err)
+			}
+			return err
+		}
+		return c
+	}
 }
 
 func tlsRuntime(java config.Java) ssl.Runtime {

@@ -25,6 +25,8 @@ type Certificate struct {
 	Subject  string `json:"subject"`
 	FromMs   int64  `json:"not_before"`
 	UntilMs  int64  `json:"not_after"`
+	// RefusedStore is why the broker does not reload the listener's changed key store or trust store.
+	RefusedStore string `json:"refused_store,omitempty"`
 }
 
 // Due reports whether the certificate should have been renewed by now. Automatic renewal commonly

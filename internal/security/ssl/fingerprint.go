@@ -28,10 +28,17 @@ func (of Settings) Fingerprint() Fingerprint {
 		if !strings.HasSuffix(name, ".location") {
 			continue
 		}
-		if info, err := os.Stat(value); err == nil && info.Mode().IsRegular() {
-			content, _ := textfile.KeyStore.ReadBytes(value) // loading the store reports the error
-			fmt.Fprintf(hash, "%x", sha256.Sum256(content))
-		}
+		fmt.Fprintf(hash, "%x", sha256.Sum256(regularFile(value, textfile.KeyStore.ReadBytes)))
 	}
 	return Fingerprint(hash.Sum(nil))
+}
+
+// regularFile returns nothing for a pipe, which cannot be read again, or for an unreadable file. Loading the
+// store reports that error.
+func regularFile(path string, read func(string) ([]byte, error)) []byte {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	content, _ := read(path)
+	return content
 }

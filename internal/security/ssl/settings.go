@@ -198,7 +198,7 @@ func keyStore(of Settings) (s *Store, err error) {
 	case inPEM && password != "":
 		return nil, errors.New("ssl.keystore.password: cannot be used with PEM; use ssl.key.password for an encrypted key")
 	case !inPEM && password == "":
-		return nil, errors.New("ssl.keystore.password: is missing")
+		return nil, errors.New("ssl.keystore.password: is missing; for a PEM file, set ssl.keystore.type=PEM instead")
 	default:
 		s, err = Load(storeTypeOrJKS(kind), file, password, keyPassword)
 	}

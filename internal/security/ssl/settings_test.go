@@ -39,7 +39,7 @@ func TestErrorsNameTheInvalidConfig(t *testing.T) {
 	for want, changes := range map[string]map[string]string{
 		"ssl.keystore.location: a listener with TLS needs a key store":             {"ssl.keystore.location": ""},
 		"ssl.keystore.location: open ":                                             {"ssl.keystore.location": "none.jks"},
-		"ssl.keystore.location: " + storesDir + "ca.pem: not a key store":          {"ssl.keystore.location": storesDir + "ca.pem"},
+		"ssl.keystore.location: " + storesDir + "ca.pem: the file is in PEM format":          {"ssl.keystore.location": storesDir + "ca.pem"},
 		"ssl.keystore.password: is missing":                                        {"ssl.keystore.password": ""},
 		"ssl.keystore.password: cannot be used with PEM":                           {"ssl.keystore.type": "PEM"},
 		"ssl.keystore.location: holds no private key":                              {"ssl.keystore.type": "PEM", "ssl.keystore.location": storesDir + "ca.pem", "ssl.keystore.password": ""},

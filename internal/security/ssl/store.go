@@ -1,6 +1,7 @@
 package ssl
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -81,6 +82,9 @@ func Load(kind, file, password, keyPassword string) (*Store, error) {
 		} else {
 			s, err = parsePKCS12(text, password, keyPassword)
 		}
+		if err != nil && pemBoundary.Match(text) {
+			err = fmt.Errorf("the file is in PEM format, but the store's type is %s; set ssl.truststore.type or ssl.keystore.type to PEM", kind)
+		}
 	default:
 		return nil, fmt.Errorf("key store type %s is not supported; use JKS, PKCS12 or PEM", kind)
 	}
@@ -130,6 +134,38 @@ var pemBoundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*
 // accepts PEM without line breaks, and a properties value that is continued with backslashes has
 // none.
 func pemLines(text []byte) []byte { return pemBoundary.ReplaceAll(text, []byte("\n$1\n")) }
+
+// CheckWhole returns an error if a PEM store has a block that is cut off or malformed. Loading skips such
+// a block, as Kafka does. A reload that nobody has requested must not, since the file may be half written.
+func (of Settings) CheckWhole() error {
+	for _, store := range []struct{ prefix, inline string }{{"ssl.keystore.", "certificate.chain"}, {"ssl.truststore.", "certificates"}} {
+		if !strings.EqualFold(of(store.prefix+"type"), "PEM") {
+			continue
+		}
+		name := store.prefix + store.inline
+		text := []byte(of(name))
+		if len(text) == 0 {
+			name = store.prefix + "location"
+			text = regularFile(of(name), textfile.KeyStore.Read)
+		}
+		if !isWholePEM(text) {
+			return invalid(name, errors.New("a PEM block is cut off or malformed"))
+		}
+	}
+	return nil
+}
+
+func isWholePEM(text []byte) bool {
+	const begin = "-----BEGIN "
+	rest, blocks := pemLines(text), 0
+	for block, after := pem.Decode(rest); block != nil; block, after = pem.Decode(rest) {
+		rest = after
+		blocks++
+	}
+	last := string(bytes.TrimSpace(rest[bytes.LastIndexByte(bytes.TrimRight(rest, " \r\n"), '\n')+1:]))
+	endsInMarker := last != "" && strings.HasPrefix(begin, last)
+	return blocks == bytes.Count(text, []byte(begin)) && !endsInMarker
+}
 
 func privateKey(block *pem.Block, password string) (any, error) {
 	switch block.Type {

@@ -20,17 +20,25 @@ func ServesPlaintext(ctx context.Context, address string) bool {
 	if err != nil {
 		return false
 	}
+	return TryConnection(ctx, conn) == nil
+}
+
+// TryConnection returns an error unless a broker responds to ApiVersions on conn. It closes conn.
+func TryConnection(ctx context.Context, conn net.Conn) error {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	const correlationID = 0x0b
-	_, err = conn.Write(new(kmsg.RequestFormatter).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), correlationID))
+	_, err := conn.Write(new(kmsg.RequestFormatter).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), correlationID))
 	if err != nil {
-		return false
+		return err
 	}
 	header := make([]byte, 8) // the size, and the correlation id
 	_, err = io.ReadFull(conn, header)
-	return err == nil && slices.Equal(header[4:], []byte{0, 0, 0, correlationID})
+	if err == nil && !slices.Equal(header[4:], []byte{0, 0, 0, correlationID}) {
+		return errors.New("the response is not in Kafka's protocol")
+	}
+	return err
 }
 
 // ServesTLS reports whether an address takes part in a TLS handshake. A certificate that is not

@@ -74,6 +74,11 @@ func expired(s *cluster.Snapshot, c extension.Certificate) bool {
 func certificateFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	eachSetup(s, func(id int32, setup extension.Setup) {
 		for _, c := range setup.Certificates {
+			if c.RefusedStore != "" {
+				found = append(found, finding.Finding{Rule: "tls_store_refused", Subjects: []string{brokerText(id)}, About: finding.Brokers(id), Listener: c.Listener,
+					Summary: fmt.Sprintf("broker %d has refused the changed key store or trust store of listener %s, and uses the previous ones until it restarts: %s",
+						id, c.Listener, c.RefusedStore)})
+			}
 			until := time.UnixMilli(c.UntilMs).UTC()
 			f := finding.Finding{Rule: "certificate_expiring", Subjects: []string{brokerText(id)}, About: finding.Brokers(id), Listener: c.Listener}
 			state := "expires in " + phrase.Span(until.Sub(s.Taken))

@@ -29,11 +29,13 @@ func TestSetupFindings(t *testing.T) {
 		report extension.Liveness
 		want   []string
 	}{
-		"renewed automatically":        {certificate(60*days, 30*days), nil},
-		"three weeks left":             {certificate(300*days, 21*days), []string{"warning certificate_expiring"}},
-		"short-lived":                  {certificate(16*hours, 8*hours), nil},
-		"short-lived and late":         {certificate(22*hours, 2*hours), []string{"warning certificate_expiring"}},
-		"expired":                      {certificate(days, -1), []string{"critical certificate_expired"}},
+		"renewed automatically": {certificate(60*days, 30*days), nil},
+		"three weeks left":      {certificate(300*days, 21*days), []string{"warning certificate_expiring"}},
+		"short-lived":           {certificate(16*hours, 8*hours), nil},
+		"short-lived and late":  {certificate(22*hours, 2*hours), []string{"warning certificate_expiring"}},
+		"expired":               {certificate(days, -1), []string{"critical certificate_expired"}},
+		"a refused store": {extension.Liveness{Setup: extension.Setup{Certificates: []extension.Certificate{
+			{FromMs: -days, UntilMs: 300 * days, RefusedStore: "unknown authority"}}}}, []string{"warning tls_store_refused"}},
 		"a group waits":                {missing("__consumer_offsets", true), []string{"critical coordinator_cannot_start"}},
 		"no group yet":                 {missing("__consumer_offsets", false), []string{"warning coordinator_cannot_start"}},
 		"during a restart":             {missing("__consumer_offsets", true, 4), nil},

@@ -2,19 +2,21 @@ package connect
 
 import (
 	"cmp"
-	"crypto/tls"
+	"context"
+	"fmt"
+	"net"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/config"
 	"barnabas/internal/security/ssl"
+	"barnabas/tools/cluster/listenerprobe"
 )
 
 // FromFileRenewing is FromFile for a client that outlives its certificate. Each new connection uses
-// the current key store and trust store. If those are unusable, it calls warn and uses the previous
-// ones.
-// logsIn reports whether the client has a SASL login or a certificate.
+// the current key store and trust store. If those are unusable or do not work with that broker,
+// it calls warn and uses the previous ones. logsIn reports whether the client has a SASL login or a certificate.
 func FromFileRenewing(server, file, name string, warn func(error), more ...kgo.Opt) (client *kgo.Client, logsIn bool, err error) {
 	unresolved, err := ReadOverrides(file, nil)
 	if err != nil {
@@ -34,58 +36,115 @@ func FromFileRenewing(server, file, name string, warn func(error), more ...kgo.O
 		return nil, false, err
 	}
 	logsIn = security.LogsIn()
+	limit := withDialTimeout
 	if security.TLS != nil {
-		r := &renewingTLS{unresolved: withoutPastedBlanks(unresolved), warn: warn, props: props, stores: stores, current: security.TLS}
-		security.TLS = r.configFor
+		r := newRenewingDialer(withoutPastedBlanks(unresolved), &loadedStores{props, stores, tlsDialer(security.TLS)}, warn)
+		limit = func(dialFunc) dialFunc { return withDialTimeout(r.dial) }
 	}
-	opts := connectionOptions(servers, security, cmp.Or(props["client.id"], name), withDialTimeout)
+	opts := connectionOptions(servers, security, cmp.Or(props["client.id"], name), limit)
 	client, err = newClient(append(opts, more...))
 	return client, logsIn, err
 }
 
-func fingerprint(props map[string]string) ssl.Fingerprint {
-	return ssl.Settings(func(name string) string { return props[name] }).Fingerprint()
+func fingerprint(props map[string]string) ssl.Fingerprint { return sslSettings(props).Fingerprint() }
+
+func sslSettings(props map[string]string) ssl.Settings {
+	return func(name string) string { return props[name] }
 }
 
-// renewingTLS gives TLS configs from stores that may change.
-type renewingTLS struct {
+// loadedStores is one version of the key store and the trust store.
+type loadedStores struct {
+	props       map[string]string
+	fingerprint ssl.Fingerprint
+	dial        dialFunc
+}
+
+// renewingDialer connects with stores that may change. Brokers may refuse the same change of their own
+// files, so changed stores replace the previous ones for a broker only once they have worked with it.
+type renewingDialer struct {
 	unresolved map[string]string
 	warn       func(error)
 
-	mu      sync.Mutex
-	props   map[string]string
-	stores  ssl.Fingerprint
-	current func(addr string) *tls.Config
-	warned  string
+	mu     sync.Mutex
+	newest *loadedStores
+	// proven has, by address, the latest stores that have worked there. lastProven is for other addresses.
+	proven     map[string]*loadedStores
+	lastProven *loadedStores
+	warned     map[string]string // the latest warning about each address; "" stands for the files
 }
 
-func (r *renewingTLS) configFor(addr string) *tls.Config {
+func newRenewingDialer(unresolved map[string]string, first *loadedStores, warn func(error)) *renewingDialer {
+	return &renewingDialer{unresolved: unresolved, warn: warn, newest: first, lastProven: first,
+		proven: map[string]*loadedStores{}, warned: map[string]string{}}
+}
+
+func (r *renewingDialer) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	stores, previous := r.candidates(addr)
+	var refusal error
+	if stores != previous {
+		refusal = stores.try(ctx, network, addr)
+	}
+	if refusal != nil {
+		stores = previous
+	}
+	conn, err := stores.dial(ctx, network, addr)
+	if err != nil {
+		return nil, cmp.Or(refusal, err)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	props, err := config.RereadStores(r.unresolved, r.props)
-	if err == nil {
-		err = r.load(props)
+	r.proven[addr] = stores
+	r.lastProven = stores
+	if refusal != nil {
+		refusal = fmt.Errorf("the changed ones do not work with %s: %w", addr, refusal)
 	}
-	if err == nil {
-		r.warned = ""
-	} else if err.Error() != r.warned {
-		r.warned = err.Error()
-		r.warn(err)
-	}
-	return r.current(addr)
+	r.warnOnce(addr, refusal)
+	return conn, nil
 }
 
-// load reads the stores of props, unless they are in use.
-func (r *renewingTLS) load(props map[string]string) error {
+// try sends a request, because in TLS 1.3 a client's handshake ends before the broker checks its certificate.
+func (s *loadedStores) try(ctx context.Context, network, addr string) error {
+	conn, err := s.dial(ctx, network, addr)
+	if err != nil {
+		return err
+	}
+	return listenerprobe.TryConnection(ctx, conn)
+}
+
+// candidates rereads the stores, and returns the newest usable ones and those that have worked.
+func (r *renewingDialer) candidates(addr string) (newest, proven *loadedStores) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.warnOnce("", r.reload())
+	return r.newest, cmp.Or(r.proven[addr], r.lastProven)
+}
+
+func (r *renewingDialer) warnOnce(subject string, err error) {
+	if err == nil {
+		delete(r.warned, subject)
+	} else if err.Error() != r.warned[subject] {
+		r.warned[subject] = err.Error()
+		r.warn(err)
+	}
+}
+
+func (r *renewingDialer) reload() error {
+	props, err := config.RereadStores(r.unresolved, r.newest.props)
+	if err != nil {
+		return err
+	}
 	stores := fingerprint(props)
-	if stores == r.stores {
+	if stores == r.newest.fingerprint {
 		return nil
 	}
 	props["security.protocol"] = "SSL" // the login stays as it is
 	s, err := readSecurity(props)
+	if err == nil {
+		err = sslSettings(props).CheckWhole()
+	}
 	if err != nil {
 		return err
 	}
-	r.props, r.stores, r.current = props, stores, s.TLS
+	r.newest = &loadedStores{props, stores, tlsDialer(s.TLS)}
 	return nil
 }
