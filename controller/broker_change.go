@@ -120,10 +120,7 @@ func (c *Core) brokersStarted(found map[int32]*broker, ids []int32) error {
 	}
 	c.outbox.updateMetadata(before)
 	c.outbox.flush(c)
-	c.outbox.removal.Whole = true
-	c.outbox.updateMetadata(ids, c.cluster.partitionsWhere(func(_ topicref.TopicPartition, t *topic, p *partition) bool {
-		return p.leadership != nil && !t.beingDeleted
-	})...)
+	c.outbox.wholeMetadata(c, ids)
 	c.outbox.flush(c)
 	theirs := c.cluster.replicasOn(ids)
 	raised, err := c.fenceEarlierFetches(theirs)
@@ -254,6 +251,7 @@ func sameBroker(a, b zkstate.Broker) bool {
 func (c *Core) handleLeaderAndISRResponse(id int32, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse) error {
 	if resp.ErrorCode != 0 {
 		c.logf(LogError, "Broker %d rejected a LeaderAndIsr request: %v", id, kerr.ErrorForCode(resp.ErrorCode))
+		c.noteRefusedRequest(c.cluster.brokers[id])
 		return nil
 	}
 	known := c.cluster.offlineDirs[id]

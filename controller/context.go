@@ -26,8 +26,11 @@ type broker struct {
 	pendingResponses, awaitedResponses int
 	// removedTopics has, by name, the topics in the broker's metadata whose znodes were removed by hand.
 	removedTopics map[string]removal.Cached
-	// refusal is nil unless the broker's latest response to UpdateMetadata was an error.
+	// refusal is nil unless the broker has refused UpdateMetadata since it last accepted the whole metadata.
 	refusal *MetadataRefusal
+	// missedRequests is set from a refused request until the whole state is sent again. justResent
+	// limits that to once for each timerRefusals, since the broker may refuse only the large requests.
+	missedRequests, justResent bool
 }
 
 // partition is everything the controller knows of one partition.
@@ -85,6 +88,10 @@ type topic struct {
 // authoritative. Only the core's procedures access it, one at a time. It exists only while this
 // broker is the controller.
 type cluster struct {
+	// droppedTopics has, by name, the topics without znodes that were deleted in this term. A broker
+	// that had no session then may still run their replicas.
+	droppedTopics map[string][]removal.Topic
+
 	epoch int32
 
 	brokers      map[int32]*broker

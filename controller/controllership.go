@@ -111,7 +111,7 @@ type owner struct {
 	exists  bool
 	broker  int32
 	session int64
-	czxid   int64
+	mzxid   int64 // of the latest term: a new term in the same session rewrites the znode
 }
 
 // readControllerZnode reads /controller and sets a watch. The watch is set first, by a separate
@@ -140,7 +140,7 @@ func (c *Core) readControllerZnode() (owner, error) {
 	} else if err := node.KRaftError(); err != nil {
 		c.logf(LogError, "This broker has stopped writing to ZooKeeper: %v", err)
 	}
-	return owner{exists: true, broker: node.BrokerID, session: got[0].Stat.EphemeralOwner, czxid: got[0].Stat.Czxid}, nil
+	return owner{exists: true, broker: node.BrokerID, session: got[0].Stat.EphemeralOwner, mzxid: got[0].Stat.Mzxid}, nil
 }
 
 // runForController creates /controller and increments the controller epoch in one multi, so that no
@@ -164,28 +164,32 @@ func (c *Core) runForController() (bool, error) {
 			return false, fmt.Errorf("cannot elect a controller: %w", err)
 		}
 	}
+	ops = append(ops, zkstate.CreateEphemeral(zkstate.ControllerPath, c.controllerZnode()))
 	return c.claimEpoch(epoch+1, read[0].Stat.Version, ops...)
 }
 
-// claimEpoch runs the multi of an election, which begins with the operations in first. version is the
+func (c *Core) controllerZnode() []byte {
+	return zkstate.Controller{Version: controllerNodeVersion, BrokerID: c.cfg.BrokerID, TimestampMs: c.now.UnixMilli(), KRaftEpoch: -1}.Encode()
+}
+
+// claimEpoch runs the multi of an election, whose operations in first write /controller. version is the
 // one that /controller_epoch must still have. The result is that of runForController.
 func (c *Core) claimEpoch(epoch, version int32, first ...zkstate.Op) (bool, error) {
 	results, err := c.awaitZKBatch(ZKBatch{Multi: true, Fence: zkio.NoFence, Ops: append(first,
-		zkstate.CreateEphemeral(zkstate.ControllerPath, zkstate.Controller{
-			Version: controllerNodeVersion, BrokerID: c.cfg.BrokerID, TimestampMs: c.now.UnixMilli(), KRaftEpoch: -1}.Encode()),
 		zkstate.Set(zkstate.ControllerEpochPath, zkstate.EncodeControllerEpoch(epoch), version),
 	)})
 	if errors.Is(err, errAbandoned) || errors.Is(err, errSessionGone) {
 		return false, err
 	}
 	if err != nil {
+		c.logDenial(err, "run for controller", "Create on the cluster's root znode, and Write on "+zkstate.ControllerEpochPath)
 		c.logf(LogDebug, "Controller election for epoch %d failed: %v", epoch, err)
 		return false, nil
 	}
 	raised := results[len(results)-1].Stat
 	watched, err := c.zk.Read(zkstate.Exists(zkstate.ControllerPath).Watched())
-	if err != nil || watched[0].Err != nil || watched[0].Stat.Czxid != raised.Mzxid {
-		// /controller was deleted since this broker created it, and another broker may own it now.
+	if err != nil || watched[0].Err != nil || watched[0].Stat.Mzxid != raised.Mzxid {
+		// /controller was deleted since this broker wrote it, and another broker may own it now.
 		return false, err
 	}
 	return true, c.becomeController(epoch, raised.Version)
@@ -203,8 +207,8 @@ func (c *Core) activateAsZnodeOwner(mine owner) (bool, error) {
 	if read[0].Err != nil {
 		return false, read[0].Err
 	}
-	if read[0].Stat.Mzxid != mine.czxid {
-		// /controller_epoch has changed since this broker created /controller. Either there was
+	if read[0].Stat.Mzxid != mine.mzxid {
+		// /controller_epoch has changed since this broker wrote /controller. Either there was
 		// another election, or the epoch was changed without one. In the second case no broker can
 		// become the controller until this broker's /controller is removed.
 		return false, c.deleteControllerZnode(mine, reasonLeftBehind)
@@ -213,12 +217,22 @@ func (c *Core) activateAsZnodeOwner(mine owner) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if epoch == c.lastEpoch {
-		// The term has ended although its session has not, as in a long ZooKeeper outage. Replacing
-		// the znode in the election's multi keeps the controller on this broker, as on Kafka.
-		return c.claimEpoch(epoch+1, read[0].Stat.Version, zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion))
+	switch {
+	case epoch != c.lastEpoch:
+		return true, c.becomeController(epoch, read[0].Stat.Version) // the election's response was lost
+	case c.justResigned:
+		return true, nil // the znode could not be deleted, and TimerElect is set
 	}
-	return true, c.becomeController(epoch, read[0].Stat.Version) // the election's response was lost
+	// The term has ended although its session has not, as in a long ZooKeeper outage. The controller
+	// stays on this broker, as on Kafka. Unlike a deletion, a write needs no permission on the root znode.
+	return c.claimEpoch(epoch+1, read[0].Stat.Version, zkstate.Set(zkstate.ControllerPath, c.controllerZnode(), zkstate.AnyVersion))
+}
+
+// logDenial logs an error if ZooKeeper's ACLs have caused err, which no retry changes.
+func (c *Core) logDenial(err error, action, needs string) {
+	if errors.Is(err, zkstate.ErrNoAuth) {
+		c.logf(LogError, "Cannot %s: ZooKeeper's ACLs deny it (NoAuth); the brokers need %s", action, needs)
+	}
 }
 
 // becomeController makes this broker the controller in the given controller epoch. version is the
@@ -250,11 +264,17 @@ func (c *Core) deleteControllerZnode(gone owner, why string) error {
 		return err
 	}
 	c.logf(LogWarn, "Removing %s, %s", zkstate.ControllerPath, why)
-	_, err = c.awaitZKBatch(ZKBatch{Multi: true, Fence: read[0].Stat.Version,
-		Ops: []zkstate.Op{zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion)}})
+	return c.tryToDeleteControllerZnode(read[0].Stat.Version)
+}
+
+// tryToDeleteControllerZnode fails only if the session is over. The caller reads /controller to learn
+// the outcome.
+func (c *Core) tryToDeleteControllerZnode(fence int32) error {
+	_, err := c.awaitZKBatch(ZKBatch{Multi: true, Fence: fence, Ops: []zkstate.Op{zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion)}})
 	if errors.Is(err, errAbandoned) || errors.Is(err, errSessionGone) {
 		return err
 	}
+	c.logDenial(err, "delete "+zkstate.ControllerPath, "Delete on the cluster's root znode")
 	return nil
 }
 
@@ -268,8 +288,7 @@ func (c *Core) resignAndDeleteZnode() error {
 	c.resign()
 	c.justResigned = true
 	c.emit(SetTimer{ID: TimerElect, After: electionBackoff})
-	_, err := c.awaitZKBatch(ZKBatch{Multi: true, Fence: fence, Ops: []zkstate.Op{zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion)}})
-	if errors.Is(err, errAbandoned) || errors.Is(err, errSessionGone) {
+	if err := c.tryToDeleteControllerZnode(fence); err != nil {
 		return err
 	}
 	// /controller is deleted, or belongs to another broker by now. Read it and set the watch.

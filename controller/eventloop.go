@@ -475,6 +475,8 @@ func (c *Core) timerFired(id TimerID) error {
 		return c.advanceUndeletions()
 	case id == TimerFencing:
 		return c.applyFences()
+	case id == timerRefusals:
+		c.probeRefusingBrokers()
 	case id == timerBrokerWait:
 		c.cluster.endBrokerWait()
 	case id == timerGatherWait:

@@ -191,6 +191,8 @@ const (
 	timerBrokerWait
 	// timerGatherWait ends the time for which the steps of reassignments wait to fill a batch.
 	timerGatherWait
+	// timerRefusals tries the brokers that have refused a request again.
+	timerRefusals
 )
 
 // Endpoint is the address of one registration of a broker, which the broker epoch identifies.

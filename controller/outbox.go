@@ -84,6 +84,21 @@ func (o *outbox) updateAllBrokers(tps ...topicref.TopicPartition) {
 	o.updateMetadata(nil, tps...)
 }
 
+// wholeMetadata queues an UpdateMetadata request with all partitions, and with the deletions that these
+// brokers may have missed.
+func (o *outbox) wholeMetadata(c *Core, to []int32) {
+	o.removal.Whole = true
+	for _, name := range lists.SortedKeys(c.cluster.droppedTopics) {
+		o.removal.Removed = append(o.removal.Removed, c.cluster.droppedTopics[name]...)
+	}
+	o.updateMetadata(to, c.cluster.partitionsWhere(func(_ topicref.TopicPartition, t *topic, p *partition) bool {
+		if t.beingDeleted {
+			return slices.ContainsFunc(to, func(id int32) bool { return t.pendingDeletionAcks[id] })
+		}
+		return p.leadership != nil
+	})...)
+}
+
 // removeTopic queues an UpdateMetadata request that takes a topic out of these brokers' metadata.
 func (o *outbox) removeTopic(to []int32, t removal.Topic) {
 	o.updateMetadata(to)

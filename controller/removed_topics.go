@@ -51,6 +51,7 @@ const stillServed = "running brokers still serve it, without leader elections. R
 func (c *Core) dropMarkedTopic(t *topic) {
 	c.logf(LogWarn, "Topic %s was removed from ZooKeeper while it was marked for deletion; the brokers stop serving it and keep its logs", t.name)
 	c.outbox.removeTopic(c.cluster.registered(), removal.TopicOf(t.name, t.id))
+	c.cluster.noteDropped(t.name, removal.TopicOf(t.name, t.id))
 	if !t.deletionStarted {
 		// The deletion was requested, so it may be announced. Kafka's brokers understand only that.
 		t.beingDeleted = true
@@ -148,8 +149,6 @@ func (c *Core) deleteRemovedTopics(id uint64, req *kmsg.DeleteTopicsRequest) err
 	for _, name := range req.TopicNames {
 		row := kmsg.DeleteTopicsResponseTopic{Topic: &name}
 		switch {
-		case !c.cfg.DeleteTopics:
-			row.ErrorCode = kerr.TopicDeletionDisabled.Code
 		case !slices.Contains(removed, name):
 			row.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		default:
@@ -164,7 +163,8 @@ func (c *Core) deleteRemovedTopics(id uint64, req *kmsg.DeleteTopicsRequest) err
 }
 
 // dropRemovedTopic makes the brokers take a topic out of their metadata and stop its replicas.
-// Barnabas keeps the logs. Kafka has to delete them, because it would refuse a new topic over them.
+// Barnabas keeps the logs. Kafka has to delete them, because it would refuse a new topic over them. If
+// delete.topic.enable is false, nothing may be deleted, so Kafka keeps the topic until it restarts.
 func (c *Core) dropRemovedTopic(name string) error {
 	registered := c.cluster.registered()
 	barnabas, err := c.barnabasBrokers(registered)
@@ -173,16 +173,17 @@ func (c *Core) dropRemovedTopic(name string) error {
 	}
 	c.logf(LogInfo, "Deleting topic %s, which is not in ZooKeeper; brokers on Barnabas keep its logs", name)
 	dropped, partitions := c.cluster.takeRemoved(name)
+	c.cluster.noteDropped(name, dropped...)
 	live := c.liveBrokers()
 	for _, id := range registered {
-		onKafka := !slices.Contains(barnabas, id)
+		deletesLogs := c.cfg.DeleteTopics && !slices.Contains(barnabas, id)
 		req := c.emptyUpdateMetadata(id, live)
 		removal.Request{Removed: dropped}.Attach(req)
-		if partitions > 0 && (onKafka || req.Version < removal.MinVersion) {
+		if partitions > 0 && (deletesLogs || req.Version < removal.MinVersion) {
 			req.TopicStates = []kmsg.UpdateMetadataRequestTopicState{c.deletionAnnouncement(name, partitions)}
 		}
 		c.send(id, req)
-		if onKafka {
+		if deletesLogs {
 			for number := range partitions {
 				c.outbox.stopReplica(c, id, topicref.TopicPartition{Topic: name, Partition: number}, true)
 			}
@@ -190,6 +191,14 @@ func (c *Core) dropRemovedTopic(name string) error {
 	}
 	c.outbox.flush(c)
 	return nil
+}
+
+// noteDropped remembers the deletion of topics without znodes until their name has a znode again.
+func (c *cluster) noteDropped(name string, topics ...removal.Topic) {
+	if c.droppedTopics == nil {
+		c.droppedTopics = map[string][]removal.Topic{}
+	}
+	c.droppedTopics[name] = topics
 }
 
 // takeRemoved forgets the removed topics with this name, and returns them with their highest partition

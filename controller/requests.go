@@ -122,13 +122,7 @@ func (c *Core) handleBrokerResponse(ev BrokerAnswered) error {
 	case *kmsg.ListOffsetsResponse:
 		return c.handleListOffsetsResponse(ev.BrokerID, resp)
 	case *kmsg.UpdateMetadataResponse:
-		b.noteMetadataResponse(resp.ErrorCode, c.now)
-		if resp.ErrorCode != 0 {
-			c.logf(LogError, "Broker %d rejected an UpdateMetadata request: %v", ev.BrokerID, kerr.ErrorForCode(resp.ErrorCode))
-			return nil
-		}
-		c.learnRemovedTopics(b, ev.Request.(*kmsg.UpdateMetadataRequest), resp)
-		return c.deletionAcknowledged(ev.BrokerID, ev.Request.(*kmsg.UpdateMetadataRequest))
+		return c.handleMetadataResponse(b, ev.Request.(*kmsg.UpdateMetadataRequest), resp)
 	}
 	return nil
 }

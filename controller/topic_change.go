@@ -42,6 +42,7 @@ func (c *Core) readTopics(names []string, withMirrors bool) ([]topicref.TopicPar
 		if results[i].Err != nil {
 			return nil, fmt.Errorf("reading %s: %w", ops[i].Path, results[i].Err)
 		}
+		delete(c.cluster.droppedTopics, name)
 		node, err := zkstate.DecodeTopicAssignment(results[i].Data)
 		if err == nil {
 			err = checkTopicNode(node)

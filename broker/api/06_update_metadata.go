@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -77,7 +79,13 @@ func (d *Dispatcher) applyMetadata(req *kmsg.UpdateMetadataRequest) error {
 		return err
 	}
 	d.forgetOffsets(deleted, req, before)
-	d.deps.Replicas.StopUnassigned(append(replicaAssignments(req), removedPartitions(req, before)...))
+	assignments := replicaAssignments(req)
+	d.deps.Replicas.StopUnassigned(assignments)
+	introduced := slices.DeleteFunc(assignments, func(a partition.Assigned) bool {
+		known := before.Topic(a.TP.Topic)
+		return known != nil && known.ID == a.TopicID
+	})
+	d.deps.Replicas.StopFormerTopics(removal.InRequest(req).Removed, introduced)
 	d.pendingTopics.removeTopicsIn(req)
 	d.RegistrationsChanged()
 	d.waits.changed()
@@ -109,22 +117,6 @@ func replicaAssignments(req *kmsg.UpdateMetadataRequest) []partition.Assigned {
 		}
 	}
 	return assignments
-}
-
-// removedPartitions returns the partitions of the topics that a request names as removed from
-// ZooKeeper. before is the metadata from before the request.
-func removedPartitions(req *kmsg.UpdateMetadataRequest, before *metadata.Snapshot) (partitions []partition.Assigned) {
-	for _, removed := range removal.InRequest(req).Removed {
-		t := before.Topic(removed.Name)
-		if t == nil || !removed.Matches(t.ID) {
-			continue
-		}
-		for _, p := range t.Partitions {
-			tp := topicref.TopicPartition{Topic: t.Name, Partition: p.ID}
-			partitions = append(partitions, partition.Assigned{TP: tp, TopicID: t.ID, Leader: partition.None, Removed: true})
-		}
-	}
-	return partitions
 }
 
 // forgetOffsets deletes the committed offsets of deleted partitions.

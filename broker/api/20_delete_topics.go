@@ -25,6 +25,7 @@ import (
 // timeout of zero or less does not wait and always gives REQUEST_TIMED_OUT.
 //
 // Unlike Kafka, it also deletes a topic that brokers still serve after its znodes were removed by hand.
+// That keeps the logs and the offsets, so it is also allowed if delete.topic.enable is false.
 func (d *Dispatcher) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 	if d.handleUndeleteCommand(c, req) {
 		return
@@ -35,11 +36,8 @@ func (d *Dispatcher) deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 	case !d.deps.Controller.IsActive():
 		op.refuse(topics, kerr.NotController)
 		return
-	case !d.cfg.DeleteTopics && req.Version < 3:
-		op.refuse(topics, kerr.InvalidRequest)
-		return
 	case !d.cfg.DeleteTopics:
-		op.refuse(topics, kerr.TopicDeletionDisabled)
+		op.refuseUnlessRemoved(topics)
 		return
 	}
 	for i := range topics {
@@ -55,7 +53,7 @@ func (op *deleteCall) delete(topics []kmsg.DeleteTopicsRequestTopic, snapshot *m
 	d := op.d
 	names := op.permitted(op.resolveTopicNames(topics, snapshot), snapshot)
 	if len(names) == 0 {
-		op.deleteRemovedTopics()
+		op.deleteRemovedTopics(seemsUnknown)
 		return
 	}
 	d.runOnWorker(op.call, func(ctx context.Context) {
@@ -63,7 +61,7 @@ func (op *deleteCall) delete(topics []kmsg.DeleteTopicsRequestTopic, snapshot *m
 			d.logUnexpected("Deleting topic "+r.Name, r.Err)
 			op.setError(r.Name, r.Err)
 		}
-		op.deleteRemovedTopics()
+		op.deleteRemovedTopics(seemsUnknown)
 	})
 }
 
@@ -90,12 +88,28 @@ func topicsToDelete(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTop
 
 // refuse responds to every topic with one error.
 func (op *deleteCall) refuse(topics []kmsg.DeleteTopicsRequestTopic, err *kerr.Error) {
+	op.addRows(topics, err)
+	op.respond(op.resp)
+}
+
+// refuseUnlessRemoved handles a request while delete.topic.enable is false.
+func (op *deleteCall) refuseUnlessRemoved(topics []kmsg.DeleteTopicsRequestTopic) {
+	if op.req.Version < 3 {
+		op.addRows(topics, kerr.InvalidRequest)
+	} else {
+		op.addRows(topics, kerr.TopicDeletionDisabled)
+	}
+	op.deleteRemovedTopics(func(row *kmsg.DeleteTopicsResponseTopic) bool {
+		return row.TopicID == [16]byte{} && op.d.mayTopic(op.call, kmsg.ACLOperationDelete, *row.Topic)
+	})
+}
+
+func (op *deleteCall) addRows(topics []kmsg.DeleteTopicsRequestTopic, err *kerr.Error) {
 	for i := range topics {
 		row := kmsg.NewDeleteTopicsResponseTopic()
 		row.Topic, row.TopicID, row.ErrorCode = topics[i].Topic, topics[i].TopicID, err.Code
 		op.resp.Topics = append(op.resp.Topics, row)
 	}
-	op.respond(op.resp)
 }
 
 // resolveTopicNames returns the topics to delete, and sets the errors of the others.
@@ -164,28 +178,33 @@ func (op *deleteCall) refuseIfUnauthorized(row *kmsg.DeleteTopicsResponseTopic) 
 	return true
 }
 
-// deleteRemovedTopics passes the topics that seem not to exist to the controller, and then continues
-// with awaitDeletion. Only the controller knows whether other brokers serve such a topic without its
-// znodes: this broker may have restarted since they were removed.
-func (op *deleteCall) deleteRemovedTopics() {
-	unknown := kmsg.NewPtrDeleteTopicsRequest()
+func seemsUnknown(row *kmsg.DeleteTopicsResponseTopic) bool {
+	return row.ErrorCode == kerr.UnknownTopicOrPartition.Code
+}
+
+// deleteRemovedTopics passes the selected topics to the controller, and then continues with
+// awaitDeletion. Only the controller knows whether other brokers serve a topic without its znodes:
+// this broker may have restarted since they were removed. Other topics keep their errors.
+func (op *deleteCall) deleteRemovedTopics(selected func(*kmsg.DeleteTopicsResponseTopic) bool) {
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	var rows []*kmsg.DeleteTopicsResponseTopic
 	for i := range op.resp.Topics {
-		if row := &op.resp.Topics[i]; row.ErrorCode == kerr.UnknownTopicOrPartition.Code && row.Topic != nil {
-			unknown.TopicNames = append(unknown.TopicNames, strings.Clone(*row.Topic))
+		if row := &op.resp.Topics[i]; row.Topic != nil && selected(row) {
+			rows = append(rows, row)
+			req.TopicNames = append(req.TopicNames, strings.Clone(*row.Topic))
 		}
 	}
-	if len(unknown.TopicNames) == 0 {
+	if len(rows) == 0 {
 		op.awaitDeletion()
 		return
 	}
-	op.d.deps.Controller.Do(unknown, func(resp kmsg.Response) {
+	op.d.deps.Controller.Do(req, func(resp kmsg.Response) {
 		codes := map[string]int16{}
 		for _, row := range resp.(*kmsg.DeleteTopicsResponse).Topics {
 			codes[*row.Topic] = row.ErrorCode
 		}
-		for i := range op.resp.Topics {
-			row := &op.resp.Topics[i]
-			if code, found := codes[stringOrEmpty(row.Topic)]; found && row.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		for _, row := range rows {
+			if code, found := codes[*row.Topic]; found && code != kerr.UnknownTopicOrPartition.Code {
 				row.ErrorCode = code
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/apis"
+	"barnabas/internal/protocol/extension/removal"
 	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate/admin"
@@ -89,6 +90,8 @@ func (fakeReplicas) StopReplicas(req partition.StopReplicas) (error, []partition
 func (fakeReplicas) ControllerSeen(int32) error { return nil }
 
 func (fakeReplicas) StopUnassigned([]partition.Assigned) {}
+
+func (fakeReplicas) StopFormerTopics([]removal.Topic, []partition.Assigned) {}
 
 func (fakeReplicas) Partition(string, int32) *partition.Partition { return nil }
 

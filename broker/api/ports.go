@@ -11,6 +11,7 @@ import (
 	"barnabas/broker/txn"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension/removal"
 	"barnabas/internal/protocol/token"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate/admin"
@@ -32,6 +33,7 @@ type Replicas interface {
 	StopReplicas(req partition.StopReplicas) (all error, each []partition.PartitionError)
 	ControllerSeen(controllerEpoch int32) error
 	StopUnassigned(returned []partition.Assigned)
+	StopFormerTopics(removed []removal.Topic, introduced []partition.Assigned)
 	Partition(topic string, partition int32) *partition.Partition // nil if this broker has no online replica
 	VerifyTransaction(topic string, partition int32, producerID int64, sequence int32, epoch int16) (*commitlog.VerificationGuard, error)
 	SetAliveBrokers(alive map[int32]partition.BrokerInfo)

@@ -80,6 +80,19 @@ func TestDeleteTopicsRespondsWhenTheTopicIsGone(t *testing.T) {
 func TestDeleteTopicsFailsWhenDeletionIsDisabled(t *testing.T) {
 	w := fakeWorld(t)
 	w.d.cfg.DeleteTopics = false
+	w.controller.do = func(req kmsg.Request) kmsg.Response {
+		resp := kmsg.NewPtrDeleteTopicsResponse()
+		for _, name := range req.(*kmsg.DeleteTopicsRequest).TopicNames {
+			row := kmsg.DeleteTopicsResponseTopic{Topic: &name}
+			if name != "without-znodes" {
+				row.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			}
+			resp.Topics = append(resp.Topics, row)
+		}
+		return resp
+	}
+	removed := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 1000, TopicNames: []string{"without-znodes"}}
+	require.Zero(t, w.request(removed).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, "that deletes no data")
 	for version := int16(0); version <= 6; version++ {
 		req := kmsg.NewPtrDeleteTopicsRequest()
 		req.Version, req.TimeoutMillis, req.TopicNames = version, 1000, []string{"one"}

@@ -11,6 +11,7 @@ import (
 
 	"barnabas/broker/partition/logends"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/extension/removal"
 )
 
 // These tests cover restarts that the controller misses, because the broker's ZooKeeper session
@@ -240,4 +241,27 @@ func TestACrashedFollowerResumesItsEpoch(t *testing.T) {
 	w.crash()
 	o.IsNew = false
 	require.NoError(t, w.apply(o)[0].Err)
+}
+
+func TestH37_ReplicasOfAFormerTopicStopWhateverTheMetadataHas(t *testing.T) {
+	own, other := topicref.TopicID{1}, topicref.TopicID{2}
+	sibling := topicref.TopicPartition{Topic: "a", Partition: 1}
+	for name, c := range map[string]struct {
+		removed    []removal.Topic
+		introduced []Assigned
+		stops      bool
+	}{
+		"it is deleted":                 {removed: []removal.Topic{removal.TopicOf("a", own)}, stops: true},
+		"an earlier topic is deleted":   {removed: []removal.Topic{removal.TopicOf("a", other), {Name: "b"}}},
+		"a new topic lacks it":          {introduced: []Assigned{{TP: sibling, TopicID: other}}, stops: true},
+		"a new topic has the partition": {introduced: []Assigned{{TP: topicA, TopicID: other}}},
+		"its own topic is introduced":   {introduced: []Assigned{{TP: sibling, TopicID: own}}},
+		"the new topic has no id":       {introduced: []Assigned{{TP: sibling}}},
+	} {
+		w := newWorld(t)
+		w.lead([]int32{1, 2}, []int32{1, 2})
+		w.m.StopFormerTopics(c.removed, c.introduced)
+		require.Equal(t, c.stops, !w.m.Hosts(topicA), name)
+		require.NotNil(t, w.logs.Get(topicA), name)
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"barnabas/broker/api"
 	"barnabas/broker/damage/repair"
 	"barnabas/broker/diskspace"
+	"barnabas/broker/fetcher"
 	"barnabas/broker/partition"
 	"barnabas/broker/partition/logends"
 	"barnabas/broker/senders"
@@ -22,6 +23,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/extension/removal"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/internal/storage/commitlog"
@@ -47,7 +49,8 @@ type broker struct {
 	space        *diskspace.Guard
 	awaitedPeers int // the responses that resignFullLeaders waits for
 	replicas     partition.Driven
-	fetchers     map[int32]*follower // the broker's fetchers, by the id of their leader
+	fetchers     map[fetcherID]*follower
+	spread       *fetcher.Spread
 	sessions     *api.DrivenSessions // the fetch session cache, created by fetchSessions
 	coordinators *coordinators
 	queues       map[topicref.TopicPartition]*queue
@@ -86,7 +89,8 @@ const (
 
 func newBroker(n *node) *broker {
 	b := &broker{n: n, controllerID: -1, lastSequence: map[int32]int{}, metadata: map[topicref.TopicPartition]kmsg.UpdateMetadataRequestTopicPartition{},
-		topicNamesByID: map[topicref.TopicID]string{}, fetchers: map[int32]*follower{}, inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
+		topicNamesByID: map[topicref.TopicID]string{}, fetchers: map[fetcherID]*follower{}, spread: fetcher.NewSpread(max(n.s.only.fetchers, 1)),
+		inspectedOffsets: map[*commitlog.Log]*inspected{}, logCaches: map[*commitlog.Log]*logCache{}}
 	b.coordinators = &coordinators{b: b, shards: map[topicref.TopicPartition]*shard{}}
 	b.topicIDs = map[string]topicref.TopicID{}
 	b.queues = map[topicref.TopicPartition]*queue{}
@@ -267,6 +271,9 @@ func (b *broker) handleControl(req kmsg.Request) kmsg.Response {
 		return nil
 	}
 	defer b.afterStep()
+	if resp := b.denyControl(req); resp != nil {
+		return resp
+	}
 	if resp := b.admitControl(req); resp != nil {
 		return resp
 	}
@@ -441,8 +448,9 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 	}
 	b.checkEpochsNotStale(req.ControllerEpoch, req.BrokerEpoch)
 	b.controllerID, b.stamps.changed = req.ControllerID, true
-	var assigned []partition.Assigned
+	var assigned, introduced []partition.Assigned
 	for _, t := range req.TopicStates {
+		first, isNew := len(assigned), !b.hasTopic(t.Topic, t.TopicID)
 		b.topicNamesByID[topicref.TopicID(t.TopicID)] = t.Topic
 		b.dropReplacedTopic(t.Topic, t.TopicID)
 		b.topicIDs[t.Topic] = t.TopicID
@@ -458,8 +466,11 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 				b.metadata[tp] = p
 			}
 		}
+		if isNew {
+			introduced = append(introduced, assigned[first:]...)
+		}
 	}
-	assigned = append(assigned, b.dropRemovedTopics(req, resp)...)
+	b.dropRemovedTopics(req, resp)
 	alive := map[int32]partition.BrokerInfo{}
 	for _, l := range req.LiveBrokers {
 		info := partition.BrokerInfo{Epoch: partition.None}
@@ -470,6 +481,7 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 	}
 	b.mirroring.noteMetadata(req)
 	b.replicas.StopUnassigned(assigned)
+	b.replicas.StopFormerTopics(removal.InRequest(req).Removed, introduced)
 	b.replicas.SetAliveBrokers(alive)
 	return resp
 }

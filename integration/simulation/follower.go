@@ -3,6 +3,7 @@ package simulation
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,6 +29,18 @@ const fetchTimeout = 700 * time.Millisecond
 
 var errNoResponse = errors.New("no answer")
 
+// fetcherID names one of a broker's fetchers.
+type fetcherID struct {
+	leader int32
+	number int
+}
+
+func (b *broker) fetcherIDs() []fetcherID {
+	return slices.SortedFunc(maps.Keys(b.fetchers), func(x, y fetcherID) int {
+		return cmp.Or(cmp.Compare(x.leader, y.leader), cmp.Compare(x.number, y.number))
+	})
+}
+
 // brokerFetchers implements partition.Fetchers for a broker.
 type brokerFetchers broker
 
@@ -35,12 +48,13 @@ type brokerFetchers broker
 func (fs *brokerFetchers) Add(from []partition.FetchFrom) {
 	b := (*broker)(fs)
 	for _, f := range from {
-		for _, id := range sortedKeys(b.fetchers) {
-			if id != f.Leader.ID {
+		chosen := fetcherID{f.Leader.ID, b.spread.Assign(f.Partition.TP(), f.Leader)}
+		for _, id := range b.fetcherIDs() {
+			if id != chosen {
 				b.fetchers[id].f.Remove([]topicref.TopicPartition{f.Partition.TP()})
 			}
 		}
-		fo := b.fetchers[f.Leader.ID]
+		fo := b.fetchers[chosen]
 		if fo == nil {
 			d, err := fetcher.NewDriven(fetcher.Config{
 				BrokerID: b.n.id, BrokerEpoch: func() int64 { return b.epoch }, IBP: b.n.s.ibp.String(), PartitionMax: 2 << 10, MaxBytes: 8 << 10,
@@ -50,7 +64,7 @@ func (fs *brokerFetchers) Add(from []partition.FetchFrom) {
 				panic(err)
 			}
 			fo = &follower{n: b.n, leader: f.Leader.ID, f: d, requestedPositions: fetchPositions{}}
-			b.fetchers[f.Leader.ID] = fo
+			b.fetchers[chosen] = fo
 			d.OnWake(func() { b.n.later(0, fo.sendNextRequest) })
 		}
 		b.n.s.bugInjector.truncateToHighWatermark(f)
@@ -61,7 +75,10 @@ func (fs *brokerFetchers) Add(from []partition.FetchFrom) {
 
 // Remove implements partition.Fetchers.
 func (fs *brokerFetchers) Remove(tps []topicref.TopicPartition) {
-	for _, id := range sortedKeys(fs.fetchers) {
+	for _, tp := range tps {
+		fs.spread.Release(tp)
+	}
+	for _, id := range (*broker)(fs).fetcherIDs() {
 		fs.fetchers[id].f.Remove(tps)
 	}
 }

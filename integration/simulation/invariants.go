@@ -84,7 +84,7 @@ func (s *Sim) checkZKTransaction(author int64, t transaction, _ *tree) {
 		s.undeletes.noteChange(c)
 		switch {
 		case c.path == zkstate.ControllerEpochPath:
-			s.checkControllerEpochWrite(c, t)
+			s.checkControllerEpochWrite(author, c, t)
 		case strings.HasSuffix(c.path, "/state"):
 			s.checkPartitionStateChange(c)
 		}
@@ -93,17 +93,20 @@ func (s *Sim) checkZKTransaction(author int64, t transaction, _ *tree) {
 
 // checkControllerEpochWrite checks that each controller epoch is created once, in the same
 // transaction as /controller (I8, H24).
-func (s *Sim) checkControllerEpochWrite(c change, t transaction) {
+func (s *Sim) checkControllerEpochWrite(author int64, c change, t transaction) {
 	epoch, err := zkstate.DecodeControllerEpoch(c.data)
 	s.check(err == nil, "I19: /controller_epoch is %q", c.data)
 	if epoch == 0 {
 		return
 	}
-	i := slices.IndexFunc(t.changes, func(c change) bool { return c.path == zkstate.ControllerPath && c.owner != 0 })
+	i := slices.IndexFunc(t.changes, func(c change) bool {
+		return c.path == zkstate.ControllerPath && (c.owner != 0 || c.kind == zkstate.OpSet)
+	})
 	s.check(i >= 0, "H24: controller epoch %d is made without /controller", epoch)
 	if i < 0 {
 		return
 	}
+	s.check(s.zk.leader.nodes[zkstate.ControllerPath].owner == author, "H24: controller epoch %d is made with the /controller of another session", epoch)
 	owner, err := zkstate.DecodeController(t.changes[i].data)
 	s.check(err == nil, "I19: /controller is %q", t.changes[i].data)
 	_, taken := s.facts.controllers[epoch]

@@ -25,6 +25,7 @@ type node struct {
 	// processID increases at each start and crash. Events scheduled for an earlier process are
 	// dropped.
 	processID       int
+	deniesUntil     time.Duration // the end of the time in which an ACL denies the controller's requests
 	up              bool
 	paused          bool
 	heldWhilePaused []func()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/removal"
@@ -122,6 +121,16 @@ func (s *Sim) deletesOf(path string) (ops []zkstate.Op) {
 	return append(ops, zkstate.Delete(path, zkstate.AnyVersion))
 }
 
+// hasTopic reports whether the metadata has a topic with this name and id.
+func (b *broker) hasTopic(name string, id topicref.TopicID) bool {
+	for tp := range b.metadata {
+		if tp.Topic == name {
+			return b.topicIDs[name] == id
+		}
+	}
+	return false
+}
+
 // dropReplacedTopic models how the metadata cache treats another topic id under a name that it has.
 func (b *broker) dropReplacedTopic(name string, id topicref.TopicID) {
 	if old := b.topicIDs[name]; old != id && !old.IsZero() && !id.IsZero() {
@@ -131,12 +140,11 @@ func (b *broker) dropReplacedTopic(name string, id topicref.TopicID) {
 	}
 }
 
-// dropRemovedTopics models how the UpdateMetadata handler treats the field of package removal. It
-// returns the partitions whose replicas have to stop.
-func (b *broker) dropRemovedTopics(req *kmsg.UpdateMetadataRequest, resp *kmsg.UpdateMetadataResponse) (stopped []partition.Assigned) {
+// dropRemovedTopics models how the UpdateMetadata handler treats the field of package removal.
+func (b *broker) dropRemovedTopics(req *kmsg.UpdateMetadataRequest, resp *kmsg.UpdateMetadataResponse) {
 	field := removal.InRequest(req)
 	if !field.Whole && len(field.Removed) == 0 {
-		return nil
+		return
 	}
 	var cached []removal.Cached
 	for _, tp := range sortedPartitions(b.metadata) {
@@ -144,7 +152,6 @@ func (b *broker) dropRemovedTopics(req *kmsg.UpdateMetadataRequest, resp *kmsg.U
 		if slices.ContainsFunc(field.Removed, func(t removal.Topic) bool { return t.Name == tp.Topic && t.Matches(id) }) {
 			b.n.s.check(b.n.s.facts.removals.requested[tp.Topic], "H37: broker %d drops %s, whose deletion nobody has requested", b.n.id, tp)
 			delete(b.metadata, tp)
-			stopped = append(stopped, partition.Assigned{TP: tp, TopicID: id, Leader: partition.None, Removed: true})
 			continue
 		}
 		if len(cached) == 0 || cached[len(cached)-1].Name != tp.Topic {
@@ -155,5 +162,4 @@ func (b *broker) dropRemovedTopics(req *kmsg.UpdateMetadataRequest, resp *kmsg.U
 	if field.Whole {
 		removal.ResponseTo(req, cached).Attach(resp)
 	}
-	return stopped
 }

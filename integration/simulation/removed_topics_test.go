@@ -157,3 +157,26 @@ func TestH37_TheControllerNoticesZnodesThatArePutBackAtOnce(t *testing.T) {
 		require.Positive(t, c.leader.epochAt(shortTP), "after %v", gap)
 	}
 }
+
+// A broker that registers again forgets the topic in its metadata, and goes on running the replica.
+func TestH37_ADeletionStopsTheReplicaOfABrokerThatHasLostItsSession(t *testing.T) {
+	for _, returnsFirst := range []bool{true, false} {
+		c := newScriptedCluster(t, "3.9", 3, "")
+		c.removeZnodesOf(shortTP.Topic)
+		c.runFor(time.Second)
+		c.zk.expire(c.follower.zk.session)
+		c.follower.zk.cut()
+		c.follower.cutFromZK = !returnsFirst
+		c.runFor(2 * sessionTimeout)
+		require.True(t, c.follower.broker.replicas.Hosts(shortTP))
+		for c.Done.RemovedTopicsDeleted == 0 {
+			require.Less(t, c.w.now, 10*time.Minute)
+			c.deleteRemovedTopic(shortTP.Topic)
+			c.runFor(time.Second)
+		}
+		c.follower.cutFromZK = false
+		c.runFor(2 * sessionTimeout)
+		require.False(t, c.follower.broker.replicas.Hosts(shortTP))
+		require.NotNil(t, c.log(c.follower))
+	}
+}

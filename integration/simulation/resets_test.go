@@ -114,3 +114,40 @@ func (c *scriptedCluster) returnControllerLast(first func()) {
 	c.runFor(3 * time.Second)
 	require.Same(c.t, c.controller, c.activeController())
 }
+
+func TestH64_TheControllerReturnsAfterAnOutageWithoutDeleteOnTheRoot(t *testing.T) {
+	c := newScriptedCluster(t, "3.9", 3, "")
+	c.zk.rootDeniesDelete = true
+	for range 2 {
+		epoch := c.controller.status.Epoch
+		c.beginOutage()
+		c.zk.restart()
+		c.runFor(time.Second)
+		require.Same(t, c.controller, c.activeController())
+		require.Equal(t, epoch+1, c.controller.status.Epoch)
+	}
+}
+
+func TestH64_BrokersGetWhatTheyHaveRefusedWithoutAnotherChange(t *testing.T) {
+	for _, ibp := range []string{"2.4", "3.9"} {
+		c := newScriptedCluster(t, ibp, 0, "")
+		for _, n := range c.nodes {
+			n.deniesUntil = c.w.now + 7*time.Second
+		}
+		c.create(zkstate.DeleteTopicPath(shortTP.Topic), nil)
+		c.writeTopic(freshTopic, 2)
+		c.runFor(5 * time.Second)
+		require.Len(t, c.controller.core.MetadataRefusals(), len(c.nodes))
+		c.runFor(15 * time.Second)
+		require.Empty(t, c.controller.core.MetadataRefusals())
+		require.NotContains(t, c.topicNames(), shortTP.Topic)
+		fresh, _, _ := c.topicNode(freshTopic)
+		require.NoError(t, c.partitionConverged(topicref.TopicPartition{Topic: freshTopic}, fresh))
+	}
+}
+
+// ACLs deny the controller now and then, ZooKeeper denies it Delete on the root, and each leader has three
+// fetchers.
+func TestH64_RefusedRequestsAreMadeUpFor(t *testing.T) {
+	requirePasses(t, 10, "H64-refusals", func(d Tally) int { return d.Denied })
+}

@@ -58,6 +58,8 @@ type scenario struct {
 	mirror bool  // two clusters and a mirror; see mirror_pair.go
 	site   *site // set for each of those
 
+	fetchers int // num.replica.fetchers; 0 means 1
+
 	undeletes bool // deleted topics are kept, undeleted and purged; see undelete.go
 	queues    bool // a share group consumes; see share_group.go
 	lateReset bool // the reset of one of its partitions waits for loseJobs
@@ -82,6 +84,13 @@ var scenarios = map[string]scenario{
 	"H60-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, tiered: true, prepare: func(s *Sim) { s.losesFiles = true }},
 	"H62": {undeletes: true, groups: &groupKinds{}, adminOps: []func(*Sim){createTopic, createTopic, flipLeader, deleteRecords}},
+	"H64-refusals": {kinds: []faultKind{crash, deposeController, endSession, cutLink}, groups: &groupKinds{}, closesOldSession: true, fetchers: 3, resets: true,
+		adminOps: []func(*Sim){createTopic, createTopic, addPartitions, deleteTopic, flipLeader, reassignByAPI, denyController, denyController},
+		prepare: func(s *Sim) {
+			s.bugInjector.useTopicIDs(s)
+			s.faults.every = 4 * time.Second
+			s.zk.rootDeniesDelete = true
+		}},
 	"H63": {queues: true, compacted: true, eligible: true, groups: &groupKinds{}, closesOldSession: true, warmUp: 2 * time.Second,
 		kinds: []faultKind{crash, pause, cutLink}, adminOps: []func(*Sim){replaceQueueLeader, flipLeader, electByAPI, reassignByAPI},
 		prepare: func(s *Sim) {

@@ -89,7 +89,7 @@ type Tally struct {
 	Late, RefusedAsLate, HungReads, HungRoleChanges, ServedThroughCuts                               int
 	Isolated, Flips, Unclean, Ended, FilesLost, LastCopiesLost, Outsiders, FilesDamaged, Repaired    int
 	Damaged, PowerCuts, DiskErrors, Reopened, ClockJumps, Leads, Committed, Acked, Read              int
-	Restores, RefusedZooKeeper                                                                       int
+	Restores, RefusedZooKeeper, Denied                                                               int
 	LowOnSpace, ResignedFull                                                                         int
 	Undeletes, Renames, RefusedUndeletes, Purges, RecordsRemoved                                     int
 	ListedWaiting, TopicsRemoved, TopicsPutBack, RemovedTopicsDeleted                                int

@@ -234,6 +234,7 @@ func TestASeedReplaysExactly(t *testing.T) {
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
 	t.Lapses += o.Lapses
+	t.Denied += o.Denied
 	t.FinalOutages += o.FinalOutages
 	t.FinalExpiries += o.FinalExpiries
 	t.FinalRestarts += o.FinalRestarts

@@ -356,6 +356,9 @@ func (e *ensemble) write(c *zkClient, u *zkRequest) ([]zkstate.Result, error) {
 		ops[0].Version = zkstate.AnyVersion
 	}
 	c.node.s.checkWrite(c.node, u)
+	if e.rootDeniesDelete && slices.ContainsFunc(ops, func(op zkstate.Op) bool { return op.Kind == zkstate.OpDelete && op.Path == zkstate.ControllerPath }) {
+		return nil, zkstate.ErrNoAuth
+	}
 	return e.commit(c.session.id, ops)
 }
 

@@ -30,6 +30,8 @@ type ensemble struct {
 	// ignoreFence is set by a planted bug. It makes ZooKeeper ignore the check of the controller
 	// epoch.
 	ignoreFence bool
+	// rootDeniesDelete is an ACL that keeps the brokers from deleting /controller.
+	rootDeniesDelete bool
 }
 
 type session struct {

@@ -145,7 +145,7 @@ func (o *Observer) sinceElection(ctx context.Context, queue []queued) []queued {
 		if err != nil {
 			return q.firstRead
 		}
-		return q.mzxid != 0 && q.mzxid < election.Stat.Czxid
+		return q.mzxid != 0 && q.mzxid < election.Stat.Mzxid
 	})
 }
 

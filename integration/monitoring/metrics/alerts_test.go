@@ -292,15 +292,16 @@ func TestRefusedMetadataAlert(t *testing.T) {
 	out, err := m.run("health -o json")
 	require.ErrorContains(t, err, "exit status 5", out)
 	require.Contains(t, out, `"rule": "metadata_refused"`)
-	require.Contains(t, out, "allow the brokers' principal ClusterAction on the cluster, and then delete the znode /controller")
+	require.Contains(t, out, "allow the brokers' principal ClusterAction on the cluster")
 
 	m.must(allow + "--operation ClusterAction")
 	for _, b := range m.Brokers {
 		m.awaitClusterAction(b, true)
 	}
+	m.WaitWhole(t, "orders", 1, 1)
+	// The remedy for other errors.
 	printed, err := exec.CommandContext(t.Context(), cluster.Binary(t), "zookeeper-shell", m.ZooKeeper, "delete", "/controller").CombinedOutput()
 	require.NoError(t, err, "%s", printed)
-	m.WaitWhole(t, "orders", 1, 1)
 	m.awaitQuiet()
 	m.awaitOutput("health -o json", `"status": "healthy"`)
 }

@@ -99,10 +99,10 @@ var Table = []Section{
 			"start these servers or check their logs; do not stop another one meanwhile"),
 		rule("controller_missing", Critical, Now, "No broker is the active controller.", checkController, "check_skipped").
 			alerts("KafkaControllerCount"),
-		rule("metadata_refused", Critical, Now, "A broker has refused the active controller's latest UpdateMetadata request, and has accepted none for 30 s. "+
+		rule("metadata_refused", Critical, Now, "A broker has refused an UpdateMetadata request of the active controller, and has not accepted the whole metadata in the 30 s since. "+
 			"Its clients learn of no new topic or leader. This is not checked if the controller is Apache Kafka.",
-			"if the error is CLUSTER_AUTHORIZATION_FAILED, first allow the brokers' principal ClusterAction on the cluster. "+
-				"Run 'delete /controller' in 'barnabas zookeeper-shell': the next controller sends all metadata again. "+
+			"if the error is CLUSTER_AUTHORIZATION_FAILED, allow the brokers' principal ClusterAction on the cluster; the controller then sends all metadata again. "+
+				"For another error, or if the finding stays, run 'delete /controller' in 'barnabas zookeeper-shell' to elect a new controller. "+
 				"If the finding returns, read the reason in the broker's log, and restart the broker", "controller_missing").
 			alerts("BarnabasMetadataRefused"),
 		rule("controller_disagreement", Critical, Now, "Brokers name different controllers for more than a second.", checkController,
@@ -137,6 +137,9 @@ var Table = []Section{
 			alerts("BarnabasCertificateExpired"),
 		rule("certificate_expiring", Warning, Soon, "A certificate that a TLS listener serves expires within 28 days. A certificate that is valid for a week or less is reported only in the last fifth of that time.", renewCertificate).
 			alerts("BarnabasCertificateExpiring"),
+		rule("tls_store_refused", Warning, Soon, "A broker that reloads its key store and trust store by itself has refused the changed files, and uses the previous ones. "+
+			"After a restart it would use the changed files, and might not reach the other brokers.",
+			"restart no broker, and correct the files. To change the CA, first put both the old and the new CA into the trust store, and only then replace the certificate"),
 		rule("link_broken", Critical, Now, "A broker runs, but requests between it and the named brokers get no response.",
 			"check routes and firewalls between these hosts, and the address and the TLS and SASL configs of the inter-broker listener. "+
 				"If writes wait and the link stays broken, stop the broker at one end"+unfenced, brokerEffects, "metadata_outdated").

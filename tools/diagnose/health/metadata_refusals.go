@@ -15,8 +15,7 @@ import (
 const metadataRefusalGrace = 30 * time.Second
 
 // metadataRefusalFindings returns a finding for each broker whose metadata is frozen. The summary has
-// the remedy, because health prints no advice. The controller does not repeat a refused request, so
-// every remedy includes a new controller, which sends the whole state.
+// the remedy, because health prints no advice.
 func metadataRefusalFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	if s.MetadataRefusals == nil {
 		return nil
@@ -28,7 +27,7 @@ func metadataRefusalFindings(s *cluster.Snapshot) (found []finding.Finding) {
 		}
 		remedy := "delete the znode /controller to elect a new controller"
 		if r.Code == kerr.ClusterAuthorizationFailed.Code {
-			remedy = "allow the brokers' principal ClusterAction on the cluster, and then " + remedy
+			remedy = "allow the brokers' principal ClusterAction on the cluster"
 		}
 		found = append(found, finding.Finding{Rule: "metadata_refused", Subjects: []string{brokerText(r.Broker)}, About: finding.Brokers(r.Broker),
 			Summary: fmt.Sprintf("broker %d has refused the controller's UpdateMetadata requests for %v (%s), so its metadata is frozen; %s",

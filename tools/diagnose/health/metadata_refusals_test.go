@@ -31,7 +31,7 @@ func TestABrokerThatRefusesMetadataFor30SecondsIsCritical(t *testing.T) {
 	assert.Contains(t, found[0].Summary, "(error code 9999)")
 	assert.Equal(t, "broker 2 has refused the controller's UpdateMetadata requests for 1m1s (STALE_CONTROLLER_EPOCH), "+
 		"so its metadata is frozen; delete the znode /controller to elect a new controller", found[1].Summary)
-	assert.Contains(t, found[2].Summary, "allow the brokers' principal ClusterAction on the cluster, and then delete")
+	assert.Contains(t, found[2].Summary, "allow the brokers' principal ClusterAction on the cluster")
 }
 
 func TestAControllerThatCannotReportRefusalsChangesNoStatus(t *testing.T) {
