@@ -37,22 +37,22 @@ func brokerSettingsWith(changes map[string]string) Settings {
 
 func TestErrorsNameTheInvalidConfig(t *testing.T) {
 	for want, changes := range map[string]map[string]string{
-		"ssl.keystore.location: a listener with TLS needs a key store":             {"ssl.keystore.location": ""},
-		"ssl.keystore.location: open ":                                             {"ssl.keystore.location": "none.jks"},
-		"ssl.keystore.location: " + storesDir + "ca.pem: the file is in PEM format":          {"ssl.keystore.location": storesDir + "ca.pem"},
-		"ssl.keystore.password: is missing":                                        {"ssl.keystore.password": ""},
-		"ssl.keystore.password: cannot be used with PEM":                           {"ssl.keystore.type": "PEM"},
-		"ssl.keystore.location: holds no private key":                              {"ssl.keystore.type": "PEM", "ssl.keystore.location": storesDir + "ca.pem", "ssl.keystore.password": ""},
-		"ssl.keystore.type: must be PEM when ssl.keystore.key is set":              {"ssl.keystore.key": "x"},
-		"ssl.keystore.key and ssl.keystore.certificate.chain":                      {"ssl.keystore.type": "PEM", "ssl.keystore.key": "x"},
-		"ssl.truststore.location: " + storesDir + "trust.jks: wrong password":      {"ssl.truststore.password": "simsim"},
-		"ssl.truststore.type: must be PEM when ssl.truststore.certificates is set": {"ssl.truststore.certificates": "x"},
-		"ssl.enabled.protocols: no protocol is left (SSLv3 is not supported)":      {"ssl.enabled.protocols": "SSLv3"},
-		"ssl.enabled.protocols: no protocol is left (TLSv1.1 is disabled":          {"ssl.enabled.protocols": "TLSv1.1"},
-		"ssl.cipher.suites: no cipher suite is left (TLS_DHE_RSA_WITH_AES_256":     {"ssl.cipher.suites": "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"},
-		"ssl.provider: BCFIPS is Java code":                                        {"ssl.provider": "BCFIPS"},
-		`ssl.client.auth: "maybe" must be none, requested or required`:             {"auth": "maybe"},
-		"ssl.keystore.location: key store type BCFKS is not supported":             {"ssl.keystore.type": "BCFKS"},
+		"ssl.keystore.location: a listener with TLS needs a key store":              {"ssl.keystore.location": ""},
+		"ssl.keystore.location: open ":                                              {"ssl.keystore.location": "none.jks"},
+		"ssl.keystore.location: " + storesDir + "ca.pem: the file is in PEM format": {"ssl.keystore.location": storesDir + "ca.pem"},
+		"ssl.keystore.password: is missing":                                         {"ssl.keystore.password": ""},
+		"ssl.keystore.password: cannot be used with PEM":                            {"ssl.keystore.type": "PEM"},
+		"ssl.keystore.location: holds no private key":                               {"ssl.keystore.type": "PEM", "ssl.keystore.location": storesDir + "ca.pem", "ssl.keystore.password": ""},
+		"ssl.keystore.type: must be PEM when ssl.keystore.key is set":               {"ssl.keystore.key": "x"},
+		"ssl.keystore.key and ssl.keystore.certificate.chain":                       {"ssl.keystore.type": "PEM", "ssl.keystore.key": "x"},
+		"ssl.truststore.location: " + storesDir + "trust.jks: wrong password":       {"ssl.truststore.password": "simsim"},
+		"ssl.truststore.type: must be PEM when ssl.truststore.certificates is set":  {"ssl.truststore.certificates": "x"},
+		"ssl.enabled.protocols: no protocol is left (SSLv3 is not supported)":       {"ssl.enabled.protocols": "SSLv3"},
+		"ssl.enabled.protocols: no protocol is left (TLSv1.1 is disabled":           {"ssl.enabled.protocols": "TLSv1.1"},
+		"ssl.cipher.suites: no cipher suite is left (TLS_DHE_RSA_WITH_AES_256":      {"ssl.cipher.suites": "TLS_DHE_RSA_WITH_AES_256_GCM_SHA384"},
+		"ssl.provider: BCFIPS is Java code":                                         {"ssl.provider": "BCFIPS"},
+		`ssl.client.auth: "maybe" must be none, requested or required`:              {"auth": "maybe"},
+		"ssl.keystore.location: key store type BCFKS is not supported":              {"ssl.keystore.type": "BCFKS"},
 	} {
 		s := brokerSettingsWith(changes)
 		_, err := Runtime{}.Server(s, s("auth"))
