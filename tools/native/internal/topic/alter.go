@@ -36,7 +36,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 		Flags: append([]cli.Flag{
 			command.RepeatedFlag("config", "config to set, as `NAME=VALUE` (repeatable)"),
 			command.RepeatedFlag("delete-config", "`NAME` of a config override to remove (repeatable)"),
-			&cli.IntFlag{Name: "partitions", Usage: "new total number of partitions"},
+			&cli.IntFlag{Name: "partitions", Usage: "new total number of partitions; the present number changes nothing"},
 			&cli.IntFlag{Name: "replication-factor", Usage: "new number of replicas per partition"},
 		}, factorFlags()...),
 		Run: alterTopic,
@@ -172,6 +172,9 @@ func keptOverrides(t cluster.Topic, removed []string) map[string]error {
 }
 
 func (a *alteration) partitions(n int32) error {
+	if int(n) == len(a.topic.Partitions) { // brokers refuse that, so a script could not be repeated
+		return a.result("leave", "partitions", output.Textf("%d", n), output.Textf("%d", n), nil)
+	}
 	err := a.Cluster.Enlarge(a.Ctx, []cluster.Enlargement{{Topic: a.topic.Name, Count: n}}, a.changes.DryRun)
 	if a.changes.DryRun {
 		a.Warnings = append(a.Warnings, warning.AddPartitions(a.topic.Name)...)
