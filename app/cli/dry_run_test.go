@@ -13,7 +13,7 @@ import (
 var readOnly = []string{
 	"list", "describe", "get", "diff", "check", "status", "deleted", "unused", "ok-to-stop", "dump", "scan",
 	"plan", "zk", "disk", "top", "health", "doctor", "completion", "help", "version",
-	"acl export", "group dead-letters", "log verify", "backup verify",
+	"export", "group dead-letters", "log verify", "backup verify",
 }
 
 // servers run a process, or convert the files of a stopped one and keep the originals.

@@ -14,14 +14,14 @@ Check     health, doctor         what is wrong, and the commands that fix it
 Change    plan, reassign, elect  move replicas and leaders
           config, quota          change configs and limit clients
           acl, user              ACLs and SCRAM users
+          export, diff, apply    keep topics, ACLs and quotas in files
 Protect   backup, mirror         copy a cluster to S3 or to a second site
           migrate                check a Kafka cluster before you replace it
 Repair    log, unreferenced      damaged logs; data that no topic refers to
           zk, recover            read znodes; rebuild a lost ZooKeeper
 Other     zookeeper, container, context, completion, version
 
-Kafka's scripts are commands too, with their usual options: kafka-topics,
-kafka-configs, kafka-reassign-partitions, kafka-consumer-groups and the others.
+Kafka's scripts, such as kafka-topics, are commands too, with their options.
 
 'barnabas help' lists all commands. 'barnabas help COMMAND' has the options.
 `

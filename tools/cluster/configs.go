@@ -27,15 +27,46 @@ func (c *Cluster) AlterConfigs(ctx context.Context, validateOnly bool, resources
 
 // AlterTopicConfig sets and deletes config overrides of a topic.
 func (c *Cluster) AlterTopicConfig(ctx context.Context, topic string, set []Setting, remove []string, validateOnly bool) error {
+	return c.AlterConfigs(ctx, validateOnly, TopicConfigChange{topic, set, remove}.requested())
+}
+
+// TopicConfigChange has the overrides of a topic to set and to delete.
+type TopicConfigChange struct {
+	Topic  string
+	Set    []Setting
+	Remove []string
+}
+
+func (change TopicConfigChange) requested() kmsg.IncrementalAlterConfigsRequestResource {
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, topic
-	for _, s := range set {
+	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, change.Topic
+	for _, s := range change.Set {
 		r.Configs = append(r.Configs, Change(s.Name, &s.Value))
 	}
-	for _, name := range remove {
+	for _, name := range change.Remove {
 		r.Configs = append(r.Configs, Change(name, nil))
 	}
-	return c.AlterConfigs(ctx, validateOnly, r)
+	return r
+}
+
+// AlterEachTopicConfig is AlterTopicConfig for several topics in one request, and tells which of them fail.
+func (c *Cluster) AlterEachTopicConfig(ctx context.Context, changes []TopicConfigChange, validateOnly bool) (failed map[string]error, err error) {
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.ValidateOnly = validateOnly
+	for _, change := range changes {
+		req.Resources = append(req.Resources, change.requested())
+	}
+	resp, err := req.RequestWith(ctx, c.client)
+	if err != nil {
+		return nil, err
+	}
+	failed = map[string]error{}
+	for _, r := range resp.Resources {
+		if err := ErrorOf(r.ErrorCode, r.ErrorMessage); err != nil {
+			failed[r.ResourceName] = err
+		}
+	}
+	return failed, nil
 }
 
 // Change returns the operation that sets a config, or deletes it if value is nil.

@@ -195,6 +195,21 @@ func topicsOf(resp *kmsg.MetadataResponse) []Topic {
 	return topics
 }
 
+// AddConfigs reads all configs into topics of AllTopics. An error names the topic.
+func (c *Cluster) AddConfigs(ctx context.Context, topics []Topic) error {
+	const atOnce = 500 // a response has about 2 kB for each topic
+	for some := range slices.Chunk(topics, atOnce) {
+		failures, err := describeTopicConfigs(ctx, c.client, some, nil)
+		if err != nil {
+			return err
+		}
+		if at := slices.IndexFunc(some, func(t Topic) bool { return t.Settings == nil }); at >= 0 {
+			return fmt.Errorf("topic %s: %w", some[at].Name, append(failures, errors.New("the response lacks it"))[0])
+		}
+	}
+	return nil
+}
+
 // addConfigs reads the named configs (nil: all) into the topics.
 func addConfigs(ctx context.Context, via kmsg.Requestor, topics []Topic, names []string) error {
 	failures, err := describeTopicConfigs(ctx, via, topics, names)
@@ -272,8 +287,31 @@ type TopicSpec struct {
 
 // CreateTopic creates a topic, or with validateOnly only validates the request.
 func (c *Cluster) CreateTopic(ctx context.Context, spec TopicSpec, validateOnly bool) error {
+	failed, err := c.CreateEachTopic(ctx, []TopicSpec{spec}, validateOnly)
+	return cmp.Or(err, failed[spec.Name])
+}
+
+// CreateEachTopic is CreateTopic for several topics in one request, and tells which of them fail.
+func (c *Cluster) CreateEachTopic(ctx context.Context, specs []TopicSpec, validateOnly bool) (failed map[string]error, err error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.ValidateOnly = TimeoutMs, validateOnly
+	for _, spec := range specs {
+		req.Topics = append(req.Topics, spec.requested())
+	}
+	resp, err := req.RequestWith(ctx, c.client)
+	if err != nil {
+		return nil, err
+	}
+	failed = map[string]error{}
+	for _, t := range resp.Topics {
+		if err := ErrorOf(t.ErrorCode, t.ErrorMessage); err != nil {
+			failed[t.Topic] = err
+		}
+	}
+	return failed, nil
+}
+
+func (spec TopicSpec) requested() kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = spec.Name, spec.Partitions, spec.ReplicationFactor
 	for i, replicas := range spec.Assignment {
@@ -286,17 +324,7 @@ func (c *Cluster) CreateTopic(ctx context.Context, spec TopicSpec, validateOnly 
 		e.Name, e.Value = s.Name, kmsg.StringPtr(s.Value)
 		t.Configs = append(t.Configs, e)
 	}
-	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, c.client)
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.Topics {
-		if err := ErrorOf(t.ErrorCode, t.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
+	return t
 }
 
 // Enlargement is one topic of a CreatePartitions request.
@@ -308,6 +336,15 @@ type Enlargement struct {
 
 // Enlarge adds partitions to topics (CreatePartitions), or with validateOnly only validates that.
 func (c *Cluster) Enlarge(ctx context.Context, list []Enlargement, validateOnly bool) error {
+	failed, err := c.EnlargeEach(ctx, list, validateOnly)
+	for _, e := range list {
+		err = cmp.Or(err, failed[e.Topic])
+	}
+	return err
+}
+
+// EnlargeEach is Enlarge, and tells which topics fail.
+func (c *Cluster) EnlargeEach(ctx context.Context, list []Enlargement, validateOnly bool) (failed map[string]error, err error) {
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.TimeoutMillis, req.ValidateOnly = TimeoutMs, validateOnly
 	for _, e := range list {
@@ -322,14 +359,15 @@ func (c *Cluster) Enlarge(ctx context.Context, list []Enlargement, validateOnly 
 	}
 	resp, err := req.RequestWith(ctx, c.client)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	failed = map[string]error{}
 	for _, t := range resp.Topics {
 		if err := ErrorOf(t.ErrorCode, t.ErrorMessage); err != nil {
-			return err
+			failed[t.Topic] = err
 		}
 	}
-	return nil
+	return failed, nil
 }
 
 // DeleteTopics deletes as many of the topics as it can, and returns the first error.

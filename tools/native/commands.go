@@ -3,6 +3,7 @@ package native
 import (
 	"github.com/urfave/cli/v2"
 
+	"barnabas/tools/native/internal/apply"
 	"barnabas/tools/native/internal/backup"
 	"barnabas/tools/native/internal/broker"
 	"barnabas/tools/native/internal/client"
@@ -32,6 +33,7 @@ func Commands() []*cli.Command {
 		topic.Command(), group.Command(), client.Command(),
 		reassign.PlanCommand(), reassign.Command(), records.ConsumeCommand(), records.ProduceCommand(), config.Command(), elect.Command(),
 		security.ACLCommand(), security.QuotaCommand(), security.UserCommand(),
+		apply.ExportCommand(), apply.DiffCommand(), apply.Command(),
 		disk.Command(), top.Command(), health.Command(), health.DoctorCommand(),
 		mirror.Command(), zk.Command(), log.Command(), disk.UnreferencedCommand(), contextCommand(), completionCommand(),
 	}

@@ -140,6 +140,10 @@ func TestUsageErrorsExitWithTwoAndSayWhy(t *testing.T) {
 		"user remove a":                                     "removing the credentials of a cannot be undone: use --yes",
 		"top --by colour":                                   "--by colour is not one of topic, broker, group",
 		"top --over 0s":                                     "--over must be positive",
+		"diff":                                              "takes the arguments FILE...",
+		"export --only users":                               "--only users is not one of topics, acls, quotas",
+		"export --only acls --topic t":                      "--topic and --match select topics, which --only leaves out",
+		"export --principal alice":                          "the principal alice is not of the form TYPE:NAME",
 		"zk":                                                "expected one of: get, ls, tree, stat",
 		"zk get nope":                                       "the path nope does not begin with /",
 		"zk tree --max 0":                                   "--max must be at least 1",
@@ -180,7 +184,7 @@ func TestAnUnreachableClusterExitsWithFour(t *testing.T) {
 	for _, call := range []string{"topic list", "topic describe t", "topic create t", "topic alter t --partitions 2", "topic delete t --yes", "topic delete-records t --all --yes", "group delete-offsets g --topic t --yes", "group list", "group describe g", "group reset g --topic t --to-latest", "group delete g --yes",
 		"disk", "health", "doctor", "broker list", "broker drain 1", "plan drain 1", "plan rf 2 --topic t", "reassign list", "reassign watch", "reassign throttle off", "topic rf t 2", "config get topic t", "config set topic t a=b", "config diff broker 1", "config get user u",
 		"elect --all", "consume t", "produce t", "acl list", "acl add User:a topic:t --op read", "acl remove any topic:t --yes", "acl check User:a read topic:t", "acl export", "quota list", "quota set x=1 --user a", "user list", "user add a --dry-run",
-		"user remove a --yes", "top", "mirror list", "mirror status", "mirror pause m", "mirror promote m --yes", "mirror failover m"} {
+		"user remove a --yes", "top", "export", "diff /dev/null", "apply /dev/null", "mirror list", "mirror status", "mirror pause m", "mirror promote m --yes", "mirror failover m"} {
 		runs[call] = shell.Begin(call)
 	}
 	for call, running := range runs {
@@ -202,7 +206,7 @@ func TestAClientFileThatCannotBeReadFails(t *testing.T) {
 func TestHelpNamesTheExitCodesAndTheFields(t *testing.T) {
 	for _, call := range []string{"topic list", "topic describe", "topic create", "topic alter", "topic delete", "topic delete-records", "group delete-offsets", "group list", "group describe", "group reset", "group delete", "group dead-letters", "group redrive", "disk", "health", "doctor", "broker list", "broker drain", "plan drain", "plan replace", "plan fill", "plan rf", "plan racks", "plan spread", "plan leaders", "plan bytes", "topic rf",
 		"reassign run", "reassign list", "reassign watch", "reassign verify", "reassign cancel", "reassign throttle", "config get", "config set", "config unset", "config diff", "elect", "consume", "produce",
-		"acl list", "acl add", "acl remove", "acl check", "acl export", "quota list", "quota set", "quota unset", "user list", "user add", "user remove", "top",
+		"acl list", "acl add", "acl remove", "acl check", "acl export", "quota list", "quota set", "quota unset", "user list", "user add", "user remove", "top", "export", "diff", "apply",
 		"mirror create", "mirror update", "mirror list", "mirror status", "mirror pause", "mirror resume", "mirror promote", "mirror failover", "mirror failback", "mirror delete", "mirror drill start", "mirror drill end"} {
 		assert.Contains(t, helpOf(t, call), "BARNABAS_BOOTSTRAP", call)
 	}

@@ -58,6 +58,7 @@ func TestThePagesForTheQuickstartRunAsWritten(t *testing.T) {
 	// The pages of one list share a cluster.
 	for _, pages := range [][]page{
 		{{"topics.md", `replicas of 0.*10485760.*"value":"bad".*orders +0 +0 +2 .*importer.*orders +delete `}},
+		{{"definitions.md", `retention.ms: 7d\nquotas:.*retention.ms +7d +30d\n.*retention.ms +7d +30d +done`}},
 		{{"queues.md", `good\n.*bad\n.*DIED .*record from dlq.jobs`}},
 		{
 			{"workflows.md", `Created topic orders.*\nfirst order\n.*orders-0 is complete.*Clearing broker-level throttles.*Proposed`},

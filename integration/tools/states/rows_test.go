@@ -91,6 +91,8 @@ var rows = []row{
 	{line: "acl remove User:app topic:$N --op read --yes", prepare: runs("acl add User:app topic:$N --op read"), result: znodeLacks(topicACLs, "User:app"), stoppedBy: interrupted},
 	{line: "quota set producer_byte_rate=5000000 --user $N", result: znodeHas(userConfig, "5000000")},
 	{line: "quota unset --all --user $N --yes", prepare: runs("quota set producer_byte_rate=5000000 --user $N"), result: znodeLacks(userConfig, "5000000")},
+	{line: "apply cluster.yaml", prepare: writeDefinitions, stoppedBy: rackMissing | noController,
+		result: all(partitions("$N-new", 4), znodeHas(topicConfig, "604800001"), znodeHas(topicACLs, "User:app"), znodeHas(userConfig, "5000000"))},
 	{line: "user add $N < lines", prepare: writePassword, result: znodeHas(userConfig, "SCRAM"), stoppedBy: noController},
 	{line: "user remove $N --yes", prepare: steps(writePassword, runs("user add $N < lines")), result: znodeLacks(userConfig, "SCRAM"), stoppedBy: noController | interrupted},
 
@@ -201,6 +203,16 @@ func steps(all ...func(*scene)) func(*scene) {
 }
 
 func runs(line string) func(*scene) { return func(s *scene) { s.must("barnabas " + line) } }
+
+func writeDefinitions(s *scene) {
+	s.write("cluster.yaml", `topics:
+  $N: {partitions: 3, replication-factor: 3, configs: {retention.ms: 604800001}}
+  $N-new: {partitions: 4, replication-factor: 3}
+acls:
+  User:app: [{resource: "topic:$N", allow: read}]
+quotas: [{user: $N, producer_byte_rate: 5MB/s}]
+`)
+}
 
 func writeLines(s *scene)    { s.write("lines", "one\ntwo\n") }
 func writePassword(s *scene) { s.write("lines", "a-long-password\n") }

@@ -1,6 +1,7 @@
 package warning
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -38,6 +39,51 @@ func ACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool
 		add((topic || group) && takes(kmsg.ACLOperationRead), clientsRefused.with("Consumers", b.Principal))
 	}
 	return list
+}
+
+// ManyACLs is ACLs for many changes among many ACLs. It yields the warnings of each change, and also
+// warns of what could be overlooked among them: a removed DENY, and a new ACL that never applies.
+func ManyACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool) iter.Seq2[acl.Binding, List] {
+	isChanged := map[acl.Binding]bool{}
+	for _, b := range changed {
+		isChanged[b] = true
+	}
+	staying := map[acl.Pattern]acl.Binding{} // one ACL of each pattern
+	for _, b := range existing {
+		if !isChanged[b] {
+			staying[b.Pattern] = b
+		}
+	}
+	return func(yield func(acl.Binding, List) bool) {
+		for _, b := range changed {
+			list := ACLs(policy, covering(staying, b.Pattern), []acl.Binding{b}, adding)
+			switch {
+			case !adding && b.Permission == kmsg.ACLPermissionTypeDeny:
+				list = append(list, denyRemoved.with(b.Principal))
+			case adding && !acl.Grantable(b.Resource, b.Operation):
+				list = append(list, idleACL.with("its resource does not have the operation "+acl.Word(b.Operation.String())))
+			case adding && b.Resource == kmsg.ACLResourceTypeTopic && b.Name != acl.Wildcard && strings.ContainsAny(b.Name, "* ,"):
+				list = append(list, idleACL.with("a topic name has no spaces, commas or *, and only a * alone is a wildcard"))
+			}
+			if !yield(b, list) {
+				return
+			}
+		}
+	}
+}
+
+// covering returns one of the ACLs that apply to all of a pattern, if there is any.
+func covering(byPattern map[acl.Pattern]acl.Binding, p acl.Pattern) []acl.Binding {
+	candidates := []acl.Pattern{p, {Resource: p.Resource, Name: acl.Wildcard, Type: kmsg.ACLResourcePatternTypeLiteral}}
+	for end := range len(p.Name) {
+		candidates = append(candidates, acl.Pattern{Resource: p.Resource, Name: p.Name[:end+1], Type: kmsg.ACLResourcePatternTypePrefixed})
+	}
+	for _, candidate := range candidates {
+		if b, has := byPattern[candidate]; has {
+			return []acl.Binding{b}
+		}
+	}
+	return nil
 }
 
 // usableQuotas are the values below which a quota all but stops its clients.

@@ -18,26 +18,42 @@ import (
 
 // TopicConfigs checks setting and removing overrides of a topic. t has its effective configs.
 func TopicConfigs(ctx context.Context, src Source, t cluster.Topic, set []cluster.Setting, remove []string) (list List) {
-	ctx, cancel := Bounded(ctx)
-	defer cancel()
-	change := topicChange{t, valuesOf(set)}
-	for _, name := range remove {
-		if !slices.Contains(checkedConfigs, name) {
-			continue
-		}
-		if value, known := topicDefault(ctx, src, t, name); known {
-			change.to[name] = value
-		} else if slices.Contains(deletingConfigs, name) {
-			list = append(list, defaultUnknown.with(name))
-		}
-	}
-	if (change.sets(retentionMs) || change.sets(retentionBytes)) && change.after(cleanupPolicy) == "compact" {
-		list = append(list, retentionUnused.with())
-	}
-	for _, e := range effectsOf(ctx, src, []topicChange{change}) {
+	changes := []cluster.TopicConfigChange{{Topic: t.Name, Set: set, Remove: remove}}
+	for _, e := range ConfigsOfTopics(ctx, src, map[string]cluster.Topic{t.Name: t}, changes) {
 		list = append(list, e.Warning)
 	}
 	return list
+}
+
+// ConfigsOfTopics is TopicConfigs for many topics, which it measures together.
+func ConfigsOfTopics(ctx context.Context, src Source, topics map[string]cluster.Topic, changes []cluster.TopicConfigChange) []Effect {
+	ctx, cancel := Bounded(ctx)
+	defer cancel()
+	var effects Effects
+	var all []topicChange
+	defaults := map[string]string{} // the same for all topics
+	for _, one := range changes {
+		change := topicChange{topics[one.Topic], valuesOf(one.Set)}
+		for _, name := range one.Remove {
+			if !slices.Contains(checkedConfigs, name) {
+				continue
+			}
+			value, known := defaults[name]
+			if !known {
+				value, known = topicDefault(ctx, src, change.Topic, name)
+			}
+			if known {
+				change.to[name], defaults[name] = value, value
+			} else if slices.Contains(deletingConfigs, name) {
+				effects.Add(one.Topic, defaultUnknown.with(name))
+			}
+		}
+		if (change.sets(retentionMs) || change.sets(retentionBytes)) && change.after(cleanupPolicy) == "compact" {
+			effects.Add(one.Topic, retentionUnused.with())
+		}
+		all = append(all, change)
+	}
+	return append(effects.All, effectsOf(ctx, src, all)...)
 }
 
 func valuesOf(set []cluster.Setting) map[string]string {
@@ -161,7 +177,7 @@ func BrokerConfigs(ctx context.Context, src Source, b BrokerChange) (list List) 
 		return list
 	}
 	for _, e := range effectsOf(ctx, src, b.reached(ctx, defaults)) {
-		e.Text = "In topics without an override (" + textfile.List(e.topics, ", ") + "): " + e.Text
+		e.Text = "In topics without an override (" + textfile.List(e.Subjects, ", ") + "): " + e.Text
 		list = append(list, e.Warning)
 	}
 	return list

@@ -102,20 +102,8 @@ func (c topicChange) warnings() (list List) {
 	return list
 }
 
-// effect is a warning with the topics that it applies to.
-type effect struct {
-	Warning
-	topics []string
-}
-
-func effectsOf(ctx context.Context, src Source, changes []topicChange) (effects []effect) {
-	add := func(w Warning, topic string) {
-		at := slices.IndexFunc(effects, func(e effect) bool { return e.Warning == w })
-		if at < 0 {
-			at, effects = len(effects), append(effects, effect{Warning: w})
-		}
-		effects[at].topics = append(effects[at].topics, topic)
-	}
+func effectsOf(ctx context.Context, src Source, changes []topicChange) []Effect {
+	var effects Effects
 	for _, retention := range []struct {
 		name    string
 		most    int64
@@ -130,16 +118,14 @@ func effectsOf(ctx context.Context, src Source, changes []topicChange) (effects 
 		for _, limit := range slices.Sorted(maps.Keys(byLimit)) {
 			w := retention.measure(ctx, src, byLimit[limit], limit)
 			for _, t := range byLimit[limit] {
-				add(w, t.Name)
+				effects.Add(t.Name, w)
 			}
 		}
 	}
 	for _, c := range changes {
-		for _, w := range c.warnings() {
-			add(w, c.Name)
-		}
+		effects.Add(c.Name, c.warnings()...)
 	}
-	return effects
+	return effects.All
 }
 
 const amountUnknown = "How many records that affects now is unknown."

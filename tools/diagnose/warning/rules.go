@@ -48,6 +48,8 @@ var (
 			"Partitions cannot be removed later."}
 	internalGrowth = rule{"internal_topic_partitions", Grave,
 		"%s are assigned to the partitions of %s by their number. As brokers restart, %s. Partitions cannot be removed later."}
+	topicDeletion = rule{"topic_deletion", Harmful,
+		"The topic is deleted with its records. That can be undone only while the cluster keeps the data."}
 	internalDeletion = rule{"internal_topic_records", Grave,
 		"%s is an internal topic: without its records, %s."}
 
@@ -107,6 +109,10 @@ var (
 		"This is the first ACL of %s. If allow.everyone.if.no.acl.found is true, all other principals except super users lose their access to it."}
 	lastACL = rule{"last_acl", Harmful,
 		"This is the last ACL of %s. If allow.everyone.if.no.acl.found is true, every principal gets full access to it."}
+	denyRemoved = rule{"deny_removed", Harmful,
+		"Without this DENY, %s gets whatever access other ACLs allow."}
+	idleACL = rule{"acl_without_effect", advisory,
+		"This ACL has no effect: %s."}
 	aclLockOut = rule{"acl_lock_out", Grave,
 		"This can lock out the brokers and the console unless their principals are in super.users. " +
 			"Brokers need ClusterAction on the cluster to replicate, and undoing this change needs Alter on it."}

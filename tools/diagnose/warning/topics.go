@@ -55,6 +55,9 @@ func DeleteTopic(topic string) List {
 	return nil
 }
 
+// DeleteListedTopic is DeleteTopic for a deletion that is one of many changes, and so could be overlooked.
+func DeleteListedTopic(topic string) List { return append(DeleteTopic(topic), topicDeletion.with()) }
+
 // DeleteRecords checks the deletion of records of one topic.
 func DeleteRecords(ctx context.Context, src Source, topic string, deletions []cluster.RecordDeletion) List {
 	list := DeleteTopic(topic)

@@ -52,6 +52,34 @@ func (l List) Texts() (texts []string) {
 	return texts
 }
 
+// Effect is a warning with the topics, or other subjects, that it applies to.
+type Effect struct {
+	Warning
+	Subjects []string
+}
+
+// Effects gathers the warnings of many changes, each once.
+type Effects struct {
+	All []Effect
+	at  map[Warning]int
+}
+
+// Add records the warnings of a subject. The warnings of one subject must be added in a row.
+func (e *Effects) Add(subject string, list ...Warning) {
+	if e.at == nil {
+		e.at = map[Warning]int{}
+	}
+	for _, w := range list {
+		if _, has := e.at[w]; !has {
+			e.at[w] = len(e.All)
+			e.All = append(e.All, Effect{Warning: w})
+		}
+		if effect := &e.All[e.at[w]]; len(effect.Subjects) == 0 || effect.Subjects[len(effect.Subjects)-1] != subject {
+			effect.Subjects = append(effect.Subjects, subject)
+		}
+	}
+}
+
 type rule struct {
 	name   string
 	level  Level

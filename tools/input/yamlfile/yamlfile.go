@@ -19,11 +19,15 @@ import (
 	"barnabas/tools/input/spelling"
 )
 
-// maxBytes keeps the parser's memory small: it needs about 200 bytes per value.
-const maxBytes = 256 << 10
+// The parser needs about 200 bytes per value, so both kinds of file have a limit that keeps its memory small.
+const (
+	maxBytes = 256 << 10
+	// maxMarks bounds the lines and items of a large file.
+	maxMarks = 500_000
+)
 
 // Read calls read with the file's only document and its directory. It does not for an empty file.
-func Read(path, kind string, read func(root *yaml.Node, dir string) error) (err error) {
+func Read(path, kind string, read func(root *yaml.Node, dir string) error) error {
 	text, err := textfile.YAML.Read(path)
 	if err != nil {
 		return err
@@ -31,12 +35,46 @@ func Read(path, kind string, read func(root *yaml.Node, dir string) error) (err 
 	if len(text) > maxBytes {
 		return fmt.Errorf("%s is larger than %d KiB, the limit for %s", path, maxBytes>>10, kind)
 	}
+	return parse(path, text, read)
+}
+
+// ReadLarge is Read for a file that can describe a whole cluster.
+func ReadLarge(path string, read func(root *yaml.Node, dir string) error) error {
+	text, err := textfile.Config.Read(path)
+	if err != nil {
+		return err
+	}
+	if err := CheckLarge(text); err != nil {
+		return fmt.Errorf("%s has %w; split it into several files", path, err)
+	}
+	return parse(path, text, read)
+}
+
+// CheckLarge says which limit of ReadLarge a text exceeds.
+func CheckLarge(text []byte) error {
+	marks := 0
+	for _, mark := range []string{"\n", ",", "- ", "? ", "[", "{", "\u0085", "\u2028", "\u2029"} {
+		marks += bytes.Count(text, []byte(mark))
+	}
+	switch {
+	case len(text) > textfile.Config.Bytes():
+		return fmt.Errorf("more than %v", textfile.Config)
+	case marks > maxMarks:
+		return fmt.Errorf("more than %d lines and list items", maxMarks)
+	}
+	return nil
+}
+
+func parse(path string, text []byte, read func(root *yaml.Node, dir string) error) (err error) {
 	dir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if cause := pasteFault(string(text)); err != nil && cause != "" {
+		if err == nil {
+			return
+		}
+		if cause := pasteFault(string(text)); cause != "" {
 			err = fmt.Errorf("%w; %s", err, cause)
 		}
 	}()
@@ -100,32 +138,79 @@ func FollowAlias(n *yaml.Node) *yaml.Node {
 
 // Mapping reads the values of a mapping. It refuses unknown and repeated keys.
 func Mapping(n *yaml.Node, known Keys) error {
-	names := slices.Sorted(maps.Keys(known))
+	names := func() []string { return slices.Sorted(maps.Keys(known)) }
 	n = FollowAlias(n)
 	if n.Kind != yaml.MappingNode {
-		return ErrorAt(n, "expected `key: value` lines with the keys %s", strings.Join(names, ", "))
+		return ErrorAt(n, "expected `key: value` lines with the keys %s", strings.Join(names(), ", "))
 	}
-	seen := map[string]int{}
-	for pair := range slices.Chunk(n.Content, 2) {
-		key := pair[0]
-		read, ok := known[key.Value]
-		if !ok {
-			if like := spelling.Closest(key.Value, names); like != nil {
-				return ErrorAt(key, "unknown key %.80q; did you mean %s?", key.Value, like[0])
+	return eachEntry(n, func(key, value *yaml.Node) error {
+		if read, ok := known[key.Value]; ok {
+			return read(value)
+		}
+		if like := spelling.Closest(key.Value, names()); like != nil {
+			return ErrorAt(key, "unknown key %.80q; did you mean %s?", key.Value, like[0])
+		}
+		return ErrorAt(key, "unknown key %.80q; expected %s", key.Value, strings.Join(names(), ", "))
+	})
+}
+
+// Entries reads a mapping whose keys the user chooses, and which may be empty. form describes its lines.
+func Entries(n *yaml.Node, form string, read func(key, value *yaml.Node) error) error {
+	if n.Kind != yaml.MappingNode && n.Tag != "!!null" {
+		return ErrorAt(n, "expected a line %s", form)
+	}
+	return eachEntry(n, read)
+}
+
+// maxMerges bounds the mappings that `<<` brings into one, since they can merge each other.
+const maxMerges = 20
+
+// eachEntry reads the entries of a mapping, and then those that it merges with `<<` and does not have itself.
+func eachEntry(n *yaml.Node, read func(key, value *yaml.Node) error) error {
+	taken := map[string]bool{}
+	for left, merges := []*yaml.Node{n}, 0; len(left) > 0; {
+		var merged []*yaml.Node
+		seen := map[string]int{}
+		for pair := range slices.Chunk(left[0].Content, 2) {
+			key, value := FollowAlias(pair[0]), FollowAlias(pair[1])
+			if line, twice := seen[key.Value]; twice {
+				return ErrorAt(key, "%.80s is already set on line %d", key.Value, line)
 			}
-			return ErrorAt(key, "unknown key %.80q; expected %s", key.Value, strings.Join(names, ", "))
+			seen[key.Value] = key.Line
+			var err error
+			switch {
+			case key.Tag == "!!merge":
+				merged, err = mergedMappings(value)
+			case !taken[key.Value]:
+				taken[key.Value] = true
+				err = read(key, value)
+			}
+			if errors.As(err, new(lineError)) {
+				return err
+			} else if err != nil {
+				return ErrorAt(key, "%.80s: %v", key.Value, err)
+			}
 		}
-		if line, twice := seen[key.Value]; twice {
-			return ErrorAt(key, "%s is already set on line %d", key.Value, line)
+		if merges += len(merged); merges > maxMerges {
+			return ErrorAt(n, "<< merges more than %d mappings", maxMerges)
 		}
-		seen[key.Value] = key.Line
-		if err := read(FollowAlias(pair[1])); errors.As(err, new(lineError)) {
-			return err
-		} else if err != nil {
-			return ErrorAt(key, "%s: %v", key.Value, err)
-		}
+		left = append(merged, left[1:]...)
 	}
 	return nil
+}
+
+func mergedMappings(n *yaml.Node) (mappings []*yaml.Node, _ error) {
+	items := []*yaml.Node{n}
+	if n.Kind == yaml.SequenceNode {
+		items = n.Content
+	}
+	for _, item := range items {
+		if FollowAlias(item).Kind != yaml.MappingNode {
+			return nil, errors.New("expected the alias of a mapping, or a list of those")
+		}
+		mappings = append(mappings, FollowAlias(item))
+	}
+	return mappings, nil
 }
 
 // Text reads a value as it is written: the password 012345 is not a number.

@@ -23,6 +23,9 @@ const (
 	Incomplete  Exit = 6
 )
 
+// Differs is the exit code of `barnabas diff` for a cluster that differs from the files.
+const Differs Exit = 7
+
 // ExitCodes ends the help of every command.
 const ExitCodes = "Exit codes: 0 done, 1 failed, 2 usage error, 3 not found, 4 no broker reachable or no response, " +
 	"5 done but the cluster is unhealthy, 6 done but a part could not be checked or listed."

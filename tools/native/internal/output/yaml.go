@@ -5,12 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"gopkg.in/yaml.v3"
 
-	"barnabas/internal/base/printable"
+	"barnabas/tools/input/yamlfile"
 )
 
 // asYAML converts from JSON, so that both formats have the same fields in the same order.
@@ -56,7 +55,7 @@ func nextNode(tokens *json.Decoder) (*yaml.Node, error) {
 		_, err := tokens.Token() // the closing bracket
 		return node, err
 	case string:
-		return textNode(token), nil
+		return yamlfile.String(token), nil
 	case json.Number:
 		number := token.String()
 		if !strings.Contains(number, ".") { // in YAML 1.1, an exponent needs a point before it
@@ -67,21 +66,4 @@ func nextNode(tokens *json.Decoder) (*yaml.Node, error) {
 		return &yaml.Node{Kind: yaml.ScalarNode, Value: "null"}, nil
 	}
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: fmt.Sprint(token)}, nil
-}
-
-// typedInYAML11 matches the plain scalars that are not strings to a parser of YAML 1.1, such as
-// PyYAML and SnakeYAML. The encoder quotes only those of YAML 1.2.
-var typedInYAML11 = regexp.MustCompile(`^(` + strings.Join([]string{
-	`(?i:y|n|yes|no|on|off)|=|<<`,
-	`[-+]?(0b[01_]+|0x[0-9a-fA-F_]+)`,
-	`[-+]?([0-9][0-9_]*(:[0-5]?[0-9])*(\.[0-9_]*)?|\.[0-9_]+)([eE][-+]?[0-9]+)?`,
-	`\d{4}-\d\d?-\d\d?(([Tt]| +)\d\d?:\d\d:\d\d(\.\d*)?( *(Z|[-+]\d\d?(:\d\d)?))?)?`,
-}, "|") + `)$`)
-
-func textNode(text string) *yaml.Node {
-	node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
-	if typedInYAML11.MatchString(text) || strings.ContainsFunc(text, printable.Hidden) || strings.ContainsAny(text, "\u2028\u2029") {
-		node.Style = yaml.DoubleQuotedStyle
-	}
-	return node
 }

@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/protocol/acl"
 	"barnabas/tools/cluster"
 	"barnabas/tools/documents"
+	"barnabas/tools/input/aclwords"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )
@@ -55,13 +56,8 @@ func (a ACLLine) Sentence() string {
 	return fmt.Sprintf("%s %s to %s from %s", a.Permission, a.Operation, a.Principal, a.Host)
 }
 
-// kebab converts a protocol name to the native commands' form: alter-configs for ALTER_CONFIGS.
-func kebab(code fmt.Stringer) string {
-	return strings.ReplaceAll(strings.ToLower(code.String()), "_", "-")
-}
-
 func ACLLineOf(b acl.Binding) ACLLine {
-	return ACLLine{kebab(b.Resource), b.Name, kebab(b.Pattern.Type), b.Principal, b.Host, kebab(b.Operation), kebab(b.Permission)}
+	return ACLLine{aclwords.Of(b.Resource), b.Name, aclwords.Of(b.Pattern.Type), b.Principal, b.Host, aclwords.Of(b.Operation), aclwords.Of(b.Permission)}
 }
 
 func ACLsOf(bindings []acl.Binding) *ACLsDocument {
@@ -79,26 +75,13 @@ func sortedACLs(bindings []acl.Binding) []acl.Binding {
 	return slices.Compact(list)
 }
 
-const resourceWords = "topic:NAME, group:NAME, cluster, transactional-id:ID, delegation-token:ID or user:TYPE:NAME"
-
 // readResource parses a resource. If bare is set, a type alone is allowed, and gives a nil name.
 func readResource(text string, bare bool) (kmsg.ACLResourceType, *string, error) {
-	word, name, named := strings.Cut(text, ":")
-	kind, err := kmsg.ParseACLResourceType(word)
-	switch {
-	case err != nil || kind == kmsg.ACLResourceTypeAny:
-		return 0, nil, command.UsageErrorf("%s is not one of %s", text, resourceWords)
-	case kind == kmsg.ACLResourceTypeCluster:
-		if named && name != acl.ClusterName {
-			return 0, nil, command.UsageErrorf("the cluster resource must be named %s", acl.ClusterName)
-		}
-		return kind, kmsg.StringPtr(acl.ClusterName), nil
-	case named && name != "":
-		return kind, &name, nil
-	case bare && !named:
-		return kind, nil, nil
+	kind, name, err := aclwords.Resource(text, bare)
+	if err != nil {
+		return 0, nil, command.UsageErrorf("%v", err)
 	}
-	return 0, nil, command.UsageErrorf("resource %s needs a name, as in %s:NAME", text, word)
+	return kind, name, nil
 }
 
 // readPrincipal parses a principal. It returns nil for "any".
@@ -106,8 +89,8 @@ func readPrincipal(text string) (*string, error) {
 	if text == "any" {
 		return nil, nil
 	}
-	if _, err := acl.ParsePrincipal(text); err != nil {
-		return nil, command.UsageErrorf("the principal %s is not of the form TYPE:NAME, such as User:alice", text)
+	if err := aclwords.CheckPrincipal(text); err != nil {
+		return nil, command.UsageErrorf("%v", err)
 	}
 	return &text, nil
 }
@@ -128,9 +111,9 @@ func operations(c *command.Call) ([]kmsg.ACLOperation, error) {
 }
 
 func readOperation(word string) (kmsg.ACLOperation, error) {
-	op, err := kmsg.ParseACLOperation(strings.TrimSpace(word))
-	if err != nil || op == kmsg.ACLOperationAny {
-		return 0, command.UsageErrorf("%q is not an operation such as read, write, describe or all", word)
+	op, err := aclwords.Operation(word)
+	if err != nil {
+		return 0, command.UsageErrorf("%v", err)
 	}
 	return op, nil
 }
@@ -143,9 +126,9 @@ func checkOperation(op kmsg.ACLOperation, resource kmsg.ACLResourceType) error {
 	}
 	var words []string
 	for _, v := range valid {
-		words = append(words, kebab(v))
+		words = append(words, aclwords.Of(v))
 	}
-	return command.UsageErrorf("resource type %s does not support operation %s; it supports %s", kebab(resource), kebab(op), strings.Join(words, ", "))
+	return command.UsageErrorf("resource type %s does not support operation %s; it supports %s", aclwords.Of(resource), aclwords.Of(op), strings.Join(words, ", "))
 }
 
 func prefixedFlag() cli.Flag {
@@ -268,7 +251,7 @@ func listedACLs(c *command.Call) ([]acl.Binding, error) {
 	return findACLs(c, filters)
 }
 
-const resourceArguments = `RESOURCE is ` + resourceWords
+const resourceArguments = `RESOURCE is ` + aclwords.Resources
 
 func aclList() *cli.Command {
 	return command.Spec{
@@ -382,7 +365,7 @@ func checkACL(c *command.Call) (output.Document, error) {
 		return nil, err
 	}
 	d := aclDecisionOf(policy, subject, decision)
-	d.Operation, d.ResourceType, d.Resource = kebab(op), kebab(kind), *name
+	d.Operation, d.ResourceType, d.Resource = aclwords.Of(op), aclwords.Of(kind), *name
 	if !d.Allowed {
 		return d, command.Failed
 	}

@@ -11,6 +11,7 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/documents"
+	"barnabas/tools/input/aclwords"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )
@@ -192,7 +193,7 @@ func operationsOn(resource kmsg.ACLResourceType, needs []acl.Need) ([]kmsg.ACLOp
 		}
 	}
 	if len(ops) == 0 {
-		return nil, command.UsageErrorf("--producer and --consumer need no ACL on a resource of type %s", kebab(resource))
+		return nil, command.UsageErrorf("--producer and --consumer need no ACL on a resource of type %s", aclwords.Of(resource))
 	}
 	return ops, nil
 }

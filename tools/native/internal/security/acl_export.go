@@ -14,6 +14,7 @@ import (
 	"barnabas/internal/base/printable"
 	"barnabas/internal/protocol/acl"
 	"barnabas/tools/documents"
+	"barnabas/tools/input/aclwords"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )
@@ -88,7 +89,7 @@ func (s subject) nativeCommand(connection, ops []string) []string {
 	if s.pattern.Resource == kmsg.ACLResourceTypeCluster {
 		return append(words, s.principal, "cluster")
 	}
-	return append(words, s.principal, kebab(s.pattern.Resource)+":"+s.pattern.Name)
+	return append(words, s.principal, aclwords.Of(s.pattern.Resource)+":"+s.pattern.Name)
 }
 
 // aclCommands returns the kafka-acls commands that create the ACLs: one per principal, host and

@@ -1,0 +1,57 @@
+package apply
+
+import (
+	"github.com/urfave/cli/v2"
+
+	"barnabas/tools/native/internal/command"
+	"barnabas/tools/native/internal/output"
+)
+
+const (
+	filesHelp = `FILE is a file as 'barnabas export' prints it, - for standard input, or a directory with .yaml and .yml files.`
+	// reportFields describes report.
+	reportFields = `Fields: dry_run, changes (kind, name, action, what, from, to, done, error, file, line), needs_confirmation, ` +
+		`warnings (rule, level, text, subjects, needs_confirmation), unlisted (kind, name, what, value, prunable), notes.`
+)
+
+func pruneFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "prune", Usage: "remove the unlisted overrides of listed topics, and the unlisted ACLs and quotas of owned principals"}
+}
+
+// DiffCommand is `barnabas diff`.
+func DiffCommand() *cli.Command {
+	return topLevel(command.Spec{
+		Name: "diff", Usage: "show how the cluster differs from files of topics, ACLs and quotas", Arguments: "FILE...", MinArgs: 1, MaxArgs: -1,
+		Help: `Shows the changes that 'barnabas apply' would make, in their order and with their warnings, and what the cluster has that the files lack. ` + filesHelp + `
+
+It exits with 7 if apply would change something, and with 1 if apply would refuse the files. It only reads, so it needs no permission to change anything. To have the brokers validate the values too, run 'barnabas apply --dry-run'.
+
+` + reportFields + `
+
+    barnabas diff cluster.yaml
+    barnabas diff teams/ shared.yaml --prune -o json`,
+		Flags: []cli.Flag{pruneFlag()},
+		Run:   diff,
+	})
+}
+
+func diff(c *command.Call) (output.Document, error) {
+	files, err := readFiles(c.Args().Slice())
+	if err != nil {
+		return nil, err
+	}
+	found, err := compare(c, files)
+	if err != nil {
+		return nil, err
+	}
+	d := found.report(true, found.warnings(c))
+	switch {
+	case len(found.Refused) > 0:
+		return d, command.Failed
+	case len(found.Requests) > 0:
+		return d, command.Differs
+	case len(found.FactorUnknown) > 0:
+		return d, command.Incomplete
+	}
+	return d, nil
+}
