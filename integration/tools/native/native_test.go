@@ -205,6 +205,8 @@ func TestOutputMatchesGoldens(t *testing.T) {
 	s.testProduceAndConsume()
 	s.testConfigCommands()
 	s.testWarnings()
+	refused := s.exits(1, "topic alter __consumer_offsets --partitions 7 --dry-run")
+	assert.Contains(t, refused.stdout+refused.stderr, "Partitions cannot be added to __consumer_offsets")
 	s.testSpellings()
 	s.testDryRuns()
 }
@@ -217,5 +219,6 @@ func TestOutputOnKafkaMatchesGoldens(t *testing.T) {
 	s.testProduceAndConsume()
 	s.testConfigCommands()
 	s.testWarnings()
+	assert.Contains(t, s.exits(0, "topic alter __consumer_offsets --partitions 7 --dry-run").stderr, "groups lose their committed offsets")
 	s.testSpellings()
 }

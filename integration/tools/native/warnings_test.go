@@ -39,8 +39,6 @@ func (s *fixture) testWarnings() {
 		assert.Contains(s.t, got.stderr, step[1], step[0])
 		assert.NotContains(s.t, got.stdout, step[1], step[0])
 	}
-	refused := s.exits(1, "topic alter __consumer_offsets --partitions 7 --dry-run")
-	assert.Contains(s.t, refused.stdout+refused.stderr, "Partitions cannot be added to __consumer_offsets")
 	assert.Empty(s.t, s.exits(0, "group reset shipping --all-topics --to-latest").stderr, "the script's reset was applied")
 	assert.Empty(s.t, s.exits(0, "topic alter warned --config retention.ms=30d").stderr, "it deletes nothing")
 }
