@@ -75,6 +75,7 @@ func (b *Broker) connectComponents() error {
 	b.replicas = partition.NewManager(partition.Config{
 		BrokerID:          b.brokerID,
 		ReplicaLagTimeMax: v.Millis("replica.lag.time.max.ms"),
+		TombstoneHold:     v.Millis("barnabas.tombstone.hold.ms"),
 		Selector:          selector,
 		Flush:             flushPolicies[v.String("barnabas.flush.policy")],
 		InMetadata:        b.inMetadata,

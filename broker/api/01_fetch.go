@@ -369,6 +369,7 @@ func (op *fetchCall) partition(to *wire.FetchPartition, from *partition.FetchRes
 		LeaderEpoch:          partition.None,
 		Records:              from.Records,
 		LowAcks:              from.LowAcks,
+		Purges:               from.Purges,
 		ArrivedMs:            from.ArrivedMs,
 	}
 	if from.Err != nil {

@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/mirrorstate"
@@ -60,6 +61,9 @@ type Config struct {
 	// NoEligibleReplicas is set by an explicit eligible.leader.replicas.enable=false. The broker then
 	// stores no commit limit, and reports none of its replicas as eligible.
 	NoEligibleReplicas bool
+
+	// TombstoneHold is barnabas.tombstone.hold.ms.
+	TombstoneHold time.Duration
 
 	// Selector chooses the replica a consumer should read from (KIP-392);
 	// nil means the leader always.
@@ -322,9 +326,10 @@ type FetchResult struct {
 	DivergingEndOffset   int64
 	LeaderID             int32 // -1 unless the error names the current leader (KIP-951)
 	LeaderEpoch          int32
-	Records              vfs.FileRange // has Length 0 if there are no records
-	LowAcks              bool          // tells a follower of a recent write with acks=0 or acks=1
-	ArrivedMs            int64         // see commitlog.ReadResult.ArrivedMs
+	Records              vfs.FileRange   // has Length 0 if there are no records
+	LowAcks              bool            // tells a follower of a recent write with acks=0 or acks=1
+	ArrivedMs            int64           // see commitlog.ReadResult.ArrivedMs
+	Purges               *cleanup.Purges // for a follower of a compacted log that is behind; else nil
 
 	replica   *Partition // the replica that was read; nil if not hosted here
 	readEpoch int32      // leader epoch at the time of the read

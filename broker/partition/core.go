@@ -96,6 +96,10 @@ type remoteReplica struct {
 	// does during a controlled shutdown. The first fetch after the backoff clears it.
 	expansionRejected bool
 
+	// awaitedSince is when the follower was last in sync in an earlier leader epoch, or else when this
+	// leader got it. movedAt is when its fetch offset last changed.
+	awaitedSince, movedAt time.Time
+
 	refused refusedFetch // of a copy's follower; see precedesRefusedFetch
 
 	passedOverUntil time.Time // the follower does not join the ISR before; see passOver
@@ -171,9 +175,10 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 		if id == c.self {
 			continue
 		}
-		r := remoteReplica{id: id, end: unknown, logStart: None, brokerEpoch: None, leaderEndAtLastFetch: None}
+		r := remoteReplica{id: id, end: unknown, logStart: None, brokerEpoch: None, leaderEndAtLastFetch: None, awaitedSince: now}
 		if i := findRemote(old, id); wasLeader && i >= 0 {
 			r = old[i]
+			r.awaitedSince = laterTime(r.awaitedSince, r.caughtUp)
 			r.leaderEndAtLastFetch = end.Offset
 			r.lastFetch = time.Time{}
 			r.hasFetched, r.expansionRejected, r.refused = false, false, refusedFetch{}
@@ -248,6 +253,9 @@ func (c *core) recordFollowerFetch(now time.Time, id int32, at commitlog.Positio
 		r.caughtUp = laterTime(r.caughtUp, r.lastFetch)
 	}
 	moved := at.Offset != r.end.Offset
+	if moved && r.end.Offset != None {
+		r.movedAt = now
+	}
 	r.end = at
 	r.logStart = logStart
 	r.lastFetch, r.hasFetched = now, true

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"barnabas/broker/diskspace"
+	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
@@ -29,21 +30,21 @@ type Fetched struct {
 	Offset         int64  // the fetch offset
 	Records        []byte // whole batches
 	HighWatermark  int64
-	LogStartOffset int64 // the leader's log start offset
-	LowAcks        bool  // see FetchResult
-	ArrivedMs      int64 // see FetchResult
+	LogStartOffset int64           // the leader's log start offset
+	LowAcks        bool            // see FetchResult
+	ArrivedMs      int64           // see FetchResult
+	Purges         *cleanup.Purges // likewise
 }
 
-// followerLog returns the log if this replica follows in the given epoch. The caller holds role.
+// followerLog returns the fetcher's log if this replica follows in the given epoch. The caller holds role.
 func (p *Partition) followerLog(epoch int32) (*commitlog.Log, error) {
-	log, err := p.localLog(None, false)
-	if err != nil {
+	if _, err := p.localLog(None, false); err != nil {
 		return nil, err
 	}
 	if p.state.role != roleFollower || p.state.leaderEpoch != epoch {
 		return nil, ErrStale
 	}
-	return log, nil
+	return p.fetchedLog(), nil
 }
 
 // FollowerState returns the offsets of a follower's log, after flushing it if the flush policy
@@ -82,7 +83,7 @@ func (p *Partition) LogDir() string {
 // holds role.
 func (p *Partition) stateOf(log *commitlog.Log) FollowerState {
 	s := FollowerState{Start: log.StartOffset(), End: log.EndOffset(), HighWatermark: log.HighWatermark(), LatestEpoch: None}
-	p.role.logEnd.Set(s.End)
+	p.role.logEnd.Set(p.role.log.EndOffset())
 	// After a message format downgrade the leader clears its leader epochs, and rejects a fetch
 	// that names one.
 	if e, ok := log.LatestEpoch(); ok && log.Config().Format == commitlog.FormatV2 {
@@ -107,8 +108,12 @@ func (p *Partition) EndOffsetForEpoch(epoch, requested int32) (found int32, end 
 // to the leader's, limited to the local log.
 func (p *Partition) AppendFetched(f Fetched) (FollowerState, error) {
 	p.io.RLock()
+	wasRecopying := p.recopy.Load() != nil
 	s, moved, err := p.appendFetched(f)
 	p.io.RUnlock()
+	if wasRecopying {
+		s, err = p.advanceRecopy(f, err)
+	}
 	if moved {
 		p.wakeConsumers()
 	}
@@ -125,6 +130,9 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 	}
 	if err := p.truncateUnverifiedLog(log, f); err != nil {
 		return p.stateOf(log), false, err
+	}
+	if rejected, err := p.rejectFetched(log, f); rejected {
+		return p.stateOf(p.fetchedLog()), false, err
 	}
 	if f.LowAcks {
 		p.noteFetchedLowAcks()
@@ -227,6 +235,9 @@ func (p *Partition) restartAtFetchedBatch(log *commitlog.Log, f Fetched) error {
 // TruncateTo truncates a follower's log to the offset where it diverges from the leader's.
 func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error) {
 	return p.truncate(epoch, func(log *commitlog.Log) error {
+		if log != p.role.log {
+			return log.TruncateTo(offset) // a new copy has only the leader's records
+		}
 		rules, truncate := p.role.copyRules, log.TruncateAndKeep
 		// A recovery may have chosen the leader without knowing of this broker.
 		last, _ := log.LatestEpoch()
@@ -234,6 +245,11 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 			truncate = log.TruncateAndKeepAll
 		}
 		offset = rules.truncationOffset(p, log, offset, epoch)
+		if last >= 0 && !rules.mayGiveUpRecords() { // without leader epochs, followers also truncate committed records
+			if err := log.PrepareToDiverge(offset); err != nil {
+				return err
+			}
+		}
 		start := log.StartOffset()
 		kept, err := truncate(offset)
 		if err == nil && offset >= start {
@@ -243,7 +259,10 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 			p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
 				"Keeping the committed records that the leader does not have in %s; read them with 'barnabas log dump --records'", kept)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return p.recopyIfIncomplete()
 	})
 }
 
@@ -251,6 +270,11 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 // The leader no longer has any of the follower's records.
 func (p *Partition) TruncateFully(epoch int32, offset int64) (FollowerState, error) {
 	return p.truncate(epoch, func(log *commitlog.Log) error {
+		if log != p.role.log && offset < p.role.log.EndOffset() {
+			return log.TruncateFullyAndStartAt(offset, None)
+		}
+		p.abandonRecopy() // nothing is left of the old log that a new copy would have to replace
+		log = p.role.log
 		if err := p.role.copyRules.setAsideBeforeRestart(p, log); err != nil {
 			return err
 		}
@@ -268,8 +292,8 @@ func (p *Partition) truncate(epoch int32, do func(*commitlog.Log) error) (Follow
 		err = do(log)
 		p.role.truncating.Unlock()
 		p.reportChange()
-		s = p.stateOf(log)
-		p.reportTruncation(p.state.leader, epoch, before, s)
+		p.reportTruncation(p.state.leader, epoch, before, p.stateOf(log))
+		s = p.stateOf(p.fetchedLog())
 		if err == nil {
 			if e := checkOffsets(log); e != nil {
 				err = invariantError{e}

@@ -90,6 +90,9 @@ func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) er
 		return diskspace.ErrFull
 	}
 	defer dir.Done(size)
+	if err := log.PrepareToCopy(fetched.purges()); err != nil {
+		return err
+	}
 	_, err := log.AppendCopy(fetched.Records, fetched.ArrivedMs)
 	return err
 }

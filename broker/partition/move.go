@@ -285,13 +285,17 @@ func (p *Partition) lockAndSwap(maxBytes int) (copied int, done bool, err error)
 	if err != nil {
 		return copied, false, err
 	}
-	p.role.log, p.role.future, p.role.flushed = promoted, nil, 0
-	promoted.OnStartMoved(p.reportChange)
+	p.useLogLocked(promoted)
+	p.role.future, p.role.flushed = nil, 0
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.onLogReplaced(promoted.RecoveryPoint())
 	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("Moved the replica from log directory %s to %s", current.ParentDir(), promoted.ParentDir())
-	return copied, true, nil
+	p.abandonRecopy() // it is in the old log directory
+	if p.state.role != roleFollower {
+		return copied, true, nil
+	}
+	return copied, true, p.recopyIfIncomplete()
 }
 
 // onLogReplaced records that the future log has replaced the log. Offsets now have other segment

@@ -44,6 +44,7 @@ type Partition struct {
 		// keepsTruncated is set if the leader may lack committed records, so that this follower's
 		// records above its high watermark may be their last copy.
 		keepsTruncated bool
+		followsInISR   bool      // this follower was in the ISR when its leader epoch began
 		copyRules      copyRules // zero for an ordinary topic
 
 		// truncating is held while the log is truncated and while it is copied to the future log.
@@ -61,6 +62,8 @@ type Partition struct {
 		lagCheckQueued bool // the partition is queued in Manager.lagChecks
 		restarting     bool // all offsets of an empty copy are being moved
 	}
+
+	recopy atomic.Pointer[commitlog.Log] // a follower's new copy of its log, if any; changed under io
 
 	writeTimes offsetWriteTimes
 
@@ -436,6 +439,7 @@ func (p *Partition) setBrokers() {
 // shutDown stops the replica: every request fails with err from now on.
 func (p *Partition) shutDown(err error) {
 	p.io.Lock()
+	p.abandonRecopy()
 	p.role.Lock()
 	p.role.dead = err
 	p.role.term++

@@ -92,8 +92,12 @@ func (p *Partition) read(
 	// 4. Compare leader epochs, and read.
 	epochs := p.role.copyRules.servedEpochs(p)
 	var found commitlog.ReadResult
+	join := p.joinOffsetToReport(log, r, in, offsets.highWatermark)
 	valid := p.readUnlocked(func() {
-		found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, epochs)
+		purges := log.PurgesDuring(func() { found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, epochs) })
+		if join != None && err == nil && out.DivergingEpoch < 0 {
+			out.Purges = reportPurges(log, in, purges, offsets.highWatermark, join)
+		}
 		for err == nil && r.bound == toLastStable && out.Records.Length > 0 {
 			out.Aborted, err = found.AbortedTransactions(in.FetchOffset, upTo)
 			decided := decidedBelow(err, upTo)
@@ -318,7 +322,7 @@ func (p *Partition) setFetchError(out *FetchResult, err error) {
 func (out *FetchResult) clear(err error) {
 	out.Err, out.remote = err, notRemote
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = None, None, None
-	out.Aborted, out.LowAcks = nil, false
+	out.Aborted, out.LowAcks, out.Purges = nil, false, nil
 	out.ArrivedMs = 0
 	out.PreferredReadReplica = None
 	out.DivergingEpoch, out.DivergingEndOffset = None, None

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,6 +33,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 		return actions{}, err
 	}
 	log := p.role.log
+	p.abandonRecopy()
 
 	// A log that may lack committed records does not lead, and offsets that the election did not count
 	// are removed.
@@ -48,6 +50,9 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 
 	// 2. Record where the new leader epoch starts.
 	if err := p.startEpoch(log, o); err != nil {
+		return actions{}, err
+	}
+	if err := log.PrepareToLead(); err != nil {
 		return actions{}, err
 	}
 	end := log.EndPosition()
@@ -157,10 +162,14 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	if err := o.copyRules().prepareRole(p, p.role.log, o); err != nil {
 		return err
 	}
+	p.reviewRecopy(o)
 	p.follow(o)
 	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
 		o.Leader, o.LeaderEpoch, p.role.log.EndOffset(), p.role.log.HighWatermark())
-	return nil
+	if o.Leader == None {
+		return nil
+	}
+	return p.recopyIfIncomplete()
 }
 
 // follow changes the role. The caller holds io for writing.
@@ -171,6 +180,7 @@ func (p *Partition) follow(o *LeaderAndISRPartition) {
 		p.role.term++
 	}
 	p.role.keepsTruncated, p.role.copyRules = o.topicHasLosses, o.copyRules()
+	p.role.followsInISR = slices.Contains(o.ISR, p.m.cfg.BrokerID)
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.follow(o)
@@ -209,9 +219,9 @@ func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 		if err != nil {
 			return fmt.Errorf("open log: %w", err)
 		}
-		log.OnStartMoved(p.reportChange)
 		p.role.Lock()
-		p.role.log, p.role.logEnd = log, m.cfg.LogEnds.Track(p.tp.Topic, p.tp.Partition, log.EndOffset())
+		p.useLogLocked(log)
+		p.role.logEnd = m.cfg.LogEnds.Track(p.tp.Topic, p.tp.Partition, log.EndOffset())
 		p.resumeMoveLocked()
 		p.role.Unlock()
 	}

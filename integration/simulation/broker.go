@@ -144,6 +144,7 @@ func newBroker(n *node) *broker {
 	b.replicas = partition.NewDriven(partition.Config{
 		BrokerID: n.id, ReplicaLagTimeMax: lagMax, Flush: policy, FS: n.disk, Log: s.logger(n), Now: s.wallClock, OnRoles: b.onRolesChanged, OnReturn: n.notifyLogDirEvent,
 		OnAlone: b.scheduleDirGeneration, Remote: remote, LogEnds: b.logEnds, Space: b.space, OnState: b.stamps.needs.StateChanged,
+		TombstoneHold: s.tombstoneHold(),
 	}, logs.Manager, b.isr, (*brokerFetchers)(b))
 	b.replicas.PauseLimitsFor(s.limitPause)
 	b.initDirGeneration()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"math"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -24,6 +26,8 @@ const tableTopic = "table"
 // compaction holds the configs and the models of a run with compacted topics.
 type compaction struct {
 	config commitlog.Config
+	hold   time.Duration        // barnabas.tombstone.hold.ms
+	eager  bool                 // tombstones and markers go so soon that a short absence misses some
 	models map[string]*keyModel // by the name of the partition's directory
 }
 
@@ -40,8 +44,16 @@ func (s *Sim) drawCompaction(seed uint64) {
 	c.config.IndexInterval = pick(w, []int32{100, 4096})
 	c.config.MinCleanableDirtyRatio = pick(w, []float64{0.01, 0.3, 0.5})
 	c.config.DeleteRetentionMs = pick(w, []int64{500, 3000, time.Hour.Milliseconds()})
-	if s.hasPlantedBug(plantedUnboundedLag) {
-		c.config.SegmentBytes, c.config.MinCleanableDirtyRatio, c.config.DeleteRetentionMs = 400, 0.01, 100
+	c.hold = pick(w, []time.Duration{0, 0, 2 * time.Second, time.Hour})
+	if s.only.defaults {
+		c.hold = time.Hour
+	}
+	c.eager = s.only.purgesEagerly || !s.only.defaults && w.chance(0.25)
+	if c.eager {
+		c.config.SegmentBytes, c.config.MinCleanableDirtyRatio, c.config.DeleteRetentionMs, c.hold = 400, 0.01, 0, 0
+	}
+	if !s.fetchesHaveTags() {
+		c.config.DeleteRetentionMs = math.MaxInt64 // see oldProtocolCompaction
 	}
 	for _, topic := range []string{tableTopic, offsetsTopic, transactionTopic} {
 		for p := range int32(durablePartitions) {
@@ -50,6 +62,16 @@ func (s *Sim) drawCompaction(seed uint64) {
 		}
 	}
 	s.compaction = c
+}
+
+// fetchesHaveTags reports whether a leader can tell its followers what compaction has removed.
+func (s *Sim) fetchesHaveTags() bool { return s.ibp.AtLeast(2, 7, 1) }
+
+func (s *Sim) tombstoneHold() time.Duration {
+	if s.compaction == nil {
+		return 0
+	}
+	return s.compaction.hold
 }
 
 func (s *Sim) isCompacted(topic string) bool {
@@ -68,8 +90,12 @@ func (s *Sim) modelOf(tp topicref.TopicPartition) *keyModel {
 // that the replicas of a partition differ. The small buffer takes several cleanings for a segment.
 func (n *node) startCleaner() {
 	if w := n.s.w; n.s.compaction != nil {
+		backoffs := []time.Duration{200 * time.Millisecond, time.Second, 4 * time.Second}
+		if n.s.compaction.eager {
+			backoffs = []time.Duration{50 * time.Millisecond, 200 * time.Millisecond}
+		}
 		n.planCleaning(commitlog.CleanerConfig{
-			Backoff:     pick(w, []time.Duration{200 * time.Millisecond, time.Second, 4 * time.Second}),
+			Backoff:     pick(w, backoffs),
 			DedupeBytes: pick(w, []int64{300, 1 << 20, 1 << 20}), BufferBytes: 1,
 		})
 	}
@@ -87,10 +113,6 @@ func (n *node) planCleaning(cfg commitlog.CleanerConfig) {
 func (n *node) clean(cfg commitlog.CleanerConfig) {
 	s, b, before := n.s, n.broker, n.disk.Ops()
 	logs := slices.DeleteFunc(b.sortedLogs(), func(l *commitlog.Log) bool { return s.modelOf(l.TP()) == nil })
-	if slices.ContainsFunc(logs, func(l *commitlog.Log) bool { return s.modelOf(l.TP()).followerIsOverdue(n) }) {
-		s.avoid(lagWithinDeleteRetention)
-		return
-	}
 	if !b.logs.Clean(cfg) {
 		return
 	}
@@ -107,6 +129,20 @@ func (n *node) clean(cfg commitlog.CleanerConfig) {
 	}
 	b.afterStep()
 	n.mayDieSince(before, 0.05)
+}
+
+// noteRecopies counts the logs that a fetch response has replaced with a new copy, from a disk operation on.
+// The process may die in the middle of that.
+func (n *node) noteRecopies(first int) {
+	if n.s.compaction == nil {
+		return
+	}
+	if slices.ContainsFunc(n.disk.History(first), func(op vfstest.Op) bool {
+		return op.Kind == vfstest.OpRename && strings.HasSuffix(op.Name, "-stray")
+	}) {
+		n.s.Done.Recopies++
+		n.mayDieSince(first, 0.2)
+	}
 }
 
 // mayDieSince may end the process at one of the disk operations that it has just done, from number

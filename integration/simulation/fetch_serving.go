@@ -13,6 +13,7 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/wire"
 )
@@ -71,7 +72,8 @@ func (b *broker) serveFetch(req *kmsg.FetchRequest, connection uint64, expiring 
 		resp := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.SessionID, resp.ErrorCode = session, codeOf(err)
 		for i := range results {
-			resp.Topics = append(resp.Topics, fetchedTopic(&results[i]))
+			b.n.s.bugInjector.hidePurges(&results[i])
+			resp.Topics = append(resp.Topics, fetchedTopic(&results[i], req.Version))
 		}
 		reply(resp)
 	})
@@ -80,7 +82,7 @@ func (b *broker) serveFetch(req *kmsg.FetchRequest, connection uint64, expiring 
 // fetchWait is replica.fetch.wait.max.ms.
 const fetchWait = 60 * time.Millisecond
 
-func fetchedTopic(r *partition.FetchResult) kmsg.FetchResponseTopic {
+func fetchedTopic(r *partition.FetchResult, version int16) kmsg.FetchResponseTopic {
 	records, err := r.Records.ReadAll()
 	if err != nil {
 		r.Err = kerr.KafkaStorageError
@@ -95,6 +97,9 @@ func fetchedTopic(r *partition.FetchResult) kmsg.FetchResponseTopic {
 	p.RecordBatches = records
 	if r.LowAcks {
 		p.UnknownTags.Set(elr.Tag, []byte{1})
+	}
+	if r.Purges != nil && version >= 12 {
+		p.UnknownTags.Set(cleanup.PurgesTag, r.Purges.Encode())
 	}
 	if r.ArrivedMs > 0 {
 		p.UnknownTags.Set(wire.ArrivalTag, binary.BigEndian.AppendUint64(nil, uint64(r.ArrivedMs)))

@@ -130,6 +130,7 @@ func (f *follower) sendNextRequest() {
 	}, func(resp kmsg.Response) {
 		f.requestInFlight = false
 		f.n.s.bugInjector.alterLeaderResponse(f, req, resp)
+		before := f.n.disk.Ops()
 		if resp == nil || f.n.s.site.holdsFollowersBack() {
 			f.connection = 0
 			f.f.Answer(nil, errNoResponse)
@@ -137,6 +138,7 @@ func (f *follower) sendNextRequest() {
 			f.f.Answer(resp, nil)
 		}
 		f.n.broker.afterStep()
+		f.n.noteRecopies(before)
 		f.n.later(time.Millisecond, f.sendNextRequest)
 	})
 }

@@ -335,9 +335,6 @@ func (s *Sim) checkReplicas() {
 			model, seen := s.modelOf(p.TP()), last.high >= 0
 			if model != nil {
 				model.commit(n, log)
-				if seen && end > last.end {
-					model.noteFetched(n, log, last.end)
-				}
 			}
 			if hw > last.high && s.noteHighWatermark(n, log) {
 				if seen {

@@ -20,7 +20,6 @@ type keyModel struct {
 	writtenBy map[replicaOffset]entry // what each replica last wrote at an offset
 	writes    map[int64]int           // the number of leader epochs in which each offset was written
 	contested []int64                 // the offsets with more than one
-	appended  map[*node][]int64       // the offsets that each node has appended since its log was checked
 	records   []modelRecord           // all records below the highest high watermark, by offset
 	open      map[int64][]int64       // the offsets of each producer that no marker has decided
 	txnStart  map[int64]int64         // the first offset of each producer after its last marker
@@ -48,7 +47,7 @@ type replicaOffset struct {
 
 func newKeyModel(s *Sim, tp topicref.TopicPartition) *keyModel {
 	return &keyModel{s: s, tp: tp, writes: map[int64]int{}, writtenBy: map[replicaOffset]entry{},
-		written: map[recordID]entry{}, appended: map[*node][]int64{}, open: map[int64][]int64{},
+		written: map[recordID]entry{}, open: map[int64][]int64{},
 		txnStart: map[int64]int64{}, latest: map[string]int64{}, lastOf: map[int64]int64{}}
 }
 
@@ -76,7 +75,6 @@ func (m *keyModel) noteAppend(n *node, batches []byte) {
 			}
 		}
 		m.written[recordID{e.offset, e.epoch}], m.writtenBy[replicaOffset{n, e.offset}] = e, e
-		m.appended[n] = append(m.appended[n], e.offset)
 	}
 }
 
@@ -121,7 +119,9 @@ func (m *keyModel) commit(n *node, log *commitlog.Log) {
 			}
 		}
 	}
-	m.noteLateEpoch(n, log)
+	if !m.s.fetchesHaveTags() {
+		m.noteLateEpoch(n, log)
+	}
 }
 
 // noteLateEpoch ends the run if a follower has kept an uncommitted record because compaction has
@@ -154,7 +154,7 @@ func (m *keyModel) noteLateEpoch(n *node, log *commitlog.Log) {
 			}
 		}
 		m.s.w.tracef("node %d: keeps its own record at %s offset %d", n.id, m.tp, offset)
-		m.s.endAtLimit(epochStartsLate)
+		m.s.endAtLimit(oldProtocolCompaction)
 	}
 }
 
@@ -233,54 +233,6 @@ func (m *keyModel) noteCleaning(n *node, log *commitlog.Log) {
 func hasOffset(entries []entry, offset int64) bool {
 	_, found := slices.BinarySearchFunc(entries, offset, func(e entry, offset int64) int { return int(e.offset - offset) })
 	return found
-}
-
-// followerIsOverdue reports whether a replica that has records has yet to fetch a tombstone or
-// marker that a node's cleaner could remove now.
-func (m *keyModel) followerIsOverdue(cleaner *node) bool {
-	if m.s.hasPlantedBug(plantedUnboundedLag) {
-		return false
-	}
-	a, _, _ := m.s.topicNode(m.tp.Topic)
-	for _, id := range a.Partitions[m.tp.Partition].Replicas {
-		log := m.s.nodes[id-1].broker.logOf(m.tp, a.ID)
-		if log == nil || log.EndOffset() == 0 || id == cleaner.id {
-			continue
-		}
-		if slices.ContainsFunc(m.between(log.EndOffset(), m.end()), func(r modelRecord) bool { return m.canExpire(&r) && m.pastRetention(&r) }) {
-			return true
-		}
-	}
-	return false
-}
-
-// noteFetched is called when a log's end has moved on from an offset. It ends the run if the
-// follower has skipped an expired tombstone or marker, and holds a record that it applies to.
-// followerIsOverdue makes that rare, but a log can also lose its end, and a clock can jump.
-func (m *keyModel) noteFetched(n *node, log *commitlog.Log, from int64) {
-	appended := m.appended[n]
-	delete(m.appended, n)
-	for _, r := range m.between(from, log.EndOffset()) {
-		if r.expired && from > 0 && !slices.Contains(appended, r.offset) && m.needs(n, log, r) && !m.s.hasPlantedBug(plantedUnboundedLag) {
-			m.s.w.tracef("node %d: has missed %s offset %d, which has expired", n.id, m.tp, r.offset)
-			m.s.endAtLimit(lagWithinDeleteRetention)
-		}
-	}
-}
-
-// needs reports whether a log may have a record to which a tombstone or marker applies.
-func (m *keyModel) needs(n *node, log *commitlog.Log, r modelRecord) bool {
-	if n.awaitsRepair(log) {
-		return true
-	}
-	cache, _ := n.broker.read(log) // checkReplica reports errors
-	if r.tombstone {
-		return slices.ContainsFunc(cache.entries, func(e entry) bool { return e.key == r.key && e.offset < r.offset })
-	}
-	return slices.ContainsFunc(cache.entries, func(e entry) bool { return e.by.id == r.by.id && e.offset >= r.txnStart && e.offset < r.offset }) ||
-		slices.ContainsFunc(log.ProducerStates(), func(p commitlog.ProducerState) bool {
-			return p.ProducerID == r.by.id && p.TxnStartOffset >= 0 && p.TxnStartOffset < r.offset
-		})
 }
 
 // checkRecords checks what a replica has from one offset up to another, below its high watermark:

@@ -61,7 +61,7 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H47", plantedUnwatchedFile},
 	{"H48", plantedNoSegmentList},
 	{"H48", plantedEarlyExpiry},
-	{"H48", plantedUnboundedLag},
+	{"H48", plantedHiddenPurges},
 	{"H48", plantedUnsyncedSwap},
 	{"H48", plantedHiddenTombstone},
 	{"H49", plantedOwnClock},

@@ -13,7 +13,7 @@ import (
 // The planted bugs of compaction, repair and read errors.
 const (
 	plantedEarlyExpiry     = "tombstones expire at once"
-	plantedUnboundedLag    = "tombstones expire before a follower has them"
+	plantedHiddenPurges    = "followers are not told of removed tombstones"
 	plantedUnsyncedSwap    = "cleaned segments are not synced"
 	plantedHiddenTombstone = "a repair leaves out tombstones"
 	plantedNoSegmentList   = "the list of segments is ignored"
@@ -23,7 +23,7 @@ const (
 
 // logPlants holds the scenario that exposes each of those bugs.
 var logPlants = map[string]string{
-	plantedEarlyExpiry: "H48", plantedUnboundedLag: "H48", plantedUnsyncedSwap: "H48", plantedHiddenTombstone: "H48-damage",
+	plantedEarlyExpiry: "H48", plantedHiddenPurges: "H48-returns", plantedUnsyncedSwap: "H48", plantedHiddenTombstone: "H48-damage",
 	plantedNoSegmentList: "H48-damage", plantedZeros: "H47-reads", plantedUnwatchedFile: "H48-damage",
 }
 
@@ -36,8 +36,9 @@ func (p bugInjector) useLogScenario(s *Sim) {
 	s.only = scenarios[name]
 	s.only.groups, s.faults = &groupKinds{}, faults{kinds: s.only.kinds, every: 500 * time.Millisecond}
 	switch p.name {
-	case plantedUnboundedLag:
-		s.faults.kinds = []faultKind{pause}
+	case plantedHiddenPurges:
+		p.useTopicIDs(s)
+		s.faults.kinds, s.faults.every = []faultKind{pause}, 2*time.Second
 	case plantedUnsyncedSwap:
 		s.faults.kinds, s.flush = []faultKind{powerCut}, partition.FlushAlways
 	}
@@ -46,6 +47,13 @@ func (p bugInjector) useLogScenario(s *Sim) {
 // skipsSync reports whether a file's Sync does nothing.
 func (p bugInjector) skipsSync(file string) bool {
 	return p.name == plantedUnsyncedSwap && strings.HasSuffix(file, ".cleaned")
+}
+
+// hidePurges makes a leader respond as Kafka does.
+func (p bugInjector) hidePurges(r *partition.FetchResult) {
+	if p.name == plantedHiddenPurges {
+		r.Purges = nil
+	}
 }
 
 // blindObserver is plantedUnwatchedFile.

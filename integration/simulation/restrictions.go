@@ -34,8 +34,7 @@ const (
 	overtakenControlRequest
 	topicNameReuse
 	writeToRemovedTopic
-	lagWithinDeleteRetention
-	epochStartsLate
+	oldProtocolCompaction
 	unlistedLoss
 	unnoticedRestore
 	unnoticedRecreation
@@ -114,9 +113,7 @@ var restrictions = [restrictionCount]struct {
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
 	writeToRemovedTopic:     {what: "a write that reaches the log of a topic whose znodes were removed counts as not acknowledged", limit: recordLossLimit},
 	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"design/limits.md", "Old protocol versions"}},
-	lagWithinDeleteRetention: {what: "cleaners wait while a follower lags by more than delete.retention.ms; a run ends if one still misses a tombstone or marker",
-		limit: limit{"design/limits.md", "A deleted key can come back"}},
-	epochStartsLate: {what: "a run ends if a follower keeps an uncommitted record because compaction has removed the start of its leader's epoch",
+	oldProtocolCompaction: {what: "below protocol version 2.7, tombstones do not expire, and a run ends if compaction hides a follower's divergence",
 		limit: limit{"design/limits.md", "A compacted replica keeps an uncommitted record"}},
 	unlistedLoss: {what: "a run ends if a compacted segment is lost while the list of segments is void, or a power cut takes its entry",
 		limit: limit{"design/limits.md", "Damage that is not noticed, or not at once"}},

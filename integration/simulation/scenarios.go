@@ -27,6 +27,7 @@ type scenario struct {
 	tiered                 bool // most topics are tiered; see tiered_storage.go
 	hangs                  bool // reads and role changes may hang; see hung_disks.go
 	compacted              bool // some topics are compacted; see compaction.go
+	purgesEagerly          bool // delete.retention.ms and barnabas.tombstone.hold.ms are 0
 	readErrors             bool // reads fail for a while or for good; see read_errors.go
 	restores               bool // ZooKeeper falls back to an older state; see older_zookeeper.go
 	resumes                bool // every log that is written to gets resume points, at which its recovery begins
@@ -162,6 +163,13 @@ var scenarios = map[string]scenario{
 		adminOps: []func(*Sim){createTopic, deleteTopic, flipLeader, reassignByAPI}},
 	"H48": {kinds: []faultKind{crash, powerCut, isolate, pause, breakDisk}, adminOps: []func(*Sim){flipLeader, reassignByAPI}, compacted: true,
 		prepare: func(s *Sim) { s.faults.every = 1500 * time.Millisecond }},
+	"H48-returns": {kinds: []faultKind{crash, powerCut, isolate, isolate, pause, pause, copyDisk, loseFiles, damageFile, fillDisk},
+		adminOps: []func(*Sim){flipLeader, electByAPI}, compacted: true, purgesEagerly: true, overlaps: true, closesOldSession: true,
+		prepare: func(s *Sim) {
+			s.bugInjector.useTopicIDs(s)
+			s.loseFilesOnAGoodNetwork()
+			s.logConfig.MinInsync, s.faults.every = 1, 1500*time.Millisecond
+		}},
 	"H48-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, damageFile, crash, cutLink}, groups: &groupKinds{},
 		adminOps: []func(*Sim){flipLeader, electByAPI, electByAPI, reassignByAPI}, compacted: true, overlaps: true, readErrors: true,
 		prepare: (*Sim).loseFilesOnAGoodNetwork},

@@ -97,7 +97,7 @@ type Tally struct {
 	UntieredDeletions                                                                                int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                       int
 	ObjectsDamaged, ObjectsReplaced, WrongStores                                                     int
-	Cleanings, Interrupted, Expired, KeysCompared                                                    int
+	Cleanings, Interrupted, Expired, KeysCompared, Recopies                                          int
 	ReadErrors, StoppedDamaged, EndedAtLimit, DamagedTwice, DamagedInReassignment                    int
 	Confirmed, DeadLetters, LocksExpired, Prunes, QueuesKept, QueuesFenced, QueuesReset, JobsExpired int
 }

@@ -126,7 +126,7 @@ func TestSeeds(t *testing.T) {
 		assert.Greater(t, sum.Late, *seeds, "there must be late requests")
 		assert.Greater(t, sum.RefusedAsLate, *seeds/2, "late requests must be refused")
 		assert.Greater(t, min(sum.Uploads, sum.RemoteDeletions, 5*sum.RemoteStarts, sum.Downloads), *seeds, "there must be tiered topics")
-		assert.Greater(t, min(sum.Cleanings, 5*sum.Expired, 50*sum.Interrupted), *seeds, "there must be compaction")
+		assert.Greater(t, min(sum.Cleanings, 5*sum.Expired, 50*sum.Interrupted, 50*sum.Recopies), *seeds, "there must be compaction")
 		assert.GreaterOrEqual(t, sum.Renames, *seeds/200, "topics must be undeleted under new names")
 		assert.Greater(t, min(sum.Undeletes, 4*sum.Purges, sum.RecordsRemoved-sum.Undeletes), *seeds/10, "topics must be undeleted, purged and expire")
 		assert.Greater(t, min(sum.FinalOutages, sum.FinalExpiries, sum.FinalRestarts), *seeds/6, "each event must follow a convergence")
@@ -325,5 +325,6 @@ func (t *Tally) add(o Tally) {
 	t.Cleanings += o.Cleanings
 	t.Interrupted += o.Interrupted
 	t.Expired += o.Expired
+	t.Recopies += o.Recopies
 	t.KeysCompared += o.KeysCompared
 }

@@ -1,6 +1,7 @@
 package ecosystem
 
 import (
+	"maps"
 	"os"
 	"testing"
 	"time"
@@ -26,11 +27,18 @@ func brokerUnderTest() cluster.Program {
 
 // threeBrokers starts a cluster that survives the loss of any one broker.
 func threeBrokers(t *testing.T) *cluster.Cluster {
-	return cluster.StartProgram(t, brokerUnderTest(), zktest.Embedded(t).Addr(), 3, map[string]string{
+	return cluster.StartProgram(t, brokerUnderTest(), zktest.Embedded(t).Addr(), 3, brokerConfigs(nil), func(int) map[string]string { return nil })
+}
+
+// brokerConfigs returns the configs of such a cluster, with more.
+func brokerConfigs(more map[string]string) map[string]string {
+	configs := map[string]string{
 		"zookeeper.session.timeout.ms": "3000", "zookeeper.connection.timeout.ms": "60000", "group.initial.rebalance.delay.ms": "0", "min.insync.replicas": "2", "auto.create.topics.enable": "false",
 		"offsets.topic.num.partitions": "5", "transaction.state.log.num.partitions": "5", "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 		"log.cleaner.backoff.ms": "500",
-	}, func(int) map[string]string { return nil })
+	}
+	maps.Copy(configs, more)
+	return configs
 }
 
 // client returns a client that keeps retrying through broker failures.

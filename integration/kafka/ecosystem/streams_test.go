@@ -61,7 +61,7 @@ func product(order int64) string { return fmt.Sprintf("product-%d", order%produc
 // are deleted, and the reset tool works.
 func TestAStreamsApplicationCountsEachOrderOnceWhateverIsKilled(t *testing.T) {
 	classpath := compileJava(t, "Sales.java")
-	s := startStreamsWorkload(t)
+	s := startStreamsWorkload(t, threeBrokers(t))
 	instances := map[string]*program{}
 	for _, name := range []string{"first", "second"} {
 		instances[name] = launch(t, name, classpath, "Sales", writeProperties(t, s.appConfigs(name)))
@@ -84,9 +84,7 @@ func TestAStreamsApplicationCountsEachOrderOnceWhateverIsKilled(t *testing.T) {
 	s.awaitProgress("the other instance was killed")
 
 	s.close()
-	s.await("all is told", func() bool {
-		return s.counted.Load() == s.sold.Load()+products && len(s.paid) == int(s.sold.Load()) && len(s.minuteTotals) == len(s.expectedMinuteTotals())
-	})
+	s.awaitAllResults()
 	instances["second"].stop(t)
 	s.requireResults()
 	s.requireInternalTopics()
@@ -94,8 +92,7 @@ func TestAStreamsApplicationCountsEachOrderOnceWhateverIsKilled(t *testing.T) {
 	t.Logf("%d orders", s.sold.Load())
 }
 
-func startStreamsWorkload(t *testing.T) *streamsWorkload {
-	c := threeBrokers(t)
+func startStreamsWorkload(t *testing.T, c *cluster.Cluster) *streamsWorkload {
 	s := &streamsWorkload{t: t, cluster: c, client: client(t, c), stop: make(chan struct{}), opened: time.Now().Truncate(time.Minute), counts: map[string]int{}, minuteTotals: map[string]string{}, paid: map[string]string{}}
 	for _, topic := range []string{"orders", "payments", "counts", "minutes", "paid"} {
 		cluster.CreateTopic(t, s.client, topic, 3, -1)
@@ -172,6 +169,14 @@ func (s *streamsWorkload) close() {
 		s.send("orders", sold+i, product(i), late)
 	}
 	require.NoError(s.t, s.client.Flush(lane.Patience(s.t)))
+}
+
+// awaitAllResults waits for the results of a closed workload.
+func (s *streamsWorkload) awaitAllResults() {
+	s.t.Helper()
+	s.await("all is told", func() bool {
+		return s.counted.Load() == s.sold.Load()+products && len(s.paid) == int(s.sold.Load()) && len(s.minuteTotals) == len(s.expectedMinuteTotals())
+	})
 }
 
 // awaitProgress waits until further orders are paid and counted for each product.

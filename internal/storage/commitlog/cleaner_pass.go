@@ -8,6 +8,7 @@ import (
 	"barnabas/internal/storage/commitlog/internal/compaction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
+	"barnabas/internal/storage/commitlog/internal/purge"
 	"barnabas/internal/storage/commitlog/internal/segment"
 )
 
@@ -16,15 +17,17 @@ type cleanedLog struct {
 	l           *Log
 	pass        cleaning.Pass
 	truncations int64
+	committed   int64 // the high watermark, below which are the markers of all transactions that are cleaned
+	hasPurged   bool
 }
 
 func newCleaning(l *Log, scope compaction.Scope, nowMs int64, buffer int, pace func(int64) error) *cleanedLog {
-	p, c := &cleanedLog{l: l}, l.Config()
+	p, c := &cleanedLog{l: l, committed: l.HighWatermark()}, l.Config()
 	p.pass = cleaning.Pass{
 		Log: p, Scope: scope, Buffer: buffer, Pace: pace, Limits: l.Limits(),
 		NowMs: l.env.clock.Expiry(nowMs), StampMs: l.env.clock.Stamp(nowMs), End: l.HighWatermark(),
 		MaxMessageBytes: int64(c.MaxMessageBytes), SegmentBytes: int64(c.SegmentBytes), SegmentIndexBytes: int64(c.SegmentIndexBytes),
-		IndexInterval: int64(c.IndexInterval), DeleteRetentionMs: c.DeleteRetentionMs,
+		IndexInterval: int64(c.IndexInterval), DeleteRetentionMs: c.DeleteRetentionMs, KeepsTombstones: l.holdsPurges(nowMs),
 	}
 	return p
 }
@@ -55,7 +58,10 @@ func (p *cleanedLog) run(bytes int64, load float64) error {
 		}
 		p.pass.Aborted = append(p.pass.Aborted, list...)
 	}
-	return p.translateError(p.pass.Run(bytes, load))
+	if err := p.pass.Run(bytes, load); err != nil {
+		return p.translateError(err)
+	}
+	return p.recordClean()
 }
 
 // checkTxnIndexes checks the transaction indexes of the whole log: an aborted record that is
@@ -102,13 +108,44 @@ func (p *cleanedLog) Interrupted() error {
 	return nil
 }
 
-func (p *cleanedLog) SwapIn(old []*segment.Segment, out *segment.Output) error {
-	if err := p.l.rewriter.swapIn(old, out, p.truncations); err != nil {
+func (p *cleanedLog) SwapIn(old []*segment.Segment, out *segment.Output, purged int64) error {
+	err := p.recordRemovals(purged)
+	if err == nil {
+		err = p.l.rewriter.swapIn(old, out, p.truncations)
+	}
+	if err != nil {
 		out.Discard()
 		return err
 	}
 	out.Release()
 	return p.l.listSegments()
+}
+
+// recordRemovals precedes each swap. The log gets one new version for the whole pass, so that the pass
+// makes a follower start again at most once.
+func (p *cleanedLog) recordRemovals(purged int64) error {
+	isFirstPurge := purged > 0 && !p.hasPurged
+	p.hasPurged = purged > 0
+	return p.l.changePurgeState(func(s purge.State) purge.State {
+		if p.l.truncations.Load() != p.truncations {
+			return s // the swap fails
+		}
+		s.Below, s.Compacted = max(s.Below, purged), max(s.Compacted, p.committed)
+		if isFirstPurge {
+			return s.Purged(purged, p.l.env.nowMs())
+		}
+		return s
+	})
+}
+
+// recordClean must precede the cleaner's checkpoint, or a start would take the pass for another program's.
+func (p *cleanedLog) recordClean() error {
+	return p.l.changePurgeState(func(s purge.State) purge.State {
+		if p.l.truncations.Load() == p.truncations {
+			s.Clean = max(s.Clean, p.pass.UpTo)
+		}
+		return s
+	})
 }
 
 func (p *cleanedLog) Retained() (int64, func(int64) (compaction.LastBatch, bool)) {

@@ -23,7 +23,7 @@
 //	writing     append*.go, roll.go (roll and flush), truncate.go, retention.go
 //	reading     read*.go, timelookup.go
 //	startup     load*.go, recover.go, gaps.go
-//	compaction  cleaner.go (threads), cleaner_pass.go, swap.go
+//	compaction  cleaner.go (threads), cleaner_pass.go, swap.go, purges.go, recopy.go
 //	damage      scrub.go and contain.go find it; refill.go and replacement.go swap the repair in
 //	tiering     tiered.go (overview), tiered_upload.go, tiered_restart.go, tiered_lookup.go
 //	manager     manager.go, log_dirs.go, offset_files.go (checkpoints), scheduler.go,
@@ -37,6 +37,7 @@
 //	producerstate  sequence numbers, transactions and producer snapshots
 //	recovery       what to do with the files that a crash left
 //	cleaning       one run of the cleaner; compaction has its decisions
+//	purge          whether a log has missed a tombstone or marker that another has removed
 //	inspect        what is wrong in a segment, its indexes, or a closed log
 //	damage         suspected segments and damaged offsets; damagelist has their list and its format
 //	refill         the repair: a new version of segments, from other replicas or the quarantine

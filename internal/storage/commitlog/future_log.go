@@ -13,6 +13,7 @@ import (
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
 	"barnabas/internal/storage/commitlog/internal/logdir"
+	"barnabas/internal/storage/commitlog/internal/purge"
 )
 
 // Moving a replica between log directories (KIP-113). A future log in the destination directory is
@@ -49,7 +50,7 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 		return 0, err
 	}
 	end := current.EndOffset()
-	r, err := current.Read(l.EndOffset(), ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: end})
+	r, err := f.read(maxBytes, end)
 	if err != nil && current.Err() == nil && current.NeedsRepair() {
 		// Format with %v, not %w: a wrapped storage error would make the caller abort the move.
 		return 0, fmt.Errorf("waiting for a repair: %v", err)
@@ -89,6 +90,30 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 
 // futureCopy fills the future log l from the current log.
 type futureCopy struct{ l, current *Log }
+
+// read returns the next records to copy. It first empties a future log that has missed a tombstone or marker.
+func (f futureCopy) read(maxBytes int, end int64) (r ReadResult, err error) {
+	l, current := f.l, f.current
+	for {
+		source := current.PurgesDuring(func() {
+			r, err = current.Read(l.EndOffset(), ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: end})
+		})
+		if err != nil || l.EndOffset() >= end {
+			return r, err
+		}
+		current.purges.copiedMs.Store(l.env.nowMs())
+		if !l.MissesPurged(source) {
+			if err = l.PrepareToCopy(source); err != nil {
+				r.Range.Release()
+			}
+			return r, err
+		}
+		r.Range.Release()
+		if err := f.restart(); err != nil {
+			return ReadResult{}, err
+		}
+	}
+}
 
 // truncateToMatch truncates the future log to where it diverges from the current log. It truncates
 // fully if the two share no records or the future log lacks the beginning: if the current log
@@ -204,6 +229,13 @@ func (f futureCopy) copyState() error {
 	l.mu.Unlock()
 	for _, gap := range old.damage.List().Unverified {
 		l.damage.MarkUnverified(gap)
+	}
+	err := l.changePurgeState(func(s purge.State) purge.State {
+		s.Incomplete = old.IsIncomplete()
+		return s
+	})
+	if err != nil {
+		return err
 	}
 	if err := l.syncCreation(); err != nil {
 		return err

@@ -128,6 +128,9 @@ func (ld *loader) load() error {
 		return err
 	}
 	ld.noteCleanResumePoint()
+	if err := ld.loadPurgeState(plan); err != nil {
+		return err
+	}
 	if err := l.ledger.Forget(l.active().Base, never); err != nil { // the log may have become shorter
 		return err
 	}
@@ -150,6 +153,9 @@ func (ld *loader) loadUnused(plan recovery.FilePlan) error {
 		if err := logdir.RemoveIfExists(ld.l.env.fs, ld.l.files.PathOf(fileformat.EpochFile)); err != nil {
 			return err
 		}
+	}
+	if err := ld.loadPurgeState(plan); err != nil {
+		return err
 	}
 	return ld.loadTopicID()
 }

@@ -73,6 +73,7 @@ type Log struct {
 	rewriter   rewriter
 	quarantine quarantine.Dir
 	tier       localTier
+	purges     purges
 
 	onStartMoved atomic.Pointer[func()]
 

@@ -6,6 +6,7 @@ import (
 
 	"barnabas/internal/storage/commitlog/internal/damagelist"
 	"barnabas/internal/storage/commitlog/internal/producerstate"
+	"barnabas/internal/storage/commitlog/internal/purge"
 	"barnabas/internal/storage/commitlog/internal/refill"
 	"barnabas/internal/storage/commitlog/internal/segment"
 )
@@ -127,6 +128,15 @@ func (c *Replacement) swapIn() error {
 	l.cleanerCheckpoint.Store(min(l.cleanerCheckpoint.Load(), c.start))
 	l.offsetsMu.Unlock()
 	if err := errors.Join(l.saveDamage(), l.env.checkpointCleaned(l), l.flushAndCheckpoint()); err != nil {
+		return err
+	}
+	// It may also lack tombstones and markers that the other replica has purged.
+	now := l.env.nowMs()
+	err := l.changePurgeState(func(s purge.State) purge.State {
+		s.Clean, s.Source = min(s.Clean, c.start), 0
+		return s.Purged(c.merge.Purged, now)
+	})
+	if err != nil {
 		return err
 	}
 	return c.copy.swapIn()

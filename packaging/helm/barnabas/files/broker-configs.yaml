@@ -49,6 +49,7 @@ barnabas.scrub.enable: boolean
 barnabas.scrub.max.bytes.per.second: long
 barnabas.scrub.period.ms: long
 barnabas.ssl.reload.interval.ms: long
+barnabas.tombstone.hold.ms: long
 barnabas.zookeeper.allow.older: boolean
 broker.heartbeat.interval.ms: int
 broker.id.generation.enable: boolean

@@ -24,13 +24,16 @@ type passLog interface {
 	CheckGapAfter(s *segment.Segment, bound int64) error
 	// Interrupted returns an error once the pass's work cannot be used.
 	Interrupted() error
-	// SwapIn replaces segments with a finished copy, or else discards that.
-	SwapIn(old []*segment.Segment, out *segment.Output) error
+	// SwapIn replaces segments with a finished copy, or else discards that. The pass has removed
+	// tombstones or markers below purged.
+	SwapIn(old []*segment.Segment, out *segment.Output, purged int64) error
 }
 
 // Pass is the state of one compaction run (a cleaning) over one log.
 type Pass struct {
 	MaxMessageBytes, SegmentBytes, SegmentIndexBytes, IndexInterval, DeleteRetentionMs int64
+
+	KeepsTombstones bool // and markers, however old they are
 
 	Log                 passLog
 	Limits              record.Limits
@@ -178,6 +181,11 @@ func (p *Pass) copyAll() error {
 		DeleteRetentionMs: p.DeleteRetentionMs,
 		Retainer:          record.Retainer{Limits: p.Limits},
 	}
+	if !p.KeepsTombstones {
+		// The records that these apply to were gone before the pass, so no reader gets one of them and
+		// then misses its tombstone or marker.
+		f.PurgeBelow = p.Scope.Dirty
+	}
 	// Legacy tombstones expire in segments that are older than horizon, which is
 	// delete.retention.ms before the modification time of the last clean segment.
 	horizon := int64(0)
@@ -240,5 +248,5 @@ func (p *Pass) copyGroup(run []*segment.Segment, f *compaction.Filter, horizon i
 		out.Discard()
 		return err
 	}
-	return p.Log.SwapIn(run, out)
+	return p.Log.SwapIn(run, out, f.Purged)
 }

@@ -26,6 +26,8 @@ type Filter struct {
 	// LegacyTombstones retains tombstones in v0 and v1 messages. They have no delete horizon, and
 	// expire by the age of their segment.
 	LegacyTombstones bool
+	// Tombstones and markers expire only below PurgeBelow. Purged is the offset after the last that has.
+	PurgeBelow, Purged int64
 
 	Retainer record.Retainer
 	hashes   []keyHash // key hashes of the records being filtered
@@ -91,10 +93,13 @@ func (f *Filter) keeps(k *record.Keyed, h keyHash, tombstonesStay bool) bool {
 		return true
 	case k.Key == nil:
 		return false // a record without a key, from before the topic was compacted
-	case k.Tombstone && !tombstonesStay:
+	case k.Offset < f.Keys.get(h):
+		return false
+	case k.Tombstone && !tombstonesStay && k.Offset < f.PurgeBelow:
+		f.Purged = k.Offset + 1
 		return false
 	}
-	return k.Offset >= f.Keys.get(h)
+	return true
 }
 
 // filterControlBatch filters a transaction marker. A marker that is no longer needed gets a delete
@@ -107,7 +112,10 @@ func (f *Filter) filterControlBatch(b record.Batch) ([]byte, error) {
 	}
 	f.KeptAborted = kept
 	switch {
-	case b.Count() == 0 || removable && f.horizonPassed(b):
+	case b.Count() == 0:
+		return f.emptyBatchToRetain(b), nil
+	case removable && f.horizonPassed(b) && b.LastOffset() < f.PurgeBelow:
+		f.Purged = b.LastOffset() + 1
 		return f.emptyBatchToRetain(b), nil
 	case removable && !b.HasDeleteHorizon():
 		f.Stats.RecordsWritten += int64(b.Count())

@@ -1,11 +1,9 @@
 package damagelist
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"time"
 
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -59,13 +57,13 @@ func (d *List) Encode() []byte {
 		s.StaleFrom = &d.StaleFrom
 	}
 	line, _ := json.Marshal(s) // cannot fail: s has only numbers and strings
-	return fmt.Appendf(line, "\n%08x\n", crc32.Checksum(line, fileformat.Castagnoli))
+	return fileformat.WithChecksum(line)
 }
 
 // Parse parses what Encode returns.
 func Parse(data []byte) (*List, error) {
-	line, sum, _ := bytes.Cut(data, []byte("\n"))
-	if string(sum) != fmt.Sprintf("%08x\n", crc32.Checksum(line, fileformat.Castagnoli)) {
+	line, ok := fileformat.CheckedLine(data)
+	if !ok {
 		return nil, errors.New("its checksum does not match")
 	}
 	var s storedDamage

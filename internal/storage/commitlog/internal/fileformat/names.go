@@ -51,6 +51,7 @@ const (
 	SegmentListFile       = "segments"           // the ledger of release 1.1.0, with segments only
 	CompactedFile         = "compacted-segments" // of release 1.0.0
 	DamageFile            = "damage"
+	PurgesFile            = "purges"
 	ArrivalsFile          = "arrivals"
 	TieredFile            = "tiered"
 	TopicIDCopyFile       = "topic-id" // of release 1.1.0

@@ -27,6 +27,7 @@ type FilePlan struct {
 	HasArrivals   bool // the directory has a file of arrival times
 	HasDamageFile bool // the directory has a damage file
 	HasEpochFile  bool
+	HasPurgesFile bool
 	Ledger        string // the name of the ledger; "" if there is none, or another broker has made it void
 	KafkaRan      bool   // Kafka has loaded the log since the ledger was written
 }
@@ -85,6 +86,7 @@ func PlanFiles(names []string) FilePlan {
 		}
 		base, suffix, ok := fileformat.ParseFileName(name)
 		p.HasDamageFile = p.HasDamageFile || name == fileformat.DamageFile
+		p.HasPurgesFile = p.HasPurgesFile || name == fileformat.PurgesFile
 		p.HasArrivals = p.HasArrivals || name == fileformat.ArrivalsFile
 		p.HasEpochFile = p.HasEpochFile || name == fileformat.EpochFile
 		if !ok {

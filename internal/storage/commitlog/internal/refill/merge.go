@@ -24,7 +24,9 @@ type Merge struct {
 	Damaged []damagelist.Range // when the merge began
 	End     int64
 	Merger  compaction.Merger
-	left    []damagelist.Span // what the other replica could not serve
+	// Purged is the offset below which the copy may lack tombstones and markers, as the other replica does.
+	Purged int64
+	left   []damagelist.Span // what the other replica could not serve
 }
 
 // Wanted returns the offsets to fetch next, or false if the copy is complete. The range ends where
@@ -93,6 +95,9 @@ func (m *Merge) Add(records []byte) error {
 		err = mergeUpTo(millis.Never, nil)
 	}
 	m.Copy.Next = next
+	for _, r := range m.Damaged {
+		m.Purged = max(m.Purged, min(next, r.To))
+	}
 	return err
 }
 

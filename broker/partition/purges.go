@@ -1,0 +1,60 @@
+package partition
+
+// The leader's part in keeping a compacted log the same on all replicas: it tells followers which
+// tombstones and transaction markers it has purged, and purges none while a follower may soon need them.
+// recopy.go has the follower's part.
+
+import (
+	"slices"
+	"time"
+
+	"barnabas/internal/protocol/cleanup"
+	"barnabas/internal/storage/commitlog"
+)
+
+// joinOffsetToReport returns the offset at which a follower could join the ISR, or None if its fetch gets
+// no report of purges. The caller holds role.
+func (p *Partition) joinOffsetToReport(log *commitlog.Log, r fetchClient, in *FetchPartition, highWatermark int64) int64 {
+	// The epoch's start covers a new leader's high watermark, which can be below the purged offsets.
+	join := max(highWatermark, p.state.epochStart)
+	if !r.follower || in.FetchOffset >= join || log.Config().Tiered {
+		return None
+	}
+	return join
+}
+
+// reportPurges completes the report for a follower that is below join. It may read the log.
+func reportPurges(log *commitlog.Log, in *FetchPartition, purges cleanup.Purges, highWatermark, join int64) *cleanup.Purges {
+	if !log.Config().CleanupCompact && purges.Below == 0 && purges.Compacted == 0 {
+		return nil
+	}
+	purges.JoinOffset, purges.Damaged = join, lacksRecords(log)
+	// A replica that has copied a compacted log starts each leader epoch at the first batch that was left.
+	// So the epochs alone can miss a divergence.
+	lacksCommitted := in.FetchOffset < max(highWatermark, purges.Compacted)
+	mayDiverge := in.LastFetchedEpoch >= 0 && in.LastFetchedEpoch < in.CurrentLeaderEpoch && in.FetchOffset > log.StartOffset()
+	purges.Unconfirmed = lacksCommitted && mayDiverge && !log.HasBatchOfEpoch(in.FetchOffset-1, in.LastFetchedEpoch)
+	return &purges
+}
+
+// holdsPurges reports whether the cleaner must keep all tombstones and markers for now.
+func (p *Partition) holdsPurges() bool {
+	p.state.Lock()
+	defer p.state.Unlock()
+	return p.state.awaitsFollower(p.m.cfg.Now(), p.m.cfg.TombstoneHold)
+}
+
+// awaitsFollower reports whether a follower outside the ISR is catching up, or was in sync or assigned
+// less than hold ago. A purge could make it start again. Nothing else depends on this: a follower notices
+// what it has missed.
+func (c *core) awaitsFollower(now time.Time, hold time.Duration) bool {
+	for i := range c.remotes {
+		r := &c.remotes[i]
+		recent := now.Sub(laterTime(r.awaitedSince, r.caughtUpAt())) < hold
+		advances := now.Sub(r.movedAt) < max(hold, c.maxLag)
+		if (recent || advances) && !slices.Contains(c.isr, r.id) {
+			return true
+		}
+	}
+	return false
+}
