@@ -20,9 +20,7 @@ import (
 type zooCfg struct {
 	file     map[string]string
 	property func(name string) string
-	// java holds the parsed JVM options. Its system properties are not used if the SystemProperties
-	// option supplies them.
-	java     config.Java
+	java     config.Java // the parsed JVM options
 	read     map[string]bool
 	warnings []string
 	err      error
