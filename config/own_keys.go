@@ -80,9 +80,6 @@ var ownKeys = []Key{
 		Doc: "How long a partition waits for offline replicas if its online ISR members may have lost records, as after a " +
 			"power loss, and a majority of its replicas is online. The most complete online log then leads, and " +
 			"`barnabas health` reports a possible loss. -1 waits until they return. The controller's value applies."},
-	{Name: "barnabas.tombstone.hold.ms", Type: Long, Default: new("3600000"), Valid: between(0, 31536000000), Importance: Low, Acted: true,
-		Doc: "How long the leader of a compacted partition keeps expired tombstones and transaction markers for a replica that " +
-			"has left the ISR. A replica that returns later, and has missed one, copies the log again."},
 	{Name: "barnabas.flush.policy", Type: String, Default: new("thin-isr"), Valid: oneOf("kafka", "thin-isr", "always"),
 		Importance: High, Acted: true,
 		Doc: "When records are synced to disk before they are committed. kafka: never; it relies on replication alone. " +
@@ -142,6 +139,9 @@ var ownKeys = []Key{
 		Doc: "How often the broker checks its listeners' key stores and trust stores for changes, including the files that " +
 			"config providers read for them. It loads a changed store with the checks of a dynamic update, and otherwise " +
 			"warns and keeps the previous one. 0 turns this off."},
+	{Name: "barnabas.tombstone.hold.ms", Type: Long, Default: new("3600000"), Valid: between(0, 31536000000), Importance: Low, Acted: true,
+		Doc: "How long the leader of a compacted partition keeps expired tombstones and transaction markers for a replica that " +
+			"has left the ISR. A replica that returns later, and has missed one, copies the log again."},
 	{Name: "barnabas.zookeeper.allow.older", Type: Boolean, Default: new("false"), Importance: Low, Acted: true,
 		Doc: "Whether the broker uses a ZooKeeper that has lost changes which its logs depend on, as Kafka does. Records may then be " +
 			"deleted or truncated. Another cluster id than that of meta.properties is still refused."},
