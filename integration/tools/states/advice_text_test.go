@@ -41,6 +41,7 @@ type evidence struct{ file, text string }
 var typedElsewhere = map[string]evidence{
 	"backup_damaged: backup undelete":                   {"integration/kafka/backup/locked_test.go", `a.start(nil, "undelete")`},
 	"backup_too_old: backup run":                        {"integration/tools/manual/backup_test.go", `"backup", "run"`},
+	"broker_credential_deleted: user add":               {"integration/tools/states/broker_login_test.go", "barnabas user add kafka"},
 	"broker_near_limit: group delete":                   {"integration/faults/limits/leaks_linux_test.go", `f.Commands[0] + " --yes`},
 	"consumer_protocol_groups: group prepare-handback":  {"integration/kafka/consumergroups/handback_test.go", `"group", "prepare-handback"`},
 	"consumer_protocol_records: group prepare-handback": {"integration/kafka/consumergroups/handback_test.go", `"group", "prepare-handback"`},
