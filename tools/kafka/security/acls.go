@@ -145,8 +145,14 @@ func removeACLs(cmd cli.Command, service aclService, call aclArgs, force bool, s
 		if len(on.entries) == 0 {
 			prompt = fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter `%s`? (y/n)", resource)
 		}
-		if !force && !confirmed(cmd, prompt, stdin) {
-			continue
+		if !force {
+			yes, err := confirmed(cmd, prompt, stdin)
+			if err != nil {
+				return err
+			}
+			if !yes {
+				continue
+			}
 		}
 		filters := []acl.Filter{on.filter}
 		if len(on.entries) > 0 {
@@ -164,10 +170,14 @@ func removeACLs(cmd cli.Command, service aclService, call aclArgs, force bool, s
 	return nil
 }
 
-func confirmed(cmd cli.Command, prompt string, stdin *bufio.Reader) bool {
+// confirmed fails at the end of the input, as Kafka's tool does: a script that cannot reply has not declined.
+func confirmed(cmd cli.Command, prompt string, stdin *bufio.Reader) (bool, error) {
 	fmt.Fprintln(cmd.Stdout, prompt)
-	line, _ := stdin.ReadString('\n')
-	return strings.EqualFold(strings.TrimRight(line, "\r\n"), "y")
+	line, err := stdin.ReadString('\n')
+	if err != nil && line == "" {
+		return false, errors.New("standard input has no reply, so these ACLs were not removed; pass --force to remove them without a prompt")
+	}
+	return strings.EqualFold(strings.TrimRight(line, "\r\n"), "y"), nil
 }
 
 func listACLs(cmd cli.Command, service aclService, call aclArgs) error {

@@ -82,6 +82,21 @@ func TestACLsAreAddedListedAndRemovedInZooKeeper(t *testing.T) {
 	assert.NotContains(t, run("", "--list"), orders)
 }
 
+func TestARemovalWithoutAReplyFails(t *testing.T) {
+	zk := zktest.Embedded(t)
+	run := func(responses string, args ...string) tooltest.Result {
+		return runACLTool(responses, append([]string{"--authorizer-properties", "zookeeper.connect=" + zk.Addr(), "--topic", "orders"}, args...)...)
+	}
+	require.Zero(t, run("", "--add", "--allow-principal", "User:alice", "--operation", "Read").Code)
+	got := run("", "--remove")
+	assert.Equal(t, 1, got.Code)
+	assert.Contains(t, got.Stdout, "pass --force")
+	assert.Zero(t, run("\n", "--remove").Code, "an empty line declines")
+	assert.Contains(t, run("", "--list").Stdout, "User:alice")
+	assert.Zero(t, run("y", "--remove").Code, "the reply needs no line end")
+	assert.Empty(t, run("", "--list").Stdout)
+}
+
 func TestTheOlderReleaseListsTheACLsAfterAChange(t *testing.T) {
 	zk := zktest.Embedded(t)
 	run := func(args ...string) string {
