@@ -2,6 +2,7 @@ package warning
 
 import (
 	"iter"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -57,19 +58,37 @@ func ManyACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding 
 	return func(yield func(acl.Binding, List) bool) {
 		for _, b := range changed {
 			list := ACLs(policy, covering(staying, b.Pattern), []acl.Binding{b}, adding)
-			switch {
+			switch why := whyWithoutEffect(b); {
 			case !adding && b.Permission == kmsg.ACLPermissionTypeDeny:
 				list = append(list, denyRemoved.with(b.Principal))
-			case adding && !acl.Grantable(b.Resource, b.Operation):
-				list = append(list, idleACL.with("its resource does not have the operation "+acl.Word(b.Operation.String())))
-			case adding && b.Resource == kmsg.ACLResourceTypeTopic && b.Name != acl.Wildcard && strings.ContainsAny(b.Name, "* ,"):
-				list = append(list, idleACL.with("a topic name has no spaces, commas or *, and only a * alone is a wildcard"))
+			case adding && why != "":
+				list = append(list, idleACL.with(why))
 			}
 			if !yield(b, list) {
 				return
 			}
 		}
 	}
+}
+
+// whyWithoutEffect returns "" for an ACL that may apply to a request.
+func whyWithoutEffect(b acl.Binding) string {
+	principalType, _, _ := strings.Cut(b.Principal, ":")
+	_, notAddress := netip.ParseAddr(b.Host)
+	topic := b.Resource == kmsg.ACLResourceTypeTopic
+	switch {
+	case !acl.Grantable(b.Resource, b.Operation):
+		return "its resource does not have the operation " + acl.Word(b.Operation.String())
+	case topic && b.Name != acl.Wildcard && strings.ContainsAny(b.Name, "* ,"):
+		return "a topic name has no spaces, commas or *, and only a * alone is a wildcard"
+	case topic && b.Name == acl.Wildcard && b.Type == kmsg.ACLResourcePatternTypePrefixed:
+		return "* is not a wildcard in a prefixed ACL"
+	case principalType != "User" && strings.EqualFold(principalType, "User"):
+		return "the type of a user's principal is written User, not " + principalType
+	case notAddress != nil && b.Host != acl.Wildcard && !acl.IsRange(b.Host):
+		return "its host " + b.Host + " is not an IP address, and brokers look up no host names"
+	}
+	return ""
 }
 
 // covering returns one of the ACLs that apply to all of a pattern, if there is any.

@@ -1,10 +1,14 @@
 package definitions
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
 	"barnabas/config"
+	"barnabas/tools/input/spelling"
 	"barnabas/tools/input/units"
 )
 
@@ -31,6 +35,36 @@ func canonical(name, value string) string {
 		}
 	}
 	return value
+}
+
+// UnknownConfigs describes the topic configs that the changes set and that this release does not know.
+// They are not refused, since a newer Kafka may know them.
+func (s *Set) UnknownConfigs(changes []*Change) (notes []string) {
+	var known []string
+	for _, key := range config.Topic.Keys() {
+		known = append(known, key.Name)
+	}
+	for _, change := range changes {
+		var names []string
+		configs := s.Topics[change.Topic].Configs
+		switch change.Action {
+		case CreateTopic:
+			names = slices.Sorted(maps.Keys(configs))
+		case SetConfig:
+			names = []string{change.Key}
+		}
+		for _, name := range names {
+			if config.Topic.Lookup(name) != nil {
+				continue
+			}
+			hint := ""
+			if like := spelling.Closest(name, known); like != nil {
+				hint = " (did you mean " + like[0] + "?)"
+			}
+			notes = append(notes, fmt.Sprintf("%s: this release knows no topic config %.80q%s; unless the brokers do, apply refuses the files", configs[name].At, name, hint))
+		}
+	}
+	return notes
 }
 
 func plainNumber(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }

@@ -163,6 +163,40 @@ func TestAWrongFileChangesNothing(t *testing.T) {
 	s.Must(command.Failed, "diff", file(t, "topics: {orders: {partitions: 1, replication-factor: 1}}"))
 }
 
+func TestTyposAreNamedWithTheirLine(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1)
+	s.CreateTopic("orders", 1, "flush.ms=5")
+	const layout = "    partitions: 1\n    replication-factor: 1\n    configs:\n"
+	path := file(t, "topics:\n  orders:\n"+layout+"      segment.ms: 1d\n      retension.ms: 30d\n  new:\n"+layout+"      cleanup.polcy: compact\n")
+	shown := s.Must(command.Differs, "diff", path).Text()
+	assert.Regexp(t, `line 7: this release knows no topic config "retension.ms" \(did you mean retention.ms\?\)`, shown)
+	assert.Regexp(t, `line 12: this release knows no topic config "cleanup.polcy"`, shown)
+	assert.NotContains(t, shown, "line 6")
+
+	refused := s.Must(command.Failed, "apply --prune --yes", path).Text()
+	assert.Regexp(t, `line 7: topic orders: .*retension.ms`, refused)
+	assert.Equal(t, 1, strings.Count(refused, "topic orders: Unknown"), refused)
+}
+
+func TestDiffWarnsOfACLsThatNeverApply(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1)
+	for acls, want := range map[string]string{
+		`user:app: [{resource: topic:a, deny: read}]`:                                "is written User, not user",
+		`User:app: [{resource: topic:a, deny: read, hosts: db.example}]`:             "db.example is not an IP address",
+		`User:app: [{resource: topic:a, deny: read, hosts: 10.0.0.300}]`:             "10.0.0.300 is not an IP address",
+		`User:app: [{resource: "topic:*", prefixed: true, deny: read}]`:              "not a wildcard in a prefixed ACL",
+		`User:app: [{resource: "topic:a.*", deny: read}]`:                            "only a * alone is a wildcard",
+		`Group:app: [{resource: "topic:*", deny: read}]`:                             "",
+		`User:app: [{resource: topic:a, deny: read, hosts: [10.0.0.7, 10.0.0.0/8]}]`: "",
+	} {
+		shown := s.Must(command.Differs, "diff", file(t, "acls:\n  "+acls)).Text()
+		assert.Contains(t, shown, want, acls)
+		assert.Equal(t, want != "", strings.Contains(shown, "has no effect"), acls)
+	}
+}
+
 func TestAPrunedOverrideIsJudgedByItsEffect(t *testing.T) {
 	t.Parallel()
 	s := start(t, 1)

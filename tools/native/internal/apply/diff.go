@@ -3,6 +3,7 @@ package apply
 import (
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 )
@@ -45,6 +46,7 @@ func diff(c *command.Call) (output.Document, error) {
 		return nil, err
 	}
 	d := found.report(true, found.warnings(c))
+	d.Notes = append(d.Notes, phrase.Shorten(files.UnknownConfigs(found.Changes()), shown)...)
 	switch {
 	case len(found.Refused) > 0:
 		return d, command.Failed

@@ -32,6 +32,8 @@ type changeEntry struct {
 	command.Change
 	File *string `json:"file"`
 	Line *int    `json:"line"`
+
+	config string // the topic config that it sets or removes
 }
 
 type warningEntry struct {
@@ -59,6 +61,9 @@ func (found *comparison) report(dryRun bool, warnings []warning.Effect) *report 
 	for _, change := range found.Changes() {
 		entry := changeEntry{Change: found.describe(change)}
 		entry.Done = change.Done
+		if change.Topic != "" {
+			entry.config = change.Key
+		}
 		if change.At.File != "" {
 			entry.File, entry.Line = &change.At.File, &change.At.Line
 		}
@@ -204,11 +209,20 @@ func (d *report) showUnlisted(w io.Writer) {
 // showErrors prints each error with the line that asks for its change.
 func (d *report) showErrors(w io.Writer) {
 	const most = 20
+	// Brokers refuse all configs of a topic together. An error that names one is shown only at that line.
+	type refusal struct{ name, text string }
+	namesConfig := func(e changeEntry) bool { return e.config != "" && strings.Contains(*e.Error, e.config) }
+	located := map[refusal]bool{}
+	for _, e := range d.Changes {
+		if e.Error != nil && namesConfig(e) {
+			located[refusal{e.Name, *e.Error}] = true
+		}
+	}
 	var lines []string
 	changed := false
 	for _, e := range d.Changes {
 		changed = changed || e.Done || e.OutcomeUnknown
-		if e.Error == nil {
+		if e.Error == nil || located[refusal{e.Name, *e.Error}] && !namesConfig(e) {
 			continue
 		}
 		line := fmt.Sprintf("%s %s: %s", e.Kind, e.Name, *e.Error)
