@@ -3,7 +3,7 @@ package config
 import "regexp"
 
 var (
-	secretName     = regexp.MustCompile(`(?i)password|secret|credential|jaas|^SCRAM-SHA-|[._](token|key)$`)
+	secretName     = regexp.MustCompile(`(?i)pas+w(or)?d|passphrase|secret|credential|jaas|^SCRAM-SHA-|[._](token|key|pass|pwd)$`)
 	urlCredentials = regexp.MustCompile(`(?i)://[^/\s]*@|://\S*[?&][\w.-]*(secret|password|token|key|sig|signature)=`)
 )
 
