@@ -19,6 +19,7 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/decode"
 	"barnabas/tools/input/units"
+	toolcli "barnabas/tools/kafka/cli"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/input"
 	"barnabas/tools/native/internal/output"
@@ -143,9 +144,11 @@ func consume(c *command.Call) (output.Document, error) {
 	default:
 		err = cmp.Or(k.readToEnd(k.round), k.incomplete)
 	}
-	if flushed := k.out.Flush(); err == nil {
-		err = flushed
+	flushed := k.out.Flush()
+	if toolcli.IsClosedPipe(flushed) {
+		return nil, nil
 	}
+	err = cmp.Or(err, flushed)
 	interrupted := errors.Is(c.Ctx.Err(), context.Canceled) && !errors.Is(err, errNotCommitted)
 	if err == nil || interrupted || errors.Is(err, recordrow.ErrEnough) {
 		k.printer.noteQuotedFilters()

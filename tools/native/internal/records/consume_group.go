@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/tools/cluster"
+	toolcli "barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/plan"
@@ -90,6 +91,7 @@ func (k *consumption) readInGroup() (err error) {
 	if err := k.confirmJoin(); err != nil {
 		return err
 	}
+	toolcli.CatchSIGPIPE() // a member that is killed keeps its partitions until its session times out
 	m := &groupMember{consumption: k}
 	assignment := func(joined bool) func(context.Context, *kgo.Client, map[string][]int32) {
 		return func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
