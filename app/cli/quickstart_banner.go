@@ -71,6 +71,9 @@ func (q quickstart) consoleURL() string {
 	return "http://" + loopback(q.layout.ConsolePort) + "/"
 }
 
+// clientConfigInHints is the file that the user of a quickstart with TLS or SASL is asked to write.
+const clientConfigInHints = "client.properties"
+
 func (q quickstart) banner(problem string) string {
 	var b strings.Builder
 	b.WriteString("Barnabas is running.")
@@ -107,6 +110,9 @@ func (q quickstart) banner(problem string) string {
 	if note := q.unaskedNote(); note != "" {
 		b.WriteString("\n" + note)
 	}
+	if q.secured {
+		fmt.Fprintf(&b, "\nThe brokers need TLS or SASL. Write the clients' configs for that to %s, and run:\n\n  export BARNABAS_COMMAND_CONFIG=\"$PWD/%[1]s\"\n", clientConfigInHints)
+	}
 	if variables := q.exports(); len(variables) > 0 {
 		fmt.Fprintf(&b, "\nCommands such as doctor use the default ports. To point them at this cluster:\n\n  export %s\n", strings.Join(variables, " "))
 	}
@@ -128,10 +134,16 @@ func (q quickstart) firstCommands() []string {
 		return []string{q.nativeHint("consume " + demo.Topic + " --tail 5"), q.nativeHint("group describe " + demo.LaggingGroup)}
 	}
 	program, server := programInHints(), q.addrs[1]
+	connect := func(configOption string) string {
+		if q.secured {
+			return fmt.Sprintf("--bootstrap-server %s %s %s", server, configOption, clientConfigInHints)
+		}
+		return "--bootstrap-server " + server
+	}
 	return []string{
-		fmt.Sprintf("%s kafka-topics --bootstrap-server %s --create --topic hello", program, server),
-		fmt.Sprintf("echo world | %s kafka-console-producer --bootstrap-server %s --topic hello", program, server),
-		fmt.Sprintf("%s kafka-console-consumer --bootstrap-server %s --topic hello --partition 0 --offset earliest", program, server),
+		fmt.Sprintf("%s kafka-topics %s --create --topic hello", program, connect("--command-config")),
+		fmt.Sprintf("echo world | %s kafka-console-producer %s --topic hello", program, connect("--producer.config")),
+		fmt.Sprintf("%s kafka-console-consumer %s --topic hello --partition 0 --offset earliest", program, connect("--consumer.config")),
 	}
 }
 

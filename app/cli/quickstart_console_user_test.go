@@ -32,3 +32,12 @@ func TestAQuickstartWithSASLGivesItsConsoleAUser(t *testing.T) {
 	sasl[consoleUsers] = "own"
 	assert.Zero(t, start(sasl).consoleLogin)
 }
+
+func TestTheHintsOfAQuickstartWithSASLPassAClientConfig(t *testing.T) {
+	q := quickstartOfTwo(9092, 2181)
+	assert.NotContains(t, q.banner(""), "client.properties")
+	q.secured = true
+	for _, option := range []string{"--command-config ", "--producer.config ", "--consumer.config ", `BARNABAS_COMMAND_CONFIG="$PWD/`} {
+		assert.Contains(t, q.banner(""), option+"client.properties")
+	}
+}
