@@ -71,6 +71,20 @@ func appliesToTopic(b acl.Binding, topic string) bool {
 	return b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, []string{topic}, nil)
 }
 
+// adoptedACLs returns the digests of the ALLOWs of Read that both clusters have for the topics that a
+// failback has taken over, which must be sorted. The mirror of the other direction, or an earlier one, has
+// copied them. Unless this mirror owns them, a reader that the source revokes goes on reading here.
+func adoptedACLs(source, here []acl.Binding, takenOver []string) (digests []string) {
+	atSource := setOf(source)
+	for _, b := range here {
+		allowsRead := !isDenial(b) && (b.Operation == kmsg.ACLOperationRead || b.Operation == kmsg.ACLOperationAll)
+		if len(takenOver) > 0 && atSource[b] && allowsRead && b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, takenOver, nil) {
+			digests = append(digests, aclDigest(b))
+		}
+	}
+	return digests
+}
+
 // planACLs decides how this cluster's ACLs follow the source's, as far as concerns accepts them. It
 // deletes only ACLs whose digests are in owned: any other is an operator's, even if the source had it too.
 func planACLs(source, here []acl.Binding, owned []string, concerns func(acl.Binding) bool) (plan aclPlan) {

@@ -48,7 +48,7 @@ func (p *pass) readACLs() *sourceACLs {
 	return &sourceACLs{unknown: true}
 }
 
-// syncACLs carries out planACLs: it creates the source's ACLs here, and deletes those that it has created
+// syncACLs carries out planACLs: it creates the source's ACLs here, and deletes those that it owns
 // and the source has revoked. It returns the candidates that this sync may create, which are those whose
 // denials are in place. It does nothing, and returns all, if source is nil or in a dry run.
 func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCopy {
@@ -76,7 +76,10 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 		}
 		return aclConcerns(b, following, p.filter.Group)
 	}
-	plan := planACLs(source.all, here.List(), p.mirror.CreatedACLs, concerns)
+	local := here.List()
+	takenOver := namesOf(filter(p.followingACLs(), func(t *topicCopy) bool { return t.FailbackEpoch > 0 }))
+	slices.Sort(takenOver)
+	plan := planACLs(source.all, local, slices.Concat(p.mirror.CreatedACLs, adoptedACLs(source.all, local, takenOver)), concerns)
 	// An ACL is recorded before it is created, or it could never be revoked after a crash.
 	if err := p.recordACLs(plan); err != nil {
 		p.fail("", fmt.Errorf("cannot record the copied ACLs: %w", err))

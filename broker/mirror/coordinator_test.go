@@ -407,13 +407,19 @@ func TestOnlyAnOperatorLetsACopyGiveUpRecords(t *testing.T) {
 
 // failingBack returns an old source, whose topic the other cluster has promoted.
 func failingBack(t *testing.T, leaderEpoch int32, edit func(*mirrorstate.Origin)) (*fakeCluster, *mirrorstate.Result) {
+	c, d := readyToFailBack(t, leaderEpoch, edit)
+	return c, c.do(mirrorstate.Command{Verb: mirrorstate.Create, Definition: d})
+}
+
+// readyToFailBack is failingBack before the command, and returns the command's definition.
+func readyToFailBack(t *testing.T, leaderEpoch int32, edit func(*mirrorstate.Origin)) (*fakeCluster, *mirrorstate.Definition) {
 	c, d := newFakeCluster(t), definitionOfAll()
 	o := mirrorstate.Origin{ID: "id-of-orders", SourceCluster: "west", SourceID: c.addTopic("orders", leaderEpoch), State: mirrorstate.Promoted,
 		MinEpoch: 101_000, Partitions: 1}
 	edit(&o)
 	c.source.origins, d.Failback = map[string]mirrorstate.Origin{"orders": o}, true
 	c.source.change("orders", func(t *mirror.SourceTopic) { t.Epoch = 101_002 })
-	return c, c.do(mirrorstate.Command{Verb: mirrorstate.Create, Definition: d})
+	return c, d
 }
 
 func TestAFailbackTakesOverOnlyTheTopicThatWasPromoted(t *testing.T) {

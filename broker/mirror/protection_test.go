@@ -74,6 +74,48 @@ func TestALaterTopicWithNewReadersIsCopiedOnlyByAMirrorOfAnEarlierRelease(t *tes
 	}
 }
 
+func TestAFailbackIsRefusedForAReaderThatTheSourceHasRevoked(t *testing.T) {
+	for _, copiesACLs := range []bool{false, true} {
+		c, d := readyToFailBack(t, 9, func(*mirrorstate.Origin) {})
+		c.source.closed, c.source.acls, c.acls.all = true, []acl.Binding{allowAll}, []acl.Binding{allowAll, allowOther}
+		d.ACLs = copiesACLs
+		create := mirrorstate.Command{Verb: mirrorstate.Create, Definition: d}
+		assert.Contains(t, c.do(create).Message, "User:other may read it here, and not at the source; restrict it with ACLs here")
+
+		c.acls.all = []acl.Binding{allowAll}
+		c.must(create)
+		assert.Empty(t, c.sync().Opened)
+		assert.NotNil(t, c.topic("orders"))
+	}
+}
+
+func TestAfterAFailbackARevokedReaderIsRevokedHereOrReported(t *testing.T) {
+	write := allowOther
+	write.Operation = kmsg.ACLOperationWrite
+	unrelated := topicACL(kmsg.ACLPermissionTypeAllow, "User:other", "local")
+	for _, copiesACLs := range []bool{false, true} {
+		c, d := readyToFailBack(t, 9, func(*mirrorstate.Origin) {})
+		c.source.closed = true
+		c.source.acls = []acl.Binding{allowAll, allowOther, write, unrelated}
+		c.acls.all = []acl.Binding{allowAll, allowOther, write, unrelated}
+		d.ACLs = copiesACLs
+		c.must(mirrorstate.Command{Verb: mirrorstate.Create, Definition: d})
+		c.sync()
+		c.sync()
+
+		c.source.acls = []acl.Binding{allowAll}
+		c.elect(1)
+		s := c.sync()
+		if copiesACLs {
+			assert.Equal(t, []acl.Binding{allowAll, write, unrelated}, c.acls.all)
+			assert.Empty(t, s.Opened)
+		} else {
+			assert.Len(t, c.acls.all, 4)
+			assert.Equal(t, []mirrorstate.Skipped{{Name: "orders", Reason: "User:other may read it here, and not at the source"}}, s.Opened)
+		}
+	}
+}
+
 func TestAPromotionRaisesMinISRTowardsTheSources(t *testing.T) {
 	for name, test := range map[string]struct {
 		source, here, want string

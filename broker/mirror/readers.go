@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
@@ -68,14 +67,6 @@ func (c *readerCheck) whyTooOpen(t *topicCopy) (string, error) {
 		return "", err
 	}
 	readers, err := acl.NewReaders(original, copied, c.here.SuperUsers)
-	if t.FailbackEpoch > 0 {
-		// The topic keeps the readers that it had before the failover, unless the source shuts them out.
-		readers = filter(readers, func(name string) bool {
-			return name == acl.Everyone || slices.ContainsFunc(original.Entries, func(e acl.Entry) bool {
-				return e.Principal == name && e.Permission == kmsg.ACLPermissionTypeDeny
-			})
-		})
-	}
 	switch {
 	case len(readers) == 0:
 		return "", err
@@ -115,7 +106,7 @@ func (c *readerCheck) admit(candidates []*topicCopy) (admitted []*topicCopy) {
 	if c.here.NoAuthorizer {
 		remedy = "set authorizer.class.name here and 'acls: true' in the mirror's file"
 	} else if !c.mirror.ACLs {
-		remedy = "copy the ACLs with 'acls: true' in the mirror's file"
+		remedy += ", copy the source's with 'acls: true' in the mirror's file"
 	}
 	for _, t := range candidates {
 		switch reason, err := c.whyTooOpen(t); {
