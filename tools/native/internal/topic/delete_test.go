@@ -230,3 +230,26 @@ func TestAnUndeleteGoesByTheACLsAtTheDeletion(t *testing.T) {
 	assert.Empty(t, c.Topics())
 	assert.Contains(t, c.Must(0, "topic undelete orders --restore-acls").Stdout, "deny read to User:intern")
 }
+
+func TestAnUndeleteDoesNotAdviseAccessForALaterOwnerOfTheName(t *testing.T) {
+	t.Parallel()
+	c := program.StartSecured(t, keeping)
+	withRecords(c, "orders")
+	reader := func(principal string) *kadm.ACLBuilder {
+		return kadm.NewACLs().Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral).Allow(principal).AllowHosts("*")
+	}
+	_, err := c.Admin().CreateACLs(c.Context(), reader("User:former"))
+	require.NoError(t, err)
+	c.Must(0, "topic delete orders --yes")
+	_, err = c.Admin().DeleteACLs(c.Context(), reader("User:former"))
+	require.NoError(t, err)
+	_, err = c.Admin().CreateACLs(c.Context(), reader("User:later"))
+	require.NoError(t, err)
+
+	refusal := c.Must(command.Failed, "topic undelete orders").Stderr
+	assert.Regexp(t, "User:later could read .*--as", refusal)
+	assert.NotContains(t, refusal, "--restore-acls", "it removes no ACL")
+	report := c.Must(0, "topic undelete orders --as copy").Stdout
+	assert.Contains(t, report, "User:former lacks Read on topic copy")
+	assert.NotContains(t, report, "User:later")
+}

@@ -195,46 +195,54 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 			if err != nil {
 				return nil, err
 			} else if c.Bool("dry-run") {
-				return previewUndelete(c, request, kept[0], acls)
+				return previewUndelete(c, request, kept[0], acls.create)
 			}
 			return undeleteTopic(c, request, acls)
 		},
 	}.Build()
 }
 
+// undeleteACLs has the ACLs that concern an undelete.
+type undeleteACLs struct {
+	create []acl.Binding
+	// atDeletion applied to the topic when it was deleted. It is nil if that is unknown.
+	atDeletion []acl.Entry
+}
+
 // aclsForUndelete returns the ACLs to create, and fails if the topic would still get new readers. If this
 // account may not read the ACLs, the controller's broker checks that alone.
-func aclsForUndelete(c *command.Call, request undelete.Command) ([]acl.Binding, error) {
+func aclsForUndelete(c *command.Call, request undelete.Command) (acls undeleteACLs, _ error) {
 	renames, restores := request.Name() != request.Topic, c.Bool("restore-acls")
 	// The ACLs of an existing topic must not change. A dry run reports it in its document.
 	names, err := c.TopicNames()
 	if taken := slices.Contains(names, request.Name()); err != nil || taken && (c.Bool("dry-run") || !renames && !restores) {
-		return nil, err
+		return acls, err
 	} else if taken {
-		return nil, fmt.Errorf("topic %s exists; choose another name with --as", request.Name())
+		return acls, fmt.Errorf("topic %s exists; choose another name with --as", request.Name())
 	}
 	here := differences.ReadAccess(c)
 	denied := errors.Is(here.Err, kerr.ClusterAuthorizationFailed)
 	switch {
 	case here.NoAuthorizer, here.Err != nil && !renames && !restores:
-		return nil, nil
+		return acls, nil
 	case denied && !restores:
 		c.Note("Warning: the ACLs of %s are not copied, since this account may not describe the cluster.", request.Topic)
-		return nil, nil
+		return acls, nil
 	case here.Err != nil:
-		return nil, here.Err
+		return acls, here.Err
 	}
 	kept, err := c.Cluster.UndeleteCommand(c.Ctx, undelete.Command{Verb: undelete.List, TopicID: request.TopicID}, nil)
 	if err != nil {
-		return nil, err
+		return acls, err
 	}
 	here = here.WithPolicy(kept.Policy)
 	original, copied := here.OfTopic(request.Topic), here.OfTopic(request.Name())
 	ofOldName := original.Entries
 	if len(kept.Topics) > 0 && kept.Topics[0].ACLs != nil {
-		original.Entries = kept.Topics[0].ACLs
+		acls.atDeletion = kept.Topics[0].ACLs
+		original.Entries = acls.atDeletion
 	} else if restores {
-		return nil, fmt.Errorf("the ACLs that %s had at its deletion were not recorded; create them with 'barnabas acl add'", request.Topic)
+		return acls, fmt.Errorf("the ACLs that %s had at its deletion were not recorded; create them with 'barnabas acl add'", request.Topic)
 	}
 	var wanted []acl.Entry
 	if renames && !c.Bool("no-acls") {
@@ -246,21 +254,23 @@ func aclsForUndelete(c *command.Call, request undelete.Command) ([]acl.Binding, 
 	if restores {
 		wanted = append(wanted, original.Entries...)
 	}
-	copies := acl.Copies(request.Name(), wanted, copied.Entries)
+	acls.create = acl.Copies(request.Name(), wanted, copied.Entries)
 	copied.Entries = append(copied.Entries, wanted...)
 	readers, err := acl.NewReaders(original, copied, here.SuperUsers)
 	if len(readers) > 0 && !request.WiderAccess {
-		remedy := "--restore-acls creates the ACLs of that time"
-		if restores || len(acl.Copies(request.Name(), original.Entries, copied.Entries)) == 0 {
-			remedy = "--as chooses another name"
+		remedy := "--as chooses another name"
+		copied.Entries = append(copied.Entries, original.Entries...)
+		if left, _ := acl.NewReaders(original, copied, here.SuperUsers); len(left) == 0 {
+			remedy = "--restore-acls creates the ACLs of that time"
 		}
 		err = fmt.Errorf("%s could read %s, and could not read %s at its deletion; %s, and --allow-wider-access accepts the difference",
 			acl.DescribeReaders(readers), request.Name(), request.Topic, remedy)
 	}
-	return copies, err
+	return acls, err
 }
 
-func undeleteTopic(c *command.Call, request undelete.Command, acls []acl.Binding) (output.Document, error) {
+func undeleteTopic(c *command.Call, request undelete.Command, planned undeleteACLs) (output.Document, error) {
+	acls := planned.create
 	if err := security.EnforceACLs(c, acls); errors.Is(err, kerr.ClusterAuthorizationFailed) && !c.Bool("restore-acls") {
 		c.Note("Warning: the ACLs of %s are not copied, since this account may not alter the cluster.", request.Topic)
 		acls = nil
@@ -275,7 +285,7 @@ func undeleteTopic(c *command.Call, request undelete.Command, acls []acl.Binding
 		return nil, err
 	}
 	d := &undeletedTopic{documents.Version, request.Name(), request.TopicID, documents.List(r.Partitions), r.Groups, documents.List(r.Incomplete), r.Detached,
-		security.ACLsOf(acls).ACLs, compareUndelete(c, request, r), c.Connection()}
+		security.ACLsOf(acls).ACLs, compareUndelete(c, request, r, planned.atDeletion), c.Connection()}
 	if len(r.Incomplete) > 0 {
 		return d, command.Incomplete
 	}
@@ -385,7 +395,7 @@ func afterDeletion(c *command.Call, d *command.Changes, before []cluster.KeptTop
 }
 
 // compareUndelete returns nil if the controller has not said what the topic had.
-func compareUndelete(c *command.Call, request undelete.Command, r *undelete.Result) comparison.Differences {
+func compareUndelete(c *command.Call, request undelete.Command, r *undelete.Result, aclsAtDeletion []acl.Entry) comparison.Differences {
 	if r.Saved == nil {
 		return nil
 	}
@@ -419,5 +429,9 @@ func compareUndelete(c *command.Call, request undelete.Command, r *undelete.Resu
 		here.Groups[name] = g
 	}
 	original.Access = here.Access
+	if aclsAtDeletion != nil { // the old name's ACLs may be those of another topic by now
+		others := slices.DeleteFunc(slices.Clone(here.Access.ACLs), acl.TopicFilter(request.Topic).Matches)
+		original.Access.ACLs = append(others, acl.Copies(request.Topic, aclsAtDeletion, nil)...)
+	}
 	return comparison.Compare(original, here, comparison.Options{Renames: map[string]string{request.Topic: request.Name()}})
 }
