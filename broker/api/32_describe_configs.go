@@ -60,7 +60,7 @@ func (d *Dispatcher) describeResources(c *call, req *kmsg.DescribeConfigsRequest
 			d.logUnexpected("Describing the configs of "+r.Resource.Name, r.Err)
 			fillDescribed(&resp.Resources[rows[i]], &r, options)
 		}
-		c.respond(resp)
+		c.respondWithConfigs(resp)
 	})
 }
 

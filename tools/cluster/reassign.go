@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/wait"
@@ -88,15 +89,33 @@ func (c *Cluster) Unthrottle(ctx context.Context, topics []string) error {
 	return c.EndThrottles(ctx, topics, ids)
 }
 
-// ThrottledTopics returns the topics that have throttled replicas.
+// ThrottledTopics returns the topics that have throttled replicas, and those whose lists the broker
+// cannot send.
 func (c *Cluster) ThrottledTopics(ctx context.Context) ([]string, error) {
 	names, err := c.TopicNames(ctx)
 	if err != nil {
 		return nil, err
 	}
+	return c.throttledAmong(ctx, slices.Sorted(slices.Values(names)))
+}
+
+// throttledAmong halves a request that fails with UNKNOWN_SERVER_ERROR, which is Kafka's response
+// to a list that is too long. The error of a topic may be due to another one in the same request.
+func (c *Cluster) throttledAmong(ctx context.Context, names []string) ([]string, error) {
 	lists, err := c.ThrottledReplicasOf(ctx, names)
-	maps.DeleteFunc(lists, func(_ string, list ThrottledReplicas) bool { return list == ThrottledReplicas{} })
-	return slices.Sorted(maps.Keys(lists)), err
+	if !errors.Is(err, kerr.UnknownServerError) {
+		maps.DeleteFunc(lists, func(_ string, list ThrottledReplicas) bool { return list == ThrottledReplicas{} })
+		return slices.Sorted(maps.Keys(lists)), err
+	}
+	if len(names) == 1 {
+		return names, nil
+	}
+	first, err := c.throttledAmong(ctx, names[:len(names)/2])
+	if err != nil {
+		return nil, err
+	}
+	second, err := c.throttledAmong(ctx, names[len(names)/2:])
+	return slices.Concat(first, second), err
 }
 
 // CancelMoves cancels reassignments, and waits until the controller no longer lists them.

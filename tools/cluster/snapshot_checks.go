@@ -74,7 +74,7 @@ func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {
 	var refused error
 	for some := range slices.Chunk(s.Topics, topicsAtOnce) {
 		limited, cancel := context.WithTimeout(ctx, brokerTimeout)
-		failures, err := s.describeTopicConfigs(limited, retryOnceRequestor{c.client.Broker(int(ids[0]))}, some, names)
+		failures, err := describeTopicConfigs(limited, retryOnceRequestor{c.client.Broker(int(ids[0]))}, some, names)
 		cancel()
 		if err != nil {
 			s.recordFetchFailure(OtherCheck, "topic configs", err)
@@ -88,30 +88,6 @@ func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {
 		}
 	}
 	s.recordFetchFailure(OtherCheck, "topic configs", refused)
-}
-
-// describeTopicConfigs asks again for the other named configs of a topic whose list of throttled replicas
-// is too long for a response. Only the check of that list is then skipped.
-func (s *Snapshot) describeTopicConfigs(ctx context.Context, via kmsg.Requestor, topics []Topic, names []string) (failures []error, err error) {
-	failures, err = describeTopicConfigs(ctx, via, topics, names)
-	at := slices.IndexFunc(failures, func(err error) bool { return errors.Is(err, kerr.UnknownServerError) })
-	if at < 0 || names == nil {
-		return failures, err
-	}
-	s.recordSkippedCheck(OtherCheck, "throttled replicas", failures[at], true)
-	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == LeaderThrottleReplicas || name == FollowerThrottleReplicas })
-	failures = nil
-	for i := range topics {
-		if topics[i].Settings != nil {
-			continue
-		}
-		again, err := describeTopicConfigs(ctx, via, topics[i:i+1], others)
-		if err != nil {
-			return nil, err
-		}
-		failures = append(failures, again...)
-	}
-	return failures, nil
 }
 
 // readReassignments lists the reassignments. This also verifies the controller: Metadata names the
