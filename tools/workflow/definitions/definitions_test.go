@@ -74,6 +74,24 @@ acls:
 quotas: [{user-default: yes, producer_byte_rate: 1MiB/s, request_percentage: 12.5%}]`)))
 }
 
+// An ACL that was written directly to ZooKeeper can name the cluster differently.
+func TestAnExportKeepsTheNameOfAClusterResource(t *testing.T) {
+	exported := func(name string) (acl.Binding, string) {
+		b := acl.Binding{Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeCluster, Name: name, Type: kmsg.ACLResourcePatternTypeLiteral},
+			Entry: acl.Entry{Principal: "User:a", Host: acl.Wildcard, Operation: kmsg.ACLOperationAlter, Permission: kmsg.ACLPermissionTypeAllow}}
+		set := NewSet()
+		set.ACLs[b] = Place{}
+		return b, written(t, set)
+	}
+	for _, name := range []string{acl.ClusterName, acl.Wildcard} {
+		b, text := exported(name)
+		assert.Equal(t, []acl.Binding{b}, slices.Collect(maps.Keys(mustParse(t, text).ACLs)))
+	}
+	_, text := exported("other") // it allows nothing, and must not come to allow something
+	_, err := parse(text)
+	assert.ErrorContains(t, err, "must be named kafka-cluster")
+}
+
 func TestAnErrorNamesItsLine(t *testing.T) {
 	const topic, acls = "topics:\n  t:\n    partitions: 1\n    replication-factor: 1\n", "acls:\n  User:a:\n    - resource: topic:t\n"
 	for text, want := range map[string]string{

@@ -222,6 +222,9 @@ func resource(n *yaml.Node) (kmsg.ACLResourceType, string, error) {
 	if err := text(&given)(n); err != nil {
 		return 0, "", err
 	}
+	if given == "cluster:"+acl.Wildcard { // no request creates such an ACL, but ZooKeeper can have one
+		return kmsg.ACLResourceTypeCluster, acl.Wildcard, nil
+	}
 	kind, name, err := aclwords.Resource(given, false)
 	if err != nil {
 		return 0, "", err

@@ -59,7 +59,7 @@ func (s *Set) aclsNode() *yaml.Node {
 func aclItem(bindings []acl.Binding) *yaml.Node {
 	first, n := bindings[0], mapping()
 	resource := aclwords.Of(first.Resource)
-	if first.Resource != kmsg.ACLResourceTypeCluster {
+	if first.Resource != kmsg.ACLResourceTypeCluster || first.Name != acl.ClusterName {
 		resource += ":" + first.Name
 	}
 	put(n, "resource", yamlfile.String(resource))
