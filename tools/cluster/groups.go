@@ -43,9 +43,9 @@ func (c *Cluster) Groups(ctx context.Context) ([]ListedGroup, error) {
 // KnownGroups is like Groups, but leaves out the brokers that do not respond, and returns their ids. It
 // fails if none responds.
 func (c *Cluster) KnownGroups(ctx context.Context) (_ []ListedGroup, silent []int32, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
+	limited, cancel := context.WithTimeout(ctx, 2*brokerTimeout)
 	defer cancel()
-	shards, err := c.requestAllBrokers(ctx, kmsg.NewPtrListGroupsRequest())
+	shards, err := c.requestAllBrokers(limited, kmsg.NewPtrListGroupsRequest())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -56,6 +56,10 @@ func (c *Cluster) KnownGroups(ctx context.Context) (_ []ListedGroup, silent []in
 		} else {
 			responses = append(responses, shard)
 		}
+	}
+	if len(responses) == 0 && limited.Err() != nil && ctx.Err() == nil {
+		// kgo first asks one broker for the others. If that one is frozen, its next lookup goes to another.
+		return c.KnownGroups(ctx)
 	}
 	if len(responses) == 0 {
 		responses = shards

@@ -122,3 +122,13 @@ func TestGroupsAreShownBesideAFrozenBrokerAndAnOfflinePartition(t *testing.T) {
 	c.Must(command.Incomplete, "group list")
 	assert.Contains(t, c.Must(command.Incomplete, "group describe billing --no-findings").Stderr, missing)
 }
+
+func TestGroupsAreListedAfterALookupAtAFrozenBroker(t *testing.T) {
+	t.Parallel()
+	c := program.Start(t, commandtest.Config{})
+	c.CreateTopic("orders", 1)
+	c.Commit("billing", "orders", 0)
+	frozen := c.Hold(commandtest.Requests{API: "Metadata", Count: 3}) // together they outlast the wait for the brokers
+	assert.Contains(t, c.Must(0, "group list").Stdout, "billing")
+	assert.Equal(t, 3, frozen.Hits())
+}
