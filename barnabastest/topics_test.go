@@ -1,6 +1,7 @@
 package barnabastest_test
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -122,4 +123,52 @@ func TestCompactionIsPrompt(t *testing.T) {
 		require.Len(collect, records, 1)
 		assert.Equal(collect, "new", string(records[0].Value))
 	}, time.Minute, 20*time.Millisecond)
+}
+
+func TestADeletedOffsetStaysDeletedOnACoordinatorThatMissedItsTombstone(t *testing.T) {
+	t.Parallel()
+	const offsetsTopic, away = "__consumer_offsets", 3
+	c := bt.Start(t, bt.WithBrokers(3), bt.WithTopic("kept", 1), bt.WithTopic("deleted", 1), bt.WithConfig(
+		"offsets.topic.num.partitions=1", "offsets.topic.segment.bytes=500", "log.cleaner.min.cleanable.ratio=0.01",
+		"log.cleaner.delete.retention.ms=1", "barnabas.tombstone.hold.ms=0"))
+	commit := func(try require.TestingT, admin *kadm.Client, group, topic string) {
+		var offsets kadm.Offsets
+		offsets.AddOffset(topic, 0, 7, -1)
+		require.NoError(try, admin.CommitAllOffsets(lane.Patience(t), group, offsets))
+	}
+	c.MoveCoordinator("billing", away)
+	admin := kadm.NewClient(connect(t, c))
+	commit(t, admin, "billing", "kept")
+	commit(t, admin, "billing", "deleted")
+
+	c.StopBroker(away)
+	// A leader that has seen a follower's log grow keeps tombstones for replica.lag.time.max.ms.
+	c.MoveCoordinator("billing", c.Coordinator("billing")%2+1)
+	admin = kadm.NewClient(connect(t, c))
+	deleted, err := admin.DeleteOffsets(lane.Patience(t), "billing", kadm.TopicsSet{"deleted": {0: {}}})
+	require.NoError(t, err)
+	require.NoError(t, deleted["deleted"][0])
+	require.EventuallyWithT(t, func(try *assert.CollectT) {
+		commit(try, admin, "filler", "kept")
+		ends, err := admin.ListEndOffsets(lane.Patience(t), offsetsTopic)
+		require.NoError(try, err)
+		require.NoError(try, ends.Error())
+		consumer := connect(t, c, kgo.ConsumeTopics(offsetsTopic))
+		defer consumer.Close()
+		for next := int64(0); next < ends[offsetsTopic][0].Offset; {
+			fetches := consumer.PollFetches(lane.Patience(t))
+			require.NoError(try, fetches.Err())
+			for _, r := range fetches.Records() {
+				require.False(try, bytes.Contains(r.Key, []byte("deleted")), "offset %d is not yet removed", r.Offset)
+				next = r.Offset + 1
+			}
+		}
+	}, time.Minute, 10*time.Millisecond)
+
+	c.RestartBroker(away)
+	c.MoveCoordinator("billing", away)
+	committed, err := kadm.NewClient(connect(t, c)).FetchOffsets(lane.Patience(t), "billing")
+	require.NoError(t, err)
+	assert.EqualValues(t, 7, committed["kept"][0].At)
+	assert.NotContains(t, committed, "deleted")
 }

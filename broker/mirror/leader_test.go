@@ -86,6 +86,25 @@ func TestAFailedLookupInterruptsNoFetch(t *testing.T) {
 	}
 }
 
+func TestAPromotedCopyCountsRetentionFromTheArrivalAtTheSource(t *testing.T) {
+	const day = 24 * time.Hour
+	b := newTwoBrokers(t, 13)
+	b.tellsArrivals = true
+	b.source.write("from 1970")
+	b.now = b.now.Add(3 * day)
+	b.sendZnode()
+	b.run()
+	b.requireEqualLogs()
+	b.promote()
+	startAfter := func(d time.Duration) int64 {
+		b.now = b.now.Add(d)
+		b.copy.logs.Work(b.now)
+		return b.copy.log().StartOffset()
+	}
+	assert.Zero(t, startAfter(3*day), "the default retention is 7 days")
+	assert.EqualValues(t, 1, startAfter(2*day))
+}
+
 func TestAnotherClusterAtTheSourcesAddressIsNotCopied(t *testing.T) {
 	b := newTwoBrokers(t, 13)
 	b.alter = onMetadata(func(r *kmsg.MetadataResponse) { r.ClusterID = new("another") })

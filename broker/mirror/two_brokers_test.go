@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"encoding/binary"
 	"io"
 	"path"
 	"testing"
@@ -17,7 +18,9 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs/vfstest"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
+	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -26,7 +29,8 @@ var copiedTP = topicref.TopicPartition{Topic: "t"}
 
 // replicaHost is a broker with one replica of copiedTP. Its follower, if any, is broker 2.
 type replicaHost struct {
-	connection uint64 // of the next fetch
+	connection    uint64 // of the next fetch
+	wantsArrivals bool   // likewise
 
 	t        *testing.T
 	id       topicref.TopicID
@@ -112,7 +116,7 @@ func (h *replicaHost) deleteBelow(offset int64) {
 func (h *replicaHost) fetch(replica int32, version int16, in partition.FetchPartition) (r partition.FetchResult, batches []byte) {
 	in.Topic, in.MaxBytes = copiedTP.Topic, 1<<20
 	h.replicas.Fetch(&partition.FetchRequest{
-		ReplicaID: replica, ReplicaEpoch: partition.None, Version: version, MaxBytes: 1 << 20, Connection: h.connection,
+		ReplicaID: replica, ReplicaEpoch: partition.None, Version: version, MaxBytes: 1 << 20, Connection: h.connection, WantsArrivals: h.wantsArrivals,
 		Partitions: []partition.FetchPartition{in},
 	}, func(rs []partition.FetchResult) {
 		r = rs[0]
@@ -161,14 +165,15 @@ type twoBrokers struct {
 	copier       *mirror.Copier
 	requesters   []mirror.Requester
 
-	fetchVersion int16
-	hidesIDs     bool
-	idleSessions bool                     // incremental fetches have no news
-	alter        func(kmsg.Response)      // changes each response of the source
-	fail         func(kmsg.Request) error // may fail a request instead
-	requests     map[kmsg.Key]int
-	wakes        int // of the Copier
-	logged       *logtest.Hook
+	fetchVersion  int16
+	hidesIDs      bool
+	tellsArrivals bool                     // the source is not Kafka
+	idleSessions  bool                     // incremental fetches have no news
+	alter         func(kmsg.Response)      // changes each response of the source
+	fail          func(kmsg.Request) error // may fail a request instead
+	requests      map[kmsg.Key]int
+	wakes         int // of the Copier
+	logged        *logtest.Hook
 }
 
 func newTwoBrokers(t *testing.T, fetchVersion int16) *twoBrokers {
@@ -288,7 +293,11 @@ func (b *twoBrokers) respond(req kmsg.Request) kmsg.Response {
 			if r.Version >= 13 {
 				in.TopicID = t.TopicID
 			}
+			s.wantsArrivals = b.tellsArrivals && extension.AsksForArrivals(req.(*kmsg.FetchRequest))
 			got, batches := s.fetch(partition.ConsumerReplica, r.Version, in)
+			if got.ArrivedMs > 0 {
+				p.UnknownTags.Set(wire.ArrivalTag, binary.BigEndian.AppendUint64(nil, uint64(got.ArrivedMs)))
+			}
 			p.ErrorCode, p.HighWatermark, p.LastStableOffset, p.LogStartOffset = errorCode(b.t, got.Err), got.HighWatermark, got.LastStableOffset, got.LogStartOffset
 			p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset, p.RecordBatches = got.DivergingEpoch, got.DivergingEndOffset, batches
 			r.Topics = []kmsg.FetchResponseTopic{{Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}}}

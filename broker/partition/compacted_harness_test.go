@@ -175,7 +175,7 @@ func (c *trio) fetch(b *member, maxBytes int32) error {
 	records, err := got.Records.ReadAll()
 	require.NoError(c.t, err)
 	got.Records.Release()
-	f := partition.Fetched{LeaderEpoch: c.epoch, Offset: s.End, Records: records, HighWatermark: got.HighWatermark, LogStartOffset: got.LogStartOffset}
+	f := partition.Fetched{LeaderEpoch: c.epoch, Offset: s.End, Records: records, HighWatermark: got.HighWatermark, LogStartOffset: got.LogStartOffset, ArrivedMs: got.ArrivedMs}
 	if got.Purges != nil && !c.untagged {
 		f.Purges = cleanup.DecodePurges(got.Purges.Encode())
 	}

@@ -5,11 +5,14 @@ package partition
 // recopy.go has the follower's part.
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
+	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/storage/commitlog"
+	"barnabas/internal/storage/record"
 )
 
 // joinOffsetToReport returns the offset at which a follower could join the ISR, or None if its fetch gets
@@ -36,6 +39,30 @@ func reportPurges(log *commitlog.Log, in *FetchPartition, purges cleanup.Purges,
 	purges.Unconfirmed = lacksCommitted && mayDiverge && !log.HasBatchOfEpoch(in.FetchOffset-1, in.LastFetchedEpoch)
 	return &purges
 }
+
+const emptyBatchBytes = record.HeaderSize
+
+// batchForLastOffsets returns a batch without records at the log's last offset, for a follower whose read
+// has reached end without finding a batch. A truncation can leave such a log. Without that batch the
+// follower could not join the ISR until the next write, which may itself wait for min.insync.replicas.
+func batchForLastOffsets(log *commitlog.Log, report *cleanup.Purges, end int64) (vfs.FileRange, error) {
+	epoch, known := log.EpochAt(end - 1)
+	if report == nil || report.Damaged || !known || log.Config().Format != commitlog.FormatV2 {
+		return vfs.FileRange{}, nil
+	}
+	b := record.NewBuilder(record.BuilderOptions{BaseOffset: end - 1, LeaderEpoch: &epoch})
+	b.Append(record.NoTimestamp, nil, nil)
+	batch, err := b.Build()
+	if err != nil {
+		return vfs.FileRange{}, err
+	}
+	return vfs.NewRange(emptyBatch{bytes.NewReader(batch.WithoutRecords())}, 0, emptyBatchBytes, nil), nil
+}
+
+// emptyBatch is the vfs.Source of that batch.
+type emptyBatch struct{ *bytes.Reader }
+
+func (emptyBatch) Name() string { return "empty batch" }
 
 // holdsPurges reports whether the cleaner must keep all tombstones and markers for now.
 func (p *Partition) holdsPurges() bool {

@@ -15,6 +15,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/host/vfs/vfstest"
+	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
 
@@ -257,6 +258,58 @@ func TestAFollowerGetsBackValuesThatLostRecordsHadOverwritten(t *testing.T) {
 		c.requireServes(b, map[string]string{"key": "old"})
 		assert.NotEmpty(t, c.logOf(b).LastCopies(), "the quarantine has the lost records")
 	}
+}
+
+// A truncation can leave a log that ends with compacted offsets, and an unclean election can make it the leader's.
+func TestFollowersJoinAnIdleLeaderWhoseLastOffsetsHaveNoBatch(t *testing.T) {
+	c := newTrio(t, "table", 0)
+	leader, other, blank := c.brokers[0], c.brokers[1], c.brokers[2]
+	c.write(0, "kept", "value")
+	c.elect(leader) // no batch of this epoch will be left
+	c.write(0, "key", "old")
+	c.write(0, "key", "lost")
+	c.purge()
+	c.stop(blank)
+	c.stop(other)
+	require.NoError(t, c.logOf(leader).TruncateTo(2))
+	require.False(t, c.logOf(leader).HasBatchOfEpoch(1, 2))
+	blank.disk = vfstest.NewCrashFS()
+	for _, b := range []*member{other, blank} {
+		c.start(b)
+		c.catchUp(b)
+		c.requireServes(b, map[string]string{"kept": "value"})
+	}
+	c.elect(other)
+	c.write(0, "key", "new")
+	for _, b := range c.brokers {
+		c.catchUp(b)
+		c.requireServes(b, map[string]string{"kept": "value", "key": "new"})
+	}
+}
+
+func TestANewCopyOfAnIdleLogEndsAndHasTheLeadersArrivalTimes(t *testing.T) {
+	c, away := returnAfterPurge(t, "table", "a tombstone", 0)
+	late := c.batch(0, "late", "value")
+	c.now = c.now.Add(24 * time.Hour)
+	c.append(late)
+	arrivedMs := c.now.UnixMilli()
+	c.replicate()
+	leader := c.logOf(c.leader)
+	config := *leader.Config()
+	config.MaxCompactionLagMs = 1
+	leader.SetConfig(config)
+	c.now = c.now.Add(time.Hour)
+	c.leader.logs.Work(c.now)
+	c.clean(c.leader, 1<<12)
+	require.Equal(t, leader.EndOffset(), leader.CleanedOffset())
+
+	c.catchUp(away)
+	assert.Equal(t, 1, c.recopies)
+	c.requireServes(away, map[string]string{"late": "value"})
+	r, err := c.logOf(away).Read(leader.EndOffset()-1, commitlog.ReadOptions{MinOneBatch: true, UpTo: leader.EndOffset()})
+	require.NoError(t, err)
+	r.Range.Release()
+	assert.Equal(t, arrivedMs, r.ArrivedMs())
 }
 
 func TestAFollowerDropsUncommittedRecordsThatALateEpochStartHides(t *testing.T) {

@@ -180,6 +180,20 @@ func TestRetentionCountsFromTheArrivalOfLateRecords(t *testing.T) {
 			other.copyFrom(x)
 			x.Log, x.m, x.cfg = other.Log, other.m, other.cfg
 		},
+		"a new copy on a broker whose clock is ahead": func(x *timedLog) {
+			other := newTimedLog(t, c, x.right)
+			other.ahead = month
+			old := other.Log
+			var err error
+			other.Log, err = other.m.BeginRecopy(old, 0)
+			require.NoError(t, err)
+			other.copyFrom(x)
+			require.NoError(t, other.m.FinishRecopy(old, other.Log))
+			assert.Zero(t, other.startAfter(0))
+			other.ahead = 0
+			other.restart()
+			x.Log, x.m, x.cfg = other.Log, other.m, other.cfg
+		},
 		"a move to another directory": func(x *timedLog) {
 			x.m.mu.prefer[tp0] = map[string]string{"/a": "/b", "/b": "/a"}[x.ParentDir()]
 			future, err := x.m.GetOrCreate(tp0, topicref.TopicID{}, true)

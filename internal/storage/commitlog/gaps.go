@@ -31,14 +31,12 @@ func nextBase(end int64, entries []segment.AppendEntry) int64 {
 
 // rollInGap rolls the log if a truncation left its end offset beyond its last batch, and has the
 // resulting gap between segments flushed. An ordinary roll later would leave that gap above the
-// recovery point, where recovery takes it for lost data.
+// recovery point, where recovery takes it for lost data. An emptied segment is rolled too: only the
+// name of the next one tells a restart where the log ends.
 func (l *Log) rollInGap() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.active()
-	if s.Size.Load() == 0 {
-		return nil
-	}
 	end, err := s.FindEnd()
 	if err != nil || end >= l.EndOffset() {
 		return l.readError(err)

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,6 +71,38 @@ func TestAKilledFollowerKeepsItsLastBatchAfterTheFirstGapOfASegment(t *testing.T
 				_, got := survivingRecords(t, m.log())
 				require.Equal(t, want, got)
 				m.checkpointRecoveryPoints()
+			}
+		}
+	}
+}
+
+func TestATruncationThatEmptiesASegmentInAGapLosesNothing(t *testing.T) {
+	for name, next := range map[string]func(*Log){
+		"nothing":             func(*Log) {},
+		"a follower's append": func(l *Log) { replicateAt(t, l, 5) },
+		"a leader's append":   func(l *Log) { produce(t, l, batchSpec{ts: 1, keys: true}) },
+	} {
+		for _, offsets := range [][]int64{{5}, {8}, {0, 5}} {
+			for _, killed := range []bool{true, false} {
+				t.Run(fmt.Sprint(name, offsets, killed), func(t *testing.T) {
+					disk := vfstest.NewCrashFS()
+					m := openManager(t, disk, compactedConfig(), newClock(), "/data")
+					l := m.log()
+					replicateAt(t, l, offsets...)
+					m.CheckpointHighWatermarks()
+					require.NoError(t, l.TruncateTo(5))
+					next(l)
+					_, want := survivingRecords(t, l)
+					if !killed {
+						require.NoError(t, m.Close())
+					}
+					m = openManager(t, afterKill(disk), compactedConfig(), newClock(), "/data")
+					require.Zero(t, m.DamageCounts())
+					require.False(t, m.log().LacksCommitted())
+					require.Equal(t, l.EndOffset(), m.log().EndOffset())
+					_, got := survivingRecords(t, m.log())
+					require.Equal(t, want, got)
+				})
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func (m *Manager) BeginRecopy(old *Log, start int64) (*Log, error) {
 		return nil, err
 	}
 	next := newLog(m.env, old.parent, old.tp, filepath.Join(old.parent.Path, name), *old.Config())
-	if err := m.cfg.FS.MkdirAll(next.Dir(), 0o755); err != nil {
+	if err := m.cfg.FS.MkdirAll(next.Dir(), 0o750); err != nil {
 		return nil, old.parent.Fail(err)
 	}
 	if err := next.create(old.TopicID(), false); err != nil {
@@ -109,7 +109,9 @@ func (m *Manager) prepareRecopied(old, next *Log) error {
 	if err != nil {
 		return old.parent.Fail(err)
 	}
-	if err := errors.Join(next.syncCreation(), next.Flush()); err != nil {
+	// After a crash that follows the renames, recovery has the old log's checkpoints. It would take a
+	// compaction gap above them for damage, unless the gap is in or after a listed segment.
+	if err := errors.Join(next.syncCreation(), next.Roll(), next.Flush(), next.listSegments()); err != nil {
 		return err
 	}
 	next.syncLedger()
