@@ -56,14 +56,14 @@ func (d *Dispatcher) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOf
 
 // forgetExhausted removes the records that a redrive has sent from those that wait for one. The group may
 // have members.
-func (d *Dispatcher) forgetExhausted(c *call, group, topic string, partition int32, sent sharestate.Spans, reply func(error)) {
+func (d *Dispatcher) forgetExhausted(c *call, group, topic string, partition int32, sent *sharestate.State, reply func(error)) {
 	live, refused := d.readableTopic(c, topic)
 	if refused != nil {
 		reply(refused)
 		return
 	}
 	op := sharestate.Operation{
-		Action: sharestate.Forget, Key: sharestate.Key{Group: group, TopicID: live.ID, Partition: partition}, State: sharestate.State{Exhausted: sent},
+		Action: sharestate.Forget, Key: sharestate.Key{Group: group, TopicID: live.ID, Partition: partition}, State: *sent,
 	}
 	d.deps.Sharing.Go(func(ctx context.Context) {
 		reply(d.deps.Sharing.Store().Do(ctx, []sharestate.Operation{op}, shareOffsetsRetry)[0].Err)

@@ -141,10 +141,11 @@ func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets map
 	return err
 }
 
-// ForgetExhausted removes records of a share group from those that wait for a redrive.
-func (c *Cluster) ForgetExhausted(ctx context.Context, group string, p plan.Partition, sent sharestate.Span) error {
+// ForgetExhausted removes records of a share group from those that wait for a redrive. sent is how
+// many of them were not skipped.
+func (c *Cluster) ForgetExhausted(ctx context.Context, group string, p plan.Partition, handled sharestate.Span, sent int64) error {
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
-	sharestate.RequestForget(req, p.Topic, p.ID, sent)
+	sharestate.RequestForget(req, p.Topic, p.ID, handled, sent)
 	return c.changeShareGroup(ctx, group, func() error {
 		resp, err := coordinatorretry.Request(ctx, c.client, req)
 		if err != nil {

@@ -23,6 +23,7 @@ func TestAQueueThatLostRecordsIsNotCaughtUp(t *testing.T) {
 		{"Stable", 0, sharestate.LossReport{}, verdict.CaughtUp, false, "caught up"},
 		{"Stable", 0, sharestate.LossReport{Expired: 990}, verdict.LostRecords, true, "no record waits; lost records: 990 expired"},
 		{"Empty", 0, sharestate.LossReport{Dropped: 2}, verdict.LostRecords, true, "no record waits; lost records: 2 died without a dead letter"},
+		{"Stable", 0, sharestate.LossReport{Dropped: 4, Redriven: 4}, verdict.CaughtUp, false, "caught up"},
 		{"Empty", 5, sharestate.LossReport{Expired: 990}, verdict.NoMembers, true, "no members; lost records: 990 expired"},
 		{"Stable", 0, sharestate.LossReport{Expired: 990, ExpiredAgoMs: twoDays}, verdict.CaughtUp, false, "no record waits; earlier, 990 expired"},
 	} {

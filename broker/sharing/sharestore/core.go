@@ -167,12 +167,10 @@ func (c *Core) decide(nowMs int64, e *entry, op *sharestate.Operation) (*sharest
 		if s == nil {
 			return nil, kerr.GroupIDNotFound
 		}
-		for _, sent := range arg.Exhausted {
-			s.Exhausted = s.Exhausted.Without(sent.First, sent.Last)
+		if len(arg.Exhausted) != 1 {
+			return nil, kerr.InvalidRequest
 		}
-		if len(s.Exhausted) > sharestate.MaxSpans { // a span was divided
-			s.Exhausted = sharestate.Spans{}.With(s.Exhausted...)
-		}
+		s.Forget(arg.Exhausted[0], arg.Redriven.Records)
 	default:
 		return nil, kerr.InvalidRequest
 	}
@@ -188,6 +186,9 @@ func resetState(nowMs int64, old, arg *sharestate.State) *sharestate.State {
 	if old != nil && s.Start != sharestate.None { // the later records are delivered again
 		s.Exhausted = old.Exhausted.Without(s.Start, math.MaxInt64)
 	}
+	if len(s.Exhausted) > 0 {
+		s.Redriven.From = s.Start
+	}
 	switch {
 	case arg.LeaderEpoch == sharestate.None: // a request without epochs has zeros, and matches no case
 		s.LogEpoch = arg.LogEpoch
@@ -199,6 +200,7 @@ func resetState(nowMs int64, old, arg *sharestate.State) *sharestate.State {
 			s.Dead = old.Dead
 			s.Unsent = old.Unsent
 			s.Losses = old.Losses
+			s.Redriven = sharestate.Redriven{Records: old.Redriven.Records, From: min(old.Redriven.From, max(s.Start, 0))}
 		}
 	}
 	return s

@@ -142,6 +142,31 @@ func TestLossesAreDatedAndOutlastAllButAnOperatorsReset(t *testing.T) {
 	assert.Zero(t, f.read("g").Losses)
 }
 
+func TestOnlyLostRecordsThatWereSentAgainCountAsRedriven(t *testing.T) {
+	type state = sharestate.State
+	f := newFixture()
+	f.do("g", sharestate.Create, state{})
+	redrive := func(first, last, sent int64) int64 {
+		forget := state{Exhausted: sharestate.Spans{{First: first, Last: last}}, Redriven: sharestate.Redriven{Records: sent}}
+		require.NoError(t, f.do("g", sharestate.Forget, forget).Err)
+		f.reload()
+		return f.read("g").Redriven.Records
+	}
+	spans := sharestate.Spans{{First: 0, Last: 3}, {First: 10, Last: 19, Mixed: true}, {First: 30, Last: 31}}
+	require.NoError(t, f.do("g", sharestate.Write, state{Start: 40, Losses: sharestate.Losses{Dropped: 9}, Exhausted: spans}).Err)
+	assert.EqualValues(t, 3, redrive(0, 3, 3), "one was skipped")
+	assert.EqualValues(t, 3, redrive(0, 3, 3), "a repeated request")
+	assert.EqualValues(t, 3, redrive(10, 19, 10), "some of these were accepted")
+	require.NoError(t, f.do("g", sharestate.Reset, state{StateEpoch: 1, Start: 35, LeaderEpoch: 1}).Err)
+	assert.EqualValues(t, 3, f.read("g").Redriven.Records, "after a truncation")
+
+	require.NoError(t, f.do("g", sharestate.Reset, state{StateEpoch: 2, Start: 35}).Err)
+	later := state{StateEpoch: 2, Start: 50, Losses: sharestate.Losses{Dropped: 5}, Exhausted: sharestate.Spans{{First: 40, Last: 40}}}
+	require.NoError(t, f.do("g", sharestate.Write, later).Err)
+	assert.Zero(t, redrive(30, 31, 2), "they died before the reset")
+	assert.EqualValues(t, 1, redrive(40, 40, 1))
+}
+
 func TestAResetStoresOnlyAnEpochThatItsSenderKnows(t *testing.T) {
 	type state = sharestate.State
 	f := newFixture()

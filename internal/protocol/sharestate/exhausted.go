@@ -67,6 +67,30 @@ func (s Spans) Without(first, last int64) (rest Spans) {
 	return rest
 }
 
+// Redriven says how many of the records in Dropped and State.Unsent a redrive has sent again.
+type Redriven struct {
+	Records int64
+	// From is the start offset of a reset that has kept spans, and set those two counts to 0. The
+	// records below it are not in them.
+	From int64
+}
+
+// Forget removes a span from Exhausted. A redrive has sent some of its records, and skipped the others,
+// which stay lost. A Mixed span does not count as sent, since its accepted records would hide other losses.
+func (s *State) Forget(handled Span, sent int64) {
+	var counted int64 // 0 if the request is repeated
+	for _, span := range s.Exhausted.Without(0, max(handled.First, s.Redriven.From)-1) {
+		if !span.Mixed {
+			counted += max(0, min(span.Last, handled.Last)+1-span.First)
+		}
+	}
+	s.Redriven.Records = min(s.Redriven.Records+max(0, min(sent, counted)), s.Dropped+s.Unsent)
+	s.Exhausted = s.Exhausted.Without(handled.First, handled.Last)
+	if len(s.Exhausted) > MaxSpans { // a span was divided
+		s.Exhausted = Spans{}.With(s.Exhausted...)
+	}
+}
+
 const spanBytes = 17
 
 func appendSpans(b []byte, spans Spans) []byte {
@@ -84,17 +108,20 @@ func readSpans(r *kbin.Reader) (spans Spans) {
 }
 
 // RequestForget turns an AlterShareGroupOffsets request without topics into one that removes a span from
-// State.Exhausted of a partition.
-func RequestForget(req *kmsg.AlterShareGroupOffsetsRequest, topic string, partition int32, span Span) {
-	req.UnknownTags.Set(privateTag, appendSpans(kbin.AppendInt32(kbin.AppendString(nil, topic), partition), Spans{span}))
+// State.Exhausted of a partition. sent is how many of its records were sent again.
+func RequestForget(req *kmsg.AlterShareGroupOffsetsRequest, topic string, partition int32, span Span, sent int64) {
+	b := kbin.AppendInt32(kbin.AppendString(nil, topic), partition)
+	req.UnknownTags.Set(privateTag, kbin.AppendInt64(appendSpans(b, Spans{span}), sent))
 }
 
-// WantsForget reads what RequestForget wrote. spans is nil for any other request.
-func WantsForget(req *kmsg.AlterShareGroupOffsetsRequest) (topic string, partition int32, spans Spans) {
+// WantsForget reads what RequestForget wrote. state is that of a Forget operation, or nil for any other request.
+func WantsForget(req *kmsg.AlterShareGroupOffsetsRequest) (topic string, partition int32, state *State) {
 	r := &kbin.Reader{Src: privateField(&req.UnknownTags)}
-	topic, partition, spans = r.String(), r.Int32(), readSpans(r)
-	if len(req.Topics) > 0 || len(spans) != 1 || r.Complete() != nil {
+	topic, partition = r.String(), r.Int32()
+	state = &State{Exhausted: readSpans(r)}
+	state.Redriven.Records = r.Int64()
+	if len(req.Topics) > 0 || len(state.Exhausted) != 1 || r.Complete() != nil {
 		return "", 0, nil
 	}
-	return topic, partition, spans
+	return topic, partition, state
 }

@@ -53,5 +53,6 @@ type LossReport struct {
 	Expired      int64 `json:"expired"`
 	ExpiredAgoMs int64 `json:"expired_ago_ms"` // 0 until the start offset has passed them
 	Dropped      int64 `json:"dropped"`
-	DroppedAgoMs int64 `json:"dropped_ago_ms"` // also covers Status.Unsent
+	DroppedAgoMs int64 `json:"dropped_ago_ms"`     // also covers Status.Unsent
+	Redriven     int64 `json:"redriven,omitempty"` // of Dropped and Status.Unsent
 }

@@ -23,7 +23,7 @@ const (
 	Claim          // reads the state for the leader in LeaderEpoch, and fences earlier leaders
 	Write          // merges an update from that leader
 	Inspect        // asks the partition's leader for a Status; with a Start, also for its StartEpoch
-	Forget         // removes Exhausted from the stored ones, after a redrive
+	Forget         // removes Exhausted from the stored ones, after a redrive that has sent Redriven.Records of them
 )
 
 // Operation is a request about one share partition.

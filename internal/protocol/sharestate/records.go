@@ -27,6 +27,7 @@ const (
 	privateTag   = 0x4251
 	lossesTag    = 0x4252
 	exhaustedTag = 0x4253
+	redrivenTag  = 0x4254
 )
 
 // EncodeKey returns the key of a record.
@@ -65,12 +66,15 @@ func EncodeValue(t RecordType, s *State, finished int64) []byte {
 		b = append(kbin.AppendInt64(kbin.AppendInt64(b, r.First), r.Last), byte(r.State))
 		b = append(kbin.AppendInt16(b, r.Count), 0)
 	}
-	const finishedBytes, privateBytes, lossesBytes = 4, 20, 40
+	const finishedBytes, privateBytes, lossesBytes, redrivenBytes = 4, 20, 40, 16
 	tags, hasLosses := byte(2), s.Losses != Losses{}
 	if hasLosses {
 		tags++
 	}
 	if len(s.Exhausted) > 0 {
+		tags++
+	}
+	if s.Redriven != (Redriven{}) {
 		tags++
 	}
 	b = kbin.AppendInt32(append(b, tags, finishedTag, finishedBytes), int32(min(finished, math.MaxInt32)))
@@ -85,6 +89,10 @@ func EncodeValue(t RecordType, s *State, finished int64) []byte {
 	if len(s.Exhausted) > 0 {
 		b = kbin.AppendUvarint(kbin.AppendUvarint(b, exhaustedTag), uint32(8+spanBytes*len(s.Exhausted)))
 		b = appendSpans(kbin.AppendInt64(b, s.LogStart), s.Exhausted)
+	}
+	if s.Redriven != (Redriven{}) {
+		b = append(kbin.AppendUvarint(b, redrivenTag), redrivenBytes)
+		b = kbin.AppendInt64(kbin.AppendInt64(b, s.Redriven.Records), s.Redriven.From)
 	}
 	return b
 }
@@ -120,6 +128,8 @@ func DecodeValue(t RecordType, b []byte) (s State, finished int64, err error) {
 			s.LogEpoch, s.Dead, s.Unsent = field.Int32(), field.Int64(), field.Int64()
 		case exhaustedTag:
 			s.LogStart, s.Exhausted = field.Int64(), readSpans(field)
+		case redrivenTag:
+			s.Redriven = Redriven{field.Int64(), field.Int64()}
 		case lossesTag:
 			s.Losses = Losses{field.Int64(), field.Int64(), field.Int64(), field.Int64(), field.Int64()}
 		}

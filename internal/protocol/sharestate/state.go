@@ -110,6 +110,8 @@ type State struct {
 	Exhausted Spans
 	// LogStart is set in an update that adds some. The records below it are removed from Exhausted.
 	LogStart int64
+	// Redriven is only in snapshots, since the coordinator counts it.
+	Redriven Redriven
 }
 
 // End is the offset after the last one that has a state.

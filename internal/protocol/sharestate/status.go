@@ -63,7 +63,7 @@ func (s *Status) AddState(state *State, nowMs int64) {
 		expired = max(m.Expired, state.Expired)
 	}
 	s.InMemory = nil
-	s.Losses = &LossReport{Expired: expired, Dropped: state.Dropped, DroppedAgoMs: max(0, nowMs-state.DroppedMs)}
+	s.Losses = &LossReport{Expired: expired, Dropped: state.Dropped, DroppedAgoMs: max(0, nowMs-state.DroppedMs), Redriven: state.Redriven.Records}
 	if expired == state.Expired {
 		s.Losses.ExpiredAgoMs = max(0, nowMs-state.ExpiredMs)
 	}

@@ -30,7 +30,7 @@ func (l Loss) Plus(other Loss) Loss {
 	return Loss{l.Records + other.Records, min(l.Ago, other.Ago)}
 }
 
-// Losses are the records that were neither accepted nor got a dead letter.
+// Losses are the records that were not accepted, got no dead letter, and were not sent again by a redrive.
 type Losses struct {
 	Expired Loss // deleted before they were finished
 	Dropped Loss // died while the group had no dead-letter topic
@@ -44,10 +44,13 @@ func (p *Partition) Losses() Losses {
 		return Losses{}
 	}
 	died := time.Duration(s.Losses.DroppedAgoMs) * time.Millisecond
+	// One count covers both kinds. A redrive sends all refused records, and of the dropped ones not the rejected.
+	ofRefused := min(s.Losses.Redriven, s.Unsent)
+	ofDropped := s.Losses.Redriven - ofRefused
 	return Losses{
 		Expired: Loss{s.Losses.Expired, time.Duration(s.Losses.ExpiredAgoMs) * time.Millisecond},
-		Dropped: Loss{s.Losses.Dropped, died},
-		Refused: Loss{s.Unsent, died},
+		Dropped: Loss{s.Losses.Dropped - ofDropped, died},
+		Refused: Loss{s.Unsent - ofRefused, died},
 	}
 }
 

@@ -62,20 +62,22 @@ func (t *Topic) scanExhausted(ctx context.Context, p plan.Partition, visit func(
 func (r *redrive) sendExhausted(ctx context.Context, p plan.Partition) error {
 	left := r.exhausted[p]
 	r.next = left[0].First
-	forget := func(sent sharestate.Span) error {
+	forget := func(handled sharestate.Span) error {
+		sent, _ := slices.BinarySearch(r.sentOffsets, handled.Last+1)
 		ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 		defer cancel()
-		if err := r.admin.ForgetExhausted(ctx, r.Group, p, sent); err != nil {
+		if err := r.admin.ForgetExhausted(ctx, r.Group, p, handled, int64(sent)); err != nil {
 			return fmt.Errorf("storing which records of %v were sent, which needs Read on group %s: %w", p, r.Group, err)
 		}
+		r.sentOffsets = r.sentOffsets[sent:]
 		return nil
 	}
 	save := func() error {
-		for _, sent := range left.Without(r.next, math.MaxInt64) {
-			if err := forget(sent); err != nil {
+		for _, handled := range left.Without(r.next, math.MaxInt64) {
+			if err := forget(handled); err != nil {
 				return err
 			}
-			left = left.Without(0, sent.Last)
+			left = left.Without(0, handled.Last)
 		}
 		return nil
 	}

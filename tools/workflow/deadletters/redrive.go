@@ -153,6 +153,8 @@ type redrive struct {
 	next      int64     // the first offset that is not handled
 	batch     []*Letter // of one origin
 	bytes     int
+
+	sentOffsets []int64 // of the records without a letter that were sent, and that the group's state still has
 }
 
 // ErrRefused is the error for a letter whose record its topic does not accept.
@@ -254,6 +256,9 @@ func sizeOf(l *Letter) int {
 
 func (r *redrive) finish(l *Letter, sent bool) {
 	r.tally.add(l, sent)
+	if sent && l.span != nil {
+		r.sentOffsets = append(r.sentOffsets, l.Offset)
+	}
 	r.next = l.Stored.Offset + 1
 }
 

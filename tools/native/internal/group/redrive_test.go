@@ -175,3 +175,25 @@ func TestRecordsThatRanOutOfDeliveriesAreSentAgainWithoutADeadLetterTopic(t *tes
 	}
 	assert.Equal(t, []string{"v1", "v2"}, values)
 }
+
+func TestRecordsThatARedriveHasSentAgainAreNotLost(t *testing.T) {
+	q := newQueue(t)
+	configureWorkers(q.Cluster, "share.delivery.count.limit=2")
+	q.produce(3)
+	q.finish(6, kgo.AckRelease)
+	q.Await("lost records: 3 died", "group describe workers")
+	assert.Contains(t, q.Must(0, "group redrive workers --yes").Text(), "Sent 3 records")
+	q.finish(3, kgo.AckAccept)
+	assert.NotRegexp(t, "lost.records|redrive", q.Must(0, "group describe workers").Text())
+	assert.Contains(t, q.Must(0, "group describe workers -o json").Text(), `"dead": 3, "dead_without_letter": 3`)
+	assert.Empty(t, q.findings("--stall-time", "1s"))
+
+	q.produce(2)
+	q.finish(4, kgo.AckRelease)
+	q.Await("lost records: 2 died", "group describe workers")
+	q.Must(0, "topic delete-records jobs --before-offset 7 --yes")
+	assert.Contains(t, q.Must(0, "group redrive workers --yes").Text(), "Sent 1 record")
+	q.finish(1, kgo.AckAccept)
+	assert.Contains(t, q.Must(0, "group describe workers").Text(), "lost records: 1 died")
+	assert.Equal(t, []string{"dead_without_letter"}, q.findings("--stall-time", "1s"))
+}
