@@ -52,8 +52,8 @@ func isDenial(b acl.Binding) bool { return b.Permission == kmsg.ACLPermissionTyp
 type aclPlan struct {
 	deleteAllows, createDenials []acl.Binding // these restrict access
 	createAllows, deleteDenials []acl.Binding // these extend it
-	// owned has the digests, sorted, of the ACLs that the mirror has created or is about to create. One
-	// that it is about to delete stays until the next plan, in case the deletion fails.
+	// owned has the digests, sorted, of the ACLs that the mirror has adopted, has created or is about to
+	// create. One that it is about to delete stays until the next plan, in case the deletion fails.
 	owned []string
 }
 
@@ -71,18 +71,28 @@ func appliesToTopic(b acl.Binding, topic string) bool {
 	return b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, []string{topic}, nil)
 }
 
-// adoptedACLs returns the digests of the ALLOWs of Read that both clusters have for the topics that a
-// failback has taken over, which must be sorted. The mirror of the other direction, or an earlier one, has
-// copied them. Unless this mirror owns them, a reader that the source revokes goes on reading here.
-func adoptedACLs(source, here []acl.Binding, takenOver []string) (digests []string) {
-	atSource := setOf(source)
-	for _, b := range here {
-		allowsRead := !isDenial(b) && (b.Operation == kmsg.ACLOperationRead || b.Operation == kmsg.ACLOperationAll)
-		if len(takenOver) > 0 && atSource[b] && allowsRead && b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, takenOver, nil) {
-			digests = append(digests, aclDigest(b))
-		}
+// adoptableACLs returns the ALLOWs of Read that both clusters have for the topics that a failback has taken
+// over, which must be sorted, and that the mirror does not own yet. Unless it owns them, a reader that the
+// source revokes goes on reading here. An ACL that the source was never seen to have is not among them.
+func adoptableACLs(source, here []acl.Binding, owned, takenOver []string) []acl.Binding {
+	if len(takenOver) == 0 {
+		return nil
 	}
-	return digests
+	atSource, isOwned := setOf(source), setOf(owned)
+	return filter(here, func(b acl.Binding) bool {
+		allowsRead := !isDenial(b) && (b.Operation == kmsg.ACLOperationRead || b.Operation == kmsg.ACLOperationAll)
+		return atSource[b] && allowsRead && b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, takenOver, nil) && !isOwned[aclDigest(b)]
+	})
+}
+
+// isPattern reports whether an ACL has a prefix or the wildcard, and so may apply to several topics.
+func isPattern(b acl.Binding) bool {
+	return b.Type != kmsg.ACLResourcePatternTypeLiteral || b.Name == acl.Wildcard
+}
+
+// appliesToAny reports whether an ACL on topics applies to one of some topics, which must be sorted.
+func appliesToAny(b acl.Binding, topics []string) bool {
+	return len(topics) > 0 && aclConcerns(b, topics, nil)
 }
 
 // planACLs decides how this cluster's ACLs follow the source's, as far as concerns accepts them. It

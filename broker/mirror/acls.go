@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
+	"barnabas/zkstate"
 )
 
 // sourceACLs is a complete list, which may be empty, unless it is unknown or refused.
@@ -77,9 +79,7 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 		return aclConcerns(b, following, p.filter.Group)
 	}
 	local := here.List()
-	takenOver := namesOf(filter(p.followingACLs(), func(t *topicCopy) bool { return t.FailbackEpoch > 0 }))
-	slices.Sort(takenOver)
-	plan := planACLs(source.all, local, slices.Concat(p.mirror.CreatedACLs, adoptedACLs(source.all, local, takenOver)), concerns)
+	plan := planACLs(source.all, local, slices.Concat(p.mirror.CreatedACLs, p.adoptACLs(source.all, local)), concerns)
 	// An ACL is recorded before it is created, or it could never be revoked after a crash.
 	if err := p.recordACLs(plan); err != nil {
 		p.fail("", fmt.Errorf("cannot record the copied ACLs: %w", err))
@@ -96,6 +96,26 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 		p.changeACLs(here.Delete, "Deleted", plan.deleteDenials)
 	}
 	return candidates
+}
+
+// adoptACLs returns the digests of the adoptableACLs that apply to no topic of this cluster's own. The
+// source does not decide who reads such a topic, and nothing shows that the ACL was meant only for the copies.
+func (p *pass) adoptACLs(source, here []acl.Binding) (digests []string) {
+	following := p.followingACLs()
+	takenOver := namesOf(filter(following, func(t *topicCopy) bool { return t.FailbackEpoch > 0 }))
+	slices.Sort(takenOver)
+	adopted := adoptableACLs(source, here, p.mirror.CreatedACLs, takenOver)
+	if slices.ContainsFunc(adopted, isPattern) {
+		topics, err := children(p, zkstate.TopicsPath)
+		p.fail("", err)
+		isCopy := setOf(namesOf(following))
+		own := filter(topics, func(name string) bool { return !isCopy[name] && !topicref.Reserved(name) })
+		adopted = filter(adopted, func(b acl.Binding) bool { return !isPattern(b) || err == nil && !appliesToAny(b, own) })
+	}
+	for _, b := range adopted {
+		digests = append(digests, aclDigest(b))
+	}
+	return digests
 }
 
 // postpone notes a failure for each candidate that may lack a denial, and returns the others.

@@ -116,6 +116,33 @@ func TestAfterAFailbackARevokedReaderIsRevokedHereOrReported(t *testing.T) {
 	}
 }
 
+func TestAFailbackAdoptsNoACLThatAppliesToATopicOfItsOwnCluster(t *testing.T) {
+	prefixed := topicACL(kmsg.ACLPermissionTypeAllow, "User:team", "ord")
+	prefixed.Type = kmsg.ACLResourcePatternTypePrefixed
+	for topic, stay := range map[string][]acl.Binding{"__consumer_offsets": nil, "local": {allowAll}, "ordinals": {allowAll, prefixed}} {
+		c, d := readyToFailBack(t, 9, func(*mirrorstate.Origin) {})
+		c.addTopic(topic, 0)
+		shared := []acl.Binding{allowAll, prefixed, allowOther}
+		c.source.closed, c.source.acls, c.acls.all = true, shared, append([]acl.Binding{}, shared...)
+		d.ACLs = true
+		c.must(mirrorstate.Command{Verb: mirrorstate.Create, Definition: d})
+		c.sync()
+		c.sync()
+
+		c.source.acls = nil
+		for _, err := range []error{errLost, kerr.ClusterAuthorizationFailed, kerr.SecurityDisabled} {
+			c.source.aclsErr = err
+			c.sync()
+			assert.Equal(t, shared, c.acls.all, "%v", err)
+		}
+		c.source.aclsErr = nil
+		c.elect(1)
+		s := c.sync()
+		assert.ElementsMatch(t, stay, c.acls.all, topic)
+		assert.Equal(t, len(stay) > 0, len(s.Opened) > 0, topic)
+	}
+}
+
 func TestAPromotionRaisesMinISRTowardsTheSources(t *testing.T) {
 	for name, test := range map[string]struct {
 		source, here, want string

@@ -55,7 +55,8 @@
 //
 // With -mirror a seed has two such clusters and a link. An operator mirrors one at the other, promotes or
 // fails over, and fails back, with the product's mirror.Copier and mirror.Coordinator (mirror_pair.go,
-// I24 to I29). In even seeds the mirror copies ACLs too (mirror_acls.go, I34).
+// I24 to I29). In even seeds the mirror copies ACLs too (mirror_acls.go, I34), and in half of
+// those the source revokes some after a failback (mirror_revocations.go, I39).
 //
 // A seed replays exactly, which TestASeedReplaysExactly checks. To trace one:
 //

@@ -12,7 +12,7 @@ import (
 )
 
 // With scenario.acls the mirror copies ACLs (I34). Each site has one list, which no broker enforces.
-// Site A allows all topics, and each of its topics has a denial from its creation on. None is revoked.
+// Site A allows all topics, and each of its topics has a denial from its creation on. None of these is revoked.
 
 // aclFailures is the share of ACL requests that fail, beside those that other faults hit.
 const aclFailures = 0.1
@@ -58,13 +58,25 @@ func (s *site) checkDenials(topic string) {
 
 func (c *mirrorCoordinator) failsACLRequest() bool { return !c.faultsOver && c.w.chance(aclFailures) }
 
+// aclError returns the error of a failed request for the source's ACLs. A refusal would stop a failback
+// from beginning, so it comes only after a revocation.
+func (p *pair) aclError() error {
+	switch {
+	case p.plant == plantedNoACLError:
+		return nil
+	case len(p.revocations.revoked) > 0 && p.w.chance(0.5):
+		return kerr.ClusterAuthorizationFailed
+	}
+	return kerr.RequestTimedOut
+}
+
 // ACLs implements mirror.Source.
 func (s sourceClient) ACLs() ([]acl.Binding, error) {
 	if !s.c.pair.copiesACLs {
 		return nil, nil
 	}
 	if s.c.failsACLRequest() {
-		return nil, kerr.RequestTimedOut
+		return nil, s.c.pair.aclError()
 	}
 	return askSource(s.c, nil, func(m *mirroring) ([]acl.Binding, error) { return slices.Clone(m.acls), nil })
 }
@@ -99,6 +111,7 @@ func (l localACLs) Delete(bindings []acl.Binding) error {
 	if err := l.reachZooKeeper(); err != nil {
 		return err
 	}
+	l.c.checkDeletedACLs(bindings)
 	l.c.acls = slices.DeleteFunc(l.c.acls, func(b acl.Binding) bool { return slices.Contains(bindings, b) })
 	for _, topic := range sortedKeys(l.c.copies) {
 		l.c.checkDenials(topic)

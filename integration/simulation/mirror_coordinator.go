@@ -107,9 +107,12 @@ func startMirrorCoordinator(m *mirroring) *mirrorCoordinator {
 			}
 			pause := time.Second
 			if c.n.status.Active && len(c.commands) == 0 {
+				takenOver := c.takenOver()
 				pause = cmp.Or(max(product.Sync(), 0)/5, pause)
 				if s := product.LastSync(); s != nil && len(s.Errors) > 0 && !c.ended {
 					m.w.tracef("mirror: the sync has errors: %q", s.Errors)
+				} else if s != nil && !c.ended {
+					c.pair.revokeAfterSync(takenOver)
 				}
 			}
 			if len(c.commands) == 0 {

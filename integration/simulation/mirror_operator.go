@@ -58,6 +58,7 @@ func (o *operator) journey() {
 		func() {
 			o.sleep(w.between(300*time.Millisecond, 1500*time.Millisecond))
 			o.a.mayKeepMembers()
+			o.grantAtBothSites()
 			o.create(o.a)
 		},
 		func() {

@@ -36,15 +36,16 @@ func isMirrored(topic string) bool {
 
 // pair is a run with two clusters.
 type pair struct {
-	w          *world
-	a, b       *site
-	link       link
-	operator   *operator
-	topics     []string
-	plant      string
-	done       map[mirrorEvent]bool
-	faultsEnd  time.Duration
-	copiesACLs bool
+	w           *world
+	a, b        *site
+	link        link
+	operator    *operator
+	topics      []string
+	plant       string
+	done        map[mirrorEvent]bool
+	faultsEnd   time.Duration
+	copiesACLs  bool
+	revocations revocations
 
 	origins map[writtenRecord]*origin
 	byValue map[string]writtenRecord
@@ -75,6 +76,10 @@ func (s *site) clusterID() string { return "cluster-" + string(s.name) }
 func newPair(seed uint64, trace *strings.Builder, plant string, drop map[int]bool, only scenario) *pair {
 	w := newWorld(seed)
 	p := &pair{w: w, plant: plant, copiesACLs: only.acls, done: map[mirrorEvent]bool{}, origins: map[writtenRecord]*origin{}, byValue: map[string]writtenRecord{}}
+	p.revocations = revocations{enabled: only.revokes, syncs: map[string]int{}}
+	if plant == plantedNoACLError {
+		p.copiesACLs = true
+	}
 	p.a, p.b = &site{name: 'A', pair: p}, &site{name: 'B', pair: p}
 	p.a.other, p.b.other = p.b, p.a
 	compacted, groups := w.chance(0.4), &groupKinds{}
@@ -289,7 +294,7 @@ func (p *pair) converged() error {
 	if err := cmp.Or(p.a.named(p.a.allConverged()), p.b.named(p.b.allConverged())); err != nil {
 		return err
 	}
-	return cmp.Or(p.a.named(p.a.copiesConverged()), p.b.named(p.b.copiesConverged()))
+	return cmp.Or(p.a.named(p.a.copiesConverged()), p.b.named(p.b.copiesConverged()), p.a.named(p.revocationsConverged()))
 }
 
 func (p *pair) close() {
@@ -397,5 +402,6 @@ const (
 	resumedGroup          mirrorEvent = "a group that goes on at a synced offset"
 	copiedCompacted       mirrorEvent = "a copied batch that was compacted"
 	copiedDenials         mirrorEvent = "a copy that needs DENY ACLs"
+	followedRevocation    mirrorEvent = "a revocation that a failback follows"
 	endedEarly            mirrorEvent = "an end at a documented limit"
 )

@@ -38,7 +38,8 @@ func (t mirrorTally) shortfalls(seeds int) (found []mirrorEvent) {
 	}
 	for _, e := range []mirrorEvent{promotedUnderFaults, failedOverUnderFaults, failedBackUnderFaults, returnedUnderFaults, movedSomeTopics, pausedMirror,
 		discardedDrill, awaitedMembers,
-		abortedAtFailover, setAside, acceptedTruncation, acceptedDeletion, replacedCopy, refusedWrite, resumedGroup, copiedCompacted, copiedDenials} {
+		abortedAtFailover, setAside, acceptedTruncation, acceptedDeletion, replacedCopy, refusedWrite, resumedGroup, copiedCompacted, copiedDenials,
+		followedRevocation} {
 		if t[e] < seeds/200 {
 			found = append(found, e)
 		}
@@ -74,6 +75,7 @@ var plantedMirrorBugs = []struct {
 	{plantedNoProof, 1},
 	{plantedNoEpochCheck, 1},
 	{plantedNoQuarantine, 5},
+	{plantedNoACLError, 1},
 }
 
 func TestPlantedMirrorBugsAreFound(t *testing.T) {

@@ -27,6 +27,7 @@ const (
 	plantedNoProof           = "promote does not wait for the copy"
 	plantedNoEpochCheck      = "a copy does not compare leader epochs"
 	plantedNoQuarantine      = "a realignment keeps nothing"
+	plantedNoACLError        = "a failed request for ACLs counts as an empty list"
 )
 
 // aims draws whether a rare situation is brought about. In a run with the bug that it exposes, it always is.

@@ -31,6 +31,7 @@ type savedSeed struct {
 	Queues   bool `json:"queues,omitempty"`
 	Plans    bool `json:"plans,omitempty"`
 	ACLs     bool `json:"acls,omitempty"`
+	Revokes  bool `json:"revokes,omitempty"`
 	Resets   bool `json:"resets,omitempty"`
 	Expires  bool `json:"expires,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
@@ -58,6 +59,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.eligible = only.eligible || k.Eligible
 	only.queues = only.queues || k.Queues
 	only.acls = only.acls || k.ACLs
+	only.revokes = k.Revokes
 	only.resets = k.Resets
 	only.expires = only.expires || k.Expires
 	only.plans = only.plans || k.Plans

@@ -59,7 +59,8 @@ func seedFromFlags(seed uint64) savedSeed {
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && (seed%3 == 0 || seed%13 < 2), Hangs: general, Compacted: general && seed%5 < 2,
 		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6,
 		Containers: general && seed%17 < 6, Resumes: *plant == "" && seed%23 < 9, Plans: general && seed%19 < 9, Eligible: *plant == "", Queues: *queues && *which != mirrorScenario,
-		ACLs: *which == mirrorScenario && *plant == "" && seed%2 == 0, Resets: *plant == "", Expires: *plant == ""}
+		ACLs: *which == mirrorScenario && *plant == "" && seed%2 == 0, Revokes: *which == mirrorScenario && *plant == "" && seed%4 == 0,
+		Resets: *plant == "", Expires: *plant == ""}
 }
 
 func TestSeeds(t *testing.T) {
