@@ -66,7 +66,7 @@ func (p *pass) raiseMinISR(topics []*topicCopy) (map[string][]zkstate.Op, error)
 			continue
 		}
 		overrides[minISRConfig] = strconv.Itoa(raised)
-		ops[t.name] = append(setConfigs(t, overrides, stored[i]), zkstate.Check(zkstate.TopicPath(t.name), t.assignmentVersion))
+		ops[t.name] = setConfigs(t, overrides, stored[i])
 		if s := p.compared[t.ID]; s != nil && s.here.Topics[t.name].Configs != nil {
 			s.here.Topics[t.name].Configs[minISRConfig] = overrides[minISRConfig]
 		}

@@ -242,6 +242,9 @@ func (p *pass) endPromotions() {
 	var changes []change
 	for i, t := range topics {
 		c := moveToPromoted(t, earlier[i])
+		if t.SourceDurability.MinISR > 1 { // the number of replicas has decided whether to raise, and how far
+			c.ops = append(c.ops, zkstate.Check(zkstate.TopicPath(t.name), t.assignmentVersion))
+		}
 		if ops := raises[t.name]; ops != nil {
 			c.ops, c.what = append(c.ops, ops...), c.what+"; "+minISRConfig+" was raised towards the source's"
 		}

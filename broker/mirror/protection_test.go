@@ -179,6 +179,30 @@ func TestAPromotionRaisesMinISRTowardsTheSources(t *testing.T) {
 	}
 }
 
+func TestAReassignmentAtTheEndOfAPromotionCountsForMinISR(t *testing.T) {
+	c := following(t) // with two replicas, of which one must be spare
+	c.source.configs.Values["min.insync.replicas"] = "2"
+	c.sync()
+	c.edit = func(s *mirrorstate.PartitionStatus) {
+		if s.Promotion != nil {
+			s.Promotion.Replicated = false
+		}
+	}
+	c.must(failOverAll)
+	c.edit = nil
+	c.beforeMulti = func() {
+		a, err := zkstate.DecodeTopicAssignment(c.znodes[zkstate.TopicPath("orders")].Data)
+		require.NoError(t, err)
+		for i := range a.Partitions {
+			a.Partitions[i] = zkstate.ReplicaAssignment{Replicas: []int32{1, 2, 3}}
+		}
+		c.put(zkstate.TopicPath("orders"), a.Encode())
+	}
+	c.sync()
+	require.True(t, c.must(failOverAll).Done)
+	assert.Equal(t, "2", c.configs("orders")["min.insync.replicas"])
+}
+
 func TestACopyThatMayHaveDeletedKeysIsPromotedOnlyOnRequest(t *testing.T) {
 	accepting := promoteAll
 	accepting.AcceptMissedTombstones = true
