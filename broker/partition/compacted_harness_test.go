@@ -147,6 +147,13 @@ func (c *trio) start(b *member) {
 	c.elect(c.leader)
 }
 
+// replaceDisk restarts a follower without any data.
+func (c *trio) replaceDisk(b *member) {
+	c.stop(b)
+	b.disk = vfstest.NewCrashFS()
+	c.start(b)
+}
+
 // fetch does one round of a follower's fetcher, for at least one batch.
 func (c *trio) fetch(b *member, maxBytes int32) error {
 	p := b.m.Partition(c.tp.Topic, 0)
@@ -296,6 +303,21 @@ func (c *trio) served(b *member) map[string]string {
 	}
 	delete(table, "filler")
 	return table
+}
+
+// batchesFrom returns the bytes of each batch of a replica that ends at or after an offset.
+func (c *trio) batchesFrom(b *member, offset int64) (batches []string) {
+	for log := c.logOf(b); ; {
+		r, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: log.EndOffset()})
+		require.NoError(c.t, err)
+		if r.Bytes == 0 {
+			return batches
+		}
+		data, err := r.Range.ReadAll()
+		require.NoError(c.t, err)
+		r.Range.Release()
+		batches, offset = append(batches, string(data)), record.Batch(data).NextOffset()
+	}
 }
 
 // requireServes checks a replica that has caught up.

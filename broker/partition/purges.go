@@ -36,8 +36,14 @@ func reportPurges(log *commitlog.Log, in *FetchPartition, purges cleanup.Purges,
 	// So the epochs alone can miss a divergence.
 	lacksCommitted := in.FetchOffset < max(highWatermark, purges.Compacted)
 	mayDiverge := in.LastFetchedEpoch >= 0 && in.LastFetchedEpoch < in.CurrentLeaderEpoch && in.FetchOffset > log.StartOffset()
-	purges.Unconfirmed = lacksCommitted && mayDiverge && !log.HasBatchOfEpoch(in.FetchOffset-1, in.LastFetchedEpoch)
+	purges.Unconfirmed = lacksCommitted && mayDiverge && !confirms(log, in.FetchOffset-1, in.LastFetchedEpoch)
 	return &purges
+}
+
+// confirms reports whether the log has a batch that was written at an offset in a leader epoch. A batch
+// from batchForLastOffsets is no evidence of that: its epoch comes from epoch starts that may be late.
+func confirms(log *commitlog.Log, offset int64, epoch int32) bool {
+	return log.HasBatchOfEpoch(offset, epoch) && !isBatchForLastOffsets(log, offset)
 }
 
 const emptyBatchBytes = record.HeaderSize
@@ -59,7 +65,26 @@ func batchForLastOffsets(log *commitlog.Log, report *cleanup.Purges, end int64) 
 	return vfs.NewRange(emptyBatch{bytes.NewReader(batch.WithoutRecords())}, 0, emptyBatchBytes, nil), nil
 }
 
-// emptyBatch is the vfs.Source of that batch.
+// isBatchForLastOffsets reports whether the log's batch at an offset came from batchForLastOffsets. A batch
+// that the cleaner has emptied keeps its largest timestamp.
+func isBatchForLastOffsets(log *commitlog.Log, offset int64) bool {
+	r, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: emptyBatchBytes, UpTo: log.EndOffset()})
+	if err != nil {
+		return false // the log handles its read errors
+	}
+	defer r.Range.Release()
+	if r.FirstEntryIncomplete || r.Bytes != emptyBatchBytes {
+		return false
+	}
+	data, err := r.Range.ReadAll()
+	if err != nil {
+		return false
+	}
+	b, _, err := record.Next(data)
+	return err == nil && b.BaseOffset() == offset && b.ProducerID() < 0 && b.MaxTimestamp() == record.NoTimestamp
+}
+
+// emptyBatch is the vfs.Source of a batch from batchForLastOffsets.
 type emptyBatch struct{ *bytes.Reader }
 
 func (emptyBatch) Name() string { return "empty batch" }

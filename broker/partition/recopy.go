@@ -41,6 +41,10 @@ func (p *Partition) rejectFetched(log *commitlog.Log, f Fetched) (rejected bool,
 	if !unconfirmed || committed >= log.EndOffset() || log != p.role.log {
 		return false, nil
 	}
+	// No leader confirms this batch, and the fetch that brought it has checked the records before it.
+	if isBatchForLastOffsets(log, log.EndOffset()-1) {
+		return false, nil
+	}
 	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof(
 		"Truncating to offset %d, the high watermark: the leader has compacted the offsets up to %d, and cannot confirm them", committed, log.EndOffset())
 	p.role.truncating.Lock()

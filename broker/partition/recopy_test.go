@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/host/vfs/vfstest"
+	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -287,6 +289,40 @@ func TestFollowersJoinAnIdleLeaderWhoseLastOffsetsHaveNoBatch(t *testing.T) {
 	}
 }
 
+func TestTheEmptyBatchConfirmsNoRecordAndNeedsNoConfirmation(t *testing.T) {
+	c := newTrio(t, "table", time.Hour)
+	first, second, third := c.brokers[0], c.brokers[1], c.brokers[2]
+	c.write(0, "kept", "value")
+	first.logs.CheckpointHighWatermarks()
+	c.append(c.batch(0, "uncommitted", "value"))
+	c.stop(third)
+	c.leader = second
+	c.stop(first)
+	c.purge()
+	third.disk = vfstest.NewCrashFS()
+	c.start(third)
+	c.catchUp(third)
+	require.NoError(t, c.logOf(third).TruncateTo(2))
+	c.elect(third)
+	c.replaceDisk(second)
+
+	// A follower that dropped the batch would fetch it again for as long as the high watermark stays below it.
+	require.NoError(t, c.fetch(second, 1))
+	require.NoError(t, c.fetch(second, 1))
+	c.logOf(second).SetHighWatermark(1)
+	require.Equal(t, int64(1), c.logOf(second).PresumedHighWatermark())
+	s, err := second.m.Partition("table", 0).AppendFetched(partition.Fetched{LeaderEpoch: c.epoch, Offset: 2, Purges: &cleanup.Purges{Unconfirmed: true}})
+	require.NoError(t, err)
+	assert.Equal(t, int64(2), s.End)
+
+	c.catchUp(second)
+	c.elect(second)
+	c.write(0, "key", "new")
+	c.start(first)
+	c.catchUp(first)
+	c.requireServes(first, map[string]string{"kept": "value", "key": "new"})
+}
+
 func TestANewCopyOfAnIdleLogEndsAndHasTheLeadersArrivalTimes(t *testing.T) {
 	c, away := returnAfterPurge(t, "table", "a tombstone", 0)
 	late := c.batch(0, "late", "value")
@@ -353,7 +389,7 @@ var compactedSeeds = flag.Int("compacted", 60, "how many seeds TestCompactedRepl
 // The simulation has one log directory per broker, and no unclean elections beside compaction. This test
 // has both, with crashes, power cuts and restored disks.
 func TestCompactedReplicasAgreeWhateverHappens(t *testing.T) {
-	recopies := 0
+	recopies, gaps := 0, 0
 	for seed := range uint64(*compactedSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := &havoc{trio: newTrio(t, "table", 0), rand: rand.New(rand.NewPCG(seed, 0)), unclean: seed%2 == 1,
@@ -363,9 +399,21 @@ func TestCompactedReplicasAgreeWhateverHappens(t *testing.T) {
 			}
 			h.converge()
 			recopies += h.recopies
+			for range 3 { // most truncations end at a batch
+				if h.electAfterTruncation() {
+					gaps++
+					break
+				}
+			}
+			for range 40 {
+				h.step()
+			}
+			h.converge()
 		})
 	}
 	assert.Greater(t, recopies, *compactedSeeds/2)
+	assert.Greater(t, gaps, *compactedSeeds/4, "idle leaders whose last offsets have no batch")
+	t.Logf("%d new copies, %d idle leaders whose last offsets have no batch", recopies, gaps)
 }
 
 // havoc applies random events to a trio.
@@ -412,7 +460,7 @@ func (h *havoc) step() {
 		h.stop(b)
 	}
 	if ops := b.disk.Ops() - before; b.up && b != h.leader && ops > 0 && h.rand.IntN(25) == 0 {
-		h.kill(b, []vfstest.Adversary{vfstest.Everything, vfstest.Synced, vfstest.Prefix}[h.rand.IntN(3)], h.rand.IntN(ops))
+		h.crash(b, ops)
 	}
 }
 
@@ -458,12 +506,93 @@ func (h *havoc) electUncleanly(leader *member) {
 		}
 	}
 	h.elect(leader)
+	h.adoptLeadersTable(leader)
+}
+
+// adoptLeadersTable aborts the transactions that are open on the uncleanly elected replica, and makes the rest committed.
+func (h *havoc) adoptLeadersTable(elected *member) {
 	clear(h.open)
-	for _, p := range h.logOf(leader).OpenTransactions() {
+	for _, p := range h.logOf(elected).OpenTransactions() {
 		h.end(p.ProducerID, record.Abort)
 	}
-	h.table = h.served(leader)
+	h.table = h.served(h.leader)
 	h.converge()
+}
+
+// electAfterTruncation makes two unclean elections in a trio that has converged. The first makes a replica
+// truncate into offsets that it has compacted, and the second makes that replica the leader. The others must
+// join its ISR without a write. It reports whether the leader's last offsets had no batch.
+func (h *havoc) electAfterTruncation() (endsInGap bool) {
+	order := h.rand.Perm(3)
+	behind, truncated, third := h.brokers[order[0]], h.brokers[order[1]], h.brokers[order[2]]
+	h.elect(third)
+	for range h.rand.IntN(6) {
+		h.writeAny()
+	}
+	h.stop(behind)
+	for range h.rand.IntN(80) {
+		h.writeAny()
+	}
+	h.now = h.now.Add(2 * time.Minute) // the holds end
+	h.purge()
+	if h.rand.IntN(2) == 0 { // a copy of a compacted log starts its leader epochs late
+		h.replaceDisk(truncated)
+		h.catchUp(truncated)
+	}
+	h.start(behind)
+	h.elect(behind)
+	require.NoError(h.t, h.fetch(truncated, 1))
+	h.elect(truncated)
+
+	log := h.logOf(truncated)
+	end := log.EndOffset()
+	endsInGap = end > log.StartOffset() && len(h.batchesFrom(truncated, end-1)) == 0
+	var keepLogs []*member // the followers that copy nothing again
+	replace := map[*member]bool{behind: h.rand.IntN(3) > 0, third: h.rand.IntN(2) == 0}
+	for _, b := range []*member{behind, third} {
+		if replace[b] {
+			h.replaceDisk(b)
+		} else if h.logOf(b).PurgesDuring(func() {}).Compacted <= end {
+			keepLogs = append(keepLogs, b)
+		}
+	}
+	for range h.rand.IntN(30) {
+		b := []*member{behind, third}[h.rand.IntN(2)]
+		before := b.disk.Ops()
+		require.NoError(h.t, h.fetch(b, 1+h.rand.Int32N(300)))
+		if ops := b.disk.Ops() - before; ops > 0 && h.rand.IntN(8) == 0 {
+			h.crash(b, ops)
+			h.start(b)
+		}
+	}
+	h.catchUp(behind)
+	h.catchUp(third)
+	require.Len(h.t, h.isr, 3)
+	for _, b := range h.brokers {
+		require.Equal(h.t, end, h.logOf(b).EndOffset(), "broker %d", b.id)
+		require.Zero(h.t, b.logs.DamageCounts().Found)
+	}
+	// These may keep values that the leader has compacted away: "Compacted replicas differ" in docs/design/limits.md.
+	for _, b := range keepLogs {
+		h.replaceDisk(b)
+		h.catchUp(b)
+	}
+	for _, b := range []*member{behind, third} {
+		batches := h.batchesFrom(b, 0)
+		if endsInGap {
+			require.Len(h.t, batches[len(batches)-1], record.HeaderSize, "broker %d", b.id)
+			batches = batches[:len(batches)-1]
+		}
+		require.True(h.t, slices.Equal(h.batchesFrom(truncated, 0), batches), "broker %d has other batches than the leader", b.id)
+	}
+	h.elect(h.brokers[h.rand.IntN(3)])
+	h.adoptLeadersTable(truncated)
+	return endsInGap
+}
+
+// crash kills a follower during one of its last disk operations.
+func (h *havoc) crash(b *member, ops int) {
+	h.kill(b, []vfstest.Adversary{vfstest.Everything, vfstest.Synced, vfstest.Prefix}[h.rand.IntN(3)], h.rand.IntN(ops))
 }
 
 func (h *havoc) converge() {
