@@ -213,7 +213,7 @@ var scenarios = []struct {
 		})
 		return s.front.reset(s, s.topic, "to-offset", "5")
 	}, reports{"native": {false, "stop its members first"}, "console": {false, "stop its members first"},
-		"kafka": {true, "can only be reset if the group"}}}, // Kafka's tool exits with 0
+		"kafka": {false, "can only be reset if the group"}}},
 
 	{"a broker is lost meanwhile", func(s *scene) outcome {
 		j := s.startReassignment(3, 1)
