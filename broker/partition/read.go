@@ -93,13 +93,13 @@ func (p *Partition) read(
 	epochs := p.role.copyRules.servedEpochs(p)
 	var found commitlog.ReadResult
 	join := p.joinOffsetToReport(log, r, in, offsets.highWatermark)
-	isMirrored := p.role.copyRules.mayGiveUpRecords()
+	isCopy := p.role.copyRules.mayGiveUpRecords()
 	valid := p.readUnlocked(func() {
 		purges := log.PurgesDuring(func() { found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, epochs) })
 		if join != None && err == nil && out.DivergingEpoch < 0 {
 			out.Purges = reportPurges(log, in, purges, offsets.highWatermark, join)
 			// A mirror compares its last batch with the source's, so it must have none of its own.
-			if end := offsets.end.Offset; found.StartPos.Offset >= end && !isMirrored && (oneBatch || maxBytes >= emptyBatchBytes) {
+			if end := offsets.end.Offset; found.StartPos.Offset >= end && !isCopy && (oneBatch || maxBytes >= emptyBatchBytes) {
 				out.Records, err = batchForLastOffsets(log, out.Purges, end)
 			}
 		}
