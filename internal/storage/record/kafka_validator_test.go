@@ -204,6 +204,7 @@ func TestCompressedDataIsAcceptedOnlyIfKafkaCanReadIt(t *testing.T) {
 		add("snappy", true, Snappy, s2.EncodeSnappy(nil, raw))
 		add("two snappy streams", true, Snappy, appendXerial(appendXerial(nil, raw[:100]), raw[100:]))
 		add("two gzip members", true, Gzip, slices.Concat(gzipped(raw[:100]), gzipped(raw[100:])))
+		//lint:ignore SA1019 the input must be in this format, which Kafka refuses
 		add("s2", false, Snappy, s2.Encode(nil, raw))
 	}
 	for i, c := range list {

@@ -39,10 +39,10 @@ func (s *clientConfig) integer(name string, def int64) int {
 	return int(min(s.number(name, def), math.MaxInt32))
 }
 
-// longestMillis is the longest time that a request can hold.
-const longestMillis = math.MaxInt32 * time.Millisecond
+// longestDuration is the longest time that a request can hold.
+const longestDuration = math.MaxInt32 * time.Millisecond
 
-// millis is a config in milliseconds, up to longestMillis.
+// millis is a config in milliseconds, up to longestDuration.
 func (s *clientConfig) millis(name string, def int64) time.Duration {
 	return time.Duration(s.integer(name, def)) * time.Millisecond
 }

@@ -57,7 +57,7 @@ func readProducerConfig(props map[string]string, idempotent bool) (producerConfi
 
 // completeSending sets what depends on other configs.
 func completeSending(s *clientConfig, c *producer.Config, idempotent bool) {
-	if c.DeliveryTimeout >= longestMillis {
+	if c.DeliveryTimeout >= longestDuration {
 		c.DeliveryTimeout = 0
 	} else if c.DeliveryTimeout <= c.Linger+c.RequestTimeout { // a record must not expire while it lingers
 		c.DeliveryTimeout += c.Linger

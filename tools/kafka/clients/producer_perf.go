@@ -186,7 +186,7 @@ func newPerfProducer(cmd cli.Command, a producerPerfArgs, transactionalID string
 	}
 	s := &clientConfig{of: a.props}
 	c.sending.Idempotence, c.sending.TransactionalID = producer.Idempotent, &transactionalID
-	c.sending.TransactionTimeout = min(s.optionalMillis("transaction.timeout.ms", 60_000), longestMillis)
+	c.sending.TransactionTimeout = min(s.optionalMillis("transaction.timeout.ms", 60_000), longestDuration)
 	c.warnings = append(c.warnings, s.warnings...)
 	return c.open(cmd, a.props)
 }
