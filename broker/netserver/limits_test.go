@@ -85,7 +85,7 @@ func TestADeclaredFrameSizeUsesNoMemoryUntilTheBytesArrive(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	for range 100 {
 		c := dial(t, s)
-		_, err := c.Write([]byte{0x06, 0, 0, 0, 'x'}) // announces a frame of 96 MiB
+		_, err := c.Write([]byte{0x06, 0, 0, 0, 'k', 'i', 'n', 'd'}) // announces a frame of 96 MiB
 		require.NoError(t, err)
 	}
 	eventually(t, "all are being read", func() bool { return s.memory.held() == 100*smallestPiece })

@@ -37,7 +37,7 @@ func TestAFrameThatWasBeingReadDoesNotHoldMemoryThroughAMute(t *testing.T) {
 	c := dial(t, s)
 	c.send([]byte("first"))
 	first := <-parked // the connection's goroutine now waits for the next frame
-	_, err := c.Write([]byte{0, 0, 0, 6, 's'})
+	_, err := c.Write([]byte{0, 0, 0, 6, 's', 'e', 'c', 'o'})
 	require.NoError(t, err)
 	eventually(t, "the second frame begins", func() bool {
 		s.conns.Lock()
@@ -48,7 +48,7 @@ func TestAFrameThatWasBeingReadDoesNotHoldMemoryThroughAMute(t *testing.T) {
 		return false
 	})
 	first.Conn.Mute(time.Now().Add(time.Hour))
-	_, err = c.Write([]byte("econd"))
+	_, err = c.Write([]byte("nd"))
 	require.NoError(t, err)
 	c.send([]byte("third"))
 	for _, r := range []*wire.Request{first, <-parked} {

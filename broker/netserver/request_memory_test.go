@@ -238,7 +238,7 @@ func TestAWaitingFrameGoesOnWhenSharedMemoryIsFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, size = 4 << 20, 1 << 20
 		s := unstarted(Config{MaxRequestBytes: 1 << 30, QueuedMaxBytes: limit})
-		require.False(t, newPipedReader(t, s).send(startOfFrame(2*limit, 1)), "it stops, and holds the reserve")
+		require.False(t, newPipedReader(t, s).send(startOfFrame(2*limit, kindBytes)), "it stops, and holds the reserve")
 		require.True(t, s.memory.shared.take(piece{bytes: s.memory.ownShared()}))
 		waiting := newPipedReader(t, s)
 		require.False(t, waiting.send(startOfFrame(size, size)))
@@ -294,7 +294,7 @@ func TestOnlySendersThatHaveStoppedAreClosedWhenMemoryIsShort(t *testing.T) {
 	cfg.IdleTimeout = time.Hour
 	s := start(t, cfg, handler{handle: acknowledge})
 	stopped := dial(t, s)
-	stopped.beginFrame(1<<20, 1)
+	stopped.beginFrame(1<<20, kindBytes)
 	eventually(t, "it has the memory", func() bool { return s.memory.held() == 1<<20 })
 	waiting := dial(t, s)
 	waiting.send(make([]byte, maxSmallFrame+1))
