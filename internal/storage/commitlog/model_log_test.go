@@ -321,7 +321,7 @@ func (p *plainLog) clean(c modelCleaning) {
 		}
 		switch {
 		case b.control:
-			b = b.cleanedMarker(met[b.pid], c)
+			b = b.cleanedMarker(met[b.pid], b.last < dirty, c)
 			delete(met, b.pid)
 		case b.magic < 2:
 			tombstonesGo := c.segments[segmentOf(c.segments, b.last)].modified <= horizon
@@ -347,7 +347,7 @@ func (p *plainLog) survives(r plainRecord, tombstonesGo bool, last map[string]in
 		return false
 	case r.offset >= c.upTo:
 		return true
-	case r.keyless, r.null && tombstonesGo:
+	case r.keyless, r.null && tombstonesGo && r.offset < p.firstDirty():
 		return false
 	}
 	later, known := last[r.key]
@@ -380,13 +380,13 @@ func (b plainBatch) afterCleaning(survives func(plainRecord) bool, c modelCleani
 }
 
 // cleanedMarker returns what a cleaning leaves of a marker. met means that a batch of its
-// transaction remains.
-func (b plainBatch) cleanedMarker(met bool, c modelCleaning) plainBatch {
+// transaction remains. As a tombstone does, it expires only in the part that was clean before.
+func (b plainBatch) cleanedMarker(met, wasClean bool, c modelCleaning) plainBatch {
 	switch {
 	case met || len(b.records) == 0:
 	case b.horizon < 0:
 		b.horizon = c.nowMs + c.retainMs
-	case b.horizon <= c.nowMs:
+	case b.horizon <= c.nowMs && wasClean:
 		b.records, b.horizon = nil, -1
 	}
 	return b
