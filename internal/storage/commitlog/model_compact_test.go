@@ -30,6 +30,7 @@ func (m *model) compact() {
 	allEntries(m.t, m.log)
 	alone, release := beside == 0, m.holdCommittedRange()
 	truncations, ops := m.log.truncations.Load(), m.fs.Ops()
+	high := m.log.HighWatermark()
 	m.note("compact to %d with room for %d, %d beside it", bound, mapBytes/compaction.OffsetMapEntryBytes, beside)
 	worked := m.m.cleanPaced(mapBytes, func(int64) error {
 		if beside > 0 && m.rng.IntN(3) == 0 {
@@ -52,7 +53,7 @@ func (m *model) compact() {
 	require.Greater(m.t, upTo, m.plain.firstDirty(), "%v", m.trace)
 	require.True(m.t, upTo == bound || mapBytes < 1<<20, "%v", m.trace)
 	states := m.interruptedCleaningStates(modelCleaning{
-		segments: segments, upTo: upTo, nowMs: now, retainMs: m.config.DeleteRetentionMs, isLast: m.isLastOfProducer(),
+		segments: segments, upTo: upTo, high: high, nowMs: now, retainMs: m.config.DeleteRetentionMs, isLast: m.isLastOfProducer(),
 	})
 	if overtaken {
 		m.counts["overtaken"]++

@@ -288,6 +288,7 @@ type modelCleaning struct {
 	segments  []segmentInfo          // the log's segments; records before the first one are deleted
 	untouched int64                  // base offset of the first segment that is not rewritten
 	upTo      int64                  // the offset map covers the dirty section up to here
+	high      int64                  // the high watermark; the batch or message before it stays
 	nowMs     int64                  // the time of the cleaning
 	retainMs  int64                  // delete.retention.ms
 	isLast    func(plainHeader) bool // reports whether a batch is its producer's last
@@ -325,13 +326,13 @@ func (p *plainLog) clean(c modelCleaning) {
 			delete(met, b.pid)
 		case b.magic < 2:
 			tombstonesGo := c.segments[segmentOf(c.segments, b.last)].modified <= horizon
-			b = b.afterCleaning(func(r plainRecord) bool { return p.survives(r, tombstonesGo, last, c) }, c)
+			b = b.afterCleaning(func(r plainRecord) bool { return r.offset == c.high-1 || p.survives(r, tombstonesGo, last, c) }, c)
 		default:
 			met[b.pid] = met[b.pid] || b.transactional
 			tombstonesGo := b.horizon >= 0 && c.nowMs >= b.horizon
 			b = b.afterCleaning(func(r plainRecord) bool { return !aborted[b.base] && p.survives(r, tombstonesGo, last, c) }, c)
 		}
-		if len(b.records) > 0 || c.isLast(b.plainHeader) {
+		if len(b.records) > 0 || c.isLast(b.plainHeader) || b.magic == 2 && b.last == c.high-1 {
 			left = append(left, b)
 		}
 	}
