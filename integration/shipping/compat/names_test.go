@@ -53,6 +53,10 @@ func TestConfigKeysAreStillThere(t *testing.T) {
 // removedNames have an upgrade step in the changelog.
 var removedNames = []string{"BARNABAS_FORMER_HOME"}
 
+// removedFields were optional parts of a private message, which no command printed. They are listed by
+// the name of their struct.
+var removedFields = map[string][]string{"Wait": {"deletable"}, "overduePartition": {"deletable"}, "Range": {"before", "written"}}
+
 // folderInTree returns the folder of this tree's source that has the code of a release's folder.
 func (r *release) folderInTree(t *testing.T, dir string, current source) string {
 	if !r.isBefore("1.5.0") && r.name != "1.5.0" {
@@ -109,7 +113,7 @@ func TestNamesInTheSourceAreStillThere(t *testing.T) {
 					gone = m
 				}
 			}
-			assert.Empty(t, gone, "JSON fields of struct %s in %s that are gone", o.name, o.dir)
+			assert.Empty(t, missing(gone, removedFields[o.name]), "JSON fields of struct %s in %s that are gone", o.name, o.dir)
 		}
 	})
 }

@@ -104,8 +104,8 @@ func TestFollowPrintsLaterRecordsOnce(t *testing.T) {
 func TestAnInterruptEndsFollowWithoutAnError(t *testing.T) {
 	c, orders := withTopic(t, 1)
 	c.Produce(orders, 0, 2)
-	// The first two requests are for the start and the end, and the third looks for new records.
-	polls := c.Count(commandtest.Requests{API: "ListOffsets", Topic: orders, After: 2})
+	// The first requests are for the start, the end and the last stable offset. The fourth looks for new records.
+	polls := c.Count(commandtest.Requests{API: "ListOffsets", Topic: orders, After: 3})
 	following := c.Begin("consume -f %o, --follow " + orders)
 	polls.Await()
 	assert.Equal(t, "0,1,", following.Interrupt().Must(0).Stdout)
