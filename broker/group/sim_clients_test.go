@@ -15,7 +15,7 @@ import (
 type simPartition = consumergroup.Partition
 
 // simClient is one process of a consumer. It has one request in flight, and a request is handled
-// before the next one or never; docs/design/limits.md lists what happens otherwise.
+// before the next one or never; docs/reference/limits.md lists what happens otherwise.
 //
 // The client owns a partition from the response that assigns it until the client revokes it, stops,
 // or its lease ends. The lease ends simTimeoutMs after the client sent the last request whose

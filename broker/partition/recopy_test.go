@@ -572,7 +572,7 @@ func (h *havoc) electAfterTruncation() (endsInGap bool) {
 		require.Equal(h.t, end, h.logOf(b).EndOffset(), "broker %d", b.id)
 		require.Zero(h.t, b.logs.DamageCounts().Found)
 	}
-	// These may keep values that the leader has compacted away: "Compacted replicas differ" in docs/design/limits.md.
+	// These may keep values that the leader has compacted away: "Compacted replicas differ" in docs/reference/limits.md.
 	for _, b := range keepLogs {
 		h.replaceDisk(b)
 		h.catchUp(b)

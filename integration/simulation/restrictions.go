@@ -77,13 +77,13 @@ var (
 	scheduling = limit{heading: "scheduling only"}
 
 	powerLossLimit   = limit{"guarantees.md", "Power loss"}
-	recordLossLimit  = limit{"design/limits.md", "Records can be lost"}
-	lateRequestLimit = limit{"design/limits.md", "Late requests"}
-	operatorLimit    = limit{"design/limits.md", "An operator has to act"}
+	recordLossLimit  = limit{"reference/limits.md", "Records can be lost"}
+	lateRequestLimit = limit{"reference/limits.md", "Late requests"}
+	operatorLimit    = limit{"reference/limits.md", "An operator has to act"}
 	clockLimit       = limit{"guarantees.md", "Clocks and timestamps"}
 	mirrorLimit      = limit{"reference/copies.md", "Limits of mirrors"}
 	// notSimulated admits the gap, but states no limit of the product.
-	notSimulated = limit{"design/limits.md", "Not simulated"}
+	notSimulated = limit{"reference/limits.md", "Not simulated"}
 )
 
 var restrictions = [restrictionCount]struct {
@@ -99,49 +99,49 @@ var restrictions = [restrictionCount]struct {
 	diskFaultBesideDamage: {what: "damage waits while its own disk fails or is full, but not the reverse", limit: undocumented},
 	oneLossAtATime:        {what: "no files are lost while an ISR has a member that lost some, or another replica is in doubt or damaged", limit: undocumented},
 	threeReplicas: {what: "files are lost only at replication factor 3 or more",
-		limit: limit{"reference/crashes.md", "A replica lost the end of its log"}},
+		limit: limit{"failures.md", "A replica lost the end of its log"}},
 	lastCopy:          {what: "the last copy of a committed record is not lost", limit: recordLossLimit},
-	unnoticedLoss:     {what: "an ISR member loses no files in a way that it cannot detect", limit: limit{"design/limits.md", "Losses that are not noticed"}},
+	unnoticedLoss:     {what: "an ISR member loses no files in a way that it cannot detect", limit: limit{"reference/limits.md", "Losses that are not noticed"}},
 	oneDamagedReplica: {what: "a disk is not copied while it has damage", limit: undocumented},
 	lastGoodRecord:    {what: "a record is damaged on one replica at a time, while another has it on disk and below its high watermark", limit: operatorLimit},
 	damageAfterAppend: {what: "bytes that a running broker wrote in the last 0.6 s are not damaged",
-		limit: limit{"design/limits.md", "Damage that is not noticed, or not at once"}},
+		limit: limit{"reference/limits.md", "Damage that is not noticed, or not at once"}},
 	scrubBeforeStop: {what: "a damaged broker scrubs before a clean stop, and before a crash whose recovery may truncate the last copy; else the run ends",
 		limit: recordLossLimit},
 	operatorRestartsOffline: {what: "an operator restarts a broker that found damage at a start with a full disk", limit: operatorLimit},
 	operatorRemovesOldTopic: {what: "an operator deletes a replica that has the id of a deleted topic", limit: operatorLimit},
 	overtakenControlRequest: {what: "a controller request does not arrive after a later one, except StopReplica with leader epochs", limit: lateRequestLimit},
 	writeToRemovedTopic:     {what: "a write that reaches the log of a topic whose znodes were removed counts as not acknowledged", limit: recordLossLimit},
-	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"design/limits.md", "Old protocol versions"}},
+	topicNameReuse:          {what: "below protocol version 2.8, topic names are not reused", limit: limit{"reference/limits.md", "Old protocol versions"}},
 	oldProtocolCompaction: {what: "below protocol version 2.7, tombstones do not expire, and a run ends if compaction hides a follower's divergence",
-		limit: limit{"design/limits.md", "A compacted replica keeps an uncommitted record"}},
+		limit: limit{"reference/limits.md", "A compacted replica keeps an uncommitted record"}},
 	unlistedLoss: {what: "a run ends if a compacted segment is lost while the list of segments is void, or a power cut takes its entry",
-		limit: limit{"design/limits.md", "Damage that is not noticed, or not at once"}},
+		limit: limit{"reference/limits.md", "Damage that is not noticed, or not at once"}},
 	unnoticedRestore: {what: "a broker without a stamp that is newer than ZooKeeper's backup does not connect to it",
-		limit: limit{"reference/crashes.md", "ZooKeeper is lost or restored"}},
+		limit: limit{"recovery.md", "When a broker refuses ZooKeeper"}},
 	unnoticedRecreation:      {what: "a run ends if a source without topic ids in Fetch is recreated, and a copy has no batch to compare", limit: mirrorLimit},
 	failoverWhileCopiedAgain: {what: "a run ends if a failover leaves a group beyond the end of a tiered log that was being copied again", limit: mirrorLimit},
 	outsiderAfterFailover:    {what: "a run ends if an election from outside the ISR brings back records beyond the offset in a failover's report", limit: mirrorLimit},
 	uncopiedKeys:             {what: "a run ends if compacted replicas differ only in keys whose latest value a failover left behind", limit: mirrorLimit},
 	scrubBeforeReassignment: {what: "a partition is not reassigned only to replicas with damaged records that they have yet to find",
-		limit: limit{"reference/damage.md", "Reassignments"}},
+		limit: limit{"damage.md", "Reassignments"}},
 
 	oneWrongClock:        {what: "only one broker's clock jumps in a run, and a full disk does not end the wait for another broker's time", limit: clockLimit},
 	slowClockIsCompared:  {what: "a broker whose clock is behind has another broker's time before it stores one", limit: clockLimit},
 	uncleanWithoutGroups: {what: "runs with unclean elections have no groups, transactions or lost files", limit: recordLossLimit},
 	strayReplica:         {what: "requests may wait for ever at a broker that has a replica that is not assigned to it", limit: operatorLimit},
 	noDamagedIdentity: {what: "meta.properties is not damaged, and no log directory is removed under a running broker",
-		limit: limit{"design/limits.md", "Damage that stops a broker or a log directory"}},
+		limit: limit{"reference/limits.md", "Damage that stops a broker or a log directory"}},
 	simpleCompaction:        {what: "a compacted topic has no retention and no unclean election, and is not deleted; nothing else runs during a cleaning", limit: notSimulated},
 	fewReadErrors:           {what: "read errors end within 4 s and before logs are loaded, or else hit one block of a segment or index, as damage does", limit: notSimulated},
 	noHungWrites:            {what: "only a read for a Fetch hangs; a hung write only delays role changes and is reported as a stall", limit: notSimulated},
 	oneLogDir:               {what: "a broker has one log directory", limit: notSimulated},
 	currentZooKeeperReturns: {what: "after a restore, ZooKeeper gets its current data back; `barnabas recover` is not run", limit: notSimulated},
-	noZooKeeperOutage:       {what: "ZooKeeper loses its quorum only after convergence, and beside no other fault", limit: limit{"reference/failure-detection.md", "Limits"}},
+	noZooKeeperOutage:       {what: "ZooKeeper loses its quorum only after convergence, and beside no other fault", limit: limit{"failures.md", "Limits"}},
 	noRemoteLoss:            {what: "no record of __remote_log_metadata is lost, and a damaged object without a copy is restored, not skipped", limit: notSimulated},
 	brokersReturn:           {what: "every broker returns, and every full disk gets space again", limit: operatorLimit},
 	fixedCluster:            {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
-	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"reference/failure-detection.md", "Limits"}},
+	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"failures.md", "Limits"}},
 	noExpiryInMirrors:       {what: "with two clusters, tombstones and transaction markers do not expire", limit: mirrorLimit},
 	earlyProducers:          {what: "producers that return to the first site wait until the failback has reached the leader", limit: mirrorLimit},
 }

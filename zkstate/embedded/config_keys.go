@@ -7,7 +7,7 @@ import (
 
 // The keys of ZooKeeper 3.8 that the embedded server does not implement. One that restricts access
 // or changes the server's role fails the startup; the others are reported as having no effect.
-// docs/reference/zookeeper.md lists both kinds.
+// docs/zookeeper.md lists both kinds.
 
 // unsupportedKey is a key that is accepted only with the values that leave its feature off.
 type unsupportedKey struct {

@@ -85,7 +85,7 @@ func TestCommonConfigMistakesAreExplained(t *testing.T) {
 }
 
 func TestTheManualListsEveryRefusedKey(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/zookeeper.md")
+	page, err := os.ReadFile("../../docs/zookeeper.md")
 	require.NoError(t, err)
 	for _, table := range [][]unsupportedKey{unsupportedKeys, unsupportedWithTLS} {
 		for _, u := range table {

@@ -34,7 +34,7 @@ func (c damageCase) String() string {
 }
 
 // reasonNotLogged returns why this damage is expected to go unlogged, or "" if it must be logged.
-// docs/reference/zookeeper.md lists these cases.
+// docs/zookeeper.md lists these cases.
 func (c damageCase) reasonNotLogged() string {
 	switch {
 	case c.when == whileRunning:

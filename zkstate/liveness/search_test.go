@@ -287,7 +287,7 @@ func (c searchedCluster) compare(f *faults, s searchState) error {
 	return nil
 }
 
-// knownLimit tells whether a partition is stuck for a reason in docs/design/limits.md. Both need
+// knownLimit tells whether a partition is stuck for a reason in docs/reference/limits.md. Both need
 // another fault after the decision.
 func (c searchedCluster) knownLimit(f *faults, s searchState) bool {
 	lastMemberFails := s.isr == f.stalled && c.minISR == 1

@@ -134,7 +134,7 @@ func (s *testCluster) runDirectoryCase(t *testing.T, c testCase) {
 }
 
 // awaitStartOffsets waits until the victim has its log start offsets back. A last ISR member that
-// has lost them serves deleted records until another replica responds (docs/design/limits.md).
+// has lost them serves deleted records until another replica responds (docs/reference/limits.md).
 func (s *testCluster) awaitStartOffsets(t *testing.T) {
 	for _, p := range s.unfailedPartitions() {
 		req := kmsg.NewPtrListOffsetsRequest()

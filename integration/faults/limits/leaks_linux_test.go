@@ -316,7 +316,7 @@ func TestALeakOfTransactionalIDsIsNamedAndCured(t *testing.T) {
 	l.broker.Start(t)
 	l.broker.WaitReady(t)
 	// A coordinator that is still loading counts no ids. The filter is needed because a list of all ids
-	// takes over half as much memory again as the ids; see docs/reference/sizing.md.
+	// takes over half as much memory again as the ids; see docs/sizing.md.
 	l.awaitNoTransactions("Ongoing")
 	l.awaitCured(extension.TransactionalIDs)
 	l.awaitNoTransactions()

@@ -23,7 +23,7 @@ import (
 // may need to shrink an ISR.
 const maxFaultDuration = 50 * time.Second
 
-// TestGapsInAcknowledgements is the benchmark of docs/reference/failure-detection.md. The compared
+// TestGapsInAcknowledgements is the benchmark of docs/failures.md. The compared
 // systems run at the same time, so that all see the same load on the machine.
 func TestGapsInAcknowledgements(t *testing.T) {
 	products := strings.FieldsFunc(os.Getenv("BARNABAS_GAPS"), func(r rune) bool { return r == ',' })

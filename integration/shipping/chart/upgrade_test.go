@@ -61,9 +61,9 @@ func upgrade(t *testing.T, installed objects, values ...string) (string, error) 
 }
 
 func TestAnUpgradeCannotChangeAFixedValue(t *testing.T) {
-	const move = `. Follow "Change a fixed value" in docs/kubernetes.md, and "Move to another ZooKeeper" in docs/operations.md`
+	const move = `. Follow "Change a fixed value" in docs/kubernetes.md, and "Move to another ZooKeeper" in docs/zookeeper.md`
 	require.Contains(t, read(t, root+"/docs/kubernetes.md"), "\n## Change a fixed value\n")
-	require.Contains(t, read(t, root+"/docs/operations.md"), "\n## Move to another ZooKeeper\n")
+	require.Contains(t, read(t, root+"/docs/zookeeper.md"), "\n## Move to another ZooKeeper\n")
 	for _, c := range []struct{ installed, upgraded, name, change string }{
 		{"", apache, "zookeeper.connect", `"" to "zk1:2181,zk2:2181/kafka"` + move},
 		{apache, "", "zookeeper.connect", `"zk1:2181,zk2:2181/kafka" to ""` + move},

@@ -57,7 +57,8 @@ func TestThePagesForTheQuickstartRunAsWritten(t *testing.T) {
 	type page struct{ name, output string }
 	// The pages of one list share a cluster.
 	for _, pages := range [][]page{
-		{{"topics.md", `replicas of 0.*10485760.*"value":"bad".*orders +0 +0 +2 .*importer.*orders +delete `}},
+		{{"topics.md", `replicas of 0.*10485760.*importer.*orders +delete `}},
+		{{"groups.md", `"value":"bad".*orders +0 +0 +2 `}},
 		{{"definitions.md", `retention.ms: 7d\nquotas:.*retention.ms +7d +30d\n.*retention.ms +7d +30d +done`}},
 		{{"queues.md", `good\n.*bad\n.*DIED .*record from dlq.jobs`}},
 		{
@@ -88,7 +89,7 @@ func TestTheOperationsPageRunsAsWritten(t *testing.T) {
 	// The test stands in for systemd. The page restarts broker 1, and then adds and removes broker 4.
 	units := []*cluster.Broker{c.Brokers[0], c.Brokers[0], c.Brokers[3], c.Brokers[3]}
 	var printed strings.Builder
-	for line := range strings.Lines(commandsOf(t, "operations.md")) {
+	for line := range strings.Lines(commandsOf(t, "operations.md") + commandsOf(t, "disks.md") + commandsOf(t, "damage.md")) {
 		switch line {
 		case "systemctl stop barnabas\n":
 			units[0].Stop(t)

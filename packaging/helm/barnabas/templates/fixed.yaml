@@ -59,7 +59,7 @@ records, so an alias with nameOverride has a record of its own, and an alias loo
 {{- if and (or (hasKey $defaults $value) (hasKey $record.data $value)) (ne $installed $wanted) }}
 {{- $steps := `"Change a fixed value" in docs/kubernetes.md` }}
 {{- if regexMatch `^zookeeper\.(connect|\w+\.(enabled|replicas))$` $value }}
-{{- $steps = print $steps `, and "Move to another ZooKeeper" in docs/operations.md` }}
+{{- $steps = print $steps `, and "Move to another ZooKeeper" in docs/zookeeper.md` }}
 {{- end }}
 {{- fail (printf "%s: an upgrade cannot change this from %q to %q. Follow %s" $value $installed $wanted $steps) }}
 {{- end }}
