@@ -59,9 +59,10 @@ func runTheReadme(s shell) {
 	}
 	port := lane.Ports(s, 4)
 	s.env = append(s.env, "HOME="+s.dir, "XDG_CONFIG_HOME=", fmt.Sprint("BARNABAS_BOOTSTRAP=127.0.0.1:", port))
-	stop := s.start("quickstart", fmt.Sprintf("./barnabas quickstart --brokers 3 --port %d --zookeeper-port %d --console-port 0", port, port+3))
-	s.await("grep Ctrl-C quickstart.txt")
-	printed := s.run(strings.NewReplacer("go build -o barnabas .\n", "", "9092", strconv.Itoa(port)).Replace(script.String()))
+	quickstart := fmt.Sprintf("quickstart --brokers 3 --port %d --zookeeper-port %d --console-port 0", port, port+3)
+	require.Contains(s, script.String(), "quickstart --demo")
+	adapt := strings.NewReplacer("go build -o barnabas .\n", "", "quickstart --demo", quickstart, "9092", strconv.Itoa(port))
+	const stopAfterAFailure = "trap 'kill $quickstart 2>/dev/null || :' EXIT\n"
+	printed := s.run(stopAfterAFailure + adapt.Replace(script.String()))
 	require.Regexp(s, `(?s)Created topic hello.*\nworld\n.*hello-0 is complete.*world.*doctor's exit code`, printed)
-	stop()
 }
