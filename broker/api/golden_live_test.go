@@ -16,13 +16,13 @@ import (
 )
 
 // liveDifferences lists the responses of a complete broker that differ from Kafka's, each with the
-// words of docs/reference/differences.md.
+// reason.
 var liveDifferences = map[string]string{
-	"19_create_topics/empty replicas": "CreateTopics refuses a partition without replicas",
+	"19_create_topics/empty replicas": "the partition is refused, where Kafka creates one that never gets a leader",
 
-	"45_alter_partition_reassignments/unknown broker":   "The error messages of AlterPartitionReassignments for invalid replicas are worded differently",
-	"45_alter_partition_reassignments/a replica twice":  "The error messages of AlterPartitionReassignments for invalid replicas are worded differently",
-	"45_alter_partition_reassignments/negative replica": "The error messages of AlterPartitionReassignments for invalid replicas are worded differently",
+	"45_alter_partition_reassignments/unknown broker":   "the error message is worded differently",
+	"45_alter_partition_reassignments/a replica twice":  "the error message is worded differently",
+	"45_alter_partition_reassignments/negative replica": "the error message is worded differently",
 }
 
 // runSpecificConfigs lists the configs that differ between runs, because they name a port or a

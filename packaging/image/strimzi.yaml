@@ -1,4 +1,4 @@
-# Brokers on the volumes, certificates and configs of Strimzi's cluster my-cluster; see docs/containers.md.
+# Brokers on the volumes, certificates and configs of Strimzi's cluster my-cluster; see docs/images.md.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: my-cluster-kafka} # so that pods and volume claims keep their names

@@ -204,7 +204,7 @@ var reassignedTopicVersion = regexp.MustCompile(`(?m)^(/brokers/topics/orders\t\
 var stateEpochs = regexp.MustCompile(`(/state\t\w+\tv)(\d+)(\t.*"leader_epoch":)(\d+)`)
 
 // maskRaisedEpochs allows for the leader epochs that Barnabas adds when a follower starts (see
-// docs/reference/differences.md). Each raises the znode's version too, so their difference is compared.
+// docs/compatibility.md). Each raises the znode's version too, so their difference is compared.
 func maskRaisedEpochs(text string) string {
 	return stateEpochs.ReplaceAllStringFunc(text, func(line string) string {
 		m := stateEpochs.FindStringSubmatch(line)

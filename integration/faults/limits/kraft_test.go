@@ -84,7 +84,7 @@ func TestARunningBrokerStopsWritingUnderAKRaftController(t *testing.T) {
 	require.NoError(t, created[0].Err, "after the revert")
 }
 
-// This test follows the steps of docs/reference/migration.md, with the embedded ZooKeeper.
+// This test follows the steps of docs/upgrade.md#on-to-kraft, with the embedded ZooKeeper.
 func TestTheWayToKRaftAndBack(t *testing.T) {
 	t.Parallel()
 	lane.KafkaJars(t, kafkaVersion)

@@ -17,7 +17,7 @@
 //	# target: on            a second cluster $TARGET with one broker, for the mirror maker
 //	# state: no records     leaves the records and offsets out of the result, if their number varies
 //	# differs: SENTENCE     Barnabas's result differs on purpose, and is in NAME.barnabas; the sentence
-//	                        must be in docs/reference/tools.md
+//	                        must be in docs/kafka-tools.md
 //
 // -record runs Kafka's tools and writes NAME.kafka. -update writes NAME.barnabas. The scripts in
 // testdata/own have no result of Kafka's.

@@ -86,7 +86,7 @@ func TestScriptsWithoutAnOriginal(t *testing.T) {
 }
 
 func TestTheManualExplainsEachResultThatDiffers(t *testing.T) {
-	manual := strings.Join(strings.Fields(read(t, "../../../docs/reference/tools.md")), " ")
+	manual := strings.Join(strings.Fields(read(t, "../../../docs/kafka-tools.md")), " ")
 	for _, s := range scriptsIn(t, "testdata") {
 		require.FileExists(t, s.path+".kafka", "record it with -record")
 		if !s.differs() {

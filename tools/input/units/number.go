@@ -1,5 +1,5 @@
 // Package units reads the numbers, sizes, rates, durations and times that people type into native
-// commands and the console. It accepts what Barnabas prints. docs/reference/inputs.md has the grammars.
+// commands and the console. It accepts what Barnabas prints. docs/tools.md has the grammars.
 //
 // The kafka-* tools do not use it, except for [ISODuration]: they accept what Kafka's tools accept.
 package units

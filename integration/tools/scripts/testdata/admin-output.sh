@@ -1,4 +1,4 @@
-# differs: `kafka-consumer-groups` ends each row of a table with a line end.
+# differs: Help texts, network errors and line ends can differ.
 # differs: `kafka-consumer-groups --describe --members` prints no heading for a group without members.
 # differs: `kafka-topics --alter` and `kafka-consumer-groups --reset-offsets` change nothing.
 setup barnabas topic create small --partitions 2
