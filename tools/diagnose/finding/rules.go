@@ -81,7 +81,7 @@ const (
 	restoreLost  = "start the brokers that were absent: they keep the records that the leader lacks in the partition's quarantine directory, " +
 		"or in a log that 'barnabas unreferenced list' shows. " +
 		"Restore what you need with 'barnabas log dump --records', or from the producers, and then clear the finding"
-	renewCertificate = "put a new certificate for the same names in the listener's key store. The broker reads it at a restart, or when its location is set again"
+	renewCertificate = "put a new certificate for the same names in the listener's key store. With barnabas.ssl.reload.interval.ms, which the Helm chart sets, the broker reloads the file by itself. Otherwise it reads the file at a restart, or when its location is set again"
 	handBack         = "nothing, unless you go back to Apache Kafka: then run 'barnabas group prepare-handback' first"
 )
 
