@@ -81,7 +81,7 @@ var (
 	lateRequestLimit = limit{"reference/limits.md", "Late requests"}
 	operatorLimit    = limit{"reference/limits.md", "An operator has to act"}
 	clockLimit       = limit{"guarantees.md", "Clocks and timestamps"}
-	mirrorLimit      = limit{"reference/copies.md", "Limits of mirrors"}
+	mirrorLimit      = limit{"reference/limits.md", "Mirrors"}
 	// notSimulated admits the gap, but states no limit of the product.
 	notSimulated = limit{"reference/limits.md", "Not simulated"}
 )
@@ -120,7 +120,7 @@ var restrictions = [restrictionCount]struct {
 	unnoticedRestore: {what: "a broker without a stamp that is newer than ZooKeeper's backup does not connect to it",
 		limit: limit{"recovery.md", "When a broker refuses ZooKeeper"}},
 	unnoticedRecreation:      {what: "a run ends if a source without topic ids in Fetch is recreated, and a copy has no batch to compare", limit: mirrorLimit},
-	failoverWhileCopiedAgain: {what: "a run ends if a failover leaves a group beyond the end of a tiered log that was being copied again", limit: mirrorLimit},
+	failoverWhileCopiedAgain: {what: "a run ends if a failover leaves a group beyond the end of a tiered log that was being copied again", limit: limit{"failover.md", "The way back"}},
 	outsiderAfterFailover:    {what: "a run ends if an election from outside the ISR brings back records beyond the offset in a failover's report", limit: mirrorLimit},
 	uncopiedKeys:             {what: "a run ends if compacted replicas differ only in keys whose latest value a failover left behind", limit: mirrorLimit},
 	scrubBeforeReassignment: {what: "a partition is not reassigned only to replicas with damaged records that they have yet to find",
@@ -142,8 +142,8 @@ var restrictions = [restrictionCount]struct {
 	brokersReturn:           {what: "every broker returns, and every full disk gets space again", limit: operatorLimit},
 	fixedCluster:            {what: "a cluster has 3 to 5 brokers of one version, and gets no new ones", limit: undocumented},
 	clientsReachAll:         {what: "no link between a client and a broker is cut", limit: limit{"failures.md", "Limits"}},
-	noExpiryInMirrors:       {what: "with two clusters, tombstones and transaction markers do not expire", limit: mirrorLimit},
-	earlyProducers:          {what: "producers that return to the first site wait until the failback has reached the leader", limit: mirrorLimit},
+	noExpiryInMirrors:       {what: "with two clusters, tombstones and transaction markers do not expire", limit: limit{"mirroring.md", "Limits"}},
+	earlyProducers:          {what: "producers that return to the first site wait until the failback has reached the leader", limit: limit{"failover.md", "The way back"}},
 }
 
 // errAtLimit ends a run without a violation.

@@ -20,7 +20,7 @@ import (
 var missingACLs = failure{
 	name: "no ACLs for the checks", user: "guest", rule: "check_skipped", mentions: "log directories of broker 1", exit: exitIncomplete,
 	induce: func(*testCluster) {},
-	repair: func(w *testCluster) { // grants what docs/reference/health.md lists
+	repair: func(w *testCluster) { // grants what docs/health.md lists
 		for _, step := range []struct {
 			command string
 			acls    []string

@@ -164,7 +164,7 @@ func compareBeans(t *testing.T, kafka, ours jmxBroker) {
 		name := directory.ReplaceAllString(c[0], "")
 		types[[2]string{name, c[1]}], beans[name], kinds[kindOf(name)] = c[2:4], true, true
 	}
-	manual, err := os.ReadFile("../../../docs/reference/monitoring.md")
+	manual, err := os.ReadFile("../../../docs/monitoring.md")
 	require.NoError(t, err)
 	unlisted, compared := map[string]bool{}, 0
 	for _, c := range lines[kafka.jmx] {

@@ -26,7 +26,7 @@ func TestPartsOfABackupAreListedAndRestoredAsWritten(t *testing.T) {
 		east group reset billing --topic orders --to-offset 4 --yes`, 0, "")
 	s.await("east quota list", 0, "7000")
 	s.await("east acl list | grep -c group: || true", 0, "^0\n$")
-	afterRecovery := regexp.MustCompile(`barnabas (backup restore .* --only configs.*)`).FindStringSubmatch(read(t, filepath.Join(root, "docs/disasters.md")))
+	afterRecovery := regexp.MustCompile(`barnabas (backup restore .* --only configs.*)`).FindStringSubmatch(read(t, filepath.Join(root, "docs/recovery.md")))
 	restore := "BACKUP=store TIME=now; east " + afterRecovery[1] + " --yes"
 	s.expect(restore, 0, "(?s)Restored the configs of 2 topics, 0 groups, 1 ACL and 1 quota.*revoked or lost.*group:billing")
 	s.await(restore, 0, "Restored the configs of 0 topics, 0 groups, 0 ACLs and 0 quotas")

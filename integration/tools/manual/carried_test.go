@@ -138,7 +138,7 @@ func TestAMadeUpKindOfStateIsNoticed(t *testing.T) {
 }
 
 const carriedIntro = `This page says which state comes along with a [mirror or a drill](../mirroring.md), a [backup](../backup.md), an
-[undelete](../undelete.md) and a [recovery of ZooKeeper](../disasters.md#zookeeper-is-lost-or-restored).
+[undelete](../undelete.md) and a [recovery of ZooKeeper](../recovery.md#zookeeper-is-lost-or-restored).
 `
 
 var copyModes = map[topiccopy.Mode]string{

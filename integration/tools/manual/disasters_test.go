@@ -114,11 +114,12 @@ func (s *site) shell(script string, env ...string) string {
 	return string(out)
 }
 
-// follow runs steps, which must run all commands of a section of the page.
+// follow runs steps, which must run all commands of a section of the pages on disasters.
 func (s *site) follow(section string, steps func()) {
 	s.t.Helper()
 	s.t.Log(section)
-	_, text, _ := strings.Cut(read(s.t, filepath.Join(root, "docs/disasters.md")), "\n## "+section+"\n")
+	pages := read(s.t, filepath.Join(root, "docs/disasters.md")) + read(s.t, filepath.Join(root, "docs/recovery.md"))
+	_, text, _ := strings.Cut(pages, "\n## "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")
 	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
 		s.blocks = append(s.blocks, block[1])

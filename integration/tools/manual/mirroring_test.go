@@ -58,9 +58,10 @@ func (s twoSites) await(script string, code int, pattern string) {
 	})
 }
 
-// section returns the blocks of a section of the page.
+// section returns the blocks of a section of the pages on mirrors.
 func (s twoSites) section(title string, n int) (blocks []string) {
-	_, text, _ := strings.Cut(read(s.t, filepath.Join(root, "docs/mirroring.md")), "\n## "+title+"\n")
+	pages := read(s.t, filepath.Join(root, "docs/mirroring.md")) + read(s.t, filepath.Join(root, "docs/failover.md"))
+	_, text, _ := strings.Cut(pages, "\n## "+title+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")
 	for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
 		blocks = append(blocks, block[1])
@@ -102,7 +103,7 @@ func TestTheMirroringPageRunsAsWritten(t *testing.T) {
 	require.NoError(t, producer.BeginTransaction())
 	require.NoError(t, producer.ProduceSync(lane.Patience(t), &kgo.Record{Topic: "orders", Value: []byte("open")}).FirstErr())
 
-	blocks := s.section("A second site", 3)
+	blocks := append(s.section("A second site", 2), s.section("Fail over", 1)...)
 	s.expect(blocks[0], 0, `(?s)orders +1 +create.*Groups: billing\nNothing was changed.*Mirror east was created`)
 	s.await(blocks[1], 0, `(?s)and 1 group:.*orders +following +1 +0 `)
 	s.await("west group describe billing -o json", 0, `"current_offset": 2`)

@@ -63,7 +63,8 @@ func TestThePagesForTheQuickstartRunAsWritten(t *testing.T) {
 		{{"queues.md", `good\n.*bad\n.*DIED .*record from dlq.jobs`}},
 		{
 			{"workflows.md", `Created topic orders.*\nfirst order\n.*orders-0 is complete.*Clearing broker-level throttles.*Proposed`},
-			{"monitoring.md", `\nHEALTHY.*Dynamic configs for broker-logger 1.*kafka.controller=DEBUG`},
+			{"health.md", `\nHEALTHY`},
+			{"logs.md", `Dynamic configs for broker-logger 1.*kafka.controller=DEBUG`},
 			{"backup.md", `Stored restore point`},
 			{"tiered-storage.md", `remote.storage.enable +\S+ +false +done`},
 		},

@@ -156,7 +156,7 @@ func defaultOf(k config.Key) string {
 const metricsIntro = "A broker with `barnabas.metrics.listener=HOST:PORT` serves these at `/metrics`, in the Prometheus text\n" +
 	"format and without authentication. The `kafka_` names are those of the Prometheus JMX exporter.\n" +
 	"JMX and Jolokia serve the MBeans, whose names have the labels as further keys.\n" +
-	"[Exporters](monitoring.md) has the other spellings, and what is missing.\n"
+	"[Metrics and alerts](../monitoring.md#names) has the other spellings, and what is missing.\n"
 
 // The metrics reference is generated from the source files that declare the metrics. Each var block
 // becomes a section, titled with the first sentence of the block's comment.

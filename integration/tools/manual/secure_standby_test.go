@@ -167,7 +167,7 @@ func TestApplicationsWithSCRAMAndACLsGoOnAtAStandbyAndAfterARestore(t *testing.T
 	s.expect("barnabas backup status backup", 0, "(?s)these SCRAM users .*: admin, billing, mirror.*is healthy")
 
 	s.clusters["east"].Brokers[0].Kill(t)
-	s.expect(standby[2], 0, "Writable: 3 topics")
+	s.expect(s.commands("failover.md", "Fail over")[0], 0, "Writable: 3 topics")
 	s.runApplication("west", "in-west")
 
 	out, code := s.run("export BARNABAS_BOOTSTRAP=north1:9092; BACKUP=backup\n" + s.commands("disasters.md", "The cluster is lost")[0])

@@ -223,7 +223,7 @@ var Table = []Section{
 			"reorder the replicas; no data is copied"),
 		rule("topic_not_in_zookeeper", Warning, Soon, "A topic's znodes were removed by hand, and running brokers still serve the topic. Its partitions get no "+
 			"leader elections or ISR changes, and a broker stops serving it when that broker restarts or loses its ZooKeeper session. A controller of Kafka does not report it.",
-			"to keep the topic, restart no broker, and put its znodes back in one ZooKeeper transaction (docs/disasters.md#the-znodes-of-a-topic-were-removed); "+
+			"to keep the topic, restart no broker, and put its znodes back in one ZooKeeper transaction (docs/recovery.md#the-znodes-of-a-topic-were-removed); "+
 				"to get rid of it, run 'barnabas topic delete'"),
 		rule("deletion_waiting", Warning, Contained, "A topic is marked for deletion, and a broker with replicas is down or cannot delete them. "+
 			"The name cannot be used meanwhile. A note if the deletion waits only for a reassignment. A controller of Kafka does not report it.",

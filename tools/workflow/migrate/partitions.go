@@ -53,7 +53,7 @@ func (j *judge) mirroredTopics() {
 	if names := slices.Sorted(maps.Keys(mirrorstate.ByTopic(j.Snapshot.Mirrors))); len(names) > 0 {
 		j.add(finding.Finding{Rule: "mirrored_topics", Severity: finding.Blocker, Subjects: names,
 			Summary: "these topics are mirrored: a broker that goes back to Apache Kafka would not copy them, and would accept writes to them",
-			Advice:  "promote or delete the topics, and delete the mirror, before any broker runs Kafka (docs/mirroring.md)"})
+			Advice:  "promote or delete the topics, and delete the mirror, before any broker runs Kafka (docs/failover.md)"})
 	}
 }
 

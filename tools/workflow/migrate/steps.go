@@ -24,7 +24,7 @@ type Step struct {
 func copySteps() []Step {
 	return withEmptyLists([]Step{
 		{Title: "Start a new cluster of Barnabas brokers", Detail: "See docs/running.md."},
-		{Title: "Copy the topics and the committed offsets with 'barnabas mirror create'", Detail: "See docs/mirroring.md."},
+		{Title: "Copy the topics and the committed offsets with 'barnabas mirror create'", Detail: "See docs/failover.md."},
 		{Title: "Stop the clients, run 'barnabas mirror promote', and start them on the new cluster"},
 	})
 }

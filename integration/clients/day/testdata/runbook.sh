@@ -1,5 +1,5 @@
 #!/bin/sh
-# runbook.sh FOLDER PROCEDURE: the commands of docs/mirroring.md, backup.md and disasters.md.
+# runbook.sh FOLDER PROCEDURE: the commands of docs/mirroring.md, failover.md, backup.md and disasters.md.
 # EAST and WEST are the clusters' addresses, LINK is east's address for west, and BACKUP is the store.
 set -eu
 cd "$1"

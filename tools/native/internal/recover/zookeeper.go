@@ -31,7 +31,7 @@ func recoverZooKeeper() *cli.Command {
 		Arguments: "REPORT...", MinArgs: 1, MaxArgs: -1, Backend: command.ZooKeeper, Alters: true, Risky: true, LongRunning: true,
 		Help: `Compares the reports of 'barnabas recover scan' with ZooKeeper, and writes the cluster id, the topics with their ids, and the partition states. Only the most complete replicas are in the ISR, so the brokers may start in any order. Leader epochs and producer ids continue above all that were used. Retention and compaction are paused for every topic, since a backup's configs may be outdated; the output has the commands that resume them.
 
-All brokers must be stopped. If the command is interrupted, no broker starts until it has been run again. It authenticates with the Client section of the JAAS file in KAFKA_OPTS, and creates secure znodes if the brokers have zookeeper.set.acl=true. See docs/disasters.md.
+All brokers must be stopped. If the command is interrupted, no broker starts until it has been run again. It authenticates with the Client section of the JAAS file in KAFKA_OPTS, and creates secure znodes if the brokers have zookeeper.set.acl=true. See docs/recovery.md.
 
 Fields: dry_run, cluster_id, controller_epoch, next_producer_id, topics (name, id, in_zookeeper, partitions, overrides), notes, writes, secure_znodes, ended_copies (the topics whose mirror ZooKeeper has lost).
 
