@@ -164,7 +164,7 @@ func compareBeans(t *testing.T, kafka, ours jmxBroker) {
 		name := directory.ReplaceAllString(c[0], "")
 		types[[2]string{name, c[1]}], beans[name], kinds[kindOf(name)] = c[2:4], true, true
 	}
-	manual, err := os.ReadFile("../../../docs/monitoring.md")
+	manual, err := os.ReadFile("../../../docs/reference/mbeans.md")
 	require.NoError(t, err)
 	unlisted, compared := map[string]bool{}, 0
 	for _, c := range lines[kafka.jmx] {
@@ -191,7 +191,7 @@ func compareBeans(t *testing.T, kafka, ours jmxBroker) {
 		[]string{"kafka.server:type=SessionExpireListener,name=SessionState", "Value", "java.lang.Object", "java.lang.String", "CONNECTED"})
 	t.Logf("%d attributes have Kafka's object names and types", compared)
 	assert.Greater(t, compared, 4000)
-	assert.Empty(t, slices.Sorted(maps.Keys(unlisted)), "missing, and not in monitoring.md")
+	assert.Empty(t, slices.Sorted(maps.Keys(unlisted)), "missing, and not in reference/mbeans.md")
 }
 
 // manualListsBean reports whether the manual has a table row for this bean type, with this name or

@@ -31,7 +31,7 @@ func TestTheDisastersPageBringsBackATopicThatWasCreatedAgain(t *testing.T) {
 	s.shell("barnabas zookeeper-shell $BARNABAS_ZOOKEEPER deleteall /brokers/topics/eu.orders")
 	b.Start(t)
 	b.WaitReady(t)
-	s.variables = []string{"OLD_ID=" + oldID, "NEW_ID=" + create("later"), "LOG_DIR=" + b.Dir}
+	s.variables = []string{"OLD_ID=" + oldID, "NEW_ID=" + create("later"), "DATA_DIR=" + b.Dir}
 
 	for range 2 { // the commands can be repeated
 		s.follow("A topic was created again", func() { s.next(1) })

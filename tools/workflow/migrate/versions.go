@@ -133,7 +133,7 @@ func (j *judge) protocolTooNew(id int32) {
 
 func kraftMigration(cause string, brokers []int32, subjects ...string) finding.Finding {
 	return finding.Finding{Rule: "kraft_migration", Severity: finding.Blocker, About: finding.Brokers(brokers...), Subjects: subjects, Summary: cause,
-		Advice: "Barnabas cannot follow a KRaft controller: revert the migration and remove its configs (docs/migration.md#reverting-a-migration)"}
+		Advice: "Barnabas cannot follow a KRaft controller: revert the migration and remove its configs (docs/migration.md#reverting-a-migration-to-kraft)"}
 }
 
 func (j *judge) znodes() {
