@@ -114,7 +114,7 @@ func TestDeletedAndBadRecordsAreRestoredAsWritten(t *testing.T) {
 	s.expect("barnabas backup status store", 5, `(?s)backup_gap.*orders-0 \(offsets 5 to 8\)`)
 	s.expect(s.disaster("Records were deleted by mistake", "east"), 0, "Restored 1 topic, 1 group, 2 ACLs")
 	s.expect("east consume orders-restored", 0, `(?s)1\n.*5\n`)
-	s.expect(s.disaster("A deployment has written bad records", "east"), 0, "Restored 1 topic, 1 group, 0 ACLs")
+	s.expect(s.disaster("Return a topic to an earlier time", "east"), 0, "Restored 1 topic, 1 group, 0 ACLs")
 	s.expect("east consume orders", 0, `(?s)1\n.*5\n`)
 
 	// A deleted topic is found, and a restore that a damaged object has ended goes on with its point.
