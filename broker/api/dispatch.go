@@ -445,6 +445,10 @@ func (d *Dispatcher) Handle(r *wire.Request) {
 		c.Close(errRepeats)
 		return
 	}
+	if err := d.checkUnknownTopics(req, len(body)); err != nil {
+		c.Close(err)
+		return
+	}
 	if d.requests.Logger.IsLevelEnabled(logrus.DebugLevel) {
 		c.beginRequestLog(d.requests, req)
 	}

@@ -33,6 +33,8 @@ const (
 	// are joined, either of which can multiply its size.
 	MaxYAMLValues = 250_000
 	MaxYAMLBytes  = 16 << 20
+	// MaxHeaders bounds the headers of a Record. A header takes far more memory than its text.
+	MaxHeaders = 1_000_000
 )
 
 // Bytes returns the limit.

@@ -10,8 +10,10 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/plan"
 )
@@ -150,7 +152,13 @@ func (c *Cluster) DeleteRecords(
 		req.Topics[at[p.Topic]].Partitions = append(req.Topics[at[p.Topic]].Partitions, r)
 	}
 	marks, failed = map[plan.Partition]int64{}, map[plan.Partition]error{}
-	for _, shard := range c.client.RequestSharded(ctx, req) {
+	var shards []kgo.ResponseShard
+	for some := range slices.Chunk(req.Topics, apis.MaxUnknownTopics) {
+		portion := *req
+		portion.Topics = some
+		shards = append(shards, c.client.RequestSharded(ctx, &portion)...)
+	}
+	for _, shard := range shards {
 		if shard.Err != nil {
 			requested, ok := shard.Req.(*kmsg.DeleteRecordsRequest)
 			if !ok {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/protocol/apis"
 	"barnabas/tools/plan"
 )
 
@@ -30,6 +31,21 @@ func (e ElectionType) String() string {
 // Elect sends ElectLeaders to the controller; nil means all partitions. A partition that is missing
 // from the result needed no election.
 func (c *Cluster) Elect(ctx context.Context, kind ElectionType, partitions []plan.Partition) (map[plan.Partition]error, error) {
+	if len(partitions) <= apis.MaxUnknownTopics {
+		return c.electAtOnce(ctx, kind, partitions)
+	}
+	results := make(map[plan.Partition]error, len(partitions))
+	for some := range slices.Chunk(partitions, apis.MaxUnknownTopics) {
+		more, err := c.electAtOnce(ctx, kind, some)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(results, more)
+	}
+	return results, nil
+}
+
+func (c *Cluster) electAtOnce(ctx context.Context, kind ElectionType, partitions []plan.Partition) (map[plan.Partition]error, error) {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.ElectionType, req.TimeoutMillis = int8(kind), TimeoutMs
 	if partitions != nil {

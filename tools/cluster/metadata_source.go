@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension"
 )
@@ -142,11 +143,27 @@ func (c *Cluster) metadataOfAny(ctx context.Context, brokers []Broker, topics []
 // metadata sends a Metadata request to any broker, and to the others if that one closes the
 // connection. It fails with ErrNoMetadata rather than report an empty cluster.
 func (c *Cluster) metadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
+	if len(topics) > apis.MaxUnknownTopics {
+		return c.metadataInPortions(ctx, topics)
+	}
 	resp, err := c.uncheckedMetadata(ctx, topics)
 	if err == nil && len(resp.Brokers) == 0 {
 		return nil, ErrNoMetadata
 	}
 	return resp, err
+}
+
+// metadataInPortions sends requests that a broker accepts even if none of their topics exists.
+func (c *Cluster) metadataInPortions(ctx context.Context, topics []kmsg.MetadataRequestTopic) (last *kmsg.MetadataResponse, err error) {
+	all := make([]kmsg.MetadataResponseTopic, 0, len(topics))
+	for some := range slices.Chunk(topics, apis.MaxUnknownTopics) {
+		if last, err = c.metadata(ctx, some); err != nil {
+			return nil, err
+		}
+		all = append(all, last.Topics...)
+	}
+	last.Topics = all
+	return last, nil
 }
 
 func (c *Cluster) uncheckedMetadata(ctx context.Context, topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {

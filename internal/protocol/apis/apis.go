@@ -145,3 +145,12 @@ func Lookup(key int16) *API {
 // FirstFlexible returns the first version with compact types and tagged fields (KIP-482), or
 // math.MaxInt16 if there is none. The API must be a row of Table.
 func (a *API) FirstFlexible() int16 { return byKey[a.Key].firstFlexible }
+
+// MaxUnknownTopics is how many topics that do not exist one request of a client may name.
+const MaxUnknownTopics = 100_000
+
+// CarriesClusterState reports whether an API is LeaderAndIsr, StopReplica or UpdateMetadata. The controller's
+// requests may name every partition, also to a broker that knows none, so their entries are not limited.
+func CarriesClusterState(key int16) bool {
+	return key == kmsg.LeaderAndISR.Int16() || key == kmsg.StopReplica.Int16() || key == kmsg.UpdateMetadata.Int16()
+}

@@ -36,7 +36,7 @@ func (d Decoder) DecodeRequest(h Header, body []byte) (kmsg.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	body, err = inspect(parsedLayouts[h.Key], h.Version, h.Version >= api.FirstFlexible(), body)
+	body, err = inspect(h.Key, h.Version, h.Version >= api.FirstFlexible(), body)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s version %d: %w", ErrMalformed, api.Name, h.Version, err)
 	}

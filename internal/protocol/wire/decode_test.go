@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -69,14 +70,14 @@ func TestTruncatedBodiesAreRefusedAndTrailingBytesIgnored(t *testing.T) {
 }
 
 func TestEveryLayoutIsThatOfKmsg(t *testing.T) {
-	for key, layout := range parsedLayouts {
+	for key := range parsedLayouts {
 		rnd := rand.New(rand.NewPCG(3, uint64(key)))
 		req := kmsg.RequestForKey(key)
 		for version := range req.MaxVersion() + 1 {
 			for range 20 {
 				filled := randomRequest(rnd, key, version)
 				body := filled.AppendTo(nil)
-				request, err := inspect(layout, version, filled.IsFlexible(), body)
+				request, err := inspect(key, version, filled.IsFlexible(), body)
 				require.NoError(t, err, "%s version %d", kmsg.NameForKey(key), version)
 				require.Len(t, request, len(body), "%s version %d", kmsg.NameForKey(key), version)
 			}
@@ -175,6 +176,27 @@ func TestTooManyTinyElementsAreRefused(t *testing.T) {
 	require.ErrorContains(t, err, "would become")
 }
 
+func TestTheEntriesOfAClientsRequestAreLimitedByTheirCount(t *testing.T) {
+	check := func(req kmsg.Request) error {
+		_, err := inspect(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
+		return err
+	}
+	groups, numbers := slices.Repeat([]string{"group"}, maxNamedEntries+1), make([]int32, maxOtherEntries+1)
+	require.NoError(t, check(&kmsg.DescribeGroupsRequest{Groups: groups[1:]}))
+	require.EqualError(t, check(&kmsg.DescribeGroupsRequest{Groups: groups}), "it names 1000001 topics, groups or other items, and the limit is 1000000")
+
+	producers := func(second []int32) kmsg.Request {
+		return &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "a", Partitions: numbers[:10]}, {Topic: "b", Partitions: second}}}
+	}
+	require.NoError(t, check(producers(numbers[11:])))
+	require.EqualError(t, check(producers(numbers[10:])), "it has 2000001 partitions or other entries, and the limit is 2000000")
+
+	require.NoError(t, check(&kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+		{Topic: "a", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: numbers}}},
+	}}), "replicas are not entries")
+	require.NoError(t, check(&kmsg.StopReplicaRequest{Version: 1, Topics: []kmsg.StopReplicaRequestTopic{{Topic: "a", Partitions: numbers}}}))
+}
+
 func TestArraysOfShortNamesAreAccepted(t *testing.T) {
 	req := kmsg.NewPtrMetadataRequest()
 	for i := range 20_000 {
@@ -205,7 +227,7 @@ func FuzzDecodeRequest(f *testing.F) {
 				t.Fatalf("an error of no kind: %v", err)
 			}
 			if api, unserved := everything.served(h); unserved == nil {
-				if _, unfit := inspect(parsedLayouts[key], version, version >= api.FirstFlexible(), body); unfit == nil {
+				if _, unfit := inspect(key, version, version >= api.FirstFlexible(), body); unfit == nil {
 					t.Fatalf("kmsg refuses what was found well-formed: %v", err)
 				}
 			}

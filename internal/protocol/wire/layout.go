@@ -5,8 +5,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
+
+	"barnabas/internal/protocol/apis"
 )
 
 // A request is inspected before kmsg decodes it. kmsg trusts an array's count as long as the
@@ -22,6 +25,13 @@ const (
 	maxUnknownTags = 16 // the limit for each section of tagged fields
 	tagSectionCost = 400
 	tagCost        = 100
+)
+
+// A handler needs up to a kilobyte for each entry of a request, however short the entry is. So the entries
+// of a client's request are limited by their count too. The limits are far above the size of a cluster.
+const (
+	maxNamedEntries = 1_000_000 // such as topics, groups, configs and ACLs
+	maxOtherEntries = 2_000_000 // such as partitions
 )
 
 type itemKind uint8
@@ -43,6 +53,8 @@ type layoutField struct {
 	inner    []layoutField
 	known    map[uint64][]layoutField // layouts of the known tags, for a tagsItem
 	cost     int                      // decoded size in memory; for an array, that of one element
+	named    bool                     // an array's elements begin with a name or a topic id
+	detail   bool                     // an array of plain numbers, such as replicas, in an element without a name
 }
 
 const noVersion = math.MaxInt16
@@ -91,7 +103,10 @@ func (p *layoutParser) item() layoutField {
 		p.nullable(&it)
 		it.inner = p.items("]")
 		p.must("]")
-		it.cost = elementCost(it.inner)
+		it.cost, it.named = elementCost(it.inner), beginsWithName(it.inner)
+		for i := range it.inner {
+			it.inner[i].detail = !it.named && isPlainNumber(it.inner[i].inner)
+		}
 	case p.skip("t"):
 		it.kind = tagsItem
 		if p.skip("{") {
@@ -154,10 +169,18 @@ func (p *layoutParser) number() int {
 	return n
 }
 
+// beginsWithName reports whether an element's first field, apart from a one-byte type, is a string or an id.
+func beginsWithName(inner []layoutField) bool {
+	first := slices.IndexFunc(inner, func(f layoutField) bool { return f.size != 1 })
+	return first >= 0 && (inner[first].kind == stringItem || inner[first].size == 16)
+}
+
+func isPlainNumber(inner []layoutField) bool { return len(inner) == 1 && inner[0].kind == fixedItem }
+
 // elementCost is an upper bound of what one element of an array takes in memory, not counting what
 // it points to. An array of plain numbers is packed; in a struct every field is aligned.
 func elementCost(inner []layoutField) int {
-	if len(inner) == 1 && inner[0].kind == fixedItem {
+	if isPlainNumber(inner) {
 		return inner[0].size
 	}
 	cost := 0
@@ -193,14 +216,16 @@ type bodyInspector struct {
 	src      []byte
 	cost     int  // estimated bytes that decoding will allocate
 	tagged   bool // there is a tagged field that kmsg does not know
+
+	named, others int // counts of entries; see maxNamedEntries
 }
 
-// inspect checks that body begins with a request of this layout, and that decoding it takes a
+// inspect checks that body begins with a request of this API, and that decoding it takes a
 // bounded amount of memory. It returns the request without trailing bytes. That is a copy if it has
 // unknown tagged fields, which would alias body and which any handler may read after body is reused.
-func inspect(layout []layoutField, version int16, flexible bool, body []byte) (request []byte, err error) {
+func inspect(key, version int16, flexible bool, body []byte) (request []byte, err error) {
 	in := bodyInspector{version: version, flexible: flexible, src: body}
-	if err := in.checkItems(layout); err != nil {
+	if err := in.checkItems(parsedLayouts[key]); err != nil {
 		return nil, err
 	}
 	if request = body[:len(body)-len(in.src)]; in.tagged {
@@ -208,6 +233,13 @@ func inspect(layout []layoutField, version int16, flexible bool, body []byte) (r
 	}
 	if in.cost > maxAmplification*len(body)+baseAllocationLimit {
 		return nil, fmt.Errorf("%d bytes would become %d", len(body), in.cost)
+	}
+	switch {
+	case apis.CarriesClusterState(key):
+	case in.named > maxNamedEntries:
+		return nil, fmt.Errorf("it names %d topics, groups or other items, and the limit is %d", in.named, maxNamedEntries)
+	case in.others > maxOtherEntries:
+		return nil, fmt.Errorf("it has %d partitions or other entries, and the limit is %d", in.others, maxOtherEntries)
 	}
 	if in.tagged {
 		return bytes.Clone(request), nil
@@ -281,7 +313,12 @@ func (in *bodyInspector) checkArray(it *layoutField) error {
 		return fmt.Errorf("%d elements announced, %d bytes are left", n, len(in.src))
 	}
 	in.cost += n * it.cost
-	if len(it.inner) == 1 && it.inner[0].kind == fixedItem {
+	if it.named {
+		in.named += n
+	} else if !it.detail {
+		in.others += n
+	}
+	if isPlainNumber(it.inner) {
 		return in.skip(n * it.inner[0].size)
 	}
 	for range n {

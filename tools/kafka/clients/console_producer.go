@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -326,7 +327,12 @@ func (r *lineReader) record(line string, number int) (*kgo.Record, error) {
 			if headers == r.nullMarker && r.nullMarker != "" {
 				break
 			}
-			for _, pair := range r.headersSeparator.split(headers) {
+			pairs, fit := r.headersSeparator.split(headers)
+			if !fit {
+				return nil, fmt.Errorf("Line number %d has more than %d headers, which is the limit for one record", number, textfile.MaxHeaders)
+			}
+			rec.Headers = slices.Grow(rec.Headers, len(pairs))
+			for _, pair := range pairs {
 				key, value, ok := strings.Cut(pair, r.headersKeyValue)
 				if !ok && !r.ignoreError {
 					return nil, fmt.Errorf("No header key separator found in pair '%s' on line number %d", textfile.Excerpt(pair), number)

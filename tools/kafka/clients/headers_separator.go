@@ -3,6 +3,8 @@ package clients
 import (
 	"regexp"
 	"strings"
+
+	"barnabas/config/textfile"
 )
 
 // headersSeparator is the console producer's property headers.separator, which Kafka takes as a
@@ -22,16 +24,19 @@ func newHeadersSeparator(text, keySeparator string) headersSeparator {
 	return headersSeparator{text, pattern}
 }
 
-// split drops the empty pieces at the end of a list, as Java does.
-func (s headersSeparator) split(headers string) []string {
-	var pairs []string
+// split drops the empty pieces at the end of a list, as Java does. It returns false if there are
+// more than textfile.MaxHeaders pieces.
+func (s headersSeparator) split(headers string) (pairs []string, ok bool) {
 	if s.pattern != nil {
-		pairs = s.pattern.Split(headers, -1)
+		pairs = s.pattern.Split(headers, textfile.MaxHeaders+1)
 	} else {
-		pairs = strings.Split(headers, s.text)
+		pairs = strings.SplitN(headers, s.text, textfile.MaxHeaders+1)
+	}
+	if len(pairs) > textfile.MaxHeaders {
+		return nil, false
 	}
 	for headers != "" && len(pairs) > 0 && pairs[len(pairs)-1] == "" {
 		pairs = pairs[:len(pairs)-1]
 	}
-	return pairs
+	return pairs, true
 }

@@ -41,6 +41,9 @@ func Parse(line []byte) (*Row, error) {
 	if headers := fields["headers"]; headers != nil {
 		i := 0
 		for header := range headers.Items() {
+			if i == textfile.MaxHeaders {
+				return nil, fmt.Errorf("the row has more than %d headers, which is the limit for one record", textfile.MaxHeaders)
+			}
 			if err := checkHeader(header); err != nil {
 				return nil, fmt.Errorf("header %d: %w", i, err)
 			}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"barnabas/config/textfile"
 )
 
 func TestNothingOfARowIsDroppedOrReplaced(t *testing.T) {
@@ -26,4 +28,10 @@ func TestNothingOfARowIsDroppedOrReplaced(t *testing.T) {
 	parsed, err := Parse([]byte(` {"Key":"\\ud83d","value":"\ud83d\ude00\ufffd"} `))
 	require.NoError(t, err)
 	assert.Equal(t, []string{`\ud83d`, "\U0001f600\ufffd"}, []string{*parsed.Key, *parsed.Value})
+}
+
+func TestTheHeadersOfARowAreLimitedByTheirCount(t *testing.T) {
+	const header = `{"key":""}`
+	_, err := Parse([]byte(`{"value":null,"headers":[` + strings.Repeat(header+",", textfile.MaxHeaders) + header + `]}`))
+	assert.EqualError(t, err, "the row has more than 1000000 headers, which is the limit for one record")
 }
