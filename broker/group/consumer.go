@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/refusal"
 )
 
@@ -325,8 +326,9 @@ func (c *Core) describeAsClassic(g *group) Description {
 	}
 	for _, m := range from.Members {
 		subscription := kmsg.ConsumerMemberMetadata{Topics: slices.Clip(m.Topics)}
+		named := lists.Set(m.Topics)
 		for id := range consumergroup.ByTopic(m.Assigned) {
-			if name := md.Name(id); name != "" && !slices.Contains(m.Topics, name) {
+			if name := md.Name(id); name != "" && !named[name] {
 				// the member subscribes to this topic by its regular expression
 				subscription.Topics = append(subscription.Topics, name)
 			}

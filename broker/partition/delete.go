@@ -37,7 +37,8 @@ func (m *Manager) DeleteRecords(
 			lists = append(lists, &p.deletes)
 		}
 	}
-	if len(w.pending) == 0 {
+	w.left = len(w.pending)
+	if w.left == 0 {
 		done(w.results)
 		return
 	}
@@ -82,7 +83,8 @@ func (m *Manager) deleteOne(tp topicref.TopicPartition, offset int64) (p *Partit
 type deleteWait struct {
 	purgatory.Wait
 	results map[topicref.TopicPartition]DeleteRecordsResult
-	pending []pendingDelete
+	pending []pendingDelete // in the order of the lists given to Park
+	left    int             // how many of pending are not completed
 	done    func(map[topicref.TopicPartition]DeleteRecordsResult)
 }
 
@@ -93,18 +95,27 @@ type pendingDelete struct {
 }
 
 // TryComplete implements purgatory.Operation.
-func (w *deleteWait) TryComplete(int) bool {
-	all := true
-	for i := range w.pending {
-		d := &w.pending[i]
-		if !d.completed {
-			low, err := d.p.lowWatermark()
-			d.completed = err != nil || low >= d.wanted
-			w.results[d.p.tp] = DeleteRecordsResult{LowWatermark: low, Err: err}
-		}
-		all = all && d.completed
+func (w *deleteWait) TryComplete(place int) bool {
+	if place != purgatory.Everywhere {
+		w.checkLowWatermark(&w.pending[place])
+		return w.left == 0
 	}
-	return all
+	for i := range w.pending {
+		w.checkLowWatermark(&w.pending[i])
+	}
+	return w.left == 0
+}
+
+func (w *deleteWait) checkLowWatermark(d *pendingDelete) {
+	if d.completed {
+		return
+	}
+	low, err := d.p.lowWatermark()
+	w.results[d.p.tp] = DeleteRecordsResult{LowWatermark: low, Err: err}
+	if err != nil || low >= d.wanted {
+		d.completed = true
+		w.left--
+	}
 }
 
 // Complete implements purgatory.Operation.

@@ -22,6 +22,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -214,9 +215,16 @@ func (m *Manager) releaseIfUncleanAllowed() {
 // releaseIfReplacedOrDeleted lets replicas that may lack committed records come back online if
 // their partition has another leader or is being deleted.
 func (m *Manager) releaseIfReplacedOrDeleted(assignments []Assigned) {
+	index := sync.OnceValue(func() map[topicref.TopicPartition]int { // most brokers have no such replica
+		at := make(map[topicref.TopicPartition]int, len(assignments))
+		for i, a := range assignments {
+			at[a.TP] = i
+		}
+		return at
+	})
 	m.releaseIncomplete(func(tp topicref.TopicPartition, o offlineReplica) string {
-		i := slices.IndexFunc(assignments, func(a Assigned) bool { return a.TP == tp })
-		if i < 0 {
+		i, assigned := index()[tp]
+		if !assigned {
 			return ""
 		}
 		switch a := assignments[i]; {

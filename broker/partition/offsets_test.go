@@ -153,6 +153,18 @@ func TestDeleteRecordsWaitsForFollowers(t *testing.T) {
 	require.EqualValues(t, 10, w.m.Partition("a", 0).Log().StartOffset())
 }
 
+func TestAWakeUpOfDeleteRecordsChecksOnlyItsPartition(t *testing.T) {
+	w := newWorld(t)
+	w.lead([]int32{1}, []int32{1})
+	p := w.m.Partition("a", 0)
+	wait := &deleteWait{results: map[topicref.TopicPartition]DeleteRecordsResult{}, pending: []pendingDelete{{p: p}, {p: p}, {p: p}}, left: 3}
+	require.False(t, wait.TryComplete(1))
+	require.False(t, wait.TryComplete(1))
+	require.Equal(t, 2, wait.left, "all three are ready")
+	require.False(t, wait.TryComplete(2))
+	require.True(t, wait.TryComplete(0))
+}
+
 func TestDeleteRecordsErrors(t *testing.T) {
 	w := newWorld(t)
 	require.ErrorIs(t, (<-w.deleteRecords(time.Minute, 1)).Err, kerr.UnknownTopicOrPartition)

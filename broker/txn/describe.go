@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 )
 
@@ -35,15 +36,16 @@ func (c *Core) List(nowMs int64, req *ListRequest) []Listed {
 		return nil
 	}
 	var list []Listed
-	for _, t := range c.filterTransactions(func(t *transaction) bool { return req.matches(nowMs, &t.current) }) {
+	producers := lists.Set(req.ProducerIDs)
+	for _, t := range c.filterTransactions(func(t *transaction) bool { return req.matches(nowMs, producers, &t.current) }) {
 		list = append(list, Listed{ID: t.id, ProducerID: t.current.producer.ID, State: t.current.state})
 	}
 	return list
 }
 
-func (req *ListRequest) matches(nowMs int64, s *status) bool {
+func (req *ListRequest) matches(nowMs int64, producers map[int64]bool, s *status) bool {
 	switch {
-	case len(req.ProducerIDs) > 0 && !slices.Contains(req.ProducerIDs, s.producer.ID):
+	case len(producers) > 0 && !producers[s.producer.ID]:
 		return false
 	case len(req.States) > 0 && !slices.Contains(req.States, s.state):
 		return false

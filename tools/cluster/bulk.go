@@ -149,17 +149,24 @@ func (c *Cluster) fetchAtCoordinators(ctx context.Context, groups []ListedGroup)
 			names = append(names, g.Name)
 		}
 	}
-	byCoordinator := map[int32][]string{}
-	for name, found := range c.admin.FindGroupCoordinators(ctx, names...) {
-		if found.Err == nil {
-			byCoordinator[found.NodeID] = append(byCoordinator[found.NodeID], name)
-		}
-	}
 	committed := map[string]map[plan.Partition]int64{}
-	for id, some := range byCoordinator {
+	for id, some := range c.groupsByCoordinator(ctx, names) {
 		fetchCommitted(ctx, c.client.Broker(int(id)), some, committed)
 	}
 	return committed
+}
+
+// groupsByCoordinator leaves out the groups whose coordinator is not found.
+func (c *Cluster) groupsByCoordinator(ctx context.Context, names []string) map[int32][]string {
+	byCoordinator := map[int32][]string{}
+	for some := range slices.Chunk(names, groupsPerDescribe) {
+		for name, found := range c.admin.FindGroupCoordinators(ctx, some...) {
+			if found.Err == nil {
+				byCoordinator[found.NodeID] = append(byCoordinator[found.NodeID], name)
+			}
+		}
+	}
+	return byCoordinator
 }
 
 // addReader lists a group, which must be new, under each topic that it has offsets for.

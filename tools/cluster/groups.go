@@ -353,26 +353,7 @@ func (g GroupPartition) LacksLeader() bool {
 	return errors.Is(g.Fault, kerr.LeaderNotAvailable) || IsUnreachable(g.Fault)
 }
 
-// GroupPartitions returns the partitions of a described group, in order.
-func (c *Cluster) GroupPartitions(ctx context.Context, name string, d kadm.DescribedGroup) ([]GroupPartition, error) {
-	return c.PartitionsOfGroup(ctx, name, Descriptions{Groups: kadm.DescribedGroups{name: d}})
-}
-
-// PartitionsOfGroup is like GroupPartitions, but supports both classic and KIP-848 groups.
-func (c *Cluster) PartitionsOfGroup(ctx context.Context, name string, all Descriptions) ([]GroupPartition, error) {
-	committed, err := c.Committed(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	of := all.mergeOffsetsAndAssignments(name, committed)
-	ends, failed, err := c.Offsets(ctx, partitionsIn(of), Latest)
-	if err != nil {
-		return nil, err
-	}
-	return withEndOffsets(of, ends, failed), nil
-}
-
-// GroupsPartitions is like GroupPartitions, but for many groups. It lists all log end offsets at
+// GroupsPartitions returns the partitions of described groups, in order. It lists all log end offsets at
 // once, after reading all committed offsets. Groups that cannot be read are in the error map.
 func (c *Cluster) GroupsPartitions(ctx context.Context, described kadm.DescribedGroups) (map[string][]GroupPartition, map[string]error, error) {
 	return c.PartitionsOfGroups(ctx, Descriptions{Groups: described})

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/tools/cluster/coordinatorretry"
 	"barnabas/tools/plan"
@@ -212,10 +213,9 @@ func (c *Cluster) filterHangingTransactions(ctx context.Context, open []OpenTran
 	}
 	var producers []int64
 	for _, o := range open {
-		if !slices.Contains(producers, o.ProducerID) {
-			producers = append(producers, o.ProducerID)
-		}
+		producers = append(producers, o.ProducerID)
 	}
+	producers = lists.Distinct(producers)
 	listed, err := c.Transactions(ctx, producers, -1)
 	if err != nil {
 		return nil, &StepError{fmt.Sprintf("Failed to list transactions for %d producers", len(producers)), err}

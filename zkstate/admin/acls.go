@@ -218,14 +218,23 @@ func (a *ACLs) Delete(ctx context.Context, filters []acl.Filter) [][]DeletedACL 
 	for _, p := range a.table.Load().Patterns(filters...) {
 		patterns[p] = true
 	}
-	for _, f := range filters {
-		for _, p := range f.Patterns() {
-			patterns[p] = true
+	// A request may have a filter for each of many resources, so a resource is not compared with all.
+	exact := map[acl.Pattern][]int{}
+	var general []int
+	for i, f := range filters {
+		named := f.Patterns()
+		if len(named) == 0 {
+			general = append(general, i)
+		}
+		for _, p := range named {
+			patterns[p], exact[p] = true, append(exact[p], i)
 		}
 	}
 	results := make([][]DeletedACL, len(filters))
 	for _, p := range slices.SortedFunc(maps.Keys(patterns), acl.Pattern.Compare) {
-		chosen, err := a.deleteLocked(ctx, p, filters)
+		candidates := slices.Concat(exact[p], general)
+		slices.Sort(candidates)
+		chosen, err := a.deleteLocked(ctx, p, filters, candidates)
 		for i, entries := range chosen {
 			for _, e := range entries {
 				results[i] = append(results[i], DeletedACL{Binding: acl.Binding{Pattern: p, Entry: e}, Err: err})
@@ -235,20 +244,20 @@ func (a *ACLs) Delete(ctx context.Context, filters []acl.Filter) [][]DeletedACL 
 	return results
 }
 
-// deleteLocked removes the entries of resource pattern p that match a filter. It returns the
-// removed entries, grouped by the first filter that they match.
-func (a *ACLs) deleteLocked(ctx context.Context, p acl.Pattern, filters []acl.Filter) ([][]acl.Entry, error) {
-	chosen := make([][]acl.Entry, len(filters))
+// deleteLocked removes the entries of resource pattern p that match one of the filters whose indexes are
+// in candidates. It returns the removed entries by the index of the first filter that they match.
+func (a *ACLs) deleteLocked(ctx context.Context, p acl.Pattern, filters []acl.Filter, candidates []int) (map[int][]acl.Entry, error) {
+	chosen := map[int][]acl.Entry{}
 	seen := map[acl.Entry]bool{}
 	err := a.updateLocked(ctx, p, func(entries []acl.Entry) ([]acl.Entry, error) {
 		return slices.DeleteFunc(entries, func(e acl.Entry) bool {
-			i := slices.IndexFunc(filters, func(f acl.Filter) bool { return f.MatchesPattern(p) && f.MatchesEntry(e) })
+			at := slices.IndexFunc(candidates, func(i int) bool { return filters[i].MatchesPattern(p) && filters[i].MatchesEntry(e) })
 			// updateLocked calls this function again when it retries, so list each entry only once.
-			if i >= 0 && !seen[e] {
+			if at >= 0 && !seen[e] {
 				seen[e] = true
-				chosen[i] = append(chosen[i], e)
+				chosen[candidates[at]] = append(chosen[candidates[at]], e)
 			}
-			return i >= 0
+			return at >= 0
 		}), nil
 	})
 	return chosen, err

@@ -193,6 +193,27 @@ func TestCreatingManyACLsDoesNotCopyTheTableForEach(t *testing.T) {
 	assert.Less(t, allocated("second"), alone+8<<20, "a copy for each would be 20 MB")
 }
 
+func TestDeletingManyACLsListsEachUnderItsFirstFilter(t *testing.T) {
+	_, zk := newAdmin(t, zktest.Embedded(t).Addr(), nil)
+	lists := loadedACLs(t, zk)
+	const many, general = 100, 50
+	var bindings []acl.Binding
+	var filters []acl.Filter
+	for i := range many {
+		b := readACL("alice", kmsg.ACLResourcePatternTypeLiteral, fmt.Sprint("t", i))
+		exact := everyACL
+		exact.Resource, exact.Name, exact.Type = b.Resource, &b.Name, b.Type
+		bindings, filters = append(bindings, b), append(filters, exact)
+	}
+	require.Equal(t, make([]error, many), lists.Create(timeoutContext(t), bindings))
+	deleted := lists.Delete(timeoutContext(t), slices.Insert(filters, general, everyACL))
+	for i, b := range bindings[:general] {
+		require.Equal(t, []DeletedACL{{Binding: b}}, deleted[i])
+	}
+	assert.Len(t, deleted[general], many-general)
+	assert.Empty(t, slices.Concat(deleted[general+1:]...))
+}
+
 func rangesAreRefusedWhileABrokerWouldIgnoreThem(t *testing.T, _ *Admin, zk *zkstate.Client) {
 	ctx, lists := timeoutContext(t), loadedACLs(t, zk)
 	do := func(op zkstate.Op) zkstate.Result {

@@ -17,6 +17,7 @@ import (
 	"barnabas/broker/tiering"
 	"barnabas/broker/tiering/tier"
 	"barnabas/internal/base/clusterclock"
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/host/vfs"
@@ -110,8 +111,9 @@ func (d *deletions) forward(record func(deletion) error) {
 	done := slices.Clone(d.pending)
 	d.mu.Unlock()
 	if done = slices.DeleteFunc(done, func(one deletion) bool { return record(one) != nil }); len(done) > 0 {
+		isDone := lists.Set(done)
 		d.update(func() {
-			d.pending = slices.DeleteFunc(d.pending, func(one deletion) bool { return slices.Contains(done, one) })
+			d.pending = slices.DeleteFunc(d.pending, func(one deletion) bool { return isDone[one] })
 		})
 	}
 }

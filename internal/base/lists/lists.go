@@ -1,4 +1,4 @@
-// Package lists has the operations on lists of broker ids and names that the controller's packages share.
+// Package lists has the operations on lists of broker ids and names that several packages share.
 package lists
 
 import (
@@ -36,16 +36,25 @@ func Subset(small, big []int32) bool {
 	return true
 }
 
-// Distinct removes duplicate ids, keeping the first. Kafka tolerates a broker that is listed twice
-// in a topic's znode, and copies the duplicate into the ISR.
-func Distinct(ids []int32) []int32 {
-	seen, kept := map[int32]bool{}, make([]int32, 0, len(ids))
-	for _, id := range ids {
-		if !seen[id] {
-			seen[id], kept = true, append(kept, id)
+// Distinct returns a new slice without duplicates, keeping the first. Lists of broker ids need it too:
+// Kafka tolerates a broker that is listed twice in a topic's znode, and copies the duplicate into the ISR.
+func Distinct[T comparable](items []T) []T {
+	seen, kept := map[T]bool{}, make([]T, 0, len(items))
+	for _, item := range items {
+		if !seen[item] {
+			seen[item], kept = true, append(kept, item)
 		}
 	}
 	return kept
+}
+
+// Set returns the items as a set, for a loop that would otherwise search the list in each iteration.
+func Set[T comparable](items []T) map[T]bool {
+	set := make(map[T]bool, len(items))
+	for _, item := range items {
+		set[item] = true
+	}
+	return set
 }
 
 // SortedKeys must be used to iterate over any map whose order could change the core's effects.

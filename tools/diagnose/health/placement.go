@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
@@ -47,6 +48,7 @@ func (d doctor) stalledReassignments() []finding.Finding {
 		"check the logs of the target brokers, and that they can reach the leader")
 	damaged := stalled("all target replicas are damaged, so reassignments keep the old replicas",
 		"see the findings on damaged records: the reassignments finish once those are repaired or skipped")
+	isStalled := lists.Set(d.s.StalledMoves)
 	left, cancel := cluster.BytesLeft(d.s.Stored(), d.s.Moves), plan.Assignment{}
 	d.eachPartition(func(t cluster.Topic, p cluster.Partition, name plan.Partition) {
 		m, moving := d.s.Moves[name]
@@ -55,7 +57,7 @@ func (d doctor) stalledReassignments() []finding.Finding {
 		}
 		const week = 7 * 24 * time.Hour
 		rate, limited := d.throttleOf(t, m)
-		stopped := slices.Contains(d.s.StalledMoves, name)
+		stopped := isStalled[name]
 		offline := slices.DeleteFunc(m.Target(), func(id int32) bool { return d.online(p, id) })
 		switch {
 		case p.Unavailable():

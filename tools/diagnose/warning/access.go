@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/acl"
 	"barnabas/tools/cluster"
 	"barnabas/zkstate/admin"
@@ -17,16 +18,15 @@ import (
 // so a lock-out can only be described. A resource's first or last ACL matters only if
 // allow.everyone.if.no.acl.found may be true.
 func ACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool) (list List) {
+	added := map[Warning]bool{}
 	add := func(applies bool, w Warning) {
-		if applies && !slices.Contains(list, w) {
-			list = append(list, w)
+		if applies && !added[w] {
+			list, added[w] = append(list, w), true
 		}
 	}
+	staying := stayingPatterns(existing, changed)
 	for _, b := range changed {
-		alone := !policy.UnlistedKnown && !slices.ContainsFunc(existing, func(e acl.Binding) bool {
-			covers := e.Pattern == b.Pattern || e.Name == "*" || e.Type == kmsg.ACLResourcePatternTypePrefixed && strings.HasPrefix(b.Name, e.Name)
-			return e.Resource == b.Resource && covers && !slices.Contains(changed, e)
-		})
+		alone := !policy.UnlistedKnown && len(covering(staying, b.Pattern)) == 0
 		restricts := adding == (b.Permission == kmsg.ACLPermissionTypeDeny)
 		takes := func(operations ...kmsg.ACLOperation) bool {
 			return restricts && slices.Contains(append(operations, kmsg.ACLOperationAll, kmsg.ACLOperationDescribe), b.Operation)
@@ -45,16 +45,7 @@ func ACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool
 // ManyACLs is ACLs for many changes among many ACLs. It yields the warnings of each change, and also
 // warns of what could be overlooked among them: a removed DENY, and a new ACL that never applies.
 func ManyACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool) iter.Seq2[acl.Binding, List] {
-	isChanged := map[acl.Binding]bool{}
-	for _, b := range changed {
-		isChanged[b] = true
-	}
-	staying := map[acl.Pattern]acl.Binding{} // one ACL of each pattern
-	for _, b := range existing {
-		if !isChanged[b] {
-			staying[b.Pattern] = b
-		}
-	}
+	staying := stayingPatterns(existing, changed)
 	return func(yield func(acl.Binding, List) bool) {
 		for _, b := range changed {
 			list := ACLs(policy, covering(staying, b.Pattern), []acl.Binding{b}, adding)
@@ -69,6 +60,17 @@ func ManyACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding 
 			}
 		}
 	}
+}
+
+// stayingPatterns returns, for each pattern, one of the existing ACLs that are not changed.
+func stayingPatterns(existing, changed []acl.Binding) map[acl.Pattern]acl.Binding {
+	isChanged, staying := lists.Set(changed), map[acl.Pattern]acl.Binding{}
+	for _, b := range existing {
+		if !isChanged[b] {
+			staying[b.Pattern] = b
+		}
+	}
+	return staying
 }
 
 // whyWithoutEffect returns "" for an ACL that may apply to a request.

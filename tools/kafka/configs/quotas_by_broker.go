@@ -63,8 +63,8 @@ func (s *byBroker) describeQuotas(a configsArgs) error {
 		lines[i] = quotaLine(e)
 	}
 	sort.Strings(lines)
-	for _, line := range lines {
-		fmt.Fprintln(s.cmd.Stdout, line)
+	if len(lines) > 0 {
+		fmt.Fprintln(s.cmd.Stdout, strings.Join(lines, "\n"))
 	}
 	if slices.Contains(a.types, usersType) && !slices.Contains(a.types, clientsType) && !slices.Contains(a.names, "") {
 		return s.describeCredentials(a.names)
@@ -101,6 +101,8 @@ func (s *byBroker) describeCredentials(users []string) error {
 	if err != nil {
 		return err
 	}
+	cmd, flush := s.cmd.Buffered()
+	defer flush()
 	for _, u := range found {
 		if u.Err != nil {
 			continue
@@ -109,7 +111,7 @@ func (s *byBroker) describeCredentials(users []string) error {
 		for _, c := range u.Credentials {
 			infos = append(infos, fmt.Sprintf("%s=iterations=%d", c.Mechanism, c.Iterations))
 		}
-		fmt.Fprintf(s.cmd.Stdout, "SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(infos, ", "))
+		fmt.Fprintf(cmd.Stdout, "SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(infos, ", "))
 	}
 	return nil
 }

@@ -182,6 +182,8 @@ func electionRefused(cmd cli.Command, err error) error {
 type electionMessages struct{ done, noop, err, sum string }
 
 func printElection(cmd cli.Command, results map[plan.Partition]error, words electionMessages) error {
+	cmd, flush := cmd.Buffered()
+	defer flush()
 	all := plan.Assignment{}
 	for p := range results {
 		all[p] = nil

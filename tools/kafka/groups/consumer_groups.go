@@ -173,6 +173,7 @@ type groupTool struct {
 	client  *kgo.Client
 	cluster *cluster.Cluster
 	ctx     context.Context
+	timeout time.Duration // of ctx
 	json    bool
 }
 
@@ -202,7 +203,7 @@ func runGroupTool(cmd cli.Command, set *options.Set, defaultTimeoutMs int64, run
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), admin.Timeout)
 	defer cancel()
-	return connect.WithCause(client, run(groupTool{cmd, set, client, cluster.New(client), ctx, output == "json"}))
+	return connect.WithCause(client, run(groupTool{cmd, set, client, cluster.New(client), ctx, admin.Timeout, output == "json"}))
 }
 
 func (g groupTool) run() error {
@@ -219,6 +220,25 @@ func (g groupTool) run() error {
 	return g.reset()
 }
 
+// inPortions calls do for some groups at a time, until it fails. Each portion gets the whole timeout, so
+// that a tool can handle any number of groups. A timeout that has passed also ends the later portions.
+func (g groupTool) inPortions(groups []string, size int, do func(groupTool, []string) error) error {
+	timedOut := false
+	for some := range slices.Chunk(groups, size) {
+		cancel := func() {}
+		if !timedOut {
+			g.ctx, cancel = context.WithTimeout(context.Background(), g.timeout)
+		}
+		err := do(g, some)
+		timedOut = g.ctx.Err() != nil
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // groups returns the named groups, or all groups.
 func (g groupTool) groups() ([]string, error) {
 	if !g.set.Has("all-groups") {
@@ -231,7 +251,7 @@ func (g groupTool) groups() ([]string, error) {
 	for _, l := range listed {
 		names = append(names, l.Name)
 	}
-	return names, err
+	return slices.Compact(names), err // two brokers may list a group while its coordinator changes
 }
 
 // groupStates are the states that a group can be in, in Kafka's order.
@@ -277,6 +297,9 @@ func (g groupTool) list() error {
 		g.printJSON(listedGroupsJSON(listed))
 		return nil
 	}
+	buffered, flush := g.cmd.Buffered()
+	defer flush()
+	g.cmd = buffered
 	rows := [][]string{{"GROUP"}}
 	if g.set.Has("type") {
 		rows[0] = append(rows[0], "TYPE")
@@ -324,8 +347,9 @@ func (g groupTool) deleteGroups() error {
 	}
 	var done, failed []string
 	var results []error
+	deleted := g.cluster.DeleteGroups(g.ctx, groups)
 	for _, group := range groups {
-		err := g.cluster.DeleteGroup(g.ctx, group)
+		err := deleted[group]
 		results = append(results, err)
 		if err == nil {
 			done = append(done, "'"+group+"'")
@@ -387,6 +411,9 @@ func (g groupTool) deleteOffsets() error {
 	default:
 		groupError(g.cmd, fmt.Sprintf("Encounter some unknown error: %s", err))
 	}
+	buffered, flush := g.cmd.Buffered()
+	defer flush()
+	g.cmd = buffered
 	const row = "%-30s %-15s %-15s\n"
 	fmt.Fprintf(g.cmd.Stdout, "\n"+row, "TOPIC", "PARTITION", "STATUS")
 	for _, topic := range slices.Sorted(maps.Keys(unknown)) {

@@ -26,23 +26,47 @@ func (g groupTool) describe() error {
 	if g.json {
 		return g.describeJSON(groups, described)
 	}
-	missing := false
+	err = g.inPortions(groups, describedAtOnce, func(g groupTool, some []string) error { return g.printGroups(some, described) })
+	if err == nil && slices.ContainsFunc(groups, func(name string) bool { return cluster.Gone(described.Groups[name]) }) {
+		return cli.ErrIncomplete
+	}
+	return err
+}
+
+// describedAtOnce is how many groups have their offsets read together.
+const describedAtOnce = 1000
+
+// offsetsOf reads the offsets of those groups that exist and could be described.
+func (g groupTool) offsetsOf(groups []string, described cluster.Descriptions) (map[string][]cluster.GroupPartition, map[string]error) {
+	existing := slices.DeleteFunc(slices.Clone(groups), func(name string) bool {
+		return described.Groups[name].Err != nil || cluster.Gone(described.Groups[name])
+	})
+	return g.cluster.OffsetsOfGroups(g.ctx, existing, described)
+}
+
+func (g groupTool) printGroups(groups []string, described cluster.Descriptions) error {
+	var offsets map[string][]cluster.GroupPartition
+	var failed map[string]error
+	if cli.Given(g.set, "members", "state") == 0 {
+		offsets, failed = g.offsetsOf(groups, described)
+	}
+	buffered, flush := g.cmd.Buffered()
+	defer flush()
+	g.cmd = buffered
 	for _, name := range groups {
-		d := described.Groups[name]
-		switch {
+		switch d := described.Groups[name]; {
 		case cluster.Gone(d):
-			missing = true
 			groupError(g.cmd, fmt.Sprintf("Consumer group '%s' does not exist.", name))
+			flush() // before the next request
 			if _, err := (shareTool{g}).description(name); err == nil {
 				fmt.Fprintf(g.cmd.Stderr, "'%s' is a share group. Use kafka-share-groups.\n", name)
 			}
-			continue
 		case d.Err != nil:
 			return d.Err
-		}
-		switch {
+		case failed[name] != nil:
+			return failed[name]
 		case described.Consumer[name] != nil:
-			if err := g.describeConsumerGroup(name, described); err != nil {
+			if err := g.describeConsumerGroup(name, described, offsets[name]); err != nil {
 				return err
 			}
 		case g.set.Has("members"):
@@ -50,13 +74,8 @@ func (g groupTool) describe() error {
 		case g.set.Has("state"):
 			g.describeState(name, d)
 		default:
-			if err := g.describeOffsets(name, d); err != nil {
-				return err
-			}
+			g.describeOffsets(name, d, offsets[name])
 		}
-	}
-	if missing {
-		return cli.ErrIncomplete
 	}
 	return nil
 }
@@ -163,11 +182,7 @@ func offsetCells(group string, p cluster.GroupPartition) []string {
 		number(p.Current, p.Current >= 0), number(p.End, p.End >= 0), number(p.Lag()), consumer, host, client}
 }
 
-func (g groupTool) describeOffsets(name string, d kadm.DescribedGroup) error {
-	described, err := g.cluster.GroupPartitions(g.ctx, name, d)
-	if err != nil {
-		return err
-	}
+func (g groupTool) describeOffsets(name string, d kadm.DescribedGroup, described []cluster.GroupPartition) {
 	rows := [][]string{{"GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
 	widths := []int{15, 15, 10, 15, 15, 15, 15, 15, 0}
 	for _, row := range described {
@@ -175,7 +190,7 @@ func (g groupTool) describeOffsets(name string, d kadm.DescribedGroup) error {
 	}
 	g.printState(name, d.State)
 	if len(rows) == 1 {
-		return nil
+		return
 	}
 	for _, row := range rows {
 		for _, i := range []int{0, 1, 6, 7} {
@@ -189,5 +204,4 @@ func (g groupTool) describeOffsets(name string, d kadm.DescribedGroup) error {
 		}
 		fmt.Fprintln(g.cmd.Stdout, row[len(row)-1])
 	}
-	return nil
 }

@@ -25,6 +25,9 @@ type column struct {
 
 // printTable prints an empty line and a table. end follows the last cell of each line.
 func (g groupTool) printTable(columns []column, rows [][]string, end string) {
+	buffered, flush := g.cmd.Buffered()
+	defer flush()
+	g.cmd = buffered
 	fmt.Fprintln(g.cmd.Stdout)
 	g.printRows(columns, rows, end)
 }
@@ -52,7 +55,7 @@ func (g groupTool) printRows(columns []column, rows [][]string, end string) {
 
 func epochText(epoch int32) string { return strconv.Itoa(int(epoch)) }
 
-func (g groupTool) describeConsumerGroup(name string, all cluster.Descriptions) error {
+func (g groupTool) describeConsumerGroup(name string, all cluster.Descriptions, partitions []cluster.GroupPartition) error {
 	d, details := all.Groups[name], all.Consumer[name]
 	g.printState(name, d.State)
 	switch {
@@ -61,7 +64,7 @@ func (g groupTool) describeConsumerGroup(name string, all cluster.Descriptions) 
 	case g.set.Has("state"):
 		g.describeConsumerState(d, details)
 	default:
-		return g.describeConsumerOffsets(name, all)
+		return g.describeConsumerOffsets(name, all, partitions)
 	}
 	return nil
 }
@@ -104,10 +107,9 @@ func (g groupTool) describeConsumerMembers(d kadm.DescribedGroup, details *clust
 	}, rows, end)
 }
 
-func (g groupTool) describeConsumerOffsets(name string, all cluster.Descriptions) error {
-	partitions, err := g.cluster.PartitionsOfGroup(g.ctx, name, all)
-	if err != nil || len(partitions) == 0 {
-		return err
+func (g groupTool) describeConsumerOffsets(name string, all cluster.Descriptions, partitions []cluster.GroupPartition) (err error) {
+	if len(partitions) == 0 {
+		return nil
 	}
 	verbose := g.set.Has("verbose")
 	var committed kadm.OffsetResponses

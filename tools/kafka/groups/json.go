@@ -1,7 +1,9 @@
 package groups
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -80,30 +82,37 @@ func listedGroupsJSON(listed []cluster.ListedGroup) []groupJSON {
 
 // describeJSON describes groups, each with its own error if it has one.
 func (g groupTool) describeJSON(groups []string, described cluster.Descriptions) error {
-	var failed error
 	list := make([]groupJSON, 0, len(groups))
+	_ = g.inPortions(groups, describedAtOnce, func(g groupTool, some []string) error { // the list has the errors
+		list = append(list, g.describedGroupsJSON(some, described)...)
+		return nil
+	})
+	g.printJSON(list)
+	if slices.ContainsFunc(list, func(j groupJSON) bool { return j.Error != "" }) {
+		return cli.ErrFailed
+	}
+	return nil
+}
+
+func (g groupTool) describedGroupsJSON(groups []string, described cluster.Descriptions) (list []groupJSON) {
+	offsets, failed := g.offsetsOf(groups, described)
 	for _, name := range groups {
 		d := described.Groups[name]
-		var rows []cluster.GroupPartition
-		err := d.Err
-		switch {
-		case cluster.Gone(d):
+		err := cmp.Or(d.Err, failed[name])
+		if cluster.Gone(d) {
 			err = fmt.Errorf("Consumer group '%s' does not exist.", name)
-		case err == nil:
-			rows, err = g.cluster.PartitionsOfGroup(g.ctx, name, described)
 		}
 		if err != nil {
-			list, failed = append(list, groupJSON{Group: name, Error: err.Error()}), cli.ErrFailed
+			list = append(list, groupJSON{Group: name, Error: err.Error()})
 			continue
 		}
-		j := describedGroupJSON(name, d, rows)
+		j := describedGroupJSON(name, d, offsets[name])
 		if details := described.Consumer[name]; details != nil {
 			j.addConsumerGroup(details)
 		}
 		list = append(list, j)
 	}
-	g.printJSON(list)
-	return failed
+	return list
 }
 
 func describedGroupJSON(name string, d kadm.DescribedGroup, rows []cluster.GroupPartition) groupJSON {

@@ -21,6 +21,9 @@ import (
 // resetModes are the reset scenarios. One is required.
 var resetModes = []string{"to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "to-current", "shift-by", "from-file"}
 
+// resetAtOnce is how many groups have their new offsets computed within one timeout.
+const resetAtOnce = 100
+
 func (g groupTool) reset() error {
 	groups, err := g.groups()
 	if err != nil || len(groups) == 0 {
@@ -36,27 +39,33 @@ func (g groupTool) reset() error {
 	}
 	resets := map[string]map[plan.Partition]int64{}
 	refused := false
-	for _, group := range groups {
-		d := described[group]
-		if d.Err != nil && !errors.Is(d.Err, kerr.GroupIDNotFound) {
-			return d.Err
-		}
-		if !cluster.Inactive(d) {
-			groupError(g.cmd, fmt.Sprintf("Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", group, d.State))
-			resets[group], refused = nil, true
-			continue
-		}
-		if resets[group], err = g.newOffsets(group, file[group]); err != nil {
-			return err
-		}
-		refused = refused || g.lacksPlan(resets[group])
-	}
-	for _, group := range groups { // only when the offsets of all groups have been computed
-		if g.set.Has("execute") && len(resets[group]) > 0 {
-			if err := g.cluster.Commit(g.ctx, group, resets[group]); err != nil {
-				return err
+	err = g.inPortions(groups, resetAtOnce, func(g groupTool, some []string) error {
+		inactive := slices.DeleteFunc(slices.Clone(some), func(group string) bool { return !cluster.Inactive(described[group]) })
+		committed, failed := g.cluster.CommittedOfEach(g.ctx, inactive)
+		for _, group := range some {
+			switch d := described[group]; {
+			case d.Err != nil && !errors.Is(d.Err, kerr.GroupIDNotFound):
+				return d.Err
+			case failed[group] != nil:
+				return failed[group]
+			case !cluster.Inactive(d):
+				groupError(g.cmd, fmt.Sprintf("Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", group, d.State))
+				resets[group], refused = nil, true
+			default:
+				to, err := g.offsetsAfterReset(group, committed[group], file[group])
+				if err != nil {
+					return err
+				}
+				resets[group], refused = to, refused || g.lacksPlan(to)
 			}
 		}
+		return nil
+	})
+	if err == nil && g.set.Has("execute") { // only when the offsets of all groups have been computed
+		err = g.commit(groups, resets)
+	}
+	if err != nil {
+		return err
 	}
 	if g.set.Has("export") {
 		fmt.Fprintln(g.cmd.Stdout, exportedOffsets(resets, g.onlyGroup() != ""))
@@ -67,6 +76,12 @@ func (g groupTool) reset() error {
 		return cli.ErrIncomplete
 	}
 	return nil
+}
+
+// commit commits the new offsets. An OffsetCommit request has only one group.
+func (g groupTool) commit(groups []string, resets map[string]map[plan.Partition]int64) error {
+	changed := slices.DeleteFunc(slices.Clone(groups), func(group string) bool { return len(resets[group]) == 0 })
+	return g.inPortions(changed, 1, func(g groupTool, one []string) error { return g.cluster.Commit(g.ctx, one[0], resets[one[0]]) })
 }
 
 // lacksPlan reports whether a group that was named for a reset has no line in --from-file.
@@ -83,6 +98,9 @@ func (g groupTool) onlyGroup() string {
 }
 
 func (g groupTool) printReset(resets map[string]map[plan.Partition]int64) {
+	buffered, flush := g.cmd.Buffered()
+	defer flush()
+	g.cmd = buffered
 	fmt.Fprintf(g.cmd.Stdout, "\n%-30s %-30s %-10s %-15s\n", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
 	for _, group := range slices.Sorted(maps.Keys(resets)) {
 		for _, p := range cluster.PartitionsOf(resets[group]) {
@@ -104,15 +122,6 @@ func exportedOffsets(resets map[string]map[plan.Partition]int64, one bool) strin
 		}
 	}
 	return out.String()
-}
-
-// newOffsets computes a group's new offsets.
-func (g groupTool) newOffsets(group string, fromFile cluster.GivenOffsets) (map[plan.Partition]int64, error) {
-	committed, err := g.cluster.Committed(g.ctx, group)
-	if err != nil {
-		return nil, err
-	}
-	return g.offsetsAfterReset(group, committed, fromFile)
 }
 
 func (g groupTool) offsetsAfterReset(

@@ -145,6 +145,9 @@ func (s shareTool) list() error {
 	if err != nil {
 		return err
 	}
+	buffered, flush := s.cmd.Buffered()
+	defer flush()
+	s.cmd = buffered
 	var rows [][]string
 	for _, group := range slices.Sorted(maps.Keys(states)) {
 		if !s.set.Has("state") {
@@ -168,6 +171,8 @@ func (s shareTool) deleteGroups() error {
 	if err != nil {
 		return err
 	}
+	empty := slices.DeleteFunc(slices.Clone(groups), func(group string) bool { return states[group] != "Empty" })
+	deleted := s.cluster.DeleteGroups(s.ctx, empty)
 	var done, failed []string
 	var results []error
 	for _, group := range groups {
@@ -175,7 +180,7 @@ func (s shareTool) deleteGroups() error {
 		case "": // DeleteGroups would delete a consumer group too
 			err = &cli.ResponseError{Code: kerr.GroupIDNotFound, Message: "Group '" + group + "' is not a share group."}
 		case "Empty":
-			err = s.cluster.DeleteGroup(s.ctx, group)
+			err = deleted[group]
 		default:
 			err = &cli.ResponseError{Code: kerr.NonEmptyGroup, Message: "Share group '" + group + "' is not EMPTY."}
 		}

@@ -63,6 +63,8 @@ func deleteRecords(cmd cli.Command, set *options.Set) (failures int, err error) 
 	if err != nil {
 		return 0, connect.WithCause(client, err)
 	}
+	cmd, flush := cmd.Buffered()
+	defer flush()
 	fmt.Fprintln(cmd.Stdout, "Records delete operation completed:")
 	for _, p := range partitions {
 		if err := failed[p]; err != nil {

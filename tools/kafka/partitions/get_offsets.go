@@ -297,6 +297,8 @@ func printOffsets(cmd cli.Command, client *kgo.Client, requested map[string][]in
 		}
 		return lines[i].partition < lines[j].partition
 	})
+	cmd, flush := cmd.Buffered()
+	defer flush()
 	for _, l := range lines {
 		fmt.Fprintf(cmd.Stdout, "%s:%d:%d\n", l.topic, l.partition, l.offset)
 	}

@@ -1,6 +1,7 @@
 package partitions
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -127,12 +128,14 @@ func (t transactionTool) table(rows [][]string) {
 			widths[i] = max(widths[i], len(cell))
 		}
 	}
+	out := bufio.NewWriter(t.out)
 	for _, row := range rows {
 		for i, cell := range row {
-			fmt.Fprintf(t.out, "%-*s\t", widths[i], cell)
+			fmt.Fprintf(out, "%-*s\t", widths[i], cell)
 		}
-		fmt.Fprintln(t.out)
+		fmt.Fprintln(out)
 	}
+	_ = out.Flush() // like the tool's other writes
 }
 
 func (t transactionTool) partition() plan.Partition {

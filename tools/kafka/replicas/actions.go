@@ -306,6 +306,9 @@ func (r reassigner) printMoved(taken []cluster.Replica, dirs map[cluster.Replica
 		r.printLine("Successfully started log directory move%s for: %s", phrase.Plural(len(taken)), joinReplicas(taken))
 		return
 	}
+	buffered, flush := r.cmd.Buffered()
+	defer flush()
+	r.cmd = buffered
 	for _, replica := range taken {
 		r.printLine("Successfully started moving log directory to %s for replica %v with broker %d ", dirs[replica], replica.Partition, replica.Broker)
 	}
@@ -399,6 +402,9 @@ func (r reassigner) list() error {
 		r.printLine("No partition reassignments found.")
 		return nil
 	}
+	buffered, flush := r.cmd.Buffered()
+	defer flush()
+	r.cmd = buffered
 	r.printLine("Current partition reassignments:")
 	list := plan.Assignment{}
 	for p := range active {

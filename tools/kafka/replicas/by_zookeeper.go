@@ -78,14 +78,22 @@ func (*ByZooKeeper) lacksOnlyController(error) bool { return false }
 // together; withoutRemoving leaves out the old ones.
 func (d *ByZooKeeper) assignments(topics []string, withoutRemoving bool) (plan.Assignment, map[string]error, error) {
 	found, failed := plan.Assignment{}, map[string]error{}
-	for _, topic := range topics {
-		r, err := d.ZK.One(context.Background(), zkstate.Get(zkstate.TopicPath(topic)))
-		if errors.Is(err, zkstate.ErrNoNode) {
-			failed[topic] = err
+	reads := make([]zkstate.Op, len(topics))
+	for i, topic := range topics {
+		reads[i] = zkstate.Get(zkstate.TopicPath(topic))
+	}
+	results, err := d.ZK.Do(context.Background(), reads)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, topic := range topics {
+		r := results[i]
+		if errors.Is(r.Err, zkstate.ErrNoNode) {
+			failed[topic] = r.Err
 			continue
 		}
-		if err != nil {
-			return nil, nil, err
+		if r.Err != nil {
+			return nil, nil, r.Err
 		}
 		assigned, err := zkstate.DecodeTopicAssignment(r.Data)
 		if err != nil {

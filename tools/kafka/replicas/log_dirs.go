@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/kafka/cli"
@@ -149,6 +150,7 @@ func describeDirs(client *kgo.Client, broker int32, topics []string) (brokerDirs
 	if err != nil {
 		return brokerDirs{}, err
 	}
+	selected := lists.Set(topics)
 	out := brokerDirs{Broker: broker, LogDirs: []dirInfo{}}
 	for _, d := range dirs {
 		info := dirInfo{LogDir: d.Path, Partitions: []dirReplicas{}}
@@ -157,7 +159,7 @@ func describeDirs(client *kgo.Client, broker int32, topics []string) (brokerDirs
 			info.Error = &class
 		}
 		for _, r := range d.Replicas {
-			if len(topics) == 0 || slices.Contains(topics, r.Partition.Topic) {
+			if len(topics) == 0 || selected[r.Partition.Topic] {
 				info.Partitions = append(info.Partitions, dirReplicas{r.Partition.String(), r.Size, r.OffsetLag, r.Future})
 			}
 		}

@@ -53,11 +53,11 @@ func (r reassigner) verify(set *options.Set) error {
 	return r.report(requested, active, reassignment.Compare(requested.targets(), active, now), set.Has("preserve-throttles"))
 }
 
-// report prints the status, and removes throttles once no reassignment is active at all, since a
-// throttle does not record which reassignment it is for.
-func (r reassigner) report(requested reassignmentFile, active cluster.Moves, results reassignment.Results, preserveThrottles bool) error {
+func (r reassigner) printStatus(results reassignment.Results) {
+	buffered, flush := r.cmd.Buffered()
+	defer flush()
+	r.cmd = buffered
 	r.printLine("Status of partition reassignment:")
-	finished := results.Err() == nil
 	for _, result := range results {
 		switch p := result.Partition; {
 		case result.Moving():
@@ -71,6 +71,13 @@ func (r reassigner) report(requested reassignmentFile, active cluster.Moves, res
 			r.printLine("Reassignment of partition %v is complete.", p)
 		}
 	}
+}
+
+// report prints the status, and removes throttles once no reassignment is active at all, since a
+// throttle does not record which reassignment it is for.
+func (r reassigner) report(requested reassignmentFile, active cluster.Moves, results reassignment.Results, preserveThrottles bool) error {
+	r.printStatus(results)
+	finished := results.Err() == nil
 	movesEnded := true
 	if !r.byZooKeeper() {
 		states, err := r.dirStates(requested.dirs)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/acl"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/options"
@@ -191,12 +192,11 @@ func listACLs(cmd cli.Command, service aclService, call aclArgs) error {
 		if err != nil {
 			return err
 		}
-		for _, b := range found {
-			if !slices.Contains(all, b) {
-				all = append(all, b)
-			}
-		}
+		all = append(all, found...)
 	}
+	all = lists.Distinct(all)
+	cmd, flush := cmd.Buffered()
+	defer flush()
 	if len(call.principals) == 0 {
 		printACLs(cmd, all)
 	}

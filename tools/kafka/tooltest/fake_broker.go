@@ -3,7 +3,9 @@ package tooltest
 import (
 	"encoding/binary"
 	"io"
+	"maps"
 	"net"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -44,14 +46,34 @@ func FakeBroker(t *testing.T, respond func(kmsg.Request) kmsg.Response) string {
 // ScriptedBroker starts broker 0, which is the controller and every group's coordinator, and returns its
 // address. It lists the topics. respond supplies the other responses; nil stands for an empty one.
 func ScriptedBroker(t *testing.T, topics func() []kmsg.MetadataResponseTopic, respond func(kmsg.Request) kmsg.Response) string {
+	return scriptedBroker(t, nil, func(kmsg.Request) {}, topics, respond)
+}
+
+// CountingBroker is a ScriptedBroker whose requests may name many groups. count returns how many requests
+// of an API it has received.
+func CountingBroker(
+	t *testing.T, topics func() []kmsg.MetadataResponseTopic, respond func(kmsg.Request) kmsg.Response,
+) (address string, count func(kmsg.Key) int) {
+	var counts [kmsg.MaxKey + 1]atomic.Int32
+	newer := map[kmsg.Key]int16{kmsg.FindCoordinator: 4, kmsg.OffsetFetch: 8, kmsg.ListGroups: 4, kmsg.DeleteGroups: 2}
+	address = scriptedBroker(t, newer, func(req kmsg.Request) { counts[req.Key()].Add(1) }, topics, respond)
+	return address, func(key kmsg.Key) int { return int(counts[key].Load()) }
+}
+
+func scriptedBroker(
+	t *testing.T, newer map[kmsg.Key]int16, observe func(kmsg.Request),
+	topics func() []kmsg.MetadataResponseTopic, respond func(kmsg.Request) kmsg.Response,
+) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = listener.Close() })
 	port := int32(listener.Addr().(*net.TCPAddr).Port)
 	versions := map[kmsg.Key]int16{kmsg.Metadata: 5, kmsg.ListOffsets: 4, kmsg.FindCoordinator: 2, kmsg.DescribeGroups: 4, kmsg.OffsetFetch: 5,
 		kmsg.DeleteTopics: 3, kmsg.DeleteRecords: 1, kmsg.DescribeConfigs: 2, kmsg.DescribeLogDirs: 3, kmsg.ElectLeaders: 1, kmsg.ListPartitionReassignments: 0}
+	maps.Copy(versions, newer)
 	all := func(req kmsg.Request) kmsg.Response {
-		switch req.(type) {
+		observe(req)
+		switch req := req.(type) {
 		case *kmsg.ApiVersionsRequest:
 			resp := &kmsg.ApiVersionsResponse{}
 			for key, version := range versions {
@@ -61,7 +83,11 @@ func ScriptedBroker(t *testing.T, topics func() []kmsg.MetadataResponseTopic, re
 		case *kmsg.MetadataRequest:
 			return &kmsg.MetadataResponse{ClusterID: new("scripted"), Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: port}}, Topics: topics()}
 		case *kmsg.FindCoordinatorRequest:
-			return &kmsg.FindCoordinatorResponse{Host: "127.0.0.1", Port: port}
+			resp := &kmsg.FindCoordinatorResponse{Host: "127.0.0.1", Port: port}
+			for _, key := range req.CoordinatorKeys {
+				resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, Host: resp.Host, Port: port})
+			}
+			return resp
 		}
 		if resp := respond(req); resp != nil {
 			return resp

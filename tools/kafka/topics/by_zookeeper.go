@@ -168,14 +168,16 @@ func (s *byZooKeeper) delete(names []string) error {
 		names, refused = names[:at], &cli.AdminOperationError{Reason: fmt.Sprintf(
 			"Topic %s is a kafka internal topic and is not allowed to be marked for deletion.", names[at])}
 	}
+	cmd, flush := s.cmd.Buffered()
+	defer flush()
 	for _, r := range s.admin.DeleteTopics(context.Background(), names) {
 		switch {
 		case r.Err != nil:
 			return r.Err
 		case r.Already:
-			fmt.Fprintf(s.cmd.Stdout, "Topic %s is already marked for deletion.\n", r.Name)
+			fmt.Fprintf(cmd.Stdout, "Topic %s is already marked for deletion.\n", r.Name)
 		default:
-			fmt.Fprintf(s.cmd.Stdout, "Topic %s is marked for deletion.\nNote: This will have no impact if delete.topic.enable is not set to true.\n", r.Name)
+			fmt.Fprintf(cmd.Stdout, "Topic %s is marked for deletion.\nNote: This will have no impact if delete.topic.enable is not set to true.\n", r.Name)
 		}
 	}
 	return refused

@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
 	"io"
@@ -388,6 +387,8 @@ func listTopics(cmd cli.Command, service topicService, a topicArgs) error {
 			return err
 		}
 	}
+	cmd, flush := cmd.Buffered()
+	defer flush()
 	printed := 0
 	for _, name := range names {
 		if a.excludeInternal && cluster.IsInternal(name) {
@@ -410,24 +411,24 @@ func describeTopics(cmd cli.Command, service topicService, a topicArgs, names []
 	if err != nil {
 		return err
 	}
-	out := bufio.NewWriter(cmd.Stdout)
+	cmd, flush := cmd.Buffered()
+	defer flush()
 	for _, t := range described {
 		if a.overridesOnly && len(t.configs) == 0 {
 			continue
 		}
 		if a.filter == "" {
-			printTopic(out, t)
+			printTopic(cmd.Stdout, t)
 		}
 		if a.overridesOnly {
 			continue
 		}
 		for _, p := range t.Partitions {
 			if shown(p, t, a.filter) {
-				printPartition(out, t, p)
+				printPartition(cmd.Stdout, t, p)
 			}
 		}
 	}
-	_ = out.Flush() // like the tool's other writes
 	return nil
 }
 

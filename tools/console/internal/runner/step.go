@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/lists"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 	"barnabas/tools/workflow/reassignment"
@@ -174,9 +175,10 @@ func (m *Reassignment) cancel(replicas []int32) {
 
 // Growing lists the topics whose ISRs the next view must have.
 func (p *Plan) Growing() (topics []string) {
+	listed := map[string]bool{}
 	for _, m := range p.Reassignments {
-		if m.Active() && reassignment.Grows(m.From, m.To) && !slices.Contains(topics, m.Topic) {
-			topics = append(topics, m.Topic)
+		if m.Active() && reassignment.Grows(m.From, m.To) && !listed[m.Topic] {
+			topics, listed[m.Topic] = append(topics, m.Topic), true
 		}
 	}
 	return topics
@@ -265,8 +267,9 @@ func (p *Plan) Submitted(sent plan.Assignment, refused map[plan.Partition]error)
 
 // Withdrawn records the controller's response to Effects.Cancel.
 func (p *Plan) Withdrawn(sent []plan.Partition, refused map[plan.Partition]error) {
+	wasSent := lists.Set(sent)
 	for i := range p.Reassignments {
-		if m := &p.Reassignments[i]; m.State == Copying && slices.Contains(sent, m.Partition()) && refused[m.Partition()] == nil {
+		if m := &p.Reassignments[i]; m.State == Copying && wasSent[m.Partition()] && refused[m.Partition()] == nil {
 			m.Withdrawn = true
 		}
 	}
@@ -274,9 +277,10 @@ func (p *Plan) Withdrawn(sent []plan.Partition, refused map[plan.Partition]error
 
 // Elected records the controller's response to Effects.Elect.
 func (p *Plan) Elected(sent []plan.Partition, refused map[plan.Partition]error) {
+	wasSent := lists.Set(sent)
 	for i := range p.Reassignments {
 		m := &p.Reassignments[i]
-		if m.State != Electing || !slices.Contains(sent, m.Partition()) {
+		if m.State != Electing || !wasSent[m.Partition()] {
 			continue
 		}
 		m.State = Done

@@ -133,7 +133,7 @@ func repeatWhile(ctx context.Context, again func() bool) {
 
 func confirm(c *command.Call, preview *report) error {
 	if c.String("output") == "table" || command.IsTerminal(c.App.ErrWriter) {
-		preview.Show(c.App.ErrWriter)
+		output.Show(c.App.ErrWriter, preview)
 	}
 	return c.ConfirmRisk("applying these files", "puts records or access at stake", "apply")
 }

@@ -123,7 +123,7 @@ func export(c *command.Call) (output.Document, error) {
 		return nil, err
 	}
 	if c.String("output") == "yaml" { // the file as it is, not its JSON as YAML
-		d.Show(c.App.Writer)
+		output.Show(c.App.Writer, d)
 		return nil, incomplete
 	}
 	return d, incomplete

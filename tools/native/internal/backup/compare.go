@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
@@ -91,10 +92,11 @@ func compareRestore(c *command.Call, d *restoration) {
 	}
 	var wrong []string
 	for _, one := range d.Differences.With(comparison.Skips, comparison.Repeats) {
-		if one.Group != "" && !slices.Contains(wrong, one.Group) {
+		if one.Group != "" {
 			wrong = append(wrong, one.Group)
 		}
 	}
+	wrong = lists.Distinct(wrong)
 	if len(wrong) > 0 && d.request.Wants(backups.Topics) {
 		d.problem("these groups would skip or repeat records: %s; to replace offsets that they have committed, repeat this command with --only groups --at %s",
 			output.FirstFew(wrong), d.Point.Name)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/mirrorstate"
@@ -91,8 +92,9 @@ Fields: dry_run, done, earlier_run (none, interrupted or finished), point, mirro
 // finish returns the result of a restore that has run to its end.
 func (d *restoration) finish() error {
 	d.Done = true
+	committed := lists.Set(d.Groups)
 	for i, one := range d.Changes {
-		d.Changes[i].Done = one.Kind != "group" || slices.Contains(d.Groups, one.Name)
+		d.Changes[i].Done = one.Kind != "group" || committed[one.Name]
 	}
 	done := "the topics are restored"
 	if !d.request.Wants(backups.Topics) {

@@ -119,7 +119,7 @@ func (c *Call) Asks() bool { return !c.Bool("yes") && !c.Bool("dry-run") }
 // ConfirmPreview is Confirm after the result of a dry run, which goes to standard error.
 func (c *Call) ConfirmPreview(preview output.Document, what, word string) error {
 	if c.String("output") == "table" || IsTerminal(c.App.ErrWriter) {
-		preview.Show(c.App.ErrWriter)
+		output.Show(c.App.ErrWriter, preview)
 	}
 	return c.Confirm(what, word)
 }

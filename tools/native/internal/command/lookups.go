@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	toolcli "barnabas/tools/kafka/cli"
@@ -128,8 +128,9 @@ func (c *Call) RequireTopics(names []string) error {
 	if err != nil {
 		return err
 	}
+	exists := lists.Set(there)
 	for _, name := range names {
-		if !slices.Contains(there, name) {
+		if !exists[name] {
 			return &cluster.NotFoundError{Kind: "topic", Name: name}
 		}
 	}

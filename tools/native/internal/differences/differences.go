@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
@@ -47,7 +48,8 @@ func ReadComparedTopics(c *command.Call, names []string) map[string]comparison.T
 	}
 	if errors.Is(err, kerr.TopicAuthorizationFailed) { // offsets need no DescribeConfigs
 		described, err = c.Cluster.AllTopics(c.Ctx)
-		described = slices.DeleteFunc(described, func(t cluster.Topic) bool { return !slices.Contains(listed, t.Name) })
+		isListed := lists.Set(listed)
+		described = slices.DeleteFunc(described, func(t cluster.Topic) bool { return !isListed[t.Name] })
 	}
 	if err == nil {
 		err = errors.New("it does not exist, or this account may not describe it")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/lists"
 	"barnabas/tools/cluster"
 	"barnabas/tools/documents"
 	"barnabas/tools/native/internal/command"
@@ -193,12 +194,12 @@ func electable(topics []cluster.Topic, args []string, kind cluster.ElectionType)
 	for _, p := range partitions {
 		missing[p] = true
 	}
-	found := map[string]bool{}
+	isNamed, found := lists.Set(named), map[string]bool{}
 	var due []election
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			name := plan.Partition{Topic: t.Name, ID: p.ID}
-			if len(args) > 0 && !missing[name] && !slices.Contains(named, t.Name) && !slices.Contains(named, name.String()) {
+			if len(args) > 0 && !missing[name] && !isNamed[t.Name] && !isNamed[name.String()] {
 				continue
 			}
 			found[t.Name], found[name.String()] = true, true

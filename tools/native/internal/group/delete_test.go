@@ -38,10 +38,14 @@ func TestDeleteChangesNothingIfOneGroupIsActiveOrMissing(t *testing.T) {
 func TestDeleteFailsIfOneDeletionFails(t *testing.T) {
 	t.Parallel()
 	c := program.Start(t, commandtest.Config{})
-	withGroups(c, "a", "b", "c")
-	c.Fail(commandtest.Requests{API: "DeleteGroups", After: 1, Count: 1}, "GROUP_AUTHORIZATION_FAILED")
+	orders := withGroups(c, "a", "b", "c")
+	held := c.Hold(commandtest.Requests{API: "DeleteGroups"})
+	deletion := c.Begin("group delete a b c --yes -o json")
+	held.Await()
+	c.Join("b", orders)
+	held.Remove()
 
-	assert.Equal(t, []string{"done", "failed", "done"}, c.Must(command.Failed, "group delete a b c --yes -o json").Outcomes())
+	assert.Equal(t, []string{"done", "failed", "done"}, deletion.Wait().Must(command.Failed).Outcomes())
 	assert.Equal(t, []string{"b"}, c.Groups())
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/verdict"
 	"barnabas/tools/cluster"
@@ -271,9 +273,10 @@ func describeGroups(c *command.Call) (output.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+	isNamed := lists.Set(names)
 	shown := slices.DeleteFunc(all.Listed, func(g cluster.ListedGroup) bool {
 		_, inZooKeeper := all.Described[zkgroups.Key(g.Name)]
-		return !slices.Contains(names, zkgroups.Name(g)) || inZooKeeper && cluster.Gone(all.Described[g.Name])
+		return !isNamed[zkgroups.Name(g)] || inZooKeeper && cluster.Gone(all.Described[g.Name])
 	})
 	partitions := map[string][]cluster.GroupPartition{}
 	for _, g := range shown {
@@ -372,23 +375,26 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error); with
 				return nil, err
 			}
 			return c.Validated(c.Args().First(), func(d *command.Changes) error {
+				committed, unread := c.Cluster.CommittedOfEach(c.Ctx, names)
+				var deletable []string
+				results := map[string]error{}
+				for _, name := range names {
+					switch {
+					case unread[name] != nil:
+						return unread[name]
+					case cluster.Gone(described[name]):
+						results[name] = &cluster.NotFoundError{Kind: "group", Name: name}
+					case !cluster.Inactive(described[name]):
+						results[name] = offsetreset.CheckInactive(described[name])
+					case !d.DryRun:
+						deletable = append(deletable, name)
+					}
+				}
+				maps.Copy(results, c.Cluster.DeleteGroups(c.Ctx, deletable))
 				var failures []error
 				for _, name := range names {
-					one := command.Change{Kind: "group", Name: name, Action: "delete"}
-					committed, err := c.Cluster.Committed(c.Ctx, name)
-					if err != nil {
-						return err
-					}
-					one.What = "offsets of " + phrase.Count(len(committed), "partition")
-					switch {
-					case cluster.Gone(described[name]):
-						err = &cluster.NotFoundError{Kind: "group", Name: name}
-					case !cluster.Inactive(described[name]):
-						err = offsetreset.CheckInactive(described[name])
-					case !d.DryRun:
-						err = c.Cluster.DeleteGroup(c.Ctx, name)
-					}
-					failures = append(failures, d.Result(one, err))
+					what := "offsets of " + phrase.Count(len(committed[name]), "partition")
+					failures = append(failures, d.Result(command.Change{Kind: "group", Name: name, Action: "delete", What: what}, results[name]))
 				}
 				return command.ExitOfFirst(failures)
 			})

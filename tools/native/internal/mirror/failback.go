@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
@@ -70,8 +71,9 @@ func activeProducers(c *command.Call, topics []string) (warnings []string) {
 		return []string{"it is unknown whether producers still write here: " + cluster.Explain(err)}
 	}
 	view := c.Cluster.Clients(c.Ctx, s, clients.Query{Topics: true})
+	selected := lists.Set(topics)
 	for _, t := range s.Topics {
-		if !slices.Contains(topics, t.Name) {
+		if !selected[t.Name] {
 			continue
 		}
 		if use := view.Use(t.Name, t.ReplicaBrokers()); use.Written >= 0 && use.Written.Duration() < activeWithin {

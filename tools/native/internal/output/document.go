@@ -1,6 +1,7 @@
 package output
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"fmt"
@@ -28,10 +29,21 @@ func Render(w io.Writer, format string, d Document, compact bool) error {
 		_, err = w.Write(text)
 		return err
 	case "yaml":
-		return asYAML(w, d)
+		out := bufio.NewWriter(w)
+		if err := asYAML(out, d); err != nil {
+			return err
+		}
+		return out.Flush()
 	}
-	d.Show(w)
+	Show(w, d)
 	return nil
+}
+
+// Show prints a document as text. It buffers, since a table is written cell by cell.
+func Show(w io.Writer, d Document) {
+	out := bufio.NewWriter(w)
+	d.Show(out)
+	_ = out.Flush() // a write error could not be printed either
 }
 
 // AsJSON encodes d, in one line if compact is set.

@@ -74,19 +74,23 @@ func replicasOnStoppedBrokers(c *command.Call, topics []string) map[string][]int
 // completes it. stopped is the result of replicasOnStoppedBrokers from before the deletion.
 func reportWaitingDeletions(c *command.Call, d *command.Changes, topics []string, stopped map[string][]int32) {
 	deletions, err := c.Cluster.PendingDeletions(c.Ctx)
+	changeOf := map[string]int{}
+	for i, one := range slices.Backward(d.Changes) { // a topic's first change counts
+		changeOf[one.Name] = i
+	}
 	for _, topic := range topics {
 		pending := deletions.Of(topic)
 		if err != nil && len(stopped[topic]) > 0 {
 			// Every controller waits for a broker that is down, also one that does not say so.
 			pending = &extension.PendingDeletion{Topic: topic, Down: stopped[topic]}
 		}
-		at := slices.IndexFunc(d.Changes, func(one command.Change) bool { return one.Name == topic })
+		at, listed := changeOf[topic]
 		// Without the controller's word, a deletion that has failed may not have been accepted.
-		if !pending.WaitsForBroker() || err != nil && at >= 0 && !d.Changes[at].Done {
+		if !pending.WaitsForBroker() || err != nil && listed && !d.Changes[at].Done {
 			continue
 		}
 		noteWaitingDeletion(c, *pending)
-		if at >= 0 {
+		if listed {
 			d.Changes[at].WaitsFor = pending.Brokers()
 		}
 	}

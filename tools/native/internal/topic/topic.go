@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/lists"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/oldestdata"
@@ -346,8 +347,9 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and w
 			if err != nil {
 				return nil, err
 			}
+			exists := lists.Set(there)
 			// A broker that has restarted lacks a topic without znodes, although the others serve it.
-			missing := func(name string) bool { return !slices.Contains(there, name) && !deletions.WasRemoved(name) }
+			missing := func(name string) bool { return !exists[name] && !deletions.WasRemoved(name) }
 			if c.Bool("if-exists") {
 				names = slices.DeleteFunc(names, missing)
 			}

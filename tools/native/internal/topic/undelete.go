@@ -187,7 +187,7 @@ Fields: topic, topic_id, partitions (partition, isr, log_end_offset, committed_t
 				return nil, err
 			}
 			if len(kept) > 1 {
-				deletedTopicsOf(kept).Show(c.App.ErrWriter)
+				output.Show(c.App.ErrWriter, deletedTopicsOf(kept))
 				return nil, command.UsageErrorf("%d deleted topics had the name %s; choose one with --id", len(kept), request.Topic)
 			}
 			request.TopicID = kept[0].TopicID
@@ -386,8 +386,12 @@ func afterDeletion(c *command.Call, d *command.Changes, before []cluster.KeptTop
 		}
 		time.Sleep(keptPollWait)
 	}
+	keptAt := map[string]int{}
+	for i, t := range slices.Backward(kept) { // the first of a name counts
+		keptAt[t.Topic] = i
+	}
 	for i, one := range d.Changes {
-		if at := slices.IndexFunc(kept, func(t cluster.KeptTopic) bool { return t.Topic == one.Name }); at >= 0 {
+		if at, found := keptAt[one.Name]; found {
 			d.Changes[i].What = kept[at].KeptText()
 		}
 	}
