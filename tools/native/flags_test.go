@@ -39,6 +39,18 @@ func TestEveryCommandAcceptsYesTimeoutAndShortDurations(t *testing.T) {
 	check([]string{"broker"}, broker.Commands())
 }
 
+func TestHelpListsYesOnlyWhereItHasAnEffect(t *testing.T) {
+	shell := program.Offline(t)
+	for call, listed := range map[string]bool{
+		"topic delete": true, "topic create": true, "apply": true, "consume": true,
+		"topic list": false, "health": false, "quota unset": false, "completion": false,
+	} {
+		got := shell.Run("", append(strings.Fields(call), "--help")...)
+		require.Zero(t, got.Code, "%s: %s", call, got.Stderr)
+		assert.Equal(t, listed, strings.Contains(got.Stdout, "\n   --yes "), call)
+	}
+}
+
 // silentBroker accepts connections and never responds.
 func silentBroker(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -48,7 +48,7 @@ func TestANewNameAllowsWhatTheOldOneDid(t *testing.T) {
 		s.expect(command+" --as ledger", 1, "exists")
 		s.expect(command+" --as "+name, 0, "configs and access agree")
 		s.expect("east acl list | grep topic:"+name, 0, `(?s)User:billing +\* +allow +read.*User:intern +\* +deny +all`)
-		s.expect("east topic describe "+name+" | grep -v '^Oldest data' | grep -c retention || true", 0, "^0\n$")
+		s.expect("east topic describe "+name+" | grep -c retention || true", 0, "^0\n$")
 	}
 	s.expect("east acl list | grep -c -e ledger -e public-orders || true", 0, "^0\n$")
 	s.expect("east backup restore store --topic orders --as public-orders --allow-wider-access --yes", 0, "More access: User:guest may read")

@@ -124,7 +124,7 @@ var varying = []struct {
 	{regexp.MustCompile(`(?s)\norders\n    Last write: .*|usage:\n.*`), ""},
 	{regexp.MustCompile(`(?s),\n  "usage": .*`), "\n}\n"},
 	// Kafka does not say why its oldest data is still there. TestOutputOnKafkaMatchesGoldens checks that.
-	{regexp.MustCompile(`(?m)^(Oldest data of [^:]*): .*`), "$1: REASON"},
+	{regexp.MustCompile(`(?m)^Oldest data of [^:]*: unknown, because the leader runs Apache Kafka.*\n`), ""},
 	{regexp.MustCompile(`(?s)("oldest_data": \[).*?\n {10}\]`), "${1}REASONS]"},
 	{regexp.MustCompile(`(?m)^( {8}oldest_data:)\n(?: {10}.*\n)+`), "$1 REASONS\n"},
 	// This finding depends on how full the test machine's disk is.

@@ -81,7 +81,8 @@ func TestALogThatDoesNotShrinkSaysWhy(t *testing.T) {
 	described := s.succeed("topic describe readings quiet")
 	assert.Contains(t, described, "Oldest data of partition 0: the batch at offset 0")
 	assert.Contains(t, described, "log_not_shrinking")
-	assert.Contains(t, described, "Oldest data of partition 0: all records are in the active segment")
+	assert.NotContains(t, s.succeed("topic describe quiet"), "Oldest data")
+	assert.Contains(t, s.succeed("topic describe quiet -o json"), `"text": "all records are in the active segment`)
 	s.succeed("health")
 	require.EventuallyWithT(t, func(try *assert.CollectT) {
 		resp, err := http.Get("http://" + metrics + "/metrics")

@@ -56,7 +56,7 @@ func Text(w cleanup.Wait) string {
 
 // rollText says why a lower segment.ms would not roll the active segment.
 func rollText(w cleanup.Wait) string {
-	if w.Reason != cleanup.ActiveSegment || w.Timestamp == 0 {
+	if !ignoresSegmentMs(w) {
 		return ""
 	}
 	return fmt.Sprintf("; only segment.bytes rolls it, because segment.ms counts from its first timestamp, which is in the future (%s)", Time(w.Timestamp))
@@ -124,6 +124,22 @@ func compactionText(w cleanup.Wait) string {
 
 func futureText(w cleanup.Wait) string {
 	return fmt.Sprintf("the batch at offset %d was written with the future timestamp %d (%s)", w.Offset, w.Timestamp, Time(w.Timestamp))
+}
+
+// ordinaryReasons follow from a topic's configs, or from its being a mirror's copy.
+var ordinaryReasons = []cleanup.Reason{
+	cleanup.Empty, cleanup.Unlimited, cleanup.WithinRetention, cleanup.ActiveSegment, cleanup.Compacted, cleanup.DirtyRatio,
+	cleanup.CompactionLag, cleanup.UploadsDisabled, cleanup.Due, cleanup.CleanerThrottled, cleanup.FileDeleteDelay, cleanup.Mirror,
+}
+
+// IsOrdinary reports whether retention and compaction are known to work as they are configured.
+func IsOrdinary(w cleanup.Wait) bool {
+	return slices.Contains(ordinaryReasons, w.Reason) && !ignoresSegmentMs(w)
+}
+
+// ignoresSegmentMs reports whether the active segment's first timestamp is in the future.
+func ignoresSegmentMs(w cleanup.Wait) bool {
+	return w.Reason == cleanup.ActiveSegment && w.Timestamp != 0
 }
 
 // Row is one reason of a topic, with the partitions that have it.

@@ -41,3 +41,13 @@ func TestATimestampInMicrosecondsIsShownAsAYear(t *testing.T) {
 	assert.Equal(t, "2023-11-14 22:13:20 UTC", Time(1_700_000_000_000))
 	assert.Equal(t, "the year 55840", Time(1_700_000_000_000_000))
 }
+
+func TestOnlyWhatFollowsFromTheConfigsIsOrdinary(t *testing.T) {
+	for _, reason := range []cleanup.Reason{cleanup.Empty, cleanup.WithinRetention, cleanup.ActiveSegment, cleanup.Compacted, cleanup.Mirror} {
+		assert.True(t, IsOrdinary(cleanup.Wait{Reason: reason}), reason)
+	}
+	for _, reason := range append([]cleanup.Reason{cleanup.Unknown, cleanup.Damage, cleanup.Clock, cleanup.Drill, "of_a_later_release"}, cleanup.Obstacles...) {
+		assert.False(t, IsOrdinary(cleanup.Wait{Reason: reason}), reason)
+	}
+	assert.False(t, IsOrdinary(cleanup.Wait{Reason: cleanup.ActiveSegment, Timestamp: 1 << 50}), "segment.ms does not roll it")
+}

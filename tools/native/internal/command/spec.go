@@ -109,9 +109,10 @@ func TimeoutFlag(longRunning bool) *cli.DurationFlag {
 	return flag
 }
 
-// YesFlag is --yes. Commands that never ask accept it too, so that scripts can always pass it.
+// YesFlag is --yes. Commands that never ask accept it too, so that scripts can always pass it,
+// but their help does not list it.
 func (d Spec) YesFlag() cli.Flag {
-	usage := "no effect: this command never asks for confirmation"
+	var usage string
 	switch {
 	case d.YesUsage != "":
 		usage = d.YesUsage
@@ -120,5 +121,5 @@ func (d Spec) YesFlag() cli.Flag {
 	case d.Warns:
 		usage = "do not ask if records or access are at stake; without a terminal it never asks"
 	}
-	return &cli.BoolFlag{Name: "yes", Usage: usage}
+	return &cli.BoolFlag{Name: "yes", Usage: usage, Hidden: usage == ""}
 }

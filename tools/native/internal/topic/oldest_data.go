@@ -60,7 +60,7 @@ func (t *describedTopic) addOldestData(waits []cleanup.Wait) {
 	for i, p := range t.Partitions {
 		t.Partitions[i].OldestData = lines[p.Partition]
 	}
-	t.oldestData = oldestdata.Rows(waits)
+	t.oldestData = oldestdata.Rows(slices.DeleteFunc(slices.Clone(waits), oldestdata.IsOrdinary))
 }
 
 func (t describedTopic) showOldestData(w io.Writer) {

@@ -158,7 +158,7 @@ func topicDescribe() *cli.Command {
 
 Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_replicas, configs (overrides), partitions, ` + findings.Fields + `.
 Fields of a partition: partition, leader, leader_epoch, preferred_leader, replicas, isr, offline_replicas, adding_replicas, removing_replicas, log_start_offset, log_end_offset, ` + oldestDataFields + `. Unknown values, such as the leader of an offline partition, are null.
-oldest_data says why retention or compaction has not removed the leader's oldest data, once for each cleanup policy. The reason is unknown on Apache Kafka, and without Describe on the cluster.
+oldest_data says why retention or compaction has not removed the leader's oldest data, once for each cleanup policy. The table leaves out the reasons that follow from the topic's configs. The reason is unknown on Apache Kafka, and without Describe on the cluster.
 A partition of a tiered topic also has ` + disk.RemoteFields + `. Apache Kafka reports only the two offsets, and the sizes need Describe on the cluster.
 A mirrored topic also has mirror (name, state, ` + mirror.MirrorLagFields + `), with Describe on the cluster.
 
