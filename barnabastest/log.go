@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"sync"
+
+	"barnabas/internal/base/phrase"
 )
 
 const keptLines = 500
@@ -28,7 +30,7 @@ func (l *logTail) String() string {
 	defer l.mu.Unlock()
 	text := strings.Join(l.lines, "")
 	if l.dropped > 0 {
-		return fmt.Sprintf("(%d earlier lines are left out)\n%s", l.dropped, text)
+		return fmt.Sprintf("(%s left out)\n%s", phrase.CountAs(l.dropped, "earlier line is", "earlier lines are"), text)
 	}
 	return text
 }

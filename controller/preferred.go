@@ -10,6 +10,7 @@ import (
 
 	"barnabas/controller/internal/zkio"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
@@ -230,8 +231,8 @@ func (c *Core) rebalanceLeaders() error {
 		if others*100 <= c.cfg.RebalancePercent*all || len(candidates) == 0 || c.cluster.fenceRecords[id].onProbation(c.now) {
 			continue
 		}
-		c.logf(LogInfo, "Leader imbalance: broker %d leads %d of the %d partitions for which it is the preferred "+
-			"leader; starting an election for %d", id, led, all, len(candidates))
+		c.logf(LogInfo, "Leader imbalance: broker %d leads %d of the %s for which it is the preferred "+
+			"leader; starting an election for %d", id, led, phrase.Count(all, "partition"), len(candidates))
 		if _, err := c.bringOnline(candidates, forPreferred); err != nil {
 			return err
 		}

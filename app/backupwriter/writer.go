@@ -16,6 +16,7 @@ import (
 	"barnabas/broker/metrics"
 	"barnabas/broker/peer"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/host/limits"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
@@ -74,7 +75,7 @@ func (Writer) Run(ctx context.Context, job backups.Job) error {
 	case stats.Newest.Before(started):
 		return errors.New("stopped before a restore point was stored; the next run goes on from there")
 	case len(stats.Faults) > 0:
-		return fmt.Errorf("the restore point is incomplete; the first of %d faults: %s", len(stats.Faults), stats.Faults[0])
+		return fmt.Errorf("the restore point is incomplete; the first of %s: %s", phrase.Count(len(stats.Faults), "fault"), stats.Faults[0])
 	}
 	return nil
 }

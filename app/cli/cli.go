@@ -68,7 +68,7 @@ func Run(release string, args []string) int {
 	case errors.As(err, &code):
 		return code.ExitCode()
 	default:
-		logging.PrintError(os.Stderr, "barnabas: %v%s\n", err, pasted.Notes(args[1:]))
+		logging.PrintError(os.Stderr, errorPrefix+"%v%s\n", err, pasted.Notes(args[1:]))
 		return 1
 	}
 }
@@ -89,3 +89,6 @@ func watchdogCommand() *cli.Command {
 		Action: func(*cli.Context) error { return watchdog.Run(os.Stdin) },
 	}
 }
+
+// errorPrefix begins the error with which the program exits. The quickstart finds it in a broker's output.
+const errorPrefix = "barnabas: "

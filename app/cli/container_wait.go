@@ -16,6 +16,7 @@ import (
 	"barnabas/app/container"
 	"barnabas/app/node"
 	"barnabas/config"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/kafka"
 	"barnabas/tools/native"
 	"barnabas/zkstate"
@@ -40,7 +41,7 @@ func kafkaReadyCommand() *cli.Command {
 			return retry(time.Duration(seconds)*time.Second, func() error {
 				alive, err := countBrokers(c)
 				if err == nil && alive < int(want) {
-					err = fmt.Errorf("expected %d brokers, but found %d", want, alive)
+					err = fmt.Errorf("expected %s, but found %d", phrase.Count(want, "broker"), alive)
 				}
 				return err
 			})

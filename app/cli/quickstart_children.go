@@ -140,7 +140,7 @@ func (c *child) failed() bool { return c.cmd.ProcessState.ExitCode() > 0 }
 // exitError describes the exit of a broker in one line, with the error that it has printed.
 func (c *child) exitError(event string) error {
 	cause := ""
-	if _, printed, ok := strings.Cut("\n"+lastLines(c.log, c.logStart), "\nbarnabas: "); ok {
+	if _, printed, ok := strings.Cut("\n"+lastLines(c.log, c.logStart), "\n"+errorPrefix); ok {
 		cause = ": " + strings.ReplaceAll(printed, "\n", "; ")
 	}
 	return fmt.Errorf("broker %d %s (%v)%s; see %s", c.id, event, c.cmd.ProcessState, cause, c.log)

@@ -107,14 +107,14 @@ func (seen observation) problem(stopped []int, restart func(id int) string, doct
 	total, offline, belowMinISR := seen.outages()
 	var parts []string
 	if offline.partitions > 0 {
-		parts = append(parts, fmt.Sprintf("%d of %d partitions are offline", offline.partitions, total))
+		parts = append(parts, fmt.Sprintf("%d of %s offline", offline.partitions, phrase.CountAs(total, "partition is", "partitions are")))
 	}
 	if len(offline.awaited) > 0 {
 		parts[0] += ", because their in-sync replicas are on brokers that are not running: " + offline.brokers()
 	}
 	if belowMinISR.partitions > 0 {
-		parts = append(parts, fmt.Sprintf("%d of %d partitions are below %s and refuse writes with acks=all, because brokers are not running: %s",
-			belowMinISR.partitions, total, minISRConfig, belowMinISR.brokers()))
+		parts = append(parts, fmt.Sprintf("%d of %s writes with acks=all, because brokers are not running: %s", belowMinISR.partitions,
+			phrase.CountAs(total, "partition is below "+minISRConfig+" and refuses", "partitions are below "+minISRConfig+" and refuse"), belowMinISR.brokers()))
 	}
 	if seen.minISRErr != nil {
 		parts = append(parts, fmt.Sprintf("writes with acks=all may fail, and %s cannot be read (%v)", minISRConfig, seen.minISRErr))

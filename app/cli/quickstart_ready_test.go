@@ -45,12 +45,12 @@ func TestTheQuickstartWaitsOnlyForWhatRunningBrokersCanDo(t *testing.T) {
 
 func TestOfflinePartitionsAreReportedWithTheirCause(t *testing.T) {
 	type partition = kmsg.MetadataResponseTopicPartition
-	const absent = "1 of 1 partitions are offline, because their in-sync replicas are on brokers that are not running: "
+	const absent = "1 of 1 partition is offline, because their in-sync replicas are on brokers that are not running: "
 	for want, seen := range map[string]observation{
 		"": {view: viewOfTwo(partition{Leader: 1, Replicas: []int32{1, 3}, ISR: []int32{1}})},
 		absent + "3; start broker 3 with: restart 3": {view: viewOfTwo(partition{Leader: -1, Replicas: []int32{1, 3}, ISR: []int32{3}})},
 		absent + "7": {view: viewOfTwo(partition{Leader: -1, Replicas: []int32{7}, ISR: []int32{7}})},
-		"1 of 1 partitions are offline; after 30s, no leader; 'barnabas doctor' looks for the cause": {
+		"1 of 1 partition is offline; after 30s, no leader; 'barnabas doctor' looks for the cause": {
 			view: viewOfTwo(partition{Leader: -1, Replicas: []int32{1}, ISR: []int32{1}}), late: errors.New("no leader")},
 		"the state of the partitions is unknown: refused": {late: errors.New("refused")},
 	} {

@@ -121,7 +121,7 @@ func TestQuickstartStopsKillsAndAddsBrokersByCommand(t *testing.T) {
 		step{fmt.Sprint("quickstart add-broker --data d --port ", console), "cannot listen on port .* for broker 2 .*--port\nexit status 1"},
 		step{fmt.Sprint("quickstart add-broker --data d --port ", port), "belongs to broker 1"},
 		step{"quickstart add-broker --data d", "^2\nBroker 2 is running at " + loopback(port+1)},
-		step{"quickstart crash-broker 1 --data d", "^Broker 1 was killed. Warning: 1 of 1 partitions are offline.*restart-broker 1 --data /.*/d\n$"},
+		step{"quickstart crash-broker 1 --data d", "^Broker 1 was killed. Warning: 1 of 1 partition is offline.*restart-broker 1 --data /.*/d\n$"},
 		step{"quickstart stop-broker 1 --data d", "broker 1 is not running.*exit status 1"},
 	)
 	assert.NoFileExists(t, filepath.Join(dir, "d/broker-1/.kafka_cleanshutdown"))

@@ -119,7 +119,7 @@ func (l launch) run(args []string, stdout, stderr io.Writer) int {
 		}
 	}
 	if err != nil {
-		logging.PrintError(stderr, "barnabas: %v\n", err)
+		logging.PrintError(stderr, errorPrefix+"%v\n", err)
 		return 1
 	}
 	return 0

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/native"
 	"barnabas/zkstate/embedded"
 )
@@ -37,7 +38,7 @@ func zooKeeperImportCommand() *cli.Command {
 		} else if cfg.Import.DryRun {
 			verb = "Would import"
 		}
-		fmt.Fprintf(c.App.Writer, "%s %d znodes and %d sessions, up to zxid 0x%x, into %s\n", verb, done.Nodes, done.Sessions, done.Zxid, done.Path)
+		fmt.Fprintf(c.App.Writer, "%s %s and %s, up to zxid 0x%x, into %s\n", verb, phrase.Count(done.Nodes, "znode"), phrase.Count(done.Sessions, "session"), done.Zxid, done.Path)
 		if cfg.Ensemble != nil && !cfg.Import.DryRun {
 			fmt.Fprintln(c.App.Writer, "Import on the other members too. Once all are started, the ensemble continues with the latest copy.")
 		}
@@ -58,10 +59,10 @@ func zooKeeperExportCommand() *cli.Command {
 			return err
 		}
 		if cfg.Import.DryRun {
-			fmt.Fprintf(c.App.Writer, "Would export %d znodes and %d sessions, up to zxid 0x%x, to %s\n", done.Nodes, done.Sessions, done.Zxid, done.Path)
+			fmt.Fprintf(c.App.Writer, "Would export %s and %s, up to zxid 0x%x, to %s\n", phrase.Count(done.Nodes, "znode"), phrase.Count(done.Sessions, "session"), done.Zxid, done.Path)
 			return nil
 		}
-		fmt.Fprintf(c.App.Writer, "Exported %d znodes and %d sessions, up to zxid 0x%x, to %s\n", done.Nodes, done.Sessions, done.Zxid, done.Path)
+		fmt.Fprintf(c.App.Writer, "Exported %s and %s, up to zxid 0x%x, to %s\n", phrase.Count(done.Nodes, "znode"), phrase.Count(done.Sessions, "session"), done.Zxid, done.Path)
 		fmt.Fprintf(c.App.Writer, "Start Apache ZooKeeper with dataDir=%s. In an ensemble, every member needs an export before any starts.\n",
 			cmp.Or(c.String("to"), cfg.DataDir))
 		return nil

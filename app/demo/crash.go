@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/wait"
 )
 
@@ -40,7 +41,7 @@ func (d *Demo) awaitWrites(ctx context.Context, began time.Time) string {
 }
 
 func readBackText(found, acknowledged int, err error) string {
-	text := fmt.Sprintf("Read back %d of the %d records that were acknowledged in the last %.0f minutes", found, acknowledged, checkedAge.Minutes())
+	text := fmt.Sprintf("Read back %d of the %s acknowledged in the last %.0f minutes", found, phrase.CountAs(acknowledged, "record that was", "records that were"), checkedAge.Minutes())
 	switch {
 	case err != nil:
 		return fmt.Sprintf("%s. Whether the others exist is unknown: %v.", text, err)

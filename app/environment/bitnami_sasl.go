@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"barnabas/config"
+	"barnabas/internal/base/phrase"
 )
 
 const digestLoginModule = "org.apache.zookeeper.server.auth.DigestLoginModule"
@@ -84,7 +85,7 @@ func accounts(users ...User) string {
 func (r *reader) users(namesVariable, names, passwords string) (users []User) {
 	n, p := splitAccounts(names), splitAccounts(passwords)
 	if len(n) != len(p) {
-		r.fail("%s has %d users, but there are %d passwords", namesVariable, len(n), len(p))
+		r.fail("%s has %s, but %s", namesVariable, phrase.Count(len(n), "user"), phrase.CountAs(len(p), "password is given", "passwords are given"))
 		return nil
 	}
 	for i := range n {

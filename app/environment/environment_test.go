@@ -144,7 +144,7 @@ func TestWhatCannotBeHonouredIsRefusedByName(t *testing.T) {
 		"KAFKA_ENABLE_KRAFT":                            {vars: "KAFKA_ENABLE_KRAFT=yes"},
 		"KAFKA_SSL_KEY_CREDENTIALS: open":               {vars: zk + "KAFKA_SSL_KEY_CREDENTIALS=missing"},
 		"KAFKA_CLIENT_PASSWORDS_FILE: open":             {vars: sasl + "KAFKA_CLIENT_PASSWORDS_FILE=/missing"},
-		"has 2 users, but there are 1 passwords":        {vars: sasl + "KAFKA_CLIENT_USERS=a,b KAFKA_CLIENT_PASSWORDS=hidden"},
+		"has 2 users, but 1 password is given":          {vars: sasl + "KAFKA_CLIENT_USERS=a,b KAFKA_CLIENT_PASSWORDS=hidden"},
 		"ALLOW_PLAINTEXT_LISTENER":                      {vars: "ALLOW_PLAINTEXT_LISTENER=no"},
 		"kafka.keystore.jks":                            {vars: "KAFKA_CFG_LISTENERS=SSL://:1"},
 		`KAFKA_CREATE_TOPICS has the entry "a:1"`:       {vars: zk + "KAFKA_CREATE_TOPICS=b:1:1,a:1"},

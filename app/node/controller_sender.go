@@ -14,6 +14,7 @@ import (
 
 	"barnabas/broker/peer"
 	"barnabas/controller"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/apis"
 )
 
@@ -91,7 +92,7 @@ func (s *controllerSender) Send(to controller.Endpoint, req kmsg.Request, done f
 		switch {
 		case err == nil:
 			if p.outage.reported {
-				s.log.Infof("The controller reaches broker %d at %s again, after %d failed requests", to.BrokerID, addr, p.outage.failures)
+				s.log.Infof("The controller reaches broker %d at %s again, after %s", to.BrokerID, addr, phrase.Count(p.outage.failures, "failed request"))
 			}
 			p.outage = outage{}
 		case errors.Is(err, peer.ErrClosed) || s.ctx.Err() != nil:

@@ -150,7 +150,7 @@ func TestTopicsAreMirroredPromotedAndFailedBack(t *testing.T) {
 
 	// The open transaction holds up a promotion, and a failover aborts it.
 	b.repeat(mirrorstate.Command{Verb: mirrorstate.Promote, Name: "dr"}, func(r *mirrorstate.Result) bool {
-		return len(r.Topics) == 2 && slices.Contains(r.Topics[1].Waiting, "partition 0 has 1 open transactions")
+		return len(r.Topics) == 2 && slices.Contains(r.Topics[1].Waiting, "partition 0 has 1 open transaction")
 	})
 	report = b.repeat(mirrorstate.Command{Verb: mirrorstate.Failover, Name: "dr"}, isDone).Topics[1].Report
 	require.Len(t, report.Aborted, 1)

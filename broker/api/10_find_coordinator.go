@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/metadata"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/zkstate/admin"
@@ -197,8 +198,8 @@ func (h *createFailureLog) logFailure(d *Dispatcher, topic string, err error) {
 	waiting := internal.User + "s"
 	alive := len(d.deps.Metadata.Load().Brokers)
 	if errors.Is(err, kerr.InvalidReplicationFactor) {
-		d.log.Warnf("%s needs %d brokers and %d are alive, so it cannot be created and %s have to wait: start more brokers, or set %s=%d",
-			topic, d.autoSpec(topic).ReplicationFactor, alive, waiting, internal.FactorConfig, max(alive, 1))
+		d.log.Warnf("%s needs %s and %s, so it cannot be created and %s have to wait: start more brokers, or set %s=%d",
+			topic, phrase.Count(d.autoSpec(topic).ReplicationFactor, "broker"), phrase.CountAs(alive, "is alive", "are alive"), waiting, internal.FactorConfig, max(alive, 1))
 		return
 	}
 	d.log.WithError(err).Warnf("%s cannot be created; %s have to wait", topic, waiting)

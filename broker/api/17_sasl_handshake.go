@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"barnabas/internal/base/loginfailure"
 )
 
 // SaslHandshake, key 17, versions 0 and 1.
@@ -13,7 +15,7 @@ import (
 // Package internal/protocol/auth handles the SASL exchange.
 func (d *Dispatcher) saslHandshake(c *call, _ *kmsg.SASLHandshakeRequest) {
 	if !strings.HasPrefix(c.Conn.SecurityProtocol, "SASL") {
-		c.client.FailedLogin(c.Received, "the client uses SASL and this listener does not")
+		c.client.FailedLogin(c.Received, loginfailure.UnexpectedSASL)
 	}
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.ErrorCode = kerr.IllegalSaslState.Code

@@ -148,7 +148,7 @@ func (a *auditedCall) write() {
 	}
 	if refusals > maxRefusalLines {
 		e := a.common
-		e.Kind, e.Result, e.Reason = audit.Cluster, audit.Refused, fmt.Sprintf("%d more refusals in the same request", refusals-maxRefusalLines)
+		e.Kind, e.Result, e.Reason = audit.Cluster, audit.Refused, fmt.Sprintf("%s in the same request", phrase.Count(refusals-maxRefusalLines, "more refusal"))
 		a.d.deps.Audit.Add(e)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
 	"barnabas/zkstate/admin"
 )
@@ -18,7 +19,8 @@ import (
 func (d *Dispatcher) may(c *call, op kmsg.ACLOperation, resource kmsg.ACLResourceType, name string) bool {
 	allowed := d.deps.Authorizer == nil || d.decide(c, op, resource, name, logrus.InfoLevel)
 	if !allowed && !c.denied.Swap(true) {
-		c.client.Denied(c.Received, acl.Word(op.String())+" on "+acl.Word(resource.String())+" "+name)
+		denial := extension.Denial{Operation: acl.Word(op.String()), Resource: acl.Word(resource.String()), Name: name}
+		c.client.Denied(c.Received, denial.String())
 	}
 	return allowed
 }

@@ -10,7 +10,6 @@ import (
 	"barnabas/broker/accounting"
 	"barnabas/broker/metadata"
 	"barnabas/broker/partition"
-	"barnabas/broker/quota"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
 )
@@ -106,11 +105,6 @@ func (c *call) noteError(code int16) {
 	if c.errorCode == 0 && code != kerr.MemberIDRequired.Code {
 		c.errorCode = code
 	}
-}
-
-var quotaNames = map[quota.Kind]string{
-	quota.Produce: "producer_byte_rate", quota.Fetch: "consumer_byte_rate",
-	quota.Request: "request_percentage", quota.Mutation: "controller_mutation_rate",
 }
 
 // countWrites counts the records that were appended, by topic.

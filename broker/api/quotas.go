@@ -46,7 +46,7 @@ func (c *call) mute(now time.Time, pending throttle) (throttleMs int32) {
 		return 0
 	}
 	c.throttled = pending.pause
-	c.client.Throttled(now, quotaNames[pending.kind], pending.pause)
+	c.client.Throttled(now, quota.Keys[pending.kind], pending.pause)
 	c.Conn.Mute(now.Add(pending.pause))
 	c.quotas.Paused(pending.kind, c.quotaClient(), pending.pause, now)
 	return int32(pending.pause.Milliseconds())

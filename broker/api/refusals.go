@@ -16,6 +16,7 @@ import (
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
+	"barnabas/zkstate/admin"
 )
 
 // This file counts the errors that a client's owner has to fix, by cause and resource. Errors that
@@ -98,8 +99,7 @@ func (c *call) countMissingTopic(name string, code int16, message string) {
 		c.client.Refused(c.Received, extension.InvalidTopic, name, 0, "")
 	case kerr.InvalidReplicationFactor.Code:
 		// The request has no factor if the broker's default applies.
-		var factor int64
-		if _, err := fmt.Sscanf(message, "Replication factor: %d larger", &factor); err == nil {
+		if factor, found := admin.FactorAboveBrokers(message); found {
 			c.client.Refused(c.Received, extension.ReplicationFactor, name, factor, "")
 		}
 	}

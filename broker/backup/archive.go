@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/storage/backupstore"
 )
 
@@ -79,11 +80,11 @@ func (a *archive) load(ctx context.Context) error {
 func (a *archive) checkHidden(ctx context.Context) error {
 	count, locked := a.store.HiddenPoints(ctx)
 	if locked {
-		return permanent(fmt.Errorf("delete markers hide a locked backup with %d restore points in %s; bring it back with "+
-			"'barnabas backup undelete', or use a new place", count, a.store))
+		return permanent(fmt.Errorf("delete markers hide a locked backup with %s in %s; bring it back with "+
+			"'barnabas backup undelete', or use a new place", phrase.Count(count, "restore point"), a.store))
 	}
 	if count > 0 { // without a lock, the place may have been emptied on purpose
-		a.logf("Beginning a new backup in %s, where delete markers hide %d restore points of an earlier one", a.store, count)
+		a.logf("Beginning a new backup in %s, where delete markers hide %s of an earlier one", a.store, phrase.Count(count, "restore point"))
 	}
 	return nil
 }

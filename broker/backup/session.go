@@ -12,6 +12,7 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/broker/partition"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/backupstore"
 )
@@ -300,9 +301,9 @@ func (s *session) stored(p *backupstore.Point) {
 	s.tracker.forgetBefore(points[0].Time)
 	s.mu.Unlock()
 	if len(p.Faults) > 0 && (len(before) == 0 || before[0] != p.Faults[0]) {
-		s.cfg.Log.Warnf("Restore point %s is incomplete; the first of %d faults: %s", p.Name(), len(p.Faults), p.Faults[0])
+		s.cfg.Log.Warnf("Restore point %s is incomplete; the first of %s: %s", p.Name(), phrase.Count(len(p.Faults), "fault"), p.Faults[0])
 	} else if len(p.Faults) == 0 && (first || len(before) > 0) {
-		s.cfg.Log.Infof("Stored restore point %s with %d topics and %d groups", p.Name(), len(p.Topics), len(p.Groups))
+		s.cfg.Log.Infof("Stored restore point %s with %s and %s", p.Name(), phrase.Count(len(p.Topics), "topic"), phrase.Count(len(p.Groups), "group"))
 	}
 	if first { // afterwards 'backup status' shows them
 		for _, d := range p.Missing() {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 )
@@ -149,7 +150,7 @@ func (c *Core) Expire(nowMs int64) {
 		c.deleteOffsetsWithTombstones(g, nowMs, expired, false)
 	}
 	if n > 0 {
-		c.logf("Removed %d expired offsets", n)
+		c.logf("Removed %s", phrase.Count(n, "expired offset"))
 	}
 	c.sweep()
 }

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/broker/group/consumergroup"
 	"barnabas/internal/base/leanmap"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
@@ -300,6 +301,6 @@ func (c *Core) Loaded(nowMs int64, l *Loader) {
 	c.loadShares(nowMs, l.shares)
 	c.sweep()
 	if l.Bad > 0 {
-		c.logf("Skipped %d unreadable records in __consumer_offsets; the first is at %v", l.Bad, l.First)
+		c.logf("Skipped %s in __consumer_offsets; the first is at %v", phrase.Count(l.Bad, "unreadable record"), l.First)
 	}
 }

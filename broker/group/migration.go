@@ -8,6 +8,7 @@ import (
 
 	"barnabas/broker/coordinator"
 	"barnabas/broker/group/consumergroup"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/refusal"
 )
 
@@ -31,7 +32,7 @@ func (c *Core) upgrade(nowMs int64, g *group, req *consumergroup.Request) error 
 		c.logRefusalOnce(g, "a member with the consumer protocol", err.Error())
 		return err
 	}
-	c.logf("Group %q: upgrading to the consumer protocol with %d classic members", g.name, members.Size())
+	c.logf("Group %q: upgrading to the consumer protocol with %s", g.name, phrase.Count(members.Size(), "classic member"))
 	for _, m := range slices.Clone(g.orderedMembers) {
 		c.replyToJoin(g, m, JoinResult{Err: kerr.RebalanceInProgress, Generation: NoGeneration, MemberID: m.id})
 		c.replyToSync(m, SyncResult{Err: kerr.RebalanceInProgress})

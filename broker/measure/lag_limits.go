@@ -7,6 +7,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/metrics"
+	"barnabas/internal/base/phrase"
 )
 
 // Clients decide how many groups there are, so a scrape limits their series. This file decides which
@@ -178,7 +179,7 @@ func (o *omissionLog) report(log *logrus.Entry, s *selection, now time.Time) {
 	}
 	o.last = now
 	active, idle := s.omittedGroups()
-	log.Warnf("/metrics lacks lag series of %d active and %d idle groups: a scrape has at most %d such series "+
+	log.Warnf("/metrics lacks lag series of %d active and %s: a scrape has at most %d such series "+
 		"(barnabas.metrics.consumer.lag.max.series), and %s to read them. Delete unused groups, or set "+
-		"barnabas.metrics.consumer.lag.groups.exclude", active, idle, s.limit, lagScrapeTime)
+		"barnabas.metrics.consumer.lag.groups.exclude", active, phrase.Count(idle, "idle group"), s.limit, lagScrapeTime)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/extension"
@@ -124,7 +125,7 @@ func (p *pass) notCopiedWarnings() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("mirror %s was promoted or failed over, and copies nothing. To copy again, delete it and its topics here, "+
 			"and create it anew%s", p.cfg.Name, advice))
 	case n > 0 && p.metadata == nil:
-		warnings = append(warnings, fmt.Sprintf("%d topics were promoted or failed over, and this mirror does not copy them again", n))
+		warnings = append(warnings, fmt.Sprintf("%s again", phrase.CountAs(n, "topic was promoted or failed over, and this mirror does not copy it", "topics were promoted or failed over, and this mirror does not copy them")))
 	case n > 0:
 		promoted := setOf(p.mirror.Promoted)
 		for _, name := range slices.Sorted(maps.Keys(p.metadata.Topics)) {
@@ -134,7 +135,7 @@ func (p *pass) notCopiedWarnings() (warnings []string) {
 		}
 	}
 	if drills := p.selectTopics(nil, (*topicCopy).InDrill); len(drills) > 0 {
-		warnings = append(warnings, fmt.Sprintf("%d topics are in a drill, and are not copied until 'barnabas mirror drill end %s'", len(drills), p.cfg.Name))
+		warnings = append(warnings, fmt.Sprintf("%s not copied until 'barnabas mirror drill end %s'", phrase.CountAs(len(drills), "topic is in a drill, and is", "topics are in a drill, and are"), p.cfg.Name))
 	}
 	return capList(warnings)
 }
@@ -169,7 +170,7 @@ func (p *pass) define(d mirrorstate.Definition, create bool, r *mirrorstate.Resu
 	}
 	switch {
 	case len(r.Problems) > 0:
-		return refusal(kerr.InvalidRequest, "nothing was stored; the first of %d problems: %s", len(p.failures), r.Problems[0])
+		return refusal(kerr.InvalidRequest, "nothing was stored; the first of %s: %s", phrase.Count(len(p.failures), "problem"), r.Problems[0])
 	case exists:
 		// The next sync reads the configs and checks what is missing, however recently that was done.
 		longAgo := p.Now().AddDate(-1, 0, 0)
@@ -230,7 +231,7 @@ func (p *pass) checkDefinition(previous *mirrorstate.Filter, r *mirrorstate.Resu
 	p.probeSource(brokers, isNew, r)
 	p.noteOutage(p.checkBrokers(), isNew, r) // a probe makes a broker declare that it knows mirrors
 	if rf := int(p.mirror.ReplicationFactor); rf > p.mirror.Brokers {
-		p.fail("", fmt.Errorf("the replication factor is %d, and %d brokers are registered", rf, len(brokers)))
+		p.fail("", fmt.Errorf("the replication factor is %d, and %s registered", rf, phrase.CountAs(len(brokers), "broker is", "brokers are")))
 	}
 	candidates, err := p.findCandidates()
 	if err != nil {
@@ -403,8 +404,8 @@ func (p *pass) checkTopics(topics []*topicCopy, r *mirrorstate.Result) {
 func (p *pass) deleteMirror() error {
 	left := namesOf(filter(p.topics, func(t *topicCopy) bool { return t.State != mirrorstate.Promoted }))
 	if len(left) > 0 {
-		return refusal(kerr.InvalidRequest, "mirror %s has %d topics that are not promoted, such as %s; promote them, fail over, "+
-			"or pause the mirror and delete them", p.cfg.Name, len(left), strings.Join(left[:min(len(left), 3)], ", "))
+		return refusal(kerr.InvalidRequest, "mirror %s has %s not promoted, such as %s; promote them, fail over, "+
+			"or pause the mirror and delete them", p.cfg.Name, phrase.CountAs(len(left), "topic that is", "topics that are"), strings.Join(left[:min(len(left), 3)], ", "))
 	}
 	if p.dryRun {
 		return nil
@@ -435,7 +436,7 @@ func (p *pass) acceptLoss(names []string, r *mirrorstate.Result) error {
 			return refusal(kerr.InvalidRequest, "topic %s was recreated at the source; delete it here to copy the new one, or fail over to keep the old", t.name)
 		}
 		if len(row.Unknown) > 0 {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("no leader has reported %d partitions of topic %s", len(row.Unknown), t.name))
+			r.Warnings = append(r.Warnings, fmt.Sprintf("no leader has reported %s of topic %s", phrase.Count(len(row.Unknown), "partition"), t.name))
 		}
 		r.Topics = append(r.Topics, row)
 	}

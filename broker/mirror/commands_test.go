@@ -94,7 +94,7 @@ func TestAnUpdateListsTopicsGroupsAndConflicts(t *testing.T) {
 	assert.Contains(t, r.Warnings[0], "topic users was promoted or failed over, so only another mirror can copy it again")
 
 	assert.Empty(t, c.update(func(d *mirrorstate.Definition) { d.Topics.Exclude = []string{"users"} }).Warnings)
-	assert.Equal(t, []string{"1 topics were promoted or failed over, and this mirror does not copy them again"}, c.must(resume).Warnings)
+	assert.Equal(t, []string{"1 topic was promoted or failed over, and this mirror does not copy it again"}, c.must(resume).Warnings)
 }
 
 func TestTheRestorePointOfAMirrorCannotBeChanged(t *testing.T) {

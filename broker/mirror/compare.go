@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -298,6 +299,6 @@ func worstDifferences(topic string, grouped map[string]comparison.Differences) c
 	}
 	next := all[storedDifferences]
 	summary := comparison.Difference{Kind: next.Kind, Effect: next.Effect, Topic: topic,
-		Text: fmt.Sprintf("topic %s has %d more differences, none of them worse", topic, more)}
+		Text: fmt.Sprintf("topic %s has %s worse", topic, phrase.CountAs(more, "more difference, which is no", "more differences, none of them"))}
 	return append(all[:storedDifferences], summary)
 }

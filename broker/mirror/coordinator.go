@@ -96,7 +96,7 @@ func (f failure) String() string {
 	if f.topic == "" {
 		return extension.Clip(f.err.Error())
 	}
-	return extension.Clip(fmt.Sprintf("topic %s: %v", f.topic, f.err))
+	return extension.Clip(fmt.Sprintf("%s: %v", mirrorstate.NamedTopic(f.topic), f.err))
 }
 
 // fail notes an error of a topic, or of the whole mirror if topic is "". The pass goes on. A nil error

@@ -308,7 +308,7 @@ func TestPromoteWaitsUntilNothingCanBeMissing(t *testing.T) {
 		"has committed at the source":        func(c *fakeCluster) { c.source.offsets["spark"] = 1; c.sync(); c.source.offsets["spark"] = 2 },
 		"no leader has reported partition 1": onPartition1(func(s *mirrorstate.PartitionStatus) { s.Partition = -1 }),
 		"replicated up to offset 99":         onPartition1(func(s *mirrorstate.PartitionStatus) { s.HighWatermark-- }),
-		"1 open transactions":                onPartition1(func(s *mirrorstate.PartitionStatus) { s.OpenTransactions = 1 }),
+		"1 open transaction":                 onPartition1(func(s *mirrorstate.PartitionStatus) { s.OpenTransactions = 1 }),
 		"confirmed by a fetch":               onPartition1(func(s *mirrorstate.PartitionStatus) { s.BehindMs = 60_000 }),
 		"has stopped":                        onPartition1(func(s *mirrorstate.PartitionStatus) { s.Stop = &mirrorstate.Stop{Cause: mirrorstate.SourceRecreated} }),
 	} {

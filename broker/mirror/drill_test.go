@@ -55,7 +55,7 @@ func TestADrillWaitsForItsLeaders(t *testing.T) {
 	assert.False(t, c.must(dryRun(startDrill)).Done)
 	c.edit = func(s *mirrorstate.PartitionStatus) { s.Promotion = nil }
 	c.waitsFor(startDrill, "partition 0 has no leader that accepts writes yet")
-	assert.Contains(t, c.must(resume).Warnings[0], "1 topics are in a drill")
+	assert.Contains(t, c.must(resume).Warnings[0], "1 topic is in a drill")
 
 	c.edit = func(s *mirrorstate.PartitionStatus) { s.LeaderEpoch-- }
 	c.waitsFor(endDrill, "partition 0 has no leader that has discarded the drill's records yet")

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
@@ -40,7 +41,7 @@ func (p *pass) followSourceDurability(t *topicCopy) (changed []string) {
 		return nil
 	}
 	t.SourceDurability = durability
-	return []string{fmt.Sprintf("the source has %s=%d and %d replicas", minISRConfig, minISR, s.Replicas)}
+	return []string{fmt.Sprintf("the source has %s=%d and %s", minISRConfig, minISR, phrase.Count(s.Replicas, "replica"))}
 }
 
 // raiseMinISR returns the writes that give each of some topics its promotedMinISR, by name. It also corrects

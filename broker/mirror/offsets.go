@@ -148,15 +148,15 @@ func (p *pass) noteRefusedCommit(group string, err error) {
 	case hasMembers(err):
 		p.skipGroup(group)
 	case errors.Is(err, kerr.GroupIDNotFound):
-		p.fail("", fmt.Errorf("group %q is a share group in only one of the clusters; delete it here, or exclude it", group))
+		p.fail("", fmt.Errorf("%s is a share group in only one of the clusters; delete it here, or exclude it", mirrorstate.NamedGroup(group)))
 	default:
-		p.fail("", fmt.Errorf("cannot commit the offsets of group %q: %w", group, err))
+		p.fail("", fmt.Errorf("cannot commit the offsets of %s: %w", mirrorstate.NamedGroup(group), err))
 	}
 }
 
 // membersHereText tells an operator that a command waits until a group has no members in this cluster.
 func membersHereText(group string) string {
-	return fmt.Sprintf("group %q has members here, so its offsets cannot be set; stop them. A stopped member counts until its session timeout", group)
+	return mirrorstate.NamedGroup(group) + " has members here, so its offsets cannot be set; stop them. A stopped member counts until its session timeout"
 }
 
 // skipGroup lists a group once in the pass's result, as not synced because it has members here.

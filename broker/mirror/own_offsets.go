@@ -186,5 +186,5 @@ func (p *pass) noteOwnGroup(key groupPartition) {
 		return
 	}
 	p.result.OwnGroups = append(listed, mirrorstate.Skipped{Name: key.group,
-		Reason: "deleting the group here resumes the sync, which has stopped since a client has committed offsets here for topic " + key.topic})
+		Reason: "deleting the group here resumes the sync, which has stopped since a client has committed offsets here for " + mirrorstate.NamedTopic(key.topic)})
 }

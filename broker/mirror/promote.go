@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
@@ -28,7 +29,7 @@ func (w waitReasons) add(t *topicCopy, format string, args ...any) {
 // which tells the client to stop repeating the command.
 func (p *pass) needsOperator(t *topicCopy, w waitReasons, format string, args ...any) {
 	w.add(t, format, args...)
-	p.stuck = append(p.stuck, "topic "+t.name+": "+fmt.Sprintf(format, args...))
+	p.stuck = append(p.stuck, mirrorstate.NamedTopic(t.name)+": "+fmt.Sprintf(format, args...))
 }
 
 // noteStop notes that a topic waits for a stopped partition: as a passing reason if the coordinator
@@ -273,7 +274,7 @@ func (p *pass) rereadSourceEnds(topics []*topicCopy) {
 func moveToPromoted(t *topicCopy, earlier zkstate.Result) change {
 	done := t.Topic
 	done.State = mirrorstate.Promoted
-	what := fmt.Sprintf("promoted; %d transactions were aborted", len(done.Report.Aborted)+done.Report.MoreAborted)
+	what := fmt.Sprintf("promoted; %s aborted", phrase.CountAs(len(done.Report.Aborted)+done.Report.MoreAborted, "transaction was", "transactions were"))
 	if unknown := done.Report.AbortedUnknown; len(unknown) > 0 {
 		what += fmt.Sprintf(", and an unknown number in partitions %v", unknown)
 	}

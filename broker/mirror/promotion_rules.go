@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 )
 
@@ -33,7 +34,7 @@ func whyIncomplete(p partitionProof) string {
 		return fmt.Sprintf("partition %d is replicated up to offset %d, and the source ends at %d", s.Partition, s.HighWatermark, p.sourceEnd)
 	case s.OpenTransactions > 0 && !p.ofBackup:
 		// The promotion would abort what the source may yet commit. Those of a restore point never end.
-		return fmt.Sprintf("partition %d has %d open transactions", s.Partition, s.OpenTransactions)
+		return fmt.Sprintf("partition %d has %s", s.Partition, phrase.Count(s.OpenTransactions, "open transaction"))
 	case s.SourceEnd != p.sourceEnd, !p.fetchedSince:
 		// Equal offsets alone could be those of other records, after an unclean election.
 		return fmt.Sprintf("partition %d has yet to be confirmed by a fetch", s.Partition)

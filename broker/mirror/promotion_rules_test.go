@@ -23,7 +23,7 @@ func TestWhenACopyIsProvenComplete(t *testing.T) {
 		"the end is unknown":       {func(p *partitionProof) { p.sourceEnd = -1 }, "the source has not told the end offset of partition 1"},
 		"a follower lags":          {func(p *partitionProof) { p.status.HighWatermark = 99 }, "partition 1 is replicated up to offset 99, and the source ends at 100"},
 		"the copy is longer":       {func(p *partitionProof) { p.status.End = 101 }, "partition 1 is replicated up to offset 100, and the source ends at 100"},
-		"an open transaction":      {func(p *partitionProof) { p.status.OpenTransactions = 1 }, "partition 1 has 1 open transactions"},
+		"an open transaction":      {func(p *partitionProof) { p.status.OpenTransactions = 1 }, "partition 1 has 1 open transaction"},
 		"one in a restore point":   {func(p *partitionProof) { p.status.OpenTransactions = 1; p.ofBackup = true }, ""},
 		"the leader saw other end": {func(p *partitionProof) { p.status.SourceEnd = 99 }, "partition 1 has yet to be confirmed by a fetch"},
 		"no fetch since":           {func(p *partitionProof) { p.fetchedSince = false }, "partition 1 has yet to be confirmed by a fetch"},

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
@@ -216,7 +216,7 @@ func (p *pass) noteNotAtSource(t *topicCopy, w waitReasons) {
 		// The copy is promoted as it is.
 	case s.Stop != nil && !s.Absent:
 		p.noteStop(t, s, w)
-	case strings.Contains(s.Error, kerr.TopicAuthorizationFailed.Message):
+	case s.TopicDenied():
 		p.needsOperator(t, w, "the source's account may no longer describe it; grant that, or fail over")
 	default:
 		w.add(t, "the source does not list this topic; unless it confirms the deletion, only a failover makes it writable")
@@ -232,7 +232,7 @@ func (p *pass) compareEnds(t *topicCopy, w waitReasons) {
 		return
 	}
 	if source.Partitions < t.partitions() {
-		p.needsOperator(t, w, "it has %d partitions here and %d at the source, so only a failover makes it writable", t.partitions(), source.Partitions)
+		p.needsOperator(t, w, "it has %s here and %d at the source, so only a failover makes it writable", phrase.Count(t.partitions(), "partition"), source.Partitions)
 		return
 	}
 	for _, group := range p.truncationAwaits[t.ID] {
@@ -240,7 +240,7 @@ func (p *pass) compareEnds(t *topicCopy, w waitReasons) {
 	}
 	q := p.quiet[t.ID]
 	if len(q.ends) != t.partitions() {
-		w.add(t, "it has %d partitions, and the source has told the end offsets of %d", t.partitions(), len(q.ends))
+		w.add(t, "it has %s, and the source has told the end offsets of %d", phrase.Count(t.partitions(), "partition"), len(q.ends))
 		return
 	}
 	for i, end := range q.ends {

@@ -84,6 +84,7 @@ func TestADeletedTopicIsNoFailureAndADeniedOneIs(t *testing.T) {
 		b.sendZnode()
 		b.run()
 		assert.Equal(t, want, b.status().Condition())
+		assert.Equal(t, want == mirrorstate.Failing, b.status().TopicDenied())
 		b.alter = func(kmsg.Response) {}
 		b.run()
 		assert.Equal(t, mirrorstate.Copying, b.status().Condition())

@@ -218,7 +218,7 @@ func TestOneRefusedWriteHoldsUpNoOtherTopic(t *testing.T) {
 		assert.Nil(t, c.topic("a"))
 		// After a lost connection the multi may have been written.
 		assert.Equal(t, wantCreated, c.topic("b") != nil, failure)
-		assert.Equal(t, wantCreated, slices.Equal(c.logged, []string{"Topic b: created with 1 partitions and replication factor 1"}), c.logged)
+		assert.Equal(t, wantCreated, slices.Equal(c.logged, []string{"Topic b: created with 1 partition and replication factor 1"}), c.logged)
 	}
 }
 
@@ -428,7 +428,7 @@ func TestEachPartitionHasItsOwnGap(t *testing.T) {
 	assert.Len(t, c.topic("orders").Gaps, 2)
 	c.edit = onPartition(1, unreported)
 	r := c.must(acceptOrders)
-	assert.Equal(t, []string{"no leader has reported 1 partitions of topic orders"}, r.Warnings)
+	assert.Equal(t, []string{"no leader has reported 1 partition of topic orders"}, r.Warnings)
 	require.Len(t, c.topic("orders").Gaps, 1)
 	assert.EqualValues(t, 1, c.topic("orders").Gaps[0].Partition)
 	assert.Len(t, c.topic("users").Gaps, 1)

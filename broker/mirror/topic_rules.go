@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 )
 
@@ -53,7 +54,7 @@ func decideAdmission(t newTopic) (_ admission, conflict string) {
 		return createCopy, ""
 	case t.existing != t.name:
 		// Kafka refuses such a pair, since their metrics have the same names.
-		return refuseCopy, "its name collides with that of topic " + t.existing
+		return refuseCopy, "its name collides with that of " + mirrorstate.NamedTopic(t.existing)
 	case !t.withFailback:
 		// Its records are not the source's, and would be truncated.
 		return refuseCopy, "a topic of this name exists here"
@@ -71,8 +72,8 @@ func failbackConflict(t *topicCopy, origin mirrorstate.Origin) string {
 	}
 	if t.partitions() > origin.Partitions {
 		// Both clusters would have given the same leader epochs to different records.
-		return fmt.Sprintf("it has %d partitions here and the source has promoted %d, so the difference cannot be found",
-			t.partitions(), origin.Partitions)
+		return fmt.Sprintf("it has %s here and the source has promoted %d, so the difference cannot be found",
+			phrase.Count(t.partitions(), "partition"), origin.Partitions)
 	}
 	return ""
 }

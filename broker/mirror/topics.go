@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
@@ -313,7 +314,7 @@ func (p *pass) creation(t *topicCopy, source SourceConfigs, storedConfigs zkstat
 		zkstate.Create(t.path, t.Encode()),
 		zkstate.Create(zkstate.TopicPath(t.name), t.assignment.Encode()),
 	}
-	return change{t.name, ops, fmt.Sprintf("created with %d partitions and replication factor %d%s", s.Partitions, replicas, warning)}, nil
+	return change{t.name, ops, fmt.Sprintf("created with %s and replication factor %d%s", phrase.Count(s.Partitions, "partition"), replicas, warning)}, nil
 }
 
 // setOrCreate returns the write that replaces a znode at the version that was read, or creates it if

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"barnabas/internal/base/loginfailure"
 	"barnabas/internal/protocol/wire"
 )
 
@@ -52,7 +53,7 @@ func (r *frameReader) next() (*exchange, error) {
 	}
 	if size < 0 || size > limit {
 		if beginsTLS(r.buf[r.start:]) {
-			r.conn.wire.LoginFailure = unexpectedTLS
+			r.conn.wire.LoginFailure = loginfailure.UnexpectedTLS
 		}
 		return nil, &protocolError{fmt.Errorf("request of %d bytes is outside the limit of %d%s", size, limit, guessWrongProtocol(r.buf[r.start:r.end]))}
 	}
@@ -75,15 +76,13 @@ func (r *frameReader) next() (*exchange, error) {
 	return x, nil
 }
 
-const unexpectedTLS = "the client uses TLS and this listener does not"
-
 func beginsTLS(start []byte) bool { return start[0] == 0x16 && start[1] == 3 }
 
 // guessWrongProtocol guesses the protocol of a stream that begins with an invalid length.
 func guessWrongProtocol(start []byte) string {
 	switch first := string(start[:4]); {
 	case beginsTLS(start):
-		return " (" + unexpectedTLS + ")"
+		return " (" + loginfailure.UnexpectedTLS + ")"
 	case first == "GET " || first == "POST" || first == "PUT " || first == "HEAD" || first == "OPTI":
 		return " (the client sent an HTTP request)"
 	default:

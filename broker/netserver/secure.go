@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"barnabas/internal/base/loginfailure"
 )
 
 // closeNotifyTimeout bounds the write of the TLS close_notify alert to a client that has stopped
@@ -36,7 +38,7 @@ func (c *conn) handshakeTLS() error {
 		case errors.Is(err, io.EOF): // a health check that connects and disconnects
 			return err
 		}
-		return &protocolError{handshakeError{fmt.Errorf("SSL handshake failed: %w", err)}}
+		return &protocolError{handshakeError{fmt.Errorf("%s: %w", loginfailure.Handshake, err)}}
 	}
 	c.touch()
 	certificates := secure.ConnectionState().PeerCertificates

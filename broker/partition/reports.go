@@ -122,6 +122,6 @@ func (p *Partition) reportTruncation(leader, epoch int32, before, after Follower
 		entry.Infof("Truncating fully and starting at offset %d, the log start offset of leader %d; the log ended at %d", after.End, leader, before.End)
 		return
 	}
-	entry.Warnf("Truncating to offset %d drops %d records that leader %d does not have in epoch %d, %d of them below the high watermark %d",
-		after.End, before.End-from, leader, epoch, max(0, before.HighWatermark-from), before.HighWatermark)
+	entry.Warnf("Truncating to offset %d drops %s that leader %d does not have in epoch %d, %d of them below the high watermark %d",
+		after.End, phrase.Count(before.End-from, "record"), leader, epoch, max(0, before.HighWatermark-from), before.HighWatermark)
 }

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/remotesegment"
@@ -80,8 +81,8 @@ func (m *Manager) CheckNoCopy(ctx context.Context, req extension.Skip) error {
 	case err != nil:
 		return fmt.Errorf("cannot tell whether remote storage has offsets %d-%d of %s: %w", req.From, req.To-1, t.id, err)
 	case len(listed) > 0:
-		return fmt.Errorf("remote storage has %d segments of %s that %s does not name, and a skip could delete them; "+
-			"run 'barnabas recover remote-metadata'", len(listed), t.id, tier.MetadataTopic)
+		return fmt.Errorf("remote storage has %s of %s that %s does not name, and a skip could delete them; "+
+			"run 'barnabas recover remote-metadata'", phrase.Count(len(listed), "segment"), t.id, tier.MetadataTopic)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"barnabas/broker/tiering/tier"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/storage/remotesegment"
 )
 
@@ -56,8 +57,8 @@ func (t *task) sweepOrphans(ctx context.Context) error {
 	}
 	t.update(func() {
 		if objects > t.mu.unreferenced {
-			t.logger.Warnf("Remote storage has %d objects (%d bytes) that %s does not name; they are kept, since metadata may have been lost",
-				objects, bytes, tier.MetadataTopic)
+			t.logger.Warnf("Remote storage has %s (%d bytes) that %s does not name; they are kept, since metadata may have been lost",
+				phrase.Count(objects, "object"), bytes, tier.MetadataTopic)
 		}
 		t.mu.unreferenced, t.mu.unreferencedBytes = objects, bytes
 	})

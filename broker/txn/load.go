@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"barnabas/internal/base/leanmap"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/storage/record"
 )
 
@@ -97,6 +98,6 @@ func (c *Core) Loaded(nowMs int64, l *Loader) {
 		c.startMarkers(nowMs, t)
 	}
 	if l.Bad > 0 {
-		c.logf("Skipped %d unreadable records in __transaction_state; the first is at %v", l.Bad, l.First)
+		c.logf("Skipped %s in __transaction_state; the first is at %v", phrase.Count(l.Bad, "unreadable record"), l.First)
 	}
 }

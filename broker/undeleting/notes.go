@@ -9,6 +9,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/zkstate"
@@ -106,7 +107,7 @@ func (n *Notes) Run(ctx context.Context) {
 	for left := n.writePending(ctx); left > 0; left = n.writePending(ctx) {
 		select {
 		case <-ctx.Done():
-			n.log.Warnf("Shutting down without saving the group offsets and transactions of %d deleted topics: ZooKeeper does not respond", left)
+			n.log.Warnf("Shutting down without saving the group offsets and transactions of %s: ZooKeeper does not respond", phrase.Count(left, "deleted topic"))
 			return
 		case <-time.After(gatherDelay):
 		}

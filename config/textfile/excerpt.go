@@ -47,6 +47,9 @@ func Screenful(message string) string {
 	if lines := strings.SplitN(message, "\n", screenLines+1); len(lines) > screenLines && lines[screenLines] != "" {
 		more := strings.Count(strings.TrimSuffix(lines[screenLines], "\n"), "\n") + 1
 		message, rest = strings.Join(lines[:screenLines], "\n"), fmt.Sprintf("\nand %d more lines", more)
+		if more == 1 {
+			rest = "\nand 1 more line"
+		}
 	}
 	if len(message) > screenBytes {
 		head, tail := prefix(message, screenBytes/2), strings.ToValidUTF8(message[len(message)-excerptBytes:], "")

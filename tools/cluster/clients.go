@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster/clients"
 	"barnabas/tools/cluster/queues"
@@ -222,7 +223,7 @@ func (u *TopicUsage) Sentences() (list []string) {
 		list = append(list, fmt.Sprintf("Transaction %s is open in %d of its partitions.", t.Name(), len(t.Partitions)))
 	}
 	if len(u.Transactions) > shown {
-		list = append(list, fmt.Sprintf("It has %d more open transactions.", len(u.Transactions)-shown))
+		list = append(list, fmt.Sprintf("It has %s.", phrase.Count(len(u.Transactions)-shown, "more open transaction")))
 	}
 	if u.TransactionsUnknown != nil {
 		list = append(list, fmt.Sprintf("Its open transactions are not all known: %v.", u.TransactionsUnknown))

@@ -28,7 +28,7 @@ func (c *Cluster) OffsetsToDelete(ctx context.Context, group, scope string) (map
 	g := described.Groups[group]
 	switch {
 	case Gone(g):
-		return nil, &NotFoundError{"group", group}
+		return nil, &NotFoundError{Kind: "group", Name: group}
 	case g.Err != nil:
 		return nil, g.Err
 	case described.Share[group] != nil && only != nil:
@@ -53,7 +53,7 @@ func (c *Cluster) OffsetsToDelete(ctx context.Context, group, scope string) (map
 		return p.Topic != topic || only != nil && !slices.Contains(only, p)
 	})
 	if len(committed) == 0 {
-		return nil, &NotFoundError{"a committed offset for", scope}
+		return nil, &NotFoundError{Kind: "a committed offset for", Name: scope}
 	}
 	return committed, nil
 }

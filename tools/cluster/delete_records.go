@@ -89,7 +89,7 @@ func (c *Cluster) deletablePartitions(ctx context.Context, scope string) ([]plan
 	}
 	for _, p := range partitions {
 		if _, found := slices.BinarySearchFunc(all, p, plan.Partition.Compare); !found {
-			return nil, &NotFoundError{"partition", p.String()}
+			return nil, &NotFoundError{Kind: "partition", Name: p.String()}
 		}
 	}
 	// Ignore the error: deleting records does not need the DescribeConfigs permission, and the

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"io"
 	"net"
-	"strings"
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"barnabas/tools/cluster/requestfailure"
 )
 
 // Explain formats an error for an operator. A network failure is named by its cause, without the
@@ -32,12 +33,18 @@ func Explain(err error) string {
 			return "the connection attempt timed out"
 		}
 		return "the request timed out"
-	// Keep an error that mentions TLS or SASL as it is: it hints at why the broker closed the
-	// connection.
-	case strings.Contains(err.Error(), "TLS"), strings.Contains(err.Error(), "SASL"):
+	case namesMismatch(err): // its text says why the broker may have closed the connection
 		return err.Error()
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return "the connection was closed"
 	}
 	return err.Error()
+}
+
+// namesMismatch reports whether an error has a hint that the listener uses another security protocol.
+func namesMismatch(err error) bool {
+	if checked, ok := errors.AsType[*requestfailure.Error](err); ok { // the check replaces the client's guess
+		return checked.Mismatch != requestfailure.NoMismatch
+	}
+	return requestfailure.Guess(err) != requestfailure.NoMismatch
 }

@@ -365,7 +365,7 @@ func (c *Cluster) PartitionsOfGroups(ctx context.Context, all Descriptions) (map
 	fetched := c.mergedPartitionsOfGroups(ctx, all)
 	for _, d := range all.Groups.Sorted() {
 		if Gone(d) {
-			failures[d.Group] = &NotFoundError{"group", d.Group}
+			failures[d.Group] = &NotFoundError{Kind: "group", Name: d.Group}
 			continue
 		}
 		if all.Share[d.Group] != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/plan"
 )
 
@@ -108,7 +109,7 @@ func (f ResetFile) add(row []string, group string, line int) error {
 			return errors.New("has no group before its first comma")
 		}
 	case len(row) != 3:
-		return fmt.Errorf("has %d fields: topic,partition,offset or group,topic,partition,offset are needed, separated by commas", len(row))
+		return fmt.Errorf("has %s: topic,partition,offset or group,topic,partition,offset are needed, separated by commas", phrase.Count(len(row), "field"))
 	case group == "":
 		return errors.New("names no group: topic,partition,offset is for exactly one group")
 	}
@@ -172,7 +173,7 @@ func (c *Cluster) CheckGiven(ctx context.Context, given GivenOffsets) error {
 		reason = fmt.Sprintf("line %d of the file: topic %q does not exist", given.lines[first], first.Topic)
 	}
 	if missing > 1 {
-		reason += fmt.Sprintf(", and %d more lines name unknown partitions", missing-1)
+		reason += fmt.Sprintf(", and %s", phrase.CountAs(missing-1, "more line names an unknown partition", "more lines name unknown partitions"))
 	}
 	return &ImpossibleResetError{Reason: reason}
 }

@@ -1,6 +1,11 @@
 package cluster
 
-import "slices"
+import (
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
 
 // CheckKind tells apart the skipped checks that a decision depends on.
 type CheckKind uint8
@@ -13,9 +18,29 @@ const (
 	HiddenTopicsCheck  // ACLs may keep topics out of the snapshot
 )
 
+// SkipCause tells apart the reasons for a skipped check that a decision depends on.
+type SkipCause uint8
+
+const (
+	OtherCause SkipCause = iota
+	NotAuthorized
+	OffsetsOffline // see ErrGroupsMissing
+)
+
+func skipCauseOf(err error) SkipCause {
+	switch {
+	case isDenied(err), errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		return NotAuthorized
+	case errors.Is(err, ErrGroupsMissing):
+		return OffsetsOffline
+	}
+	return OtherCause
+}
+
 // SkippedCheck is a part of a snapshot that could not be fetched.
 type SkippedCheck struct {
 	Kind      CheckKind
+	Cause     SkipCause
 	What, Why string
 	Optional  bool // it does not affect the health status
 }

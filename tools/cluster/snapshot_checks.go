@@ -52,7 +52,7 @@ func (s *Snapshot) recordSkippedCheck(kind CheckKind, what string, err error, op
 	if isUnsupported(err) {
 		why = "not supported by the broker's version"
 	}
-	s.Unread = append(s.Unread, SkippedCheck{Kind: kind, What: what, Why: why, Optional: optional})
+	s.Unread = append(s.Unread, SkippedCheck{Kind: kind, Cause: skipCauseOf(err), What: what, Why: why, Optional: optional})
 }
 
 func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {

@@ -467,6 +467,15 @@ func (c *Cluster) explainDeletionTimeouts(ctx context.Context, failed map[string
 }
 
 // NotFoundError is the error for a resource, such as a topic, that does not exist.
-type NotFoundError struct{ Kind, Name string }
+type NotFoundError struct {
+	Kind, Name string
+	In         string // where it was looked for, such as a restore point; "" is the cluster
+}
 
-func (e *NotFoundError) Error() string { return fmt.Sprintf("%s %s does not exist", e.Kind, e.Name) }
+func (e *NotFoundError) Error() string {
+	text := fmt.Sprintf("%s %s does not exist", e.Kind, e.Name)
+	if e.In != "" {
+		text += " in " + e.In
+	}
+	return text
+}

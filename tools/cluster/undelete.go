@@ -217,12 +217,12 @@ func (t KeptTopic) KeptText() string {
 	case t.Unknown:
 		return "kept until " + until + ", on the brokers that have the disk space"
 	case len(t.Down) > 0:
-		return fmt.Sprintf("kept until %s; live brokers have %d of %d partitions, and these brokers are down: %s",
-			until, t.WithLog, t.Partitions, phrase.Join(t.Down, " "))
+		return fmt.Sprintf("kept until %s; live brokers have %d of %s, and these brokers are down: %s",
+			until, t.WithLog, phrase.Count(t.Partitions, "partition"), phrase.Join(t.Down, " "))
 	case t.WithLog == 0:
 		return "no live broker keeps its logs, as when short of disk space (barnabas.deleted.topic.min.free.percent) or on Apache Kafka"
 	}
-	return fmt.Sprintf("%d of %d partitions can be undeleted until %s", t.WithLog, t.Partitions, until)
+	return fmt.Sprintf("%d of %s can be undeleted until %s", t.WithLog, phrase.Count(t.Partitions, "partition"), until)
 }
 
 // notController keeps the text of a request's failure, and marks it as the lack of a controller.

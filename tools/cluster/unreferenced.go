@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -38,7 +39,7 @@ func (c *Cluster) Unreferenced(ctx context.Context, broker int32, kind string) (
 		if items = list.Items; list.Error != "" {
 			err = errors.New(list.Error)
 		} else if list.More > 0 {
-			err = fmt.Errorf("%d more items did not fit into the response", list.More)
+			err = fmt.Errorf("%s did not fit into the response", phrase.Count(list.More, "more item"))
 		}
 		return list.Pending, err
 	})

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -37,7 +39,7 @@ func AssignReplicas(brokers []BrokerRack, partitions, replicas, first int, start
 	case replicas <= 0:
 		return nil, newError(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0.")
 	case replicas > len(brokers):
-		return nil, newError(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", replicas, len(brokers))
+		return nil, newError(kerr.InvalidReplicationFactor, tooFewBrokers+" %d.", replicas, len(brokers))
 	case partitions > maxPartitions || first+partitions > maxPartitions:
 		return nil, newError(kerr.InvalidPartitions,
 			"Number of partitions must not be larger than %d: their assignment has to fit in one ZooKeeper node.", maxPartitions)
@@ -128,4 +130,22 @@ func interleaveRacks(brokers []BrokerRack) (round []BrokerRack, racks int) {
 		}
 	}
 	return round, len(names)
+}
+
+// The start of Kafka's message for a replication factor above the number of brokers. It has no error
+// code of its own, and a mirror reports it only as text.
+const (
+	factorPrefix  = "Replication factor: "
+	tooFewBrokers = factorPrefix + "%d larger than available brokers:"
+)
+
+// FactorAboveBrokers returns the replication factor if a text contains the message with which a
+// broker of either kind refuses a topic for lack of brokers.
+func FactorAboveBrokers(text string) (factor int64, found bool) {
+	at := strings.Index(text, factorPrefix)
+	if at < 0 {
+		return 0, false
+	}
+	_, err := fmt.Sscanf(text[at:], tooFewBrokers, &factor)
+	return factor, err == nil
 }

@@ -211,3 +211,15 @@ func TestRequestsWithVeryLongListsAreProcessed(t *testing.T) {
 	require.Len(t, described, n)
 	assert.ErrorIs(t, described[n-1].Err, kerr.DuplicateResource)
 }
+
+func TestTheRefusalForLackOfBrokersIsReadBack(t *testing.T) {
+	_, err := AssignReplicas(make([]BrokerRack, 2), 1, 3, 0, AssignmentStart{})
+	require.EqualError(t, err, "Replication factor: 3 larger than available brokers: 2.")
+	factor, found := FactorAboveBrokers("topic t: " + err.Error())
+	assert.True(t, found)
+	assert.EqualValues(t, 3, factor)
+	for _, other := range []string{"", "Replication factor must be larger than 0.", "Replication factor: 3 is odd"} {
+		_, found = FactorAboveBrokers(other)
+		assert.False(t, found, other)
+	}
+}

@@ -3,6 +3,8 @@ package embedded
 import (
 	"slices"
 	"strings"
+
+	"barnabas/internal/base/phrase"
 )
 
 // The keys of ZooKeeper 3.8 that the embedded server does not implement. One that restricts access
@@ -119,7 +121,7 @@ func (s *zooCfg) unreadKeys() (withoutEffect []string) {
 		}
 	}
 	if unknown > maxUnknownKeys {
-		s.warn("%d more unknown keys are ignored", unknown-maxUnknownKeys)
+		s.warn("%s ignored", phrase.CountAs(unknown-maxUnknownKeys, "more unknown key is", "more unknown keys are"))
 	}
 	return withoutEffect
 }

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/zkstate/embedded/core"
 	"barnabas/zkstate/embedded/internal/apache"
 	"barnabas/zkstate/embedded/quorum"
@@ -119,8 +120,8 @@ func exportedState(cfg Config, st *store, state core.State) (core.State, error) 
 	state.Zxid = max(state.Zxid, int64(term)<<32)
 	out := apache.Exportable(state, term > 0)
 	if n := len(state.Sessions) - len(out.Sessions); n > 0 {
-		cfg.Log.Warnf("Left out %d sessions and their %d ephemeral znodes: Apache ZooKeeper would not accept their passwords. "+
-			"Their clients will start new sessions", n, len(state.Nodes)-len(out.Nodes))
+		cfg.Log.Warnf("Left out %s with %s: Apache ZooKeeper would not accept their passwords. "+
+			"Their clients will start new sessions", phrase.Count(n, "session"), phrase.Count(len(state.Nodes)-len(out.Nodes), "ephemeral znode"))
 	}
 	return out, nil
 }

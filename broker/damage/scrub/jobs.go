@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -126,7 +127,7 @@ func (s *Scrubber) Scrub(req extension.Scrub) error {
 			j.fail("checkpoint files: %v", err)
 		}
 	})
-	s.log.Infof("Scrubbing %d replicas on request, at up to %d bytes per second in each log directory", j.state.Replicas, req.Rate)
+	s.log.Infof("Scrubbing %s on request, at up to %d bytes per second in each log directory", phrase.Count(j.state.Replicas, "replica"), req.Rate)
 	return nil
 }
 

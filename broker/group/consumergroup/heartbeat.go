@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/refusal"
 )
@@ -189,7 +190,7 @@ func (g *Group) join(req *Request) (m *member, isNew bool, err error) {
 		}
 		m.ID, m.Epoch, m.previousEpoch = req.MemberID, JoinEpoch, JoinEpoch
 	case len(g.members) >= g.cfg.MaxSize:
-		return nil, false, refusal.New(kerr.GroupMaxSizeReached, "group %s has reached group.%s.max.size of %d members", g.name, g.Protocol(), g.cfg.MaxSize)
+		return nil, false, refusal.New(kerr.GroupMaxSizeReached, "group %s has reached group.%s.max.size of %s", g.name, g.Protocol(), phrase.Count(g.cfg.MaxSize, "member"))
 	default:
 		g.queueLogMessage("member %q joined", req.MemberID)
 		g.noteChange(req.ClientID, req.ClientHost, req.MemberID, "joined", false)

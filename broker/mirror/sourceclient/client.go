@@ -230,7 +230,7 @@ func (c *Client) readGroups(selected func(string) bool, stable, members bool) (a
 			for _, g := range resp.Groups {
 				to, failure := readOffsets(g)
 				if failure != nil {
-					err = cmp.Or(err, fmt.Errorf("group %q: %w", g.Group, failure))
+					err = cmp.Or(err, fmt.Errorf("%s: %w", mirrorstate.NamedGroup(g.Group), failure))
 				}
 				if found[g.Group] = to; failure == nil && len(to.Offsets) == 0 {
 					delete(known, g.Group)
@@ -279,7 +279,7 @@ func (c *Client) readMembers(groups map[string]*mirror.SourceGroup, states map[s
 	return send(c, req, func(resp *kmsg.DescribeGroupsResponse) error {
 		for _, d := range resp.Groups {
 			if err := kerr.ErrorForCode(d.ErrorCode); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-				return fmt.Errorf("group %q: %w", d.Group, err)
+				return fmt.Errorf("%s: %w", mirrorstate.NamedGroup(d.Group), err)
 			}
 			if g := groups[d.Group]; g != nil && len(d.Members) > 0 {
 				g.HasMembers, g.Subscribed = true, subscribed(d)

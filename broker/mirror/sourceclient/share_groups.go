@@ -49,7 +49,7 @@ func (c *Client) readShareGroups(states map[string]string, final bool) (all []mi
 				all = append(all, mirror.SourceGroup{GroupOffsets: mirrorstate.GroupOffsets{Group: g.GroupID, Offsets: offsets, Share: share},
 					Type: "share", HasMembers: final && states[g.GroupID] != "Empty"})
 				if failure != nil {
-					err = cmp.Or(err, fmt.Errorf("share group %q: %w", g.GroupID, failure))
+					err = cmp.Or(err, fmt.Errorf("share %s: %w", mirrorstate.NamedGroup(g.GroupID), failure))
 				} else if len(offsets) == 0 && states[g.GroupID] == "" {
 					delete(c.shares, g.GroupID)
 				}

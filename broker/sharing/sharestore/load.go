@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/internal/storage/record"
 )
@@ -61,7 +62,7 @@ func (l *Loader) replay(r *record.Record) error {
 func (l *Loader) Load(c *Core, _ int64) string {
 	c.entries, c.end, c.records = l.entries, l.end, l.records-len(l.entries)
 	if l.bad > 0 {
-		c.out.Remarks = append(c.out.Remarks, fmt.Sprintf("Skipped %d unreadable records in %s; the first is at %v", l.bad, sharestate.Topic, l.firstErr))
+		c.out.Remarks = append(c.out.Remarks, fmt.Sprintf("Skipped %s in %s; the first is at %v", phrase.Count(l.bad, "unreadable record"), sharestate.Topic, l.firstErr))
 	}
 	return fmt.Sprintf("share partitions: %d, records: %d", len(l.entries), l.records)
 }

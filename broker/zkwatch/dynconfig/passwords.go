@@ -3,6 +3,7 @@ package dynconfig
 import (
 	"context"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/preflight"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
@@ -53,6 +54,6 @@ func (m *Manager) Reencrypt(ctx context.Context) error {
 	if changed == 0 {
 		return nil
 	}
-	m.log.Infof("Re-encrypting %d dynamic password configs with the new password.encoder.secret", changed)
+	m.log.Infof("Re-encrypting %s with the new password.encoder.secret", phrase.Count(changed, "dynamic password config"))
 	return m.zk.SetEntityConfig(ctx, zkstate.BrokerEntity, m.brokerID, c)
 }

@@ -9,6 +9,7 @@ import (
 
 	"barnabas/controller/internal/logcheck"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/internal/storage/record"
@@ -190,8 +191,8 @@ func (n savedNotes) gaps(topicID string, offsetsPartitions int) (why []string) {
 		why = append(why, fmt.Sprintf("groups may lack their offsets: %d of the znodes below %s could not be read", n.unreadable, undelete.Path(topicID)))
 	}
 	if n.unsaved > 0 {
-		why = append(why, fmt.Sprintf("groups may lack their offsets: none were saved for %d of the %d partitions of %s, "+
-			"as when their coordinators are down or on Apache Kafka", n.unsaved, offsetsPartitions, offsetsTopic))
+		why = append(why, fmt.Sprintf("groups may lack their offsets: none were saved for %d of the %s of %s, "+
+			"as when their coordinators are down or on Apache Kafka", n.unsaved, phrase.Count(offsetsPartitions, "partition"), offsetsTopic))
 	}
 	return why
 }

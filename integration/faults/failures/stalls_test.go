@@ -45,7 +45,7 @@ func fenceFailures() []failure {
 			// The only bootstrap server is a broker that refuses Metadata requests.
 			cluster.Eventually(w.T, waitTimeout, func() string {
 				_, output, code := w.exec(cluster.Binary(w), "health", "--bootstrap-server", w.broker(3).Addr)
-				if code == exitUnhealthy && contains("broker 3:"+dir, "metadata_outdated: broker 3", "1 topics")(output) {
+				if code == exitUnhealthy && contains("broker 3:"+dir, "metadata_outdated: broker 3", "1 topic,")(output) {
 					return ""
 				}
 				return fmt.Sprintf("exit code %d: %s", code, output)

@@ -61,7 +61,7 @@ func TestABackupInALockedBucketOutlastsItsRetentionAndADeletion(t *testing.T) {
 	for _, key := range keys("east/") {
 		require.NoError(t, client.RemoveObject(lane.Patience(t), bucket, key, minio.RemoveObjectOptions{}))
 	}
-	require.Contains(t, a.start(nil, "list").exits(3), fmt.Sprintf("delete markers hide %d restore points", len(points)))
+	require.Contains(t, a.start(nil, "list").exits(3), fmt.Sprintf("delete markers hide %d restore point", len(points)))
 	require.Contains(t, once().exits(1), "barnabas backup undelete")
 	a.start(nil, "undelete", "--dry-run").exits(0)
 	require.Empty(t, keys("east/points/"))

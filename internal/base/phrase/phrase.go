@@ -3,7 +3,6 @@ package phrase
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -35,8 +34,12 @@ func Shorten(items []string, shown int) []string {
 	return append(items[:shown:shown], fmt.Sprintf("and %d more", len(items)-shown))
 }
 
+type integer interface {
+	~int | ~int16 | ~int32 | ~int64 | ~uint32 | ~uint64
+}
+
 // Plural returns the ending of a regular noun that counts n things.
-func Plural(n int) string {
+func Plural[N integer](n N) string {
 	if n == 1 {
 		return ""
 	}
@@ -44,4 +47,12 @@ func Plural(n int) string {
 }
 
 // Count returns "1 topic" or "2 topics".
-func Count(n int, noun string) string { return strconv.Itoa(n) + " " + noun + Plural(n) }
+func Count[N integer](n N, noun string) string { return CountAs(n, noun, noun+"s") }
+
+// CountAs is Count for an irregular noun, or a noun with its verb: "1 topic is" or "2 topics are".
+func CountAs[N integer](n N, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}

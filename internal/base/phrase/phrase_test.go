@@ -19,6 +19,8 @@ func TestListsAndCounts(t *testing.T) {
 	assert.Equal(t, []string{"a", "b", "c"}, Shorten(items, 3))
 	assert.Equal(t, "0 topics", Count(0, "topic"))
 	assert.Equal(t, "1 topic", Count(1, "topic"))
+	assert.Equal(t, "1 topic is", CountAs(1, "topic is", "topics are"))
+	assert.Equal(t, "0 topics are", CountAs(int64(0), "topic is", "topics are"))
 }
 
 func TestDurations(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/loginfailure"
 	"barnabas/internal/protocol/wire"
 )
 
@@ -38,8 +39,8 @@ type Action struct {
 const minReauthInterval = time.Second
 
 var (
-	errExpired      = errors.New("the SASL session expired and the client did not re-authenticate")
-	errTokenExpired = errors.New("the delegation token has expired")
+	errExpired      = errors.New("the SASL session " + loginfailure.Expired + " and the client did not re-authenticate")
+	errTokenExpired = errors.New("the delegation token has " + loginfailure.Expired)
 )
 
 type stage int8
@@ -117,7 +118,7 @@ func (s *Session) handleFrame(frame []byte, now time.Time) Action {
 	case s.stage == expectAny && len(frame) > 0 && frame[0] == gssapiTag && s.beginWithoutHandshake():
 		return s.handleSASLToken(frame, now)
 	}
-	return Action{Failure: errors.New("expected a SASL handshake: the client may be configured for another security protocol, or is not a Kafka client")}
+	return Action{Failure: errors.New(loginfailure.MissingSASL + ": the client may be configured for another security protocol, or is not a Kafka client")}
 }
 
 // gssapiTag is the first byte of the first GSSAPI token. No request starts with it.
@@ -176,7 +177,7 @@ func (s *Session) handshake(frame []byte) Action {
 	}
 	if chosen == nil {
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
-		return Action{Answer: wire.AppendResponse(nil, h, resp), Failure: fmt.Errorf("unsupported SASL mechanism %q", requested)}
+		return Action{Answer: wire.AppendResponse(nil, h, resp), Failure: fmt.Errorf("%s %q", loginfailure.UnsupportedMechanism, requested)}
 	}
 	if s.reauth && chosen.Name() != s.mechanism.Name() {
 		// As in Kafka, the handshake succeeds and the client's next message fails.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/topiccopy"
 )
 
@@ -26,17 +27,18 @@ func judgePresence(topic string, copyExists bool, err error) verdict {
 // judgePartitionCount decides whether the number of partitions of a topic's copy loses records.
 // following says that the copy still follows the original.
 func judgePartitionCount(topic string, original, copied int, following bool) verdict {
-	const text = "topic %s has %d partitions instead of %d"
+	const text = "topic %s has %s instead of %d"
+	count := phrase.Count(copied, "partition")
 	switch {
 	case copied == original:
 		return agree
 	case copied > original:
 		// Each partition of the original still has its copy.
-		return differs(Harmless, text, topic, copied, original)
+		return differs(Harmless, text, topic, count, original)
 	case following:
 		return agree // a later sync adds the partitions
 	}
-	return differs(Skips, text, topic, copied, original)
+	return differs(Skips, text, topic, count, original)
 }
 
 // judgeConfigs returns a harmless verdict for each config whose value differs in a topic's copy, or

@@ -62,7 +62,7 @@ func (a StateAmount) creatorText() string {
 	case c == nil:
 		return "Their creator is not known: no single client has created many of them in the last hour, or since the broker started"
 	case a.Kind == Connections:
-		return fmt.Sprintf("%d connections belong to %s, which has opened %s", c.Count, c.Name(), c.rateText())
+		return fmt.Sprintf("%s to %s, which has opened %s", phrase.CountAs(c.Count, "connection belongs", "connections belong"), c.Name(), c.rateText())
 	}
 	text := fmt.Sprintf("%d were created in %s by %s, %s", c.Count, phrase.Estimate(max((c.First-c.Last).Duration(), time.Second)), c.Name(), c.rateText())
 	if c.Example != "" {
@@ -111,8 +111,8 @@ func (l ConnectionLimit) Text() string {
 
 // Text completes a sentence that begins with the broker's name. a is the amount of connections.
 func (u ConnectionUse) Text(a StateAmount) string {
-	return fmt.Sprintf("has %d open connections, %d %% of %s, at which it stops accepting. %s",
-		u.Open, 100*u.Open/max(u.Limit, 1), u.ConnectionLimit.Text(), a.creatorText())
+	return fmt.Sprintf("has %s, %d %% of %s, at which it stops accepting. %s",
+		phrase.Count(u.Open, "open connection"), 100*u.Open/max(u.Limit, 1), u.ConnectionLimit.Text(), a.creatorText())
 }
 
 // WithoutClientState names the brokers whose liveness response has no ClientState, and says why. It

@@ -36,7 +36,14 @@ func (h nameHider) name(kind kmsg.ACLResourceType, name string) string {
 	return h.aliases[name]
 }
 
-// namesInText matches the forms in which a mirror's messages name topics and groups.
+// NamedTopic names a topic at the start or the end of a mirror's message, so that HideNames finds it.
+func NamedTopic(name string) string { return "topic " + name }
+
+// NamedGroup names a group anywhere in a mirror's message, so that HideNames finds it.
+func NamedGroup(name string) string { return "group " + strconv.Quote(name) }
+
+// namesInText matches the results of NamedTopic and NamedGroup. Znodes store such messages, so those
+// forms must not change.
 var namesInText = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^topic [\w.-]+|topic [\w.-]+$|group "(?:[^"\\]|\\.)*"`)
 })
@@ -45,9 +52,9 @@ func (h nameHider) text(text string) string {
 	return namesInText().ReplaceAllStringFunc(text, func(match string) string {
 		_, name, _ := strings.Cut(match, " ")
 		if group, err := strconv.Unquote(name); err == nil {
-			return fmt.Sprintf("group %q", h.name(kmsg.ACLResourceTypeGroup, group))
+			return NamedGroup(h.name(kmsg.ACLResourceTypeGroup, group))
 		}
-		return "topic " + h.name(kmsg.ACLResourceTypeTopic, name)
+		return NamedTopic(h.name(kmsg.ACLResourceTypeTopic, name))
 	})
 }
 

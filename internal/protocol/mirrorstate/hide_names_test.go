@@ -26,3 +26,10 @@ func TestHiddenTopicsKeepTheirStatus(t *testing.T) {
 	assert.Equal(t, Stopped, o.Mirrors[0].Copies[1].Partitions[0].Condition())
 	assert.Equal(t, "topic secret: denied", shared.Errors[0])
 }
+
+func TestNamesInMessagesKeepTheirFormAndAreHidden(t *testing.T) {
+	text := NamedTopic("a.b-c") + ": " + NamedGroup(`my "team"`) + " reads " + NamedTopic("d")
+	assert.Equal(t, `topic a.b-c: group "my \"team\"" reads topic d`, text)
+	h := nameHider{func(kmsg.ACLResourceType, string) bool { return false }, map[string]string{}}
+	assert.Equal(t, `topic (hidden 1): group "(hidden 2)" reads topic (hidden 3)`, h.text(text))
+}

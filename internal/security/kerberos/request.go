@@ -19,6 +19,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"barnabas/internal/base/loginfailure"
 )
 
 // Transient is an error that may not recur on a retry, such as a ticket that is not valid yet.
@@ -34,7 +36,7 @@ const (
 )
 
 var (
-	errTicketExpired = errors.New("the ticket has expired")
+	errTicketExpired = errors.New("the ticket has " + loginfailure.Expired)
 	errClockSkew     = errors.New("the clocks of client and broker differ by more than clockskew")
 	errOtherClient   = errors.New("ticket and authenticator name different clients")
 	errNoFlags       = errors.New("the authenticator has no GSS-API checksum")

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"barnabas/internal/base/loginfailure"
 )
 
 // Signed validates tokens that are signed by a key of a JWKS, with the checks of Kafka's
@@ -130,7 +132,7 @@ func (s *Signed) checkTimes(c claims, now time.Time) (issued, expires time.Time,
 	now = now.Truncate(time.Second)
 	switch {
 	case !now.Add(-s.skew).Before(expires):
-		err = fmt.Errorf("the token expired at %s", expires.UTC())
+		err = fmt.Errorf("the token %s at %s", loginfailure.Expired, expires.UTC())
 	case expires.Before(issued) || expires.Before(notBefore):
 		err = errors.New("the token expires before it is issued or becomes valid")
 	case now.Add(s.skew).Before(notBefore):

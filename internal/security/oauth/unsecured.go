@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"barnabas/internal/base/loginfailure"
 )
 
 // Unsecured accepts unsigned tokens (RFC 7515, appendix A.5), which any client can create for any
@@ -121,7 +123,7 @@ func (u *Unsecured) checkTimes(b Bearer, now time.Time) error {
 	case b.Issued.After(now.Add(u.skew)):
 		return fmt.Errorf("the token is issued at %s, in the future", b.Issued.UTC())
 	case !now.Add(-u.skew).Before(b.Expires):
-		return fmt.Errorf("the token expired at %s", b.Expires.UTC())
+		return fmt.Errorf("the token %s at %s", loginfailure.Expired, b.Expires.UTC())
 	case !b.Issued.IsZero() && !b.Expires.After(b.Issued):
 		return errors.New("the token expires before it is issued")
 	}

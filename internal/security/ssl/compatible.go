@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -89,12 +88,12 @@ func CheckReplacement(of Settings, current, next *tls.Config) error {
 		slices.Sort(subjects[i])
 	}
 	if !isTrue(of("ssl.allow.dn.changes")) && !slices.Equal(subjects[0], subjects[1]) {
-		return fmt.Errorf("ssl.keystore.location: Keystore DistinguishedName does not match: existing %q, new %q; "+
+		return invalidf("ssl.keystore.location", "Keystore DistinguishedName does not match: existing %q, new %q; "+
 			"restart the broker with it, or with ssl.allow.dn.changes=true", subjects[0], subjects[1])
 	}
 	lost := slices.DeleteFunc(names[0], func(name string) bool { return slices.Contains(names[1], name) })
 	if !isTrue(of("ssl.allow.san.changes")) && len(lost) > 0 {
-		return fmt.Errorf("ssl.keystore.location: Keystore SubjectAltNames do not match: the new one lacks %q; "+
+		return invalidf("ssl.keystore.location", "Keystore SubjectAltNames do not match: the new one lacks %q; "+
 			"restart the broker with it, or with ssl.allow.san.changes=true", strings.Join(lost, ", "))
 	}
 	return nil

@@ -35,7 +35,7 @@ func ParseMapping(text string) (*Mapping, error) {
 	for rest := strings.TrimSpace(text); rest != ""; {
 		r, after, err := parseRule(rest)
 		if err != nil {
-			return nil, fmt.Errorf("ssl.principal.mapping.rules: %w", err)
+			return nil, invalid("ssl.principal.mapping.rules", err)
 		}
 		if r != nil {
 			m.rules = append(m.rules, *r)

@@ -48,11 +48,11 @@ func (r Runtime) negotiation(of Settings, side role, off disabledAlgorithmList) 
 		})
 	})
 	if len(n.versions) == 0 {
-		return n, fmt.Errorf("%s: no usable suite belongs to a protocol of ssl.enabled.protocols; add TLS_AES_256_GCM_SHA384 for TLSv1.3 "+
-			"or TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 for TLSv1.2", source)
+		return n, invalidf(source, "no usable suite belongs to a protocol of ssl.enabled.protocols; add TLS_AES_256_GCM_SHA384 for TLSv1.3 "+
+			"or TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 for TLSv1.2")
 	}
 	if first, last := n.versions[0], n.versions[len(n.versions)-1]; int(last-first)+1 != len(n.versions) {
-		return n, fmt.Errorf("ssl.enabled.protocols: skipping a version between %s and %s is not supported; list consecutive versions",
+		return n, invalidf("ssl.enabled.protocols", "skipping a version between %s and %s is not supported; list consecutive versions",
 			versionNames[first-tls.VersionTLS10], versionNames[last-tls.VersionTLS10])
 	}
 	n.groups, err = r.groups(off)
@@ -68,7 +68,7 @@ func (r Runtime) contextProtocols(protocol string, side role) ([]string, error) 
 	at := slices.IndexFunc(versionNames, func(name string) bool { return strings.EqualFold(name, protocol) })
 	switch {
 	case at < 0 && protocol != "" && !strings.EqualFold(protocol, "SSLv3"):
-		return nil, fmt.Errorf("ssl.protocol: %s is unknown; use TLSv1.3, TLSv1.2 or TLS", protocol)
+		return nil, invalidf("ssl.protocol", "%s is unknown; use TLSv1.3, TLSv1.2 or TLS", protocol)
 	case side == asServer || at < 0:
 		return nil, nil
 	}
@@ -95,7 +95,7 @@ func (r Runtime) versions(of Settings, side role, suitesListed bool, off disable
 		case name == "SSLv2Hello" || name == "SSLv3":
 			reasons = append(reasons, name+" is not supported")
 		case at < 0:
-			return nil, fmt.Errorf("%s: %s is unknown; use TLSv1.2 and TLSv1.3", config, name)
+			return nil, invalidf(config, "%s is unknown; use TLSv1.2 and TLSv1.3", name)
 		case isOff:
 			reasons = append(reasons, fmt.Sprintf("%s is disabled by %s", name, entry))
 		case !suitesListed && len(context) > 0 &&
@@ -109,8 +109,8 @@ func (r Runtime) versions(of Settings, side role, suitesListed bool, off disable
 		}
 	}
 	if len(on) == 0 {
-		return nil, fmt.Errorf("%s: no protocol is left (%s); list TLSv1.2 or TLSv1.3, or override %s in a file named by -Djava.security.properties",
-			config, strings.Join(reasons, "; "), tlsDisabled)
+		return nil, invalidf(config, "no protocol is left (%s); list TLSv1.2 or TLSv1.3, or override %s in a file named by -Djava.security.properties",
+			strings.Join(reasons, "; "), tlsDisabled)
 	}
 	for _, reason := range reasons {
 		r.warnf("%s: %s and is left out", config, reason)

@@ -70,7 +70,7 @@ var builtIn = []struct {
 func (r Runtime) check(of Settings, side role) error {
 	for _, b := range builtIn {
 		if value := of(b.config); value != "" && !containsFold(b.values, value) {
-			return fmt.Errorf("%s: %s is Java code, which cannot be loaded; remove the config to use the built-in TLS", b.config, value)
+			return invalidf(b.config, "%s is Java code, which cannot be loaded; remove the config to use the built-in TLS", value)
 		}
 	}
 	for property, like := range map[string][]string{"ssl.TrustManagerFactory.algorithm": trustManagers,

@@ -14,8 +14,20 @@ import (
 // Settings looks up a config by name, such as ssl.keystore.location; "" means not set.
 type Settings func(name string) string
 
-// invalid prefixes an error with the name of the invalid config.
-func invalid(name string, err error) error { return fmt.Errorf("%s: %w", name, err) }
+// configError is an error in the value of a config, or of a system property whose name begins with -D.
+type configError struct {
+	name string
+	err  error
+}
+
+func (e *configError) Error() string { return e.name + ": " + e.err.Error() }
+func (e *configError) Unwrap() error { return e.err }
+
+func invalid(name string, err error) error { return &configError{name, err} }
+
+func invalidf(name, format string, args ...any) error {
+	return invalid(name, fmt.Errorf(format, args...))
+}
 
 // The values of ssl.client.auth.
 var clientAuth = map[string]tls.ClientAuthType{
@@ -34,19 +46,19 @@ func (r Runtime) Server(of Settings, clientAuthentication string) (*tls.Config, 
 		return nil, err
 	}
 	if len(e.keys) == 0 {
-		return nil, errors.New("ssl.keystore.location: a listener with TLS needs a key store")
+		return nil, invalidf("ssl.keystore.location", "a listener with TLS needs a key store")
 	}
 	if !e.hasSuiteForKeys(e.keys) {
-		return nil, errors.New("ssl.cipher.suites: no usable suite fits the key of the key store; " +
+		return nil, invalidf("ssl.cipher.suites", "no usable suite fits the key of the key store; "+
 			"add a TLS_ECDHE_RSA suite for an RSA key, a TLS_ECDHE_ECDSA suite for an EC key")
 	}
 	inHandshakes := slices.DeleteFunc(slices.Clone(e.disabled), func(r restriction) bool { return r.property != tlsDisabled })
 	if err := inHandshakes.checkCertificate(e.keys[0].Chain[0], true); err != nil {
-		return nil, fmt.Errorf("ssl.keystore.location: %w; replace the key", err)
+		return nil, invalidf("ssl.keystore.location", "%w; replace the key", err)
 	}
 	auth, known := clientAuth[strings.ToLower(clientAuthentication)]
 	if !known {
-		return nil, fmt.Errorf("ssl.client.auth: %q must be none, requested or required", clientAuthentication)
+		return nil, invalidf("ssl.client.auth", "%q must be none, requested or required", clientAuthentication)
 	}
 	if auth != tls.NoClientCert && e.roots == nil {
 		r.warnf("ssl.client.auth is %s without ssl.truststore.location: a certificate of any public CA is accepted", clientAuthentication)
@@ -86,7 +98,7 @@ func (r Runtime) Client(of Settings) (func(addr string) *tls.Config, error) {
 	}
 	algorithm := of("ssl.endpoint.identification.algorithm")
 	if algorithm != "" && !strings.EqualFold(algorithm, "https") {
-		return nil, fmt.Errorf("ssl.endpoint.identification.algorithm: %q is neither https nor empty", algorithm)
+		return nil, invalidf("ssl.endpoint.identification.algorithm", "%q is neither https nor empty", algorithm)
 	}
 	return func(addr string) *tls.Config {
 		host, _, err := net.SplitHostPort(addr)
@@ -186,19 +198,19 @@ func keyStore(of Settings) (s *Store, err error) {
 		named = "ssl.keystore.key"
 		switch {
 		case !inPEM:
-			return nil, errors.New("ssl.keystore.type: must be PEM when ssl.keystore.key is set")
+			return nil, invalidf("ssl.keystore.type", "must be PEM when ssl.keystore.key is set")
 		case key == "" || chain == "":
-			return nil, errors.New("ssl.keystore.key and ssl.keystore.certificate.chain: both must be set")
+			return nil, invalidf("ssl.keystore.key and ssl.keystore.certificate.chain", "both must be set")
 		case file != "":
-			return nil, errors.New("ssl.keystore.location: cannot be set together with ssl.keystore.key")
+			return nil, invalidf("ssl.keystore.location", "cannot be set together with ssl.keystore.key")
 		}
 		s, err = parsePEM([]byte(chain), []byte(key), keyPassword)
 	case file == "":
 		return nil, nil
 	case inPEM && password != "":
-		return nil, errors.New("ssl.keystore.password: cannot be used with PEM; use ssl.key.password for an encrypted key")
+		return nil, invalidf("ssl.keystore.password", "cannot be used with PEM; use ssl.key.password for an encrypted key")
 	case !inPEM && password == "":
-		return nil, errors.New("ssl.keystore.password: is missing; for a PEM file, set ssl.keystore.type=PEM instead")
+		return nil, invalidf("ssl.keystore.password", "is missing; for a PEM file, set ssl.keystore.type=PEM instead")
 	default:
 		s, err = Load(storeTypeOrJKS(kind), file, password, keyPassword)
 	}
@@ -223,19 +235,19 @@ func trustStore(of Settings) (s *Store, err error) {
 	case certificates != "":
 		named = "ssl.truststore.certificates"
 		if !inPEM {
-			return nil, errors.New("ssl.truststore.type: must be PEM when ssl.truststore.certificates is set")
+			return nil, invalidf("ssl.truststore.type", "must be PEM when ssl.truststore.certificates is set")
 		}
 		if file != "" {
-			return nil, errors.New("ssl.truststore.location: cannot be set together with ssl.truststore.certificates")
+			return nil, invalidf("ssl.truststore.location", "cannot be set together with ssl.truststore.certificates")
 		}
 		s, err = parsePEM([]byte(certificates), nil, "")
 	case file == "" && password != "":
-		return nil, errors.New("ssl.truststore.location: is missing although ssl.truststore.password is set; " +
+		return nil, invalidf("ssl.truststore.location", "is missing although ssl.truststore.password is set; "+
 			"name the trust store, or remove the password to trust the public CAs")
 	case file == "":
 		return nil, nil
 	case inPEM && password != "":
-		return nil, errors.New("ssl.truststore.password: cannot be used with PEM")
+		return nil, invalidf("ssl.truststore.password", "cannot be used with PEM")
 	default:
 		s, err = Load(storeTypeOrJKS(kind), file, password, "")
 	}

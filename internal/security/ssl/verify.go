@@ -17,6 +17,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"barnabas/internal/base/loginfailure"
 )
 
 const (
@@ -132,7 +134,7 @@ func checkChainWithSHA1(chain []*x509.Certificate, now time.Time) error {
 		problem := ""
 		switch {
 		case !anchor && (now.Before(c.NotBefore) || now.After(c.NotAfter)):
-			problem = "has expired or is not yet valid"
+			problem = "has " + loginfailure.Expired + " or is not yet valid"
 		case !anchor && len(c.UnhandledCriticalExtensions) > 0:
 			problem = "has an unsupported critical extension"
 		case extension(c, oidNameConstraints) != nil || extension(c, oidPolicyConstraints) != nil:

@@ -3,6 +3,7 @@ package ssl
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -52,9 +53,8 @@ func (r Runtime) ZooKeeper(of Settings) (func(addr string) *tls.Config, error) {
 		r.Warn = func(message string) { warn("connections to ZooKeeper: " + message) }
 	}
 	configs, err := r.Client(zooKeeperSettings{of}.clientConfig)
-	// add the prefix "zookeeper." to the config's name
-	if err != nil && strings.HasPrefix(err.Error(), "ssl.") {
-		err = fmt.Errorf("zookeeper.%w", err)
+	if wrong, ok := errors.AsType[*configError](err); ok && strings.HasPrefix(wrong.name, "ssl.") {
+		err = invalid("zookeeper."+wrong.name, wrong.err)
 	}
 	return configs, err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/storage/commitlog/internal/compaction"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/ledger"
@@ -377,9 +378,9 @@ func (c *cleaner) clean(l *Log, scope compaction.Scope, nowMs int64, r *cleanerR
 	took := l.env.now().Sub(began)
 	l.env.metrics.cleanTime.Store(int64(took))
 	logging.Named(l.env.log, logging.Cleaner).WithField("partition", l.tp.String()).Infof(
-		"Log cleaner compacted up to offset %d in %v: kept %d of %d records, %d of %d bytes", p.pass.UpTo,
+		"Log cleaner compacted up to offset %d in %v: kept %d of %s, %d of %d bytes", p.pass.UpTo,
 		took.Round(time.Millisecond),
-		p.pass.Stats.RecordsWritten, p.pass.Stats.RecordsRead, p.pass.Stats.BytesWritten, p.pass.Stats.BytesRead)
+		p.pass.Stats.RecordsWritten, phrase.Count(p.pass.Stats.RecordsRead, "record"), p.pass.Stats.BytesWritten, p.pass.Stats.BytesRead)
 	return c.m.writeOffsets(d, cleanedOffsets)
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"barnabas/internal/base/phrase"
 )
 
 // This file counts what is left to do while a broker loads its logs. The metrics listener
@@ -69,7 +71,7 @@ func (d *DirProgress) RemainingLogs() int { return d.logs - int(d.loaded.Load())
 
 // String describes the progress for the broker's log.
 func (d *DirProgress) String() string {
-	return fmt.Sprintf("%d of %d logs loaded, %.1f MiB of segments checked", d.loaded.Load(), d.logs, float64(d.bytes.Load())/(1<<20))
+	return fmt.Sprintf("%d of %s loaded, %.1f MiB of segments checked", d.loaded.Load(), phrase.Count(d.logs, "log"), float64(d.bytes.Load())/(1<<20))
 }
 
 // ThreadProgress is the progress in the log that one thread loads. A nil ThreadProgress counts nothing.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -98,7 +99,7 @@ func (m *Manager) Reopen(dir string) error {
 		}
 	}
 	m.env.damage.wake() // loading may have found damage
-	m.log.WithField("dir", d.path).Infof("Log directory has free disk space again and is online with %d logs", len(logs))
+	m.log.WithField("dir", d.path).Infof("Log directory has free disk space again and is online with %s", phrase.Count(len(logs), "log"))
 	return nil
 }
 

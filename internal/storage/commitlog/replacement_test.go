@@ -222,6 +222,15 @@ func TestAFlushedBatchAfterAGapSurvivesAKill(t *testing.T) {
 	require.EqualValues(t, 11, openManager(t, afterKill(disk), compactedConfig(), m.clock, "/data").log().EndOffset())
 }
 
+func TestAMissingIndexIsNoProblemOfTheRecords(t *testing.T) {
+	disk, a, _ := twoCompactedReplicas(t, func(l *Log) { appendDistinct(t, l, "kept", 40) })
+	require.NoError(t, a.Close())
+	require.NoError(t, logdir.RemoveIfExists(disk, a.log().segmentPath(0, fileformat.IndexSuffix)))
+	problems, err := VerifyReplica(disk, "/data/topic-0")
+	require.NoError(t, err)
+	require.Equal(t, []Problem{{File: a.log().segmentPath(0, fileformat.LogSuffix), Position: -1, Cause: "has no index"}}, problems)
+}
+
 func TestACompactedSegmentThatIsLostOrOlderWithItsIndexesIsRepaired(t *testing.T) {
 	for _, older := range []bool{false, true} {
 		disk, a, b := twoCompactedReplicas(t, func(l *Log) {
@@ -246,6 +255,7 @@ func TestACompactedSegmentThatIsLostOrOlderWithItsIndexesIsRepaired(t *testing.T
 		problems, err := VerifyReplica(disk, "/data/topic-0")
 		require.NoError(t, err)
 		require.NotEmpty(t, problems)
+		require.True(t, problems[0].InRecords, problems)
 		m := openManager(t, disk, compactedConfig(), a.clock, "/data")
 		_, err = m.log().Read(base, ReadOptions{MaxBytes: 1000, UpTo: 60})
 		require.Error(t, err)

@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/millis"
@@ -31,15 +30,19 @@ func countDeletable(segments []segmentRetentionInfo, c *Config, start, high, now
 	if c.CleanupDelete && c.RetentionBytes >= 0 {
 		over = total - c.RetentionBytes
 	}
+	bySize, byTime := "retention.bytes exceeded", "retention.ms exceeded"
+	if c.Tiered {
+		bySize, byTime = "local.retention.bytes exceeded", "local.retention.ms exceeded"
+	}
 	for _, s := range segments {
 		why := ""
 		switch {
 		case !s.last && s.next <= start:
 			why = "below the log start offset"
 		case over >= s.size && over >= 0:
-			why = "retention.bytes exceeded"
+			why = bySize
 		case c.pastRetention(s.time, nowMs):
-			why = "retention.ms exceeded"
+			why = byTime
 		}
 		if why == "" || s.next > high || s.last && s.size == 0 {
 			break
@@ -137,7 +140,7 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	}
 	n, reason := countDeletable(facts, &c, l.StartOffset(), limit, nowMs)
 	if c.Tiered {
-		return expiry{}, l.tier.expireLocalLocked(n, deletable, strings.Replace(reason, "retention.", "local.retention.", 1))
+		return expiry{}, l.tier.expireLocalLocked(n, deletable, reason)
 	}
 	if n == 0 {
 		return expiry{}, nil

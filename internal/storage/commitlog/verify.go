@@ -10,9 +10,6 @@ import (
 // Problem is something that Verify found wrong: File, Position and Cause.
 type Problem = inspect.Problem
 
-// NoIndex is the Cause of a segment whose index files are missing. Its records are not affected.
-const NoIndex = inspect.NoIndex
-
 // Checkpoints are the offset checkpoints of one log directory, with their own Problems.
 type Checkpoints = inspect.Checkpoints
 

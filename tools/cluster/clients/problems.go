@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
 )
 
@@ -99,8 +100,11 @@ func (c *Client) IsPartOfBarnabas() bool { return strings.HasPrefix(c.ID, "barna
 // unexpectedDenials leaves out the optional checks of Barnabas's tools, which tell their user what
 // they could not read.
 func (c *Client) unexpectedDenials() *extension.Episode {
-	if c.isTool() && c.Denials != nil && strings.HasPrefix(c.Denials.Detail, "Describe") {
-		return nil
+	if c.isTool() && c.Denials != nil {
+		switch extension.ParseDenial(c.Denials.Detail).Operation {
+		case "Describe", "DescribeConfigs", "DescribeTokens":
+			return nil
+		}
 	}
 	return c.Denials
 }
@@ -111,11 +115,11 @@ func (c *Client) stoppedByDenial() bool {
 	if c.IsPartOfBarnabas() { // these report their own errors
 		return false
 	}
-	operation, resource, _ := strings.Cut(c.Denials.Detail, " on ")
-	if operation == "Describe" { // a client without any ACL gets no further than Metadata
-		return strings.HasPrefix(resource, "Topic") && c.lastWork() == extension.Never
+	denial := extension.ParseDenial(c.Denials.Detail)
+	if denial.Operation == "Describe" { // a client without any ACL gets no further than Metadata
+		return denial.Resource == "Topic" && c.lastWork() == extension.Never
 	}
-	return operation == "Read" || operation == "Write"
+	return denial.Operation == "Read" || denial.Operation == "Write"
 }
 
 func (v *View) findProblems() {
@@ -247,6 +251,6 @@ func (v *View) reportFlood(o extension.DroppedOrigin) {
 		}
 	}
 	if typical != nil {
-		typical.report(IDFlood, float64(o.Clients), "is one of so many client ids of this principal and host that brokers dropped %d entries", o.Clients)
+		typical.report(IDFlood, float64(o.Clients), "is one of so many client ids of this principal and host that brokers dropped %s", phrase.CountAs(o.Clients, "entry", "entries"))
 	}
 }

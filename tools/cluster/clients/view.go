@@ -278,8 +278,8 @@ func (v *View) DroppedText() string {
 	if d.Clients == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("to limit their memory, brokers dropped %d entries of the least active clients, with %d requests and %d failed logins",
-		d.Clients, d.Total.Requests, d.Total.FailedLogins)
+	text := fmt.Sprintf("to limit their memory, brokers dropped %s of the least active clients, with %s and %s",
+		phrase.CountAs(d.Clients, "entry", "entries"), phrase.Count(d.Total.Requests, "request"), phrase.Count(d.Total.FailedLogins, "failed login"))
 	if len(d.Origins) > 0 {
 		text += "; the most were of " + OriginText(d.Origins[0].Origin)
 	}

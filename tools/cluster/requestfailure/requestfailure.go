@@ -93,8 +93,9 @@ func Guess(err error) Mismatch {
 // Error is a failed request with its cause.
 type Error struct {
 	Err       error
-	Cause     string // a sentence; empty if the check has found nothing
-	Responded bool   // some broker responds
+	Cause     string   // a sentence; empty if the check has found nothing
+	Responded bool     // some broker responds
+	Mismatch  Mismatch // what Cause says that the listener needs
 }
 
 func (e *Error) Error() string {
@@ -120,7 +121,7 @@ func (e *Error) Unwrap() error { return e.Err }
 func Explain(err error, found Findings) *Error {
 	explained := &Error{Err: err, Responded: found.Responded}
 	if !found.Responded {
-		explained.Cause = found.Listener.Hint()
+		explained.Cause, explained.Mismatch = found.Listener.Hint(), found.Listener.Mismatch
 		return explained
 	}
 	const remedy = ". Run 'barnabas doctor' for the remedy"

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"barnabas/internal/base/phrase"
 )
 
 const maxContexts = 20
@@ -148,7 +150,7 @@ func (l *loader) checkContexts(ctx context.Context, ref Ref, doc document) strin
 		return "" // a registry without contexts
 	}
 	if len(contexts) > maxContexts {
-		return fmt.Sprintf("ID %s may name another schema in one of %d contexts", ref, len(contexts)) + remedy
+		return fmt.Sprintf("ID %s may name another schema in one of %s", ref, phrase.Count(len(contexts), "context")) + remedy
 	}
 	for _, other := range contexts {
 		if prefix, _ := splitSubject(":" + other + ":"); prefix != own && !l.unreachable {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/loginfailure"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/clients"
@@ -81,15 +82,17 @@ func (d doctor) refusalRemedy(f *finding.Finding, r extension.Refusal) {
 func inAdvice(command string) string { return "`" + command + "`" }
 
 // loginAdvice has the remedy by a phrase of the reason for a failed login. The first match counts.
+// The literal phrases are those of crypto/tls and crypto/x509.
 var loginAdvice = []struct{ phrase, advice string }{
-	{"and this listener does not", matchProtocol},
+	{loginfailure.UnexpectedTLS, matchProtocol},
+	{loginfailure.UnexpectedSASL, matchProtocol},
 	{"does not look like a TLS handshake", "the listener uses TLS and the client does not: " + matchProtocol},
-	{"expected a SASL handshake", "the listener requires SASL: " + matchProtocol},
-	{"unsupported SASL mechanism", "set the client's sasl.mechanism to one of the listener's sasl.enabled.mechanisms"},
+	{loginfailure.MissingSASL, "the listener requires SASL: " + matchProtocol},
+	{loginfailure.UnsupportedMechanism, "set the client's sasl.mechanism to one of the listener's sasl.enabled.mechanisms"},
 	{"didn't provide a certificate", "give the client a certificate of a CA that the listener trusts, in ssl.keystore.location or ssl.certificate.location"},
 	{"remote error: tls", trustBroker},
 	{"bad record MAC", trustBroker}, // OpenSSL's alert is not encrypted
-	{"expired", "renew the client's certificate or token, and check its clock"},
+	{loginfailure.Expired, "renew the client's certificate or token, and check its clock"},
 	{"x509", "give the client a valid certificate of a CA that is in the listener's ssl.truststore.location"},
 }
 
@@ -115,7 +118,7 @@ func (d doctor) failedLoginRemedy(f *finding.Finding, c *clients.Client) {
 // expiredCertificatesOf returns the brokers whose expired certificate explains a client's failed logins.
 func (d doctor) expiredCertificatesOf(c *clients.Client) (brokers []finding.Subject) {
 	for _, share := range c.Brokers {
-		if l := d.s.Liveness[share.Broker]; l != nil && strings.HasPrefix(c.FailedLogins.Detail, "SSL handshake") &&
+		if l := d.s.Liveness[share.Broker]; l != nil && strings.HasPrefix(c.FailedLogins.Detail, loginfailure.Handshake) &&
 			slices.ContainsFunc(l.Setup.Certificates, func(one extension.Certificate) bool { return one.Listener == c.Listener && expired(d.s, one) }) {
 			brokers = append(brokers, finding.Broker(share.Broker))
 		}
@@ -123,13 +126,13 @@ func (d doctor) expiredCertificatesOf(c *clients.Client) (brokers []finding.Subj
 	return brokers
 }
 
-// denialRemedy suggests the ACL for a client's last denial, such as "Write on Topic orders".
+// denialRemedy suggests the ACL for a client's last denial.
 func (d doctor) denialRemedy(f *finding.Finding, c *clients.Client) {
-	words := strings.SplitN(c.Denials.Detail, " ", 4)
-	if len(words) < 4 || words[3] == "*" || strings.Contains(words[3], "`") {
+	denial := extension.ParseDenial(c.Denials.Detail)
+	operation, kind, name := strings.ToLower(denial.Operation), denial.Resource, denial.Name
+	if name == "*" || strings.Contains(name, "`") {
 		return
 	}
-	operation, kind, name := strings.ToLower(words[0]), words[2], words[3]
 	resource := map[string]string{"Topic": "topic:" + name, "Group": "group:" + name, "TransactionalId": "transactional-id:" + name, "Cluster": "cluster"}[kind]
 	if resource == "" {
 		return

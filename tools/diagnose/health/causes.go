@@ -72,7 +72,7 @@ func symptom(s *cluster.Snapshot, f finding.Finding) []finding.Finding {
 	}
 	w := symptoms[rule]
 	f.CauseText = strings.Join(causes, " and ") + ", which leaves "
-	f.Summary = f.CauseText + fmt.Sprintf("%s %s (%s)%s", partitionCountText(len(names)), w.state, phrase.FirstFew(InternalLast(names), 3), w.effect)
+	f.Summary = f.CauseText + fmt.Sprintf("%s %s%s%s", partitionCountText(len(names)), w.state, NamesText(names), w.effect)
 	return []finding.Finding{f}
 }
 
@@ -208,10 +208,12 @@ func partitionSubjects(names []string) (list []finding.Subject) {
 func skippedChecks(s *cluster.Snapshot) []finding.Finding {
 	f := finding.Finding{Rule: "check_skipped", About: []finding.Subject{finding.Cluster()}}
 	var checks, reasons []string
+	causes := map[cluster.SkipCause]bool{}
 	for _, check := range s.Unread {
 		if check.Optional {
 			continue
 		}
+		causes[check.Cause] = true
 		why := strings.TrimSuffix(cmp.Or(check.Why, "the data could not be fetched"), ".")
 		if !slices.Contains(reasons, why) {
 			reasons = append(reasons, why)
@@ -220,7 +222,7 @@ func skippedChecks(s *cluster.Snapshot) []finding.Finding {
 	}
 	f.Summary = fmt.Sprintf("%s: %s skipped (%s)", phrase.FirstFew(reasons, 3), phrase.Count(len(checks), "check"), phrase.FirstFew(checks, 3))
 	// Missing ACLs are a fault of their own, whatever else is broken.
-	if len(checks) == 0 || strings.Contains(strings.ToLower(strings.Join(reasons, " ")), "authoriz") {
+	if len(checks) == 0 || causes[cluster.NotAuthorized] {
 		return findingIfAffected(f)
 	}
 	for _, b := range s.Brokers {
@@ -228,7 +230,7 @@ func skippedChecks(s *cluster.Snapshot) []finding.Finding {
 			f.Cause = append(f.Cause, finding.Broker(b.ID))
 		}
 	}
-	if slices.Contains(reasons, cluster.ErrGroupsMissing.Error()) {
+	if causes[cluster.OffsetsOffline] {
 		f.Cause = append(f.Cause, finding.Topic(cluster.GroupOffsetsTopic))
 	}
 	return []finding.Finding{f}
@@ -236,8 +238,11 @@ func skippedChecks(s *cluster.Snapshot) []finding.Finding {
 
 // countAndNames formats the number of partitions and the first few of their names.
 func countAndNames(names []string) string {
-	return partitionCountText(len(names)) + " (" + phrase.FirstFew(InternalLast(names), 3) + ")"
+	return partitionCountText(len(names)) + NamesText(names)
 }
+
+// NamesText is how a summary names partitions after their number, such as " (a-0, a-1)".
+func NamesText(names []string) string { return " (" + phrase.FirstFew(InternalLast(names), 3) + ")" }
 
 // InternalLast reorders partition names so that those of internal topics come last. In sorted order
 // they come first, and there are so many that a shortened list would show no application's topic.

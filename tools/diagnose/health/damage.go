@@ -49,7 +49,7 @@ func damageFindings(s *cluster.Snapshot) []finding.Finding {
 			f.Add(fmt.Sprintf("%v offsets %s on broker %d (%s: %s)", name, r.Offsets(), id, r.File, r.Cause), subjectOf(name), finding.Broker(id))
 		}
 		if n := status.Unrepaired - len(status.Ranges); n > 0 {
-			unlisted += fmt.Sprintf("; broker %d has %d more damaged ranges than are listed", id, n)
+			unlisted += fmt.Sprintf("; broker %d has %s than are listed", id, phrase.Count(n, "more damaged range"))
 		}
 		// A damaged range that was skipped, or truncated from the end of a log, counts as found but
 		// neither as repaired nor as unrepaired.

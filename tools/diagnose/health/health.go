@@ -140,7 +140,7 @@ func Examine(s *cluster.Snapshot) ([]finding.Finding, Counts) {
 	for _, id := range slices.Sorted(maps.Keys(e.byUnregisteredBroker)) {
 		names := e.byUnregisteredBroker[id]
 		found = append(found, finding.Finding{Rule: "broker_missing", Subjects: names, About: append(finding.Brokers(id), partitionSubjects(names)...),
-			Summary: fmt.Sprintf("broker %d is down: it is not registered and has %s (%s)", id, replicaCountText(len(names)), phrase.FirstFew(InternalLast(names), 3))})
+			Summary: fmt.Sprintf("broker %d is down: it is not registered and has %s%s", id, replicaCountText(len(names)), NamesText(names))})
 	}
 	if why := noControllerReason(s); why != "" {
 		f := aboutCluster("controller_missing", why+", so there is no active controller: no leader elections, and no topics are created or deleted")

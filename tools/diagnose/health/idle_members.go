@@ -27,7 +27,7 @@ func (d doctor) idleMembers() (found []finding.Finding) {
 		}
 		f := finding.Finding{Rule: "group_members_idle", Inspect: d.describeGroup(name)}
 		f.Add(name, finding.Group(name))
-		f.Summary = fmt.Sprintf("group %s has %d members for %s of %s", name, idle.Subscribers, partitionCountText(idle.Partitions), phrase.FirstFew(idle.Topics, 3))
+		f.Summary = fmt.Sprintf("group %s has %s for %s of %s", name, phrase.Count(idle.Subscribers, "member"), partitionCountText(idle.Partitions), phrase.FirstFew(idle.Topics, 3))
 		if idle.ByRange {
 			f.Summary += ", and the range assignor divides each topic by itself"
 			f.Advice = assignorAdvice(g, idle)
@@ -49,7 +49,7 @@ func assignorAdvice(g members.Group, idle members.Idle) string {
 	}
 	advice += ", unless a consumer needs the same partition number of each topic"
 	if idle.Surplus() {
-		advice += fmt.Sprintf(". No assignor has partitions for more than %d members", idle.Partitions)
+		advice += fmt.Sprintf(". No assignor has partitions for more than %s", phrase.Count(idle.Partitions, "member"))
 	}
 	return advice + "; ignore this if they are spares"
 }

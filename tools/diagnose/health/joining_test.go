@@ -66,10 +66,10 @@ func throttle(quota string) incident {
 
 func TestOneFaultIsOneEntry(t *testing.T) {
 	const deadBroker = "broker_missing offline_partitions under_min_isr_partitions under_replicated_partitions lag_unknown"
-	silent := func(what, why string) incident {
+	silent := func(what, why string, cause cluster.SkipCause) incident {
 		return func(s *cluster.Snapshot) {
 			delete(s.Views, 3)
-			s.Silent, s.Unread = map[int32]error{3: errors.New("connection refused")}, cluster.SkippedChecks{{What: what, Why: why}}
+			s.Silent, s.Unread = map[int32]error{3: errors.New("connection refused")}, cluster.SkippedChecks{{What: what, Why: why, Cause: cause}}
 		}
 	}
 	for name, c := range map[string]struct {
@@ -83,8 +83,8 @@ func TestOneFaultIsOneEntry(t *testing.T) {
 			[]string{"broker_missing offline_partitions lag_unknown", "under_replicated_partitions"}},
 		"full disk above old damage": {[]incident{damageFrom(7), func(s *cluster.Snapshot) { s.Dirs[1][0].Full = true }},
 			[]string{"disk_full", "damaged_records_no_copy"}},
-		"silent broker": {[]incident{silent("consumer groups", "not every broker responds")}, []string{"broker_not_answering check_skipped"}},
-		"silent broker and no ACLs": {[]incident{silent("topic configs", cluster.Explain(kerr.TopicAuthorizationFailed))},
+		"silent broker": {[]incident{silent("consumer groups", "not every broker responds", cluster.OtherCause)}, []string{"broker_not_answering check_skipped"}},
+		"silent broker and no ACLs": {[]incident{silent("topic configs", cluster.Explain(kerr.TopicAuthorizationFailed), cluster.NotAuthorized)},
 			[]string{"broker_not_answering", "check_skipped"}},
 		"stalled at damage": {[]incident{damageFrom(5), stallGroup}, []string{"damaged_records_no_copy group_stalled"}},
 		"exited at damage": {[]incident{damageFrom(5), func(s *cluster.Snapshot) { s.GroupStates = map[string]string{"g": "Empty"} }},

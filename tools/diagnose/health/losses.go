@@ -46,7 +46,7 @@ func summarizeLosses(f finding.Finding, what string) []finding.Finding {
 	f.Partitions, f.Summary = slices.Compact(f.Partitions), what
 	f.About = append(f.About, partitionSubjects(f.Partitions)...)
 	if len(f.Partitions) > 0 {
-		f.Summary += fmt.Sprintf(" in %s (%s)", partitionCountText(len(f.Partitions)), phrase.FirstFew(InternalLast(f.Partitions), 3))
+		f.Summary += " in " + countAndNames(f.Partitions)
 	}
 	return findingIfAffected(f)
 }

@@ -13,6 +13,7 @@ import (
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/plan"
+	"barnabas/zkstate/admin"
 )
 
 const (
@@ -154,15 +155,15 @@ func copyFindings(s *cluster.Snapshot, m mirrorstate.Status) []finding.Finding {
 func (d doctor) mirrorRemedy(f *finding.Finding) {
 	name := f.Cause[0].Mirror
 	f.Inspect = []string{d.command("mirror status", name)}
+	i := slices.IndexFunc(d.s.Mirrors, func(m mirrorstate.Status) bool { return m.Name == name })
 	switch f.Rule {
 	case "mirror_not_ready", "mirror_access_unknown":
-		i := slices.IndexFunc(d.s.Mirrors, func(m mirrorstate.Status) bool { return m.Name == name })
 		f.Commands = d.missingRemedy(f.Rule, d.s.Mirrors[i])
 		if len(f.Commands) > 1 {
 			f.Advice += ". 'barnabas mirror status' lists what is missing, and with -o json all of it"
 		}
 	case "mirror_sync_failing":
-		f.Advice += syncHint(f.Summary)
+		f.Advice += syncHint(d.s.Mirrors[i].Sync.Errors[0])
 	case "mirror_paused":
 		f.Commands = []string{d.command("mirror resume", name)}
 	case "mirror_stopped", "mirror_gap":
@@ -173,13 +174,12 @@ func (d doctor) mirrorRemedy(f *finding.Finding) {
 	}
 }
 
-// syncHint returns more advice for the errors of a sync whose cause is known. The controller reports
-// them only as text.
+// syncHint returns more advice for an error of a sync whose cause is known.
 func syncHint(failure string) string {
-	switch {
-	case strings.Contains(failure, "larger than available brokers"):
+	if _, tooFew := admin.FactorAboveBrokers(failure); tooFew {
 		return ". Start enough brokers for that replication factor"
-	case strings.Contains(failure, "AUTHORIZATION_FAILED"):
+	}
+	if mirrorstate.IsDenial(failure) {
 		return ". The mirror's account may lack an ACL at the source"
 	}
 	return ""

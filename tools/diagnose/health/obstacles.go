@@ -3,7 +3,6 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/extension"
@@ -40,7 +39,7 @@ func obstaclesOf(s *cluster.Snapshot) obstacles {
 		return o
 	}
 	for _, c := range s.Clients.Clients {
-		if c.Has(clients.Throttled) && c.Recent.ThrottleMs > 0 && !strings.Contains(c.Throttling.Detail, "producer_byte_rate") {
+		if c.Has(clients.Throttled) && c.Recent.ThrottleMs > 0 && c.Throttling.Detail != "producer_byte_rate" {
 			for _, group := range c.Groups {
 				o.throttled[group] = append(o.throttled[group], c)
 			}

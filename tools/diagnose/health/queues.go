@@ -38,14 +38,16 @@ var stuckRemedies = map[sharestate.Stall]string{
 
 // stuckQueue returns one finding for each cause.
 func (d doctor) stuckQueue(name string, list []cluster.GroupPartition) (found []finding.Finding) {
+	var causes []sharestate.Stall // of found
 	for _, p := range list {
 		cause, why := p.Queue.Stall(p.Partition)
 		if cause == sharestate.NotStuck {
 			continue
 		}
-		at := slices.IndexFunc(found, func(f finding.Finding) bool { return f.Advice == stuckRemedies[cause] })
+		at := slices.Index(causes, cause)
 		if at < 0 {
 			at = len(found)
+			causes = append(causes, cause)
 			found = append(found, finding.Finding{Rule: "queue_stuck", Advice: stuckRemedies[cause], Inspect: d.describeGroup(name),
 				Summary: fmt.Sprintf("share group %s is stuck on %v: %s", name, p.Partition, why)})
 		}

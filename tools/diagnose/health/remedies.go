@@ -152,7 +152,7 @@ func (d doctor) addReplaceBrokersCommand(f *finding.Finding) {
 			case p.Unavailable():
 				obstacle = fmt.Sprintf("%v has no leader to copy from", name)
 			case factor > len(d.s.Brokers):
-				obstacle = fmt.Sprintf("%v has %d replicas, and the cluster has %s", name, factor, phrase.Count(len(d.s.Brokers), "live broker"))
+				obstacle = fmt.Sprintf("%v has %s, and the cluster has %s", name, phrase.Count(factor, "replica"), phrase.Count(len(d.s.Brokers), "live broker"))
 			case slices.ContainsFunc(p.Offline, func(id int32) bool { return registered(d.s, id) }):
 				obstacle = fmt.Sprintf("%v has a replica in an offline log directory", name)
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 )
@@ -25,8 +26,8 @@ func zooKeeperFindings(z cluster.ZooKeeper) []finding.Finding {
 			return nil
 		}
 		return findingIfAffected(finding.Finding{Rule: "zookeeper_servers_down", Subjects: troubled, About: []finding.Subject{finding.ZooKeeper()},
-			Summary: fmt.Sprintf("%d of %d ZooKeeper servers down, out of the quorum or not reachable from here: "+
-				"the ensemble tolerates fewer failures", len(troubled), len(z.Servers))})
+			Summary: fmt.Sprintf("%d of %s down, out of the quorum or not reachable from here: "+
+				"the ensemble tolerates fewer failures", len(troubled), phrase.Count(len(z.Servers), "ZooKeeper server"))})
 	}
 	var brokers []string
 	evidence := ""

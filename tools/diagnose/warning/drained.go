@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 )
 
@@ -36,5 +37,5 @@ func NewPartitions(ctx context.Context, src BrokerSource, factor int) List {
 	if factor <= others || factor > running {
 		return nil
 	}
-	return List{drainedNeeded.with(factor, others)}
+	return List{drainedNeeded.with(factor, phrase.CountAs(others, "other broker is", "other brokers are"))}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"barnabas/config/textfile"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/cluster/queues"
 	"barnabas/tools/input/spelling"
@@ -33,13 +34,10 @@ func ResetOffsets(ctx context.Context, src Source, group string, committed, to m
 			skipped, partitions = skipped+n, append(partitions, p)
 		}
 	}
-	amount := fmt.Sprintf("%d offsets", skipped)
-	switch skipped {
-	case 0:
+	if skipped == 0 {
 		return nil
-	case 1:
-		amount = "1 offset"
 	}
+	amount := phrase.Count(skipped, "offset")
 	groups, _ := src.Groups(ctx)
 	if slices.ContainsFunc(groups, func(g cluster.ListedGroup) bool { return g.Name == group && g.Type == queues.Type }) {
 		amount = "up to " + amount // some above the start offset may be finished

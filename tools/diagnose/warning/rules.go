@@ -38,7 +38,7 @@ var (
 
 	// Topics.
 	drainedNeeded = rule{"drained_broker_needed", advisory,
-		"Drained brokers get replicas, because the replication factor is %d and only %d other brokers are running."}
+		"Drained brokers get replicas, because the replication factor is %d and only %s running."}
 	shortRetention = rule{"short_retention", Note,
 		"Records older than %s are deleted, whether or not they were consumed."}
 	unreplicated = rule{"unreplicated_topic", Note,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
 	"barnabas/tools/kafka/options"
@@ -331,8 +332,8 @@ func (m *mirror) awaitAcks() error {
 		case m.sending.Err() != nil:
 			return errAbandoned
 		}
-		fmt.Fprintf(m.cmd.Stderr, "%s%d records have been waiting %d s for the target cluster's acknowledgement (%s)\n",
-			m.cmd.LogLine("WARN"), m.unacknowledged.Load(), int(time.Since(began).Seconds()), m.cmd.Class)
+		fmt.Fprintf(m.cmd.Stderr, "%s%s been waiting %d s for the target cluster's acknowledgement (%s)\n",
+			m.cmd.LogLine("WARN"), phrase.CountAs(m.unacknowledged.Load(), "record has", "records have"), int(time.Since(began).Seconds()), m.cmd.Class)
 	}
 }
 

@@ -338,7 +338,7 @@ func TestGenerateSummarizesThePlan(t *testing.T) {
 Proposed partition reassignment configuration
 {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,3],"log_dirs":["any","any"]}]}
 `, out.String())
-	assert.Equal(t, `The proposal: 1 of 2 replicas move, 1 of 1 partitions get another preferred leader.
+	assert.Equal(t, `The proposal: 1 of 2 replicas move, 1 of 1 partition gets another preferred leader.
 WHOLE CLUSTER                              BEFORE   AFTER
 Replicas per broker                        0 to 1   0 to 1
 Data per broker                            unknown  unknown

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/impact"
 	"barnabas/tools/diagnose/warning"
@@ -113,8 +114,8 @@ func (s survey) summary(to plan.Assignment, throttle int64, betweenDirs string) 
 	sum := plan.Summarize(listed, to)
 	measure := impact.OfPlan(s.World, s.topics, to, throttle)
 	measure.BetweenDirs = betweenDirs
-	text := fmt.Sprintf("The proposal: %d of %d replicas move, %d of %d partitions get another preferred leader.\n%s",
-		sum.Moved, sum.Replicas, sum.LeadersChanged, sum.Leaders, measure.Text())
+	text := fmt.Sprintf("The proposal: %d of %s, %d of %s another preferred leader.\n%s",
+		sum.Moved, phrase.CountAs(sum.Replicas, "replica moves", "replicas move"), sum.LeadersChanged, phrase.CountAs(sum.Leaders, "partition gets", "partitions get"), measure.Text())
 	for _, one := range warning.OnDrained(s.World, to) {
 		text += "\nWarning: " + one.Text
 	}

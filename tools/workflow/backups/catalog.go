@@ -33,7 +33,7 @@ func (p *Place) Explain(ctx context.Context, err error) error {
 		return p.Failure(err)
 	}
 	if count, _ := p.HiddenPoints(ctx); count > 0 {
-		return fmt.Errorf("%w; delete markers hide %d restore points there, which 'barnabas backup undelete' brings back", p.Failure(err), count)
+		return fmt.Errorf("%w; delete markers hide %s there, which 'barnabas backup undelete' brings back", p.Failure(err), phrase.Count(count, "restore point"))
 	}
 	return p.Failure(err)
 }

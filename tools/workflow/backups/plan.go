@@ -95,8 +95,8 @@ func (r Request) Plan(c *Catalog, name backupstore.PointName, point *backupstore
 			}
 		}
 		if matched == nil {
-			return nil, fmt.Errorf("%w in restore point %s; 'barnabas backup list' shows the topics",
-				&cluster.NotFoundError{Kind: "topic", Name: "matching the pattern"}, b.Point)
+			return nil, fmt.Errorf("%w; 'barnabas backup list' shows the topics",
+				&cluster.NotFoundError{Kind: "topic", Name: "matching the pattern", In: fmt.Sprint("restore point ", b.Point)})
 		}
 		r.Topics = slices.Compact(slices.Sorted(slices.Values(append(matched, r.Topics...))))
 	}
@@ -173,8 +173,8 @@ func (p *Plan) addTopics(r Request, c *Catalog, point *backupstore.Point) error 
 	b, include := p.Mirror.Source.Backup, &p.Mirror.Topics.Include
 	for _, name := range r.Topics {
 		if t := point.Topic(name); t == nil {
-			missing := &cluster.NotFoundError{Kind: "topic", Name: name}
-			return fmt.Errorf("%w in restore point %s; %s", missing, b.Point, strings.Join(append(p.Faults, "'barnabas backup list' shows the topics"), "; "))
+			missing := &cluster.NotFoundError{Kind: "topic", Name: name, In: fmt.Sprint("restore point ", b.Point)}
+			return fmt.Errorf("%w; %s", missing, strings.Join(append(p.Faults, "'barnabas backup list' shows the topics"), "; "))
 		} else if i := c.lastOf(name); i >= 0 && c.Points[i].Number < point.Number {
 			p.note("An earlier topic %s was deleted, or no longer backed up. To restore that one, use --at %s.", name, c.Points[i])
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 )
@@ -274,7 +275,7 @@ func (r *redrive) flush() error {
 		}
 		switch {
 		case errors.Is(err, kgo.ErrClientClosed):
-			return fmt.Errorf("writing to %v timed out; the next redrive may repeat %d records", l.Origin, len(r.batch)-i)
+			return fmt.Errorf("writing to %v timed out; the next redrive may repeat %s", l.Origin, phrase.Count(len(r.batch)-i, "record"))
 		case isRefusal(err) && r.skipRefused && l.span != nil: // SkippedRecords lists it
 		case isRefusal(err) && r.skipRefused:
 			r.tally.Refused = append(r.tally.Refused, Refused{Place{l.Stored.Partition, l.Stored.Offset}, l.Origin.Topic, err.Error()})

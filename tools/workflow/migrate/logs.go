@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -109,7 +108,7 @@ func (j *judge) logs() {
 			Advice: "check the disk; Barnabas rebuilds such files when it finds them"}
 		for _, p := range l.Problems {
 			f := &derived
-			if filepath.Ext(p.File) == ".log" && p.Cause != commitlog.NoIndex || filepath.Dir(p.File) == l.Dir && strings.Contains(p.Cause, "segment") {
+			if p.InRecords {
 				f = &records
 			}
 			f.Subjects = append(f.Subjects, p.String())

@@ -176,14 +176,14 @@ func DeleteOffsetsAction() core.Action {
 				return nil, err
 			}
 			p := &core.Preview{Type: group, Heading: []string{"Partition", "Committed"}}
-			p.Sentence = fmt.Sprintf("The offsets of group %s for %s of topic %s would be deleted. Consumers that subscribe again start from auto.offset.reset.",
+			p.Sentence = fmt.Sprintf("The offsets of group %s for %s of topic %s would be deleted.",
 				group, core.Plural(len(committed), "partition"), in.Get("topic"))
 			for _, at := range cluster.PartitionsOf(committed) {
 				p.Rows = append(p.Rows, []string{at.String(), strconv.FormatInt(committed[at], 10)})
 			}
 			p.Commands = c.Commands([]string{"group", "delete-offsets", group, "--topic", scope},
 				[]string{"kafka-consumer-groups.sh", "--delete-offsets", "--group", group, "--topic", scope})
-			return forGroupType(ctx, c, group, p)
+			return forGroupType(ctx, c, group, p, "Consumers that subscribe again")
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			scope, committed, err := offsetsToDelete(ctx, c, in)

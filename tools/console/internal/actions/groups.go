@@ -99,15 +99,20 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 	}
 	p.Sentence = fmt.Sprintf("%s of group %s would be reset: %s consumed again, and %s skipped.", core.Plural(len(to), "partition"), name, repeated, core.Number(skipped))
 	p.Carry = map[string]string{"settle": settle.String()}
-	return forGroupType(ctx, c, name, p)
+	return forGroupType(ctx, c, name, p, "")
 }
 
 // forGroupType adapts a preview if the group is a share group, which kafka-consumer-groups does not find.
-func forGroupType(ctx context.Context, c *core.Console, name string, p *core.Preview) (*core.Preview, error) {
+// If the group loses its offsets, consumers names those that then start from the reset config.
+func forGroupType(ctx context.Context, c *core.Console, name string, p *core.Preview, consumers string) (*core.Preview, error) {
 	described, err := c.Cluster.DescribeGroups(ctx, []string{name})
+	resetConfig := "auto.offset.reset"
 	if described[name].ProtocolType == queues.Type {
-		p.Commands, p.Sentence = p.Commands[:1], strings.Replace(p.Sentence, " auto.offset.reset", " share.auto.offset.reset", 1)
+		p.Commands, resetConfig = p.Commands[:1], "share.auto.offset.reset"
 		p.Warnings = append(p.Warnings, "The share group also forgets which later records were acknowledged or dead.")
+	}
+	if consumers != "" {
+		p.Sentence += fmt.Sprintf(" %s start from %s.", consumers, resetConfig)
 	}
 	return p, err
 }
@@ -195,12 +200,12 @@ func DeleteGroupAction() core.Action {
 			if err != nil {
 				return nil, err
 			}
-			p := &core.Preview{Sentence: fmt.Sprintf("Group %s would be deleted with its committed offsets for %s. Consumers that rejoin start from auto.offset.reset.", name, core.Plural(len(committed), "partition")), Type: name, Heading: []string{"Partition", "Committed"},
+			p := &core.Preview{Sentence: fmt.Sprintf("Group %s would be deleted with its committed offsets for %s.", name, core.Plural(len(committed), "partition")), Type: name, Heading: []string{"Partition", "Committed"},
 				Commands: c.Commands([]string{"group", "delete", name}, []string{"kafka-consumer-groups.sh", "--delete", "--group", name})}
 			for _, at := range cluster.PartitionsOf(committed) {
 				p.Rows = append(p.Rows, []string{at.String(), strconv.FormatInt(committed[at], 10)})
 			}
-			return forGroupType(ctx, c, name, p)
+			return forGroupType(ctx, c, name, p, "Consumers that rejoin")
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			return "deleted group " + in.Get("group"), c.Cluster.DeleteGroup(ctx, in.Get("group"))

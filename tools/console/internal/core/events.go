@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
@@ -72,6 +73,19 @@ func (d *difference) add(kind string, bad bool, format string, args ...any) {
 	d.found = append(d.found, Event{At: d.after.Taken, Kind: kind, Bad: bad, Text: fmt.Sprintf(format, args...)})
 }
 
+// brokerPrefix begins the text of a broker's event. The history file has no other record of which
+// broker an event is about, so the prefix must not change.
+func brokerPrefix(id int32) string { return fmt.Sprintf("broker %d ", id) }
+
+func (d *difference) addBroker(id int32, bad bool, format string, args ...any) {
+	d.add("broker", bad, brokerPrefix(id)+format, args...)
+}
+
+// IsAboutBroker reports whether an event is a change of that broker.
+func IsAboutBroker(e Event, id int32) bool {
+	return e.Kind == "broker" && strings.HasPrefix(e.Text, brokerPrefix(id))
+}
+
 // addSubjects adds one event for all subjects, if there are any.
 func (d *difference) addSubjects(kind string, bad bool, subjects []string, format string) {
 	if len(subjects) > 0 {
@@ -107,20 +121,20 @@ func (d *difference) brokers() {
 		switch {
 		case is[id]:
 		case !hasReplicas(d.after, id):
-			d.add("broker", false, "broker %d has left the cluster; it had no replicas", id)
+			d.addBroker(id, false, "has left the cluster; it had no replicas")
 		default:
-			d.add("broker", true, "broker %d is down: it is no longer registered", id)
+			d.addBroker(id, true, "is down: it is no longer registered")
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(is)) {
 		silentBefore, silent := d.before.Silent[id], d.after.Silent[id]
 		switch {
 		case !was[id]:
-			d.add("broker", false, "broker %d is registered", id)
+			d.addBroker(id, false, "is registered")
 		case silentBefore == nil && silent != nil:
-			d.add("broker", true, "broker %d does not respond: %s", id, cluster.Explain(silent))
+			d.addBroker(id, true, "does not respond: %s", cluster.Explain(silent))
 		case silentBefore != nil && silent == nil:
-			d.add("broker", false, "broker %d responds again", id)
+			d.addBroker(id, false, "responds again")
 		}
 	}
 }
@@ -139,10 +153,10 @@ func (d *difference) damage() {
 			continue
 		}
 		if n := is.Found - was.Found; n > 0 {
-			d.add("broker", true, "broker %d found %s", id, Plural(int(n), "damaged range"))
+			d.addBroker(id, true, "found %s", Plural(int(n), "damaged range"))
 		}
 		if n := is.Repaired - was.Repaired; n > 0 {
-			d.add("broker", false, "broker %d repaired %s", id, Plural(int(n), "damaged range"))
+			d.addBroker(id, false, "repaired %s", Plural(int(n), "damaged range"))
 		}
 	}
 }

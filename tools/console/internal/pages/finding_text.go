@@ -8,15 +8,13 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/tools/diagnose/finding"
+	"barnabas/tools/diagnose/health"
 )
 
 // A finding's summary is written to stand alone, as in JSON. On a page it has links and a cause
 // above it, so the page leaves out what it would show twice.
 
-var (
-	partitionName = regexp.MustCompile(`([\w.-]+)-(\d+)\b`)
-	namesInText   = regexp.MustCompile(` \([\w.-]+-\d+[^()]*\)`)
-)
+var partitionName = regexp.MustCompile(`([\w.-]+)-(\d+)\b`)
 
 // partitionNamed returns the partition that a whole text names.
 func partitionNamed(text string) (s finding.Subject, ok bool) {
@@ -68,7 +66,11 @@ func (f *findingRow) dropCause(fault findingRow) {
 	if len(f.Cause) > 0 && !slices.ContainsFunc(f.Cause, isOther) {
 		f.Summary, f.CauseText = strings.TrimPrefix(f.Summary, f.CauseText), ""
 	}
-	if names := namesInText.FindString(f.Summary); names != "" && strings.Contains(fault.Summary, names) {
+	partitions := f.Partitions
+	if len(partitions) == 0 {
+		partitions = f.Subjects
+	}
+	if names := health.NamesText(partitions); strings.Contains(fault.Summary, names) {
 		f.Summary = strings.Replace(f.Summary, names, "", 1)
 	}
 	f.Links = slices.DeleteFunc(f.Links, func(l subjectLink) bool { return slices.Contains(fault.Links, l) })

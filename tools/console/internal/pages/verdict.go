@@ -103,8 +103,7 @@ func degraded(d core.Diagnosis, events []core.Event) string {
 		if b.State == cluster.BrokerUp || !slices.Contains(d.Findings[0].BrokerIDs(), b.ID) {
 			continue
 		}
-		name := fmt.Sprintf("broker %d ", b.ID)
-		at := slices.IndexFunc(events, func(e core.Event) bool { return e.Kind == "broker" && strings.HasPrefix(e.Text, name) })
+		at := slices.IndexFunc(events, func(e core.Event) bool { return core.IsAboutBroker(e, b.ID) })
 		if at >= 0 && events[at].Bad {
 			return fmt.Sprintf("%s Noticed at %s.", text, core.When(events[at].At))
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 	"barnabas/tools/workflow/reassignment"
@@ -234,7 +235,7 @@ func (p *Plan) end(v View, now time.Time) {
 	if note := reassignment.LeftoverNote(p.dropped(), v.Alive); note != "" {
 		p.note(now, "", "%s", note)
 	}
-	p.note(now, "", "Plan %s: %d of %d partitions reassigned", p.State, done, len(p.Reassignments))
+	p.note(now, "", "Plan %s: %d of %s reassigned", p.State, done, phrase.Count(len(p.Reassignments), "partition"))
 }
 
 // dropped returns the replicas that the plan has removed, by completing or by cancelling a reassignment.

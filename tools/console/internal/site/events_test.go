@@ -32,6 +32,15 @@ func TestChangesBetweenSnapshotsBecomeEvents(t *testing.T) {
 	assert.Empty(t, core.Changes(consoletest.ThreeBrokers(), consoletest.ThreeBrokers()))
 }
 
+func TestAnEventTellsItsBroker(t *testing.T) {
+	down := core.Changes(consoletest.ThreeBrokers(), consoletest.WithoutBroker(2))[0]
+	assert.True(t, core.IsAboutBroker(down, 2))
+	assert.False(t, core.IsAboutBroker(down, 1))
+	stored := core.Event{Kind: "broker", Text: "broker 21 is down: it is no longer registered"}
+	assert.True(t, core.IsAboutBroker(stored, 21))
+	assert.False(t, core.IsAboutBroker(stored, 2))
+}
+
 func TestAnUncleanElectionIsABadEvent(t *testing.T) {
 	ledBy := func(id, epoch int32) *cluster.Snapshot {
 		s := consoletest.ThreeBrokers()

@@ -238,7 +238,7 @@ func backupErase(writer backups.Writer) *cli.Command {
 			}
 		}
 		if !inPoint {
-			return nil, fmt.Errorf("%w in any restore point", &cluster.NotFoundError{Kind: "topic", Name: topic})
+			return nil, &cluster.NotFoundError{Kind: "topic", Name: topic, In: "any restore point"}
 		}
 		if versioned && !c.Bool("dry-run") {
 			return nil, fmt.Errorf("topic %s is in no restore point any more, but earlier versions of objects may still have its records; "+

@@ -78,7 +78,7 @@ func contentOf(point *backupstore.Point, r backups.Request) (backupContent, erro
 	d := noContent()
 	for _, name := range r.Topics {
 		if point.Topic(name) == nil {
-			return d, fmt.Errorf("%w in restore point %s", &cluster.NotFoundError{Kind: "topic", Name: name}, point.Name())
+			return d, &cluster.NotFoundError{Kind: "topic", Name: name, In: fmt.Sprint("restore point ", point.Name())}
 		}
 	}
 	content, err := r.Select(point)

@@ -233,7 +233,7 @@ func awaitRestore(c *command.Call, d *restoration) error {
 		}
 		pace.See(time.Now(), left)
 		if time.Since(printed) >= command.ProgressEvery && c.String("output") == "table" {
-			line := fmt.Sprintf("Restored %d of %d offsets", total-left, total)
+			line := fmt.Sprintf("Restored %d of %s", total-left, phrase.Count(total, "offset"))
 			if eta, known := pace.Remaining(); failure != "" || left == 0 || pace.Stalled() {
 				line += "; waiting: " + cmp.Or(failure, waiting)
 			} else if known && eta >= time.Second {

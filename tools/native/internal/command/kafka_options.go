@@ -20,6 +20,8 @@ type Hint struct {
 	Options string // their names without dashes, separated by spaces
 	In      string // the names of the commands that it is for, separated by spaces; "" is all
 	Text    string // {usage} stands for the command with its arguments
+	// Redirects is set if Text names another native command to run, and not an option of this one.
+	Redirects bool
 }
 
 // AsArgument is the text of a Hint for an option whose value is an argument of the native command.
@@ -29,7 +31,7 @@ func AsArgument(what string) string { return "give " + what + " as an argument: 
 var TimeoutInMillis = Hint{Options: "timeout", Text: "it counts milliseconds; here it needs a unit, as in --timeout 5s, and limits the whole command"}
 
 // commonHints apply to every tool, after its own.
-var commonHints = []Hint{{Options: "version", Text: "run 'barnabas version'"}}
+var commonHints = []Hint{{Options: "version", Redirects: true, Text: "run 'barnabas version'"}}
 
 // ViaBrokers is the Hint for a tool that has had the option --zookeeper.
 var ViaBrokers = Hint{Options: "zookeeper zk-tls-config-file", Text: "this command connects to the brokers; use --bootstrap-server HOST:PORT"}
@@ -43,18 +45,19 @@ func Like(c *cli.Command, tools ...KafkaTool) *cli.Command {
 	return c
 }
 
-// explain returns the native form of one of the tool's options in the command c, or "".
-func (t KafkaTool) explain(c *cli.Command, option string) string {
+// explain returns the native form of one of the tool's options in the command c. Its Text is
+// empty if the tool has no such option.
+func (t KafkaTool) explain(c *cli.Command, option string) Hint {
 	listed := func(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
 	for _, h := range slices.Concat(t.Hints, commonHints) {
 		if listed(h.Options, option) && (h.In == "" || listed(h.In, c.Name)) {
-			return h.Text
+			return h
 		}
 	}
 	if listed(t.Only, option) {
-		return fmt.Sprintf("there is no native form; run 'barnabas %s'", t.Name)
+		return Hint{Text: fmt.Sprintf("there is no native form; run 'barnabas %s'", t.Name)}
 	}
-	return ""
+	return Hint{}
 }
 
 // kafkaHints has a line for each option of the tools that the command has refused. The parser stops
@@ -67,7 +70,7 @@ func kafkaHints(ctx *cli.Context, message string, tools []KafkaTool) (lines []st
 			continue
 		}
 		for _, tool := range tools {
-			if text := tool.explain(ctx.Command, option); text != "" {
+			if text := tool.explain(ctx.Command, option).Text; text != "" {
 				lines = append(lines, fmt.Sprintf("  --%s of %s: %s", option, tool.Name, strings.ReplaceAll(text, "{usage}", usage)))
 				break
 			}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -93,8 +92,7 @@ func (c *Call) BrokersWith(scope extension.Scope) (up []int32, down map[int32]er
 // deletion waits for a broker, the error says that instead.
 func (c *Call) withNearestTopic(err error) error {
 	missing, ok := errors.AsType[*cluster.NotFoundError](err)
-	// An error that goes on, as with "in restore point", is not about the cluster.
-	if !ok || missing.Kind != "topic" || c.Cluster == nil || !strings.HasSuffix(err.Error(), missing.Error()) {
+	if !ok || missing.Kind != "topic" || missing.In != "" || c.Cluster == nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.Ctx, 2*time.Second)

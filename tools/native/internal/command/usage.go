@@ -23,7 +23,7 @@ func refuse(ctx *cli.Context, err error, tools []KafkaTool) error {
 	hints := kafkaHints(ctx, message, tools)
 	if flag, unknown := strings.CutPrefix(message, "flag provided but not defined: -"); unknown {
 		message = fmt.Sprintf("%.200s", message)
-		if !slices.ContainsFunc(tools, func(t KafkaTool) bool { return t.explain(ctx.Command, flag) != "" }) {
+		if !slices.ContainsFunc(tools, func(t KafkaTool) bool { return t.explain(ctx.Command, flag).Text != "" }) {
 			message += flagHint(ctx.Command, flag, givenArguments(ctx))
 		}
 	}
@@ -49,8 +49,8 @@ func (e unknownSubcommand) Error() string {
 // something else: the closest to reset-offsets is delete-offsets.
 func (e unknownSubcommand) hint(c *cli.Command, tools []KafkaTool) string {
 	for _, tool := range tools {
-		if text := tool.explain(c, e.word); strings.HasPrefix(text, "run ") {
-			return fmt.Sprintf("\n  --%s of %s: %s", e.word, tool.Name, text)
+		if hint := tool.explain(c, e.word); hint.Redirects {
+			return fmt.Sprintf("\n  --%s of %s: %s", e.word, tool.Name, hint.Text)
 		}
 	}
 	if like := spelling.Closest(e.word, e.names); like != nil {

@@ -45,9 +45,15 @@ func (v *healthDocument) Show(w io.Writer) {
 		}
 		return output.NumberOrDash(count)
 	}
-	line("%s: controller %s, %s registered, %s answering%s, %s topics, %s partitions (%s offline, %s under-replicated, %s under min ISR), ZooKeeper %s",
+	counted := func(count *int64, noun string) string {
+		if count == nil {
+			return "unknown " + noun + "s"
+		}
+		return n(count) + " " + noun + phrase.Plural(*count)
+	}
+	line("%s: controller %s, %s registered, %s answering%s, %s, %s (%s offline, %s under-replicated, %s under min ISR), ZooKeeper %s",
 		strings.ToUpper(string(v.Status)), output.NumberOrDash(v.Controller), output.Brokers(v.Registered), furtherBrokers(v.Answering), down,
-		n(v.Counts.Topics), n(v.Counts.Partitions), n(v.Counts.Offline), n(v.Counts.UnderReplicated),
+		counted(v.Counts.Topics, "topic"), counted(v.Counts.Partitions, "partition"), n(v.Counts.Offline), n(v.Counts.UnderReplicated),
 		n(v.Counts.UnderMinISR), strings.ReplaceAll(string(v.ZooKeeper.State), "_", " "))
 	if len(v.Scrubs) > 0 {
 		line("Last complete scrub: %s", scrubSummary(v.Scrubs))

@@ -26,7 +26,7 @@ func Admit(c *command.Call, d *PlanDocument, k reassignment.Work) error {
 	case len(d.Warnings) > 0 && !c.Bool("yes") && len(k.Start) > 0:
 		return fmt.Errorf("%s; use --yes to proceed anyway", d.Warnings[0])
 	case k.Others > 0 && disturbs && !c.Bool("additional"):
-		return fmt.Errorf("reassignments of %d partitions are already running; wait for them, or use --additional", k.Others)
+		return fmt.Errorf("reassignments of %s are already running; wait for them, or use --additional", phrase.Count(k.Others, "partition"))
 	}
 	return nil
 }

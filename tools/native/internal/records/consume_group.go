@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	toolcli "barnabas/tools/kafka/cli"
 	"barnabas/tools/kafka/connect"
@@ -160,7 +161,7 @@ func (m *groupMember) round() (atEnd bool, err error) {
 		all := len(m.parts)
 		m.parts = slices.DeleteFunc(m.parts, func(p *partitionCursor) bool { return !slices.Contains(m.assigned, p.partition.ID) })
 		if len(m.parts) < all {
-			m.Note("Reading %d of %d partitions; other members of the group have the rest.", len(m.parts), all)
+			m.Note("Reading %d of %s; other members of the group have the rest.", len(m.parts), phrase.Count(all, "partition"))
 		}
 		m.reassigned, m.committed = false, nil
 	}

@@ -5,9 +5,9 @@ import "barnabas/tools/native/internal/command"
 var kafkaACLs = command.KafkaTool{
 	Name: "kafka-acls",
 	Hints: []command.Hint{
-		{Options: "list", Text: "run 'barnabas acl list'"},
-		{Options: "add", Text: "run 'barnabas acl add PRINCIPAL RESOURCE...'"},
-		{Options: "remove", Text: "run 'barnabas acl remove PRINCIPAL RESOURCE...'"},
+		{Options: "list", Redirects: true, Text: "run 'barnabas acl list'"},
+		{Options: "add", Redirects: true, Text: "run 'barnabas acl add PRINCIPAL RESOURCE...'"},
+		{Options: "remove", Redirects: true, Text: "run 'barnabas acl remove PRINCIPAL RESOURCE...'"},
 		{Options: "topic", Text: "give topic:NAME as an argument"},
 		{Options: "group", Text: "give group:NAME as an argument"},
 		{Options: "cluster", Text: "give cluster as an argument"},
@@ -17,7 +17,7 @@ var kafkaACLs = command.KafkaTool{
 		{Options: "allow-principal deny-principal", In: "list export", Text: "use --principal TYPE:NAME, with --permission allow or deny"},
 		{Options: "allow-principal deny-principal", In: "remove",
 			Text: command.AsArgument("the principal") + "; both its allow and its deny ACLs are removed unless you give --permission"},
-		{Options: "deny-principal", In: "acl add", Text: "run 'barnabas acl add PRINCIPAL RESOURCE... --deny'"},
+		{Options: "deny-principal", In: "acl add", Redirects: true, Text: "run 'barnabas acl add PRINCIPAL RESOURCE... --deny'"},
 		{Options: "allow-principal principal", In: "add remove check", Text: command.AsArgument("the principal")},
 		{Options: "allow-principal", In: "acl", Text: "give the principal after the subcommand, as in 'barnabas acl add PRINCIPAL RESOURCE...'"},
 		{Options: "allow-host deny-host", In: "remove", Text: "use --host ADDRESS; without it, the ACLs of every host are removed, and not only those for *"},
@@ -37,10 +37,10 @@ var kafkaACLs = command.KafkaTool{
 var kafkaConfigsForQuotas = command.KafkaTool{
 	Name: "kafka-configs",
 	Hints: []command.Hint{
-		{Options: "describe", Text: "run 'barnabas quota list'"},
-		{Options: "alter", Text: "run 'barnabas quota set' or 'barnabas quota unset'"},
-		{Options: "add-config", Text: "run 'barnabas quota set QUOTA=VALUE...', with spaces between the quotas"},
-		{Options: "delete-config", Text: "run 'barnabas quota unset QUOTA...', with spaces between the quotas"},
+		{Options: "describe", Redirects: true, Text: "run 'barnabas quota list'"},
+		{Options: "alter", Redirects: true, Text: "run 'barnabas quota set' or 'barnabas quota unset'"},
+		{Options: "add-config", Redirects: true, Text: "run 'barnabas quota set QUOTA=VALUE...', with spaces between the quotas"},
+		{Options: "delete-config", Redirects: true, Text: "run 'barnabas quota unset QUOTA...', with spaces between the quotas"},
 		{Options: "entity-type entity-name", Text: "use --user NAME, --client ID or --ip ADDRESS"},
 		{Options: "entity-default user-defaults client-defaults ip-defaults", Text: "use --user-default, --client-default or --ip-default"},
 		command.ViaBrokers,
@@ -50,10 +50,10 @@ var kafkaConfigsForQuotas = command.KafkaTool{
 var kafkaConfigsForUsers = command.KafkaTool{
 	Name: "kafka-configs",
 	Hints: []command.Hint{
-		{Options: "describe", Text: "run 'barnabas user list'"},
-		{Options: "alter", Text: "run 'barnabas user add USER' or 'barnabas user remove USER'"},
-		{Options: "add-config", Text: "run 'barnabas user add USER --mechanism NAME', which reads the password from standard input"},
-		{Options: "delete-config", Text: "run 'barnabas user remove USER --mechanism NAME'"},
+		{Options: "describe", Redirects: true, Text: "run 'barnabas user list'"},
+		{Options: "alter", Redirects: true, Text: "run 'barnabas user add USER' or 'barnabas user remove USER'"},
+		{Options: "add-config", Redirects: true, Text: "run 'barnabas user add USER --mechanism NAME', which reads the password from standard input"},
+		{Options: "delete-config", Redirects: true, Text: "run 'barnabas user remove USER --mechanism NAME'"},
 		{Options: "entity-type entity-name user", Text: "give only the user's name, as in 'barnabas user list USER'"},
 		command.ViaBrokers,
 	},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/documents"
@@ -101,7 +102,7 @@ func deleteRecords(c *command.Call) (output.Document, error) {
 	for _, one := range deletions {
 		failures = append(failures, d.Result(command.Change{
 			Kind: "topic", Name: topic, Action: "delete-records", From: output.Textf("%d", one.Start), To: output.Textf("%d", one.Before),
-			What: fmt.Sprintf("partition %d: %d of %d offsets", one.Partition.ID, one.Before-one.Start, one.End-one.Start),
+			What: fmt.Sprintf("partition %d: %d of %s", one.Partition.ID, one.Before-one.Start, phrase.Count(one.End-one.Start, "offset")),
 		}, failed[one.Partition]))
 	}
 	return d, command.ExitOfFirst(failures)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/zkstate/embedded/core"
 	"barnabas/zkstate/embedded/proto"
 )
@@ -174,7 +175,7 @@ func (r *replay) readLog(l logFile) error {
 			r.digest = d
 		}
 		if len(r.applied)%progressEvery == 0 {
-			r.log.Infof("Replayed %d transactions", len(r.applied))
+			r.log.Infof("Replayed %s", phrase.Count(len(r.applied), "transaction"))
 		}
 		return r.checkNewEpoch(d)
 	})
@@ -226,7 +227,7 @@ func (r *replay) checkOrder(body []byte) (isNew bool, err error) {
 // finish turns the tree into the embedded server's state.
 func (r *replay) finish(last, epoch int64) (Data, error) {
 	if n := r.removeOrphans(last); n > 0 {
-		r.log.Warnf("Removed %d ephemeral znodes whose sessions have ended, as ZooKeeper does at its start", n)
+		r.log.Warnf("Removed %s ended, as ZooKeeper does at its start", phrase.CountAs(n, "ephemeral znode whose session has", "ephemeral znodes whose sessions have"))
 	}
 	d := Data{State: r.state(max(last, epoch<<32)), Epoch: max(epoch, last>>32), LastTxn: last}
 	for i := range d.Nodes {

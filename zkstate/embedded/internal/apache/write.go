@@ -12,6 +12,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"barnabas/internal/base/phrase"
 	"barnabas/zkstate/embedded/core"
 	"barnabas/zkstate/embedded/internal/dbfile"
 	"barnabas/zkstate/embedded/proto"
@@ -72,10 +73,10 @@ func Write(f Files, st core.State, log *logrus.Entry) (path string, err error) {
 		}
 	}
 	if ttls > 0 {
-		log.Warnf("%d znodes have a TTL: without extendedTypesEnabled=true, Apache ZooKeeper deletes them at its start", ttls)
+		log.Warnf("%s a TTL: without extendedTypesEnabled=true, Apache ZooKeeper deletes them at its start", phrase.CountAs(ttls, "znode has", "znodes have"))
 	}
 	if containers > 0 {
-		log.Warnf("%d znodes are containers, which need Apache ZooKeeper 3.5 or later", containers)
+		log.Warnf("%s Apache ZooKeeper 3.5 or later", phrase.CountAs(containers, "znode is a container, which needs", "znodes are containers, which need"))
 	}
 	return path, dbfile.Remove(f.FencePath())
 }

@@ -25,10 +25,10 @@ type Problem struct {
 	File     string
 	Position int64 // in bytes; -1 when it concerns the whole file
 	Cause    string
+	// InRecords is set if a segment is damaged or missing. Other problems are in files that can be
+	// rebuilt, such as indexes.
+	InRecords bool
 }
-
-// NoIndex is the Cause of a segment whose index files are missing. Its records are not affected.
-const NoIndex = "has no index"
 
 func (p Problem) String() string {
 	return fileformat.CorruptAt(p.File, p.Position, "%s", p.Cause).Error()
@@ -101,10 +101,10 @@ type verifier struct {
 
 func (v *verifier) add(err error) {
 	if c := (*fileformat.CorruptionError)(nil); errors.As(err, &c) {
-		v.problems = append(v.problems, Problem{c.File, c.Position, c.Cause})
+		v.problems = append(v.problems, Problem{File: c.File, Position: c.Position, Cause: c.Cause, InRecords: filepath.Ext(c.File) == fileformat.LogSuffix})
 		return
 	}
-	v.problems = append(v.problems, Problem{v.dir, -1, err.Error()})
+	v.problems = append(v.problems, Problem{File: v.dir, Position: -1, Cause: err.Error()})
 }
 
 func (v *verifier) addf(file string, pos int64, format string, args ...any) {
@@ -167,7 +167,7 @@ func (v *verifier) segment(base, next int64, files recovery.FileSet, snapshots [
 	if f.Size() > 0 && (!files.Offsets || !files.Times && !predatesTimeIndex(batches)) {
 		// Kafka creates index files only when it first uses them, so they can be missing without
 		// any damage.
-		v.addf(f.Name(), -1, "%s", NoIndex)
+		v.problems = append(v.problems, Problem{File: f.Name(), Position: -1, Cause: "has no index"})
 	}
 	return errors.Join(err, v.verifyTxnIndex(base, files.Aborted, aborted))
 }

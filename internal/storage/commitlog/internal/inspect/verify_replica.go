@@ -100,7 +100,8 @@ func (c *Checkpoints) VerifyReplica(f vfs.FS, dir string) ([]Problem, error) {
 	lost := map[int64]bool{} // by the base offset of the following segment
 	missing := func(gap damagelist.Span) {
 		if !lost[gap.To] && !damage.Knows(gap.From, gap.To) {
-			v.addf(dir, -1, "the segment with offsets %d to %d is missing", gap.From, gap.To-1)
+			cause := fmt.Sprintf("the segment with offsets %d to %d is missing", gap.From, gap.To-1)
+			v.problems = append(v.problems, Problem{File: dir, Position: -1, Cause: cause, InRecords: true})
 		}
 		lost[gap.To] = true
 	}
