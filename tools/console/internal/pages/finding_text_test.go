@@ -13,15 +13,16 @@ import (
 func TestAnEffectLosesOnlyWhatItsFaultSays(t *testing.T) {
 	fault := findingRow{Finding: finding.Finding{Summary: "broker 3 is down (a-0, a-1)", About: finding.Brokers(3)}}
 	for summary, c := range map[string]struct {
-		cause []int32
-		want  string
+		cause      []int32
+		partitions []string
+		want       string
 	}{
-		"broker 3 is down, which leaves 2 partitions offline (a-0, a-1): no leader": {[]int32{3}, "2 partitions offline: no leader"},
-		"broker 3 is down, which leaves 1 partition offline (a-1)":                  {[]int32{3}, "1 partition offline (a-1)"},
-		"brokers 2, 3 are down, which leaves 1 partition offline":                   {[]int32{2, 3}, "brokers 2, 3 are down, which leaves 1 partition offline"},
+		"broker 3 is down, which leaves 2 partitions offline (a-0, a-1): no leader": {[]int32{3}, []string{"a-0", "a-1"}, "2 partitions offline: no leader"},
+		"broker 3 is down, which leaves 1 partition offline (a-1)":                  {[]int32{3}, []string{"a-1"}, "1 partition offline (a-1)"},
+		"brokers 2, 3 are down, which leaves 1 partition offline":                   {[]int32{2, 3}, nil, "brokers 2, 3 are down, which leaves 1 partition offline"},
 	} {
 		causeText := strings.SplitAfter(summary, "leaves ")[0]
-		effect := findingRow{Finding: finding.Finding{Summary: summary, CauseText: causeText, Cause: finding.Brokers(c.cause...)}}
+		effect := findingRow{Finding: finding.Finding{Summary: summary, Subjects: c.partitions, CauseText: causeText, Cause: finding.Brokers(c.cause...)}}
 		effect.dropCause(fault)
 		assert.Equal(t, c.want, effect.Summary)
 	}
