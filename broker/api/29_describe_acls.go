@@ -31,8 +31,13 @@ func (d *Dispatcher) describeACLs(c *call, req *kmsg.DescribeACLsRequest) {
 	case d.deps.Authorizer == nil:
 		resp.ErrorCode, resp.ErrorMessage = errorCodeAndMessage(&admin.Error{Code: kerr.SecurityDisabled, Message: "No Authorizer is configured on the broker"})
 	default:
+		bindings := d.deps.Authorizer.Find(filter)
+		if err := d.addCopiedACLs(c, req, resp, bindings); err != nil {
+			resp.ErrorCode, resp.ErrorMessage = errorCodeAndMessage(err)
+			break
+		}
 		resp.ErrorMessage = new(string)
-		resp.Resources = describedACLs(d.deps.Authorizer.Find(filter))
+		resp.Resources = describedACLs(bindings)
 	}
 	c.respond(resp)
 }

@@ -31,7 +31,7 @@ var unaudited = map[string]string{
 		DescribeLogDirs DescribeDelegationToken ListPartitionReassignments DescribeClientQuotas DescribeUserSCRAMCredentials
 		DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupDescribe
 		DamageSubject TieringSubject LivenessSubject ClientsSubject LossesSubject UnreferencedSubject MirrorsSubject KeptSubject BrokersSubject
-		CleanupSubject PlacementsSubject
+		CleanupSubject PlacementsSubject CopiedACLsSubject
 		ShareGroupDescribe DescribeShareGroupOffsets GroupsSubject BacklogsSubject AuditSubject DeletionsSubject MetadataRefusalsSubject`,
 	"data": `Produce FindCoordinator JoinGroup Heartbeat SyncGroup ConsumerGroupHeartbeat InitProducerID AddPartitionsToTxn
 		AddOffsetsToTxn EndTxn TxnOffsetCommit ShareGroupHeartbeat ShareFetch ShareAcknowledge`,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 )
@@ -19,6 +20,8 @@ type mirrorService interface {
 	// Definition returns the current definition of a mirror, or nil. The audit log needs the old values.
 	Definition(name string) *mirrorstate.Definition
 	IsMirrored(topic string) bool
+	// CopiedACLs says which of this cluster's ACLs were copied from the cluster with an id.
+	CopiedACLs(from string, acls []acl.Binding) (extension.CopiedACLs, error)
 	// CheckReplicas fails if one of these brokers must not get a replica of a mirrored topic.
 	CheckReplicas(ctx context.Context, brokers []int32) error
 }
@@ -48,6 +51,19 @@ func (d *Dispatcher) handleMirrorPeer(c *call, req *kmsg.OffsetForLeaderEpochReq
 		c.respond(resp)
 	})
 	return true
+}
+
+// addCopiedACLs tells another cluster's mirror, if it asks, which of the listed ACLs came from its cluster.
+func (d *Dispatcher) addCopiedACLs(c *call, req *kmsg.DescribeACLsRequest, resp *kmsg.DescribeACLsResponse, listed []acl.Binding) error {
+	q, _ := extension.DescribeACLs.Receive(req, d.extensionAuthorizer(c))
+	if q == nil || d.deps.Mirrors == nil {
+		return nil
+	}
+	copied, err := d.deps.Mirrors.CopiedACLs(q.From, listed)
+	if err == nil {
+		extension.CopiedACLsSubject.Respond(resp, &copied)
+	}
+	return err
 }
 
 // mirroredTargets returns the brokers to which a request assigns mirrored topics.

@@ -131,7 +131,7 @@ func (p *sample) readTopics(m metadata) {
 }
 
 func (p *sample) readACLs() error {
-	bindings, err := p.src.ACLs()
+	bindings, _, err := p.src.ACLs("")
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 		return mirror.RequestError("cannot read them", "Describe on Cluster, or --no-acls", err)
 	}

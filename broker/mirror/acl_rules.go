@@ -4,6 +4,7 @@ package mirror
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 )
 
@@ -71,28 +73,61 @@ func appliesToTopic(b acl.Binding, topic string) bool {
 	return b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, []string{topic}, nil)
 }
 
-// adoptableACLs returns the ALLOWs of Read that both clusters have for the topics that a failback has taken
-// over, which must be sorted, and that the mirror does not own yet. Unless it owns them, a reader that the
-// source revokes goes on reading here. An ACL that the source was never seen to have is not among them.
-func adoptableACLs(source, here []acl.Binding, owned, takenOver []string) []acl.Binding {
-	if len(takenOver) == 0 {
-		return nil
+// CopiedACLs says which of this cluster's ACLs its mirrors have copied from the cluster with the id from.
+// mirrored has the topics that are not promoted, sorted.
+func CopiedACLs(mirrors map[string]*mirrorstate.Mirror, mirrored []string, from string, acls []acl.Binding) (copied extension.CopiedACLs) {
+	for _, name := range slices.Sorted(maps.Keys(mirrors)) {
+		m := mirrors[name]
+		if m.SourceCluster != from || !m.ACLs {
+			continue
+		}
+		if m.Finished {
+			copied.Finished = append(copied.Finished, m.CreatedACLs...)
+			continue
+		}
+		selected, err := m.Filter()
+		if err != nil || len(mirrored) == 0 {
+			continue // it copies nothing
+		}
+		isOwned := setOf(m.CreatedACLs)
+		for _, b := range acls {
+			if aclConcerns(b, mirrored, selected.Group) && isOwned[aclDigest(b)] {
+				copied.Following = append(copied.Following, aclDigest(b))
+			}
+		}
 	}
-	atSource, isOwned := setOf(source), setOf(owned)
+	return copied
+}
+
+// withoutRevokedOriginals returns the source's ACLs, without its copies of ACLs that this cluster has revoked.
+// The source's mirror is about to delete those. If they were copied back first, each of the two mirrors would
+// keep its copy because of the other's.
+func withoutRevokedOriginals(source *sourceACLs, here []acl.Binding) []acl.Binding {
+	isHere, isCopy := setOf(here), setOf(source.copied.Following)
+	return filter(source.all, func(b acl.Binding) bool { return isHere[b] || !isCopy[aclDigest(b)] })
+}
+
+// adoptableACLs returns the ACLs here that a failback should own and does not own yet, as far as concerns
+// accepts them. Unless it owns an ACL, a client that the source revokes keeps its access here. They are those
+// that the source has too, and the ALLOWs that it had at its promotion. An ACL that the source is not known to
+// have had is not among them.
+func adoptableACLs(source *sourceACLs, here []acl.Binding, owned []string, concerns func(acl.Binding) bool) []acl.Binding {
+	atSource, wasAtSource, isOwned := setOf(source.all), setOf(source.copied.Finished), setOf(owned)
 	return filter(here, func(b acl.Binding) bool {
-		allowsRead := !isDenial(b) && (b.Operation == kmsg.ACLOperationRead || b.Operation == kmsg.ACLOperationAll)
-		return atSource[b] && allowsRead && b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, takenOver, nil) && !isOwned[aclDigest(b)]
+		digest := aclDigest(b)
+		return concerns(b) && !isOwned[digest] && (atSource[b] || wasAtSource[digest] && !isDenial(b))
 	})
 }
 
-// isPattern reports whether an ACL has a prefix or the wildcard, and so may apply to several topics.
-func isPattern(b acl.Binding) bool {
-	return b.Type != kmsg.ACLResourcePatternTypeLiteral || b.Name == acl.Wildcard
+// allowsOneTopic reports whether an ACL is an ALLOW on a topic, without a prefix or the wildcard.
+func allowsOneTopic(b acl.Binding) bool {
+	return !isDenial(b) && b.Resource == kmsg.ACLResourceTypeTopic && b.Type == kmsg.ACLResourcePatternTypeLiteral && b.Name != acl.Wildcard
 }
 
-// appliesToAny reports whether an ACL on topics applies to one of some topics, which must be sorted.
-func appliesToAny(b acl.Binding, topics []string) bool {
-	return len(topics) > 0 && aclConcerns(b, topics, nil)
+// mayBeNeededWith reports whether a cluster may need an ACL because it has some topics, which must be sorted.
+// Any group or transactional id may use them. And a denial on a copy may restrict an ALLOW that stays for them.
+func mayBeNeededWith(b acl.Binding, topics []string) bool {
+	return len(topics) > 0 && (b.Resource != kmsg.ACLResourceTypeTopic || isDenial(b) || aclConcerns(b, topics, nil))
 }
 
 // planACLs decides how this cluster's ACLs follow the source's, as far as concerns accepts them. It

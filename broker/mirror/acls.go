@@ -9,14 +9,16 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
 	"barnabas/zkstate"
 )
 
 // sourceACLs is a complete list, which may be empty, unless it is unknown or refused.
 type sourceACLs struct {
 	all     []acl.Binding
-	unknown bool // the request has failed, and the next may succeed
-	refused bool // the account may not list them, which lasts until an operator acts
+	copied  extension.CopiedACLs // from this cluster
+	unknown bool                 // the request has failed, and the next may succeed
+	refused bool                 // the account may not list them, which lasts until an operator acts
 }
 
 // followingACLs returns the topics whose ACLs follow the source's. That includes those in a drill, which
@@ -35,13 +37,13 @@ func (p *pass) readACLs() *sourceACLs {
 		p.fail("", errors.New("cannot copy ACLs: authorizer.class.name is not set in this cluster"))
 		return nil
 	}
-	all, err := p.source.ACLs()
+	all, copied, err := p.source.ACLs(p.cfg.ClusterID)
 	if err != nil {
 		p.fail("", RequestError("cannot read the source's ACLs", "Describe on Cluster", err))
 	}
 	switch {
 	case err == nil:
-		return &sourceACLs{all: all}
+		return &sourceACLs{all: all, copied: copied}
 	case errors.Is(err, kerr.SecurityDisabled):
 		return nil // the source denies nothing
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
@@ -79,7 +81,8 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 		return aclConcerns(b, following, p.filter.Group)
 	}
 	local := here.List()
-	plan := planACLs(source.all, local, slices.Concat(p.mirror.CreatedACLs, p.adoptACLs(source.all, local)), concerns)
+	owned := slices.Concat(p.mirror.CreatedACLs, p.adoptACLs(source, local))
+	plan := planACLs(withoutRevokedOriginals(source, local), local, owned, concerns)
 	// An ACL is recorded before it is created, or it could never be revoked after a crash.
 	if err := p.recordACLs(plan); err != nil {
 		p.fail("", fmt.Errorf("cannot record the copied ACLs: %w", err))
@@ -98,24 +101,36 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 	return candidates
 }
 
-// adoptACLs returns the digests of the adoptableACLs that apply to no topic of this cluster's own. The
-// source does not decide who reads such a topic, and nothing shows that the ACL was meant only for the copies.
-func (p *pass) adoptACLs(source, here []acl.Binding) (digests []string) {
+// adoptACLs returns the digests of the adoptableACLs, without those that this cluster may need for topics of
+// its own. The source does not decide about those, and nothing shows that an ACL was meant only for the copies.
+func (p *pass) adoptACLs(source *sourceACLs, here []acl.Binding) (digests []string) {
 	following := p.followingACLs()
 	takenOver := namesOf(filter(following, func(t *topicCopy) bool { return t.FailbackEpoch > 0 }))
-	slices.Sort(takenOver)
-	adopted := adoptableACLs(source, here, p.mirror.CreatedACLs, takenOver)
-	if slices.ContainsFunc(adopted, isPattern) {
+	if len(takenOver) == 0 {
+		return nil
+	}
+	adopted := adoptableACLs(source, here, p.mirror.CreatedACLs, func(b acl.Binding) bool { return aclConcerns(b, takenOver, p.filter.Group) })
+	if slices.ContainsFunc(adopted, func(b acl.Binding) bool { return !allowsOneTopic(b) }) {
 		topics, err := children(p, zkstate.TopicsPath)
 		p.fail("", err)
 		isCopy := setOf(namesOf(following))
 		own := filter(topics, func(name string) bool { return !isCopy[name] && !topicref.Reserved(name) })
-		adopted = filter(adopted, func(b acl.Binding) bool { return !isPattern(b) || err == nil && !appliesToAny(b, own) })
+		adopted = filter(adopted, func(b acl.Binding) bool { return allowsOneTopic(b) || err == nil && !mayBeNeededWith(b, own) })
 	}
 	for _, b := range adopted {
 		digests = append(digests, aclDigest(b))
 	}
 	return digests
+}
+
+// disownAbsentACLs removes from p.mirror the digests of the ACLs that this cluster lacks, such as one that
+// the mirror has failed to create. A failback takes a digest of a finished mirror as proof that the ACL was here.
+func (p *pass) disownAbsentACLs() {
+	isHere := map[string]bool{}
+	for _, b := range p.localAccess().ACLs {
+		isHere[aclDigest(b)] = true
+	}
+	p.mirror.CreatedACLs = filter(p.mirror.CreatedACLs, func(digest string) bool { return isHere[digest] })
 }
 
 // postpone notes a failure for each candidate that may lack a denial, and returns the others.

@@ -6,6 +6,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
@@ -57,7 +58,8 @@ type Source interface {
 	Starts(partitions map[string]int) (map[string][]int64, error)
 	// FirstSince is like Ends for the first records with at least a timestamp. It is -1 without one.
 	FirstSince(partitions map[string]int, timestampMs int64) (map[string][]int64, error)
-	ACLs() ([]acl.Binding, error)
+	// ACLs lists all ACLs. Unless from is "", it also asks which were copied from the cluster with that id.
+	ACLs(from string) ([]acl.Binding, extension.CopiedACLs, error)
 	// AllowsUnlisted is allow.everyone.if.no.acl.found, or nil if the source hides it. Call it only if the
 	// account can see a topic without ACLs.
 	AllowsUnlisted() (*bool, error)

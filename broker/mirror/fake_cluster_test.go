@@ -18,6 +18,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
@@ -93,6 +94,8 @@ type fakeSource struct {
 	origins                                              map[string]mirrorstate.Origin
 	// firstTimestamp is that of offset 0.
 	firstTimestamp int64
+	// aclsOf is the cluster whose ACLs and mirror take the place of acls. It may be nil.
+	aclsOf *fakeCluster
 	// onConfigs runs before configs are read.
 	onConfigs func()
 }
@@ -456,9 +459,18 @@ func (s *fakeSource) Ends(partitions map[string]int) (map[string][]int64, error)
 	return ends, nil
 }
 
-func (s *fakeSource) ACLs() ([]acl.Binding, error) {
+func (s *fakeSource) ACLs(from string) ([]acl.Binding, extension.CopiedACLs, error) {
 	s.aclRequests++
-	return s.acls, s.aclsErr
+	other := s.aclsOf
+	if other == nil {
+		return s.acls, extension.CopiedACLs{}, s.aclsErr
+	}
+	mirrors := map[string]*mirrorstate.Mirror{}
+	for _, name := range other.children(mirrorstate.Root) {
+		mirrors[name] = other.mirror()
+	}
+	mirrored := slices.Sorted(slices.Values(other.children(mirrorstate.TopicsRoot)))
+	return other.acls.all, mirror.CopiedACLs(mirrors, mirrored, from, other.acls.all), s.aclsErr
 }
 
 func (s *fakeSource) Origins() (map[string]mirrorstate.Origin, error) {

@@ -50,7 +50,7 @@ func (p *pass) askForAccess() *sourceAccess {
 
 // askForACLs reads the source's ACLs. An error is stored in the result.
 func (p *pass) askForACLs() comparison.Access {
-	all, err := p.source.ACLs()
+	all, _, err := p.source.ACLs("")
 	switch {
 	case errors.Is(err, kerr.SecurityDisabled):
 		return comparison.Access{NoAuthorizer: true}

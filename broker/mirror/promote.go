@@ -158,6 +158,7 @@ func (p *pass) excludeFromMirror(topics []*topicCopy, all bool) error {
 		return nil // a repeated command
 	case all:
 		p.mirror.Finished = true
+		p.disownAbsentACLs()
 	case !p.mirror.Finished:
 		for _, t := range topics {
 			p.mirror.Promoted = append(p.mirror.Promoted, mirrorstate.Digest(t.name))

@@ -107,7 +107,7 @@ func TestAfterAFailbackARevokedReaderIsRevokedHereOrReported(t *testing.T) {
 		c.elect(1)
 		s := c.sync()
 		if copiesACLs {
-			assert.Equal(t, []acl.Binding{allowAll, write, unrelated}, c.acls.all)
+			assert.Equal(t, []acl.Binding{allowAll, unrelated}, c.acls.all)
 			assert.Empty(t, s.Opened)
 		} else {
 			assert.Len(t, c.acls.all, 4)

@@ -8,6 +8,8 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
+	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 )
 
@@ -71,14 +73,30 @@ func (p *pair) aclError() error {
 }
 
 // ACLs implements mirror.Source.
-func (s sourceClient) ACLs() ([]acl.Binding, error) {
+func (s sourceClient) ACLs(from string) (all []acl.Binding, copied extension.CopiedACLs, err error) {
 	if !s.c.pair.copiesACLs {
-		return nil, nil
+		return nil, copied, nil
 	}
 	if s.c.failsACLRequest() {
-		return nil, s.c.pair.aclError()
+		return nil, copied, s.c.pair.aclError()
 	}
-	return askSource(s.c, nil, func(m *mirroring) ([]acl.Binding, error) { return slices.Clone(m.acls), nil })
+	all, err = askSource(s.c, nil, func(m *mirroring) ([]acl.Binding, error) {
+		copied = m.copiedACLs(from)
+		return slices.Clone(m.acls), nil
+	})
+	return all, copied, err
+}
+
+// copiedACLs is what a site tells the mirror of the cluster with an id.
+func (s *site) copiedACLs(from string) extension.CopiedACLs {
+	mirrors := map[string]*mirrorstate.Mirror{}
+	if s.zk.leader != nil {
+		if m, err := mirrorstate.DecodeMirror(s.zk.leader.read(zkstate.Get(mirrorstate.Path(mirrorName))).Data); err == nil {
+			mirrors[mirrorName] = m
+		}
+	}
+	mirrored := slices.DeleteFunc(sortedKeys(s.copies), func(topic string) bool { return !s.isCopy(topic) })
+	return mirror.CopiedACLs(mirrors, mirrored, from, s.acls)
 }
 
 // ACLs implements mirror.Cluster.

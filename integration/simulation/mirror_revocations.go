@@ -10,7 +10,7 @@ import (
 )
 
 // With scenario.revokes, operators give both sites the same ACLs before a failback, and later revoke some
-// at site B. Site A's mirror has created none of them, and must delete only the revokedReaders (I39).
+// at site B. Site A's mirror has created none of them, and must delete only the revokedClients (I39).
 
 // syncsBeforeRevocation is how many syncs without an error see a topic's ACLs before they are revoked. The
 // first may have read ZooKeeper before it had the failback.
@@ -26,22 +26,24 @@ func allowRead(user, topic string) acl.Binding {
 	return topicACL(kmsg.ACLPermissionTypeAllow, user, topic)
 }
 
-// revokedReaders returns ACLs that apply to one topic only.
-func revokedReaders(topic string) []acl.Binding {
+// revokedClients returns ACLs that apply to one topic only.
+func revokedClients(topic string) []acl.Binding {
 	prefixed := allowRead("team", topic)
 	prefixed.Type = kmsg.ACLResourcePatternTypePrefixed
-	return []acl.Binding{allowRead("revoked", topic), prefixed}
-}
-
-// revokedOthers returns ACLs that site B revokes too, and that are not the mirror's to delete: one of
-// Write, and a wildcard if site A has a topic of its own.
-func (p *pair) revokedOthers(topic string) []acl.Binding {
 	write := allowRead("writer", topic)
 	write.Operation = kmsg.ACLOperationWrite
+	return []acl.Binding{allowRead("revoked", topic), prefixed, write}
+}
+
+// revokedOthers returns ACLs that site B revokes too, and that are not the mirror's to delete because site A
+// has a topic of its own: a wildcard, and one on a group.
+func (p *pair) revokedOthers() []acl.Binding {
 	if len(p.a.groups) == 0 { // the groups have topics
-		return []acl.Binding{write}
+		return nil
 	}
-	return []acl.Binding{write, allowRead("everywhere", acl.Wildcard)}
+	onGroup := allowRead("member", localGroup)
+	onGroup.Resource = kmsg.ACLResourceTypeGroup
+	return []acl.Binding{allowRead("everywhere", acl.Wildcard), onGroup}
 }
 
 func (p *pair) grantAtBothSites() {
@@ -49,7 +51,7 @@ func (p *pair) grantAtBothSites() {
 		return
 	}
 	for _, topic := range p.topics {
-		shared := slices.Concat(revokedReaders(topic), p.revokedOthers(topic), []acl.Binding{allowRead("kept", topic)})
+		shared := slices.Concat(revokedClients(topic), p.revokedOthers(), []acl.Binding{allowRead("kept", topic)})
 		p.b.addACLs(shared...)
 		p.a.addACLs(shared...)
 		p.a.addACLs(allowRead("local", topic))
@@ -68,9 +70,9 @@ func (p *pair) revokeAfterSync(takenOver []string) {
 		r.syncs[topic]++
 		if r.enabled && r.syncs[topic] == syncsBeforeRevocation {
 			p.w.tracef("site B revokes ACLs of %s", topic)
-			gone := slices.Concat(revokedReaders(topic), p.revokedOthers(topic))
+			gone := slices.Concat(revokedClients(topic), p.revokedOthers())
 			p.b.acls = slices.DeleteFunc(p.b.acls, func(b acl.Binding) bool { return slices.Contains(gone, b) })
-			r.revoked = append(r.revoked, revokedReaders(topic)...)
+			r.revoked = append(r.revoked, revokedClients(topic)...)
 		}
 	}
 }
@@ -83,11 +85,11 @@ func (s *site) checkDeletedACLs(bindings []acl.Binding) {
 	}
 }
 
-// revocationsConverged fails while a revoked reader can read a copy (I39).
+// revocationsConverged fails while a revoked client has access to a copy (I39).
 func (p *pair) revocationsConverged() error {
 	for _, b := range p.revocations.revoked {
 		if slices.Contains(p.a.takenOver(), b.Name) && slices.Contains(p.a.acls, b) {
-			return fmt.Errorf("I39: the source has revoked %s, who may still read the copy of %s", b.Principal, b.Name)
+			return fmt.Errorf("I39: the source has revoked %s, who still has access to the copy of %s", b.Principal, b.Name)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@
 package mirrorshell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ import (
 	"barnabas/broker/zkwatch/registrations"
 	"barnabas/config"
 	"barnabas/internal/base/wait"
+	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
@@ -131,6 +134,18 @@ func (s *Service) IsMirrored(topic string) (found bool) {
 		_, found = slices.BinarySearch(*names, topic)
 	}
 	return found
+}
+
+// CopiedACLs is mirror.CopiedACLs for the mirrors as they were last read.
+func (s *Service) CopiedACLs(from string, acls []acl.Binding) (extension.CopiedACLs, error) {
+	s.mu.Lock()
+	defined := s.defined
+	s.mu.Unlock()
+	mirrored := *cmp.Or(s.mirrored.Load(), new([]string))
+	if defined == nil && len(mirrored) > 0 {
+		return extension.CopiedACLs{}, &admin.Error{Code: kerr.BrokerNotAvailable, Message: "The broker has not yet read its mirrors from ZooKeeper."}
+	}
+	return mirror.CopiedACLs(defined, mirrored, from, acls), nil
 }
 
 // Load reads which topics are mirrored. Call it before the broker serves a LeaderAndIsr request.

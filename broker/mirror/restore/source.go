@@ -10,6 +10,7 @@ import (
 
 	"barnabas/broker/mirror"
 	"barnabas/internal/protocol/acl"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
 )
@@ -125,8 +126,8 @@ func (s *Source) Starts(partitions map[string]int) (map[string][]int64, error) {
 func (*Source) FirstSince(map[string]int, int64) (map[string][]int64, error) { return nil, nil }
 
 // ACLs always fails. The mirror of a restore copies no ACLs, since the command creates them.
-func (*Source) ACLs() ([]acl.Binding, error) {
-	return nil, errors.New("the command that restores a backup creates its ACLs")
+func (*Source) ACLs(string) ([]acl.Binding, extension.CopiedACLs, error) {
+	return nil, extension.CopiedACLs{}, errors.New("the command that restores a backup creates its ACLs")
 }
 
 // Users lists none. The command that restores a backup compares them.

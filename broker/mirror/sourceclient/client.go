@@ -345,19 +345,28 @@ func (c *Client) listOffsets(partitions map[string]int, timestamp int64, isolati
 	})
 }
 
-func (c *Client) ACLs() (all []acl.Binding, err error) {
+func (c *Client) ACLs(from string) (all []acl.Binding, copied extension.CopiedACLs, err error) {
 	req := &kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
-	err = send(c, req, func(resp *kmsg.DescribeACLsResponse) error {
-		for _, r := range resp.Resources {
-			for _, a := range r.ACLs {
-				all = append(all, acl.Binding{Pattern: acl.Pattern{Resource: r.ResourceType, Name: r.ResourceName, Type: r.ResourcePatternType},
-					Entry: acl.Entry{Principal: a.Principal, Host: a.Host, Operation: a.Operation, Permission: a.PermissionType}})
+	list := extension.RequestorFunc(func(_ context.Context, req kmsg.Request) (listed kmsg.Response, err error) {
+		err = send(c, req, func(resp *kmsg.DescribeACLsResponse) error {
+			listed = resp
+			for _, r := range resp.Resources {
+				for _, a := range r.ACLs {
+					all = append(all, acl.Binding{Pattern: acl.Pattern{Resource: r.ResourceType, Name: r.ResourceName, Type: r.ResourcePatternType},
+						Entry: acl.Entry{Principal: a.Principal, Host: a.Host, Operation: a.Operation, Permission: a.PermissionType}})
+				}
 			}
-		}
-		return kerr.ErrorForCode(resp.ErrorCode)
+			return kerr.ErrorForCode(resp.ErrorCode)
+		})
+		return listed, err
 	})
-	return all, err
+	if from == "" {
+		_, err = list(c.Context, req)
+		return all, copied, err
+	}
+	told, _, err := extension.CopiedACLsSubject.CallWith(c.Context, list, req, extension.CopiedACLsQuery{From: from})
+	return all, *cmp.Or(told, &copied), err
 }
 
 // Users returns the mechanisms of each SCRAM user.

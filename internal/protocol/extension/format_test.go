@@ -27,6 +27,7 @@ var subjects = map[string]anySubject{
 	"mirrors":          MirrorsSubject,
 	"mirrorcommand":    MirrorCommandSubject,
 	"mirrorpeer":       MirrorPeerSubject,
+	"copiedacls":       CopiedACLsSubject,
 	"audit":            AuditSubject,
 	"writes":           WritesSubject,
 	"brokers":          BrokersSubject,

@@ -59,6 +59,13 @@ var (
 		requestTags:  func(r *kmsg.ListPartitionReassignmentsRequest) *kmsg.Tags { return &r.UnknownTags },
 		responseTags: func(r *kmsg.ListPartitionReassignmentsResponse) *kmsg.Tags { return &r.UnknownTags },
 	}
+	DescribeACLs = &Carrier[*kmsg.DescribeACLsRequest, *kmsg.DescribeACLsResponse, CopiedACLsQuery]{
+		MinVersion: 2, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster},
+		maxBytes: 4 << 10, check: func(*CopiedACLsQuery) error { return nil },
+		empty:        kmsg.NewPtrDescribeACLsRequest,
+		requestTags:  func(r *kmsg.DescribeACLsRequest) *kmsg.Tags { return &r.UnknownTags },
+		responseTags: func(r *kmsg.DescribeACLsResponse) *kmsg.Tags { return &r.UnknownTags },
+	}
 	DescribeGroups = &Carrier[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse, GroupsQuery]{
 		MinVersion: 5, acl: ACL{kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup},
 		maxBytes: 4 << 20, check: (*GroupsQuery).check,
@@ -131,6 +138,9 @@ var (
 	}
 	MirrorPeerSubject = &Subject[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse, mirrorstate.PeerRequest, mirrorstate.PeerResponse]{
 		carrier: OffsetForLeaderEpoch, maxBytes: 96 << 20,
+	}
+	CopiedACLsSubject = &Subject[*kmsg.DescribeACLsRequest, *kmsg.DescribeACLsResponse, CopiedACLsQuery, CopiedACLs]{
+		carrier: DescribeACLs, maxBytes: 16 << 20,
 	}
 	KeptSubject = &LogDirsSubject[undelete.KeptLogs]{
 		carrier: DescribeLogDirs, maxBytes: 64 << 20,

@@ -34,7 +34,7 @@ type Mirror struct {
 	Finished bool `json:"finished,omitempty"`
 	// Promoted has the Digest of each topic that must not be copied again, even after its deletion.
 	Promoted []string `json:"promoted,omitempty"`
-	// CreatedACLs has the Digest of each ACL that the mirror has created, and so may delete.
+	// CreatedACLs has the Digest of each ACL that the mirror has created or adopted, and so may delete.
 	CreatedACLs []string `json:"created_acls,omitempty"`
 	// WriteRevocations are the most recent ones that the mirror has copied.
 	WriteRevocations []WriteRevocation `json:"write_fences,omitempty"`
