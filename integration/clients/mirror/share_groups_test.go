@@ -13,7 +13,8 @@ import (
 	"barnabas/integration/lane"
 )
 
-func TestAShareGroupMovesToAPromotedCopy(t *testing.T) {
+// The two moves share a source, since Kafka is slow to start.
+func TestAShareGroupAndAnApplicationWithACLsMoveToPromotedCopies(t *testing.T) {
 	for _, source := range lane.Sample(t, []string{"4.4.0", "barnabas"}, 1) {
 		t.Run(source, func(t *testing.T) {
 			east, file := startSource(t, source)
@@ -56,6 +57,8 @@ func TestAShareGroupMovesToAPromotedCopy(t *testing.T) {
 			member = west.connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
 			defer member.Close()
 			assert.Contains(t, [][]int64{{3, 4}, {2, 3, 4}}, take(member, 4), "Kafka's start offset may trail by one write")
+
+			moveWithACLs(t, east, west)
 		})
 	}
 }

@@ -27,7 +27,15 @@ const patience = 4 * time.Minute
 type site struct {
 	*cluster.Cluster
 	t *testing.T
+	// secure is the address of its SASL listener, if it has one. security has the client properties for that,
+	// without the login.
+	secure, security string
 }
+
+const (
+	plainLogin = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+	plainUsers = `user_mirror="secret" user_shop="secret" user_guest="secret";`
+)
 
 func startSite(t *testing.T, program cluster.Program, brokers int, own map[string]string) site {
 	return site{t: t, Cluster: cluster.StartProgram(t, program, zktest.Embedded(t).Addr(), brokers, map[string]string{
@@ -42,11 +50,10 @@ func startSite(t *testing.T, program cluster.Program, brokers int, own map[strin
 // startSource starts one broker with a SASL_SSL listener for the mirror, whose account has the rights
 // that the manual names. It also returns the mirror's file.
 func startSource(t *testing.T, version string) (site, string) {
-	const login = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 	ca, secure := pki.Root(t, "ca"), cluster.FreeAddr(t)
 	program, configs := cluster.Kafka(version), map[string]string{
 		"listeners": "PLAINTEXT://${addr},SASL_SSL://" + secure, "sasl.enabled.mechanisms": "PLAIN",
-		"listener.name.sasl_ssl.plain.sasl.jaas.config": login + `user_mirror="secret";`,
+		"listener.name.sasl_ssl.plain.sasl.jaas.config": plainLogin + plainUsers,
 		"ssl.keystore.type":                             "PKCS12", "ssl.keystore.password": pki.Password,
 		"ssl.keystore.location": ca.Issue(t, "source", pki.Loopback).Bundle(t),
 		"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer", "super.users": "User:ANONYMOUS",
@@ -66,7 +73,9 @@ func startSource(t *testing.T, version string) (site, string) {
 			"share.coordinator.state.topic.num.partitions": "1", "share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
 		})
 	}
-	s := startSite(t, program, 1, configs)
+	s, trustStore := startSite(t, program, 1, configs), pki.TrustStore(t, ca)
+	s.secure = secure
+	s.security = fmt.Sprintf("security.protocol=SASL_SSL\nssl.truststore.type=PKCS12\nssl.truststore.location=%s\nssl.truststore.password=%s\n", trustStore, pki.Password)
 	for _, rights := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Topics("*").Operations(kadm.OpRead, kadm.OpDescribeConfigs),
 		kadm.NewACLs().Groups("*").Operations(kadm.OpDescribe),
@@ -88,7 +97,7 @@ source:
 topics: ['.*']
 allow-wider-access: true # the destination has no authorizer
 replication-factor: 2
-`, secure, login, pki.TrustStore(t, ca), pki.Password))
+`, secure, plainLogin, trustStore, pki.Password))
 }
 
 // kraft is a Kafka whose directory is formatted before its first start.
