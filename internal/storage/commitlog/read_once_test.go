@@ -90,3 +90,27 @@ func TestTheCleanerReadsALargeBatchOnceInEachPhase(t *testing.T) {
 	require.NoError(t, l.CleanerError())
 	require.InEpsilon(t, 2*sealed, disk.bytes.Load()-before, 0.1, "one read builds the offset map, and one copies")
 }
+
+func TestALookupByTimeReadsALargeBatchOnce(t *testing.T) {
+	for _, size := range []int{900 << 10, maxPooledEntry + 1} {
+		disk, cfg := readCountingFS{vfstest.NewCrashFS(), new(atomic.Int64)}, DefaultConfig()
+		cfg.MaxMessageBytes = 4 << 20
+		l := openManager(t, disk, cfg, newClock(), "/data").log()
+		for _, ts := range []int64{10, 20} {
+			appendKeyed(t, l, record.BuilderOptions{}, ts, keyedRecord{key: "k", value: strings.Repeat("v", size)})
+		}
+		before := disk.bytes.Load()
+		offset, _, _, _, err := l.OffsetForTimestamp(20)
+		require.NoError(t, err)
+		require.EqualValues(t, 1, offset)
+		if size <= maxPooledEntry {
+			require.InEpsilon(t, size, disk.bytes.Load()-before, 0.1)
+		}
+
+		corruptByte(t, disk, l.segmentPath(0, fileformat.LogSuffix), 1000)
+		for _, ts := range []int64{10, 15} { // the damaged batch has the record, or is passed
+			_, _, _, _, err = l.OffsetForTimestamp(ts)
+			require.Error(t, err, "%d bytes, time %d", size, ts)
+		}
+	}
+}

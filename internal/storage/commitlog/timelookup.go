@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"io"
+	"sync"
 
 	"barnabas/internal/host/memory"
 	"barnabas/internal/host/vfs"
@@ -162,48 +163,59 @@ func (q timeSearch) searchSegment(s *segment.Segment, end Position, bound, start
 		return timeHit{}, err
 	}
 	sc := s.ValidatingScanner(segment.NewScanner(f, pos, limit, 4*segment.SeekWindow), bound)
-	for {
-		e, at, err := sc.Next()
-		if err == io.EOF {
-			return timeHit{}, nil
-		}
-		if err != nil {
-			return timeHit{}, err
-		}
-		if e.MaxTime < ts || e.Last < start {
-			continue
-		}
-		h, err := q.searchBatch(sc.Scanner, e, at, start, ts)
-		if err != nil || h.found {
-			return h, err
-		}
-	}
-}
-
-// searchBatch is like searchSegment, but for one batch.
-func (q timeSearch) searchBatch(sc *segment.Scanner, e fileformat.Entry, pos, start, ts int64) (timeHit, error) {
 	var hit timeHit
-	err := eachRecordAt(sc, pos, e.Size, q.l.env.storedLimits, func(r record.Record) bool {
+	isBefore := func(r record.Record) bool {
 		if r.Offset >= start && r.Timestamp >= ts {
 			hit = timeHit{r.Offset, r.Timestamp, true}
 		}
 		return !hit.found
-	})
-	if err != nil {
-		return timeHit{}, err
+	}
+	for !hit.found {
+		e, at, err := sc.NextHeader()
+		if err == io.EOF {
+			break
+		}
+		if err == nil {
+			err = checkAndSearch(sc.Scanner, e, at, q.l.env.storedLimits, e.MaxTime >= ts && e.Last >= start, isBefore)
+		}
+		if err != nil {
+			return timeHit{}, err
+		}
 	}
 	return hit, nil
 }
 
-// eachRecordAt goes over the records of the entry at pos. It waits for the memory, since any number of
-// clients may search at once, and may then pass the first records to yield a second time.
-func eachRecordAt(sc *segment.Scanner, pos, size int64, limits record.Limits, yield func(record.Record) bool) error {
-	work := record.Expansion{Pool: memory.Recompression.Pool(), InputBytes: int(size), HeldBytes: int(size)}
+// entryScanners pools the scanners that read an entry of up to maxPooledEntry bytes in one piece.
+var entryScanners = sync.Pool{New: func() any { return new(segment.Scanner) }}
+
+const maxPooledEntry = 2 << 20
+
+// checkAndSearch checks the CRC of the entry at pos, and goes over its records if they are wanted. It
+// waits for the memory, since any number of clients may search at once, and may then pass the first
+// records to yield a second time.
+func checkAndSearch(sc *segment.Scanner, e fileformat.Entry, pos int64, limits record.Limits, wanted bool, yield func(record.Record) bool) error {
+	// A smaller entry fits the scanner's window, and the length of a larger one may be damaged.
+	pooled := e.Size > int64(sc.Window) && e.Size <= maxPooledEntry
+	if !pooled {
+		if err := sc.CheckCRC(e, pos); err != nil || !wanted {
+			return err
+		}
+	}
+	work := record.Expansion{Pool: memory.Recompression.Pool(), InputBytes: int(e.Size), HeldBytes: int(e.Size)}
 	return limits.Expand(work, func(limits record.Limits, lease *memory.Lease) error {
+		reader := sc
+		if pooled {
+			reader = entryScanners.Get().(*segment.Scanner)
+			*reader = segment.Scanner{F: sc.F, Name: sc.Name, Limit: pos + e.Size, Window: int(e.Size), Buf: reader.Buf[:0]}
+			defer func() { reader.F = nil; entryScanners.Put(reader) }()
+		}
 		stop := lease.ReleaseIfStalled()
-		whole, err := sc.EntryBytes(pos, size)
+		whole, err := reader.EntryBytes(pos, e.Size)
 		stop()
-		if err != nil {
+		if err == nil && pooled {
+			err = reader.CheckCRC(e, pos)
+		}
+		if err != nil || !wanted {
 			return err
 		}
 		if err := fileformat.EachRecord(whole, limits, yield); err != nil {
@@ -283,17 +295,15 @@ func findMaxTimestampFrom(f vfs.File, s *segment.Segment, start, limit int64, li
 	}
 	sc := s.ValidatingScanner(segment.NewScanner(f, pos, limit, segment.WalkWindow), never)
 	for {
-		e, at, err := sc.Next()
+		e, at, err := sc.NextHeader()
 		if err == io.EOF {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if e.Last < start || best.found && e.MaxTime <= best.timestamp {
-			continue
-		}
-		err = eachRecordAt(sc.Scanner, at, e.Size, limits, func(r record.Record) bool {
+		wanted := e.Last >= start && (!best.found || e.MaxTime > best.timestamp)
+		err = checkAndSearch(sc.Scanner, e, at, limits, wanted, func(r record.Record) bool {
 			if r.Offset >= start && r.Timestamp >= 0 && (!best.found || r.Timestamp > best.timestamp) {
 				*best = timeHit{r.Offset, r.Timestamp, true}
 			}
