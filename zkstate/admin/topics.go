@@ -13,10 +13,9 @@ import (
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
-	"barnabas/zkstate/admin/audit"
 )
 
-// CreateTopics creates topics, or only validates them. Each topic is handled separately. The caller
+// CreateTopics creates topics, or only validates them. Each topic has its own result. The caller
 // refuses names that occur twice in one request.
 //
 // Errors are reported in Kafka's order: an existing topic, null values, counts together with an
@@ -29,20 +28,37 @@ func (a *Admin) CreateTopics(ctx context.Context, specs []TopicSpec, validateOnl
 		values, err = a.brokerValues(ctx)
 	}
 	results := make([]TopicResult, len(specs))
+	var unwritten topicBatch
+	write := func() {
+		a.writeTopics(ctx, unwritten.topics, targets)
+		unwritten = topicBatch{}
+	}
 	for i, spec := range specs {
-		results[i].Name = spec.Name
-		if err == nil {
-			results[i] = a.createTopic(ctx, spec, targets, values, validateOnly)
-		} else {
-			results[i].Err = err
+		if results[i] = (TopicResult{Name: spec.Name, Err: err}); err != nil {
+			continue
 		}
+		if unwritten.mustPrecede(spec.Name) {
+			write()
+		}
+		if t := a.prepareTopic(ctx, spec, targets, values, validateOnly, &results[i]); t != nil {
+			unwritten.add(t)
+		}
+	}
+	write()
+	for i := range results {
 		results[i].Err = asRetriableError(results[i].Err)
 	}
 	return results
 }
 
-func (a *Admin) createTopic(ctx context.Context, spec TopicSpec, targets placementTargets, values brokerValues, validateOnly bool) TopicResult {
-	fail := func(err error) TopicResult { return TopicResult{Name: spec.Name, Err: err} }
+// prepareTopic validates a topic and fills in its result. It returns nil if there is nothing to write.
+func (a *Admin) prepareTopic(
+	ctx context.Context, spec TopicSpec, targets placementTargets, values brokerValues, validateOnly bool, result *TopicResult,
+) *newTopic {
+	fail := func(err error) *newTopic {
+		*result = TopicResult{Name: spec.Name, Err: err}
+		return nil
+	}
 	// Look up only a valid topic name: an invalid one may not be a valid znode path.
 	if ValidateTopicName(spec.Name) == nil {
 		if err := a.refuseExisting(ctx, spec.Name); err != nil {
@@ -57,23 +73,23 @@ func (a *Admin) createTopic(ctx context.Context, spec TopicSpec, targets placeme
 		return fail(err)
 	}
 	configs, order := configMap(spec.Configs)
-	result := TopicResult{Name: spec.Name, NumPartitions: int32(len(assignment)), ReplicationFactor: int16(len(assignment[0])),
+	*result = TopicResult{Name: spec.Name, NumPartitions: int32(len(assignment)), ReplicationFactor: int16(len(assignment[0])),
 		Configs: a.describeTopic(configs, values, DescribeOptions{})}
 	if validateOnly {
-		return result
+		return nil
 	}
 	if err := spec.Permit.check(len(assignment)); err != nil {
 		return fail(err)
 	}
-	id, err := a.writeTopic(ctx, spec.Name, assignment, configs, order)
-	if err != nil {
-		return fail(err)
+	node := zkstate.TopicAssignment{Version: 3, Partitions: make(map[int32]zkstate.ReplicaAssignment, len(assignment))}
+	for p, replicas := range assignment {
+		node.Partitions[p] = zkstate.ReplicaAssignment{Replicas: replicas}
 	}
-	result.ID = id
-	a.warnOfDrained(spec.Name, assignment, targets, len(spec.Assignment) > 0)
-	audit.Note(ctx, audit.Resource{Kind: audit.Topic, Name: spec.Name}, audit.NewTopic(len(assignment), len(assignment[0]))...)
-	audit.NoteConfigs(ctx, zkstate.TopicEntity, spec.Name, nil, configs)
-	return result
+	if a.cfg.TopicIDs {
+		node.ID = newTopicID()
+	}
+	return &newTopic{TopicSpec: spec, id: node.ID, assignment: assignment, configs: configs,
+		data: node.Encode(), configData: zkstate.EntityConfig(configs).Encode(order...), result: result}
 }
 
 func topicExistsError(name string) error {
@@ -267,62 +283,6 @@ func showAssignment(partitions []int32, assignment map[int32][]int32) string {
 		parts[i] = fmt.Sprintf("%d -> ArrayBuffer(%s)", p, phrase.Join(assignment[p], ", "))
 	}
 	return "HashMap(" + strings.Join(parts, ", ") + ")"
-}
-
-// writeTopic writes the config and the assignment in one multi. Brokers that learn of the topic
-// then find its config, and a concurrent creation of the same topic keeps its own config.
-func (a *Admin) writeTopic(
-	ctx context.Context, name string, assignment map[int32][]int32, configs map[string]string, order []string,
-) (id topicref.TopicID, err error) {
-	node := zkstate.TopicAssignment{Version: 3, Partitions: make(map[int32]zkstate.ReplicaAssignment, len(assignment))}
-	for p, replicas := range assignment {
-		node.Partitions[p] = zkstate.ReplicaAssignment{Replicas: replicas}
-	}
-	if a.cfg.TopicIDs {
-		node.ID = newTopicID()
-	}
-	data, configData := node.Encode(), zkstate.EntityConfig(configs).Encode(order...)
-	configPath := zkstate.EntityPath(zkstate.TopicEntity, name)
-	for {
-		leftover, err := a.exists(ctx, configPath)
-		if err != nil {
-			return id, err
-		}
-		config := zkstate.Create(configPath, configData)
-		if leftover {
-			config = zkstate.Set(configPath, configData, zkstate.AnyVersion)
-		}
-		results, err := a.zk.Multi(ctx, []zkstate.Op{config, zkstate.Create(zkstate.TopicPath(name), data)})
-		switch {
-		case err == nil:
-			return node.ID, nil
-		case errors.Is(err, zkstate.ErrConnectionLoss) && ctx.Err() == nil:
-			if a.isWritten(ctx, name, data) {
-				return node.ID, nil
-			}
-		case errors.Is(err, zkstate.ErrTooLarge):
-			return id, newError(kerr.InvalidPartitions, "The assignment of %d partitions does not fit in one ZooKeeper node.", len(assignment))
-		case len(results) == 2 && errors.Is(results[1].Err, zkstate.ErrNodeExists):
-			return id, topicExistsError(name)
-		case errors.Is(err, zkstate.ErrNodeExists), errors.Is(err, zkstate.ErrNoNode) && leftover:
-			// Another writer created or deleted the topic's config znode since it was read. Try
-			// again.
-		case errors.Is(err, zkstate.ErrNoNode):
-			if err := a.zk.MakePersistentPaths(ctx); err != nil {
-				return id, err
-			}
-		default:
-			return id, err
-		}
-	}
-}
-
-// isWritten reports whether the topic's znode holds data, which shows that a write whose response
-// was lost took effect. If data has a topic id, no other writer can have written the same bytes. If
-// it has none, an identical write by another client is just as good.
-func (a *Admin) isWritten(ctx context.Context, name string, data []byte) bool {
-	r, err := a.zk.One(ctx, zkstate.Get(zkstate.TopicPath(name)))
-	return err == nil && string(r.Data) == string(data)
 }
 
 // newTopicID makes a random topic id. It never begins with '-', which command lines take for an

@@ -37,6 +37,8 @@ var behaviours = []struct {
 	{"ExactlyOneConcurrentCreationSucceeds", exactlyOneConcurrentCreationSucceeds},
 	{"ACopyKeepsItsRetention", aCopyKeepsItsRetention},
 	{"ACoordinatorsTopicKeepsItsPartitionsAndItsState", aCoordinatorsTopicKeepsItsPartitionsAndItsState},
+	{"ManyTopicsTakeFewWrites", manyTopicsTakeFewWrites},
+	{"OneTopicDoesNotFailItsBatch", oneTopicDoesNotFailItsBatch},
 	{"ValidatingWritesNothing", validatingWritesNothing},
 	{"PermitGetsThePartitionCountBeforeTheWrite", permitGetsThePartitionCountBeforeTheWrite},
 	{"ATopicMarkedForDeletionIsLeftAlone", aTopicMarkedForDeletionIsLeftAlone},
@@ -172,6 +174,41 @@ func exactlyOneConcurrentCreationSucceeds(t *testing.T, a *Admin, zk *zkstate.Cl
 	}
 	require.NotEqual(t, -1, winner)
 	assert.Equal(t, fmt.Sprintf(`{"version":1,"config":{"retention.ms":"%d"}}`, 1000+winner), znodeData(t, zk, "/config/topics/t"), "the winner's configuration")
+}
+
+func manyTopicsTakeFewWrites(t *testing.T, a *Admin, zk *zkstate.Client) {
+	var specs []TopicSpec
+	for i := range 250 {
+		specs = append(specs, topicWithReplicas(fmt.Sprint("t", i), 1))
+	}
+	transactions := map[int64]bool{}
+	for _, r := range a.CreateTopics(t.Context(), specs, false) {
+		require.NoError(t, r.Err)
+		znode, err := zk.One(t.Context(), zkstate.Get(zkstate.TopicPath(r.Name)))
+		require.NoError(t, err)
+		node, err := zkstate.DecodeTopicAssignment(znode.Data)
+		require.NoError(t, err)
+		require.EqualValues(t, node.ID, r.ID)
+		transactions[znode.Stat.Czxid] = true
+	}
+	assert.Len(t, transactions, 3)
+}
+
+func oneTopicDoesNotFailItsBatch(t *testing.T, a *Admin, zk *zkstate.Client) {
+	ctx := t.Context()
+	_, err := zk.One(ctx, zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, "leftover"), zkstate.EntityConfig{"retention.ms": "1"}.Encode()))
+	require.NoError(t, err)
+	overtaken := topicWithReplicas("overtaken", 1)
+	overtaken.Permit = func(int) error { // another client is faster
+		return firstError(a.CreateTopics(ctx, []TopicSpec{topicWithReplicas("overtaken", 2)}, false))
+	}
+	results := a.CreateTopics(ctx, []TopicSpec{topicWithReplicas("a.b", 1), topicWithReplicas("leftover", 1), overtaken,
+		topicWithReplicas("a_b", 1), topicWithReplicas("last", 1)}, false)
+	for i, want := range []error{nil, nil, kerr.TopicAlreadyExists, kerr.InvalidTopicException, nil} {
+		assert.ErrorIs(t, results[i].Err, want, results[i].Name)
+	}
+	assert.NotContains(t, znodeData(t, zk, zkstate.EntityPath(zkstate.TopicEntity, "leftover")), "retention.ms")
+	assertNoZnode(t, zk, zkstate.TopicPath("a_b"))
 }
 
 func validatingWritesNothing(t *testing.T, a *Admin, zk *zkstate.Client) {
