@@ -3,6 +3,7 @@ package measure
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -34,6 +35,7 @@ const lagListOffsetsVersion = 5
 const (
 	groupsPerRead      = 32
 	partitionsPerBatch = 8000
+	partitionsPerGroup = 4 // a group itself takes about as much memory as these
 )
 
 // groupHistories is the part of *group.Coordinator that a lagCollector needs.
@@ -73,6 +75,10 @@ type lagScrape struct {
 	silentShards   map[int32]bool // partitions of __consumer_offsets
 	silentLeaders  map[int32]bool
 	silentBacklogs map[int32]bool // leaders
+
+	// Each batch reuses these.
+	batch    []groupOffsets
+	verdicts map[string]verdict.Verdict
 }
 
 // groupOffsets holds a group's committed offsets and description, as its coordinator reports them.
@@ -93,6 +99,7 @@ func (l *lagCollector) measure(ctx context.Context, to *selection, listed []grou
 	s := &lagScrape{
 		lagCollector: l, selection: to, snapshot: l.cluster.Load(), began: l.now(),
 		silentShards: map[int32]bool{}, silentLeaders: map[int32]bool{}, silentBacklogs: map[int32]bool{},
+		verdicts: map[string]verdict.Verdict{},
 	}
 	l.unhealthyGroups.forgetOld(s.began)
 	withMembers, empty, idle := splitByActivity(listed)
@@ -162,18 +169,18 @@ func (g groupOffsets) lastCommitHour(now time.Time) (hour int64) {
 // priority. It returns the groups that it had no time or space for.
 func (s *lagScrape) measureInBatches(ctx context.Context, ids []string, best priority, wanted func(groupOffsets) bool) (unread []string) {
 	for len(ids) > 0 && s.selection.takes(best) && s.hasTime() {
-		var batch []groupOffsets
+		s.batch = s.batch[:0]
 		for size := 0; len(ids) > 0 && size < partitionsPerBatch && s.hasTime(); {
 			n := min(len(ids), groupsPerRead)
-			for _, g := range s.committedOffsets(ctx, ids[:n]) {
+			for g := range s.committedOffsets(ctx, ids[:n]) {
 				if wanted(g) {
-					batch = append(batch, g)
-					size += 1 + len(g.facts.Partitions)
+					s.batch = append(s.batch, g)
+					size += partitionsPerGroup + len(g.facts.Partitions)
 				}
 			}
 			ids = ids[n:]
 		}
-		s.measureBatch(ctx, batch)
+		s.measureBatch(ctx, s.batch)
 	}
 	return ids
 }
@@ -192,9 +199,9 @@ func (s *lagScrape) measureBatch(ctx context.Context, groups []groupOffsets) {
 	}
 }
 
-// committedOffsets returns the groups' committed offsets. It omits groups that have moved to
+// committedOffsets yields the groups' committed offsets. It omits groups that have moved to
 // another coordinator, or whose coordinator does not respond in time.
-func (s *lagScrape) committedOffsets(ctx context.Context, ids []string) []groupOffsets {
+func (s *lagScrape) committedOffsets(ctx context.Context, ids []string) iter.Seq[groupOffsets] {
 	if len(s.silentShards) > 0 {
 		ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return s.silentShards[s.groups.PartitionFor(id)] })
 	}
@@ -203,25 +210,27 @@ func (s *lagScrape) committedOffsets(ctx context.Context, ids []string) []groupO
 		histories[i] = make(chan group.History, 1)
 		s.groups.History(id, func(h group.History) { histories[i] <- h })
 	}
-	ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
-	defer cancel()
-	var groups []groupOffsets
-	for i, id := range ids {
-		h, responded := receive(ctx, histories[i])
-		if !responded {
-			s.silentShards[s.groups.PartitionFor(id)] = true
+	return func(yield func(groupOffsets) bool) {
+		ctx, cancel := context.WithTimeout(ctx, lagScrapeTimeout)
+		defer cancel()
+		for i, id := range ids {
+			h, responded := receive(ctx, histories[i])
+			if !responded {
+				s.silentShards[s.groups.PartitionFor(id)] = true
+			}
+			if h.Report == nil {
+				continue
+			}
+			g := groupOffsets{
+				id: id, name: strings.ToValidUTF8(id, "?"), members: len(h.Description.Members), offsets: h.Offsets,
+				description: h.Description, report: h.Report,
+			}
+			g.facts = g.verdictInput(s.snapshot)
+			if !yield(g) {
+				return
+			}
 		}
-		if h.Report == nil {
-			continue
-		}
-		g := groupOffsets{
-			id: id, name: strings.ToValidUTF8(id, "?"), members: len(h.Description.Members), offsets: h.Offsets,
-			description: h.Description, report: h.Report,
-		}
-		g.facts = g.verdictInput(s.snapshot)
-		groups = append(groups, g)
 	}
-	return groups
 }
 
 // receive waits for a value until ctx ends. A value that is already available is returned even

@@ -51,12 +51,12 @@ func (s *lagScrape) judge(ctx context.Context, groups []groupOffsets, ends map[t
 		}
 	}
 	s.addBacklogs(ctx, byLeader)
-	verdicts := make(map[string]verdict.Verdict, len(groups))
+	clear(s.verdicts)
 	for _, g := range groups {
-		verdicts[g.name] = groupVerdict(g.facts)
+		s.verdicts[g.name] = groupVerdict(g.facts)
 	}
-	s.unhealthyGroups.keepUnhealthy(verdicts, s.now())
-	return verdicts
+	s.unhealthyGroups.keepUnhealthy(s.verdicts, s.now())
+	return s.verdicts
 }
 
 // lastUnhealthyVerdicts remembers each group's last unhealthy verdict. Without it, one late

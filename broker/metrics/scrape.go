@@ -45,7 +45,6 @@ type Registry struct {
 	mu struct {
 		sync.Mutex // held during a scrape: sources run one at a time
 		sources    []Source
-		sizes      map[string]int // each family's text size in the previous scrape
 		rates      scrapeRates
 	}
 }
@@ -54,7 +53,7 @@ type Registry struct {
 // scheme for scrapes that request none.
 func New(spelling Spelling) *Registry {
 	r := &Registry{runtime: prometheus.NewRegistry(), spelling: spelling}
-	r.mu.sizes, r.mu.rates = map[string]int{}, scrapeRates{}
+	r.mu.rates = scrapeRates{}
 	r.runtime.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
@@ -85,11 +84,7 @@ func (r *Registry) write(w io.Writer, spelling Spelling) error {
 	s := r.scrape(spelling)
 	for _, name := range slices.Sorted(maps.Keys(s.byName)) {
 		t := s.byName[name]
-		_, err := w.Write(t.text)
-		if alias := spelling.alias(t.family, name); alias != nil && err == nil {
-			_, err = alias.WriteString(w, string(t.text))
-		}
-		if err != nil {
+		if err := t.write(w, spelling.alias(t.family, name)); err != nil {
 			return err
 		}
 	}
@@ -110,7 +105,7 @@ func (r *Registry) scrape(spelling Spelling) *Scrape {
 func (r *Registry) collectFromSources(s *Scrape) *Scrape {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.sizes, s.rates = r.mu.sizes, r.mu.rates
+	s.rates = r.mu.rates
 	if s.beans != nil {
 		// Read the clock only now, since waiting for the lock may have taken long.
 		s.beans.now = time.Now()
@@ -118,16 +113,12 @@ func (r *Registry) collectFromSources(s *Scrape) *Scrape {
 	for _, source := range r.mu.sources {
 		source(s)
 	}
-	for name, f := range s.byName {
-		r.mu.sizes[name] = len(f.text)
-	}
 	return s
 }
 
 // Scrape is one reading of all metrics.
 type Scrape struct {
 	spelling Spelling
-	sizes    map[string]int
 	rates    scrapeRates
 	byFamily map[*Family]*familyText
 	// byName exists because a naming scheme may give two families the same name.
@@ -146,7 +137,34 @@ func (s *Scrape) CountersOnly() bool { return s.beans != nil && s.beans.tick }
 type familyText struct {
 	family *Family
 	name   string
-	text   []byte
+	// The text is in chunks of whole lines, since one slice would be copied many times while it grows.
+	full [][]byte
+	text []byte // the last chunk
+}
+
+const maxChunkBytes = 64 << 10
+
+// reserve makes the last chunk large enough for some more bytes.
+func (t *familyText) reserve(size int) {
+	if cap(t.text)-len(t.text) < size {
+		t.full = append(t.full, t.text)
+		t.text = make([]byte, 0, max(size, min(2*cap(t.text), maxChunkBytes)))
+	}
+}
+
+// write writes the text, and then the same under its alias, which may be nil.
+func (t *familyText) write(w io.Writer, alias *strings.Replacer) error {
+	chunks := append(t.full, t.text)
+	for _, chunk := range chunks {
+		if _, err := w.Write(chunk); err != nil {
+			return err
+		}
+	}
+	if alias == nil {
+		return nil
+	}
+	_, err := alias.WriteString(w, string(bytes.Join(chunks, nil)))
+	return err
 }
 
 // Spelling returns the naming scheme of this scrape's metrics.
@@ -166,8 +184,8 @@ func (s *Scrape) textOf(f *Family, resource string) *familyText {
 		if f.Kind == Counter {
 			kind = "counter"
 		}
-		t = &familyText{family: f, name: name, text: make([]byte, 0, s.sizes[name]+s.sizes[name]/16)}
-		t.text = append(t.text, "# HELP "+name+" "+helpEscapes.Replace(f.Help)+"\n# TYPE "+name+" "+kind+"\n"...)
+		t = &familyText{family: f, name: name}
+		t.text = []byte("# HELP " + name + " " + helpEscapes.Replace(f.Help) + "\n# TYPE " + name + " " + kind + "\n")
 		s.byName[name] = t
 	}
 	s.byFamily[f] = t
@@ -227,6 +245,8 @@ func (l Labelled) Set(f *Family, value float64) {
 		return
 	}
 	t := l.scrape.textOf(f, l.resource)
+	const longestValue = len(" -1.2345678901234567e-308\n")
+	t.reserve(len(t.name) + len(l.labels) + longestValue)
 	text := append(append(append(t.text, t.name...), l.labels...), ' ')
 	if whole := int64(value); float64(whole) == value {
 		text = strconv.AppendInt(text, whole, 10)
