@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -34,6 +35,10 @@ type shareFetches struct {
 	records   []acquiredRecord
 	acks      map[int32][]ackRange
 	ackFailed bool
+
+	// With a record limit, many responses have the same large batch of a partition.
+	decoded      map[int32]decodedBatches
+	decodedBytes int
 }
 
 type ackRange = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
@@ -47,6 +52,15 @@ type shareSession struct {
 	leader, epoch int32
 	partitions    []int32
 }
+
+type decodedBatches struct {
+	encoded []byte
+	records []*kgo.Record
+	end     int64
+	bytes   int // about the memory that they take
+}
+
+const maxDecodedBytes = 64 << 20
 
 // advance returns the epoch for a request. The largest is followed by 1.
 func (s *shareSession) advance() (epoch int32) {
@@ -155,29 +169,50 @@ func (m *shareMember) fetch(wanted int64) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			err = cmp.Or(fatal(err), cli.CheckResponse(p.ErrorCode, p.ErrorMessage), err)
-			m.take(p)
+			m.take(p, m.decode(p))
 		}
 	}
 	return err
 }
 
-// take keeps the acquired records of a response, which has whole batches.
-func (m *shareMember) take(p kmsg.ShareFetchResponseTopicPartition) {
+// decode keeps its result for the partition's next response, if there is memory for it.
+func (m *shareMember) decode(p kmsg.ShareFetchResponseTopicPartition) decodedBatches {
+	previous := m.decoded[p.Partition]
+	if bytes.Equal(p.Records, previous.encoded) {
+		return previous
+	}
+	m.decodedBytes -= previous.bytes
+	delete(m.decoded, p.Partition)
+	encoded := bytes.Clone(p.Records) // or the records would keep the whole response in memory
 	read, end := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: m.topic, Partition: p.Partition},
-		&kmsg.FetchResponseTopicPartition{Partition: p.Partition, RecordBatches: p.Records}, kgo.DefaultDecompressor(), nil)
+		&kmsg.FetchResponseTopicPartition{Partition: p.Partition, RecordBatches: encoded}, kgo.DefaultDecompressor(), nil)
 	if read.Err != nil {
 		m.stop(fmt.Errorf("cannot decode the records of %s-%d: %w", m.topic, p.Partition, read.Err))
 		end = 0 // what follows the decoded records is no gap
 	}
+	batches := decodedBatches{encoded: encoded, records: read.Records, end: end, bytes: len(p.Records)}
+	for _, r := range read.Records {
+		const overhead = 200
+		batches.bytes += overhead + len(r.Key) + len(r.Value)
+	}
+	if m.decodedBytes+batches.bytes <= maxDecodedBytes {
+		m.decoded[p.Partition] = batches
+		m.decodedBytes += batches.bytes
+	}
+	return batches
+}
+
+// take keeps the acquired records of a response, which has whole batches.
+func (m *shareMember) take(p kmsg.ShareFetchResponseTopicPartition, batches decodedBatches) {
 	for _, a := range p.AcquiredRecords {
 		next := a.FirstOffset
-		for _, r := range read.Records {
+		for _, r := range batches.records {
 			if r.Offset >= next && r.Offset <= a.LastOffset {
 				m.ack(p.Partition, next, r.Offset-1, ackGap)
 				m.records, next, m.empty = append(m.records, acquiredRecord{r, a.DeliveryCount}), r.Offset+1, 0
 			}
 		}
-		m.ack(p.Partition, next, min(a.LastOffset, end-1), ackGap)
+		m.ack(p.Partition, next, min(a.LastOffset, batches.end-1), ackGap)
 	}
 }
 

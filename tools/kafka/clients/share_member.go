@@ -66,6 +66,7 @@ func newShareMember(ctx context.Context, cmd cli.Command, set *options.Set) (*sh
 	}
 	m := &shareMember{cmd: cmd, topic: set.Values("topic")[0], id: cli.RandomUUID(),
 		group: consoleProperties(props).get("group.id", "console-share-consumer")}
+	m.decoded = map[int32]decodedBatches{}
 	if set.Has("group") {
 		m.group = set.Values("group")[0]
 	}
