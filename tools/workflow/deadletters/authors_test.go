@@ -36,6 +36,10 @@ func (s site) Read(_ context.Context, _ int32, p plan.Partition, from int64, _ i
 	return cluster.Piece{Records: []*kgo.Record{{Value: []byte("real")}}, Next: 1}, nil
 }
 
+func (site) Offsets(context.Context, []plan.Partition, int64) (map[plan.Partition]int64, map[plan.Partition]error, error) {
+	return map[plan.Partition]int64{{Topic: "jobs"}: 0}, nil, nil
+}
+
 func (site) Aborted(context.Context, int32, plan.Partition, []int64) (map[int64]bool, error) {
 	return nil, nil
 }

@@ -126,7 +126,7 @@ func (t *Topic) searchPiece(ctx context.Context, p plan.Partition, index *keyInd
 		starts, startErr := t.offsets(ctx, []plan.Partition{p}, cluster.Earliest)
 		if startErr == nil && starts[p] > index.next {
 			index.next = starts[p]
-			delete(t.fetched, p)
+			t.dropRead(p)
 			return nil
 		}
 	}

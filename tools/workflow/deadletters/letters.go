@@ -74,13 +74,16 @@ type Topic struct {
 	starts, ends map[plan.Partition]int64
 	handled      map[plan.Partition]int64
 	handledErr   error
-	fetched      map[plan.Partition]fetched
 	authors      map[string]authors // by the topic that the letters name
 	policies     map[string]policy
 	keys         map[plan.Partition]*keyIndex
 	only         []Range                             // if set, a redrive has just these letters
 	exhausted    map[plan.Partition]sharestate.Spans // the records that died without a letter
 	exhaustedErr error                               // why some may be missing
+
+	fetched            map[plan.Partition]fetched
+	fetchedBytes       int
+	consumedPartitions int
 }
 
 // ErrNoTopic is the error for a group that keeps no dead letters.
@@ -123,6 +126,7 @@ func open(ctx context.Context, src Source, topics []cluster.Topic, group, name s
 	for _, p := range of[group] {
 		t.consumed[p.Partition.Topic] = true
 	}
+	t.consumedPartitions = len(of[group])
 	var partitions []plan.Partition
 	for _, topic := range topics {
 		for _, p := range topic.Partitions {

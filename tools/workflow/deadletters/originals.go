@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
 )
 
@@ -26,7 +27,17 @@ type fetched struct {
 	from, next int64
 	records    []*kgo.Record
 	aborted    map[int64]bool
+	bytes      int // the memory of the records
 }
+
+// The letters of a group's partitions alternate, so a read of each partition is kept. The more
+// partitions there are, the smaller the reads.
+const (
+	fetchBytesOfAll = 8 << 20
+	minFetchBytes   = 8 << 10
+	maxKeptBytes    = 64 << 20
+	minKeptReads    = 32 // whatever their size
+)
 
 // examine finds a letter's record, and decides whether it can be sent back.
 func (t *Topic) examine(ctx context.Context, l *Letter) error {
@@ -95,28 +106,55 @@ func isRedriveHeader(h kgo.RecordHeader, group string) bool {
 
 // original returns nil if the log no longer has the offset.
 func (t *Topic) original(ctx context.Context, p plan.Partition, offset int64) (*kgo.Record, error) {
-	const cachedPartitions = 32
 	f := t.fetched[p]
 	if offset < f.from || offset >= f.next {
-		piece, err := t.src.Read(ctx, t.leaders[p], p, offset, fetchBytes)
-		if errors.Is(err, kerr.OffsetOutOfRange) {
-			return nil, nil
-		} else if err != nil {
+		var err error
+		if f, err = t.fetchOriginals(ctx, p, offset); err != nil {
 			return nil, err
 		}
-		f = fetched{from: offset, next: piece.Next, records: slices.DeleteFunc(piece.Records, func(r *kgo.Record) bool { return r.Attrs.IsControl() })}
-		if f.aborted, err = t.aborted(ctx, p, f.records); err != nil {
-			return nil, err
-		}
-		if len(t.fetched) >= cachedPartitions {
-			clear(t.fetched)
-		}
-		t.fetched[p] = f
+		t.keep(p, f)
 	}
 	if at, found := slices.BinarySearchFunc(f.records, offset, func(r *kgo.Record, offset int64) int { return int(r.Offset - offset) }); found {
 		return f.records[at], nil
 	}
 	return nil, nil
+}
+
+func (t *Topic) fetchOriginals(ctx context.Context, p plan.Partition, offset int64) (f fetched, _ error) {
+	size := min(max(fetchBytesOfAll/max(t.consumedPartitions, 1), minFetchBytes), fetchBytes)
+	piece, err := t.src.Read(ctx, t.leaders[p], p, offset, int32(size))
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		// The other offsets below the log start offset need no Fetch. If that is unknown, each gets one.
+		starts, _ := t.offsets(ctx, []plan.Partition{p}, cluster.Earliest)
+		return fetched{next: starts[p]}, nil
+	} else if err != nil {
+		return f, err
+	}
+	f = fetched{from: offset, next: piece.Next, records: slices.DeleteFunc(piece.Records, func(r *kgo.Record) bool { return r.Attrs.IsControl() })}
+	for _, r := range f.records {
+		f.bytes += sizeOfRecord(r)
+	}
+	f.aborted, err = t.aborted(ctx, p, f.records)
+	return f, err
+}
+
+// keep replaces a partition's read, and drops others if they take too much memory. It drops them at
+// random, since the oldest one is needed next when partitions take turns.
+func (t *Topic) keep(p plan.Partition, f fetched) {
+	t.dropRead(p)
+	for other := range t.fetched {
+		if t.fetchedBytes+f.bytes <= maxKeptBytes || len(t.fetched) < minKeptReads {
+			break
+		}
+		t.dropRead(other)
+	}
+	t.fetched[p] = f
+	t.fetchedBytes += f.bytes
+}
+
+func (t *Topic) dropRead(p plan.Partition) {
+	t.fetchedBytes -= t.fetched[p].bytes
+	delete(t.fetched, p)
 }
 
 // aborted returns, by offset, whether the records belong to aborted transactions.

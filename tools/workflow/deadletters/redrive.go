@@ -246,10 +246,12 @@ func (t *Topic) nameOf(l *Letter) string {
 	return fmt.Sprintf("the letter at offset %d of %s-%d", l.Stored.Offset, t.Name, l.Stored.Partition)
 }
 
-func sizeOf(l *Letter) int {
+func sizeOf(l *Letter) int { return sizeOfRecord(l.Record) }
+
+func sizeOfRecord(r *kgo.Record) int {
 	const overhead = 100
-	n := overhead + len(l.Record.Key) + len(l.Record.Value)
-	for _, h := range l.Record.Headers {
+	n := overhead + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
 		n += len(h.Key) + len(h.Value)
 	}
 	return n
