@@ -234,5 +234,5 @@ func (b *Broker) TopicACLs(topic string) []acl.Entry {
 	if b.authorizer == nil {
 		return nil
 	}
-	return append([]acl.Entry{}, acl.TopicEntries(b.authorizer.Find(acl.TopicFilter(topic)), topic)...)
+	return append([]acl.Entry{}, acl.GroupByPattern(b.authorizer.Find(acl.TopicFilter(topic))).OfTopic(topic)...)
 }

@@ -144,7 +144,8 @@ func (d *Dispatcher) checkReaders(c *call, version int16, command *undelete.Comm
 func (d *Dispatcher) whyTooOpen(c *call, command *undelete.Command, atDeletion []acl.Entry) string {
 	policy := d.deps.Authorizer.Policy()
 	accessNow := func(topic string) acl.TopicAccess {
-		return acl.TopicAccess{Entries: acl.TopicEntries(d.deps.Authorizer.Find(acl.TopicFilter(topic)), topic), AllowUnlisted: &policy.AllowUnlisted}
+		found := d.deps.Authorizer.Find(acl.TopicFilter(topic))
+		return acl.TopicAccess{Entries: acl.GroupByPattern(found).OfTopic(topic), AllowUnlisted: &policy.AllowUnlisted}
 	}
 	original := accessNow(command.Topic)
 	if atDeletion != nil {

@@ -137,9 +137,10 @@ func (p *sample) readACLs() error {
 	}
 	p.ACLs = []backupstore.ACL{}
 	p.noAuthorizer = err != nil
+	acls := acl.GroupByPattern(bindings)
 	if p.noAuthorizer {
 		p.AllowsUnlisted = new(true)
-	} else if slices.ContainsFunc(p.Topics, func(t backupstore.Topic) bool { return !slices.ContainsFunc(bindings, acl.TopicFilter(t.Name).Matches) }) {
+	} else if slices.ContainsFunc(p.Topics, func(t backupstore.Topic) bool { return len(acls.OfTopic(t.Name)) == 0 }) {
 		p.AllowsUnlisted, _ = p.src.AllowsUnlisted() // a restore allows for an unknown value
 	}
 	for _, b := range bindings {

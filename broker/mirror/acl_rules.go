@@ -19,8 +19,8 @@ import (
 // aclConcerns reports whether the clients of a mirror's topics may need an ACL, so that it is copied.
 // topics must be sorted. selectsGroup says which groups the mirror copies.
 func aclConcerns(b acl.Binding, topics []string, selectsGroup func(string) bool) bool {
-	if b.Operation > kmsg.ACLOperationIdempotentWrite {
-		return false // of later releases; no request here needs them
+	if isOfLaterRelease(b) {
+		return false
 	}
 	prefixed := b.Type != kmsg.ACLResourcePatternTypeLiteral
 	switch b.Resource {
@@ -42,6 +42,9 @@ func aclConcerns(b acl.Binding, topics []string, selectsGroup func(string) bool)
 	return b.Resource == kmsg.ACLResourceTypeTransactionalId
 }
 
+// isOfLaterRelease reports whether an ACL has an operation that no request here needs.
+func isOfLaterRelease(b acl.Binding) bool { return b.Operation > kmsg.ACLOperationIdempotentWrite }
+
 // aclDigest returns the short hash by which the mirror's znode names an ACL.
 func aclDigest(b acl.Binding) string {
 	return mirrorstate.Digest(fmt.Sprintf("%d %d %q %q %q %d %d", b.Resource, b.Type, b.Name, b.Principal, b.Host, b.Operation, b.Permission))
@@ -59,18 +62,10 @@ type aclPlan struct {
 	owned []string
 }
 
-// deniesOn reports whether the plan creates a denial that applies to a topic.
-func (plan aclPlan) deniesOn(topic string) bool {
-	return slices.ContainsFunc(plan.createDenials, func(b acl.Binding) bool { return appliesToTopic(b, topic) })
-}
-
-// allowsAnyone reports whether any of the ACLs is an ALLOW that applies to a topic.
-func allowsAnyone(acls []acl.Binding, topic string) bool {
-	return slices.ContainsFunc(acls, func(b acl.Binding) bool { return !isDenial(b) && appliesToTopic(b, topic) })
-}
-
-func appliesToTopic(b acl.Binding, topic string) bool {
-	return b.Resource == kmsg.ACLResourceTypeTopic && aclConcerns(b, []string{topic}, nil)
+// topicsWith returns a function that reports whether any of the ACLs with a permission applies to a topic.
+func topicsWith(acls []acl.Binding, permission kmsg.ACLPermissionType) func(topic string) bool {
+	grouped := acl.GroupByPattern(filter(acls, func(b acl.Binding) bool { return b.Permission == permission && !isOfLaterRelease(b) }))
+	return func(topic string) bool { return len(grouped.OfTopic(topic)) > 0 }
 }
 
 // CopiedACLs says which of this cluster's ACLs its mirrors have copied from the cluster with the id from.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
@@ -65,8 +66,8 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 	here := p.Cluster.ACLs()
 	if source.refused {
 		// That can last long, so a topic that no client could use here gets its copy meanwhile.
-		acls := here.List()
-		return p.postpone(candidates, func(topic string) bool { return p.cfg.AllowUnlisted || allowsAnyone(acls, topic) })
+		allowsAnyone := topicsWith(here.List(), kmsg.ACLPermissionTypeAllow)
+		return p.postpone(candidates, func(topic string) bool { return p.cfg.AllowUnlisted || allowsAnyone(topic) })
 	}
 	following := namesOf(p.followingACLs())
 	withCandidates := slices.Concat(following, namesOf(candidates))
@@ -86,13 +87,13 @@ func (p *pass) syncACLs(source *sourceACLs, candidates []*topicCopy) []*topicCop
 	// An ACL is recorded before it is created, or it could never be revoked after a crash.
 	if err := p.recordACLs(plan); err != nil {
 		p.fail("", fmt.Errorf("cannot record the copied ACLs: %w", err))
-		return p.postpone(candidates, plan.deniesOn)
+		return p.postpone(candidates, topicsWith(plan.createDenials, kmsg.ACLPermissionTypeDeny))
 	}
 	// What restricts comes first, so that a failure never leaves more allowed than before or at the source.
 	revoked := p.changeACLs(here.Delete, "Deleted", plan.deleteAllows)
 	denied := p.changeACLs(here.Create, "Created", plan.createDenials)
 	if !denied {
-		return p.postpone(candidates, plan.deniesOn)
+		return p.postpone(candidates, topicsWith(plan.createDenials, kmsg.ACLPermissionTypeDeny))
 	}
 	if revoked {
 		p.changeACLs(here.Create, "Created", plan.createAllows)

@@ -20,8 +20,9 @@ import (
 // readerCheck has the ACLs of both clusters.
 type readerCheck struct {
 	*pass
-	source, here  comparison.Access
-	askedUnlisted bool
+	source, here             comparison.Access
+	sourceTopics, hereTopics func(topic string) acl.TopicAccess
+	askedUnlisted            bool
 }
 
 // newReaderCheck compares the source's ACLs with this cluster's. With pending, the ACLs that the mirror is
@@ -43,6 +44,7 @@ func (p *pass) newReaderCheck(source comparison.Access, topics []*topicCopy, pen
 			maps.Copy(c.here.SuperUsers, p.cfg.SuperUsers)
 		}
 	}
+	c.sourceTopics, c.hereTopics = c.source.ByTopic(), c.here.ByTopic()
 	return c
 }
 
@@ -58,7 +60,7 @@ func (p *pass) localAccess() comparison.Access {
 // whyTooOpen says who could read a topic here and not at the source, or returns "". It fails if the source
 // has not told that yet.
 func (c *readerCheck) whyTooOpen(t *topicCopy) (string, error) {
-	copied := c.here.OfTopic(t.name)
+	copied := c.hereTopics(t.name)
 	if anyone, err := acl.NewReaders(acl.TopicAccess{AllowUnlisted: new(false)}, copied, c.here.SuperUsers); err != nil || len(anyone) == 0 {
 		return "", err
 	}
@@ -87,15 +89,15 @@ func (c *readerCheck) atSource(topic string) (acl.TopicAccess, error) {
 			properties["ssl.keystore.location"]+properties["ssl.keystore.key"] != ""
 		return acl.TopicAccess{Unreadable: true, NeedsLogin: login}, nil
 	}
-	original := c.source.OfTopic(topic)
+	original := c.sourceTopics(topic)
 	if !original.NoAuthorizer && len(original.Entries) == 0 && !c.askedUnlisted {
 		allows, err := c.pass.source.AllowsUnlisted()
 		if err != nil {
 			return original, err
 		}
-		c.source.AllowUnlisted, original.AllowUnlisted, c.askedUnlisted = allows, allows, true
+		c.source.AllowUnlisted, c.askedUnlisted = allows, true
 	}
-	original.OtherCluster = true
+	original.AllowUnlisted, original.OtherCluster = c.source.AllowUnlisted, true
 	return original, nil
 }
 

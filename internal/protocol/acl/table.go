@@ -111,19 +111,59 @@ func (t *Table) Bindings(f Filter) []Binding {
 // Patterns lists the patterns that have entries and match any of the filters, in order.
 func (t *Table) Patterns(filters ...Filter) []Pattern {
 	var all []Pattern
+	var others []Filter
+	for _, f := range filters {
+		if candidates, named := t.candidates(f); named {
+			all = append(all, slices.DeleteFunc(candidates, t.lacks)...)
+		} else {
+			others = append(others, f)
+		}
+	}
+	if len(others) > 0 {
+		all = append(all, t.search(others)...)
+	}
+	slices.SortFunc(all, Pattern.Compare)
+	return slices.Compact(all)
+}
+
+// candidates returns the only patterns of the table that a filter can match, if it names a resource.
+func (t *Table) candidates(f Filter) (_ []Pattern, named bool) {
+	if f.Name == nil || f.Resource == kmsg.ACLResourceTypeAny {
+		return nil, false
+	}
+	if f.Type != kmsg.ACLResourcePatternTypeMatch {
+		return f.Patterns(), true
+	}
+	// The table's own prefix lengths are used, since a request may have a long name. Other tools can store
+	// an empty prefix, which authorizes nothing, but which a filter finds.
+	all := []Pattern{{f.Resource, *f.Name, kmsg.ACLResourcePatternTypeLiteral}, {f.Resource, Wildcard, kmsg.ACLResourcePatternTypeLiteral},
+		{f.Resource, "", kmsg.ACLResourcePatternTypePrefixed}}
+	for _, n := range t.index(f.Resource).prefixLengths {
+		if n <= len(*f.Name) {
+			all = append(all, Pattern{f.Resource, (*f.Name)[:n], kmsg.ACLResourcePatternTypePrefixed})
+		}
+	}
+	return all, true
+}
+
+func (t *Table) lacks(p Pattern) bool {
+	return len(t.index(p.Resource).rulesByPatternType(p.Type)[p.Name]) == 0
+}
+
+// search compares every pattern with the filters.
+func (t *Table) search(filters []Filter) (found []Pattern) {
 	for resource := range resourceTypeCount {
 		ix := t.index(kmsg.ACLResourceType(resource))
 		for _, kind := range []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed} {
 			for name := range ix.rulesByPatternType(kind) {
 				p := Pattern{kmsg.ACLResourceType(resource), name, kind}
 				if slices.ContainsFunc(filters, func(f Filter) bool { return f.MatchesPattern(p) }) {
-					all = append(all, p)
+					found = append(found, p)
 				}
 			}
 		}
 	}
-	slices.SortFunc(all, Pattern.Compare)
-	return all
+	return found
 }
 
 var emptyIndex = &index{}

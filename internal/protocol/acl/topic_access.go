@@ -21,17 +21,6 @@ func TopicFilter(topic string) Filter {
 		Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
 }
 
-// TopicEntries returns the entries of the ACLs that apply to a topic.
-func TopicEntries(all []Binding, topic string) (entries []Entry) {
-	filter := TopicFilter(topic)
-	for _, b := range all {
-		if filter.Matches(b) {
-			entries = append(entries, b.Entry)
-		}
-	}
-	return entries
-}
-
 // Copies returns the literal ACLs that give a topic the wanted entries besides those that it has.
 func Copies(topic string, wanted, has []Entry) (copies []Binding) {
 	for _, e := range wanted {

@@ -30,7 +30,7 @@ func TestAGainIsFoundExactlyIfTheAuthorizerAllowsMore(t *testing.T) {
 		policy, copies := Policy{AllowUnlisted: pick(r, true, false)}, pick(r, true, false)
 		unused := !slices.ContainsFunc(all, func(b Binding) bool { return b.Name[0] == 'n' })
 		if copies {
-			all = append(all, Copies("new", TopicEntries(all, "old"), TopicEntries(all, "new"))...)
+			all = append(all, Copies("new", GroupByPattern(all).OfTopic("old"), GroupByPattern(all).OfTopic("new"))...)
 		}
 		entries := map[Pattern][]Entry{}
 		for _, b := range all {
@@ -48,12 +48,12 @@ func TestAGainIsFoundExactlyIfTheAuthorizerAllowsMore(t *testing.T) {
 			}
 		}
 		access := func(topic string) TopicAccess {
-			return TopicAccess{Entries: TopicEntries(all, topic), AllowUnlisted: &policy.AllowUnlisted}
+			return TopicAccess{Entries: GroupByPattern(all).OfTopic(topic), AllowUnlisted: &policy.AllowUnlisted}
 		}
 		readers, err := NewReaders(access("old"), access("new"), nil)
 		require.NoError(t, err)
 		require.Equal(t, moreReaders, len(readers) > 0, "%v %v", policy, all)
-		gains, err := GainedOperations(policy, TopicEntries(all, "old"), TopicEntries(all, "new"))
+		gains, err := GainedOperations(policy, GroupByPattern(all).OfTopic("old"), GroupByPattern(all).OfTopic("new"))
 		require.NoError(t, err)
 		require.Equal(t, more, len(gains) > 0, "%v %v", policy, all)
 		require.False(t, copies && unused && (more || less), "copies give a name without its own ACLs the same access: %v", all)

@@ -21,9 +21,12 @@ type Access struct {
 	SuperUsers    map[acl.Principal]bool // only brokers know them, and only their own
 }
 
-// OfTopic says who may read one topic.
-func (a Access) OfTopic(name string) acl.TopicAccess {
-	return acl.TopicAccess{NoAuthorizer: a.NoAuthorizer, Entries: acl.TopicEntries(a.ACLs, name), AllowUnlisted: a.AllowUnlisted}
+// ByTopic returns a function that says who may read a topic. It does not see later changes of a.
+func (a Access) ByTopic() func(topic string) acl.TopicAccess {
+	acls := acl.GroupByPattern(a.ACLs)
+	return func(topic string) acl.TopicAccess {
+		return acl.TopicAccess{NoAuthorizer: a.NoAuthorizer, Entries: acls.OfTopic(topic), AllowUnlisted: a.AllowUnlisted}
+	}
 }
 
 // WithPolicy completes a with what the brokers have reported. policy may be nil.
@@ -53,12 +56,8 @@ type authorizer struct {
 // newAuthorizer indexes the ACLs of a side. If one is invalid, the result's Err says so, unless
 // access already had an error.
 func newAuthorizer(access Access) authorizer {
-	entries := map[acl.Pattern][]acl.Entry{}
-	for _, b := range access.ACLs {
-		entries[b.Pattern] = append(entries[b.Pattern], b.Entry)
-	}
 	var empty *acl.Table
-	table, err := empty.With(entries)
+	table, err := empty.With(acl.GroupByPattern(access.ACLs))
 	access.Err = cmp.Or(access.Err, err)
 	return authorizer{Access: access, table: table}
 }
@@ -81,14 +80,9 @@ func sampleName(p acl.Pattern) string {
 // entries returns the ACLs that apply to all resources of a pattern: those for the literal name, for
 // the wildcard, and for each prefix of the name.
 func (a authorizer) entries(p acl.Pattern) []acl.Entry {
-	name := sampleName(p)
-	all := slices.Concat(
-		a.table.Entries(literal(p.Resource, name)),
-		a.table.Entries(literal(p.Resource, acl.Wildcard)),
-	)
-	for length := 1; length <= len(name); length++ {
-		prefix := acl.Pattern{Resource: p.Resource, Name: name[:length], Type: kmsg.ACLResourcePatternTypePrefixed}
-		all = append(all, a.table.Entries(prefix)...)
+	var all []acl.Entry
+	for applying := range acl.PatternsFor(p.Resource, sampleName(p)) {
+		all = append(all, a.table.Entries(applying)...)
 	}
 	return all
 }

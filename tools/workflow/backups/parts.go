@@ -55,27 +55,29 @@ func (r Request) Select(point *backupstore.Point) (c Content, _ error) {
 	if err != nil {
 		return c, err
 	}
-	var resources []acl.Filter
+	applying := map[acl.Pattern]bool{}
+	include := func(resource kmsg.ACLResourceType, name string) {
+		for p := range acl.PatternsFor(resource, name) {
+			applying[p] = true
+		}
+	}
 	for i, t := range point.Topics {
 		if !r.selects(t.Name) {
 			continue
 		}
 		if c.Topics = append(c.Topics, &point.Topics[i]); !r.whole() {
-			resources = append(resources, acl.TopicFilter(t.Name))
+			include(kmsg.ACLResourceTypeTopic, t.Name)
 		}
 	}
 	for _, g := range point.Groups {
 		g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o mirrorstate.Offset) bool { return !r.selects(o.Topic) })
 		if filter.Group(g.Group) && (len(g.Offsets) > 0 || r.whole()) {
-			ofGroup := acl.TopicFilter(g.Group)
-			ofGroup.Resource = kmsg.ACLResourceTypeGroup
-			c.Groups, resources = append(c.Groups, g), append(resources, ofGroup)
+			c.Groups = append(c.Groups, g)
+			include(kmsg.ACLResourceTypeGroup, g.Group)
 		}
 	}
 	if c.ACLs = Bindings(point); !r.whole() || len(r.Groups) > 0 && len(r.Only) > 0 {
-		c.ACLs = slices.DeleteFunc(c.ACLs, func(b acl.Binding) bool {
-			return !slices.ContainsFunc(resources, func(f acl.Filter) bool { return f.Matches(b) })
-		})
+		c.ACLs = slices.DeleteFunc(c.ACLs, func(b acl.Binding) bool { return !applying[b.Pattern] })
 	}
 	return c, nil
 }

@@ -162,7 +162,8 @@ func (p *Plan) SkipExisting(r Request, exists func(string) bool) {
 }
 
 func (r Request) selects(topic string) bool {
-	return len(r.Topics) == 0 && r.Match == nil || slices.Contains(r.Topics, topic) || r.Match != nil && r.Match.MatchString(topic)
+	_, named := slices.BinarySearch(r.Topics, topic)
+	return len(r.Topics) == 0 && r.Match == nil || named || r.Match != nil && r.Match.MatchString(topic)
 }
 
 func (p *Plan) note(format string, args ...any) {

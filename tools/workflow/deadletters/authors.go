@@ -58,7 +58,8 @@ var clusterACLs = acl.Filter{Resource: kmsg.ACLResourceTypeCluster, Type: kmsg.A
 // outsiders returns the principals that may write to the dead-letter topic but not to the origin.
 // The brokers are not among them; they are those with ClusterAction.
 func outsiders(policy acl.Policy, all []acl.Binding, deadLetterTopic, origin string) (found []string, _ error) {
-	gained, err := acl.GainedOperations(policy, acl.TopicEntries(all, origin), acl.TopicEntries(all, deadLetterTopic))
+	grouped := acl.GroupByPattern(all)
+	gained, err := acl.GainedOperations(policy, grouped.OfTopic(origin), grouped.OfTopic(deadLetterTopic))
 	for _, principal := range slices.Sorted(maps.Keys(gained)) {
 		isBroker := slices.ContainsFunc(all, func(b acl.Binding) bool {
 			return clusterACLs.Matches(b) && b.Principal == principal &&

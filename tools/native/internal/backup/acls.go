@@ -90,14 +90,14 @@ func (d *restoration) planMissingACLs(here comparison.Access, revoked func(acl.B
 // planRenamedACLs gives each new name the ACLs of its old name here. Those of a topic that is not here
 // may have been removed with it, so the point's count too, unless they were revoked.
 func planRenamedACLs(d *restoration, here comparison.Access, revoked func(acl.Binding) bool) {
-	inPoint := backups.Bindings(d.point)
-	valid := slices.DeleteFunc(slices.Clone(inPoint), revoked)
+	existing := acl.GroupByPattern(here.ACLs)
+	valid := acl.GroupByPattern(slices.DeleteFunc(backups.Bindings(d.point), revoked))
 	for _, t := range d.plan.Topics {
-		before := acl.TopicEntries(here.ACLs, t.Name)
+		before := existing.OfTopic(t.Name)
 		if !d.exists(t.Name) {
-			before = append(before, acl.TopicEntries(valid, t.Name)...)
+			before = append(before, valid.OfTopic(t.Name)...)
 		}
-		d.acls = append(d.acls, acl.Copies(t.As, before, acl.TopicEntries(here.ACLs, t.As))...)
+		d.acls = append(d.acls, acl.Copies(t.As, before, existing.OfTopic(t.As))...)
 	}
 	if d.acls = acl.DenyFirst(d.acls); len(d.acls) > 0 {
 		d.note("Each new name gets the ACLs of its old name. They stay when the topic is deleted.")

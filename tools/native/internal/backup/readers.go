@@ -40,11 +40,12 @@ func accessAt(point *backupstore.Point, here comparison.Access, sameCluster bool
 	case len(point.ACLs) == 0:
 		all.NoAuthorizer = true // 1.5.0 has stored the same for a cluster without an authorizer
 	}
+	accessOf := all.ByTopic()
 	return func(topic string) acl.TopicAccess {
 		if point.ACLs == nil {
 			return acl.TopicAccess{Unreadable: true, NeedsLogin: point.Account != "" && !sameCluster}
 		}
-		access := all.OfTopic(topic)
+		access := accessOf(topic)
 		access.OtherCluster = !sameCluster
 		return access
 	}
@@ -74,6 +75,7 @@ func (d *restoration) checkReaders(c *command.Call, policy *acl.ReportedPolicy) 
 	for _, point := range points {
 		accesses = append(accesses, accessAt(point, here, sameCluster))
 	}
+	accessNow, accessAfter := here.ByTopic(), restored.ByTopic()
 	var opened, all []string
 	for _, t := range d.plan.Topics {
 		var originals []acl.TopicAccess
@@ -83,9 +85,9 @@ func (d *restoration) checkReaders(c *command.Call, policy *acl.ReportedPolicy) 
 			}
 		}
 		if sameCluster && d.isLive(t.Topic) {
-			originals = []acl.TopicAccess{here.OfTopic(t.Name)}
+			originals = []acl.TopicAccess{accessNow(t.Name)}
 		}
-		readers, err := newToAll(originals, restored.OfTopic(t.As), exempt)
+		readers, err := newToAll(originals, accessAfter(t.As), exempt)
 		if err != nil {
 			return fmt.Errorf("cannot compare the ACLs of topic %s: %w", t.Name, err)
 		} else if len(readers) > 0 {

@@ -236,7 +236,8 @@ func aclsForUndelete(c *command.Call, request undelete.Command) (acls undeleteAC
 		return acls, err
 	}
 	here = here.WithPolicy(kept.Policy)
-	original, copied := here.OfTopic(request.Topic), here.OfTopic(request.Name())
+	accessOf := here.ByTopic()
+	original, copied := accessOf(request.Topic), accessOf(request.Name())
 	ofOldName := original.Entries
 	if len(kept.Topics) > 0 && kept.Topics[0].ACLs != nil {
 		acls.atDeletion = kept.Topics[0].ACLs
