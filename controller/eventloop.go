@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -218,6 +220,41 @@ func (c *Core) dequeue() Event {
 		delete(c.queuedOnce, ev)
 	}
 	return ev
+}
+
+// topicBacklog is the number of queued watches of topics from which they are handled together. Fewer
+// cost little, and keep their turn behind the events of brokers.
+const topicBacklog = 16
+
+// takeWatches removes the queued events for the znodes that nameOf accepts, unless there are fewer
+// than least. It returns their names together with first, sorted. One read and one round of requests
+// then serve all of them. Reading a znode ahead of its turn is safe, since every read may return a
+// later state than its event's.
+func (c *Core) takeWatches(first string, least int, nameOf func(path string) (string, bool)) []string {
+	names, taken := []string{first}, map[Event]bool{}
+	for _, ev := range c.queue {
+		if name, ok := nameOf(watchedPath(ev)); ok {
+			names, taken[ev] = append(names, name), true
+		}
+	}
+	if len(taken) < least {
+		return names[:1]
+	}
+	c.queue = slices.DeleteFunc(c.queue, func(ev Event) bool { return watchedPath(ev) != "" && taken[ev] })
+	maps.DeleteFunc(c.queuedOnce, func(ev Event, _ bool) bool { return taken[ev] })
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// watchedPath returns the znode that an event asks to read again, or "".
+func watchedPath(ev Event) string {
+	switch ev := ev.(type) {
+	case NodeChanged:
+		return ev.Path
+	case look:
+		return ev.path
+	}
+	return ""
 }
 
 func (c *Core) dropQueue() {
@@ -438,17 +475,15 @@ func (c *Core) nodeChanged(path string) error {
 		return c.brokerInfoChanged(id)
 	}
 	if name, ok := mirroredTopicOf(path); ok {
-		return c.readMirroredTopics([]string{name})
+		return c.mirroredZnodesChanged(c.takeWatches(name, 1, mirroredTopicOf))
 	}
-	tp, ok := topicOf(path)
-	switch {
-	case !ok:
-		return nil
-	case tp.Partition < 0:
-		return c.partitionsChanged(tp.Topic)
+	if name, ok := topicZnodeOf(path); ok {
+		return c.partitionsChanged(c.takeWatches(name, topicBacklog, topicZnodeOf)...)
 	}
-	// Where leaders write the ISR themselves, added replicas may have caught up.
-	c.cluster.markDue(completeIfCaughtUp, tp)
+	if tp, ok := topicOf(path); ok {
+		// Where leaders write the ISR themselves, added replicas may have caught up.
+		c.cluster.markDue(completeIfCaughtUp, tp)
+	}
 	return nil
 }
 

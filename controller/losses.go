@@ -156,10 +156,8 @@ func (c *cluster) hasLosses(topic string) bool {
 	return found
 }
 
-// forgetLosses deletes the losses of a topic that is being deleted.
-func (c *Core) forgetLosses(topic string) error {
-	if !c.cluster.hasLosses(topic) {
-		return nil
-	}
-	return c.zk.DeleteChildren(losses.Root, []string{topic})
+// forgetLosses deletes the losses of topics that are being deleted.
+func (c *Core) forgetLosses(topics []string) error {
+	withLosses := slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !c.cluster.hasLosses(name) })
+	return c.zk.DeleteChildren(losses.Root, withLosses)
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -41,6 +42,16 @@ func (c *Core) mirroredTopicsChanged() error {
 	return c.readMirroredTopics(slices.DeleteFunc(names, func(name string) bool { return c.cluster.mirrored[name] != nil }))
 }
 
+// mirroredZnodesChanged handles the watches of mirrored topics. A znode that cannot be read does not
+// delay the new leader epochs of the others.
+func (c *Core) mirroredZnodesChanged(names []string) error {
+	err := c.readMirroredTopics(names)
+	if err == nil || endsControllership(err) {
+		return err
+	}
+	return errors.Join(err, c.raiseMirroredEpochs())
+}
+
 // readMirroredTopics reads and watches the znodes of topics, as far as they have one.
 func (c *Core) readMirroredTopics(names []string) error {
 	if len(names) == 0 {
@@ -61,14 +72,15 @@ func mirroredTopicReads(names []string) []zkstate.Op {
 	return ops
 }
 
-func (c *Core) noteMirroredTopics(names []string, results []zkstate.Result) error {
+// noteMirroredTopics notes every znode that was read, and returns the first error of the others.
+func (c *Core) noteMirroredTopics(names []string, results []zkstate.Result) (failure error) {
 	for i, name := range names {
 		r, known := results[i], c.cluster.mirrored[name]
 		switch {
 		case errors.Is(r.Err, zkstate.ErrNoNode):
 			delete(c.cluster.mirrored, name)
 		case r.Err != nil:
-			return fmt.Errorf("reading %s: %w", mirrorstate.TopicPath(name), r.Err)
+			failure = cmp.Or(failure, fmt.Errorf("reading %s: %w", mirrorstate.TopicPath(name), r.Err))
 		case known == nil || known.mzxid != r.Stat.Mzxid:
 			t, err := mirrorstate.DecodeTopic(r.Data)
 			if err != nil {
@@ -78,7 +90,7 @@ func (c *Core) noteMirroredTopics(names []string, results []zkstate.Result) erro
 			c.cluster.mirroredDue[name] = true
 		}
 	}
-	return nil
+	return failure
 }
 
 // mirroredTopicOf parses the path of a mirrored topic's znode.
@@ -123,12 +135,15 @@ func (c *Core) raiseMirroredEpochs() error {
 	return err
 }
 
-// forgetMirroredTopic deletes the znodes of a topic that is being deleted. A mirror that still selects
-// the topic then copies it anew.
-func (c *Core) forgetMirroredTopic(name string) error {
-	if c.cluster.mirrored[name] == nil {
-		return nil
+// forgetMirroredTopics deletes the znodes of topics that are being deleted. A mirror that still selects
+// such a topic then copies it anew.
+func (c *Core) forgetMirroredTopics(names []string) error {
+	var mirrored []string
+	for _, name := range names {
+		if c.cluster.mirrored[name] != nil {
+			delete(c.cluster.mirrored, name)
+			mirrored = append(mirrored, name)
+		}
 	}
-	delete(c.cluster.mirrored, name)
-	return c.zk.DeleteChildren(mirrorstate.TopicsRoot, []string{name})
+	return c.zk.DeleteChildren(mirrorstate.TopicsRoot, mirrored)
 }

@@ -103,17 +103,13 @@ func (c *Core) discoverPartitions(tps []topicref.TopicPartition) error {
 			return err
 		}
 	}
-	read := map[string]bool{}
+	grown := map[string]bool{}
 	for _, tp := range tps {
-		if c.cluster.topics[tp.Topic] == nil || c.cluster.partition(tp) != nil || read[tp.Topic] {
-			continue
-		}
-		read[tp.Topic] = true
-		if err := c.partitionsChanged(tp.Topic); err != nil {
-			return err
+		if c.cluster.topics[tp.Topic] != nil && c.cluster.partition(tp) == nil {
+			grown[tp.Topic] = true
 		}
 	}
-	return nil
+	return c.partitionsChanged(lists.SortedKeys(grown)...)
 }
 
 // readReassignNode returns the target replicas in /admin/reassign_partitions, which the caller must

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -197,49 +198,79 @@ func (c *Core) createPartitions(tps []topicref.TopicPartition) error {
 	return c.transitionReplicas(c.cluster.replicasOf(tps), onlineReplica)
 }
 
-// partitionsChanged handles partitions that were added to a topic. If the topic is being deleted,
-// they are removed from its znode again.
-func (c *Core) partitionsChanged(name string) error {
-	t := c.cluster.topics[name]
-	if t == nil {
-		// The topic is not loaded yet, perhaps because its znode was invalid.
-		return c.topicsChanged()
+// partitionsChanged reads the znodes of topics again, and creates the partitions that were added to
+// them in one round. The failure of one topic does not hold up the others.
+func (c *Core) partitionsChanged(names ...string) error {
+	var known, removed []*topic
+	var ops []zkstate.Op
+	for _, name := range names {
+		if t := c.cluster.topics[name]; t != nil {
+			known, ops = append(known, t), append(ops, zkstate.Get(zkstate.TopicPath(name)).Watched())
+		}
 	}
-	results, err := c.zk.Read(zkstate.Get(zkstate.TopicPath(name)).Watched())
-	switch {
-	case err != nil:
+	results, err := c.zk.Read(ops...)
+	if err != nil {
 		return err
-	case errors.Is(results[0].Err, zkstate.ErrNoNode):
-		// The list of topics may have the name again by now, and would then show no change.
-		c.topicsRemoved([]*topic{t})
-		return c.topicsChanged()
-	case results[0].Err != nil:
-		return results[0].Err
-	case results[0].Stat.Czxid != t.zxidsAtLastRead.czxid:
+	}
+	var added []topicref.TopicPartition
+	var failure error
+	for i, t := range known {
+		if errors.Is(results[i].Err, zkstate.ErrNoNode) {
+			removed = append(removed, t)
+			continue
+		}
+		tps, err := c.applyTopicZnode(t, results[i])
+		if endsControllership(err) {
+			return err
+		}
+		added, failure = append(added, tps...), cmp.Or(failure, err)
+	}
+	if len(removed) > 0 {
+		c.topicsRemoved(removed)
+	}
+	err = c.createPartitions(added)
+	// A topic that is not loaded may have been replaced, or its znode may have been invalid. If it was
+	// removed, the list of topics may have the name again by now, and would then show no change.
+	unloaded := slices.ContainsFunc(names, func(name string) bool { return c.cluster.topics[name] == nil })
+	if unloaded && !endsControllership(err) {
+		err = errors.Join(err, c.topicsChanged())
+	}
+	return errors.Join(failure, err)
+}
+
+// applyTopicZnode compares a topic with its znode, and returns the partitions that it has added to the
+// cluster's state. If the topic is being deleted, they are removed from its znode again. A topic that
+// was replaced by another of the same name is forgotten.
+func (c *Core) applyTopicZnode(t *topic, znode zkstate.Result) ([]topicref.TopicPartition, error) {
+	name := t.name
+	switch {
+	case znode.Err != nil:
+		return nil, znode.Err
+	case znode.Stat.Czxid != t.zxidsAtLastRead.czxid:
 		c.logf(LogWarn, "Topic %s was replaced by another of the same name: its znode was created again", name)
 		c.cluster.noteRemoved(t)
 		c.forgetTopic(name)
-		return c.topicsChanged()
+		return nil, nil
 	}
-	t.zxidsAtLastRead.mzxid = results[0].Stat.Mzxid
-	if results[0].Stat.Mzxid == t.writtenAt {
-		return nil // the watch reports the controller's own write, and a large znode is slow to decode
+	t.zxidsAtLastRead.mzxid = znode.Stat.Mzxid
+	if znode.Stat.Mzxid == t.writtenAt {
+		return nil, nil // the watch reports the controller's own write, and a large znode is slow to decode
 	}
-	node, err := zkstate.DecodeTopicAssignment(results[0].Data)
+	node, err := zkstate.DecodeTopicAssignment(znode.Data)
 	if err == nil {
 		err = checkTopicNode(node)
 	}
 	if err != nil {
 		c.logf(LogError, "Keeping the previous replica assignment of topic %s: the new one is invalid: %v", name, err)
-		return nil
+		return nil, nil
 	}
 	if node.ID != (topicref.TopicID{}) && t.id != (topicref.TopicID{}) && node.ID != t.id {
 		c.logf(LogWarn, "Topic %s was replaced by another of the same name: its id changed from %s to %s", name, t.id, node.ID)
 		c.cluster.noteRemoved(t)
 		c.forgetTopic(name)
-		return c.topicsChanged()
+		return nil, nil
 	}
-	t.version = results[0].Stat.Version
+	t.version = znode.Stat.Version
 	if node.ID == (topicref.TopicID{}) && t.id != (topicref.TopicID{}) && t.version > 0 {
 		// Kafka tools before 2.8 drop the topic id when they rewrite the znode. The next controller
 		// would generate a new id, which every replica would reject. If this write loses a race,
@@ -247,7 +278,7 @@ func (c *Core) partitionsChanged(name string) error {
 		c.logf(LogWarn, "Restoring the topic id of %s, which is missing from its znode", name)
 		node.Version, node.ID = topicNodeVersion, t.id
 		if _, err := c.zk.Write(zkstate.Set(zkstate.TopicPath(name), node.Encode(), t.version)); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	var added []int32
@@ -257,11 +288,11 @@ func (c *Core) partitionsChanged(name string) error {
 		}
 	}
 	if len(added) == 0 {
-		return nil
+		return nil, nil
 	}
 	if t.queuedForDeletion {
 		c.logf(LogWarn, "Not adding %s to topic %s: the topic is being deleted", phrase.Count(len(added), "partition"), name)
-		return c.writeAssignment(t)
+		return nil, c.writeAssignment(t)
 	}
 	c.logf(LogInfo, "Added %s to topic %s", phrase.Count(len(added), "partition"), name)
 	var tps []topicref.TopicPartition
@@ -269,7 +300,7 @@ func (c *Core) partitionsChanged(name string) error {
 		t.addPartition(id, toAssignment(node.Partitions[id]))
 		tps = append(tps, topicref.TopicPartition{Topic: name, Partition: id})
 	}
-	return c.createPartitions(tps)
+	return tps, nil
 }
 
 // writeAssignment is writeAssignments for one topic.

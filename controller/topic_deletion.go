@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -23,6 +24,9 @@ import (
 // deletionRetry is the delay before a deletion is retried after a live broker failed to delete a
 // replica.
 const deletionRetry = 10 * time.Second
+
+// deletionsPerMulti is the most topics whose znodes are removed together.
+const deletionsPerMulti = 100
 
 // deletionsRequested handles new children of /admin/delete_topics.
 func (c *Core) deletionsRequested() error {
@@ -156,7 +160,7 @@ func (c *Core) resumeDeletionOf(names []string) error {
 // resumeDeletions advances every queued topic: it removes finished topics, prepares failed replicas
 // for a retry, and starts deleting the eligible topics.
 func (c *Core) resumeDeletions() error {
-	var begin []string
+	var begin, finished []string
 	var retry []replica
 	for _, t := range c.cluster.sortedTopics() {
 		if !t.queuedForDeletion || c.cluster.deleted.Holds(t.id) {
@@ -166,11 +170,8 @@ func (c *Core) resumeDeletions() error {
 		all := c.cluster.replicasOf(c.cluster.partitionsOf(name))
 		switch started := c.replicasInState(name, deletionStarted); {
 		case len(c.replicasInState(name, deletionSuccessful)) == len(all):
-			if t.deletionStarted && len(t.pendingDeletionAcks) > 0 {
-				continue
-			}
-			if err := c.finishDeletion(t); err != nil {
-				return err
+			if !t.deletionStarted || len(t.pendingDeletionAcks) == 0 {
+				finished = append(finished, name)
 			}
 			continue
 		case len(started) > 0:
@@ -180,6 +181,9 @@ func (c *Core) resumeDeletions() error {
 		if !t.deletionIneligible {
 			begin = append(begin, name)
 		}
+	}
+	if err := c.finishDeletions(finished); err != nil {
+		return err
 	}
 	if err := c.transitionReplicas(retry, offlineReplica); err != nil {
 		return err
@@ -353,37 +357,73 @@ func (c *Core) retryDeletions() error {
 	return c.resumeDeletionOf(names)
 }
 
-// finishDeletion removes a topic whose replicas are all deleted: first the children of its znode,
-// then the znode, its config and the deletion request in one multi. A topic of the same name can
-// only be created after that, so none of its znodes are removed with the old topic.
-func (c *Core) finishDeletion(t *topic) error {
-	if err := c.transitionReplicas(c.replicasInState(t.name, deletionSuccessful), nonExistentReplica); err != nil {
+// finishDeletions removes topics whose replicas are all deleted. If the znodes of some topic cannot be
+// removed, it removes the others.
+func (c *Core) finishDeletions(names []string) (failure error) {
+	for some := range slices.Chunk(names, deletionsPerMulti) {
+		if err := c.transitionReplicas(c.cluster.replicasOf(c.cluster.partitionsOf(some...)), nonExistentReplica); err != nil {
+			return err
+		}
+		err := c.removeDeletedTopics(some...)
+		if err != nil && !endsControllership(err) && len(some) > 1 {
+			err = c.removeEachDeletedTopic(some)
+		}
+		if endsControllership(err) {
+			return err
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return failure
+}
+
+func (c *Core) removeEachDeletedTopic(names []string) (failure error) {
+	for _, name := range names {
+		err := c.removeDeletedTopics(name)
+		if endsControllership(err) {
+			return err
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return failure
+}
+
+// removeDeletedTopics is removeTopicNodes for topics that had replicas. It remembers their names.
+func (c *Core) removeDeletedTopics(names ...string) error {
+	if err := c.removeTopicNodes(names...); err != nil {
 		return err
 	}
-	if err := c.removeTopicNodes(t.name); err != nil {
-		return err
+	for _, name := range names {
+		c.cluster.recentlyDeletedTopics = append(c.cluster.recentlyDeletedTopics[max(0, len(c.cluster.recentlyDeletedTopics)+1-maxDeletedNames):], name)
+		c.logf(LogInfo, "Deleted topic %s", name)
 	}
-	c.cluster.recentlyDeletedTopics = append(c.cluster.recentlyDeletedTopics[max(0, len(c.cluster.recentlyDeletedTopics)+1-maxDeletedNames):], t.name)
-	c.logf(LogInfo, "Deleted topic %s", t.name)
 	return nil
 }
 
-// removeTopicNodes removes a topic from ZooKeeper and from the cluster's state.
-func (c *Core) removeTopicNodes(name string) error {
-	if err := c.forgetLosses(name); err != nil {
+// removeTopicNodes removes topics from ZooKeeper and from the cluster's state: first the children of
+// their znodes, then the znodes, the configs and the deletion requests in one multi. A topic of the
+// same name can only be created after that, so none of its znodes are removed with the old topic.
+func (c *Core) removeTopicNodes(names ...string) error {
+	if err := c.forgetLosses(names); err != nil {
 		return err
 	}
-	if err := c.forgetMirroredTopic(name); err != nil {
+	if err := c.forgetMirroredTopics(names); err != nil {
 		return err
 	}
-	if err := c.zk.DeleteDescendants(zkstate.TopicPath(name)); err != nil {
+	var roots, last []string
+	for _, name := range names {
+		roots = append(roots, zkstate.TopicPath(name))
+		last = append(last, zkstate.TopicPath(name), zkstate.EntityPath(zkstate.TopicEntity, name), zkstate.DeleteTopicPath(name))
+	}
+	if err := c.zk.DeleteDescendants(roots...); err != nil {
 		return err
 	}
-	if err := c.zk.DeleteTogether(zkstate.TopicPath(name), zkstate.EntityPath(zkstate.TopicEntity, name), zkstate.DeleteTopicPath(name)); err != nil {
+	if err := c.zk.DeleteTogether(last...); err != nil {
 		return err
 	}
-	c.cluster.removeTopic(name)
-	delete(c.cluster.unreadableTopics, name)
+	for _, name := range names {
+		c.cluster.removeTopic(name)
+		delete(c.cluster.unreadableTopics, name)
+	}
 	// Read the topic list again. If a topic of the same name was already created, its watch event
 	// was handled while the controller still knew the old topic, and so was missed.
 	c.enqueue(look{zkstate.TopicsPath})

@@ -107,3 +107,9 @@ func topicOf(path string) (tp topicref.TopicPartition, ok bool) {
 	}
 	return topicref.TopicPartition{}, false
 }
+
+// topicZnodeOf parses the path of a topic's own znode.
+func topicZnodeOf(path string) (name string, ok bool) {
+	tp, ok := topicOf(path)
+	return tp.Topic, ok && tp.Partition < 0
+}

@@ -100,6 +100,11 @@ func TestH37_TopicDeletionWaitsAndNeverDeletesTheRecreatedTopic(t *testing.T) {
 	requireDetected(t, 300, scenarios["H37"], "topic ids are not compared")
 }
 
+// Several topics at once are created, get partitions and are deleted, while the controller changes.
+func TestH37_TopicsThatAreChangedTogetherConverge(t *testing.T) {
+	requirePasses(t, 4, "H37-many", func(d Tally) int { return d.DeletedTogether })
+}
+
 // An operator removes the znodes of topics, also of those whose deletion or reassignment waits, and
 // then puts them back or deletes the topics.
 func TestH37_ARemovedTopicIsPutBackOrDeleted(t *testing.T) {

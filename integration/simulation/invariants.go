@@ -55,7 +55,10 @@ func (s *Sim) statePath(topic string, partition int32) string {
 // checkBatch checks that every ZooKeeper write of the controller, except its election, is fenced by
 // the controller epoch.
 func (s *Sim) checkBatch(n *node, b controller.ZKBatch) {
-	for _, op := range b.Ops {
+	for i, op := range b.Ops {
+		if i > 0 && b.Multi && op.Kind == zkstate.OpDelete && strings.HasPrefix(op.Path, zkstate.TopicsPath+"/") {
+			s.Done.DeletedTogether++
+		}
 		if op.Kind.Writes() && b.Fence < 0 && op.Path != zkstate.ControllerPath && op.Path != zkstate.ControllerEpochPath {
 			s.check(false, "node %d writes %s without a fence", n.id, op.Path)
 		}

@@ -92,7 +92,7 @@ type Tally struct {
 	Restores, RefusedZooKeeper, Denied                                                               int
 	LowOnSpace, ResignedFull                                                                         int
 	Undeletes, Renames, RefusedUndeletes, Purges, RecordsRemoved                                     int
-	ListedWaiting, TopicsRemoved, TopicsPutBack, RemovedTopicsDeleted                                int
+	ListedWaiting, TopicsRemoved, TopicsPutBack, RemovedTopicsDeleted, DeletedTogether               int
 	Lapses, FinalOutages, FinalExpiries, FinalRestarts                                               int
 	UntieredDeletions                                                                                int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                       int

@@ -243,6 +243,7 @@ func (t *Tally) add(o Tally) {
 	t.TopicsRemoved += o.TopicsRemoved
 	t.TopicsPutBack += o.TopicsPutBack
 	t.RemovedTopicsDeleted += o.RemovedTopicsDeleted
+	t.DeletedTogether += o.DeletedTogether
 	t.Confirmed += o.Confirmed
 	t.DeadLetters += o.DeadLetters
 	t.LocksExpired += o.LocksExpired

@@ -121,7 +121,10 @@ func deleteTopic(s *Sim) {
 	if len(names) == 0 {
 		return
 	}
-	name := pick(s.w, names)
+	s.requestDeletion(pick(s.w, names))
+}
+
+func (s *Sim) requestDeletion(name string) {
 	if _, err := s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Create(zkstate.DeleteTopicPath(name), nil)}); err == nil {
 		s.w.tracef("topic %s is to be deleted", name)
 		s.Done.TopicsDeleted++
@@ -138,10 +141,33 @@ func addPartitions(s *Sim) {
 	if !ok || len(a.Partitions) > 4 {
 		return
 	}
+	s.addPartition(name, a, n.version)
+}
+
+func (s *Sim) addPartition(name string, a zkstate.TopicAssignment, version int32) {
 	a.Partitions = maps.Clone(a.Partitions)
 	a.Partitions[int32(len(a.Partitions))] = zkstate.ReplicaAssignment{Replicas: s.someReplicas()}
 	s.w.tracef("topic %s gets a partition", name)
-	_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Set(zkstate.TopicPath(name), a.Encode(), n.version)})
+	_, _ = s.zk.commit(adminSessionID, []zkstate.Op{zkstate.Set(zkstate.TopicPath(name), a.Encode(), version)})
+}
+
+// changeManyTopics creates, enlarges or deletes so many topics at once that the controller handles
+// their watches together.
+func changeManyTopics(s *Sim) {
+	deletes := s.w.chance(0.5)
+	for i := range 20 {
+		name := fmt.Sprintf("t%d", 100+i)
+		a, n, exists := s.topicNode(name)
+		switch {
+		case s.zk.leader.nodes[zkstate.DeleteTopicPath(name)] != nil:
+		case !exists:
+			s.writeTopic(name, 1)
+		case deletes || len(a.Partitions) > 1:
+			s.requestDeletion(name)
+		default:
+			s.addPartition(name, a, n.version)
+		}
+	}
 }
 
 // somePartition returns a random partition of any topic.

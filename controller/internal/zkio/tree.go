@@ -88,10 +88,10 @@ func (c *Conn) DeleteTogether(paths ...string) error {
 	}
 }
 
-// DeleteDescendants removes everything below a node, level by level from the bottom.
-func (c *Conn) DeleteDescendants(root string) error {
+// DeleteDescendants removes everything below some nodes, level by level from the bottom.
+func (c *Conn) DeleteDescendants(roots ...string) error {
 	var levels [][]string
-	for level := []string{root}; len(level) > 0; {
+	for level := roots; len(level) > 0; {
 		ops := make([]zkstate.Op, len(level))
 		for i, path := range level {
 			ops[i] = zkstate.Children(path)
