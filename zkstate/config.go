@@ -171,12 +171,39 @@ func DecodeConfigChange(data []byte) (ConfigChange, error) {
 // EntityConfig reads an entity's config and the version of its znode. If the znode does not exist,
 // it returns an empty config and AnyVersion.
 func (c *Client) EntityConfig(ctx context.Context, t EntityType, name string) (EntityConfig, int32, error) {
-	r, err := c.One(ctx, Get(EntityPath(t, name)))
-	if errors.Is(err, ErrNoNode) {
+	r, _ := c.One(ctx, Get(EntityPath(t, name))) // r has the error too
+	return entityConfigIn(r, t, name)
+}
+
+// EntityConfigs is EntityConfig for many entities of one type, by name. It leaves out the entities that
+// cannot be read, and returns their errors.
+func (c *Client) EntityConfigs(ctx context.Context, t EntityType, names []string) (map[string]EntityConfig, error) {
+	ops := make([]Op, len(names))
+	for i, name := range names {
+		ops[i] = Get(EntityPath(t, name))
+	}
+	results, err := c.Do(ctx, ops)
+	if err != nil {
+		return nil, fmt.Errorf("reading the configuration of %s: %w", t, err)
+	}
+	configs := make(map[string]EntityConfig, len(names))
+	var failures []error
+	for i, r := range results {
+		if config, _, err := entityConfigIn(r, t, names[i]); err != nil {
+			failures = append(failures, err)
+		} else {
+			configs[names[i]] = config
+		}
+	}
+	return configs, errors.Join(failures...)
+}
+
+func entityConfigIn(r Result, t EntityType, name string) (EntityConfig, int32, error) {
+	if errors.Is(r.Err, ErrNoNode) {
 		return EntityConfig{}, AnyVersion, nil
 	}
-	if err != nil {
-		return nil, 0, fmt.Errorf("reading the configuration of %s/%s: %w", t, name, err)
+	if r.Err != nil {
+		return nil, 0, fmt.Errorf("reading the configuration of %s/%s: %w", t, name, r.Err)
 	}
 	config, err := DecodeEntityConfig(r.Data)
 	return config, r.Stat.Version, err
@@ -185,7 +212,7 @@ func (c *Client) EntityConfig(ctx context.Context, t EntityType, name string) (E
 // SetEntityConfig replaces an entity's config and notifies the brokers. The argument earlier
 // affects only the order of the stored keys; see EntityConfig.Encode.
 func (c *Client) SetEntityConfig(ctx context.Context, t EntityType, name string, config EntityConfig, earlier ...string) error {
-	path, data, notification := EntityPath(t, name), config.Encode(earlier...), configNotification(t, name)
+	path, data, notification := EntityPath(t, name), config.Encode(earlier...), ConfigNotification(t, name)
 	for {
 		_, err := c.writeWithNotification(ctx, Set(path, data, AnyVersion), notification)
 		if errors.Is(err, ErrNoNode) {
@@ -207,14 +234,15 @@ func (c *Client) SetEntityConfig(ctx context.Context, t EntityType, name string,
 // the node has children.
 func (c *Client) DeleteEntityConfig(ctx context.Context, t EntityType, name string) error {
 	for {
-		_, err := c.writeWithNotification(ctx, Delete(EntityPath(t, name), AnyVersion), configNotification(t, name))
+		_, err := c.writeWithNotification(ctx, Delete(EntityPath(t, name), AnyVersion), ConfigNotification(t, name))
 		if !errors.Is(err, ErrConnectionLoss) || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-func configNotification(t EntityType, name string) Op {
+// ConfigNotification is the write that makes the brokers read an entity's config again.
+func ConfigNotification(t EntityType, name string) Op {
 	return CreateSequential(ConfigChangesPath+"/"+configChangePrefix, ConfigChange{Type: t, Name: name}.Encode())
 }
 

@@ -30,9 +30,7 @@ func (p *pass) configOps(t *topicCopy, source SourceConfigs, stored zkstate.Resu
 
 // setConfigs returns the writes that replace a topic's overrides, and notify the brokers.
 func setConfigs(t *topicCopy, configs zkstate.EntityConfig, stored zkstate.Result) []zkstate.Op {
-	notification := zkstate.ConfigChange{Type: zkstate.TopicEntity, Name: t.name}
-	return []zkstate.Op{setOrCreate(configPath(t), configs.Encode(), stored),
-		zkstate.CreateSequential(zkstate.ConfigChangesPath+"/config_change_", notification.Encode())}
+	return []zkstate.Op{setOrCreate(configPath(t), configs.Encode(), stored), zkstate.ConfigNotification(zkstate.TopicEntity, t.name)}
 }
 
 // recordOverrides returns those of a topic's stored overrides that decide which records it keeps or

@@ -33,30 +33,33 @@ func (r Resource) String() string {
 // AlterConfigs replaces configurations of topics and brokers.
 func (a *Admin) AlterConfigs(ctx context.Context, specs []AlterSpec, validateOnly bool) []AlterResult {
 	results := make([]AlterResult, len(specs))
+	batch := configBatch{admin: a, validateOnly: validateOnly}
 	for i, spec := range specs {
-		change := func(map[string]string) (map[string]string, []string, error) {
-			configs, order, err := validatedConfigMap(spec.Configs)
-			return configs, order, err
-		}
-		results[i] = AlterResult{Resource: spec.Resource, Err: asRetriableError(a.alterResourceConfig(ctx, spec.Resource, change, validateOnly))}
+		results[i].Resource = spec.Resource
+		batch.alter(ctx, &results[i], func(map[string]string) (map[string]string, []string, error) {
+			return validatedConfigMap(spec.Configs)
+		})
 	}
+	batch.flush(ctx)
 	return results
 }
 
 // IncrementalAlterConfigs changes single keys of configurations of topics and brokers.
 func (a *Admin) IncrementalAlterConfigs(ctx context.Context, specs []IncrementalSpec, validateOnly bool) []AlterResult {
 	results := make([]AlterResult, len(specs))
+	batch := configBatch{admin: a, validateOnly: validateOnly}
 	for i, spec := range specs {
+		results[i].Resource = spec.Resource
 		if spec.Resource.Type == ResourceBrokerLogger {
-			results[i] = AlterResult{Resource: spec.Resource, Err: a.alterLoggers(ctx, spec, validateOnly)}
+			results[i].Err = a.alterLoggers(ctx, spec, validateOnly)
 			continue
 		}
-		change := func(existing map[string]string) (map[string]string, []string, error) {
+		batch.alter(ctx, &results[i], func(existing map[string]string) (map[string]string, []string, error) {
 			order, err := a.applyIncrementalOps(spec, existing)
 			return existing, order, err
-		}
-		results[i] = AlterResult{Resource: spec.Resource, Err: asRetriableError(a.alterResourceConfig(ctx, spec.Resource, change, validateOnly))}
+		})
 	}
+	batch.flush(ctx)
 	return results
 }
 
@@ -199,66 +202,88 @@ func countByName(names []string) map[string]int {
 	return times
 }
 
-// alterResourceConfig applies one change to one resource. change gets the stored config and returns
-// the new one.
-func (a *Admin) alterResourceConfig(ctx context.Context, r Resource, change func(map[string]string) (map[string]string, []string, error), validateOnly bool) error {
+// configEdit gets a resource's stored config, and returns the new one and the order of its added keys.
+type configEdit = func(stored map[string]string) (configs map[string]string, added []string, err error)
+
+// configWrite is a validated change of an entity's config.
+type configWrite struct {
+	entityType      zkstate.EntityType
+	name            string
+	stored, configs zkstate.EntityConfig
+	order           []string
+	version         int32 // of the znode that was read; zkstate.AnyVersion if it was missing
+}
+
+// alterResourceConfig applies one change to one resource.
+func (a *Admin) alterResourceConfig(ctx context.Context, r Resource, edit configEdit, validateOnly bool) error {
 	if a.isGroup(r) {
-		return a.alterGroup(ctx, r.Name, change, validateOnly)
+		return a.alterGroup(ctx, r.Name, edit, validateOnly)
 	}
-	entityType, name, missing := a.entityOf(ctx, r)
-	if missing != nil && r.Type != ResourceTopic {
-		return missing
+	w, err := a.prepareConfig(ctx, r, edit)
+	if err != nil || validateOnly {
+		return err
 	}
-	stored, order := map[string]string{}, []string(nil)
-	if missing == nil {
-		var err error
-		stored, order, err = a.readConfig(ctx, entityType, name)
-		if err != nil {
+	if r.Type == ResourceBroker {
+		if err := a.encrypt(w.configs, w.stored); err != nil {
 			return err
 		}
 	}
-	configs, added, err := change(maps.Clone(stored))
+	return a.writeConfig(ctx, w)
+}
+
+func (a *Admin) writeConfig(ctx context.Context, w *configWrite) error {
+	audit.NoteConfigs(ctx, w.entityType, w.name, w.stored, w.configs)
+	return a.zk.SetEntityConfig(ctx, w.entityType, w.name, w.configs, w.order...)
+}
+
+// prepareConfig reads the config of a topic or broker, edits it and validates the result.
+func (a *Admin) prepareConfig(ctx context.Context, r Resource, edit configEdit) (*configWrite, error) {
+	entityType, name, missing := a.entityOf(ctx, r)
+	if missing != nil && r.Type != ResourceTopic {
+		return nil, missing
+	}
+	stored, order, version := map[string]string{}, []string(nil), zkstate.AnyVersion
+	if missing == nil {
+		var err error
+		stored, order, version, err = a.readConfig(ctx, entityType, name)
+		if err != nil {
+			return nil, err
+		}
+	}
+	configs, added, err := edit(maps.Clone(stored))
 	if err != nil && (missing == nil || r.Name != "") { // an invalid change is reported before an unknown topic
-		return err
+		return nil, err
 	}
 	if missing != nil {
-		return missing
+		return nil, missing
 	}
 	if r.Type == ResourceTopic {
 		a.keepStateConfigs(name, stored, configs)
 		configs, err = a.guardCopy(ctx, name, stored, configs)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if err := withResourceInError(r, a.checkTopicConfigs(configs, added)); err != nil {
-			return err
+			return nil, err
 		}
 		if err := a.checkTieringChange(ctx, name, stored, configs); err != nil {
-			return err
+			return nil, err
 		}
 	} else if err := a.validateBrokerConfigs(r, configs, stored); err != nil {
-		return err
+		return nil, err
 	}
-	if validateOnly {
-		return nil
-	}
-	if r.Type == ResourceBroker {
-		if err := a.encrypt(configs, stored); err != nil {
-			return err
-		}
-	}
-	audit.NoteConfigs(ctx, entityType, name, stored, configs)
-	return a.zk.SetEntityConfig(ctx, entityType, name, configs, append(order, added...)...)
+	return &configWrite{entityType, name, stored, configs, append(order, added...), version}, nil
 }
 
-// readConfig returns an entity's config and the order of its keys.
-func (a *Admin) readConfig(ctx context.Context, t zkstate.EntityType, name string) (map[string]string, []string, error) {
+// readConfig returns an entity's config, the order of its keys, and the version of its znode. That is
+// zkstate.AnyVersion for a missing znode.
+func (a *Admin) readConfig(ctx context.Context, t zkstate.EntityType, name string) (map[string]string, []string, int32, error) {
 	r, readErr := a.zk.One(ctx, zkstate.Get(zkstate.EntityPath(t, name)))
 	c, err := decodeEntityConfig(r, t, name)
 	if readErr != nil || err != nil {
-		return c, nil, err
+		return c, nil, zkstate.AnyVersion, err
 	}
-	return c, zkstate.KeyOrder(r.Data), nil
+	return c, zkstate.KeyOrder(r.Data), r.Stat.Version, nil
 }
 
 // decodeEntityConfig decodes the result of reading an entity's znode. A missing znode is an empty

@@ -77,9 +77,7 @@ func (a *Admin) readTopicOverrides(ctx context.Context, specs []DescribeSpec) ma
 	topics := map[string]topicOverrides{}
 	var names []string
 	var served []bool
-	// The Exists and the Get operations go in separate lists, since only consecutive Get operations
-	// are batched.
-	var checks, reads []zkstate.Op
+	var reads []zkstate.Op
 	for _, spec := range specs {
 		name := spec.Resource.Name
 		if _, twice := topics[name]; twice || spec.Resource.Type != ResourceTopic {
@@ -89,20 +87,24 @@ func (a *Admin) readTopicOverrides(ctx context.Context, specs []DescribeSpec) ma
 		topics[name] = topicOverrides{err: err}
 		if err == nil {
 			names, served = append(names, name), append(served, spec.Served)
-			checks = append(checks, zkstate.Exists(zkstate.TopicPath(name)))
 			reads = append(reads, zkstate.Get(zkstate.EntityPath(zkstate.TopicEntity, name)))
 		}
 	}
-	there, nodes := a.readAll(ctx, checks), a.readAll(ctx, reads)
-	for i, name := range names {
-		v := topicOverrides{err: there[i].Err}
-		switch {
-		case v.err == nil, served[i] && nodes[i].Err == nil:
-			v.set, v.err = decodeEntityConfig(nodes[i], zkstate.TopicEntity, name)
-		case errors.Is(v.err, zkstate.ErrNoNode):
-			v.err = kerr.UnknownTopicOrPartition
+	var doubtful []string // the topics that may not exist
+	var checks []zkstate.Op
+	for i, node := range a.readAll(ctx, reads) {
+		set, err := decodeEntityConfig(node, zkstate.TopicEntity, names[i])
+		topics[names[i]] = topicOverrides{set, err}
+		if !served[i] || node.Err != nil {
+			doubtful, checks = append(doubtful, names[i]), append(checks, zkstate.Exists(zkstate.TopicPath(names[i])))
 		}
-		topics[name] = v
+	}
+	for i, there := range a.readAll(ctx, checks) {
+		if errors.Is(there.Err, zkstate.ErrNoNode) {
+			topics[doubtful[i]] = topicOverrides{err: kerr.UnknownTopicOrPartition}
+		} else if there.Err != nil {
+			topics[doubtful[i]] = topicOverrides{err: there.Err}
+		}
 	}
 	return topics
 }

@@ -28,7 +28,7 @@ func (a *Admin) alterGroup(ctx context.Context, group string, change func(map[st
 	if group == "" {
 		return newError(kerr.InvalidRequest, "Default group resources are not allowed.")
 	}
-	stored, _, err := a.readConfig(ctx, zkstate.GroupEntity, zkstate.GroupEntityName(group))
+	stored, _, _, err := a.readConfig(ctx, zkstate.GroupEntity, zkstate.GroupEntityName(group))
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (a *Admin) describeGroup(ctx context.Context, group string, broker brokerVa
 	if group == "" {
 		return nil, newError(kerr.InvalidRequest, "Group name must not be empty")
 	}
-	stored, _, err := a.readConfig(ctx, zkstate.GroupEntity, zkstate.GroupEntityName(group))
+	stored, _, _, err := a.readConfig(ctx, zkstate.GroupEntity, zkstate.GroupEntityName(group))
 	if err != nil {
 		return nil, err
 	}

@@ -81,7 +81,7 @@ func (a *Admin) alterQuota(ctx context.Context, spec QuotaSpec, validateOnly boo
 	if err != nil {
 		return err
 	}
-	configs, order, err := a.readConfig(ctx, t, name)
+	configs, order, _, err := a.readConfig(ctx, t, name)
 	if err != nil {
 		return err
 	}

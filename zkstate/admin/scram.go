@@ -278,7 +278,7 @@ func (a *Admin) alterScram(ctx context.Context, user string, upsertions []ScramU
 		return err
 	}
 	name := zkstate.SanitizeName(user)
-	configs, order, err := a.readConfig(ctx, zkstate.UserEntity, name)
+	configs, order, _, err := a.readConfig(ctx, zkstate.UserEntity, name)
 	if err != nil {
 		return err
 	}

@@ -48,6 +48,8 @@ var behaviours = []struct {
 	{"RacksOutliveRegistrations", racksOutliveRegistrations},
 	{"QuotasAreWrittenAsKafkaWritesThemAndRemovedWhenEmpty", quotasAreWritten},
 	{"BatchedDescribeReturnsEachResourcesConfigs", batchedDescribeReturnsEachResourcesConfigs},
+	{"TheConfigsOfManyTopicsTakeFewRequests", theConfigsOfManyTopicsTakeFewRequests},
+	{"ABatchOfConfigsKeepsAChangeThatCameMeanwhile", aBatchOfConfigsKeepsAChangeThatCameMeanwhile},
 	{"BadQuotasAreRefused", badQuotasAreRefused},
 	{"CredentialsAreSetDescribedAndDeleted", credentialsAreSetDescribedAndDeleted},
 	{"InvalidChangesAreReportedBeforeUnknownTopics", invalidChangesAreReportedBeforeUnknownTopics},

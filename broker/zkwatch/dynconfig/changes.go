@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"barnabas/broker/zkwatch/notify"
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
+	"barnabas/internal/base/wait"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate"
 )
@@ -102,7 +105,7 @@ func (m *Manager) applyNotifications(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var failures []error
+	var changes []zkstate.ConfigChange
 	seen := map[zkstate.ConfigChange]bool{}
 	for _, data := range payloads {
 		change, err := zkstate.DecodeConfigChange(data)
@@ -112,28 +115,81 @@ func (m *Manager) applyNotifications(ctx context.Context) error {
 		}
 		if !seen[change] {
 			seen[change] = true
-			failures = append(failures, m.rereadEntity(ctx, change))
+			changes = append(changes, change)
+		}
+	}
+	return m.rereadEntities(ctx, changes)
+}
+
+// rereadEntities reads and applies the configs of entities, in order. Consecutive entities of one type
+// are read together.
+func (m *Manager) rereadEntities(ctx context.Context, changes []zkstate.ConfigChange) error {
+	var failures []error
+	for len(changes) > 0 {
+		kind := changes[0].Type
+		var names []string
+		for ; len(changes) > 0 && changes[0].Type == kind; changes = changes[1:] {
+			names = append(names, changes[0].Name)
+		}
+		if kind == zkstate.TopicEntity {
+			failures = append(failures, m.rereadTopics(ctx, names))
+			continue
+		}
+		configs, err := m.zk.EntityConfigs(ctx, kind, names)
+		failures = append(failures, err)
+		for _, name := range names {
+			if c, read := configs[name]; read {
+				m.applyEntity(ctx, zkstate.ConfigChange{Type: kind, Name: name}, c)
+			}
 		}
 	}
 	return errors.Join(failures...)
 }
 
-func (m *Manager) rereadEntity(ctx context.Context, change zkstate.ConfigChange) error {
-	c, _, err := m.zk.EntityConfig(ctx, change.Type, change.Name)
-	if err != nil {
+// rereadTopics reads the overrides of topics, and applies them in one pass over the logs.
+func (m *Manager) rereadTopics(ctx context.Context, names []string) error {
+	names = slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, "/") })
+	ids := make([]topicref.TopicID, len(names))
+	m.mu.Lock()
+	for i, name := range names {
+		ids[i] = m.mu.topicIDs[name]
+	}
+	m.mu.Unlock()
+	overrides, err := m.zk.EntityConfigs(ctx, zkstate.TopicEntity, names)
+	m.mu.Lock()
+	for i, name := range names {
+		// What was read may belong to an earlier topic of this name, and a creation sends no notification.
+		if id, noted := m.mu.topicIDs[name]; noted && id != ids[i] {
+			delete(overrides, name)
+			m.mu.stale[name] = true
+			wait.Signal(m.staleSignal)
+		}
+	}
+	maps.Copy(m.mu.topics, overrides)
+	m.mu.reads++
+	values := m.mu.values
+	m.mu.Unlock()
+	if len(overrides) == 0 {
 		return err
 	}
+	configs := make(map[string]commitlog.Config, len(overrides))
+	for name, c := range overrides {
+		configs[name] = logConfig(values, name, c)
+	}
+	m.subscribers.Logs(configs)
+	for _, name := range names {
+		if c, read := overrides[name]; read {
+			m.subscribers.Topic(name, configs[name])
+			m.log.Infof("Topic %s: %s", name, describeTopic(c))
+			m.reportInvalidTopicConfigs(name, c)
+		}
+	}
+	return err
+}
+
+// applyEntity applies the config of an entity other than a topic.
+func (m *Manager) applyEntity(ctx context.Context, change zkstate.ConfigChange, c zkstate.EntityConfig) {
 	switch {
-	case change.Type == zkstate.TopicEntity && !strings.Contains(change.Name, "/"):
-		m.mu.Lock()
-		m.mu.topics[change.Name] = c
-		m.mu.reads++
-		values := m.mu.values
-		m.mu.Unlock()
-		m.subscribers.Logs(map[string]commitlog.Config{change.Name: logConfig(values, change.Name, c)})
-		m.subscribers.Topic(change.Name, logConfig(values, change.Name, c))
-		m.log.Infof("Topic %s: %s", change.Name, describeTopic(c))
-		m.reportInvalidTopicConfigs(change.Name, c)
 	case change.Type == zkstate.UserEntity || change.Type == zkstate.ClientEntity:
 		m.quotas.applyChange(change, c)
 		if change.Type == zkstate.UserEntity && m.credentials != nil && !strings.Contains(change.Name, "/") {
@@ -154,7 +210,6 @@ func (m *Manager) rereadEntity(ctx context.Context, change zkstate.ConfigChange)
 		m.applyAll()
 		m.log.Infof("Broker %s: %s", change.Name, describeBroker(c))
 	}
-	return nil
 }
 
 // applyAll passes the current configs of all cached topics and of the broker to the subscribers.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"barnabas/internal/base/topicref"
@@ -170,15 +171,12 @@ func (m *Manager) markStale(topic string) {
 	wait.Signal(m.staleSignal)
 }
 
-func (m *Manager) rereadStale(ctx context.Context) (err error) {
+func (m *Manager) rereadStale(ctx context.Context) error {
 	m.mu.Lock()
 	topics := m.mu.stale
 	m.mu.stale = map[string]bool{}
 	m.mu.Unlock()
-	for topic := range topics {
-		err = errors.Join(err, m.rereadEntity(ctx, zkstate.ConfigChange{Type: zkstate.TopicEntity, Name: topic}))
-	}
-	return err
+	return m.rereadTopics(ctx, slices.Sorted(maps.Keys(topics)))
 }
 
 // LogDeleted records that a log of the topic was deleted. The topic may be recreated, so its next

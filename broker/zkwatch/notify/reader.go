@@ -31,6 +31,9 @@ type Reader struct {
 	retention time.Duration
 	last      string        // name of the newest notification seen
 	seen      *zkstate.Stat // the Stat of dir when it was last listed
+	// created has the creation times of the oldest notifications, so that they are not read again
+	// before they expire.
+	created map[string]time.Time
 }
 
 // NewReader returns a Reader of the notifications below the znode dir.
@@ -122,17 +125,30 @@ func (r *Reader) read(ctx context.Context, names []string) ([][]byte, error) {
 	return payloads, nil
 }
 
+// purgeExpired deletes those of the named notifications that have expired. A remembered time only
+// postpones the check: a notification is deleted by the time that this call has read.
 func (r *Reader) purgeExpired(ctx context.Context, names []string) error {
+	remembered := r.created
+	r.created = make(map[string]time.Time, len(names))
 	var stats, removals []zkstate.Op
 	for _, name := range names {
-		stats = append(stats, zkstate.Exists(path.Join(r.dir, name)))
+		if created, known := remembered[name]; known && time.Since(created) <= r.retention {
+			r.created[name] = created
+		} else {
+			stats = append(stats, zkstate.Exists(path.Join(r.dir, name)))
+		}
 	}
 	results, err := r.zk.Do(ctx, stats)
 	if err != nil {
 		return err
 	}
 	for i, result := range results {
-		if result.Err == nil && time.Since(time.UnixMilli(result.Stat.Ctime)) > r.retention {
+		if result.Err != nil {
+			continue
+		}
+		created := time.UnixMilli(result.Stat.Ctime)
+		r.created[path.Base(stats[i].Path)] = created
+		if time.Since(created) > r.retention {
 			removals = append(removals, zkstate.Delete(stats[i].Path, zkstate.AnyVersion))
 		}
 	}

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,4 +86,37 @@ func TestMissedNotificationsAreNoticed(t *testing.T) {
 		notify()
 		expect(1, nil)
 	})
+}
+
+func TestANotificationCostsThreeRequestsHoweverManyAreKept(t *testing.T) {
+	srv := zktest.Embedded(t)
+	writer, zk, ctx := brokertest.Connect(t, srv), brokertest.Connect(t, srv), brokertest.Context(t, time.Minute)
+	require.NoError(t, writer.MakePersistentPaths(ctx))
+	var requests atomic.Int32
+	zk.OnRequest(func(time.Duration) { requests.Add(1) })
+	r := NewReader(zk, zkstate.ConfigChangesPath)
+	for i := range purgeBatch + 10 {
+		require.NoError(t, writer.SetEntityConfig(ctx, zkstate.TopicEntity, "a", nil))
+		requests.Store(0)
+		payloads, err := r.Next(ctx)
+		require.NoError(t, err)
+		require.Len(t, payloads, 1)
+		require.LessOrEqual(t, requests.Load(), int32(3), "notification %d", i)
+	}
+
+	// A remembered time alone deletes nothing: the name may belong to a newer notification by now.
+	for name := range r.created {
+		r.created[name] = time.Time{}
+	}
+	kept := func() int {
+		_, err := r.Next(ctx)
+		require.NoError(t, err)
+		listed, err := writer.One(ctx, zkstate.Children(zkstate.ConfigChangesPath))
+		require.NoError(t, err)
+		return len(listed.Children)
+	}
+	assert.Equal(t, purgeBatch+10, kept())
+	r.retention = -time.Second
+	assert.Equal(t, 10, kept())
+	assert.Zero(t, kept())
 }
