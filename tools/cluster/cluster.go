@@ -38,7 +38,8 @@ type Cluster struct {
 	// checks need.
 	AllTopicConfigs bool
 
-	shareGroups bool // see WithShareGroups
+	shareGroups  bool            // see WithShareGroups
+	configTopics map[string]bool // see WithConfigsOf; nil stands for all topics
 
 	// The fields below are pointers, so that the copies of a Cluster share them.
 	zkProbes           *znodeReadProbes

@@ -155,7 +155,7 @@ func (c *Cluster) Snapshot(ctx context.Context, now time.Time, thorough bool) (*
 	s.Addresses = c.addresses.update(s.Brokers)
 	static := c.readStaticConfig(ctx, s)
 	c.readZooKeeper(ctx, s, static)
-	c.readTopicConfigs(ctx, s)
+	c.readTopicConfigs(ctx, s, c.needsConfigs)
 	c.readReassignments(ctx, s)
 	c.readDeletions(ctx, s)
 	c.readMetadataRefusals(ctx, s)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/extension"
 	"barnabas/tools/cluster/groupsample"
@@ -55,10 +56,42 @@ func (s *Snapshot) recordSkippedCheck(kind CheckKind, what string, err error, op
 	s.Unread = append(s.Unread, SkippedCheck{Kind: kind, Cause: skipCauseOf(err), What: what, Why: why, Optional: optional})
 }
 
-func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {
+// WithConfigsOf returns a Cluster whose snapshots serve findings about some topics. Brokers read a znode
+// for each topic's configs, so such a snapshot leaves out the configs of other topics that are healthy.
+func (c *Cluster) WithConfigsOf(topics []string) *Cluster {
+	if slices.ContainsFunc(topics, topicref.Reserved) {
+		return c // what an internal topic needs depends on the other topics
+	}
+	with := *c
+	with.configTopics = map[string]bool{}
+	for _, name := range topics {
+		with.configTopics[name] = true
+	}
+	return &with
+}
+
+// needsConfigs reports whether a snapshot reads a topic's configs. One finding counts all partitions
+// that share a fault, and min.insync.replicas decides which finding that is.
+func (c *Cluster) needsConfigs(t Topic) bool {
+	unhealthy := func(p Partition) bool { return p.Unavailable() || p.UnderReplicated() }
+	return c.configTopics == nil || c.configTopics[t.Name] || topicref.Reserved(t.Name) || slices.ContainsFunc(t.Partitions, unhealthy)
+}
+
+// AddOtherTopicConfigs adds the configs that WithConfigsOf has left out to a snapshot that nobody else uses.
+func (c *Cluster) AddOtherTopicConfigs(ctx context.Context, s *Snapshot) {
+	c.readTopicConfigs(ctx, s, func(t Topic) bool { return t.Settings == nil })
+}
+
+func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot, wanted func(Topic) bool) {
+	var positions []int
+	for i, t := range s.Topics {
+		if wanted(t) {
+			positions = append(positions, i)
+		}
+	}
 	ids := s.Answering()
 	switch {
-	case len(s.Topics) == 0:
+	case len(positions) == 0:
 		return
 	case len(ids) == 0:
 		s.recordFetchFailure(OtherCheck, "topic configs", errNoBroker)
@@ -72,10 +105,17 @@ func (c *Cluster) readTopicConfigs(ctx context.Context, s *Snapshot) {
 		names = nil
 	}
 	var refused error
-	for some := range slices.Chunk(s.Topics, topicsAtOnce) {
+	for chunk := range slices.Chunk(positions, topicsAtOnce) {
+		some := make([]Topic, len(chunk))
+		for i, at := range chunk {
+			some[i] = s.Topics[at]
+		}
 		limited, cancel := context.WithTimeout(ctx, brokerTimeout)
 		failures, err := describeTopicConfigs(limited, retryOnceRequestor{c.client.Broker(int(ids[0]))}, some, names)
 		cancel()
+		for i, at := range chunk {
+			s.Topics[at] = some[i]
+		}
 		if err != nil {
 			s.recordFetchFailure(OtherCheck, "topic configs", err)
 			return

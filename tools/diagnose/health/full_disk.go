@@ -74,6 +74,10 @@ func dirFindings(s *cluster.Snapshot) (found []finding.Finding) {
 	return found
 }
 
+// NeedsAllTopicConfigs reports whether a finding has to choose among all topics, as the advice for a full
+// or filling disk does.
+func NeedsAllTopicConfigs(s *cluster.Snapshot) bool { return len(dirFindings(s)) > 0 }
+
 // otherFilesText says so if most of a disk's content is not the directory's replicas.
 func otherFilesText(d cluster.Dir) string {
 	var logs int64

@@ -56,25 +56,42 @@ func (s *byBroker) describe(a configsArgs) error {
 			return err
 		}
 	}
-	for _, name := range names {
-		singular := strings.TrimSuffix(a.types[0], "s")
-		switch {
-		case name == "":
-			fmt.Fprintf(s.cmd.Stdout, "Default configs for %s in the cluster are:\n", a.types[0])
-		case a.all:
-			fmt.Fprintf(s.cmd.Stdout, "All configs for %s %s are:\n", singular, name)
-		default:
-			fmt.Fprintf(s.cmd.Stdout, "Dynamic configs for %s %s are:\n", singular, name)
-		}
-		entries, err := s.describeConfigs(a.types[0], name, a.all)
-		if err != nil {
-			return err
-		}
-		for _, e := range entries {
-			fmt.Fprintln(s.cmd.Stdout, configLine(e))
+	// Only topics can be many, and any broker describes them all.
+	atOnce := 1
+	if a.types[0] == topicsType {
+		atOnce = topicsAtOnce
+	}
+	for some := range slices.Chunk(names, atOnce) {
+		described, failure := s.requestConfigs(a.types[0], some...)
+		for _, name := range some {
+			fmt.Fprintln(s.cmd.Stdout, heading(a, name))
+			if failure != nil {
+				return failure
+			}
+			entries, err := s.entriesOf(described[name], a.types[0], name, a.all)
+			if err != nil {
+				return err
+			}
+			for _, e := range entries {
+				fmt.Fprintln(s.cmd.Stdout, configLine(e))
+			}
 		}
 	}
 	return nil
+}
+
+// topicsAtOnce limits a DescribeConfigs request, whose response has about 4 kB for each topic.
+const topicsAtOnce = 500
+
+func heading(a configsArgs, name string) string {
+	singular := strings.TrimSuffix(a.types[0], "s")
+	switch {
+	case name == "":
+		return fmt.Sprintf("Default configs for %s in the cluster are:", a.types[0])
+	case a.all:
+		return fmt.Sprintf("All configs for %s %s are:", singular, name)
+	}
+	return fmt.Sprintf("Dynamic configs for %s %s are:", singular, name)
 }
 
 // configLine formats a config with its synonyms, in order of precedence.
@@ -123,32 +140,40 @@ func (s *byBroker) allOf(entityType string) ([]string, error) {
 	return append(names, ""), nil
 }
 
-// describeConfigs returns an entity's overrides, or all its configs, sorted by name.
-func (s *byBroker) describeConfigs(entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	kind, own := configResource(entityType, name)
-	req := cluster.DescribeConfigsRequest(kind, nil, name)
+// requestConfigs describes entities of one type in one request, and returns the responses by name.
+func (s *byBroker) requestConfigs(entityType string, names ...string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
+	kind, _ := configResource(entityType, names[0])
+	req := cluster.DescribeConfigsRequest(kind, nil, names...)
 	req.IncludeSynonyms = true
 	resp, err := req.RequestWith(context.Background(), s.client)
 	if err != nil {
 		return nil, err
 	}
-	var entries []kmsg.DescribeConfigsResponseResourceConfig
+	described := map[string]kmsg.DescribeConfigsResponseResource{}
 	for _, r := range resp.Resources {
-		if entityType == groupsType && name != "" && r.ErrorCode == kerr.InvalidRequest.Code {
-			return nil, &cli.ArgumentError{Reason: "The broker does not support group configs: they need consumer in group.coordinator.rebalance.protocols"}
-		}
-		if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-			if err := connect.RequireMetadata(context.Background(), s.client); err != nil {
-				return nil, err
-			}
-		}
-		if err := cli.CheckResponse(r.ErrorCode, r.ErrorMessage); err != nil {
+		described[r.ResourceName] = r
+	}
+	return described, nil
+}
+
+// entriesOf returns an entity's overrides, or all its configs, sorted by name.
+func (s *byBroker) entriesOf(r kmsg.DescribeConfigsResponseResource, entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	if entityType == groupsType && name != "" && r.ErrorCode == kerr.InvalidRequest.Code {
+		return nil, &cli.ArgumentError{Reason: "The broker does not support group configs: they need consumer in group.coordinator.rebalance.protocols"}
+	}
+	if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		if err := connect.RequireMetadata(context.Background(), s.client); err != nil {
 			return nil, err
 		}
-		for _, e := range r.Configs {
-			if all || entityType == loggersType || e.Source == own {
-				entries = append(entries, e)
-			}
+	}
+	if err := cli.CheckResponse(r.ErrorCode, r.ErrorMessage); err != nil {
+		return nil, err
+	}
+	_, own := configResource(entityType, name)
+	var entries []kmsg.DescribeConfigsResponseResourceConfig
+	for _, e := range r.Configs {
+		if all || entityType == loggersType || e.Source == own {
+			entries = append(entries, e)
 		}
 	}
 	sort.Slice(entries, func(i, j int) bool { return entries[i].Name < entries[j].Name })
@@ -174,7 +199,11 @@ func (s *byBroker) alter(a configsArgs) error {
 }
 
 func (s *byBroker) alterConfigs(a configsArgs) error {
-	existing, err := s.describeConfigs(a.types[0], a.names[0], false)
+	described, err := s.requestConfigs(a.types[0], a.names[0])
+	if err != nil {
+		return err
+	}
+	existing, err := s.entriesOf(described[a.names[0]], a.types[0], a.names[0], false)
 	if err != nil {
 		return err
 	}

@@ -41,10 +41,10 @@ func (d *restoration) settled(original, here comparison.Side) bool {
 	lags := func(t backups.PlannedTopic) bool {
 		return here.Topics[t.As].Err == nil && !differences.Reaches(here.Topics[t.As], original.Topics[t.Name])
 	}
-	outdated := func(t configChange) bool {
-		configs := here.Topics[t.topic].Configs
-		return slices.ContainsFunc(t.set, func(s cluster.Setting) bool { return configs[s.Name] != s.Value }) ||
-			slices.ContainsFunc(t.remove, func(name string) bool { return d.defaults[name] != "" && d.defaults[name] != configs[name] })
+	outdated := func(t cluster.TopicConfigChange) bool {
+		configs := here.Topics[t.Topic].Configs
+		return slices.ContainsFunc(t.Set, func(s cluster.Setting) bool { return configs[s.Name] != s.Value }) ||
+			slices.ContainsFunc(t.Remove, func(name string) bool { return d.defaults[name] != "" && d.defaults[name] != configs[name] })
 	}
 	return !(d.createsTopics() && slices.ContainsFunc(d.plan.Topics, lags)) && !slices.ContainsFunc(d.configs, outdated)
 }

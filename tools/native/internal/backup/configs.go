@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,13 +16,6 @@ import (
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/workflow/backups"
 )
-
-// configChange gives an existing topic the configs of a restore point.
-type configChange struct {
-	topic  string
-	set    []cluster.Setting
-	remove []string
-}
 
 // defaultsTimeout is short, since an unknown default only causes an override.
 const defaultsTimeout = 5 * time.Second
@@ -83,8 +77,9 @@ func planConfigs(c *command.Call, d *restoration) error {
 		if t.Configs["retention.ms"] == "-1" && t.Configs["retention.bytes"] == "-1" && t.Configs[backupstore.PausedMark] == "false" {
 			paused = append(paused, t.Name)
 		}
-		planTopicConfigs(c, d, t, existing[t.As])
+		planTopicConfigs(d, t, existing[t.As])
 	}
+	checkConfigs(c, d)
 	if len(d.configs) > 0 {
 		d.note("The restored retention and cleanup.policy apply at once, and may delete records.")
 	}
@@ -94,7 +89,7 @@ func planConfigs(c *command.Call, d *restoration) error {
 	return nil
 }
 
-func planTopicConfigs(c *command.Call, d *restoration, t backups.PlannedTopic, existing cluster.Topic) {
+func planTopicConfigs(d *restoration, t backups.PlannedTopic, existing cluster.Topic) {
 	set, remove := t.ConfigChanges(existing, d.defaults)
 	if len(set)+len(remove) == 0 {
 		return
@@ -109,8 +104,33 @@ func planTopicConfigs(c *command.Call, d *restoration, t backups.PlannedTopic, e
 		}
 		d.Changes = append(d.Changes, one)
 	}
-	if err := c.Cluster.AlterTopicConfig(c.Ctx, t.As, set, remove, true); err != nil {
-		d.problem("topic %s cannot get the point's configs: %v", t.As, err)
+	d.configs = append(d.configs, cluster.TopicConfigChange{Topic: t.As, Set: set, Remove: remove})
+}
+
+// configsAtOnce is the most topics whose configs one request changes.
+const configsAtOnce = 500
+
+// checkConfigs notes a problem for each topic whose planned configs the brokers would refuse.
+func checkConfigs(c *command.Call, d *restoration) {
+	for some := range slices.Chunk(d.configs, configsAtOnce) {
+		failed, err := c.Cluster.AlterEachTopicConfig(c.Ctx, some, true)
+		for _, t := range some {
+			if err := cmp.Or(err, failed[t.Topic]); err != nil {
+				d.problem("topic %s cannot get the point's configs: %v", t.Topic, err)
+			}
+		}
 	}
-	d.configs = append(d.configs, configChange{t.As, set, remove})
+}
+
+// restoreConfigs gives existing topics their planned configs, and returns the first failure.
+func restoreConfigs(c *command.Call, d *restoration) error {
+	for some := range slices.Chunk(d.configs, configsAtOnce) {
+		failed, err := c.Cluster.AlterEachTopicConfig(c.Ctx, some, false)
+		for _, t := range some {
+			if err := cmp.Or(err, failed[t.Topic]); err != nil {
+				return fmt.Errorf("cannot set the configs of topic %s: %w", t.Topic, err)
+			}
+		}
+	}
+	return nil
 }

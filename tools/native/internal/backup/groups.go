@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
 
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
@@ -52,8 +53,13 @@ func offsetsToSet(c *command.Call, d *restoration, groups []mirrorstate.GroupOff
 		return nil, err
 	}
 	replaces := !d.request.Wants(backups.Topics)
+	var names []string
 	for _, g := range groups {
-		committed, err := differences.Positions(c, g.Group, g.Share != nil)
+		names = append(names, g.Group)
+	}
+	positions, failed := differences.Positions(c, names, d.shares)
+	for _, g := range groups {
+		committed, err := positions[g.Group], failed[g.Group]
 		if errors.Is(err, kerr.GroupAuthorizationFailed) && !replaces {
 			continue // the comparison reports it
 		} else if err != nil {
@@ -158,6 +164,9 @@ func awaitEmptyGroups(c *command.Call, d *restoration) (err error) {
 	return cmp.Or(c.Ctx.Err(), err)
 }
 
+// commitsInFlight is how many groups are committed at a time. OffsetCommit takes only one group.
+const commitsInFlight = 32
+
 // commitOffsets sets the offsets that the brokers have not set. A coordinator refuses them for a group
 // with members.
 func commitOffsets(c *command.Call, d *restoration) (err error) {
@@ -176,11 +185,20 @@ func commitOffsets(c *command.Call, d *restoration) (err error) {
 			return err
 		}
 	}
-	for _, g := range left {
-		if slices.Contains(d.SkippedGroups, g.Group) {
-			continue
+	failures := make([]error, len(left))
+	var commits errgroup.Group
+	commits.SetLimit(commitsInFlight)
+	for i, g := range left {
+		if !slices.Contains(d.SkippedGroups, g.Group) {
+			commits.Go(func() error {
+				failures[i] = commitGroup(c, g)
+				return nil
+			})
 		}
-		if err := commitGroup(c, g); err != nil {
+	}
+	_ = commits.Wait() // failures has the errors
+	for i, g := range left {
+		if err := failures[i]; err != nil {
 			d.problem("the offsets of group %s were not set: %s", g.Group, cluster.Explain(err))
 			d.Groups = slices.DeleteFunc(d.Groups, func(name string) bool { return name == g.Group })
 		}

@@ -70,7 +70,7 @@ type restoration struct {
 	defaults       mirrorstate.Defaults
 	factor         int      // of --replication-factor, or 0
 	brokerWarnings []string // those of Warnings that depend on which brokers are running
-	configs        []configChange
+	configs        []cluster.TopicConfigChange
 	offsets        []mirrorstate.GroupOffsets // that are still to be set
 	shares         map[string]bool            // the names of the share groups
 	newShares      []mirrorstate.GroupOffsets // those that get their configs
@@ -283,7 +283,16 @@ func readDestination(c *command.Call, d *restoration) error {
 }
 
 func (d *restoration) exists(topic string) bool {
-	return slices.ContainsFunc(d.here.Topics, func(t cluster.Topic) bool { return t.Name == topic })
+	_, found := topicIn(d.here, topic)
+	return found
+}
+
+func topicIn(s *cluster.Snapshot, name string) (_ cluster.Topic, found bool) {
+	i, found := slices.BinarySearchFunc(s.Topics, name, func(t cluster.Topic, name string) int { return cmp.Compare(t.Name, name) })
+	if !found {
+		return cluster.Topic{}, false
+	}
+	return s.Topics[i], true
 }
 
 func planTopics(c *command.Call, d *restoration) error {

@@ -8,7 +8,6 @@ import (
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/storage/backupstore"
-	"barnabas/tools/cluster"
 	"barnabas/tools/native/internal/command"
 	"barnabas/tools/native/internal/output"
 	"barnabas/tools/workflow/backups"
@@ -103,9 +102,8 @@ func (d *restoration) checkReaders(c *command.Call, policy *acl.ReportedPolicy) 
 
 // isLive reports whether this cluster still has the very topic that was backed up.
 func (d *restoration) isLive(t *backupstore.Topic) bool {
-	return slices.ContainsFunc(d.here.Topics, func(live cluster.Topic) bool {
-		return live.Name == t.Name && (t.ID == "" || live.ID == t.ID)
-	})
+	live, found := topicIn(d.here, t.Name)
+	return found && (t.ID == "" || live.ID == t.ID)
 }
 
 // newToAll returns the readers of a copy that could read the original at none of several times.

@@ -21,11 +21,11 @@ import (
 
 // replicasIn returns a topic's replication factor, or 0 if the snapshot lacks the topic.
 func replicasIn(s *cluster.Snapshot, topic string) int {
-	i, found := slices.BinarySearchFunc(s.Topics, topic, func(t cluster.Topic, name string) int { return cmp.Compare(t.Name, name) })
-	if !found || len(s.Topics[i].Partitions) == 0 {
+	t, _ := topicIn(s, topic)
+	if len(t.Partitions) == 0 {
 		return 0
 	}
-	return len(s.Topics[i].Partitions[0].Replicas)
+	return len(t.Partitions[0].Replicas)
 }
 
 // plannedReplicas returns the replication factor that a topic will have. One that an earlier run has

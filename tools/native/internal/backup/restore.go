@@ -164,10 +164,8 @@ func restore(c *command.Call, d *restoration) error {
 			return err
 		}
 	}
-	for _, t := range d.configs {
-		if err := c.Cluster.AlterTopicConfig(c.Ctx, t.topic, t.set, t.remove, false); err != nil {
-			return fmt.Errorf("cannot set the configs of topic %s: %w", t.topic, err)
-		}
+	if err := restoreConfigs(c, d); err != nil {
+		return err
 	}
 	if err := commitOffsets(c, d); err != nil {
 		return err

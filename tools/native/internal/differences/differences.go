@@ -26,10 +26,10 @@ const Fields = "differences (kind, effect, topic, partition, group, text, may_be
 // ReadSide reads some topics, the offsets of some groups, and the ACLs. What it cannot read is unknown.
 func ReadSide(c *command.Call, topics, groups []string, shares map[string]bool) comparison.Side {
 	s := comparison.Side{Topics: ReadComparedTopics(c, topics), Groups: map[string]comparison.Group{}, Access: ReadAccess(c)}
+	committed, failed := Positions(c, groups, shares)
 	for _, group := range groups {
-		committed, err := Positions(c, group, shares[group])
-		s.Groups[group] = comparison.Group{Err: err}
-		for p, offset := range committed {
+		s.Groups[group] = comparison.Group{Err: failed[group]}
+		for p, offset := range committed[group] {
 			s.SetOffset(group, p.Topic, p.ID, offset)
 		}
 	}
@@ -183,11 +183,20 @@ func Verdict(done string, all comparison.Differences) error {
 	return nil
 }
 
-// Positions returns the committed offsets of a consumer group, or the start offsets of a share group.
-func Positions(c *command.Call, group string, share bool) (map[plan.Partition]int64, error) {
-	if !share {
-		return c.Cluster.Committed(c.Ctx, group)
+// Positions returns by group the committed offsets of consumer groups and the start offsets of share
+// groups, and why those of some groups could not be read.
+func Positions(c *command.Call, groups []string, shares map[string]bool) (map[string]map[plan.Partition]int64, map[string]error) {
+	consumers := slices.DeleteFunc(slices.Clone(groups), func(group string) bool { return shares[group] })
+	offsets, failed := c.Cluster.CommittedOfEach(c.Ctx, consumers)
+	for _, group := range groups {
+		if shares[group] {
+			offsets[group], failed[group] = startOffsets(c, group)
+		}
 	}
+	return offsets, failed
+}
+
+func startOffsets(c *command.Call, group string) (map[plan.Partition]int64, error) {
 	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
 	resp, err := coordinatorretry.Request(c.Ctx, c.Client, &req)
 	if err != nil || len(resp.Groups) == 0 {

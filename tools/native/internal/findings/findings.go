@@ -123,8 +123,9 @@ func SkipFlag() cli.Flag {
 }
 
 // Diagnose reads what health reads, and of what doctor adds only the part about these partitions and
-// groups. It leaves time for the command's output, and a failure does not fail the command.
-func Diagnose(c *command.Call, partitions []plan.Partition, groups map[string][]cluster.GroupPartition, states map[string]string) diagnosis {
+// groups. The findings are complete only for the groups and the named topics. It leaves time for the
+// command's output, and a failure does not fail the command.
+func Diagnose(c *command.Call, topics []string, partitions []plan.Partition, groups map[string][]cluster.GroupPartition, states map[string]string) diagnosis {
 	if c.Bool("no-findings") {
 		return diagnosis{}
 	}
@@ -134,9 +135,17 @@ func Diagnose(c *command.Call, partitions []plan.Partition, groups map[string][]
 	}
 	ctx, cancel := context.WithTimeout(c.Ctx, limit)
 	defer cancel()
-	read, err := c.Cluster.Snapshot(ctx, time.Now(), false)
+	for _, of := range groups {
+		for _, p := range of {
+			topics = append(topics, p.Partition.Topic)
+		}
+	}
+	read, err := c.Cluster.WithConfigsOf(topics).Snapshot(ctx, time.Now(), false)
 	if err != nil {
 		return diagnosis{incomplete: cluster.Explain(err)}
+	}
+	if health.NeedsAllTopicConfigs(read) {
+		c.Cluster.AddOtherTopicConfigs(ctx, read)
 	}
 	s := *read
 	if s.Groups, s.GroupStates = groups, states; len(groups) > 0 {

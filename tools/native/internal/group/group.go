@@ -305,7 +305,7 @@ func describeGroups(c *command.Call) (output.Document, error) {
 		}
 	}
 	if len(troubled) > 0 {
-		diagnosis := findings.Diagnose(c, nil, troubled, states)
+		diagnosis := findings.Diagnose(c, nil, nil, troubled, states)
 		for i, g := range shown {
 			if _, checked := troubled[g.Name]; checked {
 				d.Groups[i].OfSubject = diagnosis.Of(finding.Group(g.Name))

@@ -172,7 +172,7 @@ A mirrored topic also has mirror (name, state, ` + mirror.MirrorLagFields + `), 
 			}
 			topics, err := topicsWithConfigs(c, names)
 			if errors.Is(err, os.ErrDeadlineExceeded) { // brokers read a topic's configs from ZooKeeper
-				err = findings.Diagnose(c, nil, nil, nil).Explain(err)
+				err = findings.Diagnose(c, names, nil, nil, nil).Explain(err)
 			}
 			if err != nil {
 				return nil, err
@@ -190,7 +190,7 @@ A mirrored topic also has mirror (name, state, ` + mirror.MirrorLagFields + `), 
 			d := &describedTopics{Version: documents.Version, Topics: []describedTopic{}, Incomplete: missingOffsets(topics, failed)}
 			tiers := c.Cluster.Tiers(c.Ctx, topics)
 			oldest := oldestDataInTime(c, topics, ends)
-			diagnosis := findings.Diagnose(c, slices.SortedFunc(maps.Keys(ends), plan.Partition.Compare), nil, nil)
+			diagnosis := findings.Diagnose(c, names, slices.SortedFunc(maps.Keys(ends), plan.Partition.Compare), nil, nil)
 			mirrored, _ := c.Cluster.MirrorsOf(c.Ctx, topics) // the findings report a failure
 			for _, t := range topics {
 				one := described(t, starts, ends, tiers)
