@@ -185,8 +185,13 @@ func (t *table) split(l int) {
 
 // newLeaf returns a leaf with a copy of entries, and space for at least spare more.
 func newLeaf(entries []entry, spare int) leaf {
-	return leaf{entries: append(slices.Grow([]entry(nil), len(entries)+spare), entries...)}
+	// Unlike make, Clone gives all the capacity that the allocator has rounded up to. So does
+	// slices.Grow, but that allocates twice under the race detector.
+	array := slices.Clone(emptyLeaf[:len(entries)+spare])
+	return leaf{entries: append(array[:0], entries...)}
 }
+
+var emptyLeaf [leafEntries]entry
 
 // deleteFunc removes the entries for which doomed returns true. It calls doomed once for each, in
 // order. Only the leaves that lose a part of their entries are copied.
