@@ -100,8 +100,7 @@ SECTIONS = {
     "Three replicas, acks=all": [
         *in_service("20,000", "service", "service/minimal"),
         *in_service("5,000", "service/quarter", "service/quarter-minimal"),
-        Row("20,000 records/s with a linger of 5 ms, CPU cores", "linger", "broker_cores"),
-        Row("20,000 records/s with a linger of 5 ms, p99, ms", "linger", "p99", lambda runs: runs.figures("linger", "barnabas", "echo_p99")),
+        *in_service("in Kafka 4's default batches, 20,000", "linger", "linger/minimal"),
         Row("equal work, CPU µs a batch", "equal-work", "cpu_us_per_op"),
         Row("one synchronous producer, p50, ms", "lone-rf3", "p50"),
         *(Row(f"highest rate, {name}, records/s", workload, "sustained_records_s") for workload, name in LADDERS.items()),

@@ -33,10 +33,11 @@ class Mode:
     keyed: bool = False  # consecutive records go to different partitions
     partitions: int = 100
     linger_ms: int = 0
+    batch_bytes: int = 1_000_000
 
 
 MODES = {"service": Mode(20000), "keyed": Mode(10000, keyed=True), "secure": Mode(20000, secure=True), "durable": Mode(5000, durable=True),
-         "linger": Mode(20000, linger_ms=5)}
+         "linger": Mode(20000, linger_ms=5, batch_bytes=16384)}  # the defaults of Kafka 4's producer
 
 
 class Service:
@@ -57,7 +58,7 @@ class Service:
         cluster.warm(*(partial(self.load, rate, cluster.warm_step) for rate in (LADDER[0], self.mode.rate)), most=240)
 
     def load(self, rate: int, duration: str) -> dict:
-        flags = ["-tls", "-sasl"] * self.mode.secure + ["-spread"] * self.mode.keyed
+        flags = ["-tls", "-sasl"] * self.mode.secure + ["-spread"] * self.mode.keyed + [f"-max-batch={self.mode.batch_bytes}"]
         port = self.cluster.base + self.bench.SECURE_PORTS * self.mode.secure
         return self.cluster.gen("e2e", *flags, port=port, topic="t", size=1000, acks=-1, rate=rate, lead="0.5s", dur=duration,
                                 linger=f"{self.mode.linger_ms}ms")
@@ -86,7 +87,7 @@ def fixed_rate(bench: ModuleType, mode: Mode, target: str, _brokers: int) -> Row
     for row, rate in (("", mode.rate), ("quarter", mode.rate // 4)):
         r = service.measure(rate, seconds)
         yield row, r
-        if target == "barnabas" and mode == MODES["service"]:
+        if target == "barnabas" and mode in (MODES["service"], MODES["linger"]):
             yield f"{row}-minimal".lstrip("-"), service.minimal(r, seconds)
 
 

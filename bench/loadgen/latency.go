@@ -58,7 +58,7 @@ func (c *batchCounter) OnProduceBatchWritten(_ kgo.BrokerMetadata, _ string, _ i
 // e2e measures the time from a record's Produce call until a consumer has it.
 func e2e() {
 	var written batchCounter
-	options := []kgo.Opt{kgo.ProducerLinger(*linger), kgo.WithHooks(&written)}
+	options := []kgo.Opt{kgo.ProducerLinger(*linger), kgo.ProducerBatchMaxBytes(int32(*maxBatch)), kgo.WithHooks(&written)}
 	if *spread {
 		options = append(options, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	}
