@@ -50,6 +50,9 @@ func Table() []*cli.Command { return newApp("").Commands }
 // Run runs the command in args, which start with the program name, and returns the exit code.
 // release is the version that was set at link time.
 func Run(release string, args []string) int {
+	if len(args) > 1 && slices.Contains(serverCommands, args[1]) {
+		relaxTimers()
+	}
 	dumpStacksOnQuit()
 	build, _ := debug.ReadBuildInfo()
 	app := newApp(describeBuild(release, build))

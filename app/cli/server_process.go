@@ -70,15 +70,15 @@ func logFailure(log *logrus.Entry, err error) error {
 	return err
 }
 
+// serverCommands run a server in this process. Kafka's start scripts execute one of them.
+var serverCommands = []string{"broker", "zookeeper", "quickstart", "container", "console"}
+
 // runAsServer prepares the process of a server: it outlives the reader of its output, and stays
 // within its cgroup's memory. Native commands do not call it, so that they end quietly in a pipe.
 func runAsServer(log *logrus.Entry) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // child processes would inherit Ignore
 	limits.Follow(log)
 	limits.ReleaseWhenQuiet()
-	if err := relaxTimers(); err != nil {
-		log.Debugf("Cannot set the timer slack: %v", err)
-	}
 }
 
 // stdinClosed discards standard input, and returns a channel that is closed at its end.

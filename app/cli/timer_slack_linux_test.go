@@ -1,24 +1,35 @@
 package cli
 
 import (
-	"errors"
-	"syscall"
+	"os"
+	"os/exec"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 )
 
-func TestRelaxTimersSetsTheSlackUnlessLinkedWithC(t *testing.T) {
-	slack := func() int {
-		ns, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-		require.NoError(t, err)
-		return ns
+// A plain "go test" links with C, and CI does not, so both ways run. The test needs a process of
+// its own, which may execute itself again.
+func TestRelaxTimersSetsTheSlackOfAllThreads(t *testing.T) {
+	const child = "BARNABAS_TEST_TIMER_SLACK"
+	if os.Getenv(child) == "" {
+		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), child+"=1")
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return
 	}
-	want := slack()
-	if err := relaxTimers(); !errors.Is(err, syscall.ENOTSUP) {
-		require.NoError(t, err)
-		want = int(timerSlack)
-	}
-	require.Equal(t, want, slack())
+	locked, ask, relaxed := make(chan struct{}), make(chan struct{}), make(chan bool)
+	go func() {
+		runtime.LockOSThread()
+		close(locked)
+		<-ask
+		relaxed <- timersAreRelaxed()
+	}()
+	<-locked
+	relaxTimers()
+	close(ask)
+	require.True(t, <-relaxed, "a thread that is older than the call")
+	require.True(t, timersAreRelaxed())
 }

@@ -2,4 +2,4 @@
 
 package cli
 
-func relaxTimers() error { return nil }
+func relaxTimers() {}
