@@ -149,7 +149,9 @@ func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []topicref.TopicPa
 		overridden[tp] = true
 		p, cancellation := c.cluster.partition(tp), c.cluster.backlog.cancellationOf(tp)
 		switch {
-		case c.cluster.queuedForDeletion(tp.Topic):
+		case c.cluster.beingDeleted(tp.Topic):
+			// A deletion that has not begun waits for the reassignment, and the cancellation lets it begin.
+			// Kafka refuses that too, and copies the whole partition only to delete it.
 			call.refused[tp] = noPartition
 		case call.cancels(tp) && p.assignment.reassigning():
 			b = append(b, newReassignment(tp, p, p.assignment.reassignTo(p.assignment.origin())))

@@ -30,10 +30,13 @@ func (m *Machine) beginUndelete(u *run, pending Topic) (undelete.Result, error) 
 	r := *u.record.Record
 	r.UntilMs = max(r.UntilMs, m.stampTime().Add(min(keptAfterAttempt, m.cfg.Retention)).UnixMilli())
 	var ops []zkstate.Op
-	if !pending.exists() {
-		if ops, err = m.topicCreation(u); err != nil {
-			return undelete.Result{}, err
-		}
+	if pending.exists() {
+		ops, err = m.throttleRemoval(u)
+	} else {
+		ops, err = m.topicCreation(u)
+	}
+	if err != nil {
+		return undelete.Result{}, err
 	}
 	if refused, err := m.writeRecord(u, &r, ops...); err != nil || refused.Code != 0 {
 		return refused, err
@@ -107,6 +110,37 @@ func (m *Machine) mustDetach(u *run) (bool, error) {
 	return errors.Is(found[0].Err, zkstate.ErrNoNode) || invalid == nil && mirror.SourceCluster != copied.SourceCluster, nil
 }
 
+// withoutThrottledReplicas returns a topic's overrides without the lists of replicas that a reassignment
+// throttles. No reassignment outlasts a deletion, and the tool that set the lists cannot remove them from
+// a deleted topic. A wildcard stays, since operators also set it for good.
+func withoutThrottledReplicas(configs map[string]string) zkstate.EntityConfig {
+	kept := zkstate.EntityConfig{}
+	maps.Copy(kept, configs)
+	for _, name := range []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"} {
+		if strings.Contains(kept[name], ":") {
+			delete(kept, name)
+		}
+	}
+	return kept
+}
+
+// throttleRemoval returns the operation that applies withoutThrottledReplicas to a topic whose znodes still exist.
+func (m *Machine) throttleRemoval(u *run) ([]zkstate.Op, error) {
+	if len(withoutThrottledReplicas(u.record.Configs)) == len(u.record.Configs) {
+		return nil, nil
+	}
+	path := zkstate.EntityPath(zkstate.TopicEntity, u.Name())
+	found, err := m.zk.Read(zkstate.Get(path))
+	if err != nil {
+		return nil, err
+	}
+	configs, invalid := zkstate.DecodeEntityConfig(found[0].Data)
+	if found[0].Err != nil || invalid != nil {
+		return nil, nil // the lists are no reason to refuse the undelete
+	}
+	return []zkstate.Op{zkstate.Set(path, withoutThrottledReplicas(configs).Encode(), found[0].Stat.Version)}, nil
+}
+
 // topicCreation returns the operations that create the topic as one that is being deleted.
 func (m *Machine) topicCreation(u *run) ([]zkstate.Op, error) {
 	name := u.Name()
@@ -114,8 +148,7 @@ func (m *Machine) topicCreation(u *run) ([]zkstate.Op, error) {
 	for _, id := range lists.SortedKeys(u.record.Partitions) {
 		node.Partitions[id] = zkstate.ReplicaAssignment{Replicas: u.record.Partitions[id].Replicas}
 	}
-	config := zkstate.EntityConfig{}
-	maps.Copy(config, u.record.Configs)
+	config := withoutThrottledReplicas(u.record.Configs)
 	ops := []zkstate.Op{zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, name), config.Encode()), zkstate.Create(zkstate.DeleteTopicPath(name), nil)}
 	if u.record.Mirror != nil && !u.detaches {
 		ops = append(ops, zkstate.Create(mirrorstate.TopicPath(name), u.record.Mirror))

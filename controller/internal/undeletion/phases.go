@@ -236,7 +236,7 @@ const maxSavedBytes = 256 << 10
 
 // saved describes what the topic had, for the tool's comparison.
 func (u *run) saved() *undelete.Saved {
-	s := &undelete.Saved{Configs: u.record.Configs, Starts: map[int32]int64{}, Groups: map[string]map[int32]int64{}}
+	s := &undelete.Saved{Configs: withoutThrottledReplicas(u.record.Configs), Starts: map[int32]int64{}, Groups: map[string]map[int32]int64{}}
 	for _, p := range u.plan {
 		s.Starts[p.Partition] = -1
 		for _, b := range p.ISR {
