@@ -84,6 +84,7 @@ type Report struct {
 	Rounds     int               `json:"rounds"`    // of commits since the last rebalance, up to learnedGaps+1
 	JoinedMs   int64             `json:"joined_ms"` // since the empty group got a member; -1: unknown
 	Rebalances Rebalances        `json:"rebalances"`
+	RecentRate *float64          `json:"recent_rate,omitempty"` // Rate for the last seconds; nil: unknown
 }
 
 type committed struct {
@@ -260,6 +261,9 @@ func (a *Activity) Report(nowMs int64, partitions []Key, members []string) *Repo
 	r := &Report{Rate: a.consumed.stepRate(), Rounds: a.rounds.rounds, JoinedMs: -1, Members: map[string]Rhythm{}}
 	if len(a.consumed) > 0 && ago(a.consumed[len(a.consumed)-1].atMs) > a.advances.rhythm().limit(longestLimitMs) {
 		r.Rate = 0
+	}
+	if rhythm := a.advances.rhythm(); rhythm.Gaps >= learnedGaps && rhythm.GapMs <= maxRecentGapMs {
+		r.RecentRate = a.consumed.recentStepRate(nowMs, rhythm.GapMs)
 	}
 	if a.joined {
 		r.JoinedMs = ago(a.joinedMs)

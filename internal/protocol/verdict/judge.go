@@ -16,6 +16,7 @@ const (
 	// firstCommitMs is a little more than the longest default commit interval, Kafka Connect's.
 	firstCommitMs = 65 * second
 	margin        = 1.1 // by which the two rates have to differ
+	recentMargin  = 1.5 // the same for the rates of the last seconds, which vary more
 )
 
 // survey is what a group's partitions show.
@@ -32,6 +33,9 @@ type survey struct {
 	deserted      bool  // records have waited for longer than the limit, and so has the last commit
 	behindMs      int64 // the age of the oldest record beyond its owner's limit
 	produced      float64
+
+	trailingMs       int64   // the age of the oldest record that does not merely wait for the next commit
+	recentlyProduced float64 // negative: unknown
 }
 
 func (g *Group) survey() (s survey) {
@@ -98,6 +102,16 @@ func (s *survey) add(g *Group, o owner, p *Partition) {
 		s.produced += p.Backlog.Rate
 	}
 	switch {
+	case p.Backlog == nil || p.Backlog.Rate < 0 || s.recentlyProduced < 0:
+		s.recentlyProduced = -1
+	case p.Backlog.RecentRate != nil:
+		s.recentlyProduced += *p.Backlog.RecentRate
+	case p.Backlog.WaitedMs >= leastTrailingMs: // its leader does not report the rate
+		s.recentlyProduced = -1
+	default:
+		s.recentlyProduced += p.Backlog.Rate
+	}
+	switch {
 	case p.done():
 	case p.held():
 		if p.Backlog.WaitedMs >= cmp.Or(g.History.StallMs, max(o.limitMs, UnlearnedLimitMs)) {
@@ -111,6 +125,9 @@ func (s *survey) add(g *Group, o owner, p *Partition) {
 	default:
 		s.waiting, s.lag = p, s.lag+p.End-p.Committed
 		waited := p.waitedMs()
+		if waited >= min(o.trailingMs, o.limitMs) {
+			s.trailingMs = max(s.trailingMs, waited)
+		}
 		if waited >= o.limitMs {
 			s.behindMs = max(s.behindMs, waited)
 			s.deserted = s.deserted || o.silentMs >= o.limitMs
@@ -247,6 +264,22 @@ func (g *Group) trouble(s *survey, v *Verdict) bool {
 
 func (p *Partition) transaction() string { return cmp.Or(p.Transaction, "an open transaction") }
 
+var trendTexts = map[int]string{1: ", and the lag is rising", -1: ", and the lag is falling"}
+
+// setRecentTrend gives the trend of the last seconds, if the rates show one. A lag that rises and falls
+// within a few minutes has no trend by the rates that the status is based on.
+func (g *Group) setRecentTrend(s *survey, v *Verdict) {
+	if g.History.RecentRate == nil || s.recentlyProduced < 0 {
+		return
+	}
+	switch produced, consumed := s.recentlyProduced, *g.History.RecentRate; {
+	case produced > consumed*recentMargin:
+		v.Trend, v.Growth = 1, new(produced-consumed)
+	case consumed > produced*recentMargin:
+		v.Trend, v.Growth = -1, new(produced-consumed)
+	}
+}
+
 // progress sets the verdict of a group that needs no attention, as far as is known.
 func (g *Group) progress(s *survey, v *Verdict) {
 	pending := func(format string, args ...any) {
@@ -278,8 +311,9 @@ func (g *Group) progress(s *survey, v *Verdict) {
 		const year = 365 * 24 * 3600
 		v.CatchUp = time.Duration(min(float64(s.lag)/-*v.Growth, year) * float64(time.Second))
 		v.set(CatchingUp, "catching up, done in about %s", phrase.Estimate(v.CatchUp))
-	case s.behindMs > 0:
-		v.set(Steady, "committing, %s behind", formatMs(s.behindMs))
+	case s.trailingMs > 0:
+		g.setRecentTrend(s, v)
+		v.set(Steady, "committing, %s behind%s", formatMs(s.trailingMs), trendTexts[v.Trend])
 	case s.waiting == nil:
 		v.set(Steady, "steady, and waiting for a transaction to end")
 	case g.Empty:

@@ -18,6 +18,9 @@ const (
 	// partitionLimitMs is the least for one partition of a member that commits others.
 	partitionLimitMs = 3 * minute
 
+	// leastTrailingMs is the least wait that the time between two commits does not explain.
+	leastTrailingMs = 3 * second
+
 	never = math.MaxInt64
 )
 
@@ -34,13 +37,14 @@ func (r Rhythm) limit(longestMs int64) int64 {
 type owner struct {
 	partitions []*Partition
 	limitMs    int64
+	trailingMs int64 // records that have waited this long do not merely wait for the next commit
 	idleMs     int64 // since any of its offsets changed
 	silentMs   int64 // since its last commit
 	movedMs    int64 // since a change was seen: idleMs may merely be how long it was observed
 }
 
 func (g *Group) newOwner(id string, partitions []*Partition) owner {
-	o := owner{partitions: partitions, idleMs: never, silentMs: never, movedMs: never}
+	o := owner{partitions: partitions, idleMs: never, silentMs: never, movedMs: never, trailingMs: never}
 	var rhythms []Rhythm
 	for _, p := range partitions {
 		if p.Committed < 0 {
@@ -58,6 +62,9 @@ func (g *Group) newOwner(id string, partitions []*Partition) owner {
 	if rhythm.Gaps < learnedGaps && len(rhythms) > 0 {
 		slices.SortFunc(rhythms, func(a, b Rhythm) int { return cmp.Compare(a.GapMs, b.GapMs) })
 		rhythm = rhythms[len(rhythms)/2]
+	}
+	if rhythm.Gaps >= learnedGaps {
+		o.trailingMs = max(2*rhythm.GapMs, leastTrailingMs)
 	}
 	if o.limitMs = rhythm.limit(longestLimitMs); g.standalone() {
 		o.limitMs = rhythm.limit(standaloneLimitMs)

@@ -13,6 +13,10 @@ const (
 	rateWindowMs = 3 * minute
 	burstMs      = 20 * second
 	minWindowMs  = 10 * second
+	// A recent rate spans at least recentMs of commits, and is unknown for a group that commits less
+	// often than every maxRecentGapMs.
+	recentMs       = 6 * second
+	maxRecentGapMs = 15 * second
 )
 
 // SampleMs is how often a broker feeds its Arrivals.
@@ -110,6 +114,22 @@ func (t timeline) stepRate() float64 {
 	return float64(last.value-first.value) * second / float64(last.atMs-first.atMs)
 }
 
+// recentStepRate is stepRate for the last few steps, which are at most gapMs apart. If the next step is
+// overdue, the time since counts too. It is nil if the history is too short.
+func (t timeline) recentStepRate(nowMs, gapMs int64) *float64 {
+	if len(t) == 0 {
+		return nil
+	}
+	last := t[len(t)-1]
+	endMs := max(last.atMs, nowMs-gapMs)
+	for _, s := range slices.Backward(t) {
+		if endMs-s.atMs >= recentMs {
+			return new(float64(last.value-s.value) * second / float64(endMs-s.atMs))
+		}
+	}
+	return nil
+}
+
 // Arrivals remembers when a partition's records became readable. Record timestamps cannot tell:
 // producers choose them. The zero value is ready.
 type Arrivals struct {
@@ -141,6 +161,9 @@ type Backlog struct {
 	WaitedMs int64   `json:"waited_ms,omitempty"` // since First became readable, or was written if it is not
 	Exact    bool    `json:"exact,omitempty"`     // otherwise WaitedMs is a lower bound
 	Rate     float64 `json:"rate"`                // offsets written per second; -1: unknown
+
+	// RecentRate is Rate for the last seconds. It is nil if unknown, or if no record has waited for long.
+	RecentRate *float64 `json:"recent_rate,omitempty"`
 }
 
 // Date sets the times and the rate of a backlog that has its offsets.
@@ -156,4 +179,9 @@ func (a *Arrivals) Date(nowMs int64, b *Backlog) {
 		windowMs = min(windowMs, afterMs)
 	}
 	b.Rate = a.end.rate(nowMs, b.End, windowMs)
+	if b.WaitedMs >= leastTrailingMs {
+		if rate := a.end.rate(nowMs, b.End, minWindowMs); rate >= 0 {
+			b.RecentRate = new(rate)
+		}
+	}
 }

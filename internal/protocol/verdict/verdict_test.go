@@ -207,7 +207,8 @@ func TestEachKindOfGroupKeepsOneVerdict(t *testing.T) {
 					if v.Status == CaughtUp {
 						v.Status = Steady
 					}
-					if now >= c.after && (v.Status != c.want || v.Bad != c.bad) || alwaysFine && v.Bad {
+					keepsUp := c.want == Steady && c.consumed == 0 && c.deployAt == 0
+					if now >= c.after && keepsUp && v.Trend != 0 || now >= c.after && (v.Status != c.want || v.Bad != c.bad) || alwaysFine && v.Bad {
 						t.Fatalf("seed %d, second %d: %+v", seed, now, v)
 					}
 				}
@@ -305,4 +306,34 @@ func TestAPeriodicJobIsNoRebalanceStorm(t *testing.T) {
 	assert.Empty(t, job.Stuck)
 	assert.True(t, judge(272*second, 29*second).Bad, "another member has stayed all along")
 	assert.True(t, judge(2*second, 200*second).Restarts, "no run gets past a record")
+}
+
+// The group falls 22 s behind and catches up once a minute, so its rates are equal over 3 minutes.
+func TestTheReasonFollowsALagThatRisesAndFalls(t *testing.T) {
+	s := &simulation{scenario: scenario{members: 1, produced: 45, interval: 2}, rng: rand.New(rand.NewPCG(1, 1)),
+		logs: make([]simulatedPartition, 1), nextCommit: []int64{1}}
+	for now := range int64(600) {
+		at := now % 60
+		switch {
+		case at >= 8 && at < 37:
+			s.consumed = 45 * 0.25
+		case at >= 37 && at < 55:
+			s.consumed = 45 * 2.25
+		default:
+			s.consumed = 0
+		}
+		s.step(now)
+		v := s.judge(now)
+		require.False(t, v.Bad, "second %d: %+v", now, v)
+		switch {
+		case at >= 22 && at < 37:
+			require.Regexp(t, `^committing, \d+ s behind, and the lag is rising$`, v.Reason, now)
+			require.Equal(t, 1, v.Trend)
+		case at >= 44 && at < 47:
+			require.Contains(t, v.Reason, "the lag is falling", now)
+			require.Negative(t, *v.Growth)
+		case at >= 58 || at < 8:
+			require.Zero(t, v.Trend, "second %d: %+v", now, v)
+		}
+	}
 }
