@@ -109,13 +109,32 @@ func (c *Cluster) TopicNames(ctx context.Context) ([]string, error) {
 
 // Topics describes the named topics. It fails with the name of a topic that does not exist.
 func (c *Cluster) Topics(ctx context.Context, names []string) ([]Topic, error) {
-	var requested []kmsg.MetadataRequestTopic
+	return c.describeTopics(ctx, requestedTopics(names))
+}
+
+func requestedTopics(names []string) (requested []kmsg.MetadataRequestTopic) {
 	for _, name := range names {
 		t := kmsg.NewMetadataRequestTopic()
 		t.Topic = kmsg.StringPtr(name)
 		requested = append(requested, t)
 	}
-	return c.describeTopics(ctx, requested)
+	return requested
+}
+
+// TopicIDs returns the ids of those topics that exist. An id is "" before Kafka 2.8.
+func (c *Cluster) TopicIDs(ctx context.Context, names []string) (map[string]string, error) {
+	ids := map[string]string{}
+	if len(names) == 0 { // the request would mean all topics
+		return ids, nil
+	}
+	resp, err := c.metadata(ctx, requestedTopics(names))
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range topicsOf(resp) {
+		ids[t.Name] = t.ID
+	}
+	return ids, nil
 }
 
 // TopicByID describes the topic with an id.

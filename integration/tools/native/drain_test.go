@@ -29,7 +29,7 @@ func TestARepeatedDrainEndsOnlyWhenTheBrokerIsEmpty(t *testing.T) {
 	m := newReassigner(t, cluster.Barnabas, 2)
 	rollback := " --rollback " + filepath.Join(m.dir, "back.json")
 	m.startThrottled("broker drain 2 --throttle 1kB/s" + rollback)
-	assert.Contains(t, m.mustRun("broker drain 2").stderr, "do not stop it yet")
+	assert.Contains(t, m.mustRun("broker drain 2").stderr, "do not remove it yet")
 	timedOut := m.run("broker drain 2 --wait --timeout 2s")
 	assert.Equal(t, 1, timedOut.code)
 	assert.Contains(t, timedOut.stderr, "Still marked as drained: broker 2.")

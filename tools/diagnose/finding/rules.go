@@ -218,7 +218,9 @@ var Table = []Section{
 		rule("duplicate_replicas", Critical, Standing, "An assignment names a broker twice.",
 			"reassign these partitions to brokers other than the duplicated one; Kafka's controller mishandles a reassignment that only drops the duplicate").
 			alerts("BarnabasDuplicateReplicas"),
-		rule("leaders_not_preferred", Warning, Contained, "A partition's leader is not its preferred replica, usually because a broker has restarted.", "run a preferred leader election"),
+		rule("leaders_not_preferred", Warning, Contained, "A partition's leader is not its preferred replica, usually because a broker has restarted.",
+			"run a preferred leader election, or wait: by default, this ends by itself within 5 minutes if it concerns over 10% of a broker's leaders "+
+				"(auto.leader.rebalance.enable)"),
 		rule("uneven_leaders", Warning, Standing, "A broker is the preferred leader of far more, or fewer, partitions than the average.",
 			"reorder the replicas; no data is copied"),
 		rule("topic_not_in_zookeeper", Warning, Soon, "A topic's znodes were removed by hand, and running brokers still serve the topic. Its partitions get no "+

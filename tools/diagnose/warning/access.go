@@ -38,22 +38,25 @@ func ACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool
 		add((b.Resource == kmsg.ACLResourceTypeCluster || topic && b.Name == "*") && (restricts || adding && alone), aclLockOut.with())
 		add(!group && takes(kmsg.ACLOperationWrite, kmsg.ACLOperationIdempotentWrite), clientsRefused.with("Producers", b.Principal))
 		add((topic || group) && takes(kmsg.ACLOperationRead), clientsRefused.with("Consumers", b.Principal))
+		why := whyWithoutEffect(b)
+		add(adding && why != "", idleACL.with(why))
+		_, user, _ := strings.Cut(b.Principal, ":")
+		for _, w := range NewName(user) {
+			add(adding, w)
+		}
 	}
 	return list
 }
 
 // ManyACLs is ACLs for many changes among many ACLs. It yields the warnings of each change, and also
-// warns of what could be overlooked among them: a removed DENY, and a new ACL that never applies.
+// warns of what could be overlooked among them: a removed DENY.
 func ManyACLs(policy cluster.ACLPolicy, existing, changed []acl.Binding, adding bool) iter.Seq2[acl.Binding, List] {
 	staying := stayingPatterns(existing, changed)
 	return func(yield func(acl.Binding, List) bool) {
 		for _, b := range changed {
 			list := ACLs(policy, covering(staying, b.Pattern), []acl.Binding{b}, adding)
-			switch why := whyWithoutEffect(b); {
-			case !adding && b.Permission == kmsg.ACLPermissionTypeDeny:
+			if !adding && b.Permission == kmsg.ACLPermissionTypeDeny {
 				list = append(list, denyRemoved.with(b.Principal))
-			case adding && why != "":
-				list = append(list, idleACL.with(why))
 			}
 			if !yield(b, list) {
 				return
@@ -128,9 +131,19 @@ func Quotas(entity admin.QuotaEntity, ops []admin.QuotaOp) (list List) {
 	for _, part := range entity {
 		if part.Name == nil {
 			list = append(list, defaultQuota.with(part.Type))
+		} else if slices.ContainsFunc(ops, func(op admin.QuotaOp) bool { return !op.Remove }) {
+			list = append(list, NewName(*part.Name)...)
 		}
 	}
 	return list
+}
+
+// NewName checks the name of a user or a client that gets a password, a quota or an ACL.
+func NewName(name string) List {
+	if trimmed := strings.TrimSpace(name); trimmed != name {
+		return List{blankInName.with(name, trimmed)}
+	}
+	return nil
 }
 
 // ReplacePassword has the warnings for a new password of an existing user.

@@ -50,6 +50,9 @@ var (
 		"%s are assigned to the partitions of %s by their number. As brokers restart, %s. Partitions cannot be removed later."}
 	topicDeletion = rule{"topic_deletion", Harmful,
 		"The topic is deleted with its records. That can be undone only while the cluster keeps the data."}
+	deletionWaits = rule{"deletion_waits_for_reassignment", advisory,
+		"Topic %s is being reassigned (%s), and is deleted only when that has ended. Cancel the reassignment first: " +
+			"a controller of Apache Kafka does not cancel it once the topic is marked for deletion."}
 	internalDeletion = rule{"internal_topic_records", Grave,
 		"%s is an internal topic: without its records, %s."}
 
@@ -113,6 +116,8 @@ var (
 		"Without this DENY, %s gets whatever access other ACLs allow."}
 	idleACL = rule{"acl_without_effect", advisory,
 		"This ACL has no effect: %s."}
+	blankInName = rule{"blank_in_name", advisory,
+		"The name %q begins or ends with a blank, so it is another name than %q."}
 	aclLockOut = rule{"acl_lock_out", Grave,
 		"This can lock out the brokers and the console unless their principals are in super.users. " +
 			"Brokers need ClusterAction on the cluster to replicate, and undoing this change needs Alter on it."}

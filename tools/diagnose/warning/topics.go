@@ -55,6 +55,20 @@ func DeleteTopic(topic string) List {
 	return nil
 }
 
+// DeleteReassigned warns if a topic that is to be deleted has running reassignments.
+func DeleteReassigned(topic string, moves cluster.Moves) List {
+	n := 0
+	for p := range moves {
+		if p.Topic == topic {
+			n++
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	return List{deletionWaits.with(topic, phrase.Count(n, "partition"))}
+}
+
 // DeleteListedTopic is DeleteTopic for a deletion that is one of many changes, and so could be overlooked.
 func DeleteListedTopic(topic string) List { return append(DeleteTopic(topic), topicDeletion.with()) }
 

@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/protocol/acl"
 	"barnabas/tools/cluster"
 	"barnabas/tools/plan"
+	"barnabas/zkstate/admin"
 )
 
 var orders0 = plan.Partition{Topic: "orders"}
@@ -161,7 +162,8 @@ func TestOnlyAnACLOfTheSameResourceTypeCovers(t *testing.T) {
 }
 
 func TestAGrantLocksNobodyOutIfResourcesWithoutACLsAreClosed(t *testing.T) {
-	grant := []acl.Binding{{Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeCluster}, Entry: acl.Entry{Permission: kmsg.ACLPermissionTypeAllow}}}
+	grant := []acl.Binding{{Pattern: acl.Pattern{Resource: kmsg.ACLResourceTypeCluster},
+		Entry: acl.Entry{Host: "*", Operation: kmsg.ACLOperationAlter, Permission: kmsg.ACLPermissionTypeAllow}}}
 	closed := cluster.ACLPolicy{UnlistedKnown: true}
 	assert.Equal(t, "acl_lock_out", asked(ACLs(cluster.ACLPolicy{}, nil, grant, true)))
 	assert.Empty(t, ACLs(closed, nil, grant, true))
@@ -175,4 +177,12 @@ func (fake) Groups(context.Context) ([]cluster.ListedGroup, error) {
 func TestAShareGroupMaySkipFewerRecords(t *testing.T) {
 	at := func(offset int64) map[plan.Partition]int64 { return map[plan.Partition]int64{{Topic: "t"}: offset} }
 	assert.Contains(t, ResetOffsets(t.Context(), fake{}, "workers", at(1000), at(1004))[0].Text, "skips up to 4 offsets")
+}
+
+func TestANameThatLooksLikeAnotherIsWarnedOf(t *testing.T) {
+	assert.Empty(t, NewName("bob smith"))
+	assert.Equal(t, []string{`The name "bob " begins or ends with a blank, so it is another name than "bob".`}, NewName("bob ").Texts())
+	entity := admin.QuotaEntity{{Type: admin.UserPart, Name: new("bob ")}}
+	assert.Equal(t, NewName("bob "), Quotas(entity, []admin.QuotaOp{{Key: "producer_byte_rate", Value: 1e6}}))
+	assert.Empty(t, Quotas(entity, []admin.QuotaOp{{Key: "producer_byte_rate", Remove: true}}))
 }

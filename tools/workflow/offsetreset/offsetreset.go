@@ -116,5 +116,14 @@ func (r Request) Warnings(ctx context.Context, c Client, to map[plan.Partition]i
 	return append(warnings, warning.NewGroupType(r.Group, c.TypeOfNewGroup(ctx, r.Group))...)
 }
 
+// TopicsOf returns the sorted topics of offsets. An offset means nothing in a topic that is created
+// again, so these must be the same topics when a user has confirmed the reset.
+func TopicsOf(offsets map[plan.Partition]int64) (topics []string) {
+	for _, p := range cluster.PartitionsOf(offsets) {
+		topics = append(topics, p.Topic)
+	}
+	return slices.Compact(topics)
+}
+
 // HiddenFromReset is the remark on a reset of all of a group's topics, if the user may not see them all.
 const HiddenFromReset = "ACLs may hide topics from this user. If the group has offsets for such topics, those stay as they are"

@@ -116,9 +116,9 @@ func verdictOn(w *cluster.World, id int32) Verdict {
 	switch {
 	case wholeBroker && slices.Contains(w.MayHide, id):
 		return Verdict{Unknown: true, Text: fmt.Sprintf("Broker %d may still have replicas of topics that this user may not describe: "+
-			"do not stop it. Draining all replicas needs Describe on every topic.", id)}
+			"do not remove it. Draining all replicas needs Describe on every topic.", id)}
 	case left > 0:
-		return Verdict{Left: true, Text: fmt.Sprintf("Broker %d still has replicas of %s: do not stop it yet.", id, phrase.Count(left, "partition"))}
+		return Verdict{Left: true, Text: fmt.Sprintf("Broker %d still has replicas of %s: do not remove it yet.", id, phrase.Count(left, "partition"))}
 	case len(waiting) > 0:
 		// The exit code stays 0: a drain cannot move these replicas, and their records are to be deleted.
 		return Verdict{Text: fmt.Sprintf("Broker %d has no replicas left to reassign, but the deletion of %s waits for it, and no topic "+

@@ -103,7 +103,7 @@ func startInterruptedDrain(t *testing.T) *commandtest.Cluster {
 func TestACancelledDrainNamesItsMark(t *testing.T) {
 	t.Parallel()
 	c := startInterruptedDrain(t)
-	assert.Contains(t, c.Must(0, "broker drain 2").Stderr, "do not stop it yet")
+	assert.Contains(t, c.Must(0, "broker drain 2").Stderr, "do not remove it yet")
 	c.CreateAssigned("late", "1")
 	assert.Contains(t, c.Must(command.Failed, "broker drain 1 --topic late --to 2").Stderr, "--additional")
 	assert.NotContains(t, drained(c), int32(1))

@@ -28,7 +28,32 @@ func (c *Call) ConfirmRisk(what, risk, word string) error {
 	if err := c.Confirmable(what, risk); err != nil || !c.Asks() {
 		return err
 	}
-	return c.ask(fmt.Sprintf("%s%s %s. Type %s to confirm: ", what, c.onCluster(), risk, word), func(answer string) bool { return answer == word })
+	return c.ask(fmt.Sprintf("%s%s %s. Type %s to confirm: ", what, c.onCluster(), risk, word), func(answer string) bool { return answer == strings.TrimSpace(word) })
+}
+
+// AskAboutTopics runs ask, which may prompt the user. It fails if one of the topics was deleted meanwhile,
+// since the user has then confirmed a change of another topic than the one that has the name now.
+func (c *Call) AskAboutTopics(topics []string, ask func() error) error {
+	if !c.Asks() || !c.hasTerminal() {
+		return ask()
+	}
+	before, err := c.Cluster.TopicIDs(c.Ctx, topics)
+	if err != nil {
+		return err
+	}
+	if err := ask(); err != nil {
+		return err
+	}
+	after, err := c.Cluster.TopicIDs(c.Ctx, topics)
+	if err != nil {
+		return err
+	}
+	for _, name := range topics {
+		if id := before[name]; id != "" && after[name] != id {
+			return fmt.Errorf("topic %s was deleted, or deleted and created again, while the command waited for the answer; nothing was changed", name)
+		}
+	}
+	return nil
 }
 
 // Confirmable fails if Confirm would have to ask, and there is no terminal.

@@ -2,15 +2,21 @@ package command
 
 import (
 	"context"
+	"flag"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
 
+	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/warning"
+	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/output"
 )
 
@@ -57,4 +63,21 @@ func TestAddingPartitionsAsksNobody(t *testing.T) {
 	assert.NoError(t, runUnattended(t, Spec{}, "--timeout 5s", func(c *Call) error {
 		return c.Warn(warning.AddPartitions("orders"), "orders")
 	}))
+}
+
+func TestAConfirmationIsNotForATopicThatWasCreatedAgain(t *testing.T) {
+	var generation atomic.Int32
+	topics := func() []kmsg.MetadataResponseTopic {
+		return []kmsg.MetadataResponseTopic{{Topic: new("t"), TopicID: [16]byte{1, byte(generation.Load())}}}
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(tooltest.ScriptedBroker(t, topics, func(kmsg.Request) kmsg.Response { return nil })))
+	require.NoError(t, err)
+	defer client.Close()
+	terminal := terminalWith(t, "bob")
+	c := &Call{Context: cli.NewContext(&cli.App{Reader: terminal, ErrWriter: terminal}, &flag.FlagSet{}, nil), Ctx: t.Context(), Cluster: cluster.New(client)}
+	assert.NoError(t, c.AskAboutTopics([]string{"t"}, func() error { return c.Confirm("removing", "bob ") }), "nobody can type the blank")
+	assert.ErrorContains(t, c.AskAboutTopics([]string{"t"}, func() error {
+		generation.Add(1)
+		return nil
+	}), "topic t was deleted, or deleted and created again")
 }

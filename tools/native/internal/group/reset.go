@@ -116,7 +116,8 @@ func resetGroup(c *command.Call) (output.Document, error) {
 	if err != nil {
 		return nil, c.NameMissingTopic(reset.Topics, err)
 	}
-	if err := c.Warn(reset.Warnings(c.Ctx, c.Cluster, to), name); err != nil {
+	warn := func() error { return c.Warn(reset.Warnings(c.Ctx, c.Cluster, to), name) }
+	if err := c.AskAboutTopics(offsetreset.TopicsOf(to), warn); err != nil {
 		return nil, err
 	}
 	if !c.Bool("dry-run") && len(to) > 0 {

@@ -189,6 +189,9 @@ func cancelReassignments(c *command.Call) (output.Document, error) {
 			From: output.Textf("%s", output.IDs(moves[p].Replicas)), To: output.Textf("%s", output.IDs(origin[p]))}, refused.Partitions[p])
 	}
 	maps.DeleteFunc(moves, func(p plan.Partition, _ cluster.Move) bool { return refused.Partitions[p] != nil })
+	if slices.ContainsFunc(slices.Collect(maps.Values(refused.Partitions)), reassignment.RefusedForDeletion) {
+		c.Note("Not all reassignments were cancelled: %s.", reassignment.DeletionBlocksCancel)
+	}
 	if note := reassignment.CancellationNote(moves, topics); note != "" && c.String("output") == "table" {
 		c.Note("%s", note)
 	}

@@ -266,3 +266,15 @@ func TestWatchReportsAtItsIntervalAndRemovesTheThrottleOfAnotherTool(t *testing.
 	assert.Contains(t, got.Stdout, "No reassignment is running.")
 	c.Eventually(func(t *assert.CollectT) { assert.Empty(t, c.Overrides("orders")) })
 }
+
+func TestCancelLetsTheDeletionOfAReassignedTopicBegin(t *testing.T) {
+	t.Parallel()
+	c, file := startInterrupted(t)
+	admin := c.Admin()
+	admin.SetTimeoutMillis(1)
+	_, _ = admin.DeleteTopic(c.Context(), "orders") // it times out, since the deletion waits
+	assert.Equal(t, []string{"done"}, c.Must(0, "reassign cancel -o json", file).Outcomes())
+	c.AwaitReassigning()
+	c.AwaitBrokerOverrides(2)
+	c.Eventually(func(t *assert.CollectT) { assert.NotContains(t, c.Topics(), "orders") })
+}

@@ -155,6 +155,8 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			}
 			if len(existing) > 0 {
 				c.ShowWarnings(warning.ReplacePassword())
+			} else {
+				c.ShowWarnings(warning.NewName(name))
 			}
 			affected := passwords.Affected(requested, existing)
 			d := &command.Changes{Version: documents.Version, DryRun: c.Bool("dry-run"), Changes: []command.Change{}}

@@ -84,7 +84,7 @@ func deleteRecords(c *command.Call) (output.Document, error) {
 		checking = c.Ctx
 	}
 	c.ShowWarnings(warning.DeleteRecords(checking, c.Cluster, topic, deletions))
-	if err := c.Confirm(what, topic); err != nil {
+	if err := c.AskAboutTopics([]string{topic}, func() error { return c.Confirm(what, topic) }); err != nil {
 		return nil, err
 	}
 	d := &command.Changes{Version: documents.Version, DryRun: c.Bool("dry-run"), Changes: []command.Change{}}

@@ -253,3 +253,23 @@ func TestAnUndeleteDoesNotAdviseAccessForALaterOwnerOfTheName(t *testing.T) {
 	assert.Contains(t, report, "User:former lacks Read on topic copy")
 	assert.NotContains(t, report, "User:later")
 }
+
+func TestAnUndeleteBringsBackNoThrottleOfAReassignment(t *testing.T) {
+	t.Parallel()
+	c := program.Start(t, commandtest.Config{Brokers: 2, Configs: keeping})
+	for name, replicas := range map[string]string{"gone": "1", "waiting": "1,2"} {
+		c.CreateAssigned(name, replicas, "leader.replication.throttled.replicas=0:1", "follower.replication.throttled.replicas=*")
+		c.Produce(name, 0, 1)
+	}
+	c.StopBroker(2)
+	c.AwaitISRs("waiting", "1")
+	for _, name := range []string{"gone", "waiting"} {
+		c.Must(0, "topic delete --yes", name)
+		c.Must(0, "topic undelete", name)
+		c.Eventually(func(t *assert.CollectT) {
+			assert.Equal(t, map[string]string{"follower.replication.throttled.replicas": "*"}, c.Overrides(name))
+		})
+	}
+	c.Reassign("waiting", 0, "2")
+	assert.Contains(t, c.Must(0, "topic delete waiting --dry-run").Stderr, "Topic waiting is being reassigned (1 partition)")
+}

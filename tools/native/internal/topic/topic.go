@@ -337,10 +337,9 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and w
 					c.Note("An undelete may not be possible: %s.", reason)
 				}
 			}
-			for _, name := range names {
-				c.ShowWarnings(warning.DeleteTopic(name))
-			}
-			if err := c.ConfirmRisk("deleting "+strings.Join(names, ", "), risk, names[0]); err != nil {
+			warnOfDeletions(c, names)
+			confirm := func() error { return c.ConfirmRisk("deleting "+strings.Join(names, ", "), risk, names[0]) }
+			if err := c.AskAboutTopics(names, confirm); err != nil {
 				return nil, err
 			}
 			there, err := c.Cluster.TopicNames(c.Ctx)
@@ -371,6 +370,19 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and w
 			return d, cmp.Or(afterDeletion(c, d, before), command.ExitOfFirst(failures))
 		},
 	}.Build()
+}
+
+// warnOfDeletions reads the reassignments only for a user who can still decide against the deletion.
+func warnOfDeletions(c *command.Call, names []string) {
+	var moves cluster.Moves
+	if c.Bool("dry-run") || c.Asks() && command.IsTerminal(c.App.Reader) {
+		ctx, cancel := warning.Bounded(c.Ctx)
+		defer cancel()
+		moves, _ = c.Cluster.Moves(ctx) // a deletion does not need the right to list them
+	}
+	for _, name := range names {
+		c.ShowWarnings(append(warning.DeleteTopic(name), warning.DeleteReassigned(name, moves)...))
+	}
 }
 
 // deleteTopic deletes a topic, and records the outcome in d.
