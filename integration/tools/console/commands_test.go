@@ -91,6 +91,7 @@ func (p *previewer) previewAndApply(path string, fields ...string) {
 		path = "/do/run-plan"
 		form.Set("step", "do")
 		form.Set("batch", "20")
+		form.Set("throttle", "")
 		file := p.request("/moves/preview?download=plan&draft="+form.Get("draft"), nil)
 		require.NoError(p, os.WriteFile(filepath.Join(p.dir, "plan.json"), []byte(file), 0o600))
 	}
@@ -258,7 +259,11 @@ func checkGroupCommands(p *previewer, client *kgo.Client, topic, group string) {
 		way, value string
 		want       int64
 	}{{"to-earliest", "", 0}, {"to-latest", "", 10}, {"shift-by", "-3", 7}, {"by-duration", "24h", 0}, {"to-offset", "4", 4}, {"to-datetime", "2020-01-31T09:00", 0}, {"from-file", "", 8}} {
-		p.previewAndApply("/do/reset-offsets", "group", group, "way", reset.way, "value", reset.value, "topics", topic+":0", "given", topic+",0,8")
+		fields := []string{"value", reset.value, "topics", topic + ":0"}
+		if reset.way == "from-file" {
+			fields = []string{"given", topic + ",0,8"}
+		}
+		p.previewAndApply("/do/reset-offsets", append(fields, "group", group, "way", reset.way)...)
 		awaitValue(p, map[plan.Partition]int64{at: reset.want}, func(ctx context.Context) (map[plan.Partition]int64, error) { return p.admin.Committed(ctx, group) })
 	}
 	p.previewAndApply("/do/delete-group", "group", group)

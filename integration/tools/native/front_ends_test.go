@@ -265,7 +265,10 @@ func (c *webConsole) drain(s *scene, broker, option, value string) job {
 }
 
 func (c *webConsole) reset(s *scene, group, mode, value string) outcome {
-	form := url.Values{"group": {group}, "topics": {s.topic}, "way": {mode}, "value": {value}, "given": {value}, "step": {"preview"}}
+	form := url.Values{"group": {group}, "topics": {s.topic}, "way": {mode}, "value": {value}, "step": {"preview"}}
+	if mode == "from-file" {
+		form = url.Values{"group": {group}, "way": {mode}, "given": {value}, "step": {"preview"}}
+	}
 	preview := c.request(s, "/do/reset-offsets", form)
 	if !strings.Contains(preview.source, `name="settle"`) {
 		return outcome{false, preview.text()}

@@ -34,6 +34,16 @@ var aclResources = []aclResource{
 
 func toAccess(url.Values) string { return "/access" }
 
+// exactIfExisting is the core.Action.Exact of a form that a link opens for something that exists.
+func exactIfExisting(names ...string) func(url.Values) []string {
+	return func(in url.Values) []string {
+		if in.Get("existing") == "" {
+			return nil
+		}
+		return names
+	}
+}
+
 func aclFields(in url.Values) []core.Field {
 	var resources []string
 	for _, r := range aclResources {
@@ -70,10 +80,12 @@ func readACLs(in url.Values, adding bool) (aclChange, error) {
 	b.Type = map[string]kmsg.ACLResourcePatternType{"literal": kmsg.ACLResourcePatternTypeLiteral, "prefixed": kmsg.ACLResourcePatternTypePrefixed}[in.Get("pattern")]
 	b.Permission = map[string]kmsg.ACLPermissionType{"Allow": kmsg.ACLPermissionTypeAllow, "Deny": kmsg.ACLPermissionTypeDeny}[in.Get("permission")]
 	if b.Resource == kmsg.ACLResourceTypeCluster {
+		if b.Name != "" && b.Name != "kafka-cluster" || b.Type == kmsg.ACLResourcePatternTypePrefixed {
+			return change, errors.New("the cluster takes no resource name and no prefix: choose another resource type, or else clear the name and choose literal")
+		}
 		b.Name, b.Type = "kafka-cluster", kmsg.ACLResourcePatternTypeLiteral
 	}
 	if adding { // an existing ACL is removed exactly as it is stored
-		b.Name, b.Principal, b.Host = strings.TrimSpace(b.Name), strings.TrimSpace(b.Principal), strings.TrimSpace(b.Host)
 		if p, err := acl.ParsePrincipal(b.Principal); err != nil || p.Type == "" || p.Name == "" {
 			return change, fmt.Errorf("%.80q is not a principal such as User:alice", b.Principal)
 		}
@@ -188,7 +200,11 @@ func previewACLs(ctx context.Context, c *core.Console, in url.Values, adding boo
 }
 
 func ACLAction(path, title string, adding bool) core.Action {
-	return core.Action{Path: path, Title: title, Danger: !adding, Back: toAccess,
+	var exact []string
+	if !adding {
+		exact = []string{"principal", "name", "host"}
+	}
+	return core.Action{Path: path, Title: title, Danger: !adding, Back: toAccess, Exact: core.Always(exact...),
 		Fields: func(_ context.Context, _ *core.Console, in url.Values) ([]core.Field, error) {
 			return aclFields(in), nil
 		},

@@ -21,12 +21,15 @@ import (
 
 const allBrokers = "all brokers"
 
-var secretConfig = regexp.MustCompile(`(?i)password|jaas\.config|secret$|keystore\.key$|certificate\.chain$|truststore\.certificates$`)
+const secretNames = `password|jaas\.config|secret$|keystore\.key$|certificate\.chain$|truststore\.certificates$`
+
+var secretConfig = regexp.MustCompile("(?i)" + secretNames)
 
 // brokerChange is one config of one broker, or of the cluster-wide default if entity is "".
 type brokerChange struct {
 	editor         core.Cluster
 	entity, name   string
+	value          string // in plain units; "" for a secret
 	now            cluster.DescribedSetting
 	secret, remove bool
 	overridden     bool // the entity has a dynamic value
@@ -35,7 +38,7 @@ type brokerChange struct {
 
 // readBrokerChange deletes a sensitive config's value from in, so that no page repeats it.
 func readBrokerChange(ctx context.Context, c *core.Console, in url.Values) (b brokerChange, err error) {
-	b.name, b.remove = strings.TrimSpace(in.Get("setting")), in.Get("take") != ""
+	b.name, b.remove = in.Get("setting"), in.Get("take") != ""
 	b.secret = secretConfig.MatchString(b.name)
 	if b.secret {
 		in.Del("value")
@@ -64,7 +67,10 @@ func readBrokerChange(ctx context.Context, c *core.Console, in url.Values) (b br
 	if b.secret {
 		in.Del("value")
 	}
-	return b, cmp.Or(err, convertValue(in))
+	if err == nil {
+		b.value, err = enteredValue(in)
+	}
+	return b, err
 }
 
 func (b brokerChange) target() string {
@@ -83,15 +89,12 @@ func (b brokerChange) apply(ctx context.Context, value string, validateOnly bool
 
 func brokerConfigFields(ctx context.Context, c *core.Console, in url.Values) ([]core.Field, error) {
 	b, err := readBrokerChange(ctx, c, in)
-	if b.snapshot == nil {
-		return nil, err
-	}
 	choices := []string{allBrokers}
-	for _, one := range b.snapshot.Brokers {
-		choices = append(choices, strconv.Itoa(int(one.ID)))
-	}
-	if b.entity != "" && !slices.Contains(choices, b.entity) { // or the form would fall back to all brokers
-		choices = append(choices, b.entity)
+	if b.snapshot != nil {
+		err = nil // the entries are checked by the preview
+		for _, one := range b.snapshot.Brokers {
+			choices = append(choices, strconv.Itoa(int(one.ID)))
+		}
 	}
 	value := in.Get("value")
 	if !in.Has("value") && !b.secret && b.now.Value != nil {
@@ -100,12 +103,13 @@ func brokerConfigFields(ctx context.Context, c *core.Console, in url.Values) ([]
 	return []core.Field{
 		{Name: "broker", Label: "Broker", Value: in.Get("broker"), Kind: "choice", Choices: choices},
 		{Name: "setting", Label: "Config", Value: b.name, Kind: "text", Help: cmp.Or(b.now.Doc, "a dynamic broker config, such as log.retention.ms")},
-		{Name: "value", Label: "Value", Value: value, Kind: "text", Help: "leave it empty for a password: you enter that after the preview"},
+		{Name: "value", Label: "Value", Value: value, Kind: "text", SecretIf: secretNames, Help: "leave it empty for a password: you enter that after the preview"},
 		{Name: "take", Label: "Remove the dynamic config instead", Value: in.Get("take"), Kind: "check"},
-	}, nil
+	}, err
 }
 
 func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
+	hadValue := in.Get("value") != ""
 	b, err := readBrokerChange(ctx, c, in)
 	switch {
 	case err != nil:
@@ -115,7 +119,10 @@ func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*
 	case b.remove && !b.overridden:
 		return nil, fmt.Errorf("%s is not set dynamically for %s", b.name, b.target())
 	}
-	value := in.Get("value")
+	if err := checkRemoval(in, b.now); err != nil {
+		return nil, err
+	}
+	value := b.value
 	p := &core.Preview{Sentence: "The change for " + b.target() + " is valid. It takes effect immediately.", Heading: []string{"Config", "Current", "Source", "New"}}
 	from, origin, to := "not set", "–", value
 	if b.now.Name != "" {
@@ -126,6 +133,9 @@ func previewBrokerConfig(ctx context.Context, c *core.Console, in url.Values) (*
 	}
 	if b.secret {
 		from, to, value = "hidden", "hidden", core.SecretVariable
+	}
+	if b.secret && hadValue && !b.remove {
+		p.Warnings = []string{"This config is a secret, so the value that you entered was not kept. Enter it below."}
 	}
 	if b.secret && !b.remove {
 		p.Sentence, p.Secret = "The value for "+b.target()+" is validated when you apply it, and takes effect immediately.", "Value"
@@ -225,7 +235,7 @@ func BrokerConfigAction() core.Action {
 			if err != nil {
 				return "", err
 			}
-			value, shown := in.Get("value"), in.Get("value")
+			value, shown := b.value, b.value
 			if b.secret {
 				value, shown = in.Get("secret"), "changed"
 			} else if b.now.Name == "" && !knowsConfig(ctx, c, b) { // may be a plugin's secret

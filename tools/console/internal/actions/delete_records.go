@@ -23,7 +23,7 @@ func partitionsField(in url.Values) core.Field {
 
 // scopeOf is TOPIC or TOPIC:0,1.
 func scopeOf(in url.Values) (string, error) {
-	topic, partitions := strings.TrimSpace(in.Get("topic")), core.ListItems(in.Get("partitions"))
+	topic, partitions := in.Get("topic"), core.ListItems(in.Get("partitions"))
 	if topic == "" || strings.Contains(topic, ":") {
 		return "", errors.New("a topic's name is required")
 	}
@@ -92,7 +92,7 @@ func DeleteRecordsAction() core.Action {
 
 // readDeletionBound also returns the flags that mean the same.
 func readDeletionBound(in url.Values) (cluster.Reset, []string, error) {
-	switch value := strings.TrimSpace(in.Get("value")); in.Get("way") {
+	switch value := in.Get("value"); in.Get("way") {
 	case "all":
 		if value != "" {
 			return cluster.Reset{}, nil, errors.New("all takes no time or offset")
@@ -128,7 +128,7 @@ func previewDeleteRecords(ctx context.Context, c *core.Console, in url.Values) (
 	if err != nil {
 		return nil, err
 	}
-	p := &core.Preview{Type: topic, TopicID: t.ID, Heading: []string{"Partition", "Log start offset", "New log start offset", "Offsets deleted", "Offsets kept"}}
+	p := &core.Preview{Type: topic, TopicIDs: []string{t.ID}, Heading: []string{"Partition", "Log start offset", "New log start offset", "Offsets deleted", "Offsets kept"}}
 	var settle strings.Builder
 	var file []string
 	var total int64
@@ -156,7 +156,7 @@ func previewDeleteRecords(ctx context.Context, c *core.Console, in url.Values) (
 
 // DeleteOffsetsAction deletes a group's committed offsets for one topic.
 func DeleteOffsetsAction() core.Action {
-	return core.Action{Path: "/do/delete-offsets", Title: "Delete a group's offsets", Danger: true,
+	return core.Action{Path: "/do/delete-offsets", Title: "Delete a group's offsets", Danger: true, Exact: core.Always("group"),
 		Fields: func(ctx context.Context, c *core.Console, in url.Values) ([]core.Field, error) {
 			committed, err := c.Cluster.Committed(ctx, in.Get("group"))
 			var topics []string

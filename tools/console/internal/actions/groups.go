@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,7 +22,7 @@ import (
 func toGroup(in url.Values) string { return core.Link("/group", "name", in.Get("group")) }
 
 func ResetOffsetsAction() core.Action {
-	return core.Action{Path: "/do/reset-offsets", Title: "Reset a group's offsets", Danger: true,
+	return core.Action{Path: "/do/reset-offsets", Title: "Reset a group's offsets", Danger: true, Exact: core.Always("group"),
 		Fields: func(_ context.Context, _ *core.Console, in url.Values) ([]core.Field, error) {
 			return []core.Field{
 				core.Fixed("group", "Group", in.Get("group")),
@@ -99,7 +101,16 @@ func previewReset(ctx context.Context, c *core.Console, in url.Values) (*core.Pr
 	}
 	p.Sentence = fmt.Sprintf("%s of group %s would be reset: %s consumed again, and %s skipped.", core.Plural(len(to), "partition"), name, repeated, core.Number(skipped))
 	p.Carry = map[string]string{"settle": settle.String()}
+	if p.TopicIDs, err = topicIDsOf(ctx, c, to); err != nil {
+		return nil, err
+	}
 	return forGroupType(ctx, c, name, p, "")
+}
+
+// topicIDsOf returns the current ids of the offsets' topics.
+func topicIDsOf(ctx context.Context, c *core.Console, offsets map[plan.Partition]int64) ([]string, error) {
+	ids, err := c.Cluster.TopicIDs(ctx, offsetreset.TopicsOf(offsets))
+	return slices.Sorted(maps.Values(ids)), err
 }
 
 // forGroupType adapts a preview if the group is a share group, which kafka-consumer-groups does not find.
@@ -133,7 +144,7 @@ func resetCommand(in url.Values, scope []string, own bool) []string {
 			words = append(words, "--all-topics")
 		}
 		words = append(words, "--"+in.Get("way"))
-		if value := strings.TrimSpace(in.Get("value")); value != "" && in.Get("way") != "to-earliest" && in.Get("way") != "to-latest" {
+		if value := strings.TrimSpace(in.Get("value")); value != "" {
 			if d, err := units.Duration(value); err == nil && !own && in.Get("way") == "by-duration" {
 				if _, iso := units.ISODuration(value); !iso { // Kafka takes only ISO 8601
 					value = "PT" + strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + "S"
@@ -154,9 +165,26 @@ func resetCommand(in url.Values, scope []string, own bool) []string {
 	return words
 }
 
+// checkAllEntriesUsed refuses an entry that the chosen way of resetting does not use.
+func checkAllEntriesUsed(in url.Values) error {
+	way := in.Get("way")
+	switch fromFile := way == "from-file"; {
+	case in.Get("value") != "" && (fromFile || way == "to-earliest" || way == "to-latest"):
+		return fmt.Errorf("%s takes no value: under “Reset to”, choose to-datetime, by-duration, to-offset or shift-by, or else clear the value", way)
+	case in.Get("given") != "" && !fromFile:
+		return fmt.Errorf("%.40s takes no list of offsets: under “Reset to”, choose from-file, or else clear the list", way)
+	case in.Get("topics") != "" && fromFile:
+		return errors.New("from-file resets the partitions in the list of offsets: clear the topics")
+	}
+	return nil
+}
+
 func readReset(in url.Values) (r offsetreset.Request, err error) {
+	if err := checkAllEntriesUsed(in); err != nil {
+		return r, err
+	}
 	r.Group = in.Get("group")
-	r.Reset, err = offsetreset.Parse(in.Get("way"), strings.TrimSpace(in.Get("value")), time.Now())
+	r.Reset, err = offsetreset.Parse(in.Get("way"), in.Get("value"), time.Now())
 	if err != nil || r.Reset.Mode != cluster.ToGiven {
 		return r, err
 	}
@@ -187,7 +215,7 @@ func requireInactive(ctx context.Context, c *core.Console, name string) error {
 }
 
 func DeleteGroupAction() core.Action {
-	return core.Action{Path: "/do/delete-group", Title: "Delete a group", Danger: true,
+	return core.Action{Path: "/do/delete-group", Title: "Delete a group", Danger: true, Exact: core.Always("group"),
 		Fields: func(_ context.Context, _ *core.Console, in url.Values) ([]core.Field, error) {
 			return []core.Field{core.Fixed("group", "Group", in.Get("group"))}, nil
 		},

@@ -59,7 +59,7 @@ func readQuotas(ctx context.Context, c *core.Console, in url.Values) (q quotaCha
 		return q, err
 	}
 	for _, k := range pages.QuotaKeys {
-		text := strings.TrimSpace(in.Get(k.Name))
+		text := in.Get(k.Name)
 		was, set := q.now[k.Name]
 		value, err := units.Quota(k.Name, text)
 		switch {
@@ -131,6 +131,7 @@ func previewQuotas(ctx context.Context, c *core.Console, in url.Values) (*core.P
 
 func QuotaAction() core.Action {
 	return core.Action{Path: "/do/quota", Title: "Set quotas", Back: toAccess, Fields: quotaFields, Preview: previewQuotas,
+		Exact: exactIfExisting(admin.UserPart, admin.ClientIDPart),
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
 			q, err := readQuotas(ctx, c, in)
 			if err != nil {

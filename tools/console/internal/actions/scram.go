@@ -19,7 +19,7 @@ import (
 // readCredential reads the form, and the credentials that its user has.
 func readCredential(ctx context.Context, c *core.Console, in url.Values) (info admin.ScramInfo, existing []admin.ScramInfo, err error) {
 	name := in.Get("user")
-	if strings.TrimSpace(name) == "" {
+	if name == "" {
 		return info, nil, errors.New("a user name is required")
 	}
 	var known bool
@@ -27,7 +27,7 @@ func readCredential(ctx context.Context, c *core.Console, in url.Values) (info a
 	if !known {
 		return info, nil, fmt.Errorf("%.80q is not a SCRAM mechanism", in.Get("mechanism"))
 	}
-	n, err := strconv.ParseInt(cmp.Or(strings.TrimSpace(in.Get("iterations")), "4096"), 10, 32)
+	n, err := strconv.ParseInt(cmp.Or(in.Get("iterations"), "4096"), 10, 32)
 	info.Iterations = int32(n)
 	if err != nil || n < 4096 || n > 16384 {
 		return info, nil, fmt.Errorf("%.80q is not a number of iterations from 4096 to 16384", in.Get("iterations"))
@@ -61,13 +61,16 @@ func alterCredential(ctx context.Context, c *core.Console, in url.Values, remove
 }
 
 func SetUserAction() core.Action {
-	return core.Action{Path: "/do/set-user", Title: "Set a SCRAM password", Back: toAccess,
+	return core.Action{Path: "/do/set-user", Title: "Set a SCRAM password", Back: toAccess, Exact: exactIfExisting("user"),
 		Fields: func(_ context.Context, _ *core.Console, in url.Values) ([]core.Field, error) {
-			return []core.Field{
-				{Name: "user", Label: "User", Value: in.Get("user"), Kind: "text", Help: "the name alone, such as alice; you enter the password after the preview"},
+			user := []core.Field{{Name: "user", Label: "User", Value: in.Get("user"), Kind: "text", Help: "the name alone, such as alice; you enter the password after the preview"}}
+			if in.Get("existing") != "" {
+				user = []core.Field{core.Fixed("user", "User", in.Get("user")), {Name: "existing", Value: "1", Kind: "hidden"}}
+			}
+			return append(user, []core.Field{
 				{Name: "mechanism", Label: "Mechanism", Value: in.Get("mechanism"), Kind: "choice", Choices: []string{"SCRAM-SHA-512", "SCRAM-SHA-256"}},
 				{Name: "iterations", Label: "Iterations", Value: cmp.Or(in.Get("iterations"), "4096"), Kind: "number", Help: "4096 to 16384"},
-			}, nil
+			}...), nil
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
 			info, existing, err := readCredential(ctx, c, in)
@@ -81,7 +84,7 @@ func SetUserAction() core.Action {
 				rows = append(rows, []string{name, one.Mechanism.String(), fmt.Sprint(one.Iterations)})
 				configs = append(configs, fmt.Sprintf("%v=[iterations=%d,password=%s]", one.Mechanism, one.Iterations, core.SecretVariable))
 			}
-			p := &core.Preview{Sentence: "User " + name + " would get this password for each mechanism below. The brokers receive only the salted password.",
+			p := &core.Preview{Sentence: "User " + core.Visible(name) + " would get this password for each mechanism below. The brokers receive only the salted password.",
 				Secret: "Password", Heading: []string{"User", "Mechanism", "Iterations"}, Rows: rows,
 				Commands: c.Commands([]string{"user", "add", name, "--mechanism", info.Mechanism.String(), "--iterations", fmt.Sprint(info.Iterations)},
 					[]string{"kafka-configs.sh", "--alter", "--entity-type", "users", "--entity-name", name, "--add-config", strings.Join(configs, ",")})}
@@ -97,7 +100,7 @@ func SetUserAction() core.Action {
 }
 
 func DeleteUserAction() core.Action {
-	return core.Action{Path: "/do/delete-user", Title: "Delete a SCRAM credential", Danger: true, Back: toAccess,
+	return core.Action{Path: "/do/delete-user", Title: "Delete a SCRAM credential", Danger: true, Back: toAccess, Exact: core.Always("user"),
 		Fields: func(_ context.Context, _ *core.Console, in url.Values) ([]core.Field, error) {
 			return []core.Field{core.Fixed("user", "User", in.Get("user")), core.Fixed("mechanism", "Mechanism", in.Get("mechanism"))}, nil
 		},
@@ -110,7 +113,7 @@ func DeleteUserAction() core.Action {
 			if !slices.ContainsFunc(existing, func(has admin.ScramInfo) bool { return has.Mechanism == info.Mechanism }) {
 				return nil, fmt.Errorf("user %s has no %s credential", name, mechanism)
 			}
-			return &core.Preview{Sentence: "The " + mechanism + " credential of " + name + " would be deleted. The user's ACLs and quotas stay.", Type: name,
+			return &core.Preview{Sentence: "The " + mechanism + " credential of " + core.Visible(name) + " would be deleted. The user's ACLs and quotas stay.", Type: name,
 				Warnings: warning.RemoveCredential().Texts(),
 				Commands: c.Commands([]string{"user", "remove", name, "--mechanism", mechanism},
 					[]string{"kafka-configs.sh", "--alter", "--entity-type", "users", "--entity-name", name, "--delete-config", mechanism})}, nil

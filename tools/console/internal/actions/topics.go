@@ -15,6 +15,7 @@ import (
 	"barnabas/tools/cluster/zkgroups"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/pages"
+	"barnabas/tools/console/internal/plans"
 	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/input/units"
 	"barnabas/tools/plan"
@@ -113,7 +114,7 @@ func controllerOf(ctx context.Context, c *core.Console) int32 {
 }
 
 func topicSpec(ctx context.Context, c *core.Console, in url.Values) (cluster.TopicSpec, error) {
-	spec := cluster.TopicSpec{Name: strings.TrimSpace(in.Get("topic")), Partitions: -1, ReplicationFactor: -1}
+	spec := cluster.TopicSpec{Name: in.Get("topic"), Partitions: -1, ReplicationFactor: -1}
 	if spec.Name == "" {
 		return spec, errors.New("a topic name is required")
 	}
@@ -155,9 +156,6 @@ func TopicConfigAction() core.Action {
 	return core.Action{Path: "/do/topic-config", Title: "Change a topic config",
 		Fields: func(ctx context.Context, c *core.Console, in url.Values) ([]core.Field, error) {
 			now, err := currentConfig(ctx, c, in)
-			if err != nil {
-				return nil, err
-			}
 			value := in.Get("value")
 			if _, filled := in["value"]; !filled && now.Value != nil {
 				value = *now.Value
@@ -167,17 +165,20 @@ func TopicConfigAction() core.Action {
 				core.Fixed("setting", "Config", in.Get("setting")),
 				{Name: "value", Label: "Value", Value: value, Kind: "text", Help: now.Doc},
 				{Name: "take", Label: "Remove the override instead", Value: in.Get("take"), Kind: "check"},
-			}, nil
+			}, err
 		},
 		Preview: func(ctx context.Context, c *core.Console, in url.Values) (*core.Preview, error) {
 			now, err := currentConfig(ctx, c, in)
 			if err != nil {
 				return nil, err
 			}
-			if err := convertValue(in); err != nil {
+			if err := checkRemoval(in, now); err != nil {
 				return nil, err
 			}
-			set, remove, to := configChange(in)
+			set, remove, to, err := configChange(in)
+			if err != nil {
+				return nil, err
+			}
 			if remove != nil && !now.Own() {
 				return nil, errors.New("the topic has no override for this config")
 			}
@@ -192,8 +193,8 @@ func TopicConfigAction() core.Action {
 			if now.Value != nil {
 				from = *now.Value
 			}
-			change := []string{"--config", in.Get("setting") + "=" + in.Get("value")}
-			kafka := []string{"--add-config", in.Get("setting") + "=[" + in.Get("value") + "]"}
+			change := []string{"--config", in.Get("setting") + "=" + to}
+			kafka := []string{"--add-config", in.Get("setting") + "=[" + to + "]"}
 			if remove != nil {
 				change, kafka = []string{"--delete-config", in.Get("setting")}, []string{"--delete-config", in.Get("setting")}
 			}
@@ -201,38 +202,44 @@ func TopicConfigAction() core.Action {
 				Rows: [][]string{{in.Get("setting"), from, core.Source(now.Source), to}},
 				Commands: c.Commands(append([]string{"topic", "alter", in.Get("topic")}, change...),
 					append([]string{"kafka-configs.sh", "--alter", "--entity-type", "topics", "--entity-name", in.Get("topic")}, kafka...))}
-			p.TopicID = t.ID
+			p.TopicIDs = []string{t.ID}
 			return p.Warn(warning.TopicConfigs(ctx, c.Cluster, t, set, remove), t.Name), nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
-			if err := convertValue(in); err != nil {
+			set, remove, to, err := configChange(in)
+			if err != nil {
 				return "", err
 			}
-			set, remove, to := configChange(in)
 			return fmt.Sprintf("%s of topic %s: %s", in.Get("setting"), in.Get("topic"), to), c.Cluster.AlterTopicConfig(ctx, in.Get("topic"), set, remove, false)
 		},
 		Back: func(in url.Values) string { return core.Link("/topic/config", "name", in.Get("topic")) },
 	}
 }
 
-// convertValue replaces a config's value such as 7d by the plain number, which the warnings and
+// enteredValue returns a config's value such as 7d as the plain number, which the warnings and
 // Kafka's commands need too.
-func convertValue(in url.Values) error {
+func enteredValue(in url.Values) (string, error) {
 	if !in.Has("value") || in.Get("take") != "" {
-		return nil
+		return "", nil
 	}
-	value, err := units.ConfigValue(strings.TrimSpace(in.Get("setting")), in.Get("value"))
-	if err == nil {
-		in.Set("value", value)
-	}
-	return err
+	return units.ConfigValue(in.Get("setting"), in.Get("value"))
 }
 
-func configChange(in url.Values) (set []cluster.Setting, remove []string, to string) {
-	if in.Get("take") != "" {
-		return nil, []string{in.Get("setting")}, "the broker default"
+// checkRemoval refuses a form that both removes a config and gives it a new value. The current value
+// is what the form starts with.
+func checkRemoval(in url.Values, now cluster.DescribedSetting) error {
+	if value := in.Get("value"); in.Get("take") != "" && value != "" && (now.Value == nil || value != strings.TrimSpace(*now.Value)) {
+		return errors.New("the form has both a new value and the removal of the config: clear one of them")
 	}
-	return []cluster.Setting{{Name: in.Get("setting"), Value: in.Get("value")}}, nil, in.Get("value")
+	return nil
+}
+
+func configChange(in url.Values) (set []cluster.Setting, remove []string, to string, err error) {
+	if in.Get("take") != "" {
+		return nil, []string{in.Get("setting")}, "the broker default", nil
+	}
+	to, err = enteredValue(in)
+	return []cluster.Setting{{Name: in.Get("setting"), Value: to}}, nil, to, err
 }
 
 func currentConfig(ctx context.Context, c *core.Console, in url.Values) (cluster.DescribedSetting, error) {
@@ -270,7 +277,7 @@ func AddPartitionsAction() core.Action {
 			count := in.Get("count")
 			p := &core.Preview{Sentence: "The controller would add partitions.", Heading: []string{"Topic", "Partitions", "New total"}, Rows: [][]string{{e.Topic, strconv.Itoa(len(t.Partitions)), count}},
 				Commands: c.Commands([]string{"topic", "alter", e.Topic, "--partitions", count}, []string{"kafka-topics.sh", "--alter", "--topic", e.Topic, "--partitions", count})}
-			p.TopicID = t.ID
+			p.TopicIDs = []string{t.ID}
 			return p.Warn(warning.AddPartitions(e.Topic), e.Topic), nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
@@ -311,11 +318,14 @@ func DeleteTopicAction() core.Action {
 			p := &core.Preview{Sentence: fmt.Sprintf("Topic %s would be deleted with all its records, on all brokers. That can only be undone while the cluster keeps it under Deleted topics.", t.Name), Type: t.Name,
 				Rows:     [][]string{{"Partitions", strconv.Itoa(row.Partitions)}, {"Size, all replicas", sizeText(row.Size)}},
 				Commands: c.Commands([]string{"topic", "delete", t.Name}, []string{"kafka-topics.sh", "--delete", "--topic", t.Name})}
-			p.TopicID = t.ID
+			p.TopicIDs = []string{t.ID}
 			if row.Tier != nil {
 				p.Rows = append(p.Rows, []string{"Remote size, also deleted", row.Tier.RemoteText()})
 			}
-			p.Warnings = warning.DeleteTopic(t.Name).Texts()
+			p.Warnings = append(warning.DeleteTopic(t.Name), warning.DeleteReassigned(t.Name, s.Moves)...).Texts()
+			if id, found := plans.Reassigning(c, t.Name); found {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("Plan %d has not finished reassigning it. You can cancel the plan under Reassignments.", id))
+			}
 			if usage, err := pages.UsageOf(ctx, c, s, t); err != nil {
 				p.Warnings = append(p.Warnings, "Its writers, readers and open transactions are unknown: "+core.Fault(err)+".")
 			} else {

@@ -99,6 +99,18 @@ func (f *Fake) Snapshot(context.Context, time.Time, bool) (*cluster.Snapshot, er
 	return f.State, f.err
 }
 
+func (f *Fake) TopicIDs(_ context.Context, topics []string) (map[string]string, error) {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	ids := map[string]string{}
+	for _, t := range f.State.Topics {
+		if slices.Contains(topics, t.Name) {
+			ids[t.Name] = t.ID
+		}
+	}
+	return ids, nil
+}
+
 func (f *Fake) TopicConfig(context.Context, string) ([]cluster.DescribedSetting, error) {
 	return f.Configs, nil
 }

@@ -2,7 +2,6 @@ package core
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/internal/base/printable"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/health"
 	"barnabas/tools/diagnose/warning"
@@ -20,23 +20,32 @@ import (
 // An action has three steps, each with its own page so that none needs JavaScript: a form, a
 // preview with the equivalent command line, and the execution. The preview's form carries all
 // values, so exactly what was previewed is executed; the brokers validate it again. Each execution
-// is recorded as an event with its user.
+// is recorded as an event with its user. Whatever goes wrong, the form returns with its entries.
 
 // Action is a change that a user can make to the cluster.
 type Action struct {
 	Path, Title string
 	Danger      bool
-	Fields      func(ctx context.Context, c *Console, in url.Values) ([]Field, error)
-	Preview     func(ctx context.Context, c *Console, in url.Values) (*Preview, error)
-	Do          func(ctx context.Context, c *Console, in url.Values) (done string, err error)
-	Back        func(in url.Values) string // the page to show afterwards
+	// Fields returns the fields also with an error, so that a form keeps its entries.
+	Fields  func(ctx context.Context, c *Console, in url.Values) ([]Field, error)
+	Preview func(ctx context.Context, c *Console, in url.Values) (*Preview, error)
+	Do      func(ctx context.Context, c *Console, in url.Values) (done string, err error)
+	Back    func(in url.Values) string // the page to show afterwards
+	// Exact lists the entries whose surrounding blanks count: data, and the names of things that exist.
+	// All others are trimmed. It may be nil.
+	Exact func(in url.Values) []string
 }
 
-// Field is one input of a form.
-type Field struct {
-	Name, Label, Help, Value string
-	Kind                     string   // text, number, lines, choice, check, fixed or hidden
-	Choices                  []string // of a choice
+// Always is an Action.Exact that does not depend on the entries.
+func Always(names ...string) func(url.Values) []string {
+	return func(url.Values) []string { return names }
+}
+
+func (a Action) entries(in url.Values) url.Values {
+	if a.Exact == nil {
+		return trimmed(in, nil)
+	}
+	return trimmed(in, a.Exact(in))
 }
 
 // Preview describes what an action would change.
@@ -50,7 +59,7 @@ type Preview struct {
 	Carry    map[string]string // values that the execution needs besides the form's fields
 	Type     string            // the text to type as confirmation; "": none
 	Secret   string            // the label of a password that is entered only in the last step
-	TopicID  string            // of the topic that is changed; "" if there is none, or it has no id
+	TopicIDs []string          // of the topics that the change is about; "" for a topic without an id
 }
 
 // Warn adds warnings to the preview. If one is grave, the user has to type name.
@@ -65,21 +74,29 @@ func (p *Preview) Warn(list warning.List, name string) *Preview {
 // SecretVariable stands for a password in a command; it is shown as "$PASSWORD".
 const SecretVariable = "\x00password\x00"
 
-// previewedTopicID is the hidden field that carries Preview.TopicID to the last step.
+// previewedTopicID is the hidden field that carries Preview.TopicIDs to the last step.
 const previewedTopicID = "previewed_topic_id"
 
 // unconfirmed is why the last step's entries do not confirm the preview, or "".
 func (p *Preview) unconfirmed(in url.Values) string {
-	switch previewed := in.Get(previewedTopicID); {
-	case previewed != "" && p.TopicID != "" && previewed != p.TopicID:
-		return "the topic was deleted and created again after the preview, so nothing was changed; this preview shows the new topic"
-	case p.Type != "" && in.Get("typed") != p.Type:
+	now := map[string]bool{}
+	for _, id := range p.TopicIDs {
+		now[id] = true
+	}
+	isGone := func(id string) bool { return !now[id] }
+	switch {
+	case slices.ContainsFunc(strings.Fields(in.Get(previewedTopicID)), isGone):
+		return "a topic was deleted, or deleted and created again, after the preview, so nothing was changed; this is a new preview"
+	case p.Type != "" && asShown(in.Get("typed")) != asShown(p.Type):
 		return "the confirmation does not match " + p.Type
 	case p.Secret != "" && (in.Get("secret") == "" || in.Get("secret") != in.Get("repeated")):
 		return "the two entries are empty or differ"
 	}
 	return ""
 }
+
+// asShown is a name as a page shows it, which is all that a user can type.
+func asShown(name string) string { return printable.Line(strings.Join(strings.Fields(name), " ")) }
 
 const maxPreviewRows = 1000
 
@@ -92,7 +109,7 @@ type actionData struct {
 	Hidden  map[string]string
 	Preview *Preview
 	Fault   string
-	Token   string
+	Typed   string // the confirmation so far
 	Back    string
 	More    int // rows that are not shown
 }
@@ -109,50 +126,78 @@ func (c *Console) serveForm(w http.ResponseWriter, r *http.Request, user User) {
 		c.ServeFault(w, req, StatusOf(err), err)
 		return
 	}
-	c.writeAction(w, http.StatusOK, a, req, data.(actionData))
+	c.writeAction(w, http.StatusOK, a, req, data.(actionData), "")
+}
+
+// showFormAgain shows the first step with the entries of any step. fault may be "".
+func (c *Console) showFormAgain(w http.ResponseWriter, r *http.Request, user User, code int, fault string) {
+	a := c.actions[r.URL.Path]
+	req := Request{Path: r.URL.Path, Values: a.entries(r.PostForm), User: user}
+	req.Values.Del("step")                            // Cancel leads to the page before the action
+	fields, _ := a.Fields(r.Context(), c, req.Values) // the next preview reports the error
+	c.writeAction(w, code, a, req, actionData{Fields: fields, Fault: fault}, emptyFormAddress(a.Path, fields))
 }
 
 func (c *Console) serveAction(w http.ResponseWriter, r *http.Request, user User) {
+	if r.PostForm.Has("edit") {
+		c.showFormAgain(w, r, user, http.StatusOK, "")
+		return
+	}
 	a := c.actions[r.URL.Path]
-	in := r.PostForm
-	req := Request{Path: r.URL.Path, Values: in, User: user}
-	refuse := func(err error) {
-		fields, _ := a.Fields(r.Context(), c, in) // the error is shown even without the fields
-		c.writeAction(w, http.StatusUnprocessableEntity, a, req, actionData{Fields: fields, Fault: err.Error()})
-	}
-	p, err := a.Preview(r.Context(), c, in)
-	if err != nil {
-		refuse(c.Cluster.WithCause(err))
-		return
-	}
-	if in.Get("step") != "do" || p.unconfirmed(in) != "" {
-		d := actionData{Preview: p, Hidden: hidden(in, p)}
-		if in.Get("step") == "do" {
-			d.Fault = p.unconfirmed(in)
+	in := a.entries(r.PostForm)
+	confirming := in.Get("step") == "do"
+	var p *Preview
+	submit := func(ctx context.Context) Outcome {
+		var err error
+		if p, err = a.Preview(ctx, c, in); err != nil {
+			return Outcome{Fault: c.Cluster.WithCause(err).Error()}
 		}
-		d.More = max(0, len(p.Rows)-maxPreviewRows)
+		if !confirming || p.unconfirmed(in) != "" {
+			return Outcome{}
+		}
+		return c.execute(ctx, a, in, user)
+	}
+	var outcome Outcome
+	if confirming {
+		outcome = c.Once(r, submit)
+	} else {
+		outcome = submit(r.Context())
+	}
+	switch {
+	case outcome.Fault != "":
+		c.showFormAgain(w, r, user, http.StatusUnprocessableEntity, outcome.Fault)
+	case outcome.Attempted:
+		http.Redirect(w, r, outcome.Next, http.StatusSeeOther)
+	default:
+		d := actionData{Preview: p, Hidden: hidden(in, p), More: max(0, len(p.Rows)-maxPreviewRows)}
+		if confirming {
+			d.Fault = p.unconfirmed(in)
+			d.Typed = in.Get("typed")
+		}
 		p.Rows = p.Rows[:min(len(p.Rows), maxPreviewRows)]
-		c.writeAction(w, http.StatusOK, a, req, d)
-		return
+		in.Del("step")
+		c.writeAction(w, http.StatusOK, a, Request{Path: r.URL.Path, Values: in, User: user}, d, "")
 	}
-	done, err := a.Do(r.Context(), c, in)
-	if err != nil {
-		err = c.Cluster.WithCause(err)
+}
+
+// execute makes a confirmed change, and records it.
+func (c *Console) execute(ctx context.Context, a Action, in url.Values, user User) Outcome {
+	done, err := a.Do(ctx, c, in)
+	if err == nil {
+		c.NoteAction(user, false, done)
+		c.Invalidate()
+		return Outcome{Next: a.Back(in), Attempted: true}
 	}
+	err = c.Cluster.WithCause(err)
+	fault := err.Error()
 	if cluster.IsOutcomeUnknown(err) {
-		err = fmt.Errorf("%w. %s", err, cluster.UnknownOutcome)
+		fault = fmt.Sprintf("%v. %s", err, cluster.UnknownOutcome)
 	}
-	if secret := in.Get("secret"); err != nil && secret != "" { // a broker may quote an invalid value
-		err = errors.New(strings.ReplaceAll(err.Error(), secret, "[hidden]"))
+	if secret := in.Get("secret"); secret != "" { // a broker may quote an invalid value
+		fault = strings.ReplaceAll(fault, secret, "[hidden]")
 	}
-	if err != nil {
-		c.NoteAction(user, true, a.Title+" failed: "+done+" "+err.Error())
-		refuse(err)
-		return
-	}
-	c.NoteAction(user, false, done)
-	c.Invalidate()
-	http.Redirect(w, r, a.Back(in), http.StatusSeeOther)
+	c.NoteAction(user, true, a.Title+" failed: "+done+" "+fault)
+	return Outcome{Fault: fault, Attempted: true}
 }
 
 const actionKind = "action"
@@ -176,7 +221,7 @@ func hidden(in url.Values, p *Preview) map[string]string {
 	all := map[string]string{}
 	for name := range in {
 		switch name {
-		case "token", "step", "typed", "secret", "repeated":
+		case tokenField, previewedTopicID, "step", "typed", "secret", "repeated":
 		default:
 			all[name] = in.Get(name)
 		}
@@ -184,18 +229,17 @@ func hidden(in url.Values, p *Preview) map[string]string {
 	for name, value := range p.Carry {
 		all[name] = value
 	}
-	if p.TopicID != "" {
-		all[previewedTopicID] = p.TopicID
+	if ids := strings.TrimSpace(strings.Join(p.TopicIDs, " ")); ids != "" {
+		all[previewedTopicID] = ids
 	}
 	return all
 }
 
-func (c *Console) writeAction(w http.ResponseWriter, code int, a Action, req Request, d actionData) {
-	d.Action, d.Danger, d.Token, d.Back = a.Path, a.Danger, c.Guard.Token(req.User), a.Back(req.Values)
+func (c *Console) writeAction(w http.ResponseWriter, code int, a Action, req Request, d actionData, address string) {
+	d.Action, d.Danger, d.Back = a.Path, a.Danger, a.Back(req.Values)
 	d.Button = strings.Replace(a.Title, " a ", " the ", 1)
 	back, _, _ := strings.Cut(d.Back, "?")
-	p := Page{File: "action.html", Title: a.Title, Under: c.Pages[back].Under}
-	c.Write(w, code, p.File, "layout", c.Frame(p, req, d))
+	c.WriteForm(w, code, Page{Path: a.Path, File: "action.html", Title: a.Title, Under: c.Pages[back].Under}, req.User, address, d)
 }
 
 // Command builds a command line, with words quoted for a shell where needed.
@@ -225,11 +269,6 @@ func (c *Console) Commands(own, kafka []string) []string {
 		lines = append(lines, Command(append(append([]string{kafka[0]}, at...), kafka[1:]...)...))
 	}
 	return lines
-}
-
-// Fixed is a field that is shown and cannot be changed.
-func Fixed(name, label, value string) Field {
-	return Field{Name: name, Label: label, Value: value, Kind: "fixed"}
 }
 
 func (c *Console) Connection() health.Connection {

@@ -29,6 +29,9 @@ type Charts struct {
 	Refresh int               // seconds between reloads of the points; 0 for a fixed period
 	Figures []chartFigure
 	Fault   error
+
+	From, To string // the entries of the form
+	Refusal  string // why these are no period; the charts then show the default one
 }
 
 type RangeLink struct {
@@ -138,6 +141,17 @@ func PeriodOf(req Request, now time.Time) (p Period, err error) {
 	return p, err
 }
 
+// ShownPeriodOf is PeriodOf, but a page whose form has an invalid period gets the default one, and
+// the reason.
+func ShownPeriodOf(req Request, now time.Time) (p Period, refusal string, err error) {
+	p, err = PeriodOf(req, now)
+	if err == nil || req.Get("from")+req.Get("to") == "" || req.Get("format") == "json" {
+		return p, "", err
+	}
+	p, _ = PeriodOf(Request{}, now) // the default is valid
+	return p, err.Error(), nil
+}
+
 const chartPoints = 720
 
 // Points reads a series, thinned to what a chart can show. It also returns the period to draw.
@@ -159,15 +173,19 @@ func (p Period) fittedTo(points []history.Point) Period {
 	return p
 }
 
-// Charts draws a series for the period that req selects. The error is that of a bad period. Charts
+// Charts draws a series for the period that req selects. The error is that of a bad range. Charts
 // are not part of live regions, so a refresh of those gets nil.
 func (c *Console) Charts(req Request, key history.Key) (*Charts, error) {
-	p, err := PeriodOf(req, time.Now())
+	p, refusal, err := ShownPeriodOf(req, time.Now())
 	if err != nil || req.Refresh {
 		return nil, err
 	}
 	points, p, err := c.Points(key, p)
 	d := &Charts{Period: p, Path: req.Path, Hidden: map[string]string{}, Fault: cmp.Or(err, c.Tracker.historyFault())}
+	d.From, d.To, d.Refusal = p.FromText(), p.ToText(), refusal
+	if refusal != "" {
+		d.From, d.To = req.Get("from"), req.Get("to")
+	}
 	others := url.Values{}
 	for name := range req.Values {
 		if name != "range" && name != "from" && name != "to" {

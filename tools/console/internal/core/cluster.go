@@ -22,6 +22,7 @@ type Cluster interface {
 	Snapshot(ctx context.Context, now time.Time, thorough bool) (*cluster.Snapshot, error)
 	TopicConfig(ctx context.Context, topic string) ([]cluster.DescribedSetting, error)
 	BrokerConfig(ctx context.Context, id int32) ([]cluster.DescribedSetting, error)
+	TopicIDs(ctx context.Context, topics []string) (map[string]string, error)
 	Groups(ctx context.Context) ([]cluster.ListedGroup, error)
 	DescribeGroups(ctx context.Context, names []string) (kadm.DescribedGroups, error)
 	Read(ctx context.Context, leader int32, p plan.Partition, from int64, maxBytes int32) (cluster.Piece, error)

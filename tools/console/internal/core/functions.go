@@ -40,6 +40,9 @@ var functions = template.FuncMap{
 	"link":    Link,
 	"join":    func(list []string) string { return strings.Join(list, ", ") },
 	"few":     few,
+	"visible": Visible,
+	"spans":   spansOf,
+	"advice":  adviceOf,
 	"percent": func(part, whole int64) int64 {
 		if whole <= 0 {
 			return 0

@@ -69,6 +69,9 @@ type frame struct {
 	Data    any
 	Taken   time.Time
 
+	Token   string // for the page's form, if the user may act
+	Address string // of the same page by GET, if this is the response to a POST
+
 	Cluster   string   // its name
 	Clusters  []string // the names of all
 	Prefix    string   // for scripts; templates do not need it
@@ -87,6 +90,9 @@ type entry struct {
 func (c *Console) Frame(p Page, req Request, data any) frame {
 	f := frame{Page: p.File, Title: p.Title, Path: req.Path, Under: p.Under, User: req.User, Access: c.Guard.String(), Live: p.Pace > 0, Version: c.Version, Data: data, Taken: time.Now()}
 	f.Cluster, f.Prefix, f.DataFault = c.Name, c.Prefix, c.Data.Fault
+	if req.User.Acts {
+		f.Token = c.Guard.Token(req.User)
+	}
 	if req.Path != "/" && req.Path != "/doctor" { // their findings say more
 		f.Trouble = c.Tracker.trouble()
 	}
@@ -138,7 +144,19 @@ func (c *Console) servePage(w http.ResponseWriter, r *http.Request, user User) {
 	f := c.Frame(p, req, data)
 	f.AsOf, f.Reload = waited.result()
 	f.Reload = f.Reload && !f.Live
-	c.Write(w, http.StatusOK, p.File, "layout", f)
+	code := http.StatusOK
+	if form, ok := data.(interface{ Refused() bool }); ok && form.Refused() { // it shows its entries with the cause
+		code = http.StatusBadRequest
+	}
+	c.Write(w, code, p.File, "layout", f)
+}
+
+// WriteForm responds with a page that has a form. After a POST, address is where GET finds that page,
+// or "" if there is no such address.
+func (c *Console) WriteForm(w http.ResponseWriter, code int, p Page, user User, address string, data any) {
+	f := c.Frame(p, Request{Path: p.Path, User: user}, data)
+	f.Address = address
+	c.Write(w, code, p.File, "layout", f)
 }
 
 // StatusOf is the status of a page that cannot be shown.

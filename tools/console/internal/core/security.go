@@ -2,10 +2,6 @@ package core
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -32,7 +28,8 @@ import (
 //   - All other requests are read-only and see no records.
 //
 // A request that changes something must come from a page of this console (Sec-Fetch-Site, Origin),
-// and carry the token that those pages hold for its user and cluster.
+// and carry a token that such a page holds for its user and cluster. With any other token, the form is
+// only shown again, as a GET request with its entries would show it.
 
 // User is the sender of a request.
 type User struct {
@@ -51,21 +48,19 @@ type handlerFunc func(w http.ResponseWriter, r *http.Request, user User)
 
 // guard authenticates requests and applies the access rules.
 type guard struct {
+	*tokens
+
 	users  *Users
 	proxy  *proxy
-	fault  func(w http.ResponseWriter, req Request, code int, err error) // serves an error page
-	Local  bool                                                          // bound to a loopback address
-	logsIn bool                                                          // see Config.LogsIn
-	secret []byte
+	Local  bool // bound to a loopback address
+	logsIn bool // see Config.LogsIn
 	Logins *loginLimiter
 	log    *logrus.Entry
 	name   string // of the cluster
 }
 
 func newGuard(c *Console, p *proxy) guard {
-	secret := make([]byte, sha256.Size)
-	rand.Read(secret) //nolint:errcheck // never fails
-	return guard{users: c.Users, logsIn: c.LogsIn, proxy: p, fault: c.ServeFault, secret: secret, Logins: &loginLimiter{BlockedUntil: map[netip.Prefix]time.Time{}}, log: c.Log, name: c.Name}
+	return guard{users: c.Users, logsIn: c.LogsIn, proxy: p, tokens: newTokens(), Logins: &loginLimiter{BlockedUntil: map[netip.Prefix]time.Time{}}, log: c.Log, name: c.Name}
 }
 
 func isLoopback(addr net.Addr) bool {
@@ -180,8 +175,17 @@ func (g *guard) Streaming(serve handlerFunc) http.Handler {
 	})
 }
 
+// showAgainFunc responds to a POST with its form, which keeps the entries and says why it was refused.
+// It changes nothing.
+type showAgainFunc func(w http.ResponseWriter, r *http.Request, user User, code int, fault string)
+
 // Acting requires write access and, for a POST, a form of this console.
-func (g *guard) Acting(serve handlerFunc) http.Handler {
+func (c *Console) Acting(serve handlerFunc, showAgain showAgainFunc) http.Handler {
+	g := &c.Guard
+	serve = c.Limited(serve)
+	refuseStale := c.Limited(func(w http.ResponseWriter, r *http.Request, user User) {
+		showAgain(w, r, user, http.StatusForbidden, errStaleForm.Error())
+	})
 	return g.Reading(func(w http.ResponseWriter, r *http.Request, user User) {
 		user.address = g.proxy.client(r).String()
 		code, err := g.checkAction(r, user)
@@ -191,8 +195,10 @@ func (g *guard) Acting(serve handlerFunc) http.Handler {
 		switch {
 		case err == nil:
 			serve(w, r, user)
+		case errors.Is(err, errStaleForm):
+			refuseStale(w, r, user)
 		case strings.Contains(r.Header.Get("Accept"), "text/html"):
-			g.fault(w, Request{Path: r.URL.Path, User: user}, code, err)
+			c.ServeFault(w, Request{Path: r.URL.Path, User: user}, code, err)
 		default:
 			Plain(w, code, err.Error())
 		}
@@ -216,7 +222,7 @@ func (g *guard) checkAction(r *http.Request, user User) (int, error) {
 		return http.StatusForbidden, err
 	}
 	body, limit := r.Body, int64(MaxBody)
-	if r.URL.Path == "/do/plan" { // a pasted plan takes 150 to 400 bytes per partition
+	if r.URL.Path == "/do/plan" || r.URL.Path == "/do/run-plan" { // a pasted plan takes 150 to 400 bytes per partition
 		limit *= 16
 	}
 	r.Body = http.MaxBytesReader(nil, body, limit)
@@ -226,18 +232,10 @@ func (g *guard) checkAction(r *http.Request, user User) (int, error) {
 	} else if err != nil {
 		return http.StatusBadRequest, fmt.Errorf("the form cannot be read: %w", err)
 	}
-	if !hmac.Equal([]byte(r.PostForm.Get("token")), []byte(g.Token(user))) {
-		return http.StatusForbidden, errors.New("the form is from another site or user, or from before the console restarted: reload the page. " +
-			"A proxy in front of several consoles must keep each user on one")
+	if !g.accepts(r.PostForm.Get(tokenField), user) {
+		return http.StatusForbidden, errStaleForm
 	}
 	return 0, nil
-}
-
-// Token returns the CSRF token of a user's forms. It is valid until the console stops.
-func (g *guard) Token(user User) string {
-	mac := hmac.New(sha256.New, g.secret)
-	mac.Write([]byte(user.Name))
-	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
 // protected adds limits and security headers: pages load only this server's files and cannot be

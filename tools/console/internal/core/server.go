@@ -303,8 +303,8 @@ func (c *Console) Handler() http.Handler {
 		paths.Handle(pattern, c.Guard.Reading(c.Limited(c.servePage)))
 	}
 	for path := range c.actions {
-		paths.Handle("GET "+path, c.Guard.Acting(c.Limited(c.serveForm)))
-		paths.Handle("POST "+path, c.Guard.Acting(c.Limited(c.serveAction)))
+		paths.Handle("GET "+path, c.Acting(c.serveForm, c.showFormAgain))
+		paths.Handle("POST "+path, c.Acting(c.serveAction, c.showFormAgain))
 	}
 	for _, e := range c.site.Extensions {
 		if e.Routes != nil {

@@ -90,7 +90,7 @@ func QuotaEntityText(entity admin.QuotaEntity) string {
 	for _, p := range entity {
 		part := "every other " + p.Type
 		if p.Name != nil {
-			part = p.Type + " " + *p.Name
+			part = p.Type + " " + core.Visible(*p.Name)
 		}
 		parts = append(parts, part)
 	}

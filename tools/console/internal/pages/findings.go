@@ -21,6 +21,9 @@ type findingRow struct {
 	Counted bool // the summary counts those, so the links do not
 }
 
+// Electable reports whether a preferred leader election would clear the finding now.
+func (f findingRow) Electable() bool { return f.Rule == "leaders_not_preferred" && len(f.Commands) > 0 }
+
 // findingRows has a row for each fault of a joined list. Links begin with the subjects in first.
 func findingRows(list []finding.Finding, most int, first ...finding.Subject) (rows []findingRow) {
 	rowOf := func(f finding.Finding) findingRow {

@@ -29,6 +29,9 @@ type historyData struct {
 	document *seriesDocument
 }
 
+// Refused reports whether the form has an invalid period.
+func (d *historyData) Refused() bool { return d.Charts != nil && d.Charts.Refusal != "" }
+
 // seriesDocument is a series as JSON. A point covers the period (from, to], in Unix seconds.
 type seriesDocument struct {
 	Version int              `json:"version"`
@@ -48,7 +51,7 @@ func historyOf(_ context.Context, c *core.Console, req core.Request) (any, error
 		}
 		key = history.Key{Kind: history.Kind(i), Name: req.Get("name"), Topic: req.Get("topic")}
 	}
-	p, err := core.PeriodOf(req, time.Now())
+	p, _, err := core.ShownPeriodOf(req, time.Now())
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,8 @@ type topicRow struct {
 	Internal                              bool
 	Partitions, Factor                    int
 	UnderReplicated, Offline, UnderMinISR int
-	AtMinISR                              int
+	AtMinISR, Reassigning                 int
+	Deleting                              bool   // it is marked for deletion
 	Size                                  int64  // of all replicas; -1: not known
 	SizePartial                           bool   // Size leaves out replicas
 	Unknown                               string // why it may be in trouble although the counts are 0
@@ -114,10 +115,17 @@ func TopicRows(s *cluster.Snapshot) []topicRow {
 		}
 	}
 	brokers, tiers := len(s.BrokerStatuses()), s.Tiers().ByTopic()
+	deleting := map[string]bool{}
+	if s.Deletions != nil {
+		for _, d := range s.Deletions.Pending {
+			deleting[d.Topic] = true
+		}
+	}
 	rows := make([]topicRow, 0, len(s.Topics))
 	for _, t := range s.Topics {
 		row := topicRow{Name: t.Name, Internal: t.Internal, Partitions: len(t.Partitions), Factor: t.ReplicationFactor, Size: -1, Overrides: len(t.Overrides),
 			Cleanup: t.Settings["cleanup.policy"], Retention: core.Retention(t.Settings), topicBalance: balanceOf(countsByBroker(t), brokers)}
+		row.Deleting = deleting[t.Name]
 		if size, known := sizes[t.Name]; known {
 			row.Size = size
 		}
@@ -134,6 +142,9 @@ func TopicRows(s *cluster.Snapshot) []topicRow {
 				if s.Silent[id] != nil {
 					row.Unknown = fmt.Sprintf("broker %d does not respond", id)
 				}
+			}
+			if _, reassigning := s.Moves[plan.Partition{Topic: t.Name, ID: p.ID}]; reassigning {
+				row.Reassigning++
 			}
 			if p.UnderReplicated() {
 				row.UnderReplicated++

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -44,30 +43,7 @@ func (b *planRegistry) draft(id string) (*draft, error) {
 			return d, nil
 		}
 	}
-	return nil, core.BadRequest("this preview has expired: plan the reassignment again")
-}
-
-// planRoutes are the planner's POST handlers. Each returns the page to go to.
-func planRoutes(c *core.Console, paths *http.ServeMux) {
-	for path, do := range map[string]func(context.Context, *core.Console, url.Values, core.User) (string, error){
-		"/do/plan": draftPlan, "/do/run-plan": runDraft, "/do/control-plan": controlPlan,
-	} {
-		paths.Handle("POST "+path, c.Guard.Acting(c.Limited(func(w http.ResponseWriter, r *http.Request, user core.User) {
-			next, err := do(r.Context(), c, r.PostForm, user)
-			if err == nil {
-				http.Redirect(w, r, next, http.StatusSeeOther)
-				return
-			}
-			req := core.Request{Path: path, Values: r.PostForm, User: user}
-			if form, unknown := planForm(r.Context(), c, req); unknown == nil && req.Get("goal") != "" {
-				p := NewPlanPage()
-				form.Fault = err.Error()
-				c.Write(w, http.StatusUnprocessableEntity, p.File, "layout", c.Frame(p, req, form))
-				return
-			}
-			c.ServeFault(w, req, http.StatusUnprocessableEntity, err)
-		})))
-	}
+	return nil, core.BadRequest("this preview has expired: preview the plan again")
 }
 
 func NewPlanPage() core.Page {
@@ -78,11 +54,12 @@ func NewPlanPage() core.Page {
 }
 
 type planFormData struct {
-	Goals        []planGoal
-	Goal         planGoal
-	Fields       []core.Field
-	Brokers      []cluster.Broker
-	Token, Fault string
+	Goals   []planGoal
+	Goal    planGoal
+	Fields  []core.Field
+	Brokers []cluster.Broker
+	Carried map[string]string // the entries of an earlier preview
+	Fault   string
 }
 
 func planForm(ctx context.Context, c *core.Console, req core.Request) (*planFormData, error) {
@@ -90,7 +67,7 @@ func planForm(ctx context.Context, c *core.Console, req core.Request) (*planForm
 	if err != nil {
 		return nil, err
 	}
-	d := &planFormData{Goals: planGoals(), Goal: g, Token: c.Guard.Token(req.User)}
+	d := &planFormData{Goals: planGoals(), Goal: g}
 	var empty []int32
 	if s, err := c.Snapshot(ctx, 2*time.Second); err == nil { // only a hint
 		d.Brokers, empty = s.Brokers, emptyBrokers(s)
@@ -122,23 +99,26 @@ func world(ctx context.Context, c *core.Console) (*cluster.World, error) {
 	return c.Cluster.World(ctx)
 }
 
-func draftPlan(ctx context.Context, c *core.Console, in url.Values, _ core.User) (string, error) {
+func draftPlan(ctx context.Context, c *core.Console, in url.Values, _ core.User) (core.Outcome, error) {
 	g, err := goalNamed(in.Get("goal"))
 	if err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
 	w, err := world(ctx, c)
 	if err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
 	if err := limitScope(w, in); err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
 	to, err := g.solve(w, in)
 	if err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
-	d := draft{goal: g.describe(in), world: w, targets: to, rate: defaultRate, batch: defaultBatch}
+	d := draft{goal: g.describe(in), origin: url.Values{"goal": {g.Name}}, world: w, targets: to, rate: defaultRate, batch: defaultBatch}
+	for _, f := range g.fields {
+		d.origin.Set(f.Name, in.Get(f.Name))
+	}
 	if g.Name == "drain" {
 		drain, _ := drainIn(w, in) // solve has checked it
 		d.drain, d.marks = &drain, w.Moves == nil && w.Records != nil
@@ -148,45 +128,57 @@ func draftPlan(ctx context.Context, c *core.Console, in url.Values, _ core.User)
 		d.notes = append(d.notes, "Starting the plan marks "+plan.BrokerList(d.drain.Brokers)+
 			" as drained: plans and new topics put no replicas there until 'barnabas broker undrain'.")
 	}
-	return previewDraft(c, d, "")
+	return previewNewDraft(c, d, in)
 }
 
-func previewDraft(c *core.Console, d draft, page string) (string, error) {
+// previewNewDraft takes over the entries of an earlier preview, if the form carries any. If they are
+// invalid, it adds the draft to the form, so that the user can correct them on its preview.
+func previewNewDraft(c *core.Console, d draft, in url.Values) (core.Outcome, error) {
 	if err := reassignment.CheckTargets(d.world, d.targets); err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
+	d.solved = plan.Assignment{}
+	maps.Copy(d.solved, d.targets)
+	d.targets = d.solved
+	if in.Get(editedFor) != d.fingerprint() { // the replicas were edited for another goal
+		maps.DeleteFunc(in, func(name string, _ []string) bool { return strings.HasPrefix(name, replicasField) })
+	}
+	changed, _, err := d.withEntries(in)
+	var outcome core.Outcome
+	if err == nil {
+		outcome, err = previewDraft(c, changed, "")
+	}
+	if err != nil {
+		in.Set("draft", planRegistryOf(c).keep(d))
+	}
+	return outcome, err
+}
+
+func previewDraft(c *core.Console, d draft, page string) (core.Outcome, error) {
+	if err := reassignment.CheckTargets(d.world, d.targets); err != nil {
+		return core.Outcome{}, err
+	}
+	address := []any{"draft", planRegistryOf(c).keep(d)}
 	if page != "" {
-		return core.Link("/moves/preview", "draft", planRegistryOf(c).keep(d), "page", page), nil
+		address = append(address, "page", page)
 	}
-	return core.Link("/moves/preview", "draft", planRegistryOf(c).keep(d)), nil
+	return core.Outcome{Next: core.Link("/moves/preview", address...)}, nil
+}
+
+// planChanged leads to the page of a plan that a form has started or changed.
+func planChanged(id int) core.Outcome {
+	return core.Outcome{Next: core.Link("/moves/plan", "id", id), Attempted: true}
 }
 
 // runDraft starts a previewed plan. Replicas that were edited get a new preview first.
-func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.User) (string, error) {
+func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.User) (core.Outcome, error) {
 	shown, err := planRegistryOf(c).draft(in.Get("draft"))
 	if err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
-	d, edited := *shown, false
-	if d.rate, err = parseRate(in.Get("throttle")); err != nil {
-		return "", err
-	}
-	batch, err := units.Count(in.Get("batch"))
-	d.batch = int(batch)
-	if err != nil || batch < 1 || batch >= 1<<29 {
-		return "", fmt.Errorf("%.80q is not a number of partitions per batch", in.Get("batch"))
-	}
-	d.targets = maps.Clone(d.targets)
-	for at, was := range shown.targets {
-		if name := "replicas-" + at.String(); in.Has(name) {
-			if d.targets[at], err = parseBrokerIDs(in.Get(name)); err != nil {
-				return "", fmt.Errorf("partition %v: %w", at, err)
-			}
-			edited = edited || !slices.Equal(was, d.targets[at])
-		}
-	}
-	if edited {
-		d.goal = strings.TrimSuffix(d.goal, " (edited)") + " (edited)"
+	d, edited, err := shown.withEntries(in)
+	if err != nil {
+		return core.Outcome{}, err
 	}
 	if edited || in.Get("step") != "do" {
 		return previewDraft(c, d, in.Get("page"))
@@ -194,22 +186,22 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 	p := d.plan()
 	w, err := world(ctx, c)
 	if err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
 	if err := checkStart(p, d.preview().Shares, w); err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
 	p.User, p.Started = user.Name, time.Now()
 	p.Log = []runner.Entry{{At: p.Started, User: user.Name, Text: fmt.Sprintf("Started with throttle %s, in batches of %d", rateText(p.Rate), p.Batch)}}
 	if err := planRegistryOf(c).add(p); err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
 	if d.marks {
 		markDrained(ctx, c, p.ID, d.drain.Brokers, user)
 	}
 	c.NoteAction(user, false, fmt.Sprintf("started plan %d (%s): %s", p.ID, p.Goal, core.Plural(len(p.Reassignments), "partition")))
 	c.Workers.Start(func() { runPlan(c, p.ID) })
-	return core.Link("/moves/plan", "id", p.ID), nil
+	return planChanged(p.ID), nil
 }
 
 // markDrained records its outcome in the plan's log. The plan can run without the mark.
@@ -243,44 +235,54 @@ func checkStart(p *runner.Plan, shares []plan.Share, w *cluster.World) error {
 	return cmp.Or(reassignment.CheckSpace(w, shares...), reassignment.CheckTargets(w, to))
 }
 
-func controlPlan(ctx context.Context, c *core.Console, in url.Values, user core.User) (string, error) {
+// controlPlan changes a running plan. Pause and Resume also apply a throttle that was entered. Cancel
+// does not depend on any entry.
+func controlPlan(ctx context.Context, c *core.Console, in url.Values, user core.User) (core.Outcome, error) {
 	id, err := strconv.Atoi(in.Get("id"))
 	if err != nil {
-		return "", fmt.Errorf("%.80q is not a plan number", in.Get("id"))
+		return core.Outcome{}, fmt.Errorf("%.80q is not a plan number", in.Get("id"))
 	}
 	step := in.Get("step")
-	change := func(p *runner.Plan) error {
-		return p.Request(map[string]runner.State{"pause": runner.Paused, "resume": runner.Running, "cancel": runner.Cancelling}[step], user.Name, time.Now())
+	if step == "rollback" {
+		return draftRollback(ctx, c, id, in)
 	}
-	switch step {
-	case "rollback":
-		return draftRollback(ctx, c, id)
-	case "throttle":
+	var steps []string
+	err = planRegistryOf(c).update(id, func(p *runner.Plan) error {
+		if step != "throttle" {
+			steps = append(steps, step)
+			to := map[string]runner.State{"pause": runner.Paused, "resume": runner.Running, "cancel": runner.Cancelling}[step]
+			if err := p.Request(to, user.Name, time.Now()); err != nil {
+				return err
+			}
+			if step == "cancel" || strings.TrimSpace(in.Get("throttle")) == in.Get("shown_throttle") {
+				return nil
+			}
+		}
 		rate, err := parseRate(in.Get("throttle"))
 		if err != nil {
-			return "", err
+			return err
 		}
-		step += " " + rateText(rate)
-		change = func(p *runner.Plan) error { return p.Throttle(rate, rateText(rate), user.Name, time.Now()) }
+		steps = append(steps, "throttle "+rateText(rate))
+		return p.Throttle(rate, rateText(rate), user.Name, time.Now())
+	})
+	if err != nil {
+		return core.Outcome{}, err
 	}
-	if err := planRegistryOf(c).update(id, change); err != nil {
-		return "", err
-	}
-	c.NoteAction(user, false, fmt.Sprintf("plan %d: %s", id, step))
-	return core.Link("/moves/plan", "id", id), nil
+	c.NoteAction(user, false, fmt.Sprintf("plan %d: %s", id, strings.Join(steps, ", ")))
+	return planChanged(id), nil
 }
 
-func draftRollback(ctx context.Context, c *core.Console, id int) (string, error) {
+func draftRollback(ctx context.Context, c *core.Console, id int, in url.Values) (core.Outcome, error) {
 	p, _, err := planRegistryOf(c).get(id)
 	if err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
 	if !p.Over() {
-		return "", fmt.Errorf("plan %d is still %s: cancel it first", id, p.State)
+		return core.Outcome{}, fmt.Errorf("plan %d is still %s: cancel it first", id, p.State)
 	}
 	w, err := world(ctx, c)
 	if err != nil {
-		return "", err
+		return core.Outcome{}, err
 	}
 	before, after := p.Assignments()
 	to, changed := reassignment.Rollback(w, before, after)
@@ -288,7 +290,8 @@ func draftRollback(ctx context.Context, c *core.Console, id int) (string, error)
 	if len(changed) > 0 {
 		notes = append(notes, "Not rolled back, because they were changed or deleted by something else: "+textfile.List(changed, ", ")+".")
 	}
-	return previewDraft(c, draft{goal: fmt.Sprintf("Roll back plan %d", id), world: w, targets: to, notes: notes, rate: p.Rate, batch: p.Batch}, "")
+	return previewNewDraft(c, draft{goal: fmt.Sprintf("Roll back plan %d", id), origin: url.Values{"id": {strconv.Itoa(id)}},
+		world: w, targets: to, notes: notes, rate: p.Rate, batch: p.Batch}, in)
 }
 
 // parseRate reads a rate, in MB/s unless it has a unit; empty is no throttle.

@@ -87,6 +87,17 @@ func (b *planRegistry) all() []*runner.Plan {
 	return list
 }
 
+// Reassigning returns the id of the plan that has yet to finish reassigning a topic.
+func Reassigning(c *core.Console, topic string) (id int, found bool) {
+	unfinished := func(m runner.Reassignment) bool { return m.Topic == topic && (m.State == runner.Pending || m.Active()) }
+	for _, p := range planRegistryOf(c).all() {
+		if slices.ContainsFunc(p.Reassignments, unfinished) {
+			return p.ID, true
+		}
+	}
+	return 0, false
+}
+
 // add stores a new plan, and removes the oldest closed ones beyond keptPlans.
 func (b *planRegistry) add(p *runner.Plan) error {
 	b.mu.Lock()
@@ -192,7 +203,7 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 	if len(e.Cancel) > 0 {
 		refused, err := r.Reassign(ctx, e.Cancel, nil)
 		for at, why := range refused {
-			if !errors.Is(why, kerr.NoReassignmentInProgress) {
+			if !errors.Is(why, kerr.NoReassignmentInProgress) && !reassignment.RefusedForDeletion(why) { // Withdrawn notes the latter
 				err = fmt.Errorf("cannot cancel the reassignment of %v: %w", at, why)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -21,7 +22,9 @@ import (
 // draft is a previewed plan. It is kept in memory, so that what runs is exactly what was shown.
 type draft struct {
 	id, goal string
+	origin   url.Values // the entries of the form that it was made from
 	world    *cluster.World
+	solved   plan.Assignment // targets before any edit
 	targets  plan.Assignment // may list partitions that do not change, for editing
 	notes    []string
 	drain    *runner.Drain
@@ -55,9 +58,10 @@ func PlanPreviewPage() core.Page {
 type planPreviewData struct {
 	plan.Preview
 	planFiles
-	Draft, Goal, Token, Page string
-	Rate, Time               string
-	Batch, Batches           int
+	Draft, Goal, Page, Fault string
+	Carried                  map[string]string // hidden fields
+	Rate, Batch, Time        string
+	Batches                  int
 	Sized                    bool // every broker reported its replicas' sizes
 	Measure                  []impact.Row
 	Brokers                  []shareRow
@@ -82,7 +86,8 @@ type shareBar struct {
 type planRow struct {
 	runner.Reassignment
 	Before, After []replicaMark
-	Copied        int64 // percent; -1: unknown
+	Copied        int64  // percent; -1: unknown
+	Entered       string // the target replicas in a preview's form
 }
 
 type replicaMark struct {
@@ -104,7 +109,7 @@ func planRowOf(m runner.Reassignment) planRow {
 		}
 		return out
 	}
-	return planRow{m, marks(m.From, m.To, "removing"), marks(m.To, m.From, "adding"), -1}
+	return planRow{m, marks(m.From, m.To, "removing"), marks(m.To, m.From, "adding"), -1, core.JoinIDs(m.To)}
 }
 
 func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, error) {
@@ -112,9 +117,13 @@ func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
+	return previewOf(ctx, c, d, req), nil
+}
+
+func previewOf(ctx context.Context, c *core.Console, d *draft, req core.Request) *planPreviewData {
 	p := d.plan()
-	out := &planPreviewData{Preview: d.preview(), planFiles: planFiles{p.Reassignments}, Draft: d.id, Goal: d.goal, Token: c.Guard.Token(req.User), Page: req.Get("page"),
-		Rate: rateField(d.rate), Batch: d.batch, Batches: (len(p.Reassignments) + d.batch - 1) / d.batch}
+	out := &planPreviewData{Preview: d.preview(), planFiles: planFiles{p.Reassignments}, Draft: d.id, Goal: d.goal, Page: req.Get("page"),
+		Rate: rateField(d.rate), Batch: strconv.Itoa(d.batch), Batches: (len(p.Reassignments) + d.batch - 1) / d.batch}
 	var rows []planRow
 	for _, at := range d.world.Partitions {
 		if to, listed := d.targets[at.Partition]; listed {
@@ -124,6 +133,7 @@ func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, e
 	}
 	slices.SortFunc(rows, func(a, b planRow) int { return core.ComparePartitions(a.Partition(), b.Partition()) })
 	out.Rows, out.Brokers = core.Paged(rows, req), shareRows(d.world, out.Shares)
+	out.Carried = d.carried(out.Rows.Rows)
 	var topics []cluster.Topic
 	s, err := c.Snapshot(ctx, 2*time.Second)
 	if err == nil {
@@ -142,11 +152,11 @@ func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, e
 	file := []string{"kafka-reassign-partitions.sh", "--reassignment-json-file", "plan.json"}
 	if d.rate == 0 {
 		out.Commands = c.Commands([]string{"reassign", "run", "plan.json", "--wait"}, append(file, "--execute"))
-		return out, nil
+		return out
 	}
 	rate := strconv.FormatInt(d.rate, 10)
 	out.Commands = c.Commands([]string{"reassign", "run", "plan.json", "--throttle", rate}, slices.Concat(file, []string{"--execute", "--throttle", rate}))
-	return out, nil
+	return out
 }
 
 func timeToCopy(p *runner.Plan, bytes int64) string {

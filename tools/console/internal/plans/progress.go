@@ -17,7 +17,9 @@ import (
 
 func PlanPage() core.Page {
 	return core.Page{Path: "/moves/plan", Title: "Plan", File: "plan.html", Under: "/moves", Pace: time.Second, Live: []string{"status", "controls", "partitions"},
-		Data: planProgress, Download: downloadPlan}
+		Data: func(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+			return planProgress(ctx, c, req)
+		}, Download: downloadPlan}
 }
 
 // planSummary is a line of the history of plans.
@@ -49,7 +51,10 @@ func summarizePlan(p *runner.Plan) planSummary {
 type planProgressData struct {
 	planSummary
 	planFiles
-	Fault, Token              string
+	Fault                     string            // of the plan's last step
+	Refusal                   string            // of the form
+	Carried                   map[string]string // the entries of a rollback's earlier preview
+	ShownRate                 string            // RateField before the user has changed it
 	RateText, RateField, Left string
 	Copied                    int64
 	CancelWarnings            []string
@@ -69,7 +74,7 @@ func cancelWarnings(p *runner.Plan, s *cluster.Snapshot) []string {
 	return warning.Cancel(own, s.Topics).Texts()
 }
 
-func planProgress(ctx context.Context, c *core.Console, req core.Request) (any, error) {
+func planProgress(ctx context.Context, c *core.Console, req core.Request) (*planProgressData, error) {
 	id, err := strconv.Atoi(req.Get("id"))
 	if err != nil {
 		return nil, core.BadRequest("%.80q is not a plan number", req.Get("id"))
@@ -78,7 +83,7 @@ func planProgress(ctx context.Context, c *core.Console, req core.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	d := &planProgressData{planSummary: summarizePlan(p), planFiles: planFiles{p.Reassignments}, Fault: failure, Token: c.Guard.Token(req.User), RateText: rateText(p.Rate), RateField: rateField(p.Rate)}
+	d := &planProgressData{planSummary: summarizePlan(p), planFiles: planFiles{p.Reassignments}, Fault: failure, RateText: rateText(p.Rate), RateField: rateField(p.Rate), ShownRate: rateField(p.Rate)}
 	s := &cluster.Snapshot{}
 	if p.Count(runner.Copying) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // the controls must load while brokers hang

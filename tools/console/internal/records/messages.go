@@ -28,6 +28,7 @@ type messagesData struct {
 	pages.TopicHead
 	Partitions []int32
 	Form       messagesForm
+	Fault      string // why the form was refused
 	Decoder    *recordDecoder
 	Found      found // a copy: another request may continue the search
 	Covered    int64 // offsets
@@ -41,13 +42,19 @@ type messagesData struct {
 
 // messagesForm holds the fields of the search form.
 type messagesForm struct {
-	Partition, From, Offset, Time, Text, In, Match string
-	Most                                           int
-	Uncommitted                                    bool
+	Partition, From, Offset, Time, Text, In, Match, Most string
+	Uncommitted                                          bool
 }
+
+// Refused reports whether the page has only the form, with an entry to correct.
+func (d *messagesData) Refused() bool { return d.Fault != "" }
 
 func topicMessages(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	d, s, err := readMessagesForm(ctx, c, req)
+	if err != nil && d != nil && req.Get("format") == "" {
+		d.Fault = core.Fault(err)
+		return d, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -157,22 +164,22 @@ func parseOffset(text string) (int64, error) {
 // read converts the form to a scan.
 func (d *messagesData) read(t cluster.Topic, req core.Request) (s scan, err error) {
 	d.Form = messagesForm{
-		Partition: req.Get("partition"), From: cmp.Or(req.Get("from"), "newest"), Offset: strings.TrimSpace(req.Get("offset")), Time: req.Get("time"),
-		Text: req.Get("text"), In: cmp.Or(req.Get("in"), "any"), Match: cmp.Or(req.Get("match"), "contains"), Most: defaultRows,
+		Partition: req.Get("partition"), From: cmp.Or(req.Get("from"), "newest"), Offset: strings.TrimSpace(req.Get("offset")), Time: strings.TrimSpace(req.Get("time")),
+		Text: req.Get("text"), In: cmp.Or(req.Get("in"), "any"), Match: cmp.Or(req.Get("match"), "contains"),
+		Most:        cmp.Or(strings.TrimSpace(req.Get("most")), strconv.Itoa(defaultRows)),
 		Uncommitted: req.Get("isolation") == "read_uncommitted",
 	}
 	a := &d.Form
-	if text := req.Get("most"); text != "" {
-		n, err := units.Count(text)
-		if err != nil || n < 1 {
-			return s, core.BadRequest("%q is not a number of records", text)
-		}
-		a.Most = int(min(n, maxRows))
+	most, err := units.Count(a.Most)
+	if err != nil || most < 1 {
+		return s, core.BadRequest("%.40q is not a number of records", a.Most)
 	}
+	limit := int(min(most, maxRows))
+	a.Most = strconv.Itoa(limit)
 	if err := a.chooseStart(); err != nil {
 		return s, err
 	}
-	s = scan{topic: t, only: -1, from: a.From, limit: a.Most, records: scanRecords, uncommitted: a.Uncommitted}
+	s = scan{topic: t, only: -1, from: a.From, limit: limit, records: scanRecords, uncommitted: a.Uncommitted}
 	if a.Partition != "" {
 		p, err := partitionIn(t, a.Partition)
 		if err != nil {
@@ -202,12 +209,12 @@ func (a *messagesForm) chooseStart() error {
 		return core.BadRequest("the start position must be newest, oldest, offset or time, not %q", a.From)
 	}
 	switch {
-	case a.Offset != "" && (a.Time == "" || a.From == "offset"):
-		a.From, a.Time = "offset", ""
-	case a.Time != "" && (a.Offset == "" || a.From == "time"):
-		a.From, a.Offset = "time", ""
+	case a.Offset != "" && a.Time != "":
+		return core.BadRequest("both an offset and a time are given: clear one")
 	case a.Offset != "":
-		return core.BadRequest("both an offset and a time are given: clear one, or choose one under From")
+		a.From = "offset"
+	case a.Time != "":
+		a.From = "time"
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -25,8 +26,11 @@ import (
 
 var inputFormats = []string{"text", "json", "hex", "base64", "int32", "int64", "null"}
 
+// previewedPartition carries the partition that the preview has chosen. The user's entry may be empty.
+const previewedPartition = "previewed_partition"
+
 func ProduceAction() core.Action {
-	return core.Action{Path: "/do/produce", Title: "Produce a record", Preview: previewProduce,
+	return core.Action{Path: "/do/produce", Title: "Produce a record", Preview: previewProduce, Exact: core.Always("key", "value", "headers"),
 		Back: func(in url.Values) string { return core.Link("/topic/messages", "name", in.Get("topic")) },
 		Fields: func(_ context.Context, _ *core.Console, in url.Values) ([]core.Field, error) {
 			return []core.Field{
@@ -40,7 +44,8 @@ func ProduceAction() core.Action {
 			}, nil
 		},
 		Do: func(ctx context.Context, c *core.Console, in url.Values) (string, error) {
-			r, _, err := readNewRecord(ctx, c, in)
+			previewed := core.Request{Values: in}.With("partition", cmp.Or(in.Get(previewedPartition), in.Get("partition")))
+			r, _, err := readNewRecord(ctx, c, previewed)
 			if err != nil {
 				return "", err
 			}
@@ -119,7 +124,7 @@ func readNewRecord(ctx context.Context, c *core.Console, in url.Values) (*kgo.Re
 		}
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
-	switch text := strings.TrimSpace(in.Get("partition")); {
+	switch text := in.Get("partition"); {
 	case text != "":
 		p, err := partitionIn(t, text)
 		r.Partition = p.ID
@@ -144,7 +149,7 @@ func previewProduce(ctx context.Context, c *core.Console, in url.Values) (*core.
 	partition := strconv.Itoa(int(r.Partition))
 	p := &core.Preview{
 		Sentence: "One record would be appended to " + t.Name + "-" + partition + ". Consumers will read it, and it cannot be removed on its own.",
-		Heading:  []string{"Field", "Content", "Size"}, Carry: map[string]string{"partition": partition},
+		Heading:  []string{"Field", "Content", "Size"}, Carry: map[string]string{previewedPartition: partition}, TopicIDs: []string{t.ID},
 	}
 	add := func(name string, b []byte) {
 		s := shown(b)
@@ -187,7 +192,7 @@ func previewProduce(ctx context.Context, c *core.Console, in url.Values) (*core.
 	switch script, unable := producerScript(c, r); {
 	case unable != nil:
 		p.Note = "kafka-console-producer.sh cannot write this record: it " + unable.Error() + "."
-	case r.Key != nil && keyPartition(r, t) != r.Partition, r.Key == nil && len(t.Partitions) > 1 && strings.TrimSpace(in.Get("partition")) != "":
+	case r.Key != nil && keyPartition(r, t) != r.Partition, r.Key == nil && len(t.Partitions) > 1 && in.Get("partition") != "":
 		p.Note = "kafka-console-producer.sh cannot write this record: it has no option for the partition."
 	default:
 		p.Commands = append(p.Commands, script)

@@ -161,7 +161,6 @@ func TestSearchForm(t *testing.T) {
 		"from=newest&offset=1":                      {"0-1", "0-60000"},
 		"from=newest&time=1970-01-01T00:01":         {"0-60000"},
 		"from=offset&offset=&time=1970-01-01T00:01": {"0-60000"},
-		"from=time&offset=1&time=1970-01-01T00:01":  {"0-60000"},
 		"time=1969-12-31T23:59":                     {"0-0", "0-1", "0-60000"},
 		"text=42&in=key":                            {"0-60000", "0-0"},
 		"text=42&in=key&match=equals":               {"0-0"},
@@ -173,7 +172,7 @@ func TestSearchForm(t *testing.T) {
 		assert.Equal(t, want, rowIDs(s.Page(ordersMessages+query)), query)
 	}
 	for query, want := range map[string]string{
-		"offset=1&time=1970-01-01T00:01": "both an offset and a time", "offset=x": "is not an offset", "text=(&match=regex": "missing closing )",
+		"from=time&offset=1&time=1970-01-01T00:01": "both an offset and a time", "offset=x": "is not an offset", "text=(&match=regex": "missing closing )",
 		"text=(ab){900}&match=regex": "too large", "match=glob": "match must be", "key_as=xml": "the format must be",
 	} {
 		a := s.Get(ordersMessages + query)

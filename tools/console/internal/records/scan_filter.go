@@ -55,7 +55,7 @@ func newFilter(text, in, match string) (filter, error) {
 	return f, nil
 }
 
-// matches tests both the bytes and their decoded form.
+// matches tests both the bytes and their decoded form. A header also matches as NAME=VALUE.
 func (f *filter) matches(ctx context.Context, d *recordDecoder, r *kgo.Record) bool {
 	if f.test == nil || r.Attrs.IsControl() {
 		return f.test == nil
@@ -69,7 +69,7 @@ func (f *filter) matches(ctx context.Context, d *recordDecoder, r *kgo.Record) b
 	in := func(field string) bool { return f.in == "any" || f.in == field }
 	return in("key") && has(r.Key, d.Key(ctx, r)) || in("value") && has(r.Value, d.Value(ctx, r)) ||
 		in("header") && slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool {
-			return f.test([]byte(h.Key)) || has(h.Value, d.Header(ctx, h))
+			return f.test([]byte(h.Key)) || has(h.Value, d.Header(ctx, h)) || f.test(slices.Concat([]byte(h.Key+"="), h.Value))
 		})
 }
 

@@ -156,7 +156,7 @@ func (p *Plan) Request(to State, user string, now time.Time) error {
 	switch {
 	case !valid:
 		return fmt.Errorf("a plan cannot be set to %q", to)
-	case p.State != Running && p.State != Paused:
+	case p.State != Running && p.State != Paused && p.State != to:
 		return fmt.Errorf("the plan is already %s", p.State)
 	case p.State != to:
 		p.State = to

@@ -110,6 +110,9 @@ func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 	state := reassignment.Judge(m.From, m.To, seen)
 	listsTarget := state == reassignment.Complete || state == reassignment.Unconfirmed
 	unchanged := slices.Equal(seen.Replicas, m.From) || m.Reordered != nil && slices.Equal(seen.Replicas, m.Reordered)
+	if m.State == Copying && state != reassignment.Running {
+		m.Reason = "" // it said why the reassignment could not be cancelled
+	}
 	switch {
 	case m.State == Electing:
 		e.Elect = append(e.Elect, at)
@@ -118,6 +121,9 @@ func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 		p.needBrokers(*m, v)
 		if p.State == Cancelling {
 			e.Cancel = append(e.Cancel, at)
+			if m.Reason != "" {
+				p.Waiting = reassignment.DeletionBlocksCancel
+			}
 		}
 	case state == reassignment.Replaced:
 		m.State, m.Reason = Failed, fmt.Sprintf("another client is reassigning it to %v", seen.Target)
@@ -146,7 +152,7 @@ func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 		m.Checks = checks
 	case state == reassignment.Deleted:
 		m.State, m.Reason = Failed, "the topic was deleted"
-		if p.Drain != nil { // the replica has left the broker all the same
+		if p.Drain != nil || p.State == Cancelling { // the replica has left the broker, or the copying has ended, all the same
 			m.State = Cancelled
 		}
 	case state == reassignment.Reverted && m.State == Copying:
@@ -270,8 +276,13 @@ func (p *Plan) Submitted(sent plan.Assignment, refused map[plan.Partition]error)
 func (p *Plan) Withdrawn(sent []plan.Partition, refused map[plan.Partition]error) {
 	wasSent := lists.Set(sent)
 	for i := range p.Reassignments {
-		if m := &p.Reassignments[i]; m.State == Copying && wasSent[m.Partition()] && refused[m.Partition()] == nil {
+		m := &p.Reassignments[i]
+		switch why := refused[m.Partition()]; {
+		case m.State != Copying || !wasSent[m.Partition()]:
+		case why == nil:
 			m.Withdrawn = true
+		case reassignment.RefusedForDeletion(why):
+			m.Reason = "the topic is marked for deletion"
 		}
 	}
 }

@@ -3,20 +3,20 @@ package command
 import (
 	"context"
 	"flag"
+	"io"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sys/unix"
 
+	"barnabas/app/localcluster"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/warning"
-	"barnabas/tools/kafka/tooltest"
 	"barnabas/tools/native/internal/output"
 )
 
@@ -66,18 +66,21 @@ func TestAddingPartitionsAsksNobody(t *testing.T) {
 }
 
 func TestAConfirmationIsNotForATopicThatWasCreatedAgain(t *testing.T) {
-	var generation atomic.Int32
-	topics := func() []kmsg.MetadataResponseTopic {
-		return []kmsg.MetadataResponseTopic{{Topic: new("t"), TopicID: [16]byte{1, byte(generation.Load())}}}
-	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(tooltest.ScriptedBroker(t, topics, func(kmsg.Request) kmsg.Response { return nil })))
+	servers, err := localcluster.Start(t.Context(), localcluster.Config{Brokers: 1, Topics: []localcluster.Topic{{Name: "t"}},
+		Log: func(int) io.Writer { return io.Discard }})
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, servers.Close()) }()
+	client, err := kgo.NewClient(kgo.SeedBrokers(servers.Addrs()...))
 	require.NoError(t, err)
 	defer client.Close()
 	terminal := terminalWith(t, "bob")
 	c := &Call{Context: cli.NewContext(&cli.App{Reader: terminal, ErrWriter: terminal}, &flag.FlagSet{}, nil), Ctx: t.Context(), Cluster: cluster.New(client)}
 	assert.NoError(t, c.AskAboutTopics([]string{"t"}, func() error { return c.Confirm("removing", "bob ") }), "nobody can type the blank")
 	assert.ErrorContains(t, c.AskAboutTopics([]string{"t"}, func() error {
-		generation.Add(1)
+		require.NoError(t, c.Cluster.DeleteTopics(t.Context(), []string{"t"}))
+		require.Eventually(t, func() bool {
+			return c.Cluster.CreateTopic(t.Context(), cluster.TopicSpec{Name: "t", Partitions: 1, ReplicationFactor: 1}, false) == nil
+		}, time.Minute, 10*time.Millisecond)
 		return nil
 	}), "topic t was deleted, or deleted and created again")
 }

@@ -27,11 +27,31 @@ barnabas.copy = async (button, text) => {
   return copied;
 };
 
+// The response to a form takes the address of that form, so that reloading it or going back to it
+// does not submit again.
+if (document.body.dataset.url) history.replaceState(null, "", document.body.dataset.url);
+
 // The console also serves pages without its path prefix, since some proxies remove it.
 if (!location.pathname.startsWith(barnabas.url("/"))) {
   const cluster = document.body.dataset.prefix.match(/\/c\/[^/]+$/)?.[0] ?? "";
   const path = location.pathname.slice(location.pathname.startsWith(cluster) ? cluster.length : 0);
-  history.replaceState(null, "", barnabas.url(path) + location.search + location.hash);
+  history.replaceState(history.state, "", barnabas.url(path) + location.search + location.hash);
+}
+
+// A form keeps its entries in the browser's history, for Back and for a reload. Browsers do not do
+// that for fields without autocompletion.
+for (const form of document.querySelectorAll("form[data-keep]")) {
+  const fields = [...form.elements].filter((e) => e.name && e.matches("select, textarea, input:not([type=hidden], [type=password])"));
+  const property = (field) => (field.type === "checkbox" ? "checked" : "value");
+  const isSecret = ({ dataset }) => dataset.secretIf && fields.some((other) => new RegExp(dataset.secretIf, "i").test(other.value.trim()));
+  const keep = () => {
+    const entries = fields.filter((field) => !isSecret(field)).map((field) => [field.name, field[property(field)]]);
+    history.replaceState({ entries }, "");
+  };
+  const kept = new Map(history.state?.entries);
+  for (const field of fields) if (kept.has(field.name)) field[property(field)] = kept.get(field.name);
+  for (const type of ["change", "submit"]) form.addEventListener(type, keep);
+  if (document.body.dataset.url) keep();
 }
 
 (() => {

@@ -1,0 +1,77 @@
+package consoletest
+
+import (
+	"html"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	postForm  = regexp.MustCompile(`(?s)<form method="post" action="([^"]*)".*?</form>`)
+	inputTag  = regexp.MustCompile(`<input ([^>]*?)name="([^"]*)"(?: value="([^"]*)")?( checked)?`)
+	textArea  = regexp.MustCompile(`(?s)<textarea name="([^"]*)"[^>]*>\n?(.*?)</textarea>`)
+	selection = regexp.MustCompile(`(?s)<select name="([^"]*)"[^>]*>(?:.*?<option selected>([^<]*)|<option>([^<]*))`)
+	selectTag = regexp.MustCompile(`(?s)<select .*?</select>`)
+)
+
+// Form is the form of a page that changes something, with what a browser would send.
+type Form struct {
+	s       *Served
+	Action  string
+	Entries url.Values
+}
+
+// FormOf reads the form of a page.
+func (s *Served) FormOf(page string) Form {
+	s.t.Helper()
+	found := postForm.FindStringSubmatch(page)
+	require.NotNil(s.t, found, "no form in %s", page)
+	f := Form{s, found[1], url.Values{}}
+	set := func(name, value string) { f.Entries.Add(html.UnescapeString(name), html.UnescapeString(value)) }
+	for _, m := range inputTag.FindAllStringSubmatch(found[0], -1) {
+		switch {
+		case !strings.Contains(m[1], "checkbox"):
+			set(m[2], m[3])
+		case m[4] != "":
+			set(m[2], "on")
+		}
+	}
+	for _, m := range textArea.FindAllStringSubmatch(found[0], -1) {
+		set(m[1], m[2])
+	}
+	for _, tag := range selectTag.FindAllString(found[0], -1) {
+		if m := selection.FindStringSubmatch(tag); m != nil {
+			set(m[1], m[2]+m[3])
+		}
+	}
+	return f
+}
+
+// Submit sends the form with pairs of name and value, as entered or as those of a button.
+func (f Form) Submit(pairs ...string) Response {
+	f.s.t.Helper()
+	entries, err := url.ParseQuery(f.Entries.Encode())
+	require.NoError(f.s.t, err)
+	for pair := range slices.Chunk(pairs, 2) {
+		entries.Set(pair[0], pair[1])
+	}
+	return f.s.Do(http.MethodPost, f.Action, entries, nil)
+}
+
+// Next submits the form, and returns the form of the page that follows.
+func (f Form) Next(pairs ...string) Form {
+	f.s.t.Helper()
+	a := f.Submit(pairs...)
+	if a.Code == http.StatusSeeOther {
+		a.Body = f.s.Page(a.Header.Get("Location"))
+	}
+	return f.s.FormOf(a.Body)
+}
+
+// To returns the form for another console, as if its own had restarted.
+func (f Form) To(s *Served) Form { return Form{s, f.Action, f.Entries} }

@@ -1,0 +1,85 @@
+package plans
+
+import (
+	"net/http"
+	"net/url"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"barnabas/tools/console/internal/consoletest"
+	"barnabas/tools/console/internal/runner"
+)
+
+// servePlanner serves a console whose plans are stored in dir, and make no progress.
+func servePlanner(t *testing.T, dir string) *consoletest.Served {
+	s := consoletest.Serve(t, consoletest.NewFake(), nil)
+	s.Console.Cluster = drainable{s.Fake, make(chan []int32, 1)}
+	s.Console.Data.Path = dir
+	resumePlans(s.Console)
+	return s
+}
+
+func previewOfFactor(s *consoletest.Served) consoletest.Form {
+	return s.FormOf(s.Page("/moves/new?goal=rf")).Next("factor", "3", "topics", "orders")
+}
+
+func planOne(t *testing.T, s *consoletest.Served) *runner.Plan {
+	p, _, err := planRegistryOf(s.Console).get(1)
+	require.NoError(t, err)
+	return p
+}
+
+func TestADoubleClickStartsOnePlan(t *testing.T) {
+	s := servePlanner(t, t.TempDir())
+	preview := previewOfFactor(s)
+	for range 2 {
+		assert.Equal(t, "/moves/plan?id=1", preview.Submit("step", "do").Header.Get("Location"))
+	}
+	assert.Len(t, planRegistryOf(s.Console).all(), 1)
+	assert.Contains(t, s.Post("/do/delete-topic", url.Values{"topic": {"orders"}}).Body, "Plan 1 has not finished reassigning it")
+}
+
+func TestAPreviewKeepsItsEntries(t *testing.T) {
+	s, restarted := servePlanner(t, t.TempDir()), servePlanner(t, t.TempDir())
+	entries := func(f consoletest.Form) []string {
+		return []string{f.Entries.Get("throttle"), f.Entries.Get("batch"), f.Entries.Get("replicas-orders-1")}
+	}
+	refused := previewOfFactor(s).Next("throttle", "fast", "batch", "7", "replicas-orders-1", "3,2", "step", "do")
+	assert.Equal(t, []string{"fast", "7", "3,2"}, entries(refused))
+	for name, first := range map[string]consoletest.Form{"back": refused.Next("edit", "1"), "restart": refused.To(restarted).Next("step", "do")} {
+		assert.Equal(t, "/do/plan", first.Action, name)
+		assert.Equal(t, "3 orders", first.Entries.Get("factor")+" "+first.Entries.Get("topics"), name)
+		assert.Equal(t, []string{"fast", "7", "3,2"}, entries(first.Next()), name)
+	}
+	first := refused.Next("throttle", "5", "step", "preview").Next("edit", "1")
+	assert.Equal(t, []string{"5", "7", "3,2"}, entries(first.Next()))
+	other := entries(first.Next("factor", "1"))
+	assert.Equal(t, []string{"5", "7"}, other[:2])
+	assert.Len(t, other[2], 1, "the edit was one of another goal")
+	assert.Empty(t, planRegistryOf(restarted.Console).all())
+}
+
+func TestAPlanIsControlledFromAPageOfBeforeTheRestart(t *testing.T) {
+	dir := t.TempDir()
+	s := servePlanner(t, dir)
+	controls := previewOfFactor(s).Next("step", "do")
+	s.Console.Stop()
+	restarted := servePlanner(t, dir)
+	a := controls.To(restarted).Submit("throttle", "12", "step", "pause")
+	assert.Equal(t, http.StatusForbidden, a.Code)
+	assert.Contains(t, a.Body, `data-url="/moves/plan?id=1"`)
+	assert.Equal(t, runner.Running, planOne(t, restarted).State)
+
+	controls = restarted.FormOf(a.Body).Next("step", "pause")
+	assert.Equal(t, runner.Paused, planOne(t, restarted).State)
+	assert.EqualValues(t, 12e6, planOne(t, restarted).Rate, "the throttle that was entered is not ignored")
+
+	controls = controls.Next("throttle", "fast", "step", "resume")
+	assert.Equal(t, "fast", controls.Entries.Get("throttle"))
+	assert.Equal(t, runner.Paused, planOne(t, restarted).State)
+	assert.Equal(t, http.StatusSeeOther, controls.Submit("step", "cancel").Code, "whatever was entered")
+	assert.Equal(t, http.StatusSeeOther, controls.Submit("throttle", "", "step", "cancel").Code, "also a second time")
+	assert.Equal(t, runner.Cancelling, planOne(t, restarted).State)
+}
