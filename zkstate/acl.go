@@ -223,12 +223,34 @@ const NoACLVersion int32 = -1
 
 // ACL reads the ACL entries of a resource pattern, and the version of their znode.
 func (c *Client) ACL(ctx context.Context, r Resource) (VersionedACL, error) {
-	got, err := c.One(ctx, Get(r.Path()))
-	if errors.Is(err, ErrNoNode) {
+	got, _ := c.One(ctx, Get(r.Path())) // got has the error too
+	return aclIn(got, r)
+}
+
+// ACLOfEach is ACL for many patterns. It returns one result for each, in order.
+func (c *Client) ACLOfEach(ctx context.Context, resources []Resource) []StoredACL {
+	reads := make([]Op, len(resources))
+	for i, r := range resources {
+		reads[i] = Get(r.Path())
+	}
+	results, err := c.Do(ctx, reads)
+	found := make([]StoredACL, len(resources))
+	for i, r := range resources {
+		got := Result{Err: err}
+		if err == nil {
+			got = results[i]
+		}
+		found[i].VersionedACL, found[i].Err = aclIn(got, r)
+	}
+	return found
+}
+
+func aclIn(got Result, r Resource) (VersionedACL, error) {
+	if errors.Is(got.Err, ErrNoNode) {
 		return VersionedACL{Version: NoACLVersion}, nil
 	}
-	if err != nil {
-		return VersionedACL{}, fmt.Errorf("reading %s: %w", r.Path(), err)
+	if got.Err != nil {
+		return VersionedACL{}, fmt.Errorf("reading %s: %w", r.Path(), got.Err)
 	}
 	entries, err := DecodeACL(got.Data)
 	if err != nil {
@@ -237,8 +259,8 @@ func (c *Client) ACL(ctx context.Context, r Resource) (VersionedACL, error) {
 	return VersionedACL{Entries: entries, Version: got.Stat.Version}, nil
 }
 
-// StoredACL is one result of Client.ACLs. Err is set if the znode is malformed or this client may
-// not read it.
+// StoredACL is one result of Client.ACLs or Client.ACLOfEach. Err is set if the znode is malformed or
+// could not be read.
 type StoredACL struct {
 	VersionedACL
 	Err error
@@ -290,10 +312,19 @@ func (c *Client) ACLs(ctx context.Context) (map[Resource]StoredACL, error) {
 // ErrBadVersion, ErrNodeExists or ErrNoNode. With notify, the change notification is written in the
 // same multi.
 func (c *Client) PutACL(ctx context.Context, r Resource, acl VersionedACL, notify bool) (int32, error) {
-	var ops []Op
+	written, err := c.writeWithNotification(ctx, ACLWrites(r, acl, notify)...)
+	if len(acl.Entries) == 0 {
+		return NoACLVersion, err
+	}
+	return written.Version, err
+}
+
+// ACLWrites returns the operations of PutACL: the conditional write, and then the notification. There
+// are none if the znode neither exists nor gets entries.
+func ACLWrites(r Resource, acl VersionedACL, notify bool) (ops []Op) {
 	switch {
 	case len(acl.Entries) == 0 && acl.Version == NoACLVersion:
-		return NoACLVersion, nil
+		return nil
 	case len(acl.Entries) == 0:
 		ops = append(ops, Delete(r.Path(), acl.Version))
 	case acl.Version == NoACLVersion:
@@ -304,9 +335,5 @@ func (c *Client) PutACL(ctx context.Context, r Resource, acl VersionedACL, notif
 	if notify {
 		ops = append(ops, CreateSequential(r.ChangePath(), r.EncodeChange()))
 	}
-	written, err := c.writeWithNotification(ctx, ops...)
-	if len(acl.Entries) == 0 {
-		return NoACLVersion, err
-	}
-	return written.Version, err
+	return ops
 }

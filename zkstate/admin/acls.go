@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/wait"
 	"barnabas/internal/protocol/acl"
 	"barnabas/zkstate"
@@ -116,9 +117,10 @@ func (a *ACLs) Reread(ctx context.Context, resources ...zkstate.Resource) error 
 	defer a.mu.Unlock()
 	defer a.publishLocked()
 	var errs []error
-	for _, r := range resources {
-		if found, err := a.zk.ACL(ctx, r); err != nil {
-			errs = append(errs, err)
+	for i, found := range a.zk.ACLOfEach(ctx, resources) {
+		r := resources[i]
+		if found.Err != nil {
+			errs = append(errs, found.Err)
 		} else if err := a.stageLocked(patternOf(r), entriesOf(found.Entries), found.Version); err != nil {
 			errs = append(errs, fmt.Errorf("reading %s: %w", r.Path(), err))
 		}
@@ -168,25 +170,22 @@ func (a *ACLs) Create(ctx context.Context, bindings []acl.Binding) []error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	defer a.publishLocked()
-	for _, p := range slices.SortedFunc(maps.Keys(at), acl.Pattern.Compare) {
-		err := a.updateLocked(ctx, p, func(entries []acl.Entry) ([]acl.Entry, error) {
-			there := make(map[acl.Entry]bool, len(entries))
-			for _, e := range entries {
-				there[e] = true
-			}
-			for _, i := range at[p] {
-				if _, err := acl.ParsePrincipal(bindings[i].Principal); err != nil {
-					return nil, err
-				}
-				if e := bindings[i].Entry; !there[e] {
-					there[e] = true
-					entries = append(entries, e)
-				}
-			}
-			return entries, nil
-		})
+	failed := a.updateEachLocked(ctx, slices.SortedFunc(maps.Keys(at), acl.Pattern.Compare), func(p acl.Pattern, entries []acl.Entry) ([]acl.Entry, error) {
+		there := lists.Set(entries)
 		for _, i := range at[p] {
-			errs[i] = err
+			if _, err := acl.ParsePrincipal(bindings[i].Principal); err != nil {
+				return nil, err
+			}
+			if e := bindings[i].Entry; !there[e] {
+				there[e] = true
+				entries = append(entries, e)
+			}
+		}
+		return entries, nil
+	})
+	for p, indexes := range at {
+		for _, i := range indexes {
+			errs[i] = failed[p]
 		}
 	}
 	return errs
@@ -230,37 +229,31 @@ func (a *ACLs) Delete(ctx context.Context, filters []acl.Filter) [][]DeletedACL 
 			patterns[p], exact[p] = true, append(exact[p], i)
 		}
 	}
-	results := make([][]DeletedACL, len(filters))
-	for _, p := range slices.SortedFunc(maps.Keys(patterns), acl.Pattern.Compare) {
+	sorted := slices.SortedFunc(maps.Keys(patterns), acl.Pattern.Compare)
+	matched := map[acl.Pattern][]acl.Entry{}
+	firstFilter := map[acl.Binding]int{}
+	failed := a.updateEachLocked(ctx, sorted, func(p acl.Pattern, entries []acl.Entry) ([]acl.Entry, error) {
 		candidates := slices.Concat(exact[p], general)
 		slices.Sort(candidates)
-		chosen, err := a.deleteLocked(ctx, p, filters, candidates)
-		for i, entries := range chosen {
-			for _, e := range entries {
-				results[i] = append(results[i], DeletedACL{Binding: acl.Binding{Pattern: p, Entry: e}, Err: err})
-			}
-		}
-	}
-	return results
-}
-
-// deleteLocked removes the entries of resource pattern p that match one of the filters whose indexes are
-// in candidates. It returns the removed entries by the index of the first filter that they match.
-func (a *ACLs) deleteLocked(ctx context.Context, p acl.Pattern, filters []acl.Filter, candidates []int) (map[int][]acl.Entry, error) {
-	chosen := map[int][]acl.Entry{}
-	seen := map[acl.Entry]bool{}
-	err := a.updateLocked(ctx, p, func(entries []acl.Entry) ([]acl.Entry, error) {
 		return slices.DeleteFunc(entries, func(e acl.Entry) bool {
 			at := slices.IndexFunc(candidates, func(i int) bool { return filters[i].MatchesPattern(p) && filters[i].MatchesEntry(e) })
-			// updateLocked calls this function again when it retries, so list each entry only once.
-			if at >= 0 && !seen[e] {
-				seen[e] = true
-				chosen[candidates[at]] = append(chosen[candidates[at]], e)
+			b := acl.Binding{Pattern: p, Entry: e}
+			// A retry calls this function again, so list each entry only once.
+			if _, listed := firstFilter[b]; at >= 0 && !listed {
+				firstFilter[b] = candidates[at]
+				matched[p] = append(matched[p], e)
 			}
 			return at >= 0
 		}), nil
 	})
-	return chosen, err
+	results := make([][]DeletedACL, len(filters))
+	for _, p := range sorted {
+		for _, e := range matched[p] {
+			b := acl.Binding{Pattern: p, Entry: e}
+			results[firstFilter[b]] = append(results[firstFilter[b]], DeletedACL{Binding: b, Err: failed[p]})
+		}
+	}
+	return results
 }
 
 const (
@@ -272,7 +265,7 @@ const (
 // updateLocked changes the entries of a pattern, and notifies the brokers if they differ from
 // before. It starts from the cached entries. After a concurrent update or a lost response it
 // rereads the znode and retries.
-func (a *ACLs) updateLocked(ctx context.Context, p acl.Pattern, change func([]acl.Entry) ([]acl.Entry, error)) error {
+func (a *ACLs) updateLocked(ctx context.Context, p acl.Pattern, change aclEdit) error {
 	r := resourceOf(p)
 	version, known := a.mu.versions[p]
 	entries := a.table.Load().Entries(p)
@@ -284,7 +277,7 @@ func (a *ACLs) updateLocked(ctx context.Context, p acl.Pattern, change func([]ac
 			}
 			entries, version = entriesOf(found.Entries), found.Version
 		}
-		wanted, err := change(slices.Clone(entries))
+		wanted, err := change(p, slices.Clone(entries))
 		if err != nil {
 			return err
 		}

@@ -56,6 +56,8 @@ var behaviours = []struct {
 	{"AnUnreadableRegistrationIsNoBroker", unreadableBrokerRegistrationIsIgnored},
 	{"ATopicWithoutALeftoverConfigurationAndOneWithIt", aLeftoverConfigurationIsReplaced},
 	{"ACLsAreWrittenAsKafkaWritesThem", aclsAreWrittenAsKafkaWritesThem},
+	{"TheACLsOfManyResourcesTakeFewRequests", theACLsOfManyResourcesTakeFewRequests},
+	{"ABatchOfACLsKeepsOtherChangesAndEachResourcesError", aBatchOfACLsKeepsOtherChangesAndEachResourcesError},
 	{"UnchangedACLsSendNoNotification", unchangedACLsSendNoNotification},
 	{"ConcurrentACLUpdatesKeepAllEntries", concurrentACLUpdatesKeepAllEntries},
 	{"NotifiedACLsAreReloaded", notifiedACLsAreReloaded},
