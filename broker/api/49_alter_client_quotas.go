@@ -2,9 +2,6 @@ package api
 
 import (
 	"context"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,8 +40,8 @@ func (d *Dispatcher) alterClientQuotas(c *call, req *kmsg.AlterClientQuotasReque
 
 // quotaEntity converts the entity of a request entry. If two of its parts have the same type, the
 // last one wins.
-func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) []admin.EntityPart {
-	var entity []admin.EntityPart
+func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) admin.QuotaEntity {
+	var entity admin.QuotaEntity
 	places := map[string]int{}
 	for _, part := range parts {
 		at, known := places[part.Type]
@@ -58,30 +55,16 @@ func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) []admin.Entit
 	return entity
 }
 
-// entityKey returns a map key for an entity. The key does not depend on the order of the entity's
-// parts.
-func entityKey(entity []admin.EntityPart) string {
-	parts := make([]string, len(entity))
-	for i, e := range entity {
-		parts[i] = strconv.Quote(e.Type)
-		if e.Name != nil {
-			parts[i] += strconv.Quote(*e.Name)
-		}
-	}
-	slices.Sort(parts)
-	return strings.Join(parts, " ")
-}
-
 // alteredQuotas builds the response with one result per entity. An entity that the request lists
 // several times gets the result of its last entry.
 func alteredQuotas(results []admin.QuotaResult) *kmsg.AlterClientQuotasResponse {
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	last := make(map[string]int, len(results))
 	for i, r := range results {
-		last[entityKey(r.Entity)] = i
+		last[r.Entity.Key()] = i
 	}
 	for i, r := range results {
-		if last[entityKey(r.Entity)] != i {
+		if last[r.Entity.Key()] != i {
 			continue
 		}
 		entry := kmsg.NewAlterClientQuotasResponseEntry()

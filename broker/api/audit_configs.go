@@ -83,7 +83,7 @@ func auditAlterClientQuotas(a *auditedCall, req *kmsg.AlterClientQuotasRequest) 
 	a.dryRun = req.ValidateOnly
 	requested := map[string][]string{}
 	for _, e := range req.Entries {
-		key := entityKey(quotaEntity(e.Entity))
+		key := quotaEntity(e.Entity).Key()
 		for _, op := range e.Ops {
 			value := audit.Text(strconv.FormatFloat(op.Value, 'f', -1, 64))
 			if op.Remove {
@@ -94,11 +94,11 @@ func auditAlterClientQuotas(a *auditedCall, req *kmsg.AlterClientQuotasRequest) 
 	}
 	return func(resp *kmsg.AlterClientQuotasResponse) {
 		for _, e := range resp.Entries {
-			var entity []admin.EntityPart
+			var entity admin.QuotaEntity
 			for _, part := range e.Entity {
 				entity = append(entity, admin.EntityPart{Type: part.Type, Name: part.Name})
 			}
-			a.addNoted(quotaResource(entity), e.ErrorCode, requested[entityKey(entity)])
+			a.addNoted(quotaResource(entity), e.ErrorCode, requested[entity.Key()])
 		}
 	}
 }

@@ -53,12 +53,12 @@ func TestAlterClientQuotasReturnsADuplicateEntityOnce(t *testing.T) {
 	alice, bob := "alice", "bob"
 	parts := []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &alice}, {Type: "client-id"}, {Type: "user", Name: &bob}}
 	entity := quotaEntity(parts)
-	assert.Equal(t, []admin.EntityPart{{Type: "user", Name: &bob}, {Type: "client-id"}}, entity, "the last part of a type counts")
+	assert.Equal(t, admin.QuotaEntity{{Type: "user", Name: &bob}, {Type: "client-id"}}, entity, "the last part of a type counts")
 	turned := []admin.EntityPart{{Type: "client-id"}, {Type: "user", Name: &bob}}
 	resp := alteredQuotas([]admin.QuotaResult{{Entity: entity, Err: kerr.InvalidRequest}, {Entity: []admin.EntityPart{{Type: "user"}}}, {Entity: turned}})
 	assert.Len(t, resp.Entries, 2)
 	assert.Equal(t, []int16{0, 0}, []int16{resp.Entries[0].ErrorCode, resp.Entries[1].ErrorCode}, "an entity gets the result of its last entry")
-	assert.NotEqual(t, entityKey([]admin.EntityPart{{Type: "user"}}), entityKey([]admin.EntityPart{{Type: "user", Name: new(string)}}), "the default user differs from a user with an empty name")
+	assert.NotEqual(t, admin.QuotaEntity{{Type: "user"}}.Key(), admin.QuotaEntity{{Type: "user", Name: new(string)}}.Key(), "the default user differs from a user with an empty name")
 }
 
 func TestInvalidQuotaFiltersAreRecognized(t *testing.T) {

@@ -63,27 +63,49 @@ func (c *Cluster) QuotasOf(ctx context.Context, entity admin.QuotaEntity) (map[s
 // AlterQuotas atomically changes an entity's quotas, or with validateOnly only validates the
 // change.
 func (c *Cluster) AlterQuotas(ctx context.Context, entity admin.QuotaEntity, ops []admin.QuotaOp, validateOnly bool) error {
+	failed, err := c.AlterEachQuota(ctx, []admin.QuotaSpec{{Entity: entity, Ops: ops}}, validateOnly)
+	for _, refusal := range failed {
+		return refusal
+	}
+	return err
+}
+
+// AlterEachQuota is AlterQuotas for several entities in one request. It returns the refusals by
+// admin.QuotaEntity.Key.
+func (c *Cluster) AlterEachQuota(ctx context.Context, specs []admin.QuotaSpec, validateOnly bool) (failed map[string]error, _ error) {
+	req := kmsg.NewPtrAlterClientQuotasRequest()
+	req.ValidateOnly = validateOnly
+	for _, spec := range specs {
+		req.Entries = append(req.Entries, quotaEntry(spec))
+	}
+	resp, err := req.RequestWith(ctx, c.client)
+	if err != nil {
+		return nil, err
+	}
+	failed = map[string]error{}
+	for _, e := range resp.Entries {
+		var entity admin.QuotaEntity
+		for _, p := range e.Entity {
+			entity = append(entity, admin.EntityPart{Type: p.Type, Name: p.Name})
+		}
+		if err := ErrorOf(e.ErrorCode, e.ErrorMessage); err != nil {
+			failed[entity.Key()] = err
+		}
+	}
+	return failed, nil
+}
+
+func quotaEntry(spec admin.QuotaSpec) kmsg.AlterClientQuotasRequestEntry {
 	entry := kmsg.NewAlterClientQuotasRequestEntry()
-	for _, p := range entity {
+	for _, p := range spec.Entity {
 		to := kmsg.NewAlterClientQuotasRequestEntryEntity()
 		to.Type, to.Name = p.Type, p.Name
 		entry.Entity = append(entry.Entity, to)
 	}
-	for _, op := range ops {
+	for _, op := range spec.Ops {
 		to := kmsg.NewAlterClientQuotasRequestEntryOp()
 		to.Key, to.Value, to.Remove = op.Key, op.Value, op.Remove
 		entry.Ops = append(entry.Ops, to)
 	}
-	req := kmsg.NewPtrAlterClientQuotasRequest()
-	req.Entries, req.ValidateOnly = append(req.Entries, entry), validateOnly
-	resp, err := req.RequestWith(ctx, c.client)
-	if err != nil {
-		return err
-	}
-	for _, e := range resp.Entries {
-		if err := ErrorOf(e.ErrorCode, e.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
+	return entry
 }

@@ -35,6 +35,19 @@ const (
 // QuotaEntity identifies a quota's subject: a user, a client id, both, or an IP address.
 type QuotaEntity []EntityPart
 
+// Key returns a map key for the entity. The key does not depend on the order of the entity's parts.
+func (e QuotaEntity) Key() string {
+	parts := make([]string, len(e))
+	for i, part := range e {
+		parts[i] = strconv.Quote(part.Type)
+		if part.Name != nil {
+			parts[i] += strconv.Quote(*part.Name)
+		}
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, " ")
+}
+
 // QuotaValue is one limit, such as {"producer_byte_rate", 1024}.
 type QuotaValue struct {
 	Key   string

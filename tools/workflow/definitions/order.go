@@ -13,6 +13,7 @@ import (
 // takes 10,000 records at once.
 const (
 	aclsAtOnce       = 1000
+	quotasAtOnce     = 100
 	topicsAtOnce     = 250
 	partitionsAtOnce = 2500
 )
@@ -46,7 +47,7 @@ func (c *comparison) order() [][]*Change {
 		byTopic(with(CreateTopic)),
 		byTopic(with(SetConfig, RemoveConfig)),
 		byTopic(with(SetPartitions)),
-		slices.Collect(runs(quotas, func(a, b *Change) bool { return a.Entity == b.Entity })),
+		pack(quotas, sameEntity, quotasAtOnce, count),
 		byTopic(with(DeleteTopic)),
 		byPattern(where(removed, not(denies))),
 		byPattern(where(removed, denies)),
@@ -68,6 +69,7 @@ func (c *comparison) firstMixed(added []*Change) map[acl.Pattern]bool {
 
 func denies(c *Change) bool         { return c.ACL.Permission == kmsg.ACLPermissionTypeDeny }
 func samePattern(a, b *Change) bool { return a.ACL.Pattern == b.ACL.Pattern }
+func sameEntity(a, b *Change) bool  { return a.Entity == b.Entity }
 func count(run []*Change) int       { return len(run) }
 
 func not(test func(*Change) bool) func(*Change) bool {

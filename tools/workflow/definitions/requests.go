@@ -36,6 +36,14 @@ func (s *Set) ConfigChanges(changes []*Change) (all []cluster.TopicConfigChange)
 	return all
 }
 
+// QuotaSpecs converts changes of quotas, in which those of one entity are neighbours.
+func (s *Set) QuotaSpecs(changes []*Change) (specs []admin.QuotaSpec) {
+	for run := range runs(changes, sameEntity) {
+		specs = append(specs, admin.QuotaSpec{Entity: run[0].Entity.Parts(), Ops: s.QuotaOps(run)})
+	}
+	return specs
+}
+
 // QuotaOps converts the changes of one entity's quotas.
 func (s *Set) QuotaOps(changes []*Change) (ops []admin.QuotaOp) {
 	for _, c := range changes {

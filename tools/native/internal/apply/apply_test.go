@@ -300,3 +300,21 @@ func TestTheRequestsOfDiffDoNotGrowWithTheChanges(t *testing.T) {
 	require.Len(t, s.Must(command.Differs, "diff --prune -o json", definitions("retention.ms: 1d", "write")).Changes(), 4*topics)
 	assert.Less(t, requests(), topics/2)
 }
+
+func TestTheQuotasOfManyEntitiesShareRequests(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1)
+	quotas := "quotas:\n  - {user-default: true, producer_byte_rate: 1MB/s}\n"
+	for i := range 20 {
+		quotas += fmt.Sprintf("  - {user: u%d, client: c, producer_byte_rate: 1MB/s, consumer_byte_rate: 2MB/s}\n", i)
+	}
+	path := file(t, quotas)
+	refusal := s.Fail(commandtest.Requests{API: "AlterClientQuotas"}, "POLICY_VIOLATION")
+	assert.Equal(t, slices.Repeat([]string{"failed"}, 41), s.Must(command.Failed, "apply --yes -o json", path).Outcomes())
+	refusal.Remove()
+
+	requests := s.count("AlterClientQuotas")
+	s.Must(0, "apply --yes", path)
+	assert.Equal(t, 2, requests(), "one validates, and one changes")
+	s.Must(0, "diff", path)
+}

@@ -18,7 +18,10 @@ func send(c *command.Call, files *definitions.Set, request []*definitions.Change
 	case definitions.AddACL, definitions.RemoveACL:
 		return sendACLs(c, request, validateOnly)
 	case definitions.SetQuota, definitions.RemoveQuota:
-		err := c.Cluster.AlterQuotas(c.Ctx, request[0].Entity.Parts(), files.QuotaOps(request), validateOnly)
+		failed, err := c.Cluster.AlterEachQuota(c.Ctx, files.QuotaSpecs(request), validateOnly)
+		for _, change := range request {
+			change.Err = failed[change.Entity.Parts().Key()]
+		}
 		return refuseAll(request, err)
 	}
 	failed, err := sendTopics(c, files, request, validateOnly)

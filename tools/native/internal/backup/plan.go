@@ -328,15 +328,23 @@ func planTopics(c *command.Call, d *restoration) error {
 }
 
 func planQuotas(c *command.Call, d *restoration) error {
-	if d.Earlier == finished {
+	if d.Earlier == finished || len(d.plan.Quotas) == 0 {
 		return nil
+	}
+	all, err := c.Cluster.Quotas(c.Ctx, false)
+	if err != nil {
+		return fmt.Errorf("cannot read this cluster's quotas, which --no-quotas avoids: %w", err)
+	}
+	here := map[string][]admin.QuotaValue{}
+	for _, of := range all {
+		here[of.Entity.Key()] = of.Values
 	}
 	kept := 0
 	for _, q := range d.plan.Quotas {
 		spec := admin.QuotaSpec{Entity: backups.QuotaEntity(q)}
-		existing, err := c.Cluster.QuotasOf(c.Ctx, spec.Entity)
-		if err != nil {
-			return fmt.Errorf("cannot read this cluster's quotas, which --no-quotas avoids: %w", err)
+		existing := map[string]float64{}
+		for _, v := range here[spec.Entity.Key()] {
+			existing[v.Key] = v.Value
 		}
 		for _, key := range slices.Sorted(maps.Keys(q.Values)) {
 			one := command.Change{Kind: "quota", Name: security.EntityText(spec.Entity), Action: "set", What: key, To: new(security.QuotaNumber(q.Values[key]))}

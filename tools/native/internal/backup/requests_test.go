@@ -45,3 +45,38 @@ func TestARestoreSendsNoRequestForEachTopicOrGroup(t *testing.T) {
 		assert.Equal(t, "5", target.Overrides(name)["flush.ms"])
 	}
 }
+
+func TestARestoreSendsNoRequestForEachQuota(t *testing.T) {
+	t.Parallel()
+	source, target, place := program.Start(t, commandtest.Config{}), program.Start(t, commandtest.Config{}), t.TempDir()
+	source.CreateTopic("t", 1)
+	entries := []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "ip", Name: new("10.0.0.1")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "connection_creation_rate", Value: 10}},
+	}}
+	for i := range 19 {
+		entries = append(entries, kadm.AlterClientQuotaEntry{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new(fmt.Sprint("u", i))}, {Type: "client-id"}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
+		})
+	}
+	awaitQuotas := func(c *commandtest.Cluster) {
+		c.Eventually(func(t *assert.CollectT) {
+			quotas, err := c.Admin().DescribeClientQuotas(c.Context(), false, nil)
+			require.NoError(t, err)
+			assert.Len(t, quotas, len(entries))
+		})
+	}
+	_, err := source.Admin().AlterClientQuotas(source.Context(), entries)
+	require.NoError(t, err)
+	awaitQuotas(source)
+	source.Must(0, "backup run --once", place)
+
+	describes, alters := target.Count(commandtest.Requests{API: "DescribeClientQuotas"}), target.Count(commandtest.Requests{API: "AlterClientQuotas"})
+	target.Must(0, "backup restore --yes --only quotas", place)
+	assert.Less(t, describes.Hits(), len(entries)/2)
+	assert.Equal(t, 1, alters.Hits())
+	awaitQuotas(target)
+	target.Must(0, "backup restore --yes --only quotas", place)
+	assert.Equal(t, 1, alters.Hits(), "each entity has its quota already")
+}

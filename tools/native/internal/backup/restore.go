@@ -170,10 +170,8 @@ func restore(c *command.Call, d *restoration) error {
 	if err := commitOffsets(c, d); err != nil {
 		return err
 	}
-	for _, q := range d.quotas {
-		if err := c.Cluster.AlterQuotas(c.Ctx, q.Entity, q.Ops, false); err != nil {
-			return fmt.Errorf("cannot create a quota: %w", err)
-		}
+	if err := restoreQuotas(c, d); err != nil {
+		return fmt.Errorf("cannot create a quota: %w", err)
 	}
 	if !d.createsTopics() {
 		return nil
@@ -183,6 +181,22 @@ func restore(c *command.Call, d *restoration) error {
 		return nil
 	}
 	return err
+}
+
+// quotasAtOnce limits the entities of a request, which a broker writes to ZooKeeper in turn.
+const quotasAtOnce = 100
+
+func restoreQuotas(c *command.Call, d *restoration) error {
+	for some := range slices.Chunk(d.quotas, quotasAtOnce) {
+		failed, err := c.Cluster.AlterEachQuota(c.Ctx, some, false)
+		if err != nil {
+			return err
+		}
+		if refused := lists.SortedKeys(failed); len(refused) > 0 {
+			return failed[refused[0]]
+		}
+	}
+	return nil
 }
 
 // A leader retries after an error. These are how long a restore without progress waits for that.
