@@ -72,18 +72,59 @@ func (e *ImpossibleResetError) Unwrap() error { return e.Cause }
 func (c *Cluster) NewOffsets(
 	ctx context.Context, r Reset, partitions []plan.Partition, committed map[plan.Partition]int64,
 ) (map[plan.Partition]int64, []Clamped, error) {
+	return c.NewResets().NewOffsets(ctx, r, partitions, committed)
+}
+
+// Resets computes the resets of several groups, and looks up each partition's offsets only once. It is
+// for one goroutine, and for a short time, since the logs go on.
+type Resets struct {
+	*Cluster
+	known map[int64]map[plan.Partition]int64 // by timestamp, Earliest or Latest
+}
+
+// NewResets returns a Resets that has looked up nothing yet.
+func (c *Cluster) NewResets() Resets { return Resets{c, map[int64]map[plan.Partition]int64{}} }
+
+// lookUp is resolveOffsets, but requests only the offsets that are not known yet.
+func (c Resets) lookUp(ctx context.Context, partitions []plan.Partition, at int64) (map[plan.Partition]int64, error) {
+	if c.known[at] == nil {
+		c.known[at] = map[plan.Partition]int64{}
+	}
+	known := c.known[at]
+	unknown := slices.DeleteFunc(slices.Clone(partitions), func(p plan.Partition) bool {
+		_, there := known[p]
+		return there
+	})
+	if len(unknown) > 0 {
+		resolved, err := c.resolveOffsets(ctx, unknown, at)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(known, resolved)
+	}
+	found := make(map[plan.Partition]int64, len(partitions))
+	for _, p := range partitions {
+		found[p] = known[p]
+	}
+	return found, nil
+}
+
+// NewOffsets is Cluster.NewOffsets for one of the groups.
+func (c Resets) NewOffsets(
+	ctx context.Context, r Reset, partitions []plan.Partition, committed map[plan.Partition]int64,
+) (map[plan.Partition]int64, []Clamped, error) {
 	switch r.Mode {
 	case ToEarliest:
-		to, err := c.resolveOffsets(ctx, partitions, Earliest)
+		to, err := c.lookUp(ctx, partitions, Earliest)
 		return to, nil, err
 	case ToLatest:
-		to, err := c.resolveOffsets(ctx, partitions, Latest)
+		to, err := c.lookUp(ctx, partitions, Latest)
 		return to, nil, err
 	case ToTime:
-		to, err := c.resolveOffsets(ctx, partitions, r.Number)
+		to, err := c.lookUp(ctx, partitions, r.Number)
 		return to, nil, err
 	case ToCurrent:
-		to, err := c.resolveOffsets(ctx, partitions, Latest)
+		to, err := c.lookUp(ctx, partitions, Latest)
 		for _, p := range partitions {
 			if at, there := committed[p]; there && err == nil {
 				to[p] = at
@@ -96,11 +137,11 @@ func (c *Cluster) NewOffsets(
 		return nil, nil, err
 	}
 	partitions = PartitionsOf(asked)
-	first, err := c.resolveOffsets(ctx, partitions, Earliest)
+	first, err := c.lookUp(ctx, partitions, Earliest)
 	if err != nil {
 		return nil, nil, err
 	}
-	last, err := c.resolveOffsets(ctx, partitions, Latest)
+	last, err := c.lookUp(ctx, partitions, Latest)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -62,19 +62,29 @@ func (s *byBroker) describe(a configsArgs) error {
 		atOnce = topicsAtOnce
 	}
 	for some := range slices.Chunk(names, atOnce) {
-		described, failure := s.requestConfigs(a.types[0], some...)
-		for _, name := range some {
-			fmt.Fprintln(s.cmd.Stdout, heading(a, name))
-			if failure != nil {
-				return failure
-			}
-			entries, err := s.entriesOf(described[name], a.types[0], name, a.all)
-			if err != nil {
-				return err
-			}
-			for _, e := range entries {
-				fmt.Fprintln(s.cmd.Stdout, configLine(e))
-			}
+		if err := s.describeTogether(a, some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// describeTogether prints the configs of entities from one request, up to the first that fails.
+func (s *byBroker) describeTogether(a configsArgs, names []string) error {
+	described, failure := s.requestConfigs(a.types[0], names...)
+	cmd, flush := s.cmd.Buffered()
+	defer flush()
+	for _, name := range names {
+		fmt.Fprintln(cmd.Stdout, heading(a, name))
+		if failure != nil {
+			return failure
+		}
+		entries, err := s.entriesOf(described[name], a.types[0], name, a.all)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			fmt.Fprintln(cmd.Stdout, configLine(e))
 		}
 	}
 	return nil

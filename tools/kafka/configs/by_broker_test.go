@@ -2,6 +2,7 @@ package configs
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -41,4 +42,15 @@ func TestTopicsAreDescribedTogetherUpToTheFirstRefusal(t *testing.T) {
 	assert.EqualValues(t, 2, requests.Load())
 	assert.Equal(t, 601, strings.Count(got.Stdout, "Dynamic configs"))
 	assert.Contains(t, got.Stdout, "for topic t599 are:\n  of=t599 sensitive=false synonyms={}\nDynamic configs for topic t600 are:\n")
+
+	var writes writeCount
+	Run([]string{"--bootstrap-server", server, "--describe", "--entity-type", "topics"}, nil, &writes, io.Discard)
+	assert.EqualValues(t, 2, writes, "one for each request")
+}
+
+type writeCount int
+
+func (w *writeCount) Write(p []byte) (int, error) {
+	*w++
+	return len(p), nil
 }

@@ -108,7 +108,8 @@ func TestManyGroupsTakeFewRequestsAndWrites(t *testing.T) {
 		"--list --state":                        {`g1499 +Empty`, 0, 2},
 		"--describe --all-groups":               {`g1499 +t +0 +1499 +2000 +501 `, 25, manyGroups}, // standard error has a line for each group
 		"--describe --all-groups --output json": {`"currentOffset":1499,"logEndOffset":2000,"lag":501`, 25, 1},
-		"--reset-offsets --all-groups --all-topics --to-current --dry-run": {`g1499 +t +0 +1499 `, manyGroups + 35, 3},
+		"--reset-offsets --all-groups --all-topics --to-current --dry-run": {`g1499 +t +0 +1499 `, manyGroups/resetAtOnce + 35, 3},
+		"--reset-offsets --all-groups --all-topics --to-latest --dry-run":  {`g1499 +t +0 +2000 `, manyGroups/resetAtOnce + 35, 3},
 	} {
 		address, count := brokerWithManyGroups(t, nil)
 		code, out := onAllGroups(address, action)

@@ -42,6 +42,7 @@ func (g groupTool) reset() error {
 	err = g.inPortions(groups, resetAtOnce, func(g groupTool, some []string) error {
 		inactive := slices.DeleteFunc(slices.Clone(some), func(group string) bool { return !cluster.Inactive(described[group]) })
 		committed, failed := g.cluster.CommittedOfEach(g.ctx, inactive)
+		lookups := g.cluster.NewResets() // after the committed offsets, so that none of those is beyond its log's end
 		for _, group := range some {
 			switch d := described[group]; {
 			case d.Err != nil && !errors.Is(d.Err, kerr.GroupIDNotFound):
@@ -52,7 +53,7 @@ func (g groupTool) reset() error {
 				groupError(g.cmd, fmt.Sprintf("Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", group, d.State))
 				resets[group], refused = nil, true
 			default:
-				to, err := g.offsetsAfterReset(group, committed[group], file[group])
+				to, err := g.offsetsAfterReset(lookups, group, committed[group], file[group])
 				if err != nil {
 					return err
 				}
@@ -125,7 +126,7 @@ func exportedOffsets(resets map[string]map[plan.Partition]int64, one bool) strin
 }
 
 func (g groupTool) offsetsAfterReset(
-	group string, committed map[plan.Partition]int64, fromFile cluster.GivenOffsets,
+	lookups cluster.Resets, group string, committed map[plan.Partition]int64, fromFile cluster.GivenOffsets,
 ) (to map[plan.Partition]int64, err error) {
 	if !g.set.Has("from-file") && !g.set.Has("all-topics") && !g.set.Has("topic") {
 		return nil, &cli.ArgumentError{Reason: "One of the reset scopes should be defined: --all-topics, --topic."}
@@ -145,7 +146,7 @@ func (g groupTool) offsetsAfterReset(
 	if !g.set.Has("all-topics") {
 		request.Topics = g.set.Values("topic")
 	}
-	to, clamped, err := request.Offsets(g.ctx, g.cluster)
+	to, clamped, err := request.Offsets(g.ctx, lookups)
 	if _, badFile := errors.AsType[offsetreset.FileError](err); badFile {
 		groupError(g.cmd, fmt.Sprintf("Cannot reset the offsets of group %s: %s", group, err))
 		return nil, cli.ErrFailed

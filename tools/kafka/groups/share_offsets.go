@@ -97,7 +97,7 @@ func (s shareTool) newOffsets(group string) (map[plan.Partition]int64, error) {
 			current[p] = -1
 		}
 	}
-	to, err := s.offsetsAfterReset(group, current, file[group])
+	to, err := s.offsetsAfterReset(s.cluster.NewResets(), group, current, file[group])
 	for _, p := range cluster.PartitionsOf(to) {
 		if o := offsets[p]; to[p] < 0 { // by --to-current; the log end offset would skip records
 			return nil, fmt.Errorf("the start offset of %v is unknown: %w", p,

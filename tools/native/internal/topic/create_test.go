@@ -1,6 +1,8 @@
 package topic
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,6 +52,18 @@ func TestCreateFailsIfOneCreationFails(t *testing.T) {
 	got := c.Must(command.Failed, "topic create -o json", c.Name("a"), c.Name("b"), c.Name("c"))
 	assert.Equal(t, []string{"done", "failed", "done"}, got.Outcomes())
 	awaitTopics(c, "a", "c")
+}
+
+func TestCreateSendsSeveralTopicsInARequest(t *testing.T) {
+	t.Parallel()
+	c := program.Start(t, commandtest.Config{})
+	line := "topic create --if-not-exists -o json t0"
+	for i := range topicsAtOnce + 1 {
+		line += fmt.Sprint(" t", i)
+	}
+	requests := c.Count(commandtest.Requests{API: "CreateTopics"})
+	assert.Equal(t, slices.Repeat([]string{"done"}, topicsAtOnce+1), c.Must(0, line).Outcomes())
+	assert.Equal(t, 4, requests.Hits(), "two validate, and two create")
 }
 
 func TestWrongArgumentsAreUsageErrors(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"os"
 	"slices"
@@ -270,9 +271,8 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			}
 			return c.Validated(c.Args().First(), func(d *command.Changes) error {
 				var failures []error
-				for _, name := range c.Args().Slice() {
+				for name, err := range createEach(c, spec, lists.Distinct(c.Args().Slice()), d.DryRun) {
 					spec.Name = name
-					err := c.Cluster.CreateTopic(c.Ctx, spec, d.DryRun)
 					if err == nil && d.DryRun && c.Warnings == nil {
 						c.Warnings = append(warning.CreateTopic(c.Ctx, c.Cluster, spec, c.ControllerID),
 							warning.NewPartitions(c.Ctx, c.Cluster, int(spec.ReplicationFactor))...)
@@ -293,6 +293,31 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 			})
 		},
 	}.Build()
+}
+
+// A CreateTopics request stays small enough for the controller to respond in time.
+const (
+	topicsAtOnce     = 25
+	partitionsAtOnce = 2500
+)
+
+// createEach creates or validates topics like spec, several in a request, and yields each one's result.
+func createEach(c *command.Call, spec cluster.TopicSpec, names []string, validateOnly bool) iter.Seq2[string, error] {
+	atOnce := max(1, min(topicsAtOnce, partitionsAtOnce/max(1, int(spec.Partitions))))
+	return func(yield func(string, error) bool) {
+		for some := range slices.Chunk(names, atOnce) {
+			specs := slices.Repeat([]cluster.TopicSpec{spec}, len(some))
+			for i, name := range some {
+				specs[i].Name = name
+			}
+			failed, err := c.Cluster.CreateEachTopic(c.Ctx, specs, validateOnly)
+			for _, name := range some {
+				if !yield(name, cmp.Or(err, failed[name])) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func layout(spec cluster.TopicSpec) string {
