@@ -197,7 +197,7 @@ func credentials(c *command.Call, name string) (map[admin.ScramMechanism]int32, 
 func userRemove() *cli.Command {
 	return command.Spec{
 		Name: "remove", Usage: "remove a user's SCRAM credentials", Arguments: "USER", MinArgs: 1, MaxArgs: 1, Alters: true, Risky: true,
-		Help: `Removes all of a user's credentials, or those of the given mechanisms. Open connections stay until they re-authenticate. The user's ACLs and quotas are kept. At a terminal the name must be typed to confirm; otherwise --yes is required.
+		Help: `Removes all of a user's credentials, or those of the given mechanisms. The brokers close the connections that logged in with a removed credential, unless the brokers log in to each other with it. The user's ACLs and quotas are kept. At a terminal the name must be typed to confirm; otherwise --yes is required.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 		Flags: []cli.Flag{mechanismFlag("only the mechanism `NAME` (repeatable)")},
