@@ -80,6 +80,9 @@ func CopiedACLs(mirrors map[string]*mirrorstate.Mirror, mirrored []string, from 
 			copied.Finished = append(copied.Finished, m.CreatedACLs...)
 			continue
 		}
+		if len(m.Promoted) > 0 {
+			copied.Finished = append(copied.Finished, absentDigests(m.CreatedACLs, acls)...)
+		}
 		selected, err := m.Filter()
 		if err != nil || len(mirrored) == 0 {
 			continue // it copies nothing
@@ -92,6 +95,15 @@ func CopiedACLs(mirrors map[string]*mirrorstate.Mirror, mirrored []string, from 
 		}
 	}
 	return copied
+}
+
+// absentDigests returns the digests that name none of the ACLs.
+func absentDigests(digests []string, acls []acl.Binding) []string {
+	isPresent := map[string]bool{}
+	for _, b := range acls {
+		isPresent[aclDigest(b)] = true
+	}
+	return filter(digests, func(digest string) bool { return !isPresent[digest] })
 }
 
 // withoutRevokedOriginals returns the source's ACLs, without its copies of ACLs that this cluster has revoked.
@@ -147,7 +159,14 @@ func planACLs(source, here []acl.Binding, owned []string, concerns func(acl.Bind
 		}
 	}
 	for _, b := range source {
-		if isHere[b] || !concerns(b) {
+		if isHere[b] {
+			continue
+		}
+		if !concerns(b) {
+			// Its topic may have been promoted. The digest then shows a failback that it was revoked here.
+			if digest := aclDigest(b); isOwned[digest] {
+				plan.owned = append(plan.owned, digest)
+			}
 			continue
 		}
 		plan.owned = append(plan.owned, aclDigest(b))

@@ -125,13 +125,10 @@ func (p *pass) adoptACLs(source *sourceACLs, here []acl.Binding) (digests []stri
 }
 
 // disownAbsentACLs removes from p.mirror the digests of the ACLs that this cluster lacks, such as one that
-// the mirror has failed to create. A failback takes a digest of a finished mirror as proof that the ACL was here.
+// the mirror has failed to create. A failback takes a digest that outlasts a promotion as proof that the ACL was here.
 func (p *pass) disownAbsentACLs() {
-	isHere := map[string]bool{}
-	for _, b := range p.localAccess().ACLs {
-		isHere[aclDigest(b)] = true
-	}
-	p.mirror.CreatedACLs = filter(p.mirror.CreatedACLs, func(digest string) bool { return isHere[digest] })
+	isAbsent := setOf(absentDigests(p.mirror.CreatedACLs, p.localAccess().ACLs))
+	p.mirror.CreatedACLs = filter(p.mirror.CreatedACLs, func(digest string) bool { return !isAbsent[digest] })
 }
 
 // postpone notes a failure for each candidate that may lack a denial, and returns the others.

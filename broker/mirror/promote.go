@@ -160,11 +160,15 @@ func (p *pass) excludeFromMirror(topics []*topicCopy, all bool) error {
 		p.mirror.Finished = true
 		p.disownAbsentACLs()
 	case !p.mirror.Finished:
+		before := len(p.mirror.Promoted)
 		for _, t := range topics {
 			p.mirror.Promoted = append(p.mirror.Promoted, mirrorstate.Digest(t.name))
 		}
 		slices.Sort(p.mirror.Promoted)
 		p.mirror.Promoted = slices.Compact(p.mirror.Promoted)
+		if len(p.mirror.Promoted) > before {
+			p.disownAbsentACLs()
+		}
 	}
 	return p.saveMirror()
 }

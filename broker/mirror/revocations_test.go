@@ -116,7 +116,7 @@ func TestTheACLsOfAPromotedTopicOrOfAThirdClusterAreCopied(t *testing.T) {
 	mirrors := map[string]*mirrorstate.Mirror{"dr": west.mirror()}
 	assert.Len(t, mirrors["dr"].CreatedACLs, 2)
 	assert.Len(t, mirror.CopiedACLs(mirrors, []string{"audit"}, "east", west.acls.all).Following, 1)
-	assert.Empty(t, mirror.CopiedACLs(mirrors, []string{"audit"}, "east", []acl.Binding{writeOrders}))
+	assert.Empty(t, mirror.CopiedACLs(mirrors, []string{"audit"}, "east", []acl.Binding{writeOrders}).Following)
 	assert.Empty(t, mirror.CopiedACLs(mirrors, []string{"audit"}, "north", west.acls.all))
 
 	require.True(t, west.must(failOverAll).Done)
@@ -166,4 +166,22 @@ func TestAFailbackFollowsWhatWasRevokedSinceTheFailover(t *testing.T) {
 		east := failingBackWithACLs(t, append(slices.Clone(copied), neverCopied, neverSeen), west, ownTopic)
 		assert.ElementsMatch(t, append(stay, neverCopied, neverSeen, denyOrders), east.acls.all, ownTopic)
 	}
+}
+
+func TestAFailbackFollowsWhatWasRevokedSinceAFailoverOfSomeTopics(t *testing.T) {
+	neverCopied, kept := writeOrders, writeOrders
+	neverCopied.Host, kept.Principal = "10.0.0.1", "User:kept"
+	west := copyingACLs(t, writeOrders, kept)
+	west.source.add("audit")
+	inEast := []acl.Binding{writeOrders, kept, neverCopied}
+	west.source.acls, west.acls.refused = inEast, neverCopied.Host
+	require.NotEmpty(t, west.sync().Errors)
+	require.True(t, west.must(only(failOverAll, "orders")).Done)
+	west.revoke(writeOrders)
+	require.True(t, west.must(only(failOverAll, "orders")).Done, "a repeated command")
+	require.Empty(t, west.sync().Errors)
+	require.Equal(t, []acl.Binding{kept}, west.acls.all)
+
+	east := failingBackWithACLs(t, inEast, west, "audit")
+	assert.ElementsMatch(t, []acl.Binding{kept, neverCopied}, east.acls.all)
 }

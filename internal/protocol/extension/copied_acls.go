@@ -11,6 +11,6 @@ type CopiedACLs struct {
 	// Following are those that still follow their originals.
 	Following []string `json:"following,omitempty"`
 	// Finished are those that the cluster had when it promoted all topics of a mirror. It may have removed
-	// them since.
+	// them since. If it has promoted only some topics, they are those that it lacks now.
 	Finished []string `json:"finished,omitempty"`
 }
