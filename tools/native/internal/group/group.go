@@ -381,7 +381,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error); with
 				for _, name := range names {
 					switch {
 					case unread[name] != nil:
-						return unread[name]
+						return fmt.Errorf("cannot read the offsets of group %s: %w", name, unread[name])
 					case cluster.Gone(described[name]):
 						results[name] = &cluster.NotFoundError{Kind: "group", Name: name}
 					case !cluster.Inactive(described[name]):
