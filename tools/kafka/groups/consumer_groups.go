@@ -299,7 +299,6 @@ func (g groupTool) list() error {
 	}
 	buffered, flush := g.cmd.Buffered()
 	defer flush()
-	g.cmd = buffered
 	rows := [][]string{{"GROUP"}}
 	if g.set.Has("type") {
 		rows[0] = append(rows[0], "TYPE")
@@ -320,7 +319,7 @@ func (g groupTool) list() error {
 	}
 	if len(rows[0]) == 1 {
 		for _, row := range rows[1:] {
-			fmt.Fprintln(g.cmd.Stdout, row[0])
+			fmt.Fprintln(buffered.Stdout, row[0])
 		}
 		return nil
 	}
@@ -328,14 +327,14 @@ func (g groupTool) list() error {
 	for _, row := range rows {
 		if cli.Compat39() || len(row) > 2 || consumer {
 			const wider = 10 // than the longest name
-			fmt.Fprintf(g.cmd.Stdout, "%-*s", width+wider, row[0])
+			fmt.Fprintf(buffered.Stdout, "%-*s", width+wider, row[0])
 			for _, cell := range row[1:] {
-				fmt.Fprintf(g.cmd.Stdout, " %-20s", cell)
+				fmt.Fprintf(buffered.Stdout, " %-20s", cell)
 			}
-			fmt.Fprintln(g.cmd.Stdout)
+			fmt.Fprintln(buffered.Stdout)
 			continue
 		}
-		fmt.Fprintf(g.cmd.Stdout, "%-*s %s\n", width, row[0], row[1])
+		fmt.Fprintf(buffered.Stdout, "%-*s %s\n", width, row[0], row[1])
 	}
 	return nil
 }
@@ -413,18 +412,17 @@ func (g groupTool) deleteOffsets() error {
 	}
 	buffered, flush := g.cmd.Buffered()
 	defer flush()
-	g.cmd = buffered
 	const row = "%-30s %-15s %-15s\n"
-	fmt.Fprintf(g.cmd.Stdout, "\n"+row, "TOPIC", "PARTITION", "STATUS")
+	fmt.Fprintf(buffered.Stdout, "\n"+row, "TOPIC", "PARTITION", "STATUS")
 	for _, topic := range slices.Sorted(maps.Keys(unknown)) {
-		fmt.Fprintf(g.cmd.Stdout, row, topic, "Not Provided", "Error: "+cli.ExecutionFailure(unknown[topic]))
+		fmt.Fprintf(buffered.Stdout, row, topic, "Not Provided", "Error: "+cli.ExecutionFailure(unknown[topic]))
 	}
 	for _, p := range partitions {
 		status := "Successful"
 		if failure := cmp.Or(err, results[p]); failure != nil {
 			status = "Error: " + cli.ExecutionFailure(failure)
 		}
-		fmt.Fprintf(g.cmd.Stdout, row, p.Topic, strconv.Itoa(int(p.ID)), status)
+		fmt.Fprintf(buffered.Stdout, row, p.Topic, strconv.Itoa(int(p.ID)), status)
 	}
 	return deletionResult(slices.Concat([]error{err}, slices.Collect(maps.Values(results)), slices.Collect(maps.Values(unknown)))...)
 }

@@ -101,11 +101,10 @@ func (g groupTool) onlyGroup() string {
 func (g groupTool) printReset(resets map[string]map[plan.Partition]int64) {
 	buffered, flush := g.cmd.Buffered()
 	defer flush()
-	g.cmd = buffered
-	fmt.Fprintf(g.cmd.Stdout, "\n%-30s %-30s %-10s %-15s\n", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
+	fmt.Fprintf(buffered.Stdout, "\n%-30s %-30s %-10s %-15s\n", "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
 	for _, group := range slices.Sorted(maps.Keys(resets)) {
 		for _, p := range cluster.PartitionsOf(resets[group]) {
-			fmt.Fprintf(g.cmd.Stdout, "%-30s %-30s %-10d %-15d\n", group, p.Topic, p.ID, resets[group][p])
+			fmt.Fprintf(buffered.Stdout, "%-30s %-30s %-10d %-15d\n", group, p.Topic, p.ID, resets[group][p])
 		}
 	}
 }
