@@ -60,15 +60,16 @@ func TestOfflinePartitionsAreReportedWithTheirCause(t *testing.T) {
 
 func TestPartitionsBelowMinISRAreReportedWithTheBrokerToStart(t *testing.T) {
 	const below = " partitions are below min.insync.replicas and refuse writes with acks=all, because brokers are not running: "
+	const oneBelow = "1 of 1 partition is below min.insync.replicas and refuses writes with acks=all, because brokers are not running: "
 	for name, c := range map[string]struct {
 		replicas [][]int32 // of each partition; broker 1 leads, and is alone in the ISR
 		minISR   int
 		err      error
 		want     string
 	}{
-		"one live replica":            {replicas: [][]int32{{1, 3, 4}}, minISR: 2, want: "1 of 1" + below + "3, 4; start broker 3 with: restart 3"},
+		"one live replica":            {replicas: [][]int32{{1, 3, 4}}, minISR: 2, want: oneBelow + "3, 4; start broker 3 with: restart 3"},
 		"the broker that helps most":  {replicas: [][]int32{{1, 3, 4}, {1, 4}, {1}}, minISR: 2, want: "2 of 3" + below + "3, 4; start broker 4 with: restart 4"},
-		"a broker of the user's own":  {replicas: [][]int32{{1, 7}}, minISR: 2, want: "1 of 1" + below + "7"},
+		"a broker of the user's own":  {replicas: [][]int32{{1, 7}}, minISR: 2, want: oneBelow + "7"},
 		"a topic that needs only one": {replicas: [][]int32{{1, 3, 4}}, minISR: 1},
 		"a follower that catches up":  {replicas: [][]int32{{1, 2, 3}}, minISR: 2},
 		"an unknown config": {replicas: [][]int32{{1, 3}}, err: errors.New("denied"),
