@@ -229,7 +229,11 @@ func compareRoutes(t *testing.T, was, is *liveBroker) {
 				oldStatus, oldType, oldBody := was.request(t, method, path)
 				status, mediaType, body := is.request(t, method, path)
 				assert.Equal(t, oldStatus, status)
-				assert.Equal(t, oldType, mediaType)
+				// A form that is refused for its token is shown again, where a release has only a line of text.
+				showsForm := method == http.MethodPost && status == http.StatusForbidden && oldType == "text/plain" && mediaType == "text/html"
+				if !showsForm {
+					assert.Equal(t, oldType, mediaType)
+				}
 				assert.Empty(t, missing(jsonShape(oldBody), jsonShape(body)), "JSON fields that are gone")
 			}, "%s %s", method, path)
 		}
