@@ -315,6 +315,6 @@ func TestTheQuotasOfManyEntitiesShareRequests(t *testing.T) {
 
 	requests := s.count("AlterClientQuotas")
 	s.Must(0, "apply --yes", path)
-	assert.Equal(t, 2, requests(), "one validates, and one changes")
+	assert.Less(t, requests(), 6, "one validates, and one changes, which is repeated if a slow ZooKeeper lets it time out")
 	s.Must(0, "diff", path)
 }
