@@ -45,11 +45,37 @@ func (c *Core) mirroredTopicsChanged() error {
 // mirroredZnodesChanged handles the watches of mirrored topics. A znode that cannot be read does not
 // delay the new leader epochs of the others.
 func (c *Core) mirroredZnodesChanged(names []string) error {
-	err := c.readMirroredTopics(names)
+	names, listErr := c.withoutRemovedMirroredTopics(names)
+	if endsControllership(listErr) {
+		return listErr
+	}
+	err := errors.Join(listErr, c.readMirroredTopics(names))
 	if err == nil || endsControllership(err) {
 		return err
 	}
 	return errors.Join(err, c.raiseMirroredEpochs())
+}
+
+// withoutRemovedMirroredTopics forgets those of many topics whose znodes are gone, and returns the
+// others. A promotion ends by removing the znodes, and one listing spares a read of each. The watch of
+// the listing finds a znode that is created again.
+func (c *Core) withoutRemovedMirroredTopics(names []string) (remaining []string, _ error) {
+	if len(names) < topicBacklog {
+		return names, nil
+	}
+	listed, err := c.unsortedChildren(mirrorstate.TopicsRoot)
+	if err != nil {
+		return names, err
+	}
+	exists := lists.Set(listed)
+	for _, name := range names {
+		if exists[name] {
+			remaining = append(remaining, name)
+		} else {
+			delete(c.cluster.mirrored, name)
+		}
+	}
+	return remaining, nil
 }
 
 // readMirroredTopics reads and watches the znodes of topics, as far as they have one.

@@ -18,8 +18,8 @@ const manyTopics = 150
 // countedHarness has one broker and manyTopics topics, and counts what the controller does.
 type countedHarness struct {
 	*harness
-	zkBatches, leaderAndISRs int
-	sent                     map[string]int // by topic: its partitions in LeaderAndIsr requests
+	zkBatches, zkOps, leaderAndISRs int
+	sent                            map[string]int // by topic: its partitions in LeaderAndIsr requests
 }
 
 // forEachTopic repeats a command with the name of each topic in place of TOPIC.
@@ -36,8 +36,9 @@ func withManyTopics(t *testing.T, eachTopic string) *countedHarness {
 	t.Cleanup(func() { s.core.Stop(s.now) })
 	s.runLine("given broker 1;" + forEachTopic(eachTopic) + ";session")
 	s.observe = func(e Effect) {
-		if _, isBatch := e.(ZKBatch); isBatch {
+		if batch, isBatch := e.(ZKBatch); isBatch {
 			s.zkBatches++
+			s.zkOps += len(batch.Ops)
 		}
 		send, _ := e.(Send)
 		if req, ok := send.Request.(*kmsg.LeaderAndISRRequest); ok {
@@ -74,6 +75,24 @@ func TestAnUnreadableMirroredTopicDoesNotHoldUpTheOthers(t *testing.T) {
 	s.runLine("together " + forEachTopic(putMirrored(mirrorstate.Promoting, 20)))
 	assert.Len(t, s.sent, manyTopics-1)
 	assert.Contains(t, s.printed.String(), "t005: zookeeper: not authorised")
+}
+
+func TestRemovedZnodesOfManyMirroredTopicsAreNotReadOneByOne(t *testing.T) {
+	s := withManyTopics(t, "topic TOPIC 1;"+putMirrored(mirrorstate.Following, 10))
+	s.runLine("together " + forEachTopic("delete "+mirrorstate.TopicPath("TOPIC")))
+	assert.LessOrEqual(t, s.zkOps, 5)
+	assert.Empty(t, s.core.cluster.mirrored)
+
+	s.runLine("together " + forEachTopic(putMirrored(mirrorstate.Following, 20)))
+	assert.Len(t, s.core.cluster.mirrored, manyTopics, "znodes that are created again are found")
+}
+
+func TestAFailedListingDoesNotHoldUpAFailover(t *testing.T) {
+	s := withManyTopics(t, "topic TOPIC 1;"+putMirrored(mirrorstate.Following, 10))
+	s.runLine("deny children " + mirrorstate.TopicsRoot)
+	s.runLine("together " + forEachTopic(putMirrored(mirrorstate.Promoting, 20)))
+	assert.Contains(t, s.printed.String(), "not authorised")
+	assert.Len(t, s.sent, manyTopics)
 }
 
 func TestNewPartitionsOfManyTopicsTakeTwoRounds(t *testing.T) {
