@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
@@ -87,7 +88,7 @@ func CopiedACLs(mirrors map[string]*mirrorstate.Mirror, mirrored []string, from 
 		if err != nil || len(mirrored) == 0 {
 			continue // it copies nothing
 		}
-		isOwned := setOf(m.CreatedACLs)
+		isOwned := lists.Set(m.CreatedACLs)
 		for _, b := range acls {
 			if aclConcerns(b, mirrored, selected.Group) && isOwned[aclDigest(b)] {
 				copied.Following = append(copied.Following, aclDigest(b))
@@ -110,7 +111,7 @@ func absentDigests(digests []string, acls []acl.Binding) []string {
 // The source's mirror is about to delete those. If they were copied back first, each of the two mirrors would
 // keep its copy because of the other's.
 func withoutRevokedOriginals(source *sourceACLs, here []acl.Binding) []acl.Binding {
-	isHere, isCopy := setOf(here), setOf(source.copied.Following)
+	isHere, isCopy := lists.Set(here), lists.Set(source.copied.Following)
 	return filter(source.all, func(b acl.Binding) bool { return isHere[b] || !isCopy[aclDigest(b)] })
 }
 
@@ -119,7 +120,7 @@ func withoutRevokedOriginals(source *sourceACLs, here []acl.Binding) []acl.Bindi
 // that the source has too, and the ALLOWs that it had at its promotion. An ACL that the source is not known to
 // have had is not among them.
 func adoptableACLs(source *sourceACLs, here []acl.Binding, owned []string, concerns func(acl.Binding) bool) []acl.Binding {
-	atSource, wasAtSource, isOwned := setOf(source.all), setOf(source.copied.Finished), setOf(owned)
+	atSource, wasAtSource, isOwned := lists.Set(source.all), lists.Set(source.copied.Finished), lists.Set(owned)
 	return filter(here, func(b acl.Binding) bool {
 		digest := aclDigest(b)
 		return concerns(b) && !isOwned[digest] && (atSource[b] || wasAtSource[digest] && !isDenial(b))
@@ -140,9 +141,9 @@ func mayBeNeededWith(b acl.Binding, topics []string) bool {
 // planACLs decides how this cluster's ACLs follow the source's, as far as concerns accepts them. It
 // deletes only ACLs whose digests are in owned: any other is an operator's, even if the source had it too.
 func planACLs(source, here []acl.Binding, owned []string, concerns func(acl.Binding) bool) (plan aclPlan) {
-	atSource := setOf(source)
-	isHere := setOf(here)
-	isOwned := setOf(owned)
+	atSource := lists.Set(source)
+	isHere := lists.Set(here)
+	isOwned := lists.Set(owned)
 	for _, b := range here {
 		if !isOwned[aclDigest(b)] {
 			continue

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension"
@@ -114,7 +115,7 @@ func (p *pass) adoptACLs(source *sourceACLs, here []acl.Binding) (digests []stri
 	if slices.ContainsFunc(adopted, func(b acl.Binding) bool { return !allowsOneTopic(b) }) {
 		topics, err := children(p, zkstate.TopicsPath)
 		p.fail("", err)
-		isCopy := setOf(namesOf(following))
+		isCopy := lists.Set(namesOf(following))
 		own := filter(topics, func(name string) bool { return !isCopy[name] && !topicref.Reserved(name) })
 		adopted = filter(adopted, func(b acl.Binding) bool { return allowsOneTopic(b) || err == nil && !mayBeNeededWith(b, own) })
 	}
@@ -127,7 +128,7 @@ func (p *pass) adoptACLs(source *sourceACLs, here []acl.Binding) (digests []stri
 // disownAbsentACLs removes from p.mirror the digests of the ACLs that this cluster lacks, such as one that
 // the mirror has failed to create. A failback takes a digest that outlasts a promotion as proof that the ACL was here.
 func (p *pass) disownAbsentACLs() {
-	isAbsent := setOf(absentDigests(p.mirror.CreatedACLs, p.localAccess().ACLs))
+	isAbsent := lists.Set(absentDigests(p.mirror.CreatedACLs, p.localAccess().ACLs))
 	p.mirror.CreatedACLs = filter(p.mirror.CreatedACLs, func(digest string) bool { return !isAbsent[digest] })
 }
 

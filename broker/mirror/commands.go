@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
@@ -127,7 +128,7 @@ func (p *pass) notCopiedWarnings() (warnings []string) {
 	case n > 0 && p.metadata == nil:
 		warnings = append(warnings, fmt.Sprintf("%s again", phrase.CountAs(n, "topic was promoted or failed over, and this mirror does not copy it", "topics were promoted or failed over, and this mirror does not copy them")))
 	case n > 0:
-		promoted := setOf(p.mirror.Promoted)
+		promoted := lists.Set(p.mirror.Promoted)
 		for _, name := range slices.Sorted(maps.Keys(p.metadata.Topics)) {
 			if promoted[mirrorstate.Digest(name)] && p.filter.Topic(name) {
 				warnings = append(warnings, fmt.Sprintf("topic %s was promoted or failed over, so only another mirror can copy it again%s", name, advice))
@@ -251,7 +252,7 @@ func (p *pass) checkDefinition(previous *mirrorstate.Filter, r *mirrorstate.Resu
 	if err != nil {
 		p.noteOutage(fmt.Errorf("cannot read the source's group offsets: %w", err), isNew, r)
 	}
-	selected := setOf(namesOf(slices.Concat(p.topics, candidates)))
+	selected := lists.Set(namesOf(slices.Concat(p.topics, candidates)))
 	r.Groups = capList(groupsWithOffsets(p.servedHere(groups), selected))
 	if p.restoresBackup() { // the plan of a restore has its own warnings
 		r.Policy = acl.Policy{SuperUsers: p.cfg.SuperUsers, AllowUnlisted: p.cfg.AllowUnlisted}.Report()

@@ -64,10 +64,16 @@ func (p *pass) localSide(topics []*topicCopy) comparison.Side {
 	if p.cfg.TopicDefaults != nil {
 		defaults = p.cfg.TopicDefaults()
 	}
+	// Most topics have the same overrides, and then share a map.
+	byOverrides := map[string]map[string]string{}
 	for i, t := range topics {
 		described := comparison.Topic{Partitions: p.localRanges(t), FailedBack: t.FailbackEpoch > 0}
 		if configsErr == nil {
-			described.Configs = effectiveConfigs(defaults, stored[i])
+			overrides := string(stored[i].Data)
+			if byOverrides[overrides] == nil || overrides == "" { // a missing znode and an empty one differ
+				byOverrides[overrides] = effectiveConfigs(defaults, stored[i])
+			}
+			described.Configs = byOverrides[overrides]
 		}
 		s.Topics[t.name] = described
 	}

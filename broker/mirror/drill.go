@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/group"
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/mirrorstate"
 )
 
@@ -22,7 +23,7 @@ func (p *pass) selectTopics(names []string, test func(*topicCopy) bool) []*topic
 
 // named returns the topics with these names. No names mean all, as in a command.
 func named(topics []*topicCopy, names []string) []*topicCopy {
-	isNamed := setOf(names)
+	isNamed := lists.Set(names)
 	return filter(topics, func(t *topicCopy) bool { return len(names) == 0 || isNamed[t.name] })
 }
 
@@ -41,7 +42,7 @@ func (p *pass) drill(command mirrorstate.Command, r *mirrorstate.Result) error {
 		return refusal(kerr.InvalidRequest, "mirror %s restores a backup, and has no drills", p.cfg.Name)
 	case len(p.topics) == 0:
 		return refusal(kerr.InvalidRequest, "mirror %s has no topics yet", p.cfg.Name)
-	case unpromoted == 0, unpromoted < len(setOf(command.Topics)):
+	case unpromoted == 0, unpromoted < len(lists.Set(command.Topics)):
 		return refusal(kerr.InvalidRequest, "topics of mirror %s were promoted or failed over, which a drill cannot undo", p.cfg.Name)
 	}
 	w := waitReasons{}
@@ -56,7 +57,7 @@ func (p *pass) drill(command mirrorstate.Command, r *mirrorstate.Result) error {
 	}
 	topics := p.selectTopics(command.Topics, (*topicCopy).isUnpromoted)
 	if command.Verb == mirrorstate.StartDrill {
-		p.warnOfShareGroups(p.groups, setOf(namesOf(topics)), r)
+		p.warnOfShareGroups(p.groups, lists.Set(namesOf(topics)), r)
 		r.Missing = p.findMissing(topics, p.groups, false)
 	}
 	r.Done = len(w) == 0 && !p.dryRun
@@ -260,7 +261,7 @@ func (p *pass) drillOffsetsOf(key groupPartition, saved mirrorstate.Offset) dril
 // group and partition that has got an offset since, here or at the source. Share groups are left out if
 // this cluster does not serve them.
 func (p *pass) offsetsBeforeDrill(topics []*topicCopy) map[groupPartition]mirrorstate.Offset {
-	selected := setOf(namesOf(topics))
+	selected := lists.Set(namesOf(topics))
 	saved := map[groupPartition]mirrorstate.Offset{}
 	//purecore:anyorder it fills a map
 	for key := range p.localOffsets {

@@ -69,7 +69,10 @@ func (p *pass) raiseMinISR(topics []*topicCopy) (map[string][]zkstate.Op, error)
 		overrides[minISRConfig] = strconv.Itoa(raised)
 		ops[t.name] = setConfigs(t, overrides, stored[i])
 		if s := p.compared[t.ID]; s != nil && s.here.Topics[t.name].Configs != nil {
-			s.here.Topics[t.name].Configs[minISRConfig] = overrides[minISRConfig]
+			here := s.here.Topics[t.name]
+			here.Configs = maps.Clone(here.Configs) // other topics may share the map
+			here.Configs[minISRConfig] = overrides[minISRConfig]
+			s.here.Topics[t.name] = here
 		}
 	}
 	return ops, nil

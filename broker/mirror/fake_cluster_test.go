@@ -62,7 +62,8 @@ type fakeCluster struct {
 	// readErr and writeErr fail the operations on a path.
 	readErr, writeErr map[string]error
 	multis            int
-	beforeMulti       func() // runs once
+	reads             map[string]int // by path, unless it is nil
+	beforeMulti       func()         // runs once
 	logged            []string
 }
 
@@ -218,6 +219,9 @@ func (c *fakeCluster) children(of string) (names []string) {
 
 func (c *fakeCluster) Read(ops ...zkstate.Op) (results []zkstate.Result, _ error) {
 	for _, op := range ops {
+		if c.reads != nil {
+			c.reads[op.Path]++
+		}
 		r, found := c.znodes[op.Path]
 		if op.Kind == zkstate.OpChildren {
 			r.Children = c.children(op.Path)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/sharestate"
@@ -169,7 +170,7 @@ func (p *pass) addClients(s *sides, topics []*topicCopy, groups []SourceGroup) {
 	if p.cfg.Users != nil {
 		s.here.Users = p.cfg.Users(slices.Sorted(maps.Keys(s.source.Users.Mechanisms)))
 	}
-	selected := setOf(namesOf(topics))
+	selected := lists.Set(namesOf(topics))
 	for _, g := range shareGroupsOf(groups, selected) {
 		if strings.HasSuffix(g.Group, sharestate.RedriveSuffix) {
 			continue // it is a part of its queue

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/broker/group"
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -88,7 +89,7 @@ func (p *pass) syncOffsets(topics []*topicCopy) {
 		return
 	}
 	p.result.OwnGroups = nil
-	selected := setOf(namesOf(topics))
+	selected := lists.Set(namesOf(topics))
 	synced := map[string]bool{} // by group
 	wanted := map[groupPartition]mirrorstate.Offset{}
 	for _, key := range sortedGroupPartitions(p.sourceOffsets) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -123,9 +124,9 @@ func (p *pass) prepareFailover(command mirrorstate.Command, w waitReasons, r *mi
 	return compared
 }
 
-// startPromotions writes the state Promoting for some topics, from which their leaders accept writes,
-// and reads the topics again. Before that it stores in the mirror's znode that they must never be
-// copied again. all finishes the whole mirror. A dry run writes nothing.
+// startPromotions writes the state Promoting for some topics, from which their leaders accept writes.
+// Before that it stores in the mirror's znode that they must never be copied again. all finishes
+// the whole mirror. A dry run writes nothing.
 func (p *pass) startPromotions(topics []*topicCopy, planned, all bool) error {
 	epochs, err := highestEpochs(p, topics)
 	if err != nil {
@@ -146,8 +147,13 @@ func (p *pass) startPromotions(topics []*topicCopy, planned, all bool) error {
 		p.markPromoting(t, epochs[t.name], planned)
 		changes = append(changes, rewrite(t, "%s; it accepts writes from leader epoch %d on", what, t.MinEpoch))
 	}
-	p.write(changes)
-	return p.readTopics()
+	if !p.write(changes) {
+		return p.readTopics()
+	}
+	for _, t := range topics {
+		t.version++
+	}
+	return nil
 }
 
 // excludeFromMirror stores in the mirror's znode that promoted topics are not copied again, even
@@ -256,8 +262,13 @@ func (p *pass) endPromotions() {
 		}
 		changes = append(changes, c)
 	}
-	p.write(changes)
-	p.fail("", p.readTopics())
+	if !p.write(changes) {
+		p.fail("", p.readTopics())
+		return
+	}
+	for i, t := range topics {
+		t.notePromoted(earlier[i])
+	}
 }
 
 // rereadSourceEnds reads the source's end offsets once more for the topics whose promotion was
@@ -287,12 +298,22 @@ func moveToPromoted(t *topicCopy, earlier zkstate.Result) change {
 	return change{t.name, ops, what}
 }
 
+// notePromoted makes t what a read would return once the change of moveToPromoted is written.
+func (t *topicCopy) notePromoted(earlier zkstate.Result) {
+	t.State = mirrorstate.Promoted
+	t.path = promotedPath(t)
+	t.version = 0
+	if earlier.Err == nil {
+		t.version = earlier.Stat.Version + 1
+	}
+}
+
 // addPromotionWarnings puts into r what an operator should know before the topics accept writes:
 // ACLs that stop producers, share groups that lack something, failures, and what was not copied.
 func (p *pass) addPromotionWarnings(command mirrorstate.Command, r *mirrorstate.Result) {
 	r.Stuck = capList(p.stuck)
 	r.Warnings = p.revocationWarnings()
-	p.warnOfShareGroups(p.groups, setOf(namesOf(p.followingAmong(command.Topics))), r)
+	p.warnOfShareGroups(p.groups, lists.Set(namesOf(p.followingAmong(command.Topics))), r)
 	for _, f := range capList(p.failures) {
 		r.Warnings = append(r.Warnings, f.String())
 	}

@@ -508,3 +508,16 @@ func TestTheEndOffsetsOfATopicThatTheSourceLacksAreNotRead(t *testing.T) {
 	c.must(promoteAll)
 	assert.Zero(t, c.source.requests["Ends"])
 }
+
+func TestAFailoverDoesNotReadWhatItHasWritten(t *testing.T) {
+	c := following(t)
+	c.reads = map[string]int{}
+	r := c.must(failOverAll)
+	require.True(t, r.Done)
+	assert.Equal(t, 1, c.reads[mirrorstate.TopicPath("orders")])
+	assert.Equal(t, 1, c.reads[zkstate.TopicPath("orders")])
+
+	repeated := c.must(failOverAll)
+	assert.Equal(t, repeated.Topics[0].State, r.Topics[0].State)
+	assert.Equal(t, repeated.Topics[0].Report, r.Topics[0].Report)
+}

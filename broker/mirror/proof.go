@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/comparison"
@@ -82,7 +83,7 @@ func (p *pass) prove(command mirrorstate.Command, w waitReasons) ([]SourceGroup,
 		p.fail("", p.readEnds(topics))
 	}
 	// The failure of a topic that the command does not name holds up no other.
-	selected := setOf(namesOf(topics))
+	selected := lists.Set(namesOf(topics))
 	failures := filter(p.failures, func(f failure) bool { return len(command.Topics) == 0 || f.topic == "" || selected[f.topic] })
 	p.failures = nil
 	if len(topics) == 0 && len(failures) > 0 {

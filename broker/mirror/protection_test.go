@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -177,6 +178,22 @@ func TestAPromotionRaisesMinISRTowardsTheSources(t *testing.T) {
 			assert.Equal(t, test.want, c.configs("orders")["min.insync.replicas"], name)
 		}
 	}
+}
+
+func TestRaisingOneTopicsMinISRHidesNoDifferenceOfAnother(t *testing.T) {
+	c := followingBoth(t) // with two replicas
+	c.configure = func(cfg *mirror.CoordinatorConfig) {
+		cfg.TopicDefaults = func() map[string]string { return map[string]string{"min.insync.replicas": "1"} }
+	}
+	c.elect(1)
+	c.source.configs.Values["min.insync.replicas"] = "2"
+	c.source.change("orders", func(t *mirror.SourceTopic) { t.Replicas = 2 })
+	c.source.change("users", func(t *mirror.SourceTopic) { t.Replicas = 3 })
+	c.sync()
+	r := c.must(failOverAll)
+	require.True(t, r.Done)
+	assert.NotContains(t, fmt.Sprint(r.Topics[0].Report.Differences), "min.insync.replicas")
+	assert.Contains(t, fmt.Sprint(r.Topics[1].Report.Differences), "min.insync.replicas")
 }
 
 func TestAReassignmentAtTheEndOfAPromotionCountsForMinISR(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/comparison"
 	"barnabas/internal/protocol/mirrorstate"
@@ -33,7 +34,7 @@ func (p *pass) newReaderCheck(source comparison.Access, topics []*topicCopy, pen
 		names := slices.Sorted(slices.Values(namesOf(topics)))
 		concerns := func(b acl.Binding) bool { return aclConcerns(b, names, p.filter.Group) }
 		plan := planACLs(source.ACLs, c.here.ACLs, p.mirror.CreatedACLs, concerns)
-		deleted := setOf(slices.Concat(plan.deleteAllows, plan.deleteDenials))
+		deleted := lists.Set(slices.Concat(plan.deleteAllows, plan.deleteDenials))
 		kept := filter(c.here.ACLs, func(b acl.Binding) bool { return !deleted[b] || source.Err != nil })
 		c.here.ACLs = slices.Concat(kept, plan.createDenials, plan.createAllows)
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -59,7 +60,7 @@ func (p *pass) syncShareConfigs(found sourceState) {
 	if p.withoutShares {
 		return
 	}
-	groups := shareGroupsOf(found.groups, setOf(namesOf(p.inState(mirrorstate.Following))))
+	groups := shareGroupsOf(found.groups, lists.Set(namesOf(p.inState(mirrorstate.Following))))
 	groups = filter(groups, func(g SourceGroup) bool { return len(g.Share.Configs) > 0 })
 	stored, err := readEach(p, groups, func(g SourceGroup) string { return groupConfigPath(g.Group) })
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/phrase"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -78,7 +79,7 @@ func (p *pass) newTopicsAtSource() (topics []*topicCopy) {
 	if p.mirror.Finished {
 		return nil
 	}
-	promoted := setOf(p.mirror.Promoted)
+	promoted := lists.Set(p.mirror.Promoted)
 	for _, name := range slices.Sorted(maps.Keys(p.metadata.Topics)) {
 		if p.topic(name) != nil || promoted[mirrorstate.Digest(name)] {
 			continue
@@ -126,7 +127,7 @@ func readLocalNames(zk ZooKeeper) (localNames, error) {
 	if err != nil {
 		return localNames{}, err
 	}
-	names := localNames{byCollisionKey: map[string]string{}, deleting: setOf(deleting), mirrored: setOf(mirrored)}
+	names := localNames{byCollisionKey: map[string]string{}, deleting: lists.Set(deleting), mirrored: lists.Set(mirrored)}
 	for _, name := range topics {
 		names.byCollisionKey[collisionKey(name)] = name
 	}
@@ -135,15 +136,6 @@ func readLocalNames(zk ZooKeeper) (localNames, error) {
 
 // collisionKey is equal for topic names that differ only in '.' and '_', which cannot both exist.
 func collisionKey(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
-
-// setOf returns a map that is true for each of the items.
-func setOf[T comparable](items []T) map[T]bool {
-	set := make(map[T]bool, len(items))
-	for _, item := range items {
-		set[item] = true
-	}
-	return set
-}
 
 // topic returns the mirror's topic of a name, or nil.
 func (p *pass) topic(name string) *topicCopy {

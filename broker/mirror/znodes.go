@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -115,7 +116,7 @@ func readCopiesIn(zk ZooKeeper, root string, names []string, keep func(*topicCop
 	if err != nil {
 		return nil, err
 	}
-	isDeleting := setOf(deleting)
+	isDeleting := lists.Set(deleting)
 	for i, t := range all {
 		t.setAssignment(assignments[i], isDeleting[t.name])
 	}
@@ -233,16 +234,18 @@ const (
 
 // write stores changes in ZooKeeper, in as few multis as their size allows. Each applies only while this
 // broker is the controller and the mirror's znode is as it was read. A change that fails is noted as a
-// failure of its topic. A dry run writes nothing.
-func (p *pass) write(changes []change) {
+// failure of its topic. It reports whether all were written. A dry run writes nothing.
+func (p *pass) write(changes []change) (all bool) {
 	if p.dryRun {
-		return
+		return false
 	}
+	failures := len(p.failures)
 	for len(changes) > 0 {
 		n := fitInMulti(changes)
 		p.writeTogether(changes[:n])
 		changes = changes[n:]
 	}
+	return len(p.failures) == failures
 }
 
 // fitInMulti returns how many of the first changes stay within the limits of one multi. The first always
