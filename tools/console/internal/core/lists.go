@@ -12,6 +12,7 @@ const RowsPerPage = 100
 type PageOf[T any] struct {
 	Rows            []T
 	Pages           int
+	Number          int // of this page, from 1
 	From, To, Total int64
 	Previous, Next  string // URLs of the adjacent pages; "" if there is none
 }
@@ -24,6 +25,7 @@ func Paged[T any](list []T, req Request) PageOf[T] {
 		n = 1
 	}
 	n = max(1, min(n, p.Pages))
+	p.Number = n
 	from := (n - 1) * RowsPerPage
 	to := min(from+RowsPerPage, len(list))
 	p.Rows, p.From, p.To = list[from:to], int64(from+1), int64(to)
@@ -35,6 +37,12 @@ func Paged[T any](list []T, req Request) PageOf[T] {
 	}
 	return p
 }
+
+// PreviousNumber is the number of the page before this one.
+func (p PageOf[T]) PreviousNumber() int { return p.Number - 1 }
+
+// NextNumber is the number of the page after this one.
+func (p PageOf[T]) NextNumber() int { return p.Number + 1 }
 
 // With returns the request's parameters with one changed; "" removes it.
 func (req Request) With(name, value string) url.Values {

@@ -180,8 +180,12 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 	if err != nil {
 		return core.Outcome{}, err
 	}
+	if in.Has("to_page") && !edited && d.rate == shown.rate && d.batch == shown.batch {
+		// Few drafts are kept, so a new one for each page would evict the previews of other users.
+		return core.Outcome{Next: core.Link("/moves/preview", "draft", shown.id, "page", in.Get("to_page"))}, nil
+	}
 	if edited || in.Get("step") != "do" {
-		return previewDraft(c, d, in.Get("page"))
+		return previewDraft(c, d, cmp.Or(in.Get("to_page"), in.Get("page")))
 	}
 	p := d.plan()
 	w, err := world(ctx, c)

@@ -3,13 +3,16 @@ package plans
 import (
 	"net/http"
 	"net/url"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"barnabas/tools/console/internal/consoletest"
+	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
+	"barnabas/tools/plan"
 )
 
 // servePlanner serves a console whose plans are stored in dir, and make no progress.
@@ -59,6 +62,41 @@ func TestAPreviewKeepsItsEntries(t *testing.T) {
 	assert.Equal(t, []string{"5", "7"}, other[:2])
 	assert.Len(t, other[2], 1, "the edit was one of another goal")
 	assert.Empty(t, planRegistryOf(restarted.Console).all())
+}
+
+func TestThePagerOfAPreviewKeepsItsEntries(t *testing.T) {
+	s := servePlanner(t, t.TempDir())
+	w, targets := smallWorld(), plan.Assignment{}
+	w.Partitions = nil
+	for id := range int32(core.RowsPerPage + 1) {
+		at := plan.Partition{Topic: "orders", ID: id}
+		w.Partitions = append(w.Partitions, plan.Placed{Partition: at, Replicas: []int32{1, 2}})
+		targets[at] = []int32{2, 3}
+	}
+	id := planRegistryOf(s.Console).keep(draft{world: w, solved: targets, targets: targets, rate: defaultRate, batch: defaultBatch})
+	// button returns the name and value that a button of the pager submits with the form.
+	button := func(page, label string) []string {
+		found := regexp.MustCompile(`(?s)action="/do/run-plan".*<button name="(\w+)" value="(\d+)"[^>]*>[^<]*` + label + `.*</form>`).
+			FindStringSubmatch(s.Page("/moves/preview?draft=" + id + "&page=" + page))
+		require.NotNil(t, found, "the form has no button %s", label)
+		return found[1:]
+	}
+	next, previous := button("1", "Next"), button("2", "Previous")
+	entries := func(f consoletest.Form) []string {
+		e := f.Entries
+		return []string{e.Get("page"), e.Get("throttle"), e.Get("batch"), e.Get("replicas-orders-0"), e.Get("replicas-orders-100")}
+	}
+	first := s.FormOf(s.Page("/moves/preview?page=1&draft=" + id))
+	assert.Equal(t, id, first.Next(next...).Entries.Get("draft"), "paging alone evicts no other draft")
+	assert.Equal(t, "7", first.Next(append(next, "batch", "7")...).Entries.Get("batch"))
+	assert.Equal(t, "5", first.Next(append(next, "throttle", "5")...).Entries.Get("throttle"))
+
+	refused := first.Next(append(next, "throttle", "5", "batch", "7", "replicas-orders-0", "3,x")...)
+	assert.Equal(t, []string{"1", "5", "7", "3,x", ""}, entries(refused), "an invalid entry stays on its page")
+	second := refused.Next(append(next, "replicas-orders-0", "3,1")...)
+	assert.Equal(t, []string{"2", "5", "7", "3,1", "2,3"}, entries(second))
+	assert.Equal(t, []string{"1", "5", "7", "3,1", "1,3"}, entries(second.Next(append(previous, "replicas-orders-100", "1,3")...)))
+	assert.Empty(t, planRegistryOf(s.Console).all(), "the pager starts no plan")
 }
 
 func TestAPlanIsControlledFromAPageOfBeforeTheRestart(t *testing.T) {
