@@ -70,6 +70,7 @@ func TestAMirrorIsCreatedUpdatedPausedAndResumed(t *testing.T) {
 	c.Must(command.NotFound, "mirror status east")
 
 	assert.Contains(t, c.Must(0, "mirror create", narrow).Stdout, "Mirror east was created.")
+	assert.Contains(t, c.Must(0, "mirror create", narrow).Stdout, "Mirror east already exists with this definition.")
 	c.Await("orders-0 copying 2 2 ", "mirror status east --partitions")
 	assert.Contains(t, c.Must(0, "mirror update --dry-run", wide).Text(), "orders 1 keep orders-eu 1 create")
 	assert.Equal(t, []string{"orders", "payments"}, c.Topics())
@@ -179,6 +180,9 @@ func TestAFailbackSetsAsideOnlyWhatWasNeverCopied(t *testing.T) {
 	old.Must(0, "mirror failback --yes -o json", west).Decode(&d)
 	assert.Equal(t, []selectedTopic{{"orders", 1, takeOver, new(int64(3))}}, d.Topics)
 	assert.Equal(t, []bool{false, true, true}, []bool{d.DryRun, d.Done, d.Differences != nil})
+	repeated := old.Must(0, "mirror failback --yes", west).Stdout
+	assert.Contains(t, repeated, "Mirror west already exists with this definition.")
+	assert.NotContains(t, repeated, "was created")
 	assert.Equal(t, []string{"v0", "v1"}, old.Values("orders", 0))
 	old.Produce("orders-eu", 0, 1)
 	assert.Len(t, old.Values("orders-eu", 0), 3)

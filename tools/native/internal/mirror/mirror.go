@@ -97,6 +97,7 @@ type definedMirror struct {
 	Missing       comparison.Differences `json:"missing"`
 
 	verb       mirrorstate.Verb
+	existed    bool // a create or a failback was repeated
 	connection health.Connection
 }
 
@@ -111,7 +112,7 @@ const takeOver = "take_over"
 
 func definedMirrorOf(c *command.Call, request mirrorstate.Command, r *mirrorstate.Result) *definedMirror {
 	d := &definedMirror{documents.Version, request.DryRun, request.Name, r.Code == 0 && !request.DryRun, documents.UnlessEmpty(r.SourceCluster), []selectedTopic{},
-		documents.List(r.Groups), documents.List(r.Conflicts), documents.List(r.Problems), documents.List(r.Warnings), nil, r.Missing, request.Verb, c.Connection()}
+		documents.List(r.Groups), documents.List(r.Conflicts), documents.List(r.Problems), documents.List(r.Warnings), nil, r.Missing, request.Verb, false, c.Connection()}
 	for _, t := range r.Topics {
 		action := "create"
 		if t.Failback {
@@ -158,10 +159,13 @@ func (d *definedMirror) Show(w io.Writer) {
 		differences.ShowMissing(w, d.connection, d.Missing)
 	}
 	differences.Show(w, d.connection, "the source", d.Differences)
-	if d.Done {
-		output.SafeLine(w, "Mirror %s was %sd.", d.Mirror, string(d.verb))
-	} else {
+	switch {
+	case !d.Done:
 		fmt.Fprintln(w, "Nothing was changed.")
+	case d.existed:
+		output.SafeLine(w, "Mirror %s already exists with this definition.", d.Mirror)
+	default:
+		output.SafeLine(w, "Mirror %s was %sd.", d.Mirror, string(d.verb))
 	}
 }
 
@@ -180,6 +184,7 @@ func defineMirror(c *command.Call, verb mirrorstate.Verb, failback bool) (output
 	var effects takeOverEffects
 	send := func(dryRun bool) (output.Document, error) {
 		request := mirrorstate.Command{Verb: verb, Name: definition.Name, Definition: definition, DryRun: dryRun}
+		existed := verb == mirrorstate.Create && !dryRun && mirrorExists(c, definition.Name)
 		r, err := SendToMirror(c, request)
 		if r != nil && len(r.Problems) > 0 {
 			return definedMirrorOf(c, request, r), command.Failed
@@ -189,7 +194,9 @@ func defineMirror(c *command.Call, verb mirrorstate.Verb, failback bool) (output
 		if dryRun && definition.Failback {
 			effects = forecastTakeOver(c, r)
 		}
-		return definedMirrorOf(c, request, r).with(effects), nil
+		d := definedMirrorOf(c, request, r).with(effects)
+		d.existed = existed
+		return d, nil
 	}
 	if definition.Failback && !c.Bool("dry-run") {
 		preview, err := send(true)
@@ -210,6 +217,13 @@ func defineMirror(c *command.Call, verb mirrorstate.Verb, failback bool) (output
 		err = awaitFailback(c, d.(*definedMirror))
 	}
 	return d, err
+}
+
+// mirrorExists tells a repeated Create from the first, since the controller responds to both alike. Only
+// a message depends on it, so a failed lookup counts as false and does not stop the command.
+func mirrorExists(c *command.Call, name string) bool {
+	_, err := c.Cluster.Mirrors(c.Ctx, name)
+	return err == nil
 }
 
 func mirrorPause() *cli.Command {
