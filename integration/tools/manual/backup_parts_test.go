@@ -46,7 +46,7 @@ func TestANewNameAllowsWhatTheOldOneDid(t *testing.T) {
 		s.expect(command+" --as public-orders", 1, `User:guest could read.*--allow-wider-access`)
 		s.expect(command+" --no-acls --as "+name, 1, `User:intern could read`)
 		s.expect(command+" --as ledger", 1, "exists")
-		s.expect(command+" --as "+name, 0, "configs and access agree")
+		s.expect(command+" --as "+name, 0, "configs and read access agree")
 		s.expect("east acl list | grep topic:"+name, 0, `(?s)User:billing +\* +allow +read.*User:intern +\* +deny +all`)
 		s.expect("east topic describe "+name+" | grep -c retention || true", 0, "^0\n$")
 	}

@@ -216,7 +216,7 @@ func TestAStandbyAndABackupNameWhatTheyLackWithTheCommands(t *testing.T) {
 	s.expect("sed -i 's/jobs/jobs, dlq.jobs/' east.yaml; west mirror update east.yaml", 0, "")
 	s.await("west mirror promote east --dry-run", 0, "(?s)Compared with the source:.*User:billing lacks Write on topic orders.*user billing has no password")
 	fix(doctor, `(?s)mirror_not_ready.*user add.*User:billing group:workers`)
-	s.await("west mirror promote east --dry-run", 0, "configs and access agree")
+	s.await("west mirror promote east --dry-run", 0, "configs and read access agree")
 	s.await("west mirror status east", 0, nothingMissing)
 
 	// A failover does not need the source to say what is missing, and is not refused for it.

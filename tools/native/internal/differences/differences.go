@@ -124,7 +124,7 @@ func Show(w io.Writer, here health.Connection, original string, all comparison.D
 	if all == nil {
 		return
 	} else if len(all) == 0 {
-		fmt.Fprintf(w, "Compared with %s: offsets, group offsets, configs and access agree.\n", original)
+		fmt.Fprintf(w, "Compared with %s: offsets, group offsets, configs and read access agree.\n", original)
 		return
 	}
 	fmt.Fprintf(w, "Compared with %s:\n", original)

@@ -43,7 +43,8 @@ func TestDifferencesAreShownWithTheirFixesAndALimit(t *testing.T) {
 		return out.String()
 	}
 	assert.Empty(t, show(nil), "nothing was compared")
-	assert.Contains(t, show(comparison.Differences{}), "agree")
+	assert.Equal(t, "Compared with the source: offsets, group offsets, configs and read access agree.\n", show(comparison.Differences{}),
+		"an extra Write ACL is not a difference, so the sentence claims only Read")
 	assert.Regexp(t, `Less access: a\n +barnabas acl add .*here:9092.*\n  Note: b\n +barnabas acl add .*source:9092`, show(comparison.Differences{
 		{Effect: comparison.Closes, Text: "a", Fix: &comparison.Fix{Name: "acl add"}},
 		{Effect: comparison.Opens, Text: "b", MayBeIntended: true, Fix: &comparison.Fix{Name: "acl add", Source: "source:9092"}},
