@@ -89,3 +89,64 @@ func aBatchOfConfigsKeepsAChangeThatCameMeanwhile(t *testing.T, a *Admin, zk *zk
 	assert.Empty(t, overridesOf(t, zk, "t1"))
 	assert.Equal(t, zkstate.EntityConfig{"retention.ms": "5"}, overridesOf(t, zk, "t2"))
 }
+
+func setQuota(key string, entity ...EntityPart) QuotaSpec {
+	return QuotaSpec{Entity: entity, Ops: []QuotaOp{{Key: key, Value: 5}}}
+}
+
+func quotasOf(t *testing.T, zk *zkstate.Client, user string) zkstate.EntityConfig {
+	stored, _, err := zk.EntityConfig(t.Context(), zkstate.UserEntity, user)
+	require.NoError(t, err)
+	return stored
+}
+
+func theQuotasOfManyEntitiesTakeFewWrites(t *testing.T, a *Admin, zk *zkstate.Client) {
+	const produce, consume = "producer_byte_rate", "consumer_byte_rate"
+	user := func(i int) EntityPart { return EntityPart{UserPart, new(fmt.Sprint("u", i))} }
+	client := EntityPart{ClientIDPart, new("c")}
+	specs := []QuotaSpec{setQuota("unknown", user(0))}
+	for i := range 50 { // the odd users get a znode only as the parent of a client id
+		specs = append(specs, setQuota(produce, user(2*i)), setQuota(produce, user(2*i), client), setQuota(produce, user(2*i+1), client))
+	}
+	specs = append(specs, setQuota(consume, user(99)), setQuota(produce, user(99)), setQuota(produce, user(100)),
+		QuotaSpec{QuotaEntity{user(100)}, []QuotaOp{{Key: produce, Remove: true}}})
+	var writes atomic.Int32
+	zk.Observe(func(ops []zkstate.Op) func([]zkstate.Result) {
+		if ops[0].Kind.Writes() {
+			writes.Add(1)
+		}
+		return nil
+	})
+	results := a.AlterClientQuotas(t.Context(), specs, false)
+	assert.Less(t, int(writes.Load()), 10)
+	assert.ErrorIs(t, results[0].Err, kerr.InvalidRequest)
+	for _, r := range results[1:] {
+		require.NoError(t, r.Err)
+	}
+	for _, name := range []string{"u0", "u0/clients/c", "u1/clients/c", "u99/clients/c"} {
+		assert.Equal(t, zkstate.EntityConfig{produce: "5"}, quotasOf(t, zk, name), name)
+	}
+	assert.Equal(t, zkstate.EntityConfig{produce: "5", consume: "5"}, quotasOf(t, zk, "u99"))
+	assert.Empty(t, quotasOf(t, zk, "u1"))
+	assert.Empty(t, quotasOf(t, zk, "u100"))
+	notifications, err := zk.One(t.Context(), zkstate.Children(zkstate.ConfigChangesPath))
+	require.NoError(t, err)
+	assert.Len(t, notifications.Children, len(specs)-1)
+}
+
+func aBatchOfQuotasKeepsAChangeThatCameMeanwhile(t *testing.T, a *Admin, zk *zkstate.Client) {
+	const produce, consume = "producer_byte_rate", "consumer_byte_rate"
+	var raced atomic.Bool
+	zk.Observe(func(ops []zkstate.Op) func([]zkstate.Result) {
+		if ops[0].Path == zkstate.EntityPath(zkstate.UserEntity, "b") && raced.CompareAndSwap(false, true) {
+			assert.NoError(t, zk.SetEntityConfig(t.Context(), zkstate.UserEntity, "a", zkstate.EntityConfig{consume: "6"}))
+		}
+		return nil
+	})
+	specs := []QuotaSpec{setQuota(produce, EntityPart{UserPart, new("a")}), setQuota(produce, EntityPart{UserPart, new("b")})}
+	for _, r := range a.AlterClientQuotas(t.Context(), specs, false) {
+		require.NoError(t, r.Err)
+	}
+	assert.Equal(t, zkstate.EntityConfig{produce: "5", consume: "6"}, quotasOf(t, zk, "a"))
+	assert.Equal(t, zkstate.EntityConfig{produce: "5"}, quotasOf(t, zk, "b"))
+}

@@ -33,7 +33,7 @@ func (r Resource) String() string {
 // AlterConfigs replaces configurations of topics and brokers.
 func (a *Admin) AlterConfigs(ctx context.Context, specs []AlterSpec, validateOnly bool) []AlterResult {
 	results := make([]AlterResult, len(specs))
-	batch := configBatch{admin: a, validateOnly: validateOnly}
+	batch := a.newConfigBatch(validateOnly)
 	for i, spec := range specs {
 		results[i].Resource = spec.Resource
 		batch.alter(ctx, &results[i], func(map[string]string) (map[string]string, []string, error) {
@@ -47,7 +47,7 @@ func (a *Admin) AlterConfigs(ctx context.Context, specs []AlterSpec, validateOnl
 // IncrementalAlterConfigs changes single keys of configurations of topics and brokers.
 func (a *Admin) IncrementalAlterConfigs(ctx context.Context, specs []IncrementalSpec, validateOnly bool) []AlterResult {
 	results := make([]AlterResult, len(specs))
-	batch := configBatch{admin: a, validateOnly: validateOnly}
+	batch := a.newConfigBatch(validateOnly)
 	for i, spec := range specs {
 		results[i].Resource = spec.Resource
 		if spec.Resource.Type == ResourceBrokerLogger {

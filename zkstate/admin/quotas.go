@@ -83,39 +83,40 @@ var (
 // AlterClientQuotas changes quotas (KIP-546).
 func (a *Admin) AlterClientQuotas(ctx context.Context, specs []QuotaSpec, validateOnly bool) []QuotaResult {
 	results := make([]QuotaResult, len(specs))
+	batch := a.newConfigBatch(validateOnly)
 	for i, spec := range specs {
-		results[i] = QuotaResult{Entity: spec.Entity, Err: asRetriableError(a.alterQuota(ctx, spec, validateOnly))}
+		results[i].Entity = spec.Entity
+		results[i].Err = asRetriableError(batch.alterQuota(ctx, &results[i], spec.Ops))
 	}
+	batch.flush(ctx)
 	return results
 }
 
-func (a *Admin) alterQuota(ctx context.Context, spec QuotaSpec, validateOnly bool) error {
-	t, name, keys, err := quotaEntity(spec.Entity)
+// prepareQuota reads the config of an entity, whose valid quotas are keys, and applies ops to it.
+func (a *Admin) prepareQuota(ctx context.Context, t zkstate.EntityType, name string, keys map[string]ConfigType, ops []QuotaOp) (*configWrite, error) {
+	configs, order, version, err := a.readConfig(ctx, t, name)
 	if err != nil {
-		return err
-	}
-	configs, order, _, err := a.readConfig(ctx, t, name)
-	if err != nil {
-		return err
+		return nil, err
 	}
 	stored := maps.Clone(configs)
-	for _, op := range spec.Ops {
+	for _, op := range ops {
 		if op.Remove {
 			delete(configs, op.Key)
 			continue
 		}
 		text, err := quotaText(op, keys)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		configs[op.Key] = text
 		order = append(order, op.Key)
 	}
-	if validateOnly {
-		return nil
-	}
-	audit.NoteConfigs(ctx, t, name, stored, configs)
-	return a.setClientConfig(ctx, t, name, configs, order)
+	return &configWrite{t, name, stored, configs, order, version}, nil
+}
+
+func (a *Admin) writeQuota(ctx context.Context, w *configWrite) error {
+	audit.NoteConfigs(ctx, w.entityType, w.name, w.stored, w.configs)
+	return a.setClientConfig(ctx, w.entityType, w.name, w.configs, w.order)
 }
 
 // quotaEntity returns an entity's config type and name in ZooKeeper, and its valid quota keys.

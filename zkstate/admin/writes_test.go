@@ -50,6 +50,8 @@ var behaviours = []struct {
 	{"BatchedDescribeReturnsEachResourcesConfigs", batchedDescribeReturnsEachResourcesConfigs},
 	{"TheConfigsOfManyTopicsTakeFewRequests", theConfigsOfManyTopicsTakeFewRequests},
 	{"ABatchOfConfigsKeepsAChangeThatCameMeanwhile", aBatchOfConfigsKeepsAChangeThatCameMeanwhile},
+	{"TheQuotasOfManyEntitiesTakeFewWrites", theQuotasOfManyEntitiesTakeFewWrites},
+	{"ABatchOfQuotasKeepsAChangeThatCameMeanwhile", aBatchOfQuotasKeepsAChangeThatCameMeanwhile},
 	{"BadQuotasAreRefused", badQuotasAreRefused},
 	{"CredentialsAreSetDescribedAndDeleted", credentialsAreSetDescribedAndDeleted},
 	{"InvalidChangesAreReportedBeforeUnknownTopics", invalidChangesAreReportedBeforeUnknownTopics},
