@@ -416,7 +416,7 @@ const reassignedDeletionMs = 3000
 // StartDeletion deletes a topic like DeleteTopics, but does not wait long for the topic's reassignments.
 // If they have not completed, the topic stays marked for deletion, and awaitsReassignment is true.
 func (c *Cluster) StartDeletion(ctx context.Context, topic string) (awaitsReassignment bool, err error) {
-	if !c.isReassigned(ctx, topic) {
+	if !c.ReassignedTopics(ctx)[topic] {
 		err = c.DeleteTopics(ctx, []string{topic})
 		if errors.Is(err, ErrDeletionAwaitsReassignment) {
 			return true, nil
@@ -431,17 +431,16 @@ func (c *Cluster) StartDeletion(ctx context.Context, topic string) (awaitsReassi
 	return false, cmp.Or(err, failed[topic])
 }
 
-// isReassigned reports whether a topic is known to have a running reassignment.
-func (c *Cluster) isReassigned(ctx context.Context, topic string) bool {
+// ReassignedTopics returns the topics that are known to have a running reassignment. The map is never nil.
+func (c *Cluster) ReassignedTopics(ctx context.Context) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	moves, _ := c.Moves(ctx) // a deletion does not need the right to list them
+	topics := map[string]bool{}
 	for p := range moves {
-		if p.Topic == topic {
-			return true
-		}
+		topics[p.Topic] = true
 	}
-	return false
+	return topics
 }
 
 func (c *Cluster) requestDeletion(ctx context.Context, names []string, timeoutMs int32) (failed map[string]error, err error) {

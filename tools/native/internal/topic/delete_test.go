@@ -1,6 +1,8 @@
 package topic
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,6 +67,35 @@ func TestDeleteFailsIfOneDeletionFails(t *testing.T) {
 	got := c.Must(command.Failed, "topic delete --yes -o json", c.Name("a"), c.Name("b"), c.Name("c"))
 	assert.Equal(t, []string{"done", "failed", "done"}, got.Outcomes())
 	awaitTopics(c, "b")
+}
+
+func TestDeleteSendsNoRequestForEachTopic(t *testing.T) {
+	t.Parallel()
+	const count = 30
+	c := program.Start(t, commandtest.Config{Configs: keeping})
+	var names []string
+	for i := range count {
+		names = append(names, fmt.Sprint("t", i))
+		c.CreateTopic(names[i], 1)
+	}
+	deletions, listings := c.Count(commandtest.Requests{API: "DeleteTopics"}), c.Count(commandtest.Requests{API: "ListPartitionReassignments"})
+
+	got := c.Must(0, "topic delete --yes -o json", names...)
+	assert.Equal(t, slices.Repeat([]string{"done"}, count), got.Outcomes())
+	assert.Less(t, deletions.Hits(), count/2, "this API also lists the kept topics")
+	assert.Less(t, listings.Hits(), count/2)
+	awaitTopics(c)
+}
+
+func TestDeleteRepeatsOnlyARepeatedOrThrottledTopic(t *testing.T) {
+	t.Parallel()
+	c := shared.Use(t)
+	withRecords(c, "a", "b")
+	c.Fail(commandtest.Requests{API: "DeleteTopics", Topic: c.Name("b"), Count: 1}, "THROTTLING_QUOTA_EXCEEDED")
+
+	got := c.Must(command.NotFound, "topic delete --yes -o json", c.Name("a"), c.Name("b"), c.Name("a"))
+	assert.Equal(t, []string{"done", "done", "failed"}, got.Outcomes())
+	awaitTopics(c)
 }
 
 func TestADeletionSaysThatItWaitsForAStoppedBroker(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/tools/cluster"
 	"barnabas/tools/diagnose/finding"
 	"barnabas/tools/diagnose/oldestdata"
@@ -386,10 +387,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and w
 			d := &command.Changes{Version: documents.Version, DryRun: false, Changes: []command.Change{}}
 			before, _ := c.Cluster.DeletedTopics(c.Ctx)
 			stopped := replicasOnStoppedBrokers(c, names)
-			var failures []error
-			for _, name := range names {
-				failures = append(failures, deleteTopic(c, d, name))
-			}
+			failures := deleteTopics(c, d, names)
 			reportWaitingDeletions(c, d, given, stopped)
 			failures = append(failures, reportLogsOfRemoved(c, d, deletions))
 			return d, cmp.Or(afterDeletion(c, d, before), command.ExitOfFirst(failures))
@@ -410,14 +408,55 @@ func warnOfDeletions(c *command.Call, names []string) {
 	}
 }
 
-// deleteTopic deletes a topic, and records the outcome in d.
-func deleteTopic(c *command.Call, d *command.Changes, name string) (err error) {
-	one := command.Change{Kind: "topic", Name: name, Action: "delete"}
-	if c.Bool("purge") { // only a completed deletion can be purged
-		err = c.Cluster.DeleteTopics(c.Ctx, []string{name})
-	} else {
-		one.WaitsForReassignment, err = c.Cluster.StartDeletion(c.Ctx, name)
+// deleteAtOnce is how many topics are deleted by one request, and so within one timeout.
+const deleteAtOnce = 100
+
+// deleteTopics deletes consecutive topics with one request, and records each topic's outcome in d.
+func deleteTopics(c *command.Call, d *command.Changes, names []string) (failures []error) {
+	alone := map[string]bool{}
+	if len(names) > 1 && !c.Bool("purge") { // a topic that is being reassigned has a shorter timeout
+		alone = c.Cluster.ReassignedTopics(c.Ctx)
 	}
+	alone[topicref.RemoteMetadata] = true // it can be deleted only after the tiered topics
+	for len(names) > 0 {
+		n := 1
+		for n < min(len(names), deleteAtOnce) && !alone[names[0]] && !alone[names[n]] && !slices.Contains(names[:n], names[n]) {
+			n++
+		}
+		failures, names = append(failures, deleteTogether(c, d, names[:n])...), names[n:]
+	}
+	return failures
+}
+
+func deleteTogether(c *command.Call, d *command.Changes, names []string) (failures []error) {
+	if len(names) == 1 {
+		return []error{deleteTopic(c, d, names[0])}
+	}
+	failed, requestErr := c.Cluster.DeleteEachTopic(c.Ctx, names)
+	for _, name := range names {
+		switch err := cmp.Or(requestErr, failed[name]); {
+		case errors.Is(err, kerr.ThrottlingQuotaExceeded): // the client waits for the throttle time before its next request
+			failures = append(failures, deleteTopic(c, d, name))
+		case errors.Is(err, cluster.ErrDeletionAwaitsReassignment) && !c.Bool("purge"):
+			failures = append(failures, recordDeletion(c, d, name, true, nil))
+		default:
+			failures = append(failures, recordDeletion(c, d, name, false, err))
+		}
+	}
+	return failures
+}
+
+// deleteTopic deletes a topic, and records the outcome in d.
+func deleteTopic(c *command.Call, d *command.Changes, name string) error {
+	if c.Bool("purge") { // only a completed deletion can be purged
+		return recordDeletion(c, d, name, false, c.Cluster.DeleteTopics(c.Ctx, []string{name}))
+	}
+	awaitsReassignment, err := c.Cluster.StartDeletion(c.Ctx, name)
+	return recordDeletion(c, d, name, awaitsReassignment, err)
+}
+
+func recordDeletion(c *command.Call, d *command.Changes, name string, awaitsReassignment bool, err error) error {
+	one := command.Change{Kind: "topic", Name: name, Action: "delete", WaitsForReassignment: awaitsReassignment}
 	switch {
 	case one.WaitsForReassignment:
 		c.Note("The deletion of topic %s waits for the topic's reassignment, which 'barnabas reassign list' shows. "+
