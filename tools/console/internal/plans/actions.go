@@ -154,11 +154,12 @@ func previewNewDraft(c *core.Console, d draft, in url.Values) (core.Outcome, err
 	return outcome, err
 }
 
-func previewDraft(c *core.Console, d draft, page string) (core.Outcome, error) {
+// previewDraft leads to the preview of d. The parameters are further names and values for its address.
+func previewDraft(c *core.Console, d draft, page string, parameters ...any) (core.Outcome, error) {
 	if err := reassignment.CheckTargets(d.world, d.targets); err != nil {
 		return core.Outcome{}, err
 	}
-	address := []any{"draft", planRegistryOf(c).keep(d)}
+	address := append([]any{"draft", planRegistryOf(c).keep(d)}, parameters...)
 	if page != "" {
 		address = append(address, "page", page)
 	}
@@ -184,8 +185,11 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 		// Few drafts are kept, so a new one for each page would evict the previews of other users.
 		return core.Outcome{Next: core.Link("/moves/preview", "draft", shown.id, "page", in.Get("to_page"))}, nil
 	}
-	if edited || in.Get("step") != "do" {
+	if in.Get("step") != "do" {
 		return previewDraft(c, d, cmp.Or(in.Get("to_page"), in.Get("page")))
+	}
+	if edited {
+		return previewDraft(c, d, in.Get("page"), "unstarted", "1")
 	}
 	p := d.plan()
 	w, err := world(ctx, c)

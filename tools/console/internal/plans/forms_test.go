@@ -97,6 +97,10 @@ func TestThePagerOfAPreviewKeepsItsEntries(t *testing.T) {
 	assert.Equal(t, []string{"2", "5", "7", "3,1", "2,3"}, entries(second))
 	assert.Equal(t, []string{"1", "5", "7", "3,1", "1,3"}, entries(second.Next(append(previous, "replicas-orders-100", "1,3")...)))
 	assert.Empty(t, planRegistryOf(s.Console).all(), "the pager starts no plan")
+
+	const notice = `data-testid="unstarted"`
+	assert.Contains(t, s.Page(first.Submit("step", "do", "replicas-orders-0", "1,3").Header.Get("Location")), notice)
+	assert.NotContains(t, s.Page(first.Submit("step", "preview", "replicas-orders-0", "1,3").Header.Get("Location")), notice)
 }
 
 func TestAPlanIsControlledFromAPageOfBeforeTheRestart(t *testing.T) {

@@ -56,6 +56,8 @@ func PlanPreviewPage() core.Page {
 }
 
 type planPreviewData struct {
+	Unstarted bool // Run was clicked with edited replicas
+
 	plan.Preview
 	planFiles
 	Draft, Goal, Page, Fault string
@@ -124,6 +126,7 @@ func previewOf(ctx context.Context, c *core.Console, d *draft, req core.Request)
 	p := d.plan()
 	out := &planPreviewData{Preview: d.preview(), planFiles: planFiles{p.Reassignments}, Draft: d.id, Goal: d.goal, Page: req.Get("page"),
 		Rate: rateField(d.rate), Batch: strconv.Itoa(d.batch), Batches: (len(p.Reassignments) + d.batch - 1) / d.batch}
+	out.Unstarted = req.Get("unstarted") != ""
 	var rows []planRow
 	for _, at := range d.world.Partitions {
 		if to, listed := d.targets[at.Partition]; listed {
