@@ -87,15 +87,32 @@ func TestDeleteSendsNoRequestForEachTopic(t *testing.T) {
 	awaitTopics(c)
 }
 
-func TestDeleteRepeatsOnlyARepeatedOrThrottledTopic(t *testing.T) {
+func TestDeleteRepeatsAThrottledTopicButNoRepeatedName(t *testing.T) {
 	t.Parallel()
 	c := shared.Use(t)
 	withRecords(c, "a", "b")
 	c.Fail(commandtest.Requests{API: "DeleteTopics", Topic: c.Name("b"), Count: 1}, "THROTTLING_QUOTA_EXCEEDED")
 
-	got := c.Must(command.NotFound, "topic delete --yes -o json", c.Name("a"), c.Name("b"), c.Name("a"))
-	assert.Equal(t, []string{"done", "done", "failed"}, got.Outcomes())
+	got := c.Must(0, "topic delete --yes -o json", c.Name("a"), c.Name("b"), c.Name("a"))
+	assert.Equal(t, []string{"done", "done"}, got.Outcomes())
 	awaitTopics(c)
+}
+
+func TestATopicThatIsBeingReassignedHoldsUpNoOtherDeletion(t *testing.T) {
+	t.Parallel()
+	c := program.Start(t, commandtest.Config{Brokers: 2, Configs: keeping})
+	for name, replicas := range map[string]string{"waiting": "1,2", "a": "1", "b": "1"} {
+		c.CreateAssigned(name, replicas)
+	}
+	c.StopBroker(2)
+	c.AwaitISRs("waiting", "1")
+	c.Reassign("waiting", 0, "2")
+
+	got := c.Run("topic delete --yes --purge --timeout 10s -o json", "waiting", "a", "b")
+	outcomes := got.Outcomes()
+	require.Len(t, outcomes, 3)
+	assert.NotEqual(t, "done", outcomes[0])
+	assert.Equal(t, []string{"done", "done"}, outcomes[1:])
 }
 
 func TestADeletionSaysThatItWaitsForAStoppedBroker(t *testing.T) {

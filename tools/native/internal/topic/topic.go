@@ -344,7 +344,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error, and w
 			&cli.BoolFlag{Name: "purge", Usage: "erase the topics at once, so that they cannot be undeleted"},
 		},
 		Run: func(c *command.Call) (output.Document, error) {
-			given := c.Args().Slice()
+			given := lists.Distinct(c.Args().Slice())
 			names := slices.Clone(given)
 			deletions, _ := c.Cluster.PendingDeletions(c.Ctx) // without them, a broker's metadata says what exists
 			risk := "can be undone only while the cluster keeps the data"
@@ -411,20 +411,31 @@ func warnOfDeletions(c *command.Call, names []string) {
 // deleteAtOnce is how many topics are deleted by one request, and so within one timeout.
 const deleteAtOnce = 100
 
-// deleteTopics deletes consecutive topics with one request, and records each topic's outcome in d.
+// deleteTopics deletes several topics with each request, and records their outcomes in d, in the order of
+// names. A topic that may have to wait comes last and alone, so that it does not hold up the others.
 func deleteTopics(c *command.Call, d *command.Changes, names []string) (failures []error) {
-	alone := map[string]bool{}
-	if len(names) > 1 && !c.Bool("purge") { // a topic that is being reassigned has a shorter timeout
-		alone = c.Cluster.ReassignedTopics(c.Ctx)
+	mayWait := map[string]bool{}
+	if len(names) > 1 {
+		mayWait = c.Cluster.ReassignedTopics(c.Ctx)
 	}
-	alone[topicref.RemoteMetadata] = true // it can be deleted only after the tiered topics
-	for len(names) > 0 {
-		n := 1
-		for n < min(len(names), deleteAtOnce) && !alone[names[0]] && !alone[names[n]] && !slices.Contains(names[:n], names[n]) {
-			n++
+	mayWait[topicref.RemoteMetadata] = true // it can be deleted only after the tiered topics
+	var together, alone []string
+	position := map[string]int{}
+	for i, name := range names {
+		position[name] = i
+		if mayWait[name] {
+			alone = append(alone, name)
+		} else {
+			together = append(together, name)
 		}
-		failures, names = append(failures, deleteTogether(c, d, names[:n])...), names[n:]
 	}
+	for batch := range slices.Chunk(together, deleteAtOnce) {
+		failures = append(failures, deleteTogether(c, d, batch)...)
+	}
+	for _, name := range alone {
+		failures = append(failures, deleteTopic(c, d, name))
+	}
+	slices.SortFunc(d.Changes, func(a, b command.Change) int { return cmp.Compare(position[a.Name], position[b.Name]) })
 	return failures
 }
 
