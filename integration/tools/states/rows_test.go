@@ -362,7 +362,8 @@ func failOver(s *scene) {
 	registration, err := zkstate.DecodeBroker(1, s.znode(zkstate.BrokerIDPath(1)))
 	require.NoError(s, err)
 	internal := registration.Endpoints[slices.IndexFunc(registration.Endpoints, func(e zkstate.Endpoint) bool { return e.Protocol == "PLAINTEXT" })]
-	s.write("out.yaml", mirrorFile(fmt.Sprint(internal.Host, ":", internal.Port), "$N"))
+	// The second cluster has no authorizer.
+	s.write("out.yaml", mirrorFile(fmt.Sprint(internal.Host, ":", internal.Port), "$N")+"allow-wider-access: true\n")
 	s.onOther("mirror create out.yaml")
 	s.onOther("mirror promote $N --quiet-time 100ms --yes")
 	s.write("mirror.yaml", mirrorFile(s.other().Addrs()[0], "$N"))
