@@ -66,8 +66,6 @@ func checkDeletions(p *previewer, c *cluster.Cluster) {
 	topic, kept, group := fmt.Sprint("trimmed", p.method), fmt.Sprint("kept", p.method), fmt.Sprint("late", p.method)
 	now := createHourlyRecordsTopic(p.T, c, topic)
 	createHourlyRecordsTopic(p.T, c, kept)
-	// The console reuses its last snapshot of the cluster for a while, and another client has created the topics.
-	require.Eventually(p, func() bool { return strings.Contains(p.request("/topics", nil), kept) }, patience, pollInterval)
 	client, groups := connect(p.T, c)
 	commitOffset(p.T, groups, group, topic, 1)
 	commitOffset(p.T, groups, group, kept, 4)

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -179,6 +180,18 @@ func TestAnActionWithoutAResponseSaysThatItMayTakeEffect(t *testing.T) {
 	assert.Contains(t, s.Post("/do/delete-topic", form).Body, cluster.UnknownOutcome)
 	f.RefuseWith = kerr.TopicAuthorizationFailed
 	assert.NotContains(t, s.Post("/do/delete-topic", form).Body, cluster.UnknownOutcome)
+}
+
+func TestAPreviewFindsATopicThatIsNewerThanTheSharedSnapshot(t *testing.T) {
+	s := consoletest.Serve(t, consoletest.NewFake(), nil)
+	_, err := s.Console.Snapshots.Cluster.Get(t.Context(), s.Console, 0, func(context.Context) (*cluster.Snapshot, error) {
+		time.Sleep(250 * time.Millisecond) // a slow reading is reused for longer
+		before := consoletest.ThreeBrokers()
+		before.Topics = nil
+		return before, nil
+	})
+	require.NoError(t, err)
+	assert.Contains(t, s.Post("/do/delete-topic", url.Values{"topic": {"orders"}, "step": {"preview"}}).Body, "Group billing (Empty) consumes it.")
 }
 
 func TestATopicThatWasCreatedAgainAfterThePreviewIsNotDeleted(t *testing.T) {

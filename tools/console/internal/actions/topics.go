@@ -381,5 +381,6 @@ func sizeText(n int64) string {
 
 // currentTopic takes a new snapshot, since the topic may have been created or replaced a moment ago.
 func currentTopic(ctx context.Context, c *core.Console, name string) (*cluster.Snapshot, cluster.Topic, error) {
+	c.Snapshots.Cluster.Forget()
 	return pages.TopicOf(ctx, c, core.Request{Values: url.Values{"name": {name}}}, 0)
 }
