@@ -2,7 +2,7 @@
 #   docker build -t barnabas .                                  minimal: the binary and CA certificates
 #   docker build -t barnabas:compatible --target compatible .   in place of cp-kafka, Bitnami's image and others
 # With --build-arg BINARY=FILE, a static binary in the context is used instead of compiling one.
-ARG BUILD_IMAGE=golang:1.26
+ARG BUILD_IMAGE=golang:1.27
 ARG BASE_IMAGE=debian:bookworm-slim
 
 FROM ${BUILD_IMAGE} AS build

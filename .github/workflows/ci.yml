@@ -57,9 +57,12 @@ jobs:
         with:
           go-version-file: go.mod
       - uses: mamba-org/setup-micromamba@v2
-        if: contains(matrix.stages, 'suites') || contains(matrix.stages, 'race') || contains(matrix.stages, 'host') # for SeaweedFS, Helm and Kubernetes
         with:
           init-shell: none
+      - name: Install Java, Python and Node.js # Debian's are too old
+        run: |
+          micromamba create -y -p /opt/tools -c conda-forge openjdk=25 "python=$(cat .python-version)" nodejs=26
+          echo /opt/tools/bin >>"$GITHUB_PATH"
       - name: Test
         run: .ci/run ${{ inputs.all && '--all' || '' }} ${{ matrix.stages }}
         env:

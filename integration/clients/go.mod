@@ -1,16 +1,16 @@
 module barnabas/integration/clients
 
-go 1.26.0
+go 1.27.0
 
 require (
 	barnabas v0.0.0
-	github.com/IBM/sarama v1.62.0
+	github.com/IBM/sarama v1.63.0
 	github.com/Shopify/sarama v1.38.1
 	github.com/go-jose/go-jose/v4 v4.1.9
 	github.com/segmentio/kafka-go v0.4.51
-	github.com/sirupsen/logrus v1.10.2
+	github.com/sirupsen/logrus v1.10.3
 	github.com/stretchr/testify v1.12.1
-	github.com/twmb/franz-go v1.22.5
+	github.com/twmb/franz-go v1.22.6
 	github.com/twmb/franz-go/pkg/kadm v1.20.1
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 	github.com/xdg-go/scram v1.4.1
@@ -33,7 +33,7 @@ require (
 	github.com/jcmturner/gofork v1.7.6 // indirect
 	github.com/jcmturner/gokrb5/v8 v8.4.4 // indirect
 	github.com/jcmturner/rpc/v2 v2.0.3 // indirect
-	github.com/klauspost/compress v1.21.0 // indirect
+	github.com/klauspost/compress v1.21.1 // indirect
 	github.com/pierrec/lz4/v4 v4.2.1 // indirect
 	github.com/rcrowley/go-metrics v0.0.0-20250401214520-65e299d6c5c9 // indirect
 	github.com/rogpeppe/go-internal v1.16.0 // indirect
@@ -44,6 +44,7 @@ require (
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/crypto v0.62.0 // indirect
 	golang.org/x/net v0.65.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/text v0.45.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect

@@ -46,7 +46,7 @@ func TestWhatOnlyAnotherPlatformRejectsIsFound(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			files := map[string]string{"go.mod": "module a\ngo 1.26\n", "doc.go": "package a\n", c.file: "package a\n" + c.source + "\n"}
+			files := map[string]string{"go.mod": "module a\ngo 1.27\n", "doc.go": "package a\n", c.file: "package a\n" + c.source + "\n"}
 			for name, text := range files {
 				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 			}

@@ -39,7 +39,7 @@ func (e *engine) testJavaModule(t *testing.T) {
 // source, because compiling its Docker client takes longer than this suite. It also restarts the
 // container.
 func (e *engine) testGoModule(t *testing.T) {
-	const module, name = "github.com/testcontainers/testcontainers-go/modules/kafka@v0.40.0", "go-module"
+	const module, name = "github.com/testcontainers/testcontainers-go/modules/kafka@v0.45.0", "go-module"
 	cache, err := exec.Command("go", "env", "GOMODCACHE").Output()
 	require.NoError(t, err)
 	source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(cache)), module, "kafka.go"))
