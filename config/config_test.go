@@ -19,7 +19,7 @@ func TestTablesHoldEveryKeyOfKafkaWithItsTypeAndDefault(t *testing.T) {
 		data, err := os.ReadFile(filepath.Join("testdata", "kafka-"+version+".tsv"))
 		require.NoError(t, err)
 		rows := 0
-		for _, line := range strings.Split(string(data), "\n") {
+		for line := range strings.SplitSeq(string(data), "\n") {
 			f := strings.Split(line, "\t")
 			if len(f) < 7 {
 				continue

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -14,9 +15,7 @@ func oauthListener(t *testing.T, more map[string]string) (*Values, error) {
 		"listeners": "INSIDE://h:1", "listener.security.protocol.map": "INSIDE:SASL_SSL", "inter.broker.listener.name": "INSIDE",
 		"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER",
 	}
-	for name, value := range more {
-		set[name] = value
-	}
+	maps.Copy(set, more)
 	return New(set)
 }
 

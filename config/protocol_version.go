@@ -57,8 +57,8 @@ func ParseProtocolVersion(name string) (ProtocolVersion, error) {
 		parts = parts[:keep]
 	}
 	release := strings.Join(parts, ".")
-	for i := len(protocolVersions) - 1; i >= 0; i-- {
-		if known := protocolVersions[i]; known == release || strings.HasPrefix(known, release+"-") {
+	for i, known := range slices.Backward(protocolVersions) {
+		if known == release || strings.HasPrefix(known, release+"-") {
 			return ProtocolVersion(i), nil
 		}
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -64,9 +65,7 @@ func saslValues(t *testing.T, more map[string]string) *Values {
 		"listeners": "INSIDE://h:1,OUTSIDE://h:2", "listener.security.protocol.map": "INSIDE:SASL_SSL,OUTSIDE:SSL", "inter.broker.listener.name": "INSIDE",
 		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
 	}
-	for name, value := range more {
-		set[name] = value
-	}
+	maps.Copy(set, more)
 	v, err := New(set)
 	require.NoError(t, err)
 	return v

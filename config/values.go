@@ -103,9 +103,7 @@ func NewWithProviders(unresolved map[string]string) (*Values, error) {
 // with an invalid value has its default.
 func Examine(set map[string]string) (v *Values, refused []error) {
 	v = &Values{set: map[string]string{}}
-	for name, value := range set {
-		v.set[name] = value
-	}
+	maps.Copy(v.set, set)
 	v.syncBrokerAndNodeID()
 	v.dropPEMLines()
 	for _, name := range v.Names() {

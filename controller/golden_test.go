@@ -861,8 +861,7 @@ func codeText(code int16) string {
 	if code == 0 {
 		return "ok"
 	}
-	var e *kerr.Error
-	if errors.As(kerr.ErrorForCode(code), &e) {
+	if e, ok := errors.AsType[*kerr.Error](kerr.ErrorForCode(code)); ok {
 		return e.Message
 	}
 	return strconv.Itoa(int(code))

@@ -268,11 +268,9 @@ func (c *Client) dial(n int) {
 	c.mu.Lock()
 	c.mu.current = g
 	c.mu.Unlock()
-	c.stopped.Add(1)
-	go func() {
-		defer c.stopped.Done()
+	c.stopped.Go(func() {
 		g.serve()
-	}()
+	})
 }
 
 // shutdown closes the session and all subscriptions.

@@ -155,11 +155,9 @@ func operationsOfAnExpiredSessionNeverRunInTheNext(t *testing.T, addr string) {
 	var wg sync.WaitGroup
 	errs := make([]error, 50)
 	for i := range errs {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			_, errs[i] = c.One(ctx, Create(fmt.Sprintf("/late-%d", i), nil))
-		}()
+		})
 	}
 	expect(t, events, SessionLapsed)
 	waitFor(t, func() bool { return !sessionAlive(t, addr, chroot(t)+"/e") })
@@ -264,9 +262,7 @@ func anotherServerIsTriedWhenTheFirstHangsOrIsNotZooKeeper(t *testing.T, addr st
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			require.NoError(t, err)
 			var wg sync.WaitGroup
-			wg.Add(1)
-			go func() {
-				defer wg.Done()
+			wg.Go(func() {
 				for {
 					conn, err := l.Accept()
 					if err != nil {
@@ -275,7 +271,7 @@ func anotherServerIsTriedWhenTheFirstHangsOrIsNotZooKeeper(t *testing.T, addr st
 					t.Cleanup(func() { _ = conn.Close() })
 					behave(conn)
 				}
-			}()
+			})
 			t.Cleanup(func() { _ = l.Close(); wg.Wait() })
 			bad := l.Addr().String()
 			c, err := Connect(Config{Servers: bad + "," + good + chroot(t), SessionTimeout: 3 * time.Second, ConnectTimeout: time.Minute, Log: quietLog()})

@@ -28,7 +28,7 @@ func parseConnect(s string) (servers []string, chroot string, err error) {
 			return nil, "", fmt.Errorf("zookeeper.connect %q: chroot: %w", s, err)
 		}
 	}
-	for _, server := range strings.Split(hosts, ",") {
+	for server := range strings.SplitSeq(hosts, ",") {
 		server = strings.TrimSpace(server)
 		if server == "" {
 			continue
@@ -72,7 +72,7 @@ func checkPath(path string) error {
 	case strings.Contains(path, "//"), strings.ContainsRune(path, 0):
 		return fmt.Errorf("%w: path %q has an empty or unprintable part", ErrBadArguments, path)
 	}
-	for _, part := range strings.Split(path[1:], "/") {
+	for part := range strings.SplitSeq(path[1:], "/") {
 		if part == "." || part == ".." {
 			return fmt.Errorf("%w: path %q is relative", ErrBadArguments, path)
 		}

@@ -32,9 +32,7 @@ func sessionsExpireAgainAndAgainUnderLoad(t *testing.T, addr string) {
 	var wg sync.WaitGroup
 	const writers = 4
 	for w := range writers {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			for i := 0; ; i++ {
 				select {
 				case <-stop:
@@ -53,7 +51,7 @@ func sessionsExpireAgainAndAgainUnderLoad(t *testing.T, addr string) {
 					return
 				}
 			}
-		}()
+		})
 	}
 	for cycle := range 3 {
 		require.Eventually(t, func() bool { return wrote.Load() > int64(20*cycle) }, time.Minute, time.Millisecond)

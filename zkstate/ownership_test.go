@@ -163,9 +163,7 @@ func h52ProducerIDBlocksAreDisjointUnderConnectionLoss(t *testing.T, addr string
 	stop := make(chan struct{})
 	for broker := range int32(4) {
 		c := connect(t, p.addr(), nil)
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			for range 25 {
 				b, err := c.AllocateProducerIDs(ctx, broker)
 				if errors.Is(err, context.DeadlineExceeded) || !assert.NoError(t, err) {
@@ -179,7 +177,7 @@ func h52ProducerIDBlocksAreDisjointUnderConnectionLoss(t *testing.T, addr string
 				assert.Equal(t, broker, b.Broker)
 				mu.Unlock()
 			}
-		}()
+		})
 	}
 	cutter := make(chan struct{})
 	go func() {

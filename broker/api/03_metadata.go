@@ -195,7 +195,7 @@ func metadataError(req *kmsg.MetadataRequest, code int16) *kmsg.MetadataResponse
 	for i := range req.Topics {
 		t := kmsg.NewMetadataResponseTopic()
 		t.ErrorCode, t.TopicID = code, req.Topics[i].TopicID
-		t.Topic = kmsg.StringPtr(stringOrEmpty(req.Topics[i].Topic))
+		t.Topic = new(stringOrEmpty(req.Topics[i].Topic))
 		resp.Topics = append(resp.Topics, t)
 	}
 	return resp
@@ -320,7 +320,7 @@ func (q *metadataQuery) setAuthorizedOperations(t *kmsg.MetadataResponseTopic) {
 
 func (q *metadataQuery) fail(name string, err error) {
 	t := kmsg.NewMetadataResponseTopic()
-	t.Topic = kmsg.StringPtr(name)
+	t.Topic = new(name)
 	code, message := errorCodeAndMessage(err)
 	q.call.countMissingTopic(name, code, stringOrEmpty(message))
 	t.ErrorCode = code

@@ -38,7 +38,7 @@ func (d *Dispatcher) findCoordinator(c *call, req *kmsg.FindCoordinatorRequest) 
 		found, err := d.coordinator(c, req, req.CoordinatorKey)
 		resp.NodeID, resp.Host, resp.Port = found.node, found.host, found.port
 		resp.ErrorCode, _ = errorCodeAndMessage(err)
-		resp.ErrorMessage = kmsg.StringPtr(coordinatorMessage(err))
+		resp.ErrorMessage = new(coordinatorMessage(err))
 		c.respond(resp)
 		return
 	}

@@ -9,6 +9,6 @@ import (
 func (d *Dispatcher) saslAuthenticate(c *call, _ *kmsg.SASLAuthenticateRequest) {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode = kerr.IllegalSaslState.Code
-	resp.ErrorMessage = kmsg.StringPtr("SaslAuthenticate request received after successful authentication")
+	resp.ErrorMessage = new("SaslAuthenticate request received after successful authentication")
 	c.respond(resp)
 }

@@ -11,7 +11,7 @@ import (
 func (d *Dispatcher) updateFeatures(c *call, req *kmsg.UpdateFeaturesRequest) {
 	if !d.mayCluster(c, kmsg.ACLOperationAlter) {
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
-		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code, kmsg.StringPtr("Cluster authorization failed.")
+		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code, new("Cluster authorization failed.")
 		c.respond(resp)
 		return
 	}

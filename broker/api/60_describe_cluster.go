@@ -22,12 +22,12 @@ func (d *Dispatcher) describeCluster(c *call, req *kmsg.DescribeClusterRequest) 
 	case req.Version == 0 || req.EndpointType == 1:
 	case req.EndpointType == 2:
 		resp.ErrorCode = kerr.MismatchedEndpointType.Code
-		resp.ErrorMessage = kmsg.StringPtr("The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
+		resp.ErrorMessage = new("The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")
 		c.respond(resp)
 		return
 	default:
 		resp.ErrorCode = kerr.UnsupportedEndpointType.Code
-		resp.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("Unsupported endpoint type %d", req.EndpointType))
+		resp.ErrorMessage = new(fmt.Sprintf("Unsupported endpoint type %d", req.EndpointType))
 		c.respond(resp)
 		return
 	}

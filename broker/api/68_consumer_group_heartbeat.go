@@ -2,8 +2,8 @@ package api
 
 import (
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -64,7 +64,7 @@ func (d *Dispatcher) consumerHeartbeatRequest(c *call, req *kmsg.ConsumerGroupHe
 		},
 	}
 	if req.Version == 0 && req.MemberID == "" && req.MemberEpoch == consumergroup.JoinEpoch {
-		to.MemberID = uuid.NewString()
+		to.MemberID = uuid.NewV4().String()
 	}
 	if req.Topics != nil {
 		to.Owned = []consumergroup.Partition{}

@@ -37,7 +37,7 @@ var anyACL = acl.Filter{Resource: kmsg.ACLResourceTypeAny, Type: kmsg.ACLResourc
 
 // noAuthorizerScript runs against a broker without an authorizer.
 func noAuthorizerScript(p *aclRun) {
-	one := acl.Filter{Resource: kmsg.ACLResourceTypeTopic, Name: kmsg.StringPtr("one"), Type: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
+	one := acl.Filter{Resource: kmsg.ACLResourceTypeTopic, Name: new("one"), Type: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
 	for version := range int16(4) {
 		p.request("alice", version, describeACLsOf(one))
 		p.request("alice", version, deleteACLsOf(one, one))
@@ -215,12 +215,12 @@ func (p *aclRun) manageACLs() {
 		p.request("root", 3, createACLsOf(topic("good"), bad))
 	}
 	all, one := anyACL, anyACL
-	one.Resource, one.Name = kmsg.ACLResourceTypeTopic, kmsg.StringPtr("one")
+	one.Resource, one.Name = kmsg.ACLResourceTypeTopic, new("one")
 	match, wrong, bobs, elsewhere, reads, unknown, strange := one, one, all, all, all, one, one
 	match.Type = kmsg.ACLResourcePatternTypeMatch
 	wrong.Type = kmsg.ACLResourcePatternTypePrefixed
-	bobs.Principal = kmsg.StringPtr("User:bob")
-	elsewhere.Host = kmsg.StringPtr("no host at all")
+	bobs.Principal = new("User:bob")
+	elsewhere.Host = new("no host at all")
 	reads.Operation, reads.Permission = kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
 	unknown.Type = 0
 	strange.Type, strange.Operation = 99, 99
@@ -234,7 +234,7 @@ func (p *aclRun) manageACLs() {
 	p.request("root", 3, deleteACLsOf(unknown))
 	p.request("root", 3, deleteACLsOf(strange))
 	nothing := one
-	nothing.Name = kmsg.StringPtr("nothing")
+	nothing.Name = new("nothing")
 	p.request("root", 3, deleteACLsOf(nothing))
 	p.request("root", 0, deleteACLsOf(elsewhere))
 	p.request("root", 3, deleteACLsOf(match, one))
@@ -403,7 +403,7 @@ func (p *aclRun) sendTransactionRequests() {
 			p.t.Fatal(err)
 		}
 		produce := produceOne(1, "nope", 0, batch)
-		produce.TransactionID = kmsg.StringPtr(id)
+		produce.TransactionID = new(id)
 		p.request("alice", 8, produce)
 	}
 	p.request("alice", 0, producersOf("one", 0))
@@ -432,16 +432,16 @@ func (p *aclRun) sendConfigRequests() {
 	for _, topic := range []string{"one", "two"} {
 		a := kmsg.NewAlterConfigsRequestResource()
 		a.ResourceType, a.ResourceName = kmsg.ConfigResourceTypeTopic, topic
-		a.Configs = append(a.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: "retention.ms", Value: kmsg.StringPtr("1000")})
+		a.Configs = append(a.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: "retention.ms", Value: new("1000")})
 		alter.Resources = append(alter.Resources, a)
 		i := kmsg.NewIncrementalAlterConfigsRequestResource()
 		i.ResourceType, i.ResourceName = kmsg.ConfigResourceTypeTopic, topic
-		i.Configs = append(i.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "retention.ms", Value: kmsg.StringPtr("1000")})
+		i.Configs = append(i.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "retention.ms", Value: new("1000")})
 		increment.Resources = append(increment.Resources, i)
 	}
 	broker := kmsg.NewIncrementalAlterConfigsRequestResource()
 	broker.ResourceType, broker.ResourceName = kmsg.ConfigResourceTypeBroker, "1"
-	broker.Configs = append(broker.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "background.threads", Value: kmsg.StringPtr("11")})
+	broker.Configs = append(broker.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "background.threads", Value: new("11")})
 	increment.Resources = append(increment.Resources, broker)
 	p.request("alice", 1, alter)
 	p.request("alice", 1, increment)

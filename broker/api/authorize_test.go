@@ -19,7 +19,7 @@ func TestADenialIsLoggedInKafkasFormat(t *testing.T) {
 	one := kmsg.NewPtrMetadataRequest()
 	one.Version = 9
 	topic := kmsg.NewMetadataRequestTopic()
-	topic.Topic = kmsg.StringPtr("one")
+	topic.Topic = new("one")
 	one.Topics = append(one.Topics, topic)
 	w.requestAs("alice", one)
 	require.Len(t, lines.AllEntries(), 1)

@@ -33,8 +33,8 @@ func TestRequestsThatCarryBytesAreDecodedFromACopy(t *testing.T) {
 		case reflect.Slice:
 			return of.Elem().Kind() == reflect.Uint8 || carries(of.Elem())
 		case reflect.Struct:
-			for i := range of.NumField() {
-				if of.Field(i).IsExported() && carries(of.Field(i).Type) {
+			for field := range of.Fields() {
+				if field.IsExported() && carries(field.Type) {
 					return true
 				}
 			}

@@ -35,8 +35,7 @@ type formatRun struct {
 func (p *formatRun) notef(format string, a ...any) { fmt.Fprintf(&p.text, format+"\n", a...) }
 
 func errorName(code int16) string {
-	var e *kerr.Error
-	if errors.As(kerr.ErrorForCode(code), &e) {
+	if e, ok := errors.AsType[*kerr.Error](kerr.ErrorForCode(code)); ok {
 		return e.Message
 	}
 	return "none"

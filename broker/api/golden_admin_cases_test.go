@@ -148,7 +148,7 @@ func deleteTopicsCases(r *recorder) {
 	request("unknown topic", "PLAINTEXT", 0, 6, 1000, named("nobody"))
 	request("unknown topic twice", "PLAINTEXT", 0, 6, 1000, named("nobody", "nobody"))
 	request("unknown id", "PLAINTEXT", 6, 6, 1000, byID([16]byte{1, 2, 3}, nil))
-	request("id and name", "PLAINTEXT", 6, 6, 1000, byID(r.cluster.topicIDs["one"], kmsg.StringPtr("one")))
+	request("id and name", "PLAINTEXT", 6, 6, 1000, byID(r.cluster.topicIDs["one"], new("one")))
 	for version := int16(0); version <= 6; version++ {
 		request("deleted", "PLAINTEXT", version, version, 10000, named(fmt.Sprintf("made-%d", version)))
 		request("deleted, not waited for", "PLAINTEXT", version, version, 0, named(fmt.Sprintf("unmade-%d", version)))
@@ -307,7 +307,7 @@ func autoCreateCases(r *recorder) {
 			req := kmsg.NewPtrMetadataRequest()
 			req.AllowAutoTopicCreation = true
 			t := kmsg.NewMetadataRequestTopic()
-			t.Topic = kmsg.StringPtr(fmt.Sprintf("asked-%d", version))
+			t.Topic = new(fmt.Sprintf("asked-%d", version))
 			req.Topics = append(req.Topics, t)
 			return req
 		})
@@ -440,7 +440,7 @@ func clientMetricsCases(r *recorder) {
 		req := kmsg.NewPtrAlterConfigsRequest()
 		one := kmsg.NewAlterConfigsRequestResource()
 		one.ResourceType, one.ResourceName = kmsg.ConfigResourceTypeClientMetrics, "m"
-		one.Configs = []kmsg.AlterConfigsRequestResourceConfig{{Name: "interval.ms", Value: kmsg.StringPtr("1000")}}
+		one.Configs = []kmsg.AlterConfigsRequestResourceConfig{{Name: "interval.ms", Value: new("1000")}}
 		req.Resources = append(req.Resources, one)
 		return req
 	})
@@ -448,7 +448,7 @@ func clientMetricsCases(r *recorder) {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		one := kmsg.NewIncrementalAlterConfigsRequestResource()
 		one.ResourceType, one.ResourceName = kmsg.ConfigResourceTypeClientMetrics, "m"
-		one.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "interval.ms", Value: kmsg.StringPtr("1000")}}
+		one.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "interval.ms", Value: new("1000")}}
 		req.Resources = append(req.Resources, one)
 		return req
 	})

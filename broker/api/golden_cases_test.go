@@ -129,7 +129,7 @@ func metadataCases(r *recorder) {
 	})
 	request("id and name of one topic", "PLAINTEXT", 12, 12, func(req *kmsg.MetadataRequest) {
 		req.Topics = byID(r.cluster.topicIDs["one"])
-		req.Topics[0].Topic = kmsg.StringPtr("two")
+		req.Topics[0].Topic = new("two")
 	})
 }
 
@@ -236,7 +236,7 @@ func produceCases(r *recorder) {
 	request("no keys in a compacted topic", 3, 11, 1, nil, target{"keyed", 0, plain})
 	request("internal topic", 3, 11, 1, nil, target{offsetsTopic, 0, r.batch(record.None, true, 1)})
 	request("transactional without an id", 3, 11, 1, nil, target{"one", 0, r.transactionalBatch()}, target{"two", 0, plain})
-	request("transactional without a coordinator", 3, 11, 1, kmsg.StringPtr("t"), target{"one", 0, r.transactionalBatch()}, target{"keyed", 0, r.batch(record.None, true, 1)})
+	request("transactional without a coordinator", 3, 11, 1, new("t"), target{"one", 0, r.transactionalBatch()}, target{"keyed", 0, r.batch(record.None, true, 1)})
 	request("several partitions", 3, 11, 1, nil, target{"one", 0, plain}, target{"two", 0, plain}, target{"nobody", 3, plain}, target{"two", 1, plain}, target{"keyed", 0, r.batch(record.Gzip, true, 2)})
 }
 
@@ -439,7 +439,7 @@ func initProducerIDCases(r *recorder) {
 	request("idempotent with an id", 3, nil, 7, 3)
 	request("id without epoch", 3, nil, 7, -1)
 	request("epoch without id", 3, nil, -1, 3)
-	request("empty transactional id", 0, kmsg.StringPtr(""), -1, -1)
+	request("empty transactional id", 0, new(""), -1, -1)
 }
 
 // controllerRequestCases sends controller requests with a stale controller epoch or broker epoch.

@@ -104,7 +104,7 @@ func (c recordedCluster) normalizeIDs(resp kmsg.Response) {
 			for j := range r.Resources[i].Configs {
 				c := &r.Resources[i].Configs[j]
 				if c.Documentation != nil {
-					c.Documentation = kmsg.StringPtr("in other words")
+					c.Documentation = new("in other words")
 				}
 				if runSpecificConfigs[c.Name] {
 					c.Value, c.Source, c.ConfigSynonyms = nil, 0, nil

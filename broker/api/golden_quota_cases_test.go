@@ -21,7 +21,7 @@ func entity(text string) (parts []kmsg.AlterClientQuotasRequestEntryEntity) {
 		kind, name, _ := strings.Cut(part, "=")
 		e := kmsg.AlterClientQuotasRequestEntryEntity{Type: kind}
 		if name != "" {
-			e.Name = kmsg.StringPtr(strings.TrimSuffix(name, "''"))
+			e.Name = new(strings.TrimSuffix(name, "''"))
 		}
 		parts = append(parts, e)
 	}

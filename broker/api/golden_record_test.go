@@ -241,7 +241,7 @@ func (r *recorder) prepare() {
 		}
 		if topic.compacted {
 			c := kmsg.NewCreateTopicsRequestTopicConfig()
-			c.Name, c.Value = "cleanup.policy", kmsg.StringPtr("compact")
+			c.Name, c.Value = "cleanup.policy", new("compact")
 			t.Configs = append(t.Configs, c)
 		}
 		create.Topics = append(create.Topics, t)

@@ -53,7 +53,7 @@ func joinOf(group, member string, instance *string, topics ...string) *kmsg.Join
 func syncOf(group string, generation int32, member string, instance *string, assignments map[string]string) *kmsg.SyncGroupRequest {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Group, req.Generation, req.MemberID, req.InstanceID = group, generation, member, instance
-	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+	req.ProtocolType, req.Protocol = new("consumer"), new("range")
 	for _, id := range slices.Sorted(maps.Keys(assignments)) {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = id, []byte(assignments[id])
@@ -85,7 +85,7 @@ func commitOf(group string, generation int32, member string, instance *string, t
 	t.Topic = topic
 	for i, o := range offsets {
 		p := kmsg.NewOffsetCommitRequestTopicPartition()
-		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = int32(i), o, 0, kmsg.StringPtr(fmt.Sprintf("m%d", o))
+		p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = int32(i), o, 0, new(fmt.Sprintf("m%d", o))
 		t.Partitions = append(t.Partitions, p)
 	}
 	req.Topics = append(req.Topics, t)
@@ -252,7 +252,7 @@ func versionsScript(p *groupRun) {
 
 func staticScript(p *groupRun) {
 	const g = "static"
-	one, two := kmsg.StringPtr("i-one"), kmsg.StringPtr("i-two")
+	one, two := new("i-one"), new("i-two")
 	p.heading("a static member joins in one step")
 	first := p.request("a", 5, joinOf(g, "", one, "one")).(*kmsg.JoinGroupResponse)
 	a, gen := first.MemberID, first.Generation
@@ -293,7 +293,7 @@ func staticScript(p *groupRun) {
 	p.heading("the follower comes again; then it is removed by its instance id")
 	b2 := p.request("b", 9, joinOf(g, "", two, "two")).(*kmsg.JoinGroupResponse).MemberID
 	p.request("b", 5, syncOf(g, gen, b2, two, nil))
-	p.request("x", 5, leaveOf(g, "", kmsg.StringPtr("i-nobody")))
+	p.request("x", 5, leaveOf(g, "", new("i-nobody")))
 	p.request("x", 5, leaveOf(g, "", two))
 	p.request("b", 4, heartbeatOf(g, gen, b2, two))
 	p.request("a", 4, heartbeatOf(g, gen, a3, one))
@@ -355,16 +355,16 @@ func refusalsScript(p *groupRun) {
 	p.request("b", 9, strange)
 	p.request("b", 5, strange)
 	wrong := syncOf(g, gen, m, nil, nil)
-	wrong.ProtocolType = kmsg.StringPtr("connect")
+	wrong.ProtocolType = new("connect")
 	p.request("a", 5, wrong)
-	wrong.ProtocolType, wrong.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("roundrobin")
+	wrong.ProtocolType, wrong.Protocol = new("consumer"), new("roundrobin")
 	p.request("a", 5, wrong)
 	wrong.ProtocolType = nil
 	p.request("a", 5, wrong)
 	p.request("a", 4, syncOf(g, gen+1, m, nil, nil))
 	p.request("a", 4, syncOf(g, gen, "stranger", nil, nil))
 	p.request("a", 9, joinOf(g, "stranger", nil, "one"))
-	p.request("a", 9, joinOf(g, "stranger", kmsg.StringPtr("i"), "one"))
+	p.request("a", 9, joinOf(g, "stranger", new("i"), "one"))
 
 	p.heading("the new protocol")
 	beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
@@ -392,8 +392,8 @@ func offsetsScript(p *groupRun) {
 	}
 	p.heading("metadata")
 	long := commitOf(g, -1, "", nil, "two", 1, 2)
-	long.Topics[0].Partitions[0].Metadata = kmsg.StringPtr(strings.Repeat("x", 4097))
-	long.Topics[0].Partitions[1].Metadata = kmsg.StringPtr(strings.Repeat("ä", 4096))
+	long.Topics[0].Partitions[0].Metadata = new(strings.Repeat("x", 4097))
+	long.Topics[0].Partitions[1].Metadata = new(strings.Repeat("ä", 4096))
 	p.request("a", 9, long)
 	long.Topics[0].Partitions = long.Topics[0].Partitions[:1]
 	p.request("a", 9, long)
@@ -411,7 +411,7 @@ func offsetsScript(p *groupRun) {
 	p.request("a", 9, commitOf(g, 3, "m", nil, "two", 1))
 	p.request("a", 9, commitOf("offsets new", 0, "m", nil, "two", 1))
 	p.request("a", 9, commitOf(g, -1, "m", nil, "two", 1))
-	p.request("a", 9, commitOf(g, -1, "", kmsg.StringPtr("i"), "two", 1))
+	p.request("a", 9, commitOf(g, -1, "", new("i"), "two", 1))
 	several := offsetFetchOf(9, g, "two", 0)
 	several.Groups = append(several.Groups, offsetFetchOf(9, "offsets nobody", "two", 1).Groups[0], offsetFetchOf(9, g, "").Groups[0])
 	p.request("a", 9, several)

@@ -48,7 +48,7 @@ func enlargeTopicOf(version int16, partitions int32) kmsg.Request {
 func deleteTopicOf(version int16, _ int32) kmsg.Request {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	topic := kmsg.NewDeleteTopicsRequestTopic()
-	topic.Topic = kmsg.StringPtr("one")
+	topic.Topic = new("one")
 	req.Topics, req.TopicNames, req.TimeoutMillis, req.Version = append(req.Topics, topic), []string{"one"}, 0, version
 	return req
 }
@@ -123,7 +123,7 @@ func TestAutoCreatedTopicsCountTowardsTheMutationQuotaButAreNotRejected(t *testi
 	for range 2 {
 		req := kmsg.NewPtrMetadataRequest()
 		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr("new")
+		topic.Topic = new("new")
 		req.Topics, req.AllowAutoTopicCreation, req.Version = append(req.Topics, topic), true, 9
 		resp := w.request(req).(*kmsg.MetadataResponse)
 		assert.Equal(t, kerr.LeaderNotAvailable.Code, resp.Topics[0].ErrorCode)

@@ -174,7 +174,7 @@ func txnCommitOf(id string, by txn.Producer, group, topic string, offset int64) 
 	t := kmsg.NewTxnOffsetCommitRequestTopic()
 	t.Topic = topic
 	o := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-	o.Offset, o.LeaderEpoch, o.Metadata = offset, -1, kmsg.StringPtr("m")
+	o.Offset, o.LeaderEpoch, o.Metadata = offset, -1, new("m")
 	t.Partitions = append(t.Partitions, o)
 	req.Topics = append(req.Topics, t)
 	return req

@@ -238,7 +238,7 @@ func (w *world) updateMetadataRequest(cluster recordedCluster) *kmsg.UpdateMetad
 	req.Version, req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = 8, 1, 1, -1
 	for id := int32(1); id <= 2; id++ {
 		b := kmsg.NewUpdateMetadataRequestLiveBroker()
-		b.ID, b.Rack = id, kmsg.StringPtr("rack"+strconv.Itoa(int(id)))
+		b.ID, b.Rack = id, new("rack"+strconv.Itoa(int(id)))
 		listener := map[int32]string{1: "PLAINTEXT", 2: "B2"}[id]
 		b.Endpoints = append(b.Endpoints, endpoint(w.t, "PLAINTEXT", cluster.listeners[listener]))
 		if id == 1 {

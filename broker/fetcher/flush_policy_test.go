@@ -62,9 +62,7 @@ func TestH20_PowerFailureOfTheLastISRMember(t *testing.T) {
 			acked := c.produceAcknowledged(10)
 			second, third := c.die(2, vfstest.Everything, 1), c.die(3, vfstest.Everything, 1)
 			c.awaitSoleISRMember()
-			for offset, value := range c.produceAcknowledged(10) {
-				acked[offset] = value
-			}
+			maps.Copy(acked, c.produceAcknowledged(10))
 			first := c.die(1, vfstest.Synced, 1)
 			c.revive(1, first)
 			c.revive(2, second)

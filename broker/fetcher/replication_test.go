@@ -109,9 +109,7 @@ func runRandomCrashes(t *testing.T, ibp string, flush partition.FlushPolicy, see
 	stop := make(chan struct{})
 	var clients sync.WaitGroup
 	for k := range 4 {
-		clients.Add(1)
-		go func() {
-			defer clients.Done()
+		clients.Go(func() {
 			for i := 0; ; i++ {
 				select {
 				case <-stop:
@@ -130,7 +128,7 @@ func runRandomCrashes(t *testing.T, ibp string, flush partition.FlushPolicy, see
 					<-time.After(2 * time.Millisecond)
 				}
 			}
-		}()
+		})
 	}
 
 	dead := map[int32]*vfstest.CrashFS{}

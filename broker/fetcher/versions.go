@@ -37,7 +37,7 @@ func parseIBP(s string) (ibp, error) {
 		v.step = n
 	}
 	var numbers []int
-	for _, part := range strings.Split(release, ".") {
+	for part := range strings.SplitSeq(release, ".") {
 		n, err := strconv.Atoi(part)
 		if err != nil || n < 0 {
 			return ibp{}, fmt.Errorf("inter.broker.protocol.version %q is not a valid version", s)

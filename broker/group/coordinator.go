@@ -3,8 +3,8 @@ package group
 import (
 	"context"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/coordinator"
@@ -48,7 +48,7 @@ type Coordinator struct {
 // New returns a Coordinator without partitions.
 func New(cfg Config, topic coordinator.Topic) *Coordinator {
 	if cfg.Core.NewID == nil {
-		cfg.Core.NewID = uuid.NewString
+		cfg.Core.NewID = func() string { return uuid.NewV4().String() }
 	}
 	c := &Coordinator{cfg: cfg, shell: coordinator.New(coordinator.Config[*Core]{
 		NewCore:    func(int32) *Core { return NewCore(cfg.Core) },

@@ -282,12 +282,10 @@ func TestCloseCompletesEveryRequest(t *testing.T) {
 	}
 	var wg sync.WaitGroup
 	for i := range 200 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			<-commitTo(c, fmt.Sprint("group", i), 1)
 			c.List(func([]Listed, error) {})
-		}()
+		})
 	}
 	c.Close()
 	wg.Wait()

@@ -1,5 +1,7 @@
 package group
 
+import "slices"
+
 import "fmt"
 
 // State is a group's state.
@@ -36,12 +38,7 @@ var validPreviousStates = [...][]State{
 }
 
 func isValidTransition(from, to State) bool {
-	for _, s := range validPreviousStates[to] {
-		if s == from {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(validPreviousStates[to], from)
 }
 
 // enter changes the state. It panics on a transition that is not in the table, which would be a bug

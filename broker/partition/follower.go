@@ -309,8 +309,7 @@ type invariantError struct{ error }
 
 // failIfInvariantError takes a partition with a violated invariant offline.
 func (p *Partition) failIfInvariantError(err error) error {
-	var b invariantError
-	if errors.As(err, &b) {
+	if b, ok := errors.AsType[invariantError](err); ok {
 		p.m.failInvariant(p, b.error)
 	}
 	return err

@@ -50,7 +50,7 @@ func startSecure(t *testing.T, lifetime time.Duration) *fakeBroker {
 			resp := kmsg.NewPtrSASLAuthenticateResponse()
 			resp.SessionLifetimeMillis = lifetime.Milliseconds()
 			if _, proven, err := plain.Begin().Step(r.SASLAuthBytes); err != nil {
-				resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, kmsg.StringPtr(err.Error())
+				resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(err.Error())
 			} else {
 				known.Store(socket, proven.User)
 			}

@@ -3,6 +3,7 @@ package security
 import (
 	"context"
 	"encoding/base64"
+	"maps"
 	"sync"
 	"testing"
 	"time"
@@ -27,9 +28,7 @@ var aliceUser, bobUser, ritaUser = acl.Principal{Type: "User", Name: "alice"}, a
 func loadedTokens(t *testing.T, srv zktest.Server, configs map[string]string) *Tokens {
 	t.Helper()
 	set := map[string]string{"zookeeper.connect": "here", "delegation.token.secret.key": "secret"}
-	for name, value := range configs {
-		set[name] = value
-	}
+	maps.Copy(set, configs)
 	v, err := config.New(set)
 	require.NoError(t, err)
 	store := NewTokens(brokertest.Connect(t, srv), v, brokertest.Log())

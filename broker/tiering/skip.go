@@ -7,8 +7,7 @@ import (
 	"io"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"barnabas/broker/tiering/remoteread"
 	"barnabas/broker/tiering/tier"
@@ -115,7 +114,7 @@ func (t *task) replace(ctx context.Context, d tier.Damage) error {
 	if err != nil {
 		return err
 	}
-	job := tier.Upload(tier.Segment{ID: tier.ID(uuid.New()), Start: left.Base, End: d.Until, MaxTimestamp: d.MaxTimestamp, ArrivedMs: d.ArrivedMs,
+	job := tier.Upload(tier.Segment{ID: tier.ID(uuid.NewV4()), Start: left.Base, End: d.Until, MaxTimestamp: d.MaxTimestamp, ArrivedMs: d.ArrivedMs,
 		Size: int32(left.Size), Epochs: h.Epochs.Between(d.From, d.Until)})
 	s := &job.Segment
 	err = t.m.run(ctx, t.id, &job, t.history, func(step tier.Step) (err error) {

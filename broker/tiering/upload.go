@@ -7,8 +7,7 @@ import (
 	"io"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"barnabas/broker/tiering/tier"
 	"barnabas/internal/base/wait"
@@ -33,7 +32,7 @@ func (t *task) uploadAll(ctx context.Context, choose func(*tier.Segments, tier.L
 			return nil
 		}
 		sealed := f.Sealed[slices.IndexFunc(f.Sealed, func(s commitlog.SealedSegment) bool { return s.Base == next.Start })]
-		next.ID = tier.ID(uuid.New())
+		next.ID = tier.ID(uuid.NewV4())
 		if err = t.m.awaitQuota(ctx, sealed.Size); err == nil {
 			err = holding(ctx, t.m.copiers, func() error { return t.upload(ctx, sealed, tier.Upload(next)) })
 		}

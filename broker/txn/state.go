@@ -1,5 +1,7 @@
 package txn
 
+import "slices"
+
 import "fmt"
 
 // State is the transaction state of a transactional id. The numbers are those in the log.
@@ -52,12 +54,7 @@ var validPreviousStates = [...][]State{
 }
 
 func isValidTransition(from, to State) bool {
-	for _, s := range validPreviousStates[to] {
-		if s == from {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(validPreviousStates[to], from)
 }
 
 // mustBeValidTransition panics on a state transition that is not in the table: it is a broken

@@ -375,7 +375,7 @@ func (b *Broker) seesFullISR(client *kgo.Client, topic string, partitions, inSyn
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	asked := kmsg.NewMetadataRequestTopic()
-	asked.Topic = kmsg.StringPtr(topic)
+	asked.Topic = new(topic)
 	req.Topics = append(req.Topics, asked)
 	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, req)
 	if err != nil {

@@ -83,7 +83,7 @@ func (a *attacker) request(key int16) kmsg.Request {
 		r.Version = max(r.Version, 4) // version 4 can disable topic creation
 		r.AllowAutoTopicCreation = false
 		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(illegalTopic)
+		topic.Topic = new(illegalTopic)
 		r.Topics = append(r.Topics, topic)
 	}
 	return req

@@ -139,7 +139,7 @@ func dryInstall(t *testing.T, uid string, stages ...string) (map[string]bool, er
 	tree := newScriptTree(t, stubs, "install")
 	_, err := tree.run("install", stages...)
 	words := map[string]bool{}
-	for _, word := range strings.Fields(strings.TrimPrefix(tree.read("calls"), stubHeader)) {
+	for word := range strings.FieldsSeq(strings.TrimPrefix(tree.read("calls"), stubHeader)) {
 		words[word] = true
 	}
 	return words, err
@@ -163,7 +163,7 @@ func newScriptTree(t *testing.T, stubs map[string]string, scripts ...string) scr
 	for _, name := range scripts {
 		tree.write(".ci/"+name, string(repositoryFile(t, ".ci/"+name)))
 	}
-	for _, utility := range strings.Fields("bash sh env dirname mktemp chmod rm cat grep sed tee nice") {
+	for utility := range strings.FieldsSeq("bash sh env dirname mktemp chmod rm cat grep sed tee nice") {
 		require.NoError(t, os.Symlink(Program(t, utility), filepath.Join(tree.dir, "bin", utility)))
 	}
 	return tree

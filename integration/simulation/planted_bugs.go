@@ -32,12 +32,7 @@ type bugInjector struct {
 }
 
 func (s *Sim) hasPlantedBug(names ...string) bool {
-	for _, n := range names {
-		if s.bugInjector.name == n {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(names, s.bugInjector.name)
 }
 
 // alterStaleEpochs alters the epochs of a stale controller request so that the broker accepts it.

@@ -53,9 +53,9 @@ func TestAReassignmentThatHasJustEndedLeavesNoReplicaMissing(t *testing.T) {
 }
 
 func TestTopicsWithoutANameOrWithAnErrorAreOmitted(t *testing.T) {
-	name := kmsg.StringPtr("t")
+	name := new("t")
 	resp := &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{NodeID: 2}}, Topics: []kmsg.MetadataResponseTopic{
-		{ErrorCode: kerr.UnknownTopicID.Code}, {Topic: kmsg.StringPtr("gone"), ErrorCode: kerr.UnknownTopicOrPartition.Code},
+		{ErrorCode: kerr.UnknownTopicID.Code}, {Topic: new("gone"), ErrorCode: kerr.UnknownTopicOrPartition.Code},
 		{Topic: name, Partitions: []kmsg.MetadataResponseTopicPartition{{Partition: 1, Leader: 3, Replicas: []int32{3, 2}}, {Partition: 0, Leader: 2, Replicas: []int32{2}}}},
 	}}
 	topics := topicsOf(resp)

@@ -170,7 +170,7 @@ func (c *Cluster) RemoveMembers(ctx context.Context, group string, members []kad
 		if leaves.InstanceID == nil {
 			leaves.MemberID = m.MemberID
 		}
-		leaves.Reason = kmsg.StringPtr("member was removed by an administrator")
+		leaves.Reason = new("member was removed by an administrator")
 		req.Members = append(req.Members, leaves)
 	}
 	resp, err := coordinatorretry.Request(ctx, c.client, req)

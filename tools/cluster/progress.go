@@ -200,11 +200,11 @@ func (p *Pace) Stalled() bool {
 	if p.throttled {
 		patience = throttledStalledAfter
 	}
-	for i := len(p.seen) - 1; i >= 0; i-- {
-		if p.seen[i].left > last.left || p.seen[i].size < last.size {
+	for _, v := range slices.Backward(p.seen) {
+		if v.left > last.left || v.size < last.size {
 			return false
 		}
-		if last.at.Sub(p.seen[i].at) >= patience {
+		if last.at.Sub(v.at) >= patience {
 			return true
 		}
 	}

@@ -218,9 +218,7 @@ func (c *Cluster) resolveOffsets(ctx context.Context, partitions []plan.Partitio
 		}
 	}
 	ends, err := c.resolveOffsets(ctx, later, Latest)
-	for p, end := range ends {
-		found[p] = end
-	}
+	maps.Copy(found, ends)
 	return found, err
 }
 
@@ -281,7 +279,7 @@ func ParseScope(args []string) (whole []string, some []plan.Partition, err error
 			whole = append(whole, topic)
 			continue
 		}
-		for _, number := range strings.Split(numbers, ",") {
+		for number := range strings.SplitSeq(numbers, ",") {
 			id, err := strconv.ParseInt(strings.TrimSpace(number), 10, 32)
 			if err != nil || id < 0 {
 				return nil, nil, &ImpossibleResetError{Reason: fmt.Sprintf("Invalid topic arg '%s', expected: 'topic' or 'topic:partitions'", arg)}

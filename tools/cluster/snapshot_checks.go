@@ -330,8 +330,7 @@ func (c *Cluster) updateGroups(ctx context.Context, s *Snapshot, listed []Listed
 	s.recordFetchFailure(GroupsCheck, "consumer groups", err)
 	for _, g := range listed {
 		name := g.Name
-		var deleted *NotFoundError
-		if !errors.As(failures[name], &deleted) {
+		if _, ok := errors.AsType[*NotFoundError](failures[name]); !ok {
 			s.recordFetchFailure(GroupsCheck, "group "+name, failures[name])
 		}
 		if share := described.Share[name]; share != nil {

@@ -115,7 +115,7 @@ func (c *Cluster) Topics(ctx context.Context, names []string) ([]Topic, error) {
 func requestedTopics(names []string) (requested []kmsg.MetadataRequestTopic) {
 	for _, name := range names {
 		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = kmsg.StringPtr(name)
+		t.Topic = new(name)
 		requested = append(requested, t)
 	}
 	return requested
@@ -340,7 +340,7 @@ func (spec TopicSpec) requested() kmsg.CreateTopicsRequestTopic {
 	}
 	for _, s := range spec.Settings {
 		e := kmsg.NewCreateTopicsRequestTopicConfig()
-		e.Name, e.Value = s.Name, kmsg.StringPtr(s.Value)
+		e.Name, e.Value = s.Name, new(s.Value)
 		t.Configs = append(t.Configs, e)
 	}
 	return t
@@ -452,7 +452,7 @@ func (c *Cluster) requestDeletion(ctx context.Context, names []string, timeoutMs
 	req.TimeoutMillis = timeoutMs
 	for _, name := range names {
 		t := kmsg.NewDeleteTopicsRequestTopic()
-		t.Topic = kmsg.StringPtr(name)
+		t.Topic = new(name)
 		req.TopicNames, req.Topics = append(req.TopicNames, name), append(req.Topics, t)
 	}
 	resp, err := req.RequestWith(ctx, c.client)

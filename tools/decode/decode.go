@@ -18,8 +18,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"barnabas/tools/decode/schemas"
@@ -132,11 +132,10 @@ func (d *Decoder) decode(ctx context.Context, b []byte, format, subject string) 
 	case "float":
 		return decodeFloat(b)
 	case "uuid":
-		id, err := uuid.FromBytes(b)
-		if err != nil {
+		if len(b) != len(uuid.UUID{}) {
 			return Result{Err: fmt.Errorf("a UUID has 16 bytes, not %d", len(b))}
 		}
-		return Result{Text: []byte(id.String()), Format: format}
+		return Result{Text: []byte(uuid.UUID(b).String()), Format: format}
 	case "schema":
 		return d.bySchema(ctx, b, subject)
 	}

@@ -70,7 +70,7 @@ func unchangedACLsSendNoNotification(t *testing.T, _ *Admin, zk *zkstate.Client)
 	require.NoError(t, lists.Create(timeoutContext(t), orders)[0])
 	assertNoZnode(t, zk, "/kafka-acl-changes/acl_changes_0000000001")
 	none := everyACL
-	none.Principal = kmsg.StringPtr("User:nobody")
+	none.Principal = new("User:nobody")
 	assert.Equal(t, [][]DeletedACL{nil}, lists.Delete(timeoutContext(t), []acl.Filter{none}))
 	assertNoZnode(t, zk, "/kafka-acl-changes/acl_changes_0000000001")
 }
@@ -94,7 +94,7 @@ func concurrentACLUpdatesKeepAllEntries(t *testing.T, _ *Admin, zk *zkstate.Clie
 	stale := brokers[0]
 	require.NoError(t, brokers[1].Create(timeoutContext(t), []acl.Binding{readACL("late", kmsg.ACLResourcePatternTypeLiteral, "orders")})[0])
 	lates := everyACL
-	lates.Resource, lates.Name, lates.Type, lates.Principal = kmsg.ACLResourceTypeTopic, kmsg.StringPtr("orders"), kmsg.ACLResourcePatternTypeLiteral, kmsg.StringPtr("User:late")
+	lates.Resource, lates.Name, lates.Type, lates.Principal = kmsg.ACLResourceTypeTopic, new("orders"), kmsg.ACLResourcePatternTypeLiteral, new("User:late")
 	deleted := stale.Delete(timeoutContext(t), []acl.Filter{lates})
 	require.Len(t, deleted[0], 1, "an ACL that another broker created is deleted even before its notification arrives")
 	require.NoError(t, deleted[0][0].Err)

@@ -23,10 +23,10 @@ import (
 func TestReplicasAreAssignedAsKafkaAssignsThem(t *testing.T) {
 	data, err := os.ReadFile("testdata/kafka-3.9.1-assignments.tsv")
 	require.NoError(t, err)
-	for _, line := range strings.Split(strings.TrimSpace(string(data)), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(string(data)), "\n") {
 		f := strings.Split(line, "\t")
 		var brokers []BrokerRack
-		for _, b := range strings.Split(f[0], ",") {
+		for b := range strings.SplitSeq(f[0], ",") {
 			id, rack, racked := strings.Cut(b, ":")
 			broker := BrokerRack{ID: int32(atoi(t, id))}
 			if racked {

@@ -121,8 +121,6 @@ func rowOf(err error) string {
 	return "fault: " + err.Error()
 }
 
-func ptr(s string) *string { return &s }
-
 type topicSpec = TopicSpec
 
 func exchanges() []exchange {
@@ -173,7 +171,7 @@ func createExchanges() []exchange {
 	}
 	with := func(s topicSpec, pairs ...string) topicSpec {
 		for i := 0; i < len(pairs); i += 2 {
-			s.Configs = append(s.Configs, ConfigEntry{Name: pairs[i], Value: ptr(pairs[i+1])})
+			s.Configs = append(s.Configs, ConfigEntry{Name: pairs[i], Value: new(pairs[i+1])})
 		}
 		return s
 	}

@@ -109,7 +109,7 @@ func (c ScramCredential) String() string {
 // ParseScramCredential parses a credential as Kafka stores it in ZooKeeper.
 func ParseScramCredential(s string) (ScramCredential, error) {
 	var c ScramCredential
-	for _, field := range strings.Split(s, ",") {
+	for field := range strings.SplitSeq(s, ",") {
 		key, value, _ := strings.Cut(field, "=")
 		var err error
 		switch key {

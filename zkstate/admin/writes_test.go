@@ -119,7 +119,7 @@ func batchedDescribeReturnsEachResourcesConfigs(t *testing.T, a *Admin, zk *zkst
 	for _, q := range quotas {
 		assert.Equal(t, *q.Entity[0].Name, fmt.Sprint(q.Values[0].Value))
 	}
-	ofOne, err := a.DescribeClientQuotas(ctx, []QuotaFilter{{Type: UserPart, Match: MatchExact, Name: ptr("1007")}}, false)
+	ofOne, err := a.DescribeClientQuotas(ctx, []QuotaFilter{{Type: UserPart, Match: MatchExact, Name: new("1007")}}, false)
 	require.NoError(t, err)
 	assert.Equal(t, quotas[7:8], ofOne)
 }
@@ -127,7 +127,7 @@ func batchedDescribeReturnsEachResourcesConfigs(t *testing.T, a *Admin, zk *zkst
 func aTopicIsWrittenAsKafkaWritesIt(t *testing.T, a *Admin, zk *zkstate.Client) {
 	spec := topicWithReplicas("clicks", 2)
 	spec.Assignment[1] = []int32{3}
-	spec.Configs = []ConfigEntry{{"segment.bytes", ptr("1048576")}, {"cleanup.policy", ptr("compact")}}
+	spec.Configs = []ConfigEntry{{"segment.bytes", new("1048576")}, {"cleanup.policy", new("compact")}}
 	r := a.CreateTopics(context.Background(), []TopicSpec{spec}, false)[0]
 	require.NoError(t, r.Err)
 	// The znode equals that of a real Kafka cluster, except for the topic id.
@@ -136,7 +136,7 @@ func aTopicIsWrittenAsKafkaWritesIt(t *testing.T, a *Admin, zk *zkstate.Client) 
 	assert.Equal(t, `{"version":1,"config":{"cleanup.policy":"compact","segment.bytes":"1048576"}}`, znodeData(t, zk, "/config/topics/clicks"))
 	assertNoZnode(t, zk, "/config/changes/config_change_0000000000")
 	require.NoError(t, a.IncrementalAlterConfigs(context.Background(), []IncrementalSpec{{Resource: Resource{ResourceTopic, "clicks"},
-		Ops: []ConfigOp{{"retention.ms", OpSet, ptr("7200000")}}}}, false)[0].Err)
+		Ops: []ConfigOp{{"retention.ms", OpSet, new("7200000")}}}}, false)[0].Err)
 	assert.Equal(t, `{"version":2,"entity_path":"topics/clicks"}`, znodeData(t, zk, "/config/changes/config_change_0000000000"))
 }
 
@@ -160,13 +160,11 @@ func exactlyOneConcurrentCreationSucceeds(t *testing.T, a *Admin, zk *zkstate.Cl
 	errs := make([]error, contenders)
 	var wg sync.WaitGroup
 	for i := range contenders {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			spec := topicWithReplicas("t", 1)
-			spec.Configs = []ConfigEntry{{"retention.ms", ptr(fmt.Sprint(1000 + i))}}
+			spec.Configs = []ConfigEntry{{"retention.ms", new(fmt.Sprint(1000 + i))}}
 			errs[i] = firstError(a.CreateTopics(context.Background(), []TopicSpec{spec}, false))
-		}()
+		})
 	}
 	wg.Wait()
 	winner := -1
@@ -225,8 +223,8 @@ func validatingWritesNothing(t *testing.T, a *Admin, zk *zkstate.Client) {
 	require.NoError(t, firstError(a.CreateTopics(ctx, []TopicSpec{topicWithReplicas("t", 1)}, false)))
 	before := znodeData(t, zk, "/brokers/topics/t")
 	require.NoError(t, a.CreatePartitions(ctx, []PartitionsSpec{{Name: "t", Count: 3}}, true)[0].Err)
-	require.NoError(t, a.AlterConfigs(ctx, []AlterSpec{{Resource{ResourceTopic, "t"}, []ConfigEntry{{"retention.ms", ptr("1")}}}}, true)[0].Err)
-	require.NoError(t, a.AlterClientQuotas(ctx, []QuotaSpec{{QuotaEntity{{UserPart, ptr("u")}}, []QuotaOp{{Key: "producer_byte_rate", Value: 1}}}}, true)[0].Err)
+	require.NoError(t, a.AlterConfigs(ctx, []AlterSpec{{Resource{ResourceTopic, "t"}, []ConfigEntry{{"retention.ms", new("1")}}}}, true)[0].Err)
+	require.NoError(t, a.AlterClientQuotas(ctx, []QuotaSpec{{QuotaEntity{{UserPart, new("u")}}, []QuotaOp{{Key: "producer_byte_rate", Value: 1}}}}, true)[0].Err)
 	assert.Equal(t, before, znodeData(t, zk, "/brokers/topics/t"))
 	assert.Equal(t, `{"version":1,"config":{}}`, znodeData(t, zk, "/config/topics/t"))
 	assertNoZnode(t, zk, "/config/users/u")
@@ -313,8 +311,8 @@ func newPartitionsContinueTheRoundRobinAssignment(t *testing.T, a *Admin, zk *zk
 
 func quotasAreWritten(t *testing.T, a *Admin, zk *zkstate.Client) {
 	ctx := context.Background()
-	alice, aliceApp, app := QuotaEntity{{UserPart, ptr("al ice")}}, QuotaEntity{{UserPart, ptr("al ice")}, {ClientIDPart, ptr("app1")}}, QuotaEntity{{ClientIDPart, ptr("app1")}}
-	everyone, address := QuotaEntity{{UserPart, nil}}, QuotaEntity{{IPPart, ptr("10.0.0.1")}}
+	alice, aliceApp, app := QuotaEntity{{UserPart, new("al ice")}}, QuotaEntity{{UserPart, new("al ice")}, {ClientIDPart, new("app1")}}, QuotaEntity{{ClientIDPart, new("app1")}}
+	everyone, address := QuotaEntity{{UserPart, nil}}, QuotaEntity{{IPPart, new("10.0.0.1")}}
 	for _, r := range a.AlterClientQuotas(ctx, []QuotaSpec{
 		{alice, []QuotaOp{{Key: "request_percentage", Value: 50}}},
 		{aliceApp, []QuotaOp{{Key: "producer_byte_rate", Value: 10}}},
@@ -339,7 +337,7 @@ func quotasAreWritten(t *testing.T, a *Admin, zk *zkstate.Client) {
 		{app, []QuotaValue{{"consumer_byte_rate", 2048}, {"producer_byte_rate", 1024}}},
 		{address, []QuotaValue{{"connection_creation_rate", 7}}},
 	}, all)
-	of, err := a.DescribeClientQuotas(ctx, []QuotaFilter{{UserPart, MatchExact, ptr("al ice")}}, true)
+	of, err := a.DescribeClientQuotas(ctx, []QuotaFilter{{UserPart, MatchExact, new("al ice")}}, true)
 	require.NoError(t, err)
 	assert.Equal(t, []QuotaDescription{{alice, []QuotaValue{{"request_percentage", 50}}}}, of)
 
@@ -355,17 +353,17 @@ func quotasAreWritten(t *testing.T, a *Admin, zk *zkstate.Client) {
 }
 
 func badQuotasAreRefused(t *testing.T, a *Admin, _ *zkstate.Client) {
-	u := QuotaEntity{{UserPart, ptr("u")}}
+	u := QuotaEntity{{UserPart, new("u")}}
 	for message, spec := range map[string]QuotaSpec{
 		"Invalid empty client quota entity":         {nil, nil},
-		"Empty user not supported":                  {QuotaEntity{{UserPart, ptr("")}}, nil},
-		"Unhandled client quota entity type: group": {QuotaEntity{{"group", ptr("x")}}, nil},
+		"Empty user not supported":                  {QuotaEntity{{UserPart, new("")}}, nil},
+		"Unhandled client quota entity type: group": {QuotaEntity{{"group", new("x")}}, nil},
 		"Invalid quota entity combination, IP entity should not be used with user/client ID entity.": {QuotaEntity{{UserPart, nil}, {IPPart, nil}}, nil},
 		"Invalid configuration key connection_creation_rate":                                         {u, []QuotaOp{{Key: "connection_creation_rate", Value: 1}}},
 		"Configuration producer_byte_rate must be a LONG value":                                      {u, []QuotaOp{{Key: "producer_byte_rate", Value: 1.5}}},
 		"Configuration connection_creation_rate must be a INT value":                                 {QuotaEntity{{IPPart, nil}}, []QuotaOp{{Key: "connection_creation_rate", Value: -1}}},
-		"no%20address%20at%20all is not a valid IP or resolvable host.":                              {QuotaEntity{{IPPart, ptr("no address at all")}}, nil},
-		"%3A%3A1 is not a valid IP or resolvable host.":                                              {QuotaEntity{{IPPart, ptr("::1")}}, nil},
+		"no%20address%20at%20all is not a valid IP or resolvable host.":                              {QuotaEntity{{IPPart, new("no address at all")}}, nil},
+		"%3A%3A1 is not a valid IP or resolvable host.":                                              {QuotaEntity{{IPPart, new("::1")}}, nil},
 	} {
 		err := a.AlterClientQuotas(context.Background(), []QuotaSpec{spec}, false)[0].Err
 		assert.ErrorIs(t, err, kerr.InvalidRequest, message)
@@ -385,17 +383,17 @@ func invalidChangesAreReportedBeforeUnknownTopics(t *testing.T, a *Admin, _ *zks
 		return err.Error()
 	}
 	absent := Resource{ResourceTopic, "absent"}
-	assert.Equal(t, "Config value append is not allowed for config key: retention.ms", ask(absent, ConfigOp{"retention.ms", OpAppend, ptr("1")}))
-	assert.Equal(t, kerr.UnknownServerError.Error(), ask(absent, ConfigOp{"nonsense", OpSubtract, ptr("1")}))
-	assert.Equal(t, kerr.UnknownServerError.Error(), ask(absent, ConfigOp{"retention.ms", 7, ptr("1")}))
-	assert.Equal(t, "The topic 'absent' does not exist.", ask(absent, ConfigOp{"retention.ms", OpSet, ptr("no number")}))
-	assert.Equal(t, "The topic 'absent' does not exist.", ask(absent, ConfigOp{"cleanup.policy", OpAppend, ptr("compact")}))
-	assert.Equal(t, "Default topic resources are not allowed.", ask(Resource{ResourceTopic, ""}, ConfigOp{"retention.ms", OpAppend, ptr("1")}))
+	assert.Equal(t, "Config value append is not allowed for config key: retention.ms", ask(absent, ConfigOp{"retention.ms", OpAppend, new("1")}))
+	assert.Equal(t, kerr.UnknownServerError.Error(), ask(absent, ConfigOp{"nonsense", OpSubtract, new("1")}))
+	assert.Equal(t, kerr.UnknownServerError.Error(), ask(absent, ConfigOp{"retention.ms", 7, new("1")}))
+	assert.Equal(t, "The topic 'absent' does not exist.", ask(absent, ConfigOp{"retention.ms", OpSet, new("no number")}))
+	assert.Equal(t, "The topic 'absent' does not exist.", ask(absent, ConfigOp{"cleanup.policy", OpAppend, new("compact")}))
+	assert.Equal(t, "Default topic resources are not allowed.", ask(Resource{ResourceTopic, ""}, ConfigOp{"retention.ms", OpAppend, new("1")}))
 }
 
 func credentialsAreSetDescribedAndDeleted(t *testing.T, a *Admin, zk *zkstate.Client) {
 	ctx := context.Background()
-	require.NoError(t, a.AlterClientQuotas(ctx, []QuotaSpec{{QuotaEntity{{UserPart, ptr("bob")}}, []QuotaOp{{Key: "request_percentage", Value: 50}}}}, false)[0].Err)
+	require.NoError(t, a.AlterClientQuotas(ctx, []QuotaSpec{{QuotaEntity{{UserPart, new("bob")}}, []QuotaOp{{Key: "request_percentage", Value: 50}}}}, false)[0].Err)
 	up := func(user string, m ScramMechanism, iterations int32) ScramUpsertion {
 		return ScramUpsertion{User: user, Mechanism: m, Iterations: iterations, Salt: []byte("salt"), SaltedPassword: []byte("password")}
 	}

@@ -24,7 +24,7 @@ func writeFile(t *testing.T, dir, name, text string) string {
 }
 
 func TestAnUnsupportedRestrictionFailsTheStartup(t *testing.T) {
-	for _, keyValue := range strings.Fields(`
+	for keyValue := range strings.FieldsSeq(`
 		sslQuorum=True portUnification=true quorum.auth.enableSasl=true quorum.auth.serverRequireSasl=true quorum.auth.learnerRequireSasl=true
 		peerType=observer observerMasterPort=2191 oraclePath=/oracle client.portUnification=true enforceQuota=true audit.enable=true
 		connection_throttle_tokens=10 db.autocreate=false datadir.autocreate=false DigestAuthenticationProvider.digestAlg=SHA3-256

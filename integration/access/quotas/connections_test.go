@@ -54,7 +54,7 @@ func checkConnectionLimits(ctx context.Context, t *testing.T, clients, brokers s
 	admin := kadm.NewClient(client)
 	rate := func(remove bool) {
 		altered, err := admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
-			Entity: kadm.ClientQuotaEntity{{Type: "ip", Name: kadm.StringPtr("127.0.0.2")}},
+			Entity: kadm.ClientQuotaEntity{{Type: "ip", Name: new("127.0.0.2")}},
 			Ops:    []kadm.AlterClientQuotaOp{{Key: "connection_creation_rate", Remove: remove}},
 		}})
 		require.NoError(t, err)
@@ -71,7 +71,7 @@ func checkConnectionLimits(ctx context.Context, t *testing.T, clients, brokers s
 		"max.connections": "Invalid value org.apache.kafka.common.config.ConfigException: Invalid max.connections 0 for configuration Invalid dynamic configuration",
 		"listener.name.plaintext.max.connection.creation.rate": "Invalid value org.apache.kafka.common.config.ConfigException: Invalid max.connection.creation.rate 0 for configuration Invalid dynamic configuration",
 	} {
-		refused := try(kadm.AlterConfig{Name: name, Value: kadm.StringPtr("0")})
+		refused := try(kadm.AlterConfig{Name: name, Value: new("0")})
 		require.ErrorIs(t, refused.Err, kerr.InvalidRequest)
 		assert.Equal(t, why, refused.ErrMessage)
 	}
@@ -89,7 +89,7 @@ func checkConnectionLimits(ctx context.Context, t *testing.T, clients, brokers s
 	rate(true)
 	cluster.Eventually(t, maxDuration, func() bool { return dialFrom(t, clients, "127.0.0.2").responds() }, "the limit was lifted")
 
-	alter(kadm.AlterConfig{Name: "max.connections.per.ip.overrides", Value: kadm.StringPtr("127.0.0.4:1")})
+	alter(kadm.AlterConfig{Name: "max.connections.per.ip.overrides", Value: new("127.0.0.4:1")})
 	require.True(t, dialFrom(t, clients, "127.0.0.4").responds())
 	cluster.Eventually(t, maxDuration, func() bool {
 		v := dialFrom(t, clients, "127.0.0.4")
@@ -99,7 +99,7 @@ func checkConnectionLimits(ctx context.Context, t *testing.T, clients, brokers s
 
 	idle := dialFrom(t, clients, "127.0.0.3")
 	require.True(t, idle.responds())
-	alter(kadm.AlterConfig{Name: "max.connections", Value: kadm.StringPtr("1")})
+	alter(kadm.AlterConfig{Name: "max.connections", Value: new("1")})
 	_, err = idle.Read(make([]byte, 1))
 	var late net.Error
 	if assert.Error(t, err) && assert.NotErrorAs(t, err, &late, "it is still open") {

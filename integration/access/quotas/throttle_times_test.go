@@ -24,7 +24,7 @@ import (
 func setOrRemoveQuota(ctx context.Context, t *testing.T, admin *kadm.Client, key string, value float64, remove bool) {
 	t.Helper()
 	altered, err := admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: kadm.StringPtr("limited")}},
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("limited")}},
 		Ops:    []kadm.AlterClientQuotaOp{{Key: key, Value: value, Remove: remove}},
 	}})
 	require.NoError(t, err)

@@ -58,7 +58,7 @@ func (s *side) makeInternalTopics(t *testing.T) {
 		find.CoordinatorType = 1
 		do[*kmsg.FindCoordinatorResponse](t, s, find)
 		begin := kmsg.NewPtrInitProducerIDRequest()
-		begin.TransactionalID, begin.TransactionTimeoutMillis = kmsg.StringPtr("any"), 1000
+		begin.TransactionalID, begin.TransactionTimeoutMillis = new("any"), 1000
 		return do[*kmsg.DescribeGroupsResponse](t, s, group).Groups[0].ErrorCode == 0 && do[*kmsg.InitProducerIDResponse](t, s, begin).ErrorCode == 0
 	}, s.name+" has no coordinators")
 }

@@ -101,7 +101,7 @@ func groupLifecycle(g *generator, send func(kmsg.Request)) {
 
 // staticMember replaces a static member by another with the same instance id.
 func staticMember(g *generator, send func(kmsg.Request)) {
-	group, instance := g.name("static"), kmsg.StringPtr(g.name("instance"))
+	group, instance := g.name("static"), new(g.name("instance"))
 	for range 2 {
 		join := g.emptyRequest(kmsg.JoinGroup).(*kmsg.JoinGroupRequest)
 		join.SetVersion(max(join.Version, 5))
@@ -146,7 +146,7 @@ func describeAndListGroups(g *generator, send func(kmsg.Request), group string) 
 func sendMemberRequests(g *generator, send func(kmsg.Request), group, member string, instance *string) {
 	generation := pick(g, int32(generationSymbol), generationSymbol, generationSymbol, generationSymbol, generationSymbol-1, generationSymbol+1, -1)
 	sync := g.emptyRequest(kmsg.SyncGroup).(*kmsg.SyncGroupRequest)
-	sync.Group, sync.MemberID, sync.InstanceID, sync.Generation, sync.ProtocolType, sync.Protocol = group, member, instance, generation, kmsg.StringPtr("consumer"), kmsg.StringPtr(pick(g, "range", "range", "range", "roundrobin"))
+	sync.Group, sync.MemberID, sync.InstanceID, sync.Generation, sync.ProtocolType, sync.Protocol = group, member, instance, generation, new("consumer"), new(pick(g, "range", "range", "range", "roundrobin"))
 	a := kmsg.NewSyncGroupRequestGroupAssignment()
 	a.MemberID, a.MemberAssignment = member, []byte("mine")
 	sync.GroupAssignment = append(sync.GroupAssignment, a)
@@ -280,7 +280,7 @@ func topicLifecycle(g *generator, send func(kmsg.Request)) {
 	}
 	for _, c := range [][2]string{{"message.timestamp.type", pick(g, "CreateTime", "CreateTime", "LogAppendTime")}, {"max.message.bytes", pick(g, "100", "100000")}, {"cleanup.policy", pick(g, "compact", "delete")}} {
 		e := kmsg.NewCreateTopicsRequestTopicConfig()
-		e.Name, e.Value = c[0], kmsg.StringPtr(c[1])
+		e.Name, e.Value = c[0], new(c[1])
 		if c[1] != "LogAppendTime" { // LogAppendTime would make responses depend on the clock
 			t.Configs = append(t.Configs, e)
 		}
@@ -380,7 +380,7 @@ func acls(g *generator, send func(kmsg.Request)) {
 	}
 	deletion := g.randomRequest(kmsg.DeleteACLs).(*kmsg.DeleteACLsRequest)
 	for i := range deletion.Filters {
-		deletion.Filters[i].Principal = kmsg.StringPtr("User:" + g.name("alice"))
+		deletion.Filters[i].Principal = new("User:" + g.name("alice"))
 	}
 	send(deletion)
 	send(g.randomRequest(kmsg.DescribeACLs))

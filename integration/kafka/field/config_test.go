@@ -70,7 +70,7 @@ func TestAlterConfigsReplacesAndIncrementalEdits(t *testing.T) {
 
 		req := withVersion(1, kmsg.NewPtrAlterConfigsRequest())
 		req.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
-			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "max.message.bytes", Value: kmsg.StringPtr("5000")}}}}
+			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "max.message.bytes", Value: new("5000")}}}}
 		assert.Zero(t, roundTrip[*kmsg.AlterConfigsResponse](c, req).Resources[0].ErrorCode)
 		is(map[string]string{"max.message.bytes": "5000"}, "the old call leaves nothing else")
 		cluster.Eventually(t, patience, func() bool {

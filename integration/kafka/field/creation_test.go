@@ -76,9 +76,9 @@ func TestEachInvalidCreateTopicsRequestHasItsOwnErrorCode(t *testing.T) {
 			{topicToCreate("a/b", 1, 1), kerr.InvalidTopicException, "a slash"},
 			{topicToCreate("../../etc", 1, 1), kerr.InvalidTopicException, "a way out"},
 			{topicToCreate("<img src=x onerror=alert(1)>", 1, 1), kerr.InvalidTopicException, "a program"},
-			{with(topicToCreate(fresh, 1, 1), "no.such.setting", kmsg.StringPtr("1")), kerr.InvalidConfig, "an unknown setting"},
-			{with(topicToCreate(fresh, 1, 1), "retention.ms", kmsg.StringPtr("long")), kerr.InvalidConfig, "a value that is none"},
-			{with(topicToCreate(fresh, 1, 1), "segment.ms", kmsg.StringPtr("0")), kerr.InvalidConfig, "a value out of range"},
+			{with(topicToCreate(fresh, 1, 1), "no.such.setting", new("1")), kerr.InvalidConfig, "an unknown setting"},
+			{with(topicToCreate(fresh, 1, 1), "retention.ms", new("long")), kerr.InvalidConfig, "a value that is none"},
+			{with(topicToCreate(fresh, 1, 1), "segment.ms", new("0")), kerr.InvalidConfig, "a value out of range"},
 			{with(topicToCreate(fresh, 1, 1), "retention.ms", nil), kerr.InvalidConfig, "no value"},
 		} {
 			for version := int16(2); version <= 7; version++ {

@@ -3,6 +3,7 @@ package field
 import (
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 
@@ -52,8 +53,8 @@ func (p *suiteTB) TempDir() string {
 }
 
 func (p *suiteTB) end() {
-	for i := len(p.cleanups) - 1; i >= 0; i-- {
-		p.cleanups[i]()
+	for _, v := range slices.Backward(p.cleanups) {
+		v()
 	}
 }
 

@@ -96,7 +96,7 @@ func describe(c *conn, names ...string) *kmsg.MetadataResponse {
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	for _, name := range names {
 		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(name)
+		topic.Topic = new(name)
 		req.Topics = append(req.Topics, topic)
 	}
 	return roundTrip[*kmsg.MetadataResponse](c, req)

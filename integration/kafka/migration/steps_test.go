@@ -83,7 +83,7 @@ func newShell(t *testing.T) shell {
 	t.Cleanup(func() {
 		// The pid file is missing if no step has started a broker.
 		pids, _ := os.ReadFile(filepath.Join(s.logs, "kafkaServer.pid"))
-		for _, line := range strings.Fields(string(pids)) {
+		for line := range strings.FieldsSeq(string(pids)) {
 			pid, err := strconv.Atoi(line)
 			require.NoError(t, err)
 			assert.NoError(t, syscall.Kill(pid, syscall.SIGKILL), "the broker has exited")

@@ -48,7 +48,7 @@ func TestThrottledReassignmentsKeepTheirRate(t *testing.T) {
 		{"fetched", "follower.replication.throttled.replicas", "follower.replication.throttled.rate"},
 	}
 	for _, m := range moves {
-		_, err = admin.CreateTopic(ctx, 1, 1, map[string]*string{m.names: stringPtr("*")}, m.topic)
+		_, err = admin.CreateTopic(ctx, 1, 1, map[string]*string{m.names: new("*")}, m.topic)
 		require.NoError(t, err)
 		for range volume / (32 << 10) {
 			random := make([]byte, 32<<10)
@@ -56,7 +56,7 @@ func TestThrottledReassignmentsKeepTheirRate(t *testing.T) {
 			client.Produce(ctx, &kgo.Record{Topic: m.topic, Value: random}, func(_ *kgo.Record, err error) { assert.NoError(t, err) })
 		}
 		require.NoError(t, client.Flush(ctx))
-		_, err = admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: m.rate, Value: stringPtr(fmt.Sprint(rate))}}, 1, 2)
+		_, err = admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: m.rate, Value: new(fmt.Sprint(rate))}}, 1, 2)
 		require.NoError(t, err)
 	}
 	c.WaitWhole(t, "calm", 1, 2)
@@ -114,5 +114,3 @@ func TestThrottledReassignmentsKeepTheirRate(t *testing.T) {
 		}
 	}
 }
-
-func stringPtr(s string) *string { return &s }

@@ -2,6 +2,7 @@ package tiered
 
 import (
 	"context"
+	"crypto/md5"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,8 +10,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -123,7 +124,7 @@ var tieredTopic = configs{
 }
 
 // topicID derives a topic's id from its name, so that it is the same in two clusters.
-func topicID(topic string) uuid.UUID { return uuid.NewMD5(uuid.NameSpaceDNS, []byte(topic)) }
+func topicID(topic string) uuid.UUID { return md5.Sum([]byte(topic)) }
 
 // create makes a topic with one partition. It writes the znodes, which lets it choose the topic id
 // and name replicas that do not run.

@@ -16,7 +16,7 @@ func TestQuotaMetricsShowUsageAndThrottleTime(t *testing.T) {
 	c, brokers := start(t, 1, nil)
 	adm := kadm.NewClient(dial(t, c))
 	_, err := adm.AlterClientQuotas(requestContext(t), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: kadm.StringPtr("limited")}},
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("limited")}},
 		// This request quota allows less time than any request takes.
 		Ops: []kadm.AlterClientQuotaOp{{Key: "request_percentage", Value: 0.000001}, {Key: "controller_mutation_rate", Value: 0.01},
 			{Key: "producer_byte_rate", Value: 1 << 20}},

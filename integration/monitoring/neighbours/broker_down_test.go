@@ -43,7 +43,7 @@ func playBrokerDown(s *scenario) {
 func (s *scenario) knowsBrokerIsDown(gone int32, asked int) bool {
 	s.Helper()
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr(orders)})
+	req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(orders)})
 	response, err := s.client.Broker(asked).RetriableRequest(lane.Patience(s), req)
 	require.NoError(s, err)
 	resp := response.(*kmsg.MetadataResponse)

@@ -68,7 +68,7 @@ func (e *engine) testBackupExample(t *testing.T) {
 func (e *engine) relay(t *testing.T, server string) string {
 	target, err := url.Parse(server)
 	require.NoError(t, err)
-	host := strings.Split(strings.Fields(e.run(t, "ip", "-4", "-brief", "address", "show", "docker0"))[2], "/")[0]
+	host, _, _ := strings.Cut(strings.Fields(e.run(t, "ip", "-4", "-brief", "address", "show", "docker0"))[2], "/")
 	listener, err := inNetwork(e, func() (net.Listener, error) { return net.Listen("tcp", host+":0") })
 	require.NoError(t, err)
 	proxy := &http.Server{Handler: httputil.NewSingleHostReverseProxy(target)}

@@ -54,7 +54,7 @@ func TestPreviewsAndOutagesFitAPhone(t *testing.T) {
 	fillForPreviews(t, c)
 
 	for _, preview := range previews {
-		name := strings.Split(preview[0], "?")[0]
+		name, _, _ := strings.Cut(preview[0], "?")
 		cluster.Eventually(t, patience, func(t *assert.CollectT) { // the console may not have seen the cluster's contents yet
 			b.open(base + preview[0])
 			require.NotContains(t, b.text("main"), "✕")

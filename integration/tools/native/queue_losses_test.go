@@ -31,8 +31,8 @@ func awaitMetrics(t *testing.T, addr string, lines ...string) {
 		require.NoError(c, err)
 		var shown []string
 		for line := range strings.Lines(string(body)) {
-			if strings.HasPrefix(line, "barnabas_share_") {
-				shown = append(shown, strings.TrimSpace(strings.TrimPrefix(line, "barnabas_share_")))
+			if after, ok := strings.CutPrefix(line, "barnabas_share_"); ok {
+				shown = append(shown, strings.TrimSpace(after))
 			}
 		}
 		for _, line := range lines {

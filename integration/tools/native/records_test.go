@@ -29,7 +29,7 @@ type printedRecord struct {
 
 // consumeRecords runs a consume command and returns the printed records without their origin.
 func (s *fixture) consumeRecords(call string) (list []printedRecord) {
-	for _, line := range strings.Split(strings.TrimSpace(s.mustRun(call, "").stdout), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(s.mustRun(call, "").stdout), "\n") {
 		var p printedRecord
 		require.NoError(s.t, json.Unmarshal([]byte(line), &p), line)
 		list = append(list, p)

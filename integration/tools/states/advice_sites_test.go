@@ -164,7 +164,7 @@ func TestEveryAdvisedCommandIsRunByATest(t *testing.T) {
 	}
 	for site, rules := range adviceSites {
 		assert.Contains(t, sites, site, "this entry of adviceSites is out of date")
-		for _, rule := range strings.Fields(rules) {
+		for rule := range strings.FieldsSeq(rules) {
 			if slices.ContainsFunc(advised, func(a advice) bool { return a.rule == rule }) {
 				continue
 			}

@@ -186,9 +186,7 @@ func TestEachIsCompletedOnceUnderRace(t *testing.T) {
 	var parking, waking sync.WaitGroup
 	stop := make(chan struct{})
 	for range 3 {
-		waking.Add(1)
-		go func() {
-			defer waking.Done()
+		waking.Go(func() {
 			for {
 				select {
 				case <-stop:
@@ -197,12 +195,10 @@ func TestEachIsCompletedOnceUnderRace(t *testing.T) {
 					lists[rand.IntN(len(lists))].Wake()
 				}
 			}
-		}()
+		})
 	}
 	for k := range parkers {
-		parking.Add(1)
-		go func() {
-			defer parking.Done()
+		parking.Go(func() {
 			for range each {
 				w := newWaiter()
 				all[k] = append(all[k], w)
@@ -216,7 +212,7 @@ func TestEachIsCompletedOnceUnderRace(t *testing.T) {
 					in[0].Wake()
 				}
 			}
-		}()
+		})
 	}
 	parking.Wait()
 	for _, ws := range all {

@@ -93,7 +93,7 @@ func TestLayoutsFollowTheBrokersConfigs(t *testing.T) {
 			"share.coordinator.state.topic.min.isr=3", "7 partitions, factor 5, min ISR 3"},
 	} {
 		set := map[string]string{"broker.id": "1", "zookeeper.connect": "unused"}
-		for _, pair := range strings.Fields(c.configs) {
+		for pair := range strings.FieldsSeq(c.configs) {
 			name, value, _ := strings.Cut(pair, "=")
 			set[name] = value
 		}

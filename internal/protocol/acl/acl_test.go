@@ -215,7 +215,7 @@ func TestFilters(t *testing.T) {
 	}
 	with := func(change func(*Filter)) Filter {
 		f := everything
-		f.Resource, f.Name = topic, kmsg.StringPtr("orders")
+		f.Resource, f.Name = topic, new("orders")
 		change(&f)
 		return f
 	}
@@ -225,7 +225,7 @@ func TestFilters(t *testing.T) {
 	assert.Equal(t, []string{"LITERAL * User:alice", "LITERAL orders User:alice", "LITERAL orders User:bob", "PREFIXED ord User:alice"}, names(with(func(f *Filter) { f.Type = kmsg.ACLResourcePatternTypeMatch })))
 	assert.Empty(t, names(with(func(f *Filter) { f.Type = prefixed })))
 	assert.Equal(t, []string{"LITERAL orders User:bob"}, names(with(func(f *Filter) { f.Permission = deny })))
-	assert.Equal(t, []string{"LITERAL orders User:bob"}, names(with(func(f *Filter) { f.Host = kmsg.StringPtr("h") })))
+	assert.Equal(t, []string{"LITERAL orders User:bob"}, names(with(func(f *Filter) { f.Host = new("h") })))
 	assert.Empty(t, names(with(func(f *Filter) { f.Resource = kmsg.ACLResourceTypeGroup })))
 
 	assert.Equal(t, []Pattern{{topic, "orders", literal}, {topic, "orders", prefixed}}, with(func(*Filter) {}).Patterns())

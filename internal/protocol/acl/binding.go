@@ -72,7 +72,7 @@ func (p Principal) String() string { return p.Type + ":" + p.Name }
 // ALTER_CONFIGS.
 func Word(code string) string {
 	var b strings.Builder
-	for _, part := range strings.Split(code, "_") {
+	for part := range strings.SplitSeq(code, "_") {
 		if part != "" {
 			b.WriteString(part[:1] + strings.ToLower(part[1:]))
 		}

@@ -221,7 +221,7 @@ func (s *Session) handleSASLToken(frame []byte, now time.Time) Action {
 	}
 	if err != nil {
 		resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
-		resp.ErrorMessage = kmsg.StringPtr(s.clientMessage(err))
+		resp.ErrorMessage = new(s.clientMessage(err))
 		return Action{Answer: wire.AppendResponse(nil, h, resp), Failure: s.failure(err)}
 	}
 	resp.SASLAuthBytes = append([]byte{}, reply...)
@@ -282,8 +282,7 @@ func (s *Session) authOrReauthText() string {
 
 // clientMessage returns the error message for the client, in Kafka's wording.
 func (s *Session) clientMessage(err error) string {
-	var refusal Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[Refusal](err); ok {
 		return refusal.Error()
 	}
 	return fmt.Sprintf("Authentication failed during %s due to invalid credentials with SASL mechanism %s", s.authOrReauthText(), s.mechanism.Name())

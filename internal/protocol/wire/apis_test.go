@@ -69,7 +69,7 @@ func TestFlexibleVersionsAreThoseOfKmsg(t *testing.T) {
 
 // BR-001: a newer client reads this response and retries with a lower version.
 func TestAnUnknownVersionOfApiVersionsGetsAVersionZeroResponse(t *testing.T) {
-	h, _, err := ParseHeader(appendHeader(nil, 18, 99, 7, kmsg.StringPtr("x"), true))
+	h, _, err := ParseHeader(appendHeader(nil, 18, 99, 7, new("x"), true))
 	var unsupported *UnsupportedError
 	require.ErrorAs(t, err, &unsupported)
 	require.EqualValues(t, 7, h.CorrelationID)

@@ -201,7 +201,7 @@ func TestArraysOfShortNamesAreAccepted(t *testing.T) {
 	req := kmsg.NewPtrMetadataRequest()
 	for i := range 20_000 {
 		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(fmt.Sprintf("%03x", i%4096))
+		topic.Topic = new(fmt.Sprintf("%03x", i%4096))
 		req.Topics = append(req.Topics, topic)
 	}
 	for version := range int16(10) {

@@ -65,7 +65,7 @@ func randomFetch(rnd *rand.Rand, version int16, file vfs.File, content []byte, p
 	for range rnd.IntN(3) {
 		b := FetchBroker{NodeID: rnd.Int32(), Host: string(randomBytes(rnd, 200)), Port: rnd.Int32()}
 		if rnd.IntN(2) == 0 {
-			b.Rack = kmsg.StringPtr(string(randomBytes(rnd, 10)))
+			b.Rack = new(string(randomBytes(rnd, 10)))
 		}
 		ours.Brokers = append(ours.Brokers, b)
 		if version >= 16 {

@@ -27,7 +27,7 @@ func appendHeader(dst []byte, key, version int16, correlation int32, clientID *s
 }
 
 func TestHeadersOfEveryVersionAreReadAsTheClientWritesThem(t *testing.T) {
-	for _, client := range []*string{nil, kmsg.StringPtr(""), kmsg.StringPtr("rdkafka")} {
+	for _, client := range []*string{nil, new(""), new("rdkafka")} {
 		format := kmsg.NewRequestFormatter()
 		if client != nil {
 			format = kmsg.NewRequestFormatter(kmsg.FormatterClientID(*client))
@@ -54,7 +54,7 @@ func TestHeadersOfEveryVersionAreReadAsTheClientWritesThem(t *testing.T) {
 }
 
 func TestTaggedFieldsOfAHeaderAreSkipped(t *testing.T) {
-	frame := appendHeader(nil, 3, 12, 1, kmsg.StringPtr("c"), false)
+	frame := appendHeader(nil, 3, 12, 1, new("c"), false)
 	frame = append(frame, 2, 0, 3, 'a', 'b', 'c', 9, 0)
 	_, body, err := ParseHeader(append(frame, 'b', 'o', 'd', 'y'))
 	require.NoError(t, err)
@@ -62,7 +62,7 @@ func TestTaggedFieldsOfAHeaderAreSkipped(t *testing.T) {
 }
 
 func TestBrokenHeadersAreRefused(t *testing.T) {
-	whole := appendHeader(nil, 3, 12, 1, kmsg.StringPtr("client"), true)
+	whole := appendHeader(nil, 3, 12, 1, new("client"), true)
 	for cut := range whole {
 		_, _, err := ParseHeader(whole[:cut])
 		require.ErrorIs(t, err, ErrMalformed, "%d bytes", cut)
@@ -94,7 +94,7 @@ func TestResponsesBeginWithTheirLengthAndCorrelation(t *testing.T) {
 func FuzzParseHeader(f *testing.F) {
 	for _, api := range allAPIs {
 		for version := api.Min; version <= api.Max; version++ {
-			f.Add(appendHeader(nil, api.Key, version, 5, kmsg.StringPtr("client"), version >= api.FirstFlexible()))
+			f.Add(appendHeader(nil, api.Key, version, 5, new("client"), version >= api.FirstFlexible()))
 		}
 	}
 	f.Add(appendHeader(nil, 18, 99, 5, nil, true))

@@ -107,8 +107,7 @@ func removeFromStruct(v reflect.Value) (tooLong int) {
 // failResource replaces the content of a resource with the error code that Kafka sends in this case.
 // The resource keeps its name.
 func failResource(resource reflect.Value, tooLong int) {
-	for i := range resource.NumField() {
-		field := resource.Field(i)
+	for _, field := range resource.Fields() {
 		text := reflect.Indirect(field)
 		if field.Kind() == reflect.Slice || text.Kind() == reflect.String && text.Len() > maxStringBytes {
 			field.SetZero()

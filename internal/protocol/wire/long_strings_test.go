@@ -85,9 +85,9 @@ func eachString(v reflect.Value, visit func(reflect.Value)) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		eachString(v.Index(0), visit)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				eachString(v.Field(i), visit)
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				eachString(field, visit)
 			}
 		}
 	}

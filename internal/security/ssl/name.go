@@ -5,6 +5,7 @@ import (
 	"encoding/asn1"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -29,9 +30,9 @@ func DistinguishedName(der []byte) (string, error) {
 		return "", fmt.Errorf("distinguished name: %w", ErrMalformed)
 	}
 	var text strings.Builder
-	for i := len(parts) - 1; i >= 0; i-- {
+	for i, part := range slices.Backward(parts) {
 		var set []attribute
-		if rest, err := asn1.UnmarshalWithParams(parts[i].FullBytes, &set, "set"); err != nil || len(rest) > 0 {
+		if rest, err := asn1.UnmarshalWithParams(part.FullBytes, &set, "set"); err != nil || len(rest) > 0 {
 			return "", fmt.Errorf("distinguished name: %w", ErrMalformed)
 		}
 		if i < len(parts)-1 {

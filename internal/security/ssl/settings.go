@@ -266,7 +266,7 @@ func storeTypeOrJKS(kind string) string {
 
 func split(list string) []string {
 	var items []string
-	for _, item := range strings.Split(list, ",") {
+	for item := range strings.SplitSeq(list, ",") {
 		if item = strings.TrimSpace(item); item != "" {
 			items = append(items, item)
 		}

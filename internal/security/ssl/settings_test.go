@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
+	"maps"
 	"math/big"
 	"net"
 	"os"
@@ -29,9 +30,7 @@ func textOf(t *testing.T, file string) string {
 // brokerSettingsWith returns a broker's configs with changes applied; "" removes a config.
 func brokerSettingsWith(changes map[string]string) Settings {
 	set := map[string]string{"ssl.keystore.location": storesDir + "broker.jks", "ssl.keystore.password": "sesame1", "ssl.truststore.location": storesDir + "trust.jks"}
-	for name, value := range changes {
-		set[name] = value
-	}
+	maps.Copy(set, changes)
 	return settingsOf(set)
 }
 

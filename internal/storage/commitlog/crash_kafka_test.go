@@ -71,7 +71,7 @@ func TestKafkasDumpToolFindsNoFaultInWhatWasRecovered(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	require.NoError(t, cmd.Run(), "%s", &stderr)
-	for _, line := range strings.Split(stderr.String(), "\n") {
+	for line := range strings.SplitSeq(stderr.String(), "\n") {
 		require.True(t, line == "" || strings.HasPrefix(line, "log4j:"), line)
 	}
 	require.NotContains(t, stdout.String(), "invalid bytes")

@@ -23,7 +23,7 @@ func examples(t *testing.T) map[string]string {
 	require.NoError(t, err)
 	out := map[string]string{}
 	heading := ""
-	for _, line := range strings.Split(string(data), "\n") {
+	for line := range strings.SplitSeq(string(data), "\n") {
 		if rest, ok := strings.CutPrefix(line, "## "); ok {
 			heading = rest
 		}

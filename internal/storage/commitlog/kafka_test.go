@@ -62,7 +62,7 @@ func TestKafkasDumpToolReadsWhatWeWrite(t *testing.T) {
 	}
 	text := dump("--files", strings.Join(logs, ","))
 	var got []string
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		if !strings.HasPrefix(line, "baseOffset: ") {
 			continue
 		}

@@ -52,7 +52,7 @@ func TestScripts(t *testing.T) {
 			require.NoError(t, err)
 			s := &script{t: t, fs: vfstest.NewCrashFS(), clock: newClock(), c: smallConfig()}
 			var out strings.Builder
-			for _, line := range strings.Split(strings.TrimRight(string(data), "\n"), "\n") {
+			for line := range strings.SplitSeq(strings.TrimRight(string(data), "\n"), "\n") {
 				if strings.HasPrefix(line, "  ") {
 					continue
 				}

@@ -278,9 +278,7 @@ func TestASnappyBlockWithAnImpossibleLengthIsRejected(t *testing.T) {
 func TestCodecsFromManyGoroutines(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 8 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			c := codecs[i%len(codecs)]
 			src := sample(10_000 + i)
 			for range 30 {
@@ -295,7 +293,7 @@ func TestCodecsFromManyGoroutines(t *testing.T) {
 					return
 				}
 			}
-		}()
+		})
 	}
 	wg.Wait()
 }

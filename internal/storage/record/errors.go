@@ -77,8 +77,7 @@ func errDecompressedTooLarge(c Codec, l Limits) error {
 // UNKNOWN_SERVER_ERROR for bytes that do not decompress; they are the client's fault, and no retry
 // fixes them, so the code here is INVALID_RECORD.
 func decompressError(c Codec, err error) error {
-	var inv *Invalid
-	if errors.As(err, &inv) {
+	if _, ok := errors.AsType[*Invalid](err); ok {
 		return err
 	}
 	return invalidf("Failed to decompress record stream: %s: %s", c, err)

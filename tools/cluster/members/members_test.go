@@ -19,7 +19,7 @@ func groupOf(assignor, text string) Group {
 		if topics == "*" {
 			m.Subscription = Subscription{Regex: ".*"}
 		}
-		for _, p := range strings.Fields(assigned) {
+		for p := range strings.FieldsSeq(assigned) {
 			m.Assigned = append(m.Assigned, plan.Partition{Topic: p[:1], ID: int32(p[1] - '0')})
 		}
 		g.Members = append(g.Members, m)

@@ -105,8 +105,7 @@ func (e *Error) Error() string {
 			text = before + "the request got no response, and its broker is not in the cluster"
 		}
 	}
-	var closed *kgo.ErrFirstReadEOF
-	if errors.As(e.Err, &closed) {
+	if closed, ok := errors.AsType[*kgo.ErrFirstReadEOF](e.Err); ok {
 		text = strings.ReplaceAll(text, closed.Error(), "the broker closed the connection")
 	}
 	if e.Cause == "" {

@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"math"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // Avro is written as JSON while it is read. Decoding into Go's maps first would lose the branch of

@@ -54,7 +54,7 @@ func (f fake) BrokerConfig(context.Context, int32) ([]cluster.DescribedSetting, 
 }
 
 func settings(text string) (set []cluster.Setting) {
-	for _, pair := range strings.Fields(text) {
+	for pair := range strings.FieldsSeq(text) {
 		name, value, _ := strings.Cut(pair, "=")
 		set = append(set, cluster.Setting{Name: name, Value: value})
 	}

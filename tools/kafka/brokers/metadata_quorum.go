@@ -76,8 +76,7 @@ func MetadataQuorum(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 
 // helpExitCode returns the exit code for tools that exit with 0 after --help.
 func helpExitCode(err error, code int) int {
-	var help *subcommands.HelpError
-	if errors.As(err, &help) {
+	if _, ok := errors.AsType[*subcommands.HelpError](err); ok {
 		return 0
 	}
 	return code

@@ -6,8 +6,8 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/config"
@@ -30,7 +30,7 @@ func JavaList(list []string) string { return "[" + strings.Join(list, ", ") + "]
 // dash.
 func RandomUUID() string {
 	for {
-		id := uuid.New()
+		id := uuid.NewV4()
 		if text := base64.RawURLEncoding.EncodeToString(id[:]); text[0] != '-' {
 			return text
 		}
@@ -48,8 +48,7 @@ func TopicKeyList() string {
 
 // ErrorDescription returns Kafka's description of an error code.
 func ErrorDescription(err error) string {
-	var code *kerr.Error
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		return code.Description
 	}
 	return err.Error()

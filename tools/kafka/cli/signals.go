@@ -39,8 +39,7 @@ func UntilStopped() (context.Context, context.CancelFunc) {
 
 // StopCode returns the JVM's exit code for the signal that ended ctx, or 0.
 func StopCode(ctx context.Context) int {
-	var s stopped
-	if errors.As(context.Cause(ctx), &s) {
+	if s, ok := errors.AsType[stopped](context.Cause(ctx)); ok {
 		const signalled = 128
 		return signalled + int(s)
 	}

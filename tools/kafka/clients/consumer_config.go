@@ -111,7 +111,7 @@ func balancers(s *clientConfig) []kgo.GroupBalancer {
 		text = "RangeAssignor,CooperativeStickyAssignor"
 	}
 	var offered []kgo.GroupBalancer
-	for _, class := range strings.Split(text, ",") {
+	for class := range strings.SplitSeq(text, ",") {
 		class = strings.TrimSpace(class)
 		assignor := assignors[class[strings.LastIndexByte(class, '.')+1:]]
 		if assignor == nil {

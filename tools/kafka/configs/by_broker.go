@@ -239,12 +239,12 @@ func (s *byBroker) alterConfigs(a configsArgs) error {
 	r.ResourceType, r.ResourceName = kind, a.names[0]
 	for _, add := range a.add {
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Op, c.Value = add.key, kmsg.IncrementalAlterConfigOpSet, kmsg.StringPtr(add.value)
+		c.Name, c.Op, c.Value = add.key, kmsg.IncrementalAlterConfigOpSet, new(add.value)
 		r.Configs = append(r.Configs, c)
 	}
 	for _, key := range a.remove {
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Op, c.Value = key, kmsg.IncrementalAlterConfigOpDelete, kmsg.StringPtr("")
+		c.Name, c.Op, c.Value = key, kmsg.IncrementalAlterConfigOpDelete, new("")
 		r.Configs = append(r.Configs, c)
 	}
 	return cluster.New(s.client).AlterConfigs(context.Background(), false, r)

@@ -358,7 +358,7 @@ func readChanges(set *options.Set) (add []configEntry, remove []string, err erro
 		}
 	}
 	for _, list := range set.Values("delete-config") {
-		for _, key := range strings.Split(list, ",") {
+		for key := range strings.SplitSeq(list, ",") {
 			remove = append(remove, strings.TrimSpace(key))
 		}
 	}

@@ -88,9 +88,9 @@ func TestTheNewerReleaseKeepsZooKeeperForUsersAndBrokers(t *testing.T) {
 
 func TestAConfigIsShownWithItsSynonyms(t *testing.T) {
 	e := kmsg.NewDescribeConfigsResponseResourceConfig()
-	e.Name, e.Value = "cleanup.policy", kmsg.StringPtr("compact,delete")
+	e.Name, e.Value = "cleanup.policy", new("compact,delete")
 	s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-	s.Name, s.Value, s.Source = "log.cleanup.policy", kmsg.StringPtr("delete"), kmsg.ConfigSourceDefaultConfig
+	s.Name, s.Value, s.Source = "log.cleanup.policy", new("delete"), kmsg.ConfigSourceDefaultConfig
 	e.ConfigSynonyms = append(e.ConfigSynonyms, s)
 	assert.Equal(t, "  cleanup.policy=compact,delete sensitive=false synonyms={DEFAULT_CONFIG:log.cleanup.policy=delete}", configLine(e))
 	e.Value, e.IsSensitive, e.ConfigSynonyms = nil, true, nil
@@ -99,7 +99,7 @@ func TestAConfigIsShownWithItsSynonyms(t *testing.T) {
 
 func TestAQuotaIsShownWithItsEntity(t *testing.T) {
 	e := admin.QuotaDescription{
-		Entity: admin.QuotaEntity{{Type: admin.ClientIDPart}, {Type: admin.UserPart, Name: kmsg.StringPtr("alice")}},
+		Entity: admin.QuotaEntity{{Type: admin.ClientIDPart}, {Type: admin.UserPart, Name: new("alice")}},
 		Values: []admin.QuotaValue{{Key: "producer_byte_rate", Value: 2097152}, {Key: "consumer_byte_rate", Value: 50}},
 	}
 	assert.Equal(t, "Quota configs for user-principal 'alice', the default client-id are consumer_byte_rate=50.0, producer_byte_rate=2097152.0", quotaLine(e))

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -30,9 +31,7 @@ func TestABearerTokenIsUnsecuredOrFetchedAsConfigured(t *testing.T) {
 	} {
 		with := map[string]string{}
 		for _, s := range []map[string]string{set, changes} {
-			for name, value := range s {
-				with[name] = value
-			}
+			maps.Copy(with, s)
 		}
 		_, err := readSecurity(with)
 		assert.ErrorContains(t, err, want)

@@ -82,8 +82,7 @@ func (b brokersOnly) OnBrokerConnect(meta kgo.BrokerMetadata, took time.Duration
 // connectionWarning formats a connection failure. For an advertised address it points to
 // advertised.listeners.
 func connectionWarning(node int32, where string, err error) string {
-	var dial *net.OpError
-	if errors.As(err, &dial) {
+	if dial, ok := errors.AsType[*net.OpError](err); ok {
 		err = dial.Err
 	}
 	if node < 0 { // a bootstrap address

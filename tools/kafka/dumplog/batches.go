@@ -56,8 +56,7 @@ func Batches(name string, f func(Batch) error) (rest int64, err error) {
 
 // withoutClass removes the Java exception class from an error.
 func withoutClass(err error) error {
-	var named *exception
-	if errors.As(err, &named) {
+	if named, ok := errors.AsType[*exception](err); ok {
 		return errors.New(named.message)
 	}
 	return err

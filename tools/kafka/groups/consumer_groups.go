@@ -267,7 +267,7 @@ func (g groupTool) list() error {
 	wanted := map[string][]string{}
 	for _, option := range []string{"state", "type"} {
 		for _, value := range g.set.Values(option) {
-			for _, part := range strings.Split(value, ",") {
+			for part := range strings.SplitSeq(value, ",") {
 				wanted[option] = append(wanted[option], strings.ToLower(strings.TrimSpace(part)))
 			}
 		}

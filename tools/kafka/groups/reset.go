@@ -158,8 +158,7 @@ func (g groupTool) offsetsAfterReset(
 
 // badReset turns an error of the reset plan into an argument error, as Kafka's tool does.
 func badReset(err error) error {
-	var impossible *cluster.ImpossibleResetError
-	if errors.As(err, &impossible) {
+	if impossible, ok := errors.AsType[*cluster.ImpossibleResetError](err); ok {
 		return &cli.ArgumentError{Reason: impossible.Reason}
 	}
 	return err

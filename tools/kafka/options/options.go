@@ -219,7 +219,7 @@ func line(lines []string, i int) string {
 func wrap(text string, width int) []string {
 	var lines []string
 	current := ""
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if current != "" && len(current)+1+len(word) > width {
 			lines = append(lines, current)
 			current = "  " + word

@@ -127,7 +127,7 @@ func readFilters(set *options.Set) ([]partitionFilter, error) {
 			return nil, err
 		}
 		var filters []partitionFilter
-		for _, rule := range strings.Split(text, ",") {
+		for rule := range strings.SplitSeq(text, ",") {
 			topic, span, given := strings.Cut(strings.TrimSpace(rule), ":")
 			p := partitionFilter{high: everyPartition}
 			if p.topic, err = compile(topic); err != nil {

@@ -78,8 +78,7 @@ func Transactions(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 // that match it.
 func transactionsFailed(what string, err error) error {
 	text := err.Error()
-	var respond *cli.ResponseError
-	if !errors.As(err, &respond) { // franz-go prefixes the description with the code's name
+	if _, ok := errors.AsType[*cli.ResponseError](err); !ok { // franz-go prefixes the description with the code's name
 		text = cli.ErrorDescription(err)
 	}
 	return fmt.Errorf("%s: %s. Enable debug logging for additional detail.", what, text)

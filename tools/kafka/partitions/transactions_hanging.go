@@ -115,8 +115,7 @@ func abortRefused(a abortSpec, err error) error {
 			return fmt.Errorf(text, a)
 		}
 	}
-	var code *kerr.Error
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		return fmt.Errorf("WriteTxnMarkers request with %v failed due to unexpected error: %s", a, code.Description)
 	}
 	return err
@@ -136,8 +135,7 @@ func (t transactionTool) findHanging() error {
 	}
 	now := time.Now()
 	hanging, err := cluster.New(t.client).Hanging(t.ctx, partitions, broker, now, time.Duration(t.call.Int("max-transaction-timeout"))*time.Minute)
-	var step *cluster.StepError
-	if errors.As(err, &step) {
+	if step, ok := errors.AsType[*cluster.StepError](err); ok {
 		err = transactionsFailed(step.Step, step.Err)
 	}
 	if err != nil {
@@ -164,7 +162,7 @@ func (t transactionTool) searched(broker *int32) ([]plan.Partition, error) {
 	failed := "Failed to list topics"
 	if t.call.Has("topic") {
 		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(t.call.Value("topic"))
+		topic.Topic = new(t.call.Value("topic"))
 		req.Topics, failed = append(req.Topics, topic), "Failed to describe 1 topics"
 	}
 	resp, err := connect.Metadata(t.ctx, t.client, req)

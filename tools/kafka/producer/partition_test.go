@@ -30,7 +30,7 @@ func withLetters(t *testing.T, idempotence Idempotence) *partition {
 	config.Idempotence, config.BatchBytes = idempotence, record.HeaderSize+2*8
 	topic := newTopic(&common{config: &config, identity: &record.Producer{ID: 7}}, "t")
 	topic.onMetadata(metadata(1, 1))
-	for _, letter := range strings.Split("abcdefghijkl", "") {
+	for letter := range strings.SplitSeq("abcdefghijkl", "") {
 		topic.assign(newPending(&kgo.Record{Value: []byte(letter)}, nil, 0))
 	}
 	p := topic.partitions[0]

@@ -276,9 +276,7 @@ func (r reassigner) alterLogDirs(dirs map[cluster.Replica]string, timeout int64)
 		return &cli.AdminCommandError{Reason: needsBrokers}
 	}
 	pending := map[cluster.Replica]string{}
-	for replica, dir := range dirs {
-		pending[replica] = dir
-	}
+	maps.Copy(pending, dirs)
 	for deadline := time.Now().Add(time.Duration(timeout) * time.Millisecond); ; time.Sleep(logDirRetryInterval) {
 		taken, err := svc.alterLogDirs(pending)
 		if err != nil {

@@ -195,7 +195,7 @@ func readTopicsToMove(file cli.JSONValue) ([]string, error) {
 // readBrokerList reads 1,2,3.
 func readBrokerList(text string) ([]int32, error) {
 	var list []int32
-	for _, part := range strings.Split(text, ",") {
+	for part := range strings.SplitSeq(text, ",") {
 		n, err := strconv.ParseInt(part, 10, 32)
 		if err != nil || n < 0 {
 			return nil, &cli.ArgumentError{Reason: fmt.Sprintf("For input string: \"%s\"", part)}

@@ -41,8 +41,7 @@ func LogDirs(args []string, _ io.Reader, stdout, stderr io.Writer) int {
 		return code
 	}
 	if err := logDirs(cmd, set); err != nil {
-		var short *cli.BareError
-		if errors.As(err, &short) {
+		if short, ok := errors.AsType[*cli.BareError](err); ok {
 			fmt.Fprintln(stderr, short.Text)
 			return 1
 		}

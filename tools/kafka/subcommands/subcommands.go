@@ -426,7 +426,7 @@ func describe(out *strings.Builder, name, doc string) {
 	}
 	line += strings.Repeat(" ", column-len(line))
 	empty := true
-	for _, word := range strings.Fields(doc) {
+	for word := range strings.FieldsSeq(doc) {
 		if !empty && len(line)+1+len(word) > helpWidth {
 			out.WriteString(line + "\n")
 			line, empty = strings.Repeat(" ", column), true

@@ -31,7 +31,7 @@ func FakeBroker(t *testing.T, respond func(kmsg.Request) kmsg.Response) string {
 			return &kmsg.InitProducerIDResponse{ProducerID: 7}
 		case *kmsg.MetadataRequest:
 			return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: int32(listener.Addr().(*net.TCPAddr).Port)}},
-				Topics: []kmsg.MetadataResponseTopic{{Topic: kmsg.StringPtr("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}}
+				Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}}
 		}
 		return respond(req)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sort"
 	"strings"
 
 	"barnabas/internal/base/topicref"
@@ -256,7 +255,7 @@ func (s *byZooKeeper) read(name string) (topicDescription, error) {
 	for id := range topic.Partitions {
 		ids = append(ids, id)
 	}
-	sort.Slice(ids, func(i, j int) bool { return ids[i] < ids[j] })
+	slices.Sort(ids)
 	ops := []zkstate.Op{zkstate.Get(zkstate.EntityPath(zkstate.TopicEntity, name))}
 	for _, id := range ids {
 		ops = append(ops, zkstate.Get(zkstate.PartitionStatePath(name, id)))

@@ -239,7 +239,7 @@ func parseAssignment(text string) ([][]int32, error) {
 	var assignment [][]int32
 	for i, part := range strings.Split(text, ",") {
 		var replicas []int32
-		for _, id := range strings.Split(part, ":") {
+		for id := range strings.SplitSeq(part, ":") {
 			n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
 			if err != nil {
 				return nil, &cli.ArgumentError{Reason: fmt.Sprintf("For input string: %q", id)}

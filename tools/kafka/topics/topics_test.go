@@ -21,7 +21,7 @@ func topicsIn(t *testing.T, names ...string) tooltest.Tool {
 	zk, err := connect.ZooKeeper(servers, "", "")
 	require.NoError(t, err)
 	defer zk.Close()
-	for _, path := range strings.Fields("/brokers /brokers/ids /brokers/topics /admin /admin/delete_topics") {
+	for path := range strings.FieldsSeq("/brokers /brokers/ids /brokers/topics /admin /admin/delete_topics") {
 		_, err := zk.One(context.Background(), zkstate.Create(path, nil))
 		require.NoError(t, err)
 	}

@@ -147,8 +147,7 @@ func statText(st proto.Stat) string {
 }
 
 func codeOf(err error) (proto.Code, bool) {
-	var code *client.Error
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[*client.Error](err); ok {
 		return code.Code, true
 	}
 	return 0, false

@@ -194,8 +194,7 @@ func (s *shell) execute(words []string) {
 		return
 	}
 	s.exitCode = 1
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		s.exitCode = f.code
 	}
 	s.out.Lock()

@@ -159,8 +159,7 @@ func (j *judge) refused(id int32, dynamic Configs, err error) {
 	if id >= 0 {
 		f.About = finding.Brokers(id)
 	}
-	var invalid *config.InvalidError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*config.InvalidError](err); ok {
 		name := invalid.Name
 		f.Subjects, f.Commands = []string{name}, j.unset(id, dynamic, name)
 		switch version := j.Snapshot.Protocols[id].Version; {

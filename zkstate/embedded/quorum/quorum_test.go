@@ -113,7 +113,7 @@ func (w wordSet) Restore(tx *bbolt.Tx, snapshot []byte) error {
 			return err
 		}
 	}
-	for _, word := range strings.Fields(string(snapshot)) {
+	for word := range strings.FieldsSeq(string(snapshot)) {
 		if err := w.Apply(tx, []byte(word)); err != nil {
 			return err
 		}

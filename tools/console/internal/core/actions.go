@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -226,9 +227,7 @@ func hidden(in url.Values, p *Preview) map[string]string {
 			all[name] = in.Get(name)
 		}
 	}
-	for name, value := range p.Carry {
-		all[name] = value
-	}
+	maps.Copy(all, p.Carry)
 	if ids := strings.TrimSpace(strings.Join(p.TopicIDs, " ")); ids != "" {
 		all[previewedTopicID] = ids
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"maps"
 	"net/url"
 	"strconv"
 	"strings"
@@ -47,9 +48,7 @@ func (p PageOf[T]) NextNumber() int { return p.Number + 1 }
 // With returns the request's parameters with one changed; "" removes it.
 func (req Request) With(name, value string) url.Values {
 	changed := url.Values{}
-	for other, values := range req.Values {
-		changed[other] = values
-	}
+	maps.Copy(changed, req.Values)
 	changed.Set(name, value)
 	if value == "" {
 		changed.Del(name)

@@ -230,8 +230,7 @@ func solveJSON(_ *cluster.World, in url.Values) (plan.Assignment, error) {
 		if fault := pasted.JSONFault(text); fault != "" {
 			return nil, errors.New("the plan is not valid JSON: " + fault)
 		}
-		var mismatch *json.UnmarshalTypeError
-		if errors.As(err, &mismatch) {
+		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			return nil, fmt.Errorf("the plan has an unexpected %s before byte %d", textfile.Excerpt(mismatch.Value), mismatch.Offset)
 		}
 		return nil, fmt.Errorf("the plan is not valid JSON: %w", err)

@@ -128,8 +128,7 @@ func runWithin(parent context.Context, limit time.Duration, run func(context.Con
 
 // exitOnly keeps only an error's Exit code, since being interrupted is not a failure.
 func exitOnly(err error) error {
-	var exit Exit
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[Exit](err); ok {
 		return exit
 	}
 	return nil

@@ -173,7 +173,7 @@ func withEntryFlags(c *command.Call, filters []acl.Filter) ([]acl.Filter, error)
 		for _, op := range ops {
 			f.Operation, f.Permission = op, permission
 			if c.IsSet("host") {
-				f.Host = kmsg.StringPtr(c.String("host"))
+				f.Host = new(c.String("host"))
 			}
 			out = append(out, f)
 		}

@@ -45,7 +45,7 @@ func (m Meta) Encode(now time.Time) []byte {
 // ParseMeta parses meta.properties.
 func ParseMeta(data []byte) (Meta, error) {
 	m := Meta{}
-	for _, line := range strings.Split(string(data), "\n") {
+	for line := range strings.SplitSeq(string(data), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"slices"
-	"sort"
 	"strings"
 
 	"barnabas/internal/storage/commitlog/internal/damagelist"
@@ -135,8 +134,8 @@ func PlanFiles(names []string) FilePlan {
 		p.Indexed[base] = set
 	}
 	slices.Sort(p.Orphans)
-	sort.Slice(p.Segments, func(i, j int) bool { return p.Segments[i] < p.Segments[j] })
-	sort.Slice(p.Snapshots, func(i, j int) bool { return p.Snapshots[i] < p.Snapshots[j] })
+	slices.Sort(p.Segments)
+	slices.Sort(p.Snapshots)
 	return p
 }
 
