@@ -61,8 +61,8 @@ class Generator:
             logical("int", "date", lambda: moment(1).date(), dt.date.fromisoformat),
             logical("int", "time-millis", lambda: moment(1000).time(), dt.time.fromisoformat),
             logical("long", "time-micros", lambda: moment(1).time(), dt.time.fromisoformat),
-            logical("long", "timestamp-millis", lambda: moment(1000, dt.timezone.utc), dt.datetime.fromisoformat),
-            logical("long", "timestamp-micros", lambda: moment(1, dt.timezone.utc), dt.datetime.fromisoformat),
+            logical("long", "timestamp-millis", lambda: moment(1000, dt.UTC), dt.datetime.fromisoformat),
+            logical("long", "timestamp-micros", lambda: moment(1, dt.UTC), dt.datetime.fromisoformat),
             logical("long", "local-timestamp-millis", lambda: moment(1000), dt.datetime.fromisoformat),
             logical("long", "local-timestamp-micros", lambda: moment(1), dt.datetime.fromisoformat),
         ])
