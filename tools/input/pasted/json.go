@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"unicode/utf8"
 )
@@ -21,8 +22,8 @@ func Plan(text []byte) ([]byte, error) {
 		return text, nil
 	}
 	for _, candidate := range [][]byte{text, repairJSON(text)} {
-		end, _ := firstFault(candidate)
-		if !json.Valid(candidate[:end]) {
+		end, err := firstValueEnd(candidate)
+		if err != nil {
 			continue
 		}
 		if second := objectStart.FindIndex(candidate[end:]); second != nil {
@@ -59,12 +60,11 @@ func textBeforeObject(text []byte) error {
 		"keep only one of them, such as the line after \"Proposed partition reassignment configuration\"", objects[0], objects[1])
 }
 
-// firstFault returns the syntax error of a text with the index of its byte, or 0 and nil.
-func firstFault(text []byte) (at int, syntax *json.SyntaxError) {
-	if !errors.As(json.Unmarshal(text, new(struct{})), &syntax) {
-		return 0, nil
-	}
-	return int(max(syntax.Offset-1, 0)), syntax
+// firstValueEnd returns the index after the JSON value that text begins with.
+func firstValueEnd(text []byte) (int, error) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	err := decoder.Decode(new(json.RawMessage))
+	return int(decoder.InputOffset()), err
 }
 
 func lineAt(text []byte, at int) int { return 1 + bytes.Count(text[:at], []byte("\n")) }
@@ -114,14 +114,16 @@ func repairJSON(text []byte) []byte {
 // JSONFault explains a text that JSON could not repair, or returns "" if pasting is not the cause.
 func JSONFault(text []byte) string {
 	repaired := repairJSON(text)
-	at, syntax := firstFault(repaired)
-	if syntax == nil {
+	syntax, invalid := errors.AsType[*json.SyntaxError](json.Unmarshal(repaired, new(struct{})))
+	if !invalid {
 		return ""
 	}
-	// Repairs keep the lines. The first fault that remains is the one to name.
-	line := lineAt(repaired, at) - 1
-	// encoding/json would name only the first byte of such a character.
-	if r, size := utf8.DecodeRune(repaired[at:]); size > 1 && !isTypographic(r) {
+	// Repairs keep the lines. The first fault that remains is the one to name, and the offset is after it.
+	r, size := utf8.DecodeLastRune(repaired[:syntax.Offset])
+	line := lineAt(repaired, int(syntax.Offset)-size) - 1
+	_, err := firstValueEnd(repaired)
+	truncated := errors.Is(err, io.ErrUnexpectedEOF)
+	if size > 1 && !isTypographic(r) && !truncated {
 		return fmt.Sprintf("invalid character %s at line %d; outside strings, JSON has only ASCII characters", Describe(r), line+1)
 	}
 	column, r, found := first(string(bytes.SplitN(text, []byte("\n"), line+2)[line]))

@@ -56,7 +56,7 @@ func TestJSONThatCannotBeRepairedIsExplained(t *testing.T) {
 	} {
 		assert.Contains(t, JSONFault([]byte(text)), want)
 	}
-	for _, text := range []string{"", `{"a":}`, "{\"a\":\"–\",\n}", `{"a":"–"}`} {
+	for _, text := range []string{"", `{"a":}`, "{\"a\":\"–\",\n}", `{"a":"–"}`, `{"a":"é`} {
 		assert.Empty(t, JSONFault([]byte(text)), text)
 	}
 }

@@ -13,7 +13,7 @@ const onePlan = `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas
 func TestTextAfterAPlanIsIgnored(t *testing.T) {
 	for _, after := range []string{
 		"\n\nSave this to use as the --reassignment-json-file option during rollback\nSuccessfully started partition reassignment for t-0\n",
-		"\r\n\r\nProposed partition reassignment configuration\r\n", "\nEOF", "}", "'", "\n${HOME}$ ",
+		"\r\n\r\nProposed partition reassignment configuration\r\n", "\nEOF", "}", "'", "\n${HOME}$ ", "\n❯ ",
 	} {
 		for _, plan := range []string{onePlan, strings.Replace(onePlan, `"t"`, "“t”", 1)} {
 			text, err := Plan([]byte(plan + after))
