@@ -42,9 +42,9 @@ func TestAmbiguousYAMLIsRefusedWithLineAndKey(t *testing.T) {
 		"broker.id: {{ id }}":                                           "broker.id: a key must be a plain value",
 		"broker.id=1\n":                                                 "a file of key=value lines must not be named .yaml",
 		"a: &a {<<: *a}":                                                "nested deeper than 100 levels",
-		strings.Repeat("{a: ", 101) + "1" + strings.Repeat("}", 101): "nested deeper than 100 levels",
-		"a: [" + strings.Repeat("1,", 250_000):                       "more than 250000 lines and list items",
-		aliases:                                                      "with aliases expanded, the limit",
+		strings.Repeat("{a: ", 101) + "1" + strings.Repeat("}", 101):    "nested deeper than 100 levels",
+		"a: [" + strings.Repeat("1,", 250_000):                          "more than 250000 lines and list items",
+		aliases:                                                         "with aliases expanded, the limit",
 	} {
 		_, err := readFile(writeTempFile(t, "server.yaml", text))
 		assert.ErrorContains(t, err, want, "%.100s", text)

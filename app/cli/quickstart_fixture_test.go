@@ -138,18 +138,18 @@ func TestQuickstartBreaksItsClusterByCommand(t *testing.T) {
 func TestQuickstartNamesTheWrongOptionOfAFixture(t *testing.T) {
 	dir := t.TempDir()
 	for args, want := range map[string]string{
-		"--faults":                                "needs --temporary",
-		"--temporary --data d":                    "cannot be combined",
-		"start-broker 1":                          "(did you mean restart-broker?)",
-		"kill-broker 1":                           "(did you mean crash-broker?)",
-		"crash-brokr 1":                           "(did you mean crash-broker?)",
-		"there":                                   `"there"; the subcommands of quickstart are add-fault, fault-hits, clear-faults, stop-broker,`,
-		"--topic a:0":                             "expected NAME",
-		"--topic a:1:2":                           "need --brokers 2",
-		"--topic a --topic a:2":                   "given twice",
-		"--temporary --topic a/b":                 `cannot create topic "a/b"`,
-		"--override log.dirs=d":                   "the quickstart chooses",
-		"--override num.partition=1":              "num.partition is not a broker config",
+		"--faults":                   "needs --temporary",
+		"--temporary --data d":       "cannot be combined",
+		"start-broker 1":             "(did you mean restart-broker?)",
+		"kill-broker 1":              "(did you mean crash-broker?)",
+		"crash-brokr 1":              "(did you mean crash-broker?)",
+		"there":                      `"there"; the subcommands of quickstart are add-fault, fault-hits, clear-faults, stop-broker,`,
+		"--topic a:0":                "expected NAME",
+		"--topic a:1:2":              "need --brokers 2",
+		"--topic a --topic a:2":      "given twice",
+		"--temporary --topic a/b":    `cannot create topic "a/b"`,
+		"--override log.dirs=d":      "the quickstart chooses",
+		"--override num.partition=1": "num.partition is not a broker config",
 		"--temporary --override num.partitions=x": "num.partitions",
 	} {
 		cmd := exec.Command(cluster.Binary(t), strings.Fields("quickstart --port 0 --zookeeper-port 0 --console-port 0 "+args)...)

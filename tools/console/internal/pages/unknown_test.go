@@ -65,8 +65,8 @@ func TestAGroupIsGreenOnlyWithoutLagOrWithProgress(t *testing.T) {
 		second cluster.GroupPartition
 		green  bool
 	}{
-		"caught up":                       {cluster.GroupPartition{Current: 700, End: 700}, true},
-		"Lag 700: steady, and committing": {cluster.GroupPartition{End: 700, Progress: cluster.Advancing}, true},
+		"caught up":                                                     {cluster.GroupPartition{Current: 700, End: 700}, true},
+		"Lag 700: steady, and committing":                               {cluster.GroupPartition{End: 700, Progress: cluster.Advancing}, true},
 		"Lag 700: not known yet: no commit seen for 0 s":                {cluster.GroupPartition{End: 700}, false},
 		"Lag 700: stalled, no progress on orders-1 for 30 s":            {cluster.GroupPartition{End: 700, Progress: cluster.Stalled, Idle: 30 * time.Second}, false},
 		"Lag unknown: no committed offset for 1 partition with records": {cluster.GroupPartition{Current: -1, End: 700}, false},
