@@ -394,8 +394,13 @@ func (b *Broker) seesFullISR(client *kgo.Client, topic string, partitions, inSyn
 	return whole == partitions, fmt.Sprintf("%s%d whole", seen, whole)
 }
 
-// Pause and Resume suspend and continue the process (SIGSTOP, SIGCONT).
-func (b *Broker) Pause(t testing.TB)  { require.NoError(t, b.cmd.Process.Signal(syscall.SIGSTOP)) }
+// Pause suspends the process. On a busy machine, its threads run on for a while after SIGSTOP.
+func (b *Broker) Pause(t testing.TB) {
+	require.NoError(t, b.cmd.Process.Signal(syscall.SIGSTOP))
+	require.NoError(t, awaitStopped(b.PID()))
+}
+
+// Resume continues a suspended process.
 func (b *Broker) Resume(t testing.TB) { require.NoError(t, b.cmd.Process.Signal(syscall.SIGCONT)) }
 
 // PID is the process's id.
