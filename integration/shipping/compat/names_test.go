@@ -55,7 +55,7 @@ var removedNames = []string{"BARNABAS_FORMER_HOME"}
 
 // removedFields were optional parts of a private message, which no command printed. They are listed by
 // the name of their struct.
-var removedFields = map[string][]string{"Wait": {"deletable"}, "overduePartition": {"deletable"}, "Range": {"before", "written"}}
+var removedFields = map[string][]string{"Wait": {"deletable"}, "overduePartition": {"deletable"}, "Range": {"from", "before", "written"}}
 
 // folderInTree returns the folder of this tree's source that has the code of a release's folder.
 func (r *release) folderInTree(t *testing.T, dir string, current source) string {
