@@ -132,7 +132,7 @@ func dryInstall(t *testing.T, uid string, stages ...string) (map[string]bool, er
 	stubs := map[string]string{"bin/id": "echo " + uid, "calls": ""}
 	for _, name := range []string{
 		"bin/go", "bin/apt-get", "bin/python3", "python/bin/pip", ".ci/linter", ".ci/kafka-jars",
-		".ci/java-archives", ".ci/neighbours", ".ci/seaweedfs", ".ci/helm", ".ci/container-bases",
+		".ci/java-commands", ".ci/java-archives", ".ci/neighbours", ".ci/seaweedfs", ".ci/helm", ".ci/container-bases",
 	} {
 		stubs[name] = `echo "${0##*/} $*" >>calls`
 	}
