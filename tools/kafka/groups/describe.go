@@ -58,7 +58,7 @@ func (g groupTool) printGroups(groups []string, described cluster.Descriptions) 
 		case cluster.Gone(d):
 			groupError(g.cmd, fmt.Sprintf("Consumer group '%s' does not exist.", name))
 			flush() // before the next request
-			if _, err := (shareTool{g}).description(name); err == nil {
+			if _, err := (shareTool{g}).descriptions([]string{name}); err == nil {
 				fmt.Fprintf(g.cmd.Stderr, "'%s' is a share group. Use kafka-share-groups.\n", name)
 			}
 		case d.Err != nil:

@@ -22,20 +22,33 @@ type shareGroup struct {
 	coordinator kgo.BrokerMetadata
 }
 
-func (s shareTool) description(group string) (d shareGroup, err error) {
+// shareGroupsAtOnce is how many groups are described with one request to each coordinator.
+const shareGroupsAtOnce = 500
+
+// descriptions fails with the error of the first group that cannot be described.
+func (s shareTool) descriptions(groups []string) (described map[string]shareGroup, err error) {
 	err = s.retry(func() error {
-		for _, shard := range coordinatorretry.RequestSharded(s.ctx, s.client, &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{group}}) {
+		described = map[string]shareGroup{}
+		for _, shard := range coordinatorretry.RequestSharded(s.ctx, s.client, &kmsg.ShareGroupDescribeRequest{GroupIDs: groups}) {
 			if shard.Err != nil {
 				return shard.Err
 			}
-			if groups := shard.Resp.(*kmsg.ShareGroupDescribeResponse).Groups; len(groups) == 1 {
-				d = shareGroup{groups[0], shard.Meta}
-				return cli.CheckResponse(d.ErrorCode, d.ErrorMessage)
+			for _, g := range shard.Resp.(*kmsg.ShareGroupDescribeResponse).Groups {
+				described[g.GroupID] = shareGroup{g, shard.Meta}
 			}
 		}
-		return fmt.Errorf("the coordinator did not describe group %s", group)
+		for _, group := range groups {
+			d, found := described[group]
+			if !found {
+				return fmt.Errorf("the coordinator did not describe group %s", group)
+			}
+			if err := cli.CheckResponse(d.ErrorCode, d.ErrorMessage); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
-	return d, err
+	return described, err
 }
 
 func (s shareTool) describe() error {
@@ -43,26 +56,29 @@ func (s shareTool) describe() error {
 	if err != nil {
 		return err
 	}
-	described := make([]shareGroup, len(groups))
-	for i, group := range groups {
-		if described[i], err = s.description(group); err != nil {
+	described := map[string]shareGroup{}
+	for some := range slices.Chunk(groups, shareGroupsAtOnce) {
+		portion, err := s.descriptions(some)
+		if err != nil {
 			return err
 		}
+		maps.Copy(described, portion)
 	}
-	for _, d := range described {
-		if d.GroupState == "Empty" && cli.Given(s.set, "members", "state") > 0 {
-			fmt.Fprintf(s.cmd.Stderr, "\nShare group '%s' has no active members.\n", d.GroupID)
+	if cli.Given(s.set, "members", "state") == 0 {
+		return s.describeOffsets(groups)
+	}
+	for _, group := range groups {
+		d := described[group]
+		if d.GroupState == "Empty" {
+			fmt.Fprintf(s.cmd.Stderr, "\nShare group '%s' has no active members.\n", group)
 		}
-		switch {
-		case s.set.Has("state"):
+		if s.set.Has("state") {
 			s.describeState(d)
-		case !s.set.Has("members"):
-			err = cmp.Or(err, s.describeOffsets(d.GroupID))
-		case len(d.Members) > 0:
+		} else if len(d.Members) > 0 {
 			s.describeMembers(d)
 		}
 	}
-	return err
+	return nil
 }
 
 func (s shareTool) describeState(d shareGroup) {
@@ -92,11 +108,22 @@ func (s shareTool) describeMembers(d shareGroup) {
 	}, rows, "")
 }
 
-func (s shareTool) describeOffsets(group string) error {
-	offsets, err := s.offsets(group)
-	if err != nil {
-		return err
+// describeOffsets prints the groups that it can read, and returns the first error.
+func (s shareTool) describeOffsets(groups []string) (err error) {
+	for some := range slices.Chunk(groups, shareGroupsAtOnce) {
+		offsets, failed := s.offsets(some)
+		for _, group := range some {
+			failure := failed[group]
+			if failure == nil {
+				failure = s.printOffsets(group, offsets[group])
+			}
+			err = cmp.Or(err, failure)
+		}
 	}
+	return err
+}
+
+func (s shareTool) printOffsets(group string, offsets map[plan.Partition]shareOffset) (err error) {
 	if len(offsets) == 0 {
 		fmt.Fprintf(s.cmd.Stdout, "\nShare group '%s' has no offset information.\n", group)
 		return nil

@@ -33,30 +33,39 @@ func (s shareTool) retry(request func() error) error {
 
 type shareOffset = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 
-func (s shareTool) offsets(group string) (map[plan.Partition]shareOffset, error) {
-	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
-	resp, err := coordinatorretry.Request(s.ctx, s.client, &req)
-	if err != nil {
-		return nil, err
+// offsets reads the start offsets of groups. Groups that cannot be read are in failed.
+func (s shareTool) offsets(groups []string) (of map[string]map[plan.Partition]shareOffset, failed map[string]error) {
+	req := &kmsg.DescribeShareGroupOffsetsRequest{}
+	for _, group := range groups {
+		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: group})
 	}
-	offsets := map[plan.Partition]shareOffset{}
-	for _, g := range resp.Groups {
-		err = cli.CheckResponse(g.ErrorCode, g.ErrorMessage)
-		for _, t := range g.Topics {
-			for _, p := range t.Partitions {
-				offsets[plan.Partition{Topic: t.Topic, ID: p.Partition}] = p
+	of, failed = map[string]map[plan.Partition]shareOffset{}, map[string]error{}
+	for _, shard := range coordinatorretry.RequestSharded(s.ctx, s.client, req) {
+		if shard.Err != nil {
+			for _, g := range shard.Req.(*kmsg.DescribeShareGroupOffsetsRequest).Groups {
+				failed[g.GroupID] = shard.Err
+			}
+			continue
+		}
+		for _, g := range shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
+			failed[g.GroupID] = cli.CheckResponse(g.ErrorCode, g.ErrorMessage)
+			of[g.GroupID] = map[plan.Partition]shareOffset{}
+			for _, t := range g.Topics {
+				for _, p := range t.Partitions {
+					of[g.GroupID][plan.Partition{Topic: t.Topic, ID: p.Partition}] = p
+				}
 			}
 		}
 	}
-	return offsets, err
+	return of, failed
 }
 
 func (s shareTool) reset(group string) error {
-	switch d, err := s.description(group); {
+	switch described, err := s.descriptions([]string{group}); {
 	case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
 		fmt.Fprintln(s.cmd.Stderr, cli.ExplainNoShareGroups(err))
 		return cli.ErrFailed
-	case len(d.Members) > 0:
+	case len(described[group].Members) > 0:
 		fmt.Fprintf(s.cmd.Stderr, "Share group '%s' is not empty.\n", group)
 		return cli.ErrFailed
 	}
@@ -87,10 +96,11 @@ func (s shareTool) reset(group string) error {
 
 func (s shareTool) newOffsets(group string) (map[plan.Partition]int64, error) {
 	file, badFile := resetFile(s.set, group)
-	offsets, err := s.offsets(group)
-	if err := cmp.Or(badFile, err); err != nil {
+	of, failed := s.offsets([]string{group})
+	if err := cmp.Or(badFile, failed[group]); err != nil {
 		return nil, err
 	}
+	offsets := of[group]
 	current := map[plan.Partition]int64{}
 	for p, o := range offsets {
 		if current[p] = o.StartOffset; o.ErrorCode != 0 {

@@ -55,7 +55,8 @@ func CountingBroker(
 	t *testing.T, topics func() []kmsg.MetadataResponseTopic, respond func(kmsg.Request) kmsg.Response,
 ) (address string, count func(kmsg.Key) int) {
 	var counts [kmsg.MaxKey + 1]atomic.Int32
-	newer := map[kmsg.Key]int16{kmsg.FindCoordinator: 4, kmsg.OffsetFetch: 8, kmsg.ListGroups: 4, kmsg.DeleteGroups: 2}
+	newer := map[kmsg.Key]int16{kmsg.FindCoordinator: 4, kmsg.OffsetFetch: 8, kmsg.ListGroups: 4, kmsg.DeleteGroups: 2,
+		kmsg.ShareGroupDescribe: 1, kmsg.DescribeShareGroupOffsets: 1}
 	address = scriptedBroker(t, newer, func(req kmsg.Request) { counts[req.Key()].Add(1) }, topics, respond)
 	return address, func(key kmsg.Key) int { return int(counts[key].Load()) }
 }
