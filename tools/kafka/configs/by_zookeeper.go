@@ -123,30 +123,51 @@ func (s *byZooKeeper) entities(parts []zkPart) ([]zkEntity, error) {
 		}
 	}
 	var list []zkEntity
-	for _, root := range roots {
-		named := []zkPart{{parts[0].kind, &root}}
-		if len(parts) == 1 {
-			list = append(list, entityOf(named))
-			continue
+	if len(parts) == 1 {
+		for _, root := range roots {
+			list = append(list, entityOf([]zkPart{{parts[0].kind, &root}}))
 		}
-		clients := []string{}
-		if parts[1].name != nil {
-			clients = append(clients, *parts[1].name)
-		} else {
-			var err error
-			if clients, err = s.children(zkstate.EntityPath(zkstate.UserEntity, root) + "/" + string(zkstate.ClientEntity)); err != nil {
-				return nil, err
-			}
-		}
-		for _, client := range clients {
-			list = append(list, entityOf(append(slices.Clone(named), zkPart{zkstate.ClientEntity, &client})))
+		return list, nil
+	}
+	clients, err := s.clientsOf(roots, parts[1].name)
+	if err != nil {
+		return nil, err
+	}
+	for i, user := range roots {
+		for _, client := range clients[i] {
+			list = append(list, entityOf([]zkPart{{zkstate.UserEntity, &user}, {zkstate.ClientEntity, &client}}))
 		}
 	}
 	return list, nil
 }
 
+// clientsOf returns for each user the named client, or else all of the user's clients.
+func (s *byZooKeeper) clientsOf(users []string, named *string) ([][]string, error) {
+	if named != nil {
+		return slices.Repeat([][]string{{*named}}, len(users)), nil
+	}
+	ops := make([]zkstate.Op, len(users))
+	for i, user := range users {
+		ops[i] = zkstate.Children(zkstate.EntityPath(zkstate.UserEntity, user) + "/" + string(zkstate.ClientEntity))
+	}
+	results, err := s.zk.Do(context.Background(), ops)
+	if err != nil {
+		return nil, err
+	}
+	clients := make([][]string, len(users))
+	for i, r := range results {
+		if clients[i], err = sortedChildren(r, r.Err); err != nil {
+			return nil, err
+		}
+	}
+	return clients, nil
+}
+
 func (s *byZooKeeper) children(path string) ([]string, error) {
-	r, err := s.zk.One(context.Background(), zkstate.Children(path))
+	return sortedChildren(s.zk.One(context.Background(), zkstate.Children(path)))
+}
+
+func sortedChildren(r zkstate.Result, err error) ([]string, error) {
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return nil, nil
 	}
@@ -154,9 +175,10 @@ func (s *byZooKeeper) children(path string) ([]string, error) {
 	return r.Children, err
 }
 
-// read returns an entity's configs in the order of its znode.
-func (s *byZooKeeper) read(e zkEntity) ([]configEntry, error) {
-	r, err := s.zk.One(context.Background(), zkstate.Get(zkstate.EntityPath(e.kind, e.name)))
+func (e zkEntity) get() zkstate.Op { return zkstate.Get(zkstate.EntityPath(e.kind, e.name)) }
+
+// configEntries returns the configs of an entity's znode, in the znode's order.
+func configEntries(r zkstate.Result, err error) ([]configEntry, error) {
 	if errors.Is(err, zkstate.ErrNoNode) {
 		return nil, nil
 	}
@@ -185,9 +207,19 @@ func (s *byZooKeeper) describe(a configsArgs) error {
 	if err != nil {
 		return err
 	}
+	ops := make([]zkstate.Op, len(list))
+	for i, e := range list {
+		ops[i] = e.get()
+	}
+	results, err := s.zk.Do(context.Background(), ops)
+	if err != nil {
+		return err
+	}
+	buffered, flush := s.cmd.Buffered()
+	defer flush()
 	allUsers := parts[0].kind == zkstate.UserEntity && parts[0].name == nil && len(parts) == 1
-	for _, e := range list {
-		entries, err := s.read(e)
+	for i, e := range list {
+		entries, err := configEntries(results[i], results[i].Err)
 		if err != nil {
 			return err
 		}
@@ -198,7 +230,7 @@ func (s *byZooKeeper) describe(a configsArgs) error {
 		for i, entry := range entries {
 			texts[i] = entry.key + "=" + entry.value
 		}
-		fmt.Fprintf(s.cmd.Stdout, "Configs for %s are %s\n", e.shown, strings.Join(texts, ","))
+		fmt.Fprintf(buffered.Stdout, "Configs for %s are %s\n", e.shown, strings.Join(texts, ","))
 	}
 	return nil
 }
@@ -237,7 +269,7 @@ func (s *byZooKeeper) alter(a configsArgs) error {
 	if err := s.mayAlter(a, e); err != nil {
 		return err
 	}
-	existing, err := s.read(e)
+	existing, err := configEntries(s.zk.One(context.Background(), e.get()))
 	if err != nil {
 		return err
 	}
