@@ -49,12 +49,13 @@ var variable = []struct {
 	pattern *regexp.Regexp
 	with    string
 }{
+	// First, because a part of a random id can match one of the other patterns.
+	{regexp.MustCompile(`cluster [\w-]{22}`), "cluster ID"},
 	{regexp.MustCompile(`Barnabas .*?(,| as) process \d+`), "Barnabas VERSION$1 process PID"},
 	{regexp.MustCompile(`127\.0\.0\.1:\d+`), "HOST:PORT"},
 	{regexp.MustCompile(`/[^ ]*/logs\b`), "DIR"},
 	{regexp.MustCompile(`0x[0-9a-f]+`), "SESSION"},
 	{regexp.MustCompile(`\d{8}T\d{6}Z`), "TIME"},
-	{regexp.MustCompile(`cluster [\w-]{22}`), "cluster ID"},
 	{regexp.MustCompile(`kgo-[0-9a-f-]{36}`), "MEMBER"},
 	{regexp.MustCompile(`(broker epoch|partition epoch|as broker \d, epoch) \d+`), "$1 N"},
 	{regexp.MustCompile(`(loaded,? .* in) [\d.a-zµ]+`), "$1 DURATION"},
@@ -85,6 +86,13 @@ func normalizedLogLines(t *testing.T, id int, log string) []string {
 		}
 	}
 	return out
+}
+
+func TestEveryClusterIDIsNormalized(t *testing.T) {
+	for _, id := range []string{"U8IDC1LRKkNXWp7a5FsIsA", "U8IDC10xa4NXWp7a5FsIsA", "0x1DC1LRKkNX-p7a5F_IsA"} {
+		line := `time="2027-01-08 13:07:44.961Z" level=info msg="Registered broker 1 in cluster ` + id + `" broker=1`
+		assert.Equal(t, []string{"1 info    Registered broker 1 in cluster ID"}, normalizedLogLines(t, 1, line))
+	}
 }
 
 // The brokers' log lines match the golden file. The file lists them in the order of one run, which
