@@ -104,6 +104,7 @@ func (d *day) run(t *testing.T) {
 		d.doChore()
 	}
 	shop.checkPurging(d)
+	d.expectNoLogCopiedAgain()
 	if d.queue != nil {
 		d.queue.summarize(d)
 	}
