@@ -65,6 +65,7 @@ func zooKeeperExportCommand() *cli.Command {
 		fmt.Fprintf(c.App.Writer, "Exported %s and %s, up to zxid 0x%x, to %s\n", phrase.Count(done.Nodes, "znode"), phrase.Count(done.Sessions, "session"), done.Zxid, done.Path)
 		fmt.Fprintf(c.App.Writer, "Start Apache ZooKeeper with dataDir=%s. In an ensemble, every member needs an export before any starts.\n",
 			cmp.Or(c.String("to"), cfg.DataDir))
+		fmt.Fprintln(c.App.Writer, "If the members' zxids differ, first start a majority that includes the highest, and the others once it serves.")
 		return nil
 	})
 }

@@ -1,9 +1,11 @@
 package zkdata
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -44,23 +46,12 @@ func TestAClusterMovesToTheEmbeddedServerAndBack(t *testing.T) {
 			m.startCluster(programs)
 			epochs := m.brokerEpochs()
 
-			m.replaceServers(syscall.SIGKILL, func(s *server) {
-				cmd := s.barnabas()
-				if n == 1 {
-					s.convert("import")
-				} else {
-					cmd.Env = append(cmd.Env, "BARNABAS_ZOOKEEPER_IMPORT=auto")
-				}
-				s.start(cmd)
-			})
+			m.replaceServers(syscall.SIGKILL, m.importAndStart)
 			require.Equal(t, epochs, m.brokerEpochs(), "the brokers keep their sessions")
 
-			m.replaceServers(syscall.SIGTERM, func(s *server) {
-				if s == m.servers[0] {
-					s.requireApacheRefusesStart(jars)
-				}
-				s.convert("export")
-				s.start(s.apache(jars))
+			m.replaceServers(syscall.SIGTERM, func() {
+				m.servers[0].requireApacheRefusesStart(jars)
+				m.exportAndStart(jars)
 			})
 			require.Equal(t, epochs, m.brokerEpochs(), "the brokers keep their sessions")
 			m.finish()
@@ -78,7 +69,8 @@ func TestAClusterThatBeganOnTheEmbeddedServerMovesToApaches(t *testing.T) {
 	m.servers[0].start(m.servers[0].barnabas())
 	m.startCluster(programs)
 	before := m.brokerEpochs()
-	m.replaceServers(syscall.SIGTERM, func(s *server) {
+	m.replaceServers(syscall.SIGTERM, func() {
+		s := m.servers[0]
 		require.Contains(t, s.convert("export"), "Their clients will start new sessions")
 		s.start(s.apache(lane.KafkaJars(t, "3.9.1")))
 	})
@@ -132,7 +124,7 @@ func (m *zooKeeperSwap) brokerEpochs() (epochs []int64) {
 // replaceServers stops all ZooKeeper servers, starts their replacements, and compares the trees. In
 // an ensemble, the member with the highest id stops first and misses a write. That member would win
 // an election if all were equally up to date.
-func (m *zooKeeperSwap) replaceServers(signal syscall.Signal, start func(*server)) {
+func (m *zooKeeperSwap) replaceServers(signal syscall.Signal, start func()) {
 	if n := len(m.servers); n > 1 {
 		m.servers[n-1].stop(signal)
 	}
@@ -148,14 +140,48 @@ func (m *zooKeeperSwap) replaceServers(signal syscall.Signal, start func(*server
 		s.stop(signal)
 	}
 	m.load.Progress(m.t, 100, "without ZooKeeper")
-	for _, s := range m.servers {
-		start(s)
-	}
+	start()
 	for _, s := range m.servers {
 		requireUnchanged(m.t, before, s.tree())
 	}
 	m.newTopic()
 	m.load.Progress(m.t, 300, "with the new ZooKeeper")
+}
+
+func (m *zooKeeperSwap) importAndStart() {
+	for _, s := range m.servers {
+		cmd := s.barnabas()
+		if len(m.servers) == 1 {
+			s.convert("import")
+		} else {
+			cmd.Env = append(cmd.Env, "BARNABAS_ZOOKEEPER_IMPORT=auto")
+		}
+		s.start(cmd)
+	}
+}
+
+// exportAndStart follows the manual: a majority with the newest export serves before the other members
+// start. The member that has missed a write is part of that majority.
+func (m *zooKeeperSwap) exportAndStart(jars string) {
+	zxids := map[*server]int64{}
+	for _, s := range m.servers {
+		_, printed, _ := strings.Cut(s.convert("export"), "up to zxid ")
+		var zxid int64
+		_, err := fmt.Sscanf(printed, "0x%x,", &zxid)
+		require.NoError(m.t, err, printed)
+		zxids[s] = zxid
+	}
+	newest := slices.MaxFunc(m.servers, func(a, b *server) int { return cmp.Compare(zxids[a], zxids[b]) })
+	majority := slices.Compact([]*server{newest, m.servers[len(m.servers)-1]})
+	for _, s := range majority {
+		s.start(s.apache(jars))
+	}
+	newest.status()
+	for _, s := range m.servers {
+		if !slices.Contains(majority, s) {
+			s.start(s.apache(jars))
+		}
+	}
 }
 
 func (m *zooKeeperSwap) finish() {

@@ -114,9 +114,20 @@ func (s *server) removeEmptyLogs() {
 // javaOptions keep ZooKeeper from removing container and TTL nodes while trees are compared.
 var javaOptions = []string{"-Dzookeeper.extendedTypesEnabled=true", "-Dznode.container.checkIntervalMs=3600000"}
 
+// Without a config, Apache ZooKeeper logs nothing, not even why it exits.
+const log4jConfig = `log4j.rootLogger=WARN, out
+log4j.logger.org.apache.zookeeper.server.quorum=INFO
+log4j.appender.out=org.apache.log4j.ConsoleAppender
+log4j.appender.out.layout=org.apache.log4j.PatternLayout
+log4j.appender.out.layout.ConversionPattern=%d %p %c{1}: %m%n
+`
+
 func (s *server) apache(jars string) *exec.Cmd {
+	logging := filepath.Join(s.home, "log4j.properties")
+	require.NoError(s.t, os.WriteFile(logging, []byte(log4jConfig), 0o644))
 	args := append([]string{
 		"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.io.tmpdir=" + s.home, "-Dzookeeper.jmx.log4j.disable=true",
+		"-Dlog4j.configuration=file:" + logging,
 	}, javaOptions...)
 	return exec.Command(lane.Java(s.t), append(args, "-cp", jars+"/*", "org.apache.zookeeper.server.quorum.QuorumPeerMain", s.cfg)...)
 }
