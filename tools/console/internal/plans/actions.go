@@ -143,27 +143,28 @@ func previewNewDraft(c *core.Console, d draft, in url.Values) (core.Outcome, err
 	if in.Get(editedFor) != d.fingerprint() { // the replicas were edited for another goal
 		maps.DeleteFunc(in, func(name string, _ []string) bool { return strings.HasPrefix(name, replicasField) })
 	}
-	changed, _, err := d.withEntries(in)
-	var outcome core.Outcome
-	if err == nil {
-		outcome, err = previewDraft(c, changed, "")
+	for _, p := range d.world.Partitions {
+		// The cluster may have changed so that the goal no longer moves an edited partition. The
+		// entry still needs a row in which it can be corrected.
+		if in.Has(replicasField+p.Partition.String()) && d.solved[p.Partition] == nil {
+			d.solved[p.Partition] = p.Replicas
+		}
 	}
+	changed, _, err := d.withEntries(in)
 	if err != nil {
 		in.Set("draft", planRegistryOf(c).keep(d))
+		return core.Outcome{}, err
 	}
-	return outcome, err
+	return previewDraft(c, changed, ""), nil
 }
 
 // previewDraft leads to the preview of d. The parameters are further names and values for its address.
-func previewDraft(c *core.Console, d draft, page string, parameters ...any) (core.Outcome, error) {
-	if err := reassignment.CheckTargets(d.world, d.targets); err != nil {
-		return core.Outcome{}, err
-	}
+func previewDraft(c *core.Console, d draft, page string, parameters ...any) core.Outcome {
 	address := append([]any{"draft", planRegistryOf(c).keep(d)}, parameters...)
 	if page != "" {
 		address = append(address, "page", page)
 	}
-	return core.Outcome{Next: core.Link("/moves/preview", address...)}, nil
+	return core.Outcome{Next: core.Link("/moves/preview", address...)}
 }
 
 // planChanged leads to the page of a plan that a form has started or changed.
@@ -186,10 +187,10 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 		return core.Outcome{Next: core.Link("/moves/preview", "draft", shown.id, "page", in.Get("to_page"))}, nil
 	}
 	if in.Get("step") != "do" {
-		return previewDraft(c, d, cmp.Or(in.Get("to_page"), in.Get("page")))
+		return previewDraft(c, d, cmp.Or(in.Get("to_page"), in.Get("page"))), nil
 	}
 	if edited {
-		return previewDraft(c, d, in.Get("page"), "unstarted", "1")
+		return previewDraft(c, d, in.Get("page"), "unstarted", "1"), nil
 	}
 	p := d.plan()
 	w, err := world(ctx, c)

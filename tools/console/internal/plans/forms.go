@@ -10,10 +10,13 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/input/units"
+	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // The planner's forms keep their entries. A draft is only in memory, so a preview's form also carries
@@ -59,7 +62,7 @@ func showAgain(c *core.Console, w http.ResponseWriter, r *http.Request, user cor
 	ctx, in := r.Context(), r.PostForm
 	if d, err := planRegistryOf(c).draft(in.Get("draft")); err == nil && !in.Has("edit") {
 		p := PlanPreviewPage()
-		req := core.Request{Path: p.Path, Values: url.Values{"draft": {d.id}, "page": {in.Get("page")}}}
+		req := core.Request{Path: p.Path, Values: url.Values{"draft": {d.id}, "page": {d.pageToCorrect(in)}}}
 		data := previewOf(ctx, c, d, req)
 		data.keepEntries(in)
 		data.Fault = fault
@@ -132,15 +135,38 @@ func (d draft) withEntries(in url.Values) (_ draft, edited bool, err error) {
 		}
 		replicas, err := parseBrokerIDs(in.Get(name))
 		if err != nil {
-			return d, false, fmt.Errorf("partition %v: %w", p.Partition, err)
+			return d, false, invalidReplicas{fmt.Errorf("partition %v: %w", p.Partition, err), p.Partition}
 		}
-		edited = edited || !slices.Equal(replicas, d.targets[p.Partition])
-		d.targets[p.Partition] = replicas
+		if slices.Equal(replicas, d.targets[p.Partition]) {
+			continue
+		}
+		if err := reassignment.CheckTargets(d.world, plan.Assignment{p.Partition: replicas}); err != nil {
+			return d, false, invalidReplicas{err, p.Partition}
+		}
+		d.targets[p.Partition], edited = replicas, true
 	}
 	if edited {
 		d.goal = strings.TrimSuffix(d.goal, " (edited)") + " (edited)"
 	}
 	return d, edited, nil
+}
+
+// invalidReplicas is the error for the replicas that were entered for one partition.
+type invalidReplicas struct {
+	error
+	partition plan.Partition
+}
+
+// pageToCorrect returns the page on which to show a refused form. After Back, the invalid replicas
+// may be on another page than the one that was submitted.
+func (d *draft) pageToCorrect(in url.Values) string {
+	_, _, err := d.withEntries(in)
+	invalid, found := errors.AsType[invalidReplicas](err)
+	if !found {
+		return in.Get("page")
+	}
+	row := slices.IndexFunc(d.rows(), func(r planRow) bool { return r.Partition() == invalid.partition })
+	return strconv.Itoa(row/core.RowsPerPage + 1)
 }
 
 // carried returns the hidden fields of a preview's form. rows are those that the page shows.
@@ -162,12 +188,15 @@ func (d *draft) carried(rows []planRow) map[string]string {
 	return hidden
 }
 
-// keepEntries puts the entries of a refused form in place of the draft's values.
+// keepEntries puts the entries of a refused form in place of the draft's values. The replicas
+// of other pages stay in hidden fields, because the draft has taken none of the form's entries.
 func (d *planPreviewData) keepEntries(in url.Values) {
+	maps.Copy(d.Carried, previewEntries(in))
 	keep := func(name string, value *string) {
 		if in.Has(name) {
 			*value = in.Get(name)
 		}
+		delete(d.Carried, name)
 	}
 	keep("throttle", &d.Rate)
 	keep("batch", &d.Batch)

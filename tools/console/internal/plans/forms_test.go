@@ -1,6 +1,7 @@
 package plans
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/consoletest"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/console/internal/runner"
@@ -101,6 +103,63 @@ func TestThePagerOfAPreviewKeepsItsEntries(t *testing.T) {
 	const notice = `data-testid="unstarted"`
 	assert.Contains(t, s.Page(first.Submit("step", "do", "replicas-orders-0", "1,3").Header.Get("Location")), notice)
 	assert.NotContains(t, s.Page(first.Submit("step", "preview", "replicas-orders-0", "1,3").Header.Get("Location")), notice)
+}
+
+// threePages is a cluster whose partitions fill more than two pages of a preview.
+type threePages struct {
+	*consoletest.Fake
+	last []int32 // the replicas of orders-200
+}
+
+func (c threePages) World(context.Context) (*cluster.World, error) {
+	w := smallWorld()
+	w.Partitions = nil
+	for id := range int32(2*core.RowsPerPage + 1) {
+		w.Partitions = append(w.Partitions, plan.Placed{Partition: plan.Partition{Topic: "orders", ID: id}, Replicas: []int32{1, 2}})
+	}
+	w.Partitions[2*core.RowsPerPage].Replicas = c.last
+	return w, nil
+}
+
+func serveThreePages(t *testing.T) *consoletest.Served {
+	s := consoletest.Serve(t, consoletest.NewFake(), nil)
+	s.Console.Cluster = threePages{s.Fake, []int32{1, 2}}
+	return s
+}
+
+func TestBackAfterAnInvalidEntryKeepsTheEditsOfAllPages(t *testing.T) {
+	s := serveThreePages(t)
+	entries := func(f consoletest.Form) (list []string) {
+		for _, id := range []string{"0", "100", "101", "200"} {
+			require.Len(t, f.Entries["replicas-orders-"+id], 1, "partition %s", id)
+			list = append(list, f.Entries.Get("replicas-orders-"+id))
+		}
+		return list
+	}
+	second := previewOfFactor(s).Next("replicas-orders-0", "3,1", "to_page", "3").Next("replicas-orders-200", "3,2", "to_page", "2")
+	for _, invalid := range []string{"3,x", "3,9", ""} {
+		refused := second.Next("replicas-orders-100", invalid, "replicas-orders-101", "2,1", "step", "preview")
+		again := refused.Next("edit", "1").Next()
+		assert.Equal(t, []string{"3,1", invalid, "2,1", "3,2"}, entries(again))
+		assert.Equal(t, "2", again.Entries.Get("page"), "the page of the invalid entry")
+
+		corrected := again.Next("replicas-orders-100", "1,3", "to_page", "1")
+		assert.Equal(t, "1", corrected.Entries.Get("page"))
+		assert.Equal(t, []string{"3,1", "1,3", "2,1", "3,2"}, entries(corrected))
+	}
+
+	again := second.Next("replicas-orders-100", "x", "replicas-orders-101", "2,1", "throttle", "fast", "edit", "1").Next()
+	again = again.Next("throttle", "5", "step", "preview")
+	assert.Equal(t, []string{"3,1", "x", "2,1", "3,2"}, entries(again))
+	assert.Equal(t, "2", again.Entries.Get("page"), "the second of two invalid entries")
+}
+
+func TestAnInvalidEntryHasARowThoughTheGoalNoLongerMovesItsPartition(t *testing.T) {
+	s := serveThreePages(t)
+	preview := s.FormOf(s.Page("/moves/new?goal=drain")).Next("brokers", "1")
+	first := preview.Next("to_page", "3").Next("replicas-orders-200", "x", "edit", "1")
+	s.Console.Cluster = threePages{s.Fake, []int32{2, 3}}
+	assert.Regexp(t, `<input class="mono" name="replicas-orders-200" value="x"`, first.Submit().Body)
 }
 
 func TestAPlanIsControlledFromAPageOfBeforeTheRestart(t *testing.T) {

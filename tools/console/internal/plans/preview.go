@@ -114,6 +114,19 @@ func planRowOf(m runner.Reassignment) planRow {
 	return planRow{m, marks(m.From, m.To, "removing"), marks(m.To, m.From, "adding"), -1, core.JoinIDs(m.To)}
 }
 
+// rows returns the rows of all pages of the preview.
+func (d *draft) rows() []planRow {
+	var rows []planRow
+	for _, at := range d.world.Partitions {
+		if to, listed := d.targets[at.Partition]; listed {
+			copies := int64(len(plan.Without(to, at.Replicas)))
+			rows = append(rows, planRowOf(runner.Reassignment{Topic: at.Topic, ID: at.ID, From: at.Replicas, To: to, Bytes: at.Bytes * copies}))
+		}
+	}
+	slices.SortFunc(rows, func(a, b planRow) int { return core.ComparePartitions(a.Partition(), b.Partition()) })
+	return rows
+}
+
 func planPreview(ctx context.Context, c *core.Console, req core.Request) (any, error) {
 	d, err := planRegistryOf(c).draft(req.Get("draft"))
 	if err != nil {
@@ -127,15 +140,7 @@ func previewOf(ctx context.Context, c *core.Console, d *draft, req core.Request)
 	out := &planPreviewData{Preview: d.preview(), planFiles: planFiles{p.Reassignments}, Draft: d.id, Goal: d.goal, Page: req.Get("page"),
 		Rate: rateField(d.rate), Batch: strconv.Itoa(d.batch), Batches: (len(p.Reassignments) + d.batch - 1) / d.batch}
 	out.Unstarted = req.Get("unstarted") != ""
-	var rows []planRow
-	for _, at := range d.world.Partitions {
-		if to, listed := d.targets[at.Partition]; listed {
-			copies := int64(len(plan.Without(to, at.Replicas)))
-			rows = append(rows, planRowOf(runner.Reassignment{Topic: at.Topic, ID: at.ID, From: at.Replicas, To: to, Bytes: at.Bytes * copies}))
-		}
-	}
-	slices.SortFunc(rows, func(a, b planRow) int { return core.ComparePartitions(a.Partition(), b.Partition()) })
-	out.Rows, out.Brokers = core.Paged(rows, req), shareRows(d.world, out.Shares)
+	out.Rows, out.Brokers = core.Paged(d.rows(), req), shareRows(d.world, out.Shares)
 	out.Carried = d.carried(out.Rows.Rows)
 	var topics []cluster.Topic
 	s, err := c.Snapshot(ctx, 2*time.Second)
