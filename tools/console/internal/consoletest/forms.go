@@ -68,7 +68,8 @@ func (f Form) Next(pairs ...string) Form {
 	f.s.t.Helper()
 	a := f.Submit(pairs...)
 	if a.Code == http.StatusSeeOther {
-		a.Body = f.s.Page(a.Header.Get("Location"))
+		address, _, _ := strings.Cut(a.Header.Get("Location"), "#") // a browser sends no fragment
+		a.Body = f.s.Page(address)
 	}
 	return f.s.FormOf(a.Body)
 }

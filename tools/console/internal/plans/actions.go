@@ -182,12 +182,17 @@ func runDraft(ctx context.Context, c *core.Console, in url.Values, user core.Use
 	if err != nil {
 		return core.Outcome{}, err
 	}
-	if in.Has("to_page") && !edited && d.rate == shown.rate && d.batch == shown.batch {
+	if in.Has("to_page") {
 		// Few drafts are kept, so a new one for each page would evict the previews of other users.
-		return core.Outcome{Next: core.Link("/moves/preview", "draft", shown.id, "page", in.Get("to_page"))}, nil
+		id := shown.id
+		if edited || d.rate != shown.rate || d.batch != shown.batch {
+			id = planRegistryOf(c).keep(d)
+		}
+		// The fragment is not in the form's action, because an error is shown at the top of the page.
+		return core.Outcome{Next: core.Link("/moves/preview", "draft", id, "page", in.Get("to_page")) + "#partitions"}, nil
 	}
 	if in.Get("step") != "do" {
-		return previewDraft(c, d, cmp.Or(in.Get("to_page"), in.Get("page"))), nil
+		return previewDraft(c, d, in.Get("page")), nil
 	}
 	if edited {
 		return previewDraft(c, d, in.Get("page"), "unstarted", "1"), nil

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -152,6 +153,17 @@ func TestBackAfterAnInvalidEntryKeepsTheEditsOfAllPages(t *testing.T) {
 	again = again.Next("throttle", "5", "step", "preview")
 	assert.Equal(t, []string{"3,1", "x", "2,1", "3,2"}, entries(again))
 	assert.Equal(t, "2", again.Entries.Get("page"), "the second of two invalid entries")
+}
+
+func TestATurnedPageOfAPreviewOpensAtItsPartitions(t *testing.T) {
+	s := serveThreePages(t)
+	preview := previewOfFactor(s)
+	for _, batch := range []string{preview.Entries.Get("batch"), "7"} {
+		address, fragment, _ := strings.Cut(preview.Submit("batch", batch, "to_page", "2").Header.Get("Location"), "#")
+		assert.Contains(t, s.Page(address), `<h2 id="`+fragment+`">Partitions</h2>`)
+	}
+	updated := preview.Submit("step", "preview").Header.Get("Location")
+	assert.NotContains(t, preview.Action+updated, "#", "errors and new figures are at the top")
 }
 
 func TestAnInvalidEntryHasARowThoughTheGoalNoLongerMovesItsPartition(t *testing.T) {
