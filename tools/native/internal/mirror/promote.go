@@ -69,7 +69,7 @@ func mirrorFailover() *cli.Command {
 	return command.Spec{
 		Name: "failover", Usage: "make mirrored topics writable at once, without the source", Arguments: "MIRROR", MinArgs: 1, MaxArgs: 1,
 		Alters: true, Risky: true, Timeout: mirrorTimeout,
-		Help: `For a source that is lost. Records that were not copied are missing here, and transactions that are open in the copy are aborted, so a transaction may be committed in only some of its partitions. At its end it raises min.insync.replicas towards the source's. It reports for each partition where the copy ends, the source's last known end, and the aborted transactions. If the source responds, it compares the two as promote does. Otherwise it lists the users and ACLs that were last known to be missing. For a test, use drill instead. It may be interrupted and repeated, and then prints the same report. It needs Alter on the cluster.
+		Help: `For a source that is lost. Records that were not copied are missing here, and transactions that are open in the copy are aborted, so a transaction may be committed in only some of its partitions. At its end it raises min.insync.replicas towards the source's. It reports for each partition where the copy ends, the source's last known end, and the aborted transactions. If the source responds, it compares the two as promote does. Otherwise it lists the users and ACLs that were last known to be missing. For a test, use drill instead. It may be interrupted and repeated, and then prints the stored report with the time at which it was made. It needs Alter on the cluster.
 
 Exits with 1 at the timeout, as while a partition has no leader; the other partitions are writable then. Missing records and other differences do not change the exit code.
 
@@ -195,6 +195,7 @@ func (d *promotion) verdict() error {
 }
 
 func (d *promotion) Show(w io.Writer) {
+	showReportAge(w, d.Topics, time.Now())
 	rows := [][]string{{"PARTITION", "STATE", "END", "SOURCE-END", "KNOWN-MISSING", "TRANSACTIONS", "NOTE"}}
 	var aborted []string
 	for _, t := range d.Topics {

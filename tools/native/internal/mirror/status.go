@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -78,20 +79,28 @@ func (d *mirrorStatusDocument) Show(w io.Writer) {
 		showReadiness(w, d.connection, m)
 		topics := [][]string{{"TOPIC", "STATE", "PARTITIONS", "LAG", "BEHIND", "STOPPED"}}
 		partitions := [][]string{{"PARTITION", "STATE", "END", "SOURCE-END", "LAG", "BEHIND", "NOTE"}}
+		var detailed []documents.MirroredTopic // those with a row in partitions
 		for _, t := range m.Topics {
 			topics = append(topics, []string{t.Topic, string(t.State), strconv.Itoa(len(t.Partitions)), t.LagText(), t.BehindText(), strconv.Itoa(t.Stopped)})
+			rowsBefore := len(partitions)
 			for _, p := range t.Partitions {
 				if d.allPartitions || p.Note() != "" {
 					partitions = append(partitions, []string{fmt.Sprint(t.Topic, "-", p.Partition), p.State, output.NumberOrUnknown(p.End), output.NumberOrUnknown(p.SourceEnd),
 						p.Sum.LagText(), p.Sum.BehindText(), output.OrDash(p.Note())})
 				}
 			}
-		}
-		for _, rows := range [][][]string{topics, partitions} {
-			if len(rows) > 1 {
-				fmt.Fprintln(w)
-				output.Columns(w, rows)
+			if len(partitions) > rowsBefore {
+				detailed = append(detailed, t)
 			}
+		}
+		if len(topics) > 1 {
+			fmt.Fprintln(w)
+			output.Columns(w, topics)
+		}
+		if len(partitions) > 1 {
+			fmt.Fprintln(w)
+			showReportAge(w, detailed, time.Now())
+			output.Columns(w, partitions)
 		}
 	}
 }
