@@ -2,6 +2,10 @@ package console
 
 import (
 	"context"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +19,7 @@ import (
 	"barnabas/integration/cluster"
 	admin "barnabas/tools/cluster"
 	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 	"barnabas/zkstate/zktest"
 )
 
@@ -247,6 +252,64 @@ func TestAPlanRunsOnApacheKafka(t *testing.T) {
 		}
 	})
 	assert.Empty(t, throttlesOf(t, a, "on-kafka"))
+}
+
+func TestAPlanEndsThoughKafkaCannotCancelItsDeletedTopic(t *testing.T) {
+	programs := []cluster.Program{cluster.Kafka("3.9.1"), cluster.Barnabas, cluster.Barnabas}
+	c := cluster.StartMixed(t, zktest.Embedded(t).Addr(), programs, map[string]string{sessionTimeout: longSession})
+	filledTopic(t, c, "doomed", 1)
+	_, a := filledTopic(t, c, "spared", 1)
+	b, url := newTab(t), startConsole(t, c).URL
+	previewPlan(b, url, "rf", "factor", "2", "topics", "doomed,spared")
+	b.fill(byTestID("field-throttle"), slowRate)
+	b.clickAndAwaitPage(byTestID("do"))
+	awaitListed := func(n int) {
+		cluster.Eventually(t, patience, func(t *assert.CollectT) {
+			moves, err := a.Moves(context.Background())
+			require.NoError(t, err)
+			assert.Len(t, moves, n)
+		})
+	}
+	awaitListed(6)
+	stopped := c.Brokers[2] // without it, Kafka cannot complete the deletion
+	stopped.Stop(t)
+	runTool(t, c, 0, "topic", "delete", "doomed", "--yes")
+	b.clickAndAwaitPage(byTestID("cancel-plan"))
+	b.waitText(byTestID("verdict"), "Cancelled: 0 of 6")
+	b.waitText("main", "Topic doomed is being deleted. "+reassignment.AbandonedNote)
+	awaitListed(3)
+	cluster.Eventually(t, patience, func(t *assert.CollectT) { assert.Empty(t, throttlesOf(t, a, "spared")) })
+
+	var movable plan.Partition
+	for at, replicas := range replicasOf(t, a, "spared") {
+		if replicas[0] == 1 {
+			movable = at
+		}
+	}
+	file := filepath.Join(t.TempDir(), "plan.json")
+	text, err := json.Marshal(plan.Assignment{movable: {2}}.File())
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(file, text, 0o600))
+	runTool(t, c, 0, "reassign", "run", file, "--additional", "--throttle", "500MB/s", "--yes")
+	assert.Contains(t, runTool(t, c, 1, "reassign", "throttle", "2kB/s"), "nothing to throttle")
+	output := runTool(t, c, 3, "reassign", "cancel", "--all", "--yes")
+	assert.Regexp(t, "doomed-0 .*failed: the topic is being deleted", output)
+	assert.Contains(t, output, reassignment.AbandonedNote)
+	cluster.Eventually(t, patience, func(t *assert.CollectT) { assert.Empty(t, throttlesOf(t, a, "spared")) })
+
+	stopped.Start(t)
+	awaitListed(0)
+	b.waitText(byTestID("verdict"), "No throttle of this plan remains.")
+}
+
+// runTool runs a native command on the first broker, requires its exit code, and returns its output.
+func runTool(t *testing.T, c *cluster.Cluster, exit int, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), cluster.Binary(t), append(args, "--bootstrap-server", c.Seeds()[0], "--timeout", patience.String())...)
+	cmd.Env = []string{"HOME=" + filepath.Dir(t.TempDir())} // the same for all commands of a test, which share the record of throttles
+	output, err := cmd.CombinedOutput()
+	require.Equal(t, exit, cmd.ProcessState.ExitCode(), "%v: %v\n%s", args, err, output)
+	return string(output)
 }
 
 func TestEditAccessControlInTheBrowser(t *testing.T) {

@@ -51,7 +51,7 @@ var (
 	topicDeletion = rule{"topic_deletion", Harmful,
 		"The topic is deleted with its records. That can be undone only while the cluster keeps the data."}
 	deletionWaits = rule{"deletion_waits_for_reassignment", advisory,
-		"Topic %s is being reassigned (%s), and is deleted only when that has ended. Cancel the reassignment first: " +
+		"Topic %s is being reassigned (%s). Cancel the reassignment first: the deletion may wait for it, and " +
 			"a controller of Apache Kafka does not cancel it once the topic is marked for deletion."}
 	internalDeletion = rule{"internal_topic_records", Grave,
 		"%s is an internal topic: without its records, %s."}

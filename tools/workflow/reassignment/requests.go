@@ -32,14 +32,6 @@ func Start(ctx context.Context, c Client, targets plan.Assignment) error {
 	return err
 }
 
-// RefusedForDeletion reports whether the controller has refused to cancel a reassignment that it
-// lists, because the topic is marked for deletion. Apache Kafka does that.
-func RefusedForDeletion(refusal error) bool { return errors.Is(refusal, kerr.UnknownTopicOrPartition) }
-
-// DeletionBlocksCancel explains a refusal for which RefusedForDeletion is true.
-const DeletionBlocksCancel = "this controller does not cancel the reassignment of a topic that is marked for deletion. " +
-	"The topic is deleted when the copy is complete, so raise the throttle to end it sooner"
-
 const (
 	// reorderTime limits the wait for new orders of replicas. The controller lists such a
 	// reassignment until all its replicas are in the ISR.

@@ -203,7 +203,8 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 	if len(e.Cancel) > 0 {
 		refused, err := r.Reassign(ctx, e.Cancel, nil)
 		for at, why := range refused {
-			if !errors.Is(why, kerr.NoReassignmentInProgress) && !reassignment.RefusedForDeletion(why) { // Withdrawn notes the latter
+			// The next views show that the reassignment has ended, or that it is abandoned.
+			if !errors.Is(why, kerr.NoReassignmentInProgress) && !reassignment.RefusedForDeletion(why) {
 				err = fmt.Errorf("cannot cancel the reassignment of %v: %w", at, why)
 			}
 		}
@@ -244,13 +245,9 @@ func stepPlan(ctx context.Context, c *core.Console, p *runner.Plan) (sent bool, 
 
 // planView reads what the plan's next step needs. unread is why some configs are missing.
 func planView(ctx context.Context, r core.Cluster, p *runner.Plan) (v runner.View, unread, err error) {
-	running, err := r.Moves(ctx)
+	listed, err := r.Moves(ctx)
 	if err != nil {
 		return v, nil, err
-	}
-	v.Reassigning = plan.Assignment{}
-	for at, m := range running {
-		v.Reassigning[at] = m.Target()
 	}
 	brokers, _, err := r.Brokers(ctx)
 	if err != nil {
@@ -261,6 +258,14 @@ func planView(ctx context.Context, r core.Cluster, p *runner.Plan) (v runner.Vie
 	}
 	for _, b := range brokers {
 		v.Alive = append(v.Alive, b.ID)
+	}
+	running, abandoned, err := reassignment.SplitAbandoned(ctx, r, listed)
+	if err != nil {
+		return v, nil, err
+	}
+	v.Reassigning, v.Abandoned = plan.Assignment{}, abandoned
+	for at, m := range running {
+		v.Reassigning[at] = m.Target()
 	}
 	topics, keys := p.Needs()
 	var failed map[string]error

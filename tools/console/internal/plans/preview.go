@@ -17,6 +17,7 @@ import (
 	"barnabas/tools/diagnose/impact"
 	"barnabas/tools/diagnose/warning"
 	"barnabas/tools/plan"
+	"barnabas/tools/workflow/reassignment"
 )
 
 // draft is a previewed plan. It is kept in memory, so that what runs is exactly what was shown.
@@ -230,13 +231,25 @@ func planWarnings(d *draft, p plan.Preview, s *cluster.Snapshot) []string {
 	if p.CrowdedAfter > p.Crowded {
 		warnings = append(warnings, fmt.Sprintf("Partitions with more replicas in one rack than necessary increase from %d to %d.", p.Crowded, p.CrowdedAfter))
 	}
-	if n := len(d.world.Moving); n > 0 {
+	if n := runningReassignments(d.world); n > 0 {
 		warnings = append(warnings, "Other reassignments are running ("+core.Plural(n, "partition")+"). This plan waits for their end.")
 	}
 	if d.rate == 0 && p.MovedBytes > 0 {
 		warnings = append(warnings, "Without a throttle, copying competes with producers and consumers for network and disk.")
 	}
 	return warnings
+}
+
+// runningReassignments leaves out the abandoned ones, for which a plan does not wait. If ACLs hide
+// topics, they cannot be told from the reassignments of those.
+func runningReassignments(w *cluster.World) (n int) {
+	replicas := reassignment.Replicas(w)
+	for at := range w.Moving {
+		if replicas[at] != nil || w.HidesTopics {
+			n++
+		}
+	}
+	return n
 }
 
 // planFiles makes a page's plan downloadable.

@@ -150,6 +150,13 @@ func (p *Plan) note(now time.Time, user, format string, args ...any) {
 	p.Log = append(p.Log, Entry{now, user, fmt.Sprintf(format, args...)})
 }
 
+// noteOnce adds a text that several steps or partitions may report.
+func (p *Plan) noteOnce(now time.Time, text string) {
+	if !slices.ContainsFunc(p.Log, func(e Entry) bool { return e.Text == text }) {
+		p.note(now, "", "%s", text)
+	}
+}
+
 // Request pauses, resumes or cancels the plan.
 func (p *Plan) Request(to State, user string, now time.Time) error {
 	text, valid := map[State]string{Running: "Resumed", Paused: "Paused", Cancelling: "Cancellation requested"}[to]

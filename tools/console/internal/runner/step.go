@@ -17,6 +17,7 @@ import (
 // View is the cluster as a step sees it. Reassigning is read before Replicas.
 type View struct {
 	Reassigning plan.Assignment // the targets of all running reassignments
+	Abandoned   cluster.Moves   // listed by the controller, but not running; see reassignment.SplitAbandoned
 	Replicas    plan.Assignment // of the topics in Needs; without deleted topics
 	ISR         plan.Assignment // of the topics in Growing
 	Alive       []int32
@@ -67,7 +68,7 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 		if !m.Active() {
 			continue
 		}
-		if p.follow(m, v, &e) {
+		if p.follow(m, v, &e, now) {
 			ready = append(ready, *m)
 		}
 	}
@@ -99,7 +100,7 @@ func (p *Plan) Step(v View, now time.Time) Effects {
 }
 
 // follow updates an active reassignment, and reports whether it can be submitted.
-func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
+func (p *Plan) follow(m *Reassignment, v View, e *Effects, now time.Time) (ready bool) {
 	at := m.Partition()
 	checks := m.Checks + 1
 	m.Checks = 0
@@ -110,9 +111,6 @@ func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 	state := reassignment.Judge(m.From, m.To, seen)
 	listsTarget := state == reassignment.Complete || state == reassignment.Unconfirmed
 	unchanged := slices.Equal(seen.Replicas, m.From) || m.Reordered != nil && slices.Equal(seen.Replicas, m.Reordered)
-	if m.State == Copying && state != reassignment.Running {
-		m.Reason = "" // it said why the reassignment could not be cancelled
-	}
 	switch {
 	case m.State == Electing:
 		e.Elect = append(e.Elect, at)
@@ -121,9 +119,6 @@ func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 		p.needBrokers(*m, v)
 		if p.State == Cancelling {
 			e.Cancel = append(e.Cancel, at)
-			if m.Reason != "" {
-				p.Waiting = reassignment.DeletionBlocksCancel
-			}
 		}
 	case state == reassignment.Replaced:
 		m.State, m.Reason = Failed, fmt.Sprintf("another client is reassigning it to %v", seen.Target)
@@ -152,6 +147,10 @@ func (p *Plan) follow(m *Reassignment, v View, e *Effects) (ready bool) {
 		m.Checks = checks
 	case state == reassignment.Deleted:
 		m.State, m.Reason = Failed, "the topic was deleted"
+		if _, listed := v.Abandoned[at]; listed {
+			m.Reason = "the topic is being deleted, and the controller lists this reassignment until then"
+			p.noteOnce(now, fmt.Sprintf("Topic %s is being deleted. %s", m.Topic, reassignment.AbandonedNote))
+		}
 		if p.Drain != nil || p.State == Cancelling { // the replica has left the broker, or the copying has ended, all the same
 			m.State = Cancelled
 		}
@@ -277,12 +276,8 @@ func (p *Plan) Withdrawn(sent []plan.Partition, refused map[plan.Partition]error
 	wasSent := lists.Set(sent)
 	for i := range p.Reassignments {
 		m := &p.Reassignments[i]
-		switch why := refused[m.Partition()]; {
-		case m.State != Copying || !wasSent[m.Partition()]:
-		case why == nil:
+		if m.State == Copying && wasSent[m.Partition()] && refused[m.Partition()] == nil {
 			m.Withdrawn = true
-		case reassignment.RefusedForDeletion(why):
-			m.Reason = "the topic is marked for deletion"
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"slices"
 	"time"
 
 	"barnabas/tools/cluster"
@@ -42,9 +41,7 @@ func (p *Plan) throttle(v View, submitting bool, e *Effects, now time.Time) bool
 		p.Waiting = r.Waiting
 	}
 	for _, text := range r.Notes {
-		if !slices.ContainsFunc(p.Log, func(e Entry) bool { return e.Text == text }) {
-			p.note(now, "", "%s", text)
-		}
+		p.noteOnce(now, text)
 	}
 	return r.Applied
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/urfave/cli/v2"
 
 	"barnabas/tools/cluster"
@@ -184,13 +185,18 @@ func cancelReassignments(c *command.Call) (output.Document, error) {
 	if err != nil && !errors.As(err, &refused) {
 		return nil, err
 	}
+	abandoned := false
 	for _, p := range origin.Partitions() {
+		if reassignment.RefusedForDeletion(refused.Partitions[p]) { // Kafka says that the partition does not exist
+			refused.Partitions[p] = &cluster.ResponseError{Code: kerr.UnknownTopicOrPartition, Message: "the topic is being deleted"}
+			abandoned = true
+		}
 		_ = d.Result(command.Change{Kind: "partition", Name: p.String(), Action: "cancel", What: "reassignment",
 			From: output.Textf("%s", output.IDs(moves[p].Replicas)), To: output.Textf("%s", output.IDs(origin[p]))}, refused.Partitions[p])
 	}
 	maps.DeleteFunc(moves, func(p plan.Partition, _ cluster.Move) bool { return refused.Partitions[p] != nil })
-	if slices.ContainsFunc(slices.Collect(maps.Values(refused.Partitions)), reassignment.RefusedForDeletion) {
-		c.Note("Not all reassignments were cancelled: %s.", reassignment.DeletionBlocksCancel)
+	if abandoned {
+		c.Note("%s", reassignment.AbandonedNote)
 	}
 	if note := reassignment.CancellationNote(moves, topics); note != "" && c.String("output") == "table" {
 		c.Note("%s", note)

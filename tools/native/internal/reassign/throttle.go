@@ -66,6 +66,16 @@ func noteOtherThrottles(c *command.Call) {
 	}
 }
 
+// movesToThrottle leaves out the abandoned reassignments, whose topics have no configs to read or set.
+func movesToThrottle(c *command.Call) (cluster.Moves, error) {
+	listed, err := c.Cluster.RunningMoves(c.Ctx)
+	if err != nil {
+		return nil, err
+	}
+	running, _, err := reassignment.SplitAbandoned(c.Ctx, c.Cluster, listed)
+	return running, err
+}
+
 // startReassignments starts reassignments beside the running ones. A rate that is not negative
 // throttles both.
 func startReassignments(c *command.Call, w *cluster.World, targets plan.Assignment, rate int64) (unreachable []int32, err error) {
@@ -73,7 +83,7 @@ func startReassignments(c *command.Call, w *cluster.World, targets plan.Assignme
 	if rate < 0 {
 		return nil, start()
 	}
-	active, err := c.Cluster.RunningMoves(c.Ctx)
+	active, err := movesToThrottle(c)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +113,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).`,
 			if err != nil {
 				return nil, err
 			}
-			active, err := c.Cluster.RunningMoves(c.Ctx)
+			active, err := movesToThrottle(c)
 			if err != nil {
 				return nil, err
 			}
