@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -105,6 +106,7 @@ func TestAPlanIsCancelledAfterItsTopicWasDeletedAndTheConsoleRestarted(t *testin
 	b.fill(byTestID("field-throttle"), slowRate)
 	b.clickAndAwaitPage(byTestID("do"))
 	b.waitText("main table", "copying")
+	assert.Contains(t, strings.Join(throttlesOf(t, a, "doomed"), " "), "follower.replication.throttled.replicas=")
 	other.open(p.URL + "/do/delete-topic?topic=doomed")
 	other.clickAndAwaitPage(byTestID("preview-button"))
 	assert.Regexp(t, `(?s)is being reassigned.*Plan 1 has not finished`, other.text(byTestID("warnings")))
@@ -122,4 +124,10 @@ func TestAPlanIsCancelledAfterItsTopicWasDeletedAndTheConsoleRestarted(t *testin
 	names, err := a.TopicNames(context.Background())
 	require.NoError(t, err)
 	assert.NotContains(t, names, "doomed")
+
+	other.open(p.URL + "/topics/deleted")
+	other.waitText("main table", "doomed")
+	runTool(t, c, 0, "topic", "undelete", "doomed", "--yes")
+	c.WaitWhole(t, "doomed", 3, 1)
+	assert.Empty(t, throttlesOf(t, a, "doomed"), "the undelete brings no throttle back")
 }
