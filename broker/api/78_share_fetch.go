@@ -68,7 +68,11 @@ func (d *Dispatcher) shareFetch(c *call, req *kmsg.ShareFetchRequest) {
 
 func (d *Dispatcher) shareRequest(c *call, group, member string, epoch int32, renews bool) *sharing.Request {
 	snapshot, permissions := d.deps.Metadata.Load(), d.topicPermissions(c, kmsg.ACLOperationRead)
-	return &sharing.Request{Group: group, Member: member, Epoch: epoch, Renews: renews, Connection: c.Conn, Check: func(id sharing.PartitionID) error {
+	access := sharing.Access{Removals: snapshot.Removals()}
+	if d.deps.Authorizer != nil {
+		access.Subject, access.ACLs = *c.subject, d.deps.Authorizer.Generation()
+	}
+	check := func(id sharing.PartitionID) error {
 		switch t := snapshot.TopicByID(id.Topic); {
 		case t == nil:
 			return kerr.UnknownTopicID
@@ -78,7 +82,8 @@ func (d *Dispatcher) shareRequest(c *call, group, member string, epoch int32, re
 			return kerr.UnknownTopicOrPartition
 		}
 		return nil
-	}}
+	}
+	return &sharing.Request{Group: group, Member: member, Epoch: epoch, Renews: renews, Connection: c.Conn, Check: check, Access: access}
 }
 
 func (d *Dispatcher) respondToShareFetch(c *call, r sharing.Response) {

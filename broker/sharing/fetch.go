@@ -3,8 +3,8 @@ package sharing
 // This file runs one ShareFetch request: it waits for its turn in each partition, and acquires records.
 
 import (
-	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -18,23 +18,18 @@ type fetch struct {
 	*Service
 	*Request
 	session        *session
-	partitions     rotation
-	sources        []source
 	results        map[PartitionID]*ResponsePartition
 	records, bytes int64 // acquired so far
+	full           bool  // the next batch would exceed MaxBytes
 	sawClosedQueue bool  // a source has failed, as after a leader change; the client must learn that now
+
+	added, forgotten     []*source        // by this request
+	previousEnded, ended chan struct{}    // see session.fetchEnded
+	turns                map[*source]bool // the sources in whose queues the fetch may have the turn
 
 	wake      chan struct{}
 	expired   atomic.Bool
 	abandoned atomic.Bool // its session has ended or has a later fetch
-}
-
-// source is a partition that a fetch reads.
-type source struct {
-	*sessionPartition
-	queue  *queue // nil if the partition was refused
-	joined bool   // the fetch is among the queue's waiting fetches
-	err    error
 }
 
 // signal makes a waiting fetch try again. It never blocks, and does nothing if f is nil.
@@ -61,75 +56,100 @@ func (f *fetch) abandon() {
 	f.expire()
 }
 
-// run acquires records from the session's partitions, and waits up to MaxWait if there are none. It
-// leaves the records and the errors in f.results.
+// run applies the request to the session's sources, acquires records, and waits up to MaxWait if there
+// are none. It leaves the records and the errors in f.results.
 func (f *fetch) run() {
+	<-f.previousEnded // that fetch is abandoned, so it waits for nothing
+	defer close(f.ended)
+	set := f.session.sources
+	set.update(f.added, f.forgotten)
+	if f.Renews {
+		return // A renewal must be confirmed before the locks expire, so it does not wait for records.
+	}
 	hasQueue := f.openSources()
 	if hasQueue {
+		set.startFetch(f)
 		complete := f.try(f.Fetch.MaxWait <= 0)
 		if !complete {
 			f.wait()
 		}
+		set.endFetch(f.nowMs())
+		f.passTurnsOn()
 	}
 	if f.records > 0 {
 		f.session.acquiredMs.Store(f.nowMs())
-		f.rotate(f.session, f.delivered())
 	}
-	f.closeSources()
+	f.reportSources()
 }
 
 // wantsRecords reports whether the limits of a fetch allow any record. If either is 0, the request
 // only acknowledges records and updates its session.
 func (o *FetchOptions) wantsRecords() bool { return o.MaxRecords > 0 && o.MaxBytes > 0 }
 
-// openSources creates a source for each partition of the session, with its queue or with the error
-// that the client gets for it. It reports whether any source has a queue. A request that wants no
-// records is only checked, and gets no queues.
+// openSources gives each unsettled source its queue, or the error that the client gets for it. It
+// reports whether the fetch has any queue to read. A request that wants no records is only checked.
 func (f *fetch) openSources() (hasQueue bool) {
-	f.sources = make([]source, len(f.partitions))
-	for i := range f.sources {
-		s := &f.sources[i]
-		s.sessionPartition = f.partitions[i].sessionPartition
+	set := f.session.sources
+	set.useInputs(sourceInputs{f.Access, f.cfg.Groups(f.Group)})
+	f.readyWokenSources()
+	f.sawClosedQueue = false // those queues are replaced now
+	refused := 0
+	for _, s := range set.unsettled {
 		s.err = f.Check(s.PartitionID)
-		if s.err == nil && f.Fetch.wantsRecords() {
-			s.queue, s.err = f.queueOf(f.session, s.PartitionID, loadIfAbsent)
+		if s.err == nil && !f.Fetch.wantsRecords() {
+			continue
 		}
-		if s.queue != nil {
-			hasQueue = true
+		var q *queue
+		if s.err == nil {
+			q, s.err = f.queueOf(f.session, s.PartitionID, loadIfAbsent)
+		}
+		s.useQueue(q)
+		if q == nil {
+			refused++
 		}
 	}
-	return hasQueue
+	return f.Fetch.wantsRecords() && refused < len(set.all)
 }
 
-// closeSources marks each source's queue as used now, and gives up the fetch's turn in it. It adds to
-// the response the partitions that have an error, and those that the client has not yet seen without
-// one.
-func (f *fetch) closeSources() {
-	endMs := f.nowMs()
-	for _, s := range f.sources {
-		if s.queue != nil {
-			s.queue.usedMs.Store(endMs)
+// readyWokenSources puts the woken sources into the rotation, except those whose queues are closed.
+func (f *fetch) readyWokenSources() {
+	set := f.session.sources
+	for _, s := range set.takeWoken() {
+		switch {
+		case s.queue == nil: // it was forgotten or refused since
+		case s.failIfClosed():
+			f.sawClosedQueue = true
+		default:
+			set.rotation.add(s)
+			f.turns[s] = true
 		}
-		if s.joined {
-			s.queue.leave(f)
+	}
+}
+
+// passTurnsOn takes the ready sources out of their queues' waiting ones, since other fetches may wait
+// for the same records. It follows endFetch, after which no queue gives this fetch a turn.
+func (f *fetch) passTurnsOn() {
+	f.readyWokenSources()
+	for s := range f.turns {
+		if s.ready {
+			s.queue.leave(s)
 		}
-		newOrRecovered := f.Fetch.wantsRecords() && !s.reported.Load()
+	}
+}
+
+// reportSources adds to the response the partitions that have an error, and those that the client has
+// not yet seen without one. The sources that are open and have no error are then settled.
+func (f *fetch) reportSources() {
+	set := f.session.sources
+	for _, s := range set.unsettled {
+		newOrRecovered := f.Fetch.wantsRecords() && !s.reported
 		if s.err != nil || newOrRecovered {
 			f.result(s.PartitionID).Err = s.err
-			s.reported.Store(s.err == nil)
+			s.reported = s.err == nil
 		}
+		s.unsettled = s.err != nil || !f.Fetch.wantsRecords()
 	}
-}
-
-// delivered returns how many records the fetch has acquired from each partition.
-func (f *fetch) delivered() map[PartitionID]int64 {
-	records := map[PartitionID]int64{}
-	for id, r := range f.results {
-		for _, a := range r.Acquired {
-			records[id] += a.Len()
-		}
-	}
-	return records
+	set.unsettled = slices.DeleteFunc(set.unsettled, func(s *source) bool { return !s.unsettled })
 }
 
 // wait tries again after each signal, until the fetch is complete or MaxWait has passed.
@@ -183,10 +203,13 @@ const (
 // lock limit.
 func (f *fetch) heldLocks() heldLocks {
 	held := noLocks
-	for _, s := range f.sources {
-		if s.queue != nil {
-			held = max(held, s.queue.locksOf(f.Member))
+	holding := f.session.sources.holding
+	for s := range holding {
+		locks := s.queue.locksOf(f.Member)
+		if locks == noLocks {
+			delete(holding, s)
 		}
+		held = max(held, locks)
 	}
 	return held
 }
@@ -195,57 +218,68 @@ func (f *fetch) heldLocks() heldLocks {
 // complete. Unless it is the last try, it acquires nothing while fewer than MinBytes are readable. A
 // failed read does not complete the fetch, since the client would fetch again at once.
 func (f *fetch) try(lastTry bool) (complete bool) {
-	if f.Fetch.MinBytes > 1 && !lastTry {
-		readable := f.readableBytes()
-		if readable < f.Fetch.MinBytes {
-			return f.sawClosedQueue
-		}
+	f.readyWokenSources()
+	if f.Fetch.MinBytes > 1 && !lastTry && !f.hasMinBytes() {
+		return f.sawClosedQueue
 	}
-	for i := range f.sources {
-		s := &f.sources[i]
-		hasTurn := f.requestTurn(s)
-		if !hasTurn {
-			continue
-		}
-		s.err = f.acquire(s)
-		if f.records >= f.Fetch.MaxRecords || f.bytes >= f.Fetch.MaxBytes {
-			break
-		}
-	}
+	f.takeTurns(func(s *source) (done bool) {
+		s.setErr(f.acquire(s))
+		return f.full || f.records >= f.Fetch.MaxRecords || f.bytes >= f.Fetch.MaxBytes || f.abandoned.Load()
+	})
 	return f.records > 0 || lastTry || f.sawClosedQueue
 }
 
-// readableBytes requests a turn in each source, and returns how many bytes the fetch would find in
-// those where it has the turn. It acquires nothing.
-func (f *fetch) readableBytes() int64 {
+// hasMinBytes reports whether the fetch would find MinBytes in the sources where it has the turn. It
+// acquires nothing.
+func (f *fetch) hasMinBytes() bool {
 	var readable int64
-	for i := range f.sources {
-		s := &f.sources[i]
-		hasTurn := f.requestTurn(s)
-		if hasTurn {
-			readable += s.queue.readableBytes(f.Fetch.MinBytes)
-		}
-	}
-	return readable
+	f.takeTurns(func(s *source) (done bool) {
+		readable += s.queue.readableBytes(f.Fetch.MinBytes)
+		return readable >= f.Fetch.MinBytes
+	})
+	return readable >= f.Fetch.MinBytes
 }
 
-// requestTurn adds the fetch to the waiting fetches of a source's queue, unless it is among them, and
-// reports whether it is the first, which alone may acquire. If the queue is closed, it records the
-// cause as the source's error, and returns false.
+// takeTurns requests a turn for each ready source, in the order of the rotation, and calls use for
+// those that get it, until use is done. These stay ready. The others wait in their queues or have failed.
+func (f *fetch) takeTurns(use func(*source) (done bool)) {
+	rotation := &f.session.sources.rotation
+	var taken []turn
+	for done := false; !done; {
+		s := rotation.take()
+		if s == nil {
+			break
+		}
+		if hasTurn := f.requestTurn(s); hasTurn {
+			before := f.records
+			done = use(s)
+			taken = append(taken, turn{s, f.records - before})
+		}
+	}
+	rotation.putBack(taken)
+}
+
+// requestTurn adds a source to the waiting ones of its queue, and reports whether the queue may have
+// records and the source may acquire them. If the client may not read the partition or the queue is
+// closed, it records that as the source's error, and returns false.
 func (f *fetch) requestTurn(s *source) bool {
-	if s.queue == nil {
+	if err := f.Check(s.PartitionID); err != nil {
+		s.setErr(err)
+		s.useQueue(nil)
 		return false
 	}
-	if !s.joined {
-		s.joined = true
-		s.queue.join(f)
-	}
-	if s.queue.isClosed() {
-		s.err = context.Cause(s.queue.ctx)
+	// The source joins before it looks, so that the queue wakes it for each later change.
+	s.queue.join(s)
+	f.turns[s] = true
+	if s.failIfClosed() {
 		f.sawClosedQueue = true
 		return false
 	}
-	return s.queue.firstFetch.Load() == f
+	if s.queue.hasNothingToRead() {
+		s.err = nil
+		return false
+	}
+	return s.queue.takeTurn(s)
 }
 
 // maxEmptyReads limits the reads in a row that find only aborted or deleted records, so that the
@@ -274,6 +308,7 @@ func (f *fetch) acquire(s *source) error {
 		}
 		offered := e.batchesToOffer(first, last, bytesLeft, f.bytes == 0)
 		if len(offered) == 0 {
+			f.full = true // rather than read all other partitions for a batch that still fits
 			e.release()
 			return nil
 		}
@@ -308,7 +343,8 @@ func (f *fetch) lockRecords(q *queue, demand delivery.Request, from int64, batch
 func (f *fetch) addRecords(s *source, acquired []sharestate.Range, e *extent, maxBytes int64) {
 	from, to := e.find(acquired[0].First, acquired[len(acquired)-1].Last, maxBytes)
 	r := f.result(s.PartitionID)
-	r.Acquired = acquired
+	r.Acquired, r.acquiredFrom = acquired, s.queue
+	s.set.holding[s] = true
 	r.Records = e.slice(from, to)
 	for _, a := range acquired {
 		f.records += a.Len()

@@ -3,7 +3,6 @@ package sharing
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,26 +20,24 @@ import (
 // leads, or when no session uses it and it has nothing to write. A later fetch loads a new one.
 type queue struct {
 	*Service
-	key        sharestate.Key
-	replica    *partition.Partition
-	ctx        context.Context         // ends when the queue is closed
-	close      context.CancelCauseFunc // its argument is the error for clients
-	epoch      atomic.Int32            // the leader epoch
-	firstFetch atomic.Pointer[fetch]   // waitingFetches[0], or nil
-	usedMs     atomic.Int64            // when a member last fetched or acknowledged
-	reader     reader                  // belongs to the first fetch
+	key     sharestate.Key
+	replica *partition.Partition
+	ctx     context.Context         // ends when the queue is closed
+	close   context.CancelCauseFunc // its argument is the error for clients
+	epoch   atomic.Int32            // the leader epoch
+	reader  reader                  // belongs to the fetch that has the turn
 
-	mu      sync.Mutex
-	core    *delivery.Partition // nil until it is loaded
-	claimed sharestate.State
-	log     *commitlog.Log // at the claim
-	members map[string]bool
-	// Only the first of the waiting fetches may acquire, so that members take turns: one that
-	// acknowledges and fetches in one request would otherwise keep the free locks to itself.
-	waitingFetches []*fetch
-	written        chan struct{} // closed when a write succeeds; nil if nothing waits for that
-	expiry         *time.Timer   // releases the expired locks
-	expiryMs       int64         // when that timer fires; 0 if it is not set
+	mu       sync.Mutex
+	core     *delivery.Partition // nil until it is loaded
+	claimed  sharestate.State
+	log      *commitlog.Log // at the claim
+	members  map[string]bool
+	sources  map[*source]bool // of the sessions that fetch the partition
+	waiting  []*source        // in the order of their turns
+	usedMs   int64            // the last acknowledgement, or the last fetch of a former source
+	written  chan struct{}    // closed when a write succeeds; nil if nothing waits for that
+	expiry   *time.Timer      // releases the expired locks
+	expiryMs int64            // when that timer fires; 0 if it is not set
 
 	backingOff         bool // a write has failed within retryBackoff
 	sendingDeadLetters bool // sendDeadLetters runs
@@ -61,15 +58,16 @@ func (s *Service) newQueue(key sharestate.Key, replica *partition.Partition, epo
 		key:     key,
 		replica: replica,
 		members: map[string]bool{member: true},
+		sources: map[*source]bool{},
+		usedMs:  s.nowMs(),
 		oldest:  oldestRecord{offset: sharestate.None},
 	}
 	q.ctx, q.close = context.WithCancelCause(context.Background())
 	q.epoch.Store(epoch)
-	q.usedMs.Store(s.nowMs())
 	q.expiry = time.AfterFunc(noTimeout, q.expireLocks)
 
 	watch := &waiter{
-		changed: func() { q.firstFetch.Load().signal() },
+		changed: q.logChanged,
 		ended:   func() { q.close(kerr.NotLeaderForPartition) },
 	}
 	watch.park(s.watches, noTimeout, replica.Consumers())
@@ -89,18 +87,20 @@ func (s *Service) removeQueue(q *queue) {
 	defer s.mu.Unlock()
 	if s.queues[q.key] == q {
 		delete(s.queues, q.key)
-		s.idleness.unloaded(q.replica.TP(), q.key.Group, q.usedMs.Load())
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		s.idleness.unloaded(q.replica.TP(), q.key.Group, q.lastUsedMs())
 	}
 }
 
-// stopWaiting stops the lock timer of a closed queue, and wakes all its waiting fetches, which then
-// respond with the queue's error.
+// stopWaiting stops the lock timer of a closed queue, and wakes all its sources. A fetch in progress
+// then responds with the queue's error, and a later one opens the partition again.
 func (q *queue) stopWaiting() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.expiry.Stop()
-	for _, f := range q.waitingFetches {
-		f.signal()
+	for s := range q.sources {
+		s.wake()
 	}
 }
 
@@ -128,7 +128,7 @@ func (q *queue) followRole(leads bool, epoch int32) {
 	} else {
 		q.close(kerr.NotLeaderForPartition)
 	}
-	q.firstFetch.Load().signal()
+	q.logChanged()
 }
 
 // followReplica calls followRole with the replica's current role, which may be newer than the last
@@ -182,18 +182,7 @@ func (q *queue) update(change func()) {
 	defer q.mu.Unlock()
 	change()
 	q.startDueWork()
-	q.signalFirstFetch()
-}
-
-// signalFirstFetch wakes the first waiting fetch, unless the state lets nothing be acquired, as at
-// the lock limit. The caller holds mu.
-func (q *queue) signalFirstFetch() {
-	if q.core == nil || len(q.waitingFetches) == 0 {
-		return
-	}
-	if _, _, mayAcquire := q.core.NextRead(1, q.rules()); mayAcquire {
-		q.waitingFetches[0].signal()
-	}
+	q.wakeIfAcquirable()
 }
 
 // startDueWork starts what the core's state calls for: a write of the state, dead letters, a log line
@@ -243,8 +232,9 @@ func (q *queue) scheduleExpiry() {
 // acknowledge applies a member's acknowledgements in memory, all or none. They are confirmed once the
 // returned version is stored. For the status, it tracks those that come after their lock has expired.
 func (q *queue) acknowledge(member string, acks []delivery.Acknowledgement) (v delivery.Version, err error) {
-	q.usedMs.Store(q.nowMs())
 	q.update(func() {
+		q.usedMs = q.nowMs()
+		q.giveUpPlace(member)
 		if q.core == nil {
 			// A queue that is still loading has delivered nothing.
 			err = refusal.New(kerr.InvalidRecordState, "the records were acquired from an earlier leader")
@@ -279,27 +269,3 @@ func (q *queue) locksOf(member string) heldLocks {
 // isAtLockLimit reports whether a loaded queue delivers no new records until its start offset moves,
 // because of share.partition.max.record.locks. The caller holds mu.
 func (q *queue) isAtLockLimit() bool { return q.core.Pending() >= q.rules().MaxLocks }
-
-// join appends a fetch to the waiting fetches. It may acquire once it is the first of them.
-func (q *queue) join(f *fetch) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.waitingFetches = append(q.waitingFetches, f)
-	q.firstFetch.Store(q.waitingFetches[0])
-}
-
-// leave removes a fetch that has joined the waiting fetches. If it was the first, the turn passes to
-// the next one, which is woken if it may acquire records.
-func (q *queue) leave(f *fetch) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	i := slices.Index(q.waitingFetches, f)
-	q.waitingFetches = slices.Delete(q.waitingFetches, i, i+1)
-	switch {
-	case len(q.waitingFetches) == 0:
-		q.firstFetch.Store(nil)
-	case i == 0:
-		q.firstFetch.Store(q.waitingFetches[0])
-		q.signalFirstFetch()
-	}
-}

@@ -93,11 +93,8 @@ func (q *queue) describe(s *sharestate.Status) {
 			break
 		}
 	}
-	s.Fetches = len(q.waitingFetches)
-	s.IdleMs = 0
-	if s.Fetches == 0 {
-		s.IdleMs = max(0, nowMs-q.usedMs.Load()) // usedMs is set without mu
-	}
+	s.Fetches = q.waitingFetches()
+	s.IdleMs = max(0, nowMs-q.lastUsedMs()) // that may be later than nowMs
 	s.Loaded = q.core != nil
 	if !s.Loaded {
 		return

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -15,7 +16,7 @@ import (
 // reader is what a queue remembers of its last read.
 type reader struct {
 	last   *extent
-	failed bool
+	failed atomic.Bool // fetches without the turn read it too
 }
 
 // maxReadAhead is how much a busy queue reads beyond the current fetch, to save the index lookups of
@@ -33,6 +34,24 @@ func (q *queue) nextRead(maxRecords int64) (first, last int64, ok bool) {
 		return 0, 0, false
 	}
 	return q.core.NextRead(maxRecords, q.rules())
+}
+
+// hasNothingToRead reports whether a read would find neither records nor an error until the queue
+// wakes its sources: nothing can be acquired, or the log has no further records for the group. Other
+// reads that find nothing, as during a download from remote storage, are repeated by each fetch.
+func (q *queue) hasNothingToRead() bool {
+	first, _, ok := q.nextRead(1)
+	if !ok {
+		return true
+	}
+	log := q.replica.Log()
+	if log == nil || log.Err() != nil || !q.replica.Leading() || q.reader.failed.Load() {
+		return false
+	}
+	if q.cfg.Groups(q.key.Group).ReadCommitted {
+		return first >= log.LastStableOffset()
+	}
+	return first >= log.HighWatermark()
 }
 
 // read reads up to maxBytes of the log at an offset, and brings the queue up to date with what the
@@ -114,11 +133,11 @@ func (q *queue) readBatches(first, last, maxBytes int64) (*extent, error) {
 // reportRead records in the queue's status that a read at an offset has failed or, if err is nil, that
 // reads work again. errLogStartMoved shows neither. While reads succeed, it takes no lock.
 func (q *queue) reportRead(offset int64, err error) {
-	stillWorks := err == nil && !q.reader.failed
+	stillWorks := err == nil && !q.reader.failed.Load()
 	if stillWorks || errors.Is(err, errLogStartMoved) {
 		return
 	}
-	q.reader.failed = err != nil
+	q.reader.failed.Store(err != nil)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.report(readProblem, fmt.Sprintf("cannot read offset %d", offset), err)

@@ -12,6 +12,7 @@ import (
 
 	"barnabas/broker/sharing/delivery"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/internal/protocol/wire"
 )
@@ -25,7 +26,16 @@ type Request struct {
 	Partitions    []RequestPartition
 	Fetch         *FetchOptions // nil for ShareAcknowledge
 	// Check returns why the client may not read a partition, or nil.
-	Check func(PartitionID) error
+	Check  func(PartitionID) error
+	Access Access
+}
+
+// Access identifies the inputs of Request.Check. While it stays the same, a partition that has passed
+// the check would pass it again.
+type Access struct {
+	Subject  acl.Subject
+	ACLs     uint64 // changes when the ACLs change
+	Removals uint64 // changes when the metadata may have lost a partition
 }
 
 // RequestPartition is a partition that a request names.
@@ -56,6 +66,8 @@ type ResponsePartition struct {
 	Records             vfs.FileRange
 	Acquired            []sharestate.Range
 
+	acquiredFrom *queue
+
 	// The acknowledgements are confirmed once this queue has stored this version.
 	acknowledged *queue
 	version      delivery.Version
@@ -75,6 +87,7 @@ func (s *Service) Handle(req *Request, reply func(Response)) {
 		Request: req,
 		wake:    make(chan struct{}, 1),
 		results: map[PartitionID]*ResponsePartition{},
+		turns:   map[*source]bool{},
 	}
 	if err := s.begin(f); err != nil {
 		s.refuse(req, err, reply)
@@ -86,8 +99,7 @@ func (s *Service) Handle(req *Request, reply func(Response)) {
 		s.end(f.session)
 	}
 	s.Go(func(context.Context) {
-		// A renewal must be confirmed before the locks expire, so it does not wait for records.
-		if req.Fetch != nil && !req.Renews {
+		if req.Fetch != nil && req.Epoch != closeEpoch {
 			f.run()
 		}
 		reply(f.confirm(deadline))
@@ -185,10 +197,8 @@ func (f *fetch) confirm(deadline time.Time) Response {
 // withdrawRecordsOfClosedQueues replaces the acquired records of each partition whose queue has been
 // closed since by NOT_LEADER_OR_FOLLOWER. A later leader may have delivered those records already.
 func (f *fetch) withdrawRecordsOfClosedQueues() {
-	for _, s := range f.sources {
-		r := f.results[s.PartitionID]
-		hasRecords := r != nil && r.Acquired != nil
-		if !hasRecords || !s.queue.isClosed() {
+	for _, r := range f.results {
+		if r.acquiredFrom == nil || !r.acquiredFrom.isClosed() {
 			continue
 		}
 		r.Records.Release()

@@ -8,9 +8,18 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func rotationOf(partitions int) (r rotation) {
+func sourcesOf(partitions int) (sources []*source) {
 	for i := range int32(partitions) {
-		r = append(r, place{sessionPartition: &sessionPartition{PartitionID: PartitionID{Index: i}}})
+		sources = append(sources, &source{PartitionID: PartitionID{Index: i}})
+	}
+	return sources
+}
+
+func rotationOf(partitions int) *rotation {
+	r := &rotation{}
+	for _, s := range sourcesOf(partitions) {
+		r.placeLast(s)
+		r.add(s)
 	}
 	return r
 }
@@ -20,22 +29,21 @@ type offer func(partition int32, wanted int64) int64
 
 func backlog(_ int32, wanted int64) int64 { return wanted }
 
-// runFetches returns the next rotation, and the records that each partition has delivered.
-func runFetches(r rotation, fetches int, maxRecords int64, gives offer) (rotation, []int64) {
-	totals := make([]int64, len(r))
+// runFetches returns the records that each partition has delivered.
+func runFetches(r *rotation, fetches int, maxRecords int64, gives offer) []int64 {
+	totals := make([]int64, len(r.ready))
 	for range fetches {
-		delivered := map[PartitionID]int64{}
-		wanted := maxRecords
-		for _, p := range r {
-			if wanted > 0 {
-				delivered[p.PartitionID] = gives(p.Index, wanted)
-				totals[p.Index] += delivered[p.PartitionID]
-				wanted -= delivered[p.PartitionID]
-			}
+		var turns []turn
+		for wanted := maxRecords; wanted > 0 && len(r.ready) > 0; {
+			s := r.take()
+			records := gives(s.Index, wanted)
+			turns = append(turns, turn{s, records})
+			totals[s.Index] += records
+			wanted -= records
 		}
-		r = r.after(delivered)
+		r.putBack(turns)
 	}
-	return r, totals
+	return totals
 }
 
 func TestPartitionsWithABacklogDeliverEqually(t *testing.T) {
@@ -51,7 +59,7 @@ func TestPartitionsWithABacklogDeliverEqually(t *testing.T) {
 		},
 	} {
 		for partitions := 2; partitions <= 12; partitions++ {
-			_, totals := runFetches(rotationOf(partitions), 1000, 100, gives)
+			totals := runFetches(rotationOf(partitions), 1000, 100, gives)
 			assert.LessOrEqual(t, slices.Max(totals)-slices.Min(totals), int64(largestTurn), "%s: %v", name, totals)
 		}
 	}
@@ -59,31 +67,31 @@ func TestPartitionsWithABacklogDeliverEqually(t *testing.T) {
 
 func TestAQuietPartitionGetsNoCredit(t *testing.T) {
 	for _, quiet := range []int64{0, 1} {
-		r, totals := runFetches(rotationOf(3), 1000, 100, func(partition int32, wanted int64) int64 {
+		r := rotationOf(3)
+		totals := runFetches(r, 1000, 100, func(partition int32, wanted int64) int64 {
 			if partition == 2 {
 				return quiet
 			}
 			return wanted
 		})
 		assert.InDelta(t, totals[0], totals[1], 100, "the others share its turns")
-		_, totals = runFetches(r, 30, 100, backlog)
+		totals = runFetches(r, 30, 100, backlog)
 		assert.InDeltaSlice(t, []int64{1000, 1000, 1000}, totals, 100)
 	}
 }
 
 func TestAPartitionThatWasLeftOutComesFirst(t *testing.T) {
-	before := rotationOf(3)
-	next := before.after(map[PartitionID]int64{{Index: 0}: 1, {Index: 2}: 1})
-	assert.EqualValues(t, 1, next[0].Index)
-	assert.Equal(t, rotationOf(3), before, "a running fetch may still read it")
+	r := rotationOf(3)
+	r.putBack([]turn{{r.take(), 1}, {r.take(), 0}, {r.take(), 1}})
+	assert.EqualValues(t, 1, r.take().Index)
 }
 
 func TestNewMembersStartAtDifferentPartitions(t *testing.T) {
 	const members, partitions = 600, 6
 	firsts := make([]int, partitions)
 	for i := range members {
-		firsts[rotationOf(partitions).startedFor(fmt.Sprint("member-", i))[0].Index]++
+		firsts[startedFor(fmt.Sprint("member-", i), sourcesOf(partitions))[0].Index]++
 	}
 	assert.Greater(t, slices.Min(firsts), members/partitions/2, firsts)
-	assert.Empty(t, rotationOf(0).startedFor("member"))
+	assert.Empty(t, startedFor("member", nil))
 }

@@ -2,8 +2,9 @@
 // dead letters on the leader of a partition, and the share coordinator. It is the shell of the
 // packages delivery and sharestore.
 //
-// Each request runs on a goroutine of its own. Locks are taken in the order Service, queue, and none
-// is held during I/O. The files named *_rules.go have the decisions, as functions without side effects.
+// Each request runs on a goroutine of its own. Locks are taken in the order Service, queue, sourceSet,
+// and none is held during I/O. The files named *_rules.go have the decisions, as functions without side
+// effects.
 package sharing
 
 import (
@@ -178,7 +179,7 @@ func (s *Service) Sizes() (sessions, partitions, waiting int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, one := range s.sessions {
-		partitions += len(one.partitions)
+		partitions += len(one.byID)
 	}
 	return len(s.sessions), partitions, s.fetches.Len()
 }

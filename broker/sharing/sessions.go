@@ -1,6 +1,7 @@
 package sharing
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 
@@ -25,17 +26,12 @@ type session struct {
 	sessionKey
 	connection uint64
 	epoch      int32 // of the next request
-	partitions rotation
-	byID       map[PartitionID]*sessionPartition
+	byID       map[PartitionID]*source
+	sources    *sourceSet             // follows byID as the fetches run
 	queues     map[PartitionID]*queue // those in which the member may hold records
 	fetch      *fetch                 // the latest one
+	fetchEnded chan struct{}          // closed when that fetch no longer uses sources
 	acquiredMs atomic.Int64           // when the member last got records
-}
-
-// sessionPartition is a partition that a session fetches.
-type sessionPartition struct {
-	PartitionID
-	reported atomic.Bool // the last response that named it had no error
 }
 
 // begin checks the session epoch of f's request, opens the session if the request asks for that, and
@@ -63,13 +59,12 @@ func (s *Service) begin(f *fetch) error {
 		return nil
 	}
 	sess.fetch.abandon()
-	sess.fetch = f
-	err := sess.updatePartitions(req)
-	if req.Epoch == openEpoch {
-		sess.partitions = sess.partitions.startedFor(sess.member)
+	if err := sess.updatePartitions(f); err != nil {
+		return err
 	}
-	f.partitions = sess.partitions
-	return err
+	f.previousEnded, f.ended = sess.fetchEnded, make(chan struct{})
+	sess.fetch, sess.fetchEnded = f, f.ended
+	return nil
 }
 
 // open creates a member's session on a connection, and replaces any earlier one. The member keeps the
@@ -78,9 +73,12 @@ func (s *Service) open(key sessionKey, connection uint64) *session {
 	sess := &session{
 		sessionKey: key,
 		connection: connection,
-		byID:       map[PartitionID]*sessionPartition{},
+		byID:       map[PartitionID]*source{},
+		sources:    &sourceSet{member: key.member, holding: map[*source]bool{}},
+		fetchEnded: make(chan struct{}),
 		queues:     map[PartitionID]*queue{},
 	}
+	close(sess.fetchEnded) // the first fetch waits for none
 	if earlier := s.sessions[key]; earlier != nil {
 		s.remove(earlier)
 		sess.queues = earlier.queues
@@ -90,10 +88,15 @@ func (s *Service) open(key sessionKey, connection uint64) *session {
 	return sess
 }
 
-// remove abandons a session's fetch, and deletes the session from the service's maps. It does not
-// release the member's records. The caller holds mu.
+// remove abandons a session's fetch, closes its sources once that has ended, and deletes the session
+// from the service's maps. It does not release the member's records. The caller holds mu.
 func (s *Service) remove(sess *session) {
 	sess.fetch.abandon()
+	fetchEnded := sess.fetchEnded
+	s.Go(func(context.Context) {
+		<-fetchEnded
+		sess.sources.close()
+	})
 	delete(s.sessions, sess.sessionKey)
 	others := slices.DeleteFunc(s.byConnection[sess.connection], func(other *session) bool { return other == sess })
 	if len(others) == 0 {
@@ -103,38 +106,35 @@ func (s *Service) remove(sess *session) {
 	}
 }
 
-// updatePartitions adds the new partitions of a ShareFetch request to the end of the session's
-// rotation, and removes those that the request lists as forgotten. A request that opens the session
-// forgets none. It fails at the first partition beyond maxSessionPartitions.
-func (sess *session) updatePartitions(req *Request) error {
-	for _, p := range req.Partitions {
+// updatePartitions adds the new partitions of a ShareFetch request to the session, and removes those
+// that the request lists as forgotten. It notes both in f. A request that opens the session forgets
+// none. If the session would exceed maxSessionPartitions, it fails and changes nothing.
+func (sess *session) updatePartitions(f *fetch) error {
+	for _, p := range f.Partitions {
 		if sess.byID[p.PartitionID] != nil {
 			continue
 		}
 		if len(sess.byID) == maxSessionPartitions {
+			for _, s := range f.added {
+				delete(sess.byID, s.PartitionID)
+			}
 			return refusal.New(kerr.InvalidRequest, "a share session is limited to %d partitions", maxSessionPartitions)
 		}
-		added := &sessionPartition{PartitionID: p.PartitionID}
+		added := &source{PartitionID: p.PartitionID, set: sess.sources}
 		sess.byID[p.PartitionID] = added
-		sess.partitions = append(sess.partitions, place{sessionPartition: added})
+		f.added = append(f.added, added)
 	}
-	if req.Epoch == openEpoch || len(req.Fetch.Forgotten) == 0 {
+	if f.Epoch == openEpoch {
+		f.added = startedFor(sess.member, f.added)
 		return nil
 	}
-	for _, id := range req.Fetch.Forgotten {
-		delete(sess.byID, id)
+	for _, id := range f.Fetch.Forgotten {
+		if s := sess.byID[id]; s != nil {
+			delete(sess.byID, id)
+			f.forgotten = append(f.forgotten, s)
+		}
 	}
-	isForgotten := func(p place) bool { return sess.byID[p.PartitionID] == nil }
-	sess.partitions = slices.DeleteFunc(slices.Clone(sess.partitions), isForgotten) // a fetch may still read the old one
 	return nil
-}
-
-// rotate orders a session's partitions for its next fetch, given how many records each has delivered
-// to the last one.
-func (s *Service) rotate(sess *session, delivered map[PartitionID]int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	sess.partitions = sess.partitions.after(delivered)
 }
 
 // end closes a session, and releases the member's records in all its queues. It does nothing if the
