@@ -100,7 +100,12 @@ func (t *task) update(change func()) {
 
 // facts returns the state of the log in the terms of package tier.
 func (t *task) facts() (commitlog.TierFacts, tier.Log) {
-	f, c := t.log.TierFacts(), t.log.Config()
+	f := t.log.TierFacts()
+	return f, t.logOf(f)
+}
+
+func (t *task) logOf(f commitlog.TierFacts) tier.Log {
+	c := t.log.Config()
 	l := tier.Log{History: tier.History{Start: f.Start, End: f.End, Epochs: epochsOf(f.Epochs)}, LocalStart: f.LocalStart,
 		Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable, LeaderEpoch: t.epoch, RetentionMs: -1, RetentionBytes: -1,
 		FollowsSource: t.log.FollowsSource(), IgnoresArrivals: f.IgnoresArrivals,
@@ -111,17 +116,23 @@ func (t *task) facts() (commitlog.TierFacts, tier.Log) {
 	for _, s := range f.Sealed {
 		l.Sealed = append(l.Sealed, tier.Local{Start: s.Base, End: s.Next, Size: s.Size, MaxTimestamp: s.MaxTimestamp, ArrivedMs: s.ArrivedMs})
 	}
-	return f, l
+	return l
 }
 
 // decide calls f with the log's facts and its remote segments, if the role has not changed.
 func (t *task) decide(f func(*tier.Segments, tier.Log)) (commitlog.TierFacts, error) {
-	facts, l := t.facts()
+	facts := t.log.TierFacts()
+	return facts, t.decideOn(facts, f)
+}
+
+// decideOn is decide with facts that the caller has just taken.
+func (t *task) decideOn(facts commitlog.TierFacts, f func(*tier.Segments, tier.Log)) error {
+	l := t.logOf(facts)
 	if !t.current() {
 		t.m.ReplicasChanged()
-		return facts, errRoleChanged
+		return errRoleChanged
 	}
-	return facts, errors.Join(t.log.Err(), t.m.view(t.id, func(s *tier.Segments) { f(s, l) }))
+	return errors.Join(t.log.Err(), t.m.view(t.id, func(s *tier.Segments) { f(s, l) }))
 }
 
 // follow catches up with the metadata topic, and tells the log what it has lost.

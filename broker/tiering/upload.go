@@ -18,11 +18,31 @@ import (
 // copy uploads sealed segments until none is left.
 func (t *task) copy(ctx context.Context) error { return t.uploadAll(ctx, (*tier.Segments).NextUpload) }
 
+// uploadAll uploads the segments that choose returns. That looks at all local segments, so a leader
+// with a backlog asks it once in a task interval, and otherwise continues after its previous upload.
 func (t *task) uploadAll(ctx context.Context, choose func(*tier.Segments, tier.Log) (tier.Segment, bool)) error {
+	var previous *tier.Segment
+	var chosenAt time.Time
+	// A round of follow looks at the objects of all uploaded segments that are still local. One after
+	// each upload would make the requests for a backlog grow with its square.
+	defer func() {
+		if previous != nil {
+			wait.Signal(t.wake)
+		}
+	}()
 	for {
 		var next tier.Segment
 		var found bool
-		f, err := t.decide(func(s *tier.Segments, l tier.Log) { next, found = choose(s, l) })
+		var f commitlog.TierFacts
+		var err error
+		if t.leader && previous != nil && time.Since(chosenAt) < t.m.cfg.Interval {
+			f = t.log.TierFactsAt(previous.End)
+			err = t.decideOn(f, func(s *tier.Segments, l tier.Log) { next, found = s.UploadAfter(l, *previous) })
+		}
+		if err == nil && !found {
+			chosenAt = time.Now()
+			f, err = t.decide(func(s *tier.Segments, l tier.Log) { next, found = choose(s, l) })
+		}
 		if err != nil {
 			return err
 		}
@@ -47,7 +67,7 @@ func (t *task) uploadAll(ctx context.Context, choose func(*tier.Segments, tier.L
 			return err
 		}
 		t.logger.Infof("Copied %020d.log to remote storage with segment-id: %s", next.Start, next.ID)
-		wait.Signal(t.wake)
+		previous = &next
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"time"
 
 	"barnabas/broker/partition"
 	"barnabas/broker/tiering/remoteread"
@@ -79,10 +80,14 @@ func (k *tierTask) current() bool {
 
 // facts returns the state of the log in the terms of package tier.
 func (k *tierTask) facts() (commitlog.TierFacts, tier.Log, error) {
+	return k.factsFrom(k.log.TierFacts)
+}
+
+func (k *tierTask) factsFrom(take func() commitlog.TierFacts) (commitlog.TierFacts, tier.Log, error) {
 	if !k.current() || k.b.failed {
 		return commitlog.TierFacts{}, tier.Log{}, errRoleChanged
 	}
-	f, c := k.log.TierFacts(), k.log.Config()
+	f, c := take(), k.log.Config()
 	l := tier.Log{History: historyOf(k.log), LocalStart: f.LocalStart, Expired: f.Expired, ActiveBytes: f.Active.Size, Stable: f.LastStable,
 		LeaderEpoch: k.epoch, RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, CopyDisabled: c.CopyDisabled,
 		FollowsSource: k.log.FollowsSource(), IgnoresArrivals: f.IgnoresArrivals}
@@ -157,12 +162,27 @@ func (k *tierTask) release(r *routine) error {
 func (k *tierTask) copy(r *routine) error { return k.uploadAll(r, (*tier.Segments).NextUpload) }
 
 func (k *tierTask) uploadAll(r *routine, choose func(*tier.Segments, tier.Log) (tier.Segment, bool)) error {
+	var previous *tier.Segment
+	var chosenAt time.Time
 	for {
-		f, l, err := k.facts()
-		if err != nil {
-			return err
+		var next tier.Segment
+		var found bool
+		var f commitlog.TierFacts
+		var l tier.Log
+		var err error
+		if k.leader && previous != nil && k.b.n.clock().Sub(chosenAt) < tierInterval {
+			if f, l, err = k.factsFrom(func() commitlog.TierFacts { return k.log.TierFactsAt(previous.End) }); err != nil {
+				return err
+			}
+			next, found = k.view().Segments.UploadAfter(l, *previous)
 		}
-		next, found := choose(&k.view().Segments, l)
+		if !found {
+			chosenAt = k.b.n.clock()
+			if f, l, err = k.facts(); err != nil {
+				return err
+			}
+			next, found = choose(&k.view().Segments, l)
+		}
 		if !found {
 			return nil
 		}
@@ -171,6 +191,7 @@ func (k *tierTask) uploadAll(r *routine, choose func(*tier.Segments, tier.Log) (
 		if err := k.upload(r, sealed, tier.Upload(next)); err != nil {
 			return err
 		}
+		previous = &next
 	}
 }
 

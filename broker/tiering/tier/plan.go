@@ -96,6 +96,18 @@ func (s *Segments) NextUpload(l Log) (Segment, bool) {
 	return l.segmentOf(l.Sealed[i]), true
 }
 
+// UploadAfter is NextUpload for a leader that has just uploaded previous. It looks at no earlier
+// offset, and needs only the first of l.Sealed that ends after previous. So it does not notice damage
+// of an earlier segment: the caller asks NextUpload at each task interval, and if this finds nothing.
+func (s *Segments) UploadAfter(l Log, previous Segment) (Segment, bool) {
+	// If MetadataTopic has lost that upload, it may have lost earlier ones, which have to come first.
+	if e := s.byID[previous.ID]; e == nil || e.State != CopyFinished || l.CopyDisabled {
+		return Segment{}, false
+	}
+	l.LocalStart = max(l.LocalStart, previous.End)
+	return s.NextUpload(l)
+}
+
 func (l Log) segmentOf(local Local) Segment {
 	return Segment{Start: local.Start, End: local.End, MaxTimestamp: local.MaxTimestamp, ArrivedMs: local.ArrivedMs, Size: int32(local.Size),
 		Epochs: l.Epochs.Between(max(local.Start, l.Start), local.End)}

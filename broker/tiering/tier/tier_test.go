@@ -63,6 +63,32 @@ func cleaned(s *Segments, l Log, now int64) (ids []int) {
 	return ids
 }
 
+func TestAnUploadFollowsThePreviousOneOnlyWhileThatIsRecorded(t *testing.T) {
+	l, previous := logOf(0, 0, 35, first, 10, 20, 30), segment(2, 10, 20, first)
+	l.Sealed = l.Sealed[2:]
+	next, found := finished(previous).UploadAfter(l, previous)
+	require.True(t, found)
+	assert.EqualValues(t, 20, next.Start)
+
+	unfinished := &Segments{}
+	unfinished.record(previous, CopyStarted)
+	unstable, disabled := l, l
+	unstable.Stable, disabled.CopyDisabled = 29, true
+	for name, c := range map[string]struct {
+		s *Segments
+		l Log
+	}{
+		"both records are lost":     {&Segments{}, l},
+		"the last record is lost":   {unfinished, l},
+		"another leader has copied": {finished(previous, segment(3, 20, 30, first)), l},
+		"a transaction is open":     {finished(previous), unstable},
+		"uploads are turned off":    {finished(previous), disabled},
+	} {
+		_, found := c.s.UploadAfter(c.l, previous)
+		assert.False(t, found, name)
+	}
+}
+
 func TestTransitionsAreKafkas(t *testing.T) {
 	valid := map[[2]State]bool{{CopyStarted, CopyFinished}: true, {CopyStarted, DeleteStarted}: true,
 		{CopyFinished, DeleteStarted}: true, {DeleteStarted, DeleteFinished}: true}

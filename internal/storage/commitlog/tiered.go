@@ -127,7 +127,34 @@ type TierFacts struct {
 // TierFacts returns the log's current state. The first call reads each segment's time index.
 func (l *Log) TierFacts() TierFacts {
 	l.mu.Lock()
-	list := l.segmentList()
+	list, f := l.segmentList(), l.tierOffsetsLocked()
+	if len(l.damage.List().Ranges) > 0 {
+		f.Expired = f.End // A remote copy may replace a damaged segment.
+	} else if facts, c, err := retentionFactsLocked(l, list, l.env.expiryMs()); err == nil {
+		if n, _ := countDeletable(facts, &c, f.Start, f.HighWatermark, l.env.expiryMs()); n > 0 {
+			f.Expired = facts[n-1].next
+		}
+	}
+	l.mu.Unlock()
+	list = list[segment.Floor(list, f.Start):]
+	first := slices.IndexFunc(list, func(s *segment.Segment) bool { return s.Size.Load() > 0 || s == list[len(list)-1] })
+	f.Stored = max(f.Start, list[first].Base)
+	f.Sealed = l.describeSealed(list, len(list))
+	return f
+}
+
+// TierFactsAt is TierFacts for the upload of one segment, at a cost that does not grow with the log.
+// Sealed has at most the first segment that ends above offset. Stored and Expired are not set.
+func (l *Log) TierFactsAt(offset int64) TierFacts {
+	l.mu.Lock()
+	list, f := l.segmentList(), l.tierOffsetsLocked()
+	l.mu.Unlock()
+	f.Sealed = l.describeSealed(list[segment.Floor(list, max(f.Start, offset)):], 1)
+	return f
+}
+
+// tierOffsetsLocked returns the facts that need no look at the sealed segments.
+func (l *Log) tierOffsetsLocked() TierFacts {
 	f := TierFacts{
 		Start: l.StartOffset(), LocalStart: l.LocalStartOffset(), LastStable: l.LastStableOffset(), HighWatermark: l.HighWatermark(),
 		End: l.EndOffset(), Size: l.Size(), Epochs: l.Epochs(), log: l, truncations: l.truncations.Load(),
@@ -138,25 +165,19 @@ func (l *Log) TierFacts() TierFacts {
 	// Only without uploads does retention.ms decide what stays on this disk.
 	f.IgnoresArrivals = l.env.ignoresArrivals.Load() || l.Config().CopyDisabled && l.env.lacksSpace(l.parent)
 	f.Active = l.describeSegment(l.active(), l.active().Base, f.End)
-	if len(l.damage.List().Ranges) > 0 {
-		f.Expired = f.End // A remote copy may replace a damaged segment.
-	} else if facts, c, err := retentionFactsLocked(l, list, l.env.expiryMs()); err == nil {
-		if n, _ := countDeletable(facts, &c, f.Start, f.HighWatermark, l.env.expiryMs()); n > 0 {
-			f.Expired = facts[n-1].next
-		}
-	}
-	l.mu.Unlock()
-	list = list[segment.Floor(list, f.Start):]
+	return f
+}
+
+// describeSealed describes up to limit sealed segments of a list that ends with the active one.
+func (l *Log) describeSealed(list []*segment.Segment, limit int) (sealed []SealedSegment) {
 	base := list[0].Base
-	first := slices.IndexFunc(list, func(s *segment.Segment) bool { return s.Size.Load() > 0 || s == list[len(list)-1] })
-	f.Stored = max(f.Start, list[first].Base)
-	for i, s := range list[:len(list)-1] {
-		if s.Size.Load() > 0 {
-			f.Sealed = append(f.Sealed, l.describeSegment(s, base, list[i+1].Base))
+	for i := 0; i < len(list)-1 && len(sealed) < limit; i++ {
+		if list[i].Size.Load() > 0 {
+			sealed = append(sealed, l.describeSegment(list[i], base, list[i+1].Base))
 			base = list[i+1].Base
 		}
 	}
-	return f
+	return sealed
 }
 
 func (l *Log) describeSegment(s *segment.Segment, base, next int64) SealedSegment {

@@ -134,7 +134,8 @@ func (u *Upload) Close() {
 // verify examines the segment as the scrubber does, which also rebuilds wrong indexes.
 func (u *Upload) verify() error {
 	l, s := u.log, u.state
-	for _, empty := range l.segmentList() {
+	list := l.segmentList()
+	for _, empty := range list[segment.Floor(list, u.Base) : segment.Floor(list, s.Base)+1] {
 		if u.Base <= empty.Base && empty.Base < s.Base {
 			if err := l.inspector.checkGapAfter(empty, l.rewriter.segmentStateAt(empty.Base).Bound); err != nil {
 				return err
