@@ -50,7 +50,8 @@ type RemoteRead struct {
 	Offset int64
 	commitlog.ReadOptions
 	ReadCommitted bool
-	Probe         bool // the caller discards the records, so they do not count as consumed
+	Probe         bool   // the caller discards the records, so they do not count as consumed
+	Connection    uint64 // the consumer's; 0 if unknown
 	// Wake is called when a download for the partition has ended, never from within Read.
 	Wake func()
 }
@@ -110,12 +111,15 @@ func (p *Partition) belowLocalStart(req *FetchRequest, r fetchClient, out *Fetch
 	}
 }
 
-func (p *Partition) readRemote(log *commitlog.Log, r fetchClient, offset int64, o commitlog.ReadOptions, probe bool) (RemoteRecords, error) {
+func (p *Partition) readRemote(
+	log *commitlog.Log, r fetchClient, connection uint64, offset int64, o commitlog.ReadOptions, probe bool,
+) (RemoteRecords, error) {
 	if offset >= o.UpTo {
 		return RemoteRecords{}, nil
 	}
 	return p.m.cfg.Remote.Read(RemoteRead{
-		Log: log, Offset: offset, ReadOptions: o, ReadCommitted: r.bound == toLastStable, Probe: probe, Wake: p.wakeConsumers,
+		Log: log, Offset: offset, ReadOptions: o, ReadCommitted: r.bound == toLastStable, Probe: probe,
+		Connection: connection, Wake: p.wakeConsumers,
 	})
 }
 
@@ -130,7 +134,7 @@ func (w *fetchWait) readRemote(in *FetchPartition, out *FetchResult, maxBytes in
 		out.remote = remoteSkipped
 		return
 	}
-	found, err := out.replica.readRemote(log, w.reader, in.FetchOffset, o, false)
+	found, err := out.replica.readRemote(log, w.reader, w.req.Connection, in.FetchOffset, o, false)
 	switch {
 	case errors.Is(err, ErrRemotePending):
 		out.remote = remotePending
@@ -164,7 +168,7 @@ func (w *fetchWait) checkRemote(in *FetchPartition, out *FetchResult) bool {
 		o.UpTo = log.LastStableOffset()
 	}
 	o.MaxBytes = int(min(in.MaxBytes, w.req.MaxBytes))
-	found, _ := p.readRemote(log, w.reader, in.FetchOffset, o, true)
+	found, _ := p.readRemote(log, w.reader, w.req.Connection, in.FetchOffset, o, true)
 	found.Range.Release()
 	return found.Range.Length > 0
 }
@@ -181,7 +185,7 @@ func (p *Partition) ReadUncommitted(offset int64, maxBytes int, upTo int64) (vfs
 	if p.m.cfg.Remote == nil || !errors.Is(err, kerr.OffsetMovedToTieredStorage) {
 		return local.Range, err
 	}
-	found, err := p.readRemote(log, fetchClient{}, offset, o, false)
+	found, err := p.readRemote(log, fetchClient{}, 0, offset, o, false)
 	if err != nil && !errors.Is(err, ErrRemotePending) {
 		return vfs.FileRange{}, unavailable(err)
 	}

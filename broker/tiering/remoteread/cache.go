@@ -31,7 +31,7 @@ const (
 	blocksPerRange = 8  // blocks that read-ahead gets with one request
 
 	segmentOverhead = 512 // estimated bytes of memory
-	blockOverhead   = 160
+	blockOverhead   = 176
 )
 
 type cache struct {
@@ -92,6 +92,18 @@ type block struct {
 	usedAt   time.Time
 	window   int  // blocks to read ahead when this one is read
 	consumed bool // the latest read has returned the block's last batch
+
+	// These are connections, or 0 if unknown.
+	readBy   uint64 // that of the latest read since the download
+	wantedBy uint64 // the latest one that has waited for the download
+}
+
+// leased reports whether a loaded block has to stay although its space is needed: for wanted, or for
+// read-ahead if that is nil. A consumer has one position in a partition. So if it waits for a block,
+// it is not about to consume the rest of another block that it has read.
+func (b *block) leased(now time.Time, lease time.Duration, wanted *block) bool {
+	left := wanted != nil && b.readBy != 0 && b.readBy == wanted.wantedBy && b.segment.tp == wanted.segment.tp
+	return !b.consumed && !left && now.Sub(b.usedAt) < lease
 }
 
 // buffer holds the batches of a block. It is reused once it is evicted and no response holds it.
@@ -231,7 +243,7 @@ func (r *Reader) startQueuedLocked(now time.Time) {
 		if wait > 0 && r.cfg.Throttled != nil {
 			r.cfg.Throttled(wait)
 		}
-		if wait > 0 || !r.makeRoomLocked(r.costOf(run...), now, leaseTime) {
+		if wait > 0 || !r.makeRoomLocked(r.costOf(run...), now, leaseTime, b) {
 			r.setTimerLocked(now, 50*time.Millisecond)
 			return
 		}
@@ -260,7 +272,7 @@ func (r *Reader) readAheadLocked(s *segment, i, n, window int, now time.Time) (b
 		}
 		run := slices.Clone(s.blocks[i:j])
 		if len(r.queue) > 0 || r.downloads > r.cfg.Workers/2 || r.closed || r.quota.Wait(now) > 0 ||
-			r.unconsumedLocked(now)+r.costOf(run...) > r.cfg.CacheBytes/2 || !r.makeRoomLocked(r.costOf(run...), now, aheadLeaseTime) {
+			r.unconsumedLocked(now)+r.costOf(run...) > r.cfg.CacheBytes/2 || !r.makeRoomLocked(r.costOf(run...), now, aheadLeaseTime, nil) {
 			return 0
 		}
 		r.startLocked(run, min(2*window, maxWindow), now)
@@ -287,15 +299,15 @@ func (r *Reader) costOf(blocks ...*block) (bytes int64) {
 }
 
 // makeRoomLocked evicts blocks until the given bytes fit: consumed ones first, then those whose
-// lease has expired. The blocks that stalled clients hold leave the cache too, up to CacheBytes in
-// total, so that a few such clients cannot stop all remote reads.
-func (r *Reader) makeRoomLocked(bytes int64, now time.Time, lease time.Duration) bool {
+// lease has expired or that the reader of wanted has left. The blocks that stalled clients hold leave
+// the cache too, up to CacheBytes in total, so that a few such clients cannot stop all remote reads.
+func (r *Reader) makeRoomLocked(bytes int64, now time.Time, lease time.Duration, wanted *block) bool {
 	for r.used+bytes > r.cfg.CacheBytes && len(r.resident) > 0 {
 		var victim *block
 		for _, b := range r.resident {
 			idle := now.Sub(b.usedAt)
 			switch {
-			case b.buffer == nil, !b.consumed && idle < lease:
+			case b.buffer == nil, b.leased(now, lease, wanted):
 			case b.buffer.refs > 0 && (idle < stallTime || r.stalled >= r.cfg.CacheBytes):
 			case victim == nil, b.consumed && !victim.consumed, b.consumed == victim.consumed && b.usedAt.Before(victim.usedAt):
 				victim = b

@@ -13,6 +13,7 @@ func (r *Reader) startLocked(run []*block, window int, now time.Time) {
 			b.segment.busy++
 		}
 		b.active, b.consumed, b.usedAt, b.window, b.cost = true, false, now, window, r.costOf(b)
+		b.readBy = 0
 		r.used += b.cost
 		r.quota.Take(now, blockSize(b.end-b.pos, r.cfg.BlockBytes))
 		whole.end, ends[i] = b.end, b.end

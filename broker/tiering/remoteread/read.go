@@ -99,6 +99,7 @@ func (r *Reader) hold(s Segment, q *partition.RemoteRead) (blocks []*block, buff
 		return nil, nil, err
 	}
 	if b := cached.blocks[i]; b.buffer == nil {
+		b.wantedBy = q.Connection
 		return nil, nil, r.demandLocked(b, now)
 	}
 	enough := cached.blocks[i].end + int64(q.MaxBytes)
@@ -117,7 +118,7 @@ func (r *Reader) hold(s Segment, q *partition.RemoteRead) (blocks []*block, buff
 func (r *Reader) advance(s Segment, q *partition.RemoteRead, blocks []*block, consumed int) {
 	r.mu.Lock()
 	for i, b := range blocks[:min(consumed+1, len(blocks))] {
-		b.consumed = i < consumed
+		b.consumed, b.readBy = i < consumed, q.Connection
 	}
 	now, last := r.cfg.Now(), blocks[min(consumed, len(blocks)-1)]
 	window, beyond := last.window, 0

@@ -317,6 +317,29 @@ func TestManyReadersTakeTurnsWithoutDownloadingTwice(t *testing.T) {
 	}
 }
 
+// The clock stands still, so no lease expires. Each read takes one batch of a block.
+func TestAConsumerThatSeeksDoesNotWaitForTheBlocksThatItHasLeft(t *testing.T) {
+	const segments, cacheBytes = 100, 20_000
+	all := history(1, 0, 0, segments*25+1, 100, false)
+	n := tieredLeader(t, all, 25, func(r *Config, _ *commitlog.Config) { r.CacheBytes = cacheBytes })
+	read := func(connection uint64, offset int64) record.Batch {
+		req := request(offset, 1)
+		req.Connection = connection
+		_, got := n.fetch(req)
+		require.Equal(t, from(all, offset)[:1], got)
+		return got[0]
+	}
+	const steady, seeking = 1, 2
+	position := read(steady, 0).NextOffset()
+	for _, s := range slices.Backward(n.store.segments[1:]) {
+		read(seeking, s.Base)
+	}
+	require.Greater(t, n.store.bytes.Load(), int64(3*cacheBytes))
+
+	n.store.down.Store(true)
+	read(steady, position) // its block has kept its lease
+}
+
 func BenchmarkBacklog(b *testing.B) {
 	for _, value := range []int{1 << 10, 300 << 10} {
 		b.Run(fmt.Sprint(value), func(b *testing.B) {
