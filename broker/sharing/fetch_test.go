@@ -252,3 +252,22 @@ func (m *member) work(random *rand.Rand, accepted *atomic.Int64) {
 		}
 	}
 }
+
+func TestARequestBeyondTheSessionLimitAddsNoPartition(t *testing.T) {
+	withLeader(t, "limit", 2, func(t *testing.T, l *leader) {
+		a := &member{leader: l, FetchOptions: FetchOptions{Request: delivery.Request{Member: "a", MaxRecords: 1}, MaxWait: time.Second, MaxBytes: 1 << 20}}
+		first, second := RequestPartition{PartitionID: PartitionID{jobsID, 0}}, RequestPartition{PartitionID: PartitionID{jobsID, 1}}
+		require.Empty(t, a.fetch(first))
+		l.produce(1)
+
+		tooMany := []RequestPartition{first, second}
+		for index := range int32(maxSessionPartitions - 1) {
+			tooMany = append(tooMany, RequestPartition{PartitionID: PartitionID{Index: index}})
+		}
+		require.ErrorIs(t, (<-a.start(tooMany...)).Err, kerr.InvalidRequest)
+		_, partitions, _ := l.Sizes()
+		assert.Equal(t, 1, partitions)
+		assert.Empty(t, a.fetch())
+		assert.Equal(t, []string{"1:0"}, a.fetch(second), "the session can still add the partition")
+	})
+}
