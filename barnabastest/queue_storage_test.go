@@ -41,11 +41,12 @@ func TestAQueueReadsRemoteSegments(t *testing.T) {
 		"remote.log.manager.task.interval.ms=50", "log.retention.check.interval.ms=50", "log.local.retention.ms=1", "log.segment.bytes=1000",
 	), barnabastest.WithTopic("dlq.jobs", 1, "errors.deadletterqueue.group.enable=true"))
 	j.configure(50_000, "errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
+	values := strings.Split("0123456789abcdefghijklmnopqrstuvwxyz", "")
+	j.produce(0, values...)
+	// Tiering begins only now, or local retention could roll the first segment after one record.
 	admin := kadm.NewClient(j.client)
 	_, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("true")}}, "jobs")
 	require.NoError(t, err)
-	values := strings.Split("0123456789abcdefghijklmnopqrstuvwxyz", "")
-	j.produce(0, values...)
 	j.await(func() bool {
 		starts, _ := admin.ListLocalLogStartOffsets(t.Context(), "jobs")
 		return starts["jobs"][0].Offset > 20
