@@ -162,6 +162,11 @@ func (s *Sim) checkNewLeader(n *node, tp topicref.TopicPartition, log *commitlog
 	if e := s.history(in).recorded; ok && e != nil && epoch >= e.epoch && n.broker.logOf(in.tp, a.ID) == log {
 		s.acceptRecordedLoss(n, in, a, log)
 	}
+	if !ok && onlyReplica(a.Partitions[tp.Partition], n.id) && n.broker.logOf(in.tp, a.ID) == log {
+		// The topic is marked for deletion. This leader may still write at the offsets that it has
+		// lost, and an undelete continues the history.
+		s.applyAllowedLoss(n, s.history(in), log)
+	}
 	state := s.facts.states[s.statePath(tp.Topic, tp.Partition)]
 	if !ok || n.broker.logOf(in.tp, a.ID) != log || state.Leader != n.id && !onlyReplica(a.Partitions[tp.Partition], n.id) {
 		return
