@@ -33,6 +33,9 @@ type partitionProducer struct {
 	started time.Duration
 	attempt int
 	lastAt  int64 // the offset of its last acknowledged record
+	// lastUnguaranteed is set if the topic was marked for deletion at that acknowledgement. An undelete
+	// may then lack the record, and expect an earlier sequence number.
+	lastUnguaranteed bool
 	// transactional is set for one producer of tableTopic. It writes its own markers, so that it has
 	// transactions also while no coordinator is available.
 	transactional, open bool
@@ -255,7 +258,7 @@ func (p *producer) onProduceError(in incarnation, st *partitionProducer, err err
 		retry()
 	case errors.Is(err, kerr.OutOfOrderSequenceNumber), errors.Is(err, kerr.InvalidProducerEpoch), errors.Is(err,
 		kerr.UnknownProducerID), errors.Is(err, kerr.DuplicateSequenceNumber):
-		if p.s.history(in).lossy {
+		if p.s.history(in).lossy || st.lastUnguaranteed && errors.Is(err, kerr.OutOfOrderSequenceNumber) {
 			delete(p.to, in)
 			return
 		}
@@ -280,6 +283,8 @@ func (p *producer) onAcked(in incarnation, st *partitionProducer, epoch int32, b
 	}
 	if st.seq += int32(len(st.values)); len(st.values) > 0 {
 		st.lastAt = base + int64(len(st.values)) - 1
+		_, guaranteed := p.s.exists(in)
+		st.lastUnguaranteed = !guaranteed
 	}
 	st.open = st.transactional && st.marker == nil
 	st.values, st.marker = nil, nil
