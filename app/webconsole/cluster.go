@@ -56,16 +56,14 @@ func (c splitCluster) BrokerConfig(ctx context.Context, id int32) ([]cluster.Des
 	configs, err := c.fromZooKeeper.BrokerConfig(ctx, id)
 	if cluster.IsUnreachable(err) { // the second client is rarely used, so its address or connection may be old
 		if _, _, failed := c.fromZooKeeper.Brokers(ctx); failed == nil {
-			list, err := c.fromZooKeeper.BrokerConfig(ctx, id)
-			return cluster.WithoutURLCredentials(list), err
+			return c.fromZooKeeper.BrokerConfig(ctx, id)
 		}
 	}
 	return configs, err
 }
 
 func (c splitCluster) DefaultBrokerConfig(ctx context.Context) ([]cluster.DescribedSetting, error) {
-	list, err := c.fromZooKeeper.DefaultBrokerConfig(ctx)
-	return cluster.WithoutURLCredentials(list), err
+	return c.fromZooKeeper.DefaultBrokerConfig(ctx)
 }
 
 func (c splitCluster) Quotas(ctx context.Context, strict bool, filters ...admin.QuotaFilter) ([]admin.QuotaDescription, error) {

@@ -24,9 +24,9 @@ type DescribedSetting struct {
 	Synonyms  []SettingSource
 }
 
-// WithoutURLCredentials marks the configs that have a URL with credentials as sensitive, and removes
+// withoutURLCredentials marks the configs that have a URL with credentials as sensitive, and removes
 // their values. Brokers report such values in full.
-func WithoutURLCredentials(list []DescribedSetting) []DescribedSetting {
+func withoutURLCredentials(list []DescribedSetting) []DescribedSetting {
 	reveals := func(value *string) bool { return value != nil && config.HasURLCredentials(*value) }
 	for i := range list {
 		s := &list[i]
@@ -116,6 +116,8 @@ func DescribeConfigsRequest(kind kmsg.ConfigResourceType, configs []string, reso
 	return req
 }
 
+// describeConfig is the source of every config that a page or a native command shows, so it hides the
+// secrets that brokers do not.
 func describeConfig(ctx context.Context, via kmsg.Requestor, kind kmsg.ConfigResourceType, name string) ([]DescribedSetting, error) {
 	req := DescribeConfigsRequest(kind, nil, name)
 	req.IncludeSynonyms, req.IncludeDocumentation = true, true
@@ -142,5 +144,5 @@ func describeConfig(ctx context.Context, via kmsg.Requestor, kind kmsg.ConfigRes
 			list = append(list, one)
 		}
 	}
-	return list, nil
+	return withoutURLCredentials(list), nil
 }

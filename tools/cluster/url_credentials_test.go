@@ -8,6 +8,6 @@ import (
 
 func TestAURLWithCredentialsIsDescribedAsSensitive(t *testing.T) {
 	secret, plain := "https://app:hunter2@issuer/token", "https://issuer/token"
-	list := WithoutURLCredentials([]DescribedSetting{{Value: &secret, Synonyms: []SettingSource{{Value: &secret}}}, {Value: &plain}})
+	list := withoutURLCredentials([]DescribedSetting{{Value: &secret, Synonyms: []SettingSource{{Value: &secret}}}, {Value: &plain}})
 	assert.Equal(t, []DescribedSetting{{Sensitive: true, Synonyms: []SettingSource{{}}}, {Value: &plain}}, list)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/config"
 	"barnabas/tools/cluster"
 	"barnabas/tools/console/internal/core"
 	"barnabas/tools/diagnose/warning"
@@ -174,7 +175,9 @@ func currentValues(ctx context.Context, c *core.Console, b brokerChange, to stri
 		if configs, err := configsOf(ctx, c, b.snapshot, broker.ID); err == nil {
 			at := slices.IndexFunc(configs, func(s cluster.DescribedSetting) bool { return s.Name == b.name })
 			one.value = "not set"
-			if at >= 0 && configs[at].Value != nil {
+			if at >= 0 && configs[at].Sensitive {
+				one.value, one.source = "hidden", core.Source(configs[at].Source)
+			} else if at >= 0 && configs[at].Value != nil {
 				now := configs[at]
 				one.value, one.source = *now.Value, core.Source(now.Source)
 				if now.Own() { // it takes precedence over the cluster-wide value
@@ -238,7 +241,7 @@ func BrokerConfigAction() core.Action {
 			value, shown := b.value, b.value
 			if b.secret {
 				value, shown = in.Get("secret"), "changed"
-			} else if b.now.Name == "" && !knowsConfig(ctx, c, b) { // may be a plugin's secret
+			} else if config.IsSecret(b.name, value) || b.now.Name == "" && !knowsConfig(ctx, c, b) { // or a plugin's secret
 				shown = "changed"
 			}
 			if b.remove {

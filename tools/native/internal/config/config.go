@@ -120,7 +120,7 @@ func describeConfigs(c *command.Call, kind, name string) ([]configLine, error) {
 		err = command.UsageErrorf("%s is not one of %s", kind, entities)
 	}
 	lines := []configLine{}
-	for _, s := range cluster.WithoutURLCredentials(list) {
+	for _, s := range list {
 		line := configLineOf(s)
 		if kind == "user" || kind == "client" {
 			line.Source = kind
