@@ -163,6 +163,7 @@ func expiredByTime(ctx context.Context, src Source, topics []cluster.Topic, ms i
 		expired, total = expired+max(0, min(firstKept, end)-start), total+end-start
 	}
 	w := retentionTime.with(phrase.Days(age), fmt.Sprintf("Offsets that are older now: %d of %d.", expired, total))
+	w.spares = total == 0
 	// With less than an hour, the records expire before anyone notices a mistake.
 	if expired == 0 && age >= time.Hour {
 		w.Level = Note
@@ -190,7 +191,8 @@ func expiredBySize(ctx context.Context, src Source, topics []cluster.Topic, limi
 		}
 	}
 	w := retentionSize.with(cluster.ByteCount(limit), fmt.Sprintf("Beyond it now: %s of %s.", cluster.ByteCount(beyond), cluster.ByteCount(total)))
-	if beyond == 0 {
+	w.spares = beyond == 0
+	if w.spares {
 		w.Level = Note
 	}
 	return w

@@ -29,6 +29,7 @@ type Warning struct {
 	Text  string `json:"text"`
 
 	advisory bool
+	spares   bool // a lower retention was measured, and the topics have no records for it to delete
 }
 
 // List has the warnings of one change.
@@ -42,6 +43,15 @@ func (l List) Has(level Level) bool {
 // NeedsConfirmation reports whether the change puts records or access at stake.
 func (l List) NeedsConfirmation() bool {
 	return slices.ContainsFunc(l, func(w Warning) bool { return w.Level != Note && !w.advisory })
+}
+
+// DeletesForAMissingUnit reports whether a retention that probably lacks its unit deletes records that
+// exist, or may do so.
+func (l List) DeletesForAMissingUnit() bool {
+	suspected := slices.ContainsFunc(l, func(w Warning) bool { return w.Rule == retentionUnit.name })
+	return suspected && slices.ContainsFunc(l, func(w Warning) bool {
+		return (w.Rule == retentionTime.name || w.Rule == retentionSize.name) && !w.spares
+	})
 }
 
 // Texts returns the sentences of the warnings.

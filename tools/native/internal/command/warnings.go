@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -42,11 +43,19 @@ func (c *Call) ShowWarnings(list warning.List) {
 }
 
 // Warn shows the warnings of a valid change. If records or access are at stake, it asks a user who
-// typed the command whether to go on. For a grave change the answer is word.
+// typed the command whether to go on. For a grave change the answer is word. A script goes on, unless
+// it would delete records for what looks like a forgotten unit.
 func (c *Call) Warn(list warning.List, word string) error {
 	c.ShowWarnings(list)
+	unitIsMissing := list.DeletesForAMissingUnit() && c.hasRetentionWithoutUnit()
+	if unitIsMissing {
+		if err := c.Confirmable("a retention without a unit", "would delete records"); err != nil {
+			return err
+		}
+	}
 	switch {
-	case !list.NeedsConfirmation() || !c.Asks() || !c.typedByUser():
+	case !list.NeedsConfirmation() || !c.Asks():
+	case !c.typedByUser() && !unitIsMissing:
 	case list.Has(warning.Grave):
 		return c.ask(fmt.Sprintf("Type %s to make this change%s: ", word, c.onCluster()), func(answer string) bool { return answer == word })
 	default:
@@ -55,6 +64,17 @@ func (c *Call) Warn(list warning.List, word string) error {
 		})
 	}
 	return nil
+}
+
+var retentionWithoutUnit = regexp.MustCompile(`retention\.(ms|bytes)\s*=[^a-zA-Z]*$`)
+
+// hasRetentionWithoutUnit looks at the command line, since the warnings see only converted values.
+func (c *Call) hasRetentionWithoutUnit() bool {
+	words := c.Args().Slice()
+	if configs, has := c.Generic("config").(*Repeated); has {
+		words = slices.Concat(words, *configs)
+	}
+	return slices.ContainsFunc(words, retentionWithoutUnit.MatchString)
 }
 
 // ControllerID is -1 if the controller is unknown.

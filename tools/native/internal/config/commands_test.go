@@ -127,3 +127,14 @@ func TestGetAndDiffSelectAndSortConfigs(t *testing.T) {
 	assert.Contains(t, c.Must(0, "config diff topic", a, a).Stdout, "are the same")
 	c.Must(command.NotFound, "config diff topic", a, c.Name("typo"))
 }
+
+func TestSetRefusesARetentionWithoutItsUnitInAScript(t *testing.T) {
+	t.Parallel()
+	c := shared.Use(t)
+	a := c.Name("a")
+	c.CreateTopic(a, 1)
+	c.Produce(a, 0, 3)
+	assert.Contains(t, c.Must(command.WrongUsage, "config set topic", a, "retention.ms=30").Stderr, "--yes")
+	assert.Contains(t, c.Must(command.WrongUsage, "config set broker default log.retention.ms=30").Stderr, "--yes")
+	assert.Empty(t, c.Overrides(a))
+}

@@ -119,3 +119,23 @@ func TestANewFactorThrottlesOtherReassignmentsOnlyOnRequest(t *testing.T) {
 	c.Must(0, "topic rf orders 2 --dry-run")
 	c.AwaitReplicas("orders", "1")
 }
+
+func TestAScriptThatForgetsAUnitDeletesNoRecords(t *testing.T) {
+	t.Parallel()
+	c := shared.Use(t)
+	full, empty := c.Name("full"), c.Name("empty")
+	c.CreateTopic(full, 1)
+	c.CreateTopic(empty, 1)
+	c.Produce(full, 0, 3)
+
+	for _, config := range []string{"retention.ms=30", "retention.bytes=5"} {
+		assert.Contains(t, c.Must(command.WrongUsage, "topic alter --config", config, full).Stderr, "--yes")
+		c.Must(0, "topic alter --dry-run --config", config, full)
+		c.Must(0, "topic alter --config", config, empty)
+	}
+	assert.Empty(t, c.Overrides(full))
+
+	c.Must(0, "topic alter --config retention.ms=500ms", full)
+	c.Must(0, "topic alter --config retention.ms=30 --yes", full)
+	assert.Equal(t, map[string]string{"retention.ms": "30"}, c.Overrides(full))
+}
