@@ -17,7 +17,6 @@ import (
 	"barnabas/tools/input/clusterfile"
 	"barnabas/tools/input/quickstartfile"
 	"barnabas/tools/input/units/unitflags"
-	"barnabas/tools/native"
 )
 
 func consoleCommand() *cli.Command {
@@ -25,7 +24,7 @@ func consoleCommand() *cli.Command {
 		Name: "console", Usage: "serve the web console for Barnabas or Apache Kafka clusters", Category: "Native tools", HideHelpCommand: true,
 		Description: "A broker serves the same console if barnabas.console.listener is set.\n\n    barnabas " +
 			"console --bootstrap-server kafka1:9092\n    barnabas console --clusters-file clusters.yaml",
-		Subcommands: []*cli.Command{hashPasswordCommand()},
+		Subcommands: []*cli.Command{setPasswordCommand(), hashPasswordCommand()},
 		Flags: unitflags.WithUnits([]cli.Flag{
 			&cli.StringFlag{Name: "bootstrap-server", Value: quickstartfile.DefaultServer,
 				EnvVars: []string{"BARNABAS_BOOTSTRAP"}, Usage: "bootstrap brokers, as `HOST:PORT[,HOST:PORT...]`"},
@@ -140,25 +139,4 @@ func consoleClusters(c *cli.Context) ([]clusterfile.Cluster, error) {
 		}
 	}
 	return []clusterfile.Cluster{one}, nil
-}
-
-func hashPasswordCommand() *cli.Command {
-	return &cli.Command{
-		Name: "hash-password", Usage: "print a line for the console's users file, with the password hashed", ArgsUsage: "NAME",
-		HideHelpCommand: true, OnUsageError: native.Refuse,
-		Description: "Prompts for the password, or reads it from the first line of standard input, " +
-			"and hashes it with bcrypt.\n\n    barnabas console hash-password --role operator alice >> console-users",
-		Flags: []cli.Flag{&cli.StringFlag{Name: "role", Value: "viewer", Usage: "`ROLE` of the user: viewer or operator"}},
-		Action: func(c *cli.Context) error {
-			if c.NArg() != 1 {
-				return native.Refuse(c, errors.New("takes the argument NAME"), true)
-			}
-			name := c.Args().First()
-			line, err := console.UserLine(name, c.String("role"), func() (string, error) { return native.ReadPassword(c, name) })
-			if err == nil {
-				_, err = fmt.Fprintln(c.App.Writer, line)
-			}
-			return err
-		},
-	}
 }

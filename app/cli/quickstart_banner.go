@@ -94,6 +94,8 @@ func (q quickstart) banner(problem string) string {
 	}
 	if password := q.consoleLogin.password; password != "" {
 		fmt.Fprintf(&b, "  console sign-in       user %s, password %s\n", consoleUser, password)
+	} else if file := q.consoleLogin.file; file != "" {
+		fmt.Fprintf(&b, "  console sign-in       the users in %s\n", file)
 	}
 	if len(q.layout.Overrides) > 0 { // without the values, which may be passwords
 		fmt.Fprintf(&b, "  overrides             %s\n", strings.Join(slices.Sorted(maps.Keys(q.layout.Overrides)), ", "))

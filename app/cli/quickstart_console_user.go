@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"barnabas/config"
+	"barnabas/tools/console"
 )
 
 const (
@@ -17,7 +17,8 @@ const (
 	consoleUser  = "admin"
 )
 
-// consoleLogin is the user that a quickstart gives its console. The zero value is none.
+// consoleLogin is the user that a quickstart gives its console. The zero value is none. The
+// password is "" once its owner has replaced it by a hash.
 type consoleLogin struct{ file, password string }
 
 // addConsoleUser gives the console a user if it logs in to the brokers, and would otherwise hide the
@@ -28,21 +29,15 @@ func (q *quickstart) addConsoleUser() error {
 		values.String(consoleUsers) != "" || values.String("barnabas.console.proxy.user.header") != "" {
 		return err
 	}
-	const prefix = consoleUser + ":operator:"
 	file := filepath.Join(q.data, "console-users")
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		text = []byte(prefix + rand.Text() + "\n")
+		text = []byte(consoleUser + ":operator:" + rand.Text() + "\n")
 		err = os.WriteFile(file, text, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot create the console's user: %w", err)
 	}
-	q.consoleLogin.file = file
-	for line := range strings.Lines(string(text)) {
-		if password, found := strings.CutPrefix(strings.TrimSpace(line), prefix); found {
-			q.consoleLogin.password = password
-		}
-	}
+	q.consoleLogin = consoleLogin{file, console.PlainPassword(text, consoleUser)}
 	return nil
 }

@@ -29,6 +29,10 @@ func TestAQuickstartWithSASLGivesItsConsoleAUser(t *testing.T) {
 	assert.NotNil(t, users)
 	assert.Equal(t, q.consoleLogin, start(sasl).consoleLogin, "in the next run")
 
+	require.NoError(t, console.SetPassword(q.consoleLogin.file, "admin", "", func() (string, error) { return "mine", nil }))
+	assert.Empty(t, start(sasl).consoleLogin.password, "a hash is not the password")
+	assert.Contains(t, start(sasl).banner(""), "the users in "+q.consoleLogin.file)
+
 	sasl[consoleUsers] = "own"
 	assert.Zero(t, start(sasl).consoleLogin)
 }

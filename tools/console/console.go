@@ -41,3 +41,13 @@ func UserLine(name, role string, password func() (string, error)) (string, error
 // ReadUsers reads a file of lines name:role:password, where role is viewer or operator and password
 // is plain text or a bcrypt hash; # begins a comment. An empty path gives no users.
 func ReadUsers(path string) (*Users, error) { return core.ReadUsers(path) }
+
+// SetPassword gives a user of the users file at path a password, and creates the user or the file if
+// necessary. With an empty role, a user keeps its role, and a new user is a viewer.
+func SetPassword(path, name, role string, password func() (string, error)) error {
+	return core.SetPassword(path, name, role, password)
+}
+
+// PlainPassword returns a user's password from the text of a users file. It is "" if the file lacks the
+// user, or has only a hash.
+func PlainPassword(text []byte, name string) string { return core.PlainPassword(text, name) }

@@ -77,6 +77,8 @@ type frame struct {
 	Prefix    string   // for scripts; templates do not need it
 	DataFault error    // why history and plans are not stored
 
+	UsersProblem string // of the users file, for operators only
+
 	Trouble string    // what does not respond
 	AsOf    time.Time // of the oldest value that is shown in place of a current one; zero: none
 	Reload  bool      // the page lacks something that a reload may bring
@@ -92,6 +94,7 @@ func (c *Console) Frame(p Page, req Request, data any) frame {
 	f.Cluster, f.Prefix, f.DataFault = c.Name, c.Prefix, c.Data.Fault
 	if req.User.Acts {
 		f.Token = c.Guard.Token(req.User)
+		f.UsersProblem = c.Guard.users.problem()
 	}
 	if req.Path != "/" && req.Path != "/doctor" { // their findings say more
 		f.Trouble = c.Tracker.trouble()

@@ -68,7 +68,7 @@ func isLoopback(addr net.Addr) bool {
 	return ok && tcp.IP.IsLoopback()
 }
 
-const howToAddUser = "To add one, run `barnabas console hash-password --role operator NAME >>FILE`, " +
+const howToAddUser = "To add one, run `barnabas console set-password --users FILE --role operator NAME`, " +
 	"and restart with --users FILE or barnabas.console.users=FILE"
 
 // String describes the access rules in force.

@@ -48,8 +48,8 @@ func TestAWrongPasswordBlocksItsAddressForAWhile(t *testing.T) {
 	assert.True(t, isRight)
 }
 
-func TestAUsersFileWithAMistakeIsRefused(t *testing.T) {
-	for _, text := range []string{"", "# nobody\n", "vera:viewer\n", "vera:admin:x\n", "vera:viewer:\n", ":viewer:x\n", "a:viewer:x\na:operator:y\n"} {
+func TestAUsersFileWithoutAValidLineIsRefused(t *testing.T) {
+	for _, text := range []string{"", "# nobody\n", "vera:viewer\n", "vera:admin:x\n", "vera:viewer:\n", ":viewer:x\n"} {
 		path := filepath.Join(t.TempDir(), "users")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		_, err := ReadUsers(path)

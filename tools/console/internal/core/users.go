@@ -13,8 +13,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/crypto/bcrypt"
-
-	"barnabas/config/textfile"
 )
 
 // accounts are the users that can sign in, by name.
@@ -26,6 +24,7 @@ type signIn struct {
 	// slow.
 	digest   *atomic.Pointer[[sha256.Size]byte]
 	hash     string // bcrypt; "" for a plain password
+	plain    string // "" for a hashed password
 	operator bool
 }
 
@@ -45,8 +44,9 @@ func newSignIn(password string, operator bool) (signIn, error) {
 	case bcryptStart.MatchString(password):
 		return s, errors.New("the bcrypt hash is damaged, or its cost is not from 4 to 16")
 	case otherHash.MatchString(password):
-		return s, errors.New("only bcrypt hashes are supported; create one with barnabas console hash-password")
+		return s, errors.New("only bcrypt hashes are supported; create one with barnabas console set-password")
 	default:
+		s.plain = password
 		s.digest.Store(new(sha256.Sum256([]byte(password))))
 	}
 	return s, nil
@@ -72,33 +72,45 @@ func UserLine(name, role string, password func() (string, error)) (string, error
 	return name + ":" + role + ":" + string(hash), err
 }
 
-// parseAccounts parses the text of the users file at path.
-func parseAccounts(path string, data []byte) (accounts, error) {
-	users := accounts{}
+// parseAccounts returns the users of a file's valid lines, and the mistakes of the others. A name's
+// last valid line counts. One bad line must not keep the rest from applying, or a removed user
+// would keep access. No mistake quotes its line, which may have a password.
+func parseAccounts(text []byte) (users accounts, mistakes []string) {
+	users = accounts{}
 	n := 0
-	for line := range strings.Lines(string(data)) {
+	for line := range strings.Lines(string(text)) {
 		n++
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		name, rest, _ := strings.Cut(line, ":")
-		role, password, ok := strings.Cut(rest, ":")
-		if !ok || name == "" || password == "" || role != "viewer" && role != "operator" {
-			return nil, fmt.Errorf("%s, line %d: expected name:viewer:password or name:operator:password", path, n)
-		}
-		if !utf8.ValidString(line) { // browsers send UTF-8, so this user could never sign in
-			return nil, fmt.Errorf("%s, line %d: the line is not UTF-8; save the file as UTF-8", path, n)
-		}
-		if _, twice := users[name]; twice {
-			return nil, fmt.Errorf("%s, line %d: user %s is listed twice", path, n, textfile.Excerpt(name))
-		}
-		var err error
-		if users[name], err = newSignIn(password, role == "operator"); err != nil {
-			return nil, fmt.Errorf("%s, line %d: %w", path, n, err)
+		if name, user, err := parseAccount(line); err != nil {
+			mistakes = append(mistakes, fmt.Sprintf("line %d: %v", n, err))
+		} else {
+			users[name] = user
 		}
 	}
-	return users, nil
+	return users, mistakes
+}
+
+func parseAccount(line string) (name string, user signIn, err error) {
+	name, rest, _ := strings.Cut(line, ":")
+	role, password, _ := strings.Cut(rest, ":")
+	if name == "" || password == "" || role != "viewer" && role != "operator" {
+		return "", user, errors.New("expected name:viewer:password or name:operator:password")
+	}
+	if !utf8.ValidString(line) { // browsers send UTF-8, so this user could never sign in
+		return "", user, errors.New("the line is not UTF-8; save the file as UTF-8")
+	}
+	user, err = newSignIn(password, role == "operator")
+	return name, user, err
+}
+
+// PlainPassword returns a user's password from the text of a users file. It is "" if the file lacks the
+// user, or has only a hash.
+func PlainPassword(text []byte, name string) string {
+	users, _ := parseAccounts(text)
+	return users[name].plain
 }
 
 // hashing limits sign-in attempts to one core, which the console may share with a broker.

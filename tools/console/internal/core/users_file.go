@@ -13,12 +13,15 @@ import (
 
 // Users are the accounts of a users file. They follow the file's changes.
 type Users struct {
-	path string // "" if the file cannot be read twice, as with a pipe
+	path     string
+	readOnce bool // the file cannot be read twice, as with a pipe
 
-	mu       sync.Mutex
-	text     []byte // that accounts is from
-	accounts accounts
-	failing  bool // the last attempt to read the file has failed
+	mu         sync.Mutex
+	text       []byte // that accounts and mistakes are from
+	accounts   accounts
+	mistakes   []string
+	unreadable error  // of the last attempt to read the file
+	logged     string // the last problem that was logged
 }
 
 // ReadUsers reads a file of lines name:role:password, where role is viewer or operator and password
@@ -31,12 +34,14 @@ func ReadUsers(path string) (*Users, error) {
 	if err := u.read(); err != nil {
 		return nil, err
 	}
+	if len(u.accounts) == 0 && len(u.mistakes) > 0 {
+		return nil, fmt.Errorf("%s, %s", path, u.mistakes[0])
+	}
 	if len(u.accounts) == 0 {
 		return nil, fmt.Errorf("%s lists no users", path)
 	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() || path == "/dev/stdin" {
-		u.path = ""
-	}
+	info, err := os.Stat(path)
+	u.readOnce = err == nil && !info.Mode().IsRegular() || path == "/dev/stdin"
 	return u, nil
 }
 
@@ -45,25 +50,43 @@ func (u *Users) read() error {
 	if err != nil || bytes.Equal(text, u.text) {
 		return err
 	}
-	parsed, err := parseAccounts(u.path, text)
-	if err == nil {
-		u.text, u.accounts = text, parsed
-	}
-	return err
+	u.text = text
+	u.accounts, u.mistakes = parseAccounts(text)
+	return nil
 }
 
-// current returns the accounts that the file has now. While it cannot be read, or has a mistake, they
-// are the previous ones.
+// current returns the accounts that the file has now. While it cannot be read, they are the previous
+// ones.
 func (u *Users) current(log *logrus.Entry) accounts {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.path == "" {
-		return u.accounts
+	if !u.readOnce {
+		u.unreadable = u.read()
 	}
-	err := u.read()
-	if err != nil && !u.failing {
-		log.Warnf("The console keeps its previous users: %v", err)
+	problem := u.describeProblem()
+	if problem != "" && problem != u.logged {
+		log.Warn(problem)
 	}
-	u.failing = err != nil
+	u.logged = problem
 	return u.accounts
+}
+
+// problem says what was wrong with the file when it was last read, or is "".
+func (u *Users) problem() string {
+	if u == nil {
+		return ""
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.logged
+}
+
+func (u *Users) describeProblem() string {
+	switch {
+	case u.unreadable != nil:
+		return fmt.Sprintf("The console keeps its previous users: %v", u.unreadable)
+	case len(u.mistakes) > 0:
+		return fmt.Sprintf("The console ignores lines of %s: %s", u.path, textfile.List(u.mistakes, "; "))
+	}
+	return ""
 }

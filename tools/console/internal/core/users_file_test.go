@@ -24,10 +24,20 @@ func TestTheUsersFollowTheirFile(t *testing.T) {
 	assert.True(t, admits("olga", "a"))
 	write("vera:viewer:b\n")
 	assert.False(t, admits("olga", "a"))
-	write("vera:viewer\n")
-	assert.True(t, admits("vera", "b"), "a mistake keeps the previous users")
+	assert.Empty(t, users.problem())
+
+	write("olga:operator:a\nvera:viewer:old\n")
+	assert.True(t, admits("olga", "a"))
+	write("vera:viewer:old\nmax:hunter2\nvera:viewer:b\n")
+	assert.False(t, admits("olga", "a"), "a removal applies beside a mistake and a repeated name")
+	assert.False(t, admits("vera", "old"))
+	assert.True(t, admits("vera", "b"), "the last line of a name counts")
+	assert.Contains(t, users.problem(), "line 2: expected name:viewer:password")
+	assert.NotContains(t, users.problem(), "hunter2")
+
 	require.NoError(t, os.Remove(users.path))
-	assert.True(t, admits("vera", "b"), "so does a file that cannot be read")
+	assert.True(t, admits("vera", "b"), "a file that cannot be read keeps the previous users")
+	assert.Contains(t, users.problem(), "keeps its previous users")
 	write("")
 	assert.False(t, admits("vera", "b"))
 }
@@ -61,5 +71,5 @@ func TestAConsoleDoesNotLendItsLogin(t *testing.T) {
 	user, admitted := g.Authenticate(httptest.NewRecorder(), r)
 	assert.True(t, admitted)
 	assert.Zero(t, user)
-	assert.Contains(t, g.String(), "hash-password")
+	assert.Contains(t, g.String(), "set-password")
 }
