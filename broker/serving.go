@@ -110,7 +110,7 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		meter = requests
 	}
 	started := time.Now()
-	b.process = process.NewSampler(started, b.space, b.logs.KeptBytes)
+	b.process = process.NewSampler(started, b.space, b.logs.KeptBytes, b.logs.EarlyExpiries)
 	b.clients = accounting.New(started, accounting.DefaultBudget, func(topic string) bool { return b.cluster.Load().Topic(topic) != nil })
 	b.limits = b.newLimitMonitor()
 	return api.New(api.Config{

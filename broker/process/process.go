@@ -11,12 +11,14 @@ import (
 	"barnabas/broker/diskspace"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/extension"
+	"barnabas/internal/storage/commitlog"
 )
 
 // Sampler samples the free space of the log directories.
 type Sampler struct {
 	started time.Time
 	space   *diskspace.Guard
+	expired func() []commitlog.EarlyExpiry
 	disks   []*sampledDisk
 }
 
@@ -32,8 +34,8 @@ type sampledDisk struct {
 
 // NewSampler returns the Sampler of a broker that began to serve at started. kept returns what the
 // logs of deleted topics take of a directory's volume.
-func NewSampler(started time.Time, space *diskspace.Guard, kept func(dir string) int64) *Sampler {
-	s := &Sampler{started: started, space: space}
+func NewSampler(started time.Time, space *diskspace.Guard, kept func(dir string) int64, expired func() []commitlog.EarlyExpiry) *Sampler {
+	s := &Sampler{started: started, space: space, expired: expired}
 	for _, dir := range space.Dirs() {
 		s.disks = append(s.disks, &sampledDisk{path: dir.Path(), guarded: dir, kept: kept})
 	}
@@ -87,10 +89,28 @@ func (d *sampledDisk) report(now time.Time) (extension.Disk, bool) {
 func (s *Sampler) Report(version string) *extension.Process {
 	now := time.Now()
 	report := &extension.Process{Version: version, UptimeMs: now.Sub(s.started).Milliseconds(), TimeMs: now.UnixMilli()}
+	report.EarlyExpiries = earlyExpiriesByDir(s.expired(), now)
 	for _, d := range s.disks {
 		if disk, known := d.report(now); known {
 			report.Disks = append(report.Disks, disk)
 		}
 	}
 	return report
+}
+
+// earlyExpiriesByDir sums up the early expiries of logs, which are sorted by directory.
+func earlyExpiriesByDir(logs []commitlog.EarlyExpiry, now time.Time) (dirs []extension.EarlyExpiry) {
+	for i, l := range logs {
+		if i == 0 || l.Dir != logs[i-1].Dir {
+			dirs = append(dirs, extension.EarlyExpiry{Path: l.Dir, Last: extension.Never})
+		}
+		dir := &dirs[len(dirs)-1]
+		if dir.Count < extension.MaxEarlyExpiryPartitions {
+			dir.Partitions = append(dir.Partitions, l.TP.String())
+		}
+		dir.Count++
+		dir.Offsets += l.Offsets
+		dir.Last = dir.Last.Newer(extension.Age(max(now.Sub(l.Last).Milliseconds(), 0)))
+	}
+	return dirs
 }

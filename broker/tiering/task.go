@@ -229,16 +229,21 @@ func (m *Manager) confirm(ctx context.Context, p tier.Partition, s tier.Segment)
 
 // expire advances the log start offset by retention, and deletes what the log no longer needs.
 func (t *task) expire(ctx context.Context) error {
-	var start int64
+	var start, regular int64
 	nowMs := time.Now().UnixMilli()
 	aheadMs := nowMs - t.m.cfg.Clock.Expiry(nowMs)
 	f, err := t.decide(func(s *tier.Segments, l tier.Log) {
 		l.ClockAheadMs = aheadMs
 		start = s.NextStart(l, nowMs)
+		l.IgnoresArrivals = false
+		regular = s.NextStart(l, nowMs)
 	})
 	if err == nil && start > f.Start {
 		if _, err = t.log.AdvanceStartOffset(start, "remote retention"); err == nil {
 			t.logger.Infof("Incremented log start offset to %d due to the retention of remote segments", start)
+			if f.ExpiresEarly {
+				t.log.ReportEarlyExpiry(regular, start)
+			}
 		}
 	}
 	if err != nil {

@@ -47,7 +47,8 @@ type broker struct {
 	clock        *clusterclock.Clock // nil if the process trusts its own clock
 	logEnds      *logends.Table
 	space        *diskspace.Guard
-	awaitedPeers int // the responses that resignFullLeaders waits for
+	shortUntil   time.Duration // see allowExpiryOnFullDisk
+	awaitedPeers int           // the responses that resignFullLeaders waits for
 	replicas     partition.Driven
 	fetchers     map[fetcherID]*follower
 	spread       *fetcher.Spread
@@ -121,6 +122,7 @@ func newBroker(n *node) *broker {
 	b.space = b.newSpaceGuard()
 	b.clock = n.newClock()
 	b.informSlowClock()
+	b.prepareDiskForExpiry()
 	logs, err := commitlog.OpenDriven(b.withExpiry(commitlog.ManagerConfig{
 		Dirs: []string{dataDir}, FS: &brokerFS{FS: s.bugInjector.wrapDisk(n.disk), b: b}, Default: s.topicConfig(offsetsTopic), TopicConfig: s.topicConfig, RetentionCheck: retentionCheck,
 		ResumeBytes: resumeBytes, ResumeDelay: time.Second,

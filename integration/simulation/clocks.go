@@ -26,6 +26,8 @@ const (
 // expiry is the state of a run in which stored data can expire.
 type expiry struct {
 	wrong int // selects the node whose clock jumps; see oneWrongClock
+	// All disks have a critical forecast, as during a fast reassignment. That alone must delete nothing.
+	filling bool
 }
 
 // drawExpiry has its own random source, so that the faults of a seed do not depend on it.
@@ -45,6 +47,7 @@ func (s *Sim) drawExpiry(seed uint64) {
 	if c := s.compaction; c != nil {
 		c.config.MaxCompactionLagMs = pick(w, []int64{math.MaxInt64, 1500})
 	}
+	s.expiry.filling = w.rand.IntN(2) == 0
 }
 
 // expirationMs is how long idle producer ids, group offsets and transactional ids are kept.
@@ -112,10 +115,26 @@ func (s *Sim) timestampFor(topic string) int64 {
 	return s.wallClock().UnixMilli()
 }
 
-// allowExpiryOnFullDisk accepts that a full disk has deleted late records by their timestamps.
+// prepareDiskForExpiry gives the disk modification times, which stand in for the arrivals that a crash
+// has lost, and its forecast.
+func (b *broker) prepareDiskForExpiry() {
+	if x := b.n.s.expiry; x != nil {
+		b.n.disk.SetClock(b.n.clock)
+		b.space.Dir(dataDir).SetFilling(x.filling)
+	}
+}
+
+// allowExpiryOnFullDisk accepts that late records were deleted by their timestamps on a disk that is
+// full, or that is filling and was nearly full at the last check.
 func (b *broker) allowExpiryOnFullDisk() {
 	s := b.n.s
-	if s.expiry == nil || !b.space.Full(dataDir) {
+	if s.expiry == nil {
+		return
+	}
+	if s.expiry.filling && b.n.volume.limited {
+		b.shortUntil = s.w.now + expiryCheck + tickEvery
+	}
+	if !b.space.Full(dataDir) && s.w.now >= b.shortUntil {
 		return
 	}
 	for _, log := range b.sortedLogs() {

@@ -85,7 +85,22 @@ type Process struct {
 	UptimeMs int64  `json:"uptime_ms"`
 	TimeMs   int64  `json:"time_ms,omitempty"` // by the broker's clock; 0 if it is not reported
 	Disks    []Disk `json:"disks"`             // of the log directories that have a recent sample
+
+	EarlyExpiries []EarlyExpiry `json:"early_expiries,omitempty"`
 }
+
+// EarlyExpiry says that a log directory lacked space in the last day, and therefore deleted records by
+// their timestamps although they had arrived within retention.ms.
+type EarlyExpiry struct {
+	Path       string   `json:"path"`
+	Partitions []string `json:"partitions"` // as TOPIC-PARTITION; at most MaxEarlyExpiryPartitions
+	Count      int      `json:"count"`      // of all partitions
+	Offsets    int64    `json:"offsets"`    // how many were deleted in all of them
+	Last       Age      `json:"last"`
+}
+
+// MaxEarlyExpiryPartitions bounds the size of an EarlyExpiry.
+const MaxEarlyExpiryPartitions = 100
 
 // Disk is the volume of a log directory, and how fast it fills.
 type Disk struct {

@@ -382,9 +382,10 @@ func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config,
 		}
 	}
 	if arrivedMs > 0 {
-		if err := l.noteArrivalLocked(arrival.Span{From: max(l.EndOffset(), s.Base), To: facts.lastOffset + 1, Ms: arrivedMs}); err != nil {
-			return l.fail(err)
-		}
+		l.noteArrivalLocked(arrival.Span{From: max(l.EndOffset(), s.Base), To: facts.lastOffset + 1, Ms: arrivedMs})
+	}
+	if err := l.saveArrivalsIfClockIsBehind(nowMs); err != nil {
+		return l.fail(err)
 	}
 	epochs, changed, err := l.recordEpochsOf(entries)
 	if err == nil {

@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"fmt"
-	"slices"
 
 	"barnabas/internal/storage/commitlog/internal/arrival"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -15,13 +14,18 @@ import (
 // its leader (package arrival). Only the leader's append is an arrival: every copy gets the leader's
 // time with the batches. A log without late batches has no list and no file, and behaves as in Kafka.
 //
-// The file is durable before the batches are written, or a crash would leave them to the next
-// retention check. It states a time somewhat ahead, and then covers all appends until that time.
+// An append notes an arrival only in memory. A flush makes the file durable before the recovery point
+// passes the batch, and after a crash the segments' modification times stand in for the arrivals from
+// the recovery point on. The file states a time somewhat ahead, and covers all appends until that time.
 
 const (
 	minArrivalLeadMs = 60_000
 	maxArrivalLeadMs = 60 * 60_000
 	maxArrivalsBytes = 64 << 20
+
+	// modifiedSlackMs is how far a file's modification time may be behind the arrival of its last batch.
+	// File systems round that time, and it comes from the broker's own clock.
+	modifiedSlackMs = 60_000
 )
 
 // arrivalLeadMs returns how far ahead the file's time is. A restart delays an expiry by at most that.
@@ -48,31 +52,54 @@ func lateArrival(entries []segment.AppendEntry, atMs, ownMs int64) int64 {
 	return 0
 }
 
-// noteArrivalLocked durably notes the arrival of offsets that are about to be appended.
-func (l *Log) noteArrivalLocked(s arrival.Span) error {
+// noteArrivalLocked notes the arrival of offsets that are about to be appended.
+func (l *Log) noteArrivalLocked(s arrival.Span) {
 	list := l.arrivals.Load()
 	if list != nil && list.Add(s, l.active().Base) {
-		return nil
+		return
 	}
 	oldMs := l.env.expiryMs() - l.env.expirationMs.Load()
 	spans := arrival.Shorten(list.Before(s.From), oldMs, l.LocalStartOffset(), logView{l}.SegmentBase)
-	return l.saveArrivalsLocked(append(spans, s), s.Ms+l.arrivalLeadMs())
+	l.arrivalList().Replace(append(spans, s), s.Ms+l.arrivalLeadMs())
 }
 
-func (l *Log) saveArrivalsLocked(spans []arrival.Span, untilMs int64) error {
-	if err := logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.ArrivalsFile, arrival.Encode(spans, untilMs)); err != nil {
+// arrivalList returns the list, which it creates if the log has none.
+func (l *Log) arrivalList() *arrival.List {
+	l.arrivals.CompareAndSwap(nil, new(arrival.List))
+	return l.arrivals.Load()
+}
+
+// saveArrivals makes the file durable, unless it covers all arrivals so far.
+func (l *Log) saveArrivals() error {
+	list := l.arrivals.Load()
+	if !list.Unsaved() {
+		return nil
+	}
+	list.Saving.Lock()
+	defer list.Saving.Unlock()
+	data, changes := list.Content()
+	if err := logdir.ReplaceFile(l.env.fs, l.Dir(), fileformat.ArrivalsFile, data); err != nil {
 		return err
 	}
-	l.arrivals.CompareAndSwap(nil, new(arrival.List))
-	l.arrivals.Load().Replace(spans, untilMs)
+	list.Saved(changes)
 	return nil
+}
+
+// saveArrivalsIfClockIsBehind is called before a segment is changed. If the broker's clock is behind the
+// cluster's, the change gives the segment a modification time that cannot stand in for an arrival.
+func (l *Log) saveArrivalsIfClockIsBehind(nowMs int64) error {
+	if l.arrivals.Load() == nil || l.env.clock.Stamp(nowMs)-nowMs <= modifiedSlackMs {
+		return nil
+	}
+	return l.saveArrivals()
 }
 
 // presumeRemoteArrivalsLocked keeps the producers of a remote snapshot for producer.id.expiration.ms,
 // since the snapshot does not say whose batches were late. No local segment has offsets below next, so
 // this prolongs no retention. The empty last span keeps the time from the offsets that follow.
 func (l *Log) presumeRemoteArrivalsLocked(next int64) error {
-	return l.saveArrivalsLocked([]arrival.Span{{To: next, Ms: l.env.stampMs()}, {From: next, To: next}}, 0)
+	l.arrivalList().Replace([]arrival.Span{{To: next, Ms: l.env.stampMs()}, {From: next, To: next}}, 0)
+	return l.saveArrivals()
 }
 
 // arrivalOf returns the latest arrival of a late batch in the i'th segment, or 0.
@@ -104,29 +131,20 @@ func (m *Manager) CountFromArrival(on bool) {
 	}
 }
 
-// countedArrivalOf is arrivalOf, or 0 if only timestamps count. They do on a disk that is about to be
-// full, so that a replay of old events does not stop the disk's other topics.
+// countedArrivalOf is arrivalOf, or 0 if only timestamps count. They do by config, or for lack of
+// disk space (early_expiry.go).
 func (l *Log) countedArrivalOf(list []*segment.Segment, i int) int64 {
-	if l.arrivals.Load() == nil || l.env.ignoresArrivals.Load() || l.env.lacksSpace(l.parent) {
+	if l.arrivals.Load() == nil || l.env.ignoresArrivals.Load() || l.env.expiresEarly(l.parent) {
 		return 0
 	}
 	return l.arrivalOf(list, i)
 }
 
-// warnOfEarlyExpiry logs if the offsets below an offset expire only because the disk lacks space.
-func (l *Log) warnOfEarlyExpiry(below, nowMs int64) {
-	arrivedMs, c := l.arrivals.Load().Latest(l.StartOffset(), below), l.Config()
-	if arrivedMs > 0 && !l.env.ignoresArrivals.Load() && l.env.lacksSpace(l.parent) && c.deletesByTime() && !c.pastRetention(arrivedMs, nowMs) {
-		l.warnf("Log directory %s is full or about to be, so retention.ms counts from the records' timestamps: "+
-			"deleting the offsets below %d, although some of them arrived within retention.ms", l.parent.Path, below)
-	}
-}
-
-// lowerArrivalsLocked corrects the times from a leader whose clock was ahead, which would stop
-// retention on every replica.
-func (l *Log) lowerArrivalsLocked() error {
+// lowerArrivals corrects the times from a leader whose clock was ahead, which would stop retention on
+// every replica. The caller holds flushMu.
+func (l *Log) lowerArrivals() error {
 	list := l.arrivals.Load()
-	if list == nil {
+	if list == nil || l.Err() != nil {
 		return nil
 	}
 	ownMs := l.env.nowMs()
@@ -139,10 +157,11 @@ func (l *Log) lowerArrivalsLocked() error {
 	if aheadMs <= maxArrivalLeadMs || l.env.isFull(l.parent) {
 		return nil
 	}
-	return l.fail(l.saveArrivalsLocked(list.Before(never), 0))
+	list.EndLead()
+	return l.fail(l.saveArrivals())
 }
 
-// hasFutureArrival reports whether lowerArrivalsLocked has work left.
+// hasFutureArrival reports whether lowerArrivals has work left.
 func (l *Log) hasFutureArrival() bool {
 	list := l.arrivals.Load()
 	return list != nil && list.Latest(0, never) > l.env.stampMs()
@@ -169,11 +188,12 @@ func (ld *loader) loadArrivals() error {
 			}
 			spans = append(spans, arrival.Span{From: s.Base, To: s.Base + 1, Ms: s.Modified})
 		}
-		if err := l.saveArrivalsLocked(slices.Clone(spans), 0); err != nil && !logdir.IsResourceShortage(err) {
+		spans[len(spans)-1].To = never
+		l.arrivalList().Replace(spans, 0)
+		if err := l.saveArrivals(); !logdir.IsResourceShortage(err) {
 			return err
 		}
-	}
-	if n := len(spans); n > 0 {
+	} else if n := len(spans); n > 0 {
 		spans[n-1].To = never
 		l.arrivals.Store(arrival.Of(spans))
 	}
@@ -184,6 +204,33 @@ func (ld *loader) loadArrivals() error {
 // It keeps the offsets that a repair may bring back.
 func (ld *loader) closeLastArrival() {
 	if list := ld.l.arrivals.Load(); list != nil {
-		list.Replace(list.Before(max(ld.l.EndOffset(), ld.c.knownEndOffset())), 0)
+		list.Clip(max(ld.l.EndOffset(), ld.c.knownEndOffset()))
+	}
+}
+
+// unflushedArrivals collects the batches of one segment whose arrival a crash may have lost: those from
+// the recovery point on that would be late if they had arrived with the segment's last change.
+type unflushedArrivals struct {
+	recoveryPoint, modifiedMs int64
+	span                      arrival.Span // empty if there are none
+}
+
+func (u *unflushedArrivals) add(e fileformat.Entry) {
+	if e.Last < u.recoveryPoint || e.MaxTime == record.NoTimestamp || !arrival.IsLate(e.MaxTime, u.modifiedMs) {
+		return
+	}
+	if u.span.To == 0 {
+		u.span = arrival.Span{From: max(e.Base, u.recoveryPoint), Ms: u.modifiedMs + modifiedSlackMs}
+	}
+	u.span.To = e.Last + 1
+}
+
+// presumeLostArrivals adds what recovery has collected. The next flush saves it.
+//
+// This is the last step of a load, so that a replay of very many producers still removes those that
+// have expired by their timestamps (producerstate.ManyProducers). Nearly all would seem late otherwise.
+func (ld *loader) presumeLostArrivals() {
+	for _, s := range ld.presumed {
+		ld.l.arrivalList().Raise(s)
 	}
 }

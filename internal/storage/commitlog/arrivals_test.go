@@ -25,17 +25,28 @@ const (
 // timedLog is a log on a broker whose clock can be wrong. Producers expire after a day.
 type timedLog struct {
 	*Log
-	t       *testing.T
-	m       *Driven
-	cfg     ManagerConfig
-	disk    *vfstest.CrashFS
-	right   *clock
-	ahead   time.Duration
-	filling bool
+	t           *testing.T
+	m           *Driven
+	cfg         ManagerConfig
+	disk        *vfstest.CrashFS
+	right       *clock
+	ahead       time.Duration
+	filling     bool
+	usedPercent int64
 	fullDirs
 }
 
 func (x *timedLog) Filling(string) bool { return x.filling }
+
+// timedDisk is a timedLog's disk, which is as full as the test says.
+type timedDisk struct {
+	*vfstest.CrashFS
+	usedPercent *int64
+}
+
+func (d timedDisk) Space(string) (total, usable int64, err error) {
+	return 100 << 30, (100 - *d.usedPercent) << 30, nil
+}
 
 func newTimedLog(t *testing.T, c Config, right *clock) *timedLog {
 	x := &timedLog{t: t, right: right, disk: vfstest.NewCrashFS()}
@@ -48,7 +59,8 @@ func newTimedLog(t *testing.T, c Config, right *clock) *timedLog {
 
 func (x *timedLog) start() {
 	started := x.right.now()
-	x.cfg.FS, x.cfg.Clock = x.disk, clusterclock.New(func() time.Duration { return x.right.now().Sub(started) })
+	x.disk.SetClock(x.cfg.Now)
+	x.cfg.FS, x.cfg.Clock = timedDisk{x.disk, &x.usedPercent}, clusterclock.New(func() time.Duration { return x.right.now().Sub(started) })
 	var err error
 	x.m, err = OpenDriven(x.cfg, x.right.now())
 	require.NoError(x.t, err)
@@ -60,6 +72,13 @@ func (x *timedLog) start() {
 func (x *timedLog) restart() {
 	require.NoError(x.t, x.m.Close())
 	x.start()
+}
+
+// crash starts the broker again on what a crash leaves of the first ops operations of its disk.
+func (x *timedLog) crash(ops int, a vfstest.Adversary, seed uint64) {
+	x.disk = x.disk.Image(ops, a, seed)
+	x.start()
+	x.compareClocks()
 }
 
 // compareClocks gets the responses of two brokers whose clocks are right.
@@ -167,10 +186,7 @@ func TestRetentionCountsFromTheArrivalOfLateRecords(t *testing.T) {
 	for name, event := range map[string]func(*timedLog){
 		"nothing":   func(*timedLog) {},
 		"a restart": (*timedLog).restart,
-		"a crash": func(x *timedLog) {
-			x.disk = x.disk.Image(x.disk.Ops(), vfstest.Everything, 0)
-			x.start()
-		},
+		"a crash":   func(x *timedLog) { x.crash(x.disk.Ops(), vfstest.Everything, 0) },
 		"a truncation": func(x *timedLog) {
 			x.write(month, 0)
 			require.NoError(t, x.TruncateTo(2))
@@ -232,6 +248,7 @@ func TestCurrentRecordsHaveNoArrivalTimes(t *testing.T) {
 func TestAReplayWritesItsArrivalTimesSeldomAndLosesNone(t *testing.T) {
 	x := newTimedLog(t, deletingConfig(), newClock())
 	x.write(month, 0)
+	require.NoError(t, x.Flush())
 	path := filepath.Join(x.Dir(), fileformat.ArrivalsFile)
 	first, err := logdir.ReadFile(x.disk, path, logdir.MaxSmallFile)
 	require.NoError(t, err)
@@ -239,6 +256,7 @@ func TestAReplayWritesItsArrivalTimesSeldomAndLosesNone(t *testing.T) {
 		x.right.advance(time.Minute)
 		require.NoError(t, x.Roll())
 		x.write(month, 0)
+		require.NoError(t, x.Flush())
 	}
 	last, err := logdir.ReadFile(x.disk, path, logdir.MaxSmallFile)
 	require.NoError(t, err)
@@ -277,7 +295,7 @@ func TestArrivalTimesOfAClockThatWasAheadDoNotStopRetention(t *testing.T) {
 func TestWhenOnlyTimestampsCount(t *testing.T) {
 	for name, event := range map[string]func(*timedLog){
 		"by config":      func(x *timedLog) { x.m.CountFromArrival(false) },
-		"a filling disk": func(x *timedLog) { x.filling = true },
+		"a filling disk": func(x *timedLog) { x.filling, x.usedPercent = true, 96 },
 		"a full disk":    func(x *timedLog) { x.fullDirs = fullDirs{x.ParentDir(): true} },
 	} {
 		x := newTimedLog(t, deletingConfig(), newClock())

@@ -27,6 +27,7 @@ type environment struct {
 	expirationMs atomic.Int64  // producer.id.expiration.ms
 
 	ignoresArrivals atomic.Bool // see Manager.CountFromArrival
+	earlyExpiries   earlyExpiries
 
 	// flushSoon flushes sealed segments in the background.
 	flushSoon func(l *Log)

@@ -182,7 +182,9 @@ func TestADirectoryThatKafkaLeftInACrashIsRecoveredToWhatTheCleanOneHolds(t *tes
 			}
 			for name := range got {
 				require.NotContains(t, name, ".deleted")
-				require.Contains(t, ref, name)
+				if filepath.Base(name) != fileformat.ArrivalsFile { // after a crash, any unflushed batch may have been late
+					require.Contains(t, ref, name)
+				}
 			}
 		})
 	}

@@ -39,13 +39,14 @@ func (s dirSet) freeSpace(now time.Time) {
 	anyLacksSpace := false
 	for _, managed := range s.dirs {
 		d := managed.instance.Load()
-		was, lacked := d.freeing, d.lackedSpace
+		was, lacked, onlyTimestamps := d.freeing, d.lackedSpace, d.onlyTimestamps.Load()
+		d.onlyTimestamps.Store(d.shortage.Observe(now, s.m.env.diskOf(d)))
 		d.lackedSpace = s.m.env.lacksSpace(d)
 		anyLacksSpace = anyLacksSpace || d.lackedSpace
 		if d.freeing = s.m.env.isFull(d); d.freeing {
 			full = append(full, d)
 		}
-		if d.freeing && !was || d.lackedSpace && !lacked {
+		if d.freeing && !was || d.lackedSpace && !lacked || d.onlyTimestamps.Load() && !onlyTimestamps {
 			for _, l := range s.m.logsIn(d) {
 				l.queueForAllTasks() // their active segments and late records may be deletable now
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"barnabas/internal/base/topicref"
+	"barnabas/internal/storage/commitlog/internal/arrival"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/leaderepoch"
 	"barnabas/internal/storage/commitlog/internal/ledger"
@@ -60,6 +61,7 @@ type loader struct {
 	checkpointErr error
 	last          fileformat.Entry // the last batch, if it has been read
 	runs          leaderepoch.Runs // the epochs of the batches that have been read
+	presumed      []arrival.Span   // see presumeLostArrivals
 }
 
 // load opens the log. A *CorruptionError makes this log unusable; any other error is a disk
@@ -85,6 +87,8 @@ func (ld *loader) load() error {
 	if err := ld.openSegments(plan); err != nil {
 		return err
 	}
+	l.mu.lacksArrivals = !ld.c.clean
+	defer func() { l.mu.lacksArrivals = false }()
 	if plan.HasArrivals {
 		if err := ld.loadArrivals(); err != nil {
 			return err
@@ -127,6 +131,7 @@ func (ld *loader) load() error {
 	if err := ld.alignToEnd(foundProducers); err != nil {
 		return err
 	}
+	ld.presumeLostArrivals()
 	ld.noteCleanResumePoint()
 	if err := ld.loadPurgeState(plan); err != nil {
 		return err

@@ -118,6 +118,8 @@ type Log struct {
 		snapshots []int64 // offsets of the producer snapshot files, in order
 		unsynced  []int64 // offsets of the snapshots that are not synced yet
 		warned    bool    // the warning about future timestamps has been logged
+		// The log is being loaded after a crash, and does not have the presumed arrivals yet.
+		lacksArrivals bool
 	}
 }
 

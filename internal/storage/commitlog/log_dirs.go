@@ -9,6 +9,7 @@ import (
 
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/storage/commitlog/internal/arrival"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
 	"barnabas/internal/storage/commitlog/internal/invariants"
 	"barnabas/internal/storage/commitlog/internal/logdir"
@@ -28,6 +29,9 @@ type logDir struct {
 	quarantines quarantine.Set
 	freeing     bool // freeSpace has seen the directory full; used only by the scheduler
 	lackedSpace bool // likewise for lacksSpace
+
+	shortage       arrival.Shortage // used only by the scheduler
+	onlyTimestamps atomic.Bool      // its last decision
 
 	kafkaRan             atomic.Bool // Kafka has loaded a log since Barnabas last did
 	rolledSegmentFlushed atomic.Bool // a rolled segment was flushed since the last recovery point checkpoint

@@ -105,6 +105,7 @@ func (l *Log) VerifyTransaction(producerID int64, sequence int32, epoch int16) *
 // the clock is confirmed, the log's last change stands in for the time.
 func (l *Log) producerExpiry() producerstate.Expiry {
 	x := producerstate.Expiry{NowMs: l.env.expiryMs(), AfterMs: l.env.expirationMs.Load(), Arrivals: l.arrivals.Load()}
+	x.InDoubt = l.mu.lacksArrivals
 	if l.env.clock.Waiting() {
 		x.NowMs, x.InDoubt = min(l.env.nowMs(), l.active().Modified), true
 	}

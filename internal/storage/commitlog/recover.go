@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/storage/commitlog/internal/damagelist"
@@ -43,6 +44,7 @@ func (ld *loader) recover(first int) error {
 			producers: p, ld: ld, endsLog: i == len(list)-1, knownDamage: l.damage.List(),
 			density: inspect.Density{Compact: l.Config().CleanupCompact, Sparse: l.damage.List().Lacks(s.Base, never)},
 			index:   segmentindex.NewBuilder(s.Base, int64(l.Config().IndexInterval), 0),
+			late:    unflushedArrivals{recoveryPoint: ld.c.recoveryPoint, modifiedMs: s.Modified},
 		}
 		walk := ld.walkSegment
 		if i == first {
@@ -50,6 +52,9 @@ func (ld *loader) recover(first int) error {
 		}
 		if err := walk(s, &w); err != nil {
 			return err
+		}
+		if !ld.c.clean && w.late.span.To > 0 {
+			ld.presumed = append(ld.presumed, w.late.span)
 		}
 		if i == first {
 			from = w.from
@@ -240,6 +245,9 @@ func (ld *loader) truncateAt(i int, pos int64) error {
 	if err := f.Truncate(pos); err != nil {
 		return err
 	}
+	// The modification time stands in for arrivals again if another crash comes before a flush. Only
+	// the file's owner may set it. The time of the truncation serves too, unless the clock is behind.
+	_ = ld.l.env.fs.SetModified(ld.l.segmentPath(s.Base, fileformat.LogSuffix), time.UnixMilli(s.Modified))
 	if err := f.Sync(); err != nil {
 		return err
 	}
@@ -300,6 +308,7 @@ type segmentWalk struct {
 	index       segmentindex.Builder
 	producers   producerstate.State
 	aborted     []fileformat.AbortedTxn
+	late        unflushedArrivals
 	bad         *CorruptionError
 	damage      recovery.BadBatch
 	pos         int64 // the byte position after the last good batch
@@ -390,6 +399,7 @@ func (w *segmentWalk) checkBatch(sc *segment.Scanner, e fileformat.Entry, pos, b
 	w.aborted = append(w.aborted, aborted...)
 	w.order.Next = e.Last + 1
 	w.index.Add(e, pos)
+	w.late.add(e)
 	w.ld.runs.Add(e, &w.ld.state.History)
 	w.ld.last = e
 	return nil

@@ -118,15 +118,15 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 	}
 	l.flushMu.Lock() // keeps the cleaner from replacing segments meanwhile
 	defer l.flushMu.Unlock()
+	if err := l.lowerArrivals(); err != nil {
+		return expiry{}, err
+	}
 	if err := l.loadExpiryTimes(nowMs); err != nil {
 		return expiry{}, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.Err(); err != nil {
-		return expiry{}, err
-	}
-	if err := l.lowerArrivalsLocked(); err != nil {
 		return expiry{}, err
 	}
 	list := l.segmentList()
@@ -162,10 +162,11 @@ func (l *Log) expire(nowMs int64) (expiry, error) {
 		}
 	}
 	below := l.segmentList()[n].Base
-	l.warnOfEarlyExpiry(below, nowMs)
+	regular := l.regularStart(list, facts, &c, limit, nowMs)
 	if _, err := l.advanceStartLocked(below); err != nil {
 		return expiry{}, errors.Join(gap, err)
 	}
+	l.ReportEarlyExpiry(regular, below)
 	return expiry{below, reason}, gap
 }
 

@@ -192,9 +192,9 @@ func (l *Log) flushSealed() error {
 
 // flushTo flushes the log below the offset that bound returns, and advances the recovery point to
 // that offset, while appends continue. It syncs in this order: the ledger (recovery trusts it
-// below the recovery point), batches and indexes, snapshots, the directory. The function active
-// syncs the active segment. It may skip that segment's indexes, which change with every batch and
-// can be rebuilt.
+// below the recovery point), batches and indexes, snapshots, arrival times, the directory. The
+// function active syncs the active segment. It may skip that segment's indexes, which change with
+// every batch and can be rebuilt.
 func (l *Log) flushTo(bound func() int64, active func(*segment.Segment) error) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -236,6 +236,9 @@ func (l *Log) flushLocked(bound func() int64, active func(*segment.Segment) erro
 	}
 	if err := l.syncSnapshots(); err != nil {
 		return l.parent.Fail(err)
+	}
+	if err := l.saveArrivals(); err != nil {
+		return l.fail(err)
 	}
 	if l.dirNeedsSync.Swap(false) {
 		if err := l.env.fs.SyncDir(l.Dir()); err != nil {

@@ -110,7 +110,9 @@ func TestAStartDoesNotReadOldSegments(t *testing.T) {
 			for _, marker := range fileformat.MarkersOf(fileformat.LedgerFile) {
 				require.NoError(t, os.WriteFile(filepath.Join(partition, marker), nil, 0o644))
 			}
-			listed += int64(len(entries.Encode()))
+			arrivals, err := os.Stat(filepath.Join(partition, fileformat.ArrivalsFile)) // it also has an entry for each segment
+			require.NoError(t, err)
+			listed += int64(len(entries.Encode())) + arrivals.Size()
 		}
 		meter := &countingFS{FS: vfs.OS}
 		cfg.FS = meter

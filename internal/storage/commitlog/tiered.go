@@ -119,6 +119,8 @@ type TierFacts struct {
 
 	// IgnoresArrivals is set if retention.ms counts from timestamps only.
 	IgnoresArrivals bool
+	// ExpiresEarly is set if it does so for lack of disk space; see Log.ReportEarlyExpiry.
+	ExpiresEarly bool
 
 	log         *Log
 	truncations int64
@@ -163,7 +165,9 @@ func (l *Log) tierOffsetsLocked() TierFacts {
 		f.LastStable = f.Start // nothing is uploaded
 	}
 	// Only without uploads does retention.ms decide what stays on this disk.
-	f.IgnoresArrivals = l.env.ignoresArrivals.Load() || l.Config().CopyDisabled && l.env.lacksSpace(l.parent)
+	byConfig := l.env.ignoresArrivals.Load()
+	f.ExpiresEarly = !byConfig && l.Config().CopyDisabled && l.env.expiresEarly(l.parent)
+	f.IgnoresArrivals = byConfig || f.ExpiresEarly
 	f.Active = l.describeSegment(l.active(), l.active().Base, f.End)
 	return f
 }

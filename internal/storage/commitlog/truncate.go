@@ -60,6 +60,9 @@ func (l *Log) truncateTo(offset int64, keepBelow int64, cause eviction.Cause) (k
 				return "", err
 			}
 		}
+		if err := l.saveArrivalsIfClockIsBehind(l.env.nowMs()); err != nil {
+			return kept, l.fail(err)
+		}
 		if err := l.lowerRecoveryPoint(base); err != nil {
 			return kept, err
 		}

@@ -180,6 +180,9 @@ var Table = []Section{
 		rule("disk_filling", Critical, Soon, "A disk has kept growing, and is estimated to be full soon. The finding begins as a warning, and becomes critical when little time is left.",
 			"lower the retention of the largest topics, slow their producers with a quota, reassign partitions, or grow the disk", "disk_nearly_full").
 			alerts("BarnabasDiskFullSoon", "BarnabasDiskFilling"),
+		rule("records_expired_early", Warning, Contained, "A log directory lacked space, and so [deleted replayed records by their timestamps](../disks.md#replayed-records-on-a-full-disk), "+
+			"although they had arrived within `retention.ms`. The finding ends a day after the last such deletion, or when the broker restarts.",
+			"grow the disk or reassign partitions. Then produce the records again if consumers still need them; the broker's log has their offsets"),
 		rule("disk_nearly_full", Warning, Soon, "Less than 15 % of a disk is free.",
 			"lower the retention of the largest topics, reassign partitions, or grow the disk"),
 	}},

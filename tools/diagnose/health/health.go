@@ -153,7 +153,7 @@ func Examine(s *cluster.Snapshot) ([]finding.Finding, Counts) {
 	for _, p := range slices.SortedFunc(maps.Keys(s.Moves), plan.Partition.Compare) {
 		moving = append(moving, p.String())
 	}
-	found = slices.Concat(found, dirFindings(s), stuckWatermarkFindings(s),
+	found = slices.Concat(found, dirFindings(s), earlyExpiryFindings(s), stuckWatermarkFindings(s),
 		symptom(s, finding.Finding{Rule: "offline_partitions", Subjects: e.offline}),
 		symptom(s, finding.Finding{Rule: "under_min_isr_partitions", Subjects: e.underMinISR}),
 		symptom(s, finding.Finding{Rule: "under_replicated_partitions", Subjects: e.underReplicated}),

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -21,8 +22,8 @@ import (
 //
 // Inject makes operations fail, as a full or broken disk does.
 //
-// CrashFS agrees with OS in what calls return (crash_test.go compares the two); permissions, links
-// and times are not modelled.
+// CrashFS agrees with OS in what calls return (crash_test.go compares the two); permissions and
+// links are not modelled, and modification times only after SetClock.
 type CrashFS struct {
 	mu     sync.Mutex
 	base   *tree // the disk's state when this file system was created
@@ -30,6 +31,7 @@ type CrashFS struct {
 	ops    []change
 	locks  map[string]bool
 	inject func(Op) error
+	clock  func() time.Time // may be nil
 }
 
 // NewCrashFS creates an empty file system. Relative names lie below /.
@@ -112,6 +114,14 @@ func (c *CrashFS) Inject(f func(Op) error) {
 	c.inject = f
 }
 
+// SetClock makes changes set a file's modification time. In an Image, a file has the time of the last
+// change that its size reflects. The Image itself has no clock.
+func (c *CrashFS) SetClock(now func() time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clock = now
+}
+
 // FailAt makes operation number k, counted as Op.Index, and all later ones fail with err.
 func FailAt(k int, err error) func(Op) error {
 	return func(o Op) error {
@@ -125,6 +135,9 @@ func FailAt(k int, err error) func(Op) error {
 // do records and applies one operation. The caller holds mu.
 func (c *CrashFS) do(o change) error {
 	o.Index = len(c.ops)
+	if c.clock != nil {
+		o.at = c.clock()
+	}
 	if c.inject != nil {
 		if err := c.inject(o.Op); err != nil {
 			o.Failed = true
@@ -307,10 +320,29 @@ func (c *CrashFS) Stat(name string) (fs.FileInfo, error) {
 	return c.now.info(path.Base(abs(name)), id), nil
 }
 
-// SetModified checks that the file is there; times are not kept.
-func (c *CrashFS) SetModified(name string, _ time.Time) error {
-	_, err := c.Stat(name)
-	return err
+// SetModified changes nothing without a clock. It is no operation of its own: the time reaches the disk
+// with the file's last change, and so must not be set while Image runs.
+func (c *CrashFS) SetModified(name string, at time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	id, err := c.now.find(abs(name))
+	if err != nil {
+		return &fs.PathError{Op: "chtimes", Path: name, Err: err}
+	}
+	if c.clock == nil {
+		return nil
+	}
+	c.now.nodes[id].modified = at
+	for i, o := range slices.Backward(c.ops) {
+		if o.node == id && (o.Kind == OpCreate || o.Kind == OpWrite || o.Kind == OpTruncate) {
+			c.ops[i].at = at
+			return nil
+		}
+	}
+	if n := c.base.nodes[id]; n != nil {
+		n.modified = at
+	}
+	return nil
 }
 
 func (c *CrashFS) SyncDir(dir string) error {
@@ -367,5 +399,5 @@ func (c *CrashFS) Space(dir string) (total, usable int64, err error) {
 	return 1 << 40, 1 << 40, nil
 }
 
-// fixedModTime is the modification time of every file, since CrashFS does not model times.
+// fixedModTime is the modification time of a file that was never changed under a clock.
 var fixedModTime = time.Unix(1_700_000_000, 0)

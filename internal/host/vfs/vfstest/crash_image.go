@@ -232,12 +232,14 @@ func (im *crashImageBuilder) replayFile(n *node, ops []int) {
 		size := int64(len(n.data))
 		for _, i := range ops {
 			size = sizeAfter(size, &im.ops[i])
+			n.touch(&im.ops[i])
 		}
 		n.resize(size)
 	}
 }
 
 func (im *crashImageBuilder) replay(n *node, i int) {
+	n.touch(&im.ops[i])
 	if o := &im.ops[i]; o.Kind == OpWrite {
 		n.write(o.data, o.Offset)
 	} else {
@@ -261,6 +263,7 @@ func (im *crashImageBuilder) applyTornWrite(n *node, o *change) {
 		next := min(len(o.data), at+sectorSize-int((o.Offset+int64(at))%sectorSize))
 		if im.rng.IntN(2) == 0 {
 			n.write(o.data[at:next], o.Offset+int64(at))
+			n.touch(o)
 		}
 		at = next
 	}
@@ -278,6 +281,7 @@ func (im *crashImageBuilder) replayByPage(n *node, ops []int) {
 		extent = max(extent, size)
 		if k < at {
 			final = size
+			n.touch(&im.ops[i]) // the inode has both
 		}
 	}
 	count := int(extent+pageSize-1) / pageSize

@@ -1,6 +1,7 @@
 package vfstest
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"path"
@@ -22,7 +23,8 @@ type change struct {
 	node   int // the node that the operation acts on
 	toDir  int // toDir and toBase are the target directory and name of a rename.
 	toBase string
-	data   []byte // the bytes of a write; never modified
+	data   []byte    // the bytes of a write; never modified
+	at     time.Time // the modification time that it gives the node; zero without a clock
 }
 
 // tree is the state of a disk: nodes by number. Node numbers are given out in the order of
@@ -40,6 +42,8 @@ type node struct {
 	data    []byte
 	shared  bool // data belongs to another tree as well: copy before writing
 
+	modified time.Time // zero if the node was never changed under a clock
+
 	opens, closes int // of its handles
 }
 
@@ -53,7 +57,7 @@ func newTree() *tree {
 func (t *tree) clone() *tree {
 	c := &tree{nodes: make(map[int]*node, len(t.nodes)), next: t.next}
 	for id, n := range t.nodes {
-		c.nodes[id] = &node{dir: n.dir, entries: maps.Clone(n.entries), data: n.data, shared: true}
+		c.nodes[id] = &node{dir: n.dir, entries: maps.Clone(n.entries), data: n.data, shared: true, modified: n.modified}
 	}
 	return c
 }
@@ -129,7 +133,7 @@ func (t *tree) contains(dir, id int) bool {
 func (t *tree) apply(o *change) {
 	switch o.Kind {
 	case OpCreate, OpMkdir:
-		n := &node{dir: o.Kind == OpMkdir}
+		n := &node{dir: o.Kind == OpMkdir, modified: o.at}
 		if n.dir {
 			n.entries = map[string]int{}
 		}
@@ -144,10 +148,12 @@ func (t *tree) apply(o *change) {
 	case OpWrite:
 		if n := t.nodes[o.node]; n != nil {
 			n.write(o.data, o.Offset)
+			n.touch(o)
 		}
 	case OpTruncate:
 		if n := t.nodes[o.node]; n != nil {
 			n.resize(o.Offset)
+			n.touch(o)
 		}
 	}
 }
@@ -176,6 +182,12 @@ func (t *tree) dropUnreachable() {
 	}
 	walk(rootNode)
 	maps.DeleteFunc(t.nodes, func(id int, _ *node) bool { return !live[id] })
+}
+
+func (n *node) touch(o *change) {
+	if !o.at.IsZero() {
+		n.modified = o.at
+	}
 }
 
 func (n *node) copyIfShared() {
@@ -209,18 +221,19 @@ func (n *node) grow(size int64) {
 
 func (t *tree) info(name string, id int) fs.FileInfo {
 	n := t.nodes[id]
-	return fileInfo{name: name, size: int64(len(n.data)), dir: n.dir}
+	return fileInfo{name: name, size: int64(len(n.data)), dir: n.dir, modified: cmp.Or(n.modified, fixedModTime)}
 }
 
 type fileInfo struct {
-	name string
-	size int64
-	dir  bool
+	name     string
+	size     int64
+	dir      bool
+	modified time.Time
 }
 
 func (i fileInfo) Name() string       { return i.name }
 func (i fileInfo) Size() int64        { return i.size }
-func (i fileInfo) ModTime() time.Time { return fixedModTime }
+func (i fileInfo) ModTime() time.Time { return i.modified }
 func (i fileInfo) IsDir() bool        { return i.dir }
 func (i fileInfo) Sys() any           { return nil }
 func (i fileInfo) Mode() fs.FileMode {

@@ -27,11 +27,16 @@ type Span struct{ From, To, Ms int64 }
 type List struct {
 	mu    sync.Mutex
 	spans []Span // in order, without overlaps
-	// The file covers every later span that arrives by this time, so that few appends write it.
-	savedUntilMs int64
+	// The file is to cover every later span that arrives by this time, so that few flushes write it.
+	untilMs int64
+	// changes counts the changes that need a new file. The file on disk has the first saved of them.
+	changes, saved int64
+
+	// Saving is held from Content to Saved, so that an older content cannot replace a newer one.
+	Saving sync.Mutex
 }
 
-// Of returns a List with spans that are in order.
+// Of returns a List with spans that are in order, and that the file covers.
 func Of(spans []Span) *List { return &List{spans: spans} }
 
 // Latest returns the latest arrival of the offsets from to to-1, or 0 if none of them was late.
@@ -51,7 +56,7 @@ func (l *List) Latest(from, to int64) (ms int64) {
 	return ms
 }
 
-// Add notes an append to the segment with a base offset, unless the file has to be written first. It
+// Add notes an append to the segment with a base offset, unless the file would not cover it. It
 // reports whether it did.
 func (l *List) Add(s Span, segmentBase int64) bool {
 	l.mu.Lock()
@@ -61,7 +66,7 @@ func (l *List) Add(s Span, segmentBase int64) bool {
 	}
 	last := &l.spans[len(l.spans)-1]
 	switch {
-	case s.Ms > l.savedUntilMs || s.From < last.To:
+	case s.Ms > l.untilMs || s.From < last.To:
 		return false
 	case last.From >= segmentBase:
 		last.To, last.Ms = s.To, max(last.Ms, s.Ms)
@@ -72,13 +77,17 @@ func (l *List) Add(s Span, segmentBase int64) bool {
 }
 
 // Before returns a copy of the spans, without the offsets from end on.
-func (l *List) Before(end int64) (spans []Span) {
+func (l *List) Before(end int64) []Span {
 	if l == nil {
 		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, s := range l.spans {
+	return before(l.spans, end)
+}
+
+func before(all []Span, end int64) (spans []Span) {
+	for _, s := range all {
 		if s.From < end {
 			spans = append(spans, Span{s.From, min(s.To, end), s.Ms})
 		}
@@ -86,11 +95,66 @@ func (l *List) Before(end int64) (spans []Span) {
 	return spans
 }
 
-// Replace sets the spans, once Encode's result for them and untilMs is on disk.
+// Clip drops the offsets from end on. That needs no new file, which may cover more than the list.
+func (l *List) Clip(end int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.spans = before(l.spans, end)
+}
+
+// Replace sets the spans, and the time until which the next file covers later ones.
 func (l *List) Replace(spans []Span, untilMs int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.spans, l.savedUntilMs = spans, untilMs
+	l.spans, l.untilMs = spans, untilMs
+	l.changes++
+}
+
+// Raise gives the offsets of a span its time, or the latest that one of them has.
+func (l *List) Raise(raised Span) {
+	raised.Ms = max(raised.Ms, l.Latest(raised.From, raised.To))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	spans := append(before(l.spans, raised.From), raised)
+	for _, s := range l.spans {
+		if s.To > raised.To {
+			spans = append(spans, Span{max(s.From, raised.To), s.To, s.Ms})
+		}
+	}
+	l.spans = spans
+	l.changes++
+}
+
+// EndLead makes the next file state the spans' own times, and none that is ahead.
+func (l *List) EndLead() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.untilMs = 0
+	l.changes++
+}
+
+// Unsaved reports whether the list needs a new file.
+func (l *List) Unsaved() bool {
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.saved < l.changes
+}
+
+// Content returns the new file, and the number to pass to Saved once that is durable.
+func (l *List) Content() (data []byte, changes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return encode(l.spans, l.untilMs), l.changes
+}
+
+// Saved notes that a result of Content is on disk.
+func (l *List) Saved(changes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.saved = changes
 }
 
 // Lower changes the times that are later than nowMs to nowMs.
@@ -125,8 +189,8 @@ const (
 	spanBytes = 24
 )
 
-// Encode returns the file's content, in which the last span has at least the time untilMs.
-func Encode(spans []Span, untilMs int64) []byte {
+// encode returns the file's content, in which the last span has at least the time untilMs.
+func encode(spans []Span, untilMs int64) []byte {
 	data := []byte{version}
 	for i, s := range spans {
 		if i == len(spans)-1 {
@@ -139,7 +203,7 @@ func Encode(spans []Span, untilMs int64) []byte {
 	return binary.BigEndian.AppendUint32(data, crc32.Checksum(data, fileformat.Castagnoli))
 }
 
-// Decode parses what Encode returns. The last span also stands for the appends after the file was written.
+// Decode parses what List.Content returns. The last span also stands for the appends after the file was written.
 func Decode(data []byte) (spans []Span, err error) {
 	if len(data) < 1+crc32.Size {
 		return nil, errors.New("it is too short")

@@ -14,7 +14,7 @@ type Expiry struct {
 	NowMs, AfterMs int64
 	// Arrivals may be nil. A producer whose last batch was late has been idle since that batch arrived.
 	Arrivals *arrival.List
-	// InDoubt says that NowMs may be wrong. Load then applies the rule only to ManyProducers.
+	// InDoubt says that NowMs or Arrivals may be wrong. Load then applies the rule only to ManyProducers.
 	InDoubt bool
 }
 
