@@ -110,6 +110,7 @@ func (b *Broker) connectComponents() error {
 	b.producerIDs.OnBlock = b.zkGuard.Changed
 	b.transactions = b.newTransactions()
 	b.mirrors = b.newMirrors()
+	b.cluster.OnGrowth = b.partitionsAdded
 	b.collector = b.newCollector()
 
 	b.configs.LogsOpened()

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"time"
 
 	"barnabas/broker/coordinator/statetopic"
@@ -10,6 +11,7 @@ import (
 	"barnabas/broker/txn"
 	"barnabas/broker/txn/txnpeers"
 	"barnabas/internal/base/logging"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
 
@@ -26,12 +28,14 @@ func (b *Broker) newGroups() *group.Coordinator {
 		Sessions:   b.detector,
 		ISRIsSafe:  true,
 	})
+	_, retentionIsSet := v.Lookup("offsets.retention.minutes")
 	return group.New(group.Config{
 		Core: group.CoreConfig{
 			InitialRebalanceDelayMs: v.Int("group.initial.rebalance.delay.ms"),
 			MaxSize:                 int(v.Int("group.max.size")),
 			OffsetMetadataMaxBytes:  int(v.Int("offset.metadata.max.bytes")),
 			OffsetsRetentionMs:      v.Int("offsets.retention.minutes") * time.Minute.Milliseconds(),
+			ExtendsRetention:        !retentionIsSet,
 			Clock:                   b.clock,
 			Format:                  group.FormatSince23,
 			Consumer:                b.consumerEnvironment(),
@@ -44,10 +48,21 @@ func (b *Broker) newGroups() *group.Coordinator {
 		Codec:               record.Codec(v.Int("offsets.topic.compression.codec")),
 		Limits:              record.Limits{MaxDecompressed: budget.MaxDecompressedBytes(v)},
 		Partitions:          b.internalPartitions.Offsets,
+		RecordRetentions:    b.configs.RecordRetentions,
+		LacksPartition:      func(tp topicref.TopicPartition) bool { return b.cluster.Load().LacksPartition(tp) },
 		ShareState:          b.shares.store.Administer,
 		Now:                 time.Now,
 		Log:                 logging.Part(b.log, "groups"),
 	}, topic)
+}
+
+// partitionsAdded tells the group coordinator that topics have grown. It leaves out mirrored topics,
+// whose groups get their offsets from the source.
+func (b *Broker) partitionsAdded(added []topicref.TopicPartition) {
+	added = slices.DeleteFunc(added, func(tp topicref.TopicPartition) bool { return b.mirrors.IsMirrored(tp.Topic) })
+	if len(added) > 0 {
+		b.groups.PartitionsAdded(added)
+	}
 }
 
 // notifyCoordinators loads or unloads groups and transactions when this broker gains or loses

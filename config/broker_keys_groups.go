@@ -92,7 +92,8 @@ var groupKeys = []Key{
 		Importance: High, Acted: true,
 		Doc: "Interval between checks for expired offsets."},
 	{Name: "offsets.retention.minutes", Type: Int, Default: new("10080"), Valid: atLeast(1), Importance: High, Acted: true,
-		Doc: "Retention time of committed offsets once a group is empty or no longer subscribes to the topic."},
+		Doc: "Retention time of committed offsets once a group is empty or no longer subscribes to the topic. " +
+			"Unless it is set, the offsets of an uncompacted topic stay for the topic's retention.ms, between 7 and 90 days."},
 	{Name: "offsets.topic.compression.codec", Type: Int, Default: new("0"), Importance: High, Acted: true,
 		Doc: "Compression codec of __consumer_offsets: 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)."},
 	{Name: "offsets.topic.num.partitions", Type: Int, Default: new("50"), Valid: atLeast(1), Importance: High, Acted: true,

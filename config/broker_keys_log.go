@@ -22,9 +22,10 @@ var logKeys = []Key{
 	{Name: "log.cleaner.dedupe.buffer.size", Type: Long, Default: new("134217728"),
 		Importance: Medium, Update: ClusterWide, Acted: true,
 		Doc: "Total memory for the offset maps of all log cleaner threads."},
-	{Name: "log.cleaner.delete.retention.ms", Type: Long, Default: new("86400000"), Valid: atLeast(0),
+	{Name: "log.cleaner.delete.retention.ms", Type: Long, Default: new(DefaultDeleteRetention), Valid: atLeast(0),
 		Importance: Medium, Update: ClusterWide, Acted: true,
-		Doc: "Retention time of tombstones in compacted topics."},
+		Doc: "Retention time of tombstones and transaction markers in compacted topics. " +
+			"Unless it is set, markers and the coordinators' topics have one day, which is Kafka's default."},
 	{Name: "log.cleaner.enable", Type: Boolean, Default: new("true"), Importance: Medium, Acted: true,
 		Doc: "Whether the log cleaner runs. Without it, no topic is compacted."},
 	{Name: "log.cleaner.io.buffer.load.factor", Type: Double, Default: new("0.9"),

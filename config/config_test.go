@@ -45,6 +45,9 @@ func TestTablesHoldEveryKeyOfKafkaWithItsTypeAndDefault(t *testing.T) {
 			if f[1] == "group.share.partition.max.record.locks" {
 				f[3] = "2000" // likewise
 			}
+			if strings.HasSuffix(f[1], "delete.retention.ms") {
+				f[3] = "604800000" // tombstones stay as long as offsets
+			}
 			if f[3] == "<<null>>" {
 				assert.Nil(t, k.Default, f[1])
 			} else if assert.NotNil(t, k.Default, f[1]) {

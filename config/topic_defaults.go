@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// DefaultDeleteRetention is the built-in default of delete.retention.ms. It is 7 days, and not Kafka's one
+// day, so that a stopped group still has its tombstones for as long as it has its offsets.
+const DefaultDeleteRetention = "604800000"
+
 // TopicDefault returns a topic key's default on this broker: the value of its first synonym that is
 // set, or else the built-in default. from names that synonym, or is empty.
 func (v *Values) TopicDefault(name string) (value string, from string) {

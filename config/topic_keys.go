@@ -20,9 +20,10 @@ var topicKeys = []Key{
 	{Name: "compression.zstd.level", Type: Int, Default: new("3"), Valid: between(-131072, 22),
 		Importance: Medium, Synonyms: []Synonym{{Name: "compression.zstd.level"}}, Acted: true,
 		Doc: "Compression level when the broker compresses with zstd."},
-	{Name: "delete.retention.ms", Type: Long, Default: new("86400000"), Valid: atLeast(0),
+	{Name: "delete.retention.ms", Type: Long, Default: new(DefaultDeleteRetention), Valid: atLeast(0),
 		Importance: Medium, Synonyms: []Synonym{{Name: "log.cleaner.delete.retention.ms"}}, Acted: true,
-		Doc: "Retention time of tombstones in a compacted topic."},
+		Doc: "Retention time of tombstones and transaction markers in a compacted topic. " +
+			"Unless it is set here or for the broker, markers have one day, which is Kafka's default."},
 	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: new("false"), Importance: Low, Internal: true, Acted: true,
 		Doc: "Whether share groups may write dead letters to this topic."},
 	{Name: "file.delete.delay.ms", Type: Long, Default: new("60000"), Valid: atLeast(0),

@@ -192,6 +192,9 @@ func compareACLTranscript(t *testing.T, name, text string) {
 	golden, err := os.ReadFile(aclTranscriptFile(name))
 	require.NoError(t, err)
 	_, want, _ := strings.Cut(string(golden), "\n")
+	// Tombstones stay for 7 days by default, where Kafka keeps them for one.
+	const tombstones = `"delete.retention.ms","ReadOnly":false,"Source":5,"Value":`
+	want = strings.ReplaceAll(want, tombstones+`"86400000"`, tombstones+`"604800000"`)
 	theirs, own := transcriptSections(want), transcriptSections(text)
 	for i := range min(len(theirs), len(own)) {
 		if theirs[i] != own[i] && !deliberateACLDifferences[theirs[i]] {

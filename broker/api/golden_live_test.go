@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"barnabas/integration/cluster"
 	"barnabas/internal/protocol/apis"
 )
 
@@ -48,17 +49,17 @@ func compareLive(t *testing.T, r *recorder) {
 					if why := cmp.Or(deliberateDifferences[name], liveDifferences[file+"/"+name]); why != "" {
 						t.Skip(why)
 					}
-					recordedText := recorded.clusterIndependentText(t, want[e.name+" @"+e.listener])
+					recordedText := recorded.clusterIndependentText(t, want[e.name+" @"+e.listener], cluster.ExpectTombstoneDefault)
 					recordedText = oldLockLimit.ReplaceAllString(recordedText, `$1"2000"`)
-					require.Equal(t, recordedText, r.cluster.clusterIndependentText(t, e))
+					require.Equal(t, recordedText, r.cluster.clusterIndependentText(t, e, func(kmsg.Response) {}))
 				})
 			}
 		})
 	}
 }
 
-// clusterIndependentText returns a response as text without cluster-specific values.
-func (c recordedCluster) clusterIndependentText(t *testing.T, e exchange) string {
+// clusterIndependentText returns a response as text without cluster-specific values, after adjust has changed it.
+func (c recordedCluster) clusterIndependentText(t *testing.T, e exchange, adjust func(kmsg.Response)) string {
 	if len(e.response) == 0 {
 		return "closed"
 	}
@@ -67,6 +68,7 @@ func (c recordedCluster) clusterIndependentText(t *testing.T, e exchange) string
 		version = 0
 	}
 	resp := decodeResponse(t, key, version, e.response)
+	adjust(resp)
 	c.normalizeIDs(resp)
 	text := normalizedText(resp)
 	for listener, addr := range c.listeners {

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"barnabas/config"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/storage/backupstore"
+	"barnabas/internal/storage/commitlog"
 )
 
 // cursor is how far one partition has been copied. Its exported fields are part of the state. Times are
@@ -196,8 +198,18 @@ func isCompacted(t *backupstore.Topic) bool {
 
 // mayLackTombstones reports whether the copy may have keys that the source has deleted.
 func (c *cursor) mayLackTombstones(t *backupstore.Topic) bool {
-	kept, _ := strconv.ParseInt(t.Config("delete.retention.ms"), 10, 64)
-	return isCompacted(t) && c.LateEnd > c.start() && c.LateBy > kept
+	return isCompacted(t) && c.LateEnd > c.start() && c.LateBy > sureDeleteRetentionMs(t)
+}
+
+// sureDeleteRetentionMs returns how long the source keeps a topic's tombstones. The broker that has
+// described the topic may have Barnabas's default, while the partition's leader runs Kafka.
+func sureDeleteRetentionMs(t *backupstore.Topic) int64 {
+	const name = "delete.retention.ms"
+	if t.Configs[name] == "" && t.Defaults[name] == config.DefaultDeleteRetention {
+		return commitlog.KafkaDeleteRetentionMs
+	}
+	kept, _ := strconv.ParseInt(t.Config(name), 10, 64)
+	return kept
 }
 
 // replaceByBase uses a finished Base, if it has what a target has. A record that compaction had removed from

@@ -109,6 +109,15 @@ func TestAPointIsNotQuietIfItsTransactionsWereNotWatched(t *testing.T) {
 	assert.False(t, later.completed()[0].Quiet)
 }
 
+func TestTheBuiltInDefaultOfTombstonesCountsAsOneDay(t *testing.T) {
+	const day = 24 * 3600 * 1000
+	retention := func(value string) map[string]string { return map[string]string{"delete.retention.ms": value} }
+	assert.EqualValues(t, day, sureDeleteRetentionMs(&backupstore.Topic{Defaults: retention("604800000")}))
+	assert.EqualValues(t, 7*day, sureDeleteRetentionMs(&backupstore.Topic{Configs: retention("604800000")}))
+	assert.EqualValues(t, 5, sureDeleteRetentionMs(&backupstore.Topic{Defaults: retention("5")}))
+	assert.EqualValues(t, 30*day, sureDeleteRetentionMs(&backupstore.Topic{Defaults: retention("2592000000")}))
+}
+
 func TestASlowCopyOfACompactedLogIsNotTrusted(t *testing.T) {
 	o := trackOne(t, "id")
 	o.configs = map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "1000"}

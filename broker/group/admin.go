@@ -5,10 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"barnabas/broker/coordinator"
-	"barnabas/internal/base/phrase"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/undelete"
 )
@@ -59,48 +55,6 @@ func (c *Core) Describe(name string) Description {
 	return Description{Group: name, State: Dead.String()}
 }
 
-// DeleteGroup deletes an empty group and its offsets.
-func (c *Core) DeleteGroup(nowMs int64, name string) error {
-	g := c.groups[name]
-	switch {
-	case g == nil, g.isShare():
-		return kerr.GroupIDNotFound
-	case g.state != Empty || g.consumer.inUse():
-		return kerr.NonEmptyGroup
-	}
-	c.deleteOffsetsWithTombstones(g, nowMs, g.all(), true)
-	return nil
-}
-
-// DeleteOffsets removes the committed offsets of partitions. The offsets of a topic that the
-// group's members consume are kept, with the error GROUP_SUBSCRIBED_TO_TOPIC.
-func (c *Core) DeleteOffsets(nowMs int64, name string, partitions []topicref.TopicPartition) DeleteOffsetsResult {
-	g := c.groups[name]
-	switch {
-	case g == nil, g.isShare():
-		return DeleteOffsetsResult{Err: kerr.GroupIDNotFound}
-	case g.state != Empty && !g.hasConsumerProtocolType():
-		return DeleteOffsetsResult{Err: kerr.NonEmptyGroup}
-	}
-	r := DeleteOffsetsResult{Errs: make([]error, len(partitions))}
-	var free []topicref.TopicPartition
-	var consumed map[string]bool
-	if g.consumer != nil {
-		consumed = g.consumer.Subscribed()
-	}
-	for i, tp := range partitions {
-		if consumed[tp.Topic] || g.state != Empty && (g.subscribed == nil || g.subscribed[tp.Topic]) {
-			r.Errs[i] = kerr.GroupSubscribedToTopic
-			continue
-		}
-		free = append(free, tp)
-	}
-	if len(free) > 0 {
-		c.deleteOffsetsWithTombstones(g, nowMs, free, false)
-	}
-	return r
-}
-
 // TopicsDeleted removes the committed offsets of deleted partitions.
 func (c *Core) TopicsDeleted(nowMs int64, partitions []topicref.TopicPartition) {
 	c.takeOffsets(nowMs, partitions)
@@ -126,64 +80,12 @@ func (c *Core) takeOffsets(nowMs int64, partitions []topicref.TopicPartition) ma
 				})
 			}
 		}
-		c.deleteOffsetsWithTombstones(g, nowMs, gone, false)
+		c.appendUnawaited(c.removeOffsets(g, nowMs, gone, false))
 	}
 	return taken
-}
-
-// Expire removes expired offsets, and empty groups that have no offsets left.
-func (c *Core) Expire(nowMs int64) {
-	n := 0
-	//purecore:anyorder each group for itself
-	for _, g := range c.groups {
-		if g.activity != nil {
-			g.activity.ForgetOldCause(nowMs)
-		}
-	}
-	expiryMs := c.cfg.Clock.Expiry(nowMs)
-	hasExpired := func(g *group) bool {
-		return g.isUnused() || len(g.expired(expiryMs, c.cfg.OffsetsRetentionMs)) > 0
-	}
-	for _, g := range c.sortedGroups(hasExpired) {
-		expired := g.expired(expiryMs, c.cfg.OffsetsRetentionMs)
-		n += len(expired)
-		c.deleteOffsetsWithTombstones(g, nowMs, expired, false)
-	}
-	if n > 0 {
-		c.logf("Removed %s", phrase.Count(n, "expired offset"))
-	}
-	c.sweep()
 }
 
 // isUnused reports whether nothing is left of a classic or consumer group.
 func (g *group) isUnused() bool {
 	return g.state == Empty && !g.hasOffsets() && len(g.pending) == 0 && !g.consumer.inUse() && !g.isShare()
-}
-
-// deleteOffsetsWithTombstones removes offsets from a group and writes their tombstones. If nothing
-// is left of the group, it writes the group's tombstone too, unless the group never had a
-// generation and so has no record. The write is not awaited: after a failure, the offsets expire
-// again.
-func (c *Core) deleteOffsetsWithTombstones(g *group, nowMs int64, partitions []topicref.TopicPartition, whole bool) {
-	if len(partitions) > 0 {
-		c.activate(g)
-	}
-	var records []coordinator.KeyValue
-	for _, tp := range partitions {
-		if g.drop(tp) {
-			records = append(records, coordinator.KeyValue{Key: offsetKey(g.name, tp)})
-		}
-	}
-	if whole || g.isUnused() {
-		c.discard(g, nowMs)
-		if g.consumer != nil {
-			for _, key := range g.consumer.Tombstones() {
-				records = append(records, coordinator.KeyValue{Key: g.consumer.EncodeKey(key)})
-			}
-		}
-		if g.generation > 0 {
-			records = append(records, coordinator.KeyValue{Key: groupKey(g.name)})
-		}
-	}
-	c.appendUnawaited(records)
 }

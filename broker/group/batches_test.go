@@ -147,8 +147,10 @@ func TestTheOffsetsOfADeletedGroupAreRemovedInSeveralBatches(t *testing.T) {
 		d.commit(commitOne(d.group, NoGeneration, "", fmt.Sprint("t", i), 7))
 	}
 	d.flush(nil)
-	require.NoError(t, d.core.DeleteGroup(d.nowMs, d.group))
+	var deleted futureResponse[error]
+	d.core.DeleteGroup(d.nowMs, d.group, deleted.take)
 	d.flush(nil)
+	require.NoError(t, *deleted.value)
 	d.restart()
 	require.Empty(t, d.core.List())
 }

@@ -220,8 +220,9 @@ func (c *Core) beginTxnOffset(g *group, producer int64, tp topicref.TopicPartiti
 	}
 }
 
-// FetchOffsets returns committed offsets, in any state of the group.
-func (c *Core) FetchOffsets(req *FetchOffsetsRequest, reply func(FetchOffsetsResult)) {
+// FetchOffsets returns committed offsets, in any state of the group. It may first wait for the offset
+// of an added partition.
+func (c *Core) FetchOffsets(nowMs int64, req *FetchOffsetsRequest, reply func(FetchOffsetsResult)) {
 	g := c.groups[req.Group]
 	if g != nil && g.consumer != nil && !g.isShare() && req.MemberID != nil {
 		if err := g.consumer.CheckFetch(*req.MemberID, req.MemberEpoch); err != nil {
@@ -229,7 +230,15 @@ func (c *Core) FetchOffsets(req *FetchOffsetsRequest, reply func(FetchOffsetsRes
 			return
 		}
 	}
-	partitions := req.Partitions
+	if g != nil && c.mustHold(g, req) {
+		c.holdFetch(nowMs, g, req, reply)
+		return
+	}
+	c.replyWithOffsets(req, reply)
+}
+
+func (c *Core) replyWithOffsets(req *FetchOffsetsRequest, reply func(FetchOffsetsResult)) {
+	g, partitions := c.groups[req.Group], req.Partitions
 	if req.All {
 		partitions = nil
 		if g != nil {
@@ -270,6 +279,14 @@ func storeError(err error) error {
 		return kerr.UnknownServerError
 	}
 	return err
+}
+
+// retriableStoreError is storeError for clients that take no part in a classic group's rebalance.
+func retriableStoreError(err error) error {
+	if isAny(err, kerr.RequestTimedOut) {
+		return kerr.CoordinatorNotAvailable
+	}
+	return storeError(err)
 }
 
 // commitError maps a failed write of offsets to the error for the client.

@@ -209,10 +209,7 @@ func (c *Core) writeConsumer(g *group, changes []consumergroup.Change, events []
 				changes = nil // a rejected batch is certainly not in the log
 			}
 			k.Rollback(nowMs, changes)
-			if isAny(err, kerr.RequestTimedOut) {
-				err = kerr.CoordinatorNotAvailable
-			}
-			k.fail(events, storeError(err))
+			k.fail(events, retriableStoreError(err))
 			// The records of the upgrade are too large for a batch, so return to a classic group.
 			if tooLarge && g.generation > 0 && k.Downgradable() {
 				finish(k.waiting, kerr.CoordinatorNotAvailable)

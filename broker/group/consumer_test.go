@@ -93,14 +93,14 @@ func TestOffsetsOfAConsumerGroup(t *testing.T) {
 	require.NoError(t, commit(epoch, "a", "other"))
 	require.ErrorIs(t, commit(epoch+1, "a", "t"), kerr.StaleMemberEpoch)
 	require.ErrorIs(t, commit(NoGeneration, "", "t"), kerr.UnknownMemberID)
-	require.ErrorIs(t, d.core.DeleteGroup(d.nowMs, "g"), kerr.NonEmptyGroup)
-	require.ErrorIs(t, d.core.DeleteOffsets(d.nowMs, "g", []topicref.TopicPartition{{Topic: "t", Partition: 0}}).Errs[0], kerr.GroupSubscribedToTopic)
+	require.ErrorIs(t, d.deleteGroup("g"), kerr.NonEmptyGroup)
+	require.ErrorIs(t, d.deleteOffsets("g", []topicref.TopicPartition{{Topic: "t", Partition: 0}}).Errs[0], kerr.GroupSubscribedToTopic)
 	d.core.Expire(d.nowMs + 120_000)
 	require.EqualValues(t, 7, d.fetch("g", "t", false).Offset)
 	require.Equal(t, NoOffset, d.fetch("g", "other", false).Offset)
 
 	require.NoError(t, d.consumerBeat("a", -1).value.Err)
-	require.NoError(t, d.core.DeleteGroup(d.nowMs, "g"))
+	require.NoError(t, d.deleteGroup("g"))
 	d.runEffects()
 	d.restart()
 	require.Empty(t, d.core.List())
@@ -143,9 +143,9 @@ func TestDeletedOffsetsOfAnOpenTransactionStayDeleted(t *testing.T) {
 	for name, remove := range map[string]func(d *harness){
 		"topic": func(d *harness) { d.core.TopicsDeleted(d.nowMs, []topicref.TopicPartition{{Topic: "t", Partition: 0}}) },
 		"offsets": func(d *harness) {
-			d.core.DeleteOffsets(d.nowMs, "g", []topicref.TopicPartition{{Topic: "t", Partition: 0}})
+			d.deleteOffsets("g", []topicref.TopicPartition{{Topic: "t", Partition: 0}})
 		},
-		"group": func(d *harness) { require.NoError(t, d.core.DeleteGroup(d.nowMs, "g")) },
+		"group": func(d *harness) { require.NoError(t, d.deleteGroup("g")) },
 	} {
 		d := newConsumerHarness(t)
 		req := commitOne("g", NoGeneration, "", "t", 7)

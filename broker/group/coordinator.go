@@ -8,6 +8,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"barnabas/broker/coordinator"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/sharestate"
 	"barnabas/internal/storage/record"
 )
@@ -29,6 +30,13 @@ type Config struct {
 	// Partitions is how many partitions the offsets topic has, or would have if it
 	// existed.
 	Partitions func() (count int32, exists bool)
+
+	// LacksPartition, if set, reports whether the metadata has a partition's topic, but not the partition.
+	LacksPartition func(topicref.TopicPartition) bool
+
+	// RecordRetentions returns how many milliseconds each topic keeps all its records, or -1 for no limit.
+	// It leaves out the topics that it cannot read. It is needed with CoreConfig.ExtendsRetention.
+	RecordRetentions func(ctx context.Context, topics []string) map[string]int64
 
 	// ShareState runs operations on the share coordinators. It is needed with CoreConfig.Share.
 	ShareState func(context.Context, []sharestate.Operation) []sharestate.Result
@@ -65,6 +73,12 @@ func (cfg *Config) take(s *coordinator.Shard[*Core], core *Core) coordinator.Eff
 		s.Go(func(ctx context.Context) func(*Core, int64) {
 			results := cfg.ShareState(ctx, call.ops)
 			return func(_ *Core, nowMs int64) { call.done(nowMs, results) }
+		})
+	}
+	if topics := core.takeRetentionsWanted(); len(topics) > 0 {
+		s.Go(func(ctx context.Context) func(*Core, int64) {
+			retentions := cfg.RecordRetentions(ctx, topics)
+			return func(core *Core, nowMs int64) { core.expireByTopics(nowMs, retentions) }
 		})
 	}
 	return core.Take()

@@ -21,6 +21,8 @@ type CoreConfig struct {
 	MaxSize                 int   // group.max.size
 	OffsetMetadataMaxBytes  int   // offset.metadata.max.bytes
 	OffsetsRetentionMs      int64 // offsets.retention.minutes
+	// ExtendsRetention keeps offsets beyond OffsetsRetentionMs while their topic keeps its records.
+	ExtendsRetention bool
 
 	// Clock corrects the times by which offsets expire, but no timeout. It may be nil.
 	Clock *clusterclock.Clock
@@ -57,6 +59,12 @@ type Core struct {
 	groupsShrinker leanmap.Shrinker[string, *group]
 	activeShrinker leanmap.Shrinker[*group, struct{}]
 
+	growth         map[*group]*growth // see added_partitions.go
+	growthShrinker leanmap.Shrinker[*group, *growth]
+	unconfirmed    unconfirmedTombstones // see deletion.go
+	// retentionsWanted has the topics whose retention decides whether offsets expire; see expiry.go.
+	retentionsWanted []string
+
 	// openTxnGroups maps each producer with an open transaction to the groups that it may have
 	// committed offsets to.
 	openTxnGroups map[int64][]string
@@ -67,7 +75,8 @@ type Core struct {
 
 // NewCore returns a Core without groups.
 func NewCore(cfg CoreConfig) *Core {
-	return &Core{cfg: cfg, groups: map[string]*group{}, active: map[*group]struct{}{}, openTxnGroups: map[int64][]string{}}
+	return &Core{cfg: cfg, groups: map[string]*group{}, active: map[*group]struct{}{}, openTxnGroups: map[int64][]string{},
+		growth: map[*group]*growth{}}
 }
 
 // Take returns the effects queued since the last call: replies, appends and log lines.
@@ -148,6 +157,7 @@ func (c *Core) Unload(nowMs int64) {
 			c.replyToSync(m, SyncResult{Err: kerr.NotCoordinator})
 			c.timers.cancel(m.session)
 		}
+		c.refuseHeldFetches(g, kerr.NotCoordinator)
 		c.discard(g, nowMs)
 	}
 }
@@ -166,6 +176,7 @@ func (c *Core) discard(g *group, nowMs int64) {
 	}
 	c.removeGroup(g)
 	g.enter(Dead, nowMs)
+	c.reviewGrowth(g)
 }
 
 // names returns the names of all groups, sorted.

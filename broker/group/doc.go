@@ -25,5 +25,8 @@
 //     from the log, when all in-sync replicas have it
 //   - offsets are returned only while no other broker can be the coordinator
 //   - of two commits for one partition, the one later in the log wins
+//   - a group that consumes a topic gets no response without an offset for a partition that this
+//     coordinator has seen added
+//   - a client's deletion succeeds only when its tombstones are committed
 //   - every request gets exactly one response
 package group

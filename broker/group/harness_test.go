@@ -201,9 +201,32 @@ func commitOne(group string, generation int32, member, topic string, offset int6
 
 func (d *harness) fetch(group, topic string, stable bool) FetchedOffset {
 	var l futureResponse[FetchOffsetsResult]
-	d.core.FetchOffsets(&FetchOffsetsRequest{Group: group, Partitions: []topicref.TopicPartition{{Topic: topic, Partition: 0}}, RequireStable: stable}, l.take)
+	d.core.FetchOffsets(d.nowMs, &FetchOffsetsRequest{Group: group, Partitions: []topicref.TopicPartition{{Topic: topic, Partition: 0}}, RequireStable: stable}, l.take)
 	d.runEffects()
 	return l.value.Offsets[0]
+}
+
+func (d *harness) deleteGroup(group string) error {
+	var l futureResponse[error]
+	d.core.DeleteGroup(d.nowMs, group, l.take)
+	d.runEffects()
+	return *l.value
+}
+
+func (d *harness) deleteOffsets(group string, partitions []topicref.TopicPartition) DeleteOffsetsResult {
+	var l futureResponse[DeleteOffsetsResult]
+	d.core.DeleteOffsets(d.nowMs, group, partitions, l.take)
+	d.runEffects()
+	return *l.value
+}
+
+// makeStoppedGroup makes a group of consumers without members that has offset 7 in partition 0 of topics.
+func (d *harness) makeStoppedGroup(group string, topics ...string) {
+	member, generation := d.makeStableGroup(group, topics...)
+	for _, topic := range topics {
+		require.NoError(d.t, d.commit(commitOne(group, generation, member, topic, 7)).value.Errs[0])
+	}
+	require.NoError(d.t, d.leave(group, member))
 }
 
 // makeStableGroup makes a stable group of one member that subscribes to topics.

@@ -147,7 +147,7 @@ func TestRemovedGroupsLeaveNoMemory(t *testing.T) {
 	for name, remove := range map[string]func(d *harness){
 		"deleted": func(d *harness) {
 			for i := range manyGroups {
-				require.NoError(t, d.core.DeleteGroup(d.nowMs, leakedName(i)))
+				require.NoError(t, d.deleteGroup(leakedName(i)))
 			}
 		},
 		"expired": func(d *harness) { d.core.Expire(d.nowMs + harnessConfig().OffsetsRetentionMs) },

@@ -88,7 +88,7 @@ func TestOffsetsDoNotExpireWhileTheLastMemberLeaves(t *testing.T) {
 	require.NoError(t, d.commit(commitOne("g", epoch, "a", "t", 7)).value.Errs[0])
 	d.hold = true
 	d.consumerBeat("a", -1)
-	require.Empty(t, d.core.groups["g"].expired(d.nowMs+2000, 1000))
+	require.Empty(t, d.core.groups["g"].aged(d.nowMs+2000, 1000))
 }
 
 func TestAnUpgradeRemovesTheRecordsThatAFailedDowngradeLeft(t *testing.T) {

@@ -63,20 +63,27 @@ func (o *offsets) begin(tp topicref.TopicPartition, v *offset) {
 // end records the outcome of a commit that was passed to begin. It does nothing if the commit's
 // topic was deleted meanwhile.
 func (o *offsets) end(tp topicref.TopicPartition, v *offset, ok bool) {
+	if o.removeInFlight(tp, v, ok) && ok {
+		o.put(tp, v)
+	}
+}
+
+// removeInFlight reports whether the commit was still in flight.
+func (o *offsets) removeInFlight(tp topicref.TopicPartition, v *offset, ok bool) bool {
 	list := o.inFlight[tp]
 	i := slices.Index(list, v)
 	if i < 0 {
-		return
+		return false
 	}
 	from := i
 	if ok {
-		o.put(tp, v)
 		from = 0 // the earlier commits are superseded
 	}
 	o.inFlight[tp] = slices.Delete(list, from, i+1)
 	if len(o.inFlight[tp]) == 0 {
 		delete(o.inFlight, tp)
 	}
+	return true
 }
 
 func (o *offsets) put(tp topicref.TopicPartition, v *offset) {
@@ -238,36 +245,3 @@ func (o *offsets) sorted(which func(topicref.TopicPartition, offset) bool) []top
 }
 
 func matchAllOffsets(topicref.TopicPartition, offset) bool { return true }
-
-// expired returns the partitions whose offsets have passed retention (KIP-211). For an empty group,
-// retention counts from when it became empty. It counts from the commit for topics that a stable
-// consumer group no longer subscribes to, and for standalone consumers. Other offsets do not
-// expire.
-func (g *group) expired(nowMs, retentionMs int64) []topicref.TopicPartition {
-	var since func(offset) int64
-	wanted := map[string]bool(nil)
-	byCommit := func(v offset) int64 { return v.commitMs }
-	switch {
-	case g.consumer != nil && g.consumer.writing:
-		return nil // the group's subscriptions are not committed yet
-	case g.consumer.inUse():
-		since, wanted = byCommit, g.consumer.Subscribed()
-	case g.protocolType == nil, g.state == Empty && g.stateMs == NoTime:
-		since = byCommit
-	case g.state == Empty:
-		since = func(offset) int64 { return g.stateMs }
-	case g.state == Stable && g.hasConsumerProtocolType() && g.subscribed != nil:
-		since, wanted = byCommit, g.subscribed
-	default:
-		return nil
-	}
-	return g.sorted(func(tp topicref.TopicPartition, v offset) bool {
-		switch {
-		case wanted[tp.Topic] || g.unstable(tp):
-			return false
-		case v.expireMs != NoTime:
-			return nowMs >= v.expireMs
-		}
-		return nowMs-since(v) >= retentionMs
-	})
-}

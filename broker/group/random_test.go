@@ -129,7 +129,7 @@ func (w *randomWorld) failOverCoordinator() {
 func (w *randomWorld) check() {
 	for p := range int32(randomPartitions) {
 		var l futureResponse[FetchOffsetsResult]
-		w.core.FetchOffsets(&FetchOffsetsRequest{Group: "g", Partitions: []topicref.TopicPartition{{Topic: "t", Partition: p}}}, l.take)
+		w.core.FetchOffsets(w.nowMs, &FetchOffsetsRequest{Group: "g", Partitions: []topicref.TopicPartition{{Topic: "t", Partition: p}}}, l.take)
 		w.runEffects()
 		got := l.value.Offsets[0].Offset
 		// This check runs half a million times, so the message is built only on failure.

@@ -167,6 +167,10 @@ type FetchOffsetsRequest struct {
 	Partitions    []topicref.TopicPartition
 	RequireStable bool // refuse offsets that a transaction may still change (KIP-447)
 
+	// Unknown has those of Partitions that this broker's metadata lacked when the request arrived,
+	// although it had their topic.
+	Unknown []topicref.TopicPartition
+
 	// MemberID and MemberEpoch identify the sender if it is a member that uses the consumer
 	// protocol. MemberID is nil for other clients.
 	MemberID    *string

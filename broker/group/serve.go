@@ -105,7 +105,19 @@ func (c *Coordinator) EndTransaction(partition int32, producerID int64, commit b
 
 // FetchOffsets is [Core.FetchOffsets] on the group's shard.
 func (c *Coordinator) FetchOffsets(req *FetchOffsetsRequest, reply func(FetchOffsetsResult)) {
-	c.DoAsConfirmedLeader(req.Group, func(core *Core, _ int64) { core.FetchOffsets(req, reply) }, func(err error) { reply(FetchOffsetsResult{Err: err}) })
+	// This precedes the queue. A partition that the metadata has now was passed to PartitionsAdded before.
+	for _, tp := range req.Partitions {
+		if c.cfg.LacksPartition != nil && c.cfg.LacksPartition(tp) {
+			req.Unknown = append(req.Unknown, tp)
+		}
+	}
+	c.DoAsConfirmedLeader(req.Group, func(core *Core, nowMs int64) { core.FetchOffsets(nowMs, req, reply) },
+		func(err error) { reply(FetchOffsetsResult{Err: err}) })
+}
+
+// PartitionsAdded is [Core.PartitionsAdded] on every shard. One that is loading runs it before any request.
+func (c *Coordinator) PartitionsAdded(partitions []topicref.TopicPartition) {
+	c.Each(func(core *Core, nowMs int64) { core.PartitionsAdded(nowMs, partitions) })
 }
 
 // Describe is [Core.Describe] on the group's shard.
@@ -118,14 +130,7 @@ func (c *Coordinator) Describe(group string, reply func(Description)) {
 
 // DeleteGroup is [Core.DeleteGroup] on the group's shard.
 func (c *Coordinator) DeleteGroup(group string, reply func(error)) {
-	c.Do(group, func(core *Core, nowMs int64) {
-		if g := core.groups[group]; g.isShare() {
-			core.deleteShareGroup(nowMs, g, reply)
-			return
-		}
-		err := core.DeleteGroup(nowMs, group)
-		core.queueReply(func() { reply(err) })
-	}, reply)
+	c.Do(group, func(core *Core, nowMs int64) { core.DeleteGroup(nowMs, group, reply) }, reply)
 }
 
 // DeleteOffsets is [Core.DeleteOffsets] on the group's shard.
@@ -135,10 +140,7 @@ func (c *Coordinator) DeleteOffsets(group string, partitions []topicref.TopicPar
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	c.Do(group, func(core *Core, nowMs int64) {
-		r := core.DeleteOffsets(nowMs, group, partitions)
-		core.queueReply(func() { reply(r) })
-	}, refuse)
+	c.Do(group, func(core *Core, nowMs int64) { core.DeleteOffsets(nowMs, group, partitions, reply) }, refuse)
 }
 
 // TopicsDeleted removes the committed offsets of deleted partitions.

@@ -44,7 +44,7 @@ func (c *Core) copyShareOffsets(nowMs int64, g *group, changes []sharestate.Star
 		},
 		done: func(nowMs int64, err error) {
 			if err == nil && len(deleted) > 0 && len(k.SharedTopics()) == 0 {
-				c.deleteOffsetsWithTombstones(g, nowMs, nil, true)
+				c.appendUnawaited(c.removeOffsets(g, nowMs, nil, true))
 				k.fail(nil, errShareGroupBusy)
 			}
 			c.queueReply(func() { reply(err) })

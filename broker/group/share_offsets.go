@@ -134,10 +134,11 @@ func (c *Core) deleteShareOffsets(nowMs int64, g *group, matches func(id [16]byt
 
 func (c *Core) deleteShareGroup(nowMs int64, g *group, reply func(error)) {
 	c.deleteShareOffsets(nowMs, g, func([16]byte) bool { return true }, func(nowMs int64, _ [][16]byte, err error) {
-		if k := g.consumer; err == nil {
-			c.deleteOffsetsWithTombstones(g, nowMs, nil, true)
-			k.fail(nil, errShareGroupBusy)
+		if err != nil {
+			c.queueReply(func() { reply(err) })
+			return
 		}
-		c.queueReply(func() { reply(err) })
+		c.deleteWhole(nowMs, g, reply)
+		g.consumer.fail(nil, errShareGroupBusy)
 	})
 }

@@ -344,7 +344,7 @@ func (w *smallWorld) pass(until int64) {
 
 // fetch returns the committed offset that a consumer would get.
 func (w *smallWorld) fetch(core *Core, stable bool) (offset int64, err error) {
-	core.FetchOffsets(&FetchOffsetsRequest{Group: "g", Partitions: []topicref.TopicPartition{worldPartition}, RequireStable: stable}, func(r FetchOffsetsResult) {
+	core.FetchOffsets(w.nowMs, &FetchOffsetsRequest{Group: "g", Partitions: []topicref.TopicPartition{worldPartition}, RequireStable: stable}, func(r FetchOffsetsResult) {
 		offset, err = r.Offsets[0].Offset, r.Offsets[0].Err
 	})
 	w.runEffects()

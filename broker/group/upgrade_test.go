@@ -147,3 +147,17 @@ func TestAFailedStaticRejoinKeepsTheSession(t *testing.T) {
 	d.advanceClock(1)
 	require.Empty(t, d.core.Describe("g").Members)
 }
+
+// Regression test for KAFKA-21684.
+func TestAPartitionWithTwoOwnersOnlyDelaysAnUpgrade(t *testing.T) {
+	d := newMigratingHarness(t)
+	first, second := d.joinOwning("", "i1"), d.joinOwning("", "i2")
+	d.advanceClock(6000)
+	a, b := first.value.MemberID, second.value.MemberID
+	require.NoError(t, d.sync("g", first.value.Generation, a, Assignment{a, assignmentOfT(nil, 0, 1)}, Assignment{b, assignmentOfT(nil, 1)}).value.Err)
+	require.ErrorIs(t, d.consumerBeat("new", 0).value.Err, kerr.CoordinatorLoadInProgress)
+	require.NoError(t, d.heartbeat("g", first.value.Generation, a), "the classic group goes on")
+
+	require.NoError(t, d.leave("g", b))
+	require.NoError(t, d.consumerBeat("new", 0).value.Err)
+}

@@ -38,6 +38,12 @@ type Cache struct {
 	// brokerEpoch is the broker epoch of the last update that had partitions, or 0 if there was
 	// none. It is guarded by apply.
 	brokerEpoch int64
+	// complete is set if a controller has sent all partitions since the state was last discarded.
+	complete bool
+
+	// OnGrowth, if set before the first update, is called with the partitions that an update adds to
+	// known topics. No reader has these partitions before it returns. It must not block.
+	OnGrowth func(added []topicref.TopicPartition)
 }
 
 // NewCache returns a cache that knows of no broker, topic or controller.
@@ -114,6 +120,10 @@ func (c *Cache) Apply(req *kmsg.UpdateMetadataRequest) ([]topicref.TopicPartitio
 	if u.removed || begin != old {
 		next.removals++
 	}
+	if added := u.addedPartitions(old, c.complete); len(added) > 0 && c.OnGrowth != nil {
+		c.OnGrowth(added)
+	}
+	c.complete = field.Whole || c.complete && begin == old
 	c.current.Store(next)
 	return deleted, nil
 }

@@ -382,10 +382,13 @@ func TestACopyThatIsBehindOrFailsIsNotCurrent(t *testing.T) {
 func TestWhenACopyMayHaveMissedTombstones(t *testing.T) {
 	for name, c := range map[string]struct {
 		empty, notCompacted, noHole bool
+		weekByDefault               bool
 		behind                      time.Duration
 		want                        bool
 	}{
 		"behind for longer than delete.retention.ms": {behind: time.Hour + time.Millisecond, want: true},
+		"behind for longer than Kafka's default":     {behind: 25 * time.Hour, weekByDefault: true, want: true},
+		"behind for less than any default":           {behind: 23 * time.Hour, weekByDefault: true},
 		"behind for just that long":                  {behind: time.Hour},
 		"no record was removed":                      {behind: 2 * time.Hour, noHole: true},
 		"the topic is not compacted":                 {behind: 2 * time.Hour, notCompacted: true},
@@ -400,6 +403,9 @@ func TestWhenACopyMayHaveMissedTombstones(t *testing.T) {
 		b.configureCopy(func(config *commitlog.Config) {
 			config.CleanupCompact = !c.notCompacted
 			config.DeleteRetentionMs = time.Hour.Milliseconds()
+			if c.weekByDefault {
+				config.DeleteRetentionMs, config.DeleteRetentionUnset = 7*commitlog.KafkaDeleteRetentionMs, true
+			}
 		})
 		b.source.write("tombstone", "later")
 		b.now = b.now.Add(c.behind)

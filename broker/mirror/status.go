@@ -63,11 +63,11 @@ func (r *replica) lastCurrent() time.Time {
 
 // noteResponse updates the progress after the response to a fetch, sent at sentAt, was appended.
 // missedCompacted means that the source had compacted records away before they were copied. Those may
-// have been tombstones if the copy was behind by more than delete.retention.ms.
+// have been tombstones if the copy was behind by more than the source is sure to keep them.
 func (r *replica) noteResponse(sentAt, now time.Time, sourceEnd int64, missedCompacted bool) {
 	log := r.leader.Log
 	r.currentAt = r.lastCurrent()
-	if missedCompacted && now.Sub(r.currentAt).Milliseconds() > log.Config().DeleteRetentionMs {
+	if missedCompacted && now.Sub(r.currentAt).Milliseconds() > log.Config().SureDeleteRetentionMs() {
 		r.missedTombstones = true
 	}
 	r.stoppedLookups = 0

@@ -450,6 +450,7 @@ func (b *broker) updateMetadata(req *kmsg.UpdateMetadataRequest) kmsg.Response {
 		return resp
 	}
 	b.checkEpochsNotStale(req.ControllerEpoch, req.BrokerEpoch)
+	b.n.s.growing.onMetadata(b, req)
 	b.controllerID, b.stamps.changed = req.ControllerID, true
 	var assigned, introduced []partition.Assigned
 	for _, t := range req.TopicStates {

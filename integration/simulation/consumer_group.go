@@ -321,8 +321,8 @@ func (m *member) fetchOffset(turn int, tp topicref.TopicPartition, next func()) 
 		req.RequireStable = false
 	}
 	sendRequest(m, m.coordinator, requestTimeout, true, func(b *broker, reply func(group.FetchOffsetsResult)) {
-		b.coordinators.atGroupCoordinator(req.Group, func(core *group.Core, _ int64) {
-			core.FetchOffsets(req, func(r group.FetchOffsetsResult) {
+		b.coordinators.atGroupCoordinator(req.Group, func(core *group.Core, nowMs int64) {
+			core.FetchOffsets(nowMs, req, func(r group.FetchOffsetsResult) {
 				m.group.offsets.checkFetched(b.n, &r.Offsets[0])
 				reply(r)
 			})

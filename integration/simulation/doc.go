@@ -23,6 +23,8 @@
 //
 // One broker's clock jumps while stored data can expire, and some producers set old timestamps (clocks.go).
 //
+// In some seeds with groups, a topic of a stopped group gets more partitions (added_partitions.go, I15).
+//
 // In every seventh seed ZooKeeper falls back to an older state for a while (older_zookeeper.go).
 //
 // In six seeds of eleven deleted topics are kept, and are undeleted, purged or expire (undelete.go).

@@ -244,8 +244,8 @@ func (m *mirroring) respondToPeer(req mirrorstate.PeerRequest) *mirrorstate.Peer
 // groupOffsets returns what movingGroup has committed, if this broker is its coordinator.
 func (m *mirroring) groupOffsets(name string) (g mirrorstate.GroupOffsets, failure error) {
 	g.Group = name
-	m.b.coordinators.atGroupCoordinator(g.Group, func(core *group.Core, _ int64) {
-		core.FetchOffsets(&group.FetchOffsetsRequest{Group: g.Group, All: true}, func(r group.FetchOffsetsResult) {
+	m.b.coordinators.atGroupCoordinator(g.Group, func(core *group.Core, nowMs int64) {
+		core.FetchOffsets(nowMs, &group.FetchOffsetsRequest{Group: g.Group, All: true}, func(r group.FetchOffsetsResult) {
 			for _, o := range r.Offsets {
 				g.Offsets = append(g.Offsets, mirrorstate.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata,
 					HasEpoch: o.LeaderEpoch >= 0})

@@ -175,9 +175,9 @@ func (r *groupReader) commit(offset int64) {
 }
 
 func (r *groupReader) fetch() {
-	r.request(func(b *broker, core *group.Core, _ int64, reply func(error)) {
+	r.request(func(b *broker, core *group.Core, nowMs int64, reply func(error)) {
 		req := &group.FetchOffsetsRequest{Group: movingGroup, Partitions: []topicref.TopicPartition{r.in.tp}}
-		core.FetchOffsets(req, func(result group.FetchOffsetsResult) {
+		core.FetchOffsets(nowMs, req, func(result group.FetchOffsetsResult) {
 			if result.Err == nil && r.leadsNow(b.n, r.incarnation(coordinatorPartition(offsetsTopic, movingGroup))) {
 				r.checkFetched(result.Offsets[0])
 			}

@@ -76,6 +76,7 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H51", "open offsets are taken for stable"},
 	{"H52", "producer ids are given twice"},
 	{"H53", "questions are answered before all is loaded"},
+	{"H53", plantedUnseenGrowth},
 	{"H54", "coordinators keep what they knew"},
 	{"H56", "generations of commits are not compared"},
 	{"H56", "offsets of a transaction without their generation"},
@@ -126,10 +127,11 @@ var firstSeedFor = map[string]uint64{
 // scenarioFor aims the faults at planted bugs that a general run seldom meets. Unlike a first seed,
 // it keeps working when the code changes.
 var scenarioFor = map[string]scenario{
-	plantedAnyEligible: scenarios["H22-eligible"],
-	plantedOwnClock:    scenarios["H49"],
-	plantedNoArrival:   scenarios["H49"],
-	plantedKeptLimit:   scenarios["H22-min-isr"],
+	plantedAnyEligible:  scenarios["H22-eligible"],
+	plantedUnseenGrowth: scenarios["H53-growth"],
+	plantedOwnClock:     scenarios["H49"],
+	plantedNoArrival:    scenarios["H49"],
+	plantedKeptLimit:    scenarios["H22-min-isr"],
 	"re-registered watches are trusted": {
 		kinds: []faultKind{breakConnection, cutFromZooKeeper}, adminOps: scenarios["H32"].adminOps, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.faults.every = 200 * time.Millisecond },

@@ -25,6 +25,7 @@ type scenario struct {
 	digests                bool // compute a hash of the trace; see world.digest
 	late                   bool // some requests arrive late; see late_requests.go
 	tiered                 bool // most topics are tiered; see tiered_storage.go
+	grows                  bool // a topic of a stopped group gets partitions; see added_partitions.go
 	hangs                  bool // reads and role changes may hang; see hung_disks.go
 	compacted              bool // some topics are compacted; see compaction.go
 	purgesEagerly          bool // delete.retention.ms and barnabas.tombstone.hold.ms are 0
@@ -186,6 +187,8 @@ var scenarios = map[string]scenario{
 	"H52": {kinds: []faultKind{crash, deposeController, breakConnection}, adminOps: []func(*Sim){allocateProducerIDs,
 		allocateProducerIDs, createTopic}, groups: &groupKinds{transforms: true}},
 	"H53": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
+	"H53-growth": {warmUp: 3 * time.Second, kinds: []faultKind{crash, pause, cutLink, deposeController}, adminOps: []func(*Sim){flipLeader},
+		groups: &groupKinds{plain: true}, grows: true},
 	"H54": {kinds: []faultKind{pause, cutFromZooKeeper, cutLink}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true}},
 	"H59": {kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}, late: true},
 	"H56": {warmUp: 6 * time.Second, kinds: []faultKind{crash, pause}, adminOps: []func(*Sim){flipLeader}, groups: &groupKinds{plain: true, transforms: true}},

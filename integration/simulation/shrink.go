@@ -25,6 +25,7 @@ type savedSeed struct {
 	Restores   bool `json:"restores,omitempty"`
 	Undeletes  bool `json:"undeletes,omitempty"`
 	Containers bool `json:"containers,omitempty"`
+	Grows      bool `json:"grows,omitempty"`
 	// Logs get resume points inside their active segments.
 	Resumes  bool `json:"resumes,omitempty"`
 	Eligible bool `json:"eligible,omitempty"`
@@ -53,6 +54,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.compacted = only.compacted || k.Compacted
 	only.overlaps, only.readErrors = only.overlaps || k.Overlaps, only.readErrors || k.ReadErrors
 	only.undeletes = only.undeletes || k.Undeletes
+	only.grows = only.grows || k.Grows
 	only.restores = only.restores || k.Restores
 	only.containers = only.containers || k.Containers
 	only.resumes = only.resumes || k.Resumes

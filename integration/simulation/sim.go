@@ -57,6 +57,7 @@ type Sim struct {
 	producers        []*producer
 	consumers        []*consumer
 	groups           []*consumerGroup
+	growing          *growingTopic // nil unless scenario.grows is set
 	txns             *txnHistory
 	late             *lateRequestConfig // nil in a run without late requests; see late_requests.go
 	tiers            *tiers             // nil in a run without tiered topics
@@ -94,6 +95,7 @@ type Tally struct {
 	Undeletes, Renames, RefusedUndeletes, Purges, RecordsRemoved                                     int
 	ListedWaiting, TopicsRemoved, TopicsPutBack, RemovedTopicsDeleted, DeletedTogether               int
 	Lapses, FinalOutages, FinalExpiries, FinalRestarts                                               int
+	AddedStarts                                                                                      int
 	UntieredDeletions                                                                                int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                       int
 	ObjectsDamaged, ObjectsReplaced, WrongStores                                                     int
@@ -164,6 +166,7 @@ func newSim(seed uint64, trace *strings.Builder, plant string, drop map[int]bool
 		s.writeTopic(tableTopic, durablePartitions)
 	}
 	s.createShareGroup()
+	s.createGrowingTopic()
 	for _, n := range s.nodes {
 		s.createGenerationZnode(n.id)
 		n.start()

@@ -57,6 +57,7 @@ func seedFromFlags(seed uint64) savedSeed {
 	general := *which == "" && *plant == ""
 	return savedSeed{Scenario: *which, Seed: seed, Plant: *plant, Late: scenarios[*which].late, Defaults: *defaults, Waits: true,
 		Fencing: *defaults || general && seed%2 == 1, Tiered: general && (seed%3 == 0 || seed%13 < 2), Hangs: general, Compacted: general && seed%5 < 2,
+		Grows:    general && seed%29 < 12,
 		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6,
 		Containers: general && seed%17 < 6, Resumes: *plant == "" && seed%23 < 9, Plans: general && seed%19 < 9, Eligible: *plant == "", Queues: *queues && *which != mirrorScenario,
 		ACLs: *which == mirrorScenario && *plant == "" && seed%2 == 0, Revokes: *which == mirrorScenario && *plant == "" && seed%4 == 0,
@@ -235,6 +236,7 @@ func TestASeedReplaysExactly(t *testing.T) {
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
 	t.Lapses += o.Lapses
+	t.AddedStarts += o.AddedStarts
 	t.Denied += o.Denied
 	t.FinalOutages += o.FinalOutages
 	t.FinalExpiries += o.FinalExpiries

@@ -23,7 +23,7 @@ func (a *Admin) guardCopy(ctx context.Context, topic string, stored, requested m
 		return nil, err
 	}
 	defaults := mirrorstate.Defaults{}
-	for _, d := range a.describeTopic(nil, broker, DescribeOptions{}) {
+	for _, d := range a.describeTopic(topic, nil, broker, DescribeOptions{}) {
 		if d.Value != nil {
 			defaults[d.Name] = *d.Value
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/config"
+	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 )
 
@@ -119,7 +120,7 @@ func (a *Admin) describe(ctx context.Context, r Resource, topics map[string]topi
 		if topic.err != nil {
 			return nil, topic.err
 		}
-		return a.describeTopic(appliedTopicConfigs(topic.set), broker, o), nil
+		return a.describeTopic(r.Name, appliedTopicConfigs(topic.set), broker, o), nil
 	case ResourceBroker:
 		name, err := a.brokerEntity(r.Name, "Broker id must be an integer, but it is: %s", "Unexpected broker id, expected %d or empty string, but received %s")
 		if err != nil {
@@ -226,7 +227,7 @@ func (a *Admin) synonyms(name string, v brokerValues, sensitive bool) []Synonym 
 	return all
 }
 
-func (a *Admin) describeTopic(set map[string]string, broker brokerValues, o DescribeOptions) []ConfigDescription {
+func (a *Admin) describeTopic(topic string, set map[string]string, broker brokerValues, o DescribeOptions) []ConfigDescription {
 	names := a.cfg.Table.TopicKeys()
 	for name := range set {
 		if !slices.Contains(names, name) {
@@ -237,6 +238,10 @@ func (a *Admin) describeTopic(set map[string]string, broker brokerValues, o Desc
 	out := make([]ConfigDescription, 0, len(names))
 	for _, name := range names {
 		key, known := a.cfg.Table.TopicKey(name)
+		builtIn, hasOwnDefault := topicref.Lookup(topic).Defaults[name]
+		if hasOwnDefault {
+			key.Default = &builtIn
+		}
 		d := ConfigDescription{Name: name, Type: key.Type, Sensitive: !known || key.Type == TypePassword}
 		value, isSet := set[name]
 		if !isSet {
@@ -252,6 +257,9 @@ func (a *Admin) describeTopic(set map[string]string, broker brokerValues, o Desc
 		}
 		if len(key.ServerKeys) > 0 {
 			all = append(all, a.synonyms(key.ServerKeys[0].Name, broker, d.Sensitive)...)
+		}
+		if last := len(all) - 1; hasOwnDefault && last >= 0 && all[last].Source == SourceDefault {
+			all[last].Value = &builtIn
 		}
 		out = append(out, a.addSynonymsAndDoc(d, all, key.Doc, o))
 	}

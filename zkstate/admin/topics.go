@@ -74,7 +74,7 @@ func (a *Admin) prepareTopic(
 	}
 	configs, order := configMap(spec.Configs)
 	*result = TopicResult{Name: spec.Name, NumPartitions: int32(len(assignment)), ReplicationFactor: int16(len(assignment[0])),
-		Configs: a.describeTopic(configs, values, DescribeOptions{})}
+		Configs: a.describeTopic(spec.Name, configs, values, DescribeOptions{})}
 	if validateOnly {
 		return nil
 	}

@@ -335,6 +335,33 @@ func TestAnInterruptedCopyChangesNothingAndIsResumed(t *testing.T) {
 	}
 }
 
+// The source may be Kafka, which by default keeps tombstones for one day.
+func TestAnInterruptedCopyIsResumedOnlyWhileTheSourceSurelyHasItsTombstones(t *testing.T) {
+	for unset, copies := range map[bool]int{false: 1, true: 2} {
+		c := newTable(t, 1, 2)
+		victim, other := c.replicas[0], c.replicas[1]
+		c.write(100)
+		c.cleanForDays(other)
+		c.config.DeleteRetentionMs, c.config.DeleteRetentionUnset = 7*commitlog.KafkaDeleteRetentionMs, unset
+		c.restart(victim, func() { c.loseSegment(victim, 2) })
+		fetches := 0
+		other.throttle = func(*kmsg.FetchRequest) int32 {
+			fetches++
+			if fetches == 3 {
+				c.now = c.now.Add(25 * time.Hour)
+			}
+			other.down = fetches == 5
+			return 0
+		}
+		c.repair(2) // the first attempt ends with the jump in time
+		require.True(t, other.down)
+		other.down = false
+		c.repair(2)
+		require.Equal(t, copies, strings.Count(victim.output.String(), "Copying the compacted log"))
+		c.requireKeys(victim)
+	}
+}
+
 func TestAPowerCutDuringAReplacementLosesNothing(t *testing.T) {
 	t.Run("at once", func(t *testing.T) { cutPowerDuringReplacement(t, 0) })
 	t.Run("by segment", func(t *testing.T) { cutPowerDuringReplacement(t, 60_000) })

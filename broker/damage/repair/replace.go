@@ -132,7 +132,7 @@ func (r *Repairer) respondToCopy(now time.Time, records []byte, err error) (bool
 // pauseCopy keeps the copy for the next attempt, unless its source has been of no use for too long.
 // After delete.retention.ms the source may have dropped the tombstone of a value that was copied.
 func (s *schedule) pauseCopy(now time.Time, log *commitlog.Log, patience time.Duration) {
-	retentionMs := log.Config().DeleteRetentionMs
+	retentionMs := log.Config().SureDeleteRetentionMs()
 	if idle := now.Sub(s.copy.progress); idle > patience || idle.Milliseconds() > retentionMs {
 		s.rejectSource(now)
 	} else if now.Sub(s.copy.began).Milliseconds() > retentionMs {

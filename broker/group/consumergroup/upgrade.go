@@ -39,7 +39,9 @@ func Upgrade(nowMs int64, cfg *Config, from *ClassicGroup, md Metadata) (*Group,
 		g.updateMember(m, req)
 		g.extendSession(m, nowMs)
 		if !g.inheritPartitions(m, assigned) {
-			return nil, refusal.New(kerr.GroupIDNotFound, "classic group %s cannot be upgraded: a partition is assigned to several members", g.name)
+			// The error is retriable, since the next rebalance may correct the assignment (KAFKA-21684).
+			return nil, refusal.New(kerr.CoordinatorLoadInProgress,
+				"classic group %s cannot be upgraded while its assignor %s gives a partition to several members", g.name, from.Assignor)
 		}
 	}
 	settled := !from.Rebalancing && g.assignsEverything(md)

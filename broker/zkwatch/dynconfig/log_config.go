@@ -1,6 +1,7 @@
 package dynconfig
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"strconv"
@@ -18,13 +19,22 @@ import (
 // defaults. An invalid value in ZooKeeper counts as absent, since a broker must start whatever is
 // stored there.
 func logConfig(broker *config.Values, name string, topic map[string]string) commitlog.Config {
-	get := func(name string) string {
+	builtIn := topicref.Lookup(name).Defaults
+	lookup := func(name string) (value string, set bool) {
 		if value, ok := topic[name]; ok && config.Topic.Lookup(name).Check(value) == nil {
-			return strings.TrimSpace(value)
+			return strings.TrimSpace(value), true
 		}
-		value, _ := broker.TopicDefault(name)
+		value, from := broker.TopicDefault(name)
+		if from != "" {
+			return value, true
+		}
+		return cmp.Or(builtIn[name], value), false
+	}
+	get := func(name string) string {
+		value, _ := lookup(name)
 		return value
 	}
+	_, deleteRetentionSet := lookup("delete.retention.ms")
 	long := func(name string) int64 {
 		n, _ := strconv.ParseInt(get(name), 10, 64)
 		return n
@@ -49,6 +59,7 @@ func logConfig(broker *config.Values, name string, topic map[string]string) comm
 		Preallocate:            boolean("preallocate"),
 		MinCleanableDirtyRatio: ratio,
 		DeleteRetentionMs:      long("delete.retention.ms"),
+		DeleteRetentionUnset:   !deleteRetentionSet,
 		MinCompactionLagMs:     long("min.compaction.lag.ms"),
 		MaxCompactionLagMs:     long("max.compaction.lag.ms"),
 		Format:                 messageFormat(get("message.format.version"), broker.ProtocolVersion("inter.broker.protocol.version")),

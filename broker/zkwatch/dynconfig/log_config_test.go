@@ -19,8 +19,40 @@ func values(t *testing.T, set map[string]string) *config.Values {
 	return v
 }
 
-func TestDefaultLogConfigIsKafkas(t *testing.T) {
-	assert.Equal(t, commitlog.DefaultConfig(), logConfig(values(t, nil), "t", nil))
+func TestDefaultLogConfigIsKafkasExceptForTombstones(t *testing.T) {
+	want := commitlog.DefaultConfig()
+	want.DeleteRetentionMs, want.DeleteRetentionUnset = 7*dayMs, true
+	assert.Equal(t, want, logConfig(values(t, nil), "t", nil))
+}
+
+const dayMs = 24 * 3600 * 1000
+
+func TestHowLongTombstonesAndMarkersStay(t *testing.T) {
+	type configs = map[string]string
+	for name, c := range map[string]struct {
+		topic               string
+		broker, overrides   configs
+		tombstones, markers int64
+	}{
+		"by default":            {topic: "t", tombstones: 7 * dayMs, markers: dayMs},
+		"set for the topic":     {topic: "t", overrides: configs{"delete.retention.ms": "604800000"}, tombstones: 7 * dayMs, markers: 7 * dayMs},
+		"set for the broker":    {topic: "t", broker: configs{"log.cleaner.delete.retention.ms": "604800000"}, tombstones: 7 * dayMs, markers: 7 * dayMs},
+		"offsets":               {topic: "__consumer_offsets", tombstones: dayMs, markers: dayMs},
+		"transactions":          {topic: "__transaction_state", tombstones: dayMs, markers: dayMs},
+		"offsets, if it is set": {topic: "__consumer_offsets", broker: configs{"log.cleaner.delete.retention.ms": "5"}, tombstones: 5, markers: 5},
+	} {
+		got := new(logConfigCache).of(values(t, c.broker), c.topic, c.overrides)
+		assert.Equal(t, []int64{c.tombstones, c.markers}, []int64{got.DeleteRetentionMs, got.SureDeleteRetentionMs()}, name)
+	}
+}
+
+func TestHowLongATopicKeepsAllItsRecords(t *testing.T) {
+	broker := values(t, map[string]string{"log.retention.hours": "240"})
+	assert.EqualValues(t, 10*dayMs, recordRetention(broker, "t", nil))
+	assert.EqualValues(t, 5, recordRetention(broker, "t", map[string]string{"retention.ms": "5"}))
+	assert.EqualValues(t, -1, recordRetention(broker, "t", map[string]string{"retention.ms": "-1"}))
+	assert.EqualValues(t, -1, recordRetention(broker, "t", map[string]string{"retention.ms": "invalid"}))
+	assert.Zero(t, recordRetention(broker, "t", map[string]string{"cleanup.policy": "compact,delete"}))
 }
 
 func TestTopicOverridesPrecedeBrokerDefaults(t *testing.T) {

@@ -109,6 +109,7 @@ func (p *pair) compare(kafka, ours reply) []string {
 	if described, ok := kafka.resp.(*kmsg.DescribeConfigsResponse); ok {
 		expectNewLockLimit(described)
 	}
+	cluster.ExpectTombstoneDefault(kafka.resp)
 	return differences("", p.kafka.normalize(kafka.resp), p.ours.normalize(ours.resp))
 }
 

@@ -132,6 +132,9 @@ func TestEveryBrokerConfigIsDescribedAsByKafka(t *testing.T) {
 		if name == "group.share.partition.max.record.locks" {
 			want.Value = new("2000") // Kafka 4.4's default; 3.9.1 has no share groups
 		}
+		if name == "log.cleaner.delete.retention.ms" {
+			want.Value = new("604800000") // tombstones stay as long as offsets
+		}
 		got, ok := mine[name]
 		if assert.True(t, ok, "%s is missing", name) && !ofOneRun[name] {
 			assert.Equal(t, want, got, name)

@@ -155,6 +155,8 @@ func TestConfigSourcesAndSynonymsMatchKafka(t *testing.T) {
 			}
 			during, after := reported(ours().Brokers[0].Addr)
 			duringThere, afterThere := reported(apache().Brokers[0].Addr)
+			cluster.ExpectTombstoneDefaultIn(duringThere)
+			cluster.ExpectTombstoneDefaultIn(afterThere)
 			assertSameConfigs(t, duringThere, during)
 			assertSameConfigs(t, afterThere, after)
 		})

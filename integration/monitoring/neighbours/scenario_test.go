@@ -159,6 +159,10 @@ var (
 func (s *scenario) mask(text string) string {
 	text = s.places.Replace(strings.ReplaceAll(text, s.dir, "HERE"))
 	text = numbers.ReplaceAllStringFunc(text, func(n string) string { return cmp.Or(s.ports[n], n) })
+	if strings.Contains(text, "delete.retention.ms") {
+		// Its default is 7 days here and one in Kafka. The synonyms show that even if it is set for both.
+		text = strings.ReplaceAll(text, "604800000", "86400000")
+	}
 	text = uuids.ReplaceAllString(text, "UUID")
 	text = ids.ReplaceAllStringFunc(text, func(id string) string {
 		if len(id) != 22 || strings.ToLower(id) == id { // an ordinary name, not an id

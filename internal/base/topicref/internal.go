@@ -39,6 +39,9 @@ type Internal struct {
 
 	// Overrides are the topic configs that it is created with, whatever the broker's configs are.
 	Overrides map[string]string
+	// Defaults replace the built-in defaults of topic configs. They are not stored, and yield to any
+	// config that is set for the topic or the broker.
+	Defaults map[string]string
 	// These name the broker configs that a coordinator's topic is created by. MinISRConfig is optional.
 	PartitionsConfig, FactorConfig, SegmentConfig, MinISRConfig string
 	// FollowsOffsets is set if the partition count and the replication factor default to those of
@@ -59,6 +62,7 @@ var InternalTopics = []Internal{
 	{
 		Name: Offsets, Owner: Coordinator, KeyType: 0,
 		Overrides:        map[string]string{"cleanup.policy": "compact", "compression.type": "producer"},
+		Defaults:         coordinatorDefaults,
 		PartitionsConfig: offsetsPartitionsConfig,
 		FactorConfig:     offsetsFactorConfig,
 		SegmentConfig:    "offsets.topic.segment.bytes",
@@ -72,6 +76,7 @@ var InternalTopics = []Internal{
 	{
 		Name: Transactions, Owner: Coordinator, KeyType: 1,
 		Overrides:        map[string]string{"cleanup.policy": "compact", "compression.type": "uncompressed", "unclean.leader.election.enable": "false"},
+		Defaults:         coordinatorDefaults,
 		PartitionsConfig: "transaction.state.log.num.partitions",
 		FactorConfig:     "transaction.state.log.replication.factor",
 		SegmentConfig:    "transaction.state.log.segment.bytes",
@@ -87,6 +92,7 @@ var InternalTopics = []Internal{
 			"cleanup.policy": "delete", "compression.type": "producer", "retention.ms": "-1", "retention.bytes": "-1",
 			"unclean.leader.election.enable": "false",
 		},
+		Defaults:         coordinatorDefaults,
 		PartitionsConfig: "share.coordinator.state.topic.num.partitions",
 		FactorConfig:     "share.coordinator.state.topic.replication.factor",
 		SegmentConfig:    "share.coordinator.state.topic.segment.bytes",
@@ -115,6 +121,10 @@ const (
 	offsetsPartitionsConfig = "offsets.topic.num.partitions"
 	offsetsFactorConfig     = "offsets.topic.replication.factor"
 )
+
+// coordinatorDefaults keeps tombstones for one day, as Kafka does. No stopped consumer needs them, and
+// each load of a coordinator reads them.
+var coordinatorDefaults = map[string]string{"delete.retention.ms": "86400000"}
 
 // ordinary is the row of every other topic.
 var ordinary Internal

@@ -28,6 +28,7 @@ func newCleaning(l *Log, scope compaction.Scope, nowMs int64, buffer int, pace f
 		NowMs: l.env.clock.Expiry(nowMs), StampMs: l.env.clock.Stamp(nowMs), End: l.HighWatermark(),
 		MaxMessageBytes: int64(c.MaxMessageBytes), SegmentBytes: int64(c.SegmentBytes), SegmentIndexBytes: int64(c.SegmentIndexBytes),
 		IndexInterval: int64(c.IndexInterval), DeleteRetentionMs: c.DeleteRetentionMs, KeepsTombstones: l.holdsPurges(nowMs),
+		MarkerRetentionMs: c.SureDeleteRetentionMs(),
 	}
 	return p
 }

@@ -36,6 +36,9 @@ type Config struct {
 	MinCompactionLagMs     int64   // min.compaction.lag.ms
 	MaxCompactionLagMs     int64   // max.compaction.lag.ms
 
+	// DeleteRetentionUnset means that DeleteRetentionMs is the built-in default; see SureDeleteRetentionMs.
+	DeleteRetentionUnset bool
+
 	// Format is message.format.version, which is ignored from inter.broker.protocol.version 3.0 on.
 	Format           Format
 	DownConversion   bool // message.downconversion.enable
@@ -113,6 +116,18 @@ type Compression struct {
 	Level    int
 }
 
+// KafkaDeleteRetentionMs is Kafka's default of delete.retention.ms.
+const KafkaDeleteRetentionMs = 24 * 3600 * 1000
+
+// SureDeleteRetentionMs returns how long every replica keeps both tombstones and transaction markers.
+// The longer built-in default applies only to tombstones, and not on a replica that runs Kafka.
+func (c Config) SureDeleteRetentionMs() int64 {
+	if c.DeleteRetentionUnset {
+		return min(c.DeleteRetentionMs, KafkaDeleteRetentionMs)
+	}
+	return c.DeleteRetentionMs
+}
+
 // DefaultConfig returns the defaults of a Kafka 3.9 broker.
 func DefaultConfig() Config {
 	return Config{
@@ -131,7 +146,7 @@ func DefaultConfig() Config {
 		CleanupDelete:          true,
 		DownConversion:         true,
 		MinCleanableDirtyRatio: 0.5,
-		DeleteRetentionMs:      24 * 3600 * 1000,
+		DeleteRetentionMs:      KafkaDeleteRetentionMs,
 		MaxCompactionLagMs:     math.MaxInt64,
 		Compression:            Compression{Producer: true},
 		TimestampBefore:        math.MaxInt64,

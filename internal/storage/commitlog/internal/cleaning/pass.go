@@ -33,7 +33,8 @@ type passLog interface {
 type Pass struct {
 	MaxMessageBytes, SegmentBytes, SegmentIndexBytes, IndexInterval, DeleteRetentionMs int64
 
-	KeepsTombstones bool // and markers, however old they are
+	MarkerRetentionMs int64 // as in compaction.Filter
+	KeepsTombstones   bool  // and markers, however old they are
 
 	Log                 passLog
 	Limits              record.Limits
@@ -178,8 +179,8 @@ func (p *Pass) copyAll() error {
 	}
 	f := compaction.Filter{
 		Keys: p.keys, Txns: compaction.NewTxnTracker(p.Aborted, list[0].Base), NowMs: p.NowMs, StampMs: p.StampMs, End: p.End,
-		DeleteRetentionMs: p.DeleteRetentionMs,
-		Retainer:          record.Retainer{Limits: p.Limits},
+		DeleteRetentionMs: p.DeleteRetentionMs, MarkerRetentionMs: p.MarkerRetentionMs,
+		Retainer: record.Retainer{Limits: p.Limits},
 	}
 	if !p.KeepsTombstones {
 		// The records that these apply to were gone before the pass, so no reader gets one of them and

@@ -22,7 +22,8 @@ type Filter struct {
 	End               int64 // high watermark; the batch before it is retained, or consumers would never get there
 	NowMs             int64 // the time by which delete horizons pass
 	StampMs           int64 // the time from which new delete horizons count
-	DeleteRetentionMs int64 // delete.retention.ms
+	DeleteRetentionMs int64 // delete.retention.ms, for tombstones
+	MarkerRetentionMs int64 // the same for transaction markers
 	// LegacyTombstones retains tombstones in v0 and v1 messages. They have no delete horizon, and
 	// expire by the age of their segment.
 	LegacyTombstones bool
@@ -119,7 +120,7 @@ func (f *Filter) filterControlBatch(b record.Batch) ([]byte, error) {
 		return f.emptyBatchToRetain(b), nil
 	case removable && !b.HasDeleteHorizon():
 		f.Stats.RecordsWritten += int64(b.Count())
-		return b.WithDeleteHorizon(millis.After(f.StampMs, f.DeleteRetentionMs), f.Retainer.Limits)
+		return b.WithDeleteHorizon(millis.After(f.StampMs, f.MarkerRetentionMs), f.Retainer.Limits)
 	}
 	f.Stats.RecordsWritten += int64(b.Count())
 	return b, nil
