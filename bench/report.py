@@ -112,6 +112,7 @@ SECTIONS = {
         for label, key in (("CPU cores", "broker_cores"), ("p99, ms", "p99"), ("memory, MB", "rss_mb"))],
     "Produce to one broker": [
         Row("MB/s", "produce-1k/kgo", "mb_s"),
+        Row("MB/s with the default flush policy, where only Barnabas syncs", "produce-1k-default/kgo", "mb_s"),
         bulk("CPU s/GB", "produce-1k/kgo", "cpu_s_per_gb", "recv_crc_write"),
         *(Row(f"{codec}, prepared requests, CPU s/GB", f"produce-{codec}/raw", "cpu_s_per_gb") for codec in ("lz4", "zstd", "snappy", "gzip")),
         *(small_requests(label, conns, key) for conns in (500, 2000)

@@ -26,7 +26,7 @@ def median_pass(c: Any, consume: Callable[[], dict], cold_bytes: int = 0) -> dic
     return sorted((one() for _ in range(3)), key=lambda r: r["mb_s"])[1]
 
 
-def produce(bench: ModuleType, size: int, acks: int, rf: int, volume: float, codec: str, target: str, _brokers: int) -> Rows:
+def produce(bench: ModuleType, size: int, acks: int, rf: int, volume: float, codec: str, target: str, _brokers: int, policy: str = "") -> Rows:
     def write(c: Any, command: str, topic: str, gb: float) -> dict:
         return c.gen(command, topic=topic, bytes=bench.gb(gb), size=size, acks=acks, codec=codec)
 
@@ -34,7 +34,8 @@ def produce(bench: ModuleType, size: int, acks: int, rf: int, volume: float, cod
         topic = c.new_topic(parts=6, rf=rf)
         c.warm(partial(write, c, "rawproduce", topic, volume / 3), partial(write, c, "produce", topic, volume / 6))
 
-    c = bench.kept_cluster(target, rf, "", prepare)
+    config = "barnabas.flush.policy=" + policy if policy and target in bench.COMMANDS else ""
+    c = bench.kept_cluster(target, rf, config, prepare)
     for row, command in (("kgo", "produce"), ("raw", "rawproduce")):
         topic = c.new_topic(parts=6, rf=rf)
         c.make_room(bench.gb(volume) * rf)
@@ -159,4 +160,5 @@ def workloads(bench: ModuleType) -> dict[str, Callable[[str, int], Rows]]:
     produced = {"100b": (100, 1, 1, 1, "none"), "1k": (1000, -1, 1, 2, "none"), "rf3": (1000, -1, 3, 1, "none"), "gzip": (1000, 1, 1, 1, "gzip"),
                 **{codec: (1000, 1, 1, 2, codec) for codec in ("lz4", "zstd", "snappy")}}
     return {**{"produce-" + name: partial(produce, bench, *args) for name, args in produced.items()},
+            "produce-1k-default": partial(produce, bench, *produced["1k"], policy="thin-isr"),
             **{run.__name__: partial(run, bench) for run in (consume, tls, backlog, clean, rejoin)}}

@@ -78,6 +78,7 @@ func (b *Broker) connectComponents() error {
 		TombstoneHold:     v.Millis("barnabas.tombstone.hold.ms"),
 		Selector:          selector,
 		Flush:             flushPolicies[v.String("barnabas.flush.policy")],
+		Lone:              func() bool { return b.cluster.Load().IsLone(b.brokerID) },
 		InMetadata:        b.inMetadata,
 		OnRoles:           b.rolesChanged,
 		MayBeMirrored:     func(topic string) bool { return b.mirrors.IsMirrored(topic) },

@@ -82,10 +82,11 @@ var ownKeys = []Key{
 			"`barnabas health` reports a possible loss. -1 waits until they return. The controller's value applies."},
 	{Name: "barnabas.flush.policy", Type: String, Default: new("thin-isr"), Valid: oneOf("kafka", "thin-isr", "always"),
 		Importance: High, Acted: true,
-		Doc: "When records are synced to disk before they are committed. kafka: never; it relies on replication alone. " +
+		Doc: "When records are synced to disk before they are acknowledged. kafka: never; it relies on replication alone. " +
 			"thin-isr: while the leader is the only ISR member of a replicated partition (replicas that a " +
 			"reassignment is adding do not count, and the followers of such a replica sync too), so that a power " +
-			"loss there loses no acknowledged record. always: before every commit, on leaders and followers."},
+			"loss there loses no acknowledged record. In a cluster of one broker, thin-isr also syncs acks=all writes " +
+			"and transactions before their responses. always: before every commit, on leaders and followers."},
 	{Name: "barnabas.last.will.enable", Type: Boolean, Default: new("true"), Importance: Medium, Acted: true,
 		Doc: "Whether to run the session watchdog, a small second process. " +
 			"If the broker dies (kill -9, a crash, out of memory), it closes the broker's ZooKeeper session, so that " +

@@ -161,6 +161,9 @@ func (q quickstart) brokerConfig(id int) map[string]string {
 		"group.coordinator.rebalance.protocols":    "classic,consumer,share",
 		"controlled.shutdown.retry.backoff.ms":     "200", // all stop at once, so the last cannot move leadership
 	}
+	if q.brokers == 1 {
+		configs["barnabas.flush.policy"] = "kafka" // a lone broker would sync each acks=all write
+	}
 	maps.Copy(configs, q.chosenConfigs(id))
 	return configs
 }

@@ -127,3 +127,13 @@ func TestTheReplicationFactorRisesAlsoIfMoreBrokersHaveData(t *testing.T) {
 	grown := newLayout(100, 50, 60).withBrokers([]int{2, 3, 4})
 	assert.Equal(t, 3, grown.resize(3, []int{1, 2, 3, 4}).ReplicationFactor)
 }
+
+func TestAQuickstartOfOneBrokerDoesNotSyncItsWrites(t *testing.T) {
+	const policy = "barnabas.flush.policy"
+	q := quickstartOfTwo(9092, 2181)
+	assert.NotContains(t, q.brokerConfig(1), policy)
+	q.brokers = 1
+	assert.Equal(t, "kafka", q.brokerConfig(1)[policy])
+	q.layout.Overrides = map[string]string{policy: "thin-isr"}
+	assert.Equal(t, "thin-isr", q.brokerConfig(1)[policy])
+}

@@ -31,3 +31,8 @@ func TestClosingIsNotLoggedAsACrash(t *testing.T) {
 	require.Contains(t, string(lines), "Registered broker")
 	require.NotRegexp(t, `Broker \d is down`, string(lines))
 }
+
+func TestOnlyASingleBrokerGetsKafkasFlushPolicy(t *testing.T) {
+	require.Equal(t, "kafka", defaults(1)["barnabas.flush.policy"])
+	require.NotContains(t, defaults(2), "barnabas.flush.policy")
+}

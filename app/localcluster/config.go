@@ -65,7 +65,7 @@ func defaults(brokers int) map[string]string {
 	if brokers >= 3 {
 		minISR = "2"
 	}
-	return map[string]string{
+	configs := map[string]string{
 		"default.replication.factor":               factor,
 		"min.insync.replicas":                      minISR,
 		"offsets.topic.replication.factor":         factor,
@@ -91,6 +91,10 @@ func defaults(brokers int) map[string]string {
 		"barnabas.disk.reserve.bytes":    "0",
 		"log.cleaner.dedupe.buffer.size": "8388608",
 	}
+	if brokers == 1 {
+		configs["barnabas.flush.policy"] = "kafka" // a lone broker would sync each acks=all write
+	}
+	return configs
 }
 
 // brokerConfig joins the defaults, the security configs, the overrides and the cluster's own configs.

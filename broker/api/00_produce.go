@@ -45,6 +45,7 @@ func (d *Dispatcher) produce(c *call, req *kmsg.ProduceRequest) {
 	op.request.Version = req.Version
 	op.request.Origin = commitlog.Client
 	op.request.Pipelined = c.Pipelined
+	op.request.Refusals = op
 	op.request.Partitions = producePartitions(req)
 	if err := op.check(); err != nil {
 		op.refuse(err)
@@ -81,6 +82,7 @@ func (op *produceCall) appendInOrder() (holds bool) {
 
 func (op *produceCall) append() {
 	op.oddTimestamp = op.findOddTimestamp()
+	op.markOvertaking()
 	op.d.deps.Replicas.Produce(&op.request, op.done)
 	op.FreeFrame() // the records are in the log; only the wait for replication may remain
 }
@@ -169,13 +171,15 @@ func (op *produceCall) check() error {
 	permissions := op.d.topicPermissions(op.call, kmsg.ACLOperationWrite)
 	ownsTransaction := false
 	op.heads = slices.Grow(op.oneHead[:0], len(op.request.Partitions))[:len(op.request.Partitions)]
+	op.readSequences()
 	for i := range op.request.Partitions {
 		p := &op.request.Partitions[i]
 		seen, err := scanEntries(p.Records)
 		if err != nil {
 			return err
 		}
-		op.heads[i] = batchHead{firstTimestamp(p.Records), seen.records}
+		op.heads[i].timestamp = firstTimestamp(p.Records)
+		op.heads[i].records = seen.records
 		if seen.transactional && !ownsTransaction {
 			if id := op.request.TransactionalID; id == nil || !op.d.mayTransaction(op.call, kmsg.ACLOperationWrite, *id) {
 				return kerr.TransactionalIDAuthorizationFailed
@@ -261,6 +265,7 @@ func (op *produceCall) done(results []partition.ProduceResult) {
 			r.ErrorMessage = returned.Message
 		}
 	}
+	op.noteOutcomes(results)
 	op.countWrites(results)
 	op.countNewProducers(results)
 	op.countProduceErrors(results)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"barnabas/broker/accounting"
+	"barnabas/broker/api/refusedbatch"
 	"barnabas/broker/api/restarts"
 	"barnabas/broker/metadata"
 	"barnabas/broker/metrics"
@@ -171,6 +172,7 @@ type Dispatcher struct {
 	pendingTopics    *pendingTopics
 	workers          *workers
 	produceQueues    *produceQueues
+	refusedBatches   *refusedbatch.Table
 	senders          *senders.Table
 	resumed          sync.WaitGroup // produce requests resumed after transaction verification
 	createFailureLog createFailureLog
@@ -226,6 +228,7 @@ func New(cfg Config, deps Dependencies) *Dispatcher {
 		pendingTopics:   newPendingTopics(),
 		workers:         newWorkers(cfg.Workers, cfg.WorkerQueue),
 		produceQueues:   newProduceQueues(),
+		refusedBatches:  refusedbatch.NewTable(maxRefusedBatches),
 		senders:         senders.NewTable(lateRequestTableSize),
 	}
 }

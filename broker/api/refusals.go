@@ -117,6 +117,7 @@ func (op *fetchCall) countOutOfRange(results []partition.FetchResult) {
 type batchHead struct {
 	timestamp int64 // of the first record
 	records   int32 // 0 for an old message format
+	sequence  batchSequence
 }
 
 func (h batchHead) startIn(partition int32) accounting.BatchStart {

@@ -320,6 +320,7 @@ func (s *Shard[C]) write(nowMs int64, list []*Append, done func(firstOffset int6
 		// numbers of a coordinator's appends.
 		o.Producer = &record.Producer{ID: p.ID, Epoch: p.Epoch, Transactional: true}
 		terms.Guard = p.Guard
+		terms.Transactional = true
 	}
 	b := record.NewBuilder(o)
 	for _, a := range list {

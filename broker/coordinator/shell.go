@@ -37,6 +37,8 @@ type Terms struct {
 	// LeaderOnly accepts the batch even if the ISR is smaller than min.insync.replicas. It is for
 	// batches that no caller waits for or would retry.
 	LeaderOnly bool
+	// Transactional is set if the records belong to a producer's transaction.
+	Transactional bool
 }
 
 // Loader replays the entries of a partition in order.

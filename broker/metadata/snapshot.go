@@ -127,6 +127,11 @@ type Snapshot struct {
 		once   sync.Once
 		topics []*Topic
 	}
+	// assigned is filled on first use too; see assignedBrokers.
+	assigned struct {
+		once sync.Once
+		ids  []int32
+	}
 }
 
 func emptySnapshot() *Snapshot {

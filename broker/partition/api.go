@@ -39,7 +39,8 @@ const (
 	// FlushAsKafka relies on replication alone and leaves flushing to the operating system.
 	FlushAsKafka FlushPolicy = iota
 	// FlushThinISR flushes records before they are committed if the partition has followers but the
-	// leader may be the only ISR member (flush_policy.go).
+	// leader may be the only ISR member (flush_policy.go). A lone broker flushes before it responds
+	// to acks=all (lone_broker.go).
 	FlushThinISR
 	// FlushAlways flushes before every commit. The leader counts only its flushed records, and a
 	// follower flushes before its next fetch.
@@ -57,6 +58,9 @@ type Config struct {
 	// Flush says when a log has to be on the disk before its records count as
 	// committed: see flush_policy.go.
 	Flush FlushPolicy
+
+	// Lone, if set, tells whether this is the cluster's only broker. It must not block.
+	Lone func() bool
 
 	// NoEligibleReplicas is set by an explicit eligible.leader.replicas.enable=false. The broker then
 	// stores no commit limit, and reports none of its replicas as eligible.
@@ -241,6 +245,17 @@ type ProduceRequest struct {
 	From *senders.Request
 	// Pipelined is set if the client sends requests without waiting for earlier responses.
 	Pipelined bool
+	// SkipLoneSync lets a lone broker respond to acks=all without a sync.
+	SkipLoneSync bool
+	// Refusals, if not nil, is told of each partition whose records are refused.
+	Refusals RefusalObserver
+}
+
+// RefusalObserver learns of refused records at once. The response comes too late for some purposes,
+// since it also waits for the replication of the request's other partitions.
+type RefusalObserver interface {
+	// Refused gets an index in ProduceRequest.Partitions. It must not block.
+	Refused(index int, err error)
 }
 
 // ProducePartition holds the records for one partition. Offsets and leader
@@ -254,6 +269,8 @@ type ProducePartition struct {
 	// Verification is the guard that Manager.VerifyTransaction returned, if this is a transaction's
 	// first write to the partition; nil otherwise (KIP-890).
 	Verification *commitlog.VerificationGuard
+
+	Overtakes bool // see commitlog.AppendOptions
 }
 
 // ProduceResult is the result for one ProducePartition; results are in request order.

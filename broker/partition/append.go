@@ -18,6 +18,8 @@ type appendResult struct {
 	step actions
 	// awaitsRemoval is set for an acks=1 write if an eligible replica could still be elected without it.
 	awaitsRemoval bool
+	// awaitsSync is set if the response must wait until the records are on disk (lone_broker.go).
+	awaitsSync bool
 }
 
 // append writes a client's (or coordinator's) records as the leader.
@@ -27,7 +29,7 @@ type appendResult struct {
 // lock orders the appends of a partition; the state lock is not held across the write. The high
 // watermark advances before io is released, so with a single replica the records are committed
 // when append returns.
-func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.VerificationGuard, a *appendResult) error {
+func (p *Partition) append(in *ProducePartition, req *ProduceRequest, a *appendResult) error {
 	p.io.RLock()
 	defer p.io.RUnlock()
 	log, err := p.localLog(None, true)
@@ -52,13 +54,13 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 		return errLimitBeforeAppend // each retry would otherwise be stored too
 	}
 
-	dir, size, err := p.admit(log, records, req.Origin)
+	dir, size, err := p.admit(log, in.Records, req.Origin)
 	if err != nil {
 		return err
 	}
-	a.info, err = log.AppendAsLeader(records, p.state.leaderEpoch, commitlog.AppendOptions{
+	a.info, err = log.AppendAsLeader(in.Records, p.state.leaderEpoch, commitlog.AppendOptions{
 		Origin: req.Origin, RequireV2: req.Version >= 3, MayFollowCopy: true,
-		Verification: v, RequireVerification: req.RequireVerification,
+		Verification: in.Verification, RequireVerification: req.RequireVerification, Overtakes: in.Overtakes,
 	})
 	dir.Done(size)
 	if err != nil {
@@ -76,6 +78,7 @@ func (p *Partition) append(records []byte, req *ProduceRequest, v *commitlog.Ver
 	p.applyStep(log, &a.step)
 	p.state.Unlock()
 	a.term = p.role.term
+	p.planLoneSync(req, a)
 	return nil
 }
 
@@ -99,12 +102,14 @@ type pendingAppend struct {
 	// committedMore is set if the append advanced the high watermark, as with a single replica.
 	committedMore bool
 	awaitsRemoval bool // see appendResult
+	awaitsSync    bool // see appendResult
 }
 
 // Produce appends records and responds according to acks: 0 and 1 when the leader has them, -1 when
 // every in-sync replica has, or with REQUEST_TIMED_OUT after the request's timeout. With acks=1 it
 // also waits, for about a second, until no replica without the records is eligible
-// (commit_limit.go). done is called exactly once, maybe before Produce returns; the records must stay
+// (commit_limit.go). A lone broker syncs the records before it responds to -1 (lone_broker.go).
+// done is called exactly once, maybe before Produce returns; the records must stay
 // untouched until then. The results are in request order.
 //
 // Errors: INVALID_REQUIRED_ACKS, NOT_LEADER_OR_FOLLOWER,
@@ -140,6 +145,9 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 				wait.pending = append(wait.pending, w)
 			}
 		}
+		if out.Err != nil && req.Refusals != nil {
+			req.Refusals.Refused(i, out.Err)
+		}
 	}
 	// Fetches are woken after the last append, so that one response has all partitions.
 	for i := range appended {
@@ -165,7 +173,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 	for i := range wait.pending {
 		lists[i] = &wait.pending[i].p.producers
 	}
-	timeout := req.Timeout
+	timeout := wait.withTimeForSyncs(req.Timeout)
 	if req.Acks == 1 {
 		timeout = m.removalWait // Kafka ignores this request's timeout, so clients may send any
 	}
@@ -215,7 +223,10 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	out.BaseOffset = a.info.FirstOffset
 	out.LogAppendTime = a.info.LogAppendTime
 	out.LogStartOffset = a.info.LogStartOffset
-	return pendingAppend{p: p, required: a.info.LastOffset + 1, term: a.term, committedMore: a.step.highWatermark, awaitsRemoval: a.awaitsRemoval}
+	return pendingAppend{
+		p: p, required: a.info.LastOffset + 1, term: a.term, committedMore: a.step.highWatermark,
+		awaitsRemoval: a.awaitsRemoval, awaitsSync: a.awaitsSync,
+	}
 }
 
 // omitsLogStart reports whether Kafka returns -1 as the log start offset with this error.
@@ -244,8 +255,10 @@ func (w *produceWait) checkCommitted(a *pendingAppend) {
 	if a.completed {
 		return
 	}
+	// The sync is looked at first. If the replica has led ever since, it was the sync of these records.
+	unsynced := a.awaitsSync && !a.p.isSyncedUpTo(a.required)
 	done, err := a.p.canAcknowledge(w.acks, a.required, a.term)
-	if !done {
+	if !done || err == nil && unsynced {
 		return
 	}
 	a.completed = true

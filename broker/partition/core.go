@@ -115,8 +115,10 @@ type actions struct {
 	followerMoved bool       // a follower's log end changed
 	idleEnded     bool       // a follower that was idle in a fetch session fetched outside it
 	change        *ISRChange // ISR change to submit
-	flush         bool       // the log must be flushed before more can be committed
+	flush         bool       // the log must be flushed before more can be committed or acknowledged
 	broken        error      // an invariant does not hold: the replica goes offline
+
+	sparesProducers bool // no producer waits for this advance of the high watermark
 }
 
 func newCore(self int32, maxLag time.Duration) core {

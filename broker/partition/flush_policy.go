@@ -29,6 +29,7 @@ import (
 // reason followers flush as under FlushAlways while their leader is such a replica.
 //
 // A topic with a single replica is not flushed, because its owner chose that level of durability.
+// A cluster of one broker leaves no such choice: see lone_broker.go.
 // flush_record.go tells the next process which replicas were flushed.
 //
 // FlushAlways does the same in every ISR and for topics of one replica, and a follower flushes what
@@ -134,6 +135,9 @@ func (p *Partition) flushAndCommit(after *ISRChange) {
 		}
 		p.m.cfg.Log.WithField("partition", p.tp.String()).WithError(err).Error("Cannot flush the log of the only in-sync replica")
 		return
+	}
+	if p.m.cfg.Flush == FlushThinISR {
+		p.producers.Wake() // a lone broker's producers wait for the flush, not for the high watermark
 	}
 
 	p.role.RLock()

@@ -289,7 +289,7 @@ func (p *Partition) performActionsExceptConsumers(s actions) {
 		p.m.failInvariant(p, s.broken)
 		return
 	}
-	if s.highWatermark {
+	if s.highWatermark && !s.sparesProducers {
 		p.producers.Wake()
 	}
 	if s.lowWatermark {

@@ -72,7 +72,7 @@ func (m *Manager) appendWithinBudget(p *Partition, req *ProduceRequest, in *Prod
 		}
 		defer d.appends.release(requestBytes)
 	}
-	return p.append(in.Records, req, in.Verification, a)
+	return p.append(in, req, a)
 }
 
 func (r *ProduceRequest) recordBytes() (n int64) {

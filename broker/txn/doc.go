@@ -26,6 +26,9 @@
 //   - a new coordinator uses its log only once all of it is committed. The log's end could
 //     otherwise be lost with this broker: markers of a lost decision would break a transaction's
 //     atomicity, and a partition whose addition was lost would have a hanging transaction
+//   - on a lone broker, each write to the log and each marker is also synced before it counts, and so
+//     is the log before it is loaded. A power cut then leaves no marker without its decision, and no
+//     completion without its markers
 //   - a transaction's partitions are recorded in the log before AddPartitionsToTxn succeeds, and
 //     are removed from its state once the last marker is written
 //   - a partition that has seen a new coordinator's markers rejects those of the previous one (the

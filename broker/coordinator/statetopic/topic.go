@@ -58,8 +58,16 @@ func (t *Topic) Append(p int32, batch []byte, terms coordinator.Terms, done func
 	t.Replicas.Produce(&partition.ProduceRequest{
 		Acks: acks, Timeout: t.Timeout, Version: produceVersion, Origin: commitlog.Coordinator, RequireVerification: t.Verify != nil && t.Verify(),
 		Partitions: []partition.ProducePartition{{Topic: t.Name, Partition: p, Records: batch, Verification: terms.Guard}},
+		// A synced plain offset could outlast the unsynced records below it. Its group would then skip
+		// the records that get those offsets after a power cut.
+		SkipLoneSync: !terms.Transactional && !t.holdsTransactions(),
 	}, func(r []partition.ProduceResult) { done(r[0].BaseOffset, t.explain(r[0].Err, len(batch))) })
 }
+
+// holdsTransactions reports whether this is the transaction coordinator's topic. A lone broker syncs
+// all its writes. If a power cut took a decision, some markers might remain and others never come. If
+// it took the addition of a partition, no marker would ever end the transaction there.
+func (t *Topic) holdsTransactions() bool { return t.Name == Transactions }
 
 // explain adds the size or config that matters to the error of an append. The result has the same
 // error code.
@@ -82,6 +90,11 @@ func (t *Topic) Read(ctx context.Context, p int32, each func(record.Entry)) erro
 	log, err := t.reader.log(p)
 	if err != nil {
 		return err
+	}
+	if replica := t.Replicas.Partition(t.Name, p); replica != nil && t.holdsTransactions() {
+		if err := replica.SyncIfLone(); err != nil {
+			return err
+		}
 	}
 	return t.reader.readAndAwaitReplication(ctx, log, func(end int64) bool { return t.isReplicatedUpTo(log, p, end) }, each)
 }

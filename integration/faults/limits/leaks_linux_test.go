@@ -67,6 +67,7 @@ func startLeakLab(t *testing.T, configs map[string]string) *leakLab {
 	configs["offsets.topic.num.partitions"], configs["transaction.state.log.num.partitions"] = "4", "4"
 	configs["transaction.state.log.replication.factor"], configs["transaction.state.log.min.isr"] = "1", "1"
 	configs["group.initial.rebalance.delay.ms"] = "0"
+	configs["barnabas.flush.policy"] = "kafka" // each leaked producer would otherwise sync leakPartitions logs
 	c := cluster.StartMixed(t, zktest.Embedded(t).Addr(), []cluster.Program{limited}, configs)
 	l := &leakLab{t: t, broker: c.Brokers[0], admin: newClient(t, c.Brokers[0])}
 	cluster.CreateTopic(t, l.admin, "orders", 1, 1)

@@ -52,6 +52,9 @@ type AppendOptions struct {
 	RequireVerification bool
 	// MayFollowCopy allows a producer reset before the batch; FORMAT.md says when one is due.
 	MayFollowCopy bool
+	// Overtakes is set if the batch's producer has yet to retry an earlier batch. The batch is then out
+	// of order even if the log does not know the producer.
+	Overtakes bool
 }
 
 // VerificationGuard proves that the coordinator was asked whether a producer's transaction includes
@@ -269,6 +272,11 @@ func (ap *leaderAppend) appendBatch(b record.Batch, res record.Result, info *App
 	}
 	if resets {
 		if err := ap.resetProducersLocked(); err != nil {
+			return false, err
+		}
+	}
+	if ap.Overtakes {
+		if err := p.RequireKnown(b); err != nil {
 			return false, err
 		}
 	}

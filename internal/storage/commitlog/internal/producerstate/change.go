@@ -172,6 +172,16 @@ func checkEpoch(p *Producer, epoch int16, offset int64, origin Origin) error {
 		kerr.InvalidProducerEpoch, epoch, p.ID, offset, p.Epoch)
 }
 
+// RequireKnown refuses a batch whose producer is unknown. It is for a batch that must not be its
+// producer's first; Plan checks the sequence numbers of a known producer.
+func (s *State) RequireKnown(b record.Batch) error {
+	if p, known := s.Get(b.ProducerID()); known && p.Epoch != record.NoProducerEpoch {
+		return nil
+	}
+	return fmt.Errorf("%w: producer %d sent sequence %d before it retried an earlier batch that was refused",
+		kerr.OutOfOrderSequenceNumber, b.ProducerID(), b.BaseSequence())
+}
+
 func checkSequence(p *Producer, v *verification, b record.Batch) error {
 	first := b.BaseSequence()
 	// If the log has a sequence number for this producer epoch, check against that number. The one

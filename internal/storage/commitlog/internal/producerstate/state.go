@@ -6,7 +6,7 @@
 //     copies.
 //   - The state at an offset equals a replay of the log up to it, except for expired producers.
 //   - An unknown producer may start with any sequence number: its state may have expired, or its
-//     records may have been deleted (BR-010).
+//     records may have been deleted (BR-010). RequireKnown makes the exception.
 //
 // The package does no I/O and reads no clock.
 package producerstate
