@@ -101,7 +101,7 @@ func (d *Dispatcher) WriteMarkers(markers []*txn.Marker, done func([][]error)) {
 		}
 	}
 	left.Add(1)
-	now := d.cfg.Clock.Stamp(time.Now().UnixMilli())
+	now := d.cfg.Clock.Timestamp(time.Now().UnixMilli())
 	for i, m := range markers {
 		results[i] = make([]error, len(m.Partitions))
 		for _, indexes := range MarkerAppends(m) {

@@ -128,7 +128,7 @@ func (b *broker) appendMarker(m *txn.Marker, indexes []int, errs []error, done f
 		if b.replicas.Partition(tp.Topic, tp.Partition) == nil {
 			p.Err = kerr.UnknownTopicOrPartition
 		} else {
-			p.Records = record.NewEndTxnBatch(end, m.Producer.ID, m.Producer.Epoch, b.clock.Stamp(b.n.clock().UnixMilli()))
+			p.Records = record.NewEndTxnBatch(end, m.Producer.ID, m.Producer.Epoch, b.clock.Timestamp(b.n.clock().UnixMilli()))
 		}
 		req.Partitions = append(req.Partitions, p)
 	}

@@ -92,6 +92,18 @@ func (c *Clock) Stamp(ownMs int64) int64 {
 	return median
 }
 
+// Timestamp returns the timestamp for a record that the broker writes to a user's topic. It is Stamp,
+// except that the broker's own time wins a tie. A timestamp in the future would block retention even
+// after the clocks are right again, while a record with an old one is protected by its arrival time.
+func (c *Clock) Timestamp(ownMs int64) int64 {
+	if c == nil {
+		return ownMs
+	}
+	v := c.votes.Load()
+	lowerMedian := v.ranked(len(v.others)/2, ownMs, c.elapsed().Milliseconds())
+	return min(c.Stamp(ownMs), max(ownMs, lowerMedian))
+}
+
 // Settled reports whether a stored time that is later than Stamp must come from a wrong clock.
 func (c *Clock) Settled(ownMs int64) bool {
 	if c == nil {

@@ -46,6 +46,25 @@ func TestTheMajorityDecidesAndDoubtOnlyDelays(t *testing.T) {
 	}
 }
 
+func TestARecordGetsTheBrokersOwnTimeInATie(t *testing.T) {
+	for name, c := range map[string]struct {
+		own    int64
+		others []int64
+		want   int64
+	}{
+		"alone":                       {monthMs, nil, monthMs},
+		"the other of two is ahead":   {0, []int64{monthMs}, 0},
+		"the other of two is behind":  {0, []int64{-monthMs}, 0},
+		"two of four are ahead":       {0, []int64{0, monthMs, monthMs}, 0},
+		"ahead of a majority":         {monthMs, []int64{0, 0}, 0},
+		"behind a majority":           {-monthMs, []int64{0, 0}, 0},
+		"behind both medians of four": {-monthMs, []int64{0, monthMs, monthMs}, 0},
+	} {
+		ownMs := rightMs + c.own
+		assert.Equal(t, c.want, withResponses(new(time.Duration), ownMs, c.others...).Timestamp(ownMs)-rightMs, name)
+	}
+}
+
 func TestNothingExpiresUntilABrokerHasResponded(t *testing.T) {
 	for name, endWait := range map[string]func(*Clock, *time.Duration){
 		"Kafka responds": func(c *Clock, _ *time.Duration) { c.Record(rightMs, map[int32]Response{2: {}}) },
