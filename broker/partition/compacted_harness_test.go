@@ -33,6 +33,7 @@ type trio struct {
 	sequence map[int64]int32
 	recopies int  // how often a fetch has made a follower start again
 	untagged bool // the leader responds as Kafka does
+	shortTag bool // the leader responds as 1.6.0 does
 }
 
 type member struct {
@@ -184,7 +185,11 @@ func (c *trio) fetch(b *member, maxBytes int32) error {
 	got.Records.Release()
 	f := partition.Fetched{LeaderEpoch: c.epoch, Offset: s.End, Records: records, HighWatermark: got.HighWatermark, LogStartOffset: got.LogStartOffset, ArrivedMs: got.ArrivedMs}
 	if got.Purges != nil && !c.untagged {
-		f.Purges = cleanup.DecodePurges(got.Purges.Encode())
+		tag := got.Purges.Encode()
+		if c.shortTag {
+			tag = tag[:41]
+		}
+		f.Purges = cleanup.DecodePurges(tag)
 	}
 	after, err := p.AppendFetched(f)
 	if after.End == 0 && s.End > 0 {

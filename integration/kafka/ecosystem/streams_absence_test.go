@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -21,7 +20,8 @@ import (
 )
 
 // A broker is away while the others remove the transaction markers of the changelogs. It returns and
-// leads them, and an instance without local state restores its counts from that broker.
+// leads them, and an instance without local state restores its counts from that broker. The counts must be
+// right whether the kill has left a transaction open, so that the broker copies a log again, or not.
 func TestAStreamsApplicationHasTheRightCountsAfterABrokerMissedCompactions(t *testing.T) {
 	const deleteRetention, changelog = time.Second, "sales-counts-changelog"
 	classpath := compileJava(t, "Sales.java")
@@ -54,7 +54,6 @@ func TestAStreamsApplicationHasTheRightCountsAfterABrokerMissedCompactions(t *te
 	away.Start(t)
 	away.WaitReady(t)
 	s.leadChangelogs(admin, int32(away.ID))
-	assert.Contains(t, away.LogTail(1<<30), "Copying the log again")
 
 	first.stop(t)
 	s.programs = []*program{launch(t, "second", classpath, "Sales", writeProperties(t, s.appConfigs("only")))}

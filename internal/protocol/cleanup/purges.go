@@ -9,7 +9,9 @@ const PurgesTag = 0x4261
 // remove a tombstone or a transaction marker after delete.retention.ms.
 type Purges struct {
 	Below int64 // the log may lack tombstones and markers below this offset
-	Clean int64 // the log has no record that is aborted or overwritten below this offset
+	// TombstonesBelow is Below for tombstones alone, and is never above it.
+	TombstonesBelow int64
+	Clean           int64 // the log has no record that is aborted or overwritten below this offset
 	// Compacted is the offset below which records may have made compaction remove earlier ones.
 	Compacted int64
 	// Version changes whenever the log loses a tombstone or marker. It is 0 if that happened during the read.
@@ -23,7 +25,7 @@ type Purges struct {
 }
 
 const (
-	purgesBytes = 5*8 + 1
+	requiredBytes = 5*8 + 1 // 1.6.0 sends no more
 
 	unconfirmedFlag = 1 << 0
 	damagedFlag     = 1 << 1
@@ -31,7 +33,7 @@ const (
 
 // Encode returns the value of the tagged field.
 func (p *Purges) Encode() []byte {
-	data := make([]byte, 0, purgesBytes)
+	data := make([]byte, 0, requiredBytes+8)
 	for _, n := range [...]int64{p.Below, p.Clean, p.Compacted, p.Version, p.JoinOffset} {
 		data = binary.BigEndian.AppendUint64(data, uint64(n))
 	}
@@ -42,18 +44,23 @@ func (p *Purges) Encode() []byte {
 	if p.Damaged {
 		flags |= damagedFlag
 	}
-	return append(data, flags)
+	data = append(data, flags)
+	return binary.BigEndian.AppendUint64(data, uint64(p.TombstonesBelow))
 }
 
 // DecodePurges returns nil for a value that is too short, and ignores the rest of a longer one.
 func DecodePurges(data []byte) *Purges {
-	if len(data) < purgesBytes {
+	if len(data) < requiredBytes {
 		return nil
 	}
 	at := func(i int) int64 { return int64(binary.BigEndian.Uint64(data[8*i:])) }
-	flags := data[purgesBytes-1]
-	return &Purges{
-		Below: at(0), Clean: at(1), Compacted: at(2), Version: at(3), JoinOffset: at(4),
+	flags := data[requiredBytes-1]
+	p := &Purges{
+		Below: at(0), TombstonesBelow: at(0), Clean: at(1), Compacted: at(2), Version: at(3), JoinOffset: at(4),
 		Unconfirmed: flags&unconfirmedFlag != 0, Damaged: flags&damagedFlag != 0,
 	}
+	if rest := data[requiredBytes:]; len(rest) >= 8 {
+		p.TombstonesBelow = int64(binary.BigEndian.Uint64(rest))
+	}
+	return p
 }

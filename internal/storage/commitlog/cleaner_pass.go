@@ -109,7 +109,7 @@ func (p *cleanedLog) Interrupted() error {
 	return nil
 }
 
-func (p *cleanedLog) SwapIn(old []*segment.Segment, out *segment.Output, purged int64) error {
+func (p *cleanedLog) SwapIn(old []*segment.Segment, out *segment.Output, purged compaction.Purged) error {
 	err := p.recordRemovals(purged)
 	if err == nil {
 		err = p.l.rewriter.swapIn(old, out, p.truncations)
@@ -124,16 +124,18 @@ func (p *cleanedLog) SwapIn(old []*segment.Segment, out *segment.Output, purged 
 
 // recordRemovals precedes each swap. The log gets one new version for the whole pass, so that the pass
 // makes a follower start again at most once.
-func (p *cleanedLog) recordRemovals(purged int64) error {
-	isFirstPurge := purged > 0 && !p.hasPurged
-	p.hasPurged = purged > 0
+func (p *cleanedLog) recordRemovals(purged compaction.Purged) error {
+	below := max(purged.Tombstones, purged.Markers)
+	isFirstPurge := below > 0 && !p.hasPurged
+	p.hasPurged = below > 0
 	return p.l.changePurgeState(func(s purge.State) purge.State {
 		if p.l.truncations.Load() != p.truncations {
 			return s // the swap fails
 		}
-		s.Below, s.Compacted = max(s.Below, purged), max(s.Compacted, p.committed)
+		s.Below, s.TombstonesBelow = max(s.Below, below), max(s.TombstonesBelow, purged.Tombstones)
+		s.Compacted = max(s.Compacted, p.committed)
 		if isFirstPurge {
-			return s.Purged(purged, p.l.env.nowMs())
+			return s.WithNewVersion(p.l.env.nowMs())
 		}
 		return s
 	})

@@ -78,7 +78,7 @@ func (l *Log) PurgesDuring(read func()) cleanup.Purges {
 	before := l.purgeState()
 	read()
 	after := l.purgeState()
-	p := cleanup.Purges{Below: after.Below, Clean: min(before.Clean, after.Clean), Compacted: after.Compacted}
+	p := cleanup.Purges{Below: after.Below, TombstonesBelow: after.TombstonesBelow, Clean: min(before.Clean, after.Clean), Compacted: after.Compacted}
 	if before.Version == after.Version {
 		p.Version = after.Version
 	}
@@ -87,7 +87,10 @@ func (l *Log) PurgesDuring(read func()) cleanup.Purges {
 
 func (l *Log) tail() purge.Tail {
 	end := l.EndOffset()
-	return purge.Tail{End: end, HasRecords: l.StartOffset() < end, OpenTransaction: l.hasOpenTransaction()}
+	return purge.Tail{
+		End: end, HasRecords: l.StartOffset() < end,
+		OpenTransaction: l.hasOpenTransaction(), ProducersUnknown: l.damage.List().Stale,
+	}
 }
 
 func (l *Log) hasOpenTransaction() bool {

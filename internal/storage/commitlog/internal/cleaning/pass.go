@@ -24,9 +24,8 @@ type passLog interface {
 	CheckGapAfter(s *segment.Segment, bound int64) error
 	// Interrupted returns an error once the pass's work cannot be used.
 	Interrupted() error
-	// SwapIn replaces segments with a finished copy, or else discards that. The pass has removed
-	// tombstones or markers below purged.
-	SwapIn(old []*segment.Segment, out *segment.Output, purged int64) error
+	// SwapIn replaces segments with a finished copy, or else discards that.
+	SwapIn(old []*segment.Segment, out *segment.Output, purged compaction.Purged) error
 }
 
 // Pass is the state of one compaction run (a cleaning) over one log.

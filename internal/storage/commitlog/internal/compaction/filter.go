@@ -27,8 +27,8 @@ type Filter struct {
 	// LegacyTombstones retains tombstones in v0 and v1 messages. They have no delete horizon, and
 	// expire by the age of their segment.
 	LegacyTombstones bool
-	// Tombstones and markers expire only below PurgeBelow. Purged is the offset after the last that has.
-	PurgeBelow, Purged int64
+	PurgeBelow       int64 // tombstones and markers expire only below this offset
+	Purged           Purged
 
 	Retainer record.Retainer
 	hashes   []keyHash // key hashes of the records being filtered
@@ -36,6 +36,9 @@ type Filter struct {
 	KeptAborted *fileformat.AbortedTxn
 	Stats       Stats
 }
+
+// Purged has the offsets after the last tombstone and the last marker that a cleaning has removed, or 0.
+type Purged struct{ Tombstones, Markers int64 }
 
 // Stats counts what a cleaning did.
 type Stats struct {
@@ -97,7 +100,7 @@ func (f *Filter) keeps(k *record.Keyed, h keyHash, tombstonesStay bool) bool {
 	case k.Offset < f.Keys.get(h):
 		return false
 	case k.Tombstone && !tombstonesStay && k.Offset < f.PurgeBelow:
-		f.Purged = k.Offset + 1
+		f.Purged.Tombstones = k.Offset + 1
 		return false
 	}
 	return true
@@ -116,7 +119,7 @@ func (f *Filter) filterControlBatch(b record.Batch) ([]byte, error) {
 	case b.Count() == 0:
 		return f.emptyBatchToRetain(b), nil
 	case removable && f.horizonPassed(b) && b.LastOffset() < f.PurgeBelow:
-		f.Purged = b.LastOffset() + 1
+		f.Purged.Markers = b.LastOffset() + 1
 		return f.emptyBatchToRetain(b), nil
 	case removable && !b.HasDeleteHorizon():
 		f.Stats.RecordsWritten += int64(b.Count())

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 
 	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -17,7 +18,9 @@ import (
 // State is what a log knows of purges. During a copy, its offsets can be above the log end offset.
 type State struct {
 	Below int64 `json:"below"` // the log may lack tombstones and markers below this offset
-	Clean int64 `json:"clean"` // the log has no record that is aborted or overwritten below this offset
+	// TombstonesBelow is Below for tombstones alone, and is never above it.
+	TombstonesBelow int64 `json:"tombstones_below"`
+	Clean           int64 `json:"clean"` // the log has no record that is aborted or overwritten below this offset
 	// Compacted is the offset below which records may have made compaction remove earlier ones, here or
 	// in a log that this one has copied.
 	Compacted int64 `json:"compacted"`
@@ -36,22 +39,39 @@ type Tail struct {
 	End             int64
 	HasRecords      bool
 	OpenTransaction bool
+	// ProducersUnknown means that damage may hide an open transaction.
+	ProducersUnknown bool
 }
 
 func (t Tail) isBlank() bool { return !t.HasRecords && !t.OpenTransaction }
 
 // Misses reports whether the log may need a tombstone or marker that the source no longer has.
 func (s State) Misses(t Tail, source cleanup.Purges) bool {
-	switch {
-	case t.End >= source.Below, t.isBlank():
+	if t.End >= source.Below || t.isBlank() {
 		return false
-	case source.Version != 0 && source.Version == s.Source:
-		return false // the source has purged nothing since the last check
+	}
+	// A version lasts for a whole cleaning, during which the source's offsets can still rise.
+	sameVersion := source.Version != 0 && source.Version == s.Source
+	return s.missesTombstone(t, source, sameVersion) || s.missesMarker(t, source, sameVersion)
+}
+
+func (s State) missesTombstone(t Tail, source cleanup.Purges, sameVersion bool) bool {
+	if sameVersion && source.TombstonesBelow <= s.TombstonesBelow {
+		return false // the last check has covered these offsets
 	}
 	// A cleaner removes a key's values before their tombstone, so a log that is clean up to a tombstone
-	// has none of them. That does not hold for markers: replicas drop a transaction's last batch at
-	// different times.
-	return s.Clean < source.Below || t.OpenTransaction
+	// has none of them.
+	return max(t.End, s.Clean) < source.TombstonesBelow
+}
+
+// missesMarker cannot rely on a clean log: replicas drop a transaction's last batch at different times.
+func (s State) missesMarker(t Tail, source cleanup.Purges, sameVersion bool) bool {
+	if sameVersion {
+		// Each open transaction has a batch that the source has sent in this version, and a cleaning
+		// keeps the marker of a transaction if it has read any of its batches.
+		return false
+	}
+	return t.OpenTransaction || t.ProducersUnknown && s.Clean < source.Below
 }
 
 // Copying returns the state in which the log may append the source's records, unless it Misses some.
@@ -62,6 +82,10 @@ func (s State) Copying(t Tail, source cleanup.Purges, nowMs int64) State {
 	if t.End < source.Below {
 		next.Below, next.Source = source.Below, source.Version
 	}
+	next.TombstonesBelow = min(s.TombstonesBelow, t.End)
+	if t.End < source.TombstonesBelow {
+		next.TombstonesBelow = source.TombstonesBelow
+	}
 	next.Clean = min(s.Clean, max(source.Clean, t.End))
 	if t.isBlank() {
 		next.Clean, next.Compacted, next.Incomplete = source.Clean, 0, false
@@ -69,21 +93,30 @@ func (s State) Copying(t Tail, source cleanup.Purges, nowMs int64) State {
 	if t.End < source.Compacted {
 		next.Compacted = max(next.Compacted, source.Compacted)
 	}
-	if t.End < source.Below && (next.Source != s.Source || next.Below != s.Below) {
-		return next.Purged(source.Below, nowMs)
+	if t.End < source.Below && (next.Source != s.Source || next.Below != s.Below || next.TombstonesBelow > s.TombstonesBelow) {
+		return next.WithNewVersion(nowMs)
 	}
 	return next
 }
 
 // Purged returns the state of a log that is about to lose tombstones or markers below an offset.
 func (s State) Purged(below, nowMs int64) State {
-	s.Below, s.Version = max(s.Below, below), max(s.Version+1, nowMs)
+	s.Below, s.TombstonesBelow = max(s.Below, below), max(s.TombstonesBelow, below)
+	return s.WithNewVersion(nowMs)
+}
+
+// WithNewVersion returns a state for which no follower's last check holds.
+func (s State) WithNewVersion(nowMs int64) State {
+	s.Version = max(s.Version+1, nowMs)
 	return s
 }
 
 // Leading returns the state of a log that is the partition's history from now on.
 func (s State) Leading(end int64) State {
-	return State{Below: min(s.Below, end), Clean: min(s.Clean, end), Compacted: min(s.Compacted, end), Version: s.Version}
+	return State{
+		Below: min(s.Below, end), TombstonesBelow: min(s.TombstonesBelow, end),
+		Clean: min(s.Clean, end), Compacted: min(s.Compacted, end), Version: s.Version,
+	}
 }
 
 // Loaded accounts for Kafka and earlier releases, whose cleaners only leave their checkpoint.
@@ -114,12 +147,13 @@ func Parse(data []byte) (State, error) {
 	if !ok {
 		return State{}, errors.New("its checksum does not match")
 	}
-	var f file
+	f := file{State: State{TombstonesBelow: math.MaxInt64}} // 1.6.0 leaves the field out
 	if err := json.Unmarshal(line, &f); err != nil {
 		return State{}, err
 	}
 	if f.Version != fileVersion {
 		return State{}, fmt.Errorf("it has the unknown version %d", f.Version)
 	}
+	f.TombstonesBelow = min(f.TombstonesBelow, f.Below)
 	return f.State, nil
 }
