@@ -90,10 +90,11 @@ func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) er
 		return diskspace.ErrFull
 	}
 	defer dir.Done(size)
-	if err := log.PrepareToCopy(fetched.purges()); err != nil {
+	purges := fetched.purges()
+	if err := log.PrepareToCopy(purges); err != nil {
 		return err
 	}
-	_, err := log.AppendCopy(fetched.Records, fetched.ArrivedMs)
+	_, err := log.AppendCopy(fetched.Records, fetched.ArrivedMs, purges.Epochs...)
 	return err
 }
 

@@ -32,12 +32,22 @@ func reportPurges(log *commitlog.Log, in *FetchPartition, purges cleanup.Purges,
 		return nil
 	}
 	purges.JoinOffset, purges.Damaged = join, lacksRecords(log)
-	// A replica that has copied a compacted log starts each leader epoch at the first batch that was left.
-	// So the epochs alone can miss a divergence.
+	// A replica that has copied a compacted log from Kafka or 1.6.0 starts each leader epoch at the first
+	// batch that was left. So the epochs alone can miss a divergence.
 	lacksCommitted := in.FetchOffset < max(highWatermark, purges.Compacted)
 	mayDiverge := in.LastFetchedEpoch >= 0 && in.LastFetchedEpoch < in.CurrentLeaderEpoch && in.FetchOffset > log.StartOffset()
 	purges.Unconfirmed = lacksCommitted && mayDiverge && !confirms(log, in.FetchOffset-1, in.LastFetchedEpoch)
 	return &purges
+}
+
+// epochsBetween returns the leader epochs that start in [from, to).
+func epochsBetween(log *commitlog.Log, from, to int64) (epochs []cleanup.EpochStart) {
+	for _, e := range log.Epochs() {
+		if from <= e.Start && e.Start < to {
+			epochs = append(epochs, cleanup.EpochStart(e))
+		}
+	}
+	return epochs
 }
 
 // confirms reports whether the log has a batch that was written at an offset in a leader epoch. A batch

@@ -32,3 +32,65 @@ func TestPurgedMarkersAloneCauseNoRecopy(t *testing.T) {
 		assert.Equal(t, recopies, c.recopies, "with a report that does not tell markers from tombstones: %t", shortTag)
 	}
 }
+
+func TestALeaderThatHasNoBatchOfACompactedEpochTruncatesNoFollower(t *testing.T) {
+	for _, maxBytes := range []int32{1, 1 << 20} {
+		c := newTrio(t, "table", 0)
+		first, fresh, away := c.brokers[0], c.brokers[1], c.brokers[2]
+		c.write(0, "kept", "value")
+		c.elect(first)
+		for range 10 {
+			c.write(0, "hot", "old")
+		}
+		c.clean(away, 1<<12)
+		away.logs.CheckpointHighWatermarks()
+		last, _ := c.logOf(away).LatestEpoch()
+		end := c.logOf(away).EndOffset()
+		c.stop(away)
+		c.write(0, "hot", "new")
+		c.purge()
+		require.False(t, c.logOf(first).HasBatchOfEpoch(end-1, last))
+
+		c.replaceDisk(fresh)
+		for !c.inISR(fresh) {
+			require.NoError(t, c.fetch(fresh, maxBytes))
+		}
+		c.stop(fresh) // the epochs outlast a restart
+		c.start(fresh)
+		c.catchUp(fresh)
+		c.elect(fresh)
+		c.start(away)
+		require.NoError(t, c.fetch(away, 1))
+		assert.Greater(t, c.logOf(away).EndOffset(), end)
+		c.catchUp(away)
+		c.requireServes(away, map[string]string{"kept": "value", "hot": "new"})
+		assert.Empty(t, c.logOf(away).LastCopies())
+		assert.Zero(t, c.recopies)
+		assert.Zero(t, fresh.logs.DamageCounts())
+	}
+}
+
+// Without the leader's epochs, this case would look like the one above.
+func TestALeaderThatHasCopiedACompactedLogStillTruncatesALostEpoch(t *testing.T) {
+	c := newTrio(t, "table", 0)
+	first, fresh, behind := c.brokers[0], c.brokers[1], c.brokers[2]
+	c.write(0, "key", "old")
+	c.stop(behind)
+	c.write(0, "key", "lost")
+	c.purge()
+	first.logs.CheckpointHighWatermarks()
+	c.start(behind)
+	c.leader = behind
+	c.stop(first)
+	c.replaceDisk(fresh)
+	c.catchUp(fresh)
+	c.purge()
+	c.purge()
+	c.replaceDisk(fresh)
+	c.catchUp(fresh)
+	c.elect(fresh)
+	c.start(first)
+	c.catchUp(first)
+	c.requireServes(first, map[string]string{"key": "old"})
+	assert.NotEmpty(t, c.logOf(first).LastCopies())
+}

@@ -102,6 +102,9 @@ func (p *Partition) read(
 			if end := offsets.end.Offset; found.StartPos.Offset >= end && !isCopy && (oneBatch || maxBytes >= emptyBatchBytes) {
 				out.Records, err = batchForLastOffsets(log, out.Purges, end)
 			}
+			if out.Purges != nil && out.Records.Length > 0 {
+				out.Purges.Epochs = epochsBetween(log, in.FetchOffset, purges.Compacted)
+			}
 		}
 		for err == nil && r.bound == toLastStable && out.Records.Length > 0 {
 			out.Aborted, err = found.AbortedTransactions(in.FetchOffset, upTo)

@@ -291,6 +291,7 @@ func TestFollowersJoinAnIdleLeaderWhoseLastOffsetsHaveNoBatch(t *testing.T) {
 
 func TestTheEmptyBatchConfirmsNoRecordAndNeedsNoConfirmation(t *testing.T) {
 	c := newTrio(t, "table", time.Hour)
+	c.shortTag = true // so that epochs start late
 	first, second, third := c.brokers[0], c.brokers[1], c.brokers[2]
 	c.write(0, "kept", "value")
 	first.logs.CheckpointHighWatermarks()
@@ -350,6 +351,7 @@ func TestANewCopyOfAnIdleLogEndsAndHasTheLeadersArrivalTimes(t *testing.T) {
 
 func TestAFollowerDropsUncommittedRecordsThatALateEpochStartHides(t *testing.T) {
 	c := newTrio(t, "table", time.Hour)
+	c.shortTag = true
 	first, second, third := c.brokers[0], c.brokers[1], c.brokers[2]
 	c.write(0, "kept", "value")
 	first.logs.CheckpointHighWatermarks()
@@ -394,6 +396,7 @@ func TestCompactedReplicasAgreeWhateverHappens(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := &havoc{trio: newTrio(t, "table", 0), rand: rand.New(rand.NewPCG(seed, 0)), unclean: seed%2 == 1,
 				table: map[string]string{}, open: map[int64]map[string]string{}}
+			h.shortTag = seed%3 == 0
 			for range 400 {
 				h.step()
 			}
@@ -535,7 +538,7 @@ func (h *havoc) electAfterTruncation() (endsInGap bool) {
 	}
 	h.now = h.now.Add(2 * time.Minute) // the holds end
 	h.purge()
-	if h.rand.IntN(2) == 0 { // a copy of a compacted log starts its leader epochs late
+	if h.rand.IntN(2) == 0 { // with a short tag, its leader epochs then start late
 		h.replaceDisk(truncated)
 		h.catchUp(truncated)
 	}

@@ -22,10 +22,20 @@ type Purges struct {
 	// follower's last batch to compare its leader epoch.
 	Unconfirmed bool
 	Damaged     bool // the log waits for a repair
+	// Epochs are the leader epochs that start between the fetch offset and Compacted. Compaction may have
+	// removed their first batches, or all of them.
+	Epochs []EpochStart
+}
+
+// EpochStart is a leader epoch with its first offset.
+type EpochStart struct {
+	Epoch int32
+	Start int64
 }
 
 const (
 	requiredBytes = 5*8 + 1 // 1.6.0 sends no more
+	epochBytes    = 4 + 8
 
 	unconfirmedFlag = 1 << 0
 	damagedFlag     = 1 << 1
@@ -33,7 +43,7 @@ const (
 
 // Encode returns the value of the tagged field.
 func (p *Purges) Encode() []byte {
-	data := make([]byte, 0, requiredBytes+8)
+	data := make([]byte, 0, requiredBytes+8+4+len(p.Epochs)*epochBytes)
 	for _, n := range [...]int64{p.Below, p.Clean, p.Compacted, p.Version, p.JoinOffset} {
 		data = binary.BigEndian.AppendUint64(data, uint64(n))
 	}
@@ -45,7 +55,13 @@ func (p *Purges) Encode() []byte {
 		flags |= damagedFlag
 	}
 	data = append(data, flags)
-	return binary.BigEndian.AppendUint64(data, uint64(p.TombstonesBelow))
+	data = binary.BigEndian.AppendUint64(data, uint64(p.TombstonesBelow))
+	data = binary.BigEndian.AppendUint32(data, uint32(len(p.Epochs)))
+	for _, e := range p.Epochs {
+		data = binary.BigEndian.AppendUint32(data, uint32(e.Epoch))
+		data = binary.BigEndian.AppendUint64(data, uint64(e.Start))
+	}
+	return data
 }
 
 // DecodePurges returns nil for a value that is too short, and ignores the rest of a longer one.
@@ -61,6 +77,23 @@ func DecodePurges(data []byte) *Purges {
 	}
 	if rest := data[requiredBytes:]; len(rest) >= 8 {
 		p.TombstonesBelow = int64(binary.BigEndian.Uint64(rest))
+		p.Epochs = decodeEpochs(rest[8:])
 	}
 	return p
+}
+
+// decodeEpochs returns nil unless the list is complete.
+func decodeEpochs(data []byte) (epochs []EpochStart) {
+	if len(data) < 4 {
+		return nil
+	}
+	count, data := binary.BigEndian.Uint32(data), data[4:]
+	if uint64(count) > uint64(len(data)/epochBytes) {
+		return nil
+	}
+	for range count {
+		epochs = append(epochs, EpochStart{int32(binary.BigEndian.Uint32(data)), int64(binary.BigEndian.Uint64(data[4:]))})
+		data = data[epochBytes:]
+	}
+	return epochs
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 
+	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/storage/commitlog/internal/segment"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,8 +17,9 @@ import (
 // be in the same segment. The next fetch returns the skipped batches again.
 func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) { return l.AppendCopy(records, 0) }
 
-// AppendCopy is AppendAsFollower for batches that come with their leader's ReadResult.ArrivedMs.
-func (l *Log) AppendCopy(records []byte, arrivedMs int64) (AppendInfo, error) {
+// AppendCopy is AppendAsFollower for batches that come with their leader's ReadResult.ArrivedMs, and
+// with the leader epochs that compaction may have hidden among them.
+func (l *Log) AppendCopy(records []byte, arrivedMs int64, epochs ...cleanup.EpochStart) (AppendInfo, error) {
 	info := l.nothingAppended()
 	if err := l.Err(); err != nil {
 		return info, err
@@ -29,6 +31,7 @@ func (l *Log) AppendCopy(records []byte, arrivedMs int64) (AppendInfo, error) {
 	if err := l.syncCreation(); err != nil {
 		return info, err
 	}
+	noteGapEpochs(entries, l.EndOffset(), epochs)
 	c := l.Config()
 	flush, err := l.appendFetched(records[:size], entries, c, arrivedMs, &info)
 	if err == nil && flush {
@@ -66,6 +69,22 @@ func (l *Log) wholeEntries(records []byte) ([]segment.AppendEntry, int, error) {
 		last = w.Last
 		entries = append(entries, w)
 		rest = next
+	}
+}
+
+// noteGapEpochs gives each entry the leader epochs that start in the offset gap before it. A log that
+// knew only the epochs of its batches would, as the leader, take a compacted epoch for a lost one, and
+// make followers truncate committed records. end is the log end offset.
+func noteGapEpochs(entries []segment.AppendEntry, end int64, epochs []cleanup.EpochStart) {
+	for i := 0; i < len(entries) && len(epochs) > 0; i++ {
+		w := &entries[i]
+		for ; len(epochs) > 0 && epochs[0].Start < w.Base; epochs = epochs[1:] {
+			if e := epochs[0]; e.Start >= end {
+				w.GapEpochs = append(w.GapEpochs, EpochStart(e))
+				end = e.Start + 1
+			}
+		}
+		end = w.Last + 1
 	}
 }
 

@@ -17,6 +17,8 @@ type AppendEntry struct {
 	Base    int64
 	Last    int64
 	MaxTime int64
+	// GapEpochs are the leader epochs that start in the compacted offsets before a fetched batch.
+	GapEpochs leaderepoch.List
 }
 
 // BatchEntry describes a batch at a position of an append.
@@ -67,7 +69,16 @@ func (w *AppendEntry) EpochsAfterAppend(epochs leaderepoch.List) (leaderepoch.Li
 	if w.Batch == nil {
 		return nil, len(epochs) > 0
 	}
-	return epochs.Follow(w.Batch.PartitionLeaderEpoch(), w.Base)
+	epoch, adopted := w.Batch.PartitionLeaderEpoch(), false
+	for _, e := range w.GapEpochs {
+		// The leader's list may be wrong, so it must fit the batches on both sides.
+		if latest, _ := epochs.Latest(); latest < e.Epoch && e.Epoch <= epoch {
+			epochs, _ = epochs.Assign(e.Epoch, e.Start)
+			adopted = true
+		}
+	}
+	epochs, changed := epochs.Follow(epoch, w.Base)
+	return epochs, changed || adopted
 }
 
 // NoteGaps reports whether the segment's only gap is before its last batch, after entries were
