@@ -222,3 +222,46 @@ func TestALogTruncatedInAGapKeepsLaterAppends(t *testing.T) {
 		require.Equal(t, []int64{0, 10}, got, "flushed: %v", flushed)
 	}
 }
+
+func TestACrashDuringATruncationIntoCompactedOffsetsReportsNoLoss(t *testing.T) {
+	for name, segments := range map[string][][]int64{
+		"inside a segment":       {{0, 1, 10, 11}},
+		"at a segment's start":   {{0, 1}, {10, 11}},
+		"before another segment": {{0, 1, 10}, {11}},
+	} {
+		for _, high := range []int64{2, 5, 12} {
+			disk := vfstest.NewCrashFS()
+			m, _ := openWithoutGoroutines(t, disk, compactedConfig(), newClock())
+			l, err := m.GetOrCreate(tp0, topicref.TopicID{}, false)
+			require.NoError(t, err)
+			for _, offsets := range segments {
+				require.NoError(t, l.Roll())
+				for _, offset := range offsets {
+					_, err := l.AppendAsFollower(batchAt(t, offset, 10))
+					require.NoError(t, err)
+				}
+			}
+			l.SetHighWatermark(high)
+			require.NoError(t, l.Flush())
+			m.checkpointRecoveryPoints()
+			m.CheckpointHighWatermarks()
+			before := disk.Ops()
+			require.NoError(t, l.TruncateTo(5))
+			require.Equal(t, [2]int64{5, min(high, 5)}, [2]int64{l.EndOffset(), l.HighWatermark()})
+			m.CheckpointHighWatermarks()
+
+			for ops := before; ops <= disk.Ops(); ops++ {
+				for _, how := range []vfstest.Adversary{vfstest.Everything, vfstest.Synced, vfstest.Prefix} {
+					at := fmt.Sprintf("%s, high watermark %d, %v after %d operations", name, high, how, ops-before)
+					restarted, l := openWithoutGoroutines(t, disk.Image(ops, how, 1), compactedConfig(), newClock())
+					require.False(t, l.Recovery().LostCommitted(), at)
+					require.Zero(t, restarted.DamageCounts().Found, at)
+					require.GreaterOrEqual(t, l.HighWatermark(), int64(2), at)
+					if ops == disk.Ops() {
+						require.Equal(t, [2]int64{5, min(high, 5)}, [2]int64{l.EndOffset(), l.HighWatermark()}, at)
+					}
+				}
+			}
+		}
+	}
+}

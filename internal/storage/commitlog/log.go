@@ -95,6 +95,8 @@ type Log struct {
 	resumeWait          resumeWait
 	// Counts truncations, so that a concurrent flush or cleaning notices one.
 	truncations atomic.Int64
+	// During a truncation, the offset at which a crash could leave the log's end; else nil.
+	truncatingTo atomic.Pointer[int64]
 	// The cleaner's checkpoint: the log is compacted below this offset. It is noOffset if the log
 	// was never compacted.
 	cleanerCheckpoint atomic.Int64

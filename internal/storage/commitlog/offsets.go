@@ -59,9 +59,17 @@ func (l *Log) PresumedHighWatermark() int64 { return max(l.HighWatermark(), l.pr
 // HighWatermarkPosition returns the position of HighWatermark, looking it up if necessary.
 func (l *Log) HighWatermarkPosition() Position { return l.resolvePosition(&l.highWatermarkPos) }
 
+// retainedHighWatermark is HighWatermark, without the offsets that a truncation under way may remove.
+func (l *Log) retainedHighWatermark() int64 {
+	if end := l.truncatingTo.Load(); end != nil {
+		return min(l.HighWatermark(), *end)
+	}
+	return l.HighWatermark()
+}
+
 // highWatermarkToCheckpoint returns the high watermark to write to the checkpoint.
 func (l *Log) highWatermarkToCheckpoint() int64 {
-	high := l.HighWatermark()
+	high := l.retainedHighWatermark()
 	// A start takes a committed batch for damaged if the ledger lacks its leader epoch.
 	if s, synced := l.ledger.State(), l.ledger.Synced(); s != synced {
 		high = s.Epochs.AgreeUntil(synced.Epochs, max(s.Start, s.Restart, synced.Start), high)

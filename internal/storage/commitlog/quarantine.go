@@ -93,10 +93,7 @@ func (l *Log) truncateAndKeep(offset, keepBelow int64, cause eviction.Cause) (ke
 	if offset > 0 && offset < l.EndOffset() {
 		offset = max(l.endBefore(offset), min(offset, l.StartOffset()))
 	}
-	if kept, err = l.truncateTo(offset, keepBelow, cause); err != nil {
-		return kept, err
-	}
-	return kept, l.checkpointAboveGaps()
+	return l.truncateTo(offset, keepBelow, cause)
 }
 
 // endBefore returns the end offset of the last batch that precedes offset in the same segment. If

@@ -305,7 +305,7 @@ func (m *Manager) checkpointLowered(l *Log) error {
 			}
 		}
 		l.clearCommittedBeforeLoss()
-		if d.writtenAbove(fileformat.HighWatermarkFile, l.tp, l.HighWatermark()) {
+		if d.writtenAbove(fileformat.HighWatermarkFile, l.tp, l.retainedHighWatermark()) {
 			// Lower the checkpointed high watermark: recovery treats it as proof of what was
 			// committed.
 			if err := m.writeOffsets(d, highWatermarks); err != nil {

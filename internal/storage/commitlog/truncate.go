@@ -27,15 +27,26 @@ import (
 // TruncateTo removes every batch that holds an offset at or above offset. If offset is below the
 // local segments of a tiered log, the log restarts empty at its log start offset.
 func (l *Log) TruncateTo(offset int64) error {
-	if _, err := l.truncateTo(offset, 0, eviction.Truncated); err != nil {
-		return err
-	}
-	return l.checkpointAboveGaps()
+	_, err := l.truncateTo(offset, 0, eviction.Truncated)
+	return err
 }
 
 // truncateTo truncates the log at offset. If it removes records below keepBelow, it saves all
 // removed records in a quarantine directory and returns that path.
 func (l *Log) truncateTo(offset int64, keepBelow int64, cause eviction.Cause) (kept string, err error) {
+	defer func() {
+		if l.truncatingTo.Swap(nil) != nil {
+			l.queueForAllTasks() // the high watermark's checkpoint may rise again
+		}
+	}()
+	if kept, err = l.truncateFiles(offset, keepBelow, cause); err != nil {
+		return kept, err
+	}
+	return kept, l.checkpointAboveGaps()
+}
+
+// truncateFiles is truncateTo, except that a new offset gap at the log's end is not durable yet.
+func (l *Log) truncateFiles(offset int64, keepBelow int64, cause eviction.Cause) (kept string, err error) {
 	if err := l.Err(); err != nil {
 		return "", err
 	}
@@ -47,8 +58,12 @@ func (l *Log) truncateTo(offset int64, keepBelow int64, cause eviction.Cause) (k
 	if err := l.Err(); err != nil {
 		return "", err
 	}
+	// After a crash, the log may end with the last batch that is left, and so below a compacted offset.
+	// Recovery would report a loss if a checkpoint were above that batch.
+	var batchesEnd int64
 	if offset < l.EndOffset() {
-		base, err := l.batchBase(offset)
+		var base int64
+		base, batchesEnd, err = l.truncationPoint(offset)
 		if err == nil {
 			err = l.segmentList()[segment.Floor(l.segmentList(), offset)].LoadForAppend()
 		}
@@ -63,7 +78,10 @@ func (l *Log) truncateTo(offset int64, keepBelow int64, cause eviction.Cause) (k
 		if err := l.saveArrivalsIfClockIsBehind(l.env.nowMs()); err != nil {
 			return kept, l.fail(err)
 		}
-		if err := l.lowerRecoveryPoint(base); err != nil {
+		if kept == "" { // else the high watermark must make a retry after a crash keep the records too
+			l.truncatingTo.Store(&batchesEnd)
+		}
+		if err := l.lowerRecoveryPoint(batchesEnd); err != nil {
 			return kept, err
 		}
 	}
@@ -77,36 +95,41 @@ func (l *Log) truncateTo(offset int64, keepBelow int64, cause eviction.Cause) (k
 	if err != nil {
 		return kept, l.parent.Fail(err)
 	}
+	l.truncatingTo.Store(&batchesEnd)
 	if err := l.syncTruncation(); err != nil {
 		return kept, err
 	}
 	return kept, l.rollInGap()
 }
 
-// batchBase returns the first offset of the batch that holds offset, or offset when there is none.
-func (l *Log) batchBase(offset int64) (int64, error) {
+// truncationPoint returns the first offset of the batch that holds offset, or offset when there is none.
+// batchesEnd is lower if an offset gap precedes that: it is where the gap begins in that segment.
+func (l *Log) truncationPoint(offset int64) (base, batchesEnd int64, err error) {
 	logEnd, list := *l.end.Load(), l.segmentList()
 	i := segment.Floor(list, offset)
 	s := list[i]
 	f, err := s.Open()
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	defer s.File.Release()
 	r := l.readOf(list, i, f, offset, logEnd)
 	e, pos, err := s.Locate(f, offset, r.size)
-	if err != nil && err != io.EOF {
-		return 0, err
+	found := err == nil
+	if !found && err != io.EOF {
+		return 0, 0, err
 	}
 	// Check the batches up to here: a damaged base offset must not decide where the log ends.
-	if _, err := r.checkBefore(min(pos+e.Size, r.size)); err != nil {
-		return 0, err
-	}
-	if err == io.EOF {
-		return offset, nil
+	if batchesEnd, err = r.checkBefore(min(pos+e.Size, r.size)); err != nil || !found {
+		return offset, min(offset, batchesEnd), err
 	}
 	first, err := s.FirstOffset(f, e, pos, l.env.storedLimits)
-	return min(offset, first), err
+	if err != nil {
+		return 0, 0, err
+	}
+	base = min(offset, first)
+	batchesEnd, err = r.checkBefore(pos)
+	return base, min(base, batchesEnd), err
 }
 
 // lowerRecoveryPoint lowers and checkpoints the recovery point before a truncation: a power failure
