@@ -260,7 +260,7 @@ func (c *Copier) noteLookupLocked(r *replica, m metadata) {
 		c.logFor(r).Info("The source no longer has the topic. The copy is kept")
 	}
 	r.absent = absent
-	r.leader.Log.SetSourceDeleted(absent)
+	r.leader.SetSourceDeleted(absent)
 	if absent {
 		r.stoppedLookups = 0
 	} else if r.stop != nil {

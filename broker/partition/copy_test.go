@@ -291,7 +291,7 @@ func TestACopyDropsOnlyAnEpochWithoutRecords(t *testing.T) {
 }
 
 func TestAGapOfAnotherPartitionProtectsNothing(t *testing.T) {
-	require.Zero(t, lossReportedUntil(&LeaderAndISRPartition{Mirror: &mirrorstate.Topic{Gaps: []mirrorstate.Gap{{Partition: 1, Time: 5}}}}))
+	require.Zero(t, lossReport(&LeaderAndISRPartition{Mirror: &mirrorstate.Topic{Gaps: []mirrorstate.Gap{{Partition: 1, Time: 5}}}}).Until)
 }
 
 func TestOnlyTheLeaderOfACopyMakesUpForMissingEpochs(t *testing.T) {

@@ -23,7 +23,7 @@ func (p *Partition) applyDrills(log *commitlog.Log, t *mirrorstate.Topic, o *Lea
 	case t.State == "":
 		return nil // the znode is unknown
 	case o.LeaderEpoch < t.Discarded.To:
-		log.SetFrozen(true) // the leader of this epoch may still accept writes
+		setFrozen(log, true) // the leader of this epoch may still accept writes
 		return nil
 	default:
 		epochs := log.Epochs()
@@ -33,8 +33,16 @@ func (p *Partition) applyDrills(log *commitlog.Log, t *mirrorstate.Topic, o *Lea
 			}
 		}
 	}
-	log.SetFrozen(t.InDrill())
+	setFrozen(log, t.InDrill())
 	return nil
+}
+
+func setFrozen(log *commitlog.Log, frozen bool) {
+	freeze := commitlog.Unfrozen
+	if frozen {
+		freeze = commitlog.Frozen
+	}
+	log.ChangePolicy(func(p *commitlog.Policy) { p.Freeze = freeze })
 }
 
 // discardFrom truncates as a follower, so that nothing relies on what the other replicas had.

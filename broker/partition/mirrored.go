@@ -76,6 +76,12 @@ func hasOpenTransaction(log *commitlog.Log) bool {
 	return len(log.OpenTransactions()) > 0
 }
 
+// SetSourceDeleted notes whether the source has responded that it has no such topic, which lets
+// retention apply. A change of role resets that.
+func (l *MirroredLeader) SetSourceDeleted(deleted bool) {
+	l.Log.ChangePolicy(func(p *commitlog.Policy) { p.SourceDeleted = deleted })
+}
+
 // IsBlank reports whether the log has no record, and no open transaction of deleted ones.
 func (l *MirroredLeader) IsBlank() bool {
 	return l.Log.StartOffset() == l.Log.EndOffset() && !hasOpenTransaction(l.Log)

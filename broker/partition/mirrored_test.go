@@ -93,9 +93,8 @@ func TestALogIsProtectedByItsTopicsState(t *testing.T) {
 		w.copyUnder(2)
 		log := w.logs.Get(topicA)
 		require.True(t, log.FollowsSource())
-		protect(log, &c.state)
+		w.m.lookup(topicA).setPolicy(log, &c.state)
 		require.Equal(t, c.followsSource, log.FollowsSource(), name)
-		require.Equal(t, c.reportedSince, log.ReportedSince(), name)
-		require.Equal(t, c.reportedUntil, log.ReportedUntil(), name)
+		require.Equal(t, commitlog.LossReport{Known: true, Since: c.reportedSince, Until: c.reportedUntil}, log.Policy().Loss, name)
 	}
 }

@@ -285,7 +285,7 @@ func (p *Partition) lockAndSwap(maxBytes int) (copied int, done bool, err error)
 	if err != nil {
 		return copied, false, err
 	}
-	p.useLogLocked(promoted)
+	p.role.log = promoted
 	p.role.future, p.role.flushed = nil, 0
 	p.state.Lock()
 	defer p.state.Unlock()

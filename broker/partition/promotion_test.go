@@ -225,7 +225,7 @@ func TestACopyThatWasCompactedDuringADrillIsSetAsideWhole(t *testing.T) {
 	log := w.store(5, stored{epoch: 4, records: 3}.batch(), stored{offset: 3, epoch: promotedEpoch, records: 2}.batch())
 	require.NoError(t, log.Roll())
 	require.NoError(t, log.Flush())
-	log.SetFrozen(false)
+	setFrozen(log, false)
 	require.True(t, (&commitlog.Driven{Manager: w.logs}).Clean(commitlog.CleanerConfig{Threads: 1, DedupeBytes: 1 << 16, BufferBytes: 1 << 16, LoadFactor: 0.9}))
 	w.sendMirrored(&mirrorstate.Topic{State: mirrorstate.Following, Discarded: mirrorstate.Epochs{From: promotedEpoch, To: promotedEpoch + 1}}, promotedEpoch+1, 2, 2)
 	require.Zero(t, w.offsets())

@@ -2,34 +2,29 @@ package partition
 
 // What a replica's log must not delete, by the controller's state of its topic.
 
-import (
-	"time"
+import "barnabas/internal/storage/commitlog"
 
-	"barnabas/internal/storage/commitlog"
-)
-
-// protect marks a log for its role. The caller holds io for writing.
-func protect(log *commitlog.Log, o *LeaderAndISRPartition) {
-	log.SetIsCopy(o.copyRules().hasCopiedRecords(o.LeaderEpoch))
-	log.SetReportedSince(lossReportedSince(o))
-	log.SetReportedUntil(lossReportedUntil(o))
+// setPolicy gives a log the policy of its next role. applyDrills then decides whether it is frozen. The
+// caller holds io for writing.
+func (p *Partition) setPolicy(log *commitlog.Log, o *LeaderAndISRPartition) {
+	mirrored, loss := o.copyRules().hasCopiedRecords(o.LeaderEpoch), lossReport(o)
+	log.ChangePolicy(func(policy *commitlog.Policy) {
+		*policy = commitlog.Policy{Freeze: policy.Freeze, Mirrored: mirrored, Loss: loss, Owner: logOwner{p}}
+	})
 }
 
-// lossReportedUntil returns when the findings about lost records of a partition end, or the zero time.
-func lossReportedUntil(o *LeaderAndISRPartition) time.Time {
+// lossReport returns the time of the findings about lost records of a partition.
+func lossReport(o *LeaderAndISRPartition) commitlog.LossReport {
 	if o.topicHasLosses {
-		return commitlog.Forever // until `barnabas log clear-loss`
+		// Until `barnabas log clear-loss`, any file in the quarantine may belong to a recorded loss.
+		return commitlog.LossReport{Known: true, Until: commitlog.Forever}
 	}
-	_, until := o.copyRules().gapReported(o.Partition)
-	return until
+	since, until := o.copyRules().gapReported(o.Partition)
+	return commitlog.LossReport{Known: true, Since: since, Until: until}
 }
 
-// lossReportedSince returns the time of a partition's gap, or the zero time if there is none. A recorded
-// loss also gives the zero time, because any file in the quarantine may belong to it.
-func lossReportedSince(o *LeaderAndISRPartition) time.Time {
-	if o.topicHasLosses {
-		return time.Time{}
-	}
-	since, _ := o.copyRules().gapReported(o.Partition)
-	return since
-}
+// logOwner is a partition as its log sees it.
+type logOwner struct{ p *Partition }
+
+func (o logOwner) StartMoved()       { o.p.reportChange() }
+func (o logOwner) HoldsPurges() bool { return o.p.holdsPurges() }

@@ -143,7 +143,7 @@ func (p *Partition) finishRecopy(next *commitlog.Log) error {
 		return err
 	}
 	p.recopy.Store(nil)
-	p.useLogLocked(next)
+	p.role.log = next
 	p.reportChange()
 	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("Replaced the log with its new copy, which ends at offset %d", next.EndOffset())
 	return err
@@ -155,11 +155,4 @@ func (p *Partition) fetchedLog() *commitlog.Log {
 		return next
 	}
 	return p.role.log
-}
-
-// useLogLocked makes log the replica's. The caller holds io and role for writing.
-func (p *Partition) useLogLocked(log *commitlog.Log) {
-	p.role.log = log
-	log.OnStartMoved(p.reportChange)
-	log.HoldPurgesWhile(p.holdsPurges)
 }

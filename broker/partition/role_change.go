@@ -43,7 +43,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 	if err := p.truncateToReportedEnd(log, o); err != nil {
 		return actions{}, err
 	}
-	protect(log, o)
+	p.setPolicy(log, o)
 	if err := o.copyRules().prepareRole(p, log, o); err != nil {
 		return actions{}, err
 	}
@@ -158,7 +158,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	if err := p.m.refuseIncompleteLog(p.role.log, o); err != nil {
 		return err
 	}
-	protect(p.role.log, o)
+	p.setPolicy(p.role.log, o)
 	if err := o.copyRules().prepareRole(p, p.role.log, o); err != nil {
 		return err
 	}
@@ -220,7 +220,7 @@ func (p *Partition) makeLogLocked(o *LeaderAndISRPartition) error {
 			return fmt.Errorf("open log: %w", err)
 		}
 		p.role.Lock()
-		p.useLogLocked(log)
+		p.role.log = log
 		p.role.logEnd = m.cfg.LogEnds.Track(p.tp.Topic, p.tp.Partition, log.EndOffset())
 		p.resumeMoveLocked()
 		p.role.Unlock()

@@ -19,7 +19,7 @@
 //
 // This package has everything that takes a log's locks. Start with log.go and append.go.
 //
-//	state       log.go, offsets.go, epochs.go, producers.go, txnindex.go, segment_list.go
+//	state       log.go, policy.go, offsets.go, epochs.go, producers.go, txnindex.go, segment_list.go
 //	writing     append*.go, roll.go (roll and flush), truncate.go, retention.go
 //	reading     read*.go, timelookup.go
 //	startup     load*.go, recover.go, gaps.go

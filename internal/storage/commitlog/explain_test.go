@@ -148,7 +148,10 @@ func TestEachReasonHoldsUntilItsRemedy(t *testing.T) {
 		}
 		require.NoError(x.t, x.Roll())
 	}
-	drill := func(on bool) func(*explainedLog) { return func(x *explainedLog) { x.Log.SetFrozen(on) } }
+	drill := func(on bool) func(*explainedLog) {
+		freeze := map[bool]Freeze{true: Frozen, false: Unfrozen}[on]
+		return func(x *explainedLog) { x.Log.ChangePolicy(func(p *Policy) { p.Freeze = freeze }) }
+	}
 	restart := func(x *explainedLog) { x.restart(1) }
 	current := func(x *explainedLog) { x.write(0) }
 	compacted := func(x *explainedLog) {
@@ -190,7 +193,7 @@ func TestEachReasonHoldsUntilItsRemedy(t *testing.T) {
 			stage: func(x *explainedLog) {
 				x.closeSegment(200 * dayMs)
 				expired(x)
-				x.Log.SetIsCopy(true)
+				x.Log.ChangePolicy(func(p *Policy) { p.Mirrored = true })
 			},
 			reason: cleanup.Mirror,
 			remedy: func(x *explainedLog) { _, _ = x.AdvanceStartOffset(1, "the source has deleted it") },

@@ -193,7 +193,7 @@ func (m *Manager) PromoteFuture(tp topicref.TopicPartition) (*Log, error) {
 	if _, err := next.rename(tp.String(), false); err != nil {
 		return nil, err
 	}
-	next.copyMarks(old)
+	next.inheritPolicy(old)
 	next.future.Store(false)
 	m.mu.Lock()
 	delete(m.mu.future, tp)

@@ -22,7 +22,7 @@ func TestWhatAMirrorSetsAsideStaysUntilAnOperatorDeletesIt(t *testing.T) {
 
 	q.open(afterKill(q.CrashFS))
 	l := q.log()
-	l.SetReportedUntil(time.Time{})
+	reportLossUntil(l, time.Time{})
 	q.limit = 0
 	q.usable = 0
 	q.clock.advance(10 * eviction.Grace)
@@ -52,10 +52,10 @@ func TestTruncatedRecordsOutlastTheirFinding(t *testing.T) {
 	q := newQuarantineTest(t, c).fill()
 	_, err := q.log().TruncateAndKeep(110)
 	require.NoError(t, err)
-	q.log().SetReportedUntil(Forever)
+	reportLossUntil(q.log(), Forever)
 	q.clock.advance(2 * eviction.Grace)
 	require.NotZero(t, q.usage().LastCopyBytes)
-	q.log().SetReportedUntil(time.Time{})
+	reportLossUntil(q.log(), time.Time{})
 	require.Zero(t, q.usage())
 }
 
@@ -65,7 +65,7 @@ func TestAReportedLastCopyOutlastsAReassignment(t *testing.T) {
 		kept, err := q.log().TruncateAndKeep(118)
 		require.NoError(t, err)
 		if !reported {
-			q.log().SetReportedUntil(time.Time{})
+			reportLossUntil(q.log(), time.Time{})
 		}
 		require.NoError(t, q.DeleteMoved(q.log().TP()))
 		entries, err := q.ReadDir("/data")
@@ -92,7 +92,7 @@ func TestRetentionDeletesFromACopyOnlyWhatItsSourceHasDeleted(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, l.deleteExpired(e))
 	}
-	l.SetIsCopy(true)
+	l.ChangePolicy(func(p *Policy) { p.Mirrored = true })
 	expire()
 	require.Len(t, q.records(), 120)
 
@@ -103,7 +103,7 @@ func TestRetentionDeletesFromACopyOnlyWhatItsSourceHasDeleted(t *testing.T) {
 
 	q.fill()
 	l.SetHighWatermark(240)
-	l.SetSourceDeleted(true)
+	l.ChangePolicy(func(p *Policy) { p.SourceDeleted = true })
 	expire()
 	require.EqualValues(t, 240, l.StartOffset())
 }
@@ -114,8 +114,7 @@ func TestAGapProtectsOnlyItsOwnFiles(t *testing.T) {
 	q := newQuarantineTest(t, c).fill()
 	l := q.log()
 	setAsideForGap := func(offset int64, gapTime time.Time) string {
-		l.SetReportedSince(gapTime)
-		l.SetReportedUntil(gapTime.Add(eviction.Grace))
+		l.ChangePolicy(func(p *Policy) { p.Loss = LossReport{Known: true, Since: gapTime, Until: gapTime.Add(eviction.Grace)} })
 		kept, err := l.SetAside(offset)
 		require.NoError(t, err)
 		return kept

@@ -32,7 +32,7 @@ import (
 // before it returns, and so before the high watermark can pass that offset.
 type Log struct {
 	restored atomic.Pointer[KeptLog] // see Restored
-	marks    marks                   //lint:ignore U1000 package freeze reads it through an unexported method
+	policy   atomic.Pointer[Policy]  // never modified; nil is the zero Policy
 
 	tp     topicref.TopicPartition
 	env    *environment
@@ -74,8 +74,6 @@ type Log struct {
 	quarantine quarantine.Dir
 	tier       localTier
 	purges     purges
-
-	onStartMoved atomic.Pointer[func()]
 
 	recovered      Recovery
 	recoveredPoint int64 // the checkpointed recovery point from which recovery ran

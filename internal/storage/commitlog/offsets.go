@@ -14,16 +14,12 @@ import (
 // see LocalStartOffset.
 func (l *Log) StartOffset() int64 { return l.start.Load() }
 
-// OnStartMoved registers f to be called after each change of StartOffset. f runs under the log's
-// locks.
-func (l *Log) OnStartMoved(f func()) { l.onStartMoved.Store(&f) }
-
 func (l *Log) setStart(offset int64) {
 	l.start.Store(offset)
 	l.recordStart(offset)
 	l.queueForAllTasks()
-	if f := l.onStartMoved.Load(); f != nil {
-		(*f)()
+	if owner := l.Policy().Owner; owner != nil {
+		owner.StartMoved()
 	}
 }
 

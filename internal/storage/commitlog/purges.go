@@ -17,8 +17,7 @@ import (
 // purges is a log's part in that.
 type purges struct {
 	state    atomic.Pointer[purge.State] // nil is the zero state; replaced under flushMu
-	hold     atomic.Pointer[func() bool]
-	copiedMs atomic.Int64 // when a future log last copied records from this one
+	copiedMs atomic.Int64                // when a future log last copied records from this one
 }
 
 // moveHold is how long a log keeps its tombstones and markers after a step of a move to another log directory.
@@ -133,14 +132,10 @@ func (l *Log) PrepareToDiverge(offset int64) error {
 // has truncated since. Only a new copy has those values.
 func (l *Log) IsIncomplete() bool { return l.purgeState().Incomplete }
 
-// HoldPurgesWhile makes each cleaning keep all tombstones and markers if hold returns true at its start.
-// The cleaner holds none of the log's locks during that call.
-func (l *Log) HoldPurgesWhile(hold func() bool) { l.purges.hold.Store(&hold) }
-
 func (l *Log) holdsPurges(nowMs int64) bool {
 	if copied := l.purges.copiedMs.Load(); copied > 0 && copied <= nowMs && nowMs-copied < moveHold.Milliseconds() {
 		return true
 	}
-	hold := l.purges.hold.Load()
-	return hold != nil && (*hold)()
+	owner := l.Policy().Owner
+	return owner != nil && owner.HoldsPurges()
 }

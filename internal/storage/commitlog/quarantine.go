@@ -50,10 +50,8 @@ func (v logView) UnlessBusy(do func()) {
 
 func (v logView) Retention() eviction.Log {
 	c := v.Config()
-	state := eviction.Log{
-		Start: v.StartOffset(), Cleaned: v.cleanerCheckpoint.Load(), MaxAgeMs: never,
-		ReportedSince: v.Log.ReportedSince(), ReportedUntil: v.Log.ReportedUntil(),
-	}
+	state := eviction.Log{Start: v.StartOffset(), Cleaned: v.cleanerCheckpoint.Load(), MaxAgeMs: never}
+	state.ReportedSince, state.ReportedUntil = v.Policy().Loss.period()
 	if c.CleanupCompact {
 		state.MaxAgeMs = c.MaxCompactionLagMs
 	}

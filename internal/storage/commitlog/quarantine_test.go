@@ -358,7 +358,7 @@ func TestTheQuarantineIsBoundedAndFollowsTheLogStartOffset(t *testing.T) {
 	q.usable = 1 << 20
 	require.Equal(t, truncated, q.usage().Bytes)
 
-	q.log().SetReportedUntil(time.Time{})
+	reportLossUntil(q.log(), time.Time{})
 	q.clock.advance(eviction.Grace)
 	q.fill().log().SetHighWatermark(230)
 	for _, c := range [][2]int64{{119, truncated}, {120, 0}} {
@@ -403,7 +403,7 @@ func TestAFullDiskDelaysATruncationButDoesNotBlockIt(t *testing.T) {
 	require.Equal(t, offset, l.EndOffset())
 	require.Equal(t, []int64{last}, quarantined(t, l), "a whole segment needs no space")
 	require.Zero(t, q.trimQuarantine(l.parent, 1), "a finding may be open")
-	l.SetReportedUntil(time.Time{})
+	reportLossUntil(l, time.Time{})
 	require.Equal(t, last, q.trimQuarantine(l.parent, 1))
 }
 

@@ -68,7 +68,7 @@ func (m *Manager) FinishRecopy(old, next *Log) error {
 	if _, err := next.rename(old.tp.String(), false); err != nil {
 		return err
 	}
-	next.copyMarks(old)
+	next.inheritPolicy(old)
 	m.mu.Lock()
 	next.setConfig(old.Config())
 	m.mu.current[old.tp] = next
