@@ -368,9 +368,7 @@ func (op *fetchCall) partition(to *wire.FetchPartition, from *partition.FetchRes
 		LeaderID:             partition.None,
 		LeaderEpoch:          partition.None,
 		Records:              from.Records,
-		LowAcks:              from.LowAcks,
-		Purges:               from.Purges,
-		ArrivedMs:            from.ArrivedMs,
+		FollowerExtras:       from.FollowerExtras,
 	}
 	if from.Err != nil {
 		op.d.logUnexpected("fetch", from.Err)

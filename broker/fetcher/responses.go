@@ -9,9 +9,6 @@ import (
 
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/protocol/cleanup"
-	"barnabas/internal/protocol/elr"
-	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/wire"
 )
 
@@ -94,9 +91,8 @@ func (c *core) handlePartition(now time.Time, tp topicref.TopicPartition, got *k
 		p.lag = max(0, got.HighWatermark-p.offset)
 		return &op{part: p, epoch: p.leaderEpoch, kind: appendRecords, offset: p.offset, fetched: partition.Fetched{
 			LeaderEpoch: p.leaderEpoch, Offset: p.offset, Records: got.RecordBatches,
-			HighWatermark: got.HighWatermark, LogStartOffset: got.LogStartOffset, LowAcks: elr.HasLowAcks(&got.UnknownTags),
-			Purges:    purgesIn(&got.UnknownTags),
-			ArrivedMs: extension.ArrivalOf(got),
+			HighWatermark: got.HighWatermark, LogStartOffset: got.LogStartOffset,
+			FollowerExtras: wire.FollowerExtrasIn(&got.UnknownTags),
 		}}, nil
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		p.state = locatingEnd
@@ -108,15 +104,6 @@ func (c *core) handlePartition(now time.Time, tp topicref.TopicPartition, got *k
 		return nil, nil
 	}
 	return nil, c.handleRetriable(now, p, err)
-}
-
-func purgesIn(tags *kmsg.Tags) (purges *cleanup.Purges) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == cleanup.PurgesTag {
-			purges = cleanup.DecodePurges(value)
-		}
-	})
-	return purges
 }
 
 // handleRetriable delays a partition after a retriable error. FENCED_LEADER_EPOCH gets a long

@@ -12,11 +12,11 @@ import (
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/undelete"
+	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -343,10 +343,8 @@ type FetchResult struct {
 	DivergingEndOffset   int64
 	LeaderID             int32 // -1 unless the error names the current leader (KIP-951)
 	LeaderEpoch          int32
-	Records              vfs.FileRange   // has Length 0 if there are no records
-	LowAcks              bool            // tells a follower of a recent write with acks=0 or acks=1
-	ArrivedMs            int64           // see commitlog.ReadResult.ArrivedMs
-	Purges               *cleanup.Purges // for a follower of a compacted log that is behind; else nil
+	Records              vfs.FileRange // has Length 0 if there are no records
+	wire.FollowerExtras
 
 	replica   *Partition // the replica that was read; nil if not hosted here
 	readEpoch int32      // leader epoch at the time of the read

@@ -144,7 +144,8 @@ func (w *fetchWait) readAll(now time.Time, first bool) (bytes int64, urgent bool
 			out.replica, out.Err = w.m.hostedPartition(topicref.TopicPartition{Topic: in.Topic, Partition: in.Partition})
 		}
 		if out.Err == nil {
-			w.starts[i].at = out.replica.read(now, w.req, w.reader, in, out, min(left, in.MaxBytes), oneBatch, first)
+			r := partitionRead{now: now, client: w.reader, maxBytes: min(left, in.MaxBytes), oneBatch: oneBatch, first: first}
+			w.starts[i].at = out.replica.read(&r, w.req, in, out)
 		}
 		if out.committedMore {
 			w.waker.producers(out.replica) // now, since the next read may wait for a disk

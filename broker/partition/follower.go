@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"barnabas/broker/diskspace"
-	"barnabas/internal/protocol/cleanup"
 	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -30,10 +30,8 @@ type Fetched struct {
 	Offset         int64  // the fetch offset
 	Records        []byte // whole batches
 	HighWatermark  int64
-	LogStartOffset int64           // the leader's log start offset
-	LowAcks        bool            // see FetchResult
-	ArrivedMs      int64           // see FetchResult
-	Purges         *cleanup.Purges // likewise
+	LogStartOffset int64 // the leader's log start offset
+	wire.FollowerExtras
 }
 
 // followerLog returns the fetcher's log if this replica follows in the given epoch. The caller holds role.

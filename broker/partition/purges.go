@@ -26,6 +26,23 @@ func (p *Partition) joinOffsetToReport(log *commitlog.Log, r fetchClient, in *Fe
 	return join
 }
 
+// readWithPurges is readLog for a follower that cannot join the ISR yet. It adds the report of purges.
+func (r *partitionRead) readWithPurges(version int16, in *FetchPartition, out *FetchResult) (found commitlog.ReadResult, err error) {
+	purges := r.log.PurgesDuring(func() { found, err = r.readLog(version, in, out) })
+	if err != nil || out.DivergingEpoch >= 0 {
+		return found, err
+	}
+	out.Purges = reportPurges(r.log, in, purges, r.offsets.highWatermark, r.join)
+	// A mirror compares its last batch with the source's, so it must have none of its own.
+	if end := r.offsets.end.Offset; found.StartPos.Offset >= end && !r.mirrored && (r.oneBatch || r.maxBytes >= emptyBatchBytes) {
+		out.Records, err = batchForLastOffsets(r.log, out.Purges, end)
+	}
+	if out.Purges != nil && out.Records.Length > 0 {
+		out.Purges.Epochs = epochsBetween(r.log, in.FetchOffset, purges.Compacted)
+	}
+	return found, err
+}
+
 // reportPurges completes the report for a follower that is below join. It may read the log.
 func reportPurges(log *commitlog.Log, in *FetchPartition, purges cleanup.Purges, highWatermark, join int64) *cleanup.Purges {
 	if !log.Config().CleanupCompact && purges.Below == 0 && purges.Compacted == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"barnabas/internal/host/vfs"
+	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 )
 
@@ -49,99 +50,90 @@ func (b readLimit) position(log *commitlog.Log) commitlog.Position {
 	return log.HighWatermarkPosition()
 }
 
-// read reads one partition of a fetch. maxBytes is the request's remaining size; with oneBatch, at
-// least one whole batch is returned. It returns the log position of the fetch offset. If that
-// offset is in remote storage, it sets out.remote and leaves the records to the caller.
-//
-// Kafka's steps are numbered. The unnumbered ones are Barnabas's additions.
-func (p *Partition) read(
-	now time.Time, req *FetchRequest, r fetchClient, in *FetchPartition, out *FetchResult, maxBytes int32, oneBatch,
-	record bool,
-) commitlog.Position {
-	// 1. Check the role, the leader epoch, the topic id and the follower.
+// partitionRead is the read of one partition of a fetch.
+type partitionRead struct {
+	now      time.Time
+	client   fetchClient
+	maxBytes int32 // what is left of the request's size
+	oneBatch bool  // at least one whole batch is returned
+	first    bool  // the fetch has not waited yet, so a follower's position is new
+
+	// The steps set these while they hold role.
+	log      *commitlog.Log
+	offsets  offsetSnapshot
+	upTo     int64
+	epochs   servedEpochs
+	join     int64 // see joinOffsetToReport
+	mirrored bool
+}
+
+// errRoleChanged means that the log or the leader epoch has changed during a read.
+var errRoleChanged = errors.New("the role has changed during the read")
+
+// read reads one partition of a fetch, and returns the log position of the fetch offset. If that offset
+// is in remote storage, it sets out.remote and leaves the records to the caller.
+func (p *Partition) read(r *partitionRead, req *FetchRequest, in *FetchPartition, out *FetchResult) commitlog.Position {
+	for {
+		position, s, err := p.readSteps(r, req, in, out)
+		switch err {
+		case nil:
+			out.committedMore, s.highWatermark = s.highWatermark && s.broken == nil, false // readAll wakes
+			p.performActions(s)
+			return position
+		case errRoleChanged:
+			out.clear(nil)
+		default:
+			p.setFetchError(out, err)
+			return unknown
+		}
+	}
+}
+
+// readSteps has Kafka's steps, which are numbered, and Barnabas's additions between them.
+func (p *Partition) readSteps(r *partitionRead, req *FetchRequest, in *FetchPartition, out *FetchResult) (_ commitlog.Position, s actions, err error) {
 	p.role.RLock()
-	log, err := p.logForFetch(req, r, in)
-	if err != nil {
-		p.role.RUnlock()
-		p.setFetchError(out, err)
-		return unknown
+	defer p.role.RUnlock()
+
+	// 1. Check the role, the leader epoch, the topic id and the follower.
+	if r.log, err = p.logForFetch(req, r.client, in); err != nil {
+		return unknown, s, err
 	}
 
 	// 2. Send a consumer to a closer replica.
-	if preferred, ok := p.preferredReplica(req, r, in, log, now); ok {
+	if preferred, ok := p.preferredReplica(req, r.client, in, r.log, r.now); ok {
 		out.PreferredReadReplica = preferred
-		out.HighWatermark, out.LogStartOffset, out.LastStableOffset = log.HighWatermark(), log.StartOffset(), log.LastStableOffset()
-		p.role.RUnlock()
-		return unknown
+		out.HighWatermark, out.LogStartOffset, out.LastStableOffset = r.log.HighWatermark(), r.log.StartOffset(), r.log.LastStableOffset()
+		return unknown, s, nil
 	}
 
 	// 3. Decide how far the client may read.
-	offsets := snapshotOffsets(log)
-	upTo := offsets.upTo(r.bound)
-	if p.isThrottled(log, r, req.ReplicaID) {
-		upTo = min(upTo, in.FetchOffset)
+	r.offsets = snapshotOffsets(r.log)
+	r.upTo = r.offsets.upTo(r.client.bound)
+	if p.isThrottled(r.log, r.client, req.ReplicaID) {
+		r.upTo = min(r.upTo, in.FetchOffset)
 	}
 
-	// A consumer does not wait at the end of a replica that may be cut off (replaced.go).
-	if !r.follower && in.FetchOffset >= upTo && p.mayMissRecords() {
-		p.role.RUnlock()
+	// A consumer does not wait at the end of a replica that may be cut off (replaced.go). The response
+	// names no leader, since the known one may be outdated.
+	if !r.client.follower && in.FetchOffset >= r.upTo && p.mayMissRecords() {
 		out.clear(kerr.NotLeaderForPartition)
-		return unknown
+		return unknown, s, nil
 	}
 
 	// 4. Compare leader epochs, and read.
-	epochs := p.role.copyRules.servedEpochs(p)
-	var found commitlog.ReadResult
-	join := p.joinOffsetToReport(log, r, in, offsets.highWatermark)
-	isCopy := p.role.copyRules.mayGiveUpRecords()
-	valid := p.readUnlocked(func() {
-		purges := log.PurgesDuring(func() { found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, epochs) })
-		if join != None && err == nil && out.DivergingEpoch < 0 {
-			out.Purges = reportPurges(log, in, purges, offsets.highWatermark, join)
-			// A mirror compares its last batch with the source's, so it must have none of its own.
-			if end := offsets.end.Offset; found.StartPos.Offset >= end && !isCopy && (oneBatch || maxBytes >= emptyBatchBytes) {
-				out.Records, err = batchForLastOffsets(log, out.Purges, end)
-			}
-			if out.Purges != nil && out.Records.Length > 0 {
-				out.Purges.Epochs = epochsBetween(log, in.FetchOffset, purges.Compacted)
-			}
-		}
-		for err == nil && r.bound == toLastStable && out.Records.Length > 0 {
-			out.Aborted, err = found.AbortedTransactions(in.FetchOffset, upTo)
-			decided := decidedBelow(err, upTo)
-			if decided <= in.FetchOffset || decided >= upTo {
-				break
-			}
-			// Barnabas serves the records before a transaction whose outcome is hidden by damage.
-			out.dropRecords()
-			upTo = decided
-			found, err = p.readLog(log, in, out, upTo, maxBytes, oneBatch, req.Version, epochs)
-		}
-	})
-
-	// The read held no lock, so that a hung disk blocks no role change. Meanwhile the follower may have
-	// restarted, or the role may have changed.
-	if valid && err == nil && r.follower && in.FetchOffset < offsets.end.Offset {
-		err = p.admitFollower(req, in)
-	}
-	if !valid || err != nil {
-		out.dropRecords()
-	}
-	if !valid {
-		p.role.RUnlock()
-		out.clear(nil)
-		return p.read(now, req, r, in, out, maxBytes, oneBatch, record)
+	found, err := p.readRecords(r, req, in, out)
+	if err == errRoleChanged {
+		return unknown, s, err
 	}
 
-	// A late fetch from a copy does not count in step 7.
-	late := r.follower && epochs.isLateFetch(p, req, in, out, err)
+	// A late fetch of a mirrored partition does not count in step 7.
+	late := r.client.follower && r.epochs.isLateFetch(p, req, in, out, err)
 
 	// 5. Leave an offset below the local log to remote storage.
 	if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
-		out.setOffsets(offsets, p.state.leaderEpoch)
-		p.role.RUnlock()
-		p.belowLocalStart(req, r, out)
-		return unknown
+		out.setOffsets(r.offsets, p.state.leaderEpoch)
+		p.belowLocalStart(req, r.client, out)
+		return unknown, s, nil
 	}
 
 	// 6. Return the error, or the log's offsets with the records.
@@ -149,30 +141,69 @@ func (p *Partition) read(
 		// A follower also responds OFFSET_OUT_OF_RANGE to an offset beyond its log, as in Kafka.
 		// KIP-392 specifies OFFSET_NOT_AVAILABLE, but clients would retry that on the follower
 		// forever and never reset their offset (hazard H39).
-		p.role.RUnlock()
-		p.setFetchError(out, err)
-		return unknown
+		return unknown, s, err
 	}
-	out.setOffsets(offsets, p.state.leaderEpoch)
-	if r.bound == toLastStable && out.Aborted == nil {
+	out.setOffsets(r.offsets, p.state.leaderEpoch)
+	if r.client.bound == toLastStable && out.Aborted == nil {
 		out.Aborted = []commitlog.AbortedTxn{}
 	}
 
-	// A follower is told of writes with acks=0 or acks=1 (commit_limit.go).
-	out.LowAcks = r.follower && out.Records.Length > 0 && p.hasLowAcksFrom(now, in.FetchOffset)
-	if (r.follower || req.WantsArrivals) && out.Records.Length > 0 {
+	// A follower is told of writes with acks=0 or acks=1 (commit_limit.go), and when late batches arrived.
+	out.LowAcks = r.client.follower && out.Records.Length > 0 && p.hasLowAcksFrom(r.now, in.FetchOffset)
+	if (r.client.follower || req.WantsArrivals) && out.Records.Length > 0 {
 		out.ArrivedMs = found.ArrivedMs()
 	}
 
 	// 7. Record a follower's position, which may raise the high watermark and expand the ISR.
-	var s actions
-	if record && r.follower && !late && out.DivergingEpoch < 0 {
-		s = p.recordFollowerFetch(now, log, req, in, found.StartPos, offsets.end)
+	if r.first && r.client.follower && !late && out.DivergingEpoch < 0 {
+		s = p.recordFollowerFetch(r.now, r.log, req, in, found.StartPos, r.offsets.end)
 	}
-	p.role.RUnlock()
-	out.committedMore, s.highWatermark = s.highWatermark && s.broken == nil, false // readAll wakes
-	p.performActions(s)
-	return found.StartPos
+	return found.StartPos, s, nil
+}
+
+// readRecords is step 4. The caller holds role, which is released during the read so that a hung disk
+// blocks no role change. After an error, out has no records.
+func (p *Partition) readRecords(r *partitionRead, req *FetchRequest, in *FetchPartition, out *FetchResult) (found commitlog.ReadResult, err error) {
+	r.epochs, r.mirrored = p.role.copyRules.servedEpochs(p), p.role.copyRules.mayGiveUpRecords()
+	r.join = p.joinOffsetToReport(r.log, r.client, in, r.offsets.highWatermark)
+	valid := p.readUnlocked(func() {
+		switch {
+		case r.join != None:
+			found, err = r.readWithPurges(req.Version, in, out)
+		case r.client.bound == toLastStable:
+			found, err = r.readCommitted(req.Version, in, out)
+		default:
+			found, err = r.readLog(req.Version, in, out)
+		}
+	})
+	switch {
+	case !valid:
+		err = errRoleChanged
+	case err == nil && r.client.follower && in.FetchOffset < r.offsets.end.Offset:
+		err = p.admitFollower(req, in) // it may have restarted meanwhile
+	}
+	if err != nil {
+		out.dropRecords()
+	}
+	return found, err
+}
+
+// readCommitted is readLog with the aborted transactions. If damage hides the outcome of a transaction,
+// it serves the records before that transaction.
+func (r *partitionRead) readCommitted(version int16, in *FetchPartition, out *FetchResult) (commitlog.ReadResult, error) {
+	for {
+		found, err := r.readLog(version, in, out)
+		if err != nil || out.Records.Length == 0 {
+			return found, err
+		}
+		out.Aborted, err = found.AbortedTransactions(in.FetchOffset, r.upTo)
+		decided := decidedBelow(err, r.upTo)
+		if decided <= in.FetchOffset || decided >= r.upTo {
+			return found, err
+		}
+		out.dropRecords()
+		r.upTo = decided
+	}
 }
 
 // logForFetch returns the log, if this replica may serve the fetch. The caller holds role.
@@ -267,20 +298,17 @@ func (p *Partition) sameOffsets(log *commitlog.Log, out *FetchResult) bool {
 }
 
 // readLog compares epochs if the request asks for it (KIP-595), then reads.
-func (p *Partition) readLog(
-	log *commitlog.Log, in *FetchPartition, out *FetchResult, upTo int64, maxBytes int32, oneBatch bool,
-	version int16, epochs servedEpochs,
-) (commitlog.ReadResult, error) {
+func (r *partitionRead) readLog(version int16, in *FetchPartition, out *FetchResult) (commitlog.ReadResult, error) {
 	nowhere := commitlog.ReadResult{StartPos: unknown}
 	if in.LastFetchedEpoch >= 0 {
-		epoch, endOffset, err := epochs.endOffsetFor(log, in.LastFetchedEpoch)
+		epoch, endOffset, err := r.epochs.endOffsetFor(r.log, in.LastFetchedEpoch)
 		if err != nil {
 			return nowhere, err
 		}
 		if epoch < 0 || endOffset < 0 {
 			return nowhere, kerr.OffsetOutOfRange
 		}
-		if in.FetchOffset < log.StartOffset() {
+		if in.FetchOffset < r.log.StartOffset() {
 			return nowhere, kerr.OffsetOutOfRange
 		}
 		if epoch < in.LastFetchedEpoch || endOffset < in.FetchOffset {
@@ -288,7 +316,7 @@ func (p *Partition) readLog(
 			return nowhere, nil
 		}
 	}
-	res, err := log.Read(in.FetchOffset, commitlog.ReadOptions{MaxBytes: int(maxBytes), MinOneBatch: oneBatch, UpTo: upTo})
+	res, err := r.log.Read(in.FetchOffset, commitlog.ReadOptions{MaxBytes: int(r.maxBytes), MinOneBatch: r.oneBatch, UpTo: r.upTo})
 	if err != nil {
 		return nowhere, err
 	}
@@ -330,8 +358,7 @@ func (p *Partition) setFetchError(out *FetchResult, err error) {
 func (out *FetchResult) clear(err error) {
 	out.Err, out.remote = err, notRemote
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = None, None, None
-	out.Aborted, out.LowAcks, out.Purges = nil, false, nil
-	out.ArrivedMs = 0
+	out.Aborted, out.FollowerExtras = nil, wire.FollowerExtras{}
 	out.PreferredReadReplica = None
 	out.DivergingEpoch, out.DivergingEndOffset = None, None
 	out.LeaderID, out.LeaderEpoch = None, None

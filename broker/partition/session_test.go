@@ -282,9 +282,10 @@ func TestWhichFetchesOfAFollowerMakeAnIdleConsumerReadAgain(t *testing.T) {
 		member := session.Add(FetchPartition{Topic: "a"})
 		member.subscribe(w.replica(), false)
 		p := w.replica()
-		p.read(w.now, &FetchRequest{ReplicaID: c.follower, ReplicaEpoch: None}, fetchClient{bound: toLogEnd, follower: true},
+		p.read(&partitionRead{now: w.now, client: fetchClient{bound: toLogEnd, follower: true}, first: true},
+			&FetchRequest{ReplicaID: c.follower, ReplicaEpoch: None},
 			&FetchPartition{FetchOffset: c.offset, LogStartOffset: c.logStart, CurrentLeaderEpoch: None, LastFetchedEpoch: None},
-			&FetchResult{DivergingEpoch: None}, 0, false, true)
+			&FetchResult{DivergingEpoch: None})
 		require.Equal(t, c.reads, member.reported, name)
 	}
 }

@@ -14,7 +14,7 @@ func (p *Partition) ReadShared(in *FetchPartition, readCommitted bool) (out Fetc
 	w := fetchWait{req: &FetchRequest{ReplicaID: ConsumerReplica, Version: leaderOnlyVersion, ReadCommitted: readCommitted}}
 	w.reader, out.replica = fetchClientOf(w.req), p
 	out.clear(nil)
-	p.read(p.m.cfg.Now(), w.req, w.reader, in, &out, in.MaxBytes, true, false)
+	p.read(&partitionRead{now: p.m.cfg.Now(), client: w.reader, maxBytes: in.MaxBytes, oneBatch: true}, w.req, in, &out)
 	if out.remote != notRemote {
 		w.readRemote(in, &out, in.MaxBytes, true)
 	}

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"encoding/binary"
 	"maps"
 	"slices"
 	"time"
@@ -13,9 +12,6 @@ import (
 	"barnabas/broker/partition"
 	"barnabas/internal/base/purgatory"
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/protocol/cleanup"
-	"barnabas/internal/protocol/elr"
-	"barnabas/internal/protocol/wire"
 )
 
 // This file is the leader's side of a follower's fetch. It uses the real fetch sessions and delayed
@@ -95,15 +91,10 @@ func fetchedTopic(r *partition.FetchResult, version int16) kmsg.FetchResponseTop
 	p.LastStableOffset, p.LogStartOffset = r.LastStableOffset, r.LogStartOffset
 	p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = r.DivergingEpoch, r.DivergingEndOffset
 	p.RecordBatches = records
-	if r.LowAcks {
-		p.UnknownTags.Set(elr.Tag, []byte{1})
+	if version < 12 {
+		r.Purges = nil
 	}
-	if r.Purges != nil && version >= 12 {
-		p.UnknownTags.Set(cleanup.PurgesTag, r.Purges.Encode())
-	}
-	if r.ArrivedMs > 0 {
-		p.UnknownTags.Set(wire.ArrivalTag, binary.BigEndian.AppendUint64(nil, uint64(r.ArrivedMs)))
-	}
+	p.UnknownTags = r.FollowerExtras.Tags()
 	t.Partitions = append(t.Partitions, p)
 	return t
 }

@@ -19,7 +19,12 @@ func TellTime(req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse, nowM
 
 // TimeOf returns the time in an ApiVersions response, if it has one.
 func TimeOf(resp *kmsg.ApiVersionsResponse) (ms int64, known bool) {
-	return timeIn(&resp.UnknownTags, clockTag)
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == clockTag && len(value) == 8 {
+			ms, known = int64(binary.BigEndian.Uint64(value)), true
+		}
+	})
+	return ms, known
 }
 
 // AskForArrivals makes a consumer's Fetch request get the arrival times, as a follower's does.
@@ -29,19 +34,4 @@ func AskForArrivals(req *kmsg.FetchRequest) { req.UnknownTags.Set(wire.ArrivalTa
 func AsksForArrivals(req *kmsg.FetchRequest) (asks bool) {
 	req.UnknownTags.Each(func(tag uint32, _ []byte) { asks = asks || tag == wire.ArrivalTag })
 	return asks
-}
-
-// ArrivalOf returns the arrival time in a partition of a Fetch response, or 0.
-func ArrivalOf(p *kmsg.FetchResponseTopicPartition) int64 {
-	ms, _ := timeIn(&p.UnknownTags, wire.ArrivalTag)
-	return ms
-}
-
-func timeIn(tags *kmsg.Tags, wanted uint32) (ms int64, known bool) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == wanted && len(value) == 8 {
-			ms, known = int64(binary.BigEndian.Uint64(value)), true
-		}
-	})
-	return ms, known
 }

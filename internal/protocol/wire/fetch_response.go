@@ -6,8 +6,6 @@ import (
 	"sync"
 
 	"barnabas/internal/host/vfs"
-	"barnabas/internal/protocol/cleanup"
-	"barnabas/internal/protocol/elr"
 )
 
 // FetchResponse is a fetch response (versions 0 to 17) whose records are pieces of files.
@@ -43,10 +41,8 @@ type FetchPartition struct {
 	DivergingEndOffset   int64
 	LeaderID             int32 // -1, like LeaderEpoch, if absent; since version 12
 	LeaderEpoch          int32
-	Records              vfs.FileRange   // has Length 0 if there are no records
-	LowAcks              bool            // tells a follower of a recent write with acks=0 or acks=1; since version 12
-	ArrivedMs            int64           // when late batches among the records reached the leader, or 0; since version 12
-	Purges               *cleanup.Purges // nil if absent; since version 12
+	Records              vfs.FileRange // has Length 0 if there are no records
+	FollowerExtras
 }
 
 // AbortedTxn is an aborted transaction that overlaps the records sent.
@@ -200,16 +196,13 @@ func (e *fetchEncoder) records(r vfs.FileRange) {
 	e.ranges = append(e.ranges, placedRange{at: len(e.dst), records: r})
 }
 
-// ArrivalTag is the tagged field that has FetchPartition.ArrivedMs.
-const ArrivalTag = 0x4267
-
 func (e *fetchEncoder) partitionTags(p *FetchPartition) {
 	if !e.flexible {
 		return
 	}
 	diverging := p.DivergingEpoch != -1 || p.DivergingEndOffset != -1
 	leader := p.LeaderID != -1 || p.LeaderEpoch != -1
-	e.byte(boolToByte(diverging) + boolToByte(leader) + boolToByte(p.LowAcks) + boolToByte(p.ArrivedMs > 0) + boolToByte(p.Purges != nil))
+	e.byte(boolToByte(diverging) + boolToByte(leader) + p.tagCount())
 	if diverging {
 		e.tagged(0, func(e *fetchEncoder) {
 			e.int32(p.DivergingEpoch)
@@ -224,19 +217,7 @@ func (e *fetchEncoder) partitionTags(p *FetchPartition) {
 			e.noTags()
 		})
 	}
-	if p.LowAcks {
-		e.dst = binary.AppendUvarint(e.dst, elr.Tag)
-		e.dst = append(e.dst, 1, 1) // the size, and the value
-	}
-	if p.Purges != nil {
-		value := p.Purges.Encode()
-		e.dst = binary.AppendUvarint(e.dst, cleanup.PurgesTag)
-		e.dst = append(binary.AppendUvarint(e.dst, uint64(len(value))), value...)
-	}
-	if p.ArrivedMs > 0 {
-		e.dst = append(binary.AppendUvarint(e.dst, ArrivalTag), 8)
-		e.int64(p.ArrivedMs)
-	}
+	e.dst = p.appendTags(e.dst)
 }
 
 func (e *fetchEncoder) brokers(brokers []FetchBroker) {
