@@ -215,8 +215,13 @@ func TestAFamilyOfCommandsImportsOnlyThoseItBuildsOn(t *testing.T) {
 }
 
 // mirrorFiles are the files of broker/partition whose code may name the mirror. The others reach it
-// only through copyRules, so that an ordinary produce, fetch or role change can be read without it.
-var mirrorFiles = []string{"api.go", "copy_rules.go", "drill.go", "mirrored.go", "promotion.go", "realignment.go"}
+// only through mirrorRules, so that an ordinary produce, fetch or role change can be read without it.
+var mirrorFiles = []string{"api.go", "drill.go", "mirror_rules.go", "mirrored.go", "promotion.go", "realignment.go"}
+
+// mirrorRuleNames are the names by which the other files reach those rules, and hold their results.
+var mirrorRuleNames = []string{
+	"mirrorRules", "setMirrorRules", "isMirrored", "IsMirrored", "hasMirroredRecords", "deleteMirroredRecords", "errReadOnlyMirror",
+}
 
 func TestTheMirrorStaysInItsFilesOfPartition(t *testing.T) {
 	files, err := filepath.Glob("broker/partition/*.go")
@@ -229,7 +234,8 @@ func TestTheMirrorStaysInItsFilesOfPartition(t *testing.T) {
 		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
 		require.NoError(t, err)
 		for node := range ast.Preorder(parsed) {
-			if name, ok := node.(*ast.Ident); ok && strings.Contains(strings.ToLower(name.Name), "mirror") {
+			name, ok := node.(*ast.Ident)
+			if ok && strings.Contains(strings.ToLower(name.Name), "mirror") && !slices.Contains(mirrorRuleNames, name.Name) {
 				naming = append(naming, filepath.Base(file))
 				break
 			}

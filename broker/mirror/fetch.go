@@ -248,7 +248,7 @@ func (f *fetch) appendBatches(got partition.Fetched) error {
 	// An empty copy has no older value that a missed tombstone should have deleted.
 	missedCompacted := found.sparse && log.Config().CleanupCompact && log.StartOffset() < log.EndOffset()
 	if found.size > 0 {
-		if err := f.leader.AppendCopy(batches[:found.size], got.ArrivedMs); err != nil {
+		if err := f.leader.AppendFetched(batches[:found.size], got.ArrivedMs); err != nil {
 			return err
 		}
 	}

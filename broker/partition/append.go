@@ -39,7 +39,7 @@ func (p *Partition) append(in *ProducePartition, req *ProduceRequest, a *appendR
 	if p.isReadOnly() || req.From != nil && req.From.LateAt(p.LeaderSince()) {
 		return kerr.NotLeaderForPartition
 	}
-	if err := p.role.copyRules.checkAppend(p.state.leaderEpoch); err != nil {
+	if err := p.role.mirrorRules.checkAppend(p.state.leaderEpoch); err != nil {
 		return err
 	}
 	minISR := log.Config().MinInsync
@@ -190,7 +190,7 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	}
 	var a appendResult
 	err = m.appendWithinBudget(p, req, in, requestBytes, &a)
-	if errors.Is(err, errReadOnlyCopy) {
+	if errors.Is(err, errReadOnlyMirror) {
 		// A coordinator would retry forever to end a transaction from before a failback. Its records
 		// are set aside, or ended by the source's markers.
 		if req.Origin != commitlog.Coordinator {

@@ -297,9 +297,9 @@ func TestAGapOfAnotherPartitionProtectsNothing(t *testing.T) {
 func TestOnlyTheLeaderOfACopyMakesUpForMissingEpochs(t *testing.T) {
 	w := newCopyWorld(t, 6)
 	w.sendMirrored(following(), copyEpoch, 2, 2)
-	assert.EqualValues(t, None, w.replica().role.copyRules.servedEpochs(w.replica()).copiedIn, "a follower")
+	assert.EqualValues(t, None, w.replica().role.mirrorRules.servedEpochs(w.replica()).mirroredIn, "a follower")
 	w.sendMirrored(nil, copyEpoch+1, 1, 1)
-	assert.EqualValues(t, None, w.replica().role.copyRules.servedEpochs(w.replica()).copiedIn, "no copy")
+	assert.EqualValues(t, None, w.replica().role.mirrorRules.servedEpochs(w.replica()).mirroredIn, "no copy")
 }
 
 func TestAFetchOnAnOlderConnectionCountsIfNoneWasRefused(t *testing.T) {

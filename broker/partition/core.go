@@ -100,7 +100,7 @@ type remoteReplica struct {
 	// leader got it. movedAt is when its fetch offset last changed.
 	awaitedSince, movedAt time.Time
 
-	refused refusedFetch // of a copy's follower; see precedesRefusedFetch
+	refused refusedFetch // if the partition is mirrored; see precedesRefusedFetch
 
 	passedOverUntil time.Time // the follower does not join the ISR before; see passOver
 }
@@ -155,7 +155,7 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 	// If this broker missed a leader epoch, another broker may have led in it. The followers may
 	// then have truncated records that they had fetched from this broker.
 	skipped := o.LeaderEpoch > c.leaderEpoch+1
-	if !wasLeader || skipped || o.copyRules().mayGiveUpRecords() {
+	if !wasLeader || skipped || o.mirrorRules().mayGiveUpRecords() {
 		c.previousLeader = c.leader
 		c.inheritedEnd = end.Offset
 		c.exposedEnd = end.Offset

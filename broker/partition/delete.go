@@ -59,7 +59,7 @@ func (m *Manager) deleteOne(tp topicref.TopicPartition, offset int64) (p *Partit
 	if err != nil {
 		return nil, None, None, err
 	}
-	if err := p.role.copyRules.checkDeletion(p.state.leaderEpoch); err != nil {
+	if err := p.role.mirrorRules.checkDeletion(p.state.leaderEpoch); err != nil {
 		return nil, None, None, err
 	}
 	if !log.Config().CleanupDelete {

@@ -52,7 +52,7 @@ func (p *Partition) discardFrom(log *commitlog.Log, o *LeaderAndISRPartition, of
 	defer p.role.truncating.Unlock()
 	truncate := log.TruncateTo
 	if log.CleanedOffset() > offset { // by a release that does not know drills
-		// Copied records go too, and the source may be lost before they are copied again.
+		// Mirrored records go too, and the source may be lost before they are mirrored again.
 		offset = beforeCompaction(log, offset)
 		truncate = func(offset int64) error {
 			_, err := log.SetAside(offset)

@@ -27,7 +27,7 @@ func (p *Partition) reviewLimitLocked(log *commitlog.Log) *ISRChange {
 		return nil
 	}
 	controller := p.m.limitsController.Load()
-	if p.role.copyRules.mayGiveUpRecords() {
+	if p.role.mirrorRules.mayGiveUpRecords() {
 		controller = 0 // a copy has the source's leader epochs, and may give up committed records
 	}
 	return c.reviewLimit(p.m.cfg.Now(), log, minISR, controller)
@@ -86,7 +86,7 @@ func (p *Partition) noteFetchedLowAcks() {
 // would have. A leader below min.insync.replicas could not raise the high watermark by itself.
 func (m *Manager) becomeEligible(log *commitlog.Log, o *LeaderAndISRPartition) bool {
 	p := m.lookup(log.TP())
-	applies := o.Limit != nil && !o.copyRules().mayGiveUpRecords() && !m.doubtState.olderZooKeeper.Load()
+	applies := o.Limit != nil && !o.mirrorRules().mayGiveUpRecords() && !m.doubtState.olderZooKeeper.Load()
 	if m.cfg.NoEligibleReplicas || !applies || p == nil || !hasAllBelow(log, o.Limit) {
 		return false
 	}

@@ -185,7 +185,7 @@ func (p *Partition) truncateUnverifiedLog(log *commitlog.Log, f Fetched) error {
 		return nil
 	}
 	latest, _ := log.LatestEpoch()
-	rules := p.role.copyRules
+	rules := p.role.mirrorRules
 	if latest == f.LeaderEpoch || log.HighWatermark() == end && !rules.committedMayDiverge(latest, f.LeaderEpoch) {
 		return nil
 	}
@@ -194,8 +194,8 @@ func (p *Partition) truncateUnverifiedLog(log *commitlog.Log, f Fetched) error {
 	}
 	p.role.truncating.Lock()
 	defer p.role.truncating.Unlock()
-	if rules.isCopy(f.LeaderEpoch) {
-		return deleteCopiedRecords(log)
+	if rules.isMirrored(f.LeaderEpoch) {
+		return deleteMirroredRecords(log)
 	}
 	return log.TruncateFullyAndStartAt(end, None)
 }
@@ -236,10 +236,10 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 		if log != p.role.log {
 			return log.TruncateTo(offset) // a new copy has only the leader's records
 		}
-		rules, truncate := p.role.copyRules, log.TruncateAndKeep
+		rules, truncate := p.role.mirrorRules, log.TruncateAndKeep
 		// A recovery may have chosen the leader without knowing of this broker.
 		last, _ := log.LatestEpoch()
-		if p.role.keepsTruncated || logreport.PredatesRecovery(last, epoch) && !rules.isCopy(epoch) {
+		if p.role.keepsTruncated || logreport.PredatesRecovery(last, epoch) && !rules.isMirrored(epoch) {
 			truncate = log.TruncateAndKeepAll
 		}
 		offset = rules.truncationOffset(p, log, offset, epoch)
@@ -273,7 +273,7 @@ func (p *Partition) TruncateFully(epoch int32, offset int64) (FollowerState, err
 		}
 		p.abandonRecopy() // nothing is left of the old log that a new copy would have to replace
 		log = p.role.log
-		if err := p.role.copyRules.setAsideBeforeRestart(p, log); err != nil {
+		if err := p.role.mirrorRules.setAsideBeforeRestart(p, log); err != nil {
 			return err
 		}
 		return log.TruncateFullyAndStartAt(offset, None)

@@ -91,10 +91,10 @@ func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) er
 	}
 	defer dir.Done(size)
 	purges := fetched.purges()
-	if err := log.PrepareToCopy(purges); err != nil {
+	if err := log.PrepareToAppendFrom(purges); err != nil {
 		return err
 	}
-	_, err := log.AppendCopy(fetched.Records, fetched.ArrivedMs, purges.Epochs...)
+	_, err := log.AppendFetched(fetched.Records, fetched.ArrivedMs, purges.Epochs...)
 	return err
 }
 

@@ -44,7 +44,7 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 	req.Partitions = slices.Clone(req.Partitions) // copied because the entries are modified below
 	for i := range req.Partitions {
 		o := &req.Partitions[i]
-		m.setCopyRules(&req, o)
+		m.setMirrorRules(&req, o)
 		if o.Leader == m.cfg.BrokerID && !slices.Contains(o.ISR, o.Leader) {
 			// The leader is not in the ISR, so the state was edited by hand. Kafka accepts the
 			// leadership anyway; add the leader to the ISR.

@@ -1,7 +1,7 @@
 package partition
 
 // This file is the interface through which a mirror writes to the partitions that this broker leads.
-// copy_rules.go says how those partitions differ from ordinary ones.
+// mirror_rules.go says how those partitions differ from ordinary ones.
 
 import (
 	"errors"
@@ -31,17 +31,17 @@ func (m *Manager) MirroredLeader(tp topicref.TopicPartition) *MirroredLeader {
 	p.role.RLock()
 	defer p.role.RUnlock()
 	log, err := p.localLog(None, true)
-	if err != nil || p.role.copyRules.mirror == nil {
+	if err != nil || p.role.mirrorRules.mirror == nil {
 		return nil
 	}
-	return &MirroredLeader{p: p, Log: log, Epoch: p.state.leaderEpoch, Topic: p.role.copyRules.mirror}
+	return &MirroredLeader{p: p, Log: log, Epoch: p.state.leaderEpoch, Topic: p.role.mirrorRules.mirror}
 }
 
 // Append appends whole batches of the source, whose leader epochs must be below l.Epoch.
-func (l *MirroredLeader) Append(batches []byte) error { return l.AppendCopy(batches, 0) }
+func (l *MirroredLeader) Append(batches []byte) error { return l.AppendFetched(batches, 0) }
 
-// AppendCopy is Append for batches that come with the source's FetchResult.ArrivedMs.
-func (l *MirroredLeader) AppendCopy(batches []byte, arrivedMs int64) error {
+// AppendFetched is Append for batches that come with the source's FetchResult.ArrivedMs.
+func (l *MirroredLeader) AppendFetched(batches []byte, arrivedMs int64) error {
 	p, size := l.p, int64(len(batches))
 	// The first batch of an empty log may begin below the log start offset.
 	return l.change(l.Log.StartOffset() == l.Log.EndOffset(), func() error {
@@ -50,17 +50,17 @@ func (l *MirroredLeader) AppendCopy(batches []byte, arrivedMs int64) error {
 			return err
 		}
 		defer dir.Done(size)
-		info, err := l.Log.AppendCopy(batches, arrivedMs)
+		info, err := l.Log.AppendFetched(batches, arrivedMs)
 		p.countAppend(info.Bytes, info.Count, err)
 		return err
 	})
 }
 
-// deleteCopiedRecords deletes all records of a copy, which may have diverged from those that its leader
+// deleteMirroredRecords deletes all records, which may have diverged from those that the leader
 // or source has deleted. The end offset never falls meanwhile, or followers would truncate. The last
 // leader epoch stays, to show a later truncation at the source, unless a transaction has to be
 // forgotten: no marker may follow for it. The caller holds truncating.
-func deleteCopiedRecords(log *commitlog.Log) error {
+func deleteMirroredRecords(log *commitlog.Log) error {
 	end := log.EndOffset()
 	log.SetHighWatermark(end)
 	if _, err := log.AdvanceStartOffset(end, "the source's log start offset"); err != nil {
@@ -97,7 +97,7 @@ func (l *MirroredLeader) StartAt(offset int64) error {
 		l.p.role.truncating.Lock()
 		defer l.p.role.truncating.Unlock()
 		if offset == l.Log.EndOffset() {
-			return deleteCopiedRecords(l.Log)
+			return deleteMirroredRecords(l.Log)
 		}
 		return l.Log.TruncateFullyAndStartAt(offset, None)
 	})

@@ -66,7 +66,7 @@ func TestAFollowerKeepsItsRecordsIfItsLeaderDid(t *testing.T) {
 		p := w.m.Partition("a", 0)
 		_, err := p.AppendFetched(Fetched{LeaderEpoch: w.epoch, Records: b, HighWatermark: 3})
 		require.NoError(t, err)
-		p.role.copyRules.mirror.Realignments = []mirrorstate.Realignment{{End: 3, Epoch: 4, To: 9, Discard: discard}}
+		p.role.mirrorRules.mirror.Realignments = []mirrorstate.Realignment{{End: 3, Epoch: 4, To: 9, Discard: discard}}
 		state, err := p.TruncateFully(w.epoch, 9)
 		require.NoError(t, err)
 		require.EqualValues(t, 9, state.Start)

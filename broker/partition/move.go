@@ -206,7 +206,7 @@ func (m *Manager) resumeMoves(ts []transition) {
 // Before the swap, Move flushes the future log and copies the records that were appended meanwhile.
 // So little is left to copy and to flush while the replica is locked.
 func (p *Partition) Move(maxBytes int) (copied int, done bool, err error) {
-	future, copied, unflushed, err := p.copyChunk(maxBytes)
+	future, copied, unflushed, err := p.moveChunk(maxBytes)
 	if err != nil || copied >= maxBytes/2 {
 		return copied, false, err // the future log has probably not caught up yet
 	}
@@ -221,7 +221,7 @@ func (p *Partition) Move(maxBytes int) (copied int, done bool, err error) {
 	return copied + n, done, err
 }
 
-func (p *Partition) copyChunk(maxBytes int) (future *commitlog.Log, copied int, unflushed int64, err error) {
+func (p *Partition) moveChunk(maxBytes int) (future *commitlog.Log, copied int, unflushed int64, err error) {
 	p.role.truncating.Lock()
 	defer p.role.truncating.Unlock()
 	current, future, err := p.currentAndFutureLogs()

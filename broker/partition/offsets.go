@@ -176,7 +176,7 @@ func (m *Manager) OffsetForLeaderEpoch(topic string, partition, currentLeaderEpo
 	if leaderEpoch == None {
 		return None, None, nil
 	}
-	epochs := p.role.copyRules.servedEpochs(p)
+	epochs := p.role.mirrorRules.servedEpochs(p)
 	if !p.readUnlocked(func() { epoch, endOffset, err = epochs.endOffsetFor(log, leaderEpoch) }) {
 		return None, None, kerr.NotLeaderForPartition
 	}

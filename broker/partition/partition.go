@@ -44,8 +44,8 @@ type Partition struct {
 		// keepsTruncated is set if the leader may lack committed records, so that this follower's
 		// records above its high watermark may be their last copy.
 		keepsTruncated bool
-		followsInISR   bool      // this follower was in the ISR when its leader epoch began
-		copyRules      copyRules // zero for an ordinary topic
+		followsInISR   bool        // this follower was in the ISR when its leader epoch began
+		mirrorRules    mirrorRules // zero for an ordinary topic
 
 		// truncating is held while the log is truncated and while it is copied to the future log.
 		// So the log is not truncated between its comparison with the future log and the copy. It

@@ -15,8 +15,8 @@ import (
 	"barnabas/internal/storage/record"
 )
 
-// copyEnd returns the offset after the last batch of the source.
-func copyEnd(log *commitlog.Log, t *mirrorstate.Topic) int64 {
+// mirroredEnd returns the offset after the last batch of the source.
+func mirroredEnd(log *commitlog.Log, t *mirrorstate.Topic) int64 {
 	epochs := log.Epochs()
 	if i := slices.IndexFunc(epochs, func(e commitlog.EpochStart) bool { return e.Epoch >= t.MinEpoch }); i >= 0 {
 		return epochs[i].Start
@@ -54,7 +54,7 @@ func lacksMarkers(log *commitlog.Log, t *mirrorstate.Topic, leaderEpoch int32) b
 		return mayHaveProducers(log)
 	}
 	// The log may have only the first of an earlier leader's markers. It then has only the source's producers.
-	end, newest := copyEnd(log, t), log.LastProducerOffset()
+	end, newest := mirroredEnd(log, t), log.LastProducerOffset()
 	return log.StartOffset() < end && newest >= 0 && newest < end
 }
 
@@ -82,12 +82,12 @@ func (p *Partition) endSourceProducers(log *commitlog.Log, leaderEpoch int32) er
 	return err
 }
 
-// Promotion describes the partition's promotion. It returns nil while the partition is a copy.
+// Promotion describes the partition's promotion. It returns nil while the partition is mirrored.
 func (l *MirroredLeader) Promotion() (*mirrorstate.Promotion, error) {
-	if (copyRules{l.Topic}).isCopy(l.Epoch) {
+	if (mirrorRules{l.Topic}).isMirrored(l.Epoch) {
 		return nil, nil
 	}
-	out := &mirrorstate.Promotion{Offset: copyEnd(l.Log, l.Topic)}
+	out := &mirrorstate.Promotion{Offset: mirroredEnd(l.Log, l.Topic)}
 	if out.Offset < l.Log.EndOffset() {
 		aborted, localBase, err := l.Log.LocalAborted(out.Offset, out.Offset+1)
 		if err != nil {

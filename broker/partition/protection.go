@@ -7,9 +7,9 @@ import "barnabas/internal/storage/commitlog"
 // setPolicy gives a log the policy of its next role. applyDrills then decides whether it is frozen. The
 // caller holds io for writing.
 func (p *Partition) setPolicy(log *commitlog.Log, o *LeaderAndISRPartition) {
-	mirrored, loss := o.copyRules().hasCopiedRecords(o.LeaderEpoch), lossReport(o)
+	isMirrored, loss := o.mirrorRules().hasMirroredRecords(o.LeaderEpoch), lossReport(o)
 	log.ChangePolicy(func(policy *commitlog.Policy) {
-		*policy = commitlog.Policy{Freeze: policy.Freeze, Mirrored: mirrored, Loss: loss, Owner: logOwner{p}}
+		*policy = commitlog.Policy{Freeze: policy.Freeze, IsMirrored: isMirrored, Loss: loss, Owner: logOwner{p}}
 	})
 }
 
@@ -19,7 +19,7 @@ func lossReport(o *LeaderAndISRPartition) commitlog.LossReport {
 		// Until `barnabas log clear-loss`, any file in the quarantine may belong to a recorded loss.
 		return commitlog.LossReport{Known: true, Until: commitlog.Forever}
 	}
-	since, until := o.copyRules().gapReported(o.Partition)
+	since, until := o.mirrorRules().gapReported(o.Partition)
 	return commitlog.LossReport{Known: true, Since: since, Until: until}
 }
 

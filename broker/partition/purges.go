@@ -34,7 +34,7 @@ func (r *partitionRead) readWithPurges(version int16, in *FetchPartition, out *F
 	}
 	out.Purges = reportPurges(r.log, in, purges, r.offsets.highWatermark, r.join)
 	// A mirror compares its last batch with the source's, so it must have none of its own.
-	if end := r.offsets.end.Offset; found.StartPos.Offset >= end && !r.mirrored && (r.oneBatch || r.maxBytes >= emptyBatchBytes) {
+	if end := r.offsets.end.Offset; found.StartPos.Offset >= end && !r.isMirrored && (r.oneBatch || r.maxBytes >= emptyBatchBytes) {
 		out.Records, err = batchForLastOffsets(r.log, out.Purges, end)
 	}
 	if out.Purges != nil && out.Records.Length > 0 {

@@ -59,12 +59,12 @@ type partitionRead struct {
 	first    bool  // the fetch has not waited yet, so a follower's position is new
 
 	// The steps set these while they hold role.
-	log      *commitlog.Log
-	offsets  offsetSnapshot
-	upTo     int64
-	epochs   servedEpochs
-	join     int64 // see joinOffsetToReport
-	mirrored bool
+	log        *commitlog.Log
+	offsets    offsetSnapshot
+	upTo       int64
+	epochs     servedEpochs
+	join       int64 // see joinOffsetToReport
+	isMirrored bool
 }
 
 // errRoleChanged means that the log or the leader epoch has changed during a read.
@@ -164,7 +164,7 @@ func (p *Partition) readSteps(r *partitionRead, req *FetchRequest, in *FetchPart
 // readRecords is step 4. The caller holds role, which is released during the read so that a hung disk
 // blocks no role change. After an error, out has no records.
 func (p *Partition) readRecords(r *partitionRead, req *FetchRequest, in *FetchPartition, out *FetchResult) (found commitlog.ReadResult, err error) {
-	r.epochs, r.mirrored = p.role.copyRules.servedEpochs(p), p.role.copyRules.mayGiveUpRecords()
+	r.epochs, r.isMirrored = p.role.mirrorRules.servedEpochs(p), p.role.mirrorRules.mayGiveUpRecords()
 	r.join = p.joinOffsetToReport(r.log, r.client, in, r.offsets.highWatermark)
 	valid := p.readUnlocked(func() {
 		switch {

@@ -1,6 +1,6 @@
 package partition
 
-// A realignment makes a copy agree with its source again, after the source has truncated or deleted
+// A realignment makes a mirrored log agree with its source again, after the source has truncated or deleted
 // records. The mirror names the offset in the topic's znode, and the next leader epoch applies it.
 
 import (
@@ -64,7 +64,7 @@ func missedRealignment(log *commitlog.Log, t *mirrorstate.Topic, partition int32
 	})
 }
 
-// beforeCompaction returns where a copy is truncated that diverges at offset. For a compacted log
+// beforeCompaction returns where a mirrored log is truncated that diverges at offset. For a compacted log
 // that is its start. A cleaner may have replaced earlier records by the divergent ones, and their keys
 // would have no value. The log cannot tell: it may have been fetched after another replica's cleaning.
 func beforeCompaction(log *commitlog.Log, offset int64) int64 {

@@ -65,7 +65,7 @@ func (p *Partition) beginRecopy(start int64, why string) error {
 	}
 	p.recopy.Store(next)
 	p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
-		"Copying the log again from offset %d: %s. The old log, which ends at offset %d, is kept until then", start, why, p.role.log.EndOffset())
+		"Appending the log again from offset %d: %s. The old log, which ends at offset %d, is kept until then", start, why, p.role.log.EndOffset())
 	return nil
 }
 
@@ -89,7 +89,7 @@ func (p *Partition) abandonRecopy() {
 // reviewRecopy precedes a new leader epoch as a follower. After a loss of records, the copy could be long
 // enough to join the ISR with its first fetch. The caller holds io for writing.
 func (p *Partition) reviewRecopy(o *LeaderAndISRPartition) {
-	if o.Leader != p.state.leader || o.topicHasLosses || o.copyRules().mayGiveUpRecords() {
+	if o.Leader != p.state.leader || o.topicHasLosses || o.mirrorRules().mayGiveUpRecords() {
 		p.abandonRecopy()
 	}
 }

@@ -44,7 +44,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 		return actions{}, err
 	}
 	p.setPolicy(log, o)
-	if err := o.copyRules().prepareRole(p, log, o); err != nil {
+	if err := o.mirrorRules().prepareRole(p, log, o); err != nil {
 		return actions{}, err
 	}
 
@@ -65,7 +65,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 
 // startEpoch prepares the log for a leader epoch of this replica. The caller holds io for writing.
 func (p *Partition) startEpoch(log *commitlog.Log, o *LeaderAndISRPartition) error {
-	handled, err := o.copyRules().startEpoch(p, log, o)
+	handled, err := o.mirrorRules().startEpoch(p, log, o)
 	if handled {
 		return err
 	}
@@ -98,7 +98,7 @@ func (p *Partition) lead(log *commitlog.Log, o *LeaderAndISRPartition, end commi
 	wasAlone := p.state.isOnlyISRMember() && o.LeaderEpoch == p.state.leaderEpoch+1
 	p.noteElectionLocked(now, log, o)
 
-	p.role.copyRules = o.copyRules()
+	p.role.mirrorRules = o.mirrorRules()
 	p.state.lead(now, o, end, log.HighWatermarkPosition(), log.RecoveryPoint())
 	p.leadership.Store(int64(o.LeaderEpoch) + 1)
 	p.state.flushRecorded = o.flushRecorded
@@ -159,7 +159,7 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 		return err
 	}
 	p.setPolicy(p.role.log, o)
-	if err := o.copyRules().prepareRole(p, p.role.log, o); err != nil {
+	if err := o.mirrorRules().prepareRole(p, p.role.log, o); err != nil {
 		return err
 	}
 	p.reviewRecopy(o)
@@ -179,7 +179,7 @@ func (p *Partition) follow(o *LeaderAndISRPartition) {
 	if p.state.role == roleLeader {
 		p.role.term++
 	}
-	p.role.keepsTruncated, p.role.copyRules = o.topicHasLosses, o.copyRules()
+	p.role.keepsTruncated, p.role.mirrorRules = o.topicHasLosses, o.mirrorRules()
 	p.role.followsInISR = slices.Contains(o.ISR, p.m.cfg.BrokerID)
 	p.state.Lock()
 	defer p.state.Unlock()

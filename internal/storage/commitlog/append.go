@@ -337,7 +337,7 @@ func (l *Log) flushMessagesReached(c *Config) bool {
 // writeLocked rolls if necessary, validates the entries against the producer state, writes them and
 // publishes the result. data is the entries' bytes, with their final offsets. After an error that
 // leaves the log directory online, nothing has changed. For the origin Replication, arrivedMs is as for
-// AppendCopy; entries of any other origin arrive now.
+// AppendFetched; entries of any other origin arrive now.
 func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config, origin Origin, arrivedMs int64) error {
 	s := l.active()
 	if err := s.LoadForAppend(); err != nil {

@@ -15,11 +15,13 @@ import (
 // AppendAsFollower appends batches fetched from the leader, which already have their offsets. It
 // skips an incomplete last batch, and batches whose offsets are too far from the first batch's to
 // be in the same segment. The next fetch returns the skipped batches again.
-func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) { return l.AppendCopy(records, 0) }
+func (l *Log) AppendAsFollower(records []byte) (AppendInfo, error) {
+	return l.AppendFetched(records, 0)
+}
 
-// AppendCopy is AppendAsFollower for batches that come with their leader's ReadResult.ArrivedMs, and
+// AppendFetched is AppendAsFollower for batches that come with their leader's ReadResult.ArrivedMs, and
 // with the leader epochs that compaction may have hidden among them.
-func (l *Log) AppendCopy(records []byte, arrivedMs int64, epochs ...cleanup.EpochStart) (AppendInfo, error) {
+func (l *Log) AppendFetched(records []byte, arrivedMs int64, epochs ...cleanup.EpochStart) (AppendInfo, error) {
 	info := l.nothingAppended()
 	if err := l.Err(); err != nil {
 		return info, err

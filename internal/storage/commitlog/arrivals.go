@@ -115,7 +115,7 @@ func (l *Log) arrivalFrom(list []*segment.Segment, i int, offset int64) int64 {
 	return l.arrivals.Load().Latest(offset, end)
 }
 
-// ArrivedMs returns the time to pass to AppendCopy with the batches, or 0 if none of them is late.
+// ArrivedMs returns the time to pass to AppendFetched with the batches, or 0 if none of them is late.
 func (r ReadResult) ArrivedMs() int64 {
 	if r.log == nil || r.log.arrivals.Load() == nil {
 		return 0

@@ -109,7 +109,7 @@ func (x *timedLog) copyFrom(leader *timedLog) {
 		data, err := r.Range.ReadAll()
 		require.NoError(x.t, err)
 		r.Range.Release()
-		_, err = x.AppendCopy(data, r.ArrivedMs())
+		_, err = x.AppendFetched(data, r.ArrivedMs())
 		require.NoError(x.t, err)
 	}
 	x.SetHighWatermark(x.EndOffset())

@@ -193,7 +193,7 @@ func TestEachReasonHoldsUntilItsRemedy(t *testing.T) {
 			stage: func(x *explainedLog) {
 				x.closeSegment(200 * dayMs)
 				expired(x)
-				x.Log.ChangePolicy(func(p *Policy) { p.Mirrored = true })
+				x.Log.ChangePolicy(func(p *Policy) { p.IsMirrored = true })
 			},
 			reason: cleanup.Mirror,
 			remedy: func(x *explainedLog) { _, _ = x.AdvanceStartOffset(1, "the source has deleted it") },

@@ -45,7 +45,7 @@ const moveCountFile = "replaces"
 // A future log that starts later than the current one, or that a crash left corrupt, is fully
 // truncated.
 func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
-	f := futureCopy{l, current}
+	f := logMove{l, current}
 	if err := f.truncateToMatch(); err != nil {
 		return 0, err
 	}
@@ -67,7 +67,7 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 		if err != nil {
 			return 0, current.readError(err)
 		}
-		info, err := l.AppendCopy(data, r.ArrivedMs())
+		info, err := l.AppendFetched(data, r.ArrivedMs())
 		if err != nil {
 			return 0, err
 		}
@@ -88,11 +88,11 @@ func (l *Log) CopyFrom(current *Log, maxBytes int) (copied int, err error) {
 	return copied, nil
 }
 
-// futureCopy fills the future log l from the current log.
-type futureCopy struct{ l, current *Log }
+// logMove fills the future log l from the current log.
+type logMove struct{ l, current *Log }
 
 // read returns the next records to copy. It first empties a future log that has missed a tombstone or marker.
-func (f futureCopy) read(maxBytes int, end int64) (r ReadResult, err error) {
+func (f logMove) read(maxBytes int, end int64) (r ReadResult, err error) {
 	l, current := f.l, f.current
 	for {
 		source := current.PurgesDuring(func() {
@@ -101,9 +101,9 @@ func (f futureCopy) read(maxBytes int, end int64) (r ReadResult, err error) {
 		if err != nil || l.EndOffset() >= end {
 			return r, err
 		}
-		current.purges.copiedMs.Store(l.env.nowMs())
+		current.purges.movedMs.Store(l.env.nowMs())
 		if !l.MissesPurged(source) {
-			if err = l.PrepareToCopy(source); err != nil {
+			if err = l.PrepareToAppendFrom(source); err != nil {
 				r.Range.Release()
 			}
 			return r, err
@@ -118,7 +118,7 @@ func (f futureCopy) read(maxBytes int, end int64) (r ReadResult, err error) {
 // truncateToMatch truncates the future log to where it diverges from the current log. It truncates
 // fully if the two share no records or the future log lacks the beginning: if the current log
 // starts inside a batch, only an empty log accepts that batch.
-func (f futureCopy) truncateToMatch() error {
+func (f logMove) truncateToMatch() error {
 	l, current := f.l, f.current
 	if err := current.Err(); err != nil {
 		return err // the current log's offsets may reflect a half-finished change
@@ -140,7 +140,7 @@ func (f futureCopy) truncateToMatch() error {
 
 // adoptEpochs replaces this future log's leader epochs with those of the current log, trimmed to
 // the offsets that this log has.
-func (f futureCopy) adoptEpochs() {
+func (f logMove) adoptEpochs() {
 	l, current := f.l, f.current
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,7 +152,7 @@ func (f futureCopy) adoptEpochs() {
 }
 
 // skipTo advances the log end offset over offsets that compaction has removed.
-func (f futureCopy) skipTo(offset int64) error {
+func (f logMove) skipTo(offset int64) error {
 	l := f.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -171,7 +171,7 @@ func (m *Manager) PromoteFuture(tp topicref.TopicPartition) (*Log, error) {
 	if next == nil || old == nil {
 		return nil, fmt.Errorf("%w: %s has no future log", kerr.ReplicaNotAvailable, tp)
 	}
-	f := futureCopy{next, old}
+	f := logMove{next, old}
 	if err := f.truncateToMatch(); err != nil {
 		return nil, err
 	}
@@ -217,7 +217,7 @@ func (m *Manager) PromoteFuture(tp topicref.TopicPartition) (*Log, error) {
 
 // copyState durably gives a future log the state that copying records does not: the latest high
 // watermark and start offset, and the epochs of leaders that wrote no records (H06).
-func (f futureCopy) copyState() error {
+func (f logMove) copyState() error {
 	l, old := f.l, f.current
 	l.SetHighWatermark(old.HighWatermark())
 	if _, err := l.AdvanceStartOffset(old.StartOffset(), "log start offset of the current replica"); err != nil {

@@ -36,7 +36,7 @@ func TestAFollowerAdoptsOnlyTheLeaderEpochsThatFitItsBatches(t *testing.T) {
 	} {
 		disk := vfstest.NewCrashFS()
 		l := openManager(t, disk, compactedConfig(), newClock(), "/data").log()
-		_, err := l.AppendCopy(slices.Concat(batch(0, 1), batch(10, 5)), 0, c.sent...)
+		_, err := l.AppendFetched(slices.Concat(batch(0, 1), batch(10, 5)), 0, c.sent...)
 		require.NoError(t, err, name)
 		restarted := openManager(t, afterKill(disk), compactedConfig(), newClock(), "/data")
 		for _, l := range []*Log{l, restarted.log()} {

@@ -112,7 +112,7 @@ func TestAKillAfterAMoveKeepsRecordsAfterCompactionGaps(t *testing.T) {
 	disk := vfstest.NewCrashFS()
 	m := openManager(t, disk, compactedConfig(), newClock(), "/a", "/b")
 	replicateAt(t, m.log(), 0, 10)
-	require.NoError(t, futureCopy{l: m.log()}.skipTo(20))
+	require.NoError(t, logMove{l: m.log()}.skipTo(20))
 	next, err := m.GetOrCreate(tp0, topicref.TopicID{}, true)
 	require.NoError(t, err)
 	copyTo(t, next, m.log())

@@ -92,7 +92,7 @@ func TestRetentionDeletesFromACopyOnlyWhatItsSourceHasDeleted(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, l.deleteExpired(e))
 	}
-	l.ChangePolicy(func(p *Policy) { p.Mirrored = true })
+	l.ChangePolicy(func(p *Policy) { p.IsMirrored = true })
 	expire()
 	require.Len(t, q.records(), 120)
 

@@ -7,11 +7,11 @@ import "time"
 // yet to send its state. Whatever is unknown then protects.
 type Policy struct {
 	Freeze Freeze
-	// Mirrored means that the log follows a mirror's source, now or after a drill. SourceDeleted means that
+	// IsMirrored means that the log follows a mirror's source, now or after a drill. SourceDeleted means that
 	// the source has responded that it has no such topic.
-	Mirrored, SourceDeleted bool
-	Loss                    LossReport
-	Owner                   Owner // may be nil
+	IsMirrored, SourceDeleted bool
+	Loss                      LossReport
+	Owner                     Owner // may be nil
 }
 
 // Freeze says whether a log is frozen. The last records of a frozen log will be discarded, so they must
@@ -96,5 +96,5 @@ func (l *Log) IsFrozen() bool {
 // topic that was deleted there would never expire here.
 func (l *Log) FollowsSource() bool {
 	p := l.Policy()
-	return p.Mirrored && !p.SourceDeleted
+	return p.IsMirrored && !p.SourceDeleted
 }

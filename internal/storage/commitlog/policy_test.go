@@ -17,7 +17,7 @@ func reportLossUntil(l *Log, until time.Time) {
 func TestWhatAPolicyDoesNotKnowProtects(t *testing.T) {
 	l := openManager(t, vfstest.NewCrashFS(), smallConfig(), newClock(), "/data").log()
 	require.NoError(t, l.AssignEpochStart(FirstDrillEpoch, 0))
-	l.ChangePolicy(func(p *Policy) { p.Mirrored = true })
+	l.ChangePolicy(func(p *Policy) { p.IsMirrored = true })
 	assert.True(t, l.IsFrozen())
 	assert.Equal(t, Forever, logView{l}.Retention().ReportedUntil)
 

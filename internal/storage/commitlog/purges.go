@@ -16,8 +16,8 @@ import (
 
 // purges is a log's part in that.
 type purges struct {
-	state    atomic.Pointer[purge.State] // nil is the zero state; replaced under flushMu
-	copiedMs atomic.Int64                // when a future log last copied records from this one
+	state   atomic.Pointer[purge.State] // nil is the zero state; replaced under flushMu
+	movedMs atomic.Int64                // when a future log last copied records from this one
 }
 
 // moveHold is how long a log keeps its tombstones and markers after a step of a move to another log directory.
@@ -102,15 +102,15 @@ func (l *Log) MissesPurged(source cleanup.Purges) bool {
 	return l.EndOffset() < source.Below && l.purgeState().Misses(l.tail(), source)
 }
 
-// PrepareToCopy must precede each append of another replica's records. source is zero if that
+// PrepareToAppendFrom must precede each append of another replica's records. source is zero if that
 // replica has reported nothing.
-func (l *Log) PrepareToCopy(source cleanup.Purges) error {
+func (l *Log) PrepareToAppendFrom(source cleanup.Purges) error {
 	s, end := l.purgeState(), l.EndOffset()
 	if max(s.Below, s.Clean, source.Below, source.Compacted) <= end && s.Source == 0 && !s.Incomplete {
 		return nil // as for every follower in the ISR
 	}
 	t, now := l.tail(), l.env.nowMs()
-	return l.changePurgeState(func(s purge.State) purge.State { return s.Copying(t, source, now) })
+	return l.changePurgeState(func(s purge.State) purge.State { return s.Appending(t, source, now) })
 }
 
 // PrepareToLead must precede a leader's first append. A copy may have left offsets above the log's end.
@@ -133,7 +133,7 @@ func (l *Log) PrepareToDiverge(offset int64) error {
 func (l *Log) IsIncomplete() bool { return l.purgeState().Incomplete }
 
 func (l *Log) holdsPurges(nowMs int64) bool {
-	if copied := l.purges.copiedMs.Load(); copied > 0 && copied <= nowMs && nowMs-copied < moveHold.Milliseconds() {
+	if moved := l.purges.movedMs.Load(); moved > 0 && moved <= nowMs && nowMs-moved < moveHold.Milliseconds() {
 		return true
 	}
 	owner := l.Policy().Owner

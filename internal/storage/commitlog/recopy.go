@@ -87,7 +87,7 @@ func (m *Manager) prepareRecopied(old, next *Log) error {
 		return err
 	}
 	if future := m.GetFuture(old.tp); future != nil { // it has the old log's records
-		if err := (futureCopy{future, next}).restart(); err != nil {
+		if err := (logMove{future, next}).restart(); err != nil {
 			return err
 		}
 	}

@@ -207,7 +207,7 @@ func (l *Log) RestoreFirstSnapshot(f TierFacts, base int64, snapshot []byte) err
 }
 
 // restart empties a future log and lets it begin where the local part of the current log does.
-func (f futureCopy) restart() error {
+func (f logMove) restart() error {
 	l, current := f.l, f.current
 	start, local := current.StartOffset(), current.LocalStartOffset()
 	if local <= start {

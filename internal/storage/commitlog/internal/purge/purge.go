@@ -74,9 +74,9 @@ func (s State) missesMarker(t Tail, source cleanup.Purges, sameVersion bool) boo
 	return t.OpenTransaction || t.ProducersUnknown && s.Clean < source.Below
 }
 
-// Copying returns the state in which the log may append the source's records, unless it Misses some.
+// Appending returns the state in which the log may append the source's records, unless it Misses some.
 // Nothing is known of a source with the zero Purges.
-func (s State) Copying(t Tail, source cleanup.Purges, nowMs int64) State {
+func (s State) Appending(t Tail, source cleanup.Purges, nowMs int64) State {
 	next := s
 	next.Below, next.Source = min(s.Below, t.End), 0
 	if t.End < source.Below {

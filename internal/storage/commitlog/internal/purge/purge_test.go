@@ -32,7 +32,7 @@ func TestWhatALogMisses(t *testing.T) {
 
 func TestACheckDoesNotCoverATombstoneThatTheSameCleaningRemovesLater(t *testing.T) {
 	tail, source := Tail{End: 5, HasRecords: true}, cleanup.Purges{Below: 10, Clean: 100, Version: 1}
-	old, blank := State{}.Copying(tail, source, 0), State{}.Copying(Tail{}, source, 0)
+	old, blank := State{}.Appending(tail, source, 0), State{}.Appending(Tail{}, source, 0)
 	require.False(t, old.Misses(tail, source))
 	source.Below, source.TombstonesBelow = 50, 50
 	assert.True(t, old.Misses(tail, source))
@@ -41,7 +41,7 @@ func TestACheckDoesNotCoverATombstoneThatTheSameCleaningRemovesLater(t *testing.
 }
 
 func TestALogPassesOnWhatItsSourceLacks(t *testing.T) {
-	s := State{}.Copying(Tail{}, cleanup.Purges{Below: 10, TombstonesBelow: 7, Version: 1}, 0)
+	s := State{}.Appending(Tail{}, cleanup.Purges{Below: 10, TombstonesBelow: 7, Version: 1}, 0)
 	assert.Equal(t, [2]int64{10, 7}, [2]int64{s.Below, s.TombstonesBelow})
 	assert.EqualValues(t, 3, s.Leading(3).TombstonesBelow)
 	assert.EqualValues(t, 20, s.Loaded(20, 0).TombstonesBelow, "another program may have removed tombstones")
