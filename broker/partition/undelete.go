@@ -44,7 +44,7 @@ func (m *Manager) Undelete(req StopReplicas, step *undelete.Step) (report undele
 	}
 	var err error
 	if step.Purge {
-		err = m.logs.Purge(step.TopicID)
+		err = m.logs.EraseKept(step.TopicID)
 	}
 	if len(step.Restore) > 0 {
 		report.Logs, err = m.restoreLogs(step)

@@ -195,8 +195,8 @@ func (m *Manager) readKept(d *logDir, name string) *KeptLog {
 	return k
 }
 
-// Purge deletes the kept logs of a topic id now.
-func (m *Manager) Purge(id topicref.TopicID) (err error) {
+// EraseKept deletes the kept logs of a topic id now.
+func (m *Manager) EraseKept(id topicref.TopicID) (err error) {
 	for _, k := range m.kept.take(func(k *KeptLog) bool { return k.TopicID == id }) {
 		err = errors.Join(err, m.removeKept(k))
 	}
