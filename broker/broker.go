@@ -361,6 +361,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 	}
 	b.background.Go(func() { shutdown.FlushLogs(b.ctx, b.logs) })
 	stalled, drainFor := b.handOverLeaderships(ctx), drainTimeout
+	b.replicas.RefuseHeldWrites()
 	if stalled != nil {
 		drainFor = stalledTimeout
 	}

@@ -21,6 +21,7 @@ type broker struct {
 	// reportedDamage is set once the broker has responded to LeaderAndIsr. The first request names
 	// all its replicas, so partition.damaged is complete for it from then on.
 	reportedDamage bool
+	holds          holdSupport
 	// pendingResponses counts the controller requests without a response. The next batch of
 	// reassignments waits for the first awaitedResponses of them.
 	pendingResponses, awaitedResponses int
@@ -119,6 +120,8 @@ type cluster struct {
 
 	// withDamage has the partitions whose list of damaged replicas is not empty.
 	withDamage map[topicref.TopicPartition]bool
+
+	handovers []*handover // the planned elections that wait, oldest first
 
 	backlog      reassignmentBacklog
 	reassignNode reassignNode

@@ -24,19 +24,50 @@ func (c *Core) controlledShutdown(id uint64, req *kmsg.ControlledShutdownRequest
 		return nil
 	}
 	c.logf(LogInfo, "Broker %d requested a controlled shutdown", req.BrokerID)
-	c.cluster.shuttingDown[req.BrokerID] = true
-	var led, followed []topicref.TopicPartition
-	c.cluster.each(func(tp topicref.TopicPartition, t *topic, p *partition) {
+	epoch := b.epoch
+	isRegistered := func() bool {
+		now := c.cluster.brokers[req.BrokerID]
+		return now != nil && now.epoch == epoch
+	}
+	return c.handOver(plannedElection{
+		partitions: func() (led []topicref.TopicPartition) {
+			if isRegistered() {
+				led, _ = c.cluster.rolesOf(req.BrokerID)
+			}
+			return led
+		},
+		successor: c.successorBy(forControlledShutdown),
+		request:   &id,
+		run: func() error {
+			if !isRegistered() {
+				c.respond(id, errorResponse(req, kerr.BrokerNotAvailable))
+				return nil
+			}
+			return c.shutDownBroker(id, req)
+		},
+	})
+}
+
+// rolesOf returns the partitions with other replicas that a broker leads and follows.
+func (c *cluster) rolesOf(broker int32) (led, followed []topicref.TopicPartition) {
+	c.each(func(tp topicref.TopicPartition, t *topic, p *partition) {
 		if t.beingDeleted || p.leadership == nil || len(p.assignment.replicas) < 2 ||
-			!slices.Contains(p.assignment.replicas, req.BrokerID) {
+			!slices.Contains(p.assignment.replicas, broker) {
 			return
 		}
-		if p.leadership.leader == req.BrokerID {
+		if p.leadership.leader == broker {
 			led = append(led, tp)
 		} else {
 			followed = append(followed, tp)
 		}
 	})
+	return led, followed
+}
+
+// shutDownBroker is the controlled shutdown after its handover.
+func (c *Core) shutDownBroker(id uint64, req *kmsg.ControlledShutdownRequest) error {
+	c.cluster.shuttingDown[req.BrokerID] = true
+	led, followed := c.cluster.rolesOf(req.BrokerID)
 	if _, err := c.bringOnline(led, forControlledShutdown); err != nil {
 		return err
 	}

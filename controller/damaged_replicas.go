@@ -128,11 +128,16 @@ func (c *Core) replaceDamagedLeaders() error {
 	return err
 }
 
-// keepsWholeReplica reports whether a reassignment removes no replica, or has a target replica that
-// its broker has reported to be without damage. It logs damage that the reassignment waits for.
+// hasWholeTarget reports whether a reassignment removes no replica, or has a target replica that its
+// broker has reported to be without damage.
+func (c *cluster) hasWholeTarget(p *partition, a assignment) bool {
+	return len(a.removing) == 0 || slices.ContainsFunc(a.target(), func(id int32) bool { return c.isWhole(p, id) })
+}
+
+// keepsWholeReplica is hasWholeTarget, and logs damage that the reassignment waits for.
 func (c *Core) keepsWholeReplica(tp topicref.TopicPartition, a assignment) bool {
 	p := c.cluster.partition(tp)
-	if len(a.removing) == 0 || slices.ContainsFunc(a.target(), func(id int32) bool { return c.cluster.isWhole(p, id) }) {
+	if c.cluster.hasWholeTarget(p, a) {
 		return true
 	}
 	if lists.Subset(a.target(), p.damaged) {

@@ -15,6 +15,9 @@
 // procedure has ended. Losing the session aborts the procedure and drops the queue; pending
 // requests get NOT_CONTROLLER.
 //
+// A planned election, such as that of a controlled shutdown, first lets the successors fetch the old
+// leaders' acks=1 writes. It waits between events, never in one: see handover.go.
+//
 // # States
 //
 // A partition is NonExistent, New (assigned, never led), Online (has a leader) or Offline (its

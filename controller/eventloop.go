@@ -14,6 +14,7 @@ import (
 	"barnabas/controller/internal/zkio"
 	"barnabas/internal/base/clusterclock"
 	"barnabas/internal/base/lists"
+	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
@@ -56,6 +57,8 @@ type CoreConfig struct {
 	Fencing   bool
 	Probation time.Duration
 	MinISR    func() int
+	// Handovers makes planned elections wait until the successors have all acks=1 writes; see handover.go.
+	Handovers bool
 	// Clock corrects the times until which deleted topics are kept. It may be nil.
 	Clock *clusterclock.Clock
 	// ReassignmentBatch is the most partitions that are reassigned in one event; 0: the default.
@@ -111,6 +114,9 @@ type Core struct {
 	// liveness holds the brokers' liveness reports, even while this broker is not the controller;
 	// see fencing.go.
 	liveness liveness.Reports
+	// reviewed has the partition states from which the current event has last chosen successors; see
+	// joinedSinceReview.
+	reviewed map[topicref.TopicPartition]leadership
 	// wantsDebug tells whether debug lines are written anywhere; nil means that they are.
 	wantsDebug func() bool
 
@@ -266,7 +272,9 @@ func (c *Core) startProcedure(ev Event) {
 	p := &procedure{event: ev}
 	p.next, p.stop = iter.Pull(func(yield func(ZKBatch) bool) {
 		p.yield = yield
-		if p.failure = c.handle(ev); p.failure == nil {
+		p.failure = c.handle(ev)
+		c.reviewed = nil
+		if p.failure == nil {
 			p.failure = c.replaceDamagedLeaders()
 		}
 		if p.failure == nil {
@@ -313,7 +321,7 @@ func (c *Core) finishProcedure(p *procedure) {
 		c.logf(LogError, "Controller event %T failed: %v", p.event, err)
 	}
 	if r, ok := p.event.(Requested); ok {
-		if req, pending := c.openRequests[r.ID]; pending && (c.cluster == nil || !c.cluster.backlog.holdsRequest(r.ID)) {
+		if req, pending := c.openRequests[r.ID]; pending && (c.cluster == nil || !c.cluster.holdsRequest(r.ID)) {
 			c.respond(r.ID, errorResponse(req, unknownServerError))
 		}
 	}
@@ -510,6 +518,8 @@ func (c *Core) timerFired(id TimerID) error {
 		return c.advanceUndeletions()
 	case id == TimerFencing:
 		return c.applyFences()
+	case id == timerHandovers:
+		return c.reviewHandovers()
 	case id == timerRefusals:
 		c.probeRefusingBrokers()
 	case id == timerBrokerWait:

@@ -193,6 +193,8 @@ const (
 	timerGatherWait
 	// timerRefusals tries the brokers that have refused a request again.
 	timerRefusals
+	// timerHandovers reviews the planned elections that wait for their successors.
+	timerHandovers
 )
 
 // Endpoint is the address of one registration of a broker, which the broker epoch identifies.

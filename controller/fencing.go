@@ -294,6 +294,7 @@ func (c *Core) mayTakeOver(id int32, now leadership) bool {
 // for the probation time, regardless of auto.leader.rebalance.enable.
 func (c *Core) restoreUnfencedLeaders() error {
 	var due []topicref.TopicPartition
+	records := map[topicref.TopicPartition]*fenceRecord{}
 	for _, id := range lists.SortedKeys(c.cluster.fenceRecords) {
 		r := c.cluster.fenceRecords[id]
 		if r.onProbation(c.now) {
@@ -303,13 +304,20 @@ func (c *Core) restoreUnfencedLeaders() error {
 			switch p := c.cluster.partition(tp); {
 			case c.electionError(tp) != nil || c.isLedByPreferredReplica(tp) || slices.Index(p.assignment.replicas, id) != 0:
 				delete(r.displaced, tp)
+			case c.cluster.isHandingOver(tp):
 			case p.state == onlinePartition && c.candidate(tp, *p.leadership).eligible(id) && c.mayTakeOver(id, *p.leadership) &&
 				!c.yieldsToWholeReplica(id, tp, *p.leadership):
-				delete(r.displaced, tp)
 				due = append(due, tp)
+				records[tp] = r
 			}
 		}
 	}
-	_, err := c.bringOnline(due, forPreferred)
-	return err
+	return c.electPreferredLeaders(due, nil, func(outcomes electionOutcomes) error {
+		for _, tp := range due {
+			if !errors.Is(outcomes[tp], errNoLeader) { // else the broker has become unfit during the handover
+				delete(records[tp].displaced, tp)
+			}
+		}
+		return nil
+	})
 }

@@ -153,6 +153,9 @@ type harness struct {
 	maxZnodeBytes int          // 0: no limit
 	observe       func(Effect) // sees each effect before it is carried out; may be nil
 
+	// amendResponse adds to a broker's response to LeaderAndIsr; may be nil.
+	amendResponse func(int32, *kmsg.LeaderAndISRRequest, *kmsg.LeaderAndISRResponse)
+
 	disconnected bool
 	races        []race
 	racing       bool
@@ -325,6 +328,9 @@ func (s *harness) brokerResponse(id int32, req kmsg.Request) kmsg.Response {
 		}
 		logreport.NameDamaged(r, damaged)
 		logreport.Attach(r, s.logReports(id, req.(*kmsg.LeaderAndISRRequest)))
+		if s.amendResponse != nil {
+			s.amendResponse(id, req.(*kmsg.LeaderAndISRRequest), r)
+		}
 	case *kmsg.ListOffsetsResponse:
 		for _, t := range req.(*kmsg.ListOffsetsRequest).Topics {
 			topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}

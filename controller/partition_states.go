@@ -392,12 +392,11 @@ func (c *Core) candidate(tp topicref.TopicPartition, current leadership) candida
 // chooseLeaderAndISR picks a partition's new leader and ISR by the given strategy.
 func (c *Core) chooseLeaderAndISR(tp topicref.TopicPartition, current leadership, s strategy, unclean bool) electionResult {
 	p, in := c.cluster.partition(tp), c.candidate(tp, current)
-	// A damaged replica serves most offsets and one that is cut off none, so fences weigh more.
-	bestFirst := func(ids []int32) []int32 {
-		return c.cluster.fences.BestFirst(p.damagedLast(ids), current.isr, c.cfg.BrokerID)
+	if s == forPreferred || s == forControlledShutdown {
+		in.unconfirmed = slices.Concat(in.unconfirmed, c.joinedSinceReview(tp, current.isr))
 	}
 	if s != forPreferred {
-		in.replicas = bestFirst(in.replicas)
+		in.replicas = c.bestFirst(p, in.replicas, current.isr)
 	}
 	var v electionResult
 	switch s {
@@ -411,7 +410,7 @@ func (c *Core) chooseLeaderAndISR(tp topicref.TopicPartition, current leadership
 			v.recovery = recovering // KIP-704
 		}
 	case forReassigned:
-		in.replicas = bestFirst(p.assignment.target())
+		in.replicas = c.bestFirst(p, p.assignment.target(), current.isr)
 		v.leadership, v.Elected = electReassigned(in)
 	case forDamaged:
 		in.replicas = c.wholeSuccessors(tp, current)
@@ -425,10 +424,17 @@ func (c *Core) chooseLeaderAndISR(tp topicref.TopicPartition, current leadership
 		v.leadership, v.Elected = current.withLeader(current.leader, current.isr), in.eligible(current.leader)
 	case forControlledShutdown:
 		in.online = c.reachableReplicas(tp, in.replicas)
+		in.stopping = append(in.stopping, p.leadership.leader) // it is not marked yet during its handover
 		v.leadership, v.Elected = electControlledShutdown(in)
 	}
 	v.Leader, v.ISR, v.controllerEpoch = v.leader, v.isr, c.cluster.epoch
 	return v
+}
+
+// bestFirst puts the candidates of an election in the order of preference. A damaged replica serves most
+// offsets and one that is cut off none, so fences weigh more.
+func (c *Core) bestFirst(p *partition, ids, isr []int32) []int32 {
+	return c.cluster.fences.BestFirst(p.damagedLast(ids), isr, c.cfg.BrokerID)
 }
 
 // electionRecipients returns the brokers that must receive an election's result.

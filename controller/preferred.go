@@ -2,6 +2,7 @@ package controller
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -54,10 +55,50 @@ func (c *Core) preferredElectionNodeChanged() error {
 		}
 	}
 	c.logSkippedElections(named)
-	if _, err := c.bringOnline(tps, forPreferred); err != nil {
+	return c.electPreferredLeaders(tps, nil, func(electionOutcomes) error { return c.removePreferredElectionNode(results[0].Stat) })
+}
+
+// electionOutcomes has the error of each partition for which an election was held.
+type electionOutcomes = map[topicref.TopicPartition]error
+
+// electPreferredLeaders holds preferred elections and then calls then, which may be in a later event. Only
+// the partitions whose leaders can hold writes wait for a handover. request is that of plannedElection.
+func (c *Core) electPreferredLeaders(tps []topicref.TopicPartition, request *uint64, then func(electionOutcomes) error) error {
+	e := plannedElection{partitions: func() []topicref.TopicPartition { return tps }, successor: c.successorBy(forPreferred), request: request}
+	changes, err := c.leaderChangesOf(e)
+	if err != nil {
 		return err
 	}
-	return c.removePreferredElectionNode(results[0].Stat)
+	outcomes, err := c.bringOnline(slices.DeleteFunc(slices.Clone(tps), func(tp topicref.TopicPartition) bool {
+		_, waits := changes[tp]
+		return waits
+	}), forPreferred)
+	if err != nil {
+		return err
+	}
+	if len(changes) == 0 {
+		return then(outcomes)
+	}
+	waiting := sortedPartitions(changes)
+	e.partitions = func() []topicref.TopicPartition {
+		return slices.DeleteFunc(slices.Clone(waiting), func(tp topicref.TopicPartition) bool {
+			return c.electionError(tp) != nil || c.isLedByPreferredReplica(tp)
+		})
+	}
+	e.run = func() error {
+		for _, tp := range waiting {
+			if c.electionError(tp) == nil && c.isLedByPreferredReplica(tp) {
+				outcomes[tp] = nil // another election was faster
+			}
+		}
+		later, err := c.bringOnline(e.partitions(), forPreferred)
+		if err != nil {
+			return err
+		}
+		maps.Copy(outcomes, later)
+		return then(outcomes)
+	}
+	return c.beginHandover(e, changes)
 }
 
 // removePreferredElectionNode deletes the request znode only if it is still the one that was read.
@@ -125,7 +166,6 @@ const (
 
 // electLeaders handles ElectLeaders (api 43).
 func (c *Core) electLeaders(id uint64, req *kmsg.ElectLeadersRequest) error {
-	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	s, failure := forPreferred, kerr.PreferredLeaderNotAvailable
 	switch req.ElectionType {
 	case electPreferredType:
@@ -153,18 +193,30 @@ func (c *Core) electLeaders(id uint64, req *kmsg.ElectLeadersRequest) error {
 			partitionErrors[tp] = &partitionError{kerr.ElectionNotNeeded.Code, kerr.ElectionNotNeeded.Description + "."}
 		}
 	}
+	respond := func(outcomes electionOutcomes) error {
+		for _, tp := range electing {
+			// An election that waits for log reports is not a failure: the response to the client is
+			// delayed until the metadata shows a leader.
+			if outcome, held := outcomes[tp]; !held || outcome != nil && !errors.Is(outcome, errAwaitingLogs) {
+				partitionErrors[tp] = &partitionError{failure.Code,
+					"Failed to elect leader for partition " + tp.String() + " under strategy " + kafkaStrategies[s]}
+			}
+		}
+		c.respond(id, electLeadersResponse(req, partitionErrors))
+		return nil
+	}
+	if s == forPreferred {
+		return c.electPreferredLeaders(electing, &id, respond)
+	}
 	outcomes, err := c.bringOnline(electing, s)
 	if err != nil {
 		return err
 	}
-	for _, tp := range electing {
-		// An election that waits for log reports is not a failure: the response to the client is
-		// delayed until the metadata shows a leader.
-		if outcome, held := outcomes[tp]; !held || outcome != nil && !errors.Is(outcome, errAwaitingLogs) {
-			partitionErrors[tp] = &partitionError{failure.Code,
-				"Failed to elect leader for partition " + tp.String() + " under strategy " + kafkaStrategies[s]}
-		}
-	}
+	return respond(outcomes)
+}
+
+func electLeadersResponse(req *kmsg.ElectLeadersRequest, partitionErrors map[topicref.TopicPartition]*partitionError) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	for _, tp := range sortedPartitions(partitionErrors) {
 		failed := partitionErrors[tp]
 		if req.Topics == nil && failed != nil && failed.code == kerr.ElectionNotNeeded.Code {
@@ -180,8 +232,7 @@ func (c *Core) electLeaders(id uint64, req *kmsg.ElectLeadersRequest) error {
 		}
 		t.Partitions = append(t.Partitions, part)
 	}
-	c.respond(id, resp)
-	return nil
+	return resp
 }
 
 func (c *Core) partitionsToElect(req *kmsg.ElectLeadersRequest) []topicref.TopicPartition {
@@ -233,7 +284,7 @@ func (c *Core) rebalanceLeaders() error {
 		}
 		c.logf(LogInfo, "Leader imbalance: broker %d leads %d of the %s for which it is the preferred "+
 			"leader; starting an election for %d", id, led, phrase.Count(all, "partition"), len(candidates))
-		if _, err := c.bringOnline(candidates, forPreferred); err != nil {
+		if err := c.electPreferredLeaders(candidates, nil, func(electionOutcomes) error { return nil }); err != nil {
 			return err
 		}
 	}

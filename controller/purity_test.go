@@ -11,7 +11,8 @@ func TestTheCoreHasNoIO(t *testing.T) {
 		"election.go", "eligible_replicas.go", "losses.go", "eventloop.go", "events.go", "failover.go", "features.go", "fencing.go", "ibp.go", "isr_change.go", "sorting.go", "outbox.go",
 		"partition_states.go", "preferred.go", "producer_ids.go", "reassignment.go", "reassignment_requests.go", "replica_states.go",
 		"requests.go", "topic_change.go", "topic_deletion.go", "zkio.go", "znodes.go",
-		"deleted_topics.go", "reassignment_backlog.go", "reassignment_batch.go", "reassignment_znode.go", "removed_topics.go", "pending_deletions.go")
+		"deleted_topics.go", "reassignment_backlog.go", "reassignment_batch.go", "reassignment_znode.go", "removed_topics.go", "pending_deletions.go",
+		"handover.go", "reassignment_handover.go")
 	purecore.Check(t, "../internal/base/lists", "lists.go")
 	purecore.Check(t, "internal/zkio", "conn.go", "tree.go")
 	purecore.Check(t, "internal/logcheck", "check.go", "compare.go", "elect.go", "result.go", "wait.go")

@@ -252,6 +252,10 @@ func (c *Core) splitCaughtUp(b reassignmentBatch) (caughtUp, behind reassignment
 			return true
 		}
 		l, readable := states[r.tp]
+		if len(c.joinedSinceReview(r.tp, l.isr)) > 0 {
+			c.enqueue(look{zkstate.PartitionStatePath(r.tp.Topic, r.tp.Partition)}) // a later batch has the handover
+			return false
+		}
 		return readable && lists.Subset(r.to.target(), lists.Without(l.isr, r.p.check.Unconfirmed())) && c.keepsWholeReplica(r.tp, r.to)
 	})
 	return caughtUp, behind, nil

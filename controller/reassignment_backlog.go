@@ -148,7 +148,7 @@ func (c *Core) scheduleReassignments() {
 func (c *Core) reassignmentBatchIsReady() bool {
 	backlog := &c.cluster.backlog
 	enoughDue := len(backlog.due) >= c.reassignmentBatchSize() || len(backlog.due) > 0 && !backlog.gathering
-	if len(backlog.requests) == 0 && !enoughDue {
+	if len(backlog.requests) == 0 && !enoughDue || c.cluster.reassignmentsAwaitHandover() {
 		return false
 	}
 	// Slow brokers must not make a client time out: its retry would repeat all the work.
@@ -163,16 +163,22 @@ func (c *Core) runReassignmentBatch() error {
 	case !c.reassignmentBatchIsReady():
 		return nil
 	case len(c.cluster.backlog.requests) > 0:
-		return c.startRequested()
+		request := c.cluster.backlog.requests[0]
+		tps := request.remaining[:min(len(request.remaining), c.reassignmentBatchSize())]
+		next := func(tp topicref.TopicPartition) (assignment, bool) { return c.requestedAssignment(request, tp) }
+		return c.handOverBatch(tps, next, func() error { return c.startRequested(tps) })
 	}
-	return c.takeDueSteps()
+	tps := c.nextDueSteps()
+	return c.handOverBatch(tps, c.cluster.runningAssignment, func() error { return c.takeDueSteps(tps) })
 }
 
 // startRequested starts the next partitions of the oldest request.
-func (c *Core) startRequested() error {
+func (c *Core) startRequested(tps []topicref.TopicPartition) error {
 	backlog := &c.cluster.backlog
 	request := backlog.requests[0]
-	tps := request.remaining[:min(len(request.remaining), c.reassignmentBatchSize())]
+	if len(request.remaining) < len(tps) || !slices.Equal(request.remaining[:len(tps)], tps) {
+		return nil // the znode has changed during the handover, so another batch is next
+	}
 	request.remaining = request.remaining[len(tps):]
 	var err error
 	if request.api != nil {
@@ -189,15 +195,27 @@ func (c *Core) startRequested() error {
 	return err
 }
 
-// takeDueSteps resumes or completes the next running reassignments. It takes them in sorted order,
-// so that a batch has few topics.
-func (c *Core) takeDueSteps() error {
-	due := c.cluster.backlog.due
-	var resuming, checking reassignmentBatch
-	for _, tp := range sortedPartitions(due) {
-		if len(resuming)+len(checking) == c.reassignmentBatchSize() {
+// nextDueSteps returns the partitions of the next batch of due steps. It takes them in sorted order, so
+// that a batch has few topics.
+func (c *Core) nextDueSteps() (tps []topicref.TopicPartition) {
+	for _, tp := range sortedPartitions(c.cluster.backlog.due) {
+		if len(tps) == c.reassignmentBatchSize() {
 			break
 		}
+		if p := c.cluster.partition(tp); p != nil && p.reassigning {
+			tps = append(tps, tp)
+		} else {
+			delete(c.cluster.backlog.due, tp)
+		}
+	}
+	return tps
+}
+
+// takeDueSteps resumes or completes running reassignments.
+func (c *Core) takeDueSteps(tps []topicref.TopicPartition) error {
+	due := c.cluster.backlog.due
+	var resuming, checking reassignmentBatch
+	for _, tp := range tps {
 		switch p := c.cluster.partition(tp); {
 		case p == nil || !p.reassigning:
 		case due[tp] == resumeOrComplete:

@@ -116,7 +116,12 @@ func (c *Core) handleBrokerResponse(ev BrokerAnswered) error {
 	b.noteResponse()
 	switch resp := ev.Response.(type) {
 	case *kmsg.LeaderAndISRResponse:
-		return c.handleLeaderAndISRResponse(ev.BrokerID, ev.Request.(*kmsg.LeaderAndISRRequest), resp)
+		req := ev.Request.(*kmsg.LeaderAndISRRequest)
+		if isHoldRequest(req) {
+			return c.handleHoldResponse(ev.BrokerID, req, resp)
+		}
+		b.noteHoldSupport(resp)
+		return c.handleLeaderAndISRResponse(ev.BrokerID, req, resp)
 	case *kmsg.StopReplicaResponse:
 		return c.handleStopReplicaResponse(ev.BrokerID, ev.Request.(*kmsg.StopReplicaRequest), resp)
 	case *kmsg.ListOffsetsResponse:

@@ -11,6 +11,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
+	"barnabas/internal/protocol/extension/writehold"
 	"barnabas/internal/protocol/mirrorstate"
 )
 
@@ -25,7 +26,8 @@ import (
 //	7  whether the controller is a KRaft one
 //
 // From version 4 on, a Barnabas tagged field lets the controller compare the replicas' logs: see
-// package logreport.
+// package logreport. A request without partitions may instead prepare a planned election: see package
+// writehold.
 //
 // The handler runs on the connection's goroutine, so that the controller's requests are applied in
 // the order in which they were sent.
@@ -64,6 +66,10 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 		c.respond(refusedLeaderAndISR(req.Version, command.Partitions, d.invalidAsInKafka(c, fromKRaftController)))
 		return
 	}
+	if holds := writehold.InRequest(req); holds != nil && count == 0 {
+		c.respond(d.holdWrites(req, *holds))
+		return
+	}
 	compared, requested := logreport.Asked(req)
 	comparedAll := logreport.ComparedAll(req)
 	command.ComparesLogs, command.TopicsWithLosses = requested, logreport.NamedLosses(req)
@@ -84,7 +90,21 @@ func (d *Dispatcher) leaderAndISR(c *call, req *kmsg.LeaderAndISRRequest) {
 		d.noteTopicID(each[i].TP, each[i].Err)
 		d.logUnexpected("LeaderAndIsr", each[i].Err)
 	}
-	c.respond(leaderAndISRResponse(req.Version, each))
+	resp := leaderAndISRResponse(req.Version, each)
+	if requested { // by a Barnabas controller, which learns that this broker can hold writes
+		writehold.Response{}.Attach(resp)
+	}
+	c.respond(resp)
+}
+
+func (d *Dispatcher) holdWrites(req *kmsg.LeaderAndISRRequest, holds writehold.Request) *kmsg.LeaderAndISRResponse {
+	result, err := d.deps.Replicas.HoldWrites(partition.HoldWrites{
+		ControllerID: req.ControllerID, ControllerEpoch: req.ControllerEpoch, BrokerEpoch: req.BrokerEpoch, Request: holds,
+	})
+	resp := kmsg.NewPtrLeaderAndISRResponse()
+	resp.ErrorCode, _ = errorCodeAndMessage(err)
+	result.Attach(resp)
+	return resp
 }
 
 func liveLeaders(req *kmsg.LeaderAndISRRequest) map[int32]partition.Endpoint {

@@ -17,6 +17,7 @@ import (
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/apis"
 	"barnabas/internal/protocol/extension/removal"
+	"barnabas/internal/protocol/extension/writehold"
 	"barnabas/internal/protocol/wire"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate/admin"
@@ -70,6 +71,10 @@ func (fakeReplicas) AlterLogDirs(changes []partition.LogDirChange) []partition.P
 }
 
 //lint:ignore ST1008 the order is that of the interface
+func (fakeReplicas) HoldWrites(partition.HoldWrites) (writehold.Response, error) {
+	return writehold.Response{}, nil
+}
+
 func (fakeReplicas) ApplyLeaderAndISR(req partition.LeaderAndISR) (error, []partition.PartitionError) {
 	each := make([]partition.PartitionError, len(req.Partitions))
 	for i, p := range req.Partitions {

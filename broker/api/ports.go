@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/acl"
 	"barnabas/internal/protocol/extension/removal"
+	"barnabas/internal/protocol/extension/writehold"
 	"barnabas/internal/protocol/token"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/zkstate/admin"
@@ -30,6 +31,7 @@ type Replicas interface {
 	LogDirs() []partition.LogDirDescription
 	AlterLogDirs(changes []partition.LogDirChange) []partition.PartitionError
 	ApplyLeaderAndISR(req partition.LeaderAndISR) (all error, each []partition.PartitionError)
+	HoldWrites(req partition.HoldWrites) (writehold.Response, error)
 	StopReplicas(req partition.StopReplicas) (all error, each []partition.PartitionError)
 	ControllerSeen(controllerEpoch int32) error
 	StopUnassigned(returned []partition.Assigned)

@@ -20,6 +20,7 @@ type appendResult struct {
 	awaitsRemoval bool
 	// awaitsSync is set if the response must wait until the records are on disk (lone_broker.go).
 	awaitsSync bool
+	isReleased bool // set by the caller for a write that was held; see write_hold.go
 }
 
 // append writes a client's (or coordinator's) records as the leader.
@@ -46,6 +47,10 @@ func (p *Partition) append(in *ProducePartition, req *ProduceRequest, a *appendR
 	p.state.Lock()
 	short := req.Acks == -1 && p.state.underMinISR(minISR)
 	limited := req.Acks == 1 && p.state.limit != nil && p.state.isRemovalOverdue(p.m.cfg.Now())
+	verdict := admitted
+	if req.Acks == 1 && !limited {
+		verdict = p.state.admitAcksOne(a.isReleased)
+	}
 	p.state.Unlock()
 	if short {
 		return kerr.NotEnoughReplicas
@@ -53,9 +58,13 @@ func (p *Partition) append(in *ProducePartition, req *ProduceRequest, a *appendR
 	if limited {
 		return errLimitBeforeAppend // each retry would otherwise be stored too
 	}
+	if verdict != admitted {
+		return admissionErrors[verdict]
+	}
 
 	dir, size, err := p.admit(log, in.Records, req.Origin)
 	if err != nil {
+		p.abandonAppend(req)
 		return err
 	}
 	a.info, err = log.AppendAsLeader(in.Records, p.state.leaderEpoch, commitlog.AppendOptions{
@@ -64,9 +73,13 @@ func (p *Partition) append(in *ProducePartition, req *ProduceRequest, a *appendR
 	})
 	dir.Done(size)
 	if err != nil {
+		p.abandonAppend(req)
 		return err
 	}
 	p.state.Lock()
+	if req.Acks == 1 {
+		p.state.finishAcksOne(a.info.LastOffset + 1)
+	}
 	if !req.Pipelined {
 		p.urgentEnd.Store(log.EndOffset())
 	}
@@ -103,14 +116,22 @@ type pendingAppend struct {
 	committedMore bool
 	awaitsRemoval bool // see appendResult
 	awaitsSync    bool // see appendResult
+	held          bool // nothing is appended yet; see write_hold.go
+}
+
+func (a *pendingAppend) wakeFetches() {
+	a.p.wakeFollowers()
+	if a.committedMore {
+		a.p.wakeConsumers()
+	}
 }
 
 // Produce appends records and responds according to acks: 0 and 1 when the leader has them, -1 when
 // every in-sync replica has, or with REQUEST_TIMED_OUT after the request's timeout. With acks=1 it
 // also waits, for about a second, until no replica without the records is eligible
-// (commit_limit.go). A lone broker syncs the records before it responds to -1 (lone_broker.go).
-// done is called exactly once, maybe before Produce returns; the records must stay
-// untouched until then. The results are in request order.
+// (commit_limit.go), and before the append for a planned election (write_hold.go). A lone broker syncs the
+// records before it responds to -1 (lone_broker.go). done is called exactly once, maybe before Produce
+// returns. The records are not accessed after Produce has returned. The results are in request order.
 //
 // Errors: INVALID_REQUIRED_ACKS, NOT_LEADER_OR_FOLLOWER,
 // UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS before
@@ -120,6 +141,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 	results := make([]ProduceResult, len(req.Partitions))
 	valid := req.Acks >= -1 && req.Acks <= 1
 	var wait *produceWait
+	var held []pendingAppend
 	appended := make([]pendingAppend, 0, 4)
 	requestBytes := req.recordBytes()
 	for i := range req.Partitions {
@@ -134,14 +156,18 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 			out.Err = kerr.InvalidRequiredAcks
 		default:
 			w := m.produceOne(req, in, out, requestBytes)
+			w.result = i
+			if w.held {
+				held = append(held, w)
+				continue
+			}
 			if w.p != nil {
 				appended = append(appended, w)
 			}
 			if w.p != nil && (req.Acks == -1 || w.awaitsRemoval) {
 				if wait == nil {
-					wait = &produceWait{acks: req.Acks, results: results, done: done}
+					wait = &produceWait{acks: req.Acks, results: results}
 				}
-				w.result = i
 				wait.pending = append(wait.pending, w)
 			}
 		}
@@ -151,22 +177,27 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 	}
 	// Fetches are woken after the last append, so that one response has all partitions.
 	for i := range appended {
-		a := &appended[i]
-		a.p.wakeFollowers()
-		if a.committedMore {
-			a.p.wakeConsumers()
-		}
+		appended[i].wakeFetches()
+	}
+	if held != nil {
+		done = m.holdWrites(req, held, results, done)
 	}
 	if wait == nil {
 		done(results)
 		return
 	}
+	wait.done = done
+	m.awaitAppends(req, wait)
+}
+
+// awaitAppends responds once the pending appends can be acknowledged.
+func (m *Manager) awaitAppends(req *ProduceRequest, wait *produceWait) {
 	wait.left = len(wait.pending)
 	// A connection's responses are sent in order, so those completed before the oldest share its
 	// write. Coordinators keep the order of their appends.
 	wait.NewestFirst = req.Pipelined
 	if wait.TryComplete(purgatory.Everywhere) {
-		done(results)
+		wait.done(wait.results)
 		return
 	}
 	lists := make([]*purgatory.List, len(wait.pending))
@@ -181,7 +212,7 @@ func (m *Manager) Produce(req *ProduceRequest, done func([]ProduceResult)) {
 }
 
 // produceOne appends to one partition. The returned pendingAppend has no
-// partition when nothing was appended.
+// partition when nothing was appended or is to be held.
 func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *ProduceResult, requestBytes int64) pendingAppend {
 	p, err := m.hostedPartition(topicref.TopicPartition{Topic: in.Topic, Partition: in.Partition})
 	if err != nil {
@@ -190,6 +221,18 @@ func (m *Manager) produceOne(req *ProduceRequest, in *ProducePartition, out *Pro
 	}
 	var a appendResult
 	err = m.appendWithinBudget(p, req, in, requestBytes, &a)
+	for errors.Is(err, errAfterReleased) {
+		p.finishReleased()
+		err = m.appendWithinBudget(p, req, in, requestBytes, &a)
+	}
+	if errors.Is(err, errMustHold) {
+		return pendingAppend{p: p, held: true}
+	}
+	return p.reportAppend(req, in, out, &a, err)
+}
+
+// reportAppend fills in the result of an append, and performs its actions.
+func (p *Partition) reportAppend(req *ProduceRequest, in *ProducePartition, out *ProduceResult, a *appendResult, err error) pendingAppend {
 	if errors.Is(err, errReadOnlyMirror) {
 		// A coordinator would retry forever to end a transaction from before a failback. Its records
 		// are set aside, or ended by the source's markers.

@@ -47,6 +47,7 @@ type core struct {
 	remotes       []remoteReplica // the other assigned replicas, in assignment order
 	hw            commitlog.Position
 	commitLimit
+	writeHold
 
 	// flush and durable are used by a leader that commits only flushed records (flush_policy.go).
 	flush   FlushPolicy
@@ -160,7 +161,9 @@ func (c *core) lead(now time.Time, o *LeaderAndISRPartition, end, hw commitlog.P
 		c.inheritedEnd = end.Offset
 		c.exposedEnd = end.Offset
 		c.lowAcksEnd = 0
+		c.acksOneEnd = end.Offset
 	}
+	c.superseded = false
 	c.resetLimit(o.Limit)
 	c.applyState(o)
 	c.role = roleLeader

@@ -63,6 +63,7 @@ func (m *Manager) delay(ts []transition) {
 func (p *Partition) stopLeadingEarly(o *LeaderAndISRPartition) {
 	if n := p.leadership.Load(); n > 0 && int64(o.LeaderEpoch) >= n && o.Leader != None && o.Leader != p.m.cfg.BrokerID {
 		p.leadership.CompareAndSwap(n, -n)
+		p.reviewHold(p.m.cfg.Now())
 	}
 }
 

@@ -14,7 +14,7 @@
 //	the in-sync replicas of a leader contain the leader
 //
 // Locks, in the order they are taken: Manager.requests (one controller request at a time),
-// Manager.mu, Partition.io, Partition.role, Partition.state, then the log's own; Partition.flush
+// Manager.mu, Partition.releasing, Partition.io, Partition.role, Partition.state, then the log's own; Partition.flush
 // and those of package purgatory are leaves. Only Manager.requests is held while Fetchers or OnRoles
 // run. No lock is held while a done function or the ISRChanger runs. Appends and truncations do
 // their disk I/O under io.RLock, role changes under io.Lock, and reads under no lock.

@@ -16,7 +16,7 @@ import (
 )
 
 func TestDoubtsAreDecidedWithoutIO(t *testing.T) {
-	purecore.Check(t, ".", "doubts.go", "commit_limit.go")
+	purecore.Check(t, ".", "doubts.go", "commit_limit.go", "write_hold.go")
 }
 
 // doubtsWorld is a fixture that runs the broker's startup check for lost or outdated log

@@ -45,6 +45,9 @@ func (d Driven) HangRoleChanges(hangs func(topicref.TopicPartition) bool) {
 	}
 }
 
+// ExpireHolds ends the holds whose time is over by Config.Now.
+func (d Driven) ExpireHolds() { reviewHolds(d.All(), d.cfg.Now()) }
+
 // ReviewISRs requests the removal of lagging followers from ISRs, and retries ISR changes whose
 // outcome is unknown.
 func (d Driven) ReviewISRs() {

@@ -60,6 +60,7 @@ func (m *Manager) ApplyLeaderAndISR(req LeaderAndISR) (all error, each []Partiti
 		if o.controllerComparesLogs && o.doubt != logreport.None {
 			o.Leader = None
 		}
+		m.noteElectionResult(o)
 		o.awaited = m.mustAwaitResult(o, each[i].TP)
 	}
 	m.changeRoles(req.Partitions, each, req.LiveLeaders)

@@ -28,7 +28,8 @@ const retryCheckInterval = 125 * time.Millisecond
 //
 // Goroutines, all started by NewManager and ended by Close: housekeep, which handles ISRs and
 // failed directories; those of the purgatories, for timeouts; and the flushers (flush_policy.go).
-// Controller requests start short ones for their steps (steps.go).
+// Controller requests start short ones for their steps (steps.go), and so does the end of a hold
+// (held_writes.go).
 type Manager struct {
 	cfg      Config
 	logs     *commitlog.Manager
@@ -109,6 +110,8 @@ type Manager struct {
 
 	full fullReplicas
 
+	held heldWrites
+
 	perDir map[string]*dirResources // by path; nil with a single log directory
 
 	stepPatience time.Duration
@@ -180,6 +183,7 @@ func (m *Manager) Close() {
 	}
 	close(m.stop)
 	<-m.stopped
+	m.closeHolds()
 	m.stopFlushers()
 	m.waiting.produces.Close()
 	m.waiting.fetches.Close()

@@ -67,6 +67,8 @@ type Partition struct {
 
 	writeTimes offsetWriteTimes
 
+	releasing sync.Mutex // held while released writes are appended (held_writes.go); locked before io
+
 	// backOnline is set when a LeaderAndIsr request has brought the replica back online. It is
 	// guarded by Manager.requests.
 	backOnline bool
@@ -309,6 +311,7 @@ func (p *Partition) performActionsExceptConsumers(s actions) {
 
 // wakeAll wakes every waiting request after a role change.
 func (p *Partition) wakeAll() {
+	p.reviewHold(p.m.cfg.Now())
 	p.wakeConsumers()
 	p.wakeFollowers()
 	p.producers.Wake()

@@ -24,6 +24,7 @@ import (
 	"barnabas/internal/protocol/elr"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/extension/removal"
+	"barnabas/internal/protocol/extension/writehold"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/undelete"
 	"barnabas/internal/storage/commitlog"
@@ -282,6 +283,9 @@ func (b *broker) handleControl(req kmsg.Request) kmsg.Response {
 	}
 	switch req := req.(type) {
 	case *kmsg.LeaderAndISRRequest:
+		if holds := writehold.InRequest(req); holds != nil {
+			return b.holdWrites(req, *holds)
+		}
 		return b.leaderAndISR(req)
 	case *kmsg.StopReplicaRequest:
 		return b.stopReplica(req)
@@ -370,6 +374,9 @@ func (b *broker) leaderAndISR(req *kmsg.LeaderAndISRRequest) kmsg.Response {
 		resp.Topics[at[id]].Partitions = append(resp.Topics[at[id]].Partitions, part)
 	}
 	b.n.lostGeneration = b.n.lostGeneration && all != nil
+	if b.canHoldWrites() {
+		writehold.Response{}.Attach(resp)
+	}
 	logreport.NameDamaged(resp, damaged)
 	logreport.Attach(resp, b.n.s.bugInjector.alterLogReports(reports))
 	return resp
@@ -521,6 +528,7 @@ func (n *node) tick() {
 	b.allowExpiryOnFullDisk()
 	n.endAtUnlistedLoss()
 	if b.epoch != 0 {
+		b.replicas.ExpireHolds()
 		b.replicas.ReviewISRs()
 		b.resignFullLeaders()
 	}

@@ -53,6 +53,9 @@ func (s *Sim) startClients() {
 		s.producers = append(s.producers, p)
 		p.scheduleWrite()
 	}
+	if s.only.plannedOnly {
+		s.startAcksOneProducers()
+	}
 	s.startConsumers()
 }
 
@@ -181,7 +184,8 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 			acks = 1
 		}
 		toRemovedTopic := s.hasLogOfRemovedTopic(leader, in.tp)
-		checkLowAcks := leader.broker.watchLowAcks(in.tp, acks)
+		values := st.values
+		checkLowAcks, noteIfHeld := leader.broker.watchLowAcks(in.tp, acks)
 		leader.broker.replicas.Produce(&partition.ProduceRequest{Acks: acks, Timeout: noTimeout, Version: 9, Origin: origin, Partitions: []partition.ProducePartition{
 			{Topic: in.tp.Topic, Partition: in.tp.Partition, Records: records}}}, func(rs []partition.ProduceResult) {
 			if leader.processID != processID || leader.broker.failed {
@@ -198,6 +202,9 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 				s.checkMinISR(leader, in)
 			}
 			checkLowAcks(r.Err)
+			if r.Err == nil && acks == 1 && s.only.plannedOnly {
+				s.history(in).acksOne = append(s.history(in).acksOne, values...)
+			}
 			if r.Err == nil && acks == 1 && newest {
 				s.checkAcknowledgedBelowLimit(leader, in, r.BaseOffset)
 			}
@@ -213,6 +220,7 @@ func (p *producer) send(in incarnation, st *partitionProducer) {
 				p.onAcked(in, st, epoch, r.BaseOffset)
 			})
 		})
+		noteIfHeld()
 		leader.broker.afterStep()
 	})
 }

@@ -29,6 +29,9 @@
 //
 // In six seeds of eleven deleted topics are kept, and are undeleted, purged or expire (undelete.go).
 //
+// Planned elections wait for acks=1 writes. Scenario H65 has only such elections, and may lose no such write
+// (handovers.go, I40).
+//
 // With -queues a share group consumes too, with the product's delivery state and share coordinator
 // (share_*.go, I31 to I33).
 //

@@ -80,25 +80,28 @@ func (b *broker) lowAcksOf(p *partition.Partition) *lowAcks {
 	return b.lowAcks[p]
 }
 
-// watchLowAcks is called before a write. It returns the function that checks the write's result.
-func (b *broker) watchLowAcks(tp topicref.TopicPartition, acks int16) func(error) {
+// watchLowAcks is called before a write. It returns the function that checks the write's result, and one to
+// call when Produce has returned.
+func (b *broker) watchLowAcks(tp topicref.TopicPartition, acks int16) (checkResult func(error), noteIfHeld func()) {
 	s, p := b.n.s, b.replicas.Partition(tp.Topic, tp.Partition)
 	if acks != 1 || p == nil || p.Log() == nil {
-		return func(error) {}
+		return func(error) {}, func() {}
 	}
 	log := p.Log()
 	began, end := s.wallClock(), log.EndOffset()
+	held := false // for an election, so that the write meets a limit only later
+	noteIfHeld = func() { held = s.only.handovers && log.EndOffset() == end }
 	return func(err error) {
 		seen := b.lowAcksOf(p)
 		switch {
 		case err == nil && began.After(seen.acceptedAt):
 			seen.acceptedAt = began
-		case errors.Is(err, kerr.NotEnoughReplicas):
+		case errors.Is(err, kerr.NotEnoughReplicas) && !held:
 			s.Done.RefusedAtLimit++
 			s.check(log.EndOffset() == end, "H22: node %d appends an acks=1 write to %s that it refuses", b.n.id, tp)
 			s.check(s.wallClock().Equal(began), "H22: node %d lets an acks=1 write to %s wait for its refusal", b.n.id, tp)
 		}
-	}
+	}, noteIfHeld
 }
 
 // checkLimitPause checks that a leader requests no new commit limit soon after an acks=1 write.

@@ -139,7 +139,7 @@ func (f *follower) sendNextRequest() {
 		}
 		f.n.broker.afterStep()
 		f.n.noteRecopies(before)
-		f.n.later(time.Millisecond, f.sendNextRequest)
+		f.n.later(f.n.s.followerPause(), f.sendNextRequest)
 	})
 }
 

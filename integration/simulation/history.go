@@ -47,6 +47,8 @@ type history struct {
 	realigning  bool
 	realignedIn int32
 
+	acksOne []string // the values that were acknowledged with acks=1, if scenario.plannedOnly is set
+
 	limit       *elr.Limit // the commit limit in the partition's state
 	limitPassed bool       // an acks=1 write beyond it was acknowledged, so no controller may keep it
 
@@ -408,6 +410,9 @@ func (s *Sim) inspectPartition(in incarnation) {
 		if hosted && status.IsLeader && state.Leader == n.id && state.LeaderEpoch == status.LeaderEpoch {
 			r = s.checkLeaderLog(n, in, log)
 			s.checkNoDuplicates(n, in, r)
+			if s.only.plannedOnly && s.rereads {
+				s.checkAcksOneKept(n, in, r.entries)
+			}
 		} else if !n.awaitsRepair(log) {
 			r, err = n.broker.read(log)
 		}

@@ -105,6 +105,8 @@ var plantedBugs = []struct{ hazard, plant string }{
 	{"H63", plantedShortRenewal},
 	{"H63", plantedResetWithoutEpoch},
 	{"H63", plantedUncountedExpiry},
+	{"H65", plantedNoHold},
+	{"H65", plantedNoWait},
 }
 
 // quickHazards lists the hazards whose planted bugs are tested in a quick run. The first few seeds
@@ -132,6 +134,8 @@ var scenarioFor = map[string]scenario{
 	plantedOwnClock:     scenarios["H49"],
 	plantedNoArrival:    scenarios["H49"],
 	plantedKeptLimit:    scenarios["H22-min-isr"],
+	plantedNoHold:       plannedChanges,
+	plantedNoWait:       plannedChanges,
 	"re-registered watches are trusted": {
 		kinds: []faultKind{breakConnection, cutFromZooKeeper}, adminOps: scenarios["H32"].adminOps, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.faults.every = 200 * time.Millisecond },

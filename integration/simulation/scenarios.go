@@ -49,6 +49,9 @@ type scenario struct {
 	// expires lets stored data expire by time, and makes some records late (clocks.go). Only older saved
 	// seeds and planted bugs run without it.
 	expires bool
+	// handovers lets planned elections wait for acks=1 writes (handovers.go), as in all runs of TestSeeds.
+	// plannedOnly says that no leader fails, so that no such write may be lost.
+	handovers, plannedOnly bool
 	// defaults gives the brokers the product's default configs, where otherwise the seed draws them.
 	defaults bool
 	// warmUp delays the faults of brokers and the admin operations, so that groups form first. In most
@@ -87,6 +90,7 @@ var scenarios = map[string]scenario{
 	"H60-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, crash, copyDisk, loseFiles},
 		adminOps: []func(*Sim){createTopic, flipLeader, electByAPI, deleteRecords}, tiered: true, prepare: func(s *Sim) { s.losesFiles = true }},
 	"H62": {undeletes: true, groups: &groupKinds{}, adminOps: []func(*Sim){createTopic, createTopic, flipLeader, deleteRecords}},
+	"H65": plannedChanges,
 	"H64-refusals": {kinds: []faultKind{crash, deposeController, endSession, cutLink}, groups: &groupKinds{}, closesOldSession: true, fetchers: 3, resets: true,
 		adminOps: []func(*Sim){createTopic, createTopic, addPartitions, deleteTopic, flipLeader, reassignByAPI, denyController, denyController},
 		prepare: func(s *Sim) {

@@ -35,6 +35,8 @@ type savedSeed struct {
 	Revokes  bool `json:"revokes,omitempty"`
 	Resets   bool `json:"resets,omitempty"`
 	Expires  bool `json:"expires,omitempty"`
+	// Planned elections wait for acks=1 writes.
+	Handovers bool `json:"handovers,omitempty"`
 	// Defaults and Waits are scenario.defaults and the opposite of scenario.skips.
 	Defaults bool   `json:"defaults,omitempty"`
 	Waits    bool   `json:"waits,omitempty"`
@@ -64,6 +66,7 @@ func (k savedSeed) runTraced(trace *strings.Builder) (*Sim, error) {
 	only.revokes = k.Revokes
 	only.resets = k.Resets
 	only.expires = only.expires || k.Expires
+	only.handovers = only.handovers || k.Handovers
 	only.plans = only.plans || k.Plans
 	only.late, only.defaults, only.skips = k.Late, k.Defaults, only.skips || !k.Waits
 	return runScenario(k.Seed, trace, k.Plant, drop, only)

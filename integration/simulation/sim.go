@@ -33,6 +33,7 @@ type Sim struct {
 	alterPartitionVersion int16
 	faults                faults
 	faultsOver            bool // the fault phase is over
+	restarting            bool // see restartAsPlanned
 
 	cut           map[[2]int32]bool // links between nodes that are down
 	oneWay        map[[2]int32]bool // links that are down in one direction, as {from, to}
@@ -83,6 +84,8 @@ type Sim struct {
 type Tally struct {
 	ContainersKilled int // starts that found only the copy of the log ends
 
+	Holds, SuccessorsBehind int // the partitions that leaders have reported as ready for their election, and as not
+
 	Steps, Transactions, Elections, Crashes, Pauses, Cuts, Expiries, Lost, Repeated                  int
 	TopicsCreated, TopicsDeleted, Reassignments, Plans, ISRChanges                                   int
 	Joins, Commits, CommittedTxns, AbortedTxns, Markers, Loads, Fenced                               int
@@ -112,7 +115,7 @@ const (
 // Run runs one seed to its end. It returns the first violated invariant, or what did not converge.
 func Run(seed uint64, trace *strings.Builder) (*Sim, error) {
 	return runScenario(seed, trace, "", nil, scenario{digests: true, late: true, tiered: seed%2 == 0, compacted: seed%3 != 0,
-		overlaps: true, readErrors: true, eligible: true, resets: true, expires: true})
+		overlaps: true, readErrors: true, eligible: true, resets: true, expires: true, handovers: true})
 }
 
 // run runs a seed with the named planted bug, and without the faults and admin operations in drop.
@@ -328,7 +331,7 @@ func (s *Sim) coreConfig(n *node) controller.CoreConfig {
 		AutoRebalance:   true, RebalanceInterval: 5 * time.Second, RebalancePercent: 0, Random: randReader{s.w.rand}, ElectionWait: s.electionWait,
 		Undelete: s.undeletes != nil, DeletedTopicRetention: deletedRetention,
 		Fencing: s.only.fencing, Probation: probation, MinISR: func() int { return int(s.logConfig.MinInsync) },
-		ReassignmentBatch: s.reassignmentBatch(),
+		ReassignmentBatch: s.reassignmentBatch(), Handovers: s.only.handovers,
 	}
 }
 

@@ -61,7 +61,8 @@ func seedFromFlags(seed uint64) savedSeed {
 		Overlaps: general, ReadErrors: general, Restores: general && seed%7 == 3, Undeletes: general && seed%11 < 6,
 		Containers: general && seed%17 < 6, Resumes: *plant == "" && seed%23 < 9, Plans: general && seed%19 < 9, Eligible: *plant == "", Queues: *queues && *which != mirrorScenario,
 		ACLs: *which == mirrorScenario && *plant == "" && seed%2 == 0, Revokes: *which == mirrorScenario && *plant == "" && seed%4 == 0,
-		Resets: *plant == "", Expires: *plant == ""}
+		Handovers: *plant == "",
+		Resets:    *plant == "", Expires: *plant == ""}
 }
 
 func TestSeeds(t *testing.T) {
@@ -123,6 +124,7 @@ func TestSeeds(t *testing.T) {
 		assert.Greater(t, sum.Elections, 2**seeds, "the storm must make elections")
 		assert.Greater(t, sum.Crashes+sum.Pauses+sum.Cuts+sum.Expiries, 3**seeds, "there must be faults")
 		assert.Greater(t, sum.TopicsDeleted+sum.Reassignments, 2**seeds, "there must be work")
+		assert.Greater(t, sum.Holds, *seeds, "writes must be held for elections")
 		assert.Greater(t, sum.Plans, *seeds/4, "several partitions must be reassigned at once")
 		assert.Greater(t, sum.ServedThroughCuts, *seeds/2, "writes must be checked while links are broken")
 		assert.Greater(t, sum.Late, *seeds, "there must be late requests")
@@ -235,6 +237,8 @@ func TestASeedReplaysExactly(t *testing.T) {
 
 func (t *Tally) add(o Tally) {
 	t.Steps += o.Steps
+	t.Holds += o.Holds
+	t.SuccessorsBehind += o.SuccessorsBehind
 	t.Lapses += o.Lapses
 	t.AddedStarts += o.AddedStarts
 	t.Denied += o.Denied
