@@ -46,6 +46,7 @@ func (b *Broker) Register(ctx context.Context) error {
 	}
 	b.mirrors.Registered()
 	b.tiered.Registered(ctx, b.zk, b.brokerID, stat.Czxid)
+	b.noteRunning(ctx)
 	b.rememberRacks(ctx)
 	return nil
 }

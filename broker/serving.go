@@ -62,6 +62,7 @@ func (b *Broker) Serve(controller Controller) {
 	b.tiered.Start(b.ctx)
 	b.background.Go(func() { b.dirGenerations.Run(b.ctx, b.replicas) })
 	b.background.Go(func() { b.zkGuard.Run(b.ctx) })
+	b.background.Go(func() { b.keepNotingRunning(b.ctx) })
 	b.background.Go(func() { b.deletedNotes.Run(b.ctx) })
 	if interval := b.values.Millis("offsets.retention.check.interval.ms"); b.values.ShareGroups() {
 		b.background.Go(func() { b.deletedNotes.PurgeShareState(b.ctx, b.groups, b.cluster, interval) })
@@ -72,10 +73,12 @@ func (b *Broker) Serve(controller Controller) {
 
 func (b *Broker) newAdmin() *admin.Admin {
 	v := b.values
+	_, hasDefaultFactor := v.Lookup("default.replication.factor")
 	return admin.New(admin.Config{
 		BrokerID:                 b.brokerID,
 		DefaultPartitions:        int32(v.Int("num.partitions")),
 		DefaultReplicationFactor: int16(v.Int("default.replication.factor")),
+		NoDefaultFactor:          !hasDefaultFactor,
 		TopicIDs:                 v.ProtocolVersion("inter.broker.protocol.version") >= config.V2_8IV0,
 		DeleteTopics:             v.Bool("delete.topic.enable"),
 		GroupConfigs:             v.ConsumerProtocol(),
@@ -226,7 +229,7 @@ func (b *Broker) autoCreateTopicDefaults(name string) api.AutoTopic {
 	case internal.Owner == topicref.Tiering && v.Tiering():
 		return b.remoteMetadataTopic()
 	}
-	return api.AutoTopic{Partitions: int32(v.Int("num.partitions")), ReplicationFactor: int16(v.Int("default.replication.factor"))}
+	return api.AutoTopic{Partitions: int32(v.Int("num.partitions")), ReplicationFactor: -1}
 }
 
 // TopicACLs returns the ACLs that apply to a topic. It returns nil only without an authorizer.

@@ -48,7 +48,8 @@ func (b *Broker) connectTiering() partition.Remote {
 }
 
 func (b *Broker) remoteMetadataTopic() api.AutoTopic {
-	return api.AutoTopic(tieredstorage.MetadataTopic(b.values, len(b.cluster.Load().Brokers), b.replicas.All()))
+	t := tieredstorage.MetadataTopic(b.values, len(b.cluster.Load().Brokers), b.replicas.All())
+	return api.AutoTopic{Partitions: t.Partitions, ReplicationFactor: t.ReplicationFactor, Configs: t.Configs}
 }
 
 func (b *Broker) createRemoteMetadataTopic(ctx context.Context) error {
@@ -58,7 +59,7 @@ func (b *Broker) createRemoteMetadataTopic(ctx context.Context) error {
 func (b *Broker) createInternalTopic(ctx context.Context, name string, t api.AutoTopic) error {
 	ctx, cancel := context.WithTimeout(ctx, createTopicTimeout)
 	defer cancel()
-	spec := admin.TopicSpec{Name: name, Partitions: t.Partitions, ReplicationFactor: t.ReplicationFactor}
+	spec := admin.TopicSpec{Name: name, Partitions: t.Partitions, ReplicationFactor: t.ReplicationFactor, UpToThree: t.UpToThree}
 	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 		spec.Configs = append(spec.Configs, admin.ConfigEntry{Name: name, Value: new(t.Configs[name])})
 	}

@@ -60,7 +60,8 @@ var generalKeys = []Key{
 	{Name: "create.topic.policy.class.name", Type: Class, Importance: Low, Acted: true,
 		Doc: "Java class that validates new topics. Refused: any class."},
 	{Name: "default.replication.factor", Type: Int, Default: new("1"), Importance: Medium, Acted: true,
-		Doc: "Replication factor of topics that are auto-created, or created with replication factor -1."},
+		Doc: "Replication factor of topics that are auto-created, or created with replication factor -1. " +
+			"If it is not set, they get three replicas, or as many as there are brokers; the default of 1 is only shown, as in Kafka."},
 	{Name: "delete.records.purgatory.purge.interval.requests", Type: Int, Default: new("1"), Importance: Medium,
 		Doc: "Purge interval of Kafka's DeleteRecords purgatory. Barnabas removes completed requests immediately."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: new("true"), Importance: High, Acted: true,

@@ -87,6 +87,10 @@ var ownKeys = []Key{
 			"reassignment is adding do not count, and the followers of such a replica sync too), so that a power " +
 			"loss there loses no acknowledged record. In a cluster of one broker, thin-isr also syncs acks=all writes " +
 			"and transactions before their responses. always: before every commit, on leaders and followers."},
+	{Name: "barnabas.internal.topics.auto.replication", Type: Boolean, Default: new("false"), Importance: High, Acted: true,
+		Doc: "Whether __consumer_offsets, __transaction_state and __share_group_state are created on up to three brokers, " +
+			"and not only once three run. The controller raises such a topic to three replicas when the third broker joins. " +
+			"It does not apply to a topic whose replication factor config is set."},
 	{Name: "barnabas.last.will.enable", Type: Boolean, Default: new("true"), Importance: Medium, Acted: true,
 		Doc: "Whether to run the session watchdog, a small second process. " +
 			"If the broker dies (kill -9, a crash, out of memory), it closes the broker's ZooKeeper session, so that " +

@@ -70,6 +70,7 @@ type topic struct {
 	// minISR caches the topic's min.insync.replicas until minISRCachedUntil; see readMinISRs.
 	minISR            int
 	minISRCachedUntil time.Time
+	unmarked          bool // the topic is known to have no mark; see short_topics.go
 
 	queuedForDeletion bool
 	// beingDeleted is set once the topic's deletion is requested and no running reassignment delays
@@ -127,6 +128,8 @@ type cluster struct {
 	reassignNode reassignNode
 
 	topicsWithLosses []string // sorted; see losses.go
+
+	reviewTimerRunning bool // see scheduleShortTopicReview
 
 	mirrored         map[string]*mirroredTopic
 	mirroredDue      map[string]bool // the mirrored topics that may need a new leader epoch

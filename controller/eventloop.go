@@ -61,6 +61,8 @@ type CoreConfig struct {
 	Handovers bool
 	// Clock corrects the times until which deleted topics are kept. It may be nil.
 	Clock *clusterclock.Clock
+	// RaiseShortTopics makes the core add replicas to marked topics; see short_topics.go.
+	RaiseShortTopics bool
 	// ReassignmentBatch is the most partitions that are reassigned in one event; 0: the default.
 	ReassignmentBatch int
 	// Random yields the bytes of new topic ids.
@@ -326,6 +328,7 @@ func (c *Core) finishProcedure(p *procedure) {
 		}
 	}
 	c.scheduleReassignments()
+	c.scheduleShortTopicReview()
 }
 
 func (c *Core) enqueueFirst(ev Event) { c.queue = append([]Event{ev}, c.queue...) }
@@ -512,6 +515,8 @@ func (c *Core) timerFired(id TimerID) error {
 		return c.endWaits()
 	case id == timerLosses:
 		return c.expireLosses()
+	case id == timerShortTopics:
+		return c.reviewShortTopics()
 	case id == timerExpiry:
 		return c.cluster.deleted.Expire()
 	case id == timerUndeletion:

@@ -195,6 +195,8 @@ const (
 	timerRefusals
 	// timerHandovers reviews the planned elections that wait for their successors.
 	timerHandovers
+	// timerShortTopics takes the next step in raising the short topics.
+	timerShortTopics
 )
 
 // Endpoint is the address of one registration of a broker, which the broker epoch identifies.

@@ -364,8 +364,10 @@ func (s *harness) logReports(id int32, req *kmsg.LeaderAndISRRequest) (reports [
 				l.Doubt = logreport.None
 				s.logs[key] = l
 			}
-			if !l.kafka && (p.Leader == noLeader || l.Doubt != logreport.None || l.Returned || l.Committed > l.End) {
+			if !l.kafka && (p.Leader == noLeader || l.Doubt != logreport.None || l.Returned || l.Emptied || l.Committed > l.End) {
 				reports = append(reports, logreport.Report{TopicPartition: tp, Log: l.Log})
+				l.Emptied = false // a broker reports that once
+				s.logs[key] = l
 			}
 		}
 	}
@@ -469,6 +471,9 @@ func (s *harness) fireWatch(path string, children bool) {
 }
 
 func (s *harness) write(op zkstate.Op) zkstate.Result {
+	if op.Kind == zkstate.OpCreateSequential {
+		op.Kind, op.Path = zkstate.OpCreate, fmt.Sprintf("%s%010d", op.Path, s.zxid)
+	}
 	parent, n := filepath.Dir(op.Path), s.nodes[op.Path]
 	switch {
 	case s.denied[op.Kind.String()+" "+op.Path]:

@@ -117,7 +117,7 @@ func (c *Core) handleLogReportTimeout() error {
 }
 
 // storeLogReports passes broker id's response to logcheck.Check.Responded. short has the partitions
-// that the broker leads although its log ends below its checkpoints.
+// that the broker leads although its log ends below its checkpoints, or is gone.
 func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse,
 	codes []partitionCode) (due, confirmed []topicref.TopicPartition, short lossesByTopic) {
 	if req.ControllerEpoch != c.cluster.epoch {
@@ -147,6 +147,10 @@ func (c *Core) storeLogReports(id int32, req *kmsg.LeaderAndISRRequest, resp *km
 		if now.leader == id && log.Doubt == logreport.None && log.Committed > log.End {
 			short[tp.Topic] = append(short[tp.Topic], extension.Loss{Partition: tp.Partition, Time: c.now.UnixMilli(), Cause: extension.LossShortLog,
 				Leader: id, LeaderEpoch: now.leaderEpoch, End: log.End, Committed: log.Committed})
+		}
+		if log.Emptied {
+			short[tp.Topic] = append(short[tp.Topic], extension.Loss{Partition: tp.Partition, Time: c.now.UnixMilli(), Cause: extension.LossEmptied,
+				Leader: id, LeaderEpoch: now.leaderEpoch})
 		}
 		accepted := result.code == 0 || result.code == kerr.StaleControllerEpoch.Code
 		response := logcheck.Response{Log: log, Reported: reported, Accepted: accepted, LeaderEpoch: epoch}

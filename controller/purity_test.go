@@ -13,6 +13,7 @@ func TestTheCoreHasNoIO(t *testing.T) {
 		"requests.go", "topic_change.go", "topic_deletion.go", "zkio.go", "znodes.go",
 		"deleted_topics.go", "reassignment_backlog.go", "reassignment_batch.go", "reassignment_znode.go", "removed_topics.go", "pending_deletions.go",
 		"handover.go", "reassignment_handover.go")
+	purecore.Check(t, ".", "short_topics.go", "short_topic_placement.go")
 	purecore.Check(t, "../internal/base/lists", "lists.go")
 	purecore.Check(t, "internal/zkio", "conn.go", "tree.go")
 	purecore.Check(t, "internal/logcheck", "check.go", "compare.go", "elect.go", "result.go", "wait.go")

@@ -174,7 +174,7 @@ func (c *Core) startFromAPI(call *alterReassignmentsCall, tps []topicref.TopicPa
 	for _, r := range b {
 		call.refused[r.tp] = c.refusalOf(r)
 	}
-	return nil
+	return c.noteOperatorReassignments(b)
 }
 
 // checkRequest returns the reason why a request cannot have what it wants for a partition, or nil.

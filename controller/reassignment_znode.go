@@ -88,6 +88,9 @@ func (c *Core) startFromNode(tps []topicref.TopicPartition) error {
 			reject(r.tp, refused)
 		}
 	}
+	if err := c.noteOperatorReassignments(b); err != nil {
+		return err
+	}
 	if len(rejected) == 0 {
 		return nil
 	}

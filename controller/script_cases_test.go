@@ -26,6 +26,7 @@ var timerNames = [...]string{
 	TimerRebalance: "rebalance", TimerElect: "elect", TimerDeletion: "deletion", TimerReports: "reports", TimerFencing: "fencing",
 	timerElectionWait: "election-wait", timerExpiry: "expiry", timerUndeletion: "undeletion", timerLosses: "losses",
 	timerBrokerWait: "broker-wait", timerGatherWait: "gather-wait", timerRefusals: "refusals", timerHandovers: "handovers",
+	timerShortTopics: "short-topics",
 }
 
 // leftOut, as the error code of the command "faulty", omits the partition from StopReplica responses.

@@ -124,7 +124,8 @@ func New(cfg Config, zk *zkstate.Client, sender Sender) (*Controller, error) {
 		RebalancePercent: cfg.RebalancePercent, Random: rand.Reader, ElectionWait: cfg.ElectionWait,
 		Undelete: cfg.Undelete, DeletedTopicRetention: cfg.DeletedTopicRetention, Clock: cfg.Clock, TopicACLs: cfg.TopicACLs,
 		Fencing: cfg.Fencing != nil, MinISR: func() int { return cfg.Fencing.DefaultMinISR() }, Probation: defaultProbation,
-		Handovers: true,
+		Handovers:        true,
+		RaiseShortTopics: true,
 	})
 	stateChange := logging.Named(c.log, logging.StateChange)
 	c.core.wantsDebug = func() bool {

@@ -4,10 +4,12 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"barnabas/config"
 	"barnabas/config/textfile"
+	"barnabas/internal/base/topicref"
 )
 
 // notConfigs are the prefixes of the variables that belong to Kafka's scripts or to an image.
@@ -115,12 +117,20 @@ func (r *reader) fileWins(file map[string]string) {
 }
 
 // sampleDefaults adds what Kafka's sample server.properties sets, from which all images but
-// cp-kafka start.
+// cp-kafka start. In place of its one replica, the coordinators' topics get up to three.
 func sampleDefaults(set map[string]string) {
-	for _, key := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"} {
-		setDefault(set, key, "1")
-	}
+	autoReplication(set)
 	setDefault(set, rebalanceDelay, "0")
+}
+
+// autoReplication lets the coordinators' topics start on any number of brokers. A given replication
+// factor of __transaction_state below three gets the minimum of Kafka's sample, which it can meet.
+func autoReplication(set map[string]string) {
+	setDefault(set, topicref.AutoReplicationConfig, "true")
+	transactions := topicref.Lookup(topicref.Transactions)
+	if replicas, err := strconv.Atoi(set[transactions.FactorConfig]); err == nil && replicas < 3 {
+		setDefault(set, transactions.MinISRConfig, "1")
+	}
 }
 
 const rebalanceDelay = "group.initial.rebalance.delay.ms"

@@ -52,7 +52,7 @@ func (r *reader) readConfluentOrWurstmeister(b *Broker) logDirs {
 	case b.Style == wurstmeister:
 		sampleDefaults(set)
 	default:
-		r.undecidedDefaults(set)
+		undecidedDefaults(set)
 	}
 	return data
 }
@@ -67,20 +67,15 @@ func hasTrustStore(set map[string]string) bool {
 	return false
 }
 
-// undecidedDefaults chooses between one replica of the internal topics, as in wurstmeister's image,
-// and three, as in cp-kafka.
-func (r *reader) undecidedDefaults(set map[string]string) {
+// undecidedDefaults is for variables that fit both wurstmeister's image and cp-kafka. If they ask for three
+// replicas of the offsets, or else of all topics, the coordinators' topics wait for three brokers.
+func undecidedDefaults(set map[string]string) {
 	const offsets, transactions = "offsets.topic.replication.factor", "transaction.state.log.replication.factor"
-	given, _ := strconv.Atoi(cmp.Or(set[offsets], set["default.replication.factor"]))
-	factor := max(1, min(given, 3))
-	if set[offsets] == "" && factor < 3 {
-		r.warn("Internal topics are created with replication factor %d; with three brokers or more, set KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3", factor)
+	if given, _ := strconv.Atoi(cmp.Or(set[offsets], set["default.replication.factor"])); given >= 3 {
+		setDefault(set, offsets, "3")
+		setDefault(set, transactions, "3")
 	}
-	setDefault(set, offsets, strconv.Itoa(factor))
-	setDefault(set, transactions, strconv.Itoa(factor))
-	if replicas, _ := strconv.Atoi(set[transactions]); replicas < 3 {
-		setDefault(set, "transaction.state.log.min.isr", "1")
-	}
+	autoReplication(set)
 }
 
 // confluentSecrets reads the variables that name files in cp-kafka's secrets directory. They

@@ -40,7 +40,7 @@ func TestSameEffectAsTheOriginals(t *testing.T) {
 			if path := config.LoginFile(b.JavaOptions); jaas == "" && path != "" {
 				jaas = c.Files[path]
 			}
-			want, got := effect(t, h, c.Configs, c.JAAS), effect(t, h, b.Configs, jaas)
+			want, got := effect(t, h, withAutoReplication(c.Configs, c.Env, c.Files), c.JAAS), effect(t, h, b.Configs, jaas)
 			assert.Equal(t, want, got)
 			scram := map[string]string{}
 			for _, u := range b.ScramUsers {
@@ -49,6 +49,21 @@ func TestSameEffectAsTheOriginals(t *testing.T) {
 			assert.True(t, maps.Equal(c.Scram, scram), "SCRAM users: want %v, got %v", c.Scram, scram)
 		})
 	}
+}
+
+// withAutoReplication applies the one deliberate difference: up to three replicas of the coordinators'
+// topics, where the original has the 1 of Kafka's sample config.
+func withAutoReplication(original, env, files map[string]string) map[string]string {
+	given := strings.Join(slices.Concat(slices.Collect(maps.Keys(env)), slices.Collect(maps.Values(files))), " ")
+	given = strings.ReplaceAll(strings.ToLower(given), "_", ".")
+	set := maps.Clone(original)
+	for _, key := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"} {
+		if set[key] == "1" && !strings.Contains(given, key) {
+			delete(set, key)
+			set["barnabas.internal.topics.auto.replication"] = "true"
+		}
+	}
+	return set
 }
 
 // effect returns what a broker does with the configs: the known ones that differ from the default,

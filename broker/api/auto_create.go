@@ -89,7 +89,7 @@ func (d *Dispatcher) autoSpec(name string) admin.TopicSpec {
 		return spec
 	}
 	t := d.cfg.AutoTopic(name)
-	spec.Partitions, spec.ReplicationFactor = t.Partitions, t.ReplicationFactor
+	spec.Partitions, spec.ReplicationFactor, spec.UpToThree = t.Partitions, t.ReplicationFactor, t.UpToThree
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
 		value := t.Configs[key]
 		spec.Configs = append(spec.Configs, admin.ConfigEntry{Name: key, Value: &value})

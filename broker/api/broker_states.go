@@ -17,15 +17,20 @@ import (
 // brokerStates has the brokers' last racks and drained marks; brokerstate.Store implements it.
 type brokerStates interface {
 	List(context.Context) ([]extension.KnownBroker, error)
+	DefaultFactor(context.Context) (int, error)
 	SetDrained(ctx context.Context, broker int32, drained bool) error
 }
 
 func (d *Dispatcher) listKnownBrokers(ctx context.Context) *extension.KnownBrokers {
 	list, err := d.deps.BrokerStates.List(ctx)
+	factor := 0
+	if err == nil {
+		factor, err = d.deps.BrokerStates.DefaultFactor(ctx)
+	}
 	if err != nil {
 		return &extension.KnownBrokers{Brokers: []extension.KnownBroker{}, Error: extension.Clip("reading ZooKeeper: " + err.Error())}
 	}
-	return &extension.KnownBrokers{Brokers: list}
+	return &extension.KnownBrokers{Brokers: list, DefaultFactor: factor}
 }
 
 // handleDrain sets or clears drained marks, with an audit line for each broker. It stops at the first

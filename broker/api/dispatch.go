@@ -107,8 +107,9 @@ type Config struct {
 // AutoTopic describes the topic that auto-creation makes.
 type AutoTopic struct {
 	Partitions        int32
-	ReplicationFactor int16
+	ReplicationFactor int16 // -1: the cluster's default
 	Configs           map[string]string
+	UpToThree         bool // see admin.TopicSpec
 }
 
 // Dependencies are the parts of the broker that do the work.

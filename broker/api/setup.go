@@ -44,7 +44,8 @@ func (d *Dispatcher) UncreatableTopics() (list []extension.InternalTopic) {
 		if unused || !d.hasClusterState(snapshot) || snapshot.Topic(topic) != nil {
 			continue
 		}
-		if factor := int(d.autoSpec(topic).ReplicationFactor); factor > len(snapshot.Brokers) {
+		spec := d.autoSpec(topic)
+		if factor := int(spec.ReplicationFactor); factor > len(snapshot.Brokers) && !spec.UpToThree {
 			wanted := time.Since(d.createFailureLog.lastOf(topic)) < extension.EpisodeGap
 			list = append(list, extension.InternalTopic{Topic: topic, Factor: factor, Wanted: wanted})
 		}

@@ -233,7 +233,17 @@ func (p *pass) readTargetBrokers() (targetBrokers, error) {
 	if err != nil {
 		return targetBrokers{}, err
 	}
-	return targetBrokers{live: live, drained: brokerstate.IDs(drained)}, nil
+	targets := targetBrokers{live: live, drained: brokerstate.IDs(drained)}
+	if p.restoresWithDefaultFactor() {
+		targets.recent, err = recentBrokers(p, p.Now())
+	}
+	return targets, err
+}
+
+// restoresWithDefaultFactor reports whether the mirror is a restore whose replication factor nobody has
+// chosen. A restore must not wait for a stopped broker, nor cost its topics a replica because of one.
+func (p *pass) restoresWithDefaultFactor() bool {
+	return p.restoresBackup() && p.mirror.ReplicationFactor == 0
 }
 
 // creations returns the unwritten changes that create or take over the candidates. Each also deletes
@@ -291,6 +301,10 @@ func (p *pass) takeover(t *topicCopy, source SourceConfigs, storedConfigs zkstat
 func (p *pass) creation(t *topicCopy, source SourceConfigs, storedConfigs zkstate.Result, brokers targetBrokers) (change, error) {
 	s := p.metadata.Topics[t.name]
 	replicas := replicationFactor(p.mirror, s.Replicas, len(brokers.live))
+	if p.restoresWithDefaultFactor() {
+		brokers.live = brokerstate.WithStopped(brokers.live, brokers.drained, brokers.recent, s.Replicas)
+		replicas = min(max(s.Replicas, 1), len(brokers.live))
+	}
 	configs, err := p.cfg.initialConfigs(source, replicas)
 	if err != nil {
 		return change{}, err
@@ -322,6 +336,7 @@ func setOrCreate(path string, data []byte, was zkstate.Result) zkstate.Op {
 type targetBrokers struct {
 	live    []admin.BrokerRack
 	drained []int32
+	recent  []int32 // for a restore, those that have run within the last hour
 }
 
 // assign adds partitions to t.assignment until it has count. If it needs a drained broker, it returns a

@@ -7,12 +7,14 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin"
+	"barnabas/zkstate/brokerstate"
 )
 
 // topicCopy is a mirrored or promoted topic.
@@ -183,6 +185,22 @@ func liveBrokers(zk ZooKeeper) (brokers []admin.BrokerRack, err error) {
 	}
 	slices.SortFunc(brokers, func(a, b admin.BrokerRack) int { return cmp.Compare(a.ID, b.ID) })
 	return brokers, nil
+}
+
+// recentBrokers returns the brokers that have run within the last hour, in ascending order.
+func recentBrokers(zk ZooKeeper, now time.Time) (recent []int32, err error) {
+	names, err := children(zk, brokerstate.RunningRoot)
+	if err != nil {
+		return nil, err
+	}
+	ids := brokerstate.IDs(names)
+	results, err := readEach(zk, ids, brokerstate.RunningPath)
+	for i, r := range results {
+		if brokerstate.DecodeRunning(r.Data).IsRecent(now) {
+			recent = append(recent, ids[i])
+		}
+	}
+	return recent, err
 }
 
 // highestEpochs returns, by name, the highest leader epoch among the partitions of each topic in this

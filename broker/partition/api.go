@@ -436,6 +436,7 @@ type LeaderAndISRPartition struct {
 	mayResume              bool            // see lossDoubts.reviewResumption
 	flushRecorded          bool            // see core.flushRecorded
 	topicHasLosses         bool            // from the request's TopicsWithLosses
+	emptied                bool            // see lossDoubts.isEmptied
 	fromZooKeeper          bool            // see Manager.TakeRoles
 	logBefore              *logreport.Log  // the log of a new leader that ends below its checkpoints, or of a returning replica
 }

@@ -211,6 +211,13 @@ func (d *lossDoubts) applyState(self int32, o *LeaderAndISRPartition, hasLog boo
 	}
 }
 
+// isEmptied reports whether a request names the only replica of a partition that has had a leader
+// before, and the log directories show that its missing log was lost. It must precede applyState.
+func (d *lossDoubts) isEmptied(self int32, o *LeaderAndISRPartition, hasLog bool) bool {
+	doubt := d.byPartition[topicref.TopicPartition{Topic: o.Topic, Partition: o.Partition}].And(d.forMissingLogs)
+	return !hasLog && doubt.Level() == logreport.Suspect && !o.IsNew && slices.Contains(o.ISR, self) && isOnlyCopy(self, o)
+}
+
 // isOnlyCopy reports whether no other replica was ever relied on for the partition's records.
 func isOnlyCopy(self int32, o *LeaderAndISRPartition) bool {
 	return len(o.ISR) == 1 && replicasWithoutAdding(o) < 2 && !slices.Contains(o.Adding, self)

@@ -93,6 +93,35 @@ func TestWhichReplicasMayLackRecordsAtStartup(t *testing.T) {
 	}
 }
 
+func TestAnOnlyReplicaReportsThatItHasComeBackEmpty(t *testing.T) {
+	only := []int32{1}
+	for name, c := range map[string]struct {
+		remove      []string
+		isNew, want bool
+	}{
+		"a clean stop":                  {},
+		"a crash":                       {remove: []string{cleanMarker}},
+		"an emptied directory":          {remove: []string{"."}, want: true},
+		"a missing partition":           {remove: []string{"a-0"}, want: true},
+		"a new partition on a new disk": {remove: []string{"."}, isNew: true},
+	} {
+		for _, leader := range []int32{1, None} {
+			t.Run(name, func(t *testing.T) {
+				w := newDoubtsWorld(t)
+				w.restart(c.remove...)
+				emptied := func() bool {
+					o := w.partitionState(leader, only, only)
+					o.IsNew = c.isNew
+					report := w.applyWithLogComparison(o)
+					return report != nil && report.Emptied
+				}
+				require.Equal(t, c.want, emptied())
+				require.False(t, emptied(), "it is reported once")
+			})
+		}
+	}
+}
+
 // The checkpoints do not cover the damaged record, so only the truncation during recovery shows
 // that a record was lost.
 func TestAFlippedBitAboveTheRecoveryPointMarksTheReplicaAsPossiblyIncomplete(t *testing.T) {

@@ -83,13 +83,16 @@ func (m *Manager) clearLossOutsideISR(log *commitlog.Log, o *LeaderAndISRPartiti
 
 // describeLogs adds a description of each leaderless replica's log to the response, so that a
 // Barnabas controller can elect the replica with the most complete log. It also describes a leader's
-// log that lacks committed records, which the controller records as a loss, and that of a returning
-// replica.
+// log that lacks committed records and an only replica that was emptied, which the controller records
+// as losses, and the log of a returning replica.
 func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 	var doubted []string
 	for i := range req.Partitions {
 		o, out := &req.Partitions[i], &each[i]
 		out.Log = o.logBefore
+		if o.emptied {
+			out.Log = &logreport.Log{Emptied: true}
+		}
 		if o.Leader != None || errors.Is(out.Err, kerr.KafkaStorageError) {
 			continue
 		}
@@ -100,6 +103,7 @@ func (m *Manager) describeLogs(req *LeaderAndISR, each []PartitionError) {
 			out.Log.SameBoot = o.doubt == logreport.Unverified && m.cfg.LogEnds.SameBoot()
 			out.Log.Eligible = m.becomeEligible(log, o)
 		}
+		out.Log.Emptied = o.emptied
 		if o.doubt.Level() == logreport.Suspect {
 			doubted = append(doubted, out.TP.String())
 		}

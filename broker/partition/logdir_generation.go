@@ -169,6 +169,7 @@ func (m *Manager) reviewDoubts(d *lossDoubts, req *LeaderAndISR) {
 			d.raise(tp, logreport.Unverified)
 		}
 		o.logBefore = m.describeReturning(log, o, d.byPartition[tp])
+		o.emptied = d.isEmptied(m.cfg.BrokerID, o, log != nil)
 		d.applyState(m.cfg.BrokerID, o, log != nil)
 		d.reviewResumption(m.cfg.BrokerID, req.ControllerEpoch, o)
 		o.doubt = d.byPartition[tp]

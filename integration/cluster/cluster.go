@@ -286,6 +286,13 @@ func (b *Broker) awaitBrokersInMetadata(t testing.TB, ids ...int) {
 // Set changes a key of server.properties, for the next start.
 func (b *Broker) Set(name, value string) { b.settings[name] = value }
 
+// Unset removes keys of server.properties, for the next start.
+func (b *Broker) Unset(names ...string) {
+	for _, name := range names {
+		delete(b.settings, name)
+	}
+}
+
 // Become sets the program for the broker's next start. The id, address and directories stay the
 // same.
 func (b *Broker) Become(p Program) { b.program = p }

@@ -35,7 +35,11 @@ func (s *Sim) createGroups() {
 		return
 	}
 	for _, topic := range []string{offsetsTopic, transactionTopic, inputTopic, outputTopic} {
-		s.writeTopic(topic, durablePartitions)
+		if s.only.shortTopics && topicref.OfCoordinator(topic) {
+			s.writeShortTopic(topic)
+		} else {
+			s.writeTopic(topic, durablePartitions)
+		}
 	}
 	if plain {
 		c := s.newGroup("readers")

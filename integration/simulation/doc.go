@@ -32,6 +32,8 @@
 // Planned elections wait for acks=1 writes. Scenario H65 has only such elections, and may lose no such write
 // (handovers.go, I40).
 //
+// In the scenario short-topics the controller raises the coordinators' topics to three replicas (short_topics.go).
+//
 // With -queues a share group consumes too, with the product's delivery state and share coordinator
 // (share_*.go, I31 to I33).
 //

@@ -85,6 +85,7 @@ func (s *Sim) checkZKTransaction(author int64, t transaction, _ *tree) {
 	for _, c := range t.changes {
 		s.w.tracef("zxid %d by session %d: %s %s %.200s", t.zxid, author, c.kind, c.path, c.data)
 		s.undeletes.noteChange(c)
+		s.checkShortTopicChange(author, c)
 		switch {
 		case c.path == zkstate.ControllerEpochPath:
 			s.checkControllerEpochWrite(author, c, t)

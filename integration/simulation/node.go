@@ -255,6 +255,7 @@ func (n *node) onRegistered(epoch int64) {
 	n.s.w.tracef("node %d: registered with broker epoch %d", n.id, epoch)
 	n.s.check(epoch > n.broker.epoch, "I9: broker %d had epoch %d and registers with %d", n.id, n.broker.epoch, epoch)
 	n.broker.onRegistered(epoch)
+	n.noteRunning(epoch)
 	n.step(controller.SessionReady{Session: n.zk.session.id, Generation: n.zk.sessions})
 }
 

@@ -66,6 +66,8 @@ type scenario struct {
 
 	fetchers int // num.replica.fetchers; 0 means 1
 
+	shortTopics bool // the coordinators' topics begin with fewer than three replicas; see short_topics.go
+
 	undeletes bool // deleted topics are kept, undeleted and purged; see undelete.go
 	queues    bool // a share group consumes; see share_group.go
 	lateReset bool // the reset of one of its partitions waits for loseJobs
@@ -146,7 +148,8 @@ var scenarios = map[string]scenario{
 	"H22-min-isr": {eligible: true, kinds: []faultKind{crash, isolate, cutLink, deposeController}, groups: &groupKinds{}, closesOldSession: true,
 		adminOps: []func(*Sim){createTopic, stopOneByOne, changeMinISR, changeMinISR},
 		prepare:  func(s *Sim) { s.bugInjector.useTopicIDs(s); s.logConfig.MinInsync, s.faults.every = 1, 2*time.Second }},
-	"H24": {kinds: []faultKind{crash, endSession, breakConnection, deposeController}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{}},
+	"short-topics": shortTopicsScenario,
+	"H24":          {kinds: []faultKind{crash, endSession, breakConnection, deposeController}, adminOps: []func(*Sim){createTopic}, groups: &groupKinds{}},
 	"H27": {kinds: []faultKind{crash, deposeController}, adminOps: []func(*Sim){createTopic, reassignAwayAndCrash, reassignByAPI}, groups: &groupKinds{},
 		prepare: func(s *Sim) { s.unclean, s.faults.every = true, 3*time.Second }},
 	"H28": {kinds: []faultKind{crash, endSession, breakConnection}, adminOps: []func(*Sim){createTopic}, closesOldSession: true},

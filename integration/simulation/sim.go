@@ -62,10 +62,11 @@ type Sim struct {
 	txns             *txnHistory
 	late             *lateRequestConfig // nil in a run without late requests; see late_requests.go
 	tiers            *tiers             // nil in a run without tiered topics
-	compaction       *compaction        // nil in a run without compacted topics
-	undeletes        *undeletes         // nil in a run that keeps no deleted topics
-	shares           *shareGroup        // nil in a run without queues
-	site             *site              // nil in a run with one cluster
+	short            shortTopics
+	compaction       *compaction // nil in a run without compacted topics
+	undeletes        *undeletes  // nil in a run that keeps no deleted topics
+	shares           *shareGroup // nil in a run without queues
+	site             *site       // nil in a run with one cluster
 	// assignments caches the decoded topic znodes.
 	assignments     map[string]*cachedAssignment
 	statePaths      map[topicref.TopicPartition]string
@@ -251,6 +252,9 @@ func (s *Sim) allConverged() error {
 	if err := s.converged(); err != nil {
 		return err
 	}
+	if err := s.shortTopicsConverged(); err != nil {
+		return err
+	}
 	if err := s.allRepaired(); err != nil {
 		return err
 	}
@@ -331,7 +335,7 @@ func (s *Sim) coreConfig(n *node) controller.CoreConfig {
 		AutoRebalance:   true, RebalanceInterval: 5 * time.Second, RebalancePercent: 0, Random: randReader{s.w.rand}, ElectionWait: s.electionWait,
 		Undelete: s.undeletes != nil, DeletedTopicRetention: deletedRetention,
 		Fencing: s.only.fencing, Probation: probation, MinISR: func() int { return int(s.logConfig.MinInsync) },
-		ReassignmentBatch: s.reassignmentBatch(), Handovers: s.only.handovers,
+		ReassignmentBatch: s.reassignmentBatch(), Handovers: s.only.handovers, RaiseShortTopics: s.only.shortTopics,
 	}
 }
 

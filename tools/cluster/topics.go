@@ -302,6 +302,11 @@ type TopicSpec struct {
 	ReplicationFactor int16 // -1: the cluster's default, or Assignment is given
 	Assignment        [][]int32
 	Settings          []Setting
+
+	// WithDefaultReplication sets these. With ControllerChooses, ReplicationFactor is only what the
+	// controller is expected to choose. The request has -1, which a stopped broker cannot make fail.
+	ControllerChooses bool
+	AddedMinISR       bool // Settings has UsualMinISR, which the creator has not asked for
 }
 
 // CreateTopic creates a topic, or with validateOnly only validates the request.
@@ -333,6 +338,9 @@ func (c *Cluster) CreateEachTopic(ctx context.Context, specs []TopicSpec, valida
 func (spec TopicSpec) requested() kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = spec.Name, spec.Partitions, spec.ReplicationFactor
+	if spec.ControllerChooses {
+		t.ReplicationFactor = -1
+	}
 	for i, replicas := range spec.Assignment {
 		r := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
 		r.Partition, r.Replicas = int32(i), replicas

@@ -22,6 +22,7 @@ type Config struct {
 	BrokerID                 int32
 	DefaultPartitions        int32 // num.partitions
 	DefaultReplicationFactor int16 // default.replication.factor
+	NoDefaultFactor          bool  // that config is not set, so the factor follows from the number of brokers
 	TopicIDs                 bool  // inter.broker.protocol.version 2.8 or later: new topics get an id
 	DeleteTopics             bool  // delete.topic.enable
 	GroupConfigs             bool  // the consumer protocol is enabled, so groups have configs

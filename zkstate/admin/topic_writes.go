@@ -12,6 +12,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/admin/audit"
+	"barnabas/zkstate/shorttopic"
 )
 
 // newTopic is a valid topic that is yet to be written.
@@ -21,7 +22,17 @@ type newTopic struct {
 	assignment       map[int32][]int32
 	configs          map[string]string
 	data, configData []byte
+	shortMark        []byte // nil unless the topic is short
 	result           *TopicResult
+}
+
+// creation returns the writes of the topic's znode and of those below it.
+func (t *newTopic) creation() []zkstate.Op {
+	ops := []zkstate.Op{zkstate.Create(zkstate.TopicPath(t.Name), t.data)}
+	if t.shortMark != nil {
+		ops = append(ops, zkstate.Create(shorttopic.Path(t.Name), t.shortMark))
+	}
+	return ops
 }
 
 // topicBatch has the topics of one multi. For each write the controller lists all topics, and sends a
@@ -58,7 +69,8 @@ func (a *Admin) writeTopics(ctx context.Context, topics []*newTopic, targets pla
 	if len(topics) > 1 {
 		var ops []zkstate.Op
 		for _, t := range topics {
-			ops = append(ops, zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, t.Name), t.configData), zkstate.Create(zkstate.TopicPath(t.Name), t.data))
+			ops = append(ops, zkstate.Create(zkstate.EntityPath(zkstate.TopicEntity, t.Name), t.configData))
+			ops = append(ops, t.creation()...)
 		}
 		_, err := a.zk.Multi(ctx, ops)
 		written, uncertain = err == nil, !errors.Is(err, zkstate.ErrNodeExists)
@@ -90,7 +102,7 @@ func (a *Admin) writeTopic(ctx context.Context, t *newTopic) error {
 		if leftover {
 			config = zkstate.Set(configPath, t.configData, zkstate.AnyVersion)
 		}
-		results, err := a.zk.Multi(ctx, []zkstate.Op{config, zkstate.Create(zkstate.TopicPath(t.Name), t.data)})
+		results, err := a.zk.Multi(ctx, append([]zkstate.Op{config}, t.creation()...))
 		switch {
 		case err == nil:
 			return nil
@@ -100,7 +112,7 @@ func (a *Admin) writeTopic(ctx context.Context, t *newTopic) error {
 			}
 		case errors.Is(err, zkstate.ErrTooLarge):
 			return newError(kerr.InvalidPartitions, "The assignment of %d partitions does not fit in one ZooKeeper node.", len(t.assignment))
-		case len(results) == 2 && errors.Is(results[1].Err, zkstate.ErrNodeExists):
+		case len(results) >= 2 && errors.Is(results[1].Err, zkstate.ErrNodeExists):
 			return topicExistsError(t.Name)
 		case errors.Is(err, zkstate.ErrNodeExists), errors.Is(err, zkstate.ErrNoNode) && leftover:
 			// Another writer created or deleted the topic's config znode since it was read. Try

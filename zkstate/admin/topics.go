@@ -22,7 +22,7 @@ import (
 // assignment, invalid counts, the name, a pending deletion, colliding names, the assignment, the
 // configs. As in Kafka, an assignment may name brokers that do not exist yet.
 func (a *Admin) CreateTopics(ctx context.Context, specs []TopicSpec, validateOnly bool) []TopicResult {
-	targets, err := a.placementTargets(ctx)
+	targets, err := a.targetsFor(ctx, specs)
 	var values brokerValues
 	if err == nil {
 		values, err = a.brokerValues(ctx)
@@ -73,6 +73,7 @@ func (a *Admin) prepareTopic(
 		return fail(err)
 	}
 	configs, order := configMap(spec.Configs)
+	mark := markIfShort(spec, assignment, configs)
 	*result = TopicResult{Name: spec.Name, NumPartitions: int32(len(assignment)), ReplicationFactor: int16(len(assignment[0])),
 		Configs: a.describeTopic(spec.Name, configs, values, DescribeOptions{})}
 	if validateOnly {
@@ -89,7 +90,7 @@ func (a *Admin) prepareTopic(
 		node.ID = newTopicID()
 	}
 	return &newTopic{TopicSpec: spec, id: node.ID, assignment: assignment, configs: configs,
-		data: node.Encode(), configData: zkstate.EntityConfig(configs).Encode(order...), result: result}
+		data: node.Encode(), configData: zkstate.EntityConfig(configs).Encode(order...), shortMark: mark, result: result}
 }
 
 func topicExistsError(name string) error {
@@ -139,19 +140,16 @@ func (a *Admin) assignmentFor(spec TopicSpec, targets placementTargets) (map[int
 		}
 		return spec.Assignment, nil
 	}
-	partitions, replicas := spec.Partitions, spec.ReplicationFactor
+	partitions := spec.Partitions
 	if partitions == -1 {
 		partitions = a.cfg.DefaultPartitions
 	}
-	if replicas == -1 {
-		replicas = a.cfg.DefaultReplicationFactor
-	}
-	brokers := targets.eligible(int(replicas))
+	brokers, replicas := a.brokersFor(spec, targets)
 	var start AssignmentStart
 	if len(brokers) > 0 {
 		start = AssignmentStart{Index: a.cfg.Intn(len(brokers)), Shift: a.cfg.Intn(len(brokers))}
 	}
-	return AssignReplicas(brokers, int(partitions), int(replicas), 0, start)
+	return AssignReplicas(brokers, int(partitions), replicas, 0, start)
 }
 
 func (a *Admin) validateTopic(ctx context.Context, spec TopicSpec, assignment map[int32][]int32) error {

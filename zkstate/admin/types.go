@@ -14,6 +14,9 @@ type TopicSpec struct {
 	Assignment        map[int32][]int32
 	Configs           []ConfigEntry
 	Permit            Permit
+	// UpToThree replaces ReplicationFactor by the number of live brokers, and at most three. With fewer,
+	// the topic is marked as short; see package shorttopic.
+	UpToThree bool
 }
 
 // Permit lets the caller refuse the creation of a number of partitions, for example because of a

@@ -45,6 +45,8 @@ var behaviours = []struct {
 	{"ATopicBeingReassignedIsNotEnlarged", aTopicBeingReassignedIsNotEnlarged},
 	{"NewPartitionsContinueTheRound", newPartitionsContinueTheRoundRobinAssignment},
 	{"DrainedBrokersGetNoNewPartitions", drainedBrokersGetNoNewPartitions},
+	{"AFactorThatNobodyHasChosenIsUpToThree", aFactorThatNobodyHasChosenIsUpToThree},
+	{"AShortTopicIsMarked", aShortTopicIsMarked},
 	{"RacksOutliveRegistrations", racksOutliveRegistrations},
 	{"QuotasAreWrittenAsKafkaWritesThemAndRemovedWhenEmpty", quotasAreWritten},
 	{"BatchedDescribeReturnsEachResourcesConfigs", batchedDescribeReturnsEachResourcesConfigs},

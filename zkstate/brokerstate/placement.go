@@ -64,3 +64,39 @@ func Warning(topic string, added map[int32][]int32, drained []int32, explicit bo
 	}
 	return fmt.Sprintf("Topic %s has new replicas on drained %s %s, since %s", topic, brokers, strings.Join(used, ", "), reason)
 }
+
+// UsualFactor is the replication factor that survives the loss of one broker while another restarts.
+const UsualFactor = 3
+
+// ForDefaultFactor returns the brokers for a topic whose replication factor nobody has chosen. That
+// factor is their number, and at most UsualFactor. They are the live brokers that are not drained, or
+// else one that is, and then those that have stopped recently.
+func ForDefaultFactor[B ~candidate](live []B, drained, recent []int32) []B {
+	if len(live) == 0 {
+		return nil
+	}
+	return WithStopped(Eligible(live, drained, 1), drained, recent, UsualFactor)
+}
+
+// WithStopped adds recent brokers that are not drained to the live ones, until there are enough for a
+// replication factor. Every broker in such a list gets a replica of each partition, so the list
+// needs no racks, and has none.
+func WithStopped[B ~candidate](live []B, drained, recent []int32, replicas int) []B {
+	var ids []int32
+	for _, b := range live {
+		ids = append(ids, candidate(b).ID)
+	}
+	for _, id := range recent {
+		if len(ids) < replicas && !slices.Contains(ids, id) && !slices.Contains(drained, id) {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) == len(live) {
+		return live
+	}
+	var brokers []B
+	for _, id := range ids {
+		brokers = append(brokers, B(candidate{ID: id}))
+	}
+	return brokers
+}

@@ -46,3 +46,24 @@ func TestWarning(t *testing.T) {
 	assert.Equal(t, "Topic t has new replicas on drained brokers 3, 6, since too few other brokers are running for its replication factor",
 		Warning("t", added, []int32{3, 6}, false))
 }
+
+func TestBrokersForADefaultFactor(t *testing.T) {
+	for name, c := range map[string]struct{ live, drained, recent, want []int32 }{
+		"enough run":            {live: []int32{1, 2, 3, 4}, recent: []int32{5}, want: []int32{1, 2, 3, 4}},
+		"one restarts":          {live: []int32{2, 3}, recent: []int32{1, 2, 3, 4}, want: []int32{2, 3, 1}},
+		"a live one drained":    {live: []int32{1, 2, 3}, drained: []int32{3}, recent: []int32{1, 2, 3}, want: []int32{1, 2}},
+		"a stopped one drained": {live: []int32{1, 2}, drained: []int32{3}, recent: []int32{3}, want: []int32{1, 2}},
+		"all live ones drained": {live: []int32{1, 2}, drained: []int32{1, 2}, recent: []int32{1, 2, 3}, want: []int32{1, 3}},
+		"none runs":             {recent: []int32{1}},
+	} {
+		var live []candidate
+		for _, id := range c.live {
+			live = append(live, candidate{ID: id})
+		}
+		var got []int32
+		for _, b := range ForDefaultFactor(live, c.drained, c.recent) {
+			got = append(got, b.ID)
+		}
+		assert.Equal(t, c.want, got, name)
+	}
+}

@@ -1,6 +1,6 @@
 // Package brokerstate keeps what the cluster remembers of a broker while it is down: its last rack,
-// and whether it is drained (compare KIP-1066). Each fact has its own znode, so that their writers
-// never conflict. See zkstate/FORMAT.md.
+// when it last ran, and whether it is drained (compare KIP-1066). Each fact has its own znode, so that
+// their writers never conflict. See zkstate/FORMAT.md.
 package brokerstate
 
 import (
@@ -23,7 +23,7 @@ const (
 	DrainedRoot = "/cluster/barnabas_drained"
 )
 
-// znodeVersion is the version of both znodes. The fields of another version are unknown.
+// znodeVersion is the version of all these znodes. The fields of another version are unknown.
 const znodeVersion = 1
 
 type rackZnode struct {

@@ -364,7 +364,7 @@ func dumpZnodes(t *testing.T, addr string) string {
 			// Skip Barnabas's own znodes, which Kafka ignores.
 			at := path.Join(node, child)
 			own := []string{path.Dir(zkstate.LogDirGenerationPath(0)), liveness.Dir, zkstate.ACLRangesPath, zkstamp.Dir, undelete.Root,
-				brokerstate.RacksRoot, brokerstate.DrainedRoot, "/cluster/barnabas_mirroring"}
+				brokerstate.RacksRoot, brokerstate.DrainedRoot, brokerstate.RunningRoot, "/cluster/barnabas_mirroring"}
 			if child != "zookeeper" && !slices.Contains(own, at) {
 				walk(at)
 			}

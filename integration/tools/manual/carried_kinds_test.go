@@ -132,6 +132,15 @@ var stateKinds = []stateKind{
 		excuses: []excuse{ownState, ofNoTopic, {byRecover, "Each broker stores its rack when it starts."}},
 	},
 	{
+		name: "Times at which brokers last ran", stores: []string{"znode /cluster/barnabas_running"},
+		excuses: []excuse{{byAll, "Running brokers write them."}},
+	},
+	{
+		name: "Marks of internal topics that wait for three brokers",
+		excuses: []excuse{ownState, {byUndelete, "The mark is deleted with its topic."},
+			{byRecover, "Only ZooKeeper has them. `doctor` names the topics, with the command that adds replicas."}},
+	},
+	{
 		name: "Mirrors", stores: []string{"znode /cluster/barnabas_mirrors", "znode /cluster/barnabas_mirrored", "znode /cluster/barnabas_promoted"},
 		excuses: []excuse{ownState, {byUndelete, "Deleting a copy does not remove its mirror, which it follows again."},
 			{byRecover, "Their definitions have secrets. `recover` names the copies, which become ordinary topics."}},

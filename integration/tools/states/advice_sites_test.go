@@ -28,6 +28,8 @@ var adviceSites = map[string]string{
 	"deadLetterTopic: topic create":                    "dead_letter_topic_unusable",
 	"denialRemedy: acl add":                            "client_denied",
 	"drainedBrokersWithReplicas: broker drain":         "drained_broker_has_replicas",
+	"fewReplicas: addReplicasCommand":                  "few_replicas",
+	"fewReplicas: alterTopic":                          "few_replicas",
 	"emptyGroupRemedy: group delete":                   "broker_near_limit",
 	"fullDiskRemedy: alterTopic":                       "disk_full disk_filling",
 	"internalTopicsNotCompacted: suggestTopicOverride": "internal_topic_not_compacted",

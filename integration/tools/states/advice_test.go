@@ -51,6 +51,7 @@ var tiering = []string{
 
 var advised = []advice{
 	{rule: "single_replica", replicas: "2", topic: []string{"min.insync.replicas=1"}, copies: true},
+	{rule: "few_replicas", replicas: "1:2", topic: []string{"min.insync.replicas=1"}, copies: true},
 	{rule: "min_isr_above_replicas", variant: "with enough brokers", replicas: "2", copies: true},
 	{rule: "min_isr_above_replicas", variant: "with too few brokers", topic: []string{"min.insync.replicas=5"}},
 	{rule: "min_isr_leaves_no_room", variant: "with enough brokers", replicas: "1:2", copies: true},

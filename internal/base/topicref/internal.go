@@ -126,6 +126,9 @@ const (
 // each load of a coordinator reads them.
 var coordinatorDefaults = map[string]string{"delete.retention.ms": "86400000"}
 
+// AutoReplicationConfig is the broker config that asks for up to three replicas of the coordinators' topics.
+const AutoReplicationConfig = "barnabas.internal.topics.auto.replication"
+
 // ordinary is the row of every other topic.
 var ordinary Internal
 
@@ -160,6 +163,7 @@ func (t *Internal) Compacted() bool { return t.Overrides["cleanup.policy"] == "c
 // BrokerConfigs is the part of config.Values that Layout reads.
 type BrokerConfigs interface {
 	Int(name string) int64
+	Bool(name string) bool
 	Lookup(name string) (value string, set bool)
 }
 
@@ -168,6 +172,8 @@ type Layout struct {
 	Partitions        int32
 	ReplicationFactor int16
 	Configs           map[string]string
+	// UpToThree is set if the topic may start with fewer replicas, on the brokers that run.
+	UpToThree bool
 }
 
 // Layout returns how a broker creates a coordinator's topic.
@@ -186,5 +192,13 @@ func (t *Internal) Layout(v BrokerConfigs) Layout {
 		tolerant := min(2, max(1, factor-1))
 		configs["min.insync.replicas"] = strconv.FormatInt(value(t.MinISRConfig, tolerant), 10)
 	}
-	return Layout{int32(value(t.PartitionsConfig, v.Int(offsetsPartitionsConfig))), int16(factor), configs}
+	partitions := value(t.PartitionsConfig, v.Int(offsetsPartitionsConfig))
+	return Layout{int32(partitions), int16(factor), configs, v.Bool(AutoReplicationConfig) && !t.hasChosenFactor(v)}
+}
+
+// hasChosenFactor reports whether a config that decides the topic's replication factor is set.
+func (t *Internal) hasChosenFactor(v BrokerConfigs) bool {
+	_, own := v.Lookup(t.FactorConfig)
+	_, ofOffsets := v.Lookup(offsetsFactorConfig)
+	return own || t.FollowsOffsets && ofOffsets
 }

@@ -104,3 +104,22 @@ func TestLayoutsFollowTheBrokersConfigs(t *testing.T) {
 		assert.Equal(t, "104857600", l.Configs["segment.bytes"])
 	}
 }
+
+func TestAFactorThatIsSetHoldsUnderAutoReplication(t *testing.T) {
+	for key, want := range map[string][]string{
+		"num.partitions":                                   {topicref.Offsets, topicref.Transactions, topicref.ShareState},
+		"offsets.topic.replication.factor":                 {topicref.Transactions},
+		"transaction.state.log.replication.factor":         {topicref.Offsets, topicref.ShareState},
+		"share.coordinator.state.topic.replication.factor": {topicref.Offsets, topicref.Transactions},
+	} {
+		values, err := config.New(map[string]string{"zookeeper.connect": "unused", topicref.AutoReplicationConfig: "true", key: "1"})
+		require.NoError(t, err)
+		var upToThree []string
+		for _, internal := range topicref.CoordinatorTopics() {
+			if internal.Layout(values).UpToThree {
+				upToThree = append(upToThree, internal.Name)
+			}
+		}
+		assert.Equal(t, want, upToThree, key)
+	}
+}

@@ -8,6 +8,9 @@ import (
 // KnownBrokers lists every broker that the cluster has known, also those that are down.
 type KnownBrokers struct {
 	Brokers []KnownBroker `json:"known_brokers"` // by id; not nil
+	// DefaultFactor is the replication factor that a topic gets now from this broker if nobody has chosen
+	// one. Releases before 1.7.0 leave it out.
+	DefaultFactor int `json:"default_factor,omitempty"`
 	// Error says why ZooKeeper could not be read.
 	Error string `json:"error,omitempty"`
 }

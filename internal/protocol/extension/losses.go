@@ -31,6 +31,7 @@ const (
 	LossTimed    LossCause = "timed"    // the wait for absent replicas ended
 	LossCompared LossCause = "compared" // all logs were compared, and every ISR member was in doubt
 	LossShortLog LossCause = "short"    // the leader's log ends below its own checkpoints
+	LossEmptied  LossCause = "emptied"  // the only replica has come back without its log
 	LossRecovery LossCause = "recovery" // `barnabas recover zookeeper` chose the log
 )
 
@@ -77,6 +78,8 @@ func (l Loss) String() string {
 		text += "after an unclean election"
 	case LossTimed:
 		text += "after barnabas.election.wait.ms"
+	case LossEmptied:
+		text += "with an empty log, since the only replica has lost its files"
 	case LossCompared:
 		text += "with the most complete log"
 	default:

@@ -213,7 +213,7 @@ var Table = []Section{
 			alerts("BarnabasTopicIDMismatch"),
 		rule("data_loss", Critical, Contained, "An election lost committed records.", restoreLost).
 			alerts("BarnabasDataLoss"),
-		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records.", restoreLost).
+		rule("possible_data_loss", Critical, Contained, "An election may have lost committed records, or a partition's only replica has come back empty.", restoreLost).
 			alerts("BarnabasPossibleDataLoss"),
 		rule("replicas_compared", Warning, Contained, "After a restart, no replica was certain to have all committed records, so the controller compared their logs. The comparison showed no loss, but all replicas may have lost the same records.",
 			"if all these brokers lost power at once or were restored from snapshots, check with the producers which records are missing; "+
@@ -415,6 +415,7 @@ var Table = []Section{
 			"check the topics' configs, and run the 'barnabas topic alter' commands that the recovery or the restore printed. "+
 				"For a topic that should keep all records, delete its override of unclean.leader.election.enable"),
 		rule("single_replica", Warning, Standing, "A topic has replication factor 1 in a cluster of several brokers.", "raise the replication factor"),
+		rule("few_replicas", Note, Standing, "A topic has several replicas, but fewer than a new topic would get.", "raise the replication factor, unless it is intended"),
 		rule("min_isr_leaves_no_room", Warning, Standing, "`min.insync.replicas` is not below the replication factor, so `acks=all` fails as soon as one broker stops.", "add a replica or, with too few brokers for that, set min.insync.replicas to one less than the replication factor"),
 		rule("min_isr_above_replicas", Warning, Standing, "`min.insync.replicas` is above the replication factor. Barnabas, and Kafka from 3.7 on, then accept `acks=all` writes only while every replica is in the ISR.",
 			"add replicas or, with too few brokers for that, lower min.insync.replicas"),

@@ -21,6 +21,7 @@ const (
 	returnedTag    = 0x424c
 	sameBootTag    = 0x424d
 	eligibleTag    = 0x424f
+	emptiedTag     = 0x4266
 )
 
 // RecoveryEpochMargin is what `barnabas recover` adds to the highest leader epoch that it finds. An
@@ -101,6 +102,8 @@ type Log struct {
 	SameBoot bool
 	// Eligible marks an intact log with all records below the request's commit limit (package elr).
 	Eligible bool
+	// Emptied marks the only replica of a partition, if its log is missing and its log directory shows a loss.
+	Emptied bool
 }
 
 // EpochAt returns the leader epoch of the record at an offset below End, if it is known.
@@ -198,6 +201,7 @@ func Attach(resp *kmsg.LeaderAndISRResponse, reports []Report) {
 	attach(resp, returnedTag, slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return !r.Returned }))
 	flag(resp, sameBootTag, reports, func(r Report) bool { return r.SameBoot })
 	flag(resp, eligibleTag, reports, func(r Report) bool { return r.Eligible })
+	flag(resp, emptiedTag, reports, func(r Report) bool { return r.Emptied })
 }
 
 // flag names the partitions, if there are any, whose reports have a flag that their layout lacks.
@@ -243,6 +247,7 @@ func attached(resp *kmsg.LeaderAndISRResponse, tag uint32) map[topicref.TopicPar
 	r := readerOf(&resp.UnknownTags, tag)
 	sameBoot, _ := partitionsIn(&resp.UnknownTags, sameBootTag)
 	eligible, _ := partitionsIn(&resp.UnknownTags, eligibleTag)
+	emptied, _ := partitionsIn(&resp.UnknownTags, emptiedTag)
 	logs := map[topicref.TopicPartition]Log{}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		p := readPartition(r)
@@ -250,7 +255,7 @@ func attached(resp *kmsg.LeaderAndISRResponse, tag uint32) map[topicref.TopicPar
 		for epochs := r.ArrayLen(); epochs > 0 && r.Ok(); epochs-- {
 			l.Epochs = append(l.Epochs, Epoch{Epoch: r.Int32(), Start: r.Int64()})
 		}
-		l.SameBoot, l.Eligible = sameBoot[p], eligible[p]
+		l.SameBoot, l.Eligible, l.Emptied = sameBoot[p], eligible[p], emptied[p]
 		logs[p] = l
 	}
 	if r.Complete() != nil {

@@ -34,6 +34,7 @@ barnabas.disk.min.free.bytes: long
 barnabas.disk.reserve.bytes: long
 barnabas.election.wait.ms: long
 barnabas.flush.policy: string
+barnabas.internal.topics.auto.replication: boolean
 barnabas.last.will.enable: boolean
 barnabas.metrics.consumer.lag.enable: boolean
 barnabas.metrics.consumer.lag.groups.exclude: string

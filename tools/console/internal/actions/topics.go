@@ -65,6 +65,9 @@ func CreateTopicAction() core.Action {
 			own, kafka := []string{"topic", "create", spec.Name}, []string{"kafka-topics.sh", "--create", "--topic", spec.Name}
 			option := func(words ...string) { own, kafka = append(own, words...), append(kafka, words...) }
 			p := &core.Preview{Sentence: "The controller would create " + spec.Name + "."}
+			if spec.AddedMinISR {
+				p.Sentence += " It gets " + cluster.UsualMinISR.String() + ", so that acks=all needs two of its three replicas."
+			}
 			factor := ""
 			if spec.ReplicationFactor > 0 {
 				factor = strconv.Itoa(int(spec.ReplicationFactor))
@@ -74,7 +77,9 @@ func CreateTopicAction() core.Action {
 					p.Rows = append(p.Rows, []string{one.label, "the cluster's default"})
 					continue
 				}
-				option(one.name, one.value)
+				if one.name != "--replication-factor" || !spec.ControllerChooses {
+					option(one.name, one.value)
+				}
 				p.Rows = append(p.Rows, []string{one.label, one.value})
 			}
 			for _, s := range spec.Settings {
@@ -131,8 +136,6 @@ func topicSpec(ctx context.Context, c *core.Console, in url.Values) (cluster.Top
 			return spec, fmt.Errorf("%q is not a replication factor", text)
 		}
 		spec.ReplicationFactor = int16(n)
-	} else {
-		spec.ReplicationFactor = c.Cluster.ReplicationFactorToAsk(ctx)
 	}
 	for line := range strings.Lines(in.Get("settings")) {
 		line = strings.TrimSpace(line)
@@ -148,6 +151,9 @@ func topicSpec(ctx context.Context, c *core.Console, in url.Values) (cluster.Top
 			return spec, err
 		}
 		spec.Settings = append(spec.Settings, cluster.Setting{Name: strings.TrimSpace(name), Value: value})
+	}
+	if spec.ReplicationFactor == -1 {
+		spec = c.Cluster.WithDefaultReplication(ctx, spec)
 	}
 	return spec, nil
 }

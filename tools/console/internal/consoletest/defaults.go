@@ -154,7 +154,9 @@ func (*Fake) Reassign(context.Context, []plan.Partition, plan.Assignment) (map[p
 	return nil, errNotFaked
 }
 
-func (*Fake) ReplicationFactorToAsk(context.Context) int16 { return -1 }
+func (*Fake) WithDefaultReplication(_ context.Context, spec cluster.TopicSpec) cluster.TopicSpec {
+	return spec
+}
 
 func (*Fake) Aborted(context.Context, int32, plan.Partition, []int64) (map[int64]bool, error) {
 	return nil, errNotFaked

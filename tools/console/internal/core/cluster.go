@@ -65,7 +65,7 @@ type Cluster interface {
 
 	// The changes that actions make. With validateOnly the brokers only validate them.
 	Elect(ctx context.Context, kind cluster.ElectionType, partitions []plan.Partition) (map[plan.Partition]error, error)
-	ReplicationFactorToAsk(ctx context.Context) int16
+	WithDefaultReplication(ctx context.Context, spec cluster.TopicSpec) cluster.TopicSpec
 	CreateTopic(ctx context.Context, spec cluster.TopicSpec, validateOnly bool) error
 	AlterTopicConfig(ctx context.Context, topic string, set []cluster.Setting, remove []string, validateOnly bool) error
 	Enlarge(ctx context.Context, list []cluster.Enlargement, validateOnly bool) error

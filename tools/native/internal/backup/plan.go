@@ -69,6 +69,7 @@ type restoration struct {
 	here           *cluster.Snapshot    // the brokers and topics before the restore
 	defaults       mirrorstate.Defaults
 	factor         int      // of --replication-factor, or 0
+	defaultFactor  int      // see Cluster.FactorOfController
 	brokerWarnings []string // those of Warnings that depend on which brokers are running
 	configs        []cluster.TopicConfigChange
 	offsets        []mirrorstate.GroupOffsets // that are still to be set
@@ -211,6 +212,7 @@ func planRestore(c *command.Call, place *backups.Place) (*restoration, error) {
 	if d.here, err = c.Cluster.Topology(c.Ctx); err != nil {
 		return nil, err
 	}
+	d.defaultFactor = c.Cluster.FactorOfController(c.Ctx, d.here.Controller)
 	p.SkipExisting(request, func(name string) bool {
 		return d.exists(name) && origins[name].SourceCluster != p.Mirror.Source.Backup.ClusterID()
 	})

@@ -35,7 +35,7 @@ func (d *restoration) plannedReplicas(t restoredTopic) int {
 	if d.Earlier != noEarlierRun {
 		existing = replicasIn(d.here, t.As)
 	}
-	return cmp.Or(existing, d.factor, min(t.SourceReplicas, len(d.here.Brokers)))
+	return cmp.Or(existing, d.factor, min(t.SourceReplicas, max(len(d.here.Brokers), d.defaultFactor)))
 }
 
 func (d *restoration) warnOfBrokers(format string, args ...any) {

@@ -56,6 +56,12 @@ func TestARestoreNamesTheTopicsWithFewerReplicas(t *testing.T) {
 	}
 }
 
+func TestThePlanOfARestoreCountsABrokerThatRestarts(t *testing.T) {
+	d := &restoration{Earlier: noEarlierRun, here: brokersWithOrders(2), defaultFactor: 3}
+	assert.Equal(t, 3, d.plannedReplicas(restoredTopic{SourceReplicas: 3}))
+	assert.Equal(t, 1, d.plannedReplicas(restoredTopic{SourceReplicas: 1}))
+}
+
 func TestThePlanOfARestoreWarnsOfGroupsThatNeedAnotherBroker(t *testing.T) {
 	s := brokersWithOrders(2)
 	s.Liveness = map[int32]*extension.Liveness{1: {Setup: extension.Setup{Uncreatable: []extension.InternalTopic{

@@ -235,7 +235,7 @@ func described(t cluster.Topic, starts, ends map[plan.Partition]int64, tiers clu
 func topicCreate() *cli.Command {
 	return command.Spec{
 		Name: "create", Usage: "create topics", Arguments: "TOPIC...", MinArgs: 1, MaxArgs: -1, Alters: true, Warns: true,
-		Help: `Creates topics with the same options. Omitted options take the cluster's defaults. If default.replication.factor is not set, a topic gets a replica on up to three live brokers that are not drained. With --dry-run the controller only validates the request.
+		Help: `Creates topics with the same options. Omitted options take the cluster's defaults. If default.replication.factor is not set, a topic gets a replica on up to three brokers that are not drained, counting those that have been stopped for under an hour. If that gives three replicas, two of them run, and no min.insync.replicas is set, the topic also gets min.insync.replicas=2. With --dry-run the controller only validates the request.
 
 Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 
@@ -268,7 +268,7 @@ Fields: dry_run, changes (kind, name, action, what, from, to, done, error).
 				return nil, err
 			}
 			if !c.IsSet("replication-factor") {
-				spec.ReplicationFactor = c.Cluster.ReplicationFactorToAsk(c.Ctx)
+				spec = c.Cluster.WithDefaultReplication(c.Ctx, spec)
 			}
 			return c.Validated(c.Args().First(), func(d *command.Changes) error {
 				var failures []error
@@ -328,7 +328,11 @@ func layout(spec cluster.TopicSpec) string {
 		}
 		return fmt.Sprintf("%s %d", noun, n)
 	}
-	return part(int(spec.Partitions), "partitions") + ", " + part(int(spec.ReplicationFactor), "replication factor")
+	text := part(int(spec.Partitions), "partitions") + ", " + part(int(spec.ReplicationFactor), "replication factor")
+	if spec.AddedMinISR {
+		text += ", " + cluster.UsualMinISR.String()
+	}
+	return text
 }
 
 func topicDelete() *cli.Command {
