@@ -80,6 +80,7 @@ func (b *Broker) connectComponents() error {
 		Flush:             flushPolicies[v.String("barnabas.flush.policy")],
 		Lone:              func() bool { return b.cluster.Load().IsLone(b.brokerID) },
 		InMetadata:        b.inMetadata,
+		ISRInMetadata:     b.isrInMetadata,
 		OnRoles:           b.rolesChanged,
 		MayBeMirrored:     func(topic string) bool { return b.mirrors.IsMirrored(topic) },
 		BeforeLog:         b.configs.NoteTopicID,
@@ -168,6 +169,13 @@ var flushPolicies = map[string]partition.FlushPolicy{"kafka": partition.FlushAsK
 
 func (b *Broker) inMetadata(tp topicref.TopicPartition) bool {
 	return b.cluster.Load().Partition(tp.Topic, tp.Partition) != nil
+}
+
+func (b *Broker) isrInMetadata(tp topicref.TopicPartition) []int32 {
+	if p := b.cluster.Load().Partition(tp.Topic, tp.Partition); p != nil {
+		return p.ISR
+	}
+	return nil
 }
 
 func (b *Broker) dialLeader(leader partition.Endpoint, _ int) fetcher.Transport {

@@ -113,7 +113,8 @@ func (b *Broker) newDispatcher(controller Controller) *api.Dispatcher {
 		meter = requests
 	}
 	started := time.Now()
-	b.process = process.NewSampler(started, b.space, b.logs.KeptBytes, b.logs.EarlyExpiries)
+	givesWay := func(dir string) int64 { return b.logs.KeptBytes(dir) + b.replicas.RecopyBytes(dir) }
+	b.process = process.NewSampler(started, b.space, givesWay, b.logs.EarlyExpiries)
 	b.clients = accounting.New(started, accounting.DefaultBudget, func(topic string) bool { return b.cluster.Load().Topic(topic) != nil })
 	b.limits = b.newLimitMonitor()
 	return api.New(api.Config{

@@ -146,6 +146,9 @@ func logDir(from *partition.LogDirDescription, wanted func(topicref.TopicPartiti
 		}
 		row := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		row.Partition, row.Size, row.OffsetLag, row.IsFuture = p.TP.Partition, p.Size, p.OffsetLag, p.IsFuture
+		if p.Recopy != nil {
+			extension.SetRecopy(&row, *p.Recopy)
+		}
 		t := &to.Topics[len(to.Topics)-1]
 		t.Partitions = append(t.Partitions, row)
 	}

@@ -62,6 +62,8 @@ type Dir struct {
 	margin  atomic.Int64 // see Margin
 	filling atomic.Bool
 
+	refilled atomic.Int64 // see AddRefilled
+
 	logs     atomic.Int64
 	logBytes atomic.Int64 // as last counted, less what had been written by then
 	checks   int          // used only by Check
@@ -132,8 +134,11 @@ func (g *Guard) Full(path string) bool { return g.Dir(path).Refuses(Records) }
 // the disk.
 func (g *Guard) Shortfall(path string) int64 { return g.decide(path).shortfall }
 
-// Fits reports whether a compaction, repair or move may write size bytes more. It measures the disk.
-func (g *Guard) Fits(path string, size int64) bool { return size <= g.decide(path).spare }
+// Fits reports whether a compaction, repair, move or recopy may write size bytes more. It measures the disk.
+func (g *Guard) Fits(path string, size int64) bool { return size <= g.Spare(path) }
+
+// Spare returns the largest size that Fits. It is negative if the disk is nearly full.
+func (g *Guard) Spare(path string) int64 { return g.decide(path).spare }
 
 func (g *Guard) decide(path string) decision {
 	d := g.Dir(path)
@@ -160,6 +165,16 @@ func (d *Dir) Margin() int64 { return d.margin.Load() }
 
 // SetFilling records whether the forecast for the directory is critical.
 func (d *Dir) SetFilling(filling bool) { d.filling.Store(filling) }
+
+// AddRefilled counts appends to a log that a recopy has emptied. They take back the space that it has freed.
+func (d *Dir) AddRefilled(size int64) {
+	if d != nil {
+		d.refilled.Add(size)
+	}
+}
+
+// Refilled returns the sum of AddRefilled.
+func (d *Dir) Refilled() int64 { return d.refilled.Load() }
 
 // Admit reports whether size bytes may be appended. If so, the caller calls Done after the append.
 func (d *Dir) Admit(c Class, size int64) bool {

@@ -75,9 +75,9 @@ func (t *Trend) growthOver(w window, start int) filling {
 	if !(slowest > 0) || freed || t.repeatsEarlierPeak(start, left, grown) {
 		return filling{}
 	}
-	// Growth by kept logs ends by itself. Other brokers on the volume keep logs too, so a part of the
-	// growth is enough. A real flood displaces the kept logs, and is reported then.
-	if keptGrowth(first, last) > grown/8 {
+	// Growth by kept logs and recopies ends by itself. Other brokers on the volume keep logs too, so a part
+	// of the growth is enough. A real flood displaces the kept logs, and is reported then.
+	if keptGrowth(first, last) > grown/8 || last.Refilled-first.Refilled > grown/2 {
 		return filling{}
 	}
 	horizon := w.other

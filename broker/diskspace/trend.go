@@ -38,7 +38,8 @@ type Usage struct {
 	Total, Usable int64
 	Headroom      int64 // the free space above the limit at which produce requests are refused
 	Appended      int64 // what the broker has appended to all its logs since its start
-	Kept          int64 // what the logs of deleted topics take, which give way before the disk is full
+	Kept          int64 // what the logs of deleted topics and the recopies take, which give way before the disk is full
+	Refilled      int64 // see Dir.Refilled
 }
 
 type usageSample struct {

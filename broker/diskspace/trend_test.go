@@ -57,3 +57,19 @@ func TestKeptLogsRaiseNoAlarmAndHideNoFlood(t *testing.T) {
 	assert.EqualValues(t, -1, firstAlarm(3, 0))
 	assert.Greater(t, firstAlarm(1, mb), total/4)
 }
+
+func TestALogThatARecopyRefillsRaisesNoAlarmAndHidesNoFlood(t *testing.T) {
+	const total = 1000 * mb
+	alarms := func(flood int64) bool {
+		var trend Trend
+		for s := int64(0); s*(mb+flood) < total/2; s += 10 {
+			trend.Add(time.Unix(s, 0), Usage{Total: total, Headroom: total/2 - s*(mb+flood), Appended: s * (mb + flood), Refilled: s * mb})
+			if trend.disk.Filling != "" {
+				return true
+			}
+		}
+		return false
+	}
+	assert.False(t, alarms(0))
+	assert.True(t, alarms(2*mb))
+}

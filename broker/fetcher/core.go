@@ -24,7 +24,7 @@ import (
 //	restarting  the leader has the offset only in remote storage (tiered.go)
 //	fetching    records are asked for from offset on
 //
-// In any state a partition may also be delayed after an error.
+// In any state a partition may also be delayed after an error, or paused by its replica.
 //
 // From IBP 2.7 on there is no truncating before fetching: each fetch says which epoch the
 // follower's last record has, and the leader's response says where the logs diverge (KIP-595). A
@@ -41,6 +41,7 @@ type core struct {
 	turn    int64 // counter for part.turn; a partition that got records moves to the end
 	session session
 	limits  limits
+	pollAt  time.Time // when the paused partitions are next asked whether they may fetch
 
 	// These indexes save each request from walking over all partitions.
 	unready partSet                            // partitions that were not ready at their last touch call
@@ -211,6 +212,21 @@ func (c *core) delayLong(now time.Time, p *followedPartition) {
 	p.longDelays++
 }
 
+// pausePoll is how often a paused partition is asked whether it may fetch. That takes no lock of its log.
+const pausePoll = 100 * time.Millisecond
+
+// pause keeps a partition out of requests until its replica returns offsets again. All paused partitions are
+// asked together, so that thousands of them wake the fetcher no more often than one. The session forgets the
+// partition, since the leader must respond for it again even at the same offset.
+func (c *core) pause(now time.Time, p *followedPartition) {
+	if !now.Before(c.pollAt) || c.pollAt.Sub(now) > pausePoll {
+		c.pollAt = now.Add(min(c.backoff, pausePoll))
+	}
+	p.resync = true
+	c.session.forget(p)
+	c.delayFor(now, p, c.pollAt.Sub(now))
+}
+
 func (c *core) delayFor(now time.Time, p *followedPartition, wait time.Duration) {
 	p.delayedUntil, p.heldByThrottle = now.Add(wait), false
 	c.moveToEnd(p)
@@ -373,6 +389,10 @@ type op struct {
 func (c *core) recordOpResult(now time.Time, o *op, s partition.FollowerState, finished bool, err error) {
 	p := c.parts[o.part.tp]
 	if p != o.part || p.leaderEpoch != o.epoch {
+		return
+	}
+	if errors.Is(err, partition.ErrPaused) {
+		c.pause(now, p)
 		return
 	}
 	if err != nil {

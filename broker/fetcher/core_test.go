@@ -576,3 +576,29 @@ func TestReplicaStateIsSentFromFetchV15(t *testing.T) {
 		require.Equal(t, told, req.fetch.req.ReplicaState.ID == 2, "IBP %s", ibp)
 	}
 }
+
+func TestAPausedPartitionLeavesTheSessionWhileTheOthersAreFetched(t *testing.T) {
+	f := newFixture(t, "3.9")
+	state := partition.FollowerState{End: 10, LatestEpoch: 5}
+	f.add(tp0, 7, state)
+	f.add(tp1, 7, state)
+	first := f.fetchNow()
+	ops, _ := f.c.handleFetch(f.now, first, response(first, 44, part0(func(*kmsg.FetchResponseTopicPartition) {})), nil)
+	f.c.recordOpResult(f.now, &ops[0], state, true, partition.ErrPaused)
+
+	second := f.fetchNow()
+	require.Equal(t, []int32{0}, second.req.ForgottenTopics[0].Partitions)
+	f.c.handleFetch(f.now, second, response(second, 44), nil)
+
+	for range 20 { // a pause is no error, so its delay does not grow
+		f.now = f.now.Add(pausePoll)
+		asked := f.c.next(f.now).resync
+		require.Len(t, asked, 1)
+		f.c.pause(f.now, asked[0])
+	}
+	f.now = f.now.Add(pausePoll)
+	f.c.start(f.c.next(f.now).resync[0], state)
+	third := f.fetchNow().req
+	require.EqualValues(t, 2, third.SessionEpoch)
+	require.EqualValues(t, 0, third.Topics[0].Partitions[0].Partition)
+}

@@ -72,12 +72,16 @@ func (l *loop) add(from []partition.FetchFrom) {
 	l.mu.Lock()
 	for _, f := range from {
 		s, err := f.Partition.FollowerState(f.LeaderEpoch)
-		if err != nil {
+		paused := errors.Is(err, partition.ErrPaused)
+		if err != nil && !paused {
 			// The next LeaderAndIsr request for this partition adds it again.
 			l.logFor(f.Partition.TP()).WithError(err).Warn("Cannot start fetching the partition")
 			continue
 		}
 		l.mu.core.add(f.Partition, f.Partition.TP(), f.TopicID, f.LeaderEpoch, s)
+		if paused {
+			l.mu.core.pause(l.cfg.Now(), l.mu.core.parts[f.Partition.TP()])
+		}
 	}
 	l.mu.Unlock()
 	l.wake()
@@ -166,7 +170,7 @@ func (l *loop) run(ctx context.Context) {
 	}
 }
 
-// rereadLogOffsets rereads the offsets of logs after an error.
+// rereadLogOffsets rereads the offsets of logs after an error or a pause.
 func (l *loop) rereadLogOffsets(ps []*followedPartition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -181,11 +185,14 @@ func (l *loop) rereadLogOffsets(ps []*followedPartition) {
 		if l.mu.core.parts[p.tp] != p || p.leaderEpoch != epoch {
 			continue
 		}
-		if err != nil {
+		switch {
+		case errors.Is(err, partition.ErrPaused):
+			l.mu.core.pause(l.cfg.Now(), p)
+		case err != nil:
 			l.drop(p, err)
-			continue
+		default:
+			l.mu.core.start(p, s)
 		}
-		l.mu.core.start(p, s)
 	}
 }
 
@@ -330,7 +337,8 @@ func (l *loop) applyOpsLocked(ops []op) {
 		case errors.Is(err, partition.ErrStale), offline, errors.Is(err, kerr.NotLeaderForPartition):
 			l.drop(o.part, err)
 			continue
-		case err != nil && !errors.Is(err, diskspace.ErrFull): // a full disk is logged once
+		case errors.Is(err, partition.ErrPaused), errors.Is(err, diskspace.ErrFull): // a full disk is logged once
+		case err != nil:
 			l.logFor(o.part.tp).WithError(err).Errorf("Cannot append to or truncate the log at offset %d; retrying", o.offset)
 		}
 		l.mu.core.recordOpResult(l.cfg.Now(), o, r.state, r.finished, err)

@@ -13,6 +13,7 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs"
 	"barnabas/internal/protocol/elr"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/protocol/extension/logreport"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/internal/protocol/undelete"
@@ -81,6 +82,9 @@ type Config struct {
 	// replica of it. Clients then get NOT_LEADER_OR_FOLLOWER instead of UNKNOWN_TOPIC_OR_PARTITION.
 	// It may be nil.
 	InMetadata func(topicref.TopicPartition) bool
+
+	// ISRInMetadata returns a partition's ISR, or nil if the metadata lacks the partition. It may be nil.
+	ISRInMetadata func(topicref.TopicPartition) []int32
 
 	// OnRoles, if set, is called after each controller request with the partitions that this broker
 	// now leads or follows. Coordinators use it to load and unload. It must not block or apply a
@@ -375,6 +379,7 @@ type LogDirPartition struct {
 	Size      int64
 	OffsetLag int64
 	IsFuture  bool
+	Recopy    *extension.Recopy // nil without one
 }
 
 // Types of LeaderAndIsr request (KIP-516; field of version 5).

@@ -1,6 +1,7 @@
 package partition_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -9,11 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"barnabas/broker/diskspace"
 	"barnabas/broker/partition"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/protocol/cleanup"
+	"barnabas/internal/protocol/extension"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -34,16 +35,16 @@ type trio struct {
 	recopies int  // how often a fetch has made a follower start again
 	untagged bool // the leader responds as Kafka does
 	shortTag bool // the leader responds as 1.6.0 does
+	// steps, if set, returns how many steps a recopier does before a fetch. Otherwise it does all.
+	steps func() int
 }
 
 type member struct {
-	id    int32
-	disk  *vfstest.CrashFS
-	free  int64 // bytes left on the disk
-	space *diskspace.Guard
-	logs  *commitlog.Driven
-	m     partition.Driven
-	up    bool
+	id   int32
+	disk *vfstest.CrashFS
+	logs *commitlog.Driven
+	m    partition.Driven
+	up   bool
 }
 
 var memberDirs = []string{"/a", "/b"}
@@ -53,7 +54,7 @@ const maxLag = 10 * time.Second
 func newTrio(t testing.TB, topic string, hold time.Duration) *trio {
 	c := &trio{t: t, tp: topicref.TopicPartition{Topic: topic}, now: time.Unix(1_700_000_000, 0), hold: hold, isr: []int32{0, 1, 2}, sequence: map[int64]int32{}}
 	for i := range c.brokers {
-		c.brokers[i] = &member{id: int32(i), disk: vfstest.NewCrashFS(), free: 1 << 40}
+		c.brokers[i] = &member{id: int32(i), disk: vfstest.NewCrashFS()}
 		c.open(c.brokers[i])
 	}
 	t.Cleanup(func() {
@@ -65,14 +66,6 @@ func newTrio(t testing.TB, topic string, hold time.Duration) *trio {
 	return c
 }
 
-// measuredDisk reports the free space that a test has set.
-type measuredDisk struct {
-	*vfstest.CrashFS
-	b *member
-}
-
-func (d measuredDisk) Space(string) (total, usable int64, err error) { return 1 << 40, d.b.free, nil }
-
 func (c *trio) open(b *member) {
 	config := commitlog.DefaultConfig()
 	config.CleanupCompact, config.CleanupDelete, config.DeleteRetentionMs, config.MinCleanableDirtyRatio = true, false, 0, 0
@@ -83,8 +76,7 @@ func (c *trio) open(b *member) {
 	var err error
 	b.logs, err = commitlog.OpenDriven(commitlog.ManagerConfig{Dirs: memberDirs, FS: b.disk, Default: config, Now: now, Log: log}, c.now)
 	require.NoError(c.t, err)
-	b.space = diskspace.New(diskspace.Config{Limits: diskspace.Limits{MinFree: 1 << 20}, FS: measuredDisk{b.disk, b}, Dirs: memberDirs, Log: log})
-	b.m = partition.NewDriven(partition.Config{BrokerID: b.id, ReplicaLagTimeMax: maxLag, TombstoneHold: c.hold, FS: b.disk, Log: log, Now: now, Space: b.space},
+	b.m = partition.NewDriven(partition.Config{BrokerID: b.id, ReplicaLagTimeMax: maxLag, TombstoneHold: c.hold, FS: b.disk, Log: log, Now: now},
 		b.logs.Manager, c, c)
 	b.up = true
 }
@@ -155,17 +147,38 @@ func (c *trio) replaceDisk(b *member) {
 	c.start(b)
 }
 
-// fetch does one round of a follower's fetcher, for at least one batch.
+// fetch lets a follower's recopier work, and then does one round of its fetcher, for at least one batch.
 func (c *trio) fetch(b *member, maxBytes int32) error {
+	steps := 10
+	if c.steps != nil {
+		steps = c.steps()
+	}
+	for steps > 0 && b.m.AdvanceRecopies() {
+		steps--
+	}
 	p := b.m.Partition(c.tp.Topic, 0)
 	s, err := p.FollowerState(c.epoch)
+	if errors.Is(err, partition.ErrPaused) {
+		return nil
+	}
 	require.NoError(c.t, err)
+	if err = c.fetchFrom(b, s, maxBytes); !errors.Is(err, partition.ErrPaused) {
+		return err
+	}
+	if p.Recopy().State == extension.RecopyWaiting {
+		c.recopies++
+	}
+	return nil
+}
+
+func (c *trio) fetchFrom(b *member, s partition.FollowerState, maxBytes int32) error {
+	p := b.m.Partition(c.tp.Topic, 0)
 	var got partition.FetchResult
 	c.leader.m.Fetch(&partition.FetchRequest{ReplicaID: b.id, ReplicaEpoch: partition.None, Version: 12, MaxBytes: maxBytes, Partitions: []partition.FetchPartition{{
 		Topic: c.tp.Topic, FetchOffset: s.End, MaxBytes: maxBytes, CurrentLeaderEpoch: c.epoch, LastFetchedEpoch: s.LatestEpoch,
 	}}}, func(r []partition.FetchResult) { got = r[0] })
 	if got.Err == kerr.OffsetOutOfRange { // the leader has no epoch that old
-		_, err = p.TruncateTo(c.epoch, 0)
+		_, err := p.TruncateTo(c.epoch, 0)
 		return err
 	}
 	if got.Err != nil {
@@ -191,10 +204,7 @@ func (c *trio) fetch(b *member, maxBytes int32) error {
 		}
 		f.Purges = cleanup.DecodePurges(tag)
 	}
-	after, err := p.AppendFetched(f)
-	if after.End == 0 && s.End > 0 {
-		c.recopies++
-	}
+	_, err = p.AppendFetched(f)
 	return err
 }
 

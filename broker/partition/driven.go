@@ -92,3 +92,22 @@ func (d Driven) Flush() bool {
 	p.flushNow()
 	return true
 }
+
+// AdvanceRecopies does the next step of each log directory's recopier, and reports whether any had work.
+func (d Driven) AdvanceRecopies() (worked bool) {
+	for _, dir := range slices.Sorted(maps.Keys(d.recopiers.byDir)) {
+		c := d.recopiers.byDir[dir]
+		worked = c.plan() || c.resumeReplaced() || c.replacePrepared() || c.prepareComplete() || worked
+	}
+	return worked
+}
+
+// HasRecopies reports whether AdvanceRecopies may have work now or later.
+func (d Driven) HasRecopies() bool {
+	for _, c := range d.recopiers.byDir {
+		if len(c.active()) > 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -34,13 +34,17 @@ type Fetched struct {
 	wire.FollowerExtras
 }
 
-// followerLog returns the fetcher's log if this replica follows in the given epoch. The caller holds role.
+// followerLog returns the fetcher's log if this replica follows in the given epoch, and is not paused. The
+// caller holds io.
 func (p *Partition) followerLog(epoch int32) (*commitlog.Log, error) {
 	if _, err := p.localLog(None, false); err != nil {
 		return nil, err
 	}
 	if p.state.role != roleFollower || p.state.leaderEpoch != epoch {
 		return nil, ErrStale
+	}
+	if p.isPaused() {
+		return nil, ErrPaused
 	}
 	return p.fetchedLog(), nil
 }
@@ -49,6 +53,9 @@ func (p *Partition) followerLog(epoch int32) (*commitlog.Log, error) {
 // requires that: the next fetch acknowledges everything up to the log end offset. The flush
 // includes records left unflushed by an earlier leader epoch or a crash.
 func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
+	if p.isPaused() { // the recopier may hold io across syncs
+		return FollowerState{}, ErrPaused
+	}
 	p.io.RLock()
 	defer p.io.RUnlock()
 	log, err := p.followerLog(epoch)
@@ -59,7 +66,7 @@ func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
 	if p.state.flushesAsFollower() && log.RecoveryPoint() < s.End {
 		err = log.Flush()
 	}
-	return s, err
+	return s, p.containCopyError(log, err)
 }
 
 // FlushesAsFollower reports whether AppendFetched flushes the log.
@@ -99,30 +106,43 @@ func (p *Partition) EndOffsetForEpoch(epoch, requested int32) (found int32, end 
 	if err != nil {
 		return None, None, err
 	}
-	return log.CheckedEndOffsetForEpoch(requested)
+	found, end, err = log.CheckedEndOffsetForEpoch(requested)
+	return found, end, p.containCopyError(log, err)
 }
 
 // AppendFetched appends fetched records, then advances the high watermark and the log start offset
 // to the leader's, limited to the local log.
 func (p *Partition) AppendFetched(f Fetched) (FollowerState, error) {
 	p.io.RLock()
-	wasRecopying := p.recopy.Load() != nil
-	s, moved, err := p.appendFetched(f)
+	s, moved, err := p.handleFetched(f)
 	p.io.RUnlock()
-	if wasRecopying {
-		s, err = p.advanceRecopy(f, err)
-	}
 	if moved {
 		p.wakeConsumers()
 	}
 	return s, p.failIfInvariantError(err)
 }
 
-func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
+// handleFetched is the part of AppendFetched that holds io. moved is set if the high watermark has moved.
+func (p *Partition) handleFetched(f Fetched) (s FollowerState, moved bool, err error) {
 	log, err := p.followerLog(f.LeaderEpoch)
 	if err != nil {
 		return FollowerState{}, false, err
 	}
+	r := p.recopy.Load()
+	if r == nil {
+		return p.appendFetched(log, f)
+	}
+	if f.Offset != log.EndOffset() {
+		return FollowerState{}, false, ErrPaused // the copy has begun again since the request
+	}
+	s, moved, err = p.appendFetched(log, f)
+	if !r.hasEnded() {
+		err = p.advanceRecopy(r, log, f, err)
+	}
+	return s, moved, err
+}
+
+func (p *Partition) appendFetched(log *commitlog.Log, f Fetched) (FollowerState, bool, error) {
 	if end := log.EndOffset(); f.Offset != end {
 		return p.stateOf(log), false, fmt.Errorf("fetched from offset %d, but the log end offset is %d", f.Offset, end)
 	}
@@ -130,7 +150,7 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 		return p.stateOf(log), false, err
 	}
 	if rejected, err := p.rejectFetched(log, f); rejected {
-		return p.stateOf(p.fetchedLog()), false, err
+		return p.stateOf(log), false, err
 	}
 	if f.LowAcks {
 		p.noteFetchedLowAcks()
@@ -177,8 +197,8 @@ func (p *Partition) appendFetched(f Fetched) (FollowerState, bool, error) {
 // truncateUnverifiedLog empties a follower's log in one case: the log ends at the leader's log
 // start offset, and has records of an earlier epoch that were never known to be committed. Those
 // records may have diverged from the leader's. Only advancing the log start offset would not be
-// enough, because a crash can set it back and expose them again. In a copy, committed records may
-// have diverged too.
+// enough, because a crash can set it back and expose them again. In a mirrored topic, committed
+// records may have diverged too.
 func (p *Partition) truncateUnverifiedLog(log *commitlog.Log, f Fetched) error {
 	end := log.EndOffset()
 	if f.LogStartOffset < end {
@@ -257,10 +277,10 @@ func (p *Partition) TruncateTo(epoch int32, offset int64) (FollowerState, error)
 			p.m.cfg.Log.WithField("partition", p.tp.String()).Warnf(
 				"Keeping the committed records that the leader does not have in %s; read them with 'barnabas log dump --records'", kept)
 		}
-		if err != nil {
-			return err
+		if err == nil {
+			p.recopyIfIncomplete()
 		}
-		return p.recopyIfIncomplete()
+		return err
 	})
 }
 
@@ -271,7 +291,7 @@ func (p *Partition) TruncateFully(epoch int32, offset int64) (FollowerState, err
 		if log != p.role.log && offset < p.role.log.EndOffset() {
 			return log.TruncateFullyAndStartAt(offset, None)
 		}
-		p.abandonRecopy() // nothing is left of the old log that a new copy would have to replace
+		p.endRecopy() // nothing is left of the old log that a new copy would have to replace
 		log = p.role.log
 		if err := p.role.mirrorRules.setAsideBeforeRestart(p, log); err != nil {
 			return err
@@ -296,6 +316,9 @@ func (p *Partition) truncate(epoch int32, do func(*commitlog.Log) error) (Follow
 			if e := checkOffsets(log); e != nil {
 				err = invariantError{e}
 			}
+		}
+		if err = p.containCopyError(log, err); err == nil && p.isPaused() {
+			err = ErrPaused
 		}
 	}
 	p.io.RUnlock()

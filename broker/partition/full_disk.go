@@ -80,6 +80,9 @@ func (p *Partition) admitBytes(log *commitlog.Log, size int64, class diskspace.C
 // appendFetchedIfSpace appends a follower's records, or returns diskspace.ErrFull.
 func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) error {
 	dir, size := p.m.spaceOf(log), int64(len(fetched.Records))
+	if log != p.role.log && (dir.Refuses(diskspace.Records) || !p.m.cfg.Space.Fits(log.ParentDir(), size)) {
+		return diskspace.ErrFull // a recopy must not make the directory refuse the writes of other topics
+	}
 	if !dir.Admit(diskspace.ClassOf(p.tp.Topic, diskspace.Replication), size) {
 		f := &p.m.full
 		f.Lock()
@@ -98,9 +101,9 @@ func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) er
 	return err
 }
 
-// copyIfSpace copies records to a future log. It returns diskspace.ErrFull unless all that is left
+// moveIfSpace copies records to a future log. It returns diskspace.ErrFull unless all that is left
 // to copy fits: a move that cannot finish would stop the writes of its target directory too.
-func (p *Partition) copyIfSpace(current, future *commitlog.Log, maxBytes int) (copied int, err error) {
+func (p *Partition) moveIfSpace(current, future *commitlog.Log, maxBytes int) (copied int, err error) {
 	dir, size := p.m.spaceOf(future), min(int64(maxBytes), current.Size())
 	if left := current.Size() - future.Size(); left > 0 && !p.m.cfg.Space.Fits(future.ParentDir(), left) {
 		return 0, fmt.Errorf("%d bytes more do not fit into %s: %w", left, future.ParentDir(), diskspace.ErrFull)

@@ -46,16 +46,18 @@ func (m *Manager) describe(out []LogDirDescription, at map[string]int, log *comm
 	if !ok || out[i].Err != nil {
 		return
 	}
-	lag := int64(None)
+	described := LogDirPartition{TP: log.TP(), Size: log.Size(), OffsetLag: None, IsFuture: log.IsFuture()}
 	if p := m.lookup(log.TP()); p != nil {
 		if current := p.Log(); current != nil {
 			// The lag of a future log is measured from the current log's end, and that of a current
 			// log from its high watermark.
-			lag = max(0, current.HighWatermark()-log.EndOffset())
+			described.OffsetLag = max(0, current.HighWatermark()-log.EndOffset())
 			if log.IsFuture() {
-				lag = current.EndOffset() - log.EndOffset()
+				described.OffsetLag = current.EndOffset() - log.EndOffset()
+			} else {
+				described.Recopy = p.Recopy()
 			}
 		}
 	}
-	out[i].Partitions = append(out[i].Partitions, LogDirPartition{TP: log.TP(), Size: log.Size(), OffsetLag: lag, IsFuture: log.IsFuture()})
+	out[i].Partitions = append(out[i].Partitions, described)
 }

@@ -29,7 +29,7 @@ const retryCheckInterval = 125 * time.Millisecond
 // Goroutines, all started by NewManager and ended by Close: housekeep, which handles ISRs and
 // failed directories; those of the purgatories, for timeouts; and the flushers (flush_policy.go).
 // Controller requests start short ones for their steps (steps.go), and so does the end of a hold
-// (held_writes.go).
+// (held_writes.go). A log directory with recopies has two more (recopier.go).
 type Manager struct {
 	cfg      Config
 	logs     *commitlog.Manager
@@ -112,6 +112,8 @@ type Manager struct {
 
 	held heldWrites
 
+	recopiers recopiers
+
 	perDir map[string]*dirResources // by path; nil with a single log directory
 
 	stepPatience time.Duration
@@ -184,6 +186,7 @@ func (m *Manager) Close() {
 	close(m.stop)
 	<-m.stopped
 	m.closeHolds()
+	m.recopiers.running.Wait()
 	m.stopFlushers()
 	m.waiting.produces.Close()
 	m.waiting.fetches.Close()

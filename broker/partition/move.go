@@ -228,7 +228,7 @@ func (p *Partition) moveChunk(maxBytes int) (future *commitlog.Log, copied int, 
 	if err != nil {
 		return nil, 0, 0, err
 	}
-	copied, err = p.copyIfSpace(current, future, maxBytes)
+	copied, err = p.moveIfSpace(current, future, maxBytes)
 	p.role.flushed = min(p.role.flushed, future.Size())
 	return future, copied, future.Size() - p.role.flushed, err
 }
@@ -263,7 +263,7 @@ func (p *Partition) lockAndSwap(maxBytes int) (copied int, done bool, err error)
 		return 0, false, err
 	}
 	for range chunksAtSwap {
-		n, err := p.copyIfSpace(current, future, maxBytes)
+		n, err := p.moveIfSpace(current, future, maxBytes)
 		copied += n
 		if err != nil {
 			return copied, false, err
@@ -291,11 +291,11 @@ func (p *Partition) lockAndSwap(maxBytes int) (copied int, done bool, err error)
 	defer p.state.Unlock()
 	p.state.onLogReplaced(promoted.RecoveryPoint())
 	p.m.cfg.Log.WithField("partition", p.tp.String()).Infof("Moved the replica from log directory %s to %s", current.ParentDir(), promoted.ParentDir())
-	p.abandonRecopy() // it is in the old log directory
-	if p.state.role != roleFollower {
-		return copied, true, nil
+	p.endRecopy() // it is in the old log directory
+	if p.state.role == roleFollower {
+		p.recopyIfIncomplete()
 	}
-	return copied, true, p.recopyIfIncomplete()
+	return copied, true, nil
 }
 
 // onLogReplaced records that the future log has replaced the log. Offsets now have other segment

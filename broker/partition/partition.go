@@ -43,9 +43,9 @@ type Partition struct {
 		term int64 // incremented when the replica stops leading
 		// keepsTruncated is set if the leader may lack committed records, so that this follower's
 		// records above its high watermark may be their last copy.
-		keepsTruncated bool
-		followsInISR   bool        // this follower was in the ISR when its leader epoch began
-		mirrorRules    mirrorRules // zero for an ordinary topic
+		keepsTruncated  bool
+		isrAtEpochStart []int32     // the ISR when this follower's leader epoch began
+		mirrorRules     mirrorRules // zero for an ordinary topic
 
 		// truncating is held while the log is truncated and while it is copied to the future log.
 		// So the log is not truncated between its comparison with the future log and the copy. It
@@ -60,10 +60,10 @@ type Partition struct {
 		sync.Mutex
 		core
 		lagCheckQueued bool // the partition is queued in Manager.lagChecks
-		restarting     bool // all offsets of an empty copy are being moved
+		restarting     bool // all offsets of an empty mirrored log are being moved
 	}
 
-	recopy atomic.Pointer[commitlog.Log] // a follower's new copy of its log, if any; changed under io
+	recopy atomic.Pointer[recopy] // a follower's recopy, if any; set under io
 
 	writeTimes offsetWriteTimes
 
@@ -442,7 +442,7 @@ func (p *Partition) setBrokers() {
 // shutDown stops the replica: every request fails with err from now on.
 func (p *Partition) shutDown(err error) {
 	p.io.Lock()
-	p.abandonRecopy()
+	p.endRecopy()
 	p.role.Lock()
 	p.role.dead = err
 	p.role.term++

@@ -186,7 +186,7 @@ func TestTheOldLogServesWhatTheLeaderHasCompactedAsCommitted(t *testing.T) {
 	require.Zero(t, c.logOf(away).HighWatermark())
 	purges := c.logOf(c.leader).PurgesDuring(func() {})
 	_, err := away.m.Partition("table", 0).AppendFetched(partition.Fetched{LeaderEpoch: c.epoch, Offset: 1, Purges: &purges})
-	require.NoError(t, err)
+	require.ErrorIs(t, err, partition.ErrPaused)
 	assert.Equal(t, int64(1), c.logOf(away).HighWatermark())
 }
 
@@ -202,21 +202,6 @@ func TestACrashAtAnyPointOfANewCopyLeavesAReplicaThatCatchesUp(t *testing.T) {
 		c.catchUp(away)
 		c.requireServes(away, absences["an abort marker"].table)
 	}
-}
-
-func TestADiskWithoutSpaceForBothLogsGivesUpTheOldOne(t *testing.T) {
-	c, away := returnAfterPurge(t, "table", "a tombstone", 0)
-	require.NoError(t, c.fetch(away, 1))
-	require.NoError(t, c.fetch(away, 1))
-	space := away.space.Dir(c.logOf(away).ParentDir())
-	away.free = 0
-	space.Check()
-	require.NoError(t, c.fetch(away, 1))
-	require.Zero(t, c.logOf(away).EndOffset())
-	away.free = 1 << 40
-	space.Check()
-	c.catchUp(away)
-	c.requireServes(away, map[string]string{})
 }
 
 func TestPurgesByOtherProgramsAndADamagedFileAlsoCauseANewCopy(t *testing.T) {
@@ -397,6 +382,7 @@ func TestCompactedReplicasAgreeWhateverHappens(t *testing.T) {
 			h := &havoc{trio: newTrio(t, "table", 0), rand: rand.New(rand.NewPCG(seed, 0)), unclean: seed%2 == 1,
 				table: map[string]string{}, open: map[int64]map[string]string{}}
 			h.shortTag = seed%3 == 0
+			h.steps = func() int { return h.rand.IntN(4) }
 			for range 400 {
 				h.step()
 			}

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,7 +32,7 @@ func (p *Partition) becomeLeaderLocked(o *LeaderAndISRPartition) (actions, error
 		return actions{}, err
 	}
 	log := p.role.log
-	p.abandonRecopy()
+	p.endRecopy()
 
 	// A log that may lack committed records does not lead, and offsets that the election did not count
 	// are removed.
@@ -166,10 +165,10 @@ func (p *Partition) becomeFollower(o *LeaderAndISRPartition) error {
 	p.follow(o)
 	p.m.stateChanges.WithField("partition", p.tp.String()).Debugf("Follower of broker %d in leader epoch %d, log end offset %d, high watermark %d",
 		o.Leader, o.LeaderEpoch, p.role.log.EndOffset(), p.role.log.HighWatermark())
-	if o.Leader == None {
-		return nil
+	if o.Leader != None {
+		p.recopyIfIncomplete()
 	}
-	return p.recopyIfIncomplete()
+	return nil
 }
 
 // follow changes the role. The caller holds io for writing.
@@ -180,7 +179,7 @@ func (p *Partition) follow(o *LeaderAndISRPartition) {
 		p.role.term++
 	}
 	p.role.keepsTruncated, p.role.mirrorRules = o.topicHasLosses, o.mirrorRules()
-	p.role.followsInISR = slices.Contains(o.ISR, p.m.cfg.BrokerID)
+	p.role.isrAtEpochStart = o.ISR
 	p.state.Lock()
 	defer p.state.Unlock()
 	p.state.follow(o)

@@ -113,8 +113,10 @@ func (m *Manager) makeFollowers(ts []transition) []transition {
 		}
 		// FollowerState flushes the log if needed. Calling it here flushes several logs at a time;
 		// the fetchers would flush them one by one.
-		_, err := t.p.FollowerState(t.request.LeaderEpoch)
-		return err
+		if _, err := t.p.FollowerState(t.request.LeaderEpoch); !errors.Is(err, ErrPaused) {
+			return err
+		}
+		return nil
 	})
 	m.startFollowing(ts)
 	return ts

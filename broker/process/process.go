@@ -33,7 +33,7 @@ type sampledDisk struct {
 }
 
 // NewSampler returns the Sampler of a broker that began to serve at started. kept returns what the
-// logs of deleted topics take of a directory's volume.
+// logs of deleted topics and the recopies take of a directory's volume.
 func NewSampler(started time.Time, space *diskspace.Guard, kept func(dir string) int64, expired func() []commitlog.EarlyExpiry) *Sampler {
 	s := &Sampler{started: started, space: space, expired: expired}
 	for _, dir := range space.Dirs() {
@@ -68,7 +68,9 @@ func (d *sampledDisk) sample(appended int64) {
 	if total, usable, err := vfs.OS.Space(d.path); err == nil && total > 0 {
 		kept := d.kept(d.path)
 		d.mu.Lock()
-		d.trend.Add(time.Now(), diskspace.Usage{Total: total, Usable: usable, Headroom: usable - d.guarded.Margin(), Appended: appended, Kept: kept})
+		d.trend.Add(time.Now(), diskspace.Usage{
+			Total: total, Usable: usable, Headroom: usable - d.guarded.Margin(), Appended: appended, Kept: kept, Refilled: d.guarded.Refilled(),
+		})
 		d.mu.Unlock()
 	}
 	disk, _ := d.report(time.Now())

@@ -51,6 +51,7 @@ type broker struct {
 	shortUntil   time.Duration // see allowExpiryOnFullDisk
 	awaitedPeers int           // the responses that resignFullLeaders waits for
 	replicas     partition.Driven
+	recopies     recopies
 	fetchers     map[fetcherID]*follower
 	spread       *fetcher.Spread
 	sessions     *api.DrivenSessions // the fetch session cache, created by fetchSessions
@@ -548,6 +549,7 @@ func (b *broker) afterStep() {
 		return
 	}
 	b.n.needsCheck = true
+	b.scheduleRecopies()
 	if b.replicas.Flushes() > 0 && !b.flushing {
 		b.flushing = true
 		b.n.later(b.n.s.w.between(time.Millisecond, 20*time.Millisecond), func() {

@@ -108,6 +108,9 @@ func (p *producer) endTransactions() {
 }
 
 func (p *producer) write() {
+	if p.s.only.purgesEagerly && p.s.compaction != nil {
+		p.writeToEachTablePartition()
+	}
 	tp, ok := p.s.partitionAmong(p.s.writableTopics())
 	if p.s.compaction != nil && p.s.w.chance(0.4) {
 		tp, ok = p.s.partitionAmong([]string{tableTopic})

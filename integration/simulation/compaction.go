@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"barnabas/internal/base/topicref"
-	"barnabas/internal/host/vfs/vfstest"
 	"barnabas/internal/storage/commitlog"
 	"barnabas/internal/storage/record"
 )
@@ -129,20 +128,6 @@ func (n *node) clean(cfg commitlog.CleanerConfig) {
 	}
 	b.afterStep()
 	n.mayDieSince(before, 0.05)
-}
-
-// noteRecopies counts the logs that a fetch response has replaced with a new copy, from a disk operation on.
-// The process may die in the middle of that.
-func (n *node) noteRecopies(first int) {
-	if n.s.compaction == nil {
-		return
-	}
-	if slices.ContainsFunc(n.disk.History(first), func(op vfstest.Op) bool {
-		return op.Kind == vfstest.OpRename && strings.HasSuffix(op.Name, "-stray")
-	}) {
-		n.s.Done.Recopies++
-		n.mayDieSince(first, 0.2)
-	}
 }
 
 // mayDieSince may end the process at one of the disk operations that it has just done, from number

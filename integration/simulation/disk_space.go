@@ -32,11 +32,17 @@ type volume struct {
 // runLowOnSpace lets another program take nearly all space of a node's disk, or all of it. The
 // broker's own writes then cross the limit for one class of appends.
 func (s *Sim) runLowOnSpace(n *node, long time.Duration) {
-	v := &n.volume
 	free := pick(s.w, []int64{minFree, minFree, minFree / 4 * 3, minFree / 2, minFree / 4, 0})
-	if v.sudden = free == 0; !v.sudden {
+	if free > 0 {
 		free += int64(s.w.rand.IntN(4 << 10))
 	}
+	s.limitSpace(n, free, long)
+}
+
+// limitSpace leaves free bytes on a node's disk for a while.
+func (s *Sim) limitSpace(n *node, free int64, long time.Duration) {
+	v := &n.volume
+	v.sudden = free == 0
 	s.Done.LowOnSpace++
 	s.w.tracef("node %d: its disk has %d bytes left", n.id, free)
 	v.limited, v.capacity, v.left = true, bytesBelow(n.disk, dataDir)+v.reserved+free, free

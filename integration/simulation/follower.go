@@ -138,7 +138,7 @@ func (f *follower) sendNextRequest() {
 			f.f.Answer(resp, nil)
 		}
 		f.n.broker.afterStep()
-		f.n.noteRecopies(before)
+		f.n.checkCopiesUnsynced(before)
 		f.n.later(f.n.s.followerPause(), f.sendNextRequest)
 	})
 }

@@ -155,7 +155,7 @@ func TestH47_ReadErrorsThatEndLoseNothing(t *testing.T) {
 // Replicas are cleaned at different times, tombstones expire, and brokers die in the middle of a swap.
 func TestH48_EveryReplicaHasTheLastValueOfEachKey(t *testing.T) {
 	requirePasses(t, 36, "H48", func(d Tally) int { return min(d.Cleanings, d.Expired, d.KeysCompared) })
-	requirePasses(t, 24, "H48-returns", func(d Tally) int { return d.Recopies })
+	requirePasses(t, 24, "H48-returns", func(d Tally) int { return min(d.Recopies, 8*d.RecopiesShortOfSpace) })
 	requirePasses(t, 12, "H48-damage", func(d Tally) int { return min(d.Repaired, d.Expired, d.Interrupted, d.DamagedTwice) })
 }
 

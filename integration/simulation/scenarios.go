@@ -181,6 +181,8 @@ var scenarios = map[string]scenario{
 			s.bugInjector.useTopicIDs(s)
 			s.loseFilesOnAGoodNetwork()
 			s.logConfig.MinInsync, s.faults.every = 1, 1500*time.Millisecond
+			s.zk.maxLag = 5 * time.Millisecond // with slow elections, too little is written for a replica to miss a tombstone
+			s.planAbsences()
 		}},
 	"H48-damage": {kinds: []faultKind{damageFile, damageFile, damageFile, damageFile, damageFile, damageFile, crash, cutLink}, groups: &groupKinds{},
 		adminOps: []func(*Sim){flipLeader, electByAPI, electByAPI, reassignByAPI}, compacted: true, overlaps: true, readErrors: true,

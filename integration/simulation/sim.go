@@ -103,7 +103,7 @@ type Tally struct {
 	UntieredDeletions                                                                                int
 	Uploads, RemoteDeletions, Orphans, RemoteStarts, Downloads                                       int
 	ObjectsDamaged, ObjectsReplaced, WrongStores                                                     int
-	Cleanings, Interrupted, Expired, KeysCompared, Recopies                                          int
+	Cleanings, Interrupted, Expired, KeysCompared, Recopies, RecopiesShortOfSpace                    int
 	ReadErrors, StoppedDamaged, EndedAtLimit, DamagedTwice, DamagedInReassignment                    int
 	Confirmed, DeadLetters, LocksExpired, Prunes, QueuesKept, QueuesFenced, QueuesReset, JobsExpired int
 }

@@ -334,5 +334,6 @@ func (t *Tally) add(o Tally) {
 	t.Interrupted += o.Interrupted
 	t.Expired += o.Expired
 	t.Recopies += o.Recopies
+	t.RecopiesShortOfSpace += o.RecopiesShortOfSpace
 	t.KeysCompared += o.KeysCompared
 }

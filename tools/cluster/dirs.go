@@ -30,6 +30,7 @@ type DirReplica struct {
 	OffsetLag int64 // lag behind the high watermark; for a future replica, behind the current replica
 	// Future marks a copy that will replace the replica in another directory of the same broker.
 	Future bool
+	Recopy *extension.Recopy // set while the replica fetches its log again
 }
 
 // Dirs describes a broker's log directories, in the order of the response. partitions selects the
@@ -72,7 +73,7 @@ func dirsOf(resp *kmsg.DescribeLogDirsResponse) []Dir {
 		dir.Replicas = slices.Grow(dir.Replicas, replicas)
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
-				dir.Replicas = append(dir.Replicas, DirReplica{plan.Partition{Topic: t.Topic, ID: p.Partition}, p.Size, p.OffsetLag, p.IsFuture})
+				dir.Replicas = append(dir.Replicas, DirReplica{plan.Partition{Topic: t.Topic, ID: p.Partition}, p.Size, p.OffsetLag, p.IsFuture, extension.RecopyOf(&p)})
 			}
 		}
 		slices.SortFunc(dir.Replicas, func(a, b DirReplica) int { return a.Partition.Compare(b.Partition) })

@@ -199,12 +199,11 @@ func TestRetentionCountsFromTheArrivalOfLateRecords(t *testing.T) {
 		"a new copy on a broker whose clock is ahead": func(x *timedLog) {
 			other := newTimedLog(t, c, x.right)
 			other.ahead = month
-			old := other.Log
-			var err error
-			other.Log, err = other.m.BeginRecopy(old, 0)
+			recopy, err := other.m.BeginRecopy(other.Log, 0)
 			require.NoError(t, err)
+			other.Log = recopy.Log()
 			other.copyFrom(x)
-			require.NoError(t, other.m.FinishRecopy(old, other.Log))
+			finishRecopy(t, recopy)
 			assert.Zero(t, other.startAfter(0))
 			other.ahead = 0
 			other.restart()

@@ -23,7 +23,7 @@
 //	writing     append*.go, roll.go (roll and flush), truncate.go, retention.go
 //	reading     read*.go, timelookup.go
 //	startup     load*.go, recover.go, gaps.go
-//	compaction  cleaner.go (threads), cleaner_pass.go, swap.go, purges.go, recopy.go
+//	compaction  cleaner.go (threads), cleaner_pass.go, swap.go, purges.go, recopy*.go
 //	damage      scrub.go and contain.go find it; refill.go and replacement.go swap the repair in
 //	tiering     tiered.go (overview), tiered_upload.go, tiered_restart.go, tiered_lookup.go
 //	manager     manager.go, log_dirs.go, offset_files.go (checkpoints), scheduler.go,

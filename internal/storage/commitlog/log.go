@@ -99,7 +99,9 @@ type Log struct {
 	// was never compacted.
 	cleanerCheckpoint atomic.Int64
 	cleaning          cleaningState
-	dirNeedsSync      atomic.Bool // files were created or removed, and the directory is not synced yet
+	// A complete recopy that is about to replace the log. The cleaner's checkpoint then omits the log.
+	replacement  atomic.Pointer[Recopy]
+	dirNeedsSync atomic.Bool // files were created or removed, and the directory is not synced yet
 	// There is a gap between segments above the checkpointed recovery point.
 	unflushedGaps    atomic.Bool
 	creationUnsynced atomic.Bool // the log is new, and none of its files is synced yet

@@ -40,7 +40,7 @@ var (
 
 	cleanedOffsets = offsetFile{name: fileformat.CleanerOffsetFile, value: func(l *Log) (int64, bool) {
 		cleaned := l.cleanerCheckpoint.Load()
-		return cleaned, cleaned >= 0
+		return cleaned, cleaned >= 0 && l.replacement.Load() == nil
 	}}
 )
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"barnabas/internal/storage/commitlog/internal/fileformat"
@@ -16,6 +17,8 @@ type deletions struct {
 	mu       sync.Mutex
 	waiting  []deletion
 	earliest int64 // no deletion is due before this time, in ms
+
+	leftoverBytes atomic.Int64 // of the deletions that wait or run; see recopy_leftovers.go
 }
 
 type deletion struct {
@@ -23,6 +26,8 @@ type deletion struct {
 	dir   *logDir
 	log   *Log // if set, path is a name in its directory, which may be renamed meanwhile
 	path  string
+
+	leftoverBytes int64 // not 0 for the leftover of a recopy
 }
 
 func (d deletion) currentPath() string {
@@ -82,16 +87,21 @@ func (s dirSet) removeDue(now time.Time) {
 	// only the .deleted files show that the segments were deleted on purpose and not lost.
 	s.checkpointMovedStarts()
 	for _, d := range due {
-		if d.dir.Err() != nil && !d.dir.Full() {
-			continue // deletions continue in a full directory, to free space
-		}
-		path := d.currentPath()
-		if err := s.m.cfg.FS.RemoveAll(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.m.log.Warnf("Cannot delete %s: %v", path, err)
-		}
-		if d.log != nil && (d.log.files.Renaming.Load() || d.currentPath() != path) {
-			s.m.dirOf(d.log).deletions.add(d, []string{d.path}) // the file may have been missed
-		}
+		s.m.removeNow(d)
+	}
+}
+
+func (m *Manager) removeNow(d deletion) {
+	defer m.dirAt(d.dir.Path).deletions.leftoverBytes.Add(-d.leftoverBytes)
+	if d.dir.Err() != nil && !d.dir.Full() {
+		return // deletions continue in a full directory, to free space
+	}
+	path := d.currentPath()
+	if err := m.cfg.FS.RemoveAll(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		m.log.Warnf("Cannot delete %s: %v", path, err)
+	}
+	if d.log != nil && (d.log.files.Renaming.Load() || d.currentPath() != path) {
+		m.dirOf(d.log).deletions.add(d, []string{d.path}) // the file may have been missed
 	}
 }
 

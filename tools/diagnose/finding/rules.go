@@ -206,6 +206,10 @@ var Table = []Section{
 		rule("under_replicated_partitions", Critical, Standing, "A replica is not in the ISR. For 5 minutes after a controlled shutdown of the replica's broker, the finding is only a warning.",
 			"start the brokers that are down; for a broker that is up, check its log, disk, network and replication throttles", "leaders_not_preferred").
 			alerts("KafkaUnderReplicatedPartitions"),
+		rule("recopy_blocked", Warning, Now, "A follower must copy a compacted log again, but its disk has no space for the copy, and it may not delete its old log. The replica stays outside the ISR.",
+			"free space on that broker's disk, or grow it; if the leader's log is damaged, repair that. The follower tries again by itself"),
+		rule("recopies", Note, Now, "Followers copy compacted logs again, or wait for their turn. They have missed a tombstone or a transaction marker, or an election has lost records.",
+			"wait: each replica joins the ISR when its copy is complete. Do not remove the copies, whose directories end in -delete"),
 		rule("topic_id_mismatch", Critical, Now, "An in-sync replica's log has another topic id than ZooKeeper, and the broker does not serve it.",
 			"if it is the same topic, as after a tool from before Kafka 2.8 has rewritten its znode, stop all brokers, set topic_id in /brokers/topics/TOPIC "+
 				"to the id in the logs with 'barnabas zookeeper-shell', and start them. Keep partition.metadata: remote segments are found by that id. "+

@@ -162,7 +162,7 @@ func Examine(s *cluster.Snapshot) ([]finding.Finding, Counts) {
 		findingIfAffected(finding.Finding{Rule: "reassignments", Subjects: moving, About: partitionSubjects(moving),
 			Summary: fmt.Sprintf("%s being reassigned (%s)", partitionCountText(len(moving)), phrase.FirstFew(moving, 3))}),
 		hangingTransactions(s), certificateFindings(s), coordinatorFindings(s, true), topicIDFindings(s),
-		removedTopicFindings(s), deletionFindings(s), memoryFindings(s), nearLimitFindings(s),
+		recopyFindings(s), removedTopicFindings(s), deletionFindings(s), memoryFindings(s), nearLimitFindings(s),
 	)
 	return finding.Join(excuseRestarts(s, found)), counts
 }

@@ -57,6 +57,8 @@ func (d doctor) remedy(f finding.Finding) []finding.Finding {
 		}
 	case "deletion_waiting":
 		d.deletionRemedy(&f)
+	case "recopies", "recopy_blocked":
+		f.Inspect = []string{d.command("disk")}
 	case "reassignments":
 		f.Inspect = []string{d.command("reassign list")}
 	case "remote_segments_no_copy":

@@ -53,6 +53,7 @@ type topicData struct {
 
 	LocalRetention string // of a tiered topic
 	OldestData     []oldestdata.Row
+	Recopies       []cluster.Recopy // of the partitions on this page
 }
 
 // partitionRow is a partition in a list.
@@ -142,6 +143,7 @@ func topic(ctx context.Context, c *core.Console, req core.Request) (any, error) 
 	}
 	d.OldestData = oldestDataOf(ctx, c, s, t)
 	d.Partitions = core.Paged(rows, req)
+	d.Recopies = recopiesOf(s, d.Partitions.Rows)
 	tagPartitions(d.Partitions.Rows, d.Findings)
 	return d, nil
 }
@@ -210,6 +212,12 @@ func offsetsOf(ctx context.Context, c *core.Console, s *cluster.Snapshot) (logOf
 			return read(ctx, s)
 		}
 		return logOffsets{limited(c.Cluster.LogStartOffsets), limited(c.Cluster.LogEndOffsets)}, nil
+	})
+}
+
+func recopiesOf(s *cluster.Snapshot, rows []partitionRow) []cluster.Recopy {
+	return slices.DeleteFunc(cluster.RecopiesIn(s.Dirs), func(r cluster.Recopy) bool {
+		return !slices.ContainsFunc(rows, func(row partitionRow) bool { return r.Partition == plan.Partition{Topic: row.Topic, ID: row.ID} })
 	})
 }
 

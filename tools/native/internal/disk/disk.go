@@ -30,6 +30,8 @@ type diskDocument struct {
 
 	Remote *RemoteLine `json:"remote,omitempty"` // the sum of the tiered partitions
 	Kept   []keptLine  `json:"deleted_topics,omitempty"`
+
+	Recopies []RecopyLine `json:"recopies,omitempty"`
 }
 
 // diskLine has null in the fields that do not apply to its kind of row.
@@ -92,6 +94,7 @@ func (d *diskDocument) Show(w io.Writer) {
 		}
 		output.Columns(w, rows)
 	}
+	ShowRecopies(w, "Recopies of compacted logs, not included in SIZE", d.Recopies)
 	if len(d.Down) > 0 {
 		fmt.Fprintf(w, "\nNot included: brokers that are down (%s).\n", output.Brokers(d.Down))
 	}
@@ -122,6 +125,7 @@ func Command() *cli.Command {
 Fields: by, total_bytes, rows (broker, log_dir, topic, partition, replicas, size_bytes, volume_bytes, usable_bytes, offset_lag, future, error), and what the sizes leave out: brokers_down, failed_log_dirs and, if there are any, brokers_not_responding. Fields that do not apply to a row are null.
 With tiered topics, the document and the rows of topics and partitions also have ` + RemoteFields + `. It counts each partition once, and is not part of the other sizes. Apache Kafka does not report it.
 While deleted topics are kept, it also has deleted_topics (broker, log_dir, topic, topic_id, size_bytes), which the other sizes leave out.
+While followers copy compacted logs again, it also has ` + RecopyFields + `. The other sizes leave out the new copies.
 
     barnabas disk --by topic --top 10
     barnabas disk --by partition --topic orders --broker 2 -o json`,
@@ -188,7 +192,7 @@ While deleted topics are kept, it also has deleted_topics (broker, log_dir, topi
 
 // diskOf sums the replica sizes of one topic or of all, sorted by name.
 func diskOf(dirs map[int32][]cluster.Dir, by, topic string) *diskDocument {
-	d := &diskDocument{Version: documents.Version, By: by, Rows: []diskLine{}}
+	d := &diskDocument{Version: documents.Version, By: by, Rows: []diskLine{}, Recopies: RecopyLines(cluster.RecopiesIn(dirs), topic)}
 	topics := map[string]*diskLine{}
 	for _, id := range slices.Sorted(maps.Keys(dirs)) {
 		broker := int64(id)

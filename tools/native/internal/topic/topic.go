@@ -98,6 +98,7 @@ type describedTopic struct {
 	Configs           map[string]string      `json:"configs"` // overrides
 	Partitions        []partitionLine        `json:"partitions"`
 	Mirror            *documents.TopicMirror `json:"mirror,omitempty"`
+	Recopies          []disk.RecopyLine      `json:"recopies,omitempty"`
 	findings.OfSubject
 
 	oldestData []oldestdata.Row
@@ -147,6 +148,7 @@ func (d *describedTopics) Show(w io.Writer) {
 			}
 		}
 		t.showRemote(w)
+		disk.ShowRecopies(w, "Recopies", t.Recopies)
 		t.showOldestData(w)
 		t.ShowFindings(w)
 	}
@@ -162,6 +164,7 @@ Fields of a topic: topic, topic_id, internal, replication_factor, min_insync_rep
 Fields of a partition: partition, leader, leader_epoch, preferred_leader, replicas, isr, offline_replicas, adding_replicas, removing_replicas, log_start_offset, log_end_offset, ` + oldestDataFields + `. Unknown values, such as the leader of an offline partition, are null.
 oldest_data says why retention or compaction has not removed the leader's oldest data, once for each cleanup policy. The table leaves out the reasons that follow from the topic's configs. The reason is unknown on Apache Kafka, and without Describe on the cluster.
 A partition of a tiered topic also has ` + disk.RemoteFields + `. Apache Kafka reports only the two offsets, and the sizes need Describe on the cluster.
+While followers copy a compacted log again, the topic also has ` + disk.RecopyFields + `, with Describe on the cluster.
 A mirrored topic also has mirror (name, state, ` + mirror.MirrorLagFields + `), with Describe on the cluster.
 
     barnabas topic describe orders payments
@@ -192,11 +195,13 @@ A mirrored topic also has mirror (name, state, ` + mirror.MirrorLagFields + `), 
 			d := &describedTopics{Version: documents.Version, Topics: []describedTopic{}, Incomplete: missingOffsets(topics, failed)}
 			tiers := c.Cluster.Tiers(c.Ctx, topics)
 			oldest := oldestDataInTime(c, topics, ends)
+			recopies := recopiesInTime(c, topics)
 			diagnosis := findings.Diagnose(c, names, slices.SortedFunc(maps.Keys(ends), plan.Partition.Compare), nil, nil)
 			mirrored, _ := c.Cluster.MirrorsOf(c.Ctx, topics) // the findings report a failure
 			for _, t := range topics {
 				one := described(t, starts, ends, tiers)
 				one.addOldestData(oldest[t.Name])
+				one.Recopies = disk.RecopyLines(recopies, t.Name)
 				one.Mirror = documents.TopicMirrorOf(mirrored[t.Name], t.Name)
 				one.OfSubject = diagnosis.Of(finding.Topic(t.Name))
 				d.Topics = append(d.Topics, one)
