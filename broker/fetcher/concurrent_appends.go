@@ -3,7 +3,8 @@ package fetcher
 // A fetcher sends its next request only when it has appended the last response, so the time of the
 // appends limits replication. Two kinds of append therefore run concurrently:
 //
-//   - those that end with a flush, since the file system can commit their syncs together
+//   - those that wait for syncs, since the file system can commit their syncs together. They are appends
+//     that end with a flush, and the first append to a new log. Truncations run with them.
 //   - those of in-sync replicas, if together they are worth waking other threads for
 //
 // All others, such as a backlog's (catch_up.go), run in turn on the fetcher's goroutine. A response
@@ -35,7 +36,7 @@ type opResult struct {
 	err      error
 }
 
-// appendConcurrently performs the appends among ops that gain from running concurrently. It returns
+// appendConcurrently performs the appends and truncations among ops that gain from running concurrently. It returns
 // nil if there are none, and otherwise a result for each op, which is nil if the op was not
 // performed. The caller holds l.mu.
 func (l *loop) appendConcurrently(ops []op) []*opResult {
@@ -68,6 +69,8 @@ func concurrentAppends(ops []op) (flushed, large []int) {
 	for i := range ops {
 		o := &ops[i]
 		switch {
+		case o.kind == truncateAt || o.kind == truncateByEpoch || o.kind == truncateFully:
+			flushed = append(flushed, i)
 		case o.kind != appendRecords || len(o.fetched.Records) == 0:
 		case o.part.handle.FlushesAsFollower():
 			flushed = append(flushed, i)

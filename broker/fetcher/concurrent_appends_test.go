@@ -33,6 +33,15 @@ type slowDisk struct {
 	running, peak int
 	hungPrefix    string // appends to these files wait for resumed
 	resumed       chan struct{}
+	syncTime      time.Duration // of a directory
+}
+
+func (d *slowDisk) SyncDir(dir string) error {
+	d.mu.Lock()
+	syncTime := d.syncTime
+	d.mu.Unlock()
+	time.Sleep(syncTime)
+	return d.FS.SyncDir(dir)
 }
 
 func (d *slowDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
@@ -107,6 +116,15 @@ func newSlowFollower(t *testing.T, flush partition.FlushPolicy) *slowFollower {
 // follow returns a new fetcher of a new topic, and the ops of a response with one record of the given
 // size for each partition.
 func (f *slowFollower) follow(topic string, partitions int32, size int) (*loop, []op) {
+	l, ops := f.followNew(topic, partitions, size)
+	for _, o := range ops {
+		require.NoError(f.t, logOf(o).Flush())
+	}
+	return l, ops
+}
+
+// followNew is follow with logs whose creation is not synced yet.
+func (f *slowFollower) followNew(topic string, partitions int32, size int) (*loop, []op) {
 	request := partition.LeaderAndISR{ControllerID: 1, ControllerEpoch: 1, BrokerEpoch: -1, Version: 7}
 	for i := range partitions {
 		request.Partitions = append(request.Partitions, partition.LeaderAndISRPartition{
@@ -180,6 +198,41 @@ func TestWhichResponsesAreAppendedConcurrently(t *testing.T) {
 			})
 		})
 	}
+}
+
+// serialSyncs returns how many syncs of a directory the fetcher waits for while it performs ops.
+func (f *slowFollower) serialSyncs(l *loop, ops []op) int {
+	const syncTime = 20 * time.Millisecond
+	f.disk.mu.Lock()
+	f.disk.syncTime = syncTime
+	f.disk.mu.Unlock()
+	began := time.Now()
+	l.applyOps(ops)
+	return int(time.Since(began) / syncTime)
+}
+
+func TestTheFirstAppendsToNewLogsSyncTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newSlowFollower(t, partition.FlushAsKafka)
+		l, ops := f.followNew("t", 2*maxConcurrentAppends, 100)
+		assert.Equal(t, 2*2, f.serialSyncs(l, ops), "two rounds, each with a log's directory and its parent")
+		requireAppended(t, ops)
+	})
+}
+
+func TestTruncationsSyncTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newSlowFollower(t, partition.FlushAsKafka)
+		l, ops := f.follow("t", 2*maxConcurrentAppends, 100)
+		l.applyOps(ops)
+		for i := range ops {
+			ops[i] = op{part: ops[i].part, epoch: 1, kind: truncateAt, finished: true}
+		}
+		assert.Less(t, f.serialSyncs(l, ops), len(ops)/4)
+		for _, o := range ops {
+			require.Zero(t, logOf(o).EndOffset())
+		}
+	})
 }
 
 func TestAConcurrentAppendThatFailsStopsNoOther(t *testing.T) {

@@ -69,11 +69,11 @@ func (p *Partition) FollowerState(epoch int32) (FollowerState, error) {
 	return s, p.containCopyError(log, err)
 }
 
-// FlushesAsFollower reports whether AppendFetched flushes the log.
+// FlushesAsFollower reports whether AppendFetched flushes the log, or the files of a new one.
 func (p *Partition) FlushesAsFollower() bool {
 	p.role.RLock()
 	defer p.role.RUnlock()
-	return p.state.flushesAsFollower()
+	return p.state.flushesAsFollower() || p.role.log != nil && p.role.log.IsCreationUnsynced()
 }
 
 // LogDir returns the log directory that AppendFetched writes to, or "" if the replica has no log.

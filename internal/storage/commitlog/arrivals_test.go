@@ -187,6 +187,11 @@ func TestRetentionCountsFromTheArrivalOfLateRecords(t *testing.T) {
 		"nothing":   func(*timedLog) {},
 		"a restart": (*timedLog).restart,
 		"a crash":   func(x *timedLog) { x.crash(x.disk.Ops(), vfstest.Everything, 0) },
+		"an undelete": func(x *timedLog) {
+			require.NoError(t, x.m.Keep(tp0, 1, dayMs, true))
+			require.NoError(t, x.m.Restore(topicref.TopicID{}, 1, tp0.Topic, []int32{tp0.Partition}))
+			x.Log = x.m.Get(tp0)
+		},
 		"a truncation": func(x *timedLog) {
 			x.write(month, 0)
 			require.NoError(t, x.TruncateTo(2))

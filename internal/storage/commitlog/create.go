@@ -65,6 +65,9 @@ func (l *Log) create(id topicref.TopicID, dirExisted bool) error {
 	return nil
 }
 
+// IsCreationUnsynced reports whether the next append first waits for the syncs of the log's creation.
+func (l *Log) IsCreationUnsynced() bool { return l.creationUnsynced.Load() }
+
 // syncCreation makes the creation of the log durable. The topic id is synced before any data, so
 // that data is never found without it (H36).
 func (l *Log) syncCreation() error {
