@@ -31,6 +31,7 @@ const (
 // take more rounds, each with its checkpoints.
 var mechanisms = []mechanism{
 	{name: "reassignment", configs: smallResponses, prepare: reassignment, fetcherSyncs: 3, segmentBytes: 129 << 10, otherBytes: 512, peakPercent: 90},
+	{name: "recopy", configs: quickPurges, prepare: recopy, segmentBytes: 320 << 10, otherBytes: 2560, peakPercent: 99},
 	{name: "late records", prepare: lateRecords, segmentBytes: 256, otherBytes: 128, peakPercent: 65},
 	{name: "truncation", prepare: truncation, fetcherSyncs: 3, segmentBytes: 17 << 10, otherBytes: 1024, peakPercent: 65},
 	{name: "move", prepare: move, segmentBytes: 129 << 10, otherBytes: 2048, peakPercent: 90},

@@ -1,9 +1,12 @@
 package bystanders
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -133,4 +136,49 @@ func deletion(c *testCluster) func() {
 			return err == nil && len(found) == 0
 		})
 	}
+}
+
+// quickPurges lets a leader remove tombstones soon after a follower has stopped.
+var quickPurges = map[string]string{"barnabas.tombstone.hold.ms": "0", "replica.lag.time.max.ms": "10000", "log.cleaner.backoff.ms": "200"}
+
+// recopy restarts a follower that has missed a tombstone in each partition. The logs take up to half of
+// its disk, so their copies do not all fit beside them.
+func recopy(c *testCluster) func() {
+	const key = "the-deleted-key"
+	c.create(subject, c.partitions, []int32{1, 2}, "cleanup.policy=compact", "delete.retention.ms=0", "min.cleanable.dirty.ratio=0")
+	require.NoError(c, c.produce(1, subject, c.partitions, batchOf(0, key, []byte("value"))))
+	c.fill(1, 256<<10)
+	c.WaitWhole(c, subject, c.partitions, 2)
+	c.worker.Stop(c)
+	c.worker.Set("log.cleaner.enable", "false") // its writes would count as those of the recopy
+	require.NoError(c, c.produce(1, subject, c.partitions, batchOf(0, key, nil)))
+
+	// Each later write rolls a segment, and so gives the cleaner a reason for another pass.
+	c.setSubjectConfig("segment.ms", "1")
+	cluster.Eventually(c, patience, func() bool {
+		require.NoError(c, c.produce(1, subject, c.partitions, batchOf(0, "roll", []byte("value"))))
+		time.Sleep(4 * time.Second) // each pass rewrites all logs
+		return !c.leaderHas(key)
+	}, "the leader's cleaner removes the tombstones")
+	c.setSubjectConfig("segment.ms", "604800000")
+	return func() {
+		c.WaitWhole(c, subject, c.partitions, 2)
+		require.Equal(c, c.partitions, logged(c.worker, "Replaced the log")+logged(c.worker, "Deleting the old log"))
+	}
+}
+
+func (c *testCluster) setSubjectConfig(name, value string) {
+	altered, err := c.admin.AlterTopicConfigs(c.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, subject)
+	require.NoError(c, err)
+	require.NoError(c, altered[0].Err)
+}
+
+// leaderHas reports whether one of the subject's segments on the leader may still contain a key.
+func (c *testCluster) leaderHas(key string) bool {
+	segments, err := filepath.Glob(filepath.Join(c.leader.Dir, subject+"-*", "*.log"))
+	require.NoError(c, err)
+	return slices.ContainsFunc(segments, func(path string) bool {
+		data, err := os.ReadFile(path)
+		return err != nil || bytes.Contains(data, []byte(key)) // the cleaner may have just replaced the file
+	})
 }
