@@ -28,7 +28,7 @@ var migrateRules = []Rule{
 	migrateRule("dynamic_config_ignored", Warning, "Barnabas would ignore a dynamic config."),
 	migrateRule("dynamic_config_reference", Blocker, "A dynamic config refers to a config provider, which only Kafka resolves there."),
 	migrateRule("topic_config_ignored", Warning, "Barnabas would ignore a topic's override."),
-	migrateRule("defaults_change", Note, "Some configs that are not set will change, because Barnabas uses the defaults of Kafka 3.9."),
+	migrateRule("defaults_change", Note, "Some configs that are not set will change, because Barnabas uses the defaults of Kafka 3.9, and a few safer ones."),
 	migrateRule("java_plugin_refused", Blocker, "A config names a Java class that Barnabas cannot load and will not ignore, so the broker would not start."),
 	migrateRule("java_plugin_ignored", Warning, "A config names a Java class that Barnabas does not load."),
 	migrateRule("java_options_differ", Blocker, "Java's security options differ between Kafka and the checked environment."),

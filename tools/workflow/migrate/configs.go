@@ -36,6 +36,7 @@ func (j *judge) brokerConfigs() {
 		if c, read := j.Configs[id]; read && j.Snapshot.Protocols[id].APIs.Release() != "" {
 			j.examine(id, c)
 			j.changedDefaults(id, c)
+			j.saferDefaults(id, c)
 		}
 	}
 	if h := j.Host; h != nil {
@@ -249,4 +250,5 @@ func (j *judge) changedDefaults(id int32, c Configs) {
 // finding.
 var equivalentDefaults = []string{
 	apis.IBPKey, "log.message.format.version", "broker.id", "node.id", "group.consumer.migration.policy", "group.share.partition.max.record.locks",
+	"log.cleaner.delete.retention.ms",
 }

@@ -41,11 +41,13 @@ func clean() *Facts {
 		s.Brokers = append(s.Brokers, cluster.Broker{ID: id, Host: "kafka", Port: 9090 + id})
 		s.Views[id], s.Protocols[id], f.Configs[id] = cluster.View{}, protocol("2.8", "2.8"), layersOf(nil)
 		f.Configs[id].Static[apis.IBPKey] = "2.8"
+		f.Configs[id].Static["default.replication.factor"] = "3"
 	}
 	return f
 }
 
 func withHost(f *Facts, file map[string]string, problems ...preflight.Problem) {
+	file["default.replication.factor"] = "3"
 	f.Host = &Host{File: file, Report: &preflight.Report{BrokerID: 2, Problems: problems}}
 }
 
@@ -88,7 +90,7 @@ func TestDecisions(t *testing.T) {
 		"no_go [blocker reassignments]":        func(f *Facts) { f.Snapshot.Moves[plan.Partition{Topic: "orders"}] = cluster.Move{} },
 		"no_go [blocker offline_during_swap]":  single,
 		"unknown [unknown zookeeper_not_read]": func(f *Facts) { f.Znodes, f.ZnodesErr = nil, zkstate.ErrNoAuth },
-		"go [warning offline_during_swap]": func(f *Facts) {
+		"go [warning offline_during_swap note defaults_change]": func(f *Facts) {
 			single(f)
 			f.Snapshot.Brokers = f.Snapshot.Brokers[:1]
 		},
