@@ -173,10 +173,12 @@ func TestAnEmptiedBrokerLeadsNewPartitionsAndSingleReplicasAtOnce(t *testing.T) 
 		w := newDoubtsWorld(t)
 		w.restart(".")
 		o := w.partitionState(1, replicas, replicas)
+		report := &logreport.Log{Emptied: true}
 		if len(replicas) > 1 {
 			o.IsNew, o.LeaderEpoch = true, 0
+			report = nil
 		}
-		require.Nil(t, w.applyWithLogComparison(o))
+		require.Equal(t, report, w.applyWithLogComparison(o))
 		require.NoError(t, w.produceAndWait(1, batch(1, 10)).Err)
 	}
 }
