@@ -49,7 +49,8 @@ func TestSecretsAreToldFromOtherValues(t *testing.T) {
 		"listener.name.a.ssl.key.password=x": true, "rsm.config.aws.secret.access.key=x": true, "SCRAM-SHA-256=x": true,
 		"sasl.oauthbearer.token.endpoint.url=https://a:b@c/": true, "sasl.oauthbearer.token.endpoint.url=https://c/?client_secret=b": true,
 		"sasl.oauthbearer.token.endpoint.url=https://c/a@b": false, "password.encoder.iterations=1": false, "retention.ms=1": false,
-		"listeners=A://:1,B://b:2": false, "leader.replication.throttled.rate=1": false,
+		"sasl.oauthbearer.jwks.endpoint.url=https://a:b/c@d/": true,
+		"listeners=A://:1,B://b:2":                            false, "leader.replication.throttled.rate=1": false,
 		"ssl.key.pasword=x": true, "ldap.bind.passwd=x": true, "ldap.bind.pwd=x": true, "store.passphrase=x": true, "cache.bypass=x": false,
 	} {
 		name, value, _ := strings.Cut(line, "=")

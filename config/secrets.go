@@ -4,7 +4,7 @@ import "regexp"
 
 var (
 	secretName     = regexp.MustCompile(`(?i)pas+w(or)?d|passphrase|secret|credential|jaas|^SCRAM-SHA-|[._](token|key|pass|pwd)$`)
-	urlCredentials = regexp.MustCompile(`(?i)://[^/\s]*@|://\S*[?&][\w.-]*(secret|password|token|key|sig|signature)=`)
+	urlCredentials = regexp.MustCompile(`(?i)://([^/\s]*|[^/\s:]*:\S*)@|://\S*[?&][\w.-]*(secret|password|token|key|sig|signature)=`)
 )
 
 // IsSecret reports whether a config's value must not be shown: a password, what may be a plug-in's
