@@ -23,10 +23,7 @@ func SetPassword(path, name, role string, password func() (string, error)) error
 	if err != nil {
 		return err
 	}
-	if users, _ := parseAccounts(text); role == "" && users[name].operator {
-		role = "operator"
-	}
-	line, err := UserLine(name, cmp.Or(role, "viewer"), password)
+	line, err := UserLine(name, cmp.Or(role, roleOf(string(text), name)), password)
 	if err != nil {
 		return err
 	}
@@ -46,6 +43,20 @@ func SetPassword(path, name, role string, password func() (string, error)) error
 		return fmt.Errorf("cannot replace %s: %w", path, err)
 	}
 	return dir.Sync()
+}
+
+// roleOf returns the role of a user's last line, also if its password is invalid, since replacing such a
+// password is one use of SetPassword. Without a line, the role is viewer.
+func roleOf(text, name string) string {
+	last := "viewer"
+	for line := range strings.Lines(text) {
+		for _, role := range []string{"viewer", "operator"} {
+			if strings.HasPrefix(strings.TrimSpace(line), name+":"+role+":") {
+				last = role
+			}
+		}
+	}
+	return last
 }
 
 func readIfPresent(path string) ([]byte, error) {

@@ -15,7 +15,7 @@ import (
 func TestSetPasswordChangesOnlyItsUser(t *testing.T) {
 	dir := t.TempDir()
 	path, link := filepath.Join(dir, "users"), filepath.Join(dir, "link")
-	require.NoError(t, os.WriteFile(path, []byte("\ufeff# staff\r\nolga:viewer:a\r\nolga2:viewer:b\r\nolga:operator:c\r\nmistake\r\nvera:viewer:d"), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte("\ufeff# staff\r\nolga:viewer:a\r\nolga2:viewer:b\r\nolga:operator:$2a$10$damaged\r\nmistake\r\nvera:viewer:d"), 0o600))
 	require.NoError(t, os.Chmod(path, 0o640))
 	require.NoError(t, os.Symlink(path, link))
 	owner := os.Getuid()
