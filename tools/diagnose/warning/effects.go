@@ -124,8 +124,17 @@ func effectsOf(ctx context.Context, src Source, changes []topicChange) []Effect 
 	}
 	for _, c := range changes {
 		effects.Add(c.Name, c.warnings()...)
+		if ms, lower := c.newRetention(retentionMs); lower && looksLikeSeconds(ms) {
+			effects.Add(c.Name, retentionUnit.with(retentionMs, "milliseconds", fmt.Sprintf("%ds", ms)))
+		}
 	}
 	return effects.All
+}
+
+// looksLikeSeconds reports whether a retention is odd in milliseconds, and whole hours or days in seconds.
+func looksLikeSeconds(ms int64) bool {
+	const hour, day = 60 * 60, 24 * 60 * 60
+	return ms%hour == 0 && ms%time.Second.Milliseconds() != 0 || ms%day == 0 && ms%time.Minute.Milliseconds() != 0
 }
 
 const amountUnknown = "How many records that affects now is unknown."

@@ -80,6 +80,9 @@ func asked(list List) string {
 func TestConfigsThatDeleteRecordsOrBlockProducersAreWarnedOf(t *testing.T) {
 	for _, c := range []struct{ was, set, rules, text string }{
 		{"", "retention.ms=7", "retention_time retention_unit", "older now: 100 of 100"},
+		{"", "retention.ms=3600", "retention_time retention_unit", "as in 3600s"},
+		{"", "retention.ms=2592000", "retention_time retention_unit", "as in 2592000s"},
+		{"", "retention.ms=90000", "retention_time", "older than"},
 		{"retention.ms=-1", "retention.ms=3600000", "retention_time", "older than 1h"},
 		{"", "retention.ms=259200000", "", "older now: 0 of 100"},
 		{"retention.ms=7", "retention.ms=7", "", ""},
