@@ -167,6 +167,8 @@ func (f *fakeBrokerStates) List(context.Context) ([]extension.KnownBroker, error
 	return []extension.KnownBroker{{ID: 1, Drained: f.drained}}, nil
 }
 
+func (*fakeBrokerStates) ShortTopics(context.Context) ([]string, error) { return nil, nil }
+
 func (*fakeBrokerStates) DefaultFactor(context.Context) (int, error) { return 0, nil }
 
 func (f *fakeBrokerStates) SetDrained(_ context.Context, _ int32, drained bool) error {

@@ -18,19 +18,24 @@ import (
 type brokerStates interface {
 	List(context.Context) ([]extension.KnownBroker, error)
 	DefaultFactor(context.Context) (int, error)
+	ShortTopics(context.Context) ([]string, error)
 	SetDrained(ctx context.Context, broker int32, drained bool) error
 }
 
 func (d *Dispatcher) listKnownBrokers(ctx context.Context) *extension.KnownBrokers {
-	list, err := d.deps.BrokerStates.List(ctx)
-	factor := 0
+	var known extension.KnownBrokers
+	var err error
+	known.Brokers, err = d.deps.BrokerStates.List(ctx)
 	if err == nil {
-		factor, err = d.deps.BrokerStates.DefaultFactor(ctx)
+		known.DefaultFactor, err = d.deps.BrokerStates.DefaultFactor(ctx)
+	}
+	if err == nil {
+		known.ShortTopics, err = d.deps.BrokerStates.ShortTopics(ctx)
 	}
 	if err != nil {
 		return &extension.KnownBrokers{Brokers: []extension.KnownBroker{}, Error: extension.Clip("reading ZooKeeper: " + err.Error())}
 	}
-	return &extension.KnownBrokers{Brokers: list, DefaultFactor: factor}
+	return &known
 }
 
 // handleDrain sets or clears drained marks, with an audit line for each broker. It stops at the first

@@ -177,6 +177,7 @@ func (c *Cluster) readBrokerRecords(ctx context.Context, s *Snapshot) {
 		}
 		if err == nil {
 			s.Records = recordsOf(known)
+			s.ShortTopics = known.ShortTopics
 		}
 		return
 	}

@@ -53,6 +53,8 @@ type Snapshot struct {
 	// Records has the brokers' last racks and drained marks. It is nil if the brokers do not keep them,
 	// or if they could not be read.
 	Records map[int32]BrokerRecord
+	// ShortTopics are those that the controller raises to three replicas. They are read with Records.
+	ShortTopics []string
 
 	// Damage holds, for each broker in Dirs, the status of its scrubber, the background check for
 	// corrupt log segments, and of tiered storage. The status is nil if the broker has no scrubber.

@@ -22,6 +22,7 @@ func (s *Snapshot) WithChecksOf(thorough *Snapshot) *Snapshot {
 	m.Mirrors, m.MirrorsErr = s.Mirrors, s.MirrorsErr
 	m.MetadataRefusals, m.MetadataRefusalsErr = s.MetadataRefusals, s.MetadataRefusalsErr
 	m.Records, m.ClockOffsets, m.Overdue = s.Records, s.ClockOffsets, s.Overdue
+	m.ShortTopics = s.ShortTopics
 	m.Deletions, m.DeletionsErr = s.Deletions, s.DeletionsErr
 	m.Unread = slices.Clone(s.Unread)
 	for _, check := range thorough.Unread[thorough.unreadBeforeThoroughChecks:] {

@@ -105,6 +105,9 @@ func TestThreeBrokersWithTheSampleConfigSurviveTheLossOfEachDisk(t *testing.T) {
 		b.Start(t)
 		c.write("early")
 		c.consume(consumer, true)
+		if b.ID == 2 {
+			assert.Contains(t, c.run("doctor"), "internal topics with one replica, which wait for three brokers")
+		}
 	}
 	consumer.Close()
 	c.write("late")
@@ -140,4 +143,5 @@ func TestThreeBrokersWithTheSampleConfigSurviveTheLossOfEachDisk(t *testing.T) {
 	assert.EqualValues(t, 3, committed.At)
 	assert.Contains(t, c.run("health"), "committed records may have been lost in 1 partition", "only the topic with one replica")
 	assert.Contains(t, c.run("doctor"), "the only replica has lost its files")
+	assert.Contains(t, c.run("doctor"), "no other broker has these records")
 }

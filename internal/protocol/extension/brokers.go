@@ -11,6 +11,8 @@ type KnownBrokers struct {
 	// DefaultFactor is the replication factor that a topic gets now from this broker if nobody has chosen
 	// one. Releases before 1.7.0 leave it out.
 	DefaultFactor int `json:"default_factor,omitempty"`
+	// ShortTopics are the topics that the controller raises to three replicas once three brokers run.
+	ShortTopics []string `json:"short_topics,omitempty"`
 	// Error says why ZooKeeper could not be read.
 	Error string `json:"error,omitempty"`
 }

@@ -32,7 +32,7 @@ func Diagnose(s *cluster.Snapshot, c Connection) ([]finding.Finding, Counts) {
 	for _, rule := range []func() []finding.Finding{
 		d.protocolMismatches, d.electionsAwaitingReplicas, d.duplicateReplicas, d.fullDisks,
 		d.groupStatuses, d.offsetsOutOfRange, d.unconsumedLagFindings, d.internalTopicsNotCompacted, d.stalledReassignments, d.clientFindings,
-		d.leftoverThrottles, d.minISRAboveReplicas, d.singleReplicas, d.fewReplicas, d.minISRToleratesNoFailure, d.rackFindings, d.unevenLeaders,
+		d.leftoverThrottles, d.minISRAboveReplicas, d.singleReplicas, d.fewReplicas, d.shortTopics, d.minISRToleratesNoFailure, d.rackFindings, d.unevenLeaders,
 		d.brokersWithoutRack, d.missingGroupProtocols, d.expiringShareState, d.differingBrokerConfigs, d.misspeltTopics, d.skippedRecords, d.hotPartitions,
 		d.longTransactions, d.idleMembers, d.sharedGroupIDs, d.drainedBrokersWithReplicas, d.retentionInSeconds,
 		d.retentionBelowSegment, d.shortRetention, d.uncleanElections, d.consumerProtocolGroups, d.scrubberFindings, d.quarantineFindings,

@@ -61,6 +61,7 @@ func (d doctor) lossRemedy(f *finding.Finding) {
 		}
 		return l.Known() == aboutKnownLoss // the other kind of loss has a finding of its own
 	}
+	onlyEmptied := d.s.Losses.More == 0
 	for _, t := range d.s.Losses.Topics {
 		hasListedLoss := slices.ContainsFunc(t.Losses, needsClearing)
 		// Nothing is known of the elections that did not fit in the list, so they count as possible losses.
@@ -68,5 +69,11 @@ func (d doctor) lossRemedy(f *finding.Finding) {
 		if hasListedLoss || hasUnlistedLoss {
 			f.Commands = append(f.Commands, d.command("log clear-loss", "--topic", t.Topic))
 		}
+		hasElection := slices.ContainsFunc(t.Losses, func(l extension.Loss) bool { return needsClearing(l) && l.Cause != extension.LossEmptied })
+		onlyEmptied = onlyEmptied && !hasElection && !hasUnlistedLoss
+	}
+	if onlyEmptied {
+		f.Advice = "no other broker has these records. Restore what you need from a backup or from the producers, " +
+			"add replicas, and then clear the finding"
 	}
 }

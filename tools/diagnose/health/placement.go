@@ -189,7 +189,7 @@ func (d doctor) singleReplicas() []finding.Finding {
 	}
 	return d.eachTopic(newSplitFinding(finding.Finding{Rule: "single_replica",
 		Summary: "topics with replication factor 1: they go offline with their broker and are lost with its disk"}, notReassignableAdvice), func(t cluster.Topic) bool {
-		return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.Replicas) == 1 })
+		return hasSingleReplica(t) && !d.isShort(t)
 	}, d.addReplicasCommand)
 }
 
