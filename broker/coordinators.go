@@ -48,12 +48,18 @@ func (b *Broker) newGroups() *group.Coordinator {
 		Codec:               record.Codec(v.Int("offsets.topic.compression.codec")),
 		Limits:              record.Limits{MaxDecompressed: budget.MaxDecompressedBytes(v)},
 		Partitions:          b.internalPartitions.Offsets,
+		UnderMinISR:         b.offsetsUnderMinISR,
 		RecordRetentions:    b.configs.RecordRetentions,
 		LacksPartition:      func(tp topicref.TopicPartition) bool { return b.cluster.Load().LacksPartition(tp) },
 		ShareState:          b.shares.store.Administer,
 		Now:                 time.Now,
 		Log:                 logging.Part(b.log, "groups"),
 	}, topic)
+}
+
+func (b *Broker) offsetsUnderMinISR(id int32) bool {
+	p := b.replicas.Partition(statetopic.Offsets, id)
+	return p != nil && p.Leading() && p.Status().UnderMinISR
 }
 
 // partitionsAdded tells the group coordinator that topics have grown. It leaves out mirrored topics,

@@ -31,6 +31,9 @@ type Config struct {
 	// existed.
 	Partitions func() (count int32, exists bool)
 
+	// UnderMinISR, if set, reports whether a partition of the offsets topic that this broker leads refuses writes.
+	UnderMinISR func(partition int32) bool
+
 	// LacksPartition, if set, reports whether the metadata has a partition's topic, but not the partition.
 	LacksPartition func(topicref.TopicPartition) bool
 

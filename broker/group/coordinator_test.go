@@ -181,6 +181,26 @@ func TestAReplacedCoordinatorReturnsNoOffsets(t *testing.T) {
 	require.NoError(t, <-commitTo(c, g, 20), "a commit needs no leadership check: its append confirms the leader")
 }
 
+func TestADeletionBelowTheMinimumISRChangesNothing(t *testing.T) {
+	c := newShell(t, newHeldLog())
+	c.Lead(0, 1)
+	awaitLoaded(t, c, 0)
+	g := groupForPartition(c, 0, 0)
+	require.NoError(t, <-commitTo(c, g, 10))
+	c.cfg.UnderMinISR = func(int32) bool { return true }
+
+	errs := make(chan error, 1)
+	c.DeleteGroup(g, func(err error) { errs <- err })
+	require.ErrorIs(t, <-errs, kerr.CoordinatorNotAvailable)
+	c.DeleteOffsets(g, []topicref.TopicPartition{{Topic: "t"}}, func(r DeleteOffsetsResult) { errs <- r.Err })
+	require.ErrorIs(t, <-errs, kerr.CoordinatorNotAvailable)
+	c.DeleteGroup(groupForPartition(c, 0, 1), func(err error) { errs <- err })
+	require.ErrorIs(t, <-errs, kerr.GroupIDNotFound)
+	offset, err := fetchFrom(c, g)
+	require.NoError(t, err)
+	require.EqualValues(t, 10, offset)
+}
+
 // H53: OffsetFetch returns no offsets while the partition is loading.
 func TestH53_NoOffsetsAreReturnedWhileLoading(t *testing.T) {
 	l := newHeldLog()

@@ -130,7 +130,7 @@ func (c *Coordinator) Describe(group string, reply func(Description)) {
 
 // DeleteGroup is [Core.DeleteGroup] on the group's shard.
 func (c *Coordinator) DeleteGroup(group string, reply func(error)) {
-	c.Do(group, func(core *Core, nowMs int64) { core.DeleteGroup(nowMs, group, reply) }, reply)
+	c.doDeletion(group, func(core *Core, nowMs int64) { core.DeleteGroup(nowMs, group, reply) }, reply)
 }
 
 // DeleteOffsets is [Core.DeleteOffsets] on the group's shard.
@@ -140,7 +140,20 @@ func (c *Coordinator) DeleteOffsets(group string, partitions []topicref.TopicPar
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	c.Do(group, func(core *Core, nowMs int64) { core.DeleteOffsets(nowMs, group, partitions, reply) }, refuse)
+	c.doDeletion(group, func(core *Core, nowMs int64) { core.DeleteOffsets(nowMs, group, partitions, reply) }, refuse)
+}
+
+// doDeletion refuses a deletion whose tombstones the log would refuse. The core would delete from memory
+// first, and the group would then lack offsets that the next coordinator has again.
+func (c *Coordinator) doDeletion(group string, do func(core *Core, nowMs int64), refuse func(error)) {
+	unwritable := c.cfg.UnderMinISR != nil && c.cfg.UnderMinISR(c.PartitionFor(group))
+	c.Do(group, func(core *Core, nowMs int64) {
+		if unwritable && core.groups[group] != nil {
+			core.queueReply(func() { refuse(kerr.CoordinatorNotAvailable) })
+			return
+		}
+		do(core, nowMs)
+	}, refuse)
 }
 
 // TopicsDeleted removes the committed offsets of deleted partitions.
