@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"barnabas/zkstate/brokerstate"
@@ -17,10 +16,11 @@ func (a *Admin) hasDefaultFactor(spec TopicSpec) bool {
 	return a.cfg.NoDefaultFactor && spec.ReplicationFactor == -1 && len(spec.Assignment) == 0
 }
 
-// targetsFor reads the brokers for new topics. It reads the stopped ones only if a topic may need them.
-func (a *Admin) targetsFor(ctx context.Context, specs []TopicSpec) (placementTargets, error) {
+// targetsWithStopped reads the brokers for new partitions. It reads the stopped ones only if they are wanted,
+// and too few brokers run.
+func (a *Admin) targetsWithStopped(ctx context.Context, wanted bool) (placementTargets, error) {
 	targets, err := a.placementTargets(ctx)
-	if err != nil || len(targets.eligible(1)) >= brokerstate.UsualFactor || !slices.ContainsFunc(specs, a.hasDefaultFactor) {
+	if err != nil || len(targets.eligible(1)) >= brokerstate.UsualFactor || !wanted {
 		return targets, err
 	}
 	targets.recent, err = brokerstate.Store{ZK: a.zk}.Recent(ctx, time.Now())

@@ -47,6 +47,9 @@ func aFactorThatNobodyHasChosenIsUpToThree(t *testing.T, withFactorOne *Admin, z
 	expect("long-gone", 1, 2)
 	noteRan(t, zk, 3, 50*time.Minute)
 	expect("restarting", 1, 2, 3)
+	grown := []PartitionsSpec{{Name: "restarting", Count: 2}}
+	assert.ErrorIs(t, withFactorOne.CreatePartitions(t.Context(), grown, false)[0].Err, kerr.InvalidReplicationFactor, "as in Kafka")
+	assert.NoError(t, a.CreatePartitions(t.Context(), grown, false)[0].Err)
 	err = firstError(a.CreateTopics(t.Context(), []TopicSpec{{Name: "chosen", Partitions: 1, ReplicationFactor: 3}}, false))
 	assert.ErrorIs(t, err, kerr.InvalidReplicationFactor, "a chosen factor needs running brokers")
 	register(t, zk, 5, nil)

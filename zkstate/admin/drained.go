@@ -11,7 +11,7 @@ import (
 type placementTargets struct {
 	live    []BrokerRack
 	drained []int32
-	recent  []int32 // those that have run within the last hour; see targetsFor
+	recent  []int32 // those that have run within the last hour; see targetsWithStopped
 }
 
 func (a *Admin) placementTargets(ctx context.Context) (placementTargets, error) {

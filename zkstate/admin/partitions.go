@@ -13,12 +13,13 @@ import (
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/protocol/mirrorstate"
 	"barnabas/zkstate"
+	"barnabas/zkstate/brokerstate"
 )
 
 // CreatePartitions adds partitions to topics. It refuses a topic that is marked for deletion or
 // being reassigned, since the controller is changing its assignment.
 func (a *Admin) CreatePartitions(ctx context.Context, specs []PartitionsSpec, validateOnly bool) []PartitionsResult {
-	targets, err := a.placementTargets(ctx)
+	targets, err := a.targetsWithStopped(ctx, a.cfg.NoDefaultFactor)
 	results := make([]PartitionsResult, len(specs))
 	for i, spec := range specs {
 		results[i].Name = spec.Name
@@ -135,6 +136,10 @@ func newPartitions(spec PartitionsSpec, existing map[int32]zkstate.ReplicaAssign
 		return validateGivenAssignment(spec, have, len(zero.Replicas), targets.live)
 	}
 	brokers := targets.eligible(len(zero.Replicas))
+	// A topic may have got its replicas by default, and must then be able to grow while a broker restarts.
+	if more := brokerstate.WithStopped(brokers, targets.drained, targets.recent, len(zero.Replicas)); len(more) >= len(zero.Replicas) {
+		brokers = more
+	}
 	index := slices.IndexFunc(brokers, func(b BrokerRack) bool { return b.ID >= zero.Replicas[0] })
 	start := AssignmentStart{Index: max(index, 0), Shift: max(index, 0)}
 	return AssignReplicas(brokers, int(spec.Count-have), len(zero.Replicas), int(have), start)

@@ -22,7 +22,7 @@ import (
 // assignment, invalid counts, the name, a pending deletion, colliding names, the assignment, the
 // configs. As in Kafka, an assignment may name brokers that do not exist yet.
 func (a *Admin) CreateTopics(ctx context.Context, specs []TopicSpec, validateOnly bool) []TopicResult {
-	targets, err := a.targetsFor(ctx, specs)
+	targets, err := a.targetsWithStopped(ctx, slices.ContainsFunc(specs, a.hasDefaultFactor))
 	var values brokerValues
 	if err == nil {
 		values, err = a.brokerValues(ctx)
