@@ -140,6 +140,12 @@ func (g *Guard) Fits(path string, size int64) bool { return size <= g.Spare(path
 // Spare returns the largest size that Fits. It is negative if the disk is nearly full.
 func (g *Guard) Spare(path string) int64 { return g.decide(path).spare }
 
+// Headroom returns how much may be written before a directory that accepts produce requests refuses them.
+func (g *Guard) Headroom(path string) int64 {
+	d := g.decide(path)
+	return d.spare + d.minFree/2
+}
+
 func (g *Guard) decide(path string) decision {
 	d := g.Dir(path)
 	if d == nil {

@@ -80,7 +80,7 @@ func (p *Partition) admitBytes(log *commitlog.Log, size int64, class diskspace.C
 // appendFetchedIfSpace appends a follower's records, or returns diskspace.ErrFull.
 func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) error {
 	dir, size := p.m.spaceOf(log), int64(len(fetched.Records))
-	if log != p.role.log && (dir.Refuses(diskspace.Records) || !p.m.cfg.Space.Fits(log.ParentDir(), size)) {
+	if log != p.role.log && (dir.Refuses(diskspace.Records) || !p.copyFits(log, size)) {
 		return diskspace.ErrFull // a recopy must not make the directory refuse the writes of other topics
 	}
 	if !dir.Admit(diskspace.ClassOf(p.tp.Topic, diskspace.Replication), size) {
@@ -99,6 +99,18 @@ func (p *Partition) appendFetchedIfSpace(log *commitlog.Log, fetched Fetched) er
 	}
 	_, err := log.AppendFetched(fetched.Records, fetched.ArrivedMs, purges.Epochs...)
 	return err
+}
+
+// copyFits reports whether the new copy of a recopy may grow by size. On a disk that is so full that nothing
+// would fit even without the old log, a small copy may still take half of the headroom.
+func (p *Partition) copyFits(next *commitlog.Log, size int64) bool {
+	space, dir := p.m.cfg.Space, next.ParentDir()
+	spare := space.Spare(dir)
+	if size <= spare {
+		return true
+	}
+	nothingFits := spare+next.Size()+p.role.log.Size() <= 0
+	return nothingFits && next.Size()+size <= space.Headroom(dir)-size
 }
 
 // moveIfSpace copies records to a future log. It returns diskspace.ErrFull unless all that is left

@@ -285,6 +285,13 @@ func TestAllCopiesButOneGiveWayWhenSpaceGetsShort(t *testing.T) {
 	assert.Zero(t, f.space.Fills())
 }
 
+func TestSmallLogsAreRecopiedOnADiskThatStillAcceptsWrites(t *testing.T) {
+	f := newReturned(t, 2, 5, 100, 1<<30)
+	f.leaveSpare(-returnedMinFree / 8)
+	f.finish()
+	assert.Zero(t, f.space.Fills())
+}
+
 func TestTheOldLogIsGivenUpOnlyForALeaderThatReportsNoDamage(t *testing.T) {
 	begin := func(t *testing.T) *returned {
 		f := newReturned(t, 1, 20, 10_000, 1<<30)
