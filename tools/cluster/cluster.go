@@ -31,8 +31,8 @@ type Cluster struct {
 	// GroupStallTime is how long a consumer group may make no progress before it is reported as
 	// stalled. If it is 0, the limit is derived from each group's usual commit interval.
 	GroupStallTime time.Duration
-	// SkipReplicaSizes makes a snapshot describe log directories without listing their replicas. On
-	// a broker with many partitions, that list is the largest response of a snapshot.
+	// SkipReplicaSizes makes a snapshot describe log directories without listing their replicas, except
+	// those with a recopy. On a broker with many partitions, that list is the largest response of a snapshot.
 	SkipReplicaSizes bool
 	// AllTopicConfigs makes a snapshot read all topic configs, not only those that the health
 	// checks need.

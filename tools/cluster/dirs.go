@@ -37,12 +37,17 @@ type DirReplica struct {
 // replicas to list, by topic; nil selects all.
 func (c *Cluster) Dirs(ctx context.Context, broker int32, partitions map[string][]int32) ([]Dir, error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
+	req.Topics = appendDirTopics(nil, partitions)
+	return c.describeDirs(ctx, broker, req)
+}
+
+func appendDirTopics(list []kmsg.DescribeLogDirsRequestTopic, partitions map[string][]int32) []kmsg.DescribeLogDirsRequestTopic {
 	for topic, ids := range partitions {
 		t := kmsg.NewDescribeLogDirsRequestTopic()
 		t.Topic, t.Partitions = topic, ids
-		req.Topics = append(req.Topics, t)
+		list = append(list, t)
 	}
-	return c.describeDirs(ctx, broker, req)
+	return list
 }
 
 func (c *Cluster) describeDirs(ctx context.Context, broker int32, req *kmsg.DescribeLogDirsRequest) ([]Dir, error) {

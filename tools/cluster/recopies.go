@@ -47,9 +47,8 @@ func RecopiesIn(all map[int32][]Dir) (recopies []Recopy) {
 	return recopies
 }
 
-// Recopies asks for the recopies of the online replicas outside the ISR. It leaves out the brokers that do
-// not respond or deny the request.
-func (c *Cluster) Recopies(ctx context.Context, topics []Topic) []Recopy {
+// outsideISR returns the online replicas outside the ISR, which alone can have a recopy, by broker and topic.
+func outsideISR(topics []Topic) map[int32]map[string][]int32 {
 	wanted := map[int32]map[string][]int32{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -61,10 +60,24 @@ func (c *Cluster) Recopies(ctx context.Context, topics []Topic) []Recopy {
 			}
 		}
 	}
+	return wanted
+}
+
+// onlyRecopies drops the replicas without a recopy from dirs.
+func onlyRecopies(dirs []Dir) []Dir {
+	for i := range dirs {
+		dirs[i].Replicas = slices.DeleteFunc(dirs[i].Replicas, func(r DirReplica) bool { return r.Recopy == nil })
+	}
+	return dirs
+}
+
+// Recopies asks for the recopies of the online replicas outside the ISR. It leaves out the brokers that do
+// not respond or deny the request.
+func (c *Cluster) Recopies(ctx context.Context, topics []Topic) []Recopy {
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	all := map[int32][]Dir{}
-	for id, partitions := range wanted {
+	for id, partitions := range outsideISR(topics) {
 		requests.Go(func() {
 			dirs, _ := c.Dirs(ctx, id, partitions)
 			mu.Lock()

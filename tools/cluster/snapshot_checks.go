@@ -161,6 +161,7 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 		dirs   []Dir
 		damage *extension.StorageStatus
 	}
+	mayRecopy := outsideISR(s.Topics)
 	all, failures := requestEachBroker(ctx, s.Answering(), func(ctx context.Context, id int32) (reported, error) {
 		// Do not request the replica sizes from a broker with a stalled disk: the request could
 		// block one of its workers until the disk recovers.
@@ -169,13 +170,18 @@ func (c *Cluster) readDirs(ctx context.Context, s *Snapshot) {
 		}
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		if c.SkipReplicaSizes {
-			// request no partitions; a nil list would request all
-			req.Topics = []kmsg.DescribeLogDirsRequestTopic{}
+			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // a nil list would request all partitions
+			if s.Liveness[id] != nil {                        // it is Barnabas
+				req.Topics = appendDirTopics(req.Topics, mayRecopy[id])
+			}
 		}
 		status, resp, err := extension.TieringSubject.CallWith(ctx, retryOnceRequestor{c.client.Broker(int(id))}, req, extension.LogDirsQuery{Tiering: true})
 		status, err = damageOf(status, resp, err)
 		if err != nil && !errors.Is(err, ErrNoScrubber) {
 			return reported{}, err
+		}
+		if c.SkipReplicaSizes {
+			return reported{onlyRecopies(dirsOf(resp)), status}, nil
 		}
 		return reported{dirsOf(resp), status}, nil
 	})
