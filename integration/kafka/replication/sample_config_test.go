@@ -145,3 +145,25 @@ func TestThreeBrokersWithTheSampleConfigSurviveTheLossOfEachDisk(t *testing.T) {
 	assert.Contains(t, c.run("doctor"), "the only replica has lost its files")
 	assert.Contains(t, c.run("doctor"), "no other broker has these records")
 }
+
+func TestTwoBrokersGetASecondCopyOfTheOffsetsAsDoctorSays(t *testing.T) {
+	lane.Long(t)
+	c := prepareSampleCluster(t)
+	c.Brokers[0].Start(t)
+	c.write("early")
+	consumer := c.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("early"), kgo.DisableAutoCommit())
+	c.consume(consumer, true)
+	c.Brokers[1].Start(t)
+	const finding = "internal topics with one replica"
+	cluster.Eventually(t, patience, func(try *assert.CollectT) {
+		report := c.run("doctor", "-o", "json")
+		for _, part := range []string{"single_replica", finding, "barnabas topic rf"} {
+			assert.Contains(try, report, part)
+		}
+	})
+
+	assert.Contains(t, c.run("topic", "rf", topicref.Offsets, "2", "--wait", "--yes"), "done")
+	cluster.Eventually(t, patience, func(try *assert.CollectT) { assert.NotContains(try, c.run("doctor"), finding) })
+	c.write("early")
+	c.consume(consumer, true)
+}

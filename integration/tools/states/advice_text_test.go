@@ -27,6 +27,7 @@ var adviceTexts = map[string]string{
 	"explainTooLarge":          "group_rebalancing",
 	"fullDiskRemedy":           "disk_full",
 	"removedTopicFindings":     "topic_not_in_zookeeper",
+	"shortTopics":              "single_replica",
 	"stalledReassignments":     "reassignment_stalled",
 	"stuckRemedies":            "queue_stuck",
 }
@@ -55,6 +56,7 @@ var typedElsewhere = map[string]evidence{
 	"queue_stuck: group reset":                          {"integration/tools/native/queues_test.go", "group reset workers --topic jobs --to-earliest"},
 	"remote_history_hidden: recover attach":             {"integration/tools/manual/disasters_test.go", "A tiered partition has restarted at offset 0"},
 	"retention_paused: topic alter":                     {"integration/tools/manual/backup_test.go", "grep 'barnabas topic alter' out | sh"},
+	"single_replica: topic rf":                          {"integration/kafka/replication/sample_config_test.go", `"topic", "rf"`},
 	"topic_id_mismatch: zookeeper-shell":                {"integration/clients/applications/applications_test.go", "set /brokers/topics/archive"},
 	"topic_not_in_zookeeper: topic delete":              {"integration/tools/manual/disasters_znodes_test.go", "The znodes of a topic were removed"},
 }
