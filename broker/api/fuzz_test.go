@@ -70,11 +70,11 @@ func (fakeReplicas) AlterLogDirs(changes []partition.LogDirChange) []partition.P
 	return each
 }
 
-//lint:ignore ST1008 the order is that of the interface
 func (fakeReplicas) HoldWrites(partition.HoldWrites) (writehold.Response, error) {
 	return writehold.Response{}, nil
 }
 
+//lint:ignore ST1008 the order is that of the interface
 func (fakeReplicas) ApplyLeaderAndISR(req partition.LeaderAndISR) (error, []partition.PartitionError) {
 	each := make([]partition.PartitionError, len(req.Partitions))
 	for i, p := range req.Partitions {
