@@ -49,12 +49,22 @@ func compareLive(t *testing.T, r *recorder) {
 					if why := cmp.Or(deliberateDifferences[name], liveDifferences[file+"/"+name]); why != "" {
 						t.Skip(why)
 					}
-					recordedText := recorded.clusterIndependentText(t, want[e.name+" @"+e.listener], cluster.ExpectTombstoneDefault)
+					recordedText := recorded.clusterIndependentText(t, want[e.name+" @"+e.listener], expectOwnDefaults(name))
 					recordedText = oldLockLimit.ReplaceAllString(recordedText, `$1"2000"`)
 					require.Equal(t, recordedText, r.cluster.clusterIndependentText(t, e, func(kmsg.Response) {}))
 				})
 			}
 		})
+	}
+}
+
+// expectOwnDefaults returns the function that gives Kafka's response to a case the defaults of Barnabas.
+func expectOwnDefaults(name string) func(kmsg.Response) {
+	return func(resp kmsg.Response) {
+		cluster.ExpectTombstoneDefault(resp)
+		if created, ok := resp.(*kmsg.CreateTopicsResponse); ok && name == "defaults, validate" && created.Version >= 5 {
+			created.Topics[0].ReplicationFactor = 2 // one replica on each broker
+		}
 	}
 }
 
