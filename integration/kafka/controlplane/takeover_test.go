@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"barnabas/integration/cluster"
 	"barnabas/integration/internal/released"
 	"barnabas/integration/lane"
+	"barnabas/internal/base/lists"
 	"barnabas/internal/base/topicref"
 	"barnabas/zkstate"
 	"barnabas/zkstate/zktest"
@@ -72,6 +74,9 @@ func TestAnotherControllerTakesOverAPlanAndHandsItBack(t *testing.T) {
 			m.requireUnfinished("after")
 			t.Logf("handed back with %d unfinished partitions", len(m.unfinished("across", "after")))
 			m.liftThrottle("after")
+			if o.version == "2.8.2" {
+				m.renewEpochsAfterDroppedISRChanges(ours, theirs)
+			}
 			m.awaitTargets(takeoverTopics...)
 			m.awaitEndOfPlan()
 			m.requireReadBack(load.stop())
@@ -153,6 +158,35 @@ func (m *mixedCluster) makeController(b *cluster.Broker) {
 	_, err := m.zk.One(lane.Patience(m.t), zkstate.Delete(zkstate.ControllerPath, zkstate.AnyVersion))
 	require.NoError(m.t, err)
 	require.Equal(m.t, int32(b.ID), m.controller())
+}
+
+// renewEpochsAfterDroppedISRChanges waits for the end of the plan. The handback raises leader epochs while
+// ISR changes are in flight, after which a Kafka 2.8 leader may drop its next one (KAFKA-12686). If only such
+// partitions are left for a while, another handback gives them the leader epoch that they need.
+func (m *mixedCluster) renewEpochsAfterDroppedISRChanges(ours, kafka *cluster.Broker) {
+	const patience = 30 * time.Second
+	waitsForKafka := func(name string) bool {
+		topic, number, _ := strings.CutLast(name, "-")
+		p, err := strconv.Atoi(number)
+		require.NoError(m.t, err)
+		s, err := m.state(topic, int32(p))
+		return err == nil && s.Leader == int32(kafka.ID) && !lists.Subset(targetOf(int32(p)), s.ISR)
+	}
+	since := time.Now()
+	cluster.Eventually(m.t, planTimeout, func() bool {
+		left := m.unfinished(takeoverTopics...)
+		if len(left) == 0 {
+			return true
+		}
+		if slices.ContainsFunc(left, func(name string) bool { return !waitsForKafka(name) }) {
+			since = time.Now()
+		} else if time.Since(since) > patience {
+			m.t.Logf("Kafka does not add the new replicas to the ISRs of %v", left)
+			m.makeController(ours)
+			since = time.Now()
+		}
+		return false
+	}, "the end of the plan")
 }
 
 func (m *mixedCluster) liftThrottle(topic string) {
