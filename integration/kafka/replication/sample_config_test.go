@@ -75,6 +75,15 @@ func (c sampleCluster) consume(client *kgo.Client, commit bool) string {
 	return string(records[0].Value)
 }
 
+// startFirstBroker returns a group's member that has committed an offset of the topic "early".
+func (c sampleCluster) startFirstBroker() *kgo.Client {
+	c.Brokers[0].Start(c.t)
+	c.write("early")
+	consumer := c.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("early"), kgo.DisableAutoCommit())
+	c.consume(consumer, true)
+	return consumer
+}
+
 func (c sampleCluster) run(args ...string) string {
 	out, _ := exec.Command(cluster.Binary(c.t), append(args, "--bootstrap-server", c.Bootstrap())...).CombinedOutput()
 	return strings.Join(strings.Fields(string(out)), " ")
@@ -95,10 +104,7 @@ func (c sampleCluster) awaitRaised(topic string) zkstate.EntityConfig {
 func TestThreeBrokersWithTheSampleConfigSurviveTheLossOfEachDisk(t *testing.T) {
 	lane.Long(t)
 	c := prepareSampleCluster(t)
-	c.Brokers[0].Start(t)
-	c.write("early")
-	consumer := c.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("early"), kgo.DisableAutoCommit())
-	c.consume(consumer, true)
+	consumer := c.startFirstBroker()
 	_, _, err := c.client(kgo.TransactionalID("till")).ProducerID(lane.Patience(t))
 	require.NoError(t, err)
 	for _, b := range c.Brokers[1:] {
@@ -149,10 +155,7 @@ func TestThreeBrokersWithTheSampleConfigSurviveTheLossOfEachDisk(t *testing.T) {
 func TestTwoBrokersGetASecondCopyOfTheOffsetsAsDoctorSays(t *testing.T) {
 	lane.Long(t)
 	c := prepareSampleCluster(t)
-	c.Brokers[0].Start(t)
-	c.write("early")
-	consumer := c.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("early"), kgo.DisableAutoCommit())
-	c.consume(consumer, true)
+	consumer := c.startFirstBroker()
 	c.Brokers[1].Start(t)
 	const finding = "internal topics with one replica"
 	cluster.Eventually(t, patience, func(try *assert.CollectT) {
