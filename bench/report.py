@@ -91,7 +91,7 @@ def small_requests(label: str, conns: int, key: str) -> Row:
     return Row(f"{conns:,} connections, {label}", f"many/{conns}", key, lambda runs: runs.figures(f"many/{conns}-minimal", "barnabas", key))
 
 
-def in_service(rate: str, workload: str, minimal: str) -> list[Row]:
+def in_service(rate: str, workload: str, minimal: str = "") -> list[Row]:
     return [Row(f"{rate} records/s, CPU cores", workload, "broker_cores", lambda runs: runs.figures(minimal, "barnabas", "broker_cores")),
             Row(f"{rate} records/s, p99, ms", workload, "p99", lambda runs: runs.figures(workload, "barnabas", "echo_p99"))]
 
@@ -101,6 +101,10 @@ SECTIONS = {
         *in_service("20,000", "service", "service/minimal"),
         *in_service("5,000", "service/quarter", "service/quarter-minimal"),
         *in_service("in Kafka 4's default batches, 20,000", "linger", "linger/minimal"),
+        *in_service("keyed, 10,000", "keyed"),
+        *in_service("keyed, 2,500", "keyed/quarter"),
+        *in_service("with TLS and SASL, 20,000", "secure"),
+        *in_service("with TLS and SASL, 5,000", "secure/quarter"),
         Row("equal work, CPU µs a batch", "equal-work", "cpu_us_per_op"),
         Row("one synchronous producer, p50, ms", "lone-rf3", "p50"),
         *(Row(f"highest rate, {name}, records/s", workload, "sustained_records_s") for workload, name in LADDERS.items()),

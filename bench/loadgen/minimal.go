@@ -1,42 +1,74 @@
 package main
 
 import (
-	"bufio"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"io"
-	"net"
 	"os"
 	"slices"
-	"sync"
+	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// minimal is the least that a Go server can do for `many -minimal`: a goroutine for each connection
-// reads a request, checksums it, appends it to one of -parts files, and sends a prepared response. It
-// prints its port, and runs until it is killed.
+// minimal is the least that a server can do for `many -minimal`. One loop reads the requests of all
+// ready connections, checksums each, appends it to one of -parts files, and sends a prepared response.
+// It prints its port, and runs until it is killed.
 func minimal() {
-	logs := newMinimalLogs()
+	listener, port := listenOnLoopback()
+	epoll, err := syscall.EpollCreate1(0)
+	check(err)
+	watch := func(fd int) {
+		check(syscall.EpollCtl(epoll, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)}))
+	}
+	watch(listener)
+	fmt.Println(port)
+
+	logs, response := newMinimalLogs(), minimalResponse()
+	conns := map[int]*minimalConn{}
+	var events [128]syscall.EpollEvent
+	var complete []*minimalConn
+	for {
+		n, _ := syscall.EpollWait(epoll, events[:], -1) // only a signal makes it fail
+		complete = complete[:0]
+		for _, e := range events[:max(n, 0)] {
+			if fd := int(e.Fd); fd == listener {
+				c := acceptMinimal(listener, &logs[len(conns)%len(logs)])
+				conns[c.fd] = c
+				watch(c.fd)
+			} else if conns[fd].read() {
+				complete = append(complete, conns[fd])
+			}
+		}
+		for _, c := range complete {
+			c.appendRequest()
+		}
+		for _, c := range complete {
+			_, _ = syscall.Write(c.fd, response) // the next read notices a closed connection
+		}
+	}
+}
+
+func listenOnLoopback() (fd, port int) {
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	check(err)
+	check(syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	check(syscall.Listen(fd, 4096))
+	bound, err := syscall.Getsockname(fd)
+	check(err)
+	return fd, bound.(*syscall.SockaddrInet4).Port
+}
+
+func minimalResponse() []byte {
 	body := kmsg.ProduceResponse{Version: produceVersion(), Topics: []kmsg.ProduceResponseTopic{
 		{Topic: *topic, Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)},
 	}}
 	response := body.AppendTo(make([]byte, 8))
 	binary.BigEndian.PutUint32(response, uint32(len(response)-4))
-
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	check(err)
-	fmt.Println(listener.Addr().(*net.TCPAddr).Port)
-	for i := 0; ; i++ {
-		c, err := listener.Accept()
-		check(err)
-		go logs[i%len(logs)].serve(c, response)
-	}
+	return response
 }
 
 type minimalLog struct {
-	mu   sync.Mutex
 	file *os.File
 	size int64
 }
@@ -53,31 +85,36 @@ func newMinimalLogs() []minimalLog {
 	return logs
 }
 
-func (l *minimalLog) serve(c net.Conn, response []byte) {
-	defer c.Close()
-	in, frame := bufio.NewReader(c), []byte(nil)
-	for {
-		length, err := in.Peek(4)
-		if err != nil {
-			return
-		}
-		size := 4 + int(binary.BigEndian.Uint32(length))
-		frame = slices.Grow(frame[:0], size)[:size]
-		if _, err := io.ReadFull(in, frame); err != nil {
-			return
-		}
-		binary.BigEndian.PutUint32(frame, crc32.Checksum(frame[4:], castagnoli))
-		l.append(frame)
-		if _, err := c.Write(response); err != nil {
-			return
-		}
-	}
+// minimalConn is a connection whose client has one request in flight.
+type minimalConn struct {
+	fd      int
+	log     *minimalLog
+	request []byte // the bytes that have arrived
 }
 
-func (l *minimalLog) append(p []byte) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, err := l.file.WriteAt(p, l.size)
+func acceptMinimal(listener int, log *minimalLog) *minimalConn {
+	fd, _, err := syscall.Accept(listener)
 	check(err)
-	l.size += int64(len(p))
+	check(syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_NODELAY, 1))
+	return &minimalConn{fd: fd, log: log}
+}
+
+// read reads once, and reports whether the request is complete. It closes a connection that has ended.
+func (c *minimalConn) read() bool {
+	c.request = slices.Grow(c.request, 2<<10)
+	n, _ := syscall.Read(c.fd, c.request[len(c.request):cap(c.request)])
+	if n <= 0 {
+		check(syscall.Close(c.fd))
+		return false
+	}
+	c.request = c.request[:len(c.request)+n]
+	return len(c.request) >= 4 && len(c.request) >= 4+int(binary.BigEndian.Uint32(c.request))
+}
+
+func (c *minimalConn) appendRequest() {
+	binary.BigEndian.PutUint32(c.request, crc32.Checksum(c.request[4:], castagnoli))
+	n, err := c.log.file.WriteAt(c.request, c.log.size)
+	check(err)
+	c.log.size += int64(n)
+	c.request = c.request[:0]
 }
