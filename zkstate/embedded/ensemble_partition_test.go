@@ -1,7 +1,6 @@
 package embedded_test
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -21,16 +20,11 @@ func TestAPartitionedLeaderCommitsNothing(t *testing.T) {
 			h.awaitRounds(100)
 			leader := e.leader()
 			c := e.dial(leader, client.Session{})
-			followers := slices.Delete(slices.Clone(e.hosts), leader, leader+1)
-			for _, follower := range followers {
-				e.links.Cut(e.hosts[leader], follower)
-			}
+			e.setLinksOf(leader, e.links.Cut)
 			_, err := c.Call(proto.OpCreate2, create("/never", "", 0))
 			require.ErrorIs(t, err, client.ErrClosed)
 			h.awaitRounds(50) // the other two servers keep committing writes
-			for _, follower := range followers {
-				e.links.Heal(e.hosts[leader], follower)
-			}
+			e.setLinksOf(leader, e.links.Heal)
 			time.Sleep(time.Second)
 			require.Contains(t, e.fourLetterWord(leader, "srvr"), "Mode: follower")
 		}

@@ -102,6 +102,15 @@ func (e *servers) stop(indexes ...int) {
 	}
 }
 
+// setLinksOf cuts or heals the links between server i and the other servers. Clients still reach it.
+func (e *servers) setLinksOf(i int, set func(a, b *memnet.Host)) {
+	for j, other := range e.hosts {
+		if j != i {
+			set(e.hosts[i], other)
+		}
+	}
+}
+
 // dial connects to server i, retrying until the server accepts sessions.
 func (e *servers) dial(i int, s client.Session) *client.Conn {
 	e.t.Helper()
@@ -249,14 +258,21 @@ func TestNoAcknowledgedWriteIsLostWhenLeadersStop(t *testing.T) {
 		_, err := keeper.Call(proto.OpCreate2, create("/alive", "", 1))
 		require.NoError(t, err)
 		h := newHistory(t, e, []int{0, 1, 2})
-		for range 4 {
+		for round := range 5 {
 			h.awaitRounds(150)
 			leader := e.leader()
+			if round == 2 {
+				// The followers get all that a stopped leader has sent, even the uncommitted writes.
+				// This leader's last messages do not reach them.
+				e.setLinksOf(leader, e.links.Cut)
+				time.Sleep(100 * time.Millisecond)
+			}
 			e.stop(leader)
 			keeper.Drop()
 			keeper = e.dial((leader+1)%3, keeper.Session())
 			require.True(t, exists(t, keeper, "/alive"), "the session lived on")
 			h.awaitRounds(100)
+			e.setLinksOf(leader, e.links.Heal)
 			e.start(leader)
 		}
 		h.end()
