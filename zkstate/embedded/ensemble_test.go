@@ -426,8 +426,8 @@ func TestTheMemberPortsTolerateMalformedInput(t *testing.T) {
 		c := e.dial(e.leader(), client.Session{})
 		for _, hostile := range []string{
 			"", "\x00", "GET / HTTP/1.1\r\n\r\n", "\xff\xff\xff\xff", "\x7f\xff\xff\xff" + strings.Repeat("x", 100), "\x00\x00\x00\x02{}",
-			"\x00\x00\x00\x30" + `{"protocol":"barnabas-quorum-1","from":2,"to":1}  `, "\x00\x00\x00\x2f" + `{"protocol":"barnabas-relay-1","client":"nobody"}`,
-			"\x00\x00\x00\x34" + `{"protocol":"barnabas-relay-1","client":"127.0.0.1:1"}` + "\xff\xff\xff\xff",
+			"\x00\x00\x00\x30" + `{"protocol":"barnabas-quorum-1","from":2,"to":1}  `, "\x00\x00\x00\x31" + `{"protocol":"barnabas-relay-1","client":"nobody"}`,
+			"\x00\x00\x00\x36" + `{"protocol":"barnabas-relay-1","client":"127.0.0.1:1"}` + "\xff\xff\xff\xff",
 		} {
 			for i := range 3 {
 				for _, port := range []int{1, 2} {
