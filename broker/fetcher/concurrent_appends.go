@@ -153,7 +153,7 @@ func (l *loop) logDirOf(o *op) string {
 // leader epoch. The caller does not hold l.mu.
 func (l *loop) applyIfCurrent(o *op) *opResult {
 	l.mu.Lock()
-	replica, current := o.part.handle, l.isCurrent(o)
+	replica, current := o.part.handle, o.isCurrent()
 	l.mu.Unlock()
 	if !current {
 		return nil

@@ -90,7 +90,10 @@ type followedPartition struct {
 	lag                  int64     // records behind the leader's high watermark in its last response
 	resync               bool      // the log's offsets must be read again before the next request
 	fetchOrder           int64
-	inSessionChanged     bool // the partition is in session.changed
+	removed              bool        // the core no longer follows it; if it is added again, it gets a new followedPartition
+	inSessionChanged     bool        // the partition is in session.changed
+	sent                 fetchParams // what the leader has cached, if session.has reports the partition
+	sentIn               int64       // the session's generation when sent was set; 0: none
 
 	restart       *restart // set in state restarting
 	restartFailed bool     // the last restart failed to read remote storage, which was logged
@@ -150,6 +153,7 @@ func (c *core) start(p *followedPartition, s partition.FollowerState) {
 // remove stops following a partition.
 func (c *core) remove(tp topicref.TopicPartition) {
 	if p := c.parts[tp]; p != nil {
+		p.removed = true
 		delete(c.parts, tp)
 		delete(c.unready, tp)
 		delete(c.behind, tp)
@@ -385,12 +389,15 @@ type op struct {
 	remote *partition.RemoteStart
 }
 
+// isCurrent reports whether the op's partition is still followed in the op's leader epoch.
+func (o *op) isCurrent() bool { return !o.part.removed && o.part.leaderEpoch == o.epoch }
+
 // recordOpResult records the result of an op. s holds the log's new offsets.
 func (c *core) recordOpResult(now time.Time, o *op, s partition.FollowerState, finished bool, err error) {
-	p := c.parts[o.part.tp]
-	if p != o.part || p.leaderEpoch != o.epoch {
+	if !o.isCurrent() {
 		return
 	}
+	p := o.part
 	if errors.Is(err, partition.ErrPaused) {
 		c.pause(now, p)
 		return

@@ -511,7 +511,7 @@ func TestH02_DivergedLogsConverge(t *testing.T) {
 				f.now = f.now.Add(time.Minute)
 				continue
 			}
-			asked := f.c.session.sent[tp0]
+			asked := f.c.parts[tp0].sent
 			got := part0(func(p *kmsg.FetchResponseTopicPartition) {
 				found, end := leader.endOf(asked.lastEpoch, epoch)
 				switch {

@@ -22,6 +22,7 @@ type Transport interface {
 	Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
 	// Fetch is like Do, but for a fetch. The records of the response are valid until release.
 	Fetch(ctx context.Context, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, release func(), err error)
+	// Close also fails a request in progress.
 	Close() error
 }
 

@@ -53,11 +53,14 @@ func (c *core) handleFetch(now time.Time, req *fetchRequest, resp *kmsg.FetchRes
 		}
 		ops = slices.Grow(ops, len(t.Partitions))
 		for j := range t.Partitions {
-			tp := topicref.TopicPartition{Topic: topic, Partition: t.Partitions[j].Partition}
-			if resp.Version >= 13 && s.sent[tp].id != t.TopicID {
+			p := c.parts[topicref.TopicPartition{Topic: topic, Partition: t.Partitions[j].Partition}]
+			if !s.has(p) {
+				continue // it was removed or delayed since the request
+			}
+			if resp.Version >= 13 && p.sent.id != t.TopicID {
 				continue // the response is for another topic with the same name
 			}
-			o, failure := c.handlePartition(now, tp, &t.Partitions[j])
+			o, failure := c.handlePartition(now, p, &t.Partitions[j])
 			if o.part != nil {
 				ops = append(ops, o)
 			}
@@ -79,10 +82,8 @@ func (c *core) delayAll(now time.Time, err error) []partitionError {
 }
 
 // handlePartition handles one partition of a fetch response. The op has no partition if there is nothing to do.
-func (c *core) handlePartition(now time.Time, tp topicref.TopicPartition, got *kmsg.FetchResponseTopicPartition) (op, *partitionError) {
-	p := c.parts[tp]
-	sent, in := c.session.sent[tp]
-	if p == nil || !in || sent.epoch != p.leaderEpoch || sent.offset != p.offset || !p.ready() {
+func (c *core) handlePartition(now time.Time, p *followedPartition, got *kmsg.FetchResponseTopicPartition) (op, *partitionError) {
+	if p.sent.epoch != p.leaderEpoch || p.sent.offset != p.offset || !p.ready() {
 		return op{}, nil // the partition's state has changed since the request
 	}
 	err := kerr.ErrorForCode(got.ErrorCode)
@@ -99,7 +100,7 @@ func (c *core) handlePartition(now time.Time, tp topicref.TopicPartition, got *k
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		p.state = locatingEnd
 		c.markChanged(p)
-		return op{}, &partitionError{tp, err}
+		return op{}, &partitionError{p.tp, err}
 	case errors.Is(err, kerr.OffsetMovedToTieredStorage) && got.LogStartOffset >= 0:
 		p.lag = max(0, got.HighWatermark-p.offset)
 		c.beginRestart(p, got.LogStartOffset)

@@ -23,9 +23,11 @@ type session struct {
 	epoch int32 // session epoch of the next request; 0 requests a new session
 
 	byID bool // the session names topics by id (Fetch v13 and later)
-	sent map[topicref.TopicPartition]fetchParams
+	size int  // number of partitions in the session
+	// generation begins at 1 and grows with each call of clear.
+	generation int64
 
-	changed []*followedPartition // partitions whose parameters may differ from those in sent
+	changed []*followedPartition // partitions whose parameters may differ from those last sent
 	gone    []fetchParams        // partitions that are still in the session but no longer followed
 }
 
@@ -39,7 +41,17 @@ type fetchParams struct {
 	logStart  int64
 }
 
-func newSession() session { return session{sent: map[topicref.TopicPartition]fetchParams{}} }
+func newSession() session { return session{generation: 1} }
+
+func (s *session) has(p *followedPartition) bool { return p != nil && p.sentIn == s.generation }
+
+// put records the parameters that are sent for a partition.
+func (s *session) put(p *followedPartition, sent fetchParams) {
+	if !s.has(p) {
+		s.size++
+	}
+	p.sent, p.sentIn = sent, s.generation
+}
 
 // noSession is the session epoch that closes a session or fetches without one.
 const noSession = int32(-1)
@@ -52,17 +64,23 @@ func (s *session) markChanged(p *followedPartition) {
 }
 
 func (s *session) forget(p *followedPartition) {
-	if a, ok := s.sent[p.tp]; ok {
-		delete(s.sent, p.tp)
-		s.gone = append(s.gone, a)
+	if s.has(p) {
+		p.sentIn = 0
+		s.size--
+		s.gone = append(s.gone, p.sent)
 	}
 }
 
 // restart makes the next request a full one, which replaces the session with a new one.
 func (s *session) restart() {
 	s.epoch = 0
-	clear(s.sent)
-	s.gone = nil
+	s.clear()
+}
+
+// clear takes all partitions out of the session.
+func (s *session) clear() {
+	s.generation++
+	s.size, s.gone = 0, nil
 }
 
 // lost forgets a session that the leader no longer has.
@@ -118,21 +136,21 @@ func (c *core) buildFetch() *fetchRequest {
 
 	var toSend []*followedPartition
 	if full {
-		clear(s.sent)
-		s.gone = nil
+		s.clear()
 		toSend = inFetchOrder(c.parts, (*followedPartition).ready)
 	} else {
+		toSend = make([]*followedPartition, 0, len(s.changed))
 		for _, p := range s.changed {
-			if c.parts[p.tp] != p {
+			if p.removed {
 				continue
 			}
 			if !p.ready() {
 				s.forget(p)
-			} else if a, in := s.sent[p.tp]; !in || a != c.paramsFor(p) {
-				if in && a.id != p.id {
+			} else if !s.has(p) || p.sent != c.paramsFor(p) {
+				if s.has(p) && p.sent.id != p.id {
 					// The session still has this partition number of an earlier topic with the same
 					// name.
-					s.gone = append(s.gone, a)
+					s.gone = append(s.gone, p.sent)
 				}
 				toSend = append(toSend, p)
 			}
@@ -144,9 +162,9 @@ func (c *core) buildFetch() *fetchRequest {
 	}
 	s.changed = s.changed[:0]
 	for _, p := range toSend {
-		s.sent[p.tp] = c.paramsFor(p)
+		s.put(p, c.paramsFor(p))
 	}
-	if len(s.sent) == 0 && len(s.gone) == 0 {
+	if s.size == 0 && len(s.gone) == 0 {
 		return nil
 	}
 
@@ -167,7 +185,7 @@ func (c *core) buildFetch() *fetchRequest {
 		req.SessionID, req.SessionEpoch = 0, noSession
 	}
 	for _, p := range toSend {
-		c.addTo(req, s.sent[p.tp])
+		c.addTo(req, p.sent)
 	}
 	slices.SortFunc(s.gone, func(a, b fetchParams) int {
 		return cmp.Or(cmp.Compare(a.tp.Topic, b.tp.Topic), cmp.Compare(a.tp.Partition, b.tp.Partition))
@@ -175,7 +193,7 @@ func (c *core) buildFetch() *fetchRequest {
 	for _, a := range s.gone {
 		// Do not list a partition as forgotten if it was just added again: when topics are
 		// identified by name, the leader would drop the new partition from the session.
-		if now, back := s.sent[a.tp]; !back || s.byID && now.id != a.id {
+		if p := c.parts[a.tp]; !s.has(p) || s.byID && p.sent.id != a.id {
 			addForgottenPartition(req, a)
 		}
 	}

@@ -34,6 +34,8 @@ type loop struct {
 
 	// coroutine is set if a network loop may run the fetcher, which must then leave before any wait.
 	coroutine *netloop.Coroutine
+	// fetchCtx never ends, so the transport need not watch it for each fetch. stop closes the transport instead.
+	fetchCtx context.Context
 
 	failures []string // errors of the previous request; used by the loop's goroutine only
 
@@ -142,6 +144,7 @@ func (l *loop) unlocked(operation func()) {
 
 func (l *loop) run(ctx context.Context) {
 	l.coroutine = netloop.CoroutineOf(ctx)
+	l.fetchCtx = context.WithoutCancel(ctx)
 	defer l.coroutine.Leave()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -185,14 +188,14 @@ func (l *loop) rereadLogOffsets(ps []*followedPartition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range ps {
-		if l.mu.core.parts[p.tp] != p {
+		if p.removed {
 			continue
 		}
 		var s partition.FollowerState
 		var err error
 		replica, epoch := p.handle, p.leaderEpoch
 		l.unlocked(func() { s, err = replica.FollowerState(epoch) })
-		if l.mu.core.parts[p.tp] != p || p.leaderEpoch != epoch {
+		if p.removed || p.leaderEpoch != epoch {
 			continue
 		}
 		switch {
@@ -225,7 +228,7 @@ func (l *loop) roundTrip(ctx context.Context, a action) {
 		}
 		return
 	}
-	resp, release, err := l.transport.Fetch(ctx, a.fetch.req)
+	resp, release, err := l.transport.Fetch(l.fetchCtx, a.fetch.req)
 	received := time.Now()
 	endTurn := l.turns.take(ctx, resp)
 	errs := l.handleResponse(a, req, resp, err)
@@ -330,7 +333,7 @@ func (l *loop) applyOpsLocked(ops []op) {
 	applied := l.appendConcurrently(ops)
 	for i := range ops {
 		o := &ops[i]
-		if !l.isCurrent(o) {
+		if !o.isCurrent() {
 			continue
 		}
 		var r opResult
@@ -342,7 +345,7 @@ func (l *loop) applyOpsLocked(ops []op) {
 			}
 			replica := o.part.handle
 			l.unlocked(func() { r.state, r.finished, r.err = l.applyLogOp(replica, o) })
-			if !l.isCurrent(o) {
+			if !o.isCurrent() {
 				continue
 			}
 		}
@@ -366,12 +369,6 @@ func (l *loop) applyOpsLocked(ops []op) {
 	if throttled {
 		l.applyFollowerThrottle()
 	}
-}
-
-// isCurrent reports whether an op's partition is still followed in the op's leader epoch. The
-// caller holds l.mu.
-func (l *loop) isCurrent(o *op) bool {
-	return l.mu.core.parts[o.part.tp] == o.part && o.part.leaderEpoch == o.epoch
 }
 
 // applyFollowerThrottle delays lagging throttled partitions if the follower throttle is exceeded.

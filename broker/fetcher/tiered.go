@@ -47,7 +47,7 @@ func (c *core) beginRestart(p *followedPartition, leaderStart int64) {
 }
 
 // isCurrent reports whether the partition is still followed in the leader epoch of the attempt.
-func (c *core) isCurrent(r *restart) bool { return c.parts[r.part.tp] == r.part && r.part.restart == r }
+func (r *restart) isCurrent() bool { return !r.part.removed && r.part.restart == r }
 
 func (c *core) failRestart(now time.Time, r *restart, err error) partitionError {
 	r.part.state, r.part.restart = fetching, nil
@@ -132,7 +132,7 @@ func (c *core) handleRestarts(now time.Time, rs []*restart, resp kmsg.Response, 
 		all, failure = epochOffsets(resp), errNoResponse
 	}
 	for _, r := range rs {
-		if !c.isCurrent(r) {
+		if !r.isCurrent() {
 			continue
 		}
 		err := failure
@@ -171,7 +171,7 @@ func (r *restart) advance(got epochOffset) error {
 // loaded records the result of a download. It reports whether the error is new for the partition.
 func (c *core) loaded(now time.Time, r *restart, s partition.RemoteStart, err error) (newError bool) {
 	switch {
-	case !c.isCurrent(r):
+	case !r.isCurrent():
 	case err != nil:
 		c.failRestart(now, r, err)
 		newError, r.part.restartFailed = !r.part.restartFailed, true

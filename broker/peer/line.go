@@ -143,8 +143,10 @@ func (l *Line) roundTrip(ctx context.Context, req kmsg.Request, buffer func(size
 	}
 	// Cancellation closes the connection: a late response would be mistaken for that of the next
 	// request.
-	stopWatching := context.AfterFunc(ctx, l.dropConnection)
-	defer stopWatching()
+	if ctx.Done() != nil {
+		stopWatching := context.AfterFunc(ctx, l.dropConnection)
+		defer stopWatching()
+	}
 	// This fails only on a closed socket, where the write fails too.
 	_ = socket.SetDeadline(deadline)
 	resp, err := l.exchange(socket, req, frame, buffer)
