@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	tlsRecordBytes   = 16 << 10 // the maximum payload of one TLS record
-	tlsOverheadBytes = 512      // what the records of one write usually add to their payload, at most
+	tlsOverheadBytes = 512 // what the records of one write usually add to their payload, at most
 	// maxHeldBytes is more than responses leave unsent. Only replies to key updates can reach it.
 	maxHeldBytes = 2 * maxScratch
 )
@@ -173,10 +172,10 @@ func (s *tlsSender) send(list *exchange) error {
 	return s.conn.underlying.flush()
 }
 
-// offer takes no more than a TLS record holds, since another client's goroutine encrypts it.
+// offer takes only as much as one send may gather, since another client's goroutine encrypts it.
 func (s *tlsSender) offer(list *exchange) (whole bool, err error) {
 	bytes, ofFiles := responseSizes(list)
-	if bytes+ofFiles > tlsRecordBytes || s.conn.underlying.writeWhatFits == nil {
+	if bytes+ofFiles > int64(scratchBytes(s.queues)) || s.conn.underlying.writeWhatFits == nil {
 		return false, nil
 	}
 	s.gathered = wire.GetBuffer(int(bytes + ofFiles)) // large enough that gather does not flush

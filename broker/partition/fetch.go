@@ -39,9 +39,11 @@ import (
 // partition's read, so a wake-up costs one subtraction for the partition that changed. On
 // completion it rereads only the partitions that changed, often one in a thousand.
 func (m *Manager) Fetch(req *FetchRequest, done func([]FetchResult)) {
+	n := len(req.Partitions)
+	expected := n + req.Session.expectedAdditions()
 	w := &fetchWait{
 		m: m, req: req, partitions: slices.Clip(req.Partitions), reader: fetchClientOf(req), done: done,
-		starts: make([]fetchStart, len(req.Partitions)), results: make([]FetchResult, len(req.Partitions)),
+		starts: make([]fetchStart, n, expected), results: make([]FetchResult, n, expected),
 	}
 	now := m.cfg.Now()
 	session := req.Session.session
@@ -185,8 +187,10 @@ func (w *fetchWait) respond(now time.Time) {
 	w.m.chargeThrottle(w.reader, w.results)
 	w.m.countFetches(w.reader, w.results)
 	if s := w.req.Session; s.session != nil {
+		added := len(w.partitions) - len(w.req.Partitions)
 		s.session.responses.Add(1)
-		w.m.traffic.fetches.Add(int64(s.idle - (len(w.partitions) - len(w.req.Partitions))))
+		s.session.lastAdded.Store(int32(added))
+		w.m.traffic.fetches.Add(int64(s.idle - added))
 	}
 	w.done(w.results)
 }
@@ -223,7 +227,11 @@ func (w *fetchWait) checkChanged() bool {
 
 // grow makes space for n calls of add.
 func (w *fetchWait) grow(n int) {
-	w.partitions, w.starts, w.results = slices.Grow(w.partitions, n), slices.Grow(w.starts, n), slices.Grow(w.results, n)
+	if n == 0 {
+		return
+	}
+	w.starts, w.results = slices.Grow(w.starts, n), slices.Grow(w.results, n)
+	w.partitions = slices.Grow(w.partitions, cap(w.results)-len(w.results))
 }
 
 // add makes an idle partition of the session part of the fetch, and returns its index.

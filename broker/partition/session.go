@@ -46,6 +46,7 @@ type Session struct {
 	}
 
 	responses     atomic.Int64 // number of responses sent; see idleFetches
+	lastAdded     atomic.Int32 // how many idle partitions changed while the last request waited
 	lastFetchTime fetchTime
 	rounds        followerRounds
 	waiting       purgatory.List
@@ -91,6 +92,14 @@ type SessionRequest struct {
 
 // Idle is the number of partitions that the request covers without listing them.
 func (r SessionRequest) Idle() int { return r.idle }
+
+// expectedAdditions estimates how many idle partitions change while the request waits.
+func (r SessionRequest) expectedAdditions() int {
+	if r.session == nil {
+		return 0
+	}
+	return int(r.session.lastAdded.Load())
+}
 
 // Add adds an active partition, to be served last.
 func (s *Session) Add(params FetchPartition) *SessionPartition {

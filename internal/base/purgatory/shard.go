@@ -4,8 +4,6 @@ import (
 	"container/heap"
 	"sync"
 	"time"
-
-	"barnabas/internal/base/wait"
 )
 
 // shard holds the deadlines of some waiting requests, and runs the goroutine that expires them.
@@ -16,13 +14,13 @@ type shard struct {
 	// nextWake is when the expiry goroutine wakes next. If it is zero, the goroutine has no
 	// deadline to wait for.
 	nextWake time.Time
+	timer    *time.Timer // wakes the goroutine; it is reset under mu
 
-	wakeup  chan struct{}
 	stopped chan struct{}
 }
 
 func newShard() *shard {
-	s := &shard{wakeup: make(chan struct{}, 1), stopped: make(chan struct{})}
+	s := &shard{timer: time.NewTimer(time.Hour), stopped: make(chan struct{})}
 	go s.expire()
 	return s
 }
@@ -39,24 +37,20 @@ func (s *shard) cancel(w *Wait) {
 // schedule adds w's deadline to the heap. It returns false if the purgatory is closed.
 func (s *shard) schedule(w *Wait) bool {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.closed {
-		s.mu.Unlock()
 		return false
 	}
 	heap.Push(&s.heap, w)
-	earlier := s.nextWake.IsZero() || w.deadline.Before(s.nextWake)
-	if earlier {
-		s.nextWake = w.deadline
-	}
-	s.mu.Unlock()
-	if earlier {
-		s.signal()
+	if s.nextWake.IsZero() || w.deadline.Before(s.nextWake) {
+		s.wakeAtLocked(w.deadline)
 	}
 	return true
 }
 
-func (s *shard) signal() {
-	wait.Signal(s.wakeup)
+func (s *shard) wakeAtLocked(at time.Time) {
+	s.nextWake = at
+	s.timer.Reset(time.Until(at))
 }
 
 // close stops the goroutine, and returns the requests that have not expired, earliest first.
@@ -66,8 +60,8 @@ func (s *shard) close() (waiting []*Wait) {
 	for len(s.heap) > 0 {
 		waiting = append(waiting, heap.Pop(&s.heap).(*Wait))
 	}
+	s.timer.Reset(0)
 	s.mu.Unlock()
-	s.signal()
 	<-s.stopped
 	return waiting
 }
@@ -76,29 +70,15 @@ func (s *shard) close() (waiting []*Wait) {
 // the requests that have expired.
 func (s *shard) expire() {
 	defer close(s.stopped)
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
 	var due []*Wait
-	for {
-		var closed bool
-		var sleep time.Duration
-		due, sleep, closed = s.popExpired(due[:0], time.Now())
+	for closed := false; !closed; {
+		<-s.timer.C
+		due, closed = s.popExpired(due[:0], time.Now())
 		for i, w := range due {
 			if !w.extend() {
 				w.expire()
 			}
 			due[i] = nil
-		}
-		if len(due) > 0 {
-			continue
-		}
-		if closed {
-			return
-		}
-		timer.Reset(sleep)
-		select {
-		case <-timer.C:
-		case <-s.wakeup:
 		}
 	}
 }
@@ -106,9 +86,9 @@ func (s *shard) expire() {
 // maxExpiredPerPass bounds how many expired requests are taken out in one go.
 const maxExpiredPerPass = 1024
 
-// popExpired removes the requests that have expired at now, and returns the time until the next
+// popExpired removes the requests that have expired at now, and sets the timer to the next
 // deadline.
-func (s *shard) popExpired(due []*Wait, now time.Time) ([]*Wait, time.Duration, bool) {
+func (s *shard) popExpired(due []*Wait, now time.Time) (_ []*Wait, closed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.heap) > 0 && len(due) < maxExpiredPerPass && !s.heap[0].deadline.After(now) {
@@ -116,10 +96,10 @@ func (s *shard) popExpired(due []*Wait, now time.Time) ([]*Wait, time.Duration, 
 	}
 	if len(s.heap) == 0 {
 		s.nextWake = time.Time{}
-		return due, time.Hour, s.closed
+	} else {
+		s.wakeAtLocked(s.heap[0].deadline)
 	}
-	s.nextWake = s.heap[0].deadline
-	return due, s.nextWake.Sub(now), s.closed
+	return due, s.closed
 }
 
 // deadlines is a heap of waits by deadline.

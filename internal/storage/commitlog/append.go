@@ -397,7 +397,7 @@ func (l *Log) writeLocked(data []byte, entries []segment.AppendEntry, c *Config,
 	}
 	epochs, changed, err := l.recordEpochsOf(entries)
 	if err == nil {
-		err = s.Append(data, entries, int64(c.IndexInterval))
+		err = s.Append(data, entries, int64(c.IndexInterval), !l.isRecent(s, pos, nowMs))
 	}
 	if err != nil {
 		l.setEpochs(l.epochList(), false)

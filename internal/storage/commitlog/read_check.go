@@ -251,13 +251,12 @@ func (l *Log) noteAppendLocked(s *segment.Segment, pos, nowMs int64) {
 	l.recent.Store(next)
 }
 
-// IsRecent reports whether the batch at pos is known to be at most recentMs old.
-func (v logView) IsRecent(s *segment.Segment, pos int64) bool {
-	l := v.Log
+// isRecent reports whether the batch at pos is known to be at most recentMs old.
+func (l *Log) isRecent(s *segment.Segment, pos, nowMs int64) bool {
 	if appends := l.recent.Load(); appends != nil && appends.segment == s {
 		for _, mark := range appends.marks {
 			if pos >= mark.pos {
-				return uint64(l.env.nowMs()-mark.ms) <= recentMs
+				return uint64(nowMs-mark.ms) <= recentMs
 			}
 		}
 	}
@@ -268,7 +267,7 @@ func (v logView) IsRecent(s *segment.Segment, pos int64) bool {
 func (r *segmentRead) sendable(first batchStart, n int64) (int64, error) {
 	// A first batch after the requested offset may come from a damaged index or base offset.
 	skips := first.offset > r.from
-	if !skips && r.l.files.Log.IsRecent(r.s, first.pos) {
+	if !skips && r.l.isRecent(r.s, first.pos, r.l.env.nowMs()) {
 		return n, nil
 	}
 	checked := pagecache.Of(r.f)

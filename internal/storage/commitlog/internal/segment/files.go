@@ -39,7 +39,6 @@ type segmentOwner interface {
 	MayBeCompacted() bool
 	GapIndexBytes() int64
 	IndexInterval() int64
-	IsRecent(s *Segment, pos int64) bool
 	RequireSpace(bytes int64) error
 }
 

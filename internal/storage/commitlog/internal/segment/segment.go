@@ -144,8 +144,9 @@ func (s *Segment) Open() (vfs.File, error) {
 }
 
 // Append appends whole batches to the file and indexes them. It does not advance size: the log does
-// that together with its end offset. On an error, nothing has changed.
-func (s *Segment) Append(data []byte, entries []AppendEntry, interval int64) error {
+// that together with its end offset. On an error, nothing has changed. paused means that the last append
+// was not recent.
+func (s *Segment) Append(data []byte, entries []AppendEntry, interval int64, paused bool) error {
 	f, err := s.Open()
 	if err != nil {
 		return err
@@ -157,8 +158,7 @@ func (s *Segment) Append(data []byte, entries []AppendEntry, interval int64) err
 	s.File.Pin(true)
 	s.IndexSynced.Store(false)
 	start := s.Size.Load()
-	checked := pagecache.Of(f)
-	check := checked.BeginAppend(start, checked.Active() && !s.Files.Log.IsRecent(s, start))
+	check := pagecache.Of(f).BeginAppend(start, paused)
 	if err := f.Append(data); err != nil {
 		return err
 	}
