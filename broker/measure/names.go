@@ -87,7 +87,7 @@ var (
 		"Estimated memory of the state that clients create, with the label kind: producer_ids, transactional_ids, groups (with their offsets), members, sessions or connections.")
 	networkLoops      = gauge("barnabas_network_loops", "Event loops that serve small requests. It is 0 while the broker is quiet, or the loops are paused or disabled.")
 	networkLoopPauses = counter("barnabas_network_loop_pauses_total",
-		"How often the event loops have paused because a slow disk or a lock blocked them. During a pause, each connection has a goroutine.")
+		"How often the event loops have paused because a slow disk, a lock or a CPU limit blocked them. During a pause, each connection has a goroutine.")
 	connectionLimitUsed = gauge("barnabas_connection_limit_used_ratio",
 		"Open connections as a share of the nearest limit at which the broker stops accepting: max.connections, a listener's, or three quarters of the open file limit.")
 )

@@ -58,27 +58,20 @@ const (
 // run runs the loop until it is taken over, or retires.
 func (l *loop) run(runner uint64) {
 	var events [passSockets]unix.EpollEvent
-	var sleeps sleepMeter
-	yielded := time.Now()
+	sleeps := newSleepMeter()
+	var yielded time.Duration // by the clock of sleeps
 	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
 	for {
-		began := time.Now()
-		sleeps.begin(began)
-		if !l.servePass(runner) {
+		if !l.servePass(runner, sleeps) {
 			return
-		}
-		now := time.Now()
-		l.busy.Add(int64(now.Sub(began)))
-		if slept := sleeps.end(began, now); slept > 0 {
-			l.group.decide(func(p *policy) { p.blocked(now, slept) })
 		}
 		if l.group.retires(l) {
 			l.group.running.Done()
 			return
 		}
-		if now.Sub(yielded) > yieldInterval || l.group.wanted.Load() <= fewLoops && anyRunnable(runnable) {
+		if sleeps.at-yielded > yieldInterval || l.group.wanted.Load() <= fewLoops && anyRunnable(runnable) {
 			runtime.Gosched()
-			yielded = now
+			yielded = sleeps.at
 		}
 		n, _ := unix.EpollWait(l.group.epoll, events[:], -1) // only a signal makes it fail
 		l.beginPass(events[:max(n, 0)])
@@ -102,13 +95,32 @@ func (l *loop) beginPass(events []unix.EpollEvent) {
 }
 
 // servePass serves the rest of the pass. It returns false if the loop was taken over.
-func (l *loop) servePass(runner uint64) bool {
+func (l *loop) servePass(runner uint64, sleeps *sleepMeter) bool {
+	sleeps.beginPass()
 	for {
 		s, runs := l.nextSocket(runner)
 		if s == nil {
 			return runs
 		}
 		s.resume()
+		// After a takeover, the owner was free to wait.
+		if sleeps.endStep() && l.isRunBy(runner) {
+			l.report(sleeps.endSlice())
+		}
+	}
+}
+
+func (l *loop) isRunBy(runner uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.runner == runner
+}
+
+// report passes a slice of busy time on. If its sleep pauses the loops, the rest of the pass goes to goroutines.
+func (l *loop) report(busy, slept time.Duration) {
+	l.busy.Add(int64(busy))
+	if slept > 0 {
+		l.group.decide(func(p *policy) { p.blocked(time.Now(), slept) })
 	}
 }
 

@@ -15,6 +15,9 @@ const (
 	maxDebt      = 10 * time.Millisecond
 	debtRecovery = 200
 	longestPause = 10 * time.Second
+	// Several loops also block on each other's locks, for milliseconds if the holder is preempted. They
+	// pay their debt off this many times as fast.
+	sharedRecovery = 20
 
 	// Loops are added while they are busy for more than addAbove of the time. One is removed if the
 	// others would then stay below removeBelow.
@@ -30,7 +33,8 @@ type policy struct {
 	requests    int64
 	busy        time.Duration
 
-	debtEnds    time.Time // when the time for which loops have blocked is paid off
+	debt        time.Duration // time for which loops have blocked, and which was not paid off at debtAt
+	debtAt      time.Time
 	pausedUntil time.Time
 	pauses      int64
 }
@@ -77,16 +81,19 @@ func (p *policy) review(now time.Time, requests int64, busy time.Duration, cores
 
 // blocked counts time for which a loop has kept its sockets waiting without using a core.
 func (p *policy) blocked(now time.Time, took time.Duration) {
-	left := max(p.debtEnds.Sub(now), 0)
-	left = min(left+took*debtRecovery, longestPause)
-	p.debtEnds = now.Add(left)
-	if left <= maxDebt*debtRecovery {
+	paid := now.Sub(p.debtAt) / debtRecovery
+	if p.loops > 1 {
+		paid *= sharedRecovery
+	}
+	p.debt = min(max(p.debt-paid, 0)+took, longestPause/debtRecovery)
+	p.debtAt = now
+	if p.debt <= maxDebt {
 		return
 	}
 	if p.loops > 0 {
 		p.pauses++
 	}
-	p.loops, p.pausedUntil = 0, p.debtEnds
+	p.loops, p.pausedUntil = 0, now.Add(p.debt*debtRecovery)
 }
 
 func (p *policy) beginWindow(now time.Time) { p.windowStart, p.requests, p.busy = now, 0, 0 }

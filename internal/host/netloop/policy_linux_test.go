@@ -101,14 +101,29 @@ func TestRareShortStallsPauseNothing(t *testing.T) {
 	require.Zero(t, p.pauses)
 }
 
+func TestSeveralLoopsMayWaitForEachOtherButNotForADisk(t *testing.T) {
+	p := newClockedPolicy(2)
+	p.serve(time.Second, 50_000, 2)
+	for range 100 {
+		p.serve(100*time.Millisecond, 50_000, 2)
+		p.blocked(p.now, 4*time.Millisecond)
+	}
+	require.Equal(t, 2, p.loops)
+	require.Zero(t, p.pauses)
+	for range 12 {
+		p.now = p.now.Add(time.Millisecond)
+		p.blocked(p.now, time.Millisecond)
+	}
+	require.Zero(t, p.loops)
+}
+
 func TestOnlyASleepWithoutPreemptionCounts(t *testing.T) {
-	const took = 5 * time.Millisecond
-	before := threadUsage{cpu: time.Second, sleeps: 10, preempted: 20}
-	used := before.cpu + time.Millisecond
-	assert.Equal(t, 4*time.Millisecond, sleptBetween(before, threadUsage{used, 11, 20}, took))
-	assert.Zero(t, sleptBetween(before, threadUsage{used, 10, 21}, took), "preempted")
-	assert.Zero(t, sleptBetween(before, threadUsage{used, 11, 21}, took), "both")
-	assert.Zero(t, sleptBetween(before, threadUsage{used, 10, 20}, took), "the virtual machine was stopped")
-	assert.Zero(t, sleptBetween(before, threadUsage{before.cpu + took/2, 11, 20}, took), "a busy loop's wait for a lock")
-	assert.Zero(t, sleptBetween(before, threadUsage{0, 11, 20}, took), "another thread")
+	slice := busySlice{before: threadUsage{cpu: time.Second, sleeps: 10, preempted: 20}, busy: 5 * time.Millisecond, waits: 3}
+	used := slice.before.cpu + time.Millisecond
+	assert.Equal(t, 4*time.Millisecond, slice.slept(threadUsage{used, 14, 20}))
+	assert.Zero(t, slice.slept(threadUsage{used, 13, 21}), "preempted")
+	assert.Zero(t, slice.slept(threadUsage{used, 14, 21}), "both")
+	assert.Zero(t, slice.slept(threadUsage{used, 13, 20}), "the virtual machine was stopped, and the thread slept only between passes")
+	assert.Zero(t, slice.slept(threadUsage{slice.before.cpu + slice.busy/2, 14, 20}), "a busy loop's wait for a lock")
+	assert.Zero(t, slice.slept(threadUsage{0, 14, 20}), "another thread")
 }

@@ -7,20 +7,26 @@ import (
 )
 
 const (
-	// Measuring every pass would cost 4 % of the CPU time. So a loop measures for sampleLasts in each
-	// sampleInterval, and goes on for as long again after each sleep.
-	sampleInterval = time.Second
-	sampleLasts    = 120 * time.Millisecond
-	// leastSleep is below the fastest sync, and above a wait for a busy lock.
-	leastSleep = 100 * time.Microsecond
+	// sliceLasts is how long a loop is busy between two looks at its thread's usage. A look for each
+	// pass would cost 4 % of the CPU time.
+	sliceLasts = time.Millisecond
+	// leastWait is the shortest time between two passes in which the thread may have slept.
+	leastWait = 10 * time.Microsecond
 )
 
-// sleepMeter finds passes in which a loop's thread has slept, as it does on a slow disk. The duration
-// of a pass does not show that, since a saturated machine also makes the thread wait for a core.
+// sleepMeter finds out whether a loop's thread has slept inside its passes, as it does on a slow disk.
+// The duration of a pass does not show that, since a saturated machine also makes the thread wait for a
+// core. The meter looks at slices of busy time. A slice may be part of a pass, or span many.
 type sleepMeter struct {
-	lastSleep time.Time
-	measuring bool
-	before    threadUsage
+	started time.Time
+	at      time.Duration // since started, when the last step ended or the pass began
+	slice   busySlice
+}
+
+type busySlice struct {
+	before threadUsage
+	busy   time.Duration
+	waits  int64 // for events; the thread's sleeps there are no stalls
 }
 
 type threadUsage struct {
@@ -37,32 +43,43 @@ func readThreadUsage() threadUsage {
 	return threadUsage{cpu: time.Duration(cpu.Nano()), sleeps: int64(usage.Nvcsw), preempted: int64(usage.Nivcsw)}
 }
 
-func (m *sleepMeter) begin(now time.Time) {
-	m.measuring = time.Duration(now.UnixNano())%sampleInterval < sampleLasts || now.Sub(m.lastSleep) < sampleLasts
-	if m.measuring {
-		m.before = readThreadUsage()
+func newSleepMeter() *sleepMeter {
+	return &sleepMeter{started: time.Now(), slice: busySlice{before: readThreadUsage()}}
+}
+
+// advance returns the time since its last call.
+func (m *sleepMeter) advance() time.Duration {
+	last := m.at
+	m.at = time.Since(m.started)
+	return m.at - last
+}
+
+func (m *sleepMeter) beginPass() {
+	if m.advance() >= leastWait {
+		m.slice.waits++
 	}
 }
 
-// end returns for how long the pass is known to have slept.
-func (m *sleepMeter) end(began, now time.Time) (slept time.Duration) {
-	took := now.Sub(began)
-	if m.measuring && took > leastSleep {
-		slept = sleptBetween(m.before, readThreadUsage(), took)
-	}
-	if slept > 0 {
-		m.lastSleep = now
-	}
-	return slept
+// endStep reports whether the slice is full.
+func (m *sleepMeter) endStep() bool {
+	m.slice.busy += m.advance()
+	return m.slice.busy >= sliceLasts
 }
 
-// sleptBetween returns 0 if the thread was also preempted, since the two waits cannot be told apart.
+// endSlice returns how long the slice has lasted, and for how long it is known to have slept.
+func (m *sleepMeter) endSlice() (busy, slept time.Duration) {
+	ended, usage := m.slice, readThreadUsage()
+	m.slice = busySlice{before: usage}
+	return ended.busy, ended.slept(usage)
+}
+
+// slept returns 0 if the thread was also preempted, since the two waits cannot be told apart.
 // That includes a goroutine that has moved to another thread, whose counts are unrelated. A sleep that
-// is short beside the pass's work does not count either: busy loops wait for each other's locks.
-func sleptBetween(before, after threadUsage, took time.Duration) time.Duration {
-	worked := after.cpu - before.cpu
-	idle := took - worked
-	if after.sleeps <= before.sleeps || after.preempted != before.preempted || idle < max(leastSleep, 2*worked) || worked < 0 {
+// is short beside the slice's work does not count either: busy loops wait for each other's locks.
+func (s busySlice) slept(after threadUsage) time.Duration {
+	worked := after.cpu - s.before.cpu
+	idle := s.busy - worked
+	if after.sleeps-s.before.sleeps <= s.waits || after.preempted != s.before.preempted || idle < 2*worked || worked < 0 {
 		return 0
 	}
 	return idle

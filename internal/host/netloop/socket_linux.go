@@ -35,8 +35,9 @@ type Socket struct {
 	fd    int // changes under using and mu
 
 	credit   atomic.Int32
-	emptied  bool // the last read has taken all bytes, and no event has come since; only the owner uses it
-	requests int  // since the owner was resumed; only the owner uses it
+	emptied  bool  // the last read has taken all bytes, and no event has come since; only the owner uses it
+	requests int   // since the owner was resumed; only the owner uses it
+	stays    stays // only the owner uses it
 
 	// mu is taken after a loop's lock.
 	mu struct {
@@ -102,12 +103,16 @@ func (s *Socket) Handled(took time.Duration) {
 	}
 	s.credit.Store(credit)
 	s.requests++
-	switch onLoops := s.OnLoops(); {
+	onLoops := s.OnLoops()
+	rests := s.stays.handled(onLoops)
+	switch {
 	case onLoops && (credit < joinCredit || s.requests > maxRequestsAtOnce):
 		s.Leave()
-	case onLoops || credit < joinCredit:
+	case onLoops || rests || credit < joinCredit:
 	case !s.group.admits(joinCredit) || !s.join():
 		s.credit.Store(0)
+	default:
+		s.stays.joined = true
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -144,6 +145,68 @@ func TestLoopsPauseBesideADiskThatStallsBriefly(t *testing.T) {
 		e.send(t, "x")
 		e.expect(t, "x")
 	}
+}
+
+// The watcher is left out, since it takes over only after 30 ms or more. A loaded machine can preempt
+// the loop in every step, which hides its sleeps, so the test repeats the pass.
+func TestALoopPausesInTheMiddleOfAPassThatSleeps(t *testing.T) {
+	const sockets, sleep = 64, 2 * time.Millisecond
+	var onLoop atomic.Int32
+	for deadline := time.Now().Add(waitTimeout); onLoop.Load() == 0 || onLoop.Load() > sockets/2; {
+		require.True(t, time.Now().Before(deadline), "the loop has handled %d of %d slow requests", onLoop.Load(), sockets)
+		t.Run("pass", func(t *testing.T) {
+			g := newGroup(t)
+			g.mu.watching = true
+			holds, release := make(chan struct{}), make(chan struct{})
+			holder := newEcho(t, g, func(*Socket, []byte) { close(holds); <-release })
+			var slow []*echo
+			for range sockets {
+				slow = append(slow, newEcho(t, g, func(s *Socket, _ []byte) {
+					if s.OnLoops() {
+						onLoop.Add(1)
+						_ = unix.Nanosleep(&unix.Timespec{Nsec: int64(sleep)}, nil)
+					}
+				}))
+			}
+			onLoop.Store(0)
+			holder.send(t, "x") // while it holds the loop, the others become ready for one pass
+			<-holds
+			for _, e := range slow {
+				e.send(t, "x")
+			}
+			close(release)
+			for _, e := range slow {
+				e.expect(t, "x")
+			}
+		})
+	}
+}
+
+func TestASocketThatAlwaysLeavesSoonRarelyJoins(t *testing.T) {
+	g := newGroup(t)
+	_, server := connect(t)
+	s := g.Wrap(server, func() {})
+	defer s.Close()
+	// stay reports whether the socket has joined during that many quick requests, after which it leaves.
+	stay := func(requests int) bool {
+		for range requests {
+			wantLoops(g, 1)
+			s.Handled(0)
+			s.Park()
+			s.claim(nil, hasData)
+		}
+		defer s.Leave()
+		return s.OnLoops()
+	}
+	joins := 0
+	for range 200 {
+		if stay(joinCredit + 2) {
+			joins++
+		}
+	}
+	assert.Less(t, joins, 12)
+	require.True(t, stay(longestRest+joinCredit+shortStay), "it returns once its requests suit the loops")
+	assert.True(t, stay(joinCredit), "a long stay ends the rests")
 }
 
 func TestTheEndOfInputIsSeenBehindTheLastBytes(t *testing.T) {
