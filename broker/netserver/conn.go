@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -37,12 +36,6 @@ const (
 	pipelinedInFlight = 3
 	pipelinedRequests = 8
 )
-
-// stackPadding is the size of an unused array that keeps a connection's stack from shrinking.
-// Handling a request needs 8 KiB of stack. The garbage collector halves a stack that is less than a
-// quarter used, as it would be between requests, and each request would grow it again. With
-// thousands of connections that costs 5 % of the CPU time.
-const stackPadding = 512
 
 // conn is one connection. Its goroutine reads frames, runs the handler and writes the responses
 // that are ready; a second goroutine lives only while delayed responses are being written. On the
@@ -192,8 +185,6 @@ func (c *conn) end(err error) {
 // serve handles one request after another. It returns why the connection ends, or nil if a loop
 // will resume it.
 func (c *conn) serve() error {
-	var held [stackPadding]byte
-	defer runtime.KeepAlive(&held)
 	for {
 		switch c.step {
 		case readStep:
