@@ -38,6 +38,8 @@ class Mode:
 
 MODES = {"service": Mode(20000), "keyed": Mode(10000, keyed=True), "secure": Mode(20000, secure=True), "durable": Mode(5000, durable=True),
          "linger": Mode(20000, linger_ms=5, batch_bytes=16384)}  # the defaults of Kafka 4's producer
+# These have the same broker configs. If they follow each other, they keep their clusters, which saves minutes of Kafka's warm-up.
+SHARE_CLUSTERS = {"service", "keyed", "linger", "equal-work"}
 
 
 class Service:
@@ -54,7 +56,7 @@ class Service:
 
     def prepare(self, cluster: Any) -> None:
         self.cluster = cluster
-        cluster.gen("create", topic="t", parts=self.mode.partitions, rf=3, dur="60s")
+        cluster.require_topic("t", parts=self.mode.partitions, rf=3)
         cluster.warm(*(partial(self.load, rate, cluster.warm_step) for rate in (LADDER[0], self.mode.rate)), most=240)
 
     def load(self, rate: int, duration: str) -> dict:
@@ -127,10 +129,10 @@ def steady(bench: ModuleType, partitions: int, target: str, _brokers: int) -> Ro
 def equal_work(bench: ModuleType, target: str, _brokers: int) -> Rows:
     """Every target gets the same batches one after the other, and replicates and serves each on its own."""
     def load(cluster: Any, steps: int) -> dict:
-        return cluster.gen("steps", topic="t", n=steps, size=1000, batch=RECORDS_PER_STEP * 1000)
+        return cluster.gen("steps", topic="steps", n=steps, size=1000, batch=RECORDS_PER_STEP * 1000)
 
     def prepare(cluster: Any) -> None:
-        cluster.gen("create", topic="t", parts=3, rf=3, dur="60s")
+        cluster.require_topic("steps", parts=3, rf=3)
         cluster.warm(partial(load, cluster, 1000 if target in bench.COMMANDS else 10000), most=240)
 
     cluster, steps = bench.kept_cluster(target, 3, "zookeeper.session.timeout.ms=18000", prepare), max(1, int(STEPS * bench.SCALE))
