@@ -3,4 +3,4 @@
 package version
 
 // Number is the version of this tree. A release's tag is "v" + Number.
-const Number = "1.8.0"
+const Number = "1.8.1"
