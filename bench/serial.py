@@ -17,14 +17,16 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 ROWS = 15
 LOCK_CALL = re.compile(r"\t+([\w.]+)\.(Lock|Unlock)\(\)")
-# The locks of one partition, file, connection, request, session, client or fetcher. Every other lock counts as shared.
+# The locks of one partition, file, connection, request, session, client, fetcher or event loop. Every other lock counts as shared.
 OWN_LOCKS = re.compile(r"commitlog\.(Log|leaderAppend|segment)\b|filecache\.Handle|pagecache\.Checked|segmentindex\."
                        r"|netserver\.(conn|exchange|corkedConn)\b|purgatory\.(Wait|List)\b|purgatory\.Purgatory w\.mu|api\.fetchSession\b"
-                       r"|partition\.(Partition|Session|SessionRequest|subscribers|followerRounds)\b|accounting\.Client|fetcher\.loop")
-# The goroutines of one connection or request.
-OWN_GOROUTINES = re.compile(r"netserver\.|partition\.\(\*(fetchWait|commitWaker)\)")
+                       r"|partition\.(Partition|Session|SessionRequest|subscribers|followerRounds)\b|accounting\.Client|fetcher\.loop"
+                       r"|netloop\.(Socket|loop)\b")
+# The goroutines of one connection or request, and the event loops, of which there is up to one for each core.
+OWN_GOROUTINES = re.compile(r"netserver\.|netloop\.\(\*loop\)|partition\.\(\*(fetchWait|commitWaker)\)")
 # What else is not spread over all cores, by a function that is on the stack meanwhile.
 OTHERS = {"runtime.netpoll": "Go's network poller",
+          "golang.org/x/sys/unix.EpollWait": "the event loops' epoll",
           "barnabas/internal/host/vfs.writeVector": "writes to a log directory (num.io.threads at once)",
           "barnabas/broker/partition.(*Partition).AppendFetched": "a follower's appends (concurrent in a large response)",
           "barnabas/broker/partition.(*commitWaker).wake": "responses that a follower's fetch completes"}
@@ -105,7 +107,7 @@ def held_locks(frame: Frame) -> list[str]:
 
 
 def serial_parts(stack: list[Frame]) -> set[str]:
-    ours = [f for f in stack if f.function.startswith("barnabas/")]
+    ours = [f for f in stack if f.function.startswith("barnabas/") and not f.name().startswith("netloop.(*Group).Run")]  # it wraps a fetcher
     parts = {"lock " + lock for f in ours for lock in held_locks(f) if not OWN_LOCKS.match(lock)}
     if ours and not OWN_GOROUTINES.match(ours[-1].name()):
         parts.add("goroutines " + ours[-1].name())
