@@ -3,7 +3,6 @@ package group
 import (
 	"fmt"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -12,23 +11,13 @@ import (
 
 	"barnabas/broker/coordinator/footprint"
 	"barnabas/broker/group/consumergroup"
+	"barnabas/integration/lane"
 	"barnabas/internal/storage/record"
 )
 
 // The tests in this file measure the heap, so they must not run in parallel with others.
 
 const manyGroups = 1500
-
-// skipUnlessOptimized ends a test that counts allocations, if the build differs from a release's. The
-// race detector and a build without inlining allocate what is otherwise on the stack.
-func skipUnlessOptimized(t *testing.T) {
-	build, _ := debug.ReadBuildInfo()
-	for _, s := range build.Settings {
-		if s.Key == "-race" || s.Key == "-gcflags" {
-			t.Skipf("allocations are not counted in a build with %s", s.Key)
-		}
-	}
-}
 
 func heapBytes() (live, allocated int64) {
 	runtime.GC()
@@ -124,7 +113,7 @@ func TestTheFootprintIsCloseToTheHeap(t *testing.T) {
 
 // All that a load allocates is an upper bound of its peak, whenever the garbage is collected.
 func TestALoadAllocatesLittleMoreThanItKeeps(t *testing.T) {
-	skipUnlessOptimized(t)
+	lane.SkipUnlessOptimized(t)
 	d := newHarness(t, harnessConfig())
 	for i := range manyGroups {
 		d.useClassicGroup(leakedName(i), true)

@@ -3,13 +3,13 @@ package txn
 import (
 	"fmt"
 	"runtime"
-	"runtime/debug"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"barnabas/integration/lane"
 	"barnabas/internal/base/topicref"
 	"barnabas/internal/storage/record"
 )
@@ -17,17 +17,6 @@ import (
 // The tests in this file measure the heap, so they must not run in parallel with others.
 
 const manyIDs = 1500
-
-// skipUnlessOptimized ends a test that counts allocations, if the build differs from a release's. The
-// race detector and a build without inlining allocate what is otherwise on the stack.
-func skipUnlessOptimized(t *testing.T) {
-	build, _ := debug.ReadBuildInfo()
-	for _, s := range build.Settings {
-		if s.Key == "-race" || s.Key == "-gcflags" {
-			t.Skipf("allocations are not counted in a build with %s", s.Key)
-		}
-	}
-}
 
 func heapBytes() (live, allocated int64) {
 	runtime.GC()
@@ -82,7 +71,7 @@ func TestAnIdleIDIsSmallAndIsLoadedWithoutCopies(t *testing.T) {
 	s.core.Loaded(s.nowMs, l)
 	_, after := heapBytes()
 	live := check("loaded")
-	skipUnlessOptimized(t)
+	lane.SkipUnlessOptimized(t)
 	// All that a load allocates is an upper bound of its peak, whenever the garbage is collected.
 	assert.LessOrEqual(t, float64(after-before), 1.3*float64(live))
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"barnabas/integration/lane"
 )
 
 // allocated returns the bytes that f allocates.
@@ -38,6 +40,7 @@ func TestALargeFileIsRefusedUnread(t *testing.T) {
 }
 
 func TestAnEndlessInputCostsMemoryInProportionToItsLimit(t *testing.T) {
+	lane.SkipUnlessOptimized(t)
 	var err error
 	assert.Less(t, allocated(func() { _, err = Read("/dev/zero") }), 3*Config.Bytes())
 	assert.EqualError(t, err, "/dev/zero is larger than 8 MiB, the limit for a config file")

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"testing"
 )
 
@@ -54,6 +55,18 @@ func Count(quick, long int) int {
 		return long
 	}
 	return quick
+}
+
+// SkipUnlessOptimized ends a test that counts allocations, if the build differs from a release's. The race
+// detector and a build without inlining allocate what is otherwise on the stack, and some slices twice.
+func SkipUnlessOptimized(t testing.TB) {
+	t.Helper()
+	build, _ := debug.ReadBuildInfo()
+	for _, s := range build.Settings {
+		if s.Key == "-race" || s.Key == "-gcflags" {
+			t.Skipf("allocations are not counted in a build with %s", s.Key)
+		}
+	}
 }
 
 // Need marks t as long, and skips it (or fails it, see Required) unless ok holds; what names the
