@@ -103,8 +103,9 @@ func (l *loop) servePass(runner uint64, sleeps *sleepMeter) bool {
 			return runs
 		}
 		s.resume()
+		sleeps.endStep()
 		// After a takeover, the owner was free to wait.
-		if sleeps.endStep() && l.isRunBy(runner) {
+		if sleeps.sliceIsFull() && l.isRunBy(runner) {
 			l.report(sleeps.endSlice())
 		}
 	}

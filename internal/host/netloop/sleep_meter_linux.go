@@ -55,16 +55,15 @@ func (m *sleepMeter) advance() time.Duration {
 }
 
 func (m *sleepMeter) beginPass() {
-	if m.advance() >= leastWait {
+	waited := m.advance()
+	if waited >= leastWait {
 		m.slice.waits++
 	}
 }
 
-// endStep reports whether the slice is full.
-func (m *sleepMeter) endStep() bool {
-	m.slice.busy += m.advance()
-	return m.slice.busy >= sliceLasts
-}
+func (m *sleepMeter) endStep() { m.slice.busy += m.advance() }
+
+func (m *sleepMeter) sliceIsFull() bool { return m.slice.busy >= sliceLasts }
 
 // endSlice returns how long the slice has lasted, and for how long it is known to have slept.
 func (m *sleepMeter) endSlice() (busy, slept time.Duration) {
