@@ -71,6 +71,7 @@ func (op *produceCall) appendInOrder() (holds bool) {
 		op.append()
 		return false
 	}
+	op.Conn.LeaveLoops()
 	op.d.produceQueues.hold(op.Conn)
 	op.verifyWithCoordinator(first, func() {
 		op.refuseIfLate()

@@ -184,7 +184,7 @@ type Dispatcher struct {
 	produceQueues    *produceQueues
 	refusedBatches   *refusedbatch.Table
 	senders          *senders.Table
-	resumed          sync.WaitGroup // produce requests resumed after transaction verification
+	resumed          *reusedGoroutines // produce requests resumed after transaction verification
 	createFailureLog createFailureLog
 	records          recordCounts
 	restarts         restarts.Notices
@@ -238,6 +238,7 @@ func New(cfg Config, deps Dependencies) *Dispatcher {
 		pendingTopics:   newPendingTopics(),
 		workers:         newWorkers(cfg.Workers, cfg.WorkerQueue),
 		produceQueues:   newProduceQueues(),
+		resumed:         newReusedGoroutines(),
 		refusedBatches:  refusedbatch.NewTable(maxRefusedBatches),
 		senders:         senders.NewTable(lateRequestTableSize),
 	}
@@ -248,7 +249,7 @@ func New(cfg Config, deps Dependencies) *Dispatcher {
 func (d *Dispatcher) Close() {
 	d.workers.close()
 	d.waits.close()
-	d.resumed.Wait()
+	d.resumed.close()
 }
 
 // FetchSessions is how many fetch sessions there are, and how many partitions

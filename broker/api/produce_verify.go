@@ -58,7 +58,7 @@ func (op *produceCall) verifyWithCoordinator(first []int, then func()) {
 		for i, err := range errs {
 			op.request.Partitions[first[i]].Err = op.verificationError(err)
 		}
-		op.d.resumed.Go(then) // do not block the goroutine that completes other verifications
+		op.d.resumed.run(then) // do not block the goroutine that completes other verifications
 	})
 }
 

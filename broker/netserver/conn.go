@@ -130,7 +130,7 @@ func newConn(s *Server, socket net.Conn, from netip.Addr, acceptedBy Listener) *
 	}
 	c.wire.Listener, c.wire.SecurityProtocol = acceptedBy.Name, acceptedBy.Protocol
 	c.wire.Remote, c.wire.Local = socket.RemoteAddr(), socket.LocalAddr()
-	c.wire.Memory = c
+	c.wire.Memory, c.wire.Movable = c, c.movable
 	c.wire.CloseAfterResponses = c.stopReading
 	c.mu.change.L = &c.mu
 	c.in.conn, c.in.buf = c, make([]byte, smallestBuffer)

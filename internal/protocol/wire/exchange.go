@@ -53,6 +53,9 @@ type Conn struct {
 	// Memory is nil for a Conn that no server created.
 	Memory ResponseMemory
 
+	// Movable takes the connection off the network loops. It is nil for a Conn that no server created.
+	Movable interface{ Leave() }
+
 	// CloseAfterResponses stops the reading of requests, and closes the connection once the pending
 	// responses are sent. Any goroutine may call it. It is nil for a Conn that no server created.
 	CloseAfterResponses func()
@@ -86,6 +89,14 @@ func (c *Conn) SetBrief(brief bool) {
 	}
 	if c.lastRequestWasBrief.Store(brief); !brief {
 		_, _ = syscall.Read(-1, nil) // any blocking system call wakes sysmon
+	}
+}
+
+// LeaveLoops is called for a request whose kind suits the network loops, but whose work other goroutines
+// do. The connection returns to the loops after some requests that do not call it. Any goroutine may call it.
+func (c *Conn) LeaveLoops() {
+	if c.Movable != nil {
+		c.Movable.Leave()
 	}
 }
 
