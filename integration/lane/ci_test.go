@@ -133,6 +133,36 @@ func TestTheContributorsCheckReportsEveryFailure(t *testing.T) {
 	assert.Regexp(t, `ok +\d+ s  the quick tests\n`, summary)
 }
 
+func TestEachSuiteThatTakesTurnsRunsInOneOfThem(t *testing.T) {
+	const always = "m/integration/faults/powercut"
+	want := map[string]int{always: 3}
+	for _, line := range regexp.MustCompile(`(?m)^\t"(.+)"$`).FindAllSubmatch(repositoryFile(t, ".ci/turns"), -1) {
+		for suite := range strings.FieldsSeq(string(line[1])) {
+			assert.DirExists(t, filepath.Join("..", suite))
+			want["m/integration/"+suite] = 1
+		}
+	}
+	require.Contains(t, want, "m/integration/kafka/tiered")
+	want["m/integration/kafka/tiered"] = 3 // it has changed
+
+	tree := newScriptTree(t, map[string]string{"bin/git": `test "$6" != integration/kafka/tiered`}, "turns")
+	got := map[string]int{}
+	for _, number := range []string{"9", "10", "11"} {
+		cmd := tree.command("turns", number)
+		cmd.Stdin = strings.NewReader(strings.Join(slices.Sorted(maps.Keys(want)), "\n") + "\n")
+		var report strings.Builder
+		cmd.Stderr = &report
+		out, err := cmd.Output()
+		require.NoError(t, err, report.String())
+		chosen := strings.Fields(string(out))
+		for _, suite := range chosen {
+			got[suite]++
+		}
+		assert.Equal(t, len(want)-len(chosen), strings.Count(report.String(), "the long tests of"), "it names each suite that it leaves out")
+	}
+	assert.Equal(t, want, got)
+}
+
 func repositoryFile(t *testing.T, name string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", name))
@@ -203,12 +233,16 @@ func (s scriptTree) read(name string) string {
 	return string(text)
 }
 
-func (s scriptTree) run(script string, args ...string) (string, error) {
+func (s scriptTree) command(script string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(s.dir, ".ci", script), args...)
 	cmd.Env = []string{
 		"PATH=" + filepath.Join(s.dir, "bin"),
 		"BARNABAS_KAFKA_JARS=jars", "BARNABAS_PYTHON=python", "BARNABAS_NEIGHBOURS=programs",
 	}
-	out, err := cmd.CombinedOutput()
+	return cmd
+}
+
+func (s scriptTree) run(script string, args ...string) (string, error) {
+	out, err := s.command(script, args...).CombinedOutput()
 	return string(out), err
 }

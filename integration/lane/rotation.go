@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// Every test runs at every commit, but of a large matrix only a sample of the cases does. A test
-// picks them through Include or Sample, so that CI can report what it has left out.
+// Of a large matrix, only a sample of the cases runs at a commit. A test picks them through Include
+// or Sample, so that CI can report what it has left out.
 
 // All reports whether every case of every matrix runs, as with .ci/run --all.
 func All() bool { return os.Getenv("BARNABAS_ALL") == "1" }
