@@ -165,6 +165,10 @@ func TestUseIsKnownOnlyIfEachBrokerThatHadAReplicaHasARecord(t *testing.T) {
 			brokers{1: {Recorded: 30 * day}, 2: {Recorded: day, NoReplica: true, Gap: extension.NoRecord}}, 30 * day, "created"},
 		"all brokers are new": {
 			brokers{1: {Recorded: 2 * day, NoReplica: true, Gap: extension.NoRecord}}, 2 * day, "broker 1 started without a record"},
+		"a record that begins with this query": {
+			brokers{1: {Gap: extension.Unrecorded}}, 0, "broker 1 had run without saving"},
+		"a new broker's record that begins with this query": {
+			brokers{1: {NoReplica: true, Gap: extension.NoRecord}}, 0, "broker 1 started without a record"},
 		"a gap of a later release": {brokers{1: {Recorded: day, Gap: "other"}}, day, "the record of broker 1 begins then"},
 	} {
 		reports := map[int32]*extension.Clients{}

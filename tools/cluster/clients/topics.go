@@ -36,7 +36,7 @@ func (v *View) Use(topic string, replicas []int32) Use {
 		u.Written, u.Read = u.Written.Newer(t.Written), u.Read.Newer(t.Read)
 		u.Principals = append(u.Principals, t.Principals...)
 		// Before any of them knew the topic, nobody knows which brokers had its replicas.
-		if recorded, before := v.recorded(id, topic); recorded > u.Observed {
+		if recorded, before := v.recorded(id, topic); recorded >= u.Observed {
 			u.Observed, u.Before = recorded, before
 		}
 		for _, f := range t.Former {
